@@ -19,6 +19,7 @@ func TestMemoryBudget_LimitsAnEmbeddedNodeAndLeavesTheRuntimeAlone(t *testing.T)
 		t.Errorf("memory limit of a node without a budget = %d bytes, want 0 (no limit)", got)
 	}
 
+	// A negative argument reads the runtime's limit without changing it.
 	before := debug.SetMemoryLimit(-1)
 	node := vegadbtest.Start(t, func(c *vegadb.Config) { c.MemoryBudget = 256 << 20 })
 	db, err := client.Open(t.Context(), client.Options{Addresses: []string{node.Addr()}})

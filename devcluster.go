@@ -269,6 +269,8 @@ func (c *DevCluster) converged(ctx context.Context) error {
 		if health := status.Evaluate(st); health.Verdict == status.Unavailable {
 			return errors.New(health.Line())
 		}
+		// A nil element is a stopped node. The cluster cannot fully converge without it, so in that
+		// case the availability check above is sufficient.
 		if err := status.Converged(st); err != nil && !slices.Contains(nodes, nil) {
 			return err
 		}

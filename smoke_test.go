@@ -52,6 +52,8 @@ func TestCluster_SurvivesTheLossOfItsLeader(t *testing.T) {
 		leader := awaitLeader(t, db, machines)
 		writeKeys(t, db, "before")
 
+		// The two remaining nodes are a majority. They must elect a new leader that has every
+		// acknowledged write and accepts new writes.
 		leader.cutPower()
 		wantKeys(t, db, "before")
 		writeKeys(t, db, "after")
@@ -147,6 +149,7 @@ func awaitLeader(t *testing.T, db *client.Client, machines []*machine) *machine 
 		}
 		return status.Converged(&st) == nil && len(st.Partitions[0].Voters) == len(machines)
 	})
+	// Leads is the number of partitions that a node leads, and there is only one partition.
 	leader := st.Nodes[slices.IndexFunc(st.Nodes, func(n wire.NodeStatus) bool { return n.Leads > 0 })]
 	return machines[slices.IndexFunc(machines, func(m *machine) bool { return m.cfg.Addr == leader.Addr })]
 }

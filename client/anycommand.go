@@ -138,6 +138,7 @@ func formatArg(arg any) (word string, ok bool) {
 // keyPositions returns the indexes of the command's keys in words, or nil if they are not known.
 func keyPositions(name string, words []string) (positions []int) {
 	shape := knownCommands[name]
+	// Script commands have the form "EVAL script numkeys key... arg...", so the keys start at index 3.
 	if slices.Contains(scriptCommands, name) && len(words) > 2 {
 		n, _ := strconv.ParseUint(words[2], 10, 20) // the server will report an invalid number
 		shape = commandShape{first: 3, last: 2 + int(n), step: 1}
@@ -188,6 +189,7 @@ func (c *Client) doNatively(
 	if len(positions) > 0 {
 		cl.key = words[positions[0]]
 	}
+	// Request the reply in RESP3, which distinguishes maps, floats and booleans.
 	cl.setCommandFor(3, words)
 	if len(positions) == 0 {
 		cl.tag = nil
@@ -299,6 +301,9 @@ func goValue(b []byte) (value any, rest []byte) {
 	if r.Null {
 		return nil, rest
 	}
+	// Kind is the RESP type byte: ':' integer, '#' boolean, ',' double, '-' and '!' error, '='
+	// verbatim string, '*' array, '~' set, '>' push and '%' map. Everything else is returned as a
+	// string.
 	switch r.Kind {
 	case ':':
 		return r.N, rest

@@ -34,6 +34,9 @@ func TestKnownCommands_MatchTheServer(t *testing.T) {
 	names := map[string][]string{}
 	for _, s := range types.Table().All() {
 		reads := s.Kind == command.KindRead || (s.Flags&command.FlagReadOnly != 0 && s.Kind == command.KindServer)
+		// Do can use the native protocol only for a non-blocking command whose keys are at fixed
+		// positions in the current database. Other commands are listed only if they are read-only,
+		// so that a lost reply is not reported as an unknown outcome.
 		native := (s.Kind == command.KindRead || s.Kind == command.KindWrite) && s.FirstKey != 0 && s.Wait == nil &&
 			s.FindKeys == nil && s.FindPatterns == nil && s.TargetDatabase == nil && s.Variant == nil
 		var key string
@@ -102,6 +105,7 @@ func TestDo_ExecutesCommandsOfAllKinds(t *testing.T) {
 // protocol, and then checks that invalid commands fail with the right errors.
 func checkCommands(t *testing.T, address string, database int) {
 	c := openDatabase(t, address, database)
+	// Each call gives the expected reply first, followed by the command and its arguments.
 	wantReply(t, c, int64(2), "HSET", "user", "name", []byte("Ann"), "age", 36)
 	wantReply(t, c, map[string]any{"name": "Ann", "age": "36"}, "hgetall", "user", WithConsistency(Lease))
 	wantReply(t, c, 1.5, "ZINCRBY", "scores", 1.5, "ann")
@@ -114,6 +118,8 @@ func checkCommands(t *testing.T, address string, database int) {
 	wantReply(t, c, []any{"jobs", "x"}, "BLPOP", "jobs", 0)
 	wantReply(t, c, "hash", "TYPE", "user")
 	wantReply(t, c, []any{"user"}, "KEYS", "u*")
+	// Move b to a database that no other run on this server uses. That leaves four keys: user,
+	// scores, c and {a}2.
 	wantReply(t, c, int64(1), "MOVE", "b", 9+database)
 	wantReply(t, c, int64(4), "DBSIZE")
 	if info, err := c.Do(t.Context(), "INFO", "server"); err != nil || !strings.HasPrefix(info.(string), "# Server") {
@@ -127,6 +133,8 @@ func checkCommands(t *testing.T, address string, database int) {
 		{ErrWrongType, "INCR", []any{"user"}},
 		{ErrWrongType, "LMPOP", []any{1, "user", "LEFT"}},
 		{ErrUnsupported, "NONSENSE", nil},
+		// These are invalid because the key is missing, MULTI changes the connection's state, a
+		// time.Duration is not a valid argument, and DBSIZE accepts no options.
 		{ErrInvalidArgument, "GET", nil},
 		{ErrInvalidArgument, "MULTI", nil},
 		{ErrInvalidArgument, "EXPIRE", []any{"user", time.Second}},
@@ -236,6 +244,7 @@ func TestDatabase_AppliesToAllCalls(t *testing.T) {
 			t.Errorf("keys from KEYS or Scan = %s, want [batch hash list n put txn]", got)
 		}
 	}
+	// The transaction copied "three" to txn, and n was incremented by 2, 3 and 1.
 	got, err := c.GetBatch(ctx, []string{"txn", "n", "batch"})
 	if err != nil || string(got[0].Value)+string(got[1].Value)+string(got[2].Value) != "three6b" {
 		t.Errorf("GetBatch() = %+v, %v, want the values three, 6 and b", got, err)
@@ -256,6 +265,7 @@ func TestDatabase_AppliesToAllCalls(t *testing.T) {
 	if n, err := c.Count(ctx); err != nil || n != 6 {
 		t.Errorf("Count() = %d, %v, want 6", n, err)
 	}
+	// Flush must empty database 3 and leave database 0 alone.
 	must(t, c.Flush(ctx))
 	wantReply(t, c, int64(0), "DBSIZE")
 	wantReply(t, db0, "zero", "GET", "put")
@@ -281,16 +291,20 @@ func TestSubscribe_ReceivesMessagesAndReportsGaps(t *testing.T) {
 		}
 		t.Fatalf("Messages() stopped without yielding anything, want %+v", want)
 	}
+	// A message on channel b matches both subscriptions.
 	wantReply(t, c, int64(2), "PUBLISH", "b", "one")
 	expect(channels, Publication{Channel: "b", Payload: []byte("one")})
 	expect(patterns, Publication{Channel: "b", Pattern: "b*", Payload: []byte("one")})
 
+	// Close both subscriptions' connections on the server. A subscription must report that it may
+	// have missed messages, and then resume.
 	wantReply(t, c, int64(2), "CLIENT", "KILL", "TYPE", "pubsub")
 	expect(channels, Publication{Gap: true})
 	_, err = c.Publish(ctx, "a", []byte("two"))
 	must(t, err)
 	expect(channels, Publication{Channel: "a", Payload: []byte("two")})
 
+	// Canceling the context ends the iteration with an error, whereas Close ends it silently.
 	canceled, cancel := context.WithCancel(ctx)
 	cancel()
 	for _, err = range patterns.Messages(canceled) {
@@ -300,6 +314,7 @@ func TestSubscribe_ReceivesMessagesAndReportsGaps(t *testing.T) {
 	for message, err := range channels.Messages(ctx) {
 		t.Errorf("Messages() yielded %+v, %v after Close, want nothing", message, err)
 	}
+	// At least one channel is required.
 	_, err = c.Subscribe(ctx)
 	wantErr(t, err, ErrInvalidArgument)
 }

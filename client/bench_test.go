@@ -104,6 +104,8 @@ func BenchmarkPutInCluster(b *testing.B) {
 			s.hello = func(h wire.ClientHello) wire.ServerHello {
 				return wire.ServerHello{Version: 1, Limits: wire.DefaultLimits(), ClusterID: "c", Features: h.Features, NodeID: "n"}
 			}
+			// The second node leads nothing. It is listed only so that the client treats the server
+			// as a cluster and routes each request.
 			topology := wire.Topology{Epoch: 1, ClusterID: "c", Nodes: []wire.TopologyNode{{ID: "n", Address: s.address()}, {ID: "m"}}}
 			for range 64 {
 				topology.Partitions = append(topology.Partitions, wire.TopologyPartition{Replicas: []uint16{0}})
@@ -114,6 +116,7 @@ func BenchmarkPutInCluster(b *testing.B) {
 				if r.Op == wire.OpTopology {
 					body = encoded
 				}
+				// Reply with an arbitrary version, 7, without executing the request.
 				fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 7, body)
 				return true
 			})

@@ -223,7 +223,8 @@ func (cl *call) appendBody(dst []byte) []byte {
 	return append(dst, cl.value...)
 }
 
-// setFrameID overwrites the request ID in an encoded frame.
+// setFrameID overwrites the request ID in an encoded frame. The ID occupies bytes 8 through 11 of
+// the header.
 func setFrameID(frame []byte, id uint32) { binary.LittleEndian.PutUint32(frame[8:], id) }
 
 // apply applies opts to the request. It returns an error if an option is invalid or its kind is not

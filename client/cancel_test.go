@@ -204,6 +204,7 @@ func TestCancel_AbortsACallThatWaitsForTheWindow(t *testing.T) {
 		result := make(chan error, 3)
 		go func() { _, err := c.Put(ctx, "first in line", nil); result <- err }()
 		synctest.Wait()
+		// Queue a second call behind the first, and then cancel the first.
 		go func() { _, err := c.Put(context.Background(), "second", nil); result <- err }()
 		synctest.Wait()
 		cancel()
@@ -211,6 +212,7 @@ func TestCancel_AbortsACallThatWaitsForTheWindow(t *testing.T) {
 		wantErr(t, <-result, ErrCanceled)
 		ctx, cancel = context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
+		// A call whose deadline passes in the queue was not sent either.
 		_, err := c.Put(ctx, "third", nil)
 		wantErr(t, err, ErrTimeout)
 		s.clearIntercept()
@@ -219,6 +221,8 @@ func TestCancel_AbortsACallThatWaitsForTheWindow(t *testing.T) {
 		must(t, <-result)
 		s.mu.Lock()
 		defer s.mu.Unlock()
+		// The server withheld the first two writes without executing them, so only the call that
+		// stayed in the queue has stored anything.
 		if _, ok := s.entries["second"]; !ok || len(s.entries) != 1 {
 			t.Errorf(`the server's entries are %v, want only the key "second"`, s.entries)
 		}
@@ -245,6 +249,7 @@ func TestWindow_WaitingForTheWindowTimesOut(t *testing.T) {
 			})
 		}
 		wg.Wait()
+		// The window admits one call. The other two time out without being sent.
 		if kinds["sent"] != 1 || kinds["waited"] != 2 {
 			t.Errorf("call outcomes = %v, want 1 sent and 2 waited", kinds)
 		}
@@ -283,6 +288,7 @@ func TestBusy_IsRetriedAfterTheHint(t *testing.T) {
 			if len(times) == 3 {
 				return false
 			}
+			// Reject the first two attempts, asking the client to retry after 700 ms.
 			fs.out = wire.AppendErrorReply(fs.out, r.ID, wire.Busy, 700, "queue is full")
 			return true
 		})
@@ -375,12 +381,15 @@ func TestTimeout_NegativeTimeoutMeansNone(t *testing.T) {
 func TestTimeout_ClosesTheConnectionToASilentServer(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		began := time.Now()
+		// Ignore every request on the first connection, including PINGs.
 		s.setIntercept(func(*fakeSession, *wire.Request) bool { return s.accepted.Load() == 1 })
 		_, err := c.Put(context.Background(), "k", nil)
 		e := wantErr(t, err, ErrUnknownOutcome)
 		if !strings.Contains(e.Error(), "has not responded") {
 			t.Error(err)
 		}
+		// The client sends a PING after probeAfter of silence, and closes the connection when that
+		// also goes without a reply. This happens long before the one-hour timeout.
 		if took := time.Since(began); took < 2*probeAfter || took > 3*probeAfter {
 			t.Errorf("Put() gave up after %v, want %v to %v", took, 2*probeAfter, 3*probeAfter)
 		}
@@ -394,6 +403,8 @@ func TestIdleClient_SleepsAndKeepsItsConnection(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		must(t, c.Ping(context.Background()))
 		time.Sleep(time.Hour)
+		// The sweeper is the goroutine that enforces timeouts. It must stop ticking while no calls
+		// are pending.
 		if c.sweeper.awake.Load() || c.sweeper.now.Load() > 100 {
 			t.Errorf("after an idle hour, sweeper awake = %v at tick %d, want it asleep within 100 ticks",
 				c.sweeper.awake.Load(), c.sweeper.now.Load())

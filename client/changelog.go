@@ -270,6 +270,8 @@ func (h *historyReader) fetchPiece(
 	if err := piece.Decode(reply); err != nil || len(piece.Data) == 0 {
 		return piece, changeLogError(wire.ProtocolError, "the reply is malformed")
 	}
+	// A position includes only the first ClusterDigits hexadecimal digits of the cluster ID, and
+	// each byte encodes two digits.
 	return piece, h.bindCluster(hex.EncodeToString(piece.Cluster[:changelog.ClusterDigits/2]))
 }
 

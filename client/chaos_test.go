@@ -55,6 +55,7 @@ func nemesis(fc *fakeCluster, rng *rand.Rand, stop <-chan struct{}) {
 		case faultLeaderChange:
 			fc.lead(node, p)
 		case faultElection:
+			// Node -1 means that the partition has no leader.
 			fc.lead(-1, p)
 			time.Sleep(time.Duration(rng.IntN(300)) * time.Millisecond)
 			fc.lead(node, p)
@@ -89,6 +90,8 @@ func nemesis(fc *fakeCluster, rng *rand.Rand, stop <-chan struct{}) {
 		case faultLostReplies:
 			var left atomic.Int32
 			left.Store(int32(rng.IntN(20)))
+			// For the next few writes, discard the reply and either close the connection or report
+			// an unknown outcome.
 			closes := rng.IntN(2) == 0
 			fc.setHooks(nil, func(_ int, fs *fakeSession, r *wire.Request) {
 				if !r.Writes() || left.Add(-1) < 0 {
@@ -136,6 +139,7 @@ func TestChaos_IncrementsTakeEffectOnceUnderRandomFaults(t *testing.T) {
 // runChaos runs 12 callers against nemesis for 20 seconds of fake time. It returns the number of
 // increments that were acknowledged and the number whose outcome is unknown.
 func runChaos(t *testing.T, seed uint64) (acked, unknown int64) {
+	// The cluster has 5 nodes and 10 partitions.
 	clusterBubble(t, 5, 10, func(t *testing.T, fc *fakeCluster, c *Client) {
 		stop := make(chan struct{})
 		var workers, faults sync.WaitGroup
@@ -179,6 +183,9 @@ func runCounter(t *testing.T, c *Client, key string, rng *rand.Rand, stop <-chan
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), time.Duration(500+rng.IntN(4000))*time.Millisecond)
 		var err error
+		// Choose a read, a batch of reads, a batch of two increments or, half of the time, a single
+		// increment. A write raises high before it is sent, and lowers it again only if it has
+		// definitely failed.
 		switch rng.IntN(6) {
 		case 0:
 			var value []byte

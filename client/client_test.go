@@ -137,12 +137,14 @@ func TestGetInto_UsesTheCallersMemory(t *testing.T) {
 func TestPut_HonorsItsConditions(t *testing.T) {
 	eachServer(t, func(t *testing.T, c *Client) {
 		ctx := context.Background()
+		// IfPresent requires an existing key, and IfAbsent a missing one.
 		_, err := c.Put(ctx, "k", nil, IfPresent())
 		wantErr(t, err, ErrNotFound)
 		v1, err := c.Put(ctx, "k", []byte("1"), IfAbsent())
 		must(t, err)
 		_, err = c.Put(ctx, "k", []byte("2"), IfAbsent())
 		wantErr(t, err, ErrAlreadyExists)
+		// A write with the current version succeeds, which makes that version stale.
 		v2, err := c.Put(ctx, "k", []byte("2"), IfVersion(v1))
 		must(t, err)
 		if v2 <= v1 {
@@ -152,6 +154,8 @@ func TestPut_HonorsItsConditions(t *testing.T) {
 		if e := wantErr(t, err, ErrVersionMismatch); e.Version != v2 {
 			t.Fatalf("Error.Version = %d, want the current version %d", e.Version, v2)
 		}
+		// Retrying with the current version succeeds. After that, version 0, which means "absent",
+		// must match a new key only once.
 		_, err = c.CompareAndPut(ctx, "k", v2, []byte("3"))
 		must(t, err)
 		_, err = c.CompareAndPut(ctx, "new", 0, []byte("1"))
@@ -159,6 +163,7 @@ func TestPut_HonorsItsConditions(t *testing.T) {
 		_, err = c.CompareAndPut(ctx, "new", 0, []byte("1"))
 		wantErr(t, err, ErrVersionMismatch)
 		var before Previous
+		// WithPrevious reports the old value whether or not the write's condition is met.
 		_, err = c.Put(ctx, "k", []byte("4"), WithPrevious(&before))
 		must(t, err)
 		if !before.Found || string(before.Value) != "3" {
@@ -204,6 +209,7 @@ func TestIncrement_ReturnsTheNewNumber(t *testing.T) {
 				t.Fatalf("Increment() = %d, %v, want %d", got, err, step.want)
 			}
 		}
+		// The counter is -2, so adding the smallest int64 overflows.
 		_, err := c.Increment(ctx, "n", -1<<63)
 		wantErr(t, err, ErrOverflow)
 		_, err = c.Put(ctx, "s", []byte("text"))
@@ -221,6 +227,7 @@ func TestIncrement_ReturnsTheNewNumber(t *testing.T) {
 func TestExpiry_IsSetAndRemoved(t *testing.T) {
 	eachServer(t, func(t *testing.T, c *Client) {
 		ctx := context.Background()
+		// All expiry operations fail on a key that does not exist.
 		_, err := c.Expire(ctx, "k", time.Hour)
 		wantErr(t, err, ErrNotFound)
 		_, err = c.Persist(ctx, "k")
@@ -237,6 +244,7 @@ func TestExpiry_IsSetAndRemoved(t *testing.T) {
 		if version != first || err != nil {
 			t.Fatalf("Persist() = %d, %v, want the unchanged version %d", version, err, first)
 		}
+		// The key has no expiry, so IfExpiry fails and IfNoExpiry succeeds.
 		_, err = c.Expire(ctx, "k", time.Hour, IfExpiry())
 		wantErr(t, err, ErrConditionFailed)
 		if e := new(Error); !errors.As(err, &e) || e.Version != first {
@@ -246,6 +254,7 @@ func TestExpiry_IsSetAndRemoved(t *testing.T) {
 		if version <= first || err != nil {
 			t.Fatalf("Expire() = %d, %v, want a version above %d", version, err, first)
 		}
+		// KeepTTL preserves the one-hour expiry, so one minute counts as earlier, not later.
 		_, err = c.CompareAndPut(ctx, "k", version, []byte("v"), KeepTTL())
 		must(t, err)
 		_, err = c.Expire(ctx, "k", time.Minute, IfLater())
@@ -263,6 +272,7 @@ func TestExpiry_IsSetAndRemoved(t *testing.T) {
 		if err != nil || !e.ExpiresAt.IsZero() {
 			t.Fatalf("GetEntry() = %+v, %v, want no expiry", e, err)
 		}
+		// An expiry in the past removes the key immediately.
 		_, err = c.Put(ctx, "k", nil, WithExpireAt(time.Unix(0, 0)))
 		must(t, err)
 		_, err = c.Get(ctx, "k")
@@ -277,6 +287,7 @@ func TestOptions_UnsupportedOptionsAreRejected(t *testing.T) {
 	if e := wantErr(t, err, ErrInvalidArgument); !strings.Contains(e.Message, "WithTTL") {
 		t.Fatalf("Get() with WithTTL returned %v, want a message that names WithTTL", e)
 	}
+	// Put rejects a read option, a zero TTL, the zero Option and contradictory conditions.
 	_, err = c.Put(ctx, "k", nil, WithConsistency(Lease))
 	wantErr(t, err, ErrInvalidArgument)
 	_, err = c.Put(ctx, "k", nil, WithTTL(0))
@@ -286,6 +297,7 @@ func TestOptions_UnsupportedOptionsAreRejected(t *testing.T) {
 	_, err = c.Put(ctx, "k", nil, IfAbsent(), IfPresent())
 	wantErr(t, err, ErrInvalidArgument)
 	var b Batch
+	// Durability applies to a whole batch, not to one item.
 	b.Put("k", nil, WithDurability(SyncNever))
 	_, err = c.Batch(ctx, &b)
 	wantErr(t, err, ErrInvalidArgument)
@@ -360,6 +372,8 @@ func TestBatch_ReturnsAResultForEachItem(t *testing.T) {
 			if !slices.Equal(names, want) {
 				t.Fatalf("Batch() returned the statuses %v, want %v", names, want)
 			}
+			// Item 2 increments n, whose value depends on the iteration. Item 5 increments a, which
+			// still holds 1 because items 3 and 4 failed.
 			if results[2].Int == 0 || results[5].Int != 2 || results[0].Version == 0 || !results[0].Found() || results[0].Err() != nil {
 				t.Fatalf("Batch() = %+v, want the sums of the increments and the version of the put", results)
 			}
@@ -439,6 +453,8 @@ func TestServerCalls_ReturnTheServersReplies(t *testing.T) {
 	must(t, c.Snapshot(ctx, WithWait()))
 	topology, err := c.Topology(ctx)
 	must(t, err)
+	// This is the fake server's fixed topology: two partitions, of which the second has no leader
+	// (-1).
 	want := Topology{Epoch: 1, ClusterID: "c", Nodes: []TopologyNode{{ID: "n", Address: s.address(), State: "active"}},
 		Partitions: []TopologyPartition{{Leader: 0, Replicas: []int{0}, LastSlot: 8191}, {Leader: -1, Replicas: []int{}, FirstSlot: 8192, LastSlot: 16383}}}
 	if !reflect.DeepEqual(topology, want) {
@@ -457,6 +473,8 @@ func TestValidation_OversizedRequestsAreNotSent(t *testing.T) {
 	}
 	c := open(t, s)
 	ctx := context.Background()
+	// Exceed each limit in turn: the key length, the value length, the batch length and the frame
+	// size.
 	_, err := c.Get(ctx, "01234567890")
 	wantErr(t, err, ErrTooLarge)
 	_, err = c.Put(ctx, "k", make([]byte, 101))
@@ -472,6 +490,7 @@ func TestValidation_OversizedRequestsAreNotSent(t *testing.T) {
 	if n := s.requests.Load(); n != 0 {
 		t.Fatalf("the server received %d requests, want 0", n)
 	}
+	// A key and a value that are exactly at their limits are accepted.
 	_, err = c.Put(ctx, "0123456789", make([]byte, 100))
 	must(t, err)
 }

@@ -103,6 +103,8 @@ func (c *Client) Snapshot(ctx context.Context, opts ...Option) error {
 		return err
 	}
 	calls := []*call{first}
+	// In a cluster, and without WithNode, create one call per node. The first node uses the call
+	// that was already created to validate the options.
 	if r := c.routes.Load(); r != nil && first.target == nil {
 		for i, n := range distinct(r.nodes) {
 			if i > 0 {

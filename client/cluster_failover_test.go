@@ -13,8 +13,10 @@ import (
 )
 
 // This file tests how the client behaves when a node dies or hangs. The tests run against a
-// fakeCluster on a simulated clock, so elapsed times are exact. Initially, partition p is led by
-// node p modulo the number of nodes.
+// fakeCluster on a simulated clock, so elapsed times are exact. The two numbers passed to
+// clusterBubble are the numbers of nodes and partitions. Initially, partition p is led by node p
+// modulo the number of nodes, and fc.keyIn(p) is a key in that partition. Incrementing a counter by
+// 0 reads it.
 
 // Node 1 dies, and its partitions fail over one second later. Writes to the other partitions must
 // not be delayed, and writes to its partitions must complete soon after the failover, with or
@@ -134,6 +136,7 @@ func TestFailover_HungNodesCallsMoveToTheNewLeader(t *testing.T) {
 			}
 		})
 		wg.Go(func() {
+			// Read a second key in the same partition, which has never been written.
 			_, err := c.Get(context.Background(), fc.keysIn(1, 2)[1])
 			if !errors.Is(err, ErrNotFound) {
 				t.Error(err)
@@ -182,6 +185,8 @@ func TestFailover_HungWriteWithoutASessionIsAnUnknownOutcome(t *testing.T) {
 		go func() { _, err := c.Increment(context.Background(), fc.keyIn(1), 1); result <- err }()
 		synctest.Wait()
 		fc.failOver(1)
+		// Without a session, the new leader could not recognize a retry, so the client must not
+		// send the write again.
 		wantErr(t, <-result, ErrUnknownOutcome)
 	}, func(o *Options) { o.NoSessions = true })
 }

@@ -18,6 +18,9 @@ import (
 // This file tests how the client follows changes in a cluster's membership, and the operations that
 // address specific nodes or all of them. The tests run against a fakeCluster on a simulated clock.
 // Node 0 is the client's seed, the only address that it is given.
+//
+// The two numbers passed to clusterBubble are the numbers of nodes and partitions. fc.lead(n, p...)
+// makes node n the leader of the listed partitions, or leaves them without a leader if n is -1.
 
 // setMembers starts a new epoch with the given members. It does not push the topology to clients.
 func (fc *fakeCluster) setMembers(epoch uint64, members ...int) {
@@ -45,6 +48,7 @@ func TestTopology_NodesComeAndGoWithTheTopology(t *testing.T) {
 		result := make(chan error)
 		go func() { _, err := c.Get(context.Background(), fc.keyIn(3)); result <- err }()
 		synctest.Wait()
+		// In epoch 2, the members are nodes 0, 1 and 2.
 		fc.setMembers(2, 0, 1, 2)
 		fc.lead(-1, 3)
 		time.Sleep(300 * time.Millisecond)
@@ -103,6 +107,7 @@ func TestTopology_SingleServerBecomesACluster(t *testing.T) {
 		fc := newFakeCluster(t, 3, 3)
 		fc.members = []int{0}
 		fc.leaders = []int{0, 0, 0}
+		// At first, node 0 is the only member and holds all three partitions.
 		fc.replicas = [][]int{{0}, {0}, {0}}
 		c := fc.open(t)
 		synctest.Wait()
@@ -113,6 +118,7 @@ func TestTopology_SingleServerBecomesACluster(t *testing.T) {
 		must(t, err)
 		fc.mu.Lock()
 		fc.epoch = 2
+		// Two nodes join, but the client is not notified.
 		fc.members = []int{0, 1, 2}
 		fc.pushing = false
 		fc.mu.Unlock()
@@ -196,6 +202,7 @@ func TestWatchTopology_YieldsEachLeaderChange(t *testing.T) {
 		if !slices.Equal(leaders, []int{0, 1, -1, 2}) {
 			t.Errorf("WatchTopology() yielded the leaders %v, want 0, 1, -1 and 2", leaders)
 		}
+		// Closing the client must also end the iteration.
 		done := make(chan struct{})
 		go func() {
 			for range c.WatchTopology(context.Background()) {
@@ -265,6 +272,8 @@ func TestFlush_IsRetriedOnlyIfBothServersSupportSessions(t *testing.T) {
 	const older = wire.FeaturePush | wire.FeatureSessions
 	const newer = older | wire.FeatureFlushSessions
 	for _, test := range []struct {
+		// The fields are the server's features before and after the reconnection, the expected
+		// number of FLUSH requests, and the expected error.
 		first, second wire.Features
 		attempts      int32
 		want          error
@@ -276,6 +285,8 @@ func TestFlush_IsRetriedOnlyIfBothServersSupportSessions(t *testing.T) {
 	} {
 		clusterBubble(t, 1, 6, func(t *testing.T, fc *fakeCluster, c *Client) {
 			var attempts atomic.Int32
+			// Offer test.first until the first FLUSH arrives, and test.second afterward. The client
+			// is disconnected below so that it sees this handshake.
 			fc.nodes[0].hello = func(wire.ClientHello) wire.ServerHello {
 				hello := wire.ServerHello{Version: 1, Limits: wire.DefaultLimits(), ClusterID: "c", NodeID: "id-0"}
 				hello.Features = test.first
@@ -329,6 +340,7 @@ func TestWithNode_SelectsTheNode(t *testing.T) {
 			}
 		}
 		wantErr(t, c.Ping(ctx, WithNode("nobody")), ErrInvalidArgument)
+		// Without WithNode, Snapshot must reach every node.
 		snapshots := 0
 		var mu sync.Mutex
 		fc.setHooks(func(_ int, _ *fakeSession, r *wire.Request) bool {

@@ -15,7 +15,7 @@ import (
 
 // This file tests the routing of relaxed reads, which are reads at a consistency level that any
 // replica may serve (SessionReads, BoundedReads or LocalReads). The tests run against a fakeCluster
-// in which node 0 leads partition 0.
+// of three nodes and three partitions, in which node 0 leads partition 0.
 
 func TestRelaxedReads_GoToReplicasInTheSameZone(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
@@ -23,11 +23,14 @@ func TestRelaxedReads_GoToReplicasInTheSameZone(t *testing.T) {
 		fc.epoch = 2
 		fc.zones = []string{"a", "b", "b"}
 		fc.mu.Unlock()
+		// Make node 0, the only node outside the client's zone, the leader of partitions 0, 1 and 2.
 		fc.lead(0, 0, 1, 2)
 		synctest.Wait()
 		key := fc.keyIn(0)
 		_, err := c.Put(context.Background(), key, nil)
 		must(t, err)
+		// count returns the number of GETs that each node has executed since the previous call.
+		// Each log line starts with the node's one-digit number.
 		count := func() (counts [3]int) {
 			for _, line := range fc.executed() {
 				if strings.Contains(line, "GET") {
@@ -37,6 +40,7 @@ func TestRelaxedReads_GoToReplicasInTheSameZone(t *testing.T) {
 			return counts
 		}
 		count()
+		// Local reads must stay in zone b, and default reads must go to the leader.
 		for range 60 {
 			_, err := c.Get(context.Background(), key, WithConsistency(LocalReads))
 			must(t, err)
@@ -176,6 +180,9 @@ func TestSessionReads_SendTheHighestIndexSeen(t *testing.T) {
 		// order.
 		last := gotTokens[len(gotTokens)-2:]
 		slices.Sort(last)
+		// In order: the read before any write; the read after the Put; otherKey, whose partition
+		// has no writes; the read after the batch; the read that has not yet seen the other
+		// client's writes; the read that has; and the two requests of GetBatch.
 		want := []uint64{0, v1, 0, results[1].Version, results[1].Version, newest, 0, newest}
 		if !slices.Equal(gotTokens, want) {
 			t.Errorf("the session reads carried the tokens %v, want %v", gotTokens, want)

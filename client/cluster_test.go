@@ -17,6 +17,9 @@ import (
 // it learns about new leaders from redirects (NOT_LEADER replies) and from pushed topologies. The
 // tests run against a fakeCluster in which partition p is initially led by node p modulo the number
 // of nodes.
+//
+// The two numbers passed to clusterBubble are the numbers of nodes and partitions. fc.lead(n, p...)
+// makes node n the leader of the listed partitions, or leaves them without a leader if n is -1.
 
 func TestRouting_EachRequestGoesToTheLeaderOfItsKey(t *testing.T) {
 	clusterBubble(t, 3, 8, func(t *testing.T, fc *fakeCluster, c *Client) {
@@ -47,6 +50,7 @@ func TestRouting_EachRequestGoesToTheLeaderOfItsKey(t *testing.T) {
 			var node int
 			var op, key string
 			fmt.Sscan(line, &node, &op, &key)
+			// The log does not record the key of a COMMAND request.
 			if op == "COMMAND" {
 				continue
 			}
@@ -74,6 +78,7 @@ func TestRouting_OneConnectionPerNode(t *testing.T) {
 func TestRouting_RedirectIsFollowedImmediately(t *testing.T) {
 	clusterBubble(t, 3, 6, func(t *testing.T, fc *fakeCluster, c *Client) {
 		fc.pushing = false
+		// Move partitions 0 and 3 to node 1 without notifying the client.
 		fc.lead(1, 0, 3)
 		began := time.Now()
 		_, err := c.Put(context.Background(), fc.keyIn(0), nil)
@@ -114,6 +119,8 @@ func TestRouting_StaleTopologyIsIgnored(t *testing.T) {
 		fc.mu.Unlock()
 		fc.lead(2, 0)
 		synctest.Wait()
+		// A lagging node pushes the topology from before the leader change. The client must keep
+		// sending to node 2.
 		fc.nodes[1].push(wire.AppendTopologyPush(nil, old))
 		synctest.Wait()
 		_, err := c.Put(context.Background(), fc.keyIn(0), nil)
@@ -140,6 +147,7 @@ func TestRouting_StaleTopologyIsIgnored(t *testing.T) {
 		if n := fc.rejections(); n != 1 {
 			t.Errorf("got %d redirects, want only the one that announced the new leader", n)
 		}
+		// A topology from an earlier epoch must be ignored entirely.
 		older := *before
 		older.Epoch = 0
 		fc.nodes[0].push(wire.AppendTopologyPush(nil, &older))
@@ -155,6 +163,8 @@ func TestRouting_PartitionWithoutALeaderIsServedSoonAfterTheElection(t *testing.
 		for _, pushing := range []bool{true, false} {
 			t.Run(fmt.Sprintf("hints=%v,pushing=%v", hints, pushing), func(t *testing.T) {
 				clusterBubble(t, 3, 6, func(t *testing.T, fc *fakeCluster, c *Client) {
+					// hints controls whether redirects name the leader, and pushing whether the
+					// nodes push new topologies.
 					fc.hints = hints
 					fc.pushing = pushing
 					fc.lead(-1, 0)
@@ -193,6 +203,7 @@ func TestRouting_SessionReadsRenewTheirTokenAfterASplit(t *testing.T) {
 			_, err := c.Put(ctx, key, []byte(key))
 			must(t, err)
 		}
+		// Split partition 0, with node 2 as the leader of the new partition.
 		newPart := fc.split(0, 2)
 		time.Sleep(time.Second)
 		var levels []wire.Consistency

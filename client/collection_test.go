@@ -68,6 +68,7 @@ func TestHash_MethodsRunTheirCommands(t *testing.T) {
 	s.record(h.SetMany(ctx, map[string]string{"visits": "2", "empty": ""}))
 	s.record(h.SetMany(ctx, nil))
 	s.record(h.Get(ctx, "name"))
+	// An empty value is found, and recorded as just "<nil>". A missing field is an error.
 	s.record(h.Get(ctx, "empty"))
 	s.record(h.Get(ctx, "none"))
 	s.record(h.GetMany(ctx, "visits", "none", "name"))
@@ -84,6 +85,7 @@ func TestHash_MethodsRunTheirCommands(t *testing.T) {
 	slices.Sort(fields)
 	s.record(fields, err)
 	s.record(h.ExpireFields(ctx, time.Minute, "name"))
+	// The key holds a hash, so a list command must fail.
 	s.record(c.List("user:1").Len(ctx))
 	s.want(t, "vegadb: not found", "<nil>", "<nil>", "<nil>", "Ann<nil>", "<nil>", "vegadb: not found", "map[name:Ann visits:2] <nil>",
 		"map[empty: name:Ann visits:2] <nil>", "map[] <nil>", "true <nil>", "3 <nil>", "false <nil>", "42 <nil>", "vegadb: value is not an integer",
@@ -100,6 +102,7 @@ func TestList_MethodsRunTheirCommands(t *testing.T) {
 	s.record(l.PushLeft(ctx, "a"))
 	s.record(l.Range(ctx, 0, -1))
 	s.record(l.At(ctx, -1))
+	// Index 9 is out of range, which is "not found" for At but "invalid argument" for SetAt.
 	s.record(l.At(ctx, 9))
 	s.record(l.SetAt(ctx, 0, "A"))
 	s.record(l.SetAt(ctx, 9, "A"))
@@ -108,8 +111,10 @@ func TestList_MethodsRunTheirCommands(t *testing.T) {
 	s.record(l.PopLeftTo(ctx, "running"))
 	s.record(l.PopRight(ctx))
 	s.record(c.List("running").Range(ctx, 0, -1))
+	// Trimming to an empty range removes every element.
 	s.record(c.List("running").Trim(ctx, 1, 0))
 	s.record(c.List("running").Len(ctx))
+	// PopLeft accepts only WithWait.
 	s.record(l.PopLeft(ctx, WithTTL(time.Second)))
 	s.want(t, "vegadb: not found", "4 <nil>", "5 <nil>", "[a b c d c] <nil>", "c<nil>", "vegadb: not found", "<nil>", "vegadb: invalid argument", "2 <nil>", "A<nil>", "b<nil>",
 		"d<nil>", "[b] <nil>", "<nil>", "0 <nil>", "vegadb: invalid argument")
@@ -157,6 +162,7 @@ func TestSortedSet_MethodsRunTheirCommands(t *testing.T) {
 	s.record(z.Count(ctx, 2, 3))
 	s.record(z.Range(ctx, 0, -1))
 	s.record(z.Highest(ctx, 2))
+	// The last argument limits the number of results, and -1 means no limit.
 	s.record(z.Between(ctx, math.Inf(-1), 9, 1))
 	s.record(z.Between(ctx, math.Inf(-1), 9, -1))
 	s.record(z.PopHighest(ctx))
@@ -193,9 +199,12 @@ func TestStream_MethodsRunTheirCommands(t *testing.T) {
 	s.record(fields(events.Range(ctx, "-", "+", 2)))
 	s.record(fields(events.Newest(ctx, 2)))
 	s.record(fields(events.After(ctx, ids[0], 9)))
+	// Consumer "one" receives two messages and consumer "two" the third, which leaves nothing for
+	// the next read.
 	s.record(fields(mailers.Read(ctx, "one", 2)))
 	s.record(fields(mailers.Read(ctx, "two", 9)))
 	s.record(fields(mailers.Read(ctx, "two", 9)))
+	// Only message 1 remains unacknowledged, so it is the only one that can be claimed.
 	s.record(mailers.Ack(ctx, ids[0], ids[2]))
 	s.record(fields(mailers.Claim(ctx, "two", 0, 9)))
 	s.record(events.Delete(ctx, ids[0]))
@@ -207,6 +216,7 @@ func TestStream_MethodsRunTheirCommands(t *testing.T) {
 
 func TestPop_WaitsForAnElement(t *testing.T) {
 	c := openReal(t)
+	// Start two consumers on an empty list. Each pushed job must be delivered to one of them.
 	popped := make(chan string)
 	for range 2 {
 		go func() {

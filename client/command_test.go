@@ -38,10 +38,14 @@ func TestDo_SendsACommandAndReturnsItsReply(t *testing.T) {
 			fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 0, []byte("$2\r\nhi\r\n"))
 			return true
 		})
+		// The last two arguments mark the command as read-only and request a RESP3 reply. The nil
+		// argument must arrive as an empty string.
 		reply, err := c.DoRaw(context.Background(), [][]byte{[]byte("GETRANGE"), []byte("k"), nil}, true, 3)
 		if err != nil || string(reply) != "$2\r\nhi\r\n" {
 			t.Errorf(`DoRaw(GETRANGE) = %q, %v, want the bulk string "hi"`, reply, err)
 		}
+		// A write that is larger than largeFrame is encoded separately, and must also arrive
+		// intact.
 		large := bytes.Repeat([]byte("x"), 100_000)
 		s.setIntercept(func(fs *fakeSession, r *wire.Request) bool {
 			if _, args := decodeCommand(t, r.Body); len(args) != 3 || len(args[2]) != len(large) || !r.Writes() {

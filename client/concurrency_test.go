@@ -29,6 +29,7 @@ func TestConcurrency_EachGoroutineGetsItsOwnReply(t *testing.T) {
 			var dst []byte
 			for i := range 20 {
 				value := bytes.Repeat([]byte{byte(g), byte(i)}, rng.IntN(200))
+				// Occasionally use a value that is large enough to be written as a separate frame.
 				if rng.IntN(50) == 0 {
 					value = bytes.Repeat(value, 300)
 				}
@@ -77,6 +78,7 @@ func TestConcurrency_CancelingDoesNotAffectOtherCalls(t *testing.T) {
 			dst := make([]byte, 0, 64)
 			for i := range 100 {
 				ctx, cancel := context.WithCancel(context.Background())
+				// Cancel two out of three writes, after a random number of scheduler yields.
 				yields := rng.IntN(20)
 				go func() {
 					for range yields {
@@ -135,6 +137,8 @@ func TestConcurrency_NoSlotIsLeaked(t *testing.T) {
 	}
 	wg.Wait()
 	must(t, c.Ping(context.Background()))
+	// Poll the client's only connection, because a call that timed out holds its slot until the
+	// late reply arrives.
 	cn := c.seeds[0].links[0].conn.Load()
 	for deadline := time.Now().Add(time.Minute); ; runtime.Gosched() {
 		cn.mu.Lock()
@@ -175,6 +179,8 @@ func TestHotPath_AllocatesOnlyTheValue(t *testing.T) {
 	dst := make([]byte, 0, 64)
 	var batch Batch
 	for name, f := range map[string]struct {
+		// want is the maximum number of allocations per call. Only Get has to allocate, for the
+		// value that it returns.
 		want float64
 		call func()
 	}{

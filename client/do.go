@@ -84,6 +84,7 @@ func (cl *call) setDeadline(deadline time.Time) bool {
 	}
 	if cl.req.Flags&wire.FlagTimeLimit == 0 { // otherwise, keep the time limit that a proxy has set
 		cl.req.Flags |= wire.FlagDeadline
+		// Round up, so that the server does not give up before the caller does.
 		cl.req.DeadlineMs = uint32(min(remaining/time.Millisecond+1, 1<<31))
 	}
 	return true
@@ -241,6 +242,8 @@ func (c *Client) failure(cl *call, cause error) error {
 		e.Status = Status(cl.try.Status)
 		e.Message = cl.text
 		e.RetryAfter = cl.retryAfter()
+		// Statuses below InvalidArgument are results rather than errors, such as a version
+		// mismatch, and their replies include the entry's version.
 		if cl.try.Status < wire.InvalidArgument {
 			e.Version = cl.version
 		}

@@ -94,6 +94,7 @@ func ExampleStream_Group() {
 
 	events := c.Stream("events")
 	mailers := events.Group("mailers")
+	// The ID "0" makes the group start at the beginning of the stream.
 	if err := mailers.Create(ctx, "0"); err != nil && !errors.Is(err, client.ErrAlreadyExists) {
 		log.Fatal(err)
 	}
@@ -151,6 +152,7 @@ func ExampleTxn_Require() {
 	defer stop()
 	ctx := context.Background()
 
+	// Put returns the lock's version, which Require checks below.
 	lock, err := c.Put(ctx, "{order:7}lock", []byte("me"), client.IfAbsent(), client.WithTTL(time.Minute))
 	if err != nil {
 		log.Fatal(err)

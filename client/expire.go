@@ -29,6 +29,7 @@ func (c *Client) TTL(ctx context.Context, key string, opts ...Option) (time.Dura
 	if meta.RemainingMs < 0 {
 		return NoExpiry, nil
 	}
+	// Limit the result to the longest time.Duration, which is about 292 years.
 	const maxMs = int64(1<<63-1) / int64(time.Millisecond)
 	return time.Duration(min(meta.RemainingMs, maxMs)) * time.Millisecond, nil
 }

@@ -259,6 +259,7 @@ func (fc *fakeCluster) partitionOf(r *wire.Request) int {
 	key := []byte(nil)
 	switch r.Op {
 	case wire.OpScan:
+		// The body starts with the cursor, whose top 16 bits are the partition.
 		return int(binary.LittleEndian.Uint64(r.Body) >> 48)
 	case wire.OpCommand:
 		_, args := decodeCommand(fc.t.(*testing.T), r.Body)
@@ -322,6 +323,7 @@ func (fc *fakeCluster) check(r *wire.Request) {
 	w := fakeWrite{session: r.Session, sequence: r.Sequence}
 	flags := r.OpFlags
 	if r.Op == wire.OpCommand {
+		// This flag is the only part of a write that may differ between attempts.
 		flags &^= wire.CommandRetry
 	}
 	content := append([]byte{byte(r.Op), flags}, r.Body...)
@@ -392,6 +394,8 @@ func (fc *fakeCluster) executeOnce(w fakeWrite, r *wire.Request, execute func() 
 	}
 	start := len(out)
 	out = append(out, result.reply...)
+	// A stored reply carries the ID of the first attempt. Replace it with this request's ID, at
+	// byte 8 of the frame.
 	binary.LittleEndian.PutUint32(out[start+8:], r.ID)
 	return out
 }
@@ -464,6 +468,7 @@ func (fc *fakeCluster) executeBatch(node int, fs *fakeSession, r *wire.Request) 
 		wire.FinishBatch(body, 0, n)
 		return wire.AppendReply(nil, r.ID, wire.OK, 0, body)
 	}
+	// Iterate over a copy to find the batch's partitions, leaving items unread for execute.
 	iter := items
 	var item wire.WriteItem
 	partition := -1

@@ -229,6 +229,7 @@ func (s *fakeServer) serve(session *fakeSession) {
 			}
 			session.out = session.out[:0]
 		}
+		// Move any incomplete request to the front, and grow the buffer if that request fills it.
 		end = copy(buf, buf[start:end])
 		start = 0
 		if end == len(buf) {
@@ -293,6 +294,7 @@ func (s *fakeSession) execute(r *wire.Request, lim *wire.Limits) {
 	defer s.server.mu.Unlock()
 	start := len(s.out)
 	reply := wire.Response{ID: r.ID}
+	// Receipts and timings contain arbitrary fixed values, which the tests expect.
 	if r.Flags&wire.FlagReceipt != 0 {
 		reply.Flags |= wire.ReplyReceipt
 		reply.Term = 7
@@ -516,6 +518,7 @@ func (s *fakeServer) increment(flags uint8, body []byte, lim *wire.Limits) (wire
 			return wire.NotInteger, e.version, nil, nil
 		}
 		sum += n
+		// The sum has overflowed if it moved in the opposite direction from the delta.
 		if (sum > n) != (i.Delta > 0) && i.Delta != 0 {
 			return wire.Overflow, e.version, nil, nil
 		}

@@ -33,6 +33,7 @@ func TestConnection_LossRetriesAReadAndLeavesAWriteUnknown(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		_, err := c.Put(context.Background(), "k", []byte("v"))
 		must(t, err)
+		// dropOnce makes the server close the connection on the next request, without executing it.
 		dropOnce := func() {
 			first := true
 			s.setIntercept(func(fs *fakeSession, _ *wire.Request) bool {
@@ -61,6 +62,7 @@ func TestConnection_LossRetriesAReadAndLeavesAWriteUnknown(t *testing.T) {
 		if results, err := c.GetBatch(context.Background(), []string{"k"}); err != nil || !results[0].Found() {
 			t.Errorf("GetBatch() = %v, %v, want the key to be found", results, err)
 		}
+		// Expect the original connection and one more for each of the three drops.
 		wantConnections(t, s, 4)
 	})
 }
@@ -115,6 +117,7 @@ func TestConnection_UnreachableServerIsDialedWithBackoff(t *testing.T) {
 		began := time.Now()
 		_, err := c.Put(context.Background(), "k", nil)
 		e := wantErr(t, err, ErrUnavailable)
+		// The call waits for a connection until the default timeout expires.
 		if took := time.Since(began); took < 4*time.Second || took > 6*time.Second || e.Message == "" {
 			t.Errorf("Put() = %v after %v, want an error with a message after 4s to 6s", err, took)
 		}
@@ -124,6 +127,8 @@ func TestConnection_UnreachableServerIsDialedWithBackoff(t *testing.T) {
 			t.Errorf("got %d dials in an hour, want 1000 to 4000", n)
 		}
 		longest := retry.DialPauses.Last
+		// Skip the early dials, during which the backoff is still growing. Jitter shortens each
+		// later pause by up to half.
 		for i := 20; i < len(dials)-1; i++ {
 			if gap := dials[i+1].Sub(dials[i]); gap < longest/2 || gap > longest {
 				t.Errorf("the pause after dial %d is %v, want %v to %v", i, gap, longest/2, longest)
@@ -166,6 +171,8 @@ func TestConnection_IsClosedOnGarbageFromTheServer(t *testing.T) {
 		b[5] = flags
 		return b
 	}
+	// The arguments of frame are the kind, the flags, the status, the request ID and the body. The
+	// raw byte cases start with a 4-byte frame length.
 	for name, garbage := range map[string][]byte{
 		"an HTTP reply":               []byte("HTTP/1.1 400 Bad Request\r\n\r\n"),
 		"a frame of 4 GiB":            {0xFF, 0xFF, 0xFF, 0xFF, 0, 0},
@@ -213,6 +220,7 @@ func TestConnection_MalformedBodyFailsOnlyItsOwnCall(t *testing.T) {
 			if r.Op == wire.OpPut {
 				return false
 			}
+			// The frame is valid, but three bytes are not a valid body for any of the calls below.
 			fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 0, []byte{1, 2, 3})
 			return true
 		})
@@ -449,6 +457,7 @@ func TestConnection_CallWaitsUntilAFailedConnectionIsReplaced(t *testing.T) {
 		cn.mu.Lock()
 		cn.err = net.ErrClosed // the link's goroutine has not noticed the failure yet
 		cn.mu.Unlock()
+		// Nothing replaces the connection in this test, so the call must wait until its deadline.
 		if again, err := c.connection(ctx, cl); err == nil {
 			t.Errorf("connection() succeeded (returned the failed connection: %v), want a timeout", again == cn)
 		}

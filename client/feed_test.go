@@ -92,8 +92,9 @@ func onDisk(dir string) func(*vegadb.Config) {
 	}
 }
 
-// scriptOnAB writes to two keys, which the test passes as "a" and "b". With four partitions, the
-// keys "a", "b", "c" and "d" each belong to a different partition.
+// scriptOnAB increments its first key, attempts a SET NX on it that has no effect, and pops a
+// member from the set in its second key. The test passes "a" and "b" as the keys. With four
+// partitions, the keys "a", "b", "c" and "d" each belong to a different partition.
 const scriptOnAB = "redis.call('incr',KEYS[1]);redis.call('set',KEYS[1],0,'nx');redis.call('spop',KEYS[2])"
 
 func TestFeed_DeliversWholeTransactionsAcrossARestart(t *testing.T) {
@@ -102,6 +103,8 @@ func TestFeed_DeliversWholeTransactionsAcrossARestart(t *testing.T) {
 		node := vegadbtest.Start(t, onDisk(dir))
 		u := newFeedTester(t, "", node.Addr())
 		start := u.feed.Position()
+		// Each step holds a command and the transaction that the feed must deliver for it, in the
+		// format of expect. A nil want means that the command changes nothing and must not appear.
 		steps := []struct {
 			line string
 			want []string
@@ -112,6 +115,8 @@ func TestFeed_DeliversWholeTransactionsAcrossARestart(t *testing.T) {
 			{"move h 3", []string{"0 MOVE h 3"}},
 			{"swapdb 3 4", []string{"-1 SWAPDB 3 4"}},
 			{"sadd b x", []string{"0 SADD b x"}},
+			// The feed reports a script's effects: a goes from 1 to 2, and popping its only member
+			// deletes b.
 			{"eval " + scriptOnAB + " 2 a b", []string{"0 DEL b", "0 SET a 2"}},
 			{"flushall", []string{"-1 FLUSHALL"}},
 		}
@@ -123,6 +128,8 @@ func TestFeed_DeliversWholeTransactionsAcrossARestart(t *testing.T) {
 		end := u.feed.Position()
 		vegadbtest.Stop(t, node)
 
+		// Restart the node and replay the feed from the start. It must deliver transactions of the
+		// same sizes and end at the same position.
 		u = newFeedTester(t, start, vegadbtest.Start(t, onDisk(dir)).Addr())
 		var got, want []string
 		for _, step := range steps {
@@ -178,6 +185,8 @@ func TestFeed_DeliversAValueLargerThanOneReply(t *testing.T) {
 func TestFeed_FailsIfTheChangesAreUnavailable(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		u := newFeedTester(t, "", vegadbtest.Start(t, onDisk(t.TempDir()), func(c *vegadb.Config) { c.Partitions = 1 }).Addr())
+		// A position has the form "cluster/partition:index". Try one from another cluster, and then
+		// one beyond the end of partition 0's log.
 		cluster, _, _ := strings.Cut(u.feed.Position(), "/")
 		if _, err := u.c.Feed(t.Context(), After("00000000/0:0")); !strings.Contains(fmt.Sprint(err), "from cluster 00000000") {
 			t.Errorf("Feed() with a position from another cluster returned %v, want an error that "+
@@ -206,6 +215,8 @@ func TestFeed_ContinuesThroughASplitAndAFailover(t *testing.T) {
 		direct := newFeedTester(t, "", cluster.Addrs()...)
 		proxied := newFeedTester(t, "", inprocess.StartRouter(t, cluster.Addrs()).Addr())
 		n := 0
+		// write sets two keys atomically, and checks that both feeds deliver them as one
+		// transaction.
 		write := func() {
 			n++
 			direct.do(fmt.Sprintf("mset a %d b %d", n, n))

@@ -170,6 +170,7 @@ func (cl *call) copyReply(reply *wire.Response) {
 	reply.Status = cl.try.Status
 	reply.Version = cl.version
 	reply.Body = cl.dst
+	// Statuses from InvalidArgument upward are errors, whose body is the error message.
 	if cl.try.Status >= wire.InvalidArgument {
 		reply.Body = []byte(cl.text)
 	}

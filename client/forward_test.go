@@ -37,6 +37,7 @@ func TestForward_SendsTheRequestUnchanged(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		var reply wire.Response
+		// The partition number, 3, is arbitrary, because the server is standalone.
 		must(t, rawclient.Of(c).Forward(ctx, 3, &req, &reply))
 		if !reflect.DeepEqual(req, before) {
 			t.Errorf("Forward() modified the request to %+v, want %+v", req, before)
@@ -97,6 +98,7 @@ func TestForward_ReportsAnUnknownOutcome(t *testing.T) {
 
 func TestOffer_MatchesTheServersHandshake(t *testing.T) {
 	s := newFakeServer(t)
+	// The server's clock is an hour behind, so that it cannot be confused with the client's clock.
 	now := uint64(time.Now().Add(-time.Hour).UnixMilli())
 	s.hello = func(h wire.ClientHello) wire.ServerHello {
 		l := wire.DefaultLimits()
@@ -122,6 +124,7 @@ func TestForwardToAll_RetriesTheInventoryOfARestartedNode(t *testing.T) {
 			case node == 2 && !restarted.Swap(true): // a client notices a power failure only when it sends
 				fc.nodes[node].dropConnections()
 			default:
+				// Each node replies with its own number.
 				fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 0, []byte{byte(node)})
 			}
 			return true
@@ -133,6 +136,7 @@ func TestForwardToAll_RetriesTheInventoryOfARestartedNode(t *testing.T) {
 			t.Errorf("ForwardToAll() = %v, want %v", replies, want)
 		}
 
+		// A node that stays down is omitted from the result without causing an error.
 		fc.kill(2)
 		replies, err = rawclient.Of(c).ForwardToAll(t.Context(), &req)
 		must(t, err)

@@ -23,9 +23,13 @@ func TestJSON_MethodsRunTheirCommands(t *testing.T) {
 	var text json.RawMessage
 	s.record(j.Get(ctx, "$", &text))
 	s.record(j.Set(ctx, "$", json.RawMessage(`{"id":9007199254740993,"items":[{"n":1}]}`)))
+	// These three calls fail because the parent does not exist, the path does not start with $, and
+	// a function cannot be encoded as JSON.
 	s.record(j.Set(ctx, "$.no.such", 1))
 	s.record(j.Set(ctx, "id", 1))
 	s.record(j.Set(ctx, "$.id", func() {}))
+	// Append affects only arrays, and Increment only numbers. In each pair of calls, the second
+	// path matches no value of the right type, which is reported as not found.
 	s.record(j.Append(ctx, "$.*", map[string]int{"n": 5}))
 	s.record(j.Append(ctx, "$.id", 1))
 	s.record(j.Increment(ctx, "$..n", 2))

@@ -71,6 +71,7 @@ func routingKey(args [][]byte) []byte {
 		if !bytes.EqualFold(args[0], viewOf(name)) {
 			continue
 		}
+		// The arguments are "EVAL script numkeys key...", so the first key, if any, is at index 3.
 		if len(args) < 4 || string(args[2]) == "0" {
 			return nil
 		}

@@ -12,6 +12,9 @@ import (
 
 // This file tests the routing of scripts. A keyless script, which declares no keys, is first sent
 // to the leader of partition 0 and is then redirected to the node that owns the key it accesses.
+//
+// The two numbers passed to clusterBubble are the numbers of nodes and partitions. Partition p is
+// initially led by node p modulo the number of nodes.
 
 // evalWith runs an EVAL that declares the given number of keys and whose only other argument is
 // last. The fake cluster treats last as the key that the script accesses.
@@ -53,6 +56,7 @@ func TestEval_WithoutKeysFollowsARedirectAndKeepsTheRoutes(t *testing.T) {
 // node 2, must be flagged as a retry and must not execute the script again.
 func TestEval_WithoutKeysKeepsItsSequenceNumberInAFailover(t *testing.T) {
 	for name, fail := range map[string]func(*fakeCluster){
+		// Node 1 either closes its connections or stays connected without replying.
 		"killed": func(fc *fakeCluster) { fc.kill(1) },
 		"silent": func(*fakeCluster) {},
 	} {
@@ -76,11 +80,14 @@ func TestEval_WithoutKeysKeepsItsSequenceNumberInAFailover(t *testing.T) {
 				synctest.Wait()
 				began := time.Now()
 				fail(fc)
+				// Elect node 2 as the leader of partition 1. The client must retry there without
+				// waiting for a PING to node 1 to fail.
 				fc.lead(2, 1)
 				<-done
 				if took := time.Since(began); took >= probeAfter {
 					t.Errorf("the reply arrived %v after the election, want less than %v", took, probeAfter)
 				}
+				// Log entries have the form "node op key", and the key of a COMMAND is empty.
 				if log := fc.executed(); !slices.Equal(log, []string{"1 COMMAND "}) {
 					t.Errorf("the cluster executed %q, want one COMMAND on node 1", log)
 				}

@@ -35,6 +35,7 @@ func (c *Client) newLastRejection(ctx context.Context, cl *call, hasDeadline boo
 		r.timeout = time.Duration(cl.req.DeadlineMs) * time.Millisecond
 	}
 	r.deadline, _ = ctx.Deadline()
+	// The time of the first attempt was not recorded, so derive it from the deadline.
 	r.sentAt = r.deadline.Add(-r.timeout)
 	return r
 }

@@ -82,6 +82,7 @@ func (l List) SetAt(ctx context.Context, index int64, element string) error {
 
 // Remove removes every occurrence of element and returns the number removed.
 func (l List) Remove(ctx context.Context, element string) (int64, error) {
+	// A count of 0 makes LREM remove all occurrences.
 	return write(ctx, l.collection, asInt, "LREM", l.key, "0", element)
 }
 

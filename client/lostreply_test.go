@@ -55,11 +55,14 @@ func TestLostReply_WritesWhoseReplyIsLostHappenOnce(t *testing.T) {
 	defer c.Close()
 	ctx := t.Context()
 	loseReplyTo := func(text string) { dropper.text.Store(&text) }
+	// Each iteration adds one to both lists and to the counter. A write that was applied twice
+	// would exceed want.
 	for want := int64(1); want <= 3; want++ {
 		loseReplyTo("RPUSH")
 		if n, err := c.List("list").PushRight(ctx, "x"); n != want || err != nil {
 			t.Fatalf("PushRight() = %d, %v, want %d", n, err, want)
 		}
+		// COMMIT appears in the request that applies the transaction's writes.
 		loseReplyTo("COMMIT")
 		var length, sum *Later[int64]
 		err := c.Transact(ctx, func(tx *Txn) error {
@@ -80,6 +83,7 @@ func TestLostReply_WritesWhoseReplyIsLostHappenOnce(t *testing.T) {
 			t.Fatal("no connection was broken, so the test did not exercise a lost reply")
 		}
 	}
+	// A retried pop must remove only one of the three elements.
 	loseReplyTo("LPOP")
 	if element, err := c.List("list").PopLeft(ctx); element != "x" || err != nil {
 		t.Errorf(`PopLeft() = %q, %v, want "x"`, element, err)

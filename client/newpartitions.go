@@ -25,6 +25,8 @@ func (cl *call) coversPartition() bool {
 	switch cl.req.Op {
 	case wire.OpScan:
 		var page wire.ScanPage
+		// The low cursorBits bits are the position within a partition. If they are zero, the next
+		// page starts another partition or the scan is complete.
 		return page.Decode(cl.req.OpFlags, cl.dst) == nil && page.NextCursor&(1<<cursorBits-1) == 0
 	case wire.OpBackup:
 		var body wire.BackupBody

@@ -36,6 +36,7 @@ func TestSplit_ScansWatchesAndBackupsDiscoverASplit(t *testing.T) {
 			replyTo(fc, wire.OpScan, func(*wire.Request) []byte {
 				pages++
 				page := wire.BeginScanPage(nil)
+				// The page is empty, and its next cursor is 0, which marks the end of the scan.
 				wire.FinishScanPage(page, 0, 0, 0)
 				return page
 			})
@@ -83,6 +84,7 @@ func TestSplit_ScansWatchesAndBackupsDiscoverASplit(t *testing.T) {
 }
 
 func TestSplit_CountIncludesAPartitionThatWasJustSplitOff(t *testing.T) {
+	// Start with three nodes and one partition, which node 0 leads.
 	clusterBubble(t, 3, 1, func(t *testing.T, fc *fakeCluster, c *Client) {
 		for _, key := range fc.keysIn(0, 20) {
 			_, err := c.Put(t.Context(), key, nil)
@@ -101,6 +103,9 @@ func TestSplit_CountIncludesAPartitionThatWasJustSplitOff(t *testing.T) {
 // The earlier pages of a scan may have been served by another proxy, and only that proxy may know
 // about the split. This proxy must look for the new partition before it ends the scan.
 func TestSplit_ProxyContinuesAScanInAnUnknownPartition(t *testing.T) {
+	// Each case gives the partition to scan, and the expected number of keys and next cursor.
+	// Partition 2, the last one that the proxy knows, must continue at partition 3. Partition 3
+	// holds the moved key and ends the scan with cursor 0. Partition 4 does not exist.
 	for _, want := range []struct {
 		partition, keys int
 		next            uint64
@@ -148,6 +153,7 @@ func TestSplit_TopologyFetchedAfterLoadingIsUsedForRouting(t *testing.T) {
 			fs.out = wire.AppendErrorReply(fs.out, r.ID, wire.Loading, 0, "loading")
 			return true
 		}, nil)
+		// Open the client while every node is loading, so that it starts without a topology.
 		c := fc.open(t)
 		defer c.Close()
 		fc.setHooks(nil, nil)

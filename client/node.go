@@ -328,6 +328,8 @@ func (l *link) dial() (*conn, error) {
 		}
 		rest = early.unread
 	}
+	// If stop returns false, the callback has already started and will break the connection, even
+	// though the handshake succeeded.
 	if err == nil && !stop() {
 		err = l.dialError(wire.Unavailable, context.Cause(ctx))
 	}
@@ -359,6 +361,8 @@ func (l *link) handshake(nc net.Conn) (hello wire.ServerHello, rest []byte, err 
 	for {
 		payload, n, err := wire.ParseHello(buf)
 		if err != nil && rejectsConnections(buf) {
+			// The server sent a RESP error instead of a hello. Report its text without the leading
+			// '-'.
 			return hello, nil, l.dialError(wire.Unavailable, errors.New(string(bytes.TrimSpace(buf[1:]))))
 		}
 		if err != nil {

@@ -47,6 +47,8 @@ func TestObserver_SeesEachRequest(t *testing.T) {
 	c.Put(ctx, "k", nil)
 	c.Hash("h").Set(ctx, "f", "v")
 	c.Transact(ctx, func(tx *Txn) error { tx.Delete("k"); return nil })
+	// For example, the first line means that ann's GET of the key "none" was sent to a node, failed
+	// with ErrNotFound and, being a read, had no sequence number. Begin skips the key "unobserved".
 	want := []string{"ann GET none true true 0", "ann PUT k true false 1", "ann HSET h true false 2", "ann TRANSACT k true false 3"}
 	if !slices.Equal(observer.lines, want) {
 		t.Errorf("the observer recorded %q, want %q", observer.lines, want)
@@ -84,6 +86,8 @@ func TestGather_ReturnsResultsInOrder(t *testing.T) {
 		return c.List(fmt.Sprint(id)).PushRight(ctx, fmt.Sprint(id))
 	})
 	Must(t, err)
+	// The list "-1" does not exist. Gather must report that error and still return the other
+	// results.
 	got, err := Gather(ctx, append(ids, -1), func(ctx context.Context, id int) (string, error) { return c.List(fmt.Sprint(id)).At(ctx, 0) })
 	WantErr(t, err, ErrNotFound)
 	for i, element := range got[:len(ids)] {

@@ -22,6 +22,8 @@ func silentAddress(t *testing.T) string {
 }
 
 func TestOpen_RejectsInvalidOptions(t *testing.T) {
+	// The cases have no addresses, an address without a port, and more than maxConnections
+	// connections.
 	for _, opts := range []Options{{}, {Addresses: []string{"nohost"}}, {Addresses: []string{"h:1"}, Connections: 17}} {
 		if _, err := Open(context.Background(), opts); err == nil {
 			t.Errorf("Open(%+v) succeeded, want an error", opts)
@@ -39,6 +41,7 @@ func TestOpen_ReportsWhyItFailed(t *testing.T) {
 		return wire.ServerHello{Version: 1, Limits: wire.DefaultLimits()}
 	}
 	opts := Options{Addresses: []string{s.address()}, Username: "ann", Password: "wrong", Name: "tests"}
+	// A wrong password is reported with the server's message, and must not be quoted in the error.
 	_, err := Open(ctx, opts)
 	if e := wantErr(t, err, ErrUnauthenticated); e.Message != "wrong password" || strings.Contains(err.Error(), "wrong\"") {
 		t.Fatalf("Open() = %v, want the server's message without the password", e)
@@ -48,6 +51,8 @@ func TestOpen_ReportsWhyItFailed(t *testing.T) {
 	must(t, err)
 	must(t, c.Close())
 
+	// It is a protocol error if the server rejects the client's protocol version, or selects one
+	// that the client does not support (9).
 	s.hello = func(wire.ClientHello) wire.ServerHello { return wire.ServerHello{Status: wire.UnsupportedVersion} }
 	_, err = Open(ctx, opts)
 	wantErr(t, err, ErrProtocol)
@@ -122,6 +127,7 @@ func TestOpen_RejectsAServerFromAnotherCluster(t *testing.T) {
 		o.Timeout = 200 * time.Millisecond
 	})
 	first.stop()
+	// The only reachable server now has a different cluster ID, so the client must not use it.
 	if err := c.Ping(context.Background()); err == nil || second.requests.Load() != 0 {
 		t.Fatalf("Ping() = %v, and the other cluster received %d requests, want an error and no requests",
 			err, second.requests.Load())

@@ -185,6 +185,7 @@ const (
 )
 
 func (k optionKind) String() string {
+	// The names are in the same order as the constants, so names[i] belongs to bit i.
 	names := [...]string{"WithTTL", "WithExpireAt", "KeepTTL", "IfAbsent", "IfPresent", "IfVersion",
 		"WithConsistency", "WithMaxStaleness", "WithDurability", "WithAcks", "WithReceipt", "WithPrefix",
 		"WithKeysOnly", "WithAllTypes", "WithoutLargeValues", "WithPageSize", "WithWait", "IfNoExpiry",

@@ -182,6 +182,8 @@ func (r *reader) claim(frame []byte) (*call, error) {
 		}
 		return nil, nil
 	}
+	// A request ID holds the slot's index in its low 16 bits and the slot's generation in its high
+	// 16 bits.
 	index := id & 0xFFFF
 	if int(index) >= len(cn.slots) || !cn.slots[index].inUse || cn.slots[index].generation != uint16(id>>16) {
 		return nil, cn.unexpectedReply(frame)
@@ -250,6 +252,7 @@ func (cl *call) fill(frame []byte, r *wire.Response) error {
 		}
 	}
 	switch {
+	// Statuses from InvalidArgument upward are errors, whose body is the error message.
 	case r.Status >= wire.InvalidArgument:
 		cl.text = string(r.Body)
 	case cl.dst == nil:

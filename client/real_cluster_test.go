@@ -134,6 +134,8 @@ func checkEveryCall(t *testing.T, cluster *vegadb.DevCluster, tlsConfig *tls.Con
 			t.Fatalf("Stats() of node %d returned error %v, want statistics", i, err)
 		}
 	}
+	// The value is "key-42", which is six bytes long. The command is read-only and requests a RESP2
+	// reply.
 	reply, err := c.DoRaw(ctx, [][]byte{[]byte("STRLEN"), []byte(keys[42])}, true, 2)
 	if err != nil || string(reply) != ":6\r\n" {
 		t.Fatalf("DoRaw(STRLEN) = %q, %v, want 6", reply, err)
@@ -212,6 +214,8 @@ func checkRollingRestart(t *testing.T, cluster *vegadb.DevCluster) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
 	for i := range 3 {
+		// Let the workers complete 50 more iterations before each restart. The Ping paces the loop
+		// and fails if ctx expires.
 		before := done.Load()
 		for done.Load() < before+50 && !t.Failed() {
 			must(t, c.Ping(ctx))

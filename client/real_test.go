@@ -81,6 +81,7 @@ func TestRealServer_KeepsAcknowledgedWritesAcrossARestart(t *testing.T) {
 		})
 	}
 	for range 3 {
+		// Wait for 50 more acknowledged increments before each restart.
 		before := acknowledged.Load()
 		for acknowledged.Load() < before+50 {
 			must(t, c.Ping(context.Background()))
@@ -103,6 +104,7 @@ func TestRealServer_ChecksUsersAndPrefixes(t *testing.T) {
 	hash, err := auth.HashIterations("s3cret", 10_000)
 	must(t, err)
 	file := filepath.Join(t.TempDir(), "users.acl")
+	// Disable anonymous access, and restrict ann to keys that start with "app:".
 	users := fmt.Sprintf("user default off\nuser ann on %s #%s\n", authtest.Writer("app:"), hash)
 	must(t, os.WriteFile(file, []byte(users), 0o600))
 	node := vegadbtest.Start(t, func(cfg *vegadb.Config) {
@@ -141,6 +143,7 @@ func TestRealServer_ServesTheClientOverTLS(t *testing.T) {
 			t.Fatalf("Get() returned %d bytes, %v, want %d", len(got), err, len(value))
 		}
 	}
+	// A client that does not trust the self-signed certificate must fail to connect.
 	_, err = Open(ctx, Options{Addresses: []string{node.Addr()}, TLS: &tls.Config{}})
 	if wantErr(t, err, ErrUnavailable); !errors.As(err, new(*tls.CertificateVerificationError)) {
 		t.Fatal(err)
@@ -224,6 +227,7 @@ func TestRealServer_AppliesRetriedWritesOnce(t *testing.T) {
 			return nil, err
 		}
 		c := &breakingConn{Conn: nc}
+		// Vary the limit, so that connections break at different points within a reply.
 		c.remaining.Store(1000 + dials.Add(1)*37%500)
 		return c, nil
 	}
@@ -235,6 +239,8 @@ func TestRealServer_AppliesRetriedWritesOnce(t *testing.T) {
 		wg.Go(func() {
 			key := fmt.Sprint("counter-", w)
 			var b Batch
+			// Each iteration adds 3 to the counter: once directly and twice in a batch. The
+			// IfAbsent write would fail if it were executed twice.
 			for i := range int64(60) {
 				if n, err := c.Increment(context.Background(), key, 1); n != 3*i+1 || err != nil {
 					t.Errorf("Increment() = %d, %v, want %d", n, err, 3*i+1)
@@ -268,6 +274,7 @@ func TestBatch_RestoresValuesOfAllTypes(t *testing.T) {
 	must(t, err)
 	payload := []byte(resptest.Words(string(reply)))
 	corrupt := bytes.Clone(payload)
+	// Flip one bit, which invalidates the payload's checksum.
 	corrupt[1] ^= 1
 	var b Batch
 	b.Restore("copy", payload, WithTTL(time.Hour))

@@ -69,6 +69,8 @@ func (rc *redisConn) logIn(ctx context.Context, o *Options) error {
 	if o.Username != "" || o.Password != "" {
 		hello = append(hello, "AUTH", cmp.Or(o.Username, "default"), o.Password)
 	}
+	// A step is sent only if it is needed, and its error reply fails the login only if it is
+	// required.
 	for _, step := range []struct {
 		args             []string
 		needed, required bool

@@ -62,6 +62,8 @@ func (cl *call) batchStatus() wire.Status {
 		case wire.Busy:
 			busy++
 		}
+		// These statuses show only that this attempt did not execute the item. An earlier attempt
+		// may have executed it.
 		if cl.try.MayHaveExecuted && (item.Status.Retry() == wire.RetrySafe || item.Status == wire.PermissionDenied) {
 			return wire.UnknownOutcome
 		}

@@ -18,6 +18,7 @@ import (
 // that attempt, so the outcome must be unknown. The want field is the status that the retry policy
 // should see.
 func TestRejection_InAReplyBodyReachesTheRetryPolicy(t *testing.T) {
+	// batch encodes the reply to a write batch whose items have the given statuses.
 	batch := func(statuses ...wire.Status) string {
 		body := wire.BeginBatch(nil)
 		for _, s := range statuses {
@@ -32,18 +33,24 @@ func TestRejection_InAReplyBodyReachesTheRetryPolicy(t *testing.T) {
 		body            string
 		want            wire.Status
 	}{
+		// TRYAGAIN is caused by the server's current state, so it does not reveal what an earlier
+		// attempt did.
 		"a rejected command":          {wire.OpCommand, false, "-TRYAGAIN later\r\n", wire.OK},
 		"rejected after a lost reply": {wire.OpCommand, true, "-TRYAGAIN later\r\n", wire.UnknownOutcome},
+		// BUSYGROUP depends only on the data, so it is a valid result even for a retry.
 		"an error caused by the data": {wire.OpCommand, true, "-BUSYGROUP it exists\r\n", wire.OK},
 		"a rejected item":             {wire.OpWriteBatch, false, batch(wire.OK, wire.NoSpace), wire.OK},
 		"an item after a lost reply":  {wire.OpWriteBatch, true, batch(wire.OK, wire.NoSpace), wire.UnknownOutcome},
-		"an expired session":          {wire.OpWriteBatch, false, batch(wire.SessionExpired, wire.SessionExpired), wire.SessionExpired},
-		"expired in one partition":    {wire.OpWriteBatch, false, batch(wire.SessionExpired, wire.OK), wire.OK},
+		// A batch as a whole reports an expired session only if every item does.
+		"an expired session":       {wire.OpWriteBatch, false, batch(wire.SessionExpired, wire.SessionExpired), wire.SessionExpired},
+		"expired in one partition": {wire.OpWriteBatch, false, batch(wire.SessionExpired, wire.OK), wire.OK},
 	} {
 		db := new(Client) // a client without routes, as for a standalone server
 		cl := &call{dst: []byte(c.body), session: &session{conn: new(conn)}}
 		cl.req.Op = c.op
 		cl.try = retry.State{Outcome: retry.Replied, MayHaveExecuted: c.mayHaveExecuted}
+		// succeeded inspects the reply body in cl.dst, and stores the status that it derives in
+		// cl.try.Status.
 		if ok := db.succeeded(cl); ok != (c.want == wire.OK) || cl.try.Status != c.want {
 			t.Errorf("%s: status = %v, want %v", name, cl.try.Status, c.want)
 		} else if !ok && !errors.Is(db.failure(cl, nil), ErrUnknownOutcome) {

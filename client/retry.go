@@ -85,6 +85,9 @@ func (c *Client) pauseBeforeAttempt(ctx context.Context, cl *call, start time.Ti
 	case !again:
 		return c.failure(cl, nil)
 	case cl.exceedsReplyBudget():
+		// The partition has no space to store the write's reply (see reply_budget.go). A proxy can
+		// use AwaitCaller to delay or stop the retry, but only if the write has definitely not been
+		// executed.
 		if !cl.try.MayHaveExecuted && !rawclient.AwaitCaller(ctx) {
 			return c.failure(cl, nil)
 		}
@@ -128,6 +131,8 @@ func (c *Client) renewSession(cl *call, noSession bool) {
 	cl.noSession = noSession
 	cn := old.conn
 	cn.dropSession(old)
+	// Session IDs are derived from the server's clock, which the client reads during the handshake.
+	// Reconnect to read it again.
 	if cn.clock.NeedsResync(&old.Session, retry.DefaultAges(), time.Now()) {
 		cn.fail(errClockJumped)
 	}
@@ -156,6 +161,7 @@ func (c *Client) mayResend(cl *call, cn *conn) bool {
 		sess = &cl.session.Session
 	}
 	verdict := cl.try.Resend(cl.request(), sess, cn.deduplicates(cl.req.Op), retry.DefaultAges(), time.Now())
+	// Leave the old session, so that sending the call assigns a new sequence number.
 	if verdict == retry.Renumber {
 		cl.clearSession()
 	}

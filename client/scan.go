@@ -100,6 +100,7 @@ func (c *Client) scanPage(ctx context.Context, pos *scanPosition, opts []Option)
 			return page, err
 		}
 		pos.restarts++
+		// Clear the position within the partition, but keep the partition number.
 		pos.cursor &^= 1<<cursorBits - 1
 	}
 }

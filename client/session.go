@@ -110,6 +110,8 @@ func (w *abandonedWrite) release() {
 func (cl *call) leaveSession() {
 	w := &abandonedWrite{session: cl.session, sequence: cl.req.Sequence}
 	cl.session = nil
+	// Hold one reference during the loop, so that an early reply cannot release the write before
+	// all attempts are attached.
 	w.references.Store(1)
 	if !cl.try.Decided() {
 		for _, attempt := range cl.outstanding {
@@ -138,9 +140,9 @@ func (cl *call) usesSession() bool {
 	return (isWriteOp || isWriteCommand) && cl.req.Flags&wire.FlagSession == 0 && !cl.acksLeaderOnly()
 }
 
-// acksLeaderOnly reports whether the call is a Put that only the leader has to acknowledge. Such a
-// write can be lost in any case, so it does not need a session, and the leader can reply faster
-// without one.
+// acksLeaderOnly reports whether the call is an unconditional Put that only the leader has to
+// acknowledge. Such a write can be lost in any case, so it does not need a session, and the leader
+// can reply faster without one.
 func (cl *call) acksLeaderOnly() bool {
 	return cl.req.Flags&wire.FlagDurability != 0 && cl.req.Acks == wire.AcksLeader && cl.req.Op == wire.OpPut &&
 		cl.req.OpFlags&^(wire.WriteTTL|wire.WriteExpireAt|wire.WriteKeepTTL) == 0

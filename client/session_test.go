@@ -20,6 +20,10 @@ import (
 // a sequence number. The server stores the reply under that pair, and returns it for a retry
 // instead of executing the write again. Each write also acknowledges the earlier sequence numbers
 // whose replies the server may discard.
+//
+// clusterBubble(t, nodes, partitions, f) runs f in virtual time against a fake cluster.
+// fc.setHooks(before, after) intercepts each request. If before returns true, the request is not
+// executed. A hook loses a reply by clearing fs.out and closing the connection.
 
 // loseReplies makes the cluster execute the next n requests for op and then close the connection
 // instead of replying.
@@ -38,17 +42,22 @@ func TestSession_WriteWhoseReplyWasLostTakesEffectOnce(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx := context.Background()
 		key := fc.keyIn(1)
+		// The increment is sent four times, but must add 5 only once.
 		loseReplies(fc, wire.OpIncrement, 3)
 		if n, err := c.Increment(ctx, key, 5); n != 5 || err != nil {
 			t.Errorf("Increment() = %d, %v, want 5", n, err)
 		}
+		// If the retry were executed again, it would find the key and fail with ErrAlreadyExists.
 		loseReplies(fc, wire.OpPut, 2)
 		_, err := c.Put(ctx, "absent", nil, IfAbsent())
 		must(t, err)
+		// Likewise, a second execution would report that there was nothing to delete.
 		loseReplies(fc, wire.OpDelete, 1)
 		if deleted, err := c.Delete(ctx, "absent"); !deleted || err != nil {
 			t.Errorf("Delete() = %v, %v, want true", deleted, err)
 		}
+		// The batch increments one new key in each partition twice, so its results must be 1, 2, 1,
+		// 2, 1, 2.
 		loseReplies(fc, wire.OpWriteBatch, 2)
 		var b Batch
 		for p := range 3 {
@@ -62,6 +71,8 @@ func TestSession_WriteWhoseReplyWasLostTakesEffectOnce(t *testing.T) {
 				t.Errorf("result %d of Batch() is %+v, want the sum %d", i, results[i], want)
 			}
 		}
+		// Redis commands are retried too. The last two arguments of DoRaw mark this one as a write
+		// and select RESP2.
 		loseReplies(fc, wire.OpCommand, 1)
 		_, err = c.DoRaw(ctx, [][]byte{[]byte("APPEND"), []byte(key), []byte("x")}, false, 2)
 		must(t, err)
@@ -72,6 +83,8 @@ func TestSession_WriteWhoseReplyWasLostInAFailoverTakesEffectOnce(t *testing.T) 
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		key := fc.keyIn(1)
 		fc.setHooks(nil, func(node int, fs *fakeSession, r *wire.Request) {
+			// Node 1 executes the increment and goes down before it replies. The new leader must
+			// return the stored result.
 			if r.Op == wire.OpIncrement && node == 1 {
 				fs.out = nil
 				fc.mu.Lock()
@@ -121,6 +134,8 @@ func TestSession_LostWriteIsUnknownAtTheDeadline(t *testing.T) {
 func TestSession_RejectionAfterALostReplyLeavesTheOutcomeUnknown(t *testing.T) {
 	for _, status := range []wire.Status{wire.Busy, wire.PermissionDenied, wire.MemoryLimit, wire.SessionExpired} {
 		clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
+			// The first attempt is executed but loses its reply, and every retry is rejected with
+			// status. Reporting that rejection would wrongly suggest that the write did not happen.
 			lost := false
 			fc.setHooks(func(_ int, fs *fakeSession, r *wire.Request) bool {
 				if r.Op == wire.OpIncrement && lost {
@@ -193,6 +208,8 @@ func TestSession_ARetryWithoutReplyBudgetAcknowledgesAllEarlierWrites(t *testing
 				return false
 			}
 			attempts++
+			// The client must also stop retrying shortly before its deadline, so no attempt may
+			// arrive in the last 5% of the timeout.
 			if r.Sequence != attempts || r.Acknowledged != attempts-1 || time.Since(began) > timeout*19/20 {
 				t.Errorf("attempt %d after %v has sequence %d and acknowledges %d, want a new sequence, "+
 					"all earlier ones acknowledged, and time to spare",
@@ -313,6 +330,8 @@ func recordSessionWrites(fc *fakeCluster) func() []wire.Request {
 
 func TestSessions_AreNumberedFromOneAndCarryTheServersTime(t *testing.T) {
 	clusterBubble(t, 1, 4, func(t *testing.T, fc *fakeCluster, c *Client) {
+		// Reconnect to a server whose clock is 17 minutes ahead. Session timestamps must follow
+		// that clock rather than the client's.
 		ahead := 17 * time.Minute // offset of the server's clock
 		fc.nodes[0].hello = func(h wire.ClientHello) wire.ServerHello {
 			return wire.ServerHello{Version: 1, Limits: wire.DefaultLimits(), ClusterID: "c", NodeID: "id-0", Features: h.Features,
@@ -328,6 +347,7 @@ func TestSessions_AreNumberedFromOneAndCarryTheServersTime(t *testing.T) {
 		_, err := c.Get(context.Background(), "0")
 		must(t, err)
 		must(t, c.Flush(context.Background()))
+		// Six requests carry a session: the five puts and the flush, but not the read.
 		requests := seen()
 		for i, r := range requests {
 			if r.Sequence != uint64(i+1) || r.Acknowledged != uint64(i) || r.Session != requests[0].Session {
@@ -335,6 +355,7 @@ func TestSessions_AreNumberedFromOneAndCarryTheServersTime(t *testing.T) {
 					r, i+1)
 			}
 		}
+		// The first eight bytes of a session ID are its creation time in Unix milliseconds.
 		created := time.UnixMilli(int64(binary.BigEndian.Uint64(requests[0].Session[:])))
 		if off := time.Now().Add(ahead).Sub(created); off < -time.Second || off > time.Second || len(requests) != 6 {
 			t.Errorf("got %d requests in a session whose timestamp is off by %v, want 6 requests and at most 1s",
@@ -347,6 +368,8 @@ func TestSessions_Rotate(t *testing.T) {
 	clusterBubble(t, 1, 4, func(t *testing.T, fc *fakeCluster, c *Client) {
 		seen := recordSessionWrites(fc)
 		ids := map[wire.SessionID]int{}
+		// Write every 10 seconds for 10 minutes. A session is used for 150 seconds, so this takes
+		// four sessions.
 		for range 60 {
 			_, err := c.Put(context.Background(), "k", nil)
 			must(t, err)
@@ -362,6 +385,7 @@ func TestSessions_Rotate(t *testing.T) {
 		if len(ids) != 4 {
 			t.Errorf("the client used %d sessions in 10 minutes, want 4", len(ids))
 		}
+		// A write must still succeed after the last session has long expired.
 		time.Sleep(24 * time.Hour)
 		_, err := c.Put(context.Background(), "k", nil)
 		must(t, err)
@@ -402,6 +426,8 @@ func TestSession_StuckWriteDoesNotStopTheOthers(t *testing.T) {
 	})
 }
 
+// A write is abandoned when its caller stops waiting for it. The server may still execute it, so
+// the client must not acknowledge it, or any later write, until its reply arrives.
 func TestSession_AbandonedWriteIsAcknowledgedOnlyAfterItsReply(t *testing.T) {
 	clusterBubble(t, 1, 4, func(t *testing.T, fc *fakeCluster, c *Client) {
 		returned := make(chan struct{})
@@ -411,6 +437,7 @@ func TestSession_AbandonedWriteIsAcknowledgedOnlyAfterItsReply(t *testing.T) {
 				return false
 			}
 			id := r.ID
+			// Hold back the reply to the increment, which is write 1, until the test sends it.
 			lateReply <- func() { fs.write(wire.AppendReply(nil, id, wire.OK, 9, wire.AppendInt(nil, 1)), true) }
 			return true
 		}, nil)
@@ -436,6 +463,8 @@ func TestSession_AbandonedWriteIsAcknowledgedOnlyAfterItsReply(t *testing.T) {
 		if n := nextAck(); n != 0 {
 			t.Errorf("Acknowledged = %d while the abandoned write is still in flight, want 0", n)
 		}
+		// Deliver the late reply. Write 4 can then acknowledge the increment and the two puts that
+		// followed it.
 		reply()
 		synctest.Wait()
 		if n := nextAck(); n != 3 {
@@ -446,6 +475,8 @@ func TestSession_AbandonedWriteIsAcknowledgedOnlyAfterItsReply(t *testing.T) {
 
 func TestSession_WriteThatTimedOutIsAcknowledgedWhenItsConnectionIsGone(t *testing.T) {
 	clusterBubble(t, 2, 2, func(t *testing.T, fc *fakeCluster, c *Client) {
+		// The write times out on a hung node. It stays outstanding because its reply could still
+		// arrive.
 		fc.hang(1)
 		_, err := c.Increment(context.Background(), fc.keyIn(1), 1)
 		wantErr(t, err, ErrUnknownOutcome)
@@ -456,6 +487,7 @@ func TestSession_WriteThatTimedOutIsAcknowledgedWhenItsConnectionIsGone(t *testi
 			t.Errorf("the session is %+v, want one outstanding write and none acknowledged", s)
 		}
 		cn.mu.Unlock()
+		// Once the connection is closed, no reply can arrive, so the write is acknowledged.
 		fc.unhang(1)
 		fc.nodes[1].dropConnections()
 		synctest.Wait()
@@ -467,6 +499,8 @@ func TestSession_WriteThatTimedOutIsAcknowledgedWhenItsConnectionIsGone(t *testi
 	})
 }
 
+// The server's handshake offers no features. Without a session, a write whose reply is lost cannot
+// be retried safely, so its outcome is unknown.
 func TestSession_IsNotUsedIfTheServerDoesNotSupportIt(t *testing.T) {
 	clusterBubble(t, 1, 1, func(t *testing.T, fc *fakeCluster, c *Client) {
 		fc.nodes[0].hello = func(h wire.ClientHello) wire.ServerHello {

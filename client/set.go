@@ -39,6 +39,7 @@ func (s SetReader) Members(ctx context.Context) ([]string, error) {
 
 // Random returns up to n distinct members, chosen at random, without removing them.
 func (s SetReader) Random(ctx context.Context, n int64) ([]string, error) {
+	// A negative count would allow SRANDMEMBER to return duplicates.
 	return read(ctx, s.collection, asTexts, "SRANDMEMBER", s.key, formatInt(max(n, 0)))
 }
 

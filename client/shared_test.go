@@ -37,6 +37,8 @@ func startPuts(ctx context.Context, c *Client, n int) <-chan error {
 // of them. Canceling it must fail exactly those calls: writes that were already sent report an
 // unknown outcome, and writes that were still queued report a plain cancellation or timeout.
 func TestSharedContext_CancellationFailsOnlyItsOwnCalls(t *testing.T) {
+	// A context is treated as shared after sharedAfter consecutive calls. MaxInFlight is set to
+	// sent+1 below, so calls beyond that number are queued.
 	const sent, unsent = 2 * sharedAfter, 10
 	for _, cause := range []error{context.Canceled, context.DeadlineExceeded} {
 		bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
@@ -73,6 +75,7 @@ func TestSharedContext_CancellationFailsOnlyItsOwnCalls(t *testing.T) {
 			for range unsent {
 				wantErr(t, <-waiting, wantUnsent)
 			}
+			// The two calls with another context must still succeed once the server replies.
 			s.clearIntercept()
 			release()
 			must(t, <-others)
@@ -83,6 +86,8 @@ func TestSharedContext_CancellationFailsOnlyItsOwnCalls(t *testing.T) {
 
 func TestSharedContext_IsWatchedOnlyWhileCallsUseIt(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
+		// Run twice, to check that the connection can watch a new context after it has released the
+		// first.
 		for range 2 {
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
@@ -93,6 +98,8 @@ func TestSharedContext_IsWatchedOnlyWhileCallsUseIt(t *testing.T) {
 			if watchedContext(c) != ctx.Done() {
 				t.Error("the connection is not watching the shared context")
 			}
+			// Let the sweeper, the client's periodic timeout check, notice that the context is
+			// idle.
 			time.Sleep(2 * maxTick)
 			if watchedContext(c) != nil {
 				t.Error("the connection is still watching a context that no call uses")

@@ -136,6 +136,7 @@ func scores(members []Scored) []string {
 
 // asRank parses an integer reply. A null reply results in ErrNotFound.
 func asRank(r *reply) int64 {
+	// RESP2 encodes a missing rank as a null bulk string.
 	if len(r.rest) > 0 && r.rest[0] == '$' {
 		r.bulk()
 		r.missing()

@@ -45,7 +45,8 @@ func (c *Client) Batch(ctx context.Context, b *Batch, opts ...Option) ([]Result,
 		encoded: b.buf,
 		item:    func(dst []byte, i int) []byte { return append(dst, b.item(i)...) },
 		key:     func(i int) []byte { return wire.KeyOfItem(b.item(i)) },
-		isInt:   func(i int) bool { return wire.Op(b.item(i)[0]) == wire.OpIncrement },
+		// The first byte of an encoded item is its operation.
+		isInt: func(i int) bool { return wire.Op(b.item(i)[0]) == wire.OpIncrement },
 	}
 	return run.do(ctx)
 }
@@ -212,6 +213,8 @@ func (b *batchRun) split(r *routes, items []int, byNode bool) (parts []batchPart
 		cl := b.c.begin(b.op, "")
 		cl.partition = group
 		cl.slots = r.slots
+		// The group stands for a node. Address the call to that node, and label it with the
+		// partition of its first item.
 		if group >= len(r.parts) {
 			cl.target = r.nodes[group-len(r.parts)]
 			cl.singleAttempt = true
@@ -369,6 +372,8 @@ func (b *batchRun) decode(p *batchPart, moved []int) ([]int, error) {
 		misrouted := item.Status == wire.NotLeader || item.Status == wire.WrongEpoch
 		switch {
 		case misrouted, item.Status == wire.Unavailable && cl.singleAttempt:
+			// Only a part that mixes partitions needs regrouping. A single-partition part is
+			// retried as a whole (see commonRejection).
 			if cl.partition < 0 || cl.singleAttempt {
 				moved = append(moved, i)
 			}

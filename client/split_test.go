@@ -43,6 +43,7 @@ func TestBatch_IsSplitAndItsResultsAreInOrder(t *testing.T) {
 				b.Increment(key, int64(i))
 			}
 		}
+		// The last item, at index 100, fails on its own without failing the batch.
 		b.Delete("absent")
 		var receipt Receipt
 		results, err := c.Batch(ctx, &b, WithReceipt(&receipt))
@@ -109,6 +110,8 @@ func TestGetBatchInto_ReusesBufferWithoutStaleResults(t *testing.T) {
 			return results
 		}
 		read(keys...)
+		// Missing keys now land in result slots that held values, and must not inherit those
+		// values.
 		read("absent", keys[7])
 		read(slices.Repeat([]string{"absent"}, len(keys))...)
 		// Move two leaders, so that some keys need a second request while the results for the other
@@ -147,6 +150,7 @@ func TestBatch_ResendsOnlyItemsWhoseLeaderMoved(t *testing.T) {
 				t.Errorf("Batch() result %d = %+v, want counter value 1", i, r)
 			}
 		}
+		// Move two more leaders, so that the read batch also starts from stale routes.
 		fc.lead(0, 1)
 		time.Sleep(time.Second)
 		fc.lead(1, 3)
@@ -251,6 +255,7 @@ func TestBatch_ResultsShowWhichItemsFailed(t *testing.T) {
 
 func TestBatches_RejectInapplicableOptions(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
+		// A TTL applies only to writes, and a consistency level only to reads.
 		_, err := c.GetBatch(context.Background(), []string{"a", "b"}, WithTTL(time.Second))
 		wantErr(t, err, ErrInvalidArgument)
 		var b Batch
@@ -355,6 +360,8 @@ func TestScan_RestartsPartitionWhenItsNodeIsLost(t *testing.T) {
 						disrupt(fc, 0) // in the middle of partition 0
 					}
 				}
+				// The disruption comes during the second page of 10 keys, so a restart repeats at
+				// most 20 keys.
 				if len(want) != 0 || seen > 120+20 {
 					t.Errorf("Scan() missed %d keys and returned %d entries, want none missed and at "+
 						"most 140 entries", len(want), seen)
@@ -376,6 +383,7 @@ func TestScan_LimitsItsRestarts(t *testing.T) {
 		var lastErr error
 		entries := 0
 		for _, err := range c.Scan(ctx, WithPageSize(3)) {
+			// Each page holds three entries, so this is the end of a page.
 			if entries++; entries%3 == 0 {
 				fc.nodes[0].dropConnections()
 				synctest.Wait()

@@ -148,6 +148,8 @@ func asMessage(r *reply) (m Message) {
 // asRead parses the reply to XREAD or XREADGROUP for a single stream.
 func asRead(r *reply) []Message {
 	n, ok := r.array()
+	// The reply is an array with one [key, messages] pair, or is null or empty if there are no
+	// messages.
 	switch {
 	case !ok || n == 0:
 		r.missing()

@@ -80,6 +80,7 @@ func (s *sweeper) notify() {
 
 // spent returns how much of its timeout the call has used.
 func (s *sweeper) spent(cl *call) time.Duration {
+	// cl.expires minus timeoutTicks is the tick at which the timeout last started.
 	return time.Duration(s.now.Load()-(cl.expires-s.timeoutTicks)) * s.tick
 }
 
@@ -174,6 +175,8 @@ func (cn *conn) expire(now uint32, tick time.Duration) (busy bool) {
 		if timedOut := cl.mayExpire && int32(now-cl.expires) >= 0; timedOut {
 			return cl.ifSent(retry.TimedOutSent, retry.TimedOut)
 		}
+		// A call may move to another node only if it has not been sent, or if sending it twice is
+		// safe.
 		mayMove := silent && (cl.state == callWaiting || cl.request().Idempotent())
 		if mayMove && client.hasOtherNode(cl, cn) {
 			cl.cause = errSilent

@@ -26,11 +26,14 @@ func TestProbe_IsNotResentDuringReplyDelivery(t *testing.T) {
 	claimAll := func() []*call { return cn.endCalls(func(*call) retry.Outcome { return retry.Replied }) }
 
 	cn.sendProbe()
+	// The probe has been replied to, but its completion is not delivered yet, so the next sendProbe
+	// must do nothing.
 	claimed := claimAll()
 	cn.sendProbe()
 	if len(claimAll()) > 0 {
 		t.Fatal("the probe was resent before its previous completion was delivered")
 	}
+	// After the delivery, the call can be reused.
 	wake(claimed)
 	cn.sendProbe()
 	if len(claimAll()) != 1 {
@@ -49,6 +52,8 @@ func TestSweeper_DistantDeadlineDoesNotWrapAround(t *testing.T) {
 	defer cancel()
 	cl := &call{raw: true}
 	c.attemptContext(ctx, cl)
+	// Tick counts are 32 bits wide and compared by their signed difference, which is negative after
+	// a wraparound.
 	if left := int32(cl.expires - c.sweeper.now.Load()); left <= 0 {
 		t.Errorf("the call expires in %d ticks, want a time in the future", left)
 	}

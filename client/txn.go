@@ -141,6 +141,8 @@ func (tx *Txn) commit(ctx context.Context) (committed bool, err error) {
 		cl.body = wire.AppendSized(cl.body, version)
 	}
 	cl.body = append(cl.body, tx.commands...)
+	// The argument count covers "VEGA COMMIT numkeys", a key and a version for each key, and the
+	// queued commands.
 	wire.FinishCommand(cl.body, 0, 3+2*len(tx.keys)+tx.args)
 	cl.value = cl.body
 	tx.c.routeByKeys(cl, keys)
@@ -148,6 +150,8 @@ func (tx *Txn) commit(ctx context.Context) (committed bool, err error) {
 		return false, err
 	}
 	r := reply{rest: cl.dst}
+	// As with EXEC, the reply is an array of the commands' replies, or a null array after a
+	// conflict.
 	_, committed = r.array()
 	for i := 0; committed && i < len(tx.results) && r.err == nil; i++ {
 		tx.results[i](&r)

@@ -36,6 +36,7 @@ func TestTransaction_ReadsAndWritesAllTypes(t *testing.T) {
 	t.Parallel()
 	eachTopology(t, func(t *testing.T, c *Client) {
 		ctx := t.Context()
+		// The hash tag {a} keeps all the keys in one partition.
 		s := new(transcript)
 		s.record(c.Hash("{a}h").Set(ctx, "tea", "2"))
 		_, err := c.List("{a}l").PushRight(ctx, "first")
@@ -46,6 +47,7 @@ func TestTransaction_ReadsAndWritesAllTypes(t *testing.T) {
 			s.record(tx.Hash("{a}h").Get(ctx, "tea"))
 			s.record(tx.Get(ctx, "{a}s"))
 			remaining = tx.Hash("{a}h").Increment("tea", -1)
+			// Asking for a write's result before the commit is an error.
 			_, err := remaining.Result()
 			s.record(err != nil)
 			popped = tx.List("{a}l").PopLeft()
@@ -60,6 +62,7 @@ func TestTransaction_ReadsAndWritesAllTypes(t *testing.T) {
 			s.record(err)
 			return nil
 		}))
+		// After the commit, the results are available and the writes are visible.
 		s.record(remaining.Result())
 		s.record(popped.Result())
 		s.record(poppedEmpty.Result())
@@ -68,6 +71,8 @@ func TestTransaction_ReadsAndWritesAllTypes(t *testing.T) {
 		s.record(c.Stream("{a}st").Len(ctx))
 		ttl, err := c.TTL(ctx, "{a}s")
 		s.record(ttl > time.Minute, err)
+		// There is one entry for each s.record call above, in order. "2<nil>" is the string "2"
+		// with a nil error, and "1 <nil>" is the number 1 with a nil error.
 		s.want(t, "<nil>", "2<nil>", "vegadb: not found", "true", "vegadb: invalid argument", "1 <nil>", "first<nil>", "vegadb: not found", "map[tea:1] <nil>", "[{y 2} {x 6}] <nil>", "1 <nil>", "true <nil>")
 	})
 }
@@ -89,6 +94,7 @@ func TestTransaction_IsAllOrNothing(t *testing.T) {
 				tx.Require("{a}text", version+1)
 				return nil
 			},
+			// IfAbsent is not accepted in a transaction, which states its conditions with Require.
 			ErrInvalidArgument: func(tx *Txn) error { tx.Put("{a}text", nil, IfAbsent()); return nil },
 		} {
 			err := c.Transact(ctx, func(tx *Txn) error {
@@ -106,10 +112,13 @@ func TestTransaction_IsAllOrNothing(t *testing.T) {
 		WantErr(t, err, ErrNotFound)
 		Must(t, c.Transact(ctx, func(tx *Txn) error {
 			tx.Require("{a}text", version)
+			// Version 0 requires that the key does not exist. Both conditions hold, so this
+			// transaction commits.
 			tx.Require("{a}new", 0)
 			tx.Put("{a}new", []byte("1"))
 			return nil
 		}))
+		// An empty transaction succeeds.
 		Must(t, c.Transact(ctx, func(tx *Txn) error { return nil }))
 		// A failed condition is reported whether or not the transaction has already read the key.
 		for _, readFirst := range []bool{true, false} {

@@ -119,6 +119,7 @@ func (o *Options) setUser(info string) error {
 // port.
 func (o *Options) setAddresses(list, defaultPort string) error {
 	for i, address := range strings.Split(list, ",") {
+		// An IPv6 address without a port, such as "[::1]", contains colons but ends with a bracket.
 		if !strings.Contains(address, ":") || strings.HasSuffix(address, "]") {
 			address = net.JoinHostPort(strings.Trim(address, "[]"), defaultPort)
 		}

@@ -51,19 +51,23 @@ func TestParseURL_AcceptsRedisURLs(t *testing.T) {
 func TestParseURL_ErrorsAreSpecificAndOmitThePassword(t *testing.T) {
 	const secret = "s3cr3t"
 	for url, want := range map[string]string{
-		"rediss://ann:s3cr3t@db?tls=false":                 "contradicts",
-		"http://ann:s3cr3t@db":                             "vega://",
-		"vega://":                                          "address 1",
-		"vega://ann:s3cr3t":                                "address 1",
-		"vega://ann:s3cr3t@":                               "address 1",
-		"vega://ann:s3cr3t@db:port":                        "address 1",
-		"vega://ann:s3cr3t@db,:1":                          "address 2",
-		"vega://ann:x/s3cr3t@db":                           "%2F",
-		"vega://ann:x?s3cr3t=1@db":                         "%2F",
-		"vega://ann:x#s3cr3t@db":                           "%2F",
-		"vega://ann:s3cr3t%zz@db":                          "%25",
-		"vega://ann:s3cr3t@db/16":                          "database",
-		"vega://ann:s3cr3t@db?pool_size=3":                 `no parameter "pool_size"`,
+		"rediss://ann:s3cr3t@db?tls=false": "contradicts",
+		"http://ann:s3cr3t@db":             "vega://",
+		"vega://":                          "address 1",
+		// Without an @, the password is in the position of a port, and must still not be quoted.
+		"vega://ann:s3cr3t":         "address 1",
+		"vega://ann:s3cr3t@":        "address 1",
+		"vega://ann:s3cr3t@db:port": "address 1",
+		"vega://ann:s3cr3t@db,:1":   "address 2",
+		// An unescaped /, ?, # or % in a password must produce advice on how to escape it.
+		"vega://ann:x/s3cr3t@db":   "%2F",
+		"vega://ann:x?s3cr3t=1@db": "%2F",
+		"vega://ann:x#s3cr3t@db":   "%2F",
+		"vega://ann:s3cr3t%zz@db":  "%25",
+		// Databases are numbered from 0 to 15.
+		"vega://ann:s3cr3t@db/16":          "database",
+		"vega://ann:s3cr3t@db?pool_size=3": `no parameter "pool_size"`,
+		// A duration needs a unit.
 		"vega://ann:s3cr3t@db?timeout=5":                   "timeout",
 		"vega://ann:s3cr3t@db?zone=a&zone=b":               "twice",
 		"vega://ann:s3cr3t@db?tls=maybe":                   "tls",

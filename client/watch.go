@@ -149,6 +149,7 @@ func (c *Client) watch(ctx context.Context, w *Watcher, opts []Option) (*Watcher
 		w.parts[i].number = i
 	}
 	if !w.prefix {
+		// For a single key, keep only the partition that owns it.
 		w.parts = w.parts[t.partitionOf([]byte(w.key)):][:1]
 	}
 	if after != "" {
@@ -175,6 +176,8 @@ func (w *Watcher) begin(ctx context.Context, p *watchedPartition) error {
 	if err := w.request(ctx, *p, wire.WatchBegin, 0, &reply); err != nil {
 		return err
 	}
+	// The Version field holds a log index in the reply to WatchBegin, and the timeline in the reply
+	// to any other WATCH request.
 	p.pos = wire.WatchPosition{Index: reply.Version + 1}
 	if w.request(ctx, *p, 0, 0, &reply) == nil { // a persistent error will resurface in Changes
 		p.timeline = changelog.Timeline(reply.Version)
@@ -301,6 +304,7 @@ func (w *Watcher) yieldPage(page *watchPage, yield func(Change, error) bool) boo
 		}
 		pos := wire.WatchPosition{Index: c.At.Index, Seen: c.At.Seen + 1}
 		if c.Type == wire.ChangeSplit {
+			// In a split record, Previous holds the number of the new partition.
 			w.addPartition(int(c.Previous), c.At.Index)
 			w.advance(page, pos)
 			continue

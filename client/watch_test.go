@@ -58,6 +58,8 @@ func TestWatcher_SeesEveryChangeOnce(t *testing.T) {
 	must(t, err)
 	w, err := c.Watch(ctx, "k")
 	must(t, err)
+	// Modify, delete and recreate the key, and let it expire. The write to "other" must not be
+	// reported.
 	version, err := c.Put(ctx, "k", []byte("1"))
 	must(t, err)
 	_, err = c.Put(ctx, "other", nil)
@@ -69,15 +71,19 @@ func TestWatcher_SeesEveryChangeOnce(t *testing.T) {
 	_, err = c.Put(ctx, "k", []byte("3"), WithTTL(20*time.Millisecond))
 	must(t, err)
 	expectChanges(t, w, "modified k 1 was before")
+	// A position has the form version@timeline, and identifies the last change that was read.
 	if w.Position() != fmt.Sprint(version, "@00000001") {
 		t.Errorf("Position() = %s, want the position of version %d", w.Position(), version)
 	}
 	expectChanges(t, w, "modified k 2 was 1", "deleted k  was 2")
+	// A new watch that resumes from that position must continue with the next change.
 	w, err = c.Watch(ctx, "k", After(w.Position()))
 	must(t, err)
 	expectChanges(t, w, "created k 3", "expired k  was 3")
+	// A flush is reported as one change with no key or value.
 	must(t, c.Flush(ctx))
 	expectChanges(t, w, "cleared  ")
+	// This key was not being watched at version 3, so its changes since then are not available.
 	w, err = c.Watch(ctx, "never watched", After("3"))
 	must(t, err)
 	for _, err := range w.Changes(ctx) {
@@ -98,7 +104,8 @@ func TestWatcher_PrefixWatchCoversAllPartitions(t *testing.T) {
 		for name, test := range map[string]struct {
 			cluster   *vegadb.DevCluster
 			addresses []string
-			stops     int
+			// stops is the index of the node that is stopped halfway through.
+			stops int
 		}{
 			"nodes":  {cluster, cluster.Addrs(), 0},
 			"router": {proxied, []string{inprocess.StartRouter(t, proxied.Addrs()).Addr()}, 1},
@@ -123,6 +130,8 @@ func TestWatcher_PrefixWatchCoversAllPartitions(t *testing.T) {
 				n := 0
 				for change, err := range w.Changes(t.Context()) {
 					must(t, err)
+					// Each change must start from the value of the one before it. A lost, repeated
+					// or reordered change breaks this chain.
 					if string(change.Previous.Value) != last[change.Key] {
 						t.Errorf("key %s changed to %s with previous value %q, want previous value %q",
 							change.Key, change.Value, change.Previous.Value, last[change.Key])

@@ -104,6 +104,7 @@ func (t *narrator) onExchange(n *nodeView, e *world.Exchange) {
 	arrow := t.arrow(n.number, e.Message, "raft")
 	if e.Answer != nil {
 		label := t.replyLabel(e)
+		// The last argument marks an arrow as minor, which hides it by default.
 		t.send(arrow, label, label == "")
 		return
 	}
@@ -128,6 +129,8 @@ func (t *narrator) narrateRequest(coordinator *nodeView, request txn.Message) {
 		}
 	case *txn.Finish:
 		if m.Commit && !isRecovery(m) && t.firstTime("commit", m.ID) {
+			// The first argument of markAt and stepAt is an offset in microseconds. A negative
+			// offset places the decision before the FINISH that announces it.
 			t.markAt(-.3, coordinator.number, "voted", "committed", false)
 			t.stepAt(-.3, "good", code,
 				"Both partitions have voted yes, so the transfer is **committed**. Node %d sends **FINISH** to both.",
@@ -156,6 +159,8 @@ func (t *narrator) replyLabel(e *world.Exchange) string {
 	case *txn.Prepare:
 		return choose(e.Answer.Verdict == txn.Yes, "yes", "no")
 	case *txn.Fence:
+		// The reply to FENCE names the transaction that is still prepared (Pending), and lists
+		// those that the partition has applied (Shared).
 		if !e.Answer.Pending.IsZero() {
 			return transferPrepared
 		}

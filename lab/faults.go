@@ -41,6 +41,7 @@ var faultTexts = map[string]faultText{
 // hasFault reports whether any of the given faults currently affects the node.
 func (t *narrator) hasFault(node int, faults ...string) bool {
 	return slices.ContainsFunc(t.story.Spans, func(s *Span) bool {
+		// A span whose To is 0 has not ended yet.
 		return s.Place == node && s.To == 0 && slices.Contains(faults, s.What)
 	})
 }
@@ -62,6 +63,7 @@ func (t *narrator) onFault(n *nodeView, e world.Fault) {
 		if text.ends != "" && n.role != "down" {
 			t.step("", "", "%s", fill(text.ends))
 		}
+	// An operator command has no duration, so it gets a sentence but no span.
 	case text.label == "":
 		t.step("", "", "%s", fill(text.starts))
 	default:

@@ -48,6 +48,8 @@ func TestStory_FaultChangesNothingBeforeIt(t *testing.T) {
 	}
 }
 
+// Ana increments a counter, and the reply is lost. Her app retries with the same sequence number,
+// so the increment is applied only once and she reads 1.
 func TestStory_DescribesALostReply(t *testing.T) {
 	s := simulator.Run(t, lostReplyOrder())
 	var text strings.Builder
@@ -68,6 +70,8 @@ func TestStory_DescribesALostReply(t *testing.T) {
 // A follower often sends the same acknowledgment twice. The story must not confuse the two arrows,
 // or the commit would be drawn before the acknowledgment that caused it.
 func TestStory_CommitIsDrawnAfterItsAcknowledgement(t *testing.T) {
+	// Try several seeds, because the duplicate depends on timing. An acknowledgment is drawn as an
+	// arrow labeled "saved".
 	for o := lostReplyOrder(); o.Seed < 17; o.Seed++ {
 		s := simulator.Run(t, o)
 		commit := s.Marks[slices.IndexFunc(s.Marks, func(m lab.Mark) bool { return m.Kind == "commit" })]
@@ -86,10 +90,12 @@ func TestStory_FollowsOneKey(t *testing.T) {
 	o.Key = "weather"
 	o.Only = true
 	one := simulator.Run(t, o)
+	// Equal hashes mean that the runs were identical. Keys still lists both keys.
 	if all.Hash != one.Hash || !slices.Equal(one.Keys, []string{"likes", "weather"}) {
 		t.Errorf("got hashes %s and %s, and keys %v; want equal hashes and keys [likes weather]",
 			all.Hash, one.Hash, one.Keys)
 	}
+	// The filtered story must mention neither "likes" nor its log entry, "+1".
 	text := func(s *lab.Story) string { return fmt.Sprintf("%+v %+v %+v", s.Steps, s.Marks, s.States) }
 	if !strings.Contains(text(all), "likes") || strings.Contains(text(one), "likes") || strings.Contains(text(one), "+1") || !strings.Contains(text(one), "weather = rain") {
 		t.Errorf(`want "likes" only in the full story, and "weather = rain" in the filtered one; `+
@@ -100,6 +106,8 @@ func TestStory_FollowsOneKey(t *testing.T) {
 // A value counts as stale only if an acknowledged write has replaced it.
 func TestStory_ValueAfterADeleteOrAnUnknownWriteIsNotOld(t *testing.T) {
 	o := lostReplyOrder()
+	// Start losing replies at 100 ms, and disable retries. The put at 120 ms then takes effect, but
+	// its outcome is unknown to the client.
 	o.Scenario.NoRetry, o.Scenario.Faults[0].AtMs = true, 100
 	o.Scenario.Clients = [][]world.Step{{
 		{AtMs: 20, Do: "put", Key: "likes", Value: "1"}, {AtMs: 40, Do: "delete", Key: "likes"},
@@ -126,6 +134,7 @@ func TestStory_EveryNodeShowsTheValueAfterEachFault(t *testing.T) {
 			o.Nodes, o.Scenario.EndMs, o.Scenario.Faults[0].What = nodes, 4000, what
 			s := simulator.Run(t, o)
 			values := make([]string, nodes)
+			// States are in time order, so this keeps each node's final value.
 			for _, st := range s.States {
 				values[st.Node-1] = st.Value
 			}

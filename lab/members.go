@@ -20,6 +20,8 @@ func (t *narrator) onMembers(m world.Members) {
 	for i := 1; i <= t.story.Nodes; i++ {
 		switch isVoter, wasVoter := slices.Contains(m.Voters, i), slices.Contains(old.Voters, i); {
 		case isVoter && !wasVoter:
+			// "leads" and "odd" select the style of the mark in the diagram. They do not imply
+			// leadership.
 			t.markAt(0, i, "leads", "has a vote", false)
 		case wasVoter && !isVoter:
 			t.markAt(0, i, "odd", "no vote", false)
@@ -37,6 +39,8 @@ func (t *narrator) onMembers(m world.Members) {
 	// The voters changed without a joint configuration, which is unsafe.
 	case before != voters:
 		t.step("bad", code, "In a single step, the voters change from %[2]s to **%[1]s**.", voters, before)
+		// Save an explanation, which the verdict shows if the simulator reports this change as an
+		// error.
 		t.unsafeVoterChange = fmt.Sprintf("a majority of the new voters (%s) and a majority of the old voters (%s) "+
 			"need not have a node in common",
 			voters, before)

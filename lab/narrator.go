@@ -74,6 +74,7 @@ func newNarrator(o *Order, r *world.Result) *narrator {
 		}
 	}
 	t.scanEvents(r.Events)
+	// Looking up the last person also creates all the people before it.
 	t.person(firstPerson + r.Config.Clients - 1)
 	t.now = t.ms(0)
 	for i := range t.story.Nodes {
@@ -93,6 +94,8 @@ func (t *narrator) scanEvents(events []world.Event) {
 		}
 		switch what := e.What.(type) {
 		case world.Phase:
+			// These phases begin once the cluster is set up: "scenario" in a scripted run, and
+			// "safety" in a run with random faults.
 			if what == "scenario" || what == "safety" {
 				t.began = e.At
 			}

@@ -114,6 +114,7 @@ func (t *narrator) onSingleNode(n *nodeView) {
 // valueAt returns the value of Order.Key on node n. This includes changes that the node did not
 // apply itself because it received them in a snapshot.
 func (t *narrator) valueAt(n *nodeView) string {
+	// Find the newest change that the node's applied index covers, if it is newer than n.change.
 	for _, c := range slices.Backward(t.changes) {
 		if c.Index <= n.change.Index {
 			break
@@ -130,6 +131,8 @@ func (t *narrator) valueAt(n *nodeView) string {
 // every new leader appends: an empty entry and its timeline entry.
 func (t *narrator) dropLostChanges(leader *world.Replica) {
 	if t.story.Nodes > 1 {
+		// The leader's own two entries are at Last-1 and Last, so a recorded change at Last-1 or
+		// later was lost.
 		t.changes = slices.DeleteFunc(t.changes, func(c world.Applied) bool { return c.Index+1 >= leader.Last })
 	}
 }
@@ -161,6 +164,8 @@ func (t *narrator) onReplica(n *nodeView, now world.Replica) {
 		if n.countWrites(was.Synced, now.Synced) > 0 {
 			t.markAt(-.4, n.number, "disk", "on disk", false)
 		}
+		// Narrate a commit only if it includes a client's write that this leader appended itself,
+		// rather than inherited from an earlier leader.
 		if now.Leads && was.Leads && t.story.Nodes > 1 && n.countWrites(max(was.Commit, n.inheritedIndex), now.Commit) > 0 {
 			t.narrateCommit(n)
 		}
@@ -216,6 +221,7 @@ func (t *narrator) addState(n *nodeView) {
 	if t.now < t.story.FromMs { // s replaces the node's initial state
 		states = slices.DeleteFunc(states, func(other State) bool { return other.Node == n.number })
 	}
+	// Replace the node's previous state if it has the same time, since it would never be visible.
 	if last := len(states) - 1; last >= 0 && states[last].Node == n.number && states[last].At == s.At {
 		states = states[:last]
 	}

@@ -124,6 +124,7 @@ func (o *Order) check() error {
 func (o *Order) configFromFlags() (c world.Config, err error) {
 	fs := flag.NewFlagSet("", flag.ContinueOnError)
 	fs.SetOutput(io.Discard)
+	// Register the simulator's own flags, so that Parse fills in c.
 	c.Bind(fs)
 	fs.Uint64Var(&c.Seed, "seed", 0, "")
 	if err := fs.Parse(strings.Fields(o.Flags)); err != nil {
@@ -134,6 +135,7 @@ func (o *Order) configFromFlags() (c world.Config, err error) {
 		return c, fmt.Errorf("the flags exceed the limits of %d nodes, %d partitions, clients or keys, and %d ms: %s",
 			maxNodes, maxFlagsCount, maxFlagsMs, o.Flags)
 	}
+	// Record the run's events, from which the story is built.
 	c.Observe = true
 	return c, c.Check()
 }

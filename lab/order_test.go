@@ -13,6 +13,8 @@ import (
 func lostReplyOrder() *lab.Order {
 	return &lab.Order{Seed: 7, Nodes: 3, People: []string{"Ana"}, Key: "likes", Scenario: &world.Scenario{
 		EndMs: 1300, Clients: [][]world.Step{{{AtMs: 20, Do: "incr", Key: "likes"}, {AtMs: 1200, Do: "get", Key: "likes"}}},
+		// The leader's replies are lost from 10 to 260 ms, which covers the increment at 20 ms but
+		// not the read at 1200 ms.
 		Faults: []world.ScheduledFault{{AtMs: 10, ForMs: 250, What: "replies", Node: "leader"}},
 	}}
 }
@@ -20,6 +22,7 @@ func lostReplyOrder() *lab.Order {
 // If the simulator cannot inject a requested bit flip, Run must return an error instead of a story
 // that blames VegaDB.
 func TestOrder_MissedFlipIsAnErrorNotAViolation(t *testing.T) {
+	// This fake simulator reports only that it could not flip the bit.
 	missed := func(world.Config) *world.Result {
 		return &world.Result{Broken: []string{"1.5s: node 2: " + world.NoFlip + "the text is not in the log"}}
 	}

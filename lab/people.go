@@ -91,6 +91,7 @@ func (t *narrator) onCall(p *person, op world.Call) {
 	if op.Key != "" && !slices.Contains(t.story.Keys, op.Key) {
 		t.story.Keys = append(t.story.Keys, op.Key)
 	}
+	// The person has finished a repeating step, so it no longer suppresses routine messages.
 	if before.Times > 1 && !p.hidden && !continues(&before, &p.step) {
 		t.repeating--
 	}
@@ -146,6 +147,8 @@ func (t *narrator) onRequest(p *person, r *world.Request) {
 	if !p.waiting || r.Key != p.step.Key {
 		return
 	}
+	// Only writes have a sequence number. Assign each one a short display number, such as #1, which
+	// its retries share.
 	if r.Write.Sequence != 0 && p.step.Times <= 1 && t.requestNumbers[r.Write] == 0 {
 		t.requestNumbers[r.Write] = len(t.requestNumbers) + 1
 	}
@@ -158,6 +161,8 @@ func (t *narrator) onRequest(p *person, r *world.Request) {
 	if r.Write.Sequence != 0 {
 		t.texts[r.Write] = entryText(r) + numberSuffix(number)
 	}
+	// While operations repeat, all arrows are minor except for an operation's first retry. p.tries
+	// does not include this attempt yet.
 	t.send(a, strings.TrimSpace(p.expand(p.verb.Message)+numberSuffix(number)), t.repeating > 0 && p.tries != 1)
 	if t.repeating == 0 {
 		t.narrateAttempt(p, a, number)
@@ -224,6 +229,7 @@ func (t *narrator) onResponse(n *nodeView, r *world.Response) {
 	a := t.arrow(n.number, r.Message, "client")
 	text := t.responseText(r)
 	rejected := text == notMe
+	// While operations repeat, show only the reply to the first retry, which is attempt 2.
 	t.send(a, text, t.repeating > 0 && p.tries != 2)
 	if rejected && !a.Lost && t.repeating == 0 {
 		t.stepOnce(p, a, "partition.RaftState.Begin",
@@ -310,6 +316,7 @@ func (t *narrator) onReturn(p *person, e world.Return) {
 		t.stepAt(1, "", "", "%s %d requests have succeeded. The longest that %s had to wait for a reply was **%s**.",
 			done, p.step.Times, p.name, seconds(p.maxWaitMs))
 	}
+	// While operations repeat, narrate only the unusually slow ones.
 	if t.repeating == 0 || a.Ms > 300 {
 		t.narrateOutcome(p, a)
 	}

@@ -135,6 +135,7 @@ func points(nodes int) (all []Point) {
 	for n := 1; n <= nodes; n++ {
 		for i := 1; i <= pointsPerNode; i++ {
 			hash := sha256.Sum256(fmt.Appendf(nil, "node %d point %d", n, i))
+			// Scale 16 bits of the hash to a position. If it is taken, use the next free one.
 			place := int(binary.BigEndian.Uint16(hash[:])) * ringPositions >> 16
 			for taken[place] {
 				place = (place + 1) % ringPositions
@@ -176,6 +177,7 @@ func placeBalanced(partitions, nodes int, previous []int) (out []int) {
 		current = append(current, []ring.NodeID{id(n)})
 	}
 	for _, set := range ring.Place(members, partitions, 1, current) {
+		// set[0] is the partition's only replica. Invert id to get its node index.
 		out = append(out, int(set[0][0])-1)
 	}
 	return out

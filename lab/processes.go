@@ -59,9 +59,11 @@ func (t *narrator) onHalted(n *nodeView) {
 // shortError shortens an error message to its first sentence, dropping the leading context and any
 // advice that follows.
 func shortError(err string) string {
+	// Also cut at a backquote, which would end the Markdown code span that displays the error.
 	for _, end := range []string{"\n", ". ", ": was ", "`"} {
 		err, _, _ = strings.Cut(err, end)
 	}
+	// Keep only the three innermost parts of a wrapped error.
 	parts := strings.Split(err, ": ")
 	return strings.Join(parts[max(0, len(parts)-3):], ": ")
 }
@@ -73,6 +75,7 @@ func (t *narrator) onSnapshot(n *nodeView, index uint64) {
 	}
 	t.markAt(0, n.number, "snap", "snapshot", false)
 	switch {
+	// Only a node's first snapshot gets a sentence, and only in a full story.
 	case t.order.Brief || n.snapshot > 0:
 	case t.explainedSnapshots:
 		t.step("", "node.truncator.Round",

@@ -20,6 +20,8 @@ func (t *narrator) onFrame(n *nodeView, f *world.Frame) {
 	text := ""
 	minor := true
 	relevant := false
+	// Label the arrow with the frame's last important message or, if there is none, its first
+	// labeled message.
 	_ = raftgroup.DecodeMessages(f.Data, func(m *raftgroup.Message) {
 		relevant = relevant || t.concerns(a, m)
 		label, important := t.describe(a, m)
@@ -43,6 +45,9 @@ func (t *narrator) onFrame(n *nodeView, f *world.Frame) {
 // in this group.
 func (t *narrator) concerns(a *Arrow, m *raftgroup.Message) bool {
 	switch {
+	// Round is set only for ReadIndex messages, with which a leader confirms its leadership before
+	// a read. Such a request is relevant if a person is waiting for that read, and a response if it
+	// answers that request.
 	case m.Round == nil:
 		return m.Group == t.group
 	case m.Round.IsResponse:
@@ -98,6 +103,8 @@ func (t *narrator) describe(a *Arrow, m *raftgroup.Message) (text string, import
 	case raftpb.MsgPreVoteResp, raftpb.MsgVoteResp:
 		return choose(r.GetReject(), "no", "yes"), true
 	case raftpb.MsgTimeoutNow:
+		// MsgTimeoutNow tells a follower to start an election for the next term. Recording that
+		// term keeps a resent message, and the role changes that follow, from being narrated again.
 		if from.transferOutTerm <= r.GetTerm() {
 			t.step("", "reconfig.Mover.Drive", "%s **transfers** leadership to %s.",
 				from, nodeName(a.To))
@@ -170,6 +177,7 @@ func (t *narrator) narrateRole(n *nodeView, now *world.Replica) {
 			t.step("good", "raftgroup.Host",
 				"%s has the votes of a majority. It becomes the **leader** for term %d.", n, now.Term)
 		}
+	// The node stepped down because of its own transfer, which has already been narrated.
 	case n.transferOutTerm == now.Term:
 	case now.Term > n.state.Term:
 		t.step("odd", "raft Step", "%s sees a newer term, %d, and steps down.", n, now.Term)

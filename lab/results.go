@@ -14,6 +14,7 @@ import (
 // result returns the text that the story shows for a successful operation's outcome.
 func (t *narrator) result(op history.Op) string {
 	switch {
+	// For a compare-and-put, Found reports whether the comparison succeeded.
 	case op.Kind == history.CompareAndPut && !op.Found:
 		return "refused"
 	case op.Kind == history.Get && op.Found, op.Kind == history.Do:

@@ -21,6 +21,8 @@ const (
 func (s *Story) Sketch() Sketch {
 	sketch := Sketch{Lines: [][5]any{}}
 	lanes := len(s.People) + s.Nodes
+	// x maps a place (a node number, or firstPerson and up for people) to a coordinate. People are
+	// drawn to the left of the nodes.
 	x := func(place int) int {
 		lane := place - 1 + len(s.People)
 		if place >= firstPerson {
@@ -32,6 +34,7 @@ func (s *Story) Sketch() Sketch {
 		sketch.Lanes = append(sketch.Lanes, (2*i+1)*50/lanes)
 	}
 	times := s.firstTimes()
+	// y maps a time to its row, leaving margins of 2 units at the top and 4 at the bottom.
 	y := func(t float64) int {
 		i, _ := slices.BinarySearch(times, t)
 		return 2 + i*(sketchHeight-6)/max(len(times), 1)
@@ -56,6 +59,7 @@ func (s *Story) Sketch() Sketch {
 			kind = "lost"
 			to = (x(a.From) + to) / 2 // the arrow ends halfway
 		}
+		// Omit the arrows that are sent after the last row, which y maps to the bottom margin.
 		if at := y(a.SentAt); !a.Minor && at < sketchHeight-4 {
 			sketch.Lines = append(sketch.Lines, [5]any{kind, x(a.From), at, to, at + 3})
 		}

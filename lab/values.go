@@ -39,6 +39,8 @@ func (t *narrator) checkOutcome(p *person, op history.Op, a *Answer) {
 	case op.Kind == history.Do && t.accounts != nil: // the operation spans several keys
 	case !p.writes():
 		// A value is stale if it had already been replaced when the read began.
+		// acknowledged[p.ackedAtStart-1] was the current value at that time, so the read may return
+		// it or any later value.
 		a.Old = slices.Contains(v.acknowledged, a.Value) && !slices.Contains(v.acknowledged[p.ackedAtStart-1:], a.Value)
 		a.Foreign = op.Found && !v.computed && !slices.Contains(v.sent, a.Value)
 	case a.Value == "refused", a.Do == "lock": // a lock expires without a write

@@ -27,6 +27,7 @@ func (t *narrator) judge(r *world.Result) Verdict {
 	for _, b := range r.Broken {
 		line, _, _ := strings.Cut(b, "\n")
 		_, line, _ = strings.Cut(line, ": ") // strip the timestamp
+		// "in common" identifies the simulator's error for two majorities that need not overlap.
 		if t.order.Flags == "" && t.unsafeVoterChange != "" && strings.Contains(line, "in common") {
 			// Use a description that does not require knowing the simulator's notation.
 			line = t.unsafeVoterChange
@@ -87,6 +88,7 @@ var measures = map[string]func(t *narrator) string{
 	},
 }
 
+// seconds formats a duration that is given in milliseconds, as in "40 ms" or "1.2 s".
 func seconds(ms float64) string {
 	if ms < 100 {
 		return fmt.Sprintf("%.0f ms", ms)

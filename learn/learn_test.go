@@ -81,6 +81,7 @@ func TestCourse_HasAtMost1500LinesInEachPart(t *testing.T) {
 		partOne = append(partOne, goFiles(t, step)...)
 	}
 	for _, s := range syllabus.Steps {
+		// Steps in part two have no Function, because the student writes a whole file.
 		if s.Function == "" {
 			partTwo = append(partTwo, filepath.Join(s.Folder, s.File))
 		}
@@ -107,6 +108,8 @@ func TestSteps_BuildOnEarlierOnesAndAtFirstOnlyOnTheStandardLibrary(t *testing.T
 				imported := strings.Trim(spec.Path.Value, `"`)
 				host, _, _ := strings.Cut(imported, "/")
 				if other, ok := strings.CutPrefix(imported, module+"learn/"); ok {
+					// Step directories start with a two-digit number, so they compare correctly as
+					// strings.
 					if isStep := other[0] <= '9'; isStep && other[:2] > step[:2] {
 						t.Errorf("%s imports %s, which belongs to a later step", path, other)
 					}
@@ -130,6 +133,7 @@ func blocks(t *testing.T, step, language string) (contents []string) {
 // Every code excerpt on a page must appear verbatim in a single file of the course. A line that
 // contains only "..." matches any number of lines.
 func TestPages_QuoteTheSource(t *testing.T) {
+	// gap matches a "..." line after regexp.QuoteMeta has escaped its dots.
 	gap := regexp.MustCompile(`(?m)^\t*\\\.\\\.\\\.\n`)
 	for i, step := range steps(t) {
 		excerpts := blocks(t, step, "go")
@@ -186,6 +190,9 @@ func TestPages_ShowTheRealOutput(t *testing.T) {
 	}
 	for _, step := range repeatable {
 		t.Run(step, func(t *testing.T) {
+			// Rewrite the page's commands to use the prebuilt binaries, and a free port instead of 7101.
+			// Steps 3 to 5 use that port by default, so they need an explicit -addr. Treat "^C" as
+			// a command of its own.
 			port := fmt.Sprint(testports.Take(t, 1))
 			text := strings.Join(blocks(t, step, "console"), "")
 			text = regexp.MustCompile(`go run \./learn/0[345]-\w+`).ReplaceAllString(text, "$0 -addr 127.0.0.1:7101")
@@ -197,6 +204,7 @@ func TestPages_ShowTheRealOutput(t *testing.T) {
 			dir := t.TempDir()
 			stopServer := func() {}
 			for _, command := range commands {
+				// The first line is the command, and the rest is its expected output.
 				command, want, _ := strings.Cut(command, "\n")
 				if command == "^C" {
 					stopServer()

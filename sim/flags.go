@@ -36,6 +36,7 @@ type options struct {
 // o.flags, so that they can be passed to the process for each seed.
 func parse(args []string) (o options, err error) {
 	var c world.Config
+	// runFlags is never parsed. It only identifies the flags that belong to world.Config.
 	runFlags := flag.NewFlagSet("", flag.ExitOnError)
 	fs := flag.NewFlagSet("sim", flag.ExitOnError)
 	c.Bind(runFlags)
@@ -53,8 +54,11 @@ func parse(args []string) (o options, err error) {
 	case o.seeds.Count <= 0 && o.seeds.Time <= 0:
 		return o, errors.New("specify -seed, -seeds or -time; run with -h for examples")
 	case o.seeds.First == 0:
+		// Start at a multiple of 1000 derived from the clock, so that separate invocations are
+		// unlikely to repeat seeds.
 		o.seeds.First = uint64(time.Now().UnixNano()) % 1_000_000_000 * 1000
 	}
+	// The switches that enable known bugs are compiled in only with the mutants build tag.
 	if c.Mutant != "" && !strings.Contains(o.program.Tags, "mutants") {
 		o.program.Tags = strings.Trim(o.program.Tags+",mutants", ",")
 	}

@@ -33,6 +33,7 @@ func TestCluster_StoppingANodeIsTransparentToClients(t *testing.T) {
 			}
 		}
 	}
+	// Incrementing by 0 reads the counter without changing it.
 	if n, err := db.Increment(t.Context(), "visits", 0); err != nil || n != 3 {
 		t.Errorf("visits = %d, %v; want 3, nil", n, err)
 	}
@@ -47,10 +48,13 @@ func TestCluster_CrashedNodeDropsItsClientsAndRestartsAtItsAddress(t *testing.T)
 		t.Fatal(err)
 	}
 	defer db.Close()
+	// Before the crash, write a value that exceeds the 1 MiB limit used in simulation tests. A test
+	// cluster must accept it, as a server with default settings does.
 	large := make([]byte, 2<<20)
 	if _, err := db.Put(t.Context(), "large", large); err != nil {
 		t.Fatalf("Put of 2 MiB: %v", err)
 	}
+	// Block a client on node 0. The list is empty, so BLPOP waits indefinitely.
 	address := cluster.Addrs()[0]
 	blocked, err := net.Dial("tcp", address)
 	if err != nil {
@@ -62,15 +66,19 @@ func TestCluster_CrashedNodeDropsItsClientsAndRestartsAtItsAddress(t *testing.T)
 		return strings.Contains(resptest.Format(resptest.Dial(t, address).DoAll("INFO clients")), "blocked_clients:1")
 	})
 
+	// Crash node 0. The blocked client's connection must close without a reply.
 	if err := cluster.Crash(0); err != nil {
 		t.Fatal(err)
 	}
 	if reply, _ := io.ReadAll(blocked); len(reply) > 0 {
 		t.Errorf("the crashed node sent %q, want no reply", reply)
 	}
+	// The other two nodes are a majority, so they still accept writes.
 	if _, err := db.Put(t.Context(), "meanwhile", nil); err != nil {
 		t.Fatalf("Put after the crash: %v", err)
 	}
+	// Restart node 0. It must serve both keys, and listen on its old address if that is still
+	// available.
 	if _, err := cluster.Restart(0); err != nil {
 		t.Fatal(err)
 	}

@@ -34,6 +34,7 @@ func ExampleStartCluster() {
 	defer t.finish()
 
 	cluster := vegadbtest.StartCluster(t, 3)
+	// A negative Timeout lets each call wait without a time limit.
 	db, err := client.Open(t.Context(), client.Options{Addresses: cluster.Addrs(), Timeout: -1})
 	if err != nil {
 		t.Fatalf("Open: %v", err)

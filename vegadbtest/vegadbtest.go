@@ -25,6 +25,8 @@ const simulatedPartitions = 12
 func Start(t testing.TB, options ...func(*vegadb.Config)) *vegadb.Node {
 	t.Helper()
 	cfg := configuration(t, options)
+	// Only VegaDB's own tests assign a simulated network to t, so this never applies to an
+	// application's test.
 	if testnet.IsAssigned(t) && cfg.InMemory && cfg.Partitions == 0 {
 		cfg.Partitions = simulatedPartitions
 	}
@@ -52,6 +54,7 @@ func configuration(t testing.TB, options []func(*vegadb.Config)) vegadb.Config {
 	for _, option := range options {
 		option(&cfg)
 	}
+	// Use the test's simulated network if it has one, and the operating system's network otherwise.
 	if cfg.Machine == nil {
 		cfg.Machine = &node.Machine{Network: testnet.Of(t)}
 	}

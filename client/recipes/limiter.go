@@ -31,8 +31,11 @@ type Limiter struct {
 // in microseconds, by which all permits granted so far will have been replenished. The script uses
 // the server's clock, so the clients' clocks do not need to agree.
 //
-// Its arguments are the interval between permits in microseconds, the burst size, and the number of
-// permits requested.
+// ARGV[1] is the interval between permits in microseconds, ARGV[2] is the burst size, and ARGV[3]
+// is the number of permits requested. The variable "used" is the time that would be stored if the
+// request were granted. It may be at most one burst of intervals in the future; any excess is the
+// time that the caller has to wait. The entry expires just after the stored time, when it is
+// equivalent to a missing entry.
 const gcraScript = `local t = redis.call('TIME')
 local now = t[1] * 1000000 + t[2]
 local used = math.max(tonumber(redis.call('GET', KEYS[1]) or 0), now) + ARGV[1] * ARGV[3]

@@ -68,6 +68,8 @@ func TryAcquire(ctx context.Context, db *client.Client, key string, o Options) (
 	case err != nil:
 		return nil, err
 	}
+	// Every write to a key has a higher version than the one before, so the version that created
+	// the entry can serve as the fencing token.
 	l.token = version
 	l.version = version
 	l.done = make(chan struct{})
@@ -110,6 +112,8 @@ func awaitRelease(ctx context.Context, watcher *client.Watcher, timeout time.Dur
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
+		// A failed watch may have missed a release, so treat it like one and let the caller try
+		// again.
 		if err != nil || c.Type == client.Deleted || c.Type == client.Expired || c.Type == client.Cleared {
 			return nil
 		}
@@ -147,6 +151,8 @@ func (l *Lock) renew(expiry time.Time) {
 	timer := time.NewTimer(l.ttl / 3)
 	defer timer.Stop()
 	for {
+		// Use a separate timer, so that the holder is notified at expiry even while this goroutine
+		// is blocked in a renewal.
 		expiryTimer := time.AfterFunc(time.Until(expiry), func() { l.cancel(ErrLost) })
 		select {
 		case <-l.ctx.Done():

@@ -75,6 +75,7 @@ func TestLock_IsRenewedWhileItsHolderWorks(t *testing.T) {
 			}
 			version = entry.Version
 		}
+		// The renewed lock must still exclude others and identify its owner.
 		if other, err := recipes.TryAcquire(t.Context(), db, "lock", longTTL); other != nil || err != nil {
 			t.Errorf("TryAcquire() on a held lock = %v, %v; want nil, nil", other, err)
 		}
@@ -83,6 +84,7 @@ func TestLock_IsRenewedWhileItsHolderWorks(t *testing.T) {
 		}
 		l.Release()
 		l.Release()
+		// Release has removed the entry, and calling it twice was harmless.
 		if _, ok, err := recipes.Leader(t.Context(), db, "lock"); ok || err != nil {
 			t.Errorf("Leader() after Release returned ok = %v, err = %v; want false, nil", ok, err)
 		}
@@ -200,6 +202,7 @@ func TestLeases_DeadHolderLosesPermitAndLeadership(t *testing.T) {
 		oldLeaderCtx := <-elected
 		dying.Close()
 
+		// This call blocks until the dead holder's permit, the only one, has expired.
 		next, err := recipes.AcquireOneOf(t.Context(), db, "places", 1, longTTL)
 		if err != nil {
 			t.Fatal(err)
@@ -224,6 +227,7 @@ func TestLimiter_AllowsABurstAndThenTheRate(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		db := open(t)
+		// The first five permits are granted immediately, and the sixth only after an hour.
 		l := recipes.Limiter{DB: db, Rate: 1, Per: time.Hour, Burst: 5}
 		for i := range 5 {
 			if wait, err := l.Allow(t.Context(), "k", 1); wait != 0 || err != nil {
@@ -233,6 +237,7 @@ func TestLimiter_AllowsABurstAndThenTheRate(t *testing.T) {
 		if wait, err := l.Allow(t.Context(), "k", 1); wait < 59*time.Minute || wait > time.Hour || err != nil {
 			t.Errorf("Allow() after the burst = %v, %v; want a wait of about an hour", wait, err)
 		}
+		// Each key has its own burst.
 		if wait, err := l.Allow(t.Context(), "other", 5); wait != 0 || err != nil {
 			t.Errorf("Allow() for a different key = %v, %v; want 0, nil", wait, err)
 		}
@@ -240,6 +245,8 @@ func TestLimiter_AllowsABurstAndThenTheRate(t *testing.T) {
 			t.Error("Allow() with n greater than Burst succeeded, want an error")
 		}
 		began := time.Now()
+		// With a burst of 1, the 100 permits are separated by 99 intervals of 1 ms. The check below
+		// leaves 1 ms of slack.
 		fast := recipes.Limiter{DB: db, Rate: 1000, Per: time.Second, Burst: 1}
 		for range 100 {
 			if err := fast.Wait(t.Context(), "fast", 1); err != nil {

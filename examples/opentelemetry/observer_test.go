@@ -36,6 +36,8 @@ func TestObserver_RecordsSpansInTheCallersTrace(t *testing.T) {
 	c.List("cart").Len(ctx) // fails because the key holds a hash
 	caller.End()
 
+	// Spans are listed in the order in which they ended, so the caller's comes last. codes.Unset
+	// means that the span did not fail.
 	want := []struct {
 		name string
 		code codes.Code

@@ -107,9 +107,11 @@ func Launch(cfg Config) (*Node, error) {
 			cfg.MemoryBudget)
 	}
 	if cfg.MemoryBudget > 0 {
+		// Scale the memory settings that still have their default values to fit the budget.
 		cfg.FitMemory(config.Memory{Bytes: cfg.MemoryBudget, Dedicated: true}, config.GuessOrigins(&cfg.Server))
 		cfg.Budget = footprint.NewBudget(cfg.MemoryBudget, footprint.HostProcess{})
 	}
+	// A simulated node may run with settings that a real node would reject.
 	if err := cfg.Validate(); err != nil && !cfg.simulated() {
 		return nil, err
 	}
@@ -278,6 +280,8 @@ func (n *Node) load(ctx context.Context) {
 		front := status.FrontEnd{Paused: n.server.Paused, BufferRejections: &n.server.BufferRejections}
 		n.watchers.Go(func() { n.node.Status().WatchWrites(ctx, front, n.logger) })
 	}
+	// Requests that other nodes forward have already been authorized, so they do not have to wait
+	// for the users.
 	n.servesPeers.Store(true)
 	n.loadErr = n.awaitUsers(ctx)
 	if n.loadErr != nil {
@@ -366,6 +370,8 @@ func (n *Node) Progress() (step string, done, total int64) {
 func (n *Node) Reload() error {
 	_, before := n.users.Document()
 	err := errors.Join(n.ports.Reload(), n.users.Reload(context.Background()))
+	// If the reload created a new revision of the users, wait until the other nodes and the routers
+	// have received it.
 	if _, after := n.users.Document(); after != before && n.users.Known() {
 		n.server.ConfirmUsers() // logs its own result
 	}

@@ -90,6 +90,8 @@ func (n *Node) report(_ context.Context, request []byte) ([]byte, error) {
 // authenticate only with certificates, because the admin port does not request a client certificate
 // and so cannot identify them.
 func (n *Node) consoleAccess() string {
+	// If clients need no password but do need a certificate, the certificate is the only protection
+	// for the data.
 	if n.users.Anonymous(netip.Addr{}) != nil && n.cfg.TLSClientCA != "" {
 		return config.ConsoleNone
 	}
@@ -109,6 +111,7 @@ func (n *Node) connectUser(user *auth.User, from netip.AddrPort) net.Conn {
 // runs.
 func (n *Node) scanMemory(ctx context.Context, user *auth.User, req keystats.Request, send func(any) error) error {
 	const maxListed, reportEvery = 25, 500 * time.Millisecond
+	// A guest is a client that connected during startup, before its permissions could be known.
 	if user.Guest {
 		return auth.ErrLoading
 	}
@@ -117,6 +120,7 @@ func (n *Node) scanMemory(ctx context.Context, user *auth.User, req keystats.Req
 		return err
 	}
 	defer db.Close()
+	// The connection has full permissions, so send the user's rules along to restrict the scan.
 	req.Rules = user.Delegation()
 	scan := memscan.New(db, req)
 	var lastSent time.Time

@@ -15,6 +15,8 @@ func (n *Node) State() stats.State {
 	if !n.node.Ready() {
 		return s
 	}
+	// The data is loaded, so omit the loading progress and report any other reason for not being
+	// ready.
 	s = stats.State{Stopping: s.Stopping, Joining: s.Joining, Reason: n.node.Status().WhyNotReady()}
 	if s.Reason == "" && !n.users.Known() {
 		s.Reason = "waiting for a majority of the nodes to confirm the users"
@@ -41,6 +43,8 @@ func (n *Node) Facts() stats.Facts {
 	f.Node.Version = version.Build()
 	f.Node.Addr = srv.Addr
 	f.Node.Name = n.name
+	// Until the users are known, Problem reports that they are still loading, which is not an error
+	// in the file.
 	f.Node.UsersFileRejected = n.users.Known() && n.users.Problem() != ""
 	f.Archive = n.archiveFacts()
 	f.Server = srv.Server

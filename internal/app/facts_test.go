@@ -13,6 +13,8 @@ import (
 // space for the largest value without exceeding what the log format can encode.
 func TestLogRecords_HoldTheLargestValueAndStayWithinTheFormat(t *testing.T) {
 	for _, tc := range []struct{ segment, value int64 }{
+		// The cases combine segments of 1 MiB to 4 GiB with values of 1 KiB to 512 MiB, including
+		// values that are larger than a segment.
 		{1 << 20, 1 << 10}, {64 << 20, 64 << 20}, {1 << 20, 512 << 20}, {4 << 30, 1 << 20}, {4 << 30, 512 << 20},
 	} {
 		got := maxRecordBytes(&config.Server{LogSegmentBytes: tc.segment, MaxValueBytes: tc.value})

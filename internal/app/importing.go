@@ -61,6 +61,8 @@ func (c *Config) openImport(ctx context.Context) (src importer.Source, err error
 		if src, err := c.importArchive(ctx, dir); !errors.Is(err, archive.ErrNoArchive) {
 			return src, err
 		}
+		// The directory is neither a backup nor an archive. It may be a Redis append-only
+		// directory, so include the advice for that case.
 		err = fmt.Errorf("not a snapshot file, and %w; %w", err, rdb.ErrAppendOnly)
 	}
 	if err != nil {
@@ -68,6 +70,7 @@ func (c *Config) openImport(ctx context.Context) (src importer.Source, err error
 	}
 	return importer.Source{
 		Load: b.Load, Entries: b.Entries, Bytes: b.Bytes, Libraries: b.LibrarySources(),
+		// The offset keeps new entry versions above those that the source cluster has issued.
 		VersionOffset: b.NextVersionOffset(time.Now()),
 	}, nil
 }

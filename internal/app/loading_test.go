@@ -72,6 +72,8 @@ func startPausedNode(t *testing.T, peerAddr, password string) *startingNode {
 	paused := make(chan struct{})
 	released := make(chan struct{})
 	signalPaused := sync.OnceFunc(func() { close(paused) })
+	// Snapshot file names begin with the number of their Raft group. The last of the two partitions
+	// is group 2, which gives the prefix "p00002".
 	lastPartition, _, _ := strings.Cut(snapshot.FileName(2, 0), "-")
 	cfg.Machine = &node.Machine{Network: network.OS(), FS: vfs.Inject(disk, func(op vfs.Op) error {
 		if op.Kind == vfs.OpRead && strings.HasPrefix(filepath.Base(op.Name), lastPartition) {
@@ -116,6 +118,7 @@ func (n *startingNode) dial(addr net.Addr) *redis.Conn {
 	dial := func(context.Context, string, string) (net.Conn, error) {
 		return net.Dial(addr.Network(), addr.String())
 	}
+	// Address is a placeholder, because the dialer ignores it.
 	conn, err := (&redis.Server{Address: "127.0.0.1:1", Timeout: time.Minute, Dialer: dial}).Dial(n.t.Context())
 	if err != nil {
 		n.t.Fatal(err)
@@ -164,6 +167,8 @@ func (n *startingNode) sendEveryCommand(port string, addr net.Addr) {
 	eachRequest(n.t, "k", func(spec *command.Spec, args []string, _ bool) {
 		conn := n.dial(addr)
 		defer conn.Close()
+		// Only server commands that are flagged as safe during loading may succeed. WATCH is never
+		// among them, because it reads the versions of its keys.
 		needsData := spec.Kind != command.KindServer || spec.Flags&command.FlagLoading == 0 || spec.Name == "watch"
 		reply := exchange(conn, args)
 		switch {
@@ -172,6 +177,8 @@ func (n *startingNode) sendEveryCommand(port string, addr net.Addr) {
 		case !needsData:
 		case !strings.HasPrefix(reply, "LOADING "):
 			n.t.Errorf("%q on the %s = %.200q, want LOADING", args, port, reply)
+		// In a transaction, MULTI succeeds, the command is rejected, and EXEC aborts. WATCH is not
+		// allowed there at all.
 		case spec.Name != "watch":
 			reply = exchange(conn, []string{"MULTI"}, args, []string{"EXEC"})
 			if !strings.HasPrefix(reply, "OK LOADING ") || !strings.Contains(reply, "EXECABORT") {
@@ -213,6 +220,7 @@ func (n *startingNode) sendEveryNativeOperation(port string, addr net.Addr) {
 	defer conn.Close()
 	requests := (&wire.ClientHello{MinVersion: 1, MaxVersion: 1}).Append(nil)
 	for _, op := range wire.Ops() {
+		// Use the operation as the request ID, so that each reply identifies its operation.
 		requests = (&wire.Request{ID: uint32(op), Op: op, Body: []byte("k")}).Append(requests)
 	}
 	if _, err := conn.Write(requests); err != nil {

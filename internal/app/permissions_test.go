@@ -120,6 +120,7 @@ func startSecuredCluster(t *testing.T) *securedCluster {
 	})
 	c.leader = cluster.Nodes()[0]
 	c.follower = cluster.Nodes()[1]
+	// Led is the number of partitions that a node leads.
 	if c.leader.Facts().Node.Led == 0 {
 		c.leader, c.follower = c.follower, c.leader
 	}
@@ -172,7 +173,8 @@ func flatten(v resp.Value) string {
 type sendFunc func(args []string) string
 
 // vegaExec wraps args in the VEGA subcommand with the given name, EXEC or COMMIT, which servers use
-// to forward transactions.
+// to forward transactions. For example, GET k becomes VEGA EXEC 0 2 GET k: no watched keys,
+// followed by one command of two words.
 func vegaExec(name string, args []string) []string {
 	return append([]string{"VEGA", name, "0", strconv.Itoa(len(args))}, args...)
 }
@@ -189,6 +191,8 @@ func (c *securedCluster) interfaces(user string) map[string]sendFunc {
 	all := map[string]sendFunc{}
 	for port, addr := range c.ports {
 		var conn *redis.Conn
+		// send pipelines commands, which carry args in some form. The middle command equals args if
+		// args is sent directly or in MULTI, rather than inside a wrapper.
 		send := func(args []string, commands ...[]string) string {
 			if conn == nil {
 				conn = c.dial(addr, user)
@@ -207,7 +211,9 @@ func (c *securedCluster) interfaces(user string) map[string]sendFunc {
 		all[port+", MULTI"] = func(args []string) string { return send(args, []string{"MULTI"}, args, []string{"EXEC"}) }
 		all[port+", script"] = func(args []string) string { return send(args, inScript(args)) }
 		all[port+", VEGA EXEC"] = func(args []string) string { return send(args, vegaExec("EXEC", args)) }
-		// VEGA AS requires more permissions than most of the users have.
+		// VEGA AS runs a command on behalf of a user. Here its two values are the user's name and a
+		// client address, with no rules, which claims unrestricted access. That claim must not
+		// raise the sender's own permissions.
 		all[port+", VEGA AS"] = func(args []string) string {
 			return send(args, append([]string{"VEGA", "AS", "rules", "2", user, "127.0.0.1:1"}, vegaExec("COMMIT", args)...))
 		}
@@ -299,6 +305,7 @@ func shortestRequest(spec *command.Spec, name string) (args []string, named bool
 	for _, a := range spec.Args {
 		add(a)
 	}
+	// Pad the request to its minimum length. A negative arity means "at least that many words".
 	for len(args) < max(spec.Arity, -spec.Arity) {
 		args = append(args, "1")
 	}
@@ -368,6 +375,8 @@ func unavailable(reply string) bool {
 func eachRequest(t *testing.T, name string, f func(spec *command.Spec, args []string, named bool)) {
 	for id := range types.Table().MaxID() + 1 {
 		spec := types.Table().ByID(uint16(id))
+		// Skip containers such as CONFIG, whose subcommands have their own IDs. COMMAND also works
+		// without a subcommand.
 		if len(spec.Subs) > 0 && spec.Name != "command" {
 			continue
 		}
@@ -390,6 +399,7 @@ func TestPermissions_AreTheSameForEveryCommandRoleAndInterface(t *testing.T) {
 		checked := 0
 		for rotation, u := range testUsers {
 			interfaces := c.interfaces(u.name)
+			// Try a key outside every prefix and, for a user who has a prefix, a key inside it.
 			names := []string{"other"}
 			if u.prefix != "" {
 				names = append(names, u.prefix+"1")
@@ -445,6 +455,7 @@ func TestPermissions_AreTheSameForEveryNativeOperation(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startSecuredCluster(t)
+		// Operations that are not listed are open to every role.
 		minRole := map[wire.Op]role{
 			wire.OpSnapshot: roleAdmin, wire.OpFlush: roleAdmin, wire.OpAdmin: roleAdmin, wire.OpBackup: roleAdmin,
 			wire.OpPut: roleWriter, wire.OpDelete: roleWriter, wire.OpIncrement: roleWriter, wire.OpExpire: roleWriter,
@@ -490,6 +501,7 @@ func TestRejections_NativeAndConsoleErrorsNameTheCause(t *testing.T) {
 				err := rawclient.Of(db).Forward(ctx, 0, &wire.Request{Op: op, OpFlags: flags, Body: body}, &reply)
 				return fmt.Errorf("%v %s %v", reply.Status, reply.Body, err)
 			}
+			// The prefix "sho" covers more keys than the user's prefix "shop:".
 			watch := (&wire.WatchBody{Key: []byte("sho")}).Append(nil)
 			var batch client.Batch
 			batch.Put("shop:1", nil)
@@ -540,6 +552,8 @@ func TestConsole_ChangesNothingInReadMode(t *testing.T) {
 		defer conn.Close()
 		exchange(conn, []string{"CONFIG", "SET", "console", "read"})
 		console := c.console(c.follower, "ops")
+		// These commands and subcommands require an administrator but modify no data, so read mode
+		// need not reject them.
 		readOnlyAdmin := []string{"get", "len", "list", "users", "getuser", "dryrun", "latest", "history", "histogram",
 			"doctor", "replicas", "slaves", "lastsave", "no-evict", "ft._list"}
 		eachRequest(t, "key", func(spec *command.Spec, args []string, _ bool) {
@@ -581,6 +595,7 @@ func TestAudit_NamesUserAndAddressOnEveryInterface(t *testing.T) {
 		}
 		for iface, send := range c.interfaces("ops") {
 			for _, line := range []string{"FLUSHALL", "FLUSHDB", "SCRIPT FLUSH", "FUNCTION FLUSH", "SWAPDB 0 1",
+				// "hunter2" stands for a password that was typed with the wrong prefix.
 				"CONFIG SET slowlog-max-len 100", "ACL SETUSER bob +hunter2", "ACL DELUSER bob"} {
 				args := strings.Fields(line)
 				if reply := send(args); !unavailable(reply) && !strings.Contains(reply, "only commands with keys") {
@@ -608,6 +623,8 @@ func TestAudit_LogsStandbyChangesButNotStatusReports(t *testing.T) {
 		c := startSecuredCluster(t)
 		db := c.open(c.leader.Addr(), "ops")
 		c.takeLog()
+		// The first two requests only report a standby's progress and health. The third turns
+		// standby mode off.
 		for _, r := range []wire.AdminRequest{{CompleteMs: 1}, {Problem: "the source is down"}, {Value: "off"}} {
 			r.Op = wire.AdminStandby
 			db.Admin(t.Context(), r.Append(nil)) // logged whether or not it succeeds

@@ -77,6 +77,7 @@ func TestAdmin_ServerReportsTheStateOfTheRouter(t *testing.T) {
 
 func TestAdmin_WithoutAClusterTheRouterIsHealthyAndNotReady(t *testing.T) {
 	r := startRouter(t, nil, withAdmin)
+	// The process is alive even though it cannot serve requests.
 	if code, _ := r.get("/healthz"); code != http.StatusOK {
 		t.Errorf("GET /healthz = %d, want 200", code)
 	}
@@ -99,6 +100,7 @@ func TestAdmin_MetricsInTheDocumentationExist(t *testing.T) {
 	}
 	f := newFakeProxyClient(t)
 	f.before = func(_ context.Context, _ int, _ *wire.Request, reply *wire.Response) (bool, error) {
+		// Fail a request, so that the metrics that count errors have a sample to export.
 		reply.Status = wire.Unavailable
 		reply.Body = []byte("no leader")
 		return true, nil
@@ -121,6 +123,7 @@ func TestAdmin_MetricsInTheDocumentationExist(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// A metric that routers share with nodes has the same name apart from its prefix.
 	text = append(text, bytes.ReplaceAll(nodeDocs, []byte("vegadb_"), []byte("vegadb_router_"))...)
 	for _, m := range regexp.MustCompile(`# TYPE (vegadb_router_[a-z_]+) `).FindAllStringSubmatch(metrics, -1) {
 		if !strings.Contains(string(text), "`"+m[1]+"`") && !strings.Contains(string(text), "`"+m[1]+"{") {

@@ -83,16 +83,20 @@ func TestAuth_UsersMayDoWhatTheirRulesAllow(t *testing.T) {
 	r, _ := startSecuredRouter(t, usersFile(t))
 	c := r.dial()
 	c.Want("+OK", "AUTH ops secret")
+	// The administrator may write any key, but ACL LOAD needs a node's users file.
 	c.Want("+OK", "MSET app:1 x other y")
 	c.Want("-ERR a router does not support this command: connect to a node", "ACL LOAD")
 	c = r.dial()
 	c.Want("-NOAUTH Authentication required.", "GET k")
+	// AUTH with only a password logs in as "default", who may read but not write. This wrong guess
+	// is the one failure that is counted at the end.
 	c.Want("-WRONGPASS invalid username-password pair or user is disabled.", "AUTH wrong")
 	c.Want("+OK", "AUTH secret")
 	c.Want("y", "GET other")
 	c.Want("-NOPERM User default has no permissions to run the 'set' command", "SET other 1")
 	c.Want("-NOPERM User default has no permissions to run the 'config|get' command", "CONFIG GET addr")
 	c.Want("+OK", "AUTH app secret")
+	// User "app" is confined to its prefix, even if only one of a command's keys is outside it.
 	c.Want("+OK", "SET app:2 1")
 	c.Want(`-NOPERM No permissions to access a key (user app may not run 'get' on the key "other")`, "GET other")
 	c.Want(`-NOPERM No permissions to access a key (user app may not run 'mget' on the key "other")`,
@@ -102,6 +106,7 @@ func TestAuth_UsersMayDoWhatTheirRulesAllow(t *testing.T) {
 	if got := c.Next(); !strings.Contains(got, "app:1") || strings.Contains(got, "other") {
 		t.Errorf("KEYS * = %q, want only keys that start with app:", got)
 	}
+	// RESET logs the connection out, and HELLO can log it in again.
 	c.Want("+RESET", "RESET")
 	c.Want("-NOAUTH Authentication required.", "GET k")
 	c.Send("HELLO 3 AUTH ops secret SETNAME me")
@@ -203,6 +208,8 @@ func TestAuth_RouterServesOnlyWhenItCanReadClusterUsers(t *testing.T) {
 				t.Error("State().Ready = true, want false while the router cannot read the users")
 			}
 		}
+		// Neither a router without credentials nor one that logs in as an ordinary user can read
+		// the users.
 		wantLoading(launch(t, app.RouterOptions{}, node.Addr(), nil))
 		wantLoading(launch(t, app.RouterOptions{}, node.Addr(), []func(*config.Router){loggingInAs(t, "app", "secret")}))
 
@@ -214,6 +221,8 @@ func TestAuth_RouterServesOnlyWhenItCanReadClusterUsers(t *testing.T) {
 
 		c = r.dial()
 		c.Want("+OK", "AUTH ops secret")
+		// Take the ACL commands away from the router's own user. The router must disconnect its
+		// clients and stop serving until they are restored.
 		if err := os.WriteFile(path, []byte("user ops on >secret ~* +@all -acl"), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -235,6 +244,8 @@ func TestAuth_FailedLoginsAreLimited(t *testing.T) {
 	for range 5 {
 		r.dial().Want("-WRONGPASS invalid username-password pair or user is disabled.", "AUTH a")
 	}
+	// A different password is the second failure and reaches the limit, after which even the
+	// correct password is rejected.
 	c.Want("-WRONGPASS invalid username-password pair or user is disabled.", "AUTH b")
 	c.Send("AUTH secret")
 	if got := c.Next(); !strings.Contains(got, "too many failed logins") {
@@ -303,6 +314,7 @@ func TestAuth_WorksWithTLSOnBothSides(t *testing.T) {
 		c.UsersFile = usersFile(t)
 		c.TLSCert = nodeCert
 		c.TLSKey = nodeKey
+		// The router also presents frontCert as its client certificate.
 		c.TLSClientCA = frontCert
 	})
 	r := startRealRouter(t, []string{node.Addr()}, func(s *config.Router) {
@@ -331,6 +343,7 @@ func TestAuth_WorksWithTLSOnBothSides(t *testing.T) {
 	peer := resptest.New(t, orderedConn{conn})
 	peer.Want("+OK", "AUTH app secret")
 	peer.Want("v", "GET app:k")
+	// A client that does not use TLS is disconnected.
 	plain := r.dial()
 	plain.Send("PING")
 	plain.WantClosed()
@@ -340,6 +353,8 @@ func TestAuth_WorksWithTLSOnBothSides(t *testing.T) {
 }
 
 func TestAuth_InvalidRouterSettingsAreRejected(t *testing.T) {
+	// The file's first line is empty, so it is neither a valid password file nor valid PEM. The
+	// path empty+"x" does not exist.
 	empty := filepath.Join(t.TempDir(), "empty")
 	if err := os.WriteFile(empty, []byte("\nsecret"), 0o600); err != nil {
 		t.Fatal(err)

@@ -28,6 +28,7 @@ func (*instantCluster) Forward(_ context.Context, _ int, _ *wire.Request, reply 
 // different keys over one connection, to a cluster that replies immediately.
 func BenchmarkPipelinedGet(b *testing.B) {
 	const depth = 100
+	// ring.Even(64) divides the slots among 64 partitions.
 	c := startRouter(b, &instantCluster{fakeProxyClient{t: b, slots: ring.Even(64)}}).dial()
 	var pipeline bytes.Buffer
 	for i := range depth {

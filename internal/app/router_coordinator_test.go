@@ -23,6 +23,7 @@ import (
 func TestMultiKeyCommands_OnlyCrossPartitionWritesUseCoordinator(t *testing.T) {
 	f := newFakeProxyClient(t)
 	c := startRouter(t, f).dial()
+	// keyIn(p, i) returns the i-th test key in partition p.
 	a := f.keyIn(3, 0)
 	b := f.keyIn(5, 0)
 	samePartitionAsA := f.keyIn(3, 1)
@@ -35,6 +36,8 @@ func TestMultiKeyCommands_OnlyCrossPartitionWritesUseCoordinator(t *testing.T) {
 	for _, req := range f.requests {
 		viaCoordinator = append(viaCoordinator, req.OpFlags&wire.CommandAcross != 0)
 	}
+	// Of MSET, MGET and DEL, only MSET needs the coordinator, and the router must know that without
+	// being redirected.
 	if got := fmt.Sprint(viaCoordinator, f.redirects.Load()); got != "[true false false] 0" {
 		t.Errorf("coordinator flags and redirect count = %s, want [true false false] 0", got)
 	}
@@ -59,6 +62,7 @@ func TestMultiKeyCommands_GoToTheCoordinatorIfASplitHasSeparatedTheirKeys(t *tes
 func TestScripts_KeepTheirOrderAndRunOnceIfSomeNeedTheCoordinator(t *testing.T) {
 	f := newFakeProxyClient(t)
 	var attempts atomic.Int64
+	// Lose every seventh reply.
 	f.dropReply = func() bool { return attempts.Add(1)%7 == 0 }
 	c := startRouter(t, f).dial()
 	// The fake executes any script by appending its argument to its key and returning the new
@@ -67,6 +71,7 @@ func TestScripts_KeepTheirOrderAndRunOnceIfSomeNeedTheCoordinator(t *testing.T) 
 	var want strings.Builder
 	for i := range 60 {
 		script := "return(1)"
+		// Alternate between five ordinary scripts and five that need the coordinator.
 		if i%10 > 4 {
 			script = crossPartitionScript
 		}
@@ -80,6 +85,8 @@ func TestScripts_KeepTheirOrderAndRunOnceIfSomeNeedTheCoordinator(t *testing.T) 
 		}
 	}
 	c.Want(want.String(), "GET k")
+	// The router has learned which script needs the coordinator, so another call must go there
+	// directly.
 	before := f.redirects.Load()
 	c.Want(1, "EVAL "+crossPartitionScript+" 1 other x")
 	if before == 0 || f.redirects.Load() != before {

@@ -20,6 +20,7 @@ func TestScript_NativeClientDeadlineIsCappedAtRequestTimeout(t *testing.T) {
 	const timeout = time.Minute
 	f := newFakeProxyClient(t)
 	timeLimit := make(chan time.Duration, 1)
+	// Capture the time limit that the router attaches to the forwarded script.
 	f.before = func(_ context.Context, _ int, req *wire.Request, reply *wire.Response) (bool, error) {
 		if want := wire.FlagDeadline | wire.FlagTimeLimit; req.Flags&want != want {
 			t.Errorf("request flags = %#x, want FlagDeadline and FlagTimeLimit", req.Flags)
@@ -29,6 +30,7 @@ func TestScript_NativeClientDeadlineIsCappedAtRequestTimeout(t *testing.T) {
 		return true, nil
 	}
 	r := startRouter(t, f, func(s *config.Router) { s.RequestTimeout = timeout })
+	// The client allows an hour, far longer than the router's one minute.
 	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 	defer cancel()
 	c, err := client.Open(ctx, client.Options{Addresses: []string{r.Addr()}})
@@ -36,6 +38,7 @@ func TestScript_NativeClientDeadlineIsCappedAtRequestTimeout(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
+	// Encode EVAL "return 1" 0 as a native request that expects a RESP2 reply.
 	body := appendCommand(nil, 2, [][]byte{[]byte("eval"), []byte("return 1"), []byte("0")})
 	if err := rawclient.Of(c).Forward(ctx, 0, &wire.Request{Op: wire.OpCommand, Body: body},
 		new(wire.Response)); err != nil {

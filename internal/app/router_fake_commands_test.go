@@ -104,6 +104,8 @@ func commandsOf(t testing.TB, req *wire.Request) (commands [][]string, inTransac
 	if len(args) < 3 || args[0] != "vega" || args[1] != "exec" {
 		return [][]string{args}, false
 	}
+	// The format is VEGA EXEC numkeys [key version]... [count argument...]... Skip the first three
+	// words and the watched keys, and then read one counted command at a time.
 	keys, _ := strconv.Atoi(args[2])
 	for args = args[3+2*keys:]; len(args) > 0; {
 		n, _ := strconv.Atoi(args[0])
@@ -126,6 +128,8 @@ func (f *fakeProxyClient) execute(partition int, args []string, proto int) []byt
 		f.t.Errorf("Resolve(%q) failed: %v", args, err)
 		return nil
 	}
+	// A router with a stale view is expected to misroute requests, so skip the routing check in
+	// that case.
 	if keys := spec.KeysOf(raw); keys.Len() > 0 && f.staleSlots == nil {
 		if p := f.slots.Of(keys.At(0)); p != partition {
 			f.t.Errorf("%q was sent to partition %d, want partition %d, which owns its first key", args, partition, p)
@@ -153,6 +157,7 @@ func (f *fakeProxyClient) execute(partition int, args []string, proto int) []byt
 		f.data[args[1]] = value + args[2]
 		w.Int(int64(len(value) + len(args[2])))
 	case "incr":
+		// The leading zero makes a missing key count as 0.
 		n, err := strconv.ParseInt("0"+value, 10, 64)
 		if err != nil {
 			w.Errorf("ERR", "value is not an integer or out of range")
@@ -161,7 +166,8 @@ func (f *fakeProxyClient) execute(partition int, args []string, proto int) []byt
 		f.data[args[1]] = strconv.FormatInt(n+1, 10)
 		w.Int(n + 1)
 	case "eval":
-		// The fake ignores the script's source and appends the script's one argument to its key.
+		// The arguments are EVAL script 1 key arg. The fake ignores the script's source, appends
+		// arg to the key, and returns the new length.
 		if len(args) != 5 {
 			w.Errorf("ERR", "the fake does not implement '%s'", args[0])
 			break

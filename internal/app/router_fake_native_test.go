@@ -89,6 +89,7 @@ func (f *fakeProxyClient) executeOp(
 		if !ok {
 			return wire.NotFound, 0, nil
 		}
+		// The fake does not track a version for each key, so reads always report version 1.
 		return wire.OK, 1, []byte(value)
 	case wire.OpPut:
 		var b wire.PutBody
@@ -149,6 +150,7 @@ func (f *fakeProxyClient) scan(partition int, req *wire.Request, lim *wire.Limit
 		}
 	}
 	sort.Strings(keys)
+	// Extract the position, which occupies the bits between spareBits and startedBit.
 	pos := int(scan.Cursor & (startedBit - 1) >> spareBits)
 	page := wire.BeginScanPage(nil)
 	n := 0
@@ -164,6 +166,7 @@ func (f *fakeProxyClient) scan(partition int, req *wire.Request, lim *wire.Limit
 		n++
 	}
 	next := startOf(partition) | startedBit | uint64(pos)<<spareBits
+	// This partition is finished. Continue with the next one, or return cursor 0 after the last.
 	if pos >= len(keys) {
 		if next = startOf(partition + 1); partition+1 >= f.slots.Len() {
 			next = 0

@@ -25,6 +25,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	// These tests mostly wait, so run at least eight in parallel however few cores there are.
 	suite.Overlap(8)
 	suite.CollectLessOften()
 	goleak.VerifyTestMain(m)
@@ -72,6 +73,8 @@ func startRouter(t testing.TB, b proxy.Client, change ...func(*config.Router)) *
 		}
 		return b, nil
 	}
+	// The address "fake:1" is a placeholder that is never dialed, because open supplies the
+	// connection.
 	r := launch(t, app.RouterTo(open, 10*time.Millisecond), "fake:1", change)
 	if b != nil {
 		r.eventually("the router has connected to the cluster", func() bool { return r.State().Ready })

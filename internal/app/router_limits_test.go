@@ -34,6 +34,8 @@ func (r *testRouter) wantClosedFor(reason metrics.CloseReason) {
 	})
 }
 
+// A connection must survive the idle timeout while its request is pending. It is closed only once
+// it has been idle after the reply.
 func TestLimits_ClientThatWaitsForAReplyIsNotIdle(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -112,6 +114,8 @@ func TestLimits_LargeRepliesBehindASlowRequestFillTheWindow(t *testing.T) {
 	go c.Write(pipeline)
 	b.wait(t)
 	r.eventually("the first window of replies is buffered", func() bool {
+		// The window holds eight requests. The first is blocked, and each of the other seven has a
+		// 1 MiB reply.
 		return r.Server().Stats().OutputBytes >= 7<<20
 	})
 	other := r.dial()
@@ -130,6 +134,8 @@ func TestLimits_LargeRepliesBehindASlowRequestFillTheWindow(t *testing.T) {
 	}
 }
 
+// A client requests 100 MiB and reads none of it. The router must stay within its output limit and
+// keep serving other clients.
 func TestLimits_LargeUnreadRepliesAreBounded(t *testing.T) {
 	f := newFakeProxyClient(t)
 	pipeline := largeValues(f, 100)
@@ -165,6 +171,7 @@ func TestLimits_ExceedingOutputLimitClosesConnection(t *testing.T) {
 		c.Next()
 	}
 	go c.Write(pipeline)
+	// Wait until all 60 reads are in flight, and then let their 60 MiB of replies arrive together.
 	for range 60 {
 		b.wait(t)
 	}
@@ -232,6 +239,7 @@ func TestLimits_RequestsInFlightAreBounded(t *testing.T) {
 	b := newBlocker()
 	b.install(f, func(args []string) bool { return args[0] == "SET" })
 	r := startRouter(t, f, func(s *config.Router) { s.MaxRequests = 3 })
+	// One connection sends ten writes, of which only three may reach the cluster.
 	greedy := r.dial()
 	for i := range 10 {
 		greedy.Send(fmt.Sprintf("SET k%d v", i))
@@ -263,6 +271,7 @@ func TestLimits_PeerThatHalfClosesGetsEveryReply(t *testing.T) {
 	b.install(f, func([]string) bool { return true })
 	c := startRouter(t, f).dial()
 	c.SendAll("SET k v", "GET k", "PING")
+	// Close only the sending side. The replies must arrive before the router closes the other side.
 	c.Conn.(orderedConn).Conn.(*net.TCPConn).CloseWrite()
 	b.wait(t)
 	close(b.release)
@@ -284,6 +293,7 @@ func TestLimits_ResetConnectionFinishesItsCommands(t *testing.T) {
 	c := r.dial()
 	c.SendAll("SET k v", "PING", "SET k w", "PING", "SET k last")
 	b.wait(t)
+	// With a linger time of 0, Close sends a TCP reset.
 	c.Conn.(orderedConn).Conn.(*net.TCPConn).SetLinger(0)
 	c.Close()
 	close(b.release)
@@ -302,6 +312,8 @@ func TestClose_DrainsInFlightRequestsAndStopsAccepting(t *testing.T) {
 	idle.Want("+PONG", "PING")
 	c.SendAll("SET k v", "GET k")
 	b.wait(t)
+	// Start the shutdown while the SET is blocked. The idle connection and the listener must close
+	// right away.
 	closed := make(chan error, 1)
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
@@ -320,6 +332,7 @@ func TestClose_DrainsInFlightRequestsAndStopsAccepting(t *testing.T) {
 		t.Errorf("State() = %+v, want Stopping", s)
 	}
 	close(b.release)
+	// The busy connection must receive both replies before it is closed.
 	for _, want := range []string{"OK", "v"} {
 		if got := c.Next(); got != want {
 			t.Errorf("reply = %q, want %q", got, want)

@@ -46,6 +46,8 @@ func TestRouter_HandlesKeylessCommandsLocally(t *testing.T) {
 	c.Want("-ERR clients cannot stop a router; send SIGTERM to its process", "SHUTDOWN")
 	c.Want("-ERR unknown command 'NONSENSE', with args beginning with: 'a' ", "NONSENSE a")
 	c.Want("-ERR wrong number of arguments for 'get' command", "GET")
+	// Each command maps to a substring of its reply. The three PING calls counted by INFO are the
+	// ones sent above.
 	for line, want := range map[string]string{
 		"CLIENT INFO": "lib-name=x", "INFO": "cluster_partitions:16", "INFO commandstats": "cmdstat_ping:calls=3",
 		"INFO everything": "vegadb_program:router", "INFO server": "cluster_id:fake",
@@ -56,6 +58,7 @@ func TestRouter_HandlesKeylessCommandsLocally(t *testing.T) {
 			t.Errorf("%s = %q, want it to contain %q", line, got, want)
 		}
 	}
+	// RESET clears the connection's name but not its library name.
 	c.Want("+RESET", "RESET")
 	c.Want(nil, "CLIENT GETNAME")
 	c.Send("CLIENT INFO")
@@ -70,6 +73,8 @@ func TestRouter_HandlesKeylessCommandsLocally(t *testing.T) {
 // added commands that the router does not handle.
 func TestRouter_RepliesToEveryCommand(t *testing.T) {
 	r := startRouter(t, newFakeProxyClient(t))
+	// commandLine pads a command with "1" to its minimum length. A negative arity means "at least
+	// that many words".
 	commandLine := func(s *command.Spec) string {
 		words := strings.ToUpper(strings.ReplaceAll(s.FullName(), "|", " "))
 		n := s.Arity
@@ -83,6 +88,7 @@ func TestRouter_RepliesToEveryCommand(t *testing.T) {
 	}
 	for id := range types.Table().MaxID() + 1 {
 		spec := types.Table().ByID(uint16(id))
+		// Skip containers that require a subcommand. Their subcommands have their own IDs.
 		if len(spec.Subs) > 0 && spec.Arity != -1 {
 			continue
 		}
@@ -101,6 +107,7 @@ func TestRouter_RepliesToEveryCommand(t *testing.T) {
 func TestRouter_ListingsIncludeAPartitionThatWasJustSplitOff(t *testing.T) {
 	f := newFakeProxyClient(t)
 	var err error
+	// The router sees one partition, but the upper half of the slots has moved to partition 1.
 	f.staleSlots = ring.Even(1)
 	if f.slots, err = f.staleSlots.Split(ring.Slots/2, 1); err != nil {
 		t.Fatal(err)
@@ -130,6 +137,7 @@ func TestScan_ReturnsEachMatchingKeyOnce(t *testing.T) {
 				t.Fatalf("SCAN %s did not finish within 3000 calls", tc.options)
 			}
 			c.Send("SCAN " + cursor + " " + tc.options)
+			// The reply is rendered as "[cursor [key key ...]]".
 			next, keys, _ := strings.Cut(strings.Trim(c.Next(), "[]"), " [")
 			cursor = strings.TrimSpace(next)
 			found = append(found, strings.Fields(strings.TrimSuffix(keys, "]"))...)
@@ -147,6 +155,7 @@ func TestScan_ReturnsEachMatchingKeyOnce(t *testing.T) {
 	c.Want("-ERR syntax error", "SCAN 0 COUNT 0")
 	c.Want("-ERR value is not an integer or out of range", "SCAN 0 COUNT x")
 	c.Want("-ERR syntax error", "SCAN 0 MATCH")
+	// The partitions are numbered 0 to 15, so this cursor is past the end.
 	c.Want([]any{"0", []any{}}, fmt.Sprintf("SCAN %d", startOf(16)))
 	c.Want(1000, "DBSIZE")
 	c.Send("KEYS user:*")
@@ -160,6 +169,7 @@ func TestScan_ReturnsEachMatchingKeyOnce(t *testing.T) {
 
 func TestRouter_RejectsKeysReplyAboveOutputLimit(t *testing.T) {
 	f := newFakeProxyClient(t)
+	// The key names add up to about 130 KB, twice the output limit of 65 KiB.
 	for i := range 3000 {
 		f.data[fmt.Sprintf("%s%d", strings.Repeat("k", 40), i)] = ""
 	}
@@ -208,6 +218,8 @@ func TestRouter_RequestThatTakesTooLongIsAnError(t *testing.T) {
 	if got := c.Next(); got != "PONG" {
 		t.Errorf("PING = %q, want PONG", got)
 	}
+	// b.waiting holds one value for each command that reached the cluster. Most of the 100 must
+	// have failed in the router without being sent.
 	if n := len(b.waiting); n > 20 {
 		t.Errorf("%d requests for the key reached the cluster, want at most 20", n)
 	}

@@ -108,6 +108,7 @@ func TestNative_HandshakeDescribesTheCluster(t *testing.T) {
 	before := time.Now().UnixMilli()
 	h := r.native().hello
 	if h.Status != wire.OK || h.Version != 1 || h.ClusterID != "fake" || h.NodeID != r.Facts().Router.ID ||
+		// The client asked for pushes and sessions, but the router grants only sessions.
 		h.Features != wire.FeatureSessions ||
 		h.Limits.MaxValue != 1<<20 || h.Limits.MaxInFlight != 4096 || int64(h.TimeMs) < before || h.ServerVersion != vegadb.Build() {
 		t.Errorf("server hello = %+v, want the cluster's ID and limits and the router's ID, time and build", h)
@@ -150,6 +151,7 @@ func TestNative_RequestIsForwardedUnchanged(t *testing.T) {
 	f.mu.Lock()
 	sent := f.requests[0]
 	f.mu.Unlock()
+	// A request ID is meaningful only on its own connection, so leave it out of the comparison.
 	want.ID = 0
 	sent.ID = 0
 	if string(sent.Body) != string(want.Body) {
@@ -188,6 +190,8 @@ func TestNative_RepliesToEveryOperation(t *testing.T) {
 	if strings.Compare(other, "k") == 0 {
 		t.Fatal(`the generated key collides with "k"; the test needs distinct keys`)
 	}
+	// The cases run in order against the same data. Each lists a request, and the status and body
+	// of the expected reply.
 	for i, tc := range []struct {
 		req    wire.Request
 		status wire.Status
@@ -197,21 +201,28 @@ func TestNative_RepliesToEveryOperation(t *testing.T) {
 		{wire.Request{Op: wire.OpGet, Body: []byte("k")}, wire.OK, "v"},
 		{wire.Request{Op: wire.OpGet, Body: []byte("none")}, wire.NotFound, ""},
 		{wire.Request{Op: wire.OpExpire, OpFlags: wire.WriteTTL, Body: wire.AppendExpire(nil, "k", 5)}, wire.OK, ""},
+		// Without the WriteTTL flag, the request has no expiration time.
 		{wire.Request{Op: wire.OpExpire, Body: wire.AppendExpire(nil, "k", 5)}, wire.InvalidArgument, wire.ErrNeedsExpiry.Text},
 		{wire.Request{Op: wire.OpPersist, Body: []byte("k")}, wire.OK, ""},
 		{wire.Request{Op: wire.OpDelete, Body: []byte("k")}, wire.OK, ""},
+		// "k" is gone, so this counter is the only key for the COUNT and STRLEN below.
 		{wire.Request{Op: wire.OpIncrement, Body: wire.AppendIncrement(nil, 0, "n", 7, 0)}, wire.OK, string(wire.AppendInt(nil, 7))},
 		{wire.Request{Op: wire.OpGetBatch, Body: batch()}, wire.OK, string(wire.BeginBatch(nil))},
 		{wire.Request{Op: wire.OpCount}, wire.OK, string(wire.AppendInt(nil, 1))},
 		{wire.Request{Op: wire.OpCount, Body: []byte("x")}, wire.InvalidArgument, wire.ErrNoDatabase.Text},
 		{wire.Request{Op: wire.OpCommand, Body: command("STRLEN", "n"), OpFlags: wire.CommandReads}, wire.OK, ":1\r\n"},
+		// A Redis error travels in the body of an OK reply.
 		{wire.Request{Op: wire.OpCommand, Body: command("STRLEN")}, wire.OK, "-ERR wrong number of arguments for 'strlen' command\r\n"},
 		{wire.Request{Op: wire.OpCommand, Body: command("PING")}, wire.Unsupported, "only commands with keys can be sent this way"},
 		{wire.Request{Op: wire.OpCommand, Body: command("DEL", f.keyIn(1, 0), f.keyIn(2, 0))}, wire.OK, ":0\r\n"},
+		// One byte is too short to be a command.
 		{wire.Request{Op: wire.OpCommand, Body: []byte{9}}, wire.InvalidArgument, wire.ErrTruncated.Text},
 		{wire.Request{Op: wire.OpSnapshot}, wire.Unsupported, "this operation is not available through a router or a Unix socket; connect to a node's addr instead"},
 		{wire.Request{Op: wire.Op(200)}, wire.Unsupported, wire.ErrUnknownOp.Text},
+		// DeadlineMs is 0, so the deadline has already passed.
 		{wire.Request{Op: wire.OpPing, Flags: wire.FlagDeadline}, wire.Timeout, "the deadline had passed before the request was executed"},
+		// A cursor past the last partition yields an empty final page, whose 12-byte header is all
+		// zeros.
 		{wire.Request{Op: wire.OpScan, Body: wire.AppendScan(nil, startOf(16), 5, "")}, wire.OK, string(make([]byte, 12))},
 		{wire.Request{Op: wire.OpFlush}, wire.OK, ""},
 		{wire.Request{Op: wire.OpCount}, wire.OK, string(wire.AppendInt(nil, 0))},
@@ -278,6 +289,7 @@ func TestNative_BatchIsSplitByPartitionInItsSession(t *testing.T) {
 	c := startRouter(t, f).native()
 	var keys []string
 	for i := range 40 {
+		// Spread the 40 keys over seven partitions.
 		keys = append(keys, f.keyIn(i%7, i))
 	}
 	req := wire.Request{
@@ -286,6 +298,7 @@ func TestNative_BatchIsSplitByPartitionInItsSession(t *testing.T) {
 	}
 	reply := c.roundTrip(req)
 	results := items(t, reply)
+	// Each partition has its own term and log index, so the merged receipt has neither.
 	if reply.ID != 5 || len(results) != 40 || reply.Flags != wire.ReplyReceipt || reply.Durability != wire.DurabilityAlways || reply.Term != 0 {
 		t.Fatalf("WRITEBATCH reply = %+v with %d items, want ID 5, 40 items and a receipt without a term",
 			reply, len(results))
@@ -344,6 +357,7 @@ func TestNative_BatchOfOnePartitionIsNotSplit(t *testing.T) {
 // whole request fails.
 func TestNative_ItemsReportTheStatusOfTheirFailedPart(t *testing.T) {
 	f := newFakeProxyClient(t)
+	// At first only partition 2 fails. The batch alternates between partitions 1 and 2.
 	failing := map[int]bool{2: true}
 	f.before = func(_ context.Context, partition int, _ *wire.Request, reply *wire.Response) (bool, error) {
 		if failing[partition] {
@@ -413,6 +427,8 @@ func TestNative_RequestTimesOutAtItsDeadline(t *testing.T) {
 func TestNative_OversizedFrameClosesConnection(t *testing.T) {
 	r := startRouter(t, newFakeProxyClient(t))
 	c := r.native()
+	// The first four bytes are the frame length, about 4 GiB. The error has ID 0 because it does
+	// not belong to any request.
 	c.Write([]byte{0xff, 0xff, 0xff, 0xff, 1, 0, 0, 0})
 	if got := c.reply(); got.ID != 0 || got.Status != wire.TooLarge {
 		t.Errorf("reply to an oversized frame = %+v, want TOO_LARGE with ID 0", got)
@@ -427,6 +443,7 @@ func TestNative_OversizedReplyBecomesAnError(t *testing.T) {
 	t.Parallel()
 	f := newFakeProxyClient(t)
 	for i := range 3 {
+		// Each value fits in a reply, but the merged 150 MiB does not.
 		f.data[f.keyIn(i, 0)] = strings.Repeat("x", 50<<20)
 	}
 	c := startRouter(t, f).native()

@@ -132,6 +132,7 @@ func randomCommand(r *rand.Rand) []string {
 func TestPipeline_RepliesAsIfExecutedInOrder(t *testing.T) {
 	t.Parallel()
 	overlapped := false
+	// Use three seeds normally, and eight in the long suite.
 	for seed := range suite.Size[uint64](3, 8) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			s := newShuffler(seed)
@@ -240,6 +241,8 @@ func TestPipeline_SlowPartitionDoesNotBlockOthers(t *testing.T) {
 	if h := f.history("slow"); len(h) != 0 {
 		t.Errorf("%q ran before the blocked SET on the same key, want it to wait", h)
 	}
+	// Another connection already sees both writes to "quick", although their replies are still
+	// queued behind the blocked SET.
 	other := r.dial()
 	other.Want("3", "GET quick")
 	close(b.release)
@@ -280,6 +283,8 @@ func TestPipeline_KeepsItsOrderWithinAPartition(t *testing.T) {
 		for pos, line := range f.executed {
 			lastRun[line] = pos
 		}
+		// newest maps each partition to the log position of its latest command so far, which must
+		// never decrease.
 		newest := map[int]int{}
 		for _, line := range sent {
 			partition := f.slots.Of([]byte(strings.Fields(line)[1]))
@@ -328,6 +333,7 @@ func TestPipeline_ReadsThatWaitAreSentAsOneRequest(t *testing.T) {
 	for i := range 5 {
 		c.Send("GET k")
 		r.eventually("the router has accepted the read", func() bool {
+			// The blocked SET and i+1 reads are in flight.
 			return r.Server().Stats().InFlight == int64(2+i)
 		})
 	}
@@ -352,6 +358,7 @@ func TestPipeline_CommandOnAllKeysWaitsForEarlierCommands(t *testing.T) {
 		b.wait(t)
 		close(b.release)
 		c.Next()
+		// These are the replies of DBSIZE, KEYS and SCAN when k exists and k2 does not.
 		if got := c.Next(); got != "1" && got != "[k]" && got != "[0 [k]]" {
 			t.Errorf("%s = %q, want it to see only the key written before it", line, got)
 		}

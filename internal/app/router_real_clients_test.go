@@ -124,6 +124,8 @@ func testGoClient(t *testing.T, r *testRouter) {
 // exerciseGoClient makes one call of every kind and returns a description of each result.
 func exerciseGoClient(t *testing.T, c *client.Client) (out []string) {
 	ctx := t.Context()
+	// record appends one line to out. Versions differ between the two servers, so callers record
+	// only comparisons of them.
 	record := func(what string, err error, values ...any) {
 		line := what + ":"
 		for _, v := range values {
@@ -177,6 +179,7 @@ func exerciseGoClient(t *testing.T, c *client.Client) (out []string) {
 		record(fmt.Sprint("item ", i), r.Err(), r.Int, r.Version > 0)
 	}
 	var keys []string
+	// Only the first 50 of these keys exist.
 	for i := range 60 {
 		keys = append(keys, fmt.Sprintf("batch:%d", i))
 	}
@@ -199,6 +202,7 @@ func exerciseGoClient(t *testing.T, c *client.Client) (out []string) {
 	record("count", err, count)
 	reply, err := c.DoRaw(ctx, [][]byte{[]byte("STRLEN"), []byte("a")}, true, 2)
 	record("do", err, string(reply))
+	// The argument true declares the command read-only, which the server must reject for a SET.
 	_, err = c.DoRaw(ctx, [][]byte{[]byte("SET"), []byte("a"), []byte("x")}, true, 2)
 	record("do a write as a read", err)
 	_, err = c.DoRaw(ctx, [][]byte{[]byte("NONSENSE"), []byte("a")}, true, 2)

@@ -38,6 +38,8 @@ func TestFailover_WritesAreExecutedOnceWhileNodesStopAndStart(t *testing.T) {
 			}
 		}
 		const workers = 2
+		// Each worker increments its own counter and counts its writes. A lost or repeated write
+		// makes the reply differ from that count.
 		var nativeWrites, respWrites [workers]int
 		var wg sync.WaitGroup
 		for w := range workers {
@@ -64,6 +66,7 @@ func TestFailover_WritesAreExecutedOnceWhileNodesStopAndStart(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 		defer cancel()
+		// Restart the nodes one at a time, so that a majority is always available.
 		for i := range 3 {
 			if err := cluster.Stop(ctx, i); err != nil {
 				t.Errorf("stopping node %d: %v", i, err)

@@ -19,6 +19,8 @@ func randomDataCommand(r *rand.Rand) []string {
 	pick := func(words ...string) string { return words[r.IntN(len(words))] }
 	key := func() string { return fmt.Sprintf("key:%d", r.IntN(12)) }
 	value := func() string {
+		// The values include the largest int64, which makes INCR overflow, and bytes that are
+		// special in RESP.
 		return pick("", "1", "-7", "9223372036854775807", "word", "\x00\r\n\xff", strings.Repeat("x", r.IntN(3000)))
 	}
 	// Expiration times: two in the year 2100, three in the past, and two invalid ones.
@@ -88,6 +90,8 @@ func testRepliesMatchNode(t *testing.T, r *testRouter, proto string) {
 			commands = append(commands, args)
 			pipeline = append(pipeline, resptest.Command(args)...)
 		}
+		// Write in the background, so that a large pipeline cannot deadlock with its unread
+		// replies.
 		go direct.Write(pipeline)
 		go routed.Write(pipeline)
 		// Read every reply even after a mismatch, so that no command outlives this test.

@@ -18,12 +18,15 @@ import (
 func testPipelinedScripts(t *testing.T, c redis.UniversalClient) {
 	defer c.Close()
 	ctx := t.Context()
+	// The script pushes its argument and returns [value [length]]. For the value "bad" it returns
+	// an error, but only after the push, so the list still grows.
 	pushSHA := c.ScriptLoad(ctx, "redis.call('RPUSH', KEYS[1], ARGV[1]) if ARGV[1] == 'bad' then return redis.error_reply('BAD luck') end return {ARGV[1], {redis.call('LLEN', KEYS[1])}}").Val()
 	lists := [2]string{"list:1", "other"} // in different partitions, if there are several
 	var want, got []string
 	length := map[string]int{}
 	pipe := c.Pipeline()
 	for i := range 300 {
+		// Switch lists after every 100 commands.
 		list := lists[i/100%2]
 		value := fmt.Sprint(i)
 		switch {
@@ -31,6 +34,7 @@ func testPipelinedScripts(t *testing.T, c redis.UniversalClient) {
 			value = "bad"
 			want = append(want, "BAD luck")
 		case i%10 == 5:
+			// No script has this digest, so nothing is pushed.
 			pipe.EvalSha(ctx, strings.Repeat("0", 40), []string{list})
 			want = append(want, "NOSCRIPT No matching script. Please use EVAL.")
 			continue
@@ -86,6 +90,8 @@ func testScriptsUnknownToNodes(t *testing.T, c redis.UniversalClient) {
 			t.Errorf("round %d: pipeline failed: %v", i, err)
 			continue
 		}
+		// The last reply comes from the 20th increment, to which the script adds i. The addend
+		// makes each round's script new to the nodes.
 		if got := replies[20].(*redis.Cmd).Val(); got != int64(20+i) {
 			t.Errorf("round %d: last reply = %v, want %d", i, got, 20+i)
 		}

@@ -74,6 +74,7 @@ func TestRouter_ServesARealCluster(t *testing.T) {
 				{"cursors are valid on every router", func(t *testing.T, _ *testRouter) { testCursors(t, routers) }},
 			} {
 				t.Run(tc.name, func(t *testing.T) {
+					// Copy the wrapper, so that failures are reported to the subtest.
 					r := *routers[0]
 					r.t = t
 					r.dial().Want("+OK", "FLUSHALL")
@@ -88,6 +89,7 @@ func TestRouter_ServesARealCluster(t *testing.T) {
 func startRealRouter(t *testing.T, addresses []string, change ...func(*config.Router)) *testRouter {
 	t.Helper()
 	change = slices.Insert(change, 0, func(s *config.Router) { s.RequestTimeout = waitLimit })
+	// With a nil open function, the router dials the real addresses. It polls them every 50 ms.
 	r := launch(t, app.RouterTo(nil, 50*time.Millisecond), strings.Join(addresses, ","), change)
 	r.eventually("the router has connected to the cluster", func() bool { return r.State().Ready })
 	return r
@@ -114,6 +116,7 @@ func testCursors(t *testing.T, routers []*testRouter) {
 		}
 		c := conns[i%2]
 		c.Send("SCAN " + cursor + " MATCH s:* COUNT 5")
+		// The reply is rendered as "[cursor [key key ...]]".
 		next, keys, _ := strings.Cut(strings.Trim(c.Next(), "[]"), " [")
 		for _, k := range strings.Fields(keys) {
 			found[strings.TrimSuffix(k, "]")] = true

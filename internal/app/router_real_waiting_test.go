@@ -16,10 +16,13 @@ import (
 // TestRouter_ServesARealCluster.
 func testBlockingCommands(t *testing.T, r *testRouter) {
 	producer := r.dial()
+	// In each case one client sends request, which blocks, and another sends push. The first client
+	// must then receive want, followed by the reply to the PING that it pipelined.
 	for _, test := range []struct{ request, push, want string }{
 		{"BLPOP {w}a {w}b 0", "RPUSH {w}b 1", "[{w}b 1]"},
 		{"BLMOVE {w}a {w}b LEFT LEFT 0", "RPUSH {w}a 2", "2"},
 		{"BZPOPMIN {w}z 0", "ZADD {w}z 1.5 m", "[{w}z m 1.5]"},
+		// Nothing is pushed here, so the command times out after 50 ms.
 		{"BLPOP {w}none 0.05", "PING", "(nil)"},
 		{"XREAD BLOCK 0 STREAMS {w}s 5-0", "XADD {w}s 5-1 f v", "[[{w}s [[5-1 [f v]]]]]"},
 	} {
@@ -52,6 +55,7 @@ func testBlockingCommands(t *testing.T, r *testRouter) {
 		go func() {
 			for {
 				job := resptest.Format(c.Do("BRPOP {q}uick {q}ueue 0"))
+				// A job is rendered as "[list element]". Any other reply stops the worker.
 				if !strings.HasPrefix(job, "[") {
 					return
 				}

@@ -33,11 +33,15 @@ func TestMultiKeyCommands_ClusterFailuresMapToRedisErrors(t *testing.T) {
 		err    error
 		want   string
 	}{
+		// Ordinary replies and errors pass through unchanged.
 		{wire.OK, "+fine\r\n", nil, "+fine"},
 		{wire.OK, "-ERR no\r\n", nil, "-ERR no"},
+		// A redirect would reveal a node's address, so it becomes an error that the client can
+		// retry.
 		{wire.OK, "-MOVED 1 10.0.0.1:8342\r\n", nil, "-TRYAGAIN the key's partition is moving; nothing was executed"},
 		{wire.OK, "-ASK 1 10.0.0.1:8342\r\n", nil, "-TRYAGAIN the key's partition is moving; nothing was executed"},
 		{wire.OK, "", nil, "-ERR the node's reply was empty"},
+		// A native status becomes the matching Redis error code, followed by the cluster's message.
 		{wire.Busy, "full", nil, "-BUSY full"},
 		{wire.MemoryLimit, "no room", nil, "-OOM no room"},
 		{wire.NoSpace, "disk", nil, "-MISCONF disk"},
@@ -47,6 +51,7 @@ func TestMultiKeyCommands_ClusterFailuresMapToRedisErrors(t *testing.T) {
 		{wire.NotLeader, "elsewhere", nil, noLeaderErr},
 		{wire.WrongEpoch, "elsewhere", nil, noLeaderErr},
 		{wire.OK, "", context.DeadlineExceeded, "-ERR " + wire.Timeout.Description()},
+		// A line break would end the RESP error early, so it is replaced with spaces.
 		{wire.OK, "", errors.New("odd\r\nend"), "-ERR odd  end"},
 	} {
 		status = tc.status

@@ -27,7 +27,7 @@ import (
 // The router streams a connection's writes to a partition without waiting for earlier replies. Each
 // request names its predecessor, so that the node can execute them in order.
 func TestStream_WritesAndScriptsAreSentBeforeTheFirstReply(t *testing.T) {
-	const n = 8 // a new connection's request window
+	const n = 8 // within even the smallest request window
 	// Neither command can be bundled, so each one is a separate request.
 	for _, line := range []string{"GETSET k v", "EVAL return(1) 1 k"} {
 		f := newFakeProxyClient(t)
@@ -60,6 +60,8 @@ func TestStream_WritesWhoseRepliesAreLostTakeEffectOnce(t *testing.T) {
 	const n = 300
 	f := newFakeProxyClient(t)
 	var replies atomic.Int64
+	// Lose three of every seven replies. If a retry were executed again, the counter would skip a
+	// number.
 	f.dropReply = func() bool { return replies.Add(1)%7 < 3 }
 	c := startRouter(t, f).dial()
 	c.SendAll(slices.Repeat([]string{"INCR k"}, n)...)
@@ -77,6 +79,7 @@ func TestBundle_ShortCommandsOfOnePartitionShareRequests(t *testing.T) {
 	c.SendAll(slices.Repeat([]string{"INCR k"}, n)...)
 	c.SendAll(slices.Repeat([]string{"GET k", "STRLEN k"}, n/2)...)
 	for i := range 2 * n {
+		// The increments count up to n, and every GET after them returns n.
 		want := fmt.Sprint(min(i+1, n))
 		if i >= n && i%2 == 1 {
 			// STRLEN of the final value, "3000".
@@ -100,6 +103,7 @@ func TestBundle_CombinesAlternatingReadsAndWrites(t *testing.T) {
 	c := startRouter(t, f).dial()
 	c.SendAll(slices.Repeat([]string{"INCR k", "GET k"}, n)...)
 	for i := range 2 * n {
+		// Each GET must return the result of the INCR just before it: 1, 1, 2, 2, and so on.
 		if got, want := c.Next(), fmt.Sprint(i/2+1); got != want {
 			t.Fatalf("reply %d = %q, want %q", i+1, got, want)
 		}
@@ -113,9 +117,11 @@ func TestBundle_CombinesAlternatingReadsAndWrites(t *testing.T) {
 // the reads one by one, so that each gets its own reply.
 func TestBundle_RejectedReadsAreResentSeparately(t *testing.T) {
 	for reason, rejection := range map[string]wire.Response{
-		"an invalid read":  {Status: wire.InvalidArgument},
-		"a split":          {Status: request.ErrOnePartition.Status, Body: []byte(request.ErrOnePartition.Text)},
-		"a large reply":    {Status: wire.TooLarge},
+		"an invalid read": {Status: wire.InvalidArgument},
+		"a split":         {Status: request.ErrOnePartition.Status, Body: []byte(request.ErrOnePartition.Text)},
+		"a large reply":   {Status: wire.TooLarge},
+		// In this reply the first read succeeds, and the second exceeds the size limit that the
+		// bundle shares.
 		"the output limit": {Body: []byte("*2\r\n$1\r\nv\r\n-" + command.ErrReplyLimit.Error() + "\r\n")},
 	} {
 		f := newFakeProxyClient(t)
@@ -174,6 +180,7 @@ func TestPipeline_HasNoHolesAfterAFailure(t *testing.T) {
 		}
 		c := startRouter(t, f).dial()
 		pipeline := append(slices.Repeat([]string{"INCR k"}, n), "INCR other")
+		// The second command is the one that fails.
 		pipeline[1] = "GETSET k 0"
 		c.SendAll(pipeline...)
 		for i := range n {
@@ -184,6 +191,7 @@ func TestPipeline_HasNoHolesAfterAFailure(t *testing.T) {
 		if got := c.Next(); got != "1" {
 			t.Errorf("status %v: INCR of another key = %q, want 1", status, got)
 		}
+		// Only the first increment was executed, and a new pipeline may write to the key again.
 		c.Want(2, "INCR k")
 	}
 }
@@ -234,6 +242,9 @@ func TestPipeline_QueueingDoesNotCountTowardTimeout(t *testing.T) {
 func TestExec_ReturnsNilIfAWatchedPartitionHasNoLeader(t *testing.T) {
 	f := newFakeProxyClient(t)
 	f.before = func(_ context.Context, _ int, req *wire.Request, reply *wire.Response) (bool, error) {
+		// WATCH reads the key's version, which succeeds with 7. The transaction itself finds the
+		// partition unavailable, and the nil reply tells the client to retry as it would after a
+		// conflict.
 		if args, _ := commandArgs(t, req); args[1] == "version" {
 			reply.Body = []byte("*1\r\n$1\r\n7\r\n")
 		} else {
@@ -257,6 +268,8 @@ func TestStream_QueuedScriptsDoNotTimeOut(t *testing.T) {
 	const scripts = 12
 	f := newFakeProxyClient(t)
 	f.before = func(_ context.Context, _ int, req *wire.Request, reply *wire.Response) (bool, error) {
+		// Time out every attempt that names a predecessor, that is, every script that would have to
+		// wait on the node.
 		if req.Flags&wire.FlagAfter != 0 && req.After != 0 {
 			return true, context.DeadlineExceeded
 		}
@@ -306,6 +319,7 @@ func TestPipeline_HasNoHolesBetweenScriptsAndWrites(t *testing.T) {
 // failing.
 func TestStream_FailedDetourFallsBackToLeaders(t *testing.T) {
 	f := newFakeProxyClient(t)
+	// A detour is such a request to the coordinator, which the fake always rejects.
 	var detours atomic.Int64
 	f.before = func(_ context.Context, _ int, req *wire.Request, reply *wire.Response) (bool, error) {
 		if req.OpFlags&wire.CommandAcross != 0 {
@@ -362,6 +376,8 @@ func TestSessionRead_IncludesAnEarlierScriptOfItsConnection(t *testing.T) {
 		return true, nil
 	}
 	c := startRouter(t, f).dial()
+	// The connection has no log index yet, so its first read is linearizable. That read returns
+	// index 7, which lets the second use session consistency until a script runs.
 	c.Want("+OK", "VEGA CONSISTENCY session")
 	c.Want("+linearizable", "GET k")
 	c.Want("+session", "GET k")

@@ -29,6 +29,8 @@ func (r *Router) introduce(send func(*wire.Request) ([]byte, error)) error {
 	switch status := wire.StatusOf(err); {
 	case status == wire.PermissionDenied:
 		return fmt.Errorf("cluster-user must be an administrator: %w", err)
+	// A current node replies with a JSON object. An older server rejects the operation or replies
+	// with something else.
 	case status == wire.Unsupported, err == nil && !bytes.HasPrefix(reply, []byte("{")):
 		return errors.New("the server is not a VegaDB node running 0.3.0 or later; upgrade the nodes first")
 	case err != nil:
@@ -121,7 +123,11 @@ func (f *usersFollower) fetch(ctx context.Context) error {
 	if err := json.Unmarshal(body, &reply); err != nil {
 		return err
 	}
+	// The request carried a fingerprint of our document, so an empty document in the reply means
+	// that it is unchanged.
 	document := cmp.Or(reply.Document, known.Document)
+	// A lower revision, or the same revision with different users, shows that the numbering has
+	// started over. Learn would ignore such an update.
 	revisionReused := reply.Revision == known.Revision && document != known.Document
 	if reply.Revision < known.Revision || revisionReused {
 		return f.users.Install(document, reply.Revision)

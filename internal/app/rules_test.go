@@ -49,6 +49,8 @@ func TestRules_AllowExactlyTheirCommandsOnEveryInterface(t *testing.T) {
 			bits = 9
 		}
 		alwaysAllowed := []string{"info", "multi", "exec", "eval", "vega|as", "vega|exec", "vega|commit", "auth", "hello", "quit", "reset"}
+		// User n is allowed the non-administrative commands whose ID has bit n/2 equal to n%2. For
+		// example, user 0 has the even IDs and user 1 the odd ones.
 		for n := range 2 * bits {
 			// After the first bit, one user per bit is enough to tell all commands apart.
 			if n > 1 && n%2 == 0 {
@@ -76,6 +78,8 @@ func TestRules_AllowExactlyTheirCommandsOnEveryInterface(t *testing.T) {
 					}
 					reply := send(args)
 					unsupported := unavailable(reply) || strings.Contains(reply, "always use database 0")
+					// Fail if an allowed command was denied, or if a forbidden one was not denied
+					// although the interface supports it.
 					if allowed(spec) == denied(reply) && (allowed(spec) || !unsupported) {
 						t.Errorf("user %s: %q via %s = %.150q, want allowed = %v",
 							name, args, iface, reply, allowed(spec))
@@ -96,10 +100,15 @@ func TestRules_LimitKeysChannelsAndDatabasesOnEveryInterface(t *testing.T) {
 		ops := c.dial(c.leader.Addr(), "ops")
 		defer ops.Close()
 		exchange(ops, strings.Fields("MSET r1 public w1 secret other-secret secret s1 public"))
+		// The user may read keys that match r*, write keys that match w?, and use channels that
+		// match c?, all in database 0. The second selector, in parentheses, allows only GET on keys
+		// that match s*.
 		c.changeUsers(strings.Fields("ACL SETUSER mixed on nopass +@all -@admin %R~r* %W~w? &c? db=0 (+get ~s*)")...)
 		for iface, send := range c.interfaces("mixed") {
 			for line, allowed := range map[string]bool{
+				// SET with the GET option returns the old value, so it also needs read permission.
 				"GET r1": true, "SET r1 x": false, "SET w2 x": true, "GET w1": false, "SET w1 x GET": false,
+				// MGET r1 s1 is denied because no single selector allows both keys.
 				"GET s1": true, "MGET r1 s1": false, "PUBLISH c1 m": true, "PUBLISH c12 m": false, "SELECT 1": false,
 				"SORT r1 GET other-*": false, "FLUSHALL": false, "KEYS *": true, "SCAN 0 COUNT 1000": true, "RANDOMKEY": true,
 			} {
@@ -120,6 +129,7 @@ func TestRules_LimitKeysChannelsAndDatabasesOnEveryInterface(t *testing.T) {
 				allowed bool
 			}{
 				{wire.OpGet, 0, "r1", true}, {wire.OpGet, 0, "w1", false}, {wire.OpDelete, 0, "w3", true},
+				// Returning the old value of a write-only key would reveal it.
 				{wire.OpDelete, wire.WriteReturnOld, "w1", false}, {wire.OpDelete, 0, "r1", false},
 			} {
 				request := wire.Request{Op: test.op, OpFlags: test.flags, Body: []byte(test.key)}

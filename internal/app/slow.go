@@ -48,6 +48,7 @@ func (n *Node) collectSlow(ctx context.Context) wire.SlowRequests {
 	replies := n.queryPeers(ctx, []byte(slowRequestsQuery))
 	for id, name := range others {
 		var report wire.SlowRequests
+		// A node that did not reply has no entry in replies, and decoding the empty value fails.
 		if json.Unmarshal(replies[id], &report) != nil {
 			all.Missing[name] = "the node is unreachable or still starting"
 		}
@@ -99,6 +100,8 @@ func joinForwarded(requests []wire.SlowRequest) []wire.SlowRequest {
 // mayBeExecutionOf reports whether executed and received could describe the same forwarded request.
 // The match is a heuristic based on the command or scripts, the first key and the durations.
 func mayBeExecutionOf(executed, received *wire.SlowRequest) bool {
+	// The receiving node's duration includes the execution, so the executing node's duration cannot
+	// be longer.
 	if !executed.Forwarded || executed.Running == nil || executed.Seconds > received.Seconds {
 		return false
 	}

@@ -44,9 +44,12 @@ func TestWaitAOF_SingleRaftNodeWriteSurvivesPowerFailure(t *testing.T) {
 	disk := vfs.NewMem()
 	conn := start(disk)
 	exchange(conn, []string{"SET", "k", "precious"})
+	// The arguments ask for one local sync, no replicas and no timeout. The first element of the
+	// reply counts the local syncs.
 	if v, err := conn.Do("WAITAOF", "1", "0", "0"); err != nil || v.Elements[0].N != 1 {
 		t.Fatalf("WAITAOF = %v, %v; want a local count of 1", v, err)
 	}
+	// CrashClone discards everything that was not synced, as a power failure would.
 	if v, err := start(disk.CrashClone(nil)).Do("GET", "k"); err != nil || string(v.Bulk) != "precious" {
 		t.Errorf(`GET after a power failure = %v, %v; want "precious"`, v, err)
 	}

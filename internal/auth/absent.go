@@ -31,7 +31,10 @@ func IsAbsent(name string) bool {
 	names := strings.Fields(absentNames)
 	container, _, _ := strings.Cut(name, "|")
 	module, _, inModule := strings.Cut(name, ".")
+	// A subcommand of an absent command is absent too. Categories, which begin with "@", have no
+	// subcommands.
 	hasAbsentContainer := slices.Contains(names, container) && name[0] != '@'
+	// Module commands are named module.command, as in "ts.add".
 	inAbsentModule := inModule && slices.Contains(strings.Fields(absentModules), module)
 	return slices.Contains(names, name) || hasAbsentContainer || inAbsentModule
 }

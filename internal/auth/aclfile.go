@@ -104,6 +104,7 @@ func splitWords(line string) (words []string, err error) {
 		switch {
 		case line == "":
 			return words, nil
+		// Stop early, so that an oversized line cannot allocate an unbounded number of words.
 		case len(words) > maxRules+maxPasswords:
 			return nil, errTooManyRules
 		}
@@ -139,6 +140,8 @@ func cutQuoted(line string) (word, rest string, err error) {
 func joinWords(words []string) string {
 	words = slices.Clone(words)
 	for i, word := range words {
+		// Unquoted, a selector ends at the first word that ends in ")", so a pattern such as "~a)"
+		// inside it would cut it short.
 		endsSelectorEarly := word[0] == '(' && strings.Contains(word, ") ")
 		if word[0] == '"' || !utf8.ValidString(word) || endsSelectorEarly {
 			words[i] = strconv.Quote(word)

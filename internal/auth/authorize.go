@@ -33,6 +33,8 @@ func (u *User) authorizeBySelectors(spec *command.Spec, args [][]byte, db int) e
 	}
 	// A user returned by Narrow is a chain of users, all of which must allow the command.
 	for ; u != nil; u = u.also {
+		// Commands that work before login, such as AUTH, are allowed for every user. CheckedAs
+		// returns the command whose permissions apply to this one.
 		if u.all || spec.CheckedAs().Flags&command.FlagNoAuth != 0 {
 			continue
 		}
@@ -65,6 +67,8 @@ func (u *User) bestRejection(spec *command.Spec, args [][]byte, db int) rejectio
 		switch {
 		case r.reason == permitted:
 			return r
+		// A selector came closer if it failed at a later check, or at a later key or channel within
+		// the same check.
 		case i == 0, r.reason > best.reason, r.reason == best.reason && r.index > best.index:
 			best = r
 		}
@@ -109,6 +113,8 @@ func (s *selector) check(spec *command.Spec, args [][]byte, db int) rejection {
 		return rejection{reason: NoCommand}
 	}
 	for i := range keys.Len() {
+		// Only administrators may access the key that holds the search index definitions, whatever
+		// the patterns say.
 		if s.reserves(keys.At(i)) {
 			return rejection{reason: NoKey, index: i, object: []byte(database.IndexKeyName)}
 		}
@@ -172,6 +178,7 @@ func (s *selector) checkDatabases(
 		}
 	}
 	switch {
+	// The loops above have checked every database that these commands access.
 	case keys.Len() > 0, spec.Tag == command.TagSwapDB:
 	case spec.Tag == command.TagFlushAll:
 		return AnyDatabase, s.allowsAllDatabases()

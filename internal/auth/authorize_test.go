@@ -53,7 +53,11 @@ func wantVerdicts(t *testing.T, u *User, verdicts map[string]string) {
 // channel pattern. Parentheses enclose a selector, which is an alternative set of permissions.
 func TestAuthorize_MatchesRedis(t *testing.T) {
 	for rules, verdicts := range map[string]map[string]string{
+		// A verdict is "ok" or names what was denied. For example, a user without rules is denied
+		// the command in "GET a", but may always run AUTH and RESET.
 		"": {"GET a": "command get", "PING": "command ping", "AUTH p": "ok", "RESET": "ok"},
+		// Keys r* are read-only and keys w* are write-only. SET with GET and INCR also read their
+		// key, so both are denied on w1.
 		"+@all %R~r* %W~w* ~b?": {
 			"GET r1": "ok", "GET w1": "key w1", "SET w1 1": "ok", "SET w1 1 GET": "key w1", "INCR w1": "key w1",
 			"INCR b1": "ok", "INCR b12": "key b12", "EXISTS r1 w1": "ok", "COPY r1 w1": "ok", "COPY w1 r1": "key w1",
@@ -62,6 +66,7 @@ func TestAuthorize_MatchesRedis(t *testing.T) {
 		},
 		// A command that reads and writes a key needs a single pattern that grants both.
 		"+@all %R~a* %W~a?": {"INCR a1": "key a1"},
+		// A single selector must allow both the command and all of its keys.
 		"+mget ~a (+mget ~a ~b) (+set ~c)": {
 			"MGET a b": "ok", "MGET a b c": "key c", "SET c 1": "ok", "SET a 1": "key a", "GET a": "command get",
 		},
@@ -69,10 +74,13 @@ func TestAuthorize_MatchesRedis(t *testing.T) {
 			"CONFIG GET a": "ok", "CONFIG SET a b": "command config|set", "SELECT 1": "ok", "SELECT 2": "command select",
 			"VEGA MOVE a b": "command move",
 		},
+		// PSUBSCRIBE normally requires exactly the granted pattern. A grant that ends in "**" also
+		// allows narrower patterns, so b1* is allowed but a1* is not.
 		"+@all &a* &b**": {
 			"PUBLISH a1 m": "ok", "SUBSCRIBE a1 c": "channel c", "PSUBSCRIBE a*": "ok", "PSUBSCRIBE a1*": "channel a1*",
 			"PSUBSCRIBE b1*": "ok", "PSUBSCRIBE *b": "channel *b", "UNSUBSCRIBE c": "ok", "PUBSUB NUMSUB c": "channel c",
 		},
+		// The commands run in database 0, which this user may not access.
 		"+@all ~* db=1,2": {
 			"GET a": "database get", "DBSIZE": "database dbsize", "EVAL s 0": "database eval", "PING": "ok",
 			"SELECT 1": "ok", "SELECT 3": "database 3", "SWAPDB 1 2": "ok", "FLUSHALL": "database flushall",
@@ -93,6 +101,7 @@ func TestFastPath_ComparesEachByteOfAPrefix(t *testing.T) {
 		prefix := letters[:size]
 		u := userWith(t, "+get ~"+prefix+"*")
 		for length := range len(letters) {
+			// The extra iteration, in which changed equals length, leaves the key intact.
 			for changed := range length + 1 {
 				key := []byte(letters[:length])
 				if changed < length {
@@ -100,6 +109,7 @@ func TestFastPath_ComparesEachByteOfAPrefix(t *testing.T) {
 				}
 				args := [][]byte{nil, key}
 				want := strings.HasPrefix(string(key), prefix)
+				// AllowsOnFastPath leaves the empty key to the full check.
 				if u.allowsOneKey(spec, args) != want || u.AllowsOnFastPath(spec, args) != (want && length > 0) {
 					t.Fatalf("prefix %q, key %q: got a wrong result from allowsOneKey or AllowsOnFastPath, "+
 						"want allowed: %t",
@@ -115,6 +125,7 @@ func eachCommand(key []byte, f func(spec *command.Spec, args [][]byte)) {
 	for id := range types.Table().MaxID() + 1 {
 		spec := types.Table().ByID(uint16(id))
 		args := [][]byte{[]byte(spec.Name)}
+		// A negative arity means at least that many arguments.
 		for len(args) < max(spec.Arity, -spec.Arity) {
 			args = append(args, key)
 		}
@@ -191,6 +202,8 @@ func TestPatterns_LimitAUserToAPrefix(t *testing.T) {
 		"SORT a:1 STORE a:2": "key a:2", "BITFIELD a:1 SET u4 0 1": "key a:1", "PSUBSCRIBE a:news:*": "ok",
 		"PSUBSCRIBE a*": "channel a*",
 	})
+	// pattern matches the names that start with odd, by escaping its glob characters, space and
+	// zero byte.
 	const odd, pattern = "[a] b*\\\x00?", `\[a]\x20b\*\\\x00\?*`
 	u := userWith(t, "+@all ~"+pattern+" &"+pattern)
 	if !u.MayOnPrefix(Get, []byte(odd)) || u.SeesKey([]byte("a b*\\\x00?")) || !u.SeesChannel([]byte(odd+"x")) {
@@ -235,6 +248,8 @@ func TestDelegation_IntersectsPermissionsAtEachHop(t *testing.T) {
 		}
 		return sender.Narrow(delegated)
 	}
+	// The sender may use keys a* and b*, and the user b* and c*, which leaves only b*. Only the
+	// user may run DEL, and only the sender may run SET.
 	atProxy := forward(userWith(t, "+@all -del ~a* ~b*"), userWith(t, "+get +del +evalsha ~b* (+get ~c*)"))
 	for _, u := range []*User{atProxy, forward(Everybody(), atProxy)} {
 		wantVerdicts(t, u, map[string]string{
@@ -256,6 +271,7 @@ func TestAuthorize_DoesNotAllocate(t *testing.T) {
 	for _, line := range []string{"GET a1", "MSET b1 1 b2 2", "PUBLISH c m"} {
 		spec, args := resolve(t, line)
 		if n := testing.AllocsPerRun(10, func() {
+			// The result of MayOnKey is ignored for PUBLISH, whose first argument is a channel.
 			if u.Authorize(spec, args, 0) != nil || (!u.MayOnKey(Get, args[1], 0) && line[0] != 'P') {
 				t.Fail()
 			}

@@ -44,6 +44,8 @@ func (m *Manager) clientDialect() dialect {
 // it is first created, disabled and with no permissions.
 func (m *Manager) SetUser(ctx context.Context, by *User, name string, rules []string) error {
 	d := m.clientDialect()
+	// The edit is repeated if another change wins the race, so cache the slow password hashes
+	// between attempts.
 	d.hashed = map[string]pwHash{}
 	return m.change(ctx, by, func(users userSet) (_ userSet, err error) {
 		users[name], err = d.edit(name, users[name], rules)
@@ -83,6 +85,8 @@ func (m *Manager) Replace(ctx context.Context, by *User, text string) (changed b
 		return false, fmt.Errorf("users: %w", err)
 	}
 	err = m.change(ctx, by, func(users userSet) (userSet, error) {
+		// Add the default user if text omits it, reusing the current password hashes so that
+		// unchanged users compare equal.
 		next, err := m.complete(file, requirePass{password: m.live.Load().RequirePass}, users, users)
 		changed = len(users.differing(next)) > 0
 		return next, err

@@ -38,6 +38,7 @@ func TestDefault_ClearedPasswordDoesNotAdmitRemoteClients(t *testing.T) {
 	remote := netip.MustParseAddr("192.0.2.1")
 	for _, allowed := range []bool{false, true} {
 		s := newTestManager(t, nil, func(c *config.Server) { c.RequirePass, c.AllowNoAuth = "a", allowed })
+		// Clear the password as CONFIG SET requirepass "" would. everybody is an unrestricted user.
 		must(t, s.RequirePass(t.Context(), everybody, ""))
 		_, err := s.Login(nil, remote, DefaultName, "any")
 		if s.WithoutPassword(local, DefaultName) == nil || (err == nil) != allowed {
@@ -56,11 +57,13 @@ func TestPasswords_ShareOneDerivationPerUser(t *testing.T) {
 	if err != nil || len(u.passwords) != 3 || u.passwords.cost() != minIterations {
 		t.Fatalf("edit() = %v, %v, want a user with 3 passwords at the minimum cost", u, err)
 	}
+	// Each password maps to the number of stored hashes that it must match.
 	for password, want := range map[string]int{"a": 1, "b": 0, "c": 1, "p": 1} {
 		if got := len(u.passwords.matching(password, derive)); got != want {
 			t.Errorf("password %q matches %d hashes, want %d", password, got, want)
 		}
 	}
+	// The low iteration count is only for tests. The default settings must use the full count.
 	s := newTestManager(t, nil, func(c *config.Server) { *c = config.Default() })
 	if s.clientDialect().iterations != iterations {
 		t.Error("the default settings do not hash new passwords with the full number of PBKDF2 iterations")

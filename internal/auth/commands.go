@@ -42,6 +42,7 @@ const maxCommands = 1024
 type commandSet [maxCommands / 64]uint64
 
 func (s *commandSet) has(spec *command.Spec) bool {
+	// The modulo never changes a valid index. It lets the compiler omit the bounds check.
 	return s[uint(spec.ID)/64%(maxCommands/64)]>>(spec.ID%64)&1 != 0
 }
 
@@ -90,12 +91,15 @@ func newCommandTable(table *command.Table) *commandTable {
 			t.categories[name].add(spec)
 		}
 		uses := [2]KeyUse{readWrite, readWrite}
+		// The flags can be precomputed only if they do not depend on the arguments, as they do for
+		// SET with its GET option.
 		if len(spec.KeySpecs) > 0 && spec.KeyFlagsOf == nil && spec.Variant == nil {
 			uses = [2]KeyUse{useOf(spec.FlagsOfKey(nil, 0)), useOf(spec.FlagsOfKey(nil, 1))}
 		}
 		t.uses = append(t.uses, uses)
 		oneKey := spec.OneKey() && (spec.Variant == nil || spec.Variant.OneKey()) && spec.FindDatabases == nil
 		for use := range readWrite + 1 {
+			// The command qualifies if it needs no permission beyond those in use.
 			if oneKey && uses[0]&^use == 0 {
 				t.oneKey[use].add(spec)
 			}

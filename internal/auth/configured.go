@@ -72,6 +72,8 @@ func (m *Manager) loadRecord() error {
 	m.saved = text
 	_, users, _ := strings.Cut(text, "\n")
 	if firstLine, _, _ := strings.Cut(users, "\n"); !m.changedUsers.load(firstLine) {
+		// Release 0.1.0 did not track which users had changed. That matters only if there has been
+		// a change since the initial revision.
 		m.recordIncomplete = r.revision > 1
 	}
 	m.record.configured, err = m.parseStored(users)
@@ -281,6 +283,7 @@ func (m *Manager) compare(
 		return configured, stored.open() && !configured.open(), err
 	}
 	configured, err = m.complete(file, required, before, stored)
+	// An edit is pending if some user was edited and the cluster does not have the edited version.
 	return configured, overlap(before.differing(configured), stored.differing(configured)), err
 }
 
@@ -303,6 +306,8 @@ func (m *Manager) checkEdit(stored, configured userSet) error {
 		cause = "the file USERS in the data directory is corrupt"
 	case len(before) == 0:
 		cause = "a joining node never applies its own users; the cluster currently requires no password"
+	// This is the conflict in the table above: applying the file would overwrite a user that has
+	// changed in the cluster.
 	case overlap(before.differing(stored), affected):
 		cause = fmt.Sprintf("the cluster's users have changed since the previous version of this configuration (%s)",
 			before.changesTo(stored))

@@ -40,6 +40,8 @@ func (m *Manager) complete(file userSet, required requirePass, before, stored us
 			users[DefaultName] = d.newDefault("off", "resetpass")
 		}
 	}
+	// requirepass has no effect if the file disables the default user or gives it passwords of its
+	// own.
 	if required.password == "" || !users.open() {
 		return users, nil
 	}
@@ -60,6 +62,7 @@ func (m *Manager) complete(file userSet, required requirePass, before, stored us
 		}
 		hashes = passwords{hash}
 	}
+	// Modify a copy, because the original may be shared with file.
 	user := *users[DefaultName]
 	user.passwords = hashes
 	user.noPassword = false

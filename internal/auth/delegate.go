@@ -33,6 +33,7 @@ func (u *User) Delegation() (rules [][]byte) {
 // Delegated returns a user with the given name and the permissions encoded in rules, which must
 // come from User.Delegation.
 func (s *Users) Delegated(name string, rules [][]byte) (*User, error) {
+	// Start with full permissions, and let each list of rules narrow them.
 	user := everybody
 	for _, text := range rules {
 		compiled, err := s.compile(text)
@@ -62,6 +63,8 @@ func (s *Users) compile(text []byte) (*User, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The name "-" is a placeholder, because the cached user is shared by everyone who has these
+	// rules.
 	user, err = dialect{commands: s.commands, lenient: true, anyName: true, onlyHashes: true}.edit("-", nil, rules)
 	if err != nil {
 		return nil, err
@@ -70,6 +73,7 @@ func (s *Users) compile(text []byte) (*User, error) {
 
 	// userBytes is an estimate of a User's fixed overhead.
 	const userBytes = 2 << 10
+	// The rule text is held twice, as the map key and in user.perms.
 	size := userBytes + user.bytes + 2*len(text)
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -32,6 +32,8 @@ func TestDenial_HasRedisPrefixAndNamesUserCommandAndKey(t *testing.T) {
 		"NOPERM User u has no permissions to run the 'del' command":         authorize("DEL a"),
 		"ERR BY option of SORT denied due to insufficient ACL permissions.": authorize("SORT a BY b*"),
 
+		// Requests of the native protocol have no ACL rules of their own, so the message names the
+		// Redis rules that would allow them.
 		"NOPERM User u has no permissions to run the 'native.DELETE' command (it needs +del)":                u.Deny("native.DELETE", Delete),
 		"NOPERM User u has no permissions to run the 'native.FLUSH' command (it needs +flushall and alldbs)": u.Deny("native.FLUSH", Flush),
 	} {

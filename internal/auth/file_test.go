@@ -21,6 +21,8 @@ func hash(t testing.TB, password string) string {
 // Each parse error must fit on one line and identify the problem without quoting that password.
 func TestUsersFile_ErrorsExplainTheProblemWithoutLeakingSecrets(t *testing.T) {
 	const secret = "hunter2-hunter2"
+	// text is the users file, and want is a substring of the expected error. Rules are counted from
+	// the word after the user name, so "on" is rule 1.
 	for name, tc := range map[string]struct{ text, want string }{
 		"TOML":              {"[users.a]\npassword = \"" + secret + "\"\n", "line 1: each line must begin"},
 		"password as hash":  {"# users\nuser a on #" + secret, "line 2: rule 2: The password hash"},

@@ -94,6 +94,7 @@ func (l *Limiter) spend(addr netip.Addr, tokens float64) error {
 	if l.onReject != nil {
 		l.onReject(addr, report)
 	}
+	// The client can retry once the bucket has refilled to one whole token.
 	return &LimitedError{RetryAfter: time.Duration((1 - b.tokens) / l.perMinute * float64(time.Minute))}
 }
 

@@ -22,6 +22,7 @@ func TestLimiter_ZeroDisablesTheLimit(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	// Refunding to a disabled limiter must not panic.
 	l.Refund(netip.Addr{})
 }
 
@@ -32,6 +33,7 @@ func TestLimiter_AddressesOfOneNetworkShareALimit(t *testing.T) {
 		a, b string
 		same bool
 	}{
+		// Each row lists two addresses and whether they share a bucket.
 		{"192.0.2.1", "192.0.2.2", false},
 		{"192.0.2.1", "::ffff:192.0.2.1", true},
 		{"2001:db8::1", "2001:db8::ffff:1", true},
@@ -39,6 +41,8 @@ func TestLimiter_AddressesOfOneNetworkShareALimit(t *testing.T) {
 		{"fe80::1%eth0", "fe80::2%eth1", true},
 	} {
 		l := NewLimiter(1, func() time.Time { return time.Unix(0, 0) }, nil)
+		// The bucket holds one token and never refills, so b is rejected only if it shares a's
+		// bucket.
 		l.Take(netip.MustParseAddr(tc.a))
 		if limited := l.Take(netip.MustParseAddr(tc.b)) != nil; limited != tc.same {
 			t.Errorf("%s and %s share a limit: %v, want %v", tc.a, tc.b, limited, tc.same)
@@ -51,10 +55,12 @@ func TestLimiter_AddressesOfOneNetworkShareALimit(t *testing.T) {
 func TestLimiter_MemoryIsBounded(t *testing.T) {
 	now := time.Unix(0, 0)
 	l := NewLimiter(10, func() time.Time { return now }, nil)
+	// Lock one address out by taking all 10 of its tokens.
 	attacker := netip.MustParseAddr("192.0.2.1")
 	for range 10 {
 		l.Take(attacker)
 	}
+	// Flood the limiter with addresses in 10.0.0.0/8 (0x0a000000 is 10.0.0.0).
 	var ip [4]byte
 	for i := range uint32(3 * maxTracked) {
 		binary.BigEndian.PutUint32(ip[:], i|0x0a000000)
@@ -79,12 +85,14 @@ func TestLimiter_AddressNeverExceedsItsRate(t *testing.T) {
 		failures := 0
 		elapsed := time.Duration(0)
 		for range rapid.IntRange(1, 200).Draw(t, "steps") {
+			// A negative step moves the clock backward. Only forward steps count toward the refill.
 			step := time.Duration(rapid.IntRange(-5, 10).Draw(t, "seconds")) * time.Second
 			now = now.Add(step)
 			elapsed += max(0, step)
 			if l.Take(addr) != nil {
 				continue
 			}
+			// Decide whether this attempt had the right password.
 			if rapid.Bool().Draw(t, "right") {
 				l.Refund(addr)
 			} else {

@@ -62,6 +62,8 @@ func (s *Users) WithoutPassword(addr netip.Addr, name string) *User {
 // withoutPassword is like WithoutPassword but also works before the users are known.
 func (s *Users) withoutPassword(addr netip.Addr, name string) *User {
 	u := s.Find(name)
+	// In protected mode, only local clients may be the default user without a password. See
+	// NewUsers.
 	protected := name == DefaultName && s.protected && !isLoopback(addr)
 	if u == nil || !u.enabled || !u.noPassword || protected {
 		return nil
@@ -177,11 +179,14 @@ func (s *Users) check(t *table, mac [sha256.Size]byte, name, password string) (*
 	if s.logins.matches(mac, hashes) {
 		return u, nil
 	}
+	// If the same login is already being checked, wait for it, because its result may save us the
+	// work.
 	finish := s.logins.beginCheck(mac)
 	defer finish()
 	if s.logins.matches(mac, hashes) {
 		return u, nil
 	}
+	// Limit the number of concurrent checks, so that logins cannot occupy every CPU.
 	s.slots <- struct{}{}
 	defer func() { <-s.slots }()
 	// Check the cache again. The login that we waited for may have used older passwords, and
@@ -191,7 +196,9 @@ func (s *Users) check(t *table, mac [sha256.Size]byte, name, password string) (*
 	}
 	matching := hashes.matching(password, s.derive)
 	correct := len(matching) > 0
-	// Pad the check to t.cost iterations, the most that any user requires.
+	// Pad the check to t.cost iterations, the most that any user requires. A correct password with
+	// only a fast hash (spent is 0) needs no padding, because the successful login already reveals
+	// that the user exists.
 	if spent := hashes.cost(); spent < t.cost && (!correct || spent > 0) {
 		if _, err := s.derive(password, make([]byte, saltBytes), t.cost-spent); err != nil {
 			return nil, ErrWrong
@@ -208,6 +215,7 @@ func (s *Users) check(t *table, mac [sha256.Size]byte, name, password string) (*
 // recovered from it.
 func (s *Users) mac(name, password string) (out [sha256.Size]byte) {
 	h := hmac.New(sha256.New, s.macKey[:])
+	// The length prefix keeps ("ab", "c") and ("a", "bc") from having the same MAC.
 	h.Write(binary.LittleEndian.AppendUint64(nil, uint64(len(name))))
 	io.WriteString(h, name)
 	io.WriteString(h, password)

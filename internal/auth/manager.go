@@ -84,11 +84,12 @@ type Manager struct {
 func NewManager(commands *command.Table, fs vfs.FS, settings *config.Server, logger *slog.Logger) (*Manager, error) {
 	logger = cmp.Or(logger, slog.New(slog.DiscardHandler))
 	m := &Manager{
-		Users:     NewUsers(commands, settings.ExpectsPasswords() && !settings.AllowNoAuth),
-		fs:        fs,
-		logger:    logger,
-		started:   settings,
-		required:  requirePass{settings.RequirePass, settings.RequirePass != ""},
+		Users:    NewUsers(commands, settings.ExpectsPasswords() && !settings.AllowNoAuth),
+		fs:       fs,
+		logger:   logger,
+		started:  settings,
+		required: requirePass{settings.RequirePass, settings.RequirePass != ""},
+		// "-" means that no requirepass has been recorded yet.
 		record:    record{requirePass: "-"},
 		wake:      make(chan struct{}, 1),
 		accepting: make(chan struct{}),
@@ -139,6 +140,8 @@ func (m *Manager) Attach(store Store) {
 	}
 	m.revisionAtStart = m.record.revision
 	createsCluster := m.saved == "" && m.started.Join == ""
+	// Clients may connect during startup only if neither the settings nor the last known users
+	// restrict access. A node that creates a new cluster has no last known users.
 	if m.first.unprotected() && (m.record.unprotected || createsCluster) {
 		m.admitGuests()
 	}
@@ -171,6 +174,8 @@ func (m *Manager) Run(ctx context.Context) error {
 		mustApply = m.settingsOverride()
 		return m.applyFile(ctx)
 	})
+	// On a standalone node the operator expects edited settings to take effect, so fail rather than
+	// serve with the old users.
 	if err != nil && mustApply && ctx.Err() == nil {
 		return err
 	}

@@ -24,6 +24,8 @@ func TestFile_EditReachesAllNodesAndStaleFileDoesNotRevertIt(t *testing.T) {
 	withRestartAndReload(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
 		first := r.add(opsWith("a"), "")
 		second := r.add(opsWith("a"), "")
+		// Change the password in the second node's file only. The first node's stale file must not
+		// change it back.
 		second.edit(opsWith("b"))
 		apply(second)
 		r.wantPasswords("ops", "b")
@@ -57,6 +59,7 @@ func TestFile_ConflictingEditIsRejectedUntilACLLoad(t *testing.T) {
 			r.wantPasswords("ops", "b")
 			r.wantPasswords("former", "a")
 		}
+		// ACL LOAD forces the file to be applied, which clears the conflict on both nodes.
 		must(t, first.Load(t.Context(), everybody))
 		r.wantPasswords("former", "")
 		first.wantProblem("")
@@ -65,6 +68,7 @@ func TestFile_ConflictingEditIsRejectedUntilACLLoad(t *testing.T) {
 			`credentials of ops"`) {
 			t.Errorf("the log after ACL LOAD does not list the changes: %s", log)
 		}
+		// Later edits are applied normally again.
 		second.edit(opsWith("a") + "user app on >c\n")
 		apply(second)
 		r.wantPasswords("app", "c")
@@ -74,12 +78,15 @@ func TestFile_ConflictingEditIsRejectedUntilACLLoad(t *testing.T) {
 func TestFile_CanBeEditedAfterACLSave(t *testing.T) {
 	withRestartAndReload(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
 		n := r.add(opsWith("a"), "")
+		// ACL LOAD keeps a user that ACL SAVE wrote to the file, and removes one that was added
+		// afterward.
 		n.setUser("app on >b")
 		must(t, n.Save(t.Context()))
 		n.setUser("unsaved on >b")
 		must(t, n.Load(t.Context(), everybody))
 		r.wantPasswords("app", "b")
 		r.wantPasswords("unsaved", "")
+		// Once a client's change has been saved, an edit that removes the user is not a conflict.
 		n.setUser("app >c")
 		must(t, n.Save(t.Context()))
 		n.edit(opsWith("a"))
@@ -94,6 +101,7 @@ func TestFile_NeverOpensTheClusterOrLocksItsAdministratorsOut(t *testing.T) {
 	withRestartAndReload(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
 		const ops = "user ops on >a ~* &* +@all\n"
 		n := r.add("user default on >a ~* +@all\n"+ops, "")
+		// Each unsafe file maps to the problem that the node must report.
 		for file, problem := range map[string]string{
 			"user default on nopass ~* +@all\n": "no longer need a password",
 			"":                                  "no administrator",
@@ -108,6 +116,8 @@ func TestFile_NeverOpensTheClusterOrLocksItsAdministratorsOut(t *testing.T) {
 		n.wantProblem("")
 		r.wantPasswords(DefaultName, "")
 
+		// Restart without a users file. The previous edit disabled the default user by omitting it,
+		// and it must stay disabled.
 		n.settings.UsersFile = ""
 		n.restart()
 		r.wantPasswords(DefaultName, "")
@@ -123,6 +133,8 @@ func TestFile_AnEditThatAClientHasUndoneIsNotAppliedAgain(t *testing.T) {
 		first := r.add(opsWith("a"), "")
 		running := r.add(opsWith("a"), "")
 		down := r.add(opsWith("a"), "")
+		// The running node will see the edit being applied. The isolated node will not, so it
+		// cannot rule that out and must report a problem.
 		down.isolated = true
 		for _, n := range r.nodes {
 			n.edit(opsWith("a") + "user tmp on >a\n")
@@ -149,6 +161,7 @@ func TestFile_EachEditCanBeAppliedAtAnotherNode(t *testing.T) {
 			for _, n := range r.nodes {
 				n.edit(opsWith(password))
 			}
+			// Both nodes receive each edit, but they take turns applying it.
 			apply(r.nodes[i%2])
 			synctest.Wait()
 			r.wantPasswords("ops", password)
@@ -169,6 +182,8 @@ func TestFile_OmittingDefaultUserDoesNotGrantItPermissions(t *testing.T) {
 func TestRecord_CorruptionBlocksEdits(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *fakeMeta) {
 		n := r.add(opsWith("a"), "")
+		// Without a valid record, the node cannot tell a new edit from a stale file. The problem
+		// must persist across restarts.
 		n.record = "nonsense"
 		n.edit(opsWith("b"))
 		for range 2 {
@@ -199,12 +214,14 @@ func TestFile_AnEditIsAppliedAtMostOnce(t *testing.T) {
 			_, err := first.Delete(t.Context(), everybody, []string{"visitor"})
 			must(t, err)
 			synctest.Wait()
+			// Simulate a record from release 0.1.0 by removing its "# changed" lines.
 			if beforeEdit == nil {
 				late.record = regexp.MustCompile("# changed .*\n").ReplaceAllString(late.record, "")
 				apply = (*testNode).restart
 			} else {
 				beforeEdit(late)
 			}
+			// The edit finally reaches the late node, which must reject it every time.
 			late.edit(edited)
 			for range 2 {
 				apply(late)
@@ -244,6 +261,8 @@ func TestFile_DeletedUserDoesNotReturnAfterOtherEditsOrALoad(t *testing.T) {
 			_, err := first.Delete(t.Context(), everybody, []string{"visitor"})
 			must(t, err)
 			synctest.Wait()
+			// The edit that adds visitor reaches the late node only after a client has deleted that
+			// user. Whatever the node did in between, it must reject the edit.
 			late.edit(beforeEdit(t, late) + visitor)
 			late.restart()
 			late.wantProblem("would add visitor")
@@ -255,6 +274,7 @@ func TestFile_DeletedUserDoesNotReturnAfterOtherEditsOrALoad(t *testing.T) {
 func TestFile_TemporaryUsersDoNotBlockOtherEdits(t *testing.T) {
 	withRestartAndReload(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
 		n := r.add(opsWith("a"), "")
+		// Clients create and delete many users that the file never mentions.
 		for i := range 200 {
 			name := "temporary-" + strconv.Itoa(i)
 			n.setUser(name + " on")
@@ -277,6 +297,7 @@ func TestFile_EditIsNotAppliedAfterSkippedRevisions(t *testing.T) {
 		late := r.add(opsWith("a"), "")
 		late.isolated = true
 		first.setUser("ops resetpass >b")
+		// Undo the change, so that the users look as if the password had never been "b".
 		first.setUser("ops resetpass >a")
 		late.applied = len(r.revisions) // as if by installing a snapshot
 		late.edit(opsWith("b"))
@@ -292,12 +313,15 @@ func TestFile_IsRejectedUntilItIncludesAChangedPassword(t *testing.T) {
 		const app = "user app on >c\n"
 		n := r.add(opsWith("a"), "")
 		n.setUser("ops resetpass >b")
+		// The edit adds app but still has the old password for ops, so it conflicts with the
+		// client's change.
 		n.edit(opsWith("a") + app)
 		apply(n)
 		n.wantProblem("Correct the file")
 		if strings.Contains(n.Problem(), "ACL LOAD") {
 			t.Errorf("Problem() recommends ACL LOAD, which would restore the old password: %s", n.Problem())
 		}
+		// Once the file has the current password, the edit is applied.
 		n.edit(opsWith("b") + app)
 		apply(n)
 		n.wantProblem("")

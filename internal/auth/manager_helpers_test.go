@@ -77,10 +77,13 @@ func (n *testNode) restart() {
 	n.stop()
 	synctest.Wait()
 	n.log.Reset()
+	// Pass a copy of the settings, so that a test's later changes take effect only at the next
+	// restart.
 	m, err := NewManager(types.Table(), n.files, new(n.settings), slog.New(slog.NewTextHandler(&n.log, nil)))
 	must(n.meta.t, err)
 	n.Manager = m
 	m.Attach(n)
+	// The first node to start supplies revision 1. Revision r is stored at index r-1.
 	if len(n.meta.revisions) == 0 {
 		n.meta.revisions = []string{m.FirstUsers()}
 	}
@@ -114,6 +117,7 @@ func (r *fakeMeta) deliver() {
 	}
 }
 
+// SyncUsers delivers the outstanding revisions. It fails if the node is isolated.
 func (n *testNode) SyncUsers(context.Context) error {
 	n.meta.mu.Lock()
 	defer n.meta.mu.Unlock()

@@ -26,6 +26,7 @@ func TestRequirePass_IsAppliedOnlyWhenEdited(t *testing.T) {
 			r.wantPasswords(DefaultName, "a")
 		}
 		first.setUser("app on")
+		// Change the password to "b", as CONFIG SET requirepass would.
 		live := first.settings
 		live.RequirePass = "b"
 		first.Configure(&live)
@@ -38,6 +39,8 @@ func TestRequirePass_IsAppliedOnlyWhenEdited(t *testing.T) {
 			r.wantPasswords(DefaultName, "b")
 			first.wantProblem("")
 		}
+		// An edit on the second node conflicts with the client's change, so it is reported instead
+		// of applied.
 		second.settings.RequirePass = "c"
 		second.restart()
 		second.wantProblem("CONFIG SET requirepass")
@@ -49,6 +52,7 @@ func TestRequirePass_IsAppliedAfterAClientHasAddedAUser(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *fakeMeta) {
 		n := r.add("", "")
 		n.setUser("app on >a")
+		// The second "c" is a restart without an edit.
 		for _, password := range []string{"b", "c", "c"} {
 			n.settings.RequirePass = password
 			n.restart()
@@ -76,6 +80,8 @@ func TestRequirePass_KeepsBothPasswordsDuringRotation(t *testing.T) {
 					r.wantPasswords(DefaultName, wantValid)
 				}
 			}
+			// The rule ">b" adds a password and "<a" removes one. restartAll takes the new
+			// requirepass and the passwords that must work afterward.
 			r.nodes[0].setUser("default >b")
 			restartAll("b", "ab")
 			restartAll("b", "ab")
@@ -121,6 +127,8 @@ func TestRequirePass_DoesNotRestorePasswordOfCanceledRotation(t *testing.T) {
 		n.settings.PeerAddr = "peers:1"
 		n.settings.RequirePass = "b"
 		n.restart()
+		// A client cancels the rotation by removing the new password, which is still in the node's
+		// settings.
 		n.setUser("default <b")
 		n.restart()
 		n.wantProblem("CONFIG SET requirepass")
@@ -130,6 +138,8 @@ func TestRequirePass_DoesNotRestorePasswordOfCanceledRotation(t *testing.T) {
 
 func TestRequirePass_MatchingASaltedHashChangesNothing(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *fakeMeta) {
+		// The password starts as a salted hash in a users file and then moves to requirepass. It is
+		// the same password, so no new revision may be created.
 		n := r.add("user default on #"+hash(t, "a")+" ~* &* +@all", "")
 		n.settings.UsersFile = ""
 		n.settings.RequirePass = "a"
@@ -152,6 +162,9 @@ func TestRequirePass_AfterConfigSet(t *testing.T) {
 		inBubble(t, func(t *testing.T, r *fakeMeta) {
 			t.Log(steps)
 			n := r.add(file, "a")
+			// The steps save, load and rewrite stand for ACL SAVE, ACL LOAD and CONFIG REWRITE. For
+			// example, "rewrite c" runs CONFIG REWRITE and then restarts with requirepass "c",
+			// which is a new edit and takes effect.
 			for step := range strings.FieldsSeq("set-b " + steps) {
 				switch step {
 				case "set-a", "set-b":

@@ -18,6 +18,8 @@ func TestStart_RejectsLoginsUntilAMajorityConfirmsTheUsers(t *testing.T) {
 		second := r.add(opsWith("a"), "")
 		first.setUser("ops resetpass >b")
 		second.isolated = true
+		// The second node misses this change. After restarting, it must not accept or reject any
+		// password until it has caught up.
 		first.setUser("ops resetpass >c")
 		second.restart()
 		for _, password := range []string{"a", "b", "c"} {
@@ -39,6 +41,8 @@ func TestStart_RejectsLoginsUntilAMajorityConfirmsTheUsers(t *testing.T) {
 // anonymous clients as guests, with limited permissions, until it can confirm the current users.
 // The guests must lose access if the cluster has started to require a login.
 func TestStart_KeepsAnonymousClientsOnlyIfClusterIsStillOpen(t *testing.T) {
+	// Each key holds the arguments of an ACL SETUSER that the second node misses, and each value is
+	// whether the cluster is still open afterward.
 	for rules, stillOpen := range map[string]bool{"default on": true, "app on >a": false, "default >a": false} {
 		inBubble(t, func(t *testing.T, r *fakeMeta) {
 			first := r.add("", "")
@@ -54,11 +58,13 @@ func TestStart_KeepsAnonymousClientsOnlyIfClusterIsStillOpen(t *testing.T) {
 				t.Errorf("Authenticate(default) = %v, want ErrLoading", err)
 			}
 			second.reconnect()
+			// Once the node has caught up, the guest either becomes a regular user or loses access.
 			if current := second.Current(guest); (current != nil) != stillOpen || (stillOpen && current.Guest) {
 				t.Errorf("after %q, Current(guest) = %+v, want a regular user: %t", rules, current, stillOpen)
 			}
 			second.isolated = true
 			second.restart()
+			// At its next isolated startup, the node must remember whether the cluster was open.
 			if guest := second.Anonymous(netip.Addr{}); (guest != nil) != stillOpen {
 				t.Errorf("after a restart that follows %q, Anonymous() = %+v, want a guest: %t",
 					rules, guest, stillOpen)
@@ -70,6 +76,8 @@ func TestStart_KeepsAnonymousClientsOnlyIfClusterIsStillOpen(t *testing.T) {
 func TestJoin_NeverAppliesTheUsersOfTheNewNode(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *fakeMeta) {
 		r.add(opsWith("a"), "")
+		// Nodes join with a different users file, with a requirepass, and with neither. The
+		// cluster's users must not change.
 		for _, n := range []*testNode{r.add(opsWith("b"), ""), r.add("", "b"), r.add("", "")} {
 			n.restart()
 			n.wantProblem("")
@@ -81,6 +89,7 @@ func TestJoin_NeverAppliesTheUsersOfTheNewNode(t *testing.T) {
 		r.add("", "")
 		n := r.add(opsWith("a"), "")
 		n.restart()
+		// A node with passwords that joins an open cluster must report that they are not in effect.
 		n.wantProblem("requires no password")
 		r.wantPasswords("ops", "")
 	})
@@ -96,6 +105,7 @@ func TestRollback_RestoredNodeDoesNotRestoreOldPassword(t *testing.T) {
 		applied := n.applied
 		n.edit(opsWith("b"))
 		n.restart()
+		// Roll back the record, the applied revision and the users file.
 		for _, n.record = range []string{record, ""} {
 			n.applied = applied
 			n.edit(opsWith("a"))
@@ -113,6 +123,8 @@ func TestChange_ByDeletedAdminOnLaggingNodeIsRejected(t *testing.T) {
 		second.isolated = true
 		_, err := first.Delete(t.Context(), everybody, []string{"gone"})
 		must(t, err)
+		// The isolated node has missed the deletion, so the deleted administrator can still log in
+		// there.
 		gone, err := second.Authenticate("gone", "a")
 		must(t, err)
 		if second.Load(t.Context(), gone) == nil || second.Reload(t.Context()) == nil || second.Save(t.Context()) == nil {
@@ -135,6 +147,8 @@ func TestOperator_LogsInWithoutAMajorityButOnlyFromTheSameMachine(t *testing.T) 
 		n.restart()
 		local := netip.MustParseAddr("127.0.0.1")
 		remote := netip.MustParseAddr("203.0.113.77")
+		// "from-the-disk" is the operator password that testNode supplies. The nil argument means
+		// that there is no Limiter.
 		if u, _ := n.Login(nil, remote, OperatorName, "from-the-disk"); u != nil {
 			t.Error("the operator logged in from a remote address")
 		}
@@ -150,6 +164,8 @@ func TestOperator_LogsInWithoutAMajorityButOnlyFromTheSameMachine(t *testing.T) 
 }
 
 func TestDifferingUsers_NamesEachKindOfDifferenceOnce(t *testing.T) {
+	// Apart from "same", each user is named after the way in which it differs between the source
+	// and the standby.
 	const same, source = "user same on #1 +get\n", "user gone on\nuser password on #1\nuser rights on +get\n"
 	const standby = "user extra on\nuser password on #2\nuser rights on +set\n"
 	if got, want := DifferingUsers(same+source, same+standby), "extra, gone, password, rights"; got != want {

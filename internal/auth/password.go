@@ -161,6 +161,8 @@ func (all passwords) cost() (n int) {
 // matching returns the hashes in the list that match password. It compares them in constant time.
 func (all passwords) matching(password string, deriver deriveFunc) (found passwords) {
 	for i, p := range all {
+		// This hash was already compared when the first hash with the same salt and iteration count
+		// was derived.
 		if !all.firstWithMethod(i) {
 			continue
 		}

@@ -58,9 +58,13 @@ func TestHash_MalformedHashesAreRejectedWithoutBeingQuoted(t *testing.T) {
 	}
 	parts := strings.Split(good, "$")
 	for _, text := range []string{
+		// Not a hash, an unknown scheme, a missing or extra part, and a key of the wrong length.
 		"", "my-secret", "$$$", "md5$" + strings.Join(parts[1:], "$"), strings.Join(parts[:3], "$"), good + "$", good[:len(good)-1], good + "A",
+		// Too few iterations, and a count that overflows.
 		parts[0] + "$1$" + parts[2] + "$" + parts[3], parts[0] + "$99999999999999999999$" + parts[2] + "$" + parts[3],
+		// A short salt, an empty key, and a negative iteration count.
 		parts[0] + "$600000$AA$" + parts[3], parts[0] + "$600000$" + parts[2] + "$", parts[0] + "$-1$" + parts[2] + "$" + parts[3],
+		// A password in place of the salt.
 		parts[0] + "$600000$my-secret$" + parts[3],
 	} {
 		_, err := parseStored(text)

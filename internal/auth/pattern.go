@@ -42,6 +42,7 @@ func decodePattern(text string) (glob, prefix []byte, isPrefix bool) {
 		case c == '?', c == '[':
 			isPrefix = false
 		}
+		// Anything after a star, as in "a*b", rules out a simple prefix.
 		isPrefix = isPrefix && stars == 0
 		glob = append(glob, c)
 		prefix = append(prefix, c)
@@ -92,6 +93,8 @@ func (p *pattern) allowsSubscription(other []byte) bool {
 	if p.text == "*" || p.text == string(other) {
 		return true
 	}
+	// In the suffix \** the first star is escaped, so it is a literal followed by only one
+	// wildcard.
 	allowsNarrower := strings.HasSuffix(p.text, "**") && !strings.HasSuffix(p.text, `\**`)
 	return allowsNarrower && p.covers(glob.LiteralPrefix(other))
 }

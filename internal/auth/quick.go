@@ -27,6 +27,8 @@ type quickPattern struct {
 // deriveQuickPatterns builds u.quick and u.quickCommands from the user's selectors.
 func (u *User) deriveQuickPatterns() {
 	for _, s := range u.selectors {
+		// Copy the single-key command sets, one for each combination of key permissions, and keep
+		// only the commands that this selector allows.
 		commands := s.table.oneKey
 		for i := range commands {
 			commands[i].intersect(&s.commands)
@@ -54,12 +56,15 @@ func (u *User) AllowsOnFastPath(spec *command.Spec, args [][]byte) bool {
 	}
 	key := args[1]
 	head := glob.Head(key)
-	// A leading zero byte may be the start of another database's prefix.
+	// head holds the first bytes of the key, with the first one in the lowest byte. A leading zero
+	// byte may be the start of another database's prefix. The index key is reserved for
+	// administrators, so it needs the full check too.
 	if byte(head) == 0 || string(key) == database.IndexKeyName {
 		return false
 	}
 	for i := range u.quick {
 		r := &u.quick[i]
+		// Bit 0 of the mask stands for database 0.
 		if r.Begins(key, head) && r.databases&1 != 0 && r.commands.has(spec) {
 			// Return even if MatchRest fails. Continuing the loop after a call would force the
 			// compiler to save registers, which adds 35 instructions regardless of the pattern.
@@ -82,6 +87,8 @@ func (u *User) allowsOneKey(spec *command.Spec, args [][]byte) bool {
 	head := glob.Head(key)
 	for i := range u.quick {
 		r := &u.quick[i]
+		// Test bit db of the mask. The &31 does not change a valid database number, but spares the
+		// compiler a range check on the shift.
 		if r.Begins(key, head) && r.databases>>(db&31)&1 != 0 && r.commands.has(spec) &&
 			(r.Decided || r.MatchRest(key)) {
 			return true

@@ -77,10 +77,13 @@ func (r *revisions) addReplacement(revision uint64, at time.Time) bool {
 	implied := func(old replacement) bool { return old.revision <= revision && !old.at.Before(at) }
 	all := append(slices.DeleteFunc(slices.Clone(r.replaced), implied), replacement{revision, at})
 	slices.SortFunc(all, func(a, b replacement) int { return cmp.Compare(a.revision, b.revision) })
+	// The oldest entry can be discarded once the next one has expired, because that entry then
+	// implies that all earlier revisions have expired too.
 	for len(all) > keptReplacements && time.Since(all[1].at) >= gracePeriod {
 		all = all[1:]
 	}
 	r.replaced = all
+	// The new entry may itself have been discarded above, in which case nothing was learned.
 	return all[0].revision <= revision
 }
 
@@ -202,7 +205,12 @@ func (s *Users) Revoked(u *User, loginAt time.Time) bool {
 		return current == nil
 	}
 	r := s.revisions.Load()
+	// The login used a revision that had already expired, and some password of that revision is no
+	// longer accepted.
 	lateLogin := !u.Guest && !current.acceptsAll(u.credentials) && r.expiredAt(u.revision, loginAt)
+	// The permissions changed after u was obtained, and this server kept using the old ones past
+	// their expiry. A guest has revision 0, so max keeps the zero permsChange, which means no
+	// change, from matching.
 	change := current.permsChange
 	latePerms := change.revision >= max(u.revision, 1) && r.expiredAt(change.revision, change.at)
 	return lateLogin || latePerms

@@ -23,6 +23,8 @@ func usersWithAnn(t *testing.T) *Users {
 
 func TestLearn_IgnoresOlderRevisionsAndWaitsForFollow(t *testing.T) {
 	s := NewUsers(types.Table(), false)
+	// An update that arrives before Follow is retained, but does not take effect until Follow is
+	// called.
 	must(t, s.Learn(wire.UsersUpdate{Revision: 3, Document: "user bob on nopass"}))
 	if s.Known() {
 		t.Error("Known() = true before Follow, want false")
@@ -39,6 +41,8 @@ func TestExpired_IsNotPostponedByLaterChanges(t *testing.T) {
 		s := usersWithAnn(t)
 		const pause = 50 * time.Millisecond
 		start := time.Now()
+		// Keep replacing the users. Revision 1 must still expire one grace period after it was
+		// first replaced.
 		for revision := uint64(2); time.Since(start) < 2*gracePeriod; revision++ {
 			must(t, s.Learn(wire.UsersUpdate{Revision: revision, Document: "user ann on"}))
 			if want := time.Since(start) >= gracePeriod; s.Expired(1) != want || s.Expired(revision-1) {
@@ -63,12 +67,17 @@ func TestRevoked_ReportsOnlyLoginsAffectedByALateChange(t *testing.T) {
 		changeAgo, loginAgo time.Duration
 		want                bool
 	}{
+		// Each row holds ann's new rules, the age of the change, the age of her login, and whether
+		// the login is revoked. A change that arrives in time revokes nothing.
 		{"on >new ~* +get", timely, 0, false},
+		// She logged in with a password that had already been replaced.
 		{"on >new ~* +get", late, 0, true},
+		// She logged in before the change, while her password was still valid.
 		{"on >new ~* +get", late, time.Hour, false},
 		{"off >old ~* +get", late, 0, true},
 		{"on >old >new ~* +get", late, 0, false},
 		{"on >old ~a +get", timely, time.Hour, false},
+		// Her permissions changed, so the age of the login does not matter.
 		{"on >old ~a +get", late, time.Hour, true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -90,6 +99,7 @@ func TestRevoked_ReportsOnlyLoginsAffectedByALateChange(t *testing.T) {
 // An epoch is a context that lasts until the next late change. Work started with InEpoch is
 // canceled when the epoch ends.
 func TestEpoch_IsCanceledOnlyByALateChange(t *testing.T) {
+	// The age of a change maps to whether it is late, that is, older than gracePeriod.
 	for ago, want := range map[time.Duration]bool{time.Second: false, time.Minute: true} {
 		s := usersWithAnn(t)
 		work, cancel := s.InEpoch(t.Context())

@@ -107,6 +107,7 @@ func (d dialect) edit(name string, old *User, rules []string) (*User, error) {
 			return nil, &RuleError{Rule: rule, Index: index, Err: err}
 		}
 	}
+	// Record the memory estimate, and precompute the data that permission checks use.
 	e.user.bytes = e.bytes
 	e.user.derive()
 	return e.user, nil

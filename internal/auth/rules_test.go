@@ -32,17 +32,21 @@ const hashOfP = "148de9c5a7a44d19e56cd9ae1a554bf67847afb0c58f6e12fa29ac7ddfca994
 // expected lines are the output of Valkey 9.1.2.
 func TestRules_ListingMatchesValkey(t *testing.T) {
 	for rules, want := range map[string]string{
-		"":                                     "off resetchannels -@all",
-		"on nopass allkeys allchannels +@all":  "on nopass ~* &* +@all",
-		"on >p >p sanitize-payload alldbs":     "on #" + hashOfP + " resetchannels -@all",
+		"":                                    "off resetchannels -@all",
+		"on nopass allkeys allchannels +@all": "on nopass ~* &* +@all",
+		"on >p >p sanitize-payload alldbs":    "on #" + hashOfP + " resetchannels -@all",
+		// "#" adds a password by its hash, ">" adds a password and "<" removes one. Adding q
+		// cancels nopass, so the user ends up with neither.
 		"#" + hashOfP + " <p nopass >q <q":     "off resetchannels -@all",
 		"on >p ~a +get (+set) reset":           "off resetchannels -@all",
 		"%R~a %W~a %r~b %RW~c ~* resetkeys %W": "off %W~ resetchannels -@all",
-		"%R~a %W~a %r~b &x &x &y*":             "off ~a %R~b resetchannels &x &y* -@all",
-		"+@all -@hash -@slow +HGET -@hash":     "off resetchannels +@all -@slow +hget -@hash",
-		"+config|get +acl|list +config -acl":   "off resetchannels -@all +config -acl",
-		"+select|0 +select|0 +debug|sleep":     "off resetchannels -@all +select|0 +debug|sleep",
-		"+@all -@array -ft.create -psync":      "off resetchannels +@all -@array -ft.create -psync",
+		// Read and write grants for the same pattern are merged, and duplicates are removed.
+		"%R~a %W~a %r~b &x &x &y*":         "off ~a %R~b resetchannels &x &y* -@all",
+		"+@all -@hash -@slow +HGET -@hash": "off resetchannels +@all -@slow +hget -@hash",
+		// A rule for a whole command replaces earlier rules for its subcommands.
+		"+config|get +acl|list +config -acl": "off resetchannels -@all +config -acl",
+		"+select|0 +select|0 +debug|sleep":   "off resetchannels -@all +select|0 +debug|sleep",
+		"+@all -@array -ft.create -psync":    "off resetchannels +@all -@array -ft.create -psync",
 		"DB=3,1,1 ( db=2 +get) (resetdbs)": "off resetchannels db=1,3 -@all " +
 			"(resetchannels db=2 -@all +get) (resetchannels resetdbs -@all)",
 		"(+get) clearselectors ()": "off resetchannels -@all (resetchannels -@all)",
@@ -59,6 +63,7 @@ func TestRules_AreRejectedWithRedisErrors(t *testing.T) {
 		"db=": errSyntax, "db=1,": errSyntax, "+get|": errSyntax, "db=-1": errDatabase,
 		"+": errUnknown, "-flushal": errUnknown, "+@nope": errUnknown, "-get|x": errUnknown,
 		"+config|nope": errUnknown, "+get|a|b": errUnknown, "+config|get|dir": errFirstArg,
+		// As in Redis, a pattern may not follow one that already matches everything.
 		"~* ~a": errAfterKey, "&* &a": errAfterChannel, "(+get": errUnmatched,
 		"<p": errNoPassword, ">q !" + hashOfP: errNoPassword, "#00": errHash, "#" + strings.ToUpper(hashOfP): errHash,
 		strings.Repeat("+get ", maxRules+1): errTooManyRules,
@@ -132,6 +137,7 @@ func TestACLFile_LoadsWhatRedisAndValkeySave(t *testing.T) {
 	if got := doc.String(); got != want {
 		t.Errorf("wrong users after parsing:\ngot:\n%s\nwant:\n%s", got, want)
 	}
+	// Invalid files map to their exact errors, which must not quote the stray password "hunter2".
 	for text, want := range map[string]string{
 		"user a on\nuser a off": "line 2: Duplicate user 'a' found",
 		"user a on hunter2":     "line 1: rule 2: Syntax error",

@@ -113,6 +113,7 @@ func (e *editor) addKeys(s *selector, rule string) error {
 	}
 	head, text, _ := strings.Cut(rule, "~")
 	var use KeyUse
+	// A plain ~pattern is short for %RW~pattern. The [1:] skips the percent sign.
 	for _, c := range strings.ToUpper(cmp.Or(head, "%RW"))[1:] {
 		switch c {
 		case 'R':
@@ -177,7 +178,8 @@ func (e *editor) applyToCommands(s *selector, rule string) error {
 	if err != nil {
 		return err
 	}
-	// Remove any earlier rules that this rule completely overrides.
+	// Remove any earlier rules that this rule completely overrides. For example, -config overrides
+	// both +config and +config|get, and a rule for @all overrides everything.
 	s.commandRules = slices.DeleteFunc(s.commandRules, func(earlier string) bool {
 		rest, same := strings.CutPrefix(earlier[1:], name)
 		return name == "@all" || (same && (rest == "" || rest[0] == '|'))
@@ -209,6 +211,7 @@ func (e *editor) putCommand(s *selector, name string, allow bool) error {
 		return nil
 	}
 	sep := strings.LastIndexByte(name, '|')
+	// A first argument can only be allowed. There is no rule such as -select|0.
 	if sep < 0 || !allow {
 		return errUnknown
 	}
@@ -221,6 +224,7 @@ func (e *editor) putCommand(s *selector, name string, allow bool) error {
 		return errFirstArg
 	case arg == "":
 		return errSyntax
+	// The command has subcommands, so arg is a misspelled subcommand rather than a first argument.
 	case len(spec.Subs) > 0:
 		return errUnknown
 	}

@@ -66,6 +66,7 @@ func differingLines(document, other string) (names []string) {
 		count[line]++
 	}
 	for line, n := range count {
+		// Each line begins with "user NAME".
 		if words, _ := splitWords(line); n == 1 && len(words) > 1 {
 			names = append(names, words[1])
 		}

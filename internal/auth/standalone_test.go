@@ -28,6 +28,8 @@ func TestStandalone_NewRequirePassOverridesPasswordSetByClient(t *testing.T) {
 		inBubble(t, func(t *testing.T, r *fakeMeta) {
 			n := r.standalone(file, "a")
 			n.setUser("app on >a")
+			// A client's password survives a restart with the unchanged setting, but an edited
+			// setting overrides it.
 			must(t, n.RequirePass(t.Context(), everybody, "b"))
 			n.restart()
 			r.wantPasswords(DefaultName, "b")
@@ -43,6 +45,8 @@ func TestStandalone_NewRequirePassOverridesPasswordSetByClient(t *testing.T) {
 func TestStandalone_NewRequirePassIsAppliedDespiteStaleRecord(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *fakeMeta) {
 		n := r.standalone("", "a")
+		// The record is the node's saved copy of the configuration that it last saw. Roll it back
+		// to before a client's change.
 		record := n.record
 		n.setUser("app on >a")
 		n.record = record
@@ -58,6 +62,9 @@ func TestStandalone_RedisConfEditReplacesOnlyEditedUsers(t *testing.T) {
 		n := r.standalone("", "a")
 		n.settings.InlineUsers = "user edited on >a\nuser removed on >a\nuser same on >a\n"
 		n.restart()
+		// A client sets every user's password to "b". Each user is named after what happens to it:
+		// the next edit changes "edited", deletes "removed" and leaves "same" alone, while "added"
+		// is never in the file.
 		for _, name := range []string{"edited", "removed", "same", "added"} {
 			n.setUser(name + " on resetpass >b")
 		}
@@ -74,6 +81,7 @@ func TestStandalone_DoesNotStartWithoutItsPasswordUntilAClientRemovesIt(t *testi
 	inBubble(t, func(t *testing.T, r *fakeMeta) {
 		n := r.standalone("", "a")
 		n.settings.RequirePass = ""
+		// An edit that would allow logins without a password must prevent startup.
 		n.settings.InlineUsers = "user default on nopass ~* &* +@all\n"
 		n.restart()
 		if err := <-n.runErr; !errors.Is(err, errWouldOpen) || n.Known() {
@@ -82,6 +90,7 @@ func TestStandalone_DoesNotStartWithoutItsPasswordUntilAClientRemovesIt(t *testi
 		n.settings.RequirePass = "b" // as the error advises
 		n.restart()
 		r.wantPasswords(DefaultName, "b")
+		// Once a client has removed the password, the same configuration is accepted.
 		must(t, n.RequirePass(t.Context(), everybody, ""))
 		n.settings.RequirePass = ""
 		n.restart()
@@ -97,6 +106,7 @@ func TestRemovedCommands_CannotBeEnabledByRules(t *testing.T) {
 		n := r.add("", "")
 		n.settings.RemovedCommands = "-flushall -get"
 		n.restart()
+		// Try to grant the removed commands, both directly and through a selector.
 		n.setUser("app on nopass ~* &* +@all (~* +flushall +get)")
 		for _, name := range []string{DefaultName, "app"} {
 			// A script may run on another node, which receives the user's rules with the request.

@@ -94,6 +94,7 @@ func (u *User) derive() {
 	for _, s := range u.selectors {
 		s.deriveActions()
 		u.writes = u.writes || s.allowsAnyWrite()
+		// Every key begins with the empty prefix.
 		allData := s.allowsPrefix(nil, readWrite) && s.allChannels && s.allowsAllDatabases()
 		u.all = u.all || (allData && s.commands == *s.table.categories["all"])
 	}
@@ -176,6 +177,7 @@ func (u *User) MayWrite() bool {
 
 // SeesKey reports whether the user may learn that a stored key exists, for example through KEYS.
 func (u *User) SeesKey(stored []byte) bool {
+	// Passing 0 accepts a pattern with either read or write permission.
 	return u.allows(func(s *selector) bool { return s.allowsStored(stored, 0) })
 }
 

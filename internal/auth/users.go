@@ -88,6 +88,8 @@ func (s *Users) Known() bool { return s.table.Load().revision != 0 }
 func (s *Users) Install(document string, revision uint64) error {
 	s.learning.Lock()
 	defer s.learning.Unlock()
+	// publish runs immediately. Only the close is deferred, so that waiters wake after the new
+	// users are in effect.
 	defer close(s.publish(revisions{newest: revision, document: document}))
 	s.following = true
 	return s.applyNewest()

@@ -57,6 +57,8 @@ func TestLogin_RequiresKnownUserAndCorrectPassword(t *testing.T) {
 	}{
 		{"alice", "wonder", true}, {"bob", "build", true}, {"alice", "build", false}, {"bob", "wonder", false},
 		{"carol", "wonder", false}, {"alice", "", false}, {"", "", false}, {"", "wonder", false}, {"default", "wonder", false},
+		// Names are case-sensitive. "alicew" with "onder" concatenates to the same bytes as alice's
+		// cached login, and must not match it.
 		{"ALICE", "wonder", false}, {"alicew", "onder", false}, {"alice", string(make([]byte, 20<<10)), false},
 	} {
 		for range 2 { // the second attempt may hit the cache
@@ -83,6 +85,7 @@ func TestLogin_UnknownUserCostsAsMuchAsAWrongPassword(t *testing.T) {
 	for _, tc := range [][2]string{{"alice", "bad"}, {"bob", "bad"}, {"nobody", "bad"}, {"alice", "wonder"}, {"bob", "build"}} {
 		spent.Store(0)
 		s.Authenticate(tc[0], tc[1])
+		// Every login must cost as much as the most expensive hash, which is bob's.
 		if got := spent.Load(); got != 2*minIterations {
 			t.Errorf("Authenticate(%s, %s) cost %d iterations, want %d", tc[0], tc[1], got, 2*minIterations)
 		}
@@ -111,6 +114,7 @@ func TestLogin_CachesAreBounded(t *testing.T) {
 	s := NewUsers(types.Table(), false)
 	must(t, s.Install("user ann on >right", 1))
 	tab := s.table.Load()
+	// Overfill both caches, with distinct fake successful logins and with wrong passwords.
 	for i := range 2 * maxCachedLogins {
 		s.logins.add([32]byte{byte(i), byte(i >> 8), byte(i >> 16)}, pwHash{})
 		s.Authenticate("ann", fmt.Sprint(i))
@@ -167,9 +171,11 @@ func TestLogin_LockedOutAddressLearnsNothingAboutAnyPassword(t *testing.T) {
 	s, _, _ := newAliceAndBob(t)
 	now := time.Unix(1000, 0)
 	l := NewLimiter(2, func() time.Time { return now }, nil)
+	// Cache one successful login, and then use up both tokens with wrong guesses.
 	for _, password := range []string{"wonder", "first guess", "second guess"} {
 		s.Login(l, sharedAddr, "alice", password)
 	}
+	// Correct, wrong, cached and new passwords must all produce the same error.
 	for _, login := range [][2]string{
 		{"alice", "wonder"}, {"alice", "first guess"}, {"alice", "third guess"}, {"bob", "build"},
 	} {
@@ -178,6 +184,7 @@ func TestLogin_LockedOutAddressLearnsNothingAboutAnyPassword(t *testing.T) {
 			t.Errorf("during the lockout, Login(%q) = %v, want a LimitedError", login, err)
 		}
 	}
+	// At two tokens per minute, one token is refilled after 30 seconds.
 	now = now.Add(30 * time.Second)
 	if _, err := s.Login(l, sharedAddr, "bob", "build"); err != nil {
 		t.Errorf("after the lockout, Login with the correct password = %v, want success", err)
@@ -202,6 +209,8 @@ func TestHash_RuleAcceptsPrefixPrintedByHashPassword(t *testing.T) {
 	for _, step := range []struct {
 		rule   string
 		logsIn bool
+		// hash-password prints "#HASH". That rule adds the password, "!#HASH" removes it, and "##HASH",
+		// from a script that adds its own "#", adds it again.
 	}{{rule, true}, {"!" + rule, false}, {"#" + rule, true}} {
 		must(t, s.SetUser(t.Context(), everybody, "alice", []string{step.rule}))
 		if _, err := s.Authenticate("alice", "next"); (err == nil) != step.logsIn {
@@ -215,6 +224,8 @@ func TestReload_ReplacesAllUsersOrNone(t *testing.T) {
 	if _, err := s.Authenticate("alice", "wonder"); err != nil {
 		t.Fatal(err)
 	}
+	// Keep a session for alice. Reloading an invalid or missing file must leave it, and all three
+	// users (default, alice and bob), unchanged.
 	alice, _ := s.Authenticate("alice", "wonder")
 
 	writeFile(t, fs, "users.acl", "user alice on #forgot-to-hash\n")
@@ -232,6 +243,7 @@ func TestReload_ReplacesAllUsersOrNone(t *testing.T) {
 		t.Fatal("Reload of a missing file succeeded, want an error")
 	}
 
+	// A valid file changes alice's password, makes her existing session read-only, and removes bob.
 	writeFile(t, fs, "users.acl", fmt.Sprintf("user alice on #%s ~* +@read\n", hash(t, "changed")))
 	if err := s.Reload(t.Context()); err != nil {
 		t.Fatal(err)
@@ -268,6 +280,8 @@ func TestLogin_ConcurrentEqualLoginsAreOneAttempt(t *testing.T) {
 		}
 	}
 	wg.Go(login)
+	// While the first login is blocked in derive, it holds the only token. The others can succeed
+	// only by sharing its result.
 	<-entered
 	for range 50 {
 		wg.Go(login)
@@ -296,6 +310,7 @@ func TestLogin_FailuresLockAnAddressOutEvenWithTheRightPassword(t *testing.T) {
 		}
 	}
 	spent.Store(0)
+	// At three tokens per minute, the next token arrives in 20 seconds.
 	var limited *LimitedError
 	if _, err := s.Login(l, bad, "alice", "wonder"); !errors.As(err, &limited) || limited.RetryAfter != 20*time.Second {
 		t.Errorf("after three failures, Login = %v, want a LimitedError with RetryAfter 20s", err)
@@ -340,6 +355,8 @@ func TestInstall_RevokesUserPossiblyDeletedInMissedRevision(t *testing.T) {
 		revision uint64
 		rules    string
 		stays    bool
+		// Each row holds the revision installed after revision 1, ann's rules in it, and whether her
+		// session survives.
 	}{{2, "on >new", true}, {3, "on >new", false}, {3, "on >old >new", true}, {3, "off >old", false}} {
 		s := NewUsers(types.Table(), false)
 		must(t, s.Install("user ann on >old", 1))
@@ -354,6 +371,7 @@ func TestInstall_RevokesUserPossiblyDeletedInMissedRevision(t *testing.T) {
 
 func TestLogin_FailsIfThePasswordIsReplacedDuringTheCheck(t *testing.T) {
 	s, _, _ := newAliceAndBob(t)
+	// Replace bob's password while his login is computing the hash of the old one.
 	replace := sync.OnceFunc(func() {
 		must(t, s.SetUser(t.Context(), everybody, "bob", []string{"resetpass", ">new"}))
 	})
@@ -375,6 +393,7 @@ func TestLogin_AddressesShareHashOnlyForCorrectPassword(t *testing.T) {
 	for password, wantHashes := range map[string]int64{"right": 1, "guess": pods} {
 		synctest.Test(t, func(t *testing.T) {
 			s := NewUsers(types.Table(), false)
+			// Allow 8 concurrent password checks, which is fewer than the number of pods.
 			s.slots = make(chan struct{}, 8)
 			var hashes atomic.Int64
 			release := make(chan struct{})
@@ -390,6 +409,7 @@ func TestLogin_AddressesShareHashOnlyForCorrectPassword(t *testing.T) {
 				go func() {
 					addr := netip.AddrFrom4([4]byte{192, 0, 2, byte(i)})
 					_, err := s.Login(l, addr, "shop", password)
+					// Each address has one token, so Take fails only if the login consumed it.
 					limited := l.Take(addr) != nil
 					if wrong := password != "right"; (err != nil) != wrong || limited != wrong {
 						t.Errorf("Login(%q) = %v and consumed a token: %t, want a failure and a consumed token: %t",
@@ -415,6 +435,8 @@ func TestLogin_StaysCachedWhilePasswordIsValid(t *testing.T) {
 		user, rule string
 		logsIn     bool
 	}{
+		// The steps are cumulative. Each applies a rule to a user, and logsIn is whether alice can
+		// then log in from the cache.
 		{"bob", "off", true}, {"alice", "-set", true}, {"alice", "off", false},
 		{"alice", "on", true}, {"alice", "resetpass", false},
 	} {

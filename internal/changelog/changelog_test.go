@@ -43,6 +43,8 @@ func (l *modelCluster) step(t *rapid.T, standalone bool) {
 	chosen := rapid.SliceOfNDistinct(rapid.IntRange(0, len(l.last)-1), 1, 3, rapid.ID).Draw(t, "partitions")
 	slices.Sort(chosen)
 	r := Record{Time: rapid.Int64Range(0, 3).Draw(t, "time"), Ops: []byte{byte(len(l.parts))}}
+	// Kind 0 is an entry with no effect, which uses up an index without producing a record. Kind 1
+	// is a split. All other kinds are ordinary writes.
 	switch rapid.IntRange(0, 9).Draw(t, "kind") {
 	case 0:
 		l.last[chosen[0]]++
@@ -84,6 +86,8 @@ func drawLogs(t *rapid.T) (l *modelCluster, uneven Position) {
 	standalone := rapid.Bool().Draw(t, "solo")
 	for range rapid.IntRange(0, 40).Draw(t, "steps") {
 		l.step(t, standalone)
+		// Until the first split, occasionally move one partition's cursor to the current end of its
+		// log, as a snapshot would.
 		if p := rapid.IntRange(0, 9).Draw(t, "snapshot"); p < initial && len(l.last) == initial {
 			uneven[p] = Cursor{Partition: p, Index: l.last[p], Passed: l.passed[p]}
 		}
@@ -106,6 +110,7 @@ type orderChecker struct {
 // check is the callback for Drain. It verifies txn and records that it was delivered.
 func (j *orderChecker) check(txn *Transaction) error {
 	write := txn.Parts[0].Ops[0]
+	// Partial must be set exactly when some of the write's parts are missing.
 	if (len(txn.Parts) != j.logs.parts[write]) != txn.Partial {
 		j.t.Fatalf("write %d has %d of %d parts, but Partial = %v",
 			write, len(txn.Parts), j.logs.parts[write], txn.Partial)
@@ -167,6 +172,7 @@ func TestMerger_StopAtOnePartHoldsBackTheWholeBatch(t *testing.T) {
 		l, _ := drawLogs(t)
 		j := orderChecker{t: t, logs: l, last: map[int]uint64{}}
 		m := NewMerger(startPosition())
+		// Record times are drawn from 0 to 3, so this stops partition 1 at a random record, if any.
 		m.Stop = func(partition int, r *Record) bool { return partition == 1 && r.Time == 3 }
 		err := Drain(context.Background(), l, m, func(txn *Transaction) error {
 			if txn.Partial || slices.ContainsFunc(txn.Parts, func(p Part) bool { return m.Stop(p.Partition, p.Record) }) {
@@ -188,9 +194,13 @@ func TestMerger_IsCompleteUpToTheTimeOfItsSlowestPartition(t *testing.T) {
 		do   func()
 		want int64
 	}{
+		// Partition 1 has not supplied a page yet.
 		{func() { _ = m.Add(0, Page{Complete: 20}) }, 0},
+		// Partition 1's page does not count while its record is undelivered.
 		{func() { _ = m.Add(1, Page{Last: 1, Complete: 10, Records: []Record{{Index: 1}}}) }, 0},
+		// Delivering the record makes the result min(20, 10).
 		{func() { m.Next() }, 10},
+		// Partition 1 advances to 30, so partition 0 is now the slowest.
 		{func() { _ = m.Add(1, Page{After: 1, Last: 1, Complete: 30}) }, 20},
 	}
 	for i, step := range steps {
@@ -212,6 +222,8 @@ func TestTransaction_CommandsIncludeEachFlushOnceAndInOrder(t *testing.T) {
 		}
 		return Part{Record: r}
 	}
+	// All three parts contain the same flush. It must appear once, after a and b and before c and
+	// d.
 	txn := Transaction{Parts: []Part{part("a", "flush", "c"), part("flush"), part("b", "flush", "d")}}
 	commands, err := txn.Commands()
 	got := ""
@@ -232,6 +244,8 @@ var samplePage = Page{After: 4, Last: 9, Changed: 2, Passed: BatchID{2, 6}, Time
 func TestFile_RoundTripsAndDetectsCorruption(t *testing.T) {
 	head := samplePage
 	head.Records = nil
+	// Strip the page head from the encoding, and build a one-block file for partition 3 from the
+	// two pieces.
 	records := samplePage.Append(nil)[len(head.Append(nil)):]
 	file := append(AppendBlockHead(AppendHeader(nil, 3), head, records), records...)
 	read := func(b []byte) (Page, error) {
@@ -244,6 +258,8 @@ func TestFile_RoundTripsAndDetectsCorruption(t *testing.T) {
 	if page, err := read(file); err != nil || !reflect.DeepEqual(page, samplePage) {
 		t.Errorf("ReadBlock() = %+v, %v, want %+v", page, err, samplePage)
 	}
+	// Flipping a bit in any byte, or truncating the file anywhere, must be detected. The exception
+	// is truncation right after the header, which leaves a valid empty file.
 	for at := range file {
 		flipped := bytes.Clone(file)
 		flipped[at] ^= 4
@@ -257,10 +273,13 @@ func TestFile_RoundTripsAndDetectsCorruption(t *testing.T) {
 }
 
 func TestPosition_NamesEachTimelineOnce(t *testing.T) {
+	// The partition:index pairs are sorted by timeline. Partition 3 has none, and partition 2
+	// inherits 9f3c01aa from the pair before it.
 	const text = "5f1c09ab/3:0,1:5@00000001,0:17@9f3c01aa,2:9"
 	p := Position{{Index: 17, Timeline: 0x9f3c01aa}, {Partition: 1, Index: 5, Timeline: 1},
 		{Partition: 2, Index: 9, Timeline: 0x9f3c01aa}, {Partition: 3}}
 	cluster, parsed, err := ParsePosition(p.Text("5f1c09ab0123"))
+	// NewMerger sorts the parsed cursors back into partition order.
 	if got := NewMerger(parsed).Position(); err != nil || !slices.Equal(got, p) || p.Text(cluster) != text {
 		t.Errorf("position %q parsed as %v, %v; want text %q and position %v", p.Text(cluster), got, err, text, p)
 	}
@@ -270,6 +289,9 @@ func TestPosition_NamesEachTimelineOnce(t *testing.T) {
 // The second half of the test overflows the history, so that timelines 1 and 7 are discarded.
 func TestTimelineHistory_RejectsACursorAfterAFork(t *testing.T) {
 	l := TimelineHistory{{1, 0}, {7, 10}, {8, 20}}
+	// A cursor is invalid if the log had already left its timeline at that index, as with timeline
+	// 1 at index 10, or was never on it, as with timeline 9. A cursor without a timeline is always
+	// valid.
 	for c, valid := range map[Cursor]bool{
 		{Index: 9, Timeline: 1}: true, {Index: 10, Timeline: 1}: false, {Index: 19, Timeline: 7}: true,
 		{Index: 20, Timeline: 7}: false, {Index: 15, Timeline: 9}: false, {Index: 15}: true,
@@ -288,6 +310,8 @@ func TestTimelineHistory_RejectsACursorAfterAFork(t *testing.T) {
 }
 
 func TestFileName_RoundTrips(t *testing.T) {
+	// The fields are Partition, After, Last and Time. The first file is open and the second is
+	// sealed.
 	for _, want := range []FileName{{3, 17, 0, 0}, {0, 0, 905, 1766080012345}} {
 		if got, ok := ParseFileName(want.String()); !ok || got != want {
 			t.Errorf("ParseFileName(%q) = %+v, %v, want the same fields", want.String(), got, ok)
@@ -298,6 +322,8 @@ func TestFileName_RoundTrips(t *testing.T) {
 	}
 }
 
+// No decoder may panic on arbitrary input, and a Merger must not loop forever on a page that
+// decodes successfully.
 func FuzzDecode(f *testing.F) {
 	f.Add(samplePage.Append(nil))
 	f.Add((&End{Cursor{1, 2, BatchID{3, 4}, 7}, []Cursor{{Partition: 5, Index: 2}}, samplePage.Timelines}).Append(nil))

@@ -16,6 +16,7 @@ type Command struct {
 
 // Append appends the encoding of c to dst.
 func (c *Command) Append(dst []byte) []byte {
+	// The database is stored plus one, because database.All is -1.
 	dst = varint.Append(dst, uint64(c.Database+1), uint64(c.Time), uint64(len(c.Keys)))
 	for _, keyIndex := range c.Keys {
 		dst = varint.Append(dst, uint64(keyIndex))
@@ -36,6 +37,8 @@ func DecodeCommands(ops []byte) (commands []Command, err error) {
 		maxKeyIndex := 0
 		c.Keys = make([]int, d.Count(1))
 		for i := range c.Keys {
+			// The number of arguments is not known yet, so len(ops) serves as a loose bound. The
+			// exact check follows below.
 			c.Keys[i] = d.below(len(ops))
 			maxKeyIndex = max(maxKeyIndex, c.Keys[i])
 		}

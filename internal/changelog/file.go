@@ -84,6 +84,8 @@ func ReadBlockHead(r io.ReaderAt, offset, size int64) (h BlockHead, err error) {
 	if offset == size {
 		return h, io.EOF
 	}
+	// Read the block header and the page's first two varints, After and Last. Near the end of the
+	// file read less, but always a whole header, so that a truncated one is reported as corrupt.
 	b := make([]byte, min(blockHeaderBytes+2*binary.MaxVarintLen64, max(size-offset, blockHeaderBytes)))
 	if err := readAt(r, b, offset); err != nil {
 		return h, err

@@ -74,6 +74,10 @@ func (s *Span) usableSince(stalls []Stall) int64 {
 	}
 	since := max(s.Since, s.SharedAt+UsualCommitMs)
 	for _, stall := range stalls {
+		// A stall that began by the time of the snapshot may belong to a transaction that the
+		// snapshot partly includes, so the snapshot is unusable until the stall ends. A later stall
+		// concerns a transaction that was not yet prepared everywhere, and so cannot be in the
+		// snapshot.
 		if stall.From <= s.SharedAt {
 			since = max(since, stall.To)
 		}
@@ -115,7 +119,8 @@ type Inventory struct {
 	// Oldest is the earliest restore target that the "history" setting allows, in Unix
 	// milliseconds. Zero means no limit.
 	Oldest int64 `json:",omitempty"`
-	// VersionOffset is the cluster's version offset (see wire.VersionOffset).
+	// VersionOffset is added to log indexes to form the key versions that clients see. A restore
+	// needs it to keep versions increasing (see wire.VersionOffset).
 	VersionOffset wire.VersionOffset
 }
 
@@ -138,6 +143,8 @@ func Reach(partitions int, spans []Span, stalls []Stall) (since int64, missing [
 		c := chains[s.Partition]
 		if c == nil {
 			chains[s.Partition] = &s
+			// The newest span starts the chain. An older span extends it only if the two touch or
+			// overlap.
 		} else if s.Last >= c.After {
 			c.After = min(c.After, s.After)
 			if c.Since == NoBaseSnapshot || (s.Since != NoBaseSnapshot && s.Since < c.Since) {

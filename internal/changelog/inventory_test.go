@@ -35,6 +35,8 @@ func TestReach_WaitsForTheOtherPartsOfATransactionInABaseSnapshot(t *testing.T) 
 		{"no stall", shared, nil, 10_000 + UsualCommitMs},
 		{"a stall around the snapshot", shared, []Stall{{9_000, 20_000}}, 20_000},
 		{"stalls before and after it", shared, []Stall{{1_000, 9_000}, {10_001, 20_000}}, 10_000 + UsualCommitMs},
+		// Since is later than SharedAt because the retention limit has moved past the snapshot. The
+		// stall began after the snapshot was taken, so it has no effect.
 		{"an expired snapshot", Span{Last: 9, Since: 30_000, SharedAt: 10_000}, []Stall{{25_000, 40_000}}, 30_000},
 	} {
 		if since, _ := Reach(1, []Span{c.span}, c.stalls); since != c.want {
@@ -45,6 +47,8 @@ func TestReach_WaitsForTheOtherPartsOfATransactionInABaseSnapshot(t *testing.T) 
 
 func TestAddStall_MergesOverlapsAndKeepsTheLongest(t *testing.T) {
 	var all []Stall
+	// Each stall is {From, To}. {5, 12} merges with {0, 10}, and the limit of 2 then evicts the
+	// shortest stall, {20, 25}.
 	for _, s := range []Stall{{0, 10}, {20, 25}, {5, 12}, {30, 37}} {
 		all = AddStall(all, s, 2)
 	}

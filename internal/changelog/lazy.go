@@ -50,6 +50,7 @@ func DecodePageLazily(r io.ReaderAt, start, end int64) (Page, error) {
 		case record.Index <= previous || length > uint64(end-w.position()):
 			w.Fail()
 		case length > LargeOpsBytes:
+			// Leave the ops in r, and move the window past them.
 			record.Unread = io.NewSectionReader(r, w.position(), int64(length))
 			w.next = w.position() + int64(length)
 			w.Unread = nil
@@ -84,6 +85,7 @@ func (w *window) position() int64 { return w.next - int64(len(w.Unread)) }
 func (w *window) fill(n int) (ok bool) {
 	if len(w.Unread) < n && w.next < w.end && !w.Failed {
 		from := w.position()
+		// Read ahead, so that the small records that follow do not each cause another read.
 		w.next = min(from+int64(n)+2*maxHeadBytes, w.end)
 		w.Unread = make([]byte, w.next-from)
 		w.err = readAt(w.source, w.Unread, from)

@@ -21,6 +21,7 @@ func TestReadBlockLazily_LeavesLargeOpsUnreadAndDetectsCorruption(t *testing.T) 
 	if err != nil {
 		t.Fatal(err)
 	}
+	// Load the unread ops and encode the records again, which must reproduce the input.
 	var got []byte
 	for i, r := range page.Records {
 		if unread := r.Unread != nil; unread != (sizes[i] > LargeOpsBytes) {
@@ -36,6 +37,7 @@ func TestReadBlockLazily_LeavesLargeOpsUnreadAndDetectsCorruption(t *testing.T) 
 	if !bytes.Equal(got, records) {
 		t.Error("re-encoded records differ from the originals")
 	}
+	// Corrupt the last record, whose ops are large enough to be left unread.
 	block[len(block)-1]++
 	if _, _, err := ReadBlockLazily(bytes.NewReader(block), 0, int64(len(block))); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("ReadBlockLazily with corrupt ops: error = %v, want ErrCorrupt", err)

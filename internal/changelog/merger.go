@@ -177,6 +177,7 @@ func (m *Merger) Next() *Transaction {
 	m.recent = q
 	m.next = Transaction{Parts: m.next.Parts[:0]}
 	batch := &q.records[0].Batch
+	// A write to a single partition lists no members, so its only part is the first record of q.
 	if len(batch.Members) == 0 {
 		m.take(q)
 	}
@@ -221,11 +222,13 @@ func (m *Merger) ready(q *queue) bool {
 		case other == nil:
 			// The split that creates the partition must be delivered first.
 			return false
+		// This part precedes the other partition's cursor, so there is nothing to wait for.
 		case other.HasPassed(batch, member):
 		case len(other.records) == 0 || !isPart(&other.records[0], batch, member) || m.stops(other):
 			return false
 		}
 	}
+	// For a batch, the loop above has already checked Stop for q, provided that q is a member.
 	return (len(batch.Members) == 0 && !m.stops(q)) || q.isMember(batch)
 }
 
@@ -239,7 +242,8 @@ func (q *queue) isMember(b *Batch) bool {
 }
 
 // HasPassed reports whether c is already past the given member's part of batch b. The member must
-// be in c's partition.
+// be in c's partition. A standalone node identifies the part by its index. A cluster uses the batch
+// ID instead, which works because every partition commits batches in ID order.
 func (c Cursor) HasPassed(b *Batch, member Member) bool {
 	if member.Index != 0 {
 		return member.Index <= c.Index
@@ -265,6 +269,8 @@ func (m *Merger) take(q *queue) {
 	if r.Batch.ID != (BatchID{}) {
 		q.Passed = r.Batch.ID
 	}
+	// The new partition's log continues from the index of the split. Its earlier writes were in the
+	// parent's log, so it inherits the parent's delivered time.
 	if r.Split.At != 0 {
 		m.track(Cursor{Partition: r.Split.Into, Index: r.Index, Timeline: q.Timeline})
 		child := m.byPartition[r.Split.Into]

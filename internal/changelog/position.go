@@ -60,6 +60,7 @@ func ParsePosition(text string) (cluster string, p Position, err error) {
 	for part := range strings.SplitSeq(cursors, ",") {
 		part, err1 := timeline.Cut(part)
 		partitionText, indexText, _ := strings.Cut(part, ":")
+		// The 14 bits limit the number to less than MaxPartitions.
 		partition, err2 := strconv.ParseUint(partitionText, 10, 14)
 		index, err3 := strconv.ParseUint(indexText, 10, 63)
 		if cmp.Or(err1, err2, err3) != nil || p.find(int(partition)) != nil || len(cluster) != ClusterDigits {
@@ -126,6 +127,7 @@ func (e *End) Append(dst []byte) []byte {
 func DecodeEnd(b []byte) (e End, err error) {
 	d := newDecoder(b)
 	e.Cursor = Cursor{Partition: d.below(MaxPartitions), Index: d.Number(), Passed: BatchID{d.Number(), d.Number()}}
+	// Each child occupies at least two bytes, one for each varint.
 	for range d.Count(2) {
 		e.Children = append(e.Children, Cursor{Partition: d.below(MaxPartitions), Index: d.Number()})
 	}

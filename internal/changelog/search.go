@@ -49,6 +49,7 @@ func (s *Search) ReadBlock(r io.ReaderAt, offset, size int64) (p Page, next int6
 		case record.IsEvent() || record.Split.At != 0 || (hasText && s.matchesText(record.Ops)):
 			record.Ops = bytes.Clone(record.Ops)
 			p.Records = append(p.Records, record)
+		// The first or last record of the block is returned even though it does not match.
 		case len(p.Records) == 0 || len(d.Unread) == 0:
 			record.Ops = nil
 			p.Records = append(p.Records, record)
@@ -63,6 +64,7 @@ func (s *Search) ReadBlock(r io.ReaderAt, offset, size int64) (p Page, next int6
 // skipPlainRecords skips the records that have no optional fields (a flags byte of zero), because
 // they cannot be events or splits. It never skips the last record, which ReadBlock always returns.
 func (d *decoder) skipPlainRecords() {
+	// Decode each record on a copy of d, and advance d only if the record can be skipped.
 	for ahead := *d; ahead.Byte() == 0; *d = ahead {
 		ahead.Number() // the index
 		ahead.Number() // the time

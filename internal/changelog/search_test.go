@@ -20,9 +20,14 @@ func TestSearch_ReturnsMatchesAndTheFirstAndLastRecords(t *testing.T) {
 	}{
 		{[]Record{nonMatch}, "1:0 "},
 		{[]Record{nonMatch, nonMatch, nonMatch}, "1:0 3:0 "},
+		// Record 3 matches and keeps its 5 bytes of ops. Records 1 and 5 are returned only because
+		// they are first and last.
 		{[]Record{nonMatch, nonMatch, {Ops: []byte("a key")}, nonMatch, nonMatch}, "1:0 3:5 5:0 "},
+		// The flush (3) and the split (4) are returned, but the record that only moves the time
+		// backward (5) is not.
 		{[]Record{nonMatch, nonMatch, flush, {Split: Split{1, 9}}, {TimeBefore: 1}, nonMatch}, "1:0 3:1 4:0 6:0 "},
 		{[]Record{{Ops: []byte(large)}}, "1:0 "},
+		// A large record that matches is returned with Unread set instead of Ops.
 		{[]Record{{Ops: []byte(large + "key")}}, "1:unread "},
 	} {
 		var records []byte

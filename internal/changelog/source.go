@@ -47,6 +47,8 @@ func Drain(ctx context.Context, source Source, m *Merger, fn func(*Transaction) 
 				if err := m.addResult(c.Partition, page, err); err != nil {
 					return err
 				}
+				// A page that does not advance past the cursor marks the end of the partition's
+				// log.
 				exhausted[c.Partition] = page.Last == c.Index
 				read = true
 			}

@@ -54,6 +54,7 @@ func (l TimelineHistory) With(b Branch) TimelineHistory {
 	if l.Newest() == b.Timeline {
 		return l
 	}
+	// Clip forces append to copy, because l may be shared.
 	return append(slices.Clip(l[max(len(l)+1-maxBranches, 0):]), b)
 }
 

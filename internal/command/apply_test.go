@@ -46,17 +46,21 @@ func mustApply(t testing.TB, table *store.Table, index uint64, timestamp int64, 
 // start from scratch, and ops that require an existing key return NotFound.
 func TestApply_ExpiredEntryIsReplacedNotExtended(t *testing.T) {
 	key := []byte("k")
+	// In every case, entry 1 stores the key at time 50 with the expiry time 100, and entry 2
+	// applies the op at time 100, when the key has just expired.
 	putExpiring := AppendPut(nil, key, []byte("old"), PutOp{ExpireAt: 100})
 	for name, c := range map[string]struct {
 		op   []byte
 		want store.Entry
 	}{
-		"put":             {AppendPut(nil, key, []byte("new"), PutOp{}), store.Entry{Value: []byte("new"), Version: 2}},
-		"put if absent":   {AppendPut(nil, key, []byte("new"), PutOp{Flags: IfAbsent}), store.Entry{Value: []byte("new"), Version: 2}},
+		"put":           {AppendPut(nil, key, []byte("new"), PutOp{}), store.Entry{Value: []byte("new"), Version: 2}},
+		"put if absent": {AppendPut(nil, key, []byte("new"), PutOp{Flags: IfAbsent}), store.Entry{Value: []byte("new"), Version: 2}},
+		// The expected version is left at 0, which matches only a missing key.
 		"put if version":  {AppendPut(nil, key, []byte("new"), PutOp{Flags: IfVersion}), store.Entry{Value: []byte("new"), Version: 2}},
 		"put keeping ttl": {AppendPut(nil, key, []byte("new"), PutOp{Flags: KeepTTL}), store.Entry{Value: []byte("new"), Version: 2}},
 		"append":          {AppendAppend(nil, key, []byte("new")), store.Entry{Value: []byte("new"), Version: 2}},
-		"increment":       {AppendIncr(nil, key, 5, 300), store.Entry{Value: []byte("5"), Version: 2, ExpireAt: 300}},
+		// Add 5. The expiry time 300 applies only because the increment creates the key.
+		"increment": {AppendIncr(nil, key, 5, 300), store.Entry{Value: []byte("5"), Version: 2, ExpireAt: 300}},
 	} {
 		x := newMachine(t)
 		mustApply(t, x.table, 1, 50, putExpiring)
@@ -87,9 +91,11 @@ func TestApply_ExpiredEntryIsReplacedNotExtended(t *testing.T) {
 func TestApply_ExpiryUsesTheEntryTimestamp(t *testing.T) {
 	x := newMachine(t)
 	mustApply(t, x.table, 1, 50, AppendPut(nil, []byte("k"), []byte("1"), PutOp{ExpireAt: 100}))
+	// At time 99, the key still exists, so its value goes from 1 to 2.
 	if r := mustApply(t, x.table, 2, 99, AppendIncr(nil, []byte("k"), 1, 0))[0]; r.n != 2 || r.expireAt != 100 {
 		t.Errorf("increment 1 ms before the expiry = %+v, want value 2 and expiry 100", r)
 	}
+	// At time 100, it has expired, so the increment starts again from 0.
 	if r := mustApply(t, x.table, 3, 100, AppendIncr(nil, []byte("k"), 1, 0))[0]; r.n != 1 || r.expireAt != 0 {
 		t.Errorf("increment at the expiry time = %+v, want value 1 and no expiry", r)
 	}
@@ -104,6 +110,8 @@ func TestApply_ReturnsTheOldValueBeforeOverwritingIt(t *testing.T) {
 		AppendDelete(nil, key, DeleteOp{Flags: ReturnOld}),
 		AppendDelete(nil, key, DeleteOp{Flags: ReturnOld}),
 	)
+	// An empty string stands for a nil result: the key does not exist before the first and last
+	// ops.
 	want := []string{"", "first", "other", ""}
 	for i, r := range results {
 		if r.bytes != want[i] || (r.kind == ResultNil) != (want[i] == "") {
@@ -263,6 +271,7 @@ func FuzzApply(f *testing.F) {
 	twoOps := AppendExpire(AppendDelete(Begin(nil), []byte("k"), DeleteOp{Flags: IfVersion}), []byte("k"), 9, ExpireGT)
 	SetCount(twoOps, 2)
 	f.Add(twoOps)
+	// This get claims a key length of 4 GiB - 1, encoded as a uvarint, but contains no key.
 	f.Add(append(Begin(nil), opGet, 0, 0xff, 0xff, 0xff, 0xff, 0x0f))
 	f.Fuzz(func(t *testing.T, entry []byte) {
 		table := store.New(store.Options{Stripes: 2})
@@ -348,6 +357,7 @@ func TestApply_DoesNotStoreAnAlreadyExpiredKey(t *testing.T) {
 			t.Errorf("after %s with a past expiry, Len() = %d, want 0", name, n)
 		}
 	}
+	// If the key already exists, such a write removes it.
 	mustApply(t, x.table, 1, 0, AppendPut(nil, key, []byte("v"), PutOp{}))
 	mustApply(t, x.table, 2, 50, AppendPut(nil, key, []byte("v"), PutOp{ExpireAt: 50}))
 	if n := x.table.Len(); n != 0 {

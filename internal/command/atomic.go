@@ -94,6 +94,7 @@ func ParseLimitError(reply []byte) *resp.Error {
 	if len(reply) == 0 || reply[0] != '-' {
 		return nil
 	}
+	// Strip the error code, such as "-ERR", and compare only the message.
 	_, text, _ := strings.Cut(strings.TrimSpace(string(reply)), " ")
 	for _, err := range limitErrors {
 		if text == err.Text {
@@ -184,6 +185,7 @@ func (a *Applier) needsDryRun(t *store.Table, entry []byte, limits Limits) bool 
 	_ = a.op.check(h, ops, func(o *op) {
 		exceeds = exceeds || !b.add(o, h.valueLimit) || b.bytes > maxBytes || b.work > maxWork
 	})
+	// Don't retain a reference to the table.
 	b.sizes = Sizes{}
 	// a.op now holds the last op, which shows whether the entry really is atomic.
 	return exceeds && a.op.code == opAtomic
@@ -223,6 +225,7 @@ func (b *costBound) selectedBytes(o *op, stored int64) int64 {
 	b.call.Limits.Reply = small
 	b.reply = resp.Writer{Buf: b.reply.Buf[:0], Proto: 2}
 	b.call.Read(o.spec, o.args, &b.reply, b, b.now, 1)
+	// A RESP error starts with '-'. It may mean that the reply exceeded the small limit.
 	if b.reply.Buf[0] == '-' {
 		return stored
 	}
@@ -259,6 +262,7 @@ func (b *costBound) add(o *op, maxValue int64) bool {
 		b.added += encodingFactor * max(minGrowth, maxGrowth)
 	}
 	size := stored + b.added
+	// A multi-key write may move all of this data into one key, where a later op could read it.
 	if movesData {
 		b.added = size
 	}

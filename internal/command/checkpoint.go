@@ -52,6 +52,8 @@ func (c *Call) do() {
 		return
 	}
 	defer func() {
+		// check sets the rejection before it panics. Without one, any panic is a bug and must
+		// propagate.
 		if c.rejection == nil {
 			return
 		}

@@ -44,6 +44,8 @@ func BenchmarkPrefetch(b *testing.B) {
 					for j := range opsPerEntry {
 						// Multiplicative hashing scatters the accesses over the table's keys.
 						k := int(uint32(i+j)*2654435761) % (keys / numTables)
+						// Key i was stored in table i%numTables, so this is key number k of table
+						// t.
 						entry = appendPut(k*numTables+t, entry)
 					}
 					index[t]++
@@ -70,6 +72,7 @@ func TestEachKey_VisitsKeysInOrder(t *testing.T) {
 	if got := fmt.Sprint(keys); got != "[a b]" {
 		t.Errorf("EachKey visited %s, want [a b]", got)
 	}
+	// Removing five bytes cuts the entry in the middle of the delete op.
 	if err := theTable.EachKey(e[:len(e)-5], func([]byte) {}); err == nil {
 		t.Error("EachKey accepted a truncated entry, want an error")
 	}

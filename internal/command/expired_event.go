@@ -41,6 +41,7 @@ func (r *expiryReporter) add(key []byte) {
 // Find implements Data.
 func (r *expiryReporter) Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64, found bool) {
 	s, h, found = r.data.Find(key, e)
+	// A key that is not found but has an expiry time has expired and is still in the table.
 	if !found && e.ExpireAt != 0 {
 		r.add(key)
 	}
@@ -63,6 +64,8 @@ func (r *expiryReporter) end() {
 		return
 	}
 	for _, key := range slices.Sorted(maps.Keys(r.expired)) {
+		// The expired entry is gone if the key now has a live value or no entry at all. Otherwise,
+		// it is left to the sweeper.
 		if _, _, found := r.data.Find([]byte(key), &r.entry); found || r.entry.ExpireAt == 0 {
 			r.observer.KeyChanged(store.Expiry([]byte(key)))
 		}

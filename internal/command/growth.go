@@ -77,6 +77,7 @@ func (e *Estimator) Plain(entry []byte) bool {
 	if ops[0] != opCall {
 		return ops[0] != opAppend || !e.Compresses
 	}
+	// Skip the op's code, flags and argument count to reach the command name.
 	_, size := binary.Uvarint(ops[2:])
 	name, _, ok := CutBytes(ops[2+max(size, 0):])
 	if !ok || bytes.Equal(name, e.lastPlain) {

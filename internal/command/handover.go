@@ -48,6 +48,8 @@ func KeepsRange(args [][]byte) int64 {
 func KeepsOutsideRange(args [][]byte) int64 {
 	start, _ := resp.ParseInt(args[2]) // the command itself reports invalid numbers
 	stop, _ := resp.ParseInt(args[3])
+	// A positive start spares that many elements at the front, and a negative stop spares -stop-1
+	// at the back.
 	return max(start, -stop-1, 0)
 }
 

@@ -28,6 +28,7 @@ func (s *Spec) KeysOf(args [][]byte) KeyList {
 		return KeyList{}
 	}
 	last := s.LastKey
+	// A negative LastKey counts from the end, so -1 is the last argument.
 	if last < 0 {
 		last += len(args)
 	}
@@ -155,6 +156,7 @@ func (s *Spec) deriveKeys() {
 		s.LastKey = cmp.Or(s.LastKey, 1)
 		s.KeyStep = cmp.Or(s.KeyStep, 1)
 	}
+	// A command that can be split by key, such as MGET, has keys up to the end of the request.
 	if s.Merge != MergeNone {
 		s.LastKey = -1
 	}

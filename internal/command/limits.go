@@ -189,6 +189,8 @@ func (c *Call) within(used, limit int64, err *resp.Error) bool {
 func (c *Call) run(keepReply bool) {
 	start := len(c.W.Buf)
 	before := c.used
+	// Enforce the limit on the writer only for a read (index 0) or to discard the reply. A write
+	// counts its reply in advance with MayReply.
 	limited := !keepReply || c.index == 0
 	if limited {
 		c.beginReply(keepReply)
@@ -364,5 +366,7 @@ const (
 // AppendRemoveExpired appends an op that removes up to MaxExpiredPerWrite expired fields from the
 // hash at key, and has no other effect.
 func AppendRemoveExpired(dst, key []byte) []byte {
+	// HGETEX is a write, so it removes expired fields. Without an expiry option, it only reads the
+	// one field, whose name is empty here.
 	return AppendCall(dst, [][]byte{[]byte("hgetex"), key, []byte("fields"), []byte("1"), nil})
 }

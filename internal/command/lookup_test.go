@@ -45,6 +45,7 @@ func TestLookup_OnlyCommandsAreFound(t *testing.T) {
 			name = rapid.SliceOfN(rapid.Byte(), 0, 20).Draw(t, "name")
 		}
 		got := theTable.Lookup(name)
+		// ToLower maps a few non-ASCII letters, such as the Kelvin sign, to ASCII. Lookup must not.
 		if want := names[strings.ToLower(string(name))] && isASCII(name); want != (got != nil) {
 			t.Fatalf("Lookup(%q) = %v, want found = %v", name, got, want)
 		}

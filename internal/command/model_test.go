@@ -150,6 +150,8 @@ func (m model) apply(index uint64, timestamp int64, limit int64, o op) (out opOu
 	case opFlush:
 		maps.DeleteFunc(m, func(key string, _ modelEntry) bool {
 			db, _ := database.Split([]byte(key))
+			// The flags are 0 to flush all databases, or flushOne plus the number of a single
+			// database.
 			return o.flags == 0 || db == int(o.flags-flushOne)
 		})
 		return opOutcome{version: index}
@@ -159,6 +161,7 @@ func (m model) apply(index uint64, timestamp int64, limit int64, o op) (out opOu
 		clear(m)
 		for key, e := range old {
 			if db, plain := database.Split([]byte(key)); db == a || db == b {
+				// a+b-db is the other one of the two databases.
 				key = string(database.AppendKey(nil, a+b-db, plain))
 				e.version = index
 			}
@@ -198,6 +201,7 @@ func (m model) incr(out *opOutcome, o op, e modelEntry, live bool, set func(stri
 	if live {
 		expireAt = e.expireAt
 		v, err := strconv.ParseInt(e.value, 10, 64)
+		// As in Redis, only the canonical form is an integer, so "01" and "-0" are rejected.
 		if err != nil || strconv.FormatInt(v, 10) != e.value {
 			out.status = wire.NotInteger
 			return
@@ -221,6 +225,7 @@ func (m model) incr(out *opOutcome, o op, e modelEntry, live bool, set func(stri
 func drawOp(t *rapid.T, dst []byte, now int64, index uint64) []byte {
 	key := []byte(rapid.SampledFrom([]string{"", "a", "\x00db1a", "\x00db2a", "b", "c", "{a}d", "k\x00\r\n"}).Draw(t, "key"))
 	if rapid.IntRange(0, 20).Draw(t, "long key") == 0 {
+		// The encoded key length grows from one byte to two between 127 and 128.
 		key = make([]byte, rapid.SampledFrom([]int{127, 128, 300}).Draw(t, "key length"))
 	}
 	value := []byte(rapid.OneOf(
@@ -324,6 +329,9 @@ func TestApply_MatchesTheModel(t *testing.T) {
 			for range h.count {
 				var o op
 				ops, _ = o.decode(ops)
+				// In an entry with several ops, the checks guard the whole entry. If one fails, no
+				// op is applied and all report VersionMismatch. Otherwise, each check has an empty
+				// result.
 				if rejected && h.count > 1 {
 					want = append(want, opOutcome{status: wire.VersionMismatch})
 					continue

@@ -55,6 +55,7 @@ type nameBucket struct {
 
 // newNameIndex returns an empty nameIndex with capacity for the given number of names.
 func newNameIndex(names int) *nameIndex {
+	// Use the smallest power of two that gives at least eight buckets per name.
 	sizeBits := bits.Len(uint(max(8*names, 1) - 1))
 	return &nameIndex{shift: uint(64 - sizeBits), buckets: make([]nameBucket, 1<<sizeBits)}
 }

@@ -24,7 +24,13 @@ func TestEntry_EncodingMatchesTheFormat(t *testing.T) {
 		got  []byte
 		want string
 	}{
+		// Each want is hexadecimal, with a space between fields and integers in little-endian
+		// order. A header consists of the cluster version, flags, value limit, op count and
+		// timestamp.
 		{"header", Begin(nil), "01 00 0000 01000000 0000000000000000"},
+		// The fields of a Session are ID, Seq, Acked and After (the predecessor's Seq). With a
+		// predecessor, Acked and After are encoded as distances from Seq: 7-2 = 5 and 7-6 = 1
+		// below.
 		{"session", BeginSession(nil, Session{[16]byte{1, 2, 15: 3}, 7, 5, 0}),
 			"01 01 0000 01000000 0000000000000000 01020000000000000000000000000003 0700000000000000 0500000000000000"},
 		// Binaries that do not support predecessors reject the next two encodings, because they do
@@ -33,6 +39,8 @@ func TestEntry_EncodingMatchesTheFormat(t *testing.T) {
 			"81 01 0000 01000000 0000000000000000 01020000000000000000000000000003 0700000000000000 05000000 01000000"},
 		{"once with a predecessor", AppendOnce(nil, Session{[16]byte{1, 2, 15: 3}, 7, 2, 6}, value),
 			"0e 02 01020000000000000000000000000003 0700000000000000 05000000 01000000 02 7661"},
+		// An op consists of its code, flags, key and other fields. This row is code 1, no flags,
+		// the 3 bytes "key" and the 2 bytes "va".
 		{"put", AppendPut(nil, key, value, PutOp{}), "01 00 03 6b6579 02 7661"},
 		{"put expiring", AppendPut(nil, key, value, PutOp{Flags: IfAbsent | ReturnOld, ExpireAt: 0x0102}), "01 31 03 6b6579 0201000000000000 02 7661"},
 		{"put if version", AppendPut(nil, key, nil, PutOp{Flags: IfVersion | KeepTTL, IfVersion: 5}), "01 0c 03 6b6579 0500000000000000 00"},
@@ -48,6 +56,7 @@ func TestEntry_EncodingMatchesTheFormat(t *testing.T) {
 		{"flush", AppendFlush(nil, database.All), "08 00"},
 		{"flush one database", AppendFlush(nil, 15), "08 1f"},
 		{"clock", AppendClock(nil), "09 00"},
+		// The flags byte of a swap holds the two databases, four bits each.
 		{"swap", AppendSwap(nil, 1, 15), "10 f1"},
 		{"long key", AppendGet(nil, long), "07 00 c801 " + hex.EncodeToString(long)},
 	} {
@@ -133,6 +142,8 @@ func TestValueLimit_IsRoundedDownSlightly(t *testing.T) {
 	if got := valueLimit(entry); got != MaxValueBytes {
 		t.Fatalf("valueLimit of an entry without a limit = %d, want MaxValueBytes", got)
 	}
+	// Limits are clamped to the range from 1 to MaxValueBytes. The encoding has 11 significant
+	// bits, so small limits and powers of two are exact.
 	for limit, want := range map[int64]int64{-1: 1, 0: 1, 1: 1, 2047: 2047, 2048: 2048, 64 << 20: 64 << 20, MaxValueBytes: MaxValueBytes, 1 << 62: MaxValueBytes} {
 		SetValueLimit(entry, limit)
 		if got := valueLimit(entry); got != want {
@@ -182,8 +193,10 @@ func TestEntry_ErrorNamesTheUnknownFeature(t *testing.T) {
 		{"flush with another op", twoOps(AppendFlush(nil, database.All), AppendClock(nil)), "must be the only"},
 		{"split with another op",
 			twoOps(AppendSplit(nil, Split{At: 7, Into: 12}), AppendClock(nil)), "must be the only"},
+		// A header with a session is 48 bytes long.
 		{"truncated session", BeginSession(nil, Session{})[:47], "ends within its session"},
 		{"empty", nil, "shorter than its header"},
+		// The first length is the largest uint64. The second is a uvarint that overflows 64 bits.
 		{"huge key length", append(Begin(nil), opGet, 0, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01), "cut short"},
 		{"endless key length", append(Begin(nil), opGet, 0, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01), "cut short"},
 	} {
@@ -199,6 +212,7 @@ func TestEntry_ErrorNamesTheUnknownFeature(t *testing.T) {
 			t.Errorf("%s: the rejected entry modified the table", c.name)
 		}
 	}
+	// Every proper prefix of a valid entry must be rejected too.
 	for n := range valid {
 		if theTable.Validate(valid[:n]) == nil {
 			t.Errorf("Validate accepted an entry truncated to %d of %d bytes", n, len(valid))

@@ -64,6 +64,8 @@ func ReplyBudgetOf(entry []byte) ReplyBudget {
 // bits, shifted left by the upper 5 bits. The encodings 0 and 1 are special, and mean no limit and
 // NoReplyBudget respectively.
 func packBudget(bytes int64) byte {
+	// 10 is the smallest size whose encoding is neither 0 nor 1, and 15 << 31 is the largest size
+	// that can be encoded.
 	const minBudget, maxBudget = 10, 15 << 31
 	switch {
 	case bytes == 0 || bytes > maxBudget:

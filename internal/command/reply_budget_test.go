@@ -11,6 +11,7 @@ func TestReplyBudget_IsRoundedUpAndKeepsTheTimestamp(t *testing.T) {
 	entry := AppendClock(Begin(nil))
 	SetTimestamp(entry, timestamp)
 	for size := int64(10); size < 30<<30; size += 1 + size/37 {
+		// The remainders by 2 and 3 cycle the two flags through all four combinations.
 		SetReplyBudget(entry, ReplyBudget{Small: size, Large: NoReplyBudget, FewerSessions: size%2 == 0, NoMoreChanges: size%3 == 0})
 		got := ReplyBudgetOf(entry)
 		want := ReplyBudget{Small: got.Small, Large: NoReplyBudget, FewerSessions: size%2 == 0, NoMoreChanges: size%3 == 0}

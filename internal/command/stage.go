@@ -79,6 +79,7 @@ func (s staging) discard() {
 // bytes. ok is false if an entry is invalid.
 func (s staging) load(b []byte, expireAt int64) (rest []byte, ok bool) {
 	c := s.call
+	// Each entry is a kind byte, a part byte and a length-prefixed value; see AppendStaged.
 	for len(b) > 2 {
 		e := store.Entry{Key: s.value, Kind: b[0], Part: b[1], Version: c.index, ExpireAt: expireAt}
 		e.Value, rest, ok = CutBytes(b[2:])
@@ -110,6 +111,7 @@ func Stage(c *Call, key []byte, sum int64, chunk []byte) bool {
 	head := le.AppendUint64(nil, uint64(StagedSum(sum, chunk)))
 	m := store.Meta{Version: c.index, ExpireAt: c.Now + StagingLifetime.Milliseconds()}
 	stripe, h, _ := c.data.Find(s.buffer, &c.entry)
+	// Overwrite the checksum at the start of the buffer, and append the chunk at its end.
 	stripe.WriteAt(h, s.buffer, 0, head, m)
 	stripe.Append(h, s.buffer, chunk, m)
 

@@ -95,6 +95,8 @@ func TestNewTable_RejectsAnInvalidType(t *testing.T) {
 	} {
 		typ := completeType("t.size")
 		other := completeType("other")
+		// The second, valid type provides the Kind and the command name with which some cases
+		// collide.
 		other.Kind = store.KindString
 		invalidate(typ)
 		if _, err := NewTable([]*Type{other, typ}); err == nil || !strings.Contains(err.Error(), want) {
@@ -107,6 +109,9 @@ func TestNewTable_RejectsAnInvalidType(t *testing.T) {
 // VEGA AS must therefore not shift the positions in place, or the next plain EVAL would report the
 // wrong key.
 func TestKeysOf_WrappedScriptDoesNotAffectLaterScripts(t *testing.T) {
+	// In the first request, "rules 1 k" is a list of one word, and the wrapped command starts at
+	// "eval". The second is padded with arguments so that a shifted position would still be in
+	// range.
 	for _, line := range []string{"vega as rules 1 k eval source 1 key", "eval source 1 key other a b c d"} {
 		var args [][]byte
 		for _, arg := range strings.Fields(line) {

@@ -153,6 +153,7 @@ func (a *Applier) Touches(entry []byte, match func(key []byte) bool) (touches bo
 	for i := uint32(0); i < h.count && err == nil && !touches; i++ {
 		ops, err = o.decode(ops)
 		switch {
+		// A watch op names a key or prefix, but neither reads nor modifies its value.
 		case err != nil, o.code == opWatch:
 		case o.changesAllKeys(), o.code == opSplit, o.code == opCall && len(o.spec.PatternsOf(o.args)) > 0:
 			return true

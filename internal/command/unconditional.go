@@ -10,6 +10,7 @@ func Unconditional(entry []byte) bool {
 	if err != nil || h.count != 1 || entry[offFlags]&entryHasSession != 0 || len(ops) < 2 {
 		return false
 	}
+	// An op starts with its code and flags. Only the flags that concern expiry are allowed.
 	return ops[0] == opPut && OpFlags(ops[1])&^(hasExpiry|KeepTTL) == 0
 }
 

@@ -27,6 +27,7 @@ func TestOps_AddedAfterRelease010HaveAClusterVersion(t *testing.T) {
 				continue
 			}
 			flags |= newer.flags
+			// An element of newerOps without flags introduces the op itself, with all of its flags.
 			if newer.flags == 0 {
 				flags = formats[code].flags
 				known = true
@@ -132,8 +133,12 @@ func TestApply_RunsAnEntryAtItsOwnVersionAndRecordsEffectsOfVersion1(t *testing.
 		reply   string
 		effects []string
 	}{
+		// At version 3, LOUD is not an option yet. Each effect below is written as "op key value".
 		{callAt(3, "t.mark k v loud"), "-ERR syntax error\r\n", nil},
+		// This request uses no new feature, so it is recorded as a call, which has no key or value
+		// field.
 		{callAt(4, "t.mark k v quiet"), "+OK\r\n", []string{"call  "}},
+		// LOUD and T.MOVE are new, so their results are recorded instead. LOUD turns v into V.
 		{callAt(4, "t.mark k v loud"), "+OK\r\n", []string{"store k V"}},
 		{callAt(4, "t.move k other"), "+OK\r\n", []string{"delete k ", "store other V"}},
 	} {
@@ -166,6 +171,8 @@ func TestSetVersion_SurvivesASessionAndATransaction(t *testing.T) {
 	if s, _ := EntrySession(entry); VersionOf(entry) != 2 || s.After != 1 {
 		t.Errorf("after SetSession, version = %d and predecessor = %d, want 2 and 1", VersionOf(entry), s.After)
 	}
+	// Build a transaction's entry at version 2 and set the PackSortedSets flag. The writes that are
+	// split from it must keep both.
 	commit := NewCommit(MaxValueBytes, clusterversion.V2)
 	commit.Execute(1, AppendClock(nil), 1)
 	PackSortedSets(commit.Entry(), clusterversion.V4)

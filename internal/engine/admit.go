@@ -91,8 +91,10 @@ func (c *conn) checkSession(r *request.Request) error {
 	// Only a retryable write command may name a predecessor. It must also have a key, unless it
 	// runs as a job.
 	switch firstPartition, _ := r.Locate(c.plan.Slots); {
+	// firstPartition is negative if the request has no keys.
 	case !r.Retryable, firstPartition < 0 && !r.AsksForJob, len(r.Ops) > 0, !r.DeclaresWrite:
 		return errPredecessor
+	// A log entry encodes After and Acked as 32-bit distances below Seq.
 	case key.After >= key.Seq, key.Seq-key.Acked > command.MaxUnacked:
 		return errPredecessor
 	case int(r.PredecessorPartition) >= c.plan.Slots.Len():

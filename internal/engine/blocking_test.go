@@ -36,6 +36,8 @@ func TestBlockingCommands_WaitForAnElement(t *testing.T) {
 		{"BRPOP a b 0", []string{"RPUSH a 1 2"}, []any{"a", "2"}},
 		{"BLMOVE a b LEFT RIGHT 0", []string{"RPUSH a 1 2"}, "1"},
 		{"BRPOPLPUSH a b 0", []string{"RPUSH a 1 2"}, "2"},
+		// BLMOVEM moves several elements. COUNT 3 accepts fewer than three, but EXACTLY 3 waits for
+		// all of them.
 		{"BLMOVEM a b LEFT RIGHT 0 COUNT 3 BULK", []string{"RPUSH a 1 2"}, []any{"1", "2"}},
 		{"BLMOVEM a b LEFT RIGHT 0 EXACTLY 3 BULK", []string{"RPUSH a 1", "RPUSH a 2", "RPUSH a 3 4"},
 			[]any{"1", "2", "3"}},
@@ -100,16 +102,20 @@ func TestXReadGroup_WaitsUntilAnEntryCanBeClaimed(t *testing.T) {
 	onPolicies(t, func(t *testing.T, h *harness.Harness) {
 		c := h.Dial()
 		other := h.Dial()
+		// Create one entry, and make it pending for consumer a. The group has no new entries to
+		// deliver.
 		other.Want("1-1", "XADD s 1-1 f v")
 		other.Want("+OK", "XGROUP CREATE s g $")
 		other.Want([]any{"1-1"}, "XCLAIM s g a 0 1-1 FORCE JUSTID")
 
+		// Consumer b claims the entry once it has been idle for 5 ms.
 		c.Send("XREADGROUP GROUP g b BLOCK 0 CLAIM 5 STREAMS s >")
 		h.AwaitBlocked(1)
 		h.Clock.Advance(5 * time.Millisecond) // time passes, but no key changes
 		c.WantNext(claimed(5, 1))
 		h.AwaitBlocked(0)
 
+		// The entry can never be idle for this long, so only XNACK can make it claimable.
 		c.Send("XREADGROUP GROUP g c BLOCK 0 CLAIM 9223372036854775807 STREAMS s >")
 		h.AwaitBlocked(1)
 		other.Want(1, "XNACK s g FAIL IDS 1 1-1")
@@ -211,6 +217,8 @@ func TestBLPop_BlockedClientFollowsTheLeader(t *testing.T) {
 	}
 	push()
 	c.Ready()
+	// Third, the pop may or may not have been applied, so the client must get an error rather than
+	// block again.
 	p.Fail(partition.ErrUnknownOutcome, h.Engine.Partition([]byte("a")).Number)
 	if got := c.Ready(); !strings.HasPrefix(got, "-UNKNOWN") && !strings.HasPrefix(got, "-ERR") {
 		t.Errorf("the blocked client received %q, want an UNKNOWN or ERR error", got)
@@ -220,12 +228,14 @@ func TestBLPop_BlockedClientFollowsTheLeader(t *testing.T) {
 		command.AppendDelete(command.Begin(nil), []byte("a"), command.DeleteOp{}), nil)
 
 	block()
+	// Fourth, a blocked client is redirected if another node becomes the leader.
 	p.SetLeader("10.0.0.2:8342", h.Engine.Partition([]byte("a")).Number)
 	h.Server.CheckLeaders()
 	resptest.Check(t, c.Ready(), "-MOVED ...")
 	p.SetLeader("", h.Engine.Partition([]byte("a")).Number)
 	p.Change(func() { delete(p.LeaderErrors, h.Engine.Partition([]byte("a")).Number) })
 	block()
+	// If the partition has no known leader, the client is unblocked with an error instead.
 	p.RemoveLeader(h.Engine.Partition([]byte("a")).Number)
 	h.Server.CheckLeaders()
 	resptest.Check(t, c.Ready(), "-UNBLOCKED ...")
@@ -250,9 +260,11 @@ func TestXRead_ConsumersWaitForEntries(t *testing.T) {
 		})
 		c.WantNext([]any{[]any{"s", []any{[]any{"1-...", []any{"f", resptest.Any}}}}})
 		d.WantNext([]any{[]any{"s", []any{[]any{"1-...", []any{"f", resptest.Any}}}}})
+		// Both entries have been delivered, so this read times out after 5 ms.
 		c.Want(resptest.NilArray, "XREADGROUP GROUP g c BLOCK 5 STREAMS s >")
 		c.Send("XREADGROUP GROUP g c BLOCK 0 STREAMS s >")
 		h.AwaitBlocked(1)
+		// Deleting the stream also deletes the group, which unblocks the consumer with an error.
 		other.Want(1, "DEL s")
 		c.WantNext("-NOGROUP...")
 	})
@@ -276,11 +288,13 @@ func TestExec_DoesNotOvertakeAWokenMoveToAWatchedKey(t *testing.T) {
 	wantExec([]any{nil})
 
 	watcher.Want("+OK", "WATCH {t}to")
+	// Let one more write, the LPUSH, into the log. It wakes the mover, so the next EXEC must abort.
 	busy.After.Store(1)
 	busy.Rejections.Store(math.MaxInt32) // keep the move from committing
 	h.Dial().Want(1, "LPUSH {t}from a")
 	wantExec(resptest.NilArray)
 
+	// Let the move commit. A new transaction then succeeds again.
 	busy.Rejections.Store(0)
 	mover.WantNext("a")
 	watcher.Want("+OK", "WATCH {t}to")
@@ -345,6 +359,7 @@ func TestBLMove_TimesOutNormallyAfterMemoryRunsOut(t *testing.T) {
 	other := h.Connect()
 	id := c.Int("CLIENT ID")
 	got := c.Try("BLMOVE a b LEFT RIGHT 0")
+	// While BLMOVE is blocked, fill the memory with values of 10,000 bytes.
 	for i := 0; !strings.HasPrefix(other.Do(fmt.Sprintf("SET k%d %010000d", i, 0)), "-OOM"); i++ {
 		if i == 1000 {
 			t.Fatal("1000 large writes succeeded, want an OOM error")

@@ -31,6 +31,7 @@ func (c *clusterConn) route(r *request.Request) error {
 		switch {
 		case err != request.ErrOnePartition:
 			return err
+		// The request does not fit in one partition. If it can run as a job, it is routed below.
 		case canRunAsJob(r):
 		case !r.Native:
 			return request.ErrCrossSlot
@@ -119,9 +120,12 @@ func (c *clusterConn) locateCommand(r *request.Request, cmd *request.Command) er
 	keys := cmd.KeyList()
 	switch {
 	case keys.Len() > 0:
+	// The remaining cases are commands without keys. An index's documents may be in any partition.
 	case cmd.DeletesDocuments():
 		return request.ErrOnePartition
 	case spec.Has(command.UsesDefinitions):
+		// A database's index definitions are stored under one internal key, which determines the
+		// partition.
 		c.addKey(database.IndexKey(r.Database))
 		return nil
 	default:

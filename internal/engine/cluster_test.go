@@ -25,6 +25,7 @@ import (
 func TestCluster_ReadsAndWritesOfAConnectionKeepTheirOrder(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()
+	// Only the first two writes may start. The reads behind them must wait.
 	c.Try("SET a 1", "SET b 1", "GET a", "GET b", "SET a 2", "GET a")
 	if reads, writes := p.Waiting(); reads != 0 || writes != 2 {
 		t.Fatalf("%d reads and %d writes are in flight, want 0 reads and 2 writes", reads, writes)
@@ -38,6 +39,7 @@ func TestCluster_ReadsAndWritesOfAConnectionKeepTheirOrder(t *testing.T) {
 	c.Poll()
 	// The session does not look ahead at inline commands, so the second GET needs its own barrier.
 	p.Grant(0, nil)
+	// Both reads see 1, because the second write to a starts only after they have completed.
 	resptest.Check(t, c.Ready(), "1", "1")
 	p.Commit(1)
 	c.Poll()
@@ -84,6 +86,7 @@ func TestCluster_WaitingReadsUseBoundedMemory(t *testing.T) {
 // lead, rather than reject it, because the leader may have enough memory.
 func TestCluster_FullNodeRedirectsWritesToTheLeader(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{Settings: func(c *config.Server) { c.MemoryLimit = 1 << 20 }})
+	// Store twice as much data as the memory limit allows.
 	h.Preload("much", 2<<20)
 	c := h.Connect()
 	n := h.ConnectNative()
@@ -136,6 +139,7 @@ func TestCluster_FailedWritesReportTheirOutcome(t *testing.T) {
 			t.Errorf("%s returned %q, want %q", step.command, got, step.want)
 		}
 	}
+	// Fail the first of three pipelined writes, and commit the other two.
 	c.Try("SET a 1", "SET a 2", "SET a 3")
 	p.Fail(partition.ErrUnknownOutcome)
 	p.Commit(2)
@@ -164,6 +168,8 @@ func TestCluster_WaitingReadFailsIfTheReplicaIsReplaced(t *testing.T) {
 		p.Change(func() { p.EndReadError = nil })
 		p.Change(func() { clear(p.NoReplica) })
 		p.Change(func() { clear(p.LeaderErrors) })
+		// Let a RESP read and a native read pass their barriers, and change the replica before they
+		// execute.
 		c.Send("STRLEN k")
 		n.Session.Input(harness.Frame(1, wire.OpGet, 0, []byte("k")))
 		p.Grant(0, nil)
@@ -207,6 +213,7 @@ func TestLease_DoesNotReturnValuesFromAReplacedReplica(t *testing.T) {
 	if got != want {
 		t.Errorf("GET and MGET without the lease returned %q, want %q", got, want)
 	}
+	// The native reads must be redirected too.
 	harness.WantReply(t, "without", n.RoundTrip(lease), wire.NotLeader, "")
 	lease.Op = wire.OpGetBatch
 	lease.Body = harness.KeysBody("k", "l")
@@ -258,6 +265,7 @@ func TestCluster_ScansAndCountsCoverLedPartitions(t *testing.T) {
 			h.Preload(fmt.Sprintf("{%s}%d", h.KeyIn(i), j), 1)
 		}
 	}
+	// Another node leads partitions 0, 3 and 7, and this node has no replica of partition 3.
 	p.SetLeader("10.0.0.2:7000", 0, 3, 7)
 	p.Change(func() { p.NoReplica[3] = true })
 	c := h.Connect()
@@ -307,6 +315,7 @@ func TestCluster_ScansAndCountsCoverLedPartitions(t *testing.T) {
 	c.Try("READWRITE")
 	p.SetLeader("10.0.0.2:7000", 4)
 	check("after the leader is known again", 40)
+	// COUNTKEYSINSLOT uses any local replica, whether it is a follower (0) or the leader (1).
 	for partition, want := range map[int]int{0: 10, 1: 10, 3: 0} {
 		c.Want(want, "CLUSTER COUNTKEYSINSLOT", ring.Slot([]byte(h.KeyIn(partition))))
 	}

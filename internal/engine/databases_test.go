@@ -146,6 +146,7 @@ func checkSelectInScripts(h *harness.Harness) {
 		p.Want("+OK", "SET t 2")
 		p.Want("+OK", "MULTI")
 		p.Want("+QUEUED", "SELECT 3")
+		// The script is not valid Lua, but it never runs.
 		p.Want("+QUEUED", "EVAL x 0")
 		p.Want(resptest.NilArray, "EXEC")
 		p.Want("2", "GET t")
@@ -266,6 +267,7 @@ func TestDatabases_KeysResemblingTheInternalPrefixDoNotCollide(t *testing.T) {
 }
 
 func TestDatabases_UsersHaveTheSamePrefixesInEveryDatabase(t *testing.T) {
+	// This user may access only keys that start with "shop:".
 	c := connectWithRules(harness.New(t, harness.Options{}), authtest.Writer("shop:"))
 	c.Want("+OK", "SELECT 1")
 	c.Want("+OK", "SET shop:1 x")
@@ -288,6 +290,7 @@ func TestSwapDB_IsAtomicAcrossPartitions(t *testing.T) {
 		swapper.Want("+OK", "SET", keys[i], "zero")
 		reader.Want("+OK", "SET", keys[i], "one")
 	}
+	// Give the databases different sizes, so that DBSIZE can reveal a partial swap too.
 	swapper.Want("+OK", "SET more x")
 
 	var done atomic.Bool

@@ -114,6 +114,8 @@ func TestDurability_WritesAreInvisibleUntilDurable(t *testing.T) {
 		}
 		replies[c] = reply
 	}
+	// Native reads must wait as well. The last one reads an unwritten key, but its receipt would
+	// reveal the partition's log index.
 	var waiting []*harness.Conn
 	batch := harness.KeysBody("other", "deleted")
 	for what, req := range map[string]wire.Request{
@@ -133,6 +135,7 @@ func TestDurability_WritesAreInvisibleUntilDurable(t *testing.T) {
 		waiting = append(waiting, c)
 	}
 
+	// Requests that do not depend on the stalled writes are served immediately.
 	resptest.Check(t, h.Connect().BeforeSync(resptest.Inline("GET other", "GET absent", "PING")), "value", nil, "+PONG")
 	// Native replies may be sent out of order, so these reads do not wait for the preceding writes
 	// on the same connection.
@@ -161,6 +164,7 @@ func TestDurability_WritesAreInvisibleUntilDurable(t *testing.T) {
 	harness.ParseServerHello(t, eager.BeforeSync(string(hello.Append(nil))+string(put)+string(get)))
 
 	release()
+	// Now that the fsync can complete, every waiting connection must receive its reply.
 	for c, reply := range replies {
 		c.WantNext(reply)
 	}
@@ -189,6 +193,8 @@ func TestDurability_ScriptRetryWaitsUntilTheFirstAttemptIsDurable(t *testing.T) 
 	second := h.ConnectNative()
 	release := disk.Stall()
 	defer release()
+	// Both connections send the same session ID and sequence number 1, so the second request is a
+	// retry.
 	req := first.Numbered(1, "EVAL", "return redis.call('INCR', KEYS[1])", "1", "k")
 	for i, c := range []*harness.Conn{first, second} {
 		if got := c.BeforeSync(string(req.Append(nil))); got != "" {

@@ -76,6 +76,7 @@ func TestAdmit_ChoosesTheCheapestStrategyThatIsAtomic(t *testing.T) {
 		single := newFixture(t, enginetest.Standalone(t))
 		cluster := newFixture(t, enginetest.Replicated(t))
 		for _, c := range []struct{ lines, single, cluster string }{
+			// Each row gives a request and its expected outcome on a single node and in a cluster.
 			{"GET {a}", "read", "read"},
 			{"GET {a}; LRANGE {a}list 0 -1", "read", "read"},
 			{"MGET {a} {b}", "read", "two steps"},
@@ -86,6 +87,7 @@ func TestAdmit_ChoosesTheCheapestStrategyThatIsAtomic(t *testing.T) {
 			{"MSET {a} 1 {b} 2", "direct", "coordinator"},
 			{"INCR {a}; INCR {b}", "direct", "coordinator"},
 			{"RENAME {a} {b}", "job", "coordinator"},
+			// A long read would delay other writes if it ran inside the log entry.
 			{"INCR {a}; LRANGE {a}list 0 -1", "job", "job"},
 			{"INCR {a}; PUBLISH channel message", "job", "job"},
 			{"INCR {a}; EVAL return 0", "job", "job"},
@@ -107,6 +109,8 @@ func TestAdmit_ChoosesTheCheapestStrategyThatIsAtomic(t *testing.T) {
 // partition.
 func TestAdmit_DelaysRequestsThatCouldOvertakePendingOnes(t *testing.T) {
 	for pending, laterRequests := range map[string]map[string]string{
+		// Each pending request maps to later requests and their expected outcomes. "EVAL return 1
+		// {a}" is an empty script that declares the key {a}.
 		"SET {a} 1":         {"SET {b} 2": "direct", "GET {a}": "not yet", "EVAL return 1 {a}": "not yet"},
 		"EVAL return 1 {a}": {"EVAL return 1 {a}2": "script", "EVAL return 1 {b}": "not yet", "SET {a} 1": "not yet"},
 	} {
@@ -155,6 +159,8 @@ func TestStream_RejectsAWriteBeforeItsPredecessor(t *testing.T) {
 				}
 				f.do(r)
 			}
+			// Each write appends its sequence number. Had the first attempt of write 2 been
+			// applied, the value would start with 2.
 			if got, _ := enginetest.Lookup(data, "k"); got != "12" {
 				t.Errorf(`value of k = %q, want "12"`, got)
 			}

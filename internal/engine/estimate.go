@@ -50,6 +50,7 @@ func (e *Engine) EstimateReply(r *request.Request) (bytes int) {
 // requestedCount returns the number of elements that a command requests. This is the argument after
 // COUNT if there is one, and otherwise the last argument, as in "LPOP key 10".
 func requestedCount(c *request.Command) int {
+	// A command that needs no limits, such as LPOP without a count, cannot ask for many elements.
 	if !c.Spec.NeedsLimits(c.Args) {
 		return 1
 	}

@@ -18,6 +18,8 @@ redis.register_function('endless', function(keys) redis.call('SET', keys[1], 1) 
 func TestFCall_RunsTheFunctionsOfALibrary(t *testing.T) {
 	c := harness.New(t, harness.Options{}).Connect()
 	c.Want("counters", "FUNCTION LOAD", counters)
+	// The arguments of FCALL are the case-insensitive function name, the number of keys, the keys
+	// and other arguments.
 	c.Want(5, "FCALL raise 1 k 5")
 	c.Want(7, "FCALL RAISE 1 k 2")
 	c.Want("7", "FCALL_RO read 1 k")
@@ -25,10 +27,12 @@ func TestFCall_RunsTheFunctionsOfALibrary(t *testing.T) {
 	c.Want("-ERR Can not execute a script with write flag using *_ro command.", "FCALL_RO raise 1 k 5")
 	c.Want("-ERR value is not an integer or out of range script: raise, on @user_function:2.", "FCALL raise 1 k x")
 	c.Want("-ERR Function not found", "FCALL missing 0")
+	// An unknown function is reported before an invalid number of keys.
 	c.Want("-ERR Function not found", "FCALL missing x")
 	c.Want("-ERR Bad number of keys provided", "FCALL read x")
 
 	c.Want("-ERR Library 'counters' already exists", "FUNCTION LOAD", counters)
+	// "Read" collides with the function "read", so the library "other" is not created.
 	c.Want("-ERR Function ...", "FUNCTION LOAD", library("other", "Read", ""))
 	c.Want("-ERR Library not found", "FUNCTION DELETE other")
 	c.Want("-ERR DUMP payload version or checksum are wrong", "FUNCTION RESTORE x")
@@ -56,8 +60,12 @@ func TestFunctionRestore_RestoresLibraries(t *testing.T) {
 		result        int // returned by function f after the restore
 		libraries     int
 	}{
+		// The dump contains "counters" and "one", whose f returns 1. APPEND fails on a collision,
+		// which leaves only the loaded library.
 		{[]string{sameLibrary}, "APPEND", "-ERR Library one already exists", 2, 1},
 		{[]string{sameFunction}, "APPEND", "-ERR Function f already exists", 3, 1},
+		// Both policies restore the dumped f. REPLACE keeps the unrelated library, whereas FLUSH
+		// removes it.
 		{[]string{sameLibrary, unrelated}, "REPLACE", "+OK", 1, 3},
 		{[]string{sameLibrary, unrelated}, "FLUSH", "+OK", 1, 2},
 	} {
@@ -81,6 +89,7 @@ func TestFunctionKill_DiscardsTheFunctionsWrites(t *testing.T) {
 
 	running := []any{"name", "endless", "command", []any{"fcall", "endless", "1", "k"}, "duration_ms", resptest.AnyInt}
 	c.Want([]any{"running_script", running, "engines", resptest.Any}, "FUNCTION STATS")
+	// SCRIPT KILL does not apply to functions.
 	c.Want("-...", "SCRIPT KILL")
 	c.Want("+OK", "FUNCTION KILL")
 	runner.WantNext("-ERR Script killed by user with FUNCTION KILL...")

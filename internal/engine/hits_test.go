@@ -24,6 +24,7 @@ func TestInfo_EachKeyOfAReadIsOneHitOrMiss(t *testing.T) {
 		{"BITFIELD_RO s GET u8 0 GET u8 8", 1, 0},
 		{"SORT l", 1, 0},
 		{"SORT_RO absent", 0, 1},
+		// l and w_1 are hits, and w_2 is a miss.
 		{"SORT_RO l BY w_*", 2, 1},
 		{"ZINTER 2 {z}z {z}t", 2, 0},
 		{"ZINTERCARD 2 {z}z absent", 1, 1},
@@ -45,11 +46,14 @@ func TestInfo_HitsAndMissesMatchRedisOnEveryPath(t *testing.T) {
 	c := harness.New(t, harness.Options{}).Connect()
 	c.Do("XADD x 1-1 f v")
 	for request, want := range map[string]string{
+		// As in Redis, XREAD counts each key twice, and MEMORY USAGE counts nothing.
 		"XREAD STREAMS x none 0 0": "keyspace_hits:2\r\nkeyspace_misses:2\r\n",
 		"MEMORY USAGE x":           "keyspace_hits:0\r\nkeyspace_misses:0\r\n",
 		"MEMORY USAGE none":        "keyspace_hits:0\r\nkeyspace_misses:0\r\n",
 	} {
 		for _, format := range []string{
+			// Run the command alone, in a read-only transaction, in a transaction that writes, and
+			// in a script.
 			"%s", "MULTI\r\n%s\r\nEXEC", "MULTI\r\nDEL {x}a\r\n%s\r\nEXEC",
 			`EVAL "return redis.call(unpack(ARGV))" 0 %s`,
 		} {

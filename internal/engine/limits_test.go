@@ -34,6 +34,7 @@ func TestExec_WritesNoEntryIfItOnlyReads(t *testing.T) {
 	c.DoAll("HSET item name tea", "SET a 1", "SET b 2")
 	before := logEntryCount(h)
 	resptest.Check(t, exec(c, "HGET item name", "MGET a b c", "EXISTS a b"), []any{"tea", []any{"1", "2", nil}, 2})
+	// SORT and BITFIELD can write, but do not in these forms. 49 is the ASCII code of "1".
 	resptest.Check(t, exec(c, "SORT none", "BITFIELD a GET u8 0"), []any{[]any{}, []any{49}})
 	c.Want("+OK", "WATCH a b")
 	resptest.Check(t, exec(c, "GET a"), []any{"1"})
@@ -64,6 +65,8 @@ func TestLimits_ApplyToCommandsTransactionsAndScripts(t *testing.T) {
 		c.DoAll("RPUSH {k}list "+member, "ZADD {k}sorted 1 "+member)
 	}
 	for line, want := range map[string]string{
+		// Each command maps to text that its error must contain. The list holds about 100 KB, which
+		// exceeds the output limit.
 		"LPOP {k}list 200":              "output-limit",
 		"LRANGE {k}list 0 -1":           "output-limit",
 		"SETRANGE {k}result 30000000 x": "memory",
@@ -140,6 +143,7 @@ func TestExec_LimitsRejectAllOrNothing(t *testing.T) {
 				t.Fatalf("%d partitions: after %q, %q returned %q, want %q", partitions, names, state, got, want)
 			}
 		}
+		// The test is meaningful only if both outcomes occur regularly.
 		if aborted < 10 || aborted > 1000 {
 			t.Errorf("%d partitions: %d transactions were aborted, want some but not most", partitions, aborted)
 		}
@@ -150,6 +154,7 @@ func TestScript_IsAbortedIfItsResultExceedsTheOutputLimit(t *testing.T) {
 	c := harness.New(t, harness.Options{Settings: func(c *config.Server) { c.OutputLimit = 64 << 10 }}).Connect()
 	c.SetLarge("k", 50_000)
 	c.Want(resptest.Contains("output-limit"), "EVAL", "local v = redis.call('GETDEL', 'k') return {v, v}", 0)
+	// The script's GETDEL must have been discarded.
 	c.Want(50_000, "STRLEN k")
 }
 
@@ -160,6 +165,7 @@ func TestExec_OutputLimitIsSharedAcrossPartitions(t *testing.T) {
 	request := "MULTI\r\n"
 	for _, key := range []string{"slow", "fast"} { // these keys are in different partitions
 		c.Do("HSET " + key + " f " + strings.Repeat("v", 1000))
+		// Each reply is about 50 KB, so either one fits within the limit, but both together do not.
 		request += "HGETEX " + key + " FIELDS 50" + strings.Repeat(" f", 50) + "\r\n"
 	}
 	if got := c.Exchange(request + "EXEC\r\n"); len(got) > limit || !strings.Contains(got, "exceed output-limit") {
@@ -183,6 +189,7 @@ func TestBackpressure_OneReplyCannotExceedTheOutputLimit(t *testing.T) {
 	h.Server.Limits.MaxFrame = 1 << 20
 	n := h.ConnectNative()
 	body := wire.BeginBatch(nil)
+	// Eleven values of 100 KiB do not fit in a 1 MiB frame.
 	for range 11 {
 		body = wire.AppendSized(body, "k")
 	}
@@ -211,11 +218,15 @@ func TestBackpressure_RejectsWritesWhoseReplyExceedsAFrame(t *testing.T) {
 	c.Do(`EVAL "for i = 1, 3 do redis.call('RPUSH', 'l', redis.call('GET', 'k')) end" 0`)
 	largeValue := regexp.MustCompile(`\$409600\r\n[^\r]*`)
 	for _, test := range []struct{ request, want string }{
+		// "refused" stands for the reply limit error, and "aborted" for the same error wrapped in
+		// EXECABORT.
 		{"LPOP l 3", "refused "},
 		{"VEGA EXEC 0 3 LPOP l 3 2 LLEN l", "aborted "},
 		{"VEGA EXEC 0 2 INCR n 2 GET k 2 GET k 2 GET k", "aborted "},
 		{"VEGA COMMIT 0 2 INCR n 2 GET k 2 GET k 2 GET k", "refused "},
 		{"VEGA EXEC 0 2 GET k 2 GET k 3 LPOP l 1 2 GET n", "aborted "},
+		// This reply has only two large values, so it fits. It also shows that the requests above
+		// had no effect: n does not exist, and two of the three elements remain after this pop.
 		{"VEGA EXEC 0 2 GET k 3 LPOP l 1 2 GET n 2 LLEN l", "*4 value *1 value $-1 :2 "},
 	} {
 		r := n.RoundTrip(harness.Command(0, 2, strings.Fields(test.request)...))
@@ -247,6 +258,8 @@ func TestBackpressure_ScanPagesFitInAFrame(t *testing.T) {
 	if n.LargestReply > 2<<20 {
 		t.Errorf("the largest page is %d bytes, want at most the 2 MiB frame limit", n.LargestReply)
 	}
+	// Make the frame smaller than a single value. Only a scan that omits the values can still
+	// succeed.
 	h.Server.Limits.MaxFrame = 200 << 10
 	scan := wire.Request{Op: wire.OpScan, Body: wire.AppendScan(nil, 0, 10, "large-")}
 	if r := n.RoundTrip(scan); r.Status != wire.TooLarge {

@@ -33,7 +33,10 @@ func (c *conn) executeListing(r *request.Request, out *request.Reply) (task, err
 func (c *conn) list(r *request.Request, out *request.Reply) error {
 	e := c.engine
 	cmd := &r.Commands[0]
+	// The second argument makes the listing fail if a partition has no known leader.
 	listing := e.NewListing(r.FromReplicas, true)
+	// The reply may reflect any write so far, so it must not be sent until the log is safe up to
+	// here.
 	defer func() { out.Position = e.LatestPosition() }()
 	switch cmd.Spec.Tag {
 	case command.TagDBSize:
@@ -87,7 +90,8 @@ func (e *Engine) listLater(r *request.Request, prepared []partition.PreparedTran
 }
 
 // preparedWrites returns the prepared cross-partition transactions whose writes could affect the
-// result of a listing.
+// result of a listing. It returns nil if r may read from replicas, because such a listing is
+// allowed to be stale.
 func (e *Engine) preparedWrites(r *request.Request) (prepared []partition.PreparedTransaction) {
 	if r.FromReplicas {
 		return nil

@@ -44,6 +44,7 @@ func TestScan_ReturnsLongKeysInShortPages(t *testing.T) {
 			}
 			cursor = resptest.Strings(reply)[0]
 		}
+		// The factor of 2 allows for pages that overshoot ScanPageBytes.
 		if minPages := keys * length / (2 * request.ScanPageBytes); pages < minPages {
 			t.Errorf("%d partitions: SCAN used %d pages for %d bytes of keys, want at least %d",
 				partitions, pages, keys*length, minPages)
@@ -96,6 +97,7 @@ func TestScan_WorksWithFloatingPointCursors(t *testing.T) {
 		seen := map[string]bool{}
 		cursor := 0.0
 		pages := 0
+		// The generous bound only stops a scan that would never finish.
 		for ; pages < 4*keys+2*partitions; pages++ {
 			reply := c.Do(fmt.Sprintf("SCAN %.0f COUNT 7", cursor))
 			for _, key := range resptest.Strings(reply) {
@@ -111,6 +113,7 @@ func TestScan_WorksWithFloatingPointCursors(t *testing.T) {
 			if exact, _ := strconv.ParseUint(next, 10, 64); exact >= 1e14 {
 				t.Fatalf("%d partitions: cursor %d has more digits than a Lua number preserves", partitions, exact)
 			}
+			// Add a key after each page, so that the tables grow during the scan.
 			h.Preload(fmt.Sprintf("more-%d-%d", partitions, pages), 1)
 		}
 		if cursor != 0 || len(seen) != keys {

@@ -43,12 +43,15 @@ func TestCopy_IsChargedForTheMemoryNeededAfterARestart(t *testing.T) {
 				Settings: func(s *config.Server) { s.MemoryLimit = limit }}
 			h := harness.New(t, options)
 			c := h.Connect()
+			// Create a list of 600 elements of 1000 bytes each.
 			fillLarge(c, "RPUSH {a}0 %01000d", 600)
 			if reply := c.Exchange(request); !strings.Contains(reply, "OOM ") {
 				t.Errorf("20 copies of a 600 KB list with a 4 MiB limit returned %.200q, want an OOM error", reply)
 			}
 			c.Want("+OK", "RENAME {a}0 {b}0") // RENAME does not need additional memory
 			c.Want("+OK", "SAVE")
+			// Start a second node from a copy of the disk, and compare the memory usage of the two
+			// nodes.
 			options.FS = disk.CrashClone(nil)
 			before := h.Node.PartitionSet().Limiter.Usage.Data()
 			after := harness.New(t, options).Node.PartitionSet().Limiter.Usage.Data()
@@ -63,6 +66,7 @@ func TestCopy_IsChargedForTheMemoryNeededAfterARestart(t *testing.T) {
 // compressedZeros returns a compressed DUMP payload that expands to 1 + 264*runs zero bytes. The
 // value is a list with one element if list is true, and a string otherwise.
 func compressedZeros(list bool, runs int) string {
+	// In RDB, the byte 0x80 introduces a 32-bit big-endian length.
 	length := func(n int) string { return string([]byte{0x80, byte(n >> 24), byte(n >> 16), byte(n >> 8), byte(n)}) }
 	// The LZF stream is one literal zero, followed by back-references of 264 bytes each.
 	lzf := "\x00\x00" + strings.Repeat("\xe0\xff\x00", runs)
@@ -82,6 +86,8 @@ func TestWrites_RejectOversizedKeysAndValues(t *testing.T) {
 	const maxValue = 600_000
 	c := harness.New(t, harness.Options{Settings: func(s *config.Server) { s.MaxValueBytes = maxValue }}).Connect()
 	longest := strings.Repeat("k", wire.MaxKeyBytes)
+	// A key of the maximum length is accepted, even in a database whose keys are stored with a
+	// prefix.
 	for _, db := range []int{3, 0} {
 		c.Want("+OK", "SELECT", db)
 		c.Want("+OK", "SET", longest, "v")
@@ -109,6 +115,8 @@ func TestWrites_RejectOversizedKeysAndValues(t *testing.T) {
 	c.Want(valueError, "EVAL", "return redis.call('HSET', 'h', 'f', string.rep('v', ARGV[1]))", 0, maxValue+1)
 	c.Want(resptest.Contains("exceeds maximum"), "SETRANGE b", maxValue, "v")
 
+	// 2000 runs expand to 528,001 bytes, which is within the limit. 3000 runs expand to 792,001
+	// bytes.
 	c.Want("+OK", "RESTORE b 0", compressedZeros(false, 2000))
 	c.Want(528_001, "STRLEN b")
 	c.Want("longer than "+valueError, "RESTORE c 0", compressedZeros(false, 3000))
@@ -122,6 +130,7 @@ func TestMemoryLimit_RejectsWritesButAllowsReads(t *testing.T) {
 	value := strings.Repeat("x", 10_000)
 	rejected := false
 	for i := range 1000 {
+		// The expression generates distinct keys, the first of which is "kaa".
 		reply := c.Do("SET k" + strings.Repeat("k", i%50) + string(rune('a'+i%26)) + string(rune('a'+i/26%26)) +
 			" " + value)
 		if strings.HasPrefix(reply, "-OOM command not allowed when used memory > 'maxmemory'.") {

@@ -79,6 +79,7 @@ func (e *Engine) memoryPage(p *partition.Partition, body *keystats.Request, user
 	// valid only for the table that issued it, so the scan restarts if the table has changed.
 	nodeID, _ := e.Node.Identity()
 	page := keystats.Page{LastSlot: last, Table: uint32(p.Table.Hash(fmt.Append(nil, nodeID, last)))}
+	// page.Table is a fingerprint of the table, which the client sends back with its cursor.
 	if page.Table == body.Table {
 		page.Cursor = body.Cursor
 	}
@@ -106,6 +107,7 @@ func (e *Engine) memoryPage(p *partition.Partition, body *keystats.Request, user
 			break
 		}
 	}
+	// If the partition has lost slots during the scan, the page may be missing keys.
 	if !ring.Keeps(slots, e.Slots.Load(), p.Number) {
 		return dataset.ErrReadBarrierExpired
 	}

@@ -33,6 +33,7 @@ func TestMigrate_KeepsUnacknowledgedKeys(t *testing.T) {
 	hostAndPort := strings.Replace(ln.Addr().String(), ":", " ", 1)
 	c := harness.New(t, harness.Options{}).Connect()
 	c.Want("+OK", "MSET a 1 b 2")
+	// The arguments are an empty key (because KEYS follows), database 0 and a timeout of 200 ms.
 	c.Want("-IOERR error or timeout reading to target instance", "MIGRATE "+hostAndPort+` "" 0 200 KEYS a b`)
 	c.Want([]any{nil, "2"}, "MGET a b")
 }

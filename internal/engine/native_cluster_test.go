@@ -81,6 +81,8 @@ func TestNative_GetBatchUsesOneBarrierPerPartition(t *testing.T) {
 		keys = append(keys, key, "{"+key+"}absent")
 	}
 	p.SetLeader("10.0.0.2:7000", 1)
+	// Partition 1 is led by another node, and partition 2 has no leader. Their barriers fail
+	// immediately, so only those of partitions 0, 3 and 4 wait.
 	p.RemoveLeader(2)
 	if got := c.TryRequest(wire.Request{Op: wire.OpGetBatch, Body: harness.KeysBody(keys...)}); len(got) != 0 {
 		t.Fatalf("GETBATCH returned %+v, want no reply yet", got)
@@ -88,6 +90,8 @@ func TestNative_GetBatchUsesOneBarrierPerPartition(t *testing.T) {
 	if reads, _ := p.Waiting(); reads != 3 || len(p.TakeBarriers()) != 5 {
 		t.Fatalf("%d reads are waiting, want 3, after 5 barrier requests", reads)
 	}
+	// Grant's first argument is a position in the list of waiting barriers. Fail the barrier of
+	// partition 4, and then pass that of partition 3.
 	p.Grant(2, &partition.NotLeaderError{Partition: 4, Addr: "10.0.0.3:7000"})
 	p.Grant(1, nil)
 	c.Poll()
@@ -97,6 +101,7 @@ func TestNative_GetBatchUsesOneBarrierPerPartition(t *testing.T) {
 	p.Grant(0, nil)
 	c.Poll()
 	items := harness.ItemResults(t, c.One(c.Frames()))
+	// Each partition has two items: an existing key and a missing one.
 	for i, want := range []wire.Status{wire.OK, wire.NotFound, wire.NotLeader, wire.NotLeader, wire.Unavailable,
 		wire.Unavailable, wire.OK, wire.NotFound, wire.NotLeader, wire.NotLeader} {
 		if items[i].Status != want {
@@ -138,6 +143,7 @@ func TestNative_FailedWritesReportTheirOutcome(t *testing.T) {
 		}
 		c.TryRequest(wire.Request{Op: wire.OpWriteBatch,
 			Body: harness.WriteBatchBody(put(key), put(otherKey), put("{"+key+"}2"))})
+		// Fail only the entry of partition 0, which holds the first and last items.
 		p.Fail(failure, 0)
 		p.Commit(1) // commit the entry of the other partition
 		c.Poll()
@@ -169,6 +175,7 @@ func TestNative_ScanPagesStayWithinOnePartition(t *testing.T) {
 	p.AutoComplete(t, rand.New(rand.NewPCG(3, 4)))
 	c := h.ConnectNative()
 	for i := range 8 {
+		// Partitions get 0, 50 or 100 keys, so the scan must also cross empty ones.
 		for j := range 50 * (i % 3) {
 			h.Preload(fmt.Sprintf("{%s}%d", h.KeyIn(i), j), 1)
 		}
@@ -184,6 +191,7 @@ func TestNative_ScanPagesStayWithinOnePartition(t *testing.T) {
 			if r.Status != wire.NotLeader {
 				t.Errorf("SCAN of a partition led by another node returned %v, want NOT_LEADER", r.Status)
 			}
+			// The upper bits of a cursor hold the partition number. Skip to the start of partition 5.
 			cursor = 5 << request.CursorBits
 			continue
 		}
@@ -249,6 +257,7 @@ func TestNative_ReceiptsReportTheGuaranteesProvided(t *testing.T) {
 		second.Index < second.Version {
 		t.Errorf("two PUTs returned %+v and %+v, want term 1, quorum acks and increasing indexes", first, second)
 	}
+	// Each requested level maps to the level that the receipt must report.
 	for level, want := range map[wire.Consistency]wire.Consistency{wire.ConsistencyDefault: wire.Lease,
 		wire.Linearizable: wire.Linearizable,
 		wire.Lease:        wire.Lease, wire.SessionReads: wire.SessionReads, wire.Bounded: wire.Bounded,
@@ -274,6 +283,7 @@ func TestNative_ReceiptsReportTheGuaranteesProvided(t *testing.T) {
 	if r := roundTrip(absent); r.Status != wire.NotFound || r.Index != second.Index {
 		t.Errorf("GET of a missing key returned %+v, want NOT_FOUND with the index of the last PUT", r)
 	}
+	// Each partition has its own log, so no single index or term can describe this read.
 	both := wire.Request{Op: wire.OpGetBatch, Body: harness.KeysBody(key, h.KeyIn(1)),
 		Flags: wire.FlagReceipt | wire.FlagConsistency, Consistency: wire.Local}
 	if r := roundTrip(both); r.Consistency != wire.Local || r.Index != 0 || r.Term != 0 {
@@ -332,6 +342,7 @@ func TestNative_SessionsAreStoredInLogEntries(t *testing.T) {
 					ok, id, seq)
 			}
 		}
+		// Expect two entries for the WRITEBATCH, and one for every other request.
 		if want := map[wire.Op]int{wire.OpWriteBatch: 2}[req.Op]; len(p.Entries) != max(want, 1) {
 			t.Errorf("%v wrote %d log entries, want %d", req.Op, len(p.Entries), max(want, 1))
 		}
@@ -343,6 +354,7 @@ func TestNative_SessionsAreStoredInLogEntries(t *testing.T) {
 			t.Errorf("%s returned %+v, want INVALID_ARGUMENT", what, r)
 		}
 	}
+	// Move the session's start time far into the future.
 	id[0] = 0xff
 	// SESSION_EXPIRED makes the client continue with a new session.
 	if r := c.One(c.TryRequest(withSession(plain, 1, 0))); r.Status != wire.SessionExpired {

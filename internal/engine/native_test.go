@@ -21,6 +21,7 @@ func TestNative_PutsHonorTheirConditions(t *testing.T) {
 		}
 		get := func() wire.Response { return c.Call(wire.OpGet, 0, []byte("k")) }
 		harness.WantReply(t, "if present, key missing", put(wire.WriteIfPresent, "x", 0, 0), wire.NotFound, "")
+		// Version 0 stands for a missing key, so this put succeeds.
 		harness.WantReply(t, "if version 0, key missing", put(wire.WriteIfVersion, "one", 0, 0), wire.OK, "")
 		harness.WantReply(t, "if absent, key exists", put(wire.WriteIfAbsent, "x", 0, 0), wire.AlreadyExists, "")
 		version := get().Version
@@ -42,12 +43,14 @@ func TestNative_PutsHonorTheirConditions(t *testing.T) {
 			put(wire.WriteIfAbsent|wire.WriteReturnOld, "x", 0, 0), wire.AlreadyExists, "\x01three")
 		harness.WantReply(t, "conflicting conditions", put(wire.WriteIfAbsent|wire.WriteIfPresent, "x", 0, 0),
 			wire.InvalidArgument, "")
+		// Set a TTL of 10 s. It must survive an overwrite with WriteKeepTTL.
 		harness.WantReply(t, "with TTL", put(wire.WriteTTL, "four", 10_000, 0), wire.OK, "")
 		harness.WantReply(t, "keep TTL", put(wire.WriteKeepTTL, "five", 0, 0), wire.OK, "")
 		c.Harness.Clock.Advance(9 * time.Second)
 		harness.WantReply(t, "after 9 s", get(), wire.OK, "five")
 		c.Harness.Clock.Advance(2 * time.Second)
 		harness.WantReply(t, "after 11 s", get(), wire.NotFound, "")
+		// A put whose expiry is in the past succeeds, and deletes the existing key.
 		past := uint64(c.Harness.Clock.Now().UnixMilli() - 1)
 		put(0, "six", 0, 0)
 		harness.WantReply(t, "expiry in the past", put(wire.WriteExpireAt, "x", past, 0), wire.OK, "")
@@ -98,6 +101,8 @@ func TestNative_DeletesIncrementsExpiresAndPersists(t *testing.T) {
 		}
 		harness.WantReply(t, "create with expiry", incr(5, wire.WriteTTL, 3000), wire.OK,
 			string(wire.AppendInt(nil, 5)))
+		// The TTL of an increment applies only if it creates the key, so the key still expires
+		// after 3 s.
 		harness.WantReply(t, "keep the expiry", incr(-7, wire.WriteTTL, 90_000), wire.OK,
 			string(wire.AppendInt(nil, -2)))
 		c.Harness.Clock.Advance(4 * time.Second)
@@ -166,6 +171,8 @@ func TestNative_BatchesKeepTheOrderOfTheirItems(t *testing.T) {
 		if len(got) != len(items) {
 			t.Fatalf("WRITEBATCH returned %d results, want %d", len(got), len(items))
 		}
+		// The first 3*keys items are the puts. The four items after them increment a counter twice,
+		// delete a missing key, and increment a value that is not a number.
 		for i := range 3 * keys {
 			if got[i].Status != wire.OK || got[i].Version == 0 {
 				t.Errorf("result of item %d = %+v, want OK with a version", i, got[i])
@@ -226,6 +233,8 @@ func TestNative_GetBatchReturnsKeysInOrderAtEverySize(t *testing.T) {
 				t.Errorf("value of key %d in a batch of %d = %q, want the key's number", i, n, got[i].Body)
 			}
 		}
+		// Extend the batch by one key for the next iteration. Without its last byte, the batch must
+		// be rejected.
 		wire.FinishBatch(gets, 0, n+1)
 		gets = wire.AppendSized(gets, fmt.Sprint("key-", n))
 		harness.WantReply(t, "truncated last key", c.Call(wire.OpGetBatch, 0, gets[:len(gets)-1]),

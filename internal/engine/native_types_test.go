@@ -46,6 +46,7 @@ func TestNative_ReadsRejectNonStringValues(t *testing.T) {
 			t.Errorf("GETBATCH item = %+v with error %v, want status %v", item, err, want)
 		}
 	}
+	// The arguments of AppendScan after the buffer are the cursor, the page size and a key prefix.
 	if r := c.Call(wire.OpScan, 0, wire.AppendScan(nil, 0, 100, "")); r.Status != wire.WrongType {
 		t.Errorf("SCAN that includes a non-string key returned %+v, want WRONG_TYPE", r)
 	}
@@ -56,6 +57,7 @@ func TestNative_ReadsRejectNonStringValues(t *testing.T) {
 		!strings.Contains(string(r.Body), "other") {
 		t.Errorf("keys-only SCAN returned %+v, want OK with the non-string key included", r)
 	}
+	// A scan that is filtered by type returns only the key of that type. There is no list.
 	for kind, want := range map[uint8]string{store.KindString: "text", store.KindHash: "other", store.KindList: ""} {
 		r := c.Call(wire.OpScan, wire.ScanKeysOnly|wire.ScanOfKind(kind), wire.AppendScan(nil, 0, 100, ""))
 		for _, key := range []string{"text", "other"} {

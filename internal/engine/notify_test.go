@@ -19,6 +19,8 @@ func TestKeyspaceEvents_MatchRedis(t *testing.T) {
 	}
 	h := harness.New(t, harness.Options{})
 	c := h.Connect()
+	// In "AKmn", K selects the keyspace channels, and A the standard event classes. m and n add the
+	// key-miss and new-key events, which A excludes.
 	c.Want("+OK", "CONFIG SET notify-keyspace-events AKmn")
 	subscriber := subscribeToAll(h)
 	for line := range strings.Lines(string(recorded)) {
@@ -35,6 +37,7 @@ func TestKeyspaceEvents_MatchRedis(t *testing.T) {
 		c.Do(args)
 		var events []string
 		for _, m := range takeMessages(subscriber, c) {
+			// The payload is the event's name, and the channel name ends with the key's letter.
 			events = append(events, m.payload+" "+m.channel[len(m.channel)-1:])
 		}
 		if got, want := strings.Join(events, ", "), strings.TrimSpace(want); got != want {

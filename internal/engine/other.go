@@ -45,6 +45,8 @@ func (c *conn) executeOther(r *request.Request, out *request.Reply) (pending boo
 			later.Err = dataset.ClientError(err, slot)
 		}
 		later.Runs = request.Runs{Count: 1, Time: time.Since(start)}
+		// Count the reply against the buffer limit. If the buffers are full, a large reply is
+		// replaced with an error.
 		later.ChargeListing(c.client, isScan)
 		later.Done()
 	})
@@ -162,6 +164,8 @@ func (e *Engine) manageFunctions(r *request.Request) task {
 		if err := e.Functions.Execute(ctx, later.W, call); err != nil {
 			request.WriteError(later.W, dataset.ClientError(err, request.NoSlot))
 			if call.Session != nil {
+				// Tell the client that this error was not stored under the idempotency key, so it
+				// describes only this attempt.
 				later.MarkUnrecorded()
 			}
 		}

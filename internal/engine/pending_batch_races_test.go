@@ -46,12 +46,14 @@ func TestPendingBatch_ReadChecksKeyLocksUnderItsStripes(t *testing.T) {
 	l.send("MSET #a old #b old").WantNext("+OK")
 	table := l.partition.Table
 	stripe := table.Stripe(table.Hash([]byte(l.tag + "a")))
+	// Hold the stripe of key a, so that the MGET blocks on it.
 	stripe.Lock()
 	reading := l.send("MGET #a #b")
 	stacks := make([]byte, 8<<20)
 	suite.Eventually(t, "the read waits for the stripe", func() bool {
 		return strings.Contains(string(stacks[:runtime.Stack(stacks, true)]), "read.(*executor).lock")
 	})
+	// While the read is blocked, prepare a transaction that sets a to "new".
 	body := command.NewCommit(command.MaxValueBytes, clusterversion.V1)
 	body.Execute(l.Node.Now(), command.AppendPut(nil, []byte(l.tag+"a"), []byte("new"), command.PutOp{}), 1)
 	l.id.Counter++
@@ -110,6 +112,8 @@ func TestSecondStep_DetectsEveryChangeSinceTheFirst(t *testing.T) {
 			t.Error("Confirm reported a key that was created and deleted as unchanged")
 		}
 		l.send("SET #absent 1; DEL #absent").WantNext("+OK", 1)
+		// This time, the change precedes the copy. Continue links this attempt to the previous
+		// confirmation, so the change must still be detected.
 		if isCurrent("absent", func() { view.Continue(last) }) {
 			t.Error("Confirm reported a key that was created and deleted between two attempts as unchanged")
 		}
@@ -132,6 +136,7 @@ redis.call('SET', KEYS[1 + n], 'written')
 return n`
 		c := newNativeClient(s)
 		for attempt := 1; attempt <= 2; attempt++ {
+			// Both attempts use sequence number 1, which makes the second a retry.
 			if got := c.do(1, append([]string{"EVAL", script, "3"}, keys...)...); got != ":1\r\n" {
 				t.Fatalf("attempt %d returned %q, want 1", attempt, got)
 			}
@@ -158,6 +163,8 @@ func TestFlush_WaitsForAJobThatListsKeysUntilItsReservationExpires(t *testing.T)
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 		defer cancel()
 		_ = n.Keyspace().Flush(ctx, 0, nil)
+		// Unchanged statistics show that the flush has not started a transaction. It may have done
+		// so only if the reservation has already expired.
 		if n.Transactions().Coordinator.Stats() != before && !view.Overdue(false) {
 			t.Error("the flush started a transaction while the job still held its reservation")
 		}
@@ -194,6 +201,7 @@ func TestListing_DoesNotBlockWritesWhileWaitingForAPartition(t *testing.T) {
 		stacks := make([]byte, 8<<20)
 		suite.Eventually(t, "the listing waits at the leader", func() bool {
 			all := string(stacks[:runtime.Stack(stacks, true)])
+			// The prefix matches AwaitFree and AddPartitions, in which the listing may be waiting.
 			return strings.Contains(all, "engine/reserve.(*Table).A") || reserved.Load()
 		})
 		for _, s := range servers {
@@ -233,6 +241,8 @@ func TestReservation_EndsWhenAnotherNodeBecomesTheCoordinator(t *testing.T) {
 			t.Fatal("WriteLocked() = false after Reserve, want true")
 		}
 
+		// Make the coordinator give up its leadership. The reservation must end well before
+		// reserve.Longest, its maximum duration.
 		oldCoordinator.Node.HandOver(t.Context())
 		// On a slow machine, the reservation may expire before the coordinator has changed.
 		inTime := time.Since(began) < reserve.Longest/4

@@ -98,11 +98,15 @@ func TestPendingBatch_BlocksOnlyRequestsOnItsKeys(t *testing.T) {
 			waiting.WantNext(want...)
 		}
 		list := l.tag + "list"
+		// Each call gives a pipeline, followed by the expected reply to each of its commands.
 		check("GET #a", "new")
 		check("MGET #b #a; GET #b", []any{"old", "new"}, "old")
 		check("MULTI; GET #b; GET #a; EXEC", "+OK", "+QUEUED", "+QUEUED", []any{"old", "new"})
 		check("WATCH #a; GET #a; MULTI; SET #b 1; EXEC", "+OK", "new", "+OK", "+QUEUED", []any{"+OK"})
+		// The only element of the list "other" is "a", so the GET pattern reads the locked key
+		// indirectly.
 		check("SORT #other BY nosort GET #*", []any{"new"})
+		// The five keys are a, b, free, other, and the list that the transaction creates.
 		check("DBSIZE", 5)
 		check("KEYS *list", []any{list})
 		check("SCAN 0 MATCH *list COUNT 1000", []any{"0", []any{list}})

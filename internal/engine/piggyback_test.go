@@ -40,8 +40,10 @@ func TestLane_PiggybackedPopsDoNotConflictWithScripts(t *testing.T) {
 	} {
 		bubble.Run(t, c.pop, func(t *testing.T) {
 			l := newPipedLane(t)
+			// Fill the queue from a script, in which r is short for redis.call, and commit it.
 			l.eval(c.fill + " return 0")
 			l.finish(0)
+			// Send the worker's commands, and leave their entries uncommitted.
 			l.sendFromOther(1, strings.Fields(c.pop)...)
 			if c.acknowledge != "" {
 				worker := l.Harness.ConnectNative()
@@ -51,6 +53,7 @@ func TestLane_PiggybackedPopsDoNotConflictWithScripts(t *testing.T) {
 			before := l.logged.Load()
 			l.evalAndAwaitRun("r('EXISTS', '{a}q', '{a}active') return r('INCR', '{a}n')")
 			l.finish(1)
+			// Each run of a script logs one line, so l.logged counts the runs.
 			if runs := l.logged.Load() - before; runs != 1 {
 				t.Errorf("the script ran %d times, want once", runs)
 			}
@@ -97,6 +100,7 @@ func TestBLPop_OnKeysUsedByScriptsInACluster(t *testing.T) {
 			resptest.Check(t, c.do(2, "BLPOP", key, "0"), []any{key, "b"})
 			push("c")
 			resptest.Check(t, c.do(2, "BLPOP", key, "0"), []any{key, "b"})
+			// The retry above returned its stored reply, so "c" is still in the list.
 			plain.Want([]any{"c"}, "LPOP", key, 9)
 		})
 		bubble.Step(t, "clients are served in arrival order", func(t *testing.T) {
@@ -119,6 +123,8 @@ func TestBLPop_OnKeysUsedByScriptsInACluster(t *testing.T) {
 			c := newNativeClient(h)
 			c.session[8] = 1 // use a different session than the first step
 			pop := []string{"BLMPOP", "0", "1", key, "LEFT", "COUNT", "2"}
+			// The piggybacked attempt is rejected because its reply is too large. The retry runs as
+			// a direct write.
 			if got := c.do(1, pop...); !strings.HasPrefix(got, "BUSY") {
 				t.Fatalf("the first attempt returned %.80q, want BUSY", got)
 			}

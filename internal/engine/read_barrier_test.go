@@ -57,6 +57,8 @@ func TestReadBarrier_IsSharedByTheReadsOfAPipeline(t *testing.T) {
 			t.Fatalf("received %q before the first read's barrier completed, want no reply", got)
 		}
 		p.Grant(0, nil)
+		// Each round yields the preloaded zero byte, nothing for HGET and MGET, and a TTL of -1.
+		// The malformed GET at the end of the pipeline fails last.
 		want := slices.Repeat([]any{"\x00", nil, []any{nil, nil}, -1}, 25)
 		resptest.Check(t, c.Ready(), append(want, "-ERR wrong number of arguments for 'get' command")...)
 		wantReadBarriers(p, t)
@@ -81,6 +83,8 @@ func TestReadBarrier_IsSharedByTheFramesOfAnInput(t *testing.T) {
 	wantReadBarriers(p, t, 0, 1)
 	c.Session.Input(input)
 	wantReadBarriers(p, t, 0, 1)
+	// Each step completes one pending barrier, optionally with an error, and gives the status of
+	// its 50 reads. The keys do not exist, so NotFound means success.
 	for _, step := range []struct {
 		readBarrier int
 		err         error
@@ -108,6 +112,8 @@ func TestReadBarrier_DoesNotCoverLaterReads(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()
 	get := resptest.Commands("GET " + h.KeyIn(0))
+	// The first input ends in the middle of the third GET. The four reads therefore need two
+	// barriers.
 	c.TryRaw(get + get + get[:9])
 	c.TryRaw(get[9:] + get) // arrives while the first two reads are waiting
 	for range 2 {
@@ -201,6 +207,8 @@ func TestReadBarrier_LeaseIsCheckedAgainAfterAPause(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()
 	key := h.KeyIn(0)
+	// The value is large enough for its reply to pause the pipeline until Discard consumes the
+	// output.
 	h.Preload(key, 2<<20)
 	p.Change(func() { p.HasLease = true })
 	c.Session.Input([]byte(resptest.Commands("STRLEN "+key, "GET "+key, "STRLEN "+key)))

@@ -40,6 +40,8 @@ func TestSessions_ExecuteRetriedWritesOnceInARealCluster(t *testing.T) {
 			plain.Want(resptest.AnyInt, "DEL", key)
 			c := newNativeClient(s)
 			sessions++
+			// The first 8 bytes of the ID hold the creation time. Changing the next byte makes the
+			// ID unique.
 			c.session[8] = sessions
 			return c
 		}
@@ -49,6 +51,8 @@ func TestSessions_ExecuteRetriedWritesOnceInARealCluster(t *testing.T) {
 			"script":  {"EVAL", pop, "1", key},
 			"script that stores the element": {"EVAL",
 				"local j = redis.call('LPOP', KEYS[1]) redis.call('SET', '{'..KEYS[1]..'}', j) return j", "1", key},
+			// VEGA EXEC takes the number of watched keys, each key with its version ("*" matches
+			// any), and then each command preceded by its word count.
 			"transaction": {"VEGA", "EXEC", "1", key, "*", "2", "LPOP", key, "2", "LLEN", key},
 			"writes":      {"VEGA", "EXEC", "1", key, "*", "2", "LPOP", key, "2", "PERSIST", key},
 		}
@@ -73,10 +77,14 @@ func TestSessions_ExecuteRetriedWritesOnceInARealCluster(t *testing.T) {
 				if n := plain.Int("LLEN", key); n != 1 {
 					t.Errorf("after the rejected pop, the queue has %d elements, want 1", n)
 				}
+				// A small reply can still be stored. The sequence number 40 is higher than any used
+				// above.
 				plain.Want(2, "LPUSH", key, "small")
 				if got := c.do(40, request...); !strings.Contains(got, "small") {
 					t.Errorf("popping a small element returned %.80q, want the element", got)
 				}
+				// Acknowledging the replies frees their space, so the large element can now be
+				// popped.
 				c.acknowledged = 40
 				if got := c.do(41, request...); !strings.Contains(got, element) {
 					t.Errorf("after earlier replies were acknowledged, the pop returned %.80q, want "+
@@ -146,6 +154,8 @@ func TestSessions_ExecuteRetriedWritesOnceInARealCluster(t *testing.T) {
 				{[]string{"FUNCTION", "DELETE", "none"}, false},
 			} {
 				got := c.do(uint64(i+1), step.request...)
+				// On an error reply, ReplyRetryAfter means that the reply was not stored for
+				// retries.
 				if stored := c.flags&wire.ReplyRetryAfter == 0; got[0] != '-' || stored != step.stored {
 					t.Errorf("%q returned %q with stored = %v, want an error with stored = %v",
 						step.request, got, stored, step.stored)
@@ -172,6 +182,7 @@ func TestScript_RetryAfterARestartWithAPeerAddressIsNotExecutedAgain(t *testing.
 		script := c.Numbered(1, args...)
 		harness.WantReply(t, "the first attempt", c.RoundTrip(script), wire.OK, ":1\r\n")
 
+		// Restart from the same data as a cluster node, and send the same request again.
 		h, p := harness.NewWithPeer(t, harness.Options{Dir: "data", FS: disk.CrashClone(nil), Policy: wal.Always})
 		h.RedisCluster = false
 		p.AutoComplete(t, rand.New(rand.NewPCG(1, 2)))

@@ -67,6 +67,7 @@ func TestInPlaceAttempt_MatchesJobAndLogReplay(t *testing.T) {
 					line = "MULTI\r\n" + strings.TrimSuffix(line, "\n")
 					got, want := inPlace.Exchange(resptest.Inline(line, "PING x",
 						"EXEC")), job.Exchange(resptest.Inline(line, "ECHO x", "EXEC"))
+					// Commands with random results, such as SRANDMEMBER, may legitimately differ.
 					if got != want && !strings.Contains(strings.ToUpper(line), "RAND") {
 						t.Errorf("%q returned %q in place, want %q, as returned by a job", line, got, want)
 					}
@@ -128,6 +129,7 @@ func TestInPlaceAttempt_RollbackIsInvisibleToObservers(t *testing.T) {
 		// undone is a minimum, because a pause of the process can cause even a short script to be
 		// rolled back.
 		undone uint64
+		// Counting to 300,000 takes too long for an in-place attempt, so it causes a rollback.
 	}{"short": {1, 0}, "long": {300_000, 1}} {
 		t.Run(name, func(t *testing.T) {
 			h := harness.New(t, harness.Options{})
@@ -135,6 +137,8 @@ func TestInPlaceAttempt_RollbackIsInvisibleToObservers(t *testing.T) {
 			c.Want("+OK", "SET old 1")
 			c.Want(resptest.Any, "SCRIPT LOAD", writeThenCount)
 			c.Want("+OK", "CONFIG SET notify-keyspace-events EA")
+			// With the setting "EA", each event is published on a channel that is named after the
+			// event.
 			subscriber := subscribeToAll(h)
 
 			c.Want("1", "EVAL", writeThenCount, 0, test.count)
@@ -217,6 +221,7 @@ func TestInPlaceAttempt_BacksOffAfterRollbacks(t *testing.T) {
 		for range 100 {
 			countTo(1)
 		}
+		// UndoneAttempts also counts the runs that skipped the attempt because of the backoff.
 		if jobs := h.Engine.UndoneAttempts() - before; jobs != 4 {
 			t.Errorf("%d of 100 short runs were executed as jobs, want 4", jobs)
 		}

@@ -21,10 +21,12 @@ import (
 // aborted and its writes are discarded.
 func TestEval_ListingKeysCannotBlockWritesForLong(t *testing.T) {
 	h := harness.New(t, harness.Options{})
+	// The second argument limits how long a script that lists keys may block writes.
 	h.Engine.SetTimeouts(0, 20*time.Millisecond)
 	c := h.Connect()
 	const source = "redis.call('SET', 'mine', 1) while not redis.pcall('KEYS', '*').err do end"
 	c.Want("-ERR nothing was written: a script or transaction that lists keys...", "EVAL", source, 0)
+	// SETNX succeeds only because the script's SET was discarded.
 	c.Want(1, "SETNX mine 2")
 }
 
@@ -36,6 +38,7 @@ func TestEval_WithAThresholdASlowScriptMakesTheNodeBusy(t *testing.T) {
 	runner := h.Connect()
 	subscriber := subscribeToAll(h)
 	c.Want("+OK", "CONFIG SET lua-time-limit 1 list-max-ziplist-size 5")
+	// Begin a transaction before the node becomes busy, so that only its EXEC is rejected.
 	c.Want("+OK", "MULTI")
 
 	runner.Send("EVAL", "redis.call('PUBLISH', 'news', 'killed') while true do end", 0)
@@ -88,6 +91,8 @@ func TestScript_IsAbortedWhenOthersWaitForIt(t *testing.T) {
 				go func() { replies <- c.Do("EVAL", "while true do end", len(test.keys), test.keys) }()
 			}
 			h.AwaitScripts(test.endless)
+			// Now that the endless scripts are running, shorten the time for which they may delay
+			// others.
 			h.Engine.SetTimeouts(10*time.Millisecond, 0)
 
 			// An endless script acquires its slot only after it has run for a while, so this script
@@ -148,6 +153,7 @@ func TestScript_IsChargedForMemoryRetainedByItsCommands(t *testing.T) {
 func TestScript_CanUseTheLargestValue(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	h.Preload("k", int(config.Default().MaxValueBytes))
+	// The default for max-value-bytes is 64 MiB.
 	h.Connect().Want(67108864, "EVAL", "return #redis.call('GET', 'k')", "0")
 }
 
@@ -167,6 +173,7 @@ func TestScript_CanDeleteMoreDataThanItsMemoryBudget(t *testing.T) {
 		"for i = 1, ARGV[1] do redis.call('STRLEN', i) redis.call('DEL', i, 'absent' .. i) end",
 	} {
 		for i := range keys {
+			// The keys total about 10 MB, well over the buffer-limit of 4 MiB.
 			c.Want(10_001, "SETRANGE", i+1, 10_000, "x")
 		}
 		c.Want(nil, "EVAL", source, 0, keys)

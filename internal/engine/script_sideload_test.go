@@ -42,6 +42,8 @@ func TestEval_CrossPartitionCommandsDoNotLogLargeCollections(t *testing.T) {
 			"XADD {a}x * n %d", "XADD {b}x * n %d"} {
 			fillLarge(c, command, copyElements+100)
 		}
+		// The set is used by SUNIONSTORE, so it must exceed the larger threshold, for computed
+		// results.
 		fillLarge(c, "SADD {a}s %d", resultElements+100)
 	}
 	if h.Engine.Partition([]byte("a")) == h.Engine.Partition([]byte("b")) {
@@ -55,6 +57,8 @@ func TestEval_CrossPartitionCommandsDoNotLogLargeCollections(t *testing.T) {
 		}
 	}
 	logBytes := func() uint64 { return h.Node.Status().Stats().Log.RecordBytes }
+	// Semicolons separate pipelined commands. Keys are named after their type: l is a list, z a
+	// sorted set, h a hash, x a stream and s a set. The keys named "no" do not exist.
 	for _, request := range []string{
 		"LMOVE {a}l {b}l LEFT RIGHT", "RPOPLPUSH {a}l {b}l", "BLMOVE {b}l {a}l RIGHT RIGHT 0",
 		"LMPOP 2 {b}no {a}l RIGHT COUNT 3",

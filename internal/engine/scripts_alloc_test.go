@@ -16,6 +16,7 @@ import (
 // which sync.Pool randomly discards items.
 func TestLane_DoesNotAllocatePerScript(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
+	// p replaces Raft. Make it commit entries without the test's help.
 	p.AutoComplete(t, rand.New(rand.NewPCG(1, 2)))
 	c := h.Connect()
 	const scripts = 200

@@ -101,6 +101,7 @@ func TestEval_RetriedScriptWithoutKeysIsNotExecutedAgain(t *testing.T) {
 		resptest.Check(t, c.do(1, "EVALSHA", sha, "0"), 1)
 		scripts.Want("+OK", "SCRIPT FLUSH")
 		resptest.Check(t, c.do(1, "EVALSHA", sha, "0"), 1)
+		// A new sequence number is a new request, so it does need the script.
 		resptest.Check(t, c.do(2, "EVALSHA", sha, "0"), "-NOSCRIPT ...")
 	})
 }
@@ -136,6 +137,7 @@ func TestEval_LateFirstAttemptOfAScriptWritesNothing(t *testing.T) {
 		lock := []string{"EVAL",
 			"if redis.call('EXISTS', KEYS[1]) == 1 then return 'taken' end redis.call('SET', KEYS[1], 'mine') return 'mine'", "1", key}
 		resptest.Check(t, c.do(2, lock...), "taken")
+		// Release the lock. The duplicate of request 2 below must not acquire it.
 		c.do(3, "DEL", key)
 		resptest.Check(t, c.do(2, lock...), "taken")
 		resptest.Check(t, c.do(4, "EXISTS", key), 0)
@@ -152,6 +154,8 @@ func TestExec_LateFirstAttemptOfARolledBackTransactionWritesNothing(t *testing.T
 		key, _ := ledKey(t, servers[0])
 		c := newNativeClient(servers[0])
 		c.do(1, "SET", key, "no number")
+		// The transaction watches key at any version ("*"). Each command is preceded by its word
+		// count.
 		commit := []string{"VEGA", "COMMIT", "1", key, "*", "3", "APPEND", key, "1", "2", "INCR", key}
 		stored := c.do(2, commit...)
 		if got := c.do(3, "GETDEL", key); got != resptest.Bulk("no number") || stored[0] != '-' {
@@ -183,6 +187,7 @@ func TestEval_ScriptThatIsTooLargeFailsAlone(t *testing.T) {
 		c := h.Dial()
 		size := 10
 		wants[c] = nil
+		// Scatter three oversized scripts through the batch.
 		if i%7 == 3 {
 			size = 800 << 10 // three such values exceed buffer-limit
 			wants[c] = "-..."
@@ -207,11 +212,15 @@ func TestFunction_RetriedLibraryChangeTakesEffectOnce(t *testing.T) {
 			second.session = first.session
 			source := library("lib", "f", "")
 			resptest.Check(t, first.do(1, "FUNCTION", "LOAD", source), "lib")
+			// Repeating sequence number 1 is a retry, which succeeds. Number 2 is a new request,
+			// which fails.
 			resptest.Check(t, second.do(1, "FUNCTION", "LOAD", source), "lib")
 			resptest.Check(t, first.do(2, "FUNCTION", "LOAD", source), "-ERR Library 'lib' already exists")
 			resptest.Check(t, first.do(3, "FUNCTION", "DELETE", "lib"), "+OK")
 			resptest.Check(t, second.do(3, "FUNCTION", "DELETE", "lib"), "+OK")
 			resptest.Check(t, first.do(1, "FUNCTION", "LOAD", source), "lib")
+			// The late retry of the LOAD above returned its stored reply, without loading the
+			// library again.
 			resptest.Check(t, first.do(4, "FUNCTION", "LIST"), []any{})
 		}
 	})

@@ -101,6 +101,8 @@ func TestLane_BatchesInFlightShareAPartialCopy(t *testing.T) {
 		l.peer.Commit(1)
 		l.eval("r('INCR', '{a}n') return tonumber(r('GETRANGE', '{a}s', -3, -1))")
 		l.awaitAppend(2)
+		// The replies are the string's length, bytes 999 to 1002 with the uncommitted "12" in the
+		// middle, and the last three bytes, which end with the appended "3".
 		l.finish(50000, 7127, 773)
 		l.wantEntries(4)
 	})

@@ -169,6 +169,8 @@ func TestLane_LimitsTheBatchesInFlight(t *testing.T) {
 func TestLane_LimitsTheBytesInFlight(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		l := newPipedLane(t)
+		// Each script creates a new value of 1.5 MB. With two of them in flight, the third must
+		// wait.
 		const large = "return r('SETRANGE', '{a}' .. r('INCR', '{a}n'), 1500000, 'x')"
 		for i := range 2 {
 			l.eval(large)
@@ -232,6 +234,8 @@ func TestLane_ReadWaitsForObservedWritesAndIsNotLogged(t *testing.T) {
 		l.eval("return r('INCR', '{a}n')")
 		l.awaitAppend(2)
 		l.evalAndAwaitRun("return tonumber(r('GET', '{a}n'))")
+		// The read saw an increment that then failed its check, so it must run again and return 101
+		// too.
 		l.finish(101, 101)
 
 		l.eval("return r('INCR', '{a}n')")
@@ -264,6 +268,7 @@ func TestLane_ReplyOnlyBatchDoesNotStallThePipeline(t *testing.T) {
 		// This script must still fail, and run again, when the first script's entry fails.
 		l.eval("return r('INCR', '{a}other') + r('INCR', '{a}n')")
 		l.awaitAppend(4)
+		// After both have run again, the first script returns 101, and the last returns 1 + 102.
 		l.finish(101, 103)
 	})
 }

@@ -26,6 +26,8 @@ func TestEvalSha_WorksThroughAClient(t *testing.T) {
 		local n = redis.call('INCR', KEYS[1])
 		if n == 1 then redis.call('PEXPIRE', KEYS[1], ARGV[1]) end
 		return {n, redis.call('PTTL', KEYS[1]), n > tonumber(ARGV[2])}`
+	// The rate limiter allows 2 calls per 60,000 ms for the key k. It returns the count, the TTL,
+	// and whether the limit is exceeded (Lua's false becomes nil, and true becomes 1).
 	args := []string{"1", "k", "60000", "2"}
 	c.Want(noScript, "EVALSHA", script.Digest(limiter), args)
 	c.Want([]any{1, 60000, nil}, "EVAL", limiter, args)
@@ -33,6 +35,7 @@ func TestEvalSha_WorksThroughAClient(t *testing.T) {
 	c.Want([]any{3, 60000, 1}, "EVALSHA", script.Digest(limiter), args)
 	c.Want("3", "GET k")
 
+	// This is the SHA-1 digest of "return ARGV[1]".
 	const digest = "098e0f0d1448c0a81dafe820f66d460eb09263da"
 	c.Want(digest, "SCRIPT LOAD", "return ARGV[1]")
 	c.Want("return ARGV[1]", "SCRIPT SHOW", digest)
@@ -50,6 +53,7 @@ func TestEvalSha_WorksThroughAClient(t *testing.T) {
 	c.Want([]any{"a", "b"},
 		`EVAL "#!lua flags=\nredis.call('SADD', 's', 'b', 'a') return redis.call('SORT', 's', 'BY', 'nosort')" 0`)
 	c.Want(nil, "EVAL return 0")
+	// The reply 1 stands for true: both calls of TIME must report the same second.
 	c.Want(1, `EVAL "return redis.call('TIME')[1] == redis.call('TIME')[1]" 0`)
 
 	// A script error does not roll back the writes that preceded it.
@@ -87,6 +91,7 @@ func TestEval_IsAtomic(t *testing.T) {
 		wg.Go(func() {
 			for n := range rounds {
 				from := accounts[(i+n)%4]
+				// The offset is between 1 and 3, so the two accounts always differ.
 				to := accounts[(i+n+1+n%3)%4]
 				if got := c.Do("EVAL", move, 2, from, to, n); !resptest.Match(got, nil) {
 					t.Errorf("a transfer returned %q, want nil", got)
@@ -122,6 +127,7 @@ func TestEval_DataIsBounded(t *testing.T) {
 		t.Errorf("the reply to a 300 MiB transaction ends with %q, want a buffer-limit error",
 			got[max(0, len(got)-100):])
 	}
+	// The rejected transaction must not have created its keys. A smaller one then succeeds.
 	c.Want(nil, `EVAL "return redis.call('GET', '1')" 0`)
 	if got := c.Exchange(transaction(80)); strings.Contains(got, "-") {
 		t.Errorf("the reply to an 80 MiB transaction ends with %q, want no error", got[max(0, len(got)-100):])

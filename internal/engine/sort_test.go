@@ -35,6 +35,7 @@ func TestSort_CommandsReachAllKeysOfANode(t *testing.T) {
 		p.Want([]any{nil, "2", "3", "1", "2"}, "MGET a b c x y")
 	})
 	h.Connect().Pipelined(func(p *resptest.Pipeline) {
+		// The weights w_1 to w_3 decrease, so sorting by w_* reverses the IDs.
 		p.Want(3, "RPUSH ids 1 2 3")
 		p.Want("+OK", "MSET w_1 9 w_2 8 w_3 7")
 		p.Want([]any{"7", "8", "9"}, "SORT ids BY w_* GET w_*")
@@ -54,9 +55,11 @@ func TestSort_CommandsReachAllKeysOfANode(t *testing.T) {
 		p.Want("+OK", "MULTI")
 		p.Want("+QUEUED", "SET w_2 0")
 		p.Want("+QUEUED", "SORT_RO ids BY w_* LIMIT 0 1")
+		// SORT_RO sees the transaction's own write, which gave ID 2 the lowest weight.
 		p.Want([]any{"+OK", []any{"2"}}, "EXEC")
 	})
 	h.Connect().Pipelined(func(p *resptest.Pipeline) {
+		// A script's SORT likewise sees the weight that the script has just set.
 		p.Want([]any{"-1", "0", "7"},
 			`EVAL "redis.call('set', 'w_1', -1) redis.call('sort', 'ids', 'by', 'w_*', 'store', 'to') return redis.call('sort_ro', 'ids', 'by', 'w_*', 'get', 'w_*')" 0`)
 		p.Want("1", "LINDEX to 0")
@@ -78,6 +81,7 @@ func TestSort_InAClusterStaysInItsPartition(t *testing.T) {
 	resptest.Check(t, c.Ready(), 2, "+OK", 2)
 	p.AutoComplete(t, rand.New(rand.NewPCG(1, 1)))
 	c.Want("2", "LINDEX {a}to 0")
+	// No key matches the BY pattern, so all weights are equal and the IDs stay in ascending order.
 	c.Want([]any{"9", "8"}, "SORT {a}ids BY w_{a}_* GET {a}w_*")
 }
 
@@ -92,6 +96,7 @@ func TestSort_UsesTheSelectedDatabase(t *testing.T) {
 		p.Want([]any{"8", "9"}, "SORT ids BY w_* GET w_*")
 	})
 	h.Connect().Pipelined(func(p *resptest.Pipeline) {
+		// A new connection starts in database 0, which is empty.
 		p.Want([]any{}, "SORT ids BY w_*")
 		p.Want(nil, "RANDOMKEY")
 	})

@@ -21,20 +21,25 @@ import (
 // discards them.
 func TestVegaExec_RunsATransactionInOneRequest(t *testing.T) {
 	h := harness.New(t, harness.Options{})
+	// Watch a (must be missing) and list (any version), and run SET, RPUSH and GET.
 	h.Connect().Want([]any{"+OK", 1, "1"}, "VEGA COMMIT 2 a 0 list * 3 SET a 1 3 RPUSH list x 2 GET a")
 	h.Connect().Pipelined(func(p *resptest.Pipeline) {
+		// Now that a exists, the check for version 0 fails and nothing runs.
 		p.Want(resptest.NilArray, "VEGA COMMIT 1 a 0 3 SET a 2")
 		p.Want("1", "GET a")
 	})
 	h.Connect().Pipelined(func(p *resptest.Pipeline) {
+		// INCR fails on a list, so VEGA COMMIT discards the preceding SET.
 		p.Want("-WRONGTYPE...", "VEGA COMMIT 2 a * list * 3 SET a 2 2 INCR list 3 SET a 3")
 		p.Want("1", "GET a")
 	})
 	h.Connect().Pipelined(func(p *resptest.Pipeline) {
+		// VEGA EXEC keeps the SET despite the same error.
 		p.Want([]any{"+OK", "-WRONGTYPE..."}, "VEGA EXEC 2 a * list * 3 SET a 2 2 INCR list")
 		p.Want("2", "GET a")
 	})
 	h.Connect().Pipelined(func(p *resptest.Pipeline) {
+		// A transaction without commands still checks its versions.
 		p.Want([]any{}, "VEGA COMMIT 1 a *")
 		p.Want(resptest.NilArray, "VEGA COMMIT 1 a 0")
 	})
@@ -178,6 +183,7 @@ func TestCollections_WorkEverywhere(t *testing.T) {
 		h.Connect().Pipelined(func(p *resptest.Pipeline) {
 			p.Want(1, "PEXPIRE h 100000")
 			p.Want(1, "HSET h c 1")
+			// A negative TTL deletes the hash.
 			p.Want(1, "EXPIRE h -1")
 			p.Want(nil, "HGET h a")
 			p.Want(0, "DEL h")

@@ -149,12 +149,15 @@ func TestAgreedVersion_SoleMemberIsUpgradedAtStartup(t *testing.T) {
 		c := &testCluster{t: t, version: clusterversion.Oldest}
 		c.add(wal.Always)
 		c.powerOff(0)
+		// Zero selects this release's newest version, which simulates an upgrade.
 		c.opts[0].Cluster.NewestVersion = 0
 		c.start(0)
 		if got := metagroup.AgreedVersion(c.nodes[0].meta.View()); got != clusterversion.Newest {
 			t.Errorf("the upgraded node runs at version %d, want %d", got, clusterversion.Newest)
 		}
 
+		// The cluster now uses the newer version, so a node of the older release must not be able
+		// to join.
 		older := peerOptions(t, vfs.NewMem(), wal.Always, c.nodes[0].network.PeerAddr())
 		older.Cluster.NewestVersion = clusterversion.Oldest
 		const want = "upgrade the connecting node to a newer release"
@@ -175,6 +178,7 @@ func TestAgreedVersion_StaysIfAnOlderNodeHasJoinedJustBeforeACrash(t *testing.T)
 		o.Cluster.NewestVersion = clusterversion.Oldest
 		n := open(t, o)
 		c.mu.Lock()
+		// Record a disk image before every disk operation while an older node joins.
 		c.enabled = true
 		c.mu.Unlock()
 		older := peerOptions(t, vfs.NewMem(), wal.Always, n.network.PeerAddr())
@@ -190,6 +194,8 @@ func TestAgreedVersion_StaysIfAnOlderNodeHasJoinedJustBeforeACrash(t *testing.T)
 		closeNode(t, joiner)
 		closeNode(t, n)
 
+		// Restart from each image as the newest release. If the join survived, the version must
+		// stay unchanged.
 		for i, crash := range c.crashes {
 			n := open(t, peerOptions(t, crash.disk, wal.Always))
 			// Give the controller time to run.

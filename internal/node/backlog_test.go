@@ -73,11 +73,14 @@ func TestBacklog_NoSnapshotIsPublishedWhileRecordsWaitForSpace(t *testing.T) {
 		c := startPeers(t, 2, wal.Always)
 		c.awaitConverged(2)
 		n, p, _ := c.follower(0)
+		// Prepare a snapshot to send to the follower n.
 		s := newTransfer(t, n, p, 1000)
 		i := 0
 		if c.nodes[1] == n {
 			i = 1
 		}
+		// While the follower has a backlog, it must reject the snapshot and must not publish its
+		// file.
 		release := c.holdRecords(i)
 		if err := s.sendTo(t.Context(), n); !errors.Is(err, wal.ErrNoSpace) {
 			t.Errorf("receiving the snapshot returned %v, want ErrNoSpace", err)
@@ -103,6 +106,7 @@ func TestBacklog_NoPeerReliesOnANodeWhoseRecordsWaitForSpace(t *testing.T) {
 		c := startPeers(t, 1, wal.Always)
 		n := c.nodes[0]
 		o := peerOptions(t, vfs.NewMem(), wal.Always)
+		// Build a bare network endpoint that acts as a new node asking to join.
 		caller := peers.NewNetwork(meta.NodeInfo{ID: ring.NodeID{7}, Boot: 1}, metagroup.New(nil, nil, nil), peers.NewStates(), nil, nil)
 		peers.NewGossip(peers.GossipConfig{Network: caller})
 		if err := caller.Listen(transport.Options{Network: o.Network, Logger: n.logger}); err != nil {
@@ -113,6 +117,8 @@ func TestBacklog_NoPeerReliesOnANodeWhoseRecordsWaitForSpace(t *testing.T) {
 			Cluster: n.dir.Cluster, Partitions: n.dir.Partitions,
 			Node: meta.NodeInfo{ID: caller.Self(), Boot: 1, Addr: "asker:1", PeerAddr: "asker:2", Capacity: 1},
 		})
+		// With a backlog, both the request for information and the join must fail without setting
+		// the marker.
 		release := c.holdRecords(0)
 		for _, kind := range []uint8{peers.CallInfo, peers.CallJoin} {
 			_, err := caller.Call(t.Context(), n.network.PeerAddr(), kind, join)
@@ -139,6 +145,7 @@ func TestBacklog_AppendMayExceedALogSegment(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 1, wal.Always)
 		n := c.nodes[0]
+		// Build three segments' worth of 100-byte filler records.
 		recs := make([]wal.Record, 3*n.opts.LogSegmentBytes/100)
 		for i := range recs {
 			recs[i] = wal.Record{Group: unknownGroup, Type: 200, Index: 1, Payload: make([]byte, 100)}

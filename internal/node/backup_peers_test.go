@@ -29,9 +29,12 @@ func (c *testCluster) backUp() map[string]string {
 		var info nodeapi.BackupInfo
 		suite.Eventually(c.t, fmt.Sprintf("a backup of partition %d starts", p), func() bool {
 			var err error
+			// Each attempt starts a new backup. Passing the previous token, initially 0, closes the
+			// backup that it replaces.
 			token, _, err = c.leader(0).backups.BeginAll(c.t.Context(), token)
 			if err == nil {
 				n = c.leader(p)
+				// A read without a buffer returns only the description of the partition's file.
 				info, _, err = n.backups.Read(c.t.Context(), token, p, 0, nil)
 			}
 			return err == nil
@@ -56,6 +59,8 @@ func TestBackup_ContainsEveryAcknowledgedWriteAfterALeaderChange(t *testing.T) {
 			c := startPeers(t, 3, policy)
 			c.awaitConverged(3)
 			want := map[string]string{}
+			// put makes 30 writes to 20 keys, so the backup must hold the later value of the 10
+			// overwritten keys.
 			put := func(prefix string) {
 				for i := range 30 {
 					key := fmt.Sprint(prefix, i%20)
@@ -67,6 +72,8 @@ func TestBackup_ContainsEveryAcknowledgedWriteAfterALeaderChange(t *testing.T) {
 			if got := c.backUp(); canonical(got) != canonical(want) {
 				t.Errorf("backup contains\n%s\nwant\n%s", canonical(got), canonical(want))
 			}
+			// Write more keys and stop node 0. A backup from the remaining nodes must contain both
+			// sets of keys.
 			put("two-")
 			dead := c.nodes[0]
 			c.nodes[0] = nil

@@ -130,6 +130,8 @@ func TestBackup_IsConsistentUnderConcurrentWrites(t *testing.T) {
 	n := open(t, smallOptions(vfs.NewMem(), wal.Always))
 	defer n.Close()
 	p := n.set.Partition([]byte("{t}a"))
+	// acknowledged holds the latest i for which both writes were acknowledged. The writer replaces
+	// any value that has not been received.
 	acknowledged := make(chan int, 1)
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
@@ -154,6 +156,7 @@ func TestBackup_IsConsistentUnderConcurrentWrites(t *testing.T) {
 		}
 	})
 	for range 20 {
+		// The values are padded with zeros, so comparing them as strings compares the numbers.
 		lastAcked := fmt.Sprintf("%09d", <-acknowledged)
 		info, err := beginBackupOf(t, n, p)
 		if err != nil {
@@ -175,6 +178,7 @@ func TestBackup_ReusesTheNewestSnapshotIfNothingHasChanged(t *testing.T) {
 	defer n.Close()
 	fill(t, n, newRand(t), 100, map[string]string{})
 	snapshotNow(t, n)
+	// Nothing is written after this snapshot, so the backup must not add a file.
 	before, err := snapshot.List(disk, n.dir.SnapshotDir())
 	if err != nil {
 		t.Fatal(err)
@@ -200,6 +204,8 @@ func TestBackup_OpenBackupSurvivesTheDeletionOfItsFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// With the backup still open, write newer snapshots until its file is pruned. The backup must
+	// remain readable and hold the old value.
 	for range 3 {
 		if err := write(t, n, put(n, "k", "new", command.PutOp{})); err != nil {
 			t.Fatal(err)
@@ -239,6 +245,7 @@ func TestBackup_IsDiscardedAfterAWriteError(t *testing.T) {
 	n := open(t, smallOptions(disk, wal.Always))
 	defer n.Close()
 	mustPut(t, n, "key", "value")
+	// Make the disk full, so that the backup's file cannot be written.
 	disk.SetLimit(1)
 	defer disk.SetLimit(1 << 30)
 	token, _, err := n.backups.BeginAll(t.Context(), 0)

@@ -86,17 +86,22 @@ func TestBootstrap_NodeRejectsWritesWhileAnotherClusterClaimsItsAddress(t *testi
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
 		c.awaitConverged(3)
+		// Restart the first node with an empty disk. The other two still expect its old ID at this
+		// address.
 		lost := c.ids[0]
 		c.powerOff(0)
 		c.opts[0].FS = vfs.NewMem()
 		c.start(0)
 		n := c.nodes[0]
+		// The node must explain why it is not serving, naming the old ID by its first eight
+		// characters, and must reject writes.
 		if why := n.status.Detached(); !strings.Contains(why, lost.String()[:8]) || !strings.Contains(why, "--join") {
 			t.Errorf("Detached() = %q, want it to mention the lost ID and --join", why)
 		}
 		if _, err := n.set.Writer.Submit(n.set.Partitions()[0], n.Now(), nil, nil); !errors.Is(err, partition.ErrAddressClaimed) {
 			t.Errorf("Submit() = %v, want ErrAddressClaimed", err)
 		}
+		// Stop the rest of the old cluster, which ends the claim on the address.
 		c.nodes[1].Close()
 		c.nodes[2].Close()
 		suite.Eventually(t, "the node serves once its address is no longer claimed", func() bool {

@@ -63,6 +63,8 @@ func TestCatchUp_NeedsNoSnapshotAfterRestartsASplitAndAHungRead(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c, want := missWrites(t, (*snapshots.Scheduler).Checkpoint)
+		// While node 2 is down, split partition 0 and restart the other nodes, so that the entries
+		// it needs are only on disk. Then block their log reads.
 		c.split(0, 1)
 		hung := make(chan struct{})
 		for i := range 2 {
@@ -74,6 +76,8 @@ func TestCatchUp_NeedsNoSnapshotAfterRestartsASplitAndAHungRead(t *testing.T) {
 		suite.Eventually(t, "a read of the log hangs", func() bool {
 			return c.nodes[0].loop.ReadBytes()+c.nodes[1].loop.ReadBytes() > 0
 		})
+		// Writes must succeed while the read for node 2 hangs. Once the read resumes, node 2 must
+		// catch up from the log alone.
 		c.putMany(want, "during", 10, "the hung read")
 		close(hung)
 		c.awaitReplicated(want)
@@ -88,6 +92,7 @@ func TestCatchUp_NodeIsNotReadyWhileItLoadsASnapshot(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c, want := missWrites(t, (*snapshots.Scheduler).Write)
 		c.start(2)
+		// Node 2 needs a snapshot to catch up. Block it while it loads that snapshot.
 		loaded := make(chan struct{})
 		c.hooks[2].set(onRead(".snap", func() {
 			if len(c.nodes[2].receiver.Loading()) > 0 {
@@ -121,6 +126,8 @@ func TestReplaceAfter_DoesNotReplaceANodeThatIsStillLoading(t *testing.T) {
 			return all
 		}
 		before := replicas()
+		// Restart node 3 with each log read delayed, so that its startup takes longer than the 4s
+		// of replace-after.
 		c.administer(wire.AdminRequest{Op: wire.AdminSettings, Key: "replace-after", Value: "4s"})
 		c.powerOff(3)
 		c.hooks[3].set(onRead(".wal", func() { time.Sleep(300 * time.Millisecond) }))

@@ -24,6 +24,7 @@ func TestChangeLog_WritesANewBaseSnapshotAfterAGap(t *testing.T) {
 		o.History = time.Hour
 		o.HistoryDiskPercent = 50
 		o.Partitions = 1
+		// Prevent snapshots that are triggered by log size, so that only the gap can cause one.
 		o.SnapshotLogBytes = 1 << 30
 		n := open(t, o)
 		defer closeNode(t, n)
@@ -31,9 +32,12 @@ func TestChangeLog_WritesANewBaseSnapshotAfterAGap(t *testing.T) {
 		r := n.changeLog.Recorder()
 		// Inventory flushes the record to the change log.
 		r.Inventory()
+		// Ask for more space than the change log occupies, which deletes the record.
 		r.FreeSpace(1 << 30)
 		r.Inventory()
 		st := n.status.Stats()
+		// Undo must be reported as unusable, and the only partition must be listed as missing even
+		// though it has recorded a change.
 		_, missing := changelog.Reach(1, r.Spans(), nil)
 		if st.Node.Unusable["undo"] != 1 || len(missing) != 1 || changelog.NewestSpans(r.Spans())[0].Last == 0 {
 			t.Errorf("Unusable = %v and Spans() = %v, want both to show the gap", st.Node.Unusable, r.Spans())

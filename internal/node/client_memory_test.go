@@ -83,6 +83,7 @@ func TestStoredReplies_StayWithinEveryReplicasBudget(t *testing.T) {
 		suite.Eventually(t, "the other nodes learn that node 0's reply budget is full", func() bool {
 			return c.nodes[1].peers.AnyHasFlag(peers.RepliesFull) && c.nodes[2].peers.AnyHasFlag(peers.RepliesFull)
 		})
+		// One more write with a large reply must now be rejected as Busy.
 		used := small.Used()
 		rejected := c.getDel(strconv.Itoa(clients), sessionAt(began, clients))
 		// Skip the check if so much time has passed that the stored replies may have been
@@ -91,6 +92,7 @@ func TestStoredReplies_StayWithinEveryReplicasBudget(t *testing.T) {
 			t.Errorf("budget use = %d bytes and status = %v, want at least %d bytes and Busy",
 				used, rejected.Status, clients*valueSize)
 		}
+		// A write with a small reply, here from an unrelated client 9, must still be accepted.
 		if r := c.getDel("small", sessionAt(began, 9)); len(r.Bytes) != 1000 {
 			t.Errorf("getDel(small) returned %d bytes and status %v, want 1000 bytes", len(r.Bytes), r.Status)
 		}
@@ -109,6 +111,8 @@ func TestFreeReplies_LowersTheLimitForLargeReplies(t *testing.T) {
 	if n.set.Limiter.Clients.FreeReplies() {
 		t.Error("FreeReplies() = true with no stored replies, want false")
 	}
+	// Store a 100 KiB reply by deleting k and returning its old value. The reply fits in the
+	// budget, so the partition needs to reclaim it only after FreeReplies has lowered the limit.
 	entry := command.BeginSession(nil, sessionAt(n.Now(), 1))
 	entry = command.AppendDelete(entry, []byte("k"), returnOld)
 	p := n.set.Partition([]byte("k"))
@@ -128,6 +132,7 @@ func TestSwapDatabases_RetryInASessionIsNotExecutedAgain(t *testing.T) {
 	}
 	before := contents(n)
 	id := sessionAt(n.Now(), 1)
+	// Send the same request twice. If the retry were executed, it would swap the databases back.
 	var after [2]string
 	for attempt := range after {
 		if err := n.Keyspace().SwapDatabases(t.Context(), 0, 1, &id); err != nil {
@@ -135,6 +140,8 @@ func TestSwapDatabases_RetryInASessionIsNotExecutedAgain(t *testing.T) {
 		}
 		after[attempt] = contents(n)
 	}
+	// A request from a session that is twice as old as the session lifetime must be rejected
+	// without swapping.
 	err := n.Keyspace().SwapDatabases(t.Context(), 0, 1, new(sessionAt(n.Now()-2*command.SessionLifetime.Milliseconds(), 2)))
 	if rejection, ok := errors.AsType[*wire.Error](err); !ok || rejection.Status != wire.SessionExpired {
 		t.Errorf("SwapDatabases with an expired session = %v, want SessionExpired", err)
@@ -164,6 +171,7 @@ func TestStoredReplies_AreFreedByAWriteToAnotherPartition(t *testing.T) {
 		t.Fatalf("budget use = %d bytes, want at least the 150 KiB of the stored reply", b.Used())
 	}
 	suite.Eventually(t, "the reply is freed", func() bool {
+		// Acknowledge the reply in the session's next request, which goes to a different partition.
 		id.Acked = id.Seq
 		id.Seq++
 		submit(n.set.Partitions()[(p.Number+1)%4], command.AppendClock(command.BeginSession(nil, id)))

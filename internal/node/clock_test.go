@@ -120,6 +120,7 @@ func TestClock_SmallBackwardStepLosesNoKeys(t *testing.T) {
 		if n.Now() < timestamp {
 			t.Errorf("%v: after a restart, Now() is %d ms behind the last log timestamp", policy, timestamp-n.Now())
 		}
+		// One second before the TTL ends, both keys must still be live.
 		clock.advance(59 * time.Second)
 		sweepAll(n)
 		for _, key := range []string{"before", "after"} {
@@ -132,6 +133,7 @@ func TestClock_SmallBackwardStepLosesNoKeys(t *testing.T) {
 		n.mustSync(t)
 		sweepAll(n)
 		for _, key := range []string{"before", "after"} {
+			// The TTL ended about two minutes ago, so the sweeper must have deleted the key.
 			if _, found := expiry(n, key); found {
 				t.Errorf("%v: key %q still exists two minutes after it expired", policy, key)
 			}
@@ -153,6 +155,7 @@ func TestClock_ForwardStepExpiresOnlyKeysThatAreDue(t *testing.T) {
 		t.Fatal(err)
 	}
 	mustPut(t, n, "ever", "1")
+	// Jump ahead and let the sweeper run. Then correct the clock and restart.
 	clock.step(time.Hour)
 	sweepAll(n)
 	n.mustSync(t)
@@ -185,6 +188,8 @@ func TestClock_WrongClockHasNoEffectOnceItIsCorrected(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+			// checkLive checks whether key exists and has not expired. when labels the step in the
+			// failure message.
 			checkLive := func(when, key string, want bool) {
 				t.Helper()
 				if at, found := expiry(n, key); ((found && at > n.Now()) || (found && at == 0)) != want {
@@ -194,6 +199,8 @@ func TestClock_WrongClockHasNoEffectOnceItIsCorrected(t *testing.T) {
 			}
 			mustPut(t, n, "ever", "1")
 			putWithTTL("before", time.Hour)
+			// Jump a year ahead, which expires "before". Write a key so that log time jumps too,
+			// and then correct the clock.
 			clock.step(year)
 			checkLive("ahead", "before", false)
 			putWithTTL("ahead", time.Hour)
@@ -204,6 +211,8 @@ func TestClock_WrongClockHasNoEffectOnceItIsCorrected(t *testing.T) {
 				closeNode(t, n)
 				n = open(t, clockedOptions(clock, disk, policy))
 			}
+			// A key with a ten-minute TTL must be live after nine minutes and a restart, and
+			// expired after eleven.
 			putWithTTL("after", 10*time.Minute)
 			n.mustSync(t)
 			checkLive("after the correction", "after", true)
@@ -244,6 +253,7 @@ func TestSweeper_ReleasesMemoryEvenIfNothingExpires(t *testing.T) {
 	defer n.Close()
 	value := strings.Repeat("x", 4000)
 	for i := range 500 {
+		// The two-letter suffix is i in base 26, which makes each key unique.
 		mustPut(t, n, "key-"+string(rune('a'+i%26))+string(rune('a'+i/26)), value)
 	}
 	full := n.set.Partitions()[0].Table.Stats().Mapped

@@ -39,9 +39,13 @@ func TestClusterStats_MatchTheStateOfTheCluster(t *testing.T) {
 			sum := stats.Cluster{Reads: stats.Reads{ByLevel: map[string]uint64{}}}
 			for _, n := range c.nodes {
 				s := n.status.Stats().Cluster
+				// Each node must see a healthy cluster of three members, with a meta leader and no
+				// degraded partition.
 				if len(s.Members) != 3 || s.Partitions.WithoutLeader+s.Partitions.Degraded+s.Partitions.WithoutMajority != 0 || !s.Member || s.Detached != "" || s.MetaContact.IsZero() || s.MetaLeader == "" {
 					return false
 				}
+				// Every member must be an active voter with a replica of each partition, and
+				// together the members must lead each partition once.
 				leads := 0
 				for _, m := range s.Members {
 					if leads += m.Leads; m.Replicas != partitions || m.State != wire.NodeActive || m.Meta != wire.ReplicaVoter {
@@ -81,12 +85,15 @@ func TestClusterStats_IsolatedOrRemovedNodeIsDetached(t *testing.T) {
 		survivor := c.nodes[0]
 		removed := c.nodes[2]
 		suite.Eventually(t, "the node has reached a leader", func() bool { return survivor.status.Detached() == "" })
+		// Isolate the survivor by stopping both of its peers.
 		for i := 1; i < 3; i++ {
 			c.nodes[i].Close()
 		}
 		c.nodes[1] = nil
 		c.nodes[2] = nil
 		time.Sleep(2 * peers.SilentMs * time.Millisecond) // simulated time
+		// Sleep until exactly one minute after the last successful probe, because the message
+		// includes this duration.
 		age, _ := survivor.gossip.SinceLastProbe()
 		time.Sleep(time.Minute - age)
 		if why := survivor.status.Detached(); !strings.Contains(why, "for 1m0s") {
@@ -97,6 +104,8 @@ func TestClusterStats_IsolatedOrRemovedNodeIsDetached(t *testing.T) {
 			return s.Partitions.WithoutMajority == len(survivor.set.Present()) && s.Partitions.Degraded == s.Partitions.WithoutMajority
 		})
 
+		// Restore the majority, and remove node 2 while it is still down. It must learn of its
+		// removal when it restarts.
 		c.start(1)
 		suite.Eventually(t, "the node is no longer detached", func() bool { return survivor.status.Detached() == "" })
 		suite.Eventually(t, "the node is removed", func() bool {

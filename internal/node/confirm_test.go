@@ -31,6 +31,8 @@ func TestConfirm_SyncedWriteSurvivesPowerLossUnderEveryPolicy(t *testing.T) {
 			if confirmed := n.set.Confirm(t.Context(), ring.AllSlots, true); len(confirmed) != 1 {
 				t.Fatalf("node %d: Confirm() = %+v, want one partition", i, confirmed)
 			}
+			// CrashClone(nil) keeps only synced data, so equal batch counts show that the whole log
+			// was synced.
 			report, err := wal.Check(c.disks[i].CrashClone(nil), "data/log")
 			intact, _ := wal.Check(c.disks[i], "data/log")
 			if err != nil || report.Batches != intact.Batches {
@@ -68,6 +70,7 @@ func TestConfirm_DoesNotCountAReplicaWithAHungDisk(t *testing.T) {
 		}
 		// A follower's acknowledgment does not prove that it has synced, so followers count only if
 		// sync is false.
+		// want is the number of followers that the leader counts: only the healthy one, or none.
 		for sync, want := range map[bool]uint8{false: 1, true: 0} {
 			confirmed := c.leader(0).set.Confirm(t.Context(), ring.AllSlots, sync)
 			if len(confirmed) != 1 || confirmed[0].Leader != 1 || confirmed[0].Replicas != want {

@@ -62,6 +62,8 @@ func TestConvert_SurvivesACrashAtAnyPointInEitherDirection(t *testing.T) {
 		disk := vfs.NewMem()
 		model := map[string]string{}
 		for start := range 6 {
+			// Odd startups use Raft mode. The first startup creates the directory and converts
+			// nothing, so it records no crashes.
 			c := &crasher{mem: disk, rng: crashRand, every: 1, enabled: start > 0}
 			n := open(t, modeOptions(t, vfs.Inject(disk, c.hook), start%2 == 1))
 			c.mu.Lock()
@@ -71,6 +73,8 @@ func TestConvert_SurvivesACrashAtAnyPointInEitherDirection(t *testing.T) {
 				checkBothModes(t, crash.disk, canonical(model))
 			}
 			for i := range 20 {
+				// Shift the range of keys at each startup, so that it overwrites some earlier keys
+				// and leaves others.
 				key := fmt.Sprint("key", (7*start+i)%30)
 				model[key] = fmt.Sprint("value", start)
 				mustPut(t, n, key, model[key])
@@ -97,6 +101,8 @@ func TestConvert_EntryIsOnTheTimelineOfItsProcess(t *testing.T) {
 			n := open(t, modeOptions(t, disk, start == 1))
 			mustPut(t, n, "key", "value")
 			p := n.set.Partition([]byte("key"))
+			// The startups are standalone, Raft, and standalone again. last+1 is the first entry
+			// that this process wrote.
 			if got := p.Timelines().At(last + 1); start > 0 && got != n.timeline {
 				t.Errorf("startup %d: entry %d is on timeline %v, want %v", start, last+1, got, n.timeline)
 			}
@@ -117,6 +123,8 @@ func TestConvert_PeersReceiveValuesSideloadedInStandaloneMode(t *testing.T) {
 		o.Cluster = &ClusterOptions{}
 		n := open(t, o)
 		c.hooks[0].set(failSideloadWrites)
+		// Build the list in partition 2 and move it to partition 1 while sideload files cannot be
+		// written.
 		growList(t, n, 2, 0)
 		if err := moveList(t, n, 2, 1, true); err != nil {
 			t.Fatal(err)
@@ -129,6 +137,7 @@ func TestConvert_PeersReceiveValuesSideloadedInStandaloneMode(t *testing.T) {
 		if err := loadError(t, c.opts[0]); !errors.Is(err, syscall.EIO) {
 			t.Errorf("Load() with an unwritable sideload file = %v, want EIO", err)
 		}
+		// With a working disk, the conversion succeeds, and two new peers must receive the list.
 		c.hooks[0].clear()
 		c.start(0)
 		c.add(wal.Always)
@@ -178,6 +187,7 @@ func TestConvert_PendingTransactionPreventsStandaloneStartup(t *testing.T) {
 		p := n.set.Partitions()[0]
 		prepared := make(chan error, 1)
 		_, last := n.set.Slots().Load().Range(0)
+		// Prepare a transaction that locks all of partition 0, and crash before it is decided.
 		prepare := &txn.Prepare{
 			ID: txn.ID{Epoch: 1, Counter: 1 << 20}, Participants: []int{0, 1}, LastSlot: uint16(last),
 			AllKeys: true,
@@ -222,6 +232,8 @@ func TestRepair_WorksOnASingleNodeWithAPeerAddress(t *testing.T) {
 			mustPut(t, n, "saved", "1")
 			snapshotNow(t, n)
 			saved := contents(n)
+			// Fill the log with writes that do not change the data, so that the expected contents
+			// are the same however much of it the repair discards.
 			for range 100 {
 				mustPut(t, n, "saved", "1")
 			}
@@ -246,6 +258,8 @@ func TestSnapshot_SingleVoterSurvivesACorruptSnapshot(t *testing.T) {
 		n := open(t, modeOptions(t, disk, true))
 		mustPut(t, n, "idle", "1")
 		idle := n.set.Partition([]byte("idle")).Number
+		// Write to a different partition through several snapshot rounds, so that the log would
+		// normally be truncated past the idle partition's only write.
 		busy := string(keyIn(n, (idle+1)%4))
 		for range 4 {
 			for range 40 {
@@ -255,6 +269,7 @@ func TestSnapshot_SingleVoterSurvivesACorruptSnapshot(t *testing.T) {
 		}
 		want := contents(n)
 		closeNode(t, n)
+		// Corrupt the idle partition's newest snapshot, which is the last in name order.
 		var newest string
 		for _, path := range files(t, disk, "snapshots", ".snap") {
 			if strings.Contains(path, fmt.Sprintf("p%05d-", partition.GroupID(idle))) {

@@ -37,6 +37,7 @@ func TestCorruption_OnlyTheTornLastRecordIsTruncated(t *testing.T) {
 	n := open(t, smallOptions(disk, wal.Always))
 	defer n.Close()
 	mustPut(t, n, "before", "stays")
+	// Capture the disk without and with the last write. The bytes that differ are that write.
 	without := disk.CrashClone(nil)
 	before := contents(n)
 	mustPut(t, n, "last", "torn")
@@ -46,6 +47,7 @@ func TestCorruption_OnlyTheTornLastRecordIsTruncated(t *testing.T) {
 	from := readFile(t, without, segment)
 	to := readFile(t, with, segment)
 	begin, end := diffRange(from, to)
+	// Write ever longer prefixes of the record. Only the complete record may be recovered.
 	for k := begin; k <= end; k++ {
 		torn := without.CrashClone(nil)
 		overwrite(t, torn, segment, int64(begin), to[begin:k])
@@ -81,10 +83,13 @@ func TestCorruption_FlippedBitInTheLogFailsStartup(t *testing.T) {
 	segment := files(t, disk, "log", ".wal")[0]
 	whole := readFile(t, disk, segment)
 	end := len(bytes.TrimRight(whole, "\x00"))
+	// Stay clear of the segment's header, and of the end of the log, where corruption would look
+	// like a torn write.
 	for at := 4096; at < end-1000; at += 1 + rng.IntN(900) {
 		bad := disk.CrashClone(nil)
 		overwrite(t, bad, segment, int64(at), []byte{whole[at] ^ 1<<rng.IntN(8)})
 		corrupted := readFile(t, bad, segment)
+		// Start twice, to check that the first failure did not hide the corruption.
 		for range 2 {
 			err := startupError(t, bad)
 			if !errors.Is(err, wal.ErrCorrupt) || !strings.Contains(err.Error(), segment) || !strings.Contains(err.Error(), "vega-server check") {
@@ -118,6 +123,8 @@ func TestCorruption_MisdirectedWriteIsDetected(t *testing.T) {
 		mustPut(t, n, "filler", strings.Repeat("x", 1000))
 	}
 	closeNode(t, n)
+	// [b1, e1) is the log batch that wrote k2, and [b2, e2) is the one that wrote k3. Copy the
+	// first over the second.
 	b1, e1 := diffRange(images[0], images[1])
 	b2, e2 := diffRange(images[1], images[2])
 	duplicated := disk.CrashClone(nil)
@@ -125,6 +132,7 @@ func TestCorruption_MisdirectedWriteIsDetected(t *testing.T) {
 	if err := startupError(t, duplicated); !errors.Is(err, wal.ErrCorrupt) {
 		t.Errorf("startup with a duplicated log batch returned %v, want ErrCorrupt", err)
 	}
+	// Copy the first segment over the second.
 	swapped := disk.CrashClone(nil)
 	logs := files(t, disk, "log", ".wal")
 	overwrite(t, swapped, logs[1], 0, readFile(t, disk, logs[0]))
@@ -140,6 +148,7 @@ func TestCorruption_NodeSurvivesAnySingleCorruptSnapshot(t *testing.T) {
 	disk := vfs.NewMem()
 	n := open(t, smallOptions(disk, wal.Always))
 	model := map[string]string{}
+	// The rounds accumulate, so the snapshots are corrupted after 1, 2 and 6 rounds.
 	for _, rounds := range []int{1, 1, 4} {
 		for range rounds {
 			fill(t, n, rng, 150, model)
@@ -257,6 +266,8 @@ func TestCorruption_CrashAtAnyPointOfASnapshotLeavesNoGap(t *testing.T) {
 	for round := range 4 {
 		fill(t, n, rng, 120, model)
 		c.mu.Lock()
+		// Record crashes only in the last round, when there are old snapshots and log segments to
+		// delete.
 		c.enabled = round == 3
 		c.mu.Unlock()
 		truncated = snapshotTruncates(t, n)
@@ -303,6 +314,7 @@ func TestCorruption_CrashDuringRecoveryChangesNothing(t *testing.T) {
 		for _, crash := range c.crashes {
 			checkRecovers(t, crash.disk, wal.Always, canonical(model))
 		}
+		// Continue from one of the interrupted recoveries, so that the crashes accumulate.
 		killed = c.crashes[crashRand.Intn(len(c.crashes))].disk
 	}
 }
@@ -328,6 +340,8 @@ func TestCorruption_EntryFromANewerVersionFailsStartup(t *testing.T) {
 	n := open(t, smallOptions(disk, wal.Always))
 	mustPut(t, n, "key", "value")
 	for _, payload := range []string{"\xee from a newer version, long enough for a header", "short"} {
+		// Append the invalid entry directly to a copy of the log. It follows the put, so its index
+		// is 2. One payload has an unknown first byte, and the other is too short for a header.
 		clone := disk.CrashClone(nil)
 		l, err := wal.Open(wal.Options{FS: clone, Dir: "data/log", SegmentBytes: 32 << 10}, func(wal.Record) error { return nil })
 		if err != nil {

@@ -90,6 +90,7 @@ func testPowerFailures(t *testing.T, policy wal.SyncPolicy, seed uint64) {
 		if err := write(t, n, m); err != nil {
 			t.Fatalf("seed %d, step %d: write failed: %v", seed, step, err)
 		}
+		// Write snapshots periodically, so that some crashes interrupt them.
 		if step%97 == 96 {
 			snapshotNow(t, n)
 		}
@@ -98,6 +99,8 @@ func testPowerFailures(t *testing.T, policy wal.SyncPolicy, seed uint64) {
 				t.Fatal(err)
 			}
 		}
+		// Everything so far is now durable: after every write under "always", and otherwise after
+		// the explicit sync above.
 		if policy == wal.Always || step%50 == 49 {
 			c.mu.Lock()
 			c.safe = c.submitted
@@ -169,6 +172,8 @@ func TestCrash_WritesContinueAfterACrash(t *testing.T) {
 		if round%3 == 2 {
 			snapshotNow(t, n)
 		}
+		// Clone the disk before Close, so that the next round starts from a power failure rather
+		// than a graceful shutdown.
 		clone := disk.CrashClone(crashRand)
 		if err := n.Close(); err != nil {
 			t.Fatal(err)

@@ -40,6 +40,8 @@ func TestDictionary_FallsBackToItsCopy(t *testing.T) {
 		corrupt := func(fs vfs.FS, path string) func() {
 			return func() { _ = vfs.ReplaceFile(fs, path, "VegaDict") }
 		}
+		// In each step, before damages a file, file is the configured dictionary, and problem is
+		// part of the expected warning. An empty field means none.
 		for i, step := range []struct {
 			before      func()
 			file        string
@@ -48,11 +50,16 @@ func TestDictionary_FallsBackToItsCopy(t *testing.T) {
 		}{
 			{file: "missing", problem: "without a dictionary"},
 			{file: "a", uses: "a", saved: "a"},
+			// The configured file is missing, so the node uses the copy that the previous step
+			// saved.
 			{file: "missing", uses: "a", saved: "a", problem: "uses the copy"},
 			{before: corrupt(o.SettingsFS, "c"), file: "c", uses: "a", saved: "a", problem: "corrupt"},
 			{file: "b", uses: "b", saved: "b"},
+			// Neither the configured file nor the copy is usable.
 			{before: corrupt(disk, dictionaryCopyPath), file: "missing", problem: "without a dictionary"},
 			{file: "b", uses: "b", saved: "b"},
+			// With no dictionary configured, the node must remove the copy and any leftover
+			// temporary file.
 			{before: corrupt(disk, dictionaryCopyPath+".tmp")},
 		} {
 			if step.before != nil {
@@ -104,6 +111,7 @@ func TestDictionary_IsKeptIfTheDataDoesNotFitWithoutIt(t *testing.T) {
 		pushBacklog(firstBacklog, submitTo(t, n))
 		closeNode(t, n)
 
+		// Restart without the dictionary, and with memory for only half of the uncompressed list.
 		o.Budget = budgetWith(backlogBytes / 2)
 		o.DictionaryFile = ""
 		n, err := Open(o)
@@ -116,6 +124,7 @@ func TestDictionary_IsKeptIfTheDataDoesNotFitWithoutIt(t *testing.T) {
 			t.Fatalf("Load() = %v, want ErrDataDoesNotFit with the path of the copy", err)
 		}
 
+		// Configure the copy as the dictionary. The whole list must now fit in the same budget.
 		o.SettingsFS = o.FS
 		o.DictionaryFile = dictionaryCopyPath
 		n = open(t, o)

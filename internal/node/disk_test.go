@@ -93,6 +93,8 @@ func testFailedFsync(t *testing.T, policy wal.SyncPolicy) {
 		}
 		return nil
 	})
+	// The next fsync fails. Although the disk then works again, every later operation must return
+	// the same error.
 	pos, _ := submit(n, "after", "never acknowledged as durable")
 	if err := n.syncIfOnDisk(t.Context()); !errors.Is(err, syscall.EIO) {
 		t.Errorf("sync returned %v, want EIO", err)
@@ -154,6 +156,7 @@ func testFullDisk(t *testing.T, policy wal.SyncPolicy) {
 	n := open(t, o)
 	mustPut(t, n, "first", "value")
 	synctest.Wait() // wait for the spare segments
+	// Leave no space for another log segment, and write until the existing segments are full.
 	disk.SetLimit(disk.Used() + 1000)
 	model := map[string]string{"first": "value"}
 	var err error
@@ -184,6 +187,7 @@ func testFullDisk(t *testing.T, policy wal.SyncPolicy) {
 		}
 	}
 	disk.SetLimit(math.MaxInt64)
+	// Now that there is space, writes must succeed again without a restart.
 	for deadline := time.After(time.Minute); ; {
 		if err = write(t, n, put(n, "again", "there is space", command.PutOp{})); err == nil {
 			break
@@ -220,6 +224,7 @@ func TestDisk_FailedSnapshotKeepsTheLog(t *testing.T) {
 	t.Parallel()
 	rng := newRand(t)
 	for _, kind := range []vfs.Kind{vfs.OpCreate, vfs.OpWrite, vfs.OpSync, vfs.OpRename, vfs.OpSyncDir, vfs.OpRemove} {
+		// A round writes the snapshot files and FLOORS, which records the log's low watermarks.
 		for _, prefix := range []string{"data/snapshots", "data/FLOORS"} {
 			for _, fault := range []error{syscall.ENOSPC, syscall.EIO} {
 				if prefix == "data/FLOORS" && (kind == vfs.OpSyncDir || kind == vfs.OpRemove) {
@@ -256,6 +261,8 @@ func TestDisk_FailedSnapshotKeepsTheLog(t *testing.T) {
 					checkRecovers(t, disk.CrashClone(nil), wal.Always, canonical(model))
 					s.clear()
 					snapshotNow(t, n)
+					// One temporary file is tolerated only if the injected fault made removals
+					// fail.
 					if leftover := files(t, disk, "snapshots", ".tmp"); len(leftover) > 1 ||
 						(len(leftover) == 1 && kind != vfs.OpRemove) {
 						t.Errorf("temporary files remain after a successful round: %v", leftover)
@@ -293,6 +300,7 @@ func TestDisk_StalledDiskAcknowledgesNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	<-stalled
+	// With the fsync blocked, keep writing until the node has to reject writes.
 	last := first
 	rejections := map[error]int{}
 	for range 10 * n.opts.LogQueueBytes / 1000 { // ten times the queue's limit
@@ -365,12 +373,15 @@ func TestDisk_WritesQueuedBehindAnFsyncAreNotAcknowledgedWithIt(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		// The first write's fsync is now blocked. Submit a second write behind it.
 		hanging := <-syncs
 		second, err := submit(n, "key", "second")
 		if err != nil {
 			t.Fatal(err)
 		}
 		close(hanging)
+		// The first fsync has finished and the second is blocked, so only the first write may be
+		// safe.
 		hanging = <-syncs
 		synctest.Wait()
 		if !n.set.Log.Safe(first) || n.set.Log.Safe(second) || n.set.Log.Safe(dependsOn(n, "key")) {
@@ -395,6 +406,7 @@ func TestDisk_OverloadIsRejectedAndTheNodeRecovers(t *testing.T) {
 	n := open(t, smallOptions(s.wrap(disk), wal.Always))
 	s.set(func(op vfs.Op) error {
 		if op.Kind == vfs.OpSync {
+			// Slow down each fsync by yielding to the writers.
 			for range 200 {
 				runtime.Gosched()
 			}
@@ -447,6 +459,7 @@ func TestDisk_OversizedWriteIsRejectedWithoutSideEffects(t *testing.T) {
 		mustPut(t, n, "key", "value")
 		p := n.set.Partition([]byte("key"))
 		last := p.Group().Last()
+		// smallOptions limits a log record to 8 KiB.
 		if _, err := submit(n, "key", strings.Repeat("x", 9<<10)); !errors.Is(err, wal.ErrTooLarge) {
 			t.Errorf("%v: oversized write returned %v, want ErrTooLarge", policy, err)
 		}

@@ -102,6 +102,8 @@ func (c *cacheNodes) write(key string, commands ...string) {
 func (c *cacheNodes) fill(kind, key string) {
 	c.t.Helper()
 	var text strings.Builder
+	// Build a command with six 1000-digit elements, such as "hset key f0 00…0 f1 00…1". XADD also
+	// needs the ID "*", and SET joins the elements into one value.
 	fmt.Fprint(&text, kind, " ", key, map[string]string{"xadd": " *", "set": " "}[kind])
 	for i := range 6 {
 		prefix := map[string]string{"hset": " f%d ", "xadd": " f%d ", "zadd": " %d ", "set": "%d"}[kind]
@@ -161,6 +163,7 @@ func TestEviction_KeepsTheCacheFullDuringASnapshot(t *testing.T) {
 	view := n.set.Partitions()[0].Table.NewView()
 	defer view.Close()
 	c.churn(n, "hset", "new", 100)
+	// Each key holds 6 KB, so 7000 bytes per key allows for overhead in a full cache.
 	if keys := n.Keys(); keys < cacheLimit/7000 {
 		t.Errorf("Keys() = %d, want at least %d", keys, cacheLimit/7000)
 	}
@@ -181,6 +184,8 @@ func TestEviction_KeepsTheCacheFullDuringASnapshot(t *testing.T) {
 			t.Fatalf("Used() = %d, want at most 7 MiB above the limit", used)
 		}
 	}
+	// Read the first view to its end, which releases the values that it retained. Writes must then
+	// succeed again.
 	for entries := view.Next(nil); len(entries) > 0; entries = view.Next(entries) {
 	}
 	c.churn(n, "hset", "last", 10)
@@ -190,6 +195,8 @@ func TestEviction_KeepsTheCacheFullInACluster(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c, cluster := clusterCache(t, "allkeys-lru", cacheLimit, cacheLimit, cacheLimit)
 		c.churn(c.all[0], "hset", "old", 800)
+		// Split partition 0 while the cache is full. The split must not cause extra evictions or
+		// make new keys look old.
 		cluster.split(0, 4)
 		cluster.awaitSplit(0, 4)
 		suite.Eventually(t, "the cache stays full", func() bool { return c.all[0].set.Limiter.Usage.Data() > cacheLimit/100*95 })
@@ -205,6 +212,8 @@ func TestEviction_KeepsTheCacheFullInACluster(t *testing.T) {
 func TestEviction_FreesMemoryOnAFollowerWithASmallerLimit(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
+		// Only node 1 has a limit, so the other nodes must evict on its behalf in the partitions
+		// that they lead.
 		c, _ := clusterCache(t, "allkeys-lru", 0, cacheLimit, 0)
 		c.churn(c.all[1], "hset", "key", 1000)
 	})
@@ -235,6 +244,9 @@ func TestEviction_EvictsTheLeastRecentlyUsedKeys(t *testing.T) {
 	for i := range 300 {
 		c.fill("hset", fmt.Sprint("{tag}new", i))
 	}
+	// Each row is a range of keys, [from, to), and whether they must exist. The new, the touched
+	// and the youngest old keys must survive, while the oldest untouched keys, old20 to old69, must
+	// be evicted.
 	for _, want := range []struct {
 		prefix   string
 		from, to int
@@ -276,6 +288,8 @@ func TestMemoryLimit_CountsProposedWrites(t *testing.T) {
 		for range 100 {
 			c.write("{a}", fmt.Sprintf("rpush {a} %05000d", 0))
 		}
+		// Each of these commands is only a few bytes long but creates a 500 KB value, so 100 of
+		// them would far exceed the limit.
 		for _, format := range []string{"copy {a} {a}%d", "setrange {a}%d 500000 x"} {
 			n := c.leader("{a}")
 			var outcomes []*outcome

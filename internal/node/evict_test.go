@@ -82,6 +82,7 @@ func TestEviction_KeepsUpWithWrites(t *testing.T) {
 		n := open(t, Options{Commands: types.Table(), Partitions: 4, MemoryLimit: 4 << 20})
 		n.set.Limiter.Evictor.SetEviction("allkeys-lru")
 		value := make([]byte, size)
+		// Write about 20 MB in total, which is five times the limit.
 		for i := range 20_000 << 10 / size {
 			if n.set.Limiter.ShouldReject() {
 				t.Fatalf("value size %d: write %d was rejected with %d bytes in use, want eviction to keep up",
@@ -109,6 +110,8 @@ func TestEviction_IsNotTriggeredByADeadNode(t *testing.T) {
 		c.powerOff(2)
 		for _, n := range c.nodes[:2] {
 			suite.Eventually(t, "the others notice that a node is dead", func() bool { return n.peers.Silent(c.ids[2]) })
+			// Fake a last message in which the dead node reports that it is over its memory limit.
+			// Then give the evictor a chance to react.
 			n.peers.SetNewerFlags(c.ids[2], math.MaxUint64, peers.OverMemory)
 			n.set.Limiter.Evictor.SetEviction("allkeys-random")
 			n.set.Limiter.Evictor.Wake()
@@ -143,8 +146,11 @@ func TestEviction_EvictedKeysHaveTheirOwnEvent(t *testing.T) {
 	n := open(t, Options{Commands: types.Table(), Partitions: 1, MemoryLimit: 1 << 20})
 	seen := &eventCounter{events: map[string]int{}}
 	n.set.Observation().Begin(seen)
+	// Changes are reported only while some observer has registered interest.
 	n.set.Observation().Interest(1)
 	n.set.Limiter.Evictor.SetEviction("allkeys-random")
+	// Write 5 MB into a 1 MiB cache. Evictions must be reported as "evicted", and not as deletions
+	// or expirations.
 	value := make([]byte, 10_000)
 	for i := range 500 {
 		suite.Eventually(t, "the evictor frees memory", func() bool { return !n.set.Limiter.ShouldReject() })

@@ -55,9 +55,10 @@ func open(t testing.TB, o Options) *Node {
 // node, and a function that applies the same change to the model, which is a map of the expected
 // keys and values.
 type mutation struct {
-	text   string
-	model  func(map[string]string)
-	ops    map[int][]byte // encoded entries, by partition number
+	text  string
+	model func(map[string]string)
+	ops   map[int][]byte // encoded entries, by partition number
+	// counts holds the number of ops in each entry.
 	counts map[int]int
 }
 
@@ -77,6 +78,7 @@ func (m *mutation) add(n *Node, key string, encode func(dst []byte) []byte) {
 func randomMutation(rng *rand.Rand, n *Node) *mutation {
 	m := &mutation{ops: map[int][]byte{}, counts: map[int]int{}}
 	var steps []func(map[string]string)
+	// More than half of the mutations have one op, and the rest have up to six.
 	for range 1 + rng.IntN(2)*rng.IntN(6) {
 		key := fmt.Sprintf("key-%d", rng.IntN(40))
 		counter := fmt.Sprintf("counter-%d", rng.IntN(5))

@@ -100,10 +100,13 @@ func TestHeal_CorruptPartitionIsRestoredFromPeers(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c, want := clusterWithData(t)
 		for _, i := range []int{0, 2} { // the founder and a node that joined later
+			// Corrupt the snapshots of partition i while node i is down. Group 0 is the meta group,
+			// so partition i is group i+1.
 			group := uint64(1 + i)
 			before, _ := c.replicaOn(i, group)
 			c.powerOff(i)
 			corrupted := corruptGroup(t, c.disks[i], uint32(group))
+			// The stopped node misses this write, and must receive it with its new replica.
 			c.put("meanwhile", fmt.Sprint(i))
 			want["meanwhile"] = fmt.Sprint(i)
 			c.start(i)
@@ -146,6 +149,8 @@ func TestHeal_PowerLossAtAnyPointKeepsTheCorruptFiles(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c, want := clusterWithData(t)
+		// First pass: let node 2 heal its replica of partition 0 (group 1), and record a copy of
+		// its disk before every file operation that changes it.
 		const i, group = 2, 1
 		before, _ := c.replicaOn(i, group)
 		c.powerOff(i)
@@ -166,6 +171,8 @@ func TestHeal_PowerLossAtAnyPointKeepsTheCorruptFiles(t *testing.T) {
 			}
 		}
 		c.hooks[i].clear()
+		// Second pass: start the node on each recorded disk, in order. Its peers are stopped, so
+		// healing cannot advance and the node shows what the disk alone contains.
 		quarantined := 0
 		removed := 0
 		total := len(recorder.crashes)
@@ -188,8 +195,11 @@ func TestHeal_PowerLossAtAnyPointKeepsTheCorruptFiles(t *testing.T) {
 			n.loop.DoAndWait(func() { st, running = n.loop.Host().Status(group) })
 			corruptID := n.lost.Corrupt(group).Replica
 			switch {
+			// Replica IDs only grow, so a running replica without a newer ID is the corrupt one.
 			case running && st.Replica <= before.ID:
 				t.Fatalf("crash %d before %+v: corrupt replica %d is running again", at, crash.at, st.Replica)
+			// A quarantine is valid only for the original replica, and only until that replica has
+			// been removed or replaced.
 			case corruptID != 0 && (running || removed > 0 || corruptID != before.ID):
 				t.Fatalf("crash %d before %+v: replica %d is unexpectedly quarantined (it was already "+
 					"removed at %d earlier crash points)", at, crash.at, corruptID, removed)
@@ -305,6 +315,7 @@ func TestHeal_NoReplicaIsDroppedIfAMajorityIsCorrupt(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c, want := clusterWithData(t)
 		const group = 1
+		// Group 1 is partition 0, so partition 1 is not affected by the corruption.
 		healthyKey := c.keyOf(1)
 		// roll writes until each of the given nodes has truncated the oldest segments of its log.
 		roll := func(nodes ...int) {
@@ -340,6 +351,7 @@ func TestHeal_NoReplicaIsDroppedIfAMajorityIsCorrupt(t *testing.T) {
 			return false
 		})
 		c.powerOff(2)
+		// Save node 1's intact snapshots for later, and then corrupt the group on nodes 1 and 2.
 		good := map[string][]byte{}
 		for _, path := range snapshotsOf(t, c.disks[1], group) {
 			good[path] = readFile(t, c.disks[1], path)
@@ -348,6 +360,8 @@ func TestHeal_NoReplicaIsDroppedIfAMajorityIsCorrupt(t *testing.T) {
 			corruptGroup(t, c.disks[i], group)
 			c.start(i)
 		}
+		// The quarantined replicas and their Raft hard state must survive log truncation and two
+		// restarts.
 		hard := c.nodes[1].lost.Corrupt(group)
 		c.put("another", "partition")
 		roll(1)
@@ -365,6 +379,7 @@ func TestHeal_NoReplicaIsDroppedIfAMajorityIsCorrupt(t *testing.T) {
 				"and no lower term", hard, now)
 		}
 		c.powerOff(1)
+		// Restore node 1's snapshots, as an operator would from a backup.
 		for _, path := range files(t, c.disks[1], "snapshots", ".bad") {
 			if err := c.disks[1].Remove(path); err != nil {
 				t.Fatal(err)
@@ -385,6 +400,7 @@ func TestHeal_NoReplicaIsDroppedIfAMajorityIsCorrupt(t *testing.T) {
 		if err := c.disks[1].SyncDir("data/snapshots"); err != nil {
 			t.Fatal(err)
 		}
+		// Nodes 0 and 1 now form a healthy majority, which can replace the replica on node 2.
 		before, _ := c.replicaOn(2, group)
 		c.start(1)
 		c.awaitHealed(2, group, before.ID)
@@ -407,6 +423,8 @@ func TestHeal_StartupFailsWithoutAHealthyMajority(t *testing.T) {
 			snapshotNow(t, c.nodes[1])
 		}
 		c.powerOff(1)
+		// Corrupt partition 0 and start the node twice. The first failure must not change the
+		// directory in a way that lets the second startup succeed.
 		corruptGroup(t, c.disks[1], 1)
 		for range 2 {
 			n, err := Open(c.opts[1])

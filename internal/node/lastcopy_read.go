@@ -115,6 +115,7 @@ func applyTail(g *datadir.GroupRecovery, c *salvage.Copy) error {
 		if err := g.Apply(e); err != nil {
 			return err
 		}
+		// Count only client writes, not meta group entries or entries that start a timeline.
 		if g.Group() > 0 && e.Type == raftgroup.RecordEntry && command.TimelineOf(e.Payload) == 0 {
 			c.Unconfirmed = append(c.Unconfirmed, e.Index)
 		}

@@ -112,6 +112,8 @@ func TestLastCopy_ThreeOfFiveNodesHaveAllKeys(t *testing.T) {
 		c.awaitConverged(3)
 		want := map[string]string{}
 		c.putMany(want, "key-", 40, "old")
+		// This copy has only the old values, which must lose to those in the three later copies.
+		// With three replicas on five nodes, any three nodes include a replica of every partition.
 		stale := c.volumeSnapshot(0)
 		c.putMany(want, "key-", 40, "new")
 		newRescueDisk(t, stale, c.volumeSnapshot(2), c.volumeSnapshot(3), c.volumeSnapshot(4)).wantData(want)
@@ -142,11 +144,15 @@ func TestLastCopy_TakesEachSlotFromEitherSideOfASplit(t *testing.T) {
 		for _, lost := range []int{0, child, grandchild} {
 			want := maps.Clone(newer)
 			maps.DeleteFunc(want, func(key, _ string) bool { return c.partitionOf(key) == lost })
+			// From the newer copy alone, recovery must omit the corrupt partition's keys and report
+			// it as missing.
 			corrupt := loseGroup(t, after, lost)
 			report := newRescueDisk(t, corrupt).wantData(want)
 			if !slices.Equal(report.Missing, []int{lost}) || len(report.Sources[0].Corruption) != 1 {
 				t.Errorf("report = %+v, want partition %d corrupt and missing", report, lost)
 			}
+			// With the older copy as a second source, those keys must return with their old values,
+			// and the partition must be reported as behind.
 			for key, value := range older {
 				if c.partitionOf(key) == lost {
 					want[key] = value
@@ -204,6 +210,8 @@ func TestLastCopy_CommitsATransactionSpreadOverDirectories(t *testing.T) {
 		c, want := clusterWithData(t)
 		for _, number := range []int{1, 2} {
 			key := c.nthKey(number, 100)
+			// Prepare transaction 1, with timestamp 0, whose participants are partitions 1 and 2.
+			// No commit message is ever sent.
 			c.mustParticipate(number, prepareSet(1, key, 0, 1, 2))
 			want[key] = "new"
 		}
@@ -220,8 +228,10 @@ func TestLastCopy_ChecksItsDirectories(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c, want := clusterWithData(t)
 		disk := c.volumeSnapshot(1)
+		// Directories of two different clusters must not be combined.
 		newRescueDisk(t, disk, startPeers(t, 1, wal.Always).volumeSnapshot(0)).wantError("different clusters")
 
+		// A corrupt log in one copy is reported, but is not fatal if another copy has the data.
 		badLog := disk.CrashClone(nil)
 		segments, _ := badLog.List("data/log")
 		overwrite(t, badLog, "data/log/"+segments[0], 20, []byte("bad header"))
@@ -229,6 +239,8 @@ func TestLastCopy_ChecksItsDirectories(t *testing.T) {
 			t.Errorf("reported corruption = %v, want one item for the log", report.Sources[0].Corruption)
 		}
 
+		// Group 0, the meta group, stores the users and settings. At least one copy of it must be
+		// readable.
 		withoutUsers := disk.CrashClone(nil)
 		corruptGroup(t, withoutUsers, 0)
 		newRescueDisk(t, withoutUsers).wantError("users and settings in a cannot be read")
@@ -236,6 +248,7 @@ func TestLastCopy_ChecksItsDirectories(t *testing.T) {
 		d.must(vfs.ReplaceFile(d.fs, "a/snapshots/"+snapshot.FileName(1, 9999)+".tmp", "left by a crash"))
 		d.wantData(want)
 
+		// Each key is the error text expected for an invalid combination of paths.
 		for text, paths := range map[string]LastCopyPaths{
 			"listed twice":         {From: []string{"a", "a"}, To: "new"},
 			"must not be modified": {From: []string{"a"}, To: "a/new"},

@@ -75,6 +75,7 @@ func (w *lastCopyWriter) copyAll(ctx context.Context) error {
 					return err
 				}
 				table := r.partitions[number].Table
+				// Keys that hold search index definitions are internal and are not counted.
 				w.report.Keys += int64(table.Len() - len(table.WithDefinitions()))
 			}
 			if w.dir == nil {

@@ -28,6 +28,8 @@ func TestClose_InterruptsALoad(t *testing.T) {
 	snapshotNow(t, n)
 	fill(t, n, rng, 100, model)
 	closeNode(t, n)
+	// Each element is the operation at which Load is blocked. Name is matched as a file name
+	// suffix.
 	for _, at := range []vfs.Op{{Kind: vfs.OpRead, Name: ".snap"}, {Kind: vfs.OpRead, Name: ".wal"}, {Kind: vfs.OpSync, Name: ".wal"}} {
 		var s switchableHook
 		n, err := Open(smallOptions(s.wrap(disk), wal.Always))
@@ -53,6 +55,7 @@ func TestClose_InterruptsALoad(t *testing.T) {
 		}
 		go func() { closed <- n.Close() }()
 		suite.Eventually(t, "the node begins to close", func() bool { return n.closing.Err() != nil })
+		// Close must not return while the blocked file operation is still running.
 		if len(closed) > 0 {
 			t.Error("Close returned while Load was still running")
 		}
@@ -71,6 +74,7 @@ func TestClose_InterruptsALoad(t *testing.T) {
 }
 
 func TestLifecycle_ClosedNodeAcceptsNothing(t *testing.T) {
+	// An empty Dir selects an in-memory node.
 	for _, dir := range []string{"", "data"} {
 		o := smallOptions(vfs.NewMem(), wal.Always)
 		o.Dir = dir
@@ -155,6 +159,7 @@ func TestClose_InterruptsASnapshot(t *testing.T) {
 		t.Fatal(err)
 	}
 	<-writing
+	// The first snapshot is now blocked in a write, so this request is queued behind it.
 	queued, err := n.snapshots.Start()
 	if err != nil {
 		t.Fatal(err)
@@ -188,7 +193,10 @@ func TestLifecycle_DirectoryDeterminesTheNumberOfPartitions(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(16))
 	disk := vfs.NewMem()
 	for _, tc := range []struct {
-		dir        string
+		dir string
+		// want is the requested partition count, and have is the count that the node must end up
+		// with. For example, {"chosen", 0, 7} reopens the directory that the previous row created
+		// with 7 partitions. An empty dir selects an in-memory node.
 		want, have int
 	}{{"new", 0, 1}, {"chosen", 7, 7}, {"chosen", 0, 7}, {"", 0, 1}, {"", 3, 3}} {
 		o := smallOptions(disk, wal.Always)

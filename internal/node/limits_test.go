@@ -20,6 +20,7 @@ func TestLimits_NodesFollowALeaderThatAllowsLargerWrites(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
 		c.awaitConverged(3)
 		c.powerOff(0)
+		// Restart node 0 with a 32 MiB record limit. The others keep the 8 KiB of smallOptions.
 		c.opts[0].MaxRecordBytes = 32 << 20
 		c.start(0)
 		c.awaitConverged(3)
@@ -27,6 +28,8 @@ func TestLimits_NodesFollowALeaderThatAllowsLargerWrites(t *testing.T) {
 		var p *partition.Partition
 		suite.Eventually(t, "the restarted node is the stable leader of a partition", func() bool {
 			for _, p = range n.set.Present() {
+				// Partition p is Raft group p+1, and Target[0] is its preferred leader. Requiring
+				// both ensures that the leadership does not move away before the write.
 				if n.set.Reader.Leads(p) && n.meta.View().Group(uint64(p.Number) + 1).Target[0].Node == n.dir.Node {
 					return true
 				}
@@ -43,6 +46,7 @@ func TestLimits_NodesFollowALeaderThatAllowsLargerWrites(t *testing.T) {
 		want := map[string]string{key: value}
 		c.put(key, value)
 		c.awaitReplicated(want)
+		// Every node must be able to replay the large entry after a power failure.
 		for i := range c.nodes {
 			c.powerOff(i)
 			c.start(i)

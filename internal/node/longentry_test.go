@@ -42,6 +42,8 @@ func (c *testCluster) beginLongEntry(key string) (n *Node, w *blockingWaiter, re
 	release = sync.OnceFunc(func() { close(w.release) })
 	c.t.Cleanup(release)
 	entry := command.AppendPut(command.Begin(nil), []byte(key), []byte("long"), command.PutOp{})
+	// Limits make command.MayTakeLong report true for the entry, so the node treats it as
+	// long-running.
 	entry = command.AppendLimits(entry, command.Limits{})
 	suite.Eventually(c.t, "a long entry starts", func() bool {
 		n = c.leader(c.partitionOf(key))
@@ -68,6 +70,7 @@ func TestLongEntry_DelaysOnlyItsOwnPartition(t *testing.T) {
 		n, long, release := c.beginLongEntry(key)
 		p := n.set.Partitions()[0]
 
+		// The Raft loop must still run work while the entry is blocked.
 		responded := make(chan bool)
 		go func() { responded <- n.loop.DoAndWait(func() {}) }()
 		select {
@@ -75,6 +78,7 @@ func TestLongEntry_DelaysOnlyItsOwnPartition(t *testing.T) {
 		case <-time.After(30 * time.Second):
 			t.Fatal("the Raft loop is blocked by the long entry")
 		}
+		// The other partitions must still commit and apply writes.
 		for partition := 1; partition < len(n.set.Present()); partition++ {
 			otherKey := c.keyOf(partition)
 			c.put(otherKey, "short")
@@ -92,6 +96,7 @@ func TestLongEntry_DelaysOnlyItsOwnPartition(t *testing.T) {
 			t.Fatalf("BeginRead() = %+v, %v; want Wait to be set, so that the read does not block "+
 				"on a lock stripe", grant, err)
 		}
+		// The result is irrelevant. The call only has to return while the entry holds its locks.
 		n.set.Reader.Applied(p)
 
 		release()
@@ -117,6 +122,7 @@ func TestClose_WaitsForALongEntry(t *testing.T) {
 		// This returns once another goroutine has taken over the Raft loop.
 		n.loop.DoAndWait(func() {})
 		closed := make(chan error, 1)
+		// Close must stop the loop from accepting work, but must not finish before the entry does.
 		go func() { closed <- n.Close() }()
 		suite.Eventually(t, "the Raft loop stops accepting work", func() bool { return !n.loop.Do(func() {}) })
 		select {

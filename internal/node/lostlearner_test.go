@@ -24,10 +24,14 @@ func TestLearner_IsReplacedIfItsNodeHasDroppedItsID(t *testing.T) {
 			n.loop.DoAndWait(func() { n.mover.Steps.LearnerTimeout = time.Second })
 		}
 		const group = 1
+		// Group 1 is partition 0, because group 0 is the meta group.
 		node, _, _ := c.follower(group - 1)
 		pl := node.meta.View().Group(group)
 		dropped := pl.NextID // the node's next replica ID
+		// Make the node believe that it has already removed the replica with that ID.
 		node.lost.SetGone(group, dropped)
+		// Remove the node from the target placement. The cluster then has too few replicas and adds
+		// the node again, as a learner with the ID that the node ignores.
 		target := make([]meta.Replica, 0, 2)
 		for _, r := range pl.Target {
 			if r.Node != node.dir.Node {

@@ -57,11 +57,13 @@ func TestLostLog_StandaloneNodeStartsOnAFullDisk(t *testing.T) {
 	if err := disk.Remove("data/FLOORS"); err != nil {
 		t.Fatal(err)
 	}
+	// With no free space, startup must succeed without FLOORS.
 	disk.SetLimit(disk.Used())
 	closeNode(t, open(t, smallOptions(disk, wal.Always)))
 	if _, err := disk.Stat("data/FLOORS"); err == nil {
 		t.Fatal("test setup: FLOORS was created although the disk should be full")
 	}
+	// Once there is space, the next startup must create the file.
 	disk.SetLimit(1 << 30)
 	closeNode(t, open(t, smallOptions(disk, wal.Always)))
 	if _, err := disk.Stat("data/FLOORS"); err != nil {
@@ -149,12 +151,15 @@ func testLostRecords(t *testing.T, rounds int) {
 	}
 	snapshots := func(disk vfs.FS, meta, others bool) (paths []string) {
 		for _, path := range files(t, disk, "snapshots", ".snap") {
+			// Snapshot file names begin with the group number, and group 0 is the meta group.
 			if isMeta := strings.Contains(path, "p00000"); (isMeta && meta) || (!isMeta && others) {
 				paths = append(paths, path)
 			}
 		}
 		return paths
 	}
+	// Each function deletes the files that are lost in addition to the log segments. VEGA is the
+	// directory's manifest.
 	others := map[string]func(vfs.FS){
 		"nothing else": func(vfs.FS) {},
 		"FLOORS":       func(d vfs.FS) { remove(d, "data/FLOORS") },
@@ -168,6 +173,9 @@ func testLostRecords(t *testing.T, rounds int) {
 			for to := from + 1; to <= len(segments); to++ {
 				for _, newLog := range []bool{false, true} {
 					all := to-from == len(segments)
+					// A new log is only created in place of a completely deleted one. The other two
+					// conditions skip cases in which no remaining file shows that the node had
+					// peers.
 					if (newLog && !all) || (all && what == "all but VEGA") ||
 						(rounds == 0 && all && what != "nothing else" && what != "partitions" && what != "meta") {
 						// These cases are indistinguishable from a new directory, or from one that

@@ -37,6 +37,8 @@ func TestMemoryLimit_LeaderRespectsTheLimitsOfItsFollowers(t *testing.T) {
 		put := func(key string) error {
 			return submit(key, command.AppendPut(command.Begin(nil), []byte(key), []byte(value), command.PutOp{}))
 		}
+		// Only node 1 has a limit. Write through the other leaders until they have rejected 100
+		// writes on its behalf.
 		for i := 0; len(rejected) < 100; i++ {
 			key := fmt.Sprint(i)
 			if c.nodes[1].set.Reader.Leads(c.nodes[1].set.Partition([]byte(key))) {
@@ -53,6 +55,7 @@ func TestMemoryLimit_LeaderRespectsTheLimitsOfItsFollowers(t *testing.T) {
 				t.Fatalf("the follower uses %d bytes, want at most twice its limit of %d", used, limit)
 			}
 		}
+		// Deletes free memory, so they must be accepted even though the follower is full.
 		for _, key := range accepted {
 			suite.Eventually(t, "a delete is accepted at the limit", func() bool {
 				return submit(key, command.AppendDelete(command.Begin(nil), []byte(key), command.DeleteOp{})) == nil

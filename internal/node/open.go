@@ -48,6 +48,7 @@ func Open(o Options) (*Node, error) {
 	if err := binary.Read(n.opts.Rand, binary.LittleEndian, &timeline); err != nil {
 		return nil, fmt.Errorf("choose a timeline: %w", err)
 	}
+	// Avoid the reserved values, up to and including FirstTimeline.
 	n.timeline = max(changelog.Timeline(timeline), changelog.FirstTimeline+1)
 	if err := n.openDataDir(); err != nil {
 		return nil, err
@@ -125,9 +126,11 @@ func (n *Node) createComponents(boot uint64) {
 		maxPartitions = ring.MaxPartitionsFor(maxPartitions)
 	}
 	if boot != 0 {
+		// The random boot ID also provides the loop's random seed.
 		n.loop = n.newLoop(boot >> 8)
 	}
 	n.peers = peers.NewStates()
+	// There is one Raft group for each partition, plus the meta group.
 	n.leaders = peers.NewLeaders(n.nodeID, maxPartitions+1)
 	n.meta = metagroup.New(n.loop, o.Rand, n.now.Now)
 	n.logger = n.meta.Logger(o.Logger)

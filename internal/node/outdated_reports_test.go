@@ -135,6 +135,7 @@ func TestOutdatedReport_DoesNotBlockWrites(t *testing.T) {
 			key := c.followedKey()
 			inject(c)
 			c.deleteKey(key) // make the small node fall behind
+			// Wait for the leaders to notice that the node's report is outdated.
 			time.Sleep(8 * time.Second)
 			c.wantWritesInAllPartitions()
 		})
@@ -149,6 +150,8 @@ func TestOutdatedReport_DoesNotDrainTheCache(t *testing.T) {
 		bubble.Run(t, name, func(t *testing.T) {
 			c := startUnequal(t)
 			small := c.nodes[smallNode].set.Limiter
+			// Fill the small node with its limit disabled, and then set the limit to 90% of its
+			// data, so that it reports being full.
 			small.SetMemoryLimit(0)
 			c.forEachFiller(tooManyFillers/2, setFiller)
 			small.SetMemoryLimit(small.Usage.Data() / 10 * 9)
@@ -156,6 +159,8 @@ func TestOutdatedReport_DoesNotDrainTheCache(t *testing.T) {
 			before := c.nodes[0].Keys()
 
 			inject(c)
+			// Enable eviction on the healthy nodes only after the fault. If they kept honoring the
+			// report, they would evict every key.
 			for _, n := range c.nodes[:smallNode] {
 				n.set.Limiter.Evictor.SetEviction("allkeys-random")
 			}
@@ -172,6 +177,8 @@ func TestOutdatedReport_DoesNotDrainTheCache(t *testing.T) {
 // raised.
 func TestReturningReplica_PausesUntilTheDataFits(t *testing.T) {
 	t.Parallel()
+	// Each key names the way in which the small node catches up, and its value is the command that
+	// produces the missed writes.
 	missedWrites := map[string]string{
 		// The leaders keep the short SETRANGE entries in memory, but not the long SET entries,
 		// which therefore have to be sent as a snapshot.
@@ -213,7 +220,9 @@ func TestReturningReplica_PausesBeforeWritesThatWereQueuedForIt(t *testing.T) {
 		return func() { close(thawed) }
 	}
 	for name, fault := range map[string]struct {
-		begin        func(unequalCluster) (end func())
+		begin func(unequalCluster) (end func())
+		// keysPerEntry is the number of SETRANGE commands in each log entry. Each command is short,
+		// but allocates fillerBytes when it is applied.
 		keysPerEntry int
 	}{
 		"hung disk":   {func(c unequalCluster) func() { return c.hooks[smallNode].hangLog() }, 10},
@@ -252,6 +261,8 @@ func TestReturningReplica_AdmitsNoEntryOfUnknownSizeDuringALongEntry(t *testing.
 		defer release()
 		n.set.Limiter.Usage.SetLimit(smallLimit)
 
+		// The index is passed as the commit index too, so the entry counts as already committed, as
+		// it would for a follower that is catching up.
 		index := uint64(1000)
 		tooLarge := &raftpb.Entry{Index: &index, Data: callEntry(t, fmt.Sprintf("setrange %s %d x", key, 2*smallLimit))}
 		n.loop.DoAndWait(func() {

@@ -61,7 +61,10 @@ func (c *testCluster) mustParticipate(partition int, m txn.Message) {
 	suite.Eventually(c.t, fmt.Sprintf("%+v is accepted", m), func() bool { return participate(c.leader(partition), partition, m) == nil })
 }
 
-// prepareSet returns the prepare message of a transaction that sets key to "new".
+// prepareSet returns the prepare message of a transaction that sets key to "new". counter
+// identifies the transaction, now is its timestamp, and participants lists the partitions that take
+// part. For example, prepareSet(1, key, 0, 1, 2) prepares transaction 1, which spans partitions 1
+// and 2.
 func prepareSet(counter uint64, key string, now int64, participants ...int) *txn.Prepare {
 	body := command.NewCommit(command.MaxValueBytes, clusterversion.V1)
 	body.Execute(now, command.AppendPut(nil, []byte(key), []byte("new"), command.PutOp{}), 1)
@@ -77,6 +80,8 @@ func TestParticipant_PreparedTransactionSurvivesSnapshotsAndPowerLoss(t *testing
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startParticipants(t)
+		// Partition 1 prepares the transaction before the snapshots are written and partition 2
+		// after them, so one must recover it from a snapshot and the other from the log.
 		inSnapshot := c.nthKey(1, 0)
 		inLog := c.nthKey(2, 0)
 		c.mustParticipate(1, prepareSet(1, inSnapshot, 0, 1, 2))
@@ -91,6 +96,8 @@ func TestParticipant_PreparedTransactionSurvivesSnapshotsAndPowerLoss(t *testing
 		for i := range c.nodes {
 			c.start(i)
 		}
+		// After the power failure, both keys must still be locked and the transaction must be able
+		// to commit.
 		for _, key := range []string{inSnapshot, inLog} {
 			p := c.partitionOf(key)
 			suite.Eventually(t, "the leader holds the key's lock", func() bool {
@@ -137,6 +144,8 @@ func TestParticipant_FinishAndFenceNeedNeitherMemoryNorDiskSpace(t *testing.T) {
 		filler := c.nthKey(1, 1)
 		c.mustParticipate(1, prepareSet(1, key, 0, 1))
 		for _, disk := range c.disks {
+			// Allow no further disk space, and then write until the space that the log already has
+			// is used up.
 			disk.SetLimit(1)
 		}
 		suite.Eventually(t, "the disks are full", func() bool {
@@ -149,6 +158,7 @@ func TestParticipant_FinishAndFenceNeedNeitherMemoryNorDiskSpace(t *testing.T) {
 		for _, n := range c.nodes {
 			n.set.Limiter.SetMemoryLimit(1)
 		}
+		// A new transaction must be rejected, but the prepared one must still be able to finish.
 		if err := participate(c.leader(1), 1, prepareSet(2, filler, 0, 1)); err == nil {
 			t.Error("Prepare succeeded on full disks, want an error")
 		}
@@ -170,10 +180,14 @@ func TestParticipant_LastCopyResolvesPreparedTransactions(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := startParticipants(t)
 		n := c.nodes[1]
+		// A timestamp that is further ahead than the clock tolerance must be rejected.
 		ahead := prepareSet(1, "k", n.Now()+2*monoclock.Tolerance)
 		if err := participate(n, 1, ahead); !errors.Is(err, partition.ErrClockBehind) {
 			t.Errorf("Prepare with a future timestamp returned %v, want ErrClockBehind", err)
 		}
+		// Set up three transactions. Transaction 1 is committed on only one of its two partitions,
+		// 2 is prepared on only one of its two, and 3 is prepared on its only partition. Recovery
+		// must commit 1 and 3, and discard 2.
 		one := c.nthKey(1, 0)
 		two := c.nthKey(2, 0)
 		three := c.nthKey(3, 0)
@@ -217,6 +231,8 @@ func TestSwapDatabases_TakesEffectOnceWhenRetriedOnOtherNodes(t *testing.T) {
 			c.put(key, "value")
 		}
 		session := command.Session{Seq: 1}
+		// A session ID begins with its creation time. Reusing the ID and sequence number marks the
+		// later requests as retries.
 		binary.BigEndian.PutUint64(session.ID[:], uint64(c.nodes[0].Now()))
 		// Send the request an even number of times, so that repeated swaps would cancel out.
 		for _, n := range append(c.nodes, c.nodes[0]) {

@@ -83,6 +83,7 @@ func (c *testCluster) add(policy wal.SyncPolicy) *Node {
 	o.Partitions = cmp.Or(c.partitions, o.Partitions)
 	if len(c.nodes) > 0 {
 		o.Cluster.Join = []string{c.nodes[0].network.PeerAddr()}
+		// A joining node learns the partition count from the cluster.
 		o.Partitions = 0
 	}
 	o.Cluster.NewestVersion = c.version
@@ -171,6 +172,7 @@ func (c *testCluster) awaitConverged(replicas int) {
 func leadsItsShare(n *Node) bool {
 	led := 0
 	for i, pl := range n.meta.View().Placements {
+		// The first replica in the target placement is the preferred leader.
 		if pl.Target[0].Node != n.dir.Node {
 			continue
 		}
@@ -351,11 +353,14 @@ func TestPeers_KilledLeaderIsReplacedAndRejoins(t *testing.T) {
 			}
 		}
 		put("one-")
+		// Simulate a power failure on node 1. The other nodes must take over its partitions and
+		// accept writes.
 		dead := c.nodes[1]
 		c.nodes[1] = nil
 		disk := c.disks[1].CutPower(nil)
 		dead.Close()
 		put("two-")
+		// Restart the node. It must catch up on the writes that it missed.
 		c.opts[1].FS = disk
 		c.start(1)
 		put("three-")
@@ -410,6 +415,8 @@ func TestFlushAll_RemovesTheKeysOfAllNodes(t *testing.T) {
 func TestPeers_MetaGroupWritesSurvivePowerLossUnderEveryPolicy(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
+		// Never is the weakest fsync policy, so a write that survives here also survives under the
+		// others.
 		c := startPeers(t, 1, wal.Never)
 		suite.Eventually(t, "the setting is stored", func() bool {
 			r, err := c.nodes[0].meta.Propose(t.Context(), &meta.SetSetting{Key: metagroup.SettingMoveRate, Value: "7"})
@@ -418,6 +425,8 @@ func TestPeers_MetaGroupWritesSurvivePowerLossUnderEveryPolicy(t *testing.T) {
 		c.powerOff(0)
 		c.start(0)
 		suite.Eventually(t, "the meta group has applied its log", func() bool {
+			// This proposal only serves as a barrier: once it is applied, so are all earlier
+			// entries.
 			_, err := c.nodes[0].meta.Propose(t.Context(), &meta.UpdateMember{Node: c.nodes[0].network.Describe()})
 			return err == nil
 		})

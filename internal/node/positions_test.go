@@ -38,6 +38,7 @@ func TestPositions_SnapshotWaitsForItsEntries(t *testing.T) {
 		mustPut(t, n, "key", "old")
 		synctest.Wait()
 		release := s.hangLog()
+		// The write reaches the table, but its sync hangs. A snapshot that starts now contains it.
 		if _, err := submit(n, "key", "new"); err != nil {
 			t.Fatal(err)
 		}
@@ -49,6 +50,8 @@ func TestPositions_SnapshotWaitsForItsEntries(t *testing.T) {
 		if published := files(t, disk, "snapshots", ".snap"); len(published) > 0 {
 			t.Errorf("snapshots %v were published while the log was hung, want none", published)
 		}
+		// A power failure at this point loses the unacknowledged write, and must leave a usable
+		// directory.
 		checkRecovers(t, disk.CrashClone(nil), wal.Always, "key=old\n")
 		release()
 		if err := done(t.Context()); err != nil {
@@ -68,12 +71,15 @@ func TestPositions_SweeperSkipsEntriesThatAreNotDurable(t *testing.T) {
 	n := open(t, clockedOptions(clock, s.wrap(disk), wal.Always))
 	mustPut(t, n, "key", "old")
 	release := s.hangLog()
+	// While the log hangs, overwrite the key with a value that expires in 10 ms.
 	m := put(n, "key", "short", command.PutOp{ExpireAt: n.Now() + 10})
 	p := n.set.Partition([]byte("key"))
 	pos, err := n.set.Writer.Submit(p, n.Now(), m.ops[p.Number], nil)
 	if err != nil {
 		t.Fatal(err)
 	}
+	// Move past the expiry time. The entry must stay in the table, so that a read still waits for
+	// its write.
 	clock.advance(1e9)
 	sweepAll(n)
 	if p.Table.Len() != 1 || n.set.Log.Safe(dependsOn(n, "key")) {
@@ -85,6 +91,7 @@ func TestPositions_SweeperSkipsEntriesThatAreNotDurable(t *testing.T) {
 	sweepAll(n)
 	n.mustSync(t)
 	sweepAll(n)
+	// The write is durable now, so the sweeps above must have removed the entry.
 	if p.Table.Len() != 0 {
 		t.Error("the expired entry was not swept after it became durable")
 	}

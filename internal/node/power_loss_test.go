@@ -50,6 +50,7 @@ func TestPowerLoss_NodeWaitsOnlyIfItMayHaveLostEntries(t *testing.T) {
 	losePower := func(c *testCluster) { c.powerOff(1) }
 	start := func(c *testCluster) { c.start(1) }
 	shutDown := func(c *testCluster) { c.shutDown(1) }
+	// reboot discards whatever a stopped node has not synced.
 	reboot := func(c *testCluster) { c.setDisk(1, c.disks[1].CrashClone(nil)) }
 	useAlways := func(c *testCluster) { c.opts[1].Durability = wal.Always }
 	startFull := func(c *testCluster) { c.withoutPowerFile(1, c.start) }
@@ -58,7 +59,10 @@ func TestPowerLoss_NodeWaitsOnlyIfItMayHaveLostEntries(t *testing.T) {
 	for _, test := range []struct {
 		name          string
 		before, after steps // run before and after the write
-		waits         bool
+		// waits is true if node 1 may have lost the write. For example, in the row "cut" it loses
+		// power right after acknowledging the write. The rows that follow check that no later event
+		// makes it forget that.
+		waits bool
 	}{
 		{"crash", nil, steps{crash}, false},
 		{"clean stop and reboot", nil, steps{shutDown, reboot}, false},
@@ -109,6 +113,7 @@ func TestPowerLoss_RemovingTheMissingNodeEndsTheWait(t *testing.T) {
 		c := startPeers(t, 3, wal.EverySec)
 		c.awaitConverged(3)
 		c.put("old", "kept")
+		// Wait for the once-per-second fsync, so that the write survives.
 		time.Sleep(1100 * time.Millisecond)
 		for i := range c.nodes {
 			c.powerOff(i)
@@ -138,11 +143,14 @@ func TestPowerLoss_BeforeAnUpgradeIsDetectedByTheLeader(t *testing.T) {
 		c.awaitConverged(3)
 		// Wait for elections and meta group activity to finish, because they would sync the write.
 		time.Sleep(10 * time.Second)
+		// Group 1 is partition 0.
 		leader, _ := c.nodes[0].leaders.Get(1)
 		follower := (slices.Index(c.ids, leader) + 1) % 3
 		key := c.keyOf(0)
 		c.put(key, "acknowledged")
 		c.awaitReplicated(map[string]string{key: "acknowledged"})
+		// Build the disk that release 0.2.0 would leave behind: the unsynced write is lost, and
+		// there is no PowerFile.
 		disk := c.disks[follower].CrashClone(nil)
 		c.powerOff(follower)
 		if err := disk.Remove("data/" + datadir.PowerFile); err != nil {

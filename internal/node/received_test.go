@@ -61,6 +61,8 @@ func newTransfer(t *testing.T, n *Node, p *partition.Partition, ahead uint64) sn
 	if sender == st.Replica {
 		sender = st.Conf.Voters[1]
 	}
+	// The header consists of the group, the receiving replica's ID, the sending replica's ID and
+	// the sender's term.
 	header := binary.LittleEndian.AppendUint32(nil, partition.GroupID(p.Number))
 	header = binary.LittleEndian.AppendUint64(header, st.Replica)
 	header = binary.LittleEndian.AppendUint64(header, sender)
@@ -105,6 +107,7 @@ func TestReceivedSnapshot_OneOfTwoConcurrentSnapshotsIsInstalled(t *testing.T) {
 		for partition := range c.nodes[0].set.Present() {
 			n, p, hook := c.follower(partition)
 			all := []snapshotTransfer{newTransfer(t, n, p, 100), newTransfer(t, n, p, 200)}
+			// Hold the first transfer at its file sync until the second one reaches the same point.
 			var published atomic.Int32
 			both := make(chan struct{})
 			hook.set(func(op vfs.Op) error {
@@ -166,6 +169,7 @@ func TestReceivedSnapshot_IsInstalledDespiteATemporaryEMFILE(t *testing.T) {
 			t.Fatal(err)
 		}
 		suite.Eventually(t, "the snapshot is installed", func() bool { return p.State().Index >= s.index })
+		// The hook fails the first three opens, so the fourth is the first that can succeed.
 		if opens.Load() < 4 {
 			t.Errorf("the snapshot file was opened %d times, want at least 4", opens.Load())
 		}
@@ -182,6 +186,8 @@ func TestReceivedSnapshot_RejectedSnapshotLeavesNoFile(t *testing.T) {
 		s := newTransfer(t, n, p, 50)
 		newer := newTransfer(t, n, p, 500)
 		var once sync.Once
+		// While the older snapshot is being synced, the hook delivers the newer one, which makes
+		// the older one obsolete.
 		var newerErr error
 		hook.set(func(op vfs.Op) error {
 			if op.Kind == vfs.OpSync && strings.Contains(op.Name, snapshot.FileName(partition.GroupID(0), s.index)) {
@@ -241,6 +247,7 @@ func TestReceivedSnapshot_SnapshotDoesNotOutliveItsReplica(t *testing.T) {
 			s := newTransfer(t, n, p, 100)
 			var once sync.Once
 			hook.set(func(op vfs.Op) error {
+				// Snapshot file names begin with "p" and the five-digit group number.
 				if op.Kind != vfs.OpRename || !strings.Contains(op.Name, "snapshots/p0000"+string(rune('0'+group))) {
 					return nil
 				}
@@ -292,12 +299,14 @@ func TestReceivedSnapshot_DropIsRetriedAfterADiskError(t *testing.T) {
 		}
 		var failures atomic.Int32
 		hook.set(func(op vfs.Op) error {
+			// Fail only the first attempt to delete a snapshot of group 1, which is partition 0.
 			if op.Kind == vfs.OpRemove && strings.Contains(op.Name, "snapshots/p00001") && failures.Add(1) == 1 {
 				return syscall.EIO
 			}
 			return nil
 		})
 		n.loop.DoAndWait(func() {
+			// An empty placement does not list this replica, so the node removes it.
 			st, _ := n.loop.Host().Status(1)
 			n.remover.RemoveUnwanted(&st, &meta.Placement{})
 		})
@@ -317,6 +326,7 @@ func TestReceivedSnapshot_MetaSnapshotHasOneWriterAtATime(t *testing.T) {
 		n := c.nodes[0]
 		for round := range uint64(50) {
 			st, _ := n.meta.SnapshotState()
+			// Advance the applied index, so that each round has a new snapshot to write.
 			n.meta.Advance(st.Index+1, st.Term, nil)
 			var writers sync.WaitGroup
 			for range 4 {

@@ -119,6 +119,7 @@ func (r *recovery) openForLoad(m snapshot.Meta) (snapshot.Sink, error) {
 		return nil, fmt.Errorf("snapshot of group %d, but this data directory has %d partitions",
 			m.Group, len(r.partitions))
 	}
+	// Index 0 means that there is no snapshot file from which the table could be reloaded.
 	if m.Index == 0 {
 		return r.memory.open(r.partitions[p], m, pinned), nil
 	}

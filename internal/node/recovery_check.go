@@ -113,6 +113,9 @@ func (n *recoveredNode) StatusOf(g *datadir.GroupRecovery) replicaStatus {
 	if _, raft := g.Raft(); raft {
 		return statusRaft
 	}
+	// Without Raft state, a partition is standalone only if this node has always been its sole
+	// owner. That is not so if the node joined a cluster, if its replica was removed, or if a split
+	// created the partition with other members.
 	splitOff := n.Founding > 0 && int(g.Group()) > n.Founding
 	if n.Joined || g.Gone() > 0 || (splitOff && !n.Configuration(g.Group()).IsAlone(n.ID)) {
 		return statusAbsent

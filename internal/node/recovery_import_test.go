@@ -30,6 +30,7 @@ func writeRDB(t *testing.T, n int) string {
 	w := rdb.NewWriter(&b)
 	for i := range n {
 		v := &rdb.Value{Text: fmt.Append(nil, "value ", i)}
+		// at is the expiry time in Unix milliseconds. 0 means no expiry, and 4e12 is in the year 2096.
 		at := int64(0)
 		switch i % 4 {
 		case 1:
@@ -40,6 +41,7 @@ func writeRDB(t *testing.T, n int) string {
 		case 3:
 			at = 1 // already expired
 		}
+		// Spread the keys over 16 databases.
 		if err := w.Add(i%16, fmt.Append(nil, "key", i), at, rdb.Dump(v)); err != nil {
 			t.Fatal(err)
 		}
@@ -99,12 +101,15 @@ func TestImport_InterruptedImportIsNeverMistakenForComplete(t *testing.T) {
 		})
 		o := importOptions(disk, file)
 		want, err := load(t, o)
+		// Of the 200 keys in the file, 50 have expired and are not imported.
 		if err != nil || strings.Count(want, "key") != 150 {
 			t.Fatalf("import produced %d keys and error %v, want 150 keys and nil", strings.Count(want, "key"), err)
 		}
 		checkRecovers(t, mem, wal.Always, want)
 		interrupted := 0
 		for i, disk := range crashes {
+			// A directory may count as used only if the import is complete, and must then have
+			// recorded the one entry of RedisFiles.
 			used, recorded, err := datadir.Peek(disk, o.Dir)
 			if err != nil || (used && len(recorded) != 1) {
 				t.Fatalf("crash %d: Peek() recorded %q with error %v, want the imported file for a used directory",
@@ -140,6 +145,7 @@ func TestImport_NeedsANewDirectoryAndACompleteFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	truncated := filepath.Join(t.TempDir(), "cut.rdb")
+	// Truncate the file at a sample of lengths. Each import must fail.
 	for n := 0; n < len(complete); n += 97 {
 		if err := os.WriteFile(truncated, complete[:n], 0o600); err != nil {
 			t.Fatal(err)
@@ -153,10 +159,12 @@ func TestImport_NeedsANewDirectoryAndACompleteFile(t *testing.T) {
 	if err != nil || want == "" {
 		t.Fatal(err)
 	}
+	// The directory now contains data, so another import must fail and leave that data intact.
 	if _, err := load(t, importOptions(disk, file)); !errors.Is(err, datadir.ErrNotNew) {
 		t.Errorf("second import returned %v, want ErrNotNew", err)
 	}
 	checkRecovers(t, disk, wal.Always, want)
+	// A node without a data directory can import too.
 	inMemory := importOptions(nil, file)
 	inMemory.FS = nil
 	inMemory.Dir = ""
@@ -187,6 +195,7 @@ func TestImport_DoesNotMarkTheNodeAsHavingPeers(t *testing.T) {
 		o := peerOptions(t, vfs.NewMem(), wal.Always)
 		o.Import = writeRDB(t, 50)
 		o.OpenImport = importOpener(o.Import)
+		// Start twice: first with the import, and then as a plain restart.
 		for _, o.Import = range []string{o.Import, ""} {
 			n, err := Open(o)
 			if err != nil {
@@ -206,6 +215,7 @@ func TestImport_DoesNotMarkTheNodeAsHavingPeers(t *testing.T) {
 
 func TestImport_RejectsValuesAboveMaxValueBytes(t *testing.T) {
 	o := importOptions(vfs.NewMem(), writeRDB(t, 20))
+	// The longer values, such as "value 12", exceed this limit.
 	o.MaxValueBytes = int64(len("value 9"))
 	if _, err := load(t, o); err == nil || !strings.Contains(err.Error(), "max-value-bytes") {
 		t.Errorf("import of oversized values returned %v, want an error that mentions max-value-bytes", err)

@@ -67,6 +67,7 @@ func (m *recoveryMemory) open(p *partition.Partition, meta snapshot.Meta, state 
 	table := p.ReplaceTable(int(meta.Entries))
 	table.SetTime(meta.Timestamp)
 	return func(entries []store.Entry) error {
+		// Reserving zero bytes frees memory if the entries loaded so far have used up the budget.
 		if err := m.reserve(0); err != nil {
 			return err
 		}
@@ -103,6 +104,7 @@ func (m *recoveryMemory) pin(p *partition.Partition) tableState {
 // the value.
 func (m *recoveryMemory) reserveValue(bytes int64) (release func(), err error) {
 	release = func() {}
+	// A value counts as large if it exceeds 1/32 of the headroom.
 	if bytes > m.budget.Headroom()/32 {
 		m.largeValue.Lock()
 		release = m.largeValue.Unlock
@@ -200,6 +202,7 @@ func (m *recoveryMemory) shortage(qualifier string) error {
 		return nil
 	}
 	data := m.discarded + m.set.Memory.Data()
+	// Allow for the data, a 50% margin, the largest allocation that failed, and a fixed overhead.
 	needed := data + data/2 + m.largest + fixedBytes
 	return fmt.Errorf("%w: this node needs %s %d MiB; give it more memory and start it again (no data is lost)",
 		ErrDataDoesNotFit, qualifier, needed/mib)

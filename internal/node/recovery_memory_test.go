@@ -99,6 +99,8 @@ func TestRecovery_NeedsNoMoreMemoryThanTheRunningNode(t *testing.T) {
 			}
 			c.start(node)
 			suite.Eventually(c.t, "the snapshot is installed", func() bool {
+				// The backlog takes about 2000 entries, so a snapshot index above 100 means that
+				// the leader's snapshot has arrived.
 				return c.nodes[node].files.Newest(partition.GroupID(1)) > 100
 			})
 			// The first backlog reappears until the node learns that its deletion is committed.
@@ -127,6 +129,7 @@ func TestRecovery_NeedsNoMoreMemoryThanTheRunningNode(t *testing.T) {
 				c.awaitData(node, 1, backlogBytes)
 
 				c.powerOff(node)
+				// 1.75 backlogs leave enough memory for either backlog, but not for both.
 				c.opts[node].Budget = budgetWith(backlogBytes * 7 / 4)
 				c.start(node)
 				c.awaitData(node, 0, 0)
@@ -144,6 +147,8 @@ func TestRecovery_FollowsLogOrderWhenSmallRecordsAllocateMuchMemory(t *testing.T
 		o.Partitions = 2
 		n := open(t, o)
 		submit := submitTo(t, n)
+		// Alternate between the two partitions. Each pass creates 12 keys of about 1 MB and deletes
+		// them again.
 		for _, tag := range []string{firstBacklog, secondBacklog, firstBacklog, secondBacklog} {
 			var keys []string
 			for i := range backlogBytes >> 20 {
@@ -157,6 +162,7 @@ func TestRecovery_FollowsLogOrderWhenSmallRecordsAllocateMuchMemory(t *testing.T
 			}
 		}
 		closeNode(t, n)
+		// The budget fits the keys of one pass, but not those of two.
 		o.Budget = budgetWith(backlogBytes * 7 / 4)
 		closeNode(t, open(t, o))
 	})
@@ -206,6 +212,8 @@ func TestRecovery_ReportsHowMuchMemoryItNeeds(t *testing.T) {
 			want := lengths(n)
 			closeNode(t, n)
 
+			// Restart with a quarter of the memory that the two backlogs need. Load must fail after
+			// a dry run that only measures the data.
 			o.Budget = budgetWith(backlogBytes / 2)
 			n, err := Open(o)
 			if err != nil {
@@ -228,6 +236,7 @@ func TestRecovery_ReportsHowMuchMemoryItNeeds(t *testing.T) {
 				t.Errorf("Load() = %v, want about %d MiB", err, wantMiB)
 			}
 
+			// With the amount that the error recommends, all data must load.
 			o.Budget = footprint.NewBudget(reportedMiB<<20, footprint.HostProcess{})
 			n = open(t, o)
 			defer closeNode(t, n)

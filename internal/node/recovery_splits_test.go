@@ -41,6 +41,9 @@ func TestSplit_StartupInAContainerNeverHoldsTheMovedKeysTwice(t *testing.T) {
 			c.powerOff(i)
 		},
 		"a late child is saved, but not in the log": func(c *testCluster, i int, _ map[string]string) {
+			// A late child is one whose keys were not copied ahead of the split, so it writes a
+			// snapshot before its replica starts. Cut the power at the first log operation after it
+			// has started.
 			n, disk := c.nodes[i], c.disks[i]
 			crashed := make(chan *vfs.Mem, 1)
 			cutPower := sync.OnceFunc(func() { crashed <- disk.CutPower(nil) })
@@ -70,6 +73,7 @@ func TestSplit_StartupInAContainerNeverHoldsTheMovedKeysTwice(t *testing.T) {
 		"an empty child waits for its snapshot": func(c *testCluster, i int, want map[string]string) {
 			c.startEmptyChild(c.nodes[i], 1)
 			c.failSnapshotsOf(1)
+			// Let the child's snapshots fail only on node i.
 			c.hooks[(i+1)%3].clear()
 			c.hooks[(i+2)%3].clear()
 			c.split(0, 1)
@@ -103,6 +107,7 @@ func TestSplit_StartupInAContainerNeverHoldsTheMovedKeysTwice(t *testing.T) {
 			reserved := budget.Size() - before*5/4
 			budget.AddTables(reserved)
 			c.opts[follower].Budget = budget
+			// Sample the memory usage at every file operation during startup.
 			var excess atomic.Int64
 			c.hooks[follower].set(func(vfs.Op) error {
 				if over := budget.Used() - budget.Size(); over > 0 {
@@ -111,6 +116,7 @@ func TestSplit_StartupInAContainerNeverHoldsTheMovedKeysTwice(t *testing.T) {
 				return nil
 			})
 			c.start(follower)
+			// Only startup is under test, so release the reservation before the node catches up.
 			budget.AddTables(-reserved)
 			if excess.Load() > 0 {
 				t.Errorf("startup exceeded its budget by %d bytes; the tables used %d bytes before the crash",

@@ -21,6 +21,8 @@ func finishRecovery(groups []*datadir.GroupRecovery, quarantine func(group int, 
 	errs := make([]error, len(groups))
 	for i, g := range groups {
 		errs[i] = g.Finish()
+		// Group 0 is the meta group. It is never quarantined, because its own error makes
+		// metaComplete false.
 		if metaComplete := errs[0] == nil; metaComplete && errs[i] != nil {
 			errs[i] = quarantine(i, errs[i])
 		}

@@ -53,12 +53,16 @@ func reportedView() *meta.State {
 func TestReplay_DetectsMissingReplicaState(t *testing.T) {
 	const lost = "the log has no record of its replica of the meta group"
 	for _, c := range []struct {
-		name       string
-		node       recoveredNode
-		meta       []wal.Record
-		records    []wal.Record        // records of partition 0
-		replicas   []raftgroup.Replica // replicas listed in its snapshot
-		wantErr    string              // expected error text, or "" for none
+		name     string
+		node     recoveredNode
+		meta     []wal.Record
+		records  []wal.Record        // records of partition 0
+		replicas []raftgroup.Replica // replicas listed in its snapshot
+		wantErr  string              // expected error text, or "" for none
+		// wantStatus is the expected status of partition 0. In the rows, stateRecord(1, 3) is the
+		// hard state of replica 3 in group 1, and GoneRecord(1, 3) removes that replica. For
+		// example, "a member" has a hard state in both groups, so it passes and partition 0 runs
+		// under Raft.
 		wantStatus replicaStatus
 	}{
 		{"a new node", recoveredNode{}, nil, nil, nil, "", statusStandalone},
@@ -107,8 +111,10 @@ func TestReplay_DetectsMissingReplicaState(t *testing.T) {
 func TestReplay_ResetsStateBeforeReplayingANewerReplica(t *testing.T) {
 	var events []string
 	g := datadir.RecoverGroup(&snapshot.Loaded{Group: 1}, 0, false)
+	// The event "void" stands for a call to Reset, which discards the state of the removed replica.
 	g.Reset = func() { events = append(events, "void") }
 	g.Apply = func(e raftgroup.Entry) error { events = append(events, "apply"); return nil }
+	// In group 1, replica 3 is created and removed, and then replica 4 takes its place.
 	for _, rec := range []wal.Record{stateRecord(1, 3), raftgroup.GoneRecord(1, 3), stateRecord(1, 4)} {
 		if err := g.Add(&rec); err != nil {
 			t.Fatal(err)
@@ -127,6 +133,8 @@ func TestReplay_MustReachTheHighestKnownIndex(t *testing.T) {
 		mark     uint64
 		complete bool
 	}{
+		// There are no log records, so recovery ends at the snapshot's index. A snapshot at index 5
+		// satisfies a watermark of 5, but neither a watermark nor a MustReach of 6.
 		{snapshot.Loaded{Group: 1}, 0, true},
 		{snapshot.Loaded{Group: 1, Meta: snapshot.Meta{Index: 5, Term: 1}}, 5, true},
 		{snapshot.Loaded{Group: 1, Meta: snapshot.Meta{Index: 5, Term: 1}}, 6, false},
@@ -140,6 +148,7 @@ func TestReplay_MustReachTheHighestKnownIndex(t *testing.T) {
 				c.loaded, c.mark, err, c.complete)
 		}
 	}
+	// All incomplete groups must be reported, not only the first.
 	first := datadir.RecoverGroup(&snapshot.Loaded{Group: 1, MustReach: 1}, 0, false)
 	second := datadir.RecoverGroup(&snapshot.Loaded{Group: 2, MustReach: 1}, 0, false)
 	err := finishRecovery([]*datadir.GroupRecovery{first, second}, noQuarantine)
@@ -154,6 +163,7 @@ func TestReplay_PartitionIsQuarantinedOnlyIfTheMetaGroupIsComplete(t *testing.T)
 	incomplete := func(number uint32) *datadir.GroupRecovery {
 		return datadir.RecoverGroup(&snapshot.Loaded{Group: number, MustReach: 1}, 0, false)
 	}
+	// The callback returns nil if it has quarantined the partition, or an error if it cannot.
 	quarantine := func(int, error) error { return nil }
 	if err := finishRecovery([]*datadir.GroupRecovery{recoveredFrom(t, 0), incomplete(1)}, quarantine); err != nil {
 		t.Errorf("finishRecovery() = %v, want nil because the partition can be quarantined", err)

@@ -118,6 +118,7 @@ func (r *replayer) add(rec *wal.Record) error {
 	r.joined = nil
 	members := make([]changelog.Member, len(parts))
 	for i := range parts {
+		// Group 0 is the meta group, so partition n is group n+1.
 		members[i] = changelog.Member{Partition: int(parts[i].Group) - 1, Index: parts[i].Index}
 	}
 	for i := range parts {
@@ -322,6 +323,8 @@ func (r *replayer) awaitTurn(number int64) {
 func (r *replayer) run(w *replayWorker) {
 	budget := r.memory.Budget()
 	for b := range w.in {
+		// During this batch, memory use may grow by 1/32 of the headroom before strict order is
+		// enforced.
 		unorderedUpTo := r.memory.Taken() + budget.Headroom()/32
 		for i := range b.recs {
 			if r.failed.Load() != nil {

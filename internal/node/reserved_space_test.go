@@ -39,6 +39,8 @@ func testAutomaticTruncation(t *testing.T, policy wal.SyncPolicy) {
 	disk := vfs.NewMem()
 	disk.SetLimit(smallDisk)
 	o := smallOptions(disk, policy)
+	// Disable the snapshots that log growth would trigger, so that only a lack of disk space can
+	// cause one.
 	o.SnapshotLogBytes = 1 << 40
 	n := open(t, o)
 	model := map[string]string{}
@@ -98,6 +100,8 @@ func testFullLogTruncation(t *testing.T, policy wal.SyncPolicy) {
 	mustPut(t, n, "idle", "written once")
 	model["idle"] = "written once"
 	err := error(nil)
+	// Write large values until one is rejected, and then fill the remaining space with empty
+	// values.
 	for _, size := range []int{1000, 0} {
 		for i := 0; i == 0 || err == nil; i++ {
 			err = tryPut(i, size)
@@ -128,6 +132,8 @@ func TestReservedSpace_FullLogsAreTruncatedInACluster(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
 		c.awaitConverged(3)
 		for i := range c.nodes {
+			// Leave space for four log segments of 256 KiB. The writes below add up to about four
+			// times that.
 			c.disks[i].SetLimit(c.disks[i].Used() + 4*256<<10)
 		}
 		want := map[string]string{}
@@ -152,6 +158,8 @@ func TestReservedSpace_IsLeftFreeByTheLog(t *testing.T) {
 	for i := range 200 {
 		mustPut(t, n, fmt.Sprint("key-", i), strings.Repeat("x", 1000))
 	}
+	// The node retains two snapshots per partition and has written none yet, so it must reserve
+	// space for both.
 	appended := int64(n.log.Stats().RecordBytes)
 	before := n.files.ReservedBytesAt(appended)
 	if before < 2*min(appended, n.set.Limiter.Usage.Used()) {
@@ -160,6 +168,8 @@ func TestReservedSpace_IsLeftFreeByTheLog(t *testing.T) {
 	snapshotNow(t, n)
 	mustPut(t, n, "key-0", "x")
 	snapshotNow(t, n)
+	// Both retained snapshots exist now, so the reservation must shrink to about the size of one.
+	// The check allows 64 KiB of slack.
 	after := n.files.ReservedBytesAt(int64(n.log.Stats().RecordBytes))
 	var total int64
 	for _, path := range files(t, n.opts.FS, "snapshots", ".snap") {

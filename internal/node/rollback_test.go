@@ -67,6 +67,8 @@ func TestRollback_NodeIsRejectedAfterAllNodesHaveRestarted(t *testing.T) {
 				for i := range c.nodes {
 					c.powerOff(i)
 				}
+				// Roll node 1 back while the whole cluster is down, so that the peers must rely on
+				// what they have stored on disk.
 				current := c.disks[1]
 				c.setDisk(1, old)
 				for i := range c.nodes {
@@ -89,6 +91,7 @@ func TestRollback_NodeIsRejectedAfterAllNodesHaveRestarted(t *testing.T) {
 					c.start(1)
 				}
 				c.powerOff(1)
+				// With its current disk back, the node must be accepted again.
 				c.setDisk(1, current)
 				c.start(1)
 				c.awaitConverged(3)
@@ -125,6 +128,7 @@ func TestRollback_RejectedNodeDoesNotHelpElectAStaleLeader(t *testing.T) {
 		// The second iteration follows a restart of node 1.
 		for range 2 {
 			time.Sleep(10 * time.Second)
+			// Group 1 is partition 0, which contains the key.
 			if leader, _ := c.nodes[2].leaders.Get(1); !leader.IsZero() {
 				t.Fatalf("node %v is the leader, want no leader while the acknowledged write is unavailable", leader)
 			}
@@ -133,6 +137,7 @@ func TestRollback_RejectedNodeDoesNotHelpElectAStaleLeader(t *testing.T) {
 		}
 		c.start(0)
 		suite.Eventually(t, "node 2 receives the write", func() bool {
+			// Node 0 has the write, and forms a majority with node 2.
 			return strings.Contains(contents(c.nodes[2]), "acknowledged")
 		})
 	})
@@ -198,6 +203,8 @@ func snapshotContents(t *testing.T, disk vfs.FS, group uint32) map[string]string
 // those writes. It must halt and keep its files instead of overwriting them.
 func TestHalt_ReplicaWithLostWritesKeepsItsFiles(t *testing.T) {
 	t.Parallel()
+	// catchUp is the way in which the new leader tries to overwrite node 0's replica: with log
+	// entries or with a snapshot.
 	for _, catchUp := range []string{"log", "snapshot"} {
 		t.Run(catchUp, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
@@ -243,6 +250,8 @@ func TestHalt_ReplicaWithLostWritesKeepsItsFiles(t *testing.T) {
 					}
 					c.put(key, "new")
 				}
+				// Record node 0's files for group 1 (partition 0). They must outlast the snapshots
+				// and restarts below.
 				before := snapshotContents(t, c.disks[0], 1)
 				segments := files(t, c.disks[0], "log", "")
 

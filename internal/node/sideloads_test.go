@@ -75,6 +75,7 @@ func moveList(t *testing.T, n *Node, from, to int, lent bool) error {
 		{Partition: p, Entry: command.AppendDelete(command.Begin(nil), source, command.DeleteOp{})},
 		{Partition: q, Entry: command.AppendTake(command.Begin(nil), keyIn(n, to), e.Kind, load.Number, 0)},
 	}
+	// SubmitAtomic expects the parts in partition order.
 	if from > to {
 		slices.Reverse(parts)
 	}
@@ -130,6 +131,8 @@ func TestSideload_ValuesSurvivePowerLoss(t *testing.T) {
 	}), wal.Always)
 	o.SnapshotKeep = 1 + rng.IntN(2)
 	n := open(t, o)
+	// states[i] is the contents after i steps. A crash during a step must recover the state either
+	// before or after that step.
 	states := []string{""}
 	for step := range 160 {
 		c.mu.Lock()
@@ -137,6 +140,8 @@ func TestSideload_ValuesSurvivePowerLoss(t *testing.T) {
 		c.safe = step
 		c.submitted = step + 1
 		c.mu.Unlock()
+		// Alternate between 20 steps in which sideload files can be written and 20 in which they
+		// cannot.
 		failing.Store(step%40 >= 20)
 		var err error
 		switch p := rng.IntN(4); rng.IntN(4) {
@@ -147,6 +152,8 @@ func TestSideload_ValuesSurvivePowerLoss(t *testing.T) {
 				err = n.snapshots.Truncate(n.ctx)
 			}
 		default:
+			// Move the list to one of the other three partitions. Three in four moves lend the
+			// value.
 			err = moveList(t, n, p, (p+1+rng.IntN(3))%4, rng.IntN(4) > 0)
 		}
 		if err != nil && !(failing.Load() && errors.Is(err, syscall.EIO)) {
@@ -187,6 +194,8 @@ func TestSideload_FileStaysAsLongAsAnOlderSnapshotNeedsIt(t *testing.T) {
 	if got := listsOn(t, bad.CrashClone(nil)); got != lists(n) {
 		t.Errorf("lists recovered from the older snapshot = %q, want %q", got, lists(n))
 	}
+	// The older snapshot predates the move, so recovery needs the sideload file. If that is corrupt
+	// too, startup must fail until the directory is repaired.
 	file := files(t, bad, "sideloaded", ".snap")[0]
 	corruptFile(t, bad, file)
 	if err := startupError(t, bad); !strings.Contains(err.Error(), file) {
@@ -197,6 +206,8 @@ func TestSideload_FileStaysAsLongAsAnOlderSnapshotNeedsIt(t *testing.T) {
 	}
 	listsOn(t, bad)
 
+	// Another snapshot on the intact disk displaces the one from before the move, so the file must
+	// be deleted.
 	growList(t, n, 1, 2)
 	snapshotNow(t, n)
 	if leftover := files(t, disk, "sideloaded", ""); len(leftover) > 0 {

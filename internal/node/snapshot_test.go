@@ -86,6 +86,8 @@ func TestSnapshot_IdleRoundsWriteNothing(t *testing.T) {
 		n := open(t, o)
 		model := fill(t, n, rng, 1000, map[string]string{})
 		before := n.log.Stats()
+		// The log is retained back to the oldest of the keep snapshots, so it takes several rounds
+		// to shrink.
 		for range 2 * keep {
 			snapshotNow(t, n)
 		}
@@ -145,6 +147,8 @@ func TestSnapshot_LogGrowthTriggersASnapshot(t *testing.T) {
 		}
 	}
 	puts(15, sameKey)
+	// 15 writes are about 15,000 bytes of log, below the setting of 20,000. Another 10 will exceed
+	// it.
 	checkGrown("below the setting", false)
 	restart()
 	checkGrown("below the setting, after a restart", false)
@@ -153,6 +157,7 @@ func TestSnapshot_LogGrowthTriggersASnapshot(t *testing.T) {
 	restart()
 	checkGrown("above the setting, replayed", true)
 	s.set(func(op vfs.Op) error {
+		// Make the snapshot fail when it is published. That must not reset the growth.
 		if op.Kind == vfs.OpRename {
 			return syscall.ENOSPC
 		}
@@ -172,6 +177,7 @@ func TestSnapshot_LogGrowthTriggersASnapshot(t *testing.T) {
 	puts(10, sameKey)
 	checkGrown("25 writes later", true)
 	snapshotNow(t, n)
+	// Grow the data beyond SnapshotLogBytes, so that the size of the data becomes the threshold.
 	puts(60, func(i int) string { return fmt.Sprint("key-", i) })
 	if used := n.set.Limiter.Usage.Used(); used < 40_000 {
 		t.Fatalf("test setup: Used() = %d, want at least 40000", used)

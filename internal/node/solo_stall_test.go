@@ -27,8 +27,12 @@ func TestSubmitAll_StallsAllPartitionsOfAScriptsCommit(t *testing.T) {
 	n := open(t, o)
 	defer closeNode(t, n)
 	all := n.set.Present()
+	// available is the number of tables that Tables returns while the commit is being applied. It
+	// stays -1 if the callback never runs.
 	available := -1
 	sink := resultHook{f: func() { available = len(n.set.Tables()) }}
+	// Build a commit that spans two partitions. It writes no key: the check op produces the result
+	// that triggers the callback, and the clock op only involves the second partition.
 	parts := []partition.Part{
 		{Partition: all[0], Entry: command.AppendCheck(command.Begin(nil), []byte("absent"), 0), Sink: sink},
 		{Partition: all[1], Entry: command.AppendClock(command.Begin(nil))},

@@ -242,6 +242,7 @@ func readWithFullLog(t *testing.T) bool {
 		c.fillDisk(i)
 	}
 	for _, n := range c.nodes {
+		// Use up the space for ordinary records with filler. The record type is arbitrary.
 		rec := wal.Record{Group: unknownGroup, Type: 200, Index: 1, Payload: make([]byte, 1000)}
 		for err := error(nil); !errors.Is(err, wal.ErrNoSpace); _, err = n.log.Append(&rec) {
 			n.log.Kick()
@@ -255,10 +256,12 @@ func readWithFullLog(t *testing.T) bool {
 					known++
 				}
 			}
+			// A node learns the flag from each of its peers, and tracks its own flag separately.
 			return known != len(c.nodes)-1 || !n.own.HasFlag(peers.DiskFull)
 		}) && c.allHaveLeaders()
 	})
 	for _, n := range c.nodes {
+		// Use up the reserved space too, halving the record size until not even one byte fits.
 		for size := 1000; size > 0; {
 			rec := wal.Record{Group: unknownGroup, Type: 200, Index: 1, Payload: make([]byte, size)}
 			if _, err := n.log.AppendReserved(&rec); errors.Is(err, wal.ErrNoSpace) {
@@ -311,6 +314,7 @@ func TestFullDisk_NodeWhoseDiskIsFullGivesUpItsLeaderships(t *testing.T) {
 		var full *Node
 		suite.Eventually(t, "the preferred leader leads", func() bool {
 			full = c.leader(p)
+			// Partition p is Raft group p+1, and Target[0] is its preferred leader.
 			return full.meta.View().Group(uint64(p) + 1).Target[0].Node == full.dir.Node
 		})
 		i := slices.Index(c.nodes, full)
@@ -375,10 +379,13 @@ func TestFullDisk_FollowerThatFillsUpInOneIterationRecovers(t *testing.T) {
 		i := slices.Index(c.nodes, n)
 		// Leave enough space for snapshots, but not for another segment.
 		c.disks[i].SetLimit(c.disks[i].Used() + 200<<10)
+		// Write until the follower's log has noticed that its space is limited.
 		for limited := false; !limited; _, _, limited = n.log.FreeBytes() {
 			put()
 		}
 		n.loop.Do(func() { <-release })
+		// About a quarter of these calls write to the partition, which is roughly 400 KB and more
+		// than one 256 KiB segment.
 		for range 1600 {
 			put()
 		}

@@ -88,6 +88,7 @@ func TestSplit_NewPartitionWithoutASnapshotServesAndSurvivesPowerLoss(t *testing
 		c.awaitConverged(3)
 		want := map[string]string{}
 		c.putMany(want, "before-", 60, "old")
+		// The current number of partitions is the number that the child will be assigned.
 		c.failSnapshotsOf(c.nodes[0].set.Slots().Load().Len())
 		child := c.reserveSplit(0)
 		c.awaitSplit(0, child)
@@ -136,6 +137,7 @@ func TestSplit_FullNodeInstallsTheSnapshotOfAChildThatStartedEmpty(t *testing.T)
 		if late == c.leader(0) {
 			late = c.nodes[1]
 		}
+		// Leave the follower no free memory, so that it cannot hold the moved keys twice.
 		late.set.Limiter.Usage.SetLimit(late.set.Limiter.Usage.Data())
 		into := late.set.Slots().Load().Len()
 		c.startEmptyChild(late, into)
@@ -182,6 +184,8 @@ func TestSplit_WaitsForMemory(t *testing.T) {
 		c.awaitConverged(3)
 		want := c.fillUpperHalf()
 		for _, n := range c.nodes {
+			// All of the keys would move, so the split needs twice their size. Allow only 25%
+			// extra.
 			n.set.Limiter.Usage.SetLimit(n.set.Partitions()[0].Table.Stats().Data * 5 / 4)
 		}
 		into := c.reserveSplit(0)
@@ -196,6 +200,7 @@ func TestSplit_WaitsForMemory(t *testing.T) {
 			}
 		}
 		for _, n := range c.nodes {
+			// Zero removes the limit, which must let the split proceed.
 			n.set.Limiter.Usage.SetLimit(0)
 		}
 		c.awaitSplit(0, into)
@@ -278,6 +283,8 @@ func TestSplit_BackupSwapAndFlushDoNotWaitForTheDeletionOfMovedKeys(t *testing.T
 		expect("after the split", want)
 
 		session := &command.Session{Seq: 1}
+		// A session ID begins with its creation time. The session ensures that a retried SWAPDB
+		// takes effect only once.
 		binary.BigEndian.PutUint64(session.ID[:], uint64(c.nodes[1].Now()))
 		suite.Eventually(t, "SWAPDB", func() bool { return c.nodes[1].Keyspace().SwapDatabases(t.Context(), 0, 1, session) == nil })
 		swapped := map[string]string{}
@@ -289,6 +296,8 @@ func TestSplit_BackupSwapAndFlushDoNotWaitForTheDeletionOfMovedKeys(t *testing.T
 		maps.Copy(swapped, want)
 		expect("after SWAPDB", swapped)
 
+		// Flushing database 1 removes the swapped keys, and leaves the 30 that were written to
+		// database 0 afterward.
 		suite.Eventually(t, "FLUSHDB", func() bool { return c.nodes[2].Keyspace().Flush(t.Context(), 1, nil) == nil })
 		expect("after FLUSHDB", want)
 		suite.Eventually(t, "FLUSHALL", func() bool { return c.nodes[0].Keyspace().Flush(t.Context(), database.All, nil) == nil })
@@ -299,6 +308,7 @@ func TestSplit_BackupSwapAndFlushDoNotWaitForTheDeletionOfMovedKeys(t *testing.T
 		if !c.leader(0).set.Partitions()[0].Splits.HasMovedKeys() {
 			t.Fatal("test setup: the moved keys were deleted too early")
 		}
+		// Let the deletion run. The flushed keys must not reappear, even after a power failure.
 		close(mayDrop)
 		c.awaitSplit(0, into)
 		c.restartAll()

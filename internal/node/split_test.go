@@ -73,6 +73,8 @@ func TestSplit_PartitionIsSplitWhileClientsWrite(t *testing.T) {
 			c.put(fmt.Sprint("before-", i), fmt.Sprint(i))
 		}
 		var wg sync.WaitGroup
+		// Four clients write throughout the split. written[w] is the number of writes acknowledged
+		// to client w.
 		var written [4]int
 		for w := range written {
 			wg.Go(func() {
@@ -114,6 +116,7 @@ func TestSplit_PartitionIsSplitWhileClientsWrite(t *testing.T) {
 		}
 		c.awaitReplicated(want)
 		for i, n := range c.nodes {
+			// A higher count would mean that the parent has kept some of the moved keys.
 			if keys := n.Keys(); keys != int64(len(want)) {
 				t.Errorf("node %d: Keys() = %d, want %d", i, keys, len(want))
 			}
@@ -136,6 +139,8 @@ func TestSplit_NodesThatAreKilledDuringASplitLoseNothing(t *testing.T) {
 				c.put(fmt.Sprint("before-", i), fmt.Sprint(i))
 			}
 			c.split(0, into)
+			// Rounds 0 and 1 lose power immediately. Each later pair of rounds picks a delay from a
+			// wider range, to reach later stages of the split.
 			time.Sleep(time.Duration(rng.IntN(suite.Size(60, 20)*(round/2)+1)) * time.Millisecond)
 			// Odd rounds stop all nodes, and even rounds stop one at random.
 			var down []int
@@ -242,6 +247,7 @@ func TestSplit_FlushEmptiesTheNewPartition(t *testing.T) {
 func TestSplit_LastCopyRecoveryIncludesSplitPartitions(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
+		// If complete is false, the node loses power without waiting for the split to finish.
 		for _, complete := range []bool{true, false} {
 			c := startPeers(t, 3, wal.Always)
 			c.awaitConverged(3)
@@ -306,6 +312,8 @@ func TestSplit_NodeSurvivesPowerLossWhileInstallingAnOfferedSnapshot(t *testing.
 			_, err := n.meta.Propose(t.Context(), &meta.Split{Partition: parent, At: first + (last-first)/2})
 			return err == nil && len(n.meta.View().Placements) > into
 		})
+		// Build a snapshot for the child by relabeling a snapshot of the parent, which contains the
+		// one key.
 		m, img := n.set.Partitions()[parent].Capture(partition.NoSnapshot)
 		m.Cluster = n.dir.Cluster
 		m.Partitions = uint32(n.dir.Partitions)

@@ -26,12 +26,15 @@ func TestStalledDisk_NodeGivesUpItsLeadershipsUntilTheDiskRecovers(t *testing.T)
 		var stuck *Node
 		suite.Eventually(t, "the preferred leader leads", func() bool {
 			stuck = c.leader(p)
+			// Partition p is Raft group p+1, and Target[0] is its preferred leader. Only the
+			// preferred leader takes the leadership back later.
 			return stuck.meta.View().Group(uint64(p) + 1).Target[0].Node == stuck.dir.Node
 		})
 		hook := c.hooks[slices.Index(c.nodes, stuck)]
 		release := make(chan struct{})
 		unblock := sync.OnceFunc(func() { close(release) })
 		t.Cleanup(unblock) // runs before the nodes are closed
+		// Hang every sync of the leader's log.
 		hook.set(func(op vfs.Op) error {
 			if op.Kind == vfs.OpSync && strings.HasSuffix(op.Name, ".wal") {
 				<-release
@@ -45,6 +48,7 @@ func TestStalledDisk_NodeGivesUpItsLeadershipsUntilTheDiskRecovers(t *testing.T)
 		if got := c.get("k"); got != "after" {
 			t.Errorf("while the disk is stalled, get(k) = %q, want %q", got, "after")
 		}
+		// Let the disk recover. The node must catch up and lead again.
 		hook.clear()
 		unblock()
 		suite.Eventually(t, "the node leads again", func() bool { return leadsItsShare(stuck) })

@@ -61,6 +61,7 @@ func TestTransfer_TransferredPartitionStaysWhereItIsForAWhile(t *testing.T) {
 			if !stayed {
 				t.Fatalf("node %d lost the leadership of partition 1 after each of %d transfers", i, attempts)
 			}
+			// A transfer to the node that already leads must succeed and report no change.
 			unchanged := false
 			for range attempts {
 				if unchanged = !c.transfer(to, 1, to).Changed; unchanged {
@@ -81,6 +82,8 @@ func (c *testCluster) staysAt(number int, via, to *Node) bool {
 	// perform the transfer.
 	suite.Eventually(c.t, "the requested node knows the leader", func() bool {
 		known, _ := via.leaders.Get(partition.GroupID(number))
+		// If no leader is known, Index returns -1. Node 0 is then a placeholder that the IsZero
+		// check below ignores.
 		leader := c.nodes[max(slices.Index(c.ids, known), 0)]
 		return !known.IsZero() && leader.set.Reader.Leads(leader.set.Partitions()[number])
 	})
@@ -88,6 +91,7 @@ func (c *testCluster) staysAt(number int, via, to *Node) bool {
 	if reply := c.transfer(via, number, to); !reply.Changed && !wasLeader {
 		return false
 	}
+	// Watch the leadership for 400 ms.
 	for range 40 {
 		if !to.set.Reader.Leads(to.set.Partitions()[number]) {
 			return false
@@ -133,6 +137,8 @@ func TestTransfer_SkipsNodesThatAreAlsoShuttingDown(t *testing.T) {
 func TestTransfer_ToANodeWithoutAReplicaIsNotRetryable(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
+		// With four nodes and three replicas, exactly one node has no replica of partition 0. The
+		// loops try every target through every node.
 		c := startPeers(t, 4, wal.Never)
 		c.awaitConverged(3)
 		rejections := 0

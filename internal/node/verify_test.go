@@ -119,6 +119,8 @@ func TestVerify_ChangedReplicaIsReportedUntilItIsReplaced(t *testing.T) {
 				if role == "follower" {
 					bad = (bad + 1) % 3
 				}
+				// Change one replica, and write a snapshot so that the wrong value survives a
+				// restart. The next round must name that node.
 				corrupt(c.nodes[bad], "key", "wrong")
 				snapshotNow(t, c.nodes[bad])
 				c.verify()
@@ -134,11 +136,15 @@ func TestVerify_ChangedReplicaIsReportedUntilItIsReplaced(t *testing.T) {
 				}
 				c.awaitConverged(3)
 				c.wantProblem(problem)
+				// The report has survived a restart of the whole cluster, and nothing may have been
+				// repaired automatically.
 				if got := lookUp(c.nodes[bad].set.Partitions()[number], "key"); got != "wrong" {
 					t.Fatalf("the divergent replica has the value %q, want it unchanged until a "+
 						"repair is requested", got)
 				}
 
+				// Replace the divergent replica. The cluster must verify its successor and become
+				// healthy again.
 				before := c.nodes[0].meta.View().Placements[number].Verification.Index
 				c.administer(wire.AdminRequest{Op: wire.AdminReplace, Partition: &number, Node: c.ids[bad].String()})
 				suite.Eventually(t, "the new replica is verified automatically", func() bool {
@@ -171,12 +177,15 @@ func TestVerify_SilentReplicaIsNeitherEqualNorDifferent(t *testing.T) {
 			}
 		}
 
+		// With only two hashes, the verifier can detect a difference but cannot tell which replica
+		// is wrong.
 		corrupt(c.nodes[1], "key", "wrong")
 		c.verify()
 		c.wantProblem("no majority agrees")
 
 		// The skipped replica is checked when its node returns, and breaks the tie.
 		c.start(2)
+		// The verifier's longest retry delay is five minutes.
 		time.Sleep(6 * time.Minute)
 		c.wantProblem("different data on " + c.nodes[0].meta.NameOf(c.ids[1]))
 
@@ -190,9 +199,13 @@ func TestVerify_ReplicasFromTheLogASnapshotAndARestartAreEqual(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 1, wal.Always)
 		for i := range 20 {
+			// Node 0 applies these writes from its log. The nodes that join later receive them in a
+			// snapshot.
 			c.put(fmt.Sprint("key-", i), "value")
 		}
 		first := c.nodes[0]
+		// One key expires almost immediately and the other in an hour. Expiry must not make the
+		// hashes differ.
 		for _, lifetime := range []int64{100, 3_600_000} {
 			key := fmt.Sprint("expires-", lifetime)
 			entry := command.AppendPut(command.Begin(nil), []byte(key), nil,
@@ -209,6 +222,7 @@ func TestVerify_ReplicasFromTheLogASnapshotAndARestartAreEqual(t *testing.T) {
 		c.start(2)
 		c.awaitConverged(3)
 		c.administer(wire.AdminRequest{Op: wire.AdminSplit, Partition: new(0)})
+		// The cluster started with four partitions.
 		suite.Eventually(t, "the split is complete", func() bool { return first.meta.View().Slots().Len() == 5 })
 		c.awaitConverged(3)
 		c.wantAllEqual(c.verify())
@@ -230,6 +244,7 @@ func TestVerify_RunsAfterAnUpgrade(t *testing.T) {
 			c.start(i)
 			c.awaitConverged(3)
 		}
+		// No round was requested, so round 1 must have been started by the rolling upgrade.
 		c.wantAllEqual(c.awaitRound(1))
 	})
 }
@@ -240,6 +255,8 @@ func TestVerify_ScheduleSurvivesRestartsAndIsQuietInBetween(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
 		c.awaitConverged(3)
 		c.administer(wire.AdminRequest{Op: wire.AdminSettings, Key: "verify-interval", Value: "40s"})
+		// Restart the cluster every 15 s. If a restart reset the 40 s interval, no round would ever
+		// start.
 		for restarts := 0; c.nodes[0].meta.View().VerifyRound == 0; restarts++ {
 			if restarts == 5 {
 				t.Fatal("no round has started after 5 restarts, want the schedule to survive restarts")
@@ -281,6 +298,8 @@ func TestVerify_LostMarkerIsProposedAgain(t *testing.T) {
 		var lost atomic.Bool
 		for _, n := range c.nodes {
 			n.network.HandleCall(peers.CallHash, func(ctx context.Context, body []byte) ([]byte, error) {
+				// A request with index 0 asks the leader to append a marker. Make the first such
+				// request fail.
 				if bytes.Contains(body, []byte(`"index":0`)) && lost.CompareAndSwap(false, true) {
 					time.Sleep(4 * time.Second)
 					return []byte(`{"skipped":"the marker was lost"}`), nil

@@ -32,6 +32,8 @@ func TestWorker_RequestsFailImmediatelyAfterTheLoopHasExited(t *testing.T) {
 		p := n.set.Partitions()[0]
 		for i := range c.nodes {
 			if c.nodes[i] == n {
+				// Expect ErrAmnesia on this node. It means that a replica has lost entries that it
+				// acknowledged.
 				c.fatal = func(node int, err error) bool { return node == i && errors.Is(err, raftgroup.ErrAmnesia) }
 			}
 		}
@@ -60,6 +62,8 @@ func TestWorker_RequestsFailImmediatelyAfterTheLoopHasExited(t *testing.T) {
 				t.Errorf("Submit() = %v, want ErrClosed", err)
 			}
 			for _, level := range []wire.Consistency{wire.Linearizable, wire.Bounded, wire.SessionReads} {
+				// A session read is given an index that the replica will never reach, so that it
+				// would have to wait. The other levels are given 0.
 				if _, err := n.set.Reader.BeginRead(p, level, map[bool]uint64{true: 1 << 60}[level == wire.SessionReads], newOutcome()); !errors.Is(err, wal.ErrClosed) {
 					t.Errorf("BeginRead(%v) = %v, want ErrClosed", level, err)
 				}

@@ -69,6 +69,8 @@ func ParseClusterScan(args [][]byte, slots *ring.Table) (s ClusterScan, err *res
 	}
 	s.Begins = true
 	s.narrowToPattern()
+	// A native cursor holds the partition in its high bits. Zero low bits mean the start of that
+	// partition.
 	s.Cursor = uint64(slots.OfSlot(s.Slot)) << CursorBits
 	return s, nil
 }
@@ -116,6 +118,8 @@ func (s *ClusterScan) WriteReply(w *resp.Writer, keys *KeyList, next uint64, slo
 	tag := s.tag
 	partition := CursorPartition(next)
 	changedPartition := partition != CursorPartition(s.Cursor)
+	// In the first reply, a next cursor of 0 means the start of partition 0 rather than the end of
+	// the scan. A single-slot scan is also complete once it leaves the slot's partition.
 	finished := next == 0 && !s.Begins
 	if finished || (changedPartition && s.OneSlot) {
 		w.BulkString("0")
@@ -236,6 +240,7 @@ func (sizes *KeySizes) Field() (name, value string, known bool) {
 			continue
 		}
 		lowerBound := "0"
+		// The bin starts at 2^power. Every ten powers add a unit, so 2^11 is printed as "2K".
 		if power := bin - 1; power >= 0 {
 			lowerBound = strconv.Itoa(1<<(power%10)) + []string{"", "K", "M", "G"}[power/10]
 		}

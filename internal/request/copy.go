@@ -78,6 +78,8 @@ func (a *Arena) CopyBytes(b []byte) []byte {
 // CopyArgs returns a copy of a command's arguments that is valid until Reset.
 func (a *Arena) CopyArgs(args [][]byte) [][]byte {
 	if len(args) > cap(a.args)-len(a.args) {
+		// Start a new array, doubling the spare capacity up to 256 arguments. Earlier copies
+		// continue to point into the old one.
 		a.args = make([][]byte, 0, min(2*cap(a.args), 256)+len(args))
 	}
 	start := len(a.args)
@@ -90,6 +92,7 @@ func (a *Arena) CopyArgs(args [][]byte) [][]byte {
 	rest := a.allocate(size)
 	for i, arg := range args {
 		n := copy(rest, arg)
+		// Limit the capacity, so that appending to one argument cannot overwrite the next.
 		copies[i] = rest[:n:n]
 		rest = rest[n:]
 	}

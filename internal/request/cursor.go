@@ -78,13 +78,18 @@ func respCursor(native uint64, v clusterversion.Version) uint64 {
 	case native == 0, v < clusterversion.V4 && partition < widePartitions:
 		return native
 	case v < clusterversion.V4:
+		// Build a wide cursor for partition 32 or above. Truncating to 53 bits leaves partition%32
+		// at the top, and partition/32 replaces the low 9 bits of the offset.
 		return native&maxCursor&^startedBit&^wideSpareMask | uint64(partition/widePartitions)
 	}
+	// Build a short cursor. Concatenate the partition and the offset, and drop enough low bits to
+	// fit them in positionBits.
 	position := (uint64(partition)<<OffsetBits | native&offsetMask) >> CursorSpare(partition)
 	content := (native>>tagShift&tagMask)<<positionBits | position
 	if partition >= lowPartitions {
 		content |= highBit
 	}
+	// Insert the two format bits: a 1 as bit 8, and a 0 as bit 34.
 	return insertBit(insertBit(content, shortBit), startedBit) | shortBit
 }
 
@@ -98,6 +103,8 @@ func nativeCursor(cursor uint64) (native uint64) {
 	case cursor&shortBit == 0:
 		native = cursor&^wideSpareMask | high*widePartitions<<CursorBits
 	default:
+		// This is a short cursor. Remove the format bits, and restore the omitted offset bits as
+		// zeros.
 		content := removeBit(removeBit(cursor, startedBit), shortBit)
 		spare := lowSpare
 		if content&highBit != 0 {
@@ -106,6 +113,7 @@ func nativeCursor(cursor uint64) (native uint64) {
 		position := content % (1 << positionBits) << spare
 		native = position>>OffsetBits<<CursorBits | (content>>positionBits&tagMask)<<tagShift | position&offsetMask
 	}
+	// Neither of these formats stores startedBit, but a nonzero offset implies it.
 	if native&offsetMask != 0 {
 		native |= startedBit
 	}

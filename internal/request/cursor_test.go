@@ -12,6 +12,8 @@ import (
 func TestCursor_SurvivesConversionToANumberInEveryPartition(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	const maxPartitions = 4096 // upper bound of the partitions setting
+	// Version 3 clusters return cursors of up to 53 bits. From version 4 on, cursors must also fit
+	// in 14 decimal digits.
 	for version, limit := range map[clusterversion.Version]uint64{clusterversion.V3: 1 << 53, clusterversion.V4: 1e14} {
 		for partition := range maxPartitions {
 			start := uint64(partition) << CursorBits
@@ -21,6 +23,8 @@ func TestCursor_SurvivesConversionToANumberInEveryPartition(t *testing.T) {
 			position := rng.Uint64N(1<<CursorBits)>>spare<<spare | startedBit | 1<<spare
 			for _, native := range []uint64{start, start | position} {
 				cursor := respCursor(native, version)
+				// Cursor 0 tells a client that the scan is complete, so no other position may map
+				// to it.
 				if cursor >= limit || (cursor == 0) != (native == 0) {
 					t.Fatalf("respCursor(%#x, %d) = %d, want 0 only for 0, and less than %d",
 						native, version, cursor, limit)

@@ -108,6 +108,7 @@ func (c *Caller) Sees(e *store.Entry) bool {
 func (l *Lister) visit(e *store.Entry) {
 	l.visited++
 	_, key := database.Split(e.Key)
+	// The empty cases skip the entry.
 	switch a := &l.Args; {
 	case !l.Sees(e), !a.Glob.MayMatch(key):
 	case a.OneSlot && ring.Slot(e.Key) != a.Slot:
@@ -280,7 +281,9 @@ func (l *Lister) randomKey(w *resp.Writer) error {
 		}
 	}
 	cursor, err := l.randomCursor()
+	// The walk starts in the middle, so it has covered every key only after reaching the end twice.
 	for visited, wraps := 0, 0; err == nil && len(keys) < sample && wraps < 2; visited += sample {
+		// Once some key has been found, settle for a smaller sample after freePartitions steps.
 		if visited+l.filter.Skipped >= maxVisited || (keys != nil && visited >= freePartitions*sample) {
 			break
 		}
@@ -308,6 +311,8 @@ func (l *Lister) randomCursor() (uint64, error) {
 	var total int64
 	for i, n := range counts {
 		total += n
+		// This is weighted reservoir sampling: partition i replaces the current choice with
+		// probability n/total.
 		if n > 0 && rand.Int64N(total) < n {
 			partition = i
 		}
@@ -332,6 +337,7 @@ func (l *Lister) listSlot(w *resp.Writer, args [][]byte) error {
 	l.Args.Slot = slot
 	l.Args.OneSlot = true
 	partition := l.Slots().OfSlot(slot)
+	// COUNTKEYSINSLOT has three arguments. GETKEYSINSLOT adds a fourth, the maximum number of keys.
 	countOnly := len(args) == 3
 	n := 0
 	found := func(key []byte) {

@@ -103,6 +103,7 @@ func ParseSlotListing(args [][]byte) (slot uint16, limit int, err *resp.Error) {
 	if !ok || n < 0 || n >= ring.Slots {
 		return 0, 0, resp.Err("Invalid slot")
 	}
+	// COUNTKEYSINSLOT has no count argument, and must visit every key in the slot.
 	if len(args) == 3 {
 		return uint16(n), math.MaxInt, nil
 	}
@@ -154,6 +155,7 @@ func (l *KeyList) Charge(account resp.Account, extra int, limit int64) error {
 // or a leader change, which is acceptable for SCAN but not for KEYS. RemoveDuplicates fails if the
 // account cannot provide the memory needed for sorting.
 func (l *KeyList) RemoveDuplicates(account resp.Account) error {
+	// Sorting needs one slice header per key.
 	const sliceBytes = 24
 	if err := l.Charge(account, l.N*sliceBytes/2, 0); err != nil { // Charge doubles the amount
 		return err

@@ -16,6 +16,8 @@ func TestSetFrame_IgnoresFieldsWithoutTheirFlag(t *testing.T) {
 		Durability: wire.DurabilityAlways, Sequence: 7, Acknowledged: 5, After: 6, AfterPartition: 3,
 		Flags: wire.FlagDeadline | wire.FlagConsistency | wire.FlagDurability | wire.FlagSession | wire.FlagAfter,
 	}
+	// With the flags set, each field must reach Options. WantsIndex follows from SessionReads, and
+	// InStream from FlagAfter.
 	var r Request
 	r.SetFrame(&frame)
 	want := Options{
@@ -28,6 +30,7 @@ func TestSetFrame_IgnoresFieldsWithoutTheirFlag(t *testing.T) {
 		t.Errorf("with flags: Options = %+v, want %+v", r.Options, want)
 	}
 
+	// Clear the flags but leave the fields. Only the defaults for a native write may remain.
 	frame.Flags = 0
 	frame.OpFlags = wire.WriteIfPresent // the same bit as wire.CommandAwait
 	r.SetFrame(&frame)
@@ -40,6 +43,7 @@ func TestCopy_OwnsThePrefixOfAScan(t *testing.T) {
 	input := []byte("shop:")
 	var c Copy
 	c.Set(&Request{Form: NativeQuery, Query: &Query{Code: wire.OpScan, Scan: wire.ScanBody{Prefix: input}}})
+	// Overwrite the input, as a front end does when it reuses its read buffer.
 	clear(input)
 	if got := string(c.Query.Scan.Prefix); got != "shop:" {
 		t.Errorf(`after the input was cleared, the copied prefix = %q, want "shop:"`, got)
@@ -53,11 +57,14 @@ func TestCopy_OwnsThePrefixOfAScan(t *testing.T) {
 // Routers from release 0.3.0 send these requests without the client's consistency level, so the
 // server must default to linearizable.
 func TestSetFrame_DefaultsScriptsAndRouterScansToLinearizable(t *testing.T) {
+	// A script arrives as a COMMAND that is not declared read-only.
 	script := wire.Request{Op: wire.OpCommand}
 	scan := wire.Request{Op: wire.OpScan, OpFlags: wire.ScanKeysOnly | wire.ScanOneDatabase}
 	for _, frame := range []wire.Request{script, scan} {
 		var without, with Request
 		without.SetFrame(&frame)
+		// With the flag, the frame's zero Consistency explicitly asks for the server's default
+		// level.
 		frame.Flags = wire.FlagConsistency
 		with.SetFrame(&frame)
 		if without.Level != wire.Linearizable || with.Level != wire.ConsistencyDefault {

@@ -125,6 +125,8 @@ func (p *RecentPushes) Record(r *Request, atRisk [][]byte, client Client) {
 		case cmd.Spec.Pushes == command.StreamPush:
 			p.add(cmd.Args[1], pushedKey{elements: 1, at: r.Now, certain: true})
 		case cmd.Spec.Pushes != command.NoPush:
+			// The destination is the last key. As in RPUSH key element..., count every argument
+			// after the first two as an element, which may overestimate.
 			p.add(cmd.Args[cmd.Spec.LastKey], pushedKey{elements: int64(len(cmd.Args) - 2), at: r.Now, certain: true})
 		case cmd.Spec.IsScript() && cmd.Spec.MayWrite():
 			push := pushedKey{elements: pushesPerScript, at: r.Now, script: scriptHash(cmd)}
@@ -156,6 +158,7 @@ func (c *Command) destination() (key []byte, ok bool) {
 	keys := c.KeyList()
 	switch {
 	case !c.Spec.MayWrite(), keys.Len() == 0, len(specs) == 0:
+	// "OW" is the Redis key specification flag for a key that is overwritten.
 	case strings.HasPrefix(specs[0].Flags, "OW"):
 		return keys.At(0), true
 	case strings.HasPrefix(specs[len(specs)-1].Flags, "OW"):
@@ -232,6 +235,7 @@ func (r *Request) EachRemoval(visit func(key []byte, retained int64, certain boo
 		} else if spec.Pushes != command.NoPush {
 			n-- // skip the destination key
 		}
+		// FlagDenyOOM marks the commands that may add data.
 		certain := !spec.IsScript() && spec.Flags&command.FlagDenyOOM == 0
 		for k := 0; k < n && retained < math.MaxInt32; k++ {
 			visit(keys.At(k), retained, certain)

@@ -115,7 +115,7 @@ func (r *Reply) ChargeListing(client Client, isScan bool) {
 
 // MarkUnrecorded tells a native client that the partition did not store this reply under the
 // request's idempotency key. The reply then describes only this attempt, and another attempt may
-// have modified data.
+// have modified data. The protocol signals this by reusing the ReplyRetryAfter flag.
 func (r *Reply) MarkUnrecorded() { r.Head.Flags |= wire.ReplyRetryAfter }
 
 // BeginLimit limits the next reply written to w to the given number of bytes. The limit applies

@@ -94,6 +94,7 @@ func ReportUsedKeys(list []byte, tracker Tracker) {
 	}
 	length := func() int {
 		head := next()
+		// Following is the number of values that follow an array header.
 		return head.Following()
 	}
 	length() // skip the header of the outer array

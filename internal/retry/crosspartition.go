@@ -38,6 +38,7 @@ func (c *CrossPartitionScripts) Add(name []byte, nowMs int64) {
 // Has reports whether the script is in the cache and has not expired.
 func (c *CrossPartitionScripts) Has(name []byte, nowMs int64) bool {
 	now := nowMs / 1000
+	// If every entry has expired, skip the checksum, which may cover a whole script.
 	if now >= c.latestExpiry.Load() {
 		return false
 	}

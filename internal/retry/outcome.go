@@ -47,6 +47,8 @@ func (r Request) Idempotent() bool { return !r.Writes || r.Numbered }
 // This includes errors that depend on the stored value, such as WrongType. Every other status
 // explains why the server has no result to return.
 func Decides(s wire.Status) bool {
+	// The statuses below InvalidArgument, such as OK and NotFound, are ordinary results rather than
+	// errors.
 	return s < wire.InvalidArgument || s == wire.WrongType || s == wire.NotInteger || s == wire.Overflow
 }
 

@@ -54,6 +54,8 @@ func TestPick_ChoosesByRoleHealthAndZone(t *testing.T) {
 		near    string
 		want    []string // every acceptable result
 	}{
+		// Each row gives the health of nodes a, b and c, the known leader, whether the request is a
+		// relaxed read, and the near replica. An empty name means that there is no such node.
 		{"leader", Healthy, Healthy, Healthy, "b", false, "", []string{"b"}},
 		{"leader even if it is silent", Healthy, Silent, Healthy, "b", false, "", []string{"b"}},
 		{"leader even if it is down", Healthy, Down, Healthy, "b", false, "", []string{"b"}},
@@ -105,6 +107,7 @@ func TestPick_RotatesThroughReplicasWithoutALeader(t *testing.T) {
 	for range 6 {
 		got += p.Pick(false, &rotation, nil, (*peer).getHealth).name
 	}
+	// Pick advances the rotation before using it, so the cycle starts at b.
 	if got != "bcabca" {
 		t.Errorf("Pick() returned the nodes in the order %q, want %q", got, "bcabca")
 	}
@@ -115,6 +118,7 @@ func TestPick_AnyPrefersHealthyNodes(t *testing.T) {
 	a.health = Down
 	b.health = Silent
 	for i := range uint64(8) {
+		// Any uses the high bits of the random number, so i<<61 covers every starting position.
 		if n := Any([]*peer{a, nil, b, c}, i<<61, (*peer).getHealth); n != c {
 			t.Errorf("Any() = %v, want the healthy node %v", n, c)
 		}
@@ -135,6 +139,10 @@ func TestRedirect_UpdatesTheLeader(t *testing.T) {
 		elsewhere, changed      bool
 		wantLeader              *peer
 	}{
+		// Each row gives the leader known beforehand, the node that replied NOT_LEADER and the
+		// leader that it named, followed by the two expected results and the leader known
+		// afterwards. In the first row, leader a names b, so the client can try elsewhere and
+		// changes its leader to b.
 		{"another node is the leader", a, a, b, true, true, b},
 		{"no leader was known", nil, a, b, true, true, b},
 		{"the node names itself", a, a, a, false, false, a},
@@ -169,6 +177,8 @@ func TestPick_StaleTopologyDoesNotReplaceANewerLeader(t *testing.T) {
 		term    uint64
 		want    *peer
 	}{
+		// In the first row, the client knows a as the leader in term 3, not from a redirect. The
+		// topology is from term 4, so b wins. Term 0 means that the term is unknown.
 		{"later term", a, 3, false, 4, b},
 		{"later term after a redirect", a, 3, true, 4, b},
 		{"same term", a, 3, false, 3, b},
@@ -214,6 +224,8 @@ func TestPick_LeavesASilentNodeOnlyIfAnotherCanServe(t *testing.T) {
 	if b.health = Down; p.Elsewhere(false, a, (*peer).getHealth) {
 		t.Error("Elsewhere() = true while the new leader is down, want false")
 	}
+	// No replica is healthy now, but leader b is still connected and is not the node being waited
+	// for.
 	if b.health, c.health = Silent, Silent; p.Elsewhere(true, a, (*peer).getHealth) != true {
 		t.Error("Elsewhere() = false for a relaxed read with a connected leader, want true")
 	}
@@ -274,9 +286,11 @@ func TestPick_ConvergesOnTheLeader(t *testing.T) {
 		for range rapid.IntRange(0, 40).Draw(t, "steps") {
 			switch n := all[rapid.IntRange(0, 2).Draw(t, "node")]; rapid.IntRange(0, 4).Draw(t, "what") {
 			case 0:
+				// Node n wins an election and starts a new term.
 				leaders = append(leaders, n)
 				knownTerm[n] = len(leaders) - 1
 			case 1:
+				// Node n catches up, though not necessarily to the latest term.
 				knownTerm[n] = rapid.IntRange(knownTerm[n], len(leaders)-1).Draw(t, "term")
 			case 2:
 				refresh(n)

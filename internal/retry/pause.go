@@ -22,6 +22,7 @@ var DialPauses = backoff.Bounds{First: 5 * time.Millisecond, Last: 2 * time.Seco
 
 // scaleRandom maps a uniformly distributed random number to the range [0, n).
 func scaleRandom(random, n uint64) uint64 {
+	// The high word of the product is random*n / 2^64, which is less than n.
 	high, _ := bits.Mul64(random, n)
 	return high
 }

@@ -83,6 +83,8 @@ func (s *Session) Outstanding() uint64 { return s.last - s.acked }
 // as possible. It must be called exactly once for each sequence number.
 func (s *Session) Release(sequence uint64) {
 	if sequence != s.acked+1 {
+		// An earlier write is still outstanding, so the watermark cannot move. Record the release
+		// for later.
 		s.done[sequence/64%uint64(len(s.done))] |= 1 << (sequence % 64)
 		return
 	}

@@ -25,6 +25,8 @@ func TestSession_WatermarkStopsAtTheOldestOutstandingWrite(t *testing.T) {
 			return low
 		}
 		for range rapid.IntRange(1, 300).Draw(t, "steps") {
+			// Start some writes. Each must receive the next sequence number and the current
+			// watermark.
 			for range rapid.IntRange(0, 200).Draw(t, "begin") {
 				if s.Full() {
 					if s.Outstanding() != Window {
@@ -40,6 +42,7 @@ func TestSession_WatermarkStopsAtTheOldestOutstandingWrite(t *testing.T) {
 				last = n
 				outstanding = append(outstanding, n)
 			}
+			// Release some writes. Favor the oldest one, so that the watermark keeps advancing.
 			for range rapid.IntRange(0, 220).Draw(t, "end") {
 				if len(outstanding) == 0 {
 					break
@@ -74,6 +77,7 @@ func TestSession_IDUsesTheServersClock(t *testing.T) {
 	} {
 		var s Session
 		s.Begin(c.clock, now, 0x0102030405060708)
+		// ID[8] and ID[15] are the lowest and highest bytes of the random number.
 		if ms := binary.BigEndian.Uint64(s.ID[:]); ms != c.ms || s.ID[8] != 8 || s.ID[15] != 1 || !s.CreatedAt.Equal(now) {
 			t.Errorf("Begin(%+v) created ID %x at %v, want an ID with timestamp %d ms",
 				c.clock, s.ID, s.CreatedAt, c.ms)
@@ -94,6 +98,8 @@ func TestSession_ExpiresWellBeforeTheServersLimit(t *testing.T) {
 	if ages.Use > ages.Retry/2 || ages.Retry > serverLimit/2 {
 		t.Errorf("DefaultAges() = %+v, which leaves too little margin for clock skew", ages)
 	}
+	// Each age maps to {accepts new writes, allows retries}. The ages probe both sides of each
+	// limit, one nanosecond apart.
 	for age, want := range map[time.Duration][2]bool{
 		0: {true, true}, ages.Use: {true, true}, ages.Use + 1: {false, true}, ages.Retry - 1: {false, true}, ages.Retry: {false, false},
 	} {

@@ -74,6 +74,8 @@ func (s *State) Retriable(r Request, open bool) bool {
 			s.MayHaveExecuted = true
 			return r.Idempotent()
 		case wire.SessionExpired:
+			// The retry needs a new session, in which the server could not recognize an earlier
+			// execution.
 			return !s.MayHaveExecuted && r.OwnsSession
 		}
 	}
@@ -130,6 +132,7 @@ func (s *State) Next(elsewhere bool, hint time.Duration, random uint64) Decision
 		if s.renewals > MaxRenewals {
 			d.Renew = Plain
 		}
+		// An expired session does not end a sequence of redirects, so restore the count.
 		s.redirects = redirects
 		return d
 	case wire.Busy, wire.Loading, wire.NoReplicas:
@@ -163,6 +166,8 @@ func (s *State) Resend(r Request, session *Session, hasSessions bool, ages Ages,
 		return Renumber // injected bug: treat the write as never executed
 	}
 	switch {
+	// A forwarded write carries its owner's session, which prevents a second execution only on a
+	// server that supports sessions.
 	case session == nil && s.MayHaveExecuted && r.Writes && !hasSessions:
 		return Denied
 	case session == nil, hasSessions && session.allowsRetry(ages, now):

@@ -35,11 +35,15 @@ func TestRetry_RetriableDependsOnOutcomeAndRequest(t *testing.T) {
 		{"lost after it was sent", LostSent, 0, []Request{read, numbered, forwarded, multiPartition}, true},
 		{"moved off a stalled connection", Stalled, 0, []Request{read, numbered, forwarded, multiPartition}, true},
 		{"timed out before it was sent", TimedOut, 0, nil, false},
+		// Retriable never retries after a timeout or cancellation, and leaves MayHaveExecuted
+		// unset. State.Unknown derives the uncertainty from the outcome instead.
 		{"timed out after it was sent", TimedOutSent, 0, nil, false},
 		{"canceled before it was sent", Canceled, 0, nil, false},
 		{"canceled after it was sent", CanceledSent, 0, nil, false},
 		{"not the leader", Replied, wire.NotLeader, []Request{read, noSession, numbered, forwarded}, false},
 		{"wrong epoch", Replied, wire.WrongEpoch, []Request{read, noSession, numbered, forwarded}, false},
+		// A forwarded write is not retried, because the proxy passes BUSY back to the session's
+		// owner.
 		{"busy", Replied, wire.Busy, []Request{read, noSession, numbered, pinned, multiPartition}, false},
 		{"unavailable", Replied, wire.Unavailable, all, false},
 		{"shutting down", Replied, wire.ShuttingDown, all, false},
@@ -107,6 +111,8 @@ func TestRetry_ReportsUnknownOutcomes(t *testing.T) {
 		{"refused", State{Outcome: Replied, Status: wire.Busy}, false},
 		{"busy on retry", State{Outcome: Replied, Status: wire.Busy, MayHaveExecuted: true}, true},
 		{"denied on retry", State{Outcome: Replied, Status: wire.PermissionDenied, MayHaveExecuted: true}, true},
+		// The last three statuses are results of executing the write, so they settle its outcome.
+		// BUSY and PERMISSION_DENIED above describe only the retry.
 		{"error result on retry", State{Outcome: Replied, Status: wire.NotInteger, MayHaveExecuted: true}, false},
 		{"success on retry", State{Outcome: Replied, Status: wire.OK, MayHaveExecuted: true}, false},
 		{"mismatch on retry", State{Outcome: Replied, Status: wire.VersionMismatch, MayHaveExecuted: true}, false},
@@ -135,6 +141,8 @@ func TestRetry_NextDependsOnTheStatus(t *testing.T) {
 		want     Decision
 		atLeader bool
 	}{
+		// Each row gives the latest attempt, the elsewhere and hint arguments of Next, the expected
+		// decision, and whether later attempts must go to the leader.
 		{"connection lost", State{Outcome: LostSent}, false, 0, Decision{Again: true, Refresh: true}, false},
 		{"no connection", State{}, false, 0, Decision{Again: true, Refresh: true}, false},
 		{"redirect to another leader", reply(wire.NotLeader), true, 0, Decision{Again: true, Refresh: true}, true},
@@ -153,6 +161,7 @@ func TestRetry_NextDependsOnTheStatus(t *testing.T) {
 				if got.Wait < c.want.Wait/2 || got.Wait > c.want.Wait || (c.hint != 0 && got.Wait != c.hint) {
 					t.Errorf("Next().Wait = %v, want between half and all of %v", got.Wait, c.want.Wait)
 				}
+				// Wait was checked above, so exclude it from the comparison.
 				if got.Wait = c.want.Wait; got != c.want || s.AtLeader != c.atLeader {
 					t.Errorf("Next() = %+v with AtLeader = %v, want %+v with %v",
 						got, s.AtLeader, c.want, c.atLeader)
@@ -245,6 +254,9 @@ func TestRetry_ResendsOnlyWhenItIsSafe(t *testing.T) {
 		hasSessions bool
 		want        Permission
 	}{
+		// Each row gives the retry state, the kind of request, the client's own session (if any),
+		// and whether the server supports sessions. Renumber means that the write may be sent, but
+		// not with its current session.
 		{"a read", State{}, read, nil, false, Allowed},
 		{"read, possibly executed", mayHaveExecuted, read, nil, false, Allowed},
 		{"a write", State{}, noSession, nil, false, Allowed},
@@ -317,6 +329,9 @@ func TestRetry_NothingIsExecutedTwice(t *testing.T) {
 				}
 			}
 			s.Outcome = Replied
+			// Choose the fate of this attempt. The client cannot tell case 1 (sent but not
+			// executed) from case 2 (executed, but the reply is lost), nor whether case 4 executed
+			// the write.
 			switch rapid.IntRange(0, 7).Draw(t, "what happens") {
 			case 0:
 				s.Outcome = LostUnsent
@@ -333,6 +348,8 @@ func TestRetry_NothingIsExecutedTwice(t *testing.T) {
 				}
 				s.Status = wire.UnknownOutcome
 			case 5:
+				// A write without a session cannot receive SESSION_EXPIRED, so use another
+				// rejection for it.
 				if s.Status = wire.SessionExpired; key == ([2]uint64{}) {
 					s.Status = wire.Loading
 				}
@@ -360,6 +377,8 @@ func TestRetry_NothingIsExecutedTwice(t *testing.T) {
 				break
 			}
 		}
+		// An executed write must be reported as either decided or unknown, and a decided write must
+		// have been executed exactly once.
 		reported := s.Decided() || s.Unknown(r)
 		if !reported && total() > 0 {
 			t.Fatalf("state %+v reports that the write was not executed, but it was", s)

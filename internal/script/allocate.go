@@ -52,6 +52,8 @@ func (L thread) addElement(t *lua.LTable, i int, v lua.LValue) {
 // number.
 func elementBytes(i int) int {
 	if i < arrayLimit {
+		// The element needs an array slot and an 8-byte number. From arrayLimit on, it is stored in
+		// the table's hash part instead, where its key is a number too.
 		return slotBytes + 8
 	}
 	return entryBytes + 16
@@ -68,6 +70,7 @@ func (L thread) addEntry(t *lua.LTable, key, v lua.LValue) {
 	}
 	L.reserve(size)
 	if _, ok := key.(lua.LString); ok {
+		// The last argument is a capacity hint for the table's maps.
 		setField(t, key, v, 4)
 	} else {
 		L.RawSet(t, key, v)

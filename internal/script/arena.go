@@ -117,10 +117,12 @@ var smallNumbers = func() (all [512]float64) {
 
 // number returns f as a Lua value, avoiding a separate heap allocation for each number.
 func (a *arena) number(f float64) lua.LValue {
+	// Compare bit patterns rather than values, so that -0 is not replaced with 0.
 	if i := uint(int(f)); i < uint(len(smallNumbers)) && math.Float64bits(smallNumbers[i]) == math.Float64bits(f) {
 		return boxAt(lua.LNumber(0), unsafe.Pointer(&smallNumbers[i]))
 	}
 	if len(a.numbers) == cap(a.numbers) {
+		// Start a new block of numberBlock bytes. Earlier numbers keep pointing into the old one.
 		a.numbers = make([]float64, 0, numberBlock/8)
 	}
 	n := len(a.numbers)
@@ -137,6 +139,7 @@ type shortString struct {
 
 // text returns a Lua string that contains a copy of b.
 func (a *arena) text(b []byte) lua.LValue {
+	// One long string must not use up the arena.
 	const maxArenaString = len(a.bytes) / 8
 	var header *string
 	var scratch []byte

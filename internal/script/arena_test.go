@@ -27,6 +27,8 @@ func TestArena_TablesAreEmptyInTheNextRun(t *testing.T) {
 		end
 		return n`
 	e := New(Options{})
+	// Tables of size 2 are emptied and reused. Tables of size 100 are too large to recycle, and
+	// must be replaced.
 	for _, size := range []string{"2", "100"} {
 		in := Input{Keys: [][]byte{[]byte("k")}, Args: [][]byte{[]byte(size)}, Call: echo}
 		if err := e.Run(&resp.Writer{}, load(t, e, fillTables), in); err != nil {

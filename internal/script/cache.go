@@ -39,6 +39,7 @@ const (
 // frontIndex returns the slot in cache.front for a digest. A digest is already uniformly
 // distributed, so its first three characters are enough.
 func frontIndex[T string | []byte](digest T) int {
+	// Combine the characters as digits in base 23 (529 is 23*23).
 	return (int(digest[0])*529 + int(digest[1])*23 + int(digest[2])) % frontSize
 }
 
@@ -56,6 +57,7 @@ func (c *cache) get(digest []byte) *Script {
 	if entry == nil {
 		return nil
 	}
+	// Load first, so that hits on a popular script do not keep writing to a shared cache line.
 	if !entry.used.Load() {
 		entry.used.Store(true)
 	}
@@ -67,6 +69,7 @@ func (c *cache) lookUp(digest []byte) *cacheEntry {
 	var lower [digestBytes]byte
 	for i, b := range digest {
 		if isUpper(b) {
+			// In ASCII, this bit turns an uppercase letter into lowercase.
 			b |= 32
 		}
 		lower[i] = b

@@ -52,6 +52,7 @@ func compile(source, name string, number int, l linker) (c *chunk, err error) {
 			err = fmt.Errorf("%s: cannot compile: %v", name, r)
 		}
 	}()
+	// Precompiled Lua chunks start with the escape character.
 	if strings.HasPrefix(source, "\x1b") {
 		return nil, errors.New("precompiled code is not supported")
 	}
@@ -68,6 +69,8 @@ func compile(source, name string, number int, l linker) (c *chunk, err error) {
 		return nil, explainSyntax(name, source, err)
 	}
 	c = &chunk{name: name, sealedGlobals: l.helpersOnly, slowInstructions: len(source) > 4*longString}
+	// rewriteChunk wrapped the script in a function, which is the only one nested directly in
+	// proto.
 	main := proto.FunctionPrototypes[0]
 	c.index(main)
 	c.proto = l.link(main)
@@ -112,6 +115,7 @@ func compileCost(source string, limit int) int {
 // next block of 50 elements, and its C operand is the block number. gopher-lua emits the wrong
 // block number when a named field or a call follows a multiple of 50 elements, and for blocks above 511.
 func fixConstructors(p *lua.FunctionProto) {
+	// The C operand occupies 9 bits, starting at bit 9 of the instruction.
 	const maxC = 0x1ff
 	var stored [256]int // SETLIST count so far, indexed by the table's register
 	for pc, inst := range instructions(p) {
@@ -180,6 +184,7 @@ func (c *chunk) position(instruction int) string {
 // locate returns the function that contains an instruction, and the instruction's index within that
 // function.
 func (c *chunk) locate(instruction int) (*lua.FunctionProto, int) {
+	// Find the last function that starts at or before the instruction.
 	f := sort.SearchInts(c.first, instruction+1) - 1
 	return c.funcs[f], instruction - c.first[f]
 }

@@ -118,6 +118,7 @@ func (e *Engine) compile(source, name string, budget Budget) (*chunk, error) {
 	if cost > e.options.MaxMemory {
 		return nil, ErrMemory
 	}
+	// Small compilations are not charged, so they succeed even when the budget is exhausted.
 	if cost > freeBytes {
 		if err := budget.Take(cost); err != nil {
 			return nil, err
@@ -233,6 +234,7 @@ func (e *Engine) acquire() *machine {
 		}
 	}
 	vm := newVM(e.options, e.natives)
+	// Divide a quarter of the cache size among the pooled machines for their library instances.
 	vm.instances.limit = max(idleBytes, e.options.CacheBytes()/4/len(e.idle))
 	vm.instances.engine = e
 	vm.generation = e.generation.Load()

@@ -37,9 +37,16 @@ func TestRun_StateDoesNotLeakBetweenRuns(t *testing.T) {
 		{"KEYS.x = 1 ARGV[1] = 'a' redis.setresp(3) cjson.encode_max_depth(1) math.randomseed(7) return 1", ":1\r\n"},
 		{"return {#KEYS, #ARGV, KEYS.x}", "*2\r\n:0\r\n:0\r\n"},
 		{"cjson.decode_array_with_array_mt(true) return cjson.encode(cjson.decode('[[],{}]'))", "$7\r\n[[],{}]\r\n"},
+		// The previous script's option has been reset, so the decoded empty array is encoded as an
+		// object.
 		{"return cjson.encode(cjson.decode('[[],{}]'))", "$7\r\n[{},{}]\r\n"},
+		// The metatable field __is_cjson_array forces an array, which omits the key a.
 		{"return cjson.encode(setmetatable({5, a = 1}, {__is_cjson_array = true}))", "$3\r\n[5]\r\n"},
+		// The metatable of decoded arrays is shared between runs, so it must be read-only. pcall
+		// returns false, which becomes nil.
 		{"cjson.decode_array_with_array_mt(true) return (pcall(rawset, getmetatable(cjson.decode('[]')), 1, 1))", "$-1\r\n"},
+		// These two scripts would reveal the first script's depth limit of 1 and its switch to
+		// RESP3.
 		{"return cjson.encode({{true}})", "$8\r\n[[true]]\r\n"},
 		{"return false", "$-1\r\n"},
 		{"return math.random(1000)", ":171\r\n"},
@@ -93,6 +100,7 @@ func TestRun_ConvertsCommandRepliesToLuaValues(t *testing.T) {
 		{"*2\r\n:1\r\n$1\r\nb\r\n", "{number 1 = number 1, number 2 = string b}"},
 		{"%1\r\n+k\r\n:1\r\n", "{string map = {{string ok = string k} = number 1}}"},
 		{"~1\r\n$1\r\nm\r\n", "{string set = {string m = boolean true}}"},
+		// An attribute is skipped. The remaining replies are truncated or empty.
 		{"|1\r\n+a\r\n:1\r\n:7\r\n", "number 7"},
 		{"*5\r\n:1\r\n", "{string err = string ERR malformed reply of a command}"},
 		{"$9\r\nx\r\n", "{string err = string ERR malformed reply of a command}"},
@@ -121,6 +129,7 @@ func TestRun_StopAbortsAnyScript(t *testing.T) {
 		"local function f() return f() end f()",
 		"local co = coroutine.wrap(function() while true do end end) while true do pcall(co) end",
 		"while true do xpcall(function() error('x') end, function() while true do end end) end",
+		// These two patterns fail only after a very large amount of backtracking.
 		"return ('a'):rep(40):find(('a-'):rep(40) .. 'b')",
 		"return ('a'):rep(100000):gsub('a-b', '')",
 		"local t = {} for i = 1, 100 do t[i] = i end while true do table.sort(t, function(a, b) return a > b end) end",
@@ -177,7 +186,8 @@ func TestMemory_EveryKindOfMemoryIsCounted(t *testing.T) {
 	vm.begin(&Script{chunk: &chunk{}}, &Input{})
 	baseline := vm.reachable(1 << 30)
 	for name, newValue := range map[string]func() lua.LValue{
-		"text":    func() lua.LValue { return lua.LString(strings.Repeat("x", 1e6)) },
+		"text": func() lua.LValue { return lua.LString(strings.Repeat("x", 1e6)) },
+		// gopher-lua extends the array up to the index, at 16 bytes per slot.
 		"array":   func() lua.LValue { t := vm.state.NewTable(); t.RawSetInt(60000, lua.LTrue); return t },
 		"entries": func() lua.LValue { t := vm.state.NewTable(); addStringKeys(t); return t },
 	} {
@@ -196,6 +206,9 @@ func addStringKeys(t *lua.LTable) {
 	}
 }
 
+// An array of 200,000 elements exceeds arrayLimit and continues in the hash part, but must still
+// behave as one list. The script's edits leave the numbers 1 to 199,999, which take 1,288,887 bytes
+// when joined with commas.
 func TestRun_LongArraysKeepTheirLength(t *testing.T) {
 	source := `local t = {} for i = 1, 200000 do t[#t + 1] = i end
 		table.insert(t, 'x') table.insert(t, 1, 'first') local last = table.remove(t) table.remove(t, 1) t[#t] = nil
@@ -205,6 +218,7 @@ func TestRun_LongArraysKeepTheirLength(t *testing.T) {
 	if got := evaluate(New(Options{}), source); got != want {
 		t.Errorf("a script with a long array replied %q, want %q", got, want)
 	}
+	// Huge indexes must be stored in the hash part, and do not count toward the length.
 	if got := evaluate(New(Options{}), "local t = {} t[50000000] = 1 t[12345678] = 2 return {#t, t[50000000] + t[12345678]}"); got != "*2\r\n:0\r\n:3\r\n" {
 		t.Errorf("a script with large integer keys replied %q, want [0 3]", got)
 	}
@@ -230,6 +244,8 @@ func TestCache_IsBounded(t *testing.T) {
 	if e.Find([]byte(strings.ToUpper(first.Digest()))) != first {
 		t.Error("Find() with an uppercase digest did not return the loaded script")
 	}
+	// Load far more scripts than fit. The first script is used only during the first 100 loads, so
+	// it must eventually be evicted.
 	for i := 1; i < 1000; i++ {
 		load(t, e, fmt.Sprintf("return %d", i))
 		if i%2 == 0 && i < 100 {
@@ -242,6 +258,7 @@ func TestCache_IsBounded(t *testing.T) {
 	if n := len(e.cache.scripts); n < 10 || n > 500 || e.cache.bytes > e.cache.limit() {
 		t.Errorf("the cache holds %d scripts in %d bytes, want 10 to 500 scripts within the limit", n, e.cache.bytes)
 	}
+	// Flush must remove even the newest script.
 	last := load(t, e, "return 999")
 	e.Flush()
 	if e.Find([]byte(last.Digest())) != nil || e.cache.bytes != 0 {

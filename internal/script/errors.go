@@ -21,6 +21,7 @@ func (L thread) site(level int) (c *chunk, instruction int, ok bool) {
 		if frame, ok = L.GetStack(i); !ok {
 			return nil, 0, false
 		}
+		// "fSl" returns the frame's function, and fills in its source and current line.
 		if fn, err := L.GetInfo("fSl", frame, lua.LNil); err != nil {
 			return nil, 0, false
 		} else if fn == L.guard { // skip a frame that real Lua would not have
@@ -102,6 +103,8 @@ func (L thread) recordErrorPosition() {
 			return
 		}
 	}
+	// Neither the running function nor its caller is Lua code. This is how Redis shows the position
+	// of a C function.
 	L.position = "=[C]:-1"
 }
 
@@ -129,6 +132,7 @@ func (L thread) translateVMError(raw string) string {
 			operand = argA(inst)
 		}
 	case strings.HasPrefix(text, "cannot perform"):
+		// If the left operand (B) is numeric, the right operand (C) must have caused the error.
 		if _, ok := toNumber(o.value(operand)); ok {
 			operand = argC(inst)
 		}
@@ -204,6 +208,7 @@ func (L thread) badOperand(verb string, n int, v lua.LValue) {
 	operand := argB(inst)
 	switch op := opcode(inst); {
 	case op == lua.OP_CALL || op == lua.OP_TAILCALL:
+		// A call keeps its function in register A, and its arguments in the registers after it.
 		operand = argA(inst) + n
 	case n == 2 && op != lua.OP_UNM:
 		operand = argC(inst)
@@ -225,6 +230,7 @@ func (L thread) badArgument(n int, format string, args ...any) {
 		}
 	}
 	text := formatError(format, args)
+	// In s:f(x), the receiver is argument 1, but Lua's messages count from x.
 	if kind == "method" {
 		n--
 		if n == 0 {

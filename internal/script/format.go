@@ -21,6 +21,7 @@ func (L thread) parseDirective(s string) (d directive, n int) {
 	n = len(s) - len(strings.TrimLeft(s, "-+ #0"))
 	has := func(flag string) bool { return strings.Contains(s[:n], flag) }
 	d = directive{left: has("-"), plus: has("+"), blank: has(" "), alt: has("#"), zero: has("0"), prec: -1}
+	// There are only five distinct flags, so a longer sequence must repeat one.
 	if n > 5 {
 		L.fail("invalid format (repeated flags)")
 	}
@@ -113,6 +114,8 @@ func (L thread) format(b []byte, d directive, arg int) []byte {
 // toUint64 converts f in the same way as a cast compiled by gcc for x86-64.
 func toUint64(f float64) uint64 {
 	if f >= 1<<63 {
+		// The processor converts only to signed integers, so subtract 2^63 first and restore that
+		// bit afterward.
 		return uint64(toInt64(f-1<<63)) ^ 1<<63
 	}
 	return uint64(toInt64(f))
@@ -177,6 +180,8 @@ func (d directive) unsigned(b []byte, v uint64) []byte {
 	if d.verb == 'X' {
 		numerals = strings.ToUpper(numerals)
 	}
+	// %#o must start with a zero. Add one unless the precision already pads the number, and do not
+	// let a precision of 0 suppress the value 0.
 	if d.verb == 'o' && d.alt && v != 0 && d.prec <= len(numerals) {
 		numerals = "0" + numerals
 	} else if d.verb == 'o' && d.alt && v == 0 && d.prec == 0 {
@@ -191,6 +196,7 @@ func (d directive) float(b []byte, f float64) []byte {
 	if prec < 0 {
 		prec = 6
 	}
+	// verb|32 is the lowercase form of the verb.
 	text := formatFloat(f, d.verb|32, prec, d.alt)
 	if isUpper(d.verb) {
 		text = strings.ToUpper(text)

@@ -282,6 +282,7 @@ var expressionKinds = map[string]func(g gen) string{
 			"redis.log", "redis.setresp", "coroutine.wrap", "coroutine.create", "coroutine.resume", "coroutine.status", "pcall", "xpcall", "loadstring", "collectgarbage")
 		// Avoid line feeds. Redis leaves them in some error replies, which would desynchronize the
 		// client.
+		// \010 is a line feed, because Lua's escapes are decimal.
 		return name + "(" + strings.ReplaceAll(g.arguments(), `\010`, "n") + ")"
 	},
 	"json": func(g gen) string {

@@ -55,6 +55,8 @@ func (vm *machine) callback(s *Script) (*lua.LFunction, *lua.ApiError) {
 	}
 	cacheable := cache.fits(s.instanceBytes)
 	if cacheable {
+		// A cached instance outlives this run, so its values must not come from the arena, which
+		// the next run reuses.
 		vm.arena.exhaust()
 	}
 	registered, failure := vm.registerFunctions(s)
@@ -112,6 +114,7 @@ func stateOf(callbacks map[string]*lua.LFunction) (state libraryState) {
 			state.tables = append(state.tables, v)
 			w.bytes += tableBytes
 		case *lua.LFunction:
+			// IsG is set for functions that are implemented in Go.
 			if !v.IsG {
 				state.closures = append(state.closures, v)
 			} else if len(v.Upvalues) > 0 { // a gmatch iterator, whose state is in Go and cannot be reset
@@ -133,6 +136,8 @@ func (c *instances) freeze(callbacks map[string]*lua.LFunction) *instance {
 		contents:  map[*lua.LTable]*lua.LTable{},
 	}
 	for _, t := range state.tables {
+		// Move the contents to a new table, and turn t into the proxy in place, so that existing
+		// references to t stay valid.
 		in.contents[t] = new(*t)
 		*t = lua.LTable{Metatable: c.frozen}
 	}

@@ -28,6 +28,8 @@ type jsonReader struct {
 
 // document parses the entire input, which must consist of exactly one value.
 func (r *jsonReader) document() lua.LValue {
+	// JSON text starts with an ASCII character, so in UTF-16 or UTF-32 one of its first two bytes
+	// is zero.
 	if len(r.data) >= 2 && (r.data[0] == 0 || r.data[1] == 0) {
 		r.fail("JSON parser does not support UTF-16 or UTF-32")
 	}
@@ -44,6 +46,8 @@ func (r *jsonReader) failExpected(what string) {
 
 // descend enters an array or object, and enforces the nesting limit.
 func (r *jsonReader) descend() {
+	// Charge one step to the script, which also lets it be aborted in the middle of a large
+	// document.
 	r.tick()
 	r.depth++
 	if r.depth > r.decodeDepth || r.depth > maxJSONDepth/2 {
@@ -159,6 +163,7 @@ func (r *jsonReader) next() {
 		r.setToken("T_BOOLEAN", lua.LFalse, 5)
 	case strings.HasPrefix(rest, "null"):
 		r.setToken("T_NULL", r.null, 4)
+	// These characters can start the nonstandard numbers +1, inf and nan.
 	case strings.IndexByte("+iInN", c) >= 0 && r.decodeInvalid == "on" && isNonstandardNumber(rest):
 		r.scanNumber()
 	default:
@@ -201,6 +206,7 @@ func (r *jsonReader) scanString() {
 	r.pos++
 	rest := r.data[r.pos:]
 	end := span(rest, func(c byte) bool { return c != '"' && c != '\\' && c != 0 })
+	// A string without escapes can be copied in one step.
 	if byteAt(rest, end) == '"' {
 		r.setToken("T_STRING", r.substring(rest[:end]), end+1)
 		return

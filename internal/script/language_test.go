@@ -43,6 +43,7 @@ local function main(o, p, ...)
 end
 main(nil, 5, 'v', 'w')
 return log`
+	// The harness uses RESP2, and b.replies runs a script on both sides.
 	b := newDiffHarness(t, 2)
 	property.Check(t, func(t *rapid.T) {
 		g := gen{t}
@@ -93,6 +94,8 @@ func (g gen) term(depth int) string {
 		return g.pick("show("+inner()+") .. show("+inner()+")", "#show("+inner()+") % 3", "-#show("+inner()+") + 1")
 	case 6:
 		fields := g.repeated(0, 3, ", ", func() string { return g.pick("", "", "x = ", "[101] = ") + inner() })
+		// Sometimes start with 49 or 50 elements. The compiler stores elements in blocks of 50, and
+		// gopher-lua has bugs at that boundary (see fixConstructors).
 		return "{" + strings.Repeat("0, ", []int{0, 0, 0, 49, 50}[g.intn(5)]) + fields + "}"
 	}
 	return inner()

@@ -228,6 +228,7 @@ func baseXpcall(L thread) int {
 	if err := L.protect(1, 1); err != nil {
 		L.Push(err.Object)
 	}
+	// Return false, followed by the handler's result, which is on top of the stack.
 	L.Insert(lua.LFalse, L.GetTop())
 	return 2
 }
@@ -246,6 +247,8 @@ func baseSelect(L thread) int {
 	if n < 1 {
 		L.badArgument(1, "index out of range")
 	}
+	// The results are already on the stack: they are the arguments from the nth on, not counting
+	// the selector.
 	return top - n
 }
 
@@ -302,6 +305,7 @@ func (vm *machine) describeValue(v lua.LValue) string {
 		number = len(vm.names) + 1
 		vm.names[v] = number
 	}
+	// Format the number so that it looks like an aligned address.
 	return fmt.Sprintf("%s: 0x%012x", v.Type(), 16*number)
 }
 

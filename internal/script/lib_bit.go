@@ -66,6 +66,7 @@ func bitToHex(L thread) int {
 	if upper {
 		n = -n
 	}
+	// The unsigned comparison also catches math.MinInt32, which stays negative when negated.
 	if uint32(n) > 8 {
 		n = 8
 	}

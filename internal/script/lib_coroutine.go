@@ -67,6 +67,8 @@ func (L thread) mayYield() bool {
 		if !ok {
 			return true
 		}
+		// "fSl" returns the frame's function and fills in its position. IsG means that the function
+		// is implemented in Go.
 		if fn, err := L.GetInfo("fSl", frame, lua.LNil); err != nil || fn.(*lua.LFunction).IsG {
 			return false
 		}
@@ -110,6 +112,7 @@ func status(L, th *lua.LState) string {
 // extra first result is explained at yield.
 func (vm *machine) newStarter() *lua.LFunction {
 	const source = "local enter, f = ... return function(...) enter() return -1, f(...) end"
+	// Chunk number -1 marks the wrapper as internal code, which has no position in error messages.
 	c, err := compile(source, "coroutine", -1, linker{})
 	if err != nil {
 		panic(err)
@@ -177,6 +180,7 @@ func (L thread) resume(th *lua.LState, args []lua.LValue) ([]lua.LValue, lua.LVa
 	if state == lua.ResumeYield {
 		th.Push(results[0]) // save the expected result count for the next resume
 	}
+	// Omit the extra first value, which is explained at yield.
 	return results[1:], nil
 }
 

@@ -245,6 +245,8 @@ func (w *jsonWriter) table(t *lua.LTable, depth int) {
 func (w *jsonWriter) arrayLength(t *lua.LTable) int {
 	entries, key := w.shape(t)
 	largest := int(min(key, math.MaxInt32))
+	// An array is too sparse if its largest key exceeds both sparseSafe and sparseRatio times its
+	// number of entries. With the defaults, {[11] = 1} is too sparse but {[10] = 1} is not.
 	if w.sparseRatio > 0 && largest > entries*w.sparseRatio && largest > w.sparseSafe {
 		if !w.sparseConvert {
 			w.reject(t, "excessively sparse array")
@@ -269,6 +271,7 @@ func (w *jsonWriter) number(f float64) {
 			return
 		}
 	}
+	// 14 digits is Lua's own number format, for which appendNumber has a fast path.
 	if w.precision == 14 {
 		w.buf = appendNumber(w.buf, f)
 		return
@@ -298,6 +301,7 @@ func escapedBytes(s string) int {
 	for i := range len(s) {
 		switch c := s[i]; {
 		case isCntrl(c):
+			// The longest escape, \u00XX, replaces one byte with six.
 			n += 5
 		case c == '"' || c == '\\' || c == '/':
 			n++

@@ -20,6 +20,8 @@ func (r *random) seed(n int32) { *r = random(uint32(n))<<16 | seedFiller }
 
 // next returns a number in [0, 1).
 func (r *random) next() float64 {
+	// The multiplier, increment and 48-bit modulus are those of lrand48, whose result is the top 31
+	// bits of the state.
 	*r = (*r*0x5deece66d + 0xb) & (1<<48 - 1)
 	return float64((*r>>17)%math.MaxInt32) / math.MaxInt32
 }

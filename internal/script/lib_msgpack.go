@@ -51,6 +51,7 @@ func (L thread) appendMessage(b []byte, v lua.LValue, depth int) []byte {
 	switch v := v.(type) {
 	case lua.LString:
 		b = L.grow(b, messageHeadBytes+len(v))
+		// Unlike arrays and maps, strings also have a form with an 8-bit length (0xd9).
 		if len(v) >= 32 && len(v) <= math.MaxUint8 {
 			b = append(b, 0xd9, byte(len(v)))
 		} else {
@@ -98,6 +99,7 @@ func appendMessageNumber(b []byte, f float64) []byte {
 	log2Size := 0
 	switch {
 	case i >= -32 && i <= 127:
+		// A small integer is its own type byte.
 		return append(b, byte(i))
 	case i < 0:
 		kind = 0xd0
@@ -109,6 +111,8 @@ func appendMessageNumber(b []byte, f float64) []byte {
 			log2Size++
 		}
 	}
+	// The loops above found the smallest size that fits, 1<<log2Size bytes. The four sizes have
+	// consecutive type bytes, and the value follows in big-endian order.
 	b = append(b, kind+byte(log2Size))
 	for shift := 8<<log2Size - 8; shift >= 0; shift -= 8 {
 		b = append(b, byte(i>>shift))
@@ -220,6 +224,7 @@ func (r *msgpackReader) value() lua.LValue {
 		// Like Redis, treat a uint64 as signed.
 		return r.arena.number(float64(int64(r.unsigned(1 << (c - 0xcc)))))
 	case c >= 0xd0 && c <= 0xd3:
+		// This is a signed integer of 1, 2, 4 or 8 bytes. Shifting left and back extends its sign.
 		unused := 64 - 8<<(c-0xd0)
 		return r.arena.number(float64(int64(r.unsigned(1<<(c-0xd0))<<unused) >> unused))
 	case c == 0xd9:
@@ -249,6 +254,7 @@ func (r *msgpackReader) descend(function string) {
 
 func (r *msgpackReader) readArray(n int) lua.LValue {
 	r.descend("mp_decode_to_lua_array")
+	// Every element needs at least one byte, so a forged n cannot cause a large allocation.
 	t := r.newTable(min(n, len(r.data)-r.pos))
 	for i := range n {
 		r.addElement(t, i+1, r.value())

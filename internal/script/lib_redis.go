@@ -70,6 +70,7 @@ func osClock(L thread) int {
 // becomes 0x070200.
 func versionNumber(version string) int {
 	n := 0
+	// Pad the version so that it has at least three parts, each of which becomes one byte.
 	for _, part := range strings.SplitN(version+".0.0", ".", 4)[:3] {
 		v, _ := parseNumber(part)
 		n = n<<8 | int(v)&0xff
@@ -117,6 +118,7 @@ const maxRetainedBytes = 64 << 10
 
 // dropCommandLine releases the arguments that commandLine returned.
 func (vm *machine) dropCommandLine() {
+	// Each word occupies one slice header.
 	const wordBytes = 24
 	clear(vm.words)
 	vm.words = vm.words[:0]
@@ -144,6 +146,8 @@ func (L thread) command() (result lua.LValue, failed bool) {
 	if errText != "" {
 		return L.errorTable(errText), true
 	}
+	// Execute the command. Afterward, restore meter.building to release the memory reserved for its
+	// arguments.
 	reply := L.input.Call(L.reply[:0], L.resp, args)
 	if cap(reply) <= maxRetainedBytes {
 		L.reply = reply
@@ -264,6 +268,7 @@ func redisSetReplication(L thread) int {
 	if L.GetTop() != 1 {
 		L.raiseTable("redis.set_repl() requires one argument.")
 	}
+	// Only the bits of REPL_AOF (1) and REPL_REPLICA (2) are valid.
 	if n, _ := toNumber(L.Get(1)); toInt64(float64(n))&^3 != 0 {
 		L.raiseTable("Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.")
 	}

@@ -40,6 +40,7 @@ func flipCase(L thread, change func(byte) bool) int {
 	b := []byte(s)
 	for i, c := range b {
 		if change(c) {
+			// In ASCII, the two cases of a letter differ only in this bit.
 			b[i] = c ^ 32
 		}
 	}
@@ -108,6 +109,7 @@ func stringDump(L thread) int {
 func stringRep(L thread) int {
 	s := L.checkString(1)
 	n := max(L.checkInt32(2), 0)
+	// Clamp the size so that the meter's sums cannot overflow.
 	L.reserve(int(min(int64(len(s))*int64(n), math.MaxInt/4)))
 	L.Push(lua.LString(strings.Repeat(s, n)))
 	return 1
@@ -258,6 +260,7 @@ func (m *matcher) expand(b []byte, text string, from, to int) []byte {
 		i++
 		switch {
 		case i >= len(text):
+			// For a trailing %, Lua 5.1 appends the zero byte that terminates the C string.
 			b = m.append(b, "\x00")
 		case !isDigit(text[i]):
 			b = m.append(b, text[i:i+1])

@@ -114,6 +114,8 @@ func (l *layout) padding(option byte, offset, size int) int {
 		return 0
 	}
 	size = min(size, l.align)
+	// For a size that is a power of two, this is the distance to its next multiple. For example,
+	// size 4 at offset 5 needs 3 bytes.
 	return (size - offset&(size-1)) & (size - 1)
 }
 
@@ -202,6 +204,7 @@ func structUnpack(L thread) int {
 	L.SetTop(2)
 	for {
 		if l.format != "" {
+			// Taking no bytes only checks that at is still within data.
 			l.take(data, at, 0)
 		}
 		option, size := l.next()
@@ -239,6 +242,7 @@ func (l *layout) unpack(data string, at int, option byte, size int) int {
 	case 'c':
 		if size == 0 { // c0 uses the previous value as the size and removes it from the results
 			n, ok := toNumber(l.Get(-1))
+			// The first two stack slots hold the format and the data, so results start at slot 3.
 			if !ok || l.GetTop() < 3 {
 				l.fail("format 'c0' needs a previous size")
 			}

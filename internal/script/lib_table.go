@@ -41,6 +41,7 @@ func tableLength(t *lua.LTable) int {
 	if n < arrayLimit-1 {
 		return n
 	}
+	// The array part is full. Double end until t[end] is nil, and then bisect between n and end.
 	end := 2 * n
 	for tableGet(t, end) != lua.LNil {
 		n = end
@@ -145,6 +146,7 @@ func tableInsert(L thread) int {
 	}
 	L.ensureWritable(t)
 	v := L.Get(L.GetTop())
+	// The list will still fit in the array part, so gopher-lua can shift the elements.
 	if 0 < at && at <= n && n+1 < arrayLimit {
 		L.scan(slotBytes * (n - at))
 		t.Insert(at, v)
@@ -167,6 +169,7 @@ func tableRemove(L thread) int {
 	}
 	L.ensureWritable(t)
 	L.Push(tableGet(t, at))
+	// The whole list is in the array part, so gopher-lua can shift the elements.
 	if n == t.MaxN() && n < arrayLimit-1 {
 		L.scan(slotBytes * (n - at))
 		t.Remove(at)

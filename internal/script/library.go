@@ -86,6 +86,7 @@ func (e *Engine) loadLibrary(source string, budget Budget) (*Library, error) {
 		return nil, errors.New("ERR No functions registered")
 	}
 	for _, f := range reg.functions {
+		// Error replies identify a script by its digest. A function uses its name there instead.
 		f.Script = Script{
 			digest: f.Name, source: source, flags: f.flags, chunk: c, function: f.Name, instanceBytes: reg.instanceBytes,
 		}
@@ -108,6 +109,7 @@ func parseLibraryHeader(source string) (name, body string, err error) {
 		return "", "", errors.New("ERR Invalid library metadata")
 	}
 	engine := ""
+	// The engine name must follow "#!" directly, as in "#!lua".
 	if end > 2 && source[2] != ' ' {
 		engine = string(words[0])
 		words = words[1:]

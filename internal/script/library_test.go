@@ -113,6 +113,9 @@ func TestLibrary_StateDoesNotLeakBetweenCalls(t *testing.T) {
 		"return letters()",
 	} {
 		f := loadFunction(t, e, state+"redis.register_function('f', function() "+body+" end)")
+		// The first call builds the instance, and the later ones reuse it. The leading newline
+		// gives the reference script the same line numbers as the library. Errors are cut at "
+		// script: ", after which they name the script.
 		for call := range 3 {
 			want, _, _ := strings.Cut(evaluate(e, "\n"+state+"do "+body+" end"), " script: ")
 			evaluate(e, "return {'x' .. 'y', 9000.5 % 5000}") // overwrites the arena
@@ -129,11 +132,14 @@ func TestLibrary_StateDoesNotLeakBetweenCalls(t *testing.T) {
 func TestLibrary_RunsOnceIfItsInstanceCanBeCached(t *testing.T) {
 	e := New(Options{})
 	padding := strings.Repeat("x", 10_000)
+	// Each number of entries maps to how often two calls run the top-level code, which logs once
+	// per run.
 	for entries, want := range map[int]int{300: 1, 500: 2} {
 		f := loadFunction(t, e, fmt.Sprintf(`local t = {} for i = 1, %d do t[i] = '%s' .. i end
 			redis.log(redis.LOG_WARNING, 'runs')
 			redis.register_function('f', function() return #t end)`, entries, padding))
 		for range 2 {
+			// This is one round of two calls, starting with an empty instance cache.
 			runs := 0
 			for range 2 {
 				w := resp.Writer{Proto: 2}
@@ -199,6 +205,8 @@ func TestLibrary_IsChargedWhileItsInstanceIsCached(t *testing.T) {
 	e := New(Options{CacheChanged: func(n int) { charged += n }})
 	f := loadFunction(t, e, `local text = ('x'):rep(100000)
 		redis.register_function('f', function() redis.log(redis.LOG_WARNING, 'runs') return #text end)`)
+	// In the "running" case, the function's redis.log call triggers LibrariesChanged while the VM
+	// is in use.
 	for state, change := range map[string]func(){
 		"idle": e.LibrariesChanged,
 		"running": func() {

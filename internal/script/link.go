@@ -32,6 +32,7 @@ func (l linker) link(original *lua.FunctionProto) *lua.FunctionProto {
 	targets := jumpTargets(original)
 	constants := map[*lua.LFunction]int{}
 	for pc, inst := range instructions(original) {
+		// LOADK cannot address a constant whose index exceeds maxBx.
 		if opcode(inst) != lua.OP_GETGLOBAL || len(p.Constants) > maxBx {
 			continue
 		}
@@ -54,8 +55,9 @@ func (l linker) link(original *lua.FunctionProto) *lua.FunctionProto {
 	return &p
 }
 
-// filler marks an instruction for removal. It is distinct from the compiler's own NOP, which must
-// be preserved when it follows a test.
+// filler marks an instruction for removal. It is a NOP whose A operand (bits 18 to 25) is 0xff,
+// which distinguishes it from the compiler's own NOP. That NOP must be preserved when it follows a
+// test.
 const filler = uint32(lua.OP_NOP)<<26 | 0xff<<18
 
 // removeFillers deletes all filler instructions from p and adjusts the jump offsets.
@@ -70,6 +72,7 @@ func removeFillers(p *lua.FunctionProto) {
 	for pc, inst := range instructions(p) {
 		if op := opcode(inst); op == lua.OP_JMP || op == lua.OP_FORLOOP || op == lua.OP_FORPREP {
 			distance := newIndex[pc+1+argSbx(inst)] - newIndex[pc+1]
+			// A jump offset is signed, and is stored with a bias of maxBx/2.
 			p.Code[pc] = instruction(op, argA(inst), distance+maxBx>>1)
 		}
 	}

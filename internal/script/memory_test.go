@@ -87,12 +87,15 @@ func TestRun_ChargesRetainedMemory(t *testing.T) {
 		times int
 		body  string
 	}{
+		// The first six bodies keep a value derived from a 50 kB string, which must either be freed
+		// or be charged.
 		{100, "t[i] = (s .. i):sub(1, 1)"},
 		{100, "t[i] = (s .. i):match('x')"},
 		{100, "t[i] = (s .. i):gmatch('x')"},
 		{100, "t[i] = struct.unpack('c1', s .. i)"},
 		{100, `t[i] = cjson.decode('["a","' .. s .. '"]')[1]`},
 		{100, "t[i] = cmsgpack.unpack(cmsgpack.pack('a', s))"},
+		// gopher-lua retains removed keys, and tostring retains each table that it has numbered.
 		{100, "t[s .. i] = 1 t[s .. i] = nil"},
 		{100, "tostring({s .. i})"},
 		{100, "t[i] = coroutine.wrap(function() local own = s .. i coroutine.yield() end) t[i]()"},
@@ -102,6 +105,7 @@ func TestRun_ChargesRetainedMemory(t *testing.T) {
 		{100, "local garbage = {s .. i}"},
 		{5000, "t[i] = {} t[i].field = i"},
 		{2000, "t[i] = (function(...) return arg end)(i)"},
+		// One live number keeps a whole block of numbers in memory.
 		{20000, "for j = 1000, 1015 do t[i] = j + 0.5 end"},
 	} {
 		budget := &testBudget{limit: 1 << 30}
@@ -109,6 +113,8 @@ func TestRun_ChargesRetainedMemory(t *testing.T) {
 		s := load(t, e, fmt.Sprintf(loop, test.times, test.body))
 		before, _ := heapBytes()
 		err := e.Run(&resp.Writer{Proto: 2}, s, Input{Call: func(dst []byte, _ int, _ [][]byte) []byte {
+			// A run may use freeBytes without charging the budget. Allow the same amount again as
+			// slack.
 			if live, _ := heapBytes(); live-before > budget.used+2*freeBytes {
 				t.Errorf("%s: the script retains %d bytes, but only %d are charged",
 					test.body, live-before, budget.used)
@@ -128,6 +134,8 @@ func TestRun_AbortsBeforeALargeResultIsAllocated(t *testing.T) {
 	const prelude = "local s, t = ('x'):rep(1e5), {} for i = 1, 1000 do t[i] = s end " +
 		"local wide = {1} for i = 1, 15 do wide = {wide, wide, wide, wide} end "
 	e := New(Options{MaxMemory: limit})
+	// Every command returns two million empty arrays. In the prelude, t refers to one 100 kB string
+	// 1,000 times, and wide is 16 tables that expand to 4^15 leaves when serialized.
 	hugeReply := []byte("*2000000\r\n" + strings.Repeat("*0\r\n", 2e6))
 	var sources []string
 	for _, source := range []string{
@@ -138,6 +146,7 @@ func TestRun_AbortsBeforeALargeResultIsAllocated(t *testing.T) {
 		"local function f() return (s .. 'y'):gsub('y', f) end f()",
 		"cjson.encode(wide)", "cjson.encode_sparse_array(false, 0) cjson.encode({[1e8] = 1})",
 		"cjson.decode('[' .. ('{},'):rep(5e5) .. '1]')",
+		// The five bytes encode the map {[60000] = 1}, which needs a 1 MB array.
 		"cmsgpack.pack(wide)", "cmsgpack.unpack(('\\129\\205\\234\\96\\1'):rep(100))",
 		"struct.pack(('s'):rep(1000), unpack(t))", "loadstring(('f(function() end)'):rep(5000))",
 		"for i = 1, 100 do t[i] = {} t[i][60000] = 1 end",
@@ -167,6 +176,8 @@ func TestRun_AbortsBeforeALargeResultIsAllocated(t *testing.T) {
 func TestRun_CountsTheCallersMemoryAndTheBudget(t *testing.T) {
 	e := New(Options{MaxMemory: 4 << 20})
 	run := func(source string, in Input) error { return e.Run(&resp.Writer{Proto: 2}, load(t, e, source), in) }
+	// Each command adds 1 MiB of external memory, so the 4 MiB limit must stop the loop by the
+	// fifth.
 	queued := 0
 	err := run("for i = 1, 100 do redis.pcall('PING') end", Input{
 		Call:          func(dst []byte, _ int, _ [][]byte) []byte { queued += 1 << 20; return append(dst, ":1\r\n"...) },

@@ -242,6 +242,8 @@ func (m *meter) measure() {
 	budget := m.input.Budget
 	allowance := m.charged + freeBytes
 	switch {
+	// Return any excess. Otherwise, keep an ample allowance, grow it if memory is plentiful, and
+	// insist on growing it only if it is too small to continue.
 	case allowance > preferred:
 		budget.Give(allowance - preferred)
 		allowance = preferred
@@ -256,6 +258,8 @@ func (m *meter) measure() {
 		allowance = needed
 	}
 	m.charged = allowance - freeBytes
+	// Measure again once the process has allocated enough that this run could have outgrown its
+	// allowance or reached measureAt.
 	m.nextMeasure = m.allocated() + uint64(min(allowance-m.building, m.measureAt())-m.retained)
 }
 
@@ -270,6 +274,7 @@ func (m *meter) tryReserve(n int) bool {
 	}
 	m.retained += n
 	m.building += n
+	// retained already includes building, which is deliberately counted twice, as in measure.
 	if m.retained+m.building > m.charged+freeBytes || m.retained > m.measureAt() {
 		m.measure()
 	}

@@ -13,7 +13,8 @@ import (
 // wrote to it.
 //
 // The following functions decode the fields of an instruction, as defined in gopher-lua's
-// opcode.go.
+// opcode.go. From the highest bit down, an instruction consists of the opcode (6 bits) and the
+// operands A (8), C (9) and B (9). Bx is C and B read as one number, and sBx is its signed form.
 
 func opcode(inst uint32) int { return int(inst >> 26) }
 func argA(inst uint32) int   { return int(inst>>18) & 0xff }
@@ -66,6 +67,8 @@ func describe(p *lua.FunctionProto, pc, register int) (kind, name string) {
 	inst := p.Code[at]
 	switch opcode(inst) {
 	case lua.OP_MOVE, lua.OP_MOVEN:
+		// The value was copied from a lower register, which may be a local variable, so describe
+		// that register instead.
 		if argB(inst) < argA(inst) {
 			return describe(p, at, argB(inst))
 		}
@@ -84,6 +87,8 @@ func describe(p *lua.FunctionProto, pc, register int) (kind, name string) {
 // localName returns the name of the local variable that occupies a register at instruction pc, or
 // "" if there is none.
 func localName(p *lua.FunctionProto, pc, register int) string {
+	// The variables that are in scope at pc occupy registers 0, 1, 2 and so on, in order of
+	// declaration.
 	for _, v := range p.DbgLocals {
 		if v.StartPc > pc {
 			break
@@ -123,6 +128,7 @@ func lastWrite(p *lua.FunctionProto, pc, register int) int {
 			writes = false
 		case lua.OP_JMP:
 			writes = false
+			// Follow a forward jump, unless it would skip past pc.
 			if to := i + 1 + argSbx(inst); to > i && to <= pc {
 				i = to - 1
 			}

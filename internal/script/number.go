@@ -20,6 +20,7 @@ func appendNumber(b []byte, f float64) []byte {
 	if shortInteger && (i != 0 || !math.Signbit(f)) { // -0 keeps its sign
 		return strconv.AppendInt(b, i, 10)
 	}
+	// f == f is false only for NaN.
 	if !math.IsInf(f, 0) && f == f {
 		return strconv.AppendFloat(b, f, 'g', 14, 64)
 	}
@@ -65,6 +66,8 @@ func formatFloat(f float64, verb byte, prec int, alt bool) string {
 		exp = s[at:]
 	}
 	if verb == 'g' {
+		// As in C, %g omits the exponent if it is at least -4 and less than the number of
+		// significant digits.
 		if x, _ := strconv.Atoi(exp[1:]); x >= -4 && x <= prec {
 			mantissa = strconv.FormatFloat(f, 'f', prec-x, 64)
 			exp = ""
@@ -99,6 +102,7 @@ func parseNumber(s string) (lua.LNumber, bool) {
 
 // scanNumber is resp.ScanDouble with a fast path for integers.
 func scanNumber(s string) (f float64, length int) {
+	// A float64 represents every integer of up to 15 digits exactly.
 	const exactDigits = 15
 	whole := int64(0)
 	for length < min(len(s), exactDigits) && isDigit(s[length]) {
@@ -152,7 +156,8 @@ func toInt64(f float64) int64 {
 	return math.MinInt64
 }
 
-// These functions match the character classes of ctype.h in the "C" locale.
+// These functions match the character classes of ctype.h in the "C" locale. Byte subtraction wraps
+// around, so one comparison checks both ends of a range, and c|32 converts a letter to lowercase.
 
 func isDigit(c byte) bool { return c-'0' < 10 }
 func isLower(c byte) bool { return c-'a' < 26 }

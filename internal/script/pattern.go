@@ -109,6 +109,8 @@ func (m *matcher) frontier(s, p int) (_, end int) {
 		m.fail("missing '[' after '%%f' in pattern")
 	}
 	end = m.itemEnd(p)
+	// A frontier is a position at which the previous character is not in the set and the next one
+	// is. Both ends of the subject count as a zero byte.
 	if m.inSet(byteAt(m.subject, s-1), p, end) || !m.inSet(byteAt(m.subject, s), p, end) {
 		return -1, end
 	}
@@ -130,6 +132,7 @@ func (m *matcher) matchGreedy(s, p, end int) int {
 	for m.matchesItem(s+n, p, end) {
 		n++
 	}
+	// Charge one step for every four characters scanned.
 	m.work(n / 4)
 	for ; n >= 0; n-- {
 		if e := m.match(s+n, end+1); e >= 0 {
@@ -315,6 +318,7 @@ var classes = [256]func(c byte) bool{
 // inClass reports whether c matches the pattern item %class. An uppercase letter selects the
 // complement of a class, and any other character matches itself.
 func inClass(c, class byte) bool {
+	// class|32 is the lowercase form of a letter.
 	if in := classes[class|32]; in != nil {
 		return in(c) != isUpper(class)
 	}

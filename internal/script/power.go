@@ -32,14 +32,17 @@ func (a wide) plus(b wide) wide {
 // converges quickly because |s| < 0.172.
 func wideLog(x float64) wide {
 	m, k := math.Frexp(x)
+	// Move m into [√2/2, √2), which keeps it close to 1 and therefore keeps s small.
 	if m < math.Sqrt2/2 {
 		m *= 2
 		k--
 	}
 	divisor := wide{high: m}.plus(wide{high: 1})
 	s := wide{high: (m - 1) / divisor.high}
+	// The low part of s is the remainder of the division above, divided again.
 	s.low = (math.FMA(-s.high, divisor.high, m-1) - s.high*divisor.low) / divisor.high
 	square := s.times(s)
+	// The terms from s⁵/5 on are small enough to sum in ordinary precision, using Horner's rule.
 	tail := 0.0
 	for _, c := range [...]float64{
 		1.0 / 25, 1.0 / 23, 1.0 / 21, 1.0 / 19, 1.0 / 17, 1.0 / 15, 1.0 / 13, 1.0 / 11, 1.0 / 9, 1.0 / 7, 1.0 / 5,
@@ -48,6 +51,8 @@ func wideLog(x float64) wide {
 	}
 	third := wide{1.0 / 3, 0x1p-54 / 3}
 	half := s.plus(s.times(square).times(third.plus(wide{high: tail})))
+	// The hexadecimal literal is ln 2 rounded to a float64. Go evaluates constants with higher
+	// precision, so the difference is the rounding error.
 	ln2 := wide{math.Ln2, math.Ln2 - 0x1.62e42fefa39efp-1}
 	return ln2.times(wide{high: float64(k)}).plus(wide{2 * half.high, 2 * half.low})
 }

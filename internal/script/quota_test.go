@@ -25,6 +25,8 @@ func checkQuotaAbort(t *testing.T, e *Engine, source string, in Input) {
 	}
 	const next = `local n = 0 local function add() n = n + 1 end
 		coroutine.wrap(add)() add() return {n, pcall(add)}`
+	// The same VM must still handle closures, coroutines and pcall. n is 2 after two calls, and
+	// pcall's true becomes 1.
 	if got := evaluate(e, next); got != "*2\r\n:2\r\n:1\r\n" || e.idle[0].Load() != vm {
 		t.Errorf("after %s, the next script replied %q, want [2 1] from the same VM", source, got)
 	}
@@ -65,6 +67,7 @@ func TestQuota_AbortsAnyLongRun(t *testing.T) {
 			t.Errorf("%s: the quota was canceled, want it exhausted", source)
 		}
 	}
+	// The time limit must abort a run that has plenty of steps left.
 	checkQuotaAbort(t, e, "while true do end", Input{Quota: &Quota{Steps: 1 << 30, Time: time.Microsecond}})
 }
 
@@ -103,6 +106,7 @@ func TestQuota_IsChargedForEachRun(t *testing.T) {
 	e := New(Options{})
 	quota := &Quota{Steps: 1000}
 	err := e.Run(&resp.Writer{}, load(t, e, "for i = 1, 100 do end"), Input{Quota: quota})
+	// The empty loop costs one instruction per iteration, plus a few to start and return.
 	if used := 1000 - quota.Steps; err != nil || used < 100 || used > 130 {
 		t.Errorf("Run returned %v after %d steps, want nil after 100 to 130 steps", err, used)
 	}

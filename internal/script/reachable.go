@@ -67,6 +67,7 @@ type walk struct {
 func (w *walk) add(v lua.LValue) {
 	switch typed := v.(type) {
 	case lua.LNumber:
+		// Round the address down to the start of its block, and count each block once.
 		if block := addressOf(v) &^ (numberBlock - 1); block != w.block && w.markSeen(block) {
 			w.block = block
 			w.bytes += numberBlock
@@ -104,6 +105,7 @@ func (w *walk) scan(v lua.LValue) {
 	case *lua.LTable:
 		w.table(v)
 	case *lua.LFunction:
+		// These are the approximate sizes of a closure and of each of its upvalues.
 		w.bytes += 100 + 60*len(v.Upvalues)
 		for _, u := range v.Upvalues {
 			if u != nil {

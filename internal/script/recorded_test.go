@@ -79,6 +79,7 @@ func sameReply(a, b string) bool {
 func TestScripts_MatchRecordedRedisReplies(t *testing.T) {
 	e := New(Options{})
 	records := readRecords(t)
+	// Do not let a truncated file pass by comparing almost nothing.
 	if len(records) < 300 {
 		t.Fatalf("read %d records, want at least 300", len(records))
 	}

@@ -159,6 +159,7 @@ func (b *diffHarness) compareExpressions(t *testing.T) {
 			property.Check(t, func(t *rapid.T) {
 				expression := expressionKinds[name](gen{t})
 				source := "return tostring((" + expression + "))"
+				// Start both sides from the same random state, whatever earlier scripts did.
 				source = "math.randomseed(0) " + source
 				if strings.Contains(source, "cjson") {
 					source = resetJSON + source
@@ -194,6 +195,8 @@ func (b *diffHarness) comparePrograms(t *testing.T, data *resptest.Client) {
 		b.redis.Do("FLUSHALL")
 		data.Do("DEL", "a", "b", "c")
 		source := gen{t}.program()
+		// The script declares the keys a and b, and may also use c without declaring it. The
+		// arguments are an integer, a word and a decimal.
 		redis, ours := b.replies(source, []string{"a", "b"}, "1", "x", "2.50")
 		if !equivalent(redis, ours) {
 			t.Fatalf("the replies differ for\n%s\nRedis %q\nours  %q", source, redis, ours)
@@ -201,6 +204,7 @@ func (b *diffHarness) comparePrograms(t *testing.T, data *resptest.Client) {
 		for _, key := range []string{"a", "b", "c"} {
 			redis := b.redis.Do("EVAL", showKey, "1", key)
 			ours := data.Do("EVAL", showKey, "1", key)
+			// showKey must return an array. Otherwise, two identical errors would count as a match.
 			if redis[0] != '*' || !equivalent(redis, ours) {
 				t.Fatalf("after the script\n%s\nkey %s differs:\nRedis %q\nours  %q", source, key, redis, ours)
 			}

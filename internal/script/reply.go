@@ -64,6 +64,7 @@ func (r *replyReader) convert() (lua.LValue, error) {
 	case '+':
 		return r.record(okField, r.arena.text(rest)), nil
 	case '-':
+		// The table includes ignore_error_stats_update, as it does in Redis.
 		return r.commandError(string(rest)), nil
 	case '_':
 		return lua.LNil, nil
@@ -208,6 +209,8 @@ func (w *replyWriter) value(v lua.LValue) {
 		w.Int(toInt64(float64(v)))
 	case lua.LBool:
 		switch {
+		// Booleans are sent as such only after redis.setresp(3). Otherwise true becomes 1 and false
+		// becomes null.
 		case w.vm.resp >= 3:
 			w.Bool(bool(v))
 		case bool(v):
@@ -230,6 +233,7 @@ func (w *replyWriter) charge(text lua.LString) bool {
 	size := valueOverhead + len(text)
 	paid := min(size, w.prepaid)
 	w.prepaid -= paid
+	// Done counts one step, and returns nil as long as the script may continue.
 	return w.vm.meter.Done() == nil && w.vm.meter.tryReserve(size-paid)
 }
 

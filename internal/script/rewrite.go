@@ -126,6 +126,7 @@ func (r *rewriter) expr(e ast.Expr) ast.Expr {
 	case *ast.NumberExpr:
 		r.number(e)
 	case *ast.Comma3Expr:
+		// Comma3Expr is "...". Outside of any nested function, it belongs to the main function.
 		r.vararg = r.vararg || r.functions == 0
 	case *ast.AttrGetExpr:
 		r.replace(&e.Object, &e.Key)
@@ -222,6 +223,7 @@ func (r *rewriter) power(e *ast.ArithmeticOpExpr) ast.Expr {
 // named fields.
 func (r *rewriter) table(e *ast.TableExpr) ast.Expr {
 	outer := r.operands
+	// A call needs one register for the helper, and up to two for each field's name and value.
 	r.operands += 1 + 2*len(e.Fields)
 	short := r.operands <= maxOperands/2 // a function is limited to 200 registers
 	var elements, named []ast.Expr

@@ -24,6 +24,8 @@ func (vm *machine) run(w *resp.Writer, s *Script, in *Input) error {
 	arguments := 0
 	switch {
 	case !vm.meter.tryReserve(listBytes(in.Keys) + listBytes(in.Args)):
+		// The keys and arguments alone exceed a limit. The failure is a placeholder, since the
+		// cause is in meter.stopped.
 		failure = &lua.ApiError{Object: lua.LNil}
 	// This is an EVAL script, as opposed to a library function.
 	case s.function == "":
@@ -99,9 +101,11 @@ func (vm *machine) begin(s *Script, in *Input) {
 	vm.resp = 2
 	vm.json = defaultJSON
 	vm.chunks = append(vm.chunks[:0], s.chunk)
+	// The XOR makes a seed of n<<16 produce the same state as math.randomseed(n).
 	vm.random = random(in.Seed ^ seedFiller)
 	vm.nesting = 0
 	vm.compiled = 0
+	// Until an error is raised in Lua code, use the position that Redis shows for a C function.
 	vm.position = "=[C]:-1"
 	vm.meter.start(&vm.input, s.chunk)
 	vm.meter.external = in.externalBytes()

@@ -60,6 +60,8 @@ func endScopes(p *lua.FunctionProto) {
 		if v.Name == beginMark || v.Name == elseMark {
 			begins = append(begins, len(open))
 		}
+		// Only markers reach this point. The instruction just before a marker's scope is the one
+		// that initializes it.
 		p.Code[v.StartPc-1] = filler
 	}
 	p.DbgLocals = locals

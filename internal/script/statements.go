@@ -121,6 +121,8 @@ func rewriteAssignment(s *ast.AssignStmt) ast.Stmt {
 		// Without this, a call could overwrite the locals that follow the target.
 		setSingle(s.Rhs[0], false)
 		_, toName := s.Lhs[0].(*ast.IdentExpr)
+		// A single assignment needs a temporary only if it assigns an "and" or "or" expression to a
+		// variable.
 		if _, logical := s.Rhs[0].(*ast.LogicalOpExpr); !toName || !logical {
 			return s
 		}
@@ -149,6 +151,8 @@ func hideFromInitializer(s *ast.LocalAssignStmt) {
 		return
 	}
 	if _, ok := s.Exprs[0].(*ast.FunctionExpr); ok {
+		// gopher-lua treats the statement as "local function" only if it has exactly one value, so
+		// add a second, unused one.
 		extra := &ast.NilExpr{}
 		copyPosition(s, extra)
 		s.Exprs = append(s.Exprs, extra)

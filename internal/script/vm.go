@@ -178,6 +178,7 @@ func (L thread) ensureWritable(t *lua.LTable) {
 // invoke calls a Lua value from Go, enforcing the nesting limit. As with L.Call, the function and
 // its arguments must be on the stack.
 func (L thread) invoke(args, results int) {
+	// Negative indexes count from the top of the stack, so v is the value just below the arguments.
 	if v := L.Get(-1 - args); v.Type() != lua.LTFunction && metamethod(L, v, "__call") == lua.LNil {
 		L.raiseText("attempt to call a " + v.Type().String() + " value")
 	}
@@ -202,6 +203,7 @@ func (L thread) apply(fn lua.LValue, args ...lua.LValue) lua.LValue {
 func (L thread) protect(args, results int) *lua.ApiError {
 	nesting := L.nesting
 	building := L.meter.building
+	// Insert guard below the function, which then becomes guard's first argument.
 	L.Insert(L.guard, L.GetTop()-args)
 	// On an error, gopher-lua closes every open upvalue, even if it belongs to a caller that will
 	// keep running. Hide the callers' upvalues for the duration of the call.

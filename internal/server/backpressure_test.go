@@ -78,6 +78,8 @@ func TestBackpressure_OldValuesOfWaitingWritesAreBounded(t *testing.T) {
 	n := h.ConnectNative()
 	h.Preload("k", size)
 	c.TryRaw(strings.Repeat("GETEX k EX 100\r\n", 20))
+	// Commit the writes in rounds. Each returns the 200 KiB value, so at most five may be in flight
+	// under the 1 MiB limit.
 	for values := 0; values < 20; {
 		suite.Eventually(t, "the next writes", func() bool {
 			c.Poll()
@@ -103,6 +105,8 @@ func TestBackpressure_OldValuesOfWaitingWritesAreBounded(t *testing.T) {
 		wire.FinishWriteItem(batch, start)
 	}
 	wire.FinishBatch(batch, 0, 10)
+	// The ten old values total 2 MB, which does not fit in a frame. The batch has already been
+	// committed by then, so the status must not claim that it failed.
 	p.AutoComplete(t, rand.New(rand.NewPCG(1, 1)))
 	if r := n.RoundTrip(wire.Request{Op: wire.OpWriteBatch, Body: batch}); r.Status != wire.UnknownOutcome {
 		t.Errorf("write batch whose old values exceed the frame limit: status = %v, want UnknownOutcome", r.Status)
@@ -115,6 +119,7 @@ func TestBackpressure_ContinuousInputIsNotDisconnected(t *testing.T) {
 	h := harness.New(t, harness.Options{Settings: func(c *config.Server) { c.FrameTimeout = 30 * time.Second }})
 	c := h.Connect()
 	c.Exchange("PI")
+	// Each exchange completes one PING and starts the next, for 100 seconds in total.
 	for range 100 {
 		resptest.Check(t, c.Exchange("NG\r\nPI"), "+PONG")
 		if reason := advanceAndReap(h, c, time.Second); reason != "" {
@@ -147,6 +152,8 @@ func TestFrameTimeout_ExcludesServerProcessingTime(t *testing.T) {
 	}})
 	c := h.Connect()
 	c.Exchange("PI")
+	// Let a minute pass while the server executes the PING. The 30s for the next command must start
+	// only afterward.
 	fast := c.Session.FrontEnd
 	c.Session.FrontEnd = slowFrontEnd{fast, func() {
 		if why := advanceAndReap(h, c, time.Minute); why != "" {
@@ -171,6 +178,7 @@ func TestBackpressure_PendingReplyIsNotReusedBeforeDelivery(t *testing.T) {
 	c := h.Connect()
 	c.Try("SET a 1", "SET b 2", "SET c 3")
 	p.Commit(3)
+	// Deliver the second and third replies, but withhold the first.
 	first := c.Session.Queue.Head
 	pending := map[*session.PendingReply]bool{<-c.Delivered: true, <-c.Delivered: true, <-c.Delivered: true}
 	for w := range pending {
@@ -202,6 +210,8 @@ func TestNativeCommand_FailsIfReplyExceedsFrameLimit(t *testing.T) {
 	h.Connect().SetLarge("k", 600<<10)
 	h.Server.Limits.MaxFrame = 1 << 20
 	n := h.ConnectNative()
+	// This transaction reads the 600 KiB value twice. Each "2" is the argument count of the command
+	// that follows.
 	reads := strings.Fields("VEGA EXEC 0 2 GET k 2 GET k")
 	if r := n.RoundTrip(harness.Command(0, 2, reads...)); r.Status != wire.TooLarge {
 		t.Errorf("read-only transaction with an oversized reply: status = %v, want TooLarge", r.Status)
@@ -209,5 +219,6 @@ func TestNativeCommand_FailsIfReplyExceedsFrameLimit(t *testing.T) {
 	const script = "redis.call('INCR', 'n') local value = redis.call('GET', 'k') return {value, value}"
 	resptest.Check(t, string(n.RoundTrip(harness.Command(0, 2, "EVAL", script, "0")).Body),
 		"-ERR the values exceed output-limit...")
+	// The script failed, so its INCR must have been discarded.
 	h.Connect().Want(nil, "GET n")
 }

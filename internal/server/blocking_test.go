@@ -38,6 +38,7 @@ func TestBLPop_BlockedClientIsReleased(t *testing.T) {
 		})
 		c.Want(nil, "BLPOP a 0.01")
 
+		// By default, and with TIMEOUT, CLIENT UNBLOCK makes BLPOP reply as if it had timed out.
 		for reason, want := range map[string]any{
 			"":        nil,
 			"TIMEOUT": nil,
@@ -48,6 +49,7 @@ func TestBLPop_BlockedClientIsReleased(t *testing.T) {
 			other.Want(1, fmt.Sprintf("CLIENT UNBLOCK %d %s", id, reason))
 			c.WantNext(want)
 		}
+		// The client is no longer blocked, so there is nothing to release.
 		other.Want(0, "CLIENT UNBLOCK", id)
 		other.Want("-ERR value is not an integer...", "CLIENT UNBLOCK x")
 		other.Want("-ERR CLIENT UNBLOCK reason...", "CLIENT UNBLOCK 1 now")
@@ -90,6 +92,8 @@ func TestBLPop_EveryElementIsDeliveredOnce(t *testing.T) {
 						return
 					}
 					words := resptest.Strings(reply)
+					// The element is the last word in the reply to each of these commands. A reply
+					// to a timeout contains no job.
 					if last := words[len(words)-1]; strings.HasPrefix(last, "job") {
 						done <- last
 					}

@@ -89,6 +89,8 @@ func TestBufferLimit_SmallRequestsWorkWhenItIsUsedUp(t *testing.T) {
 	})
 	c.Pipelined(func(p *resptest.Pipeline) {
 		p.Want("+OK", "MULTI")
+		// The script writes a key and then fails to allocate 1 MB. Even though it catches the
+		// error, its write must be discarded.
 		p.Want("+QUEUED", "EVAL", "redis.call('SET', 'half', 1) pcall(string.rep, 'x', 1e6)", 0)
 		p.Want("-BUSY ...", "EXEC")
 		p.Want(0, "EXISTS half")
@@ -119,6 +121,7 @@ func TestBufferLimit_EvictsTheConnectionThatHoldsTheMost(t *testing.T) {
 				write(t, hog, request)
 				suite.Eventually(t, "the large request", func() bool {
 					queued := slices.ContainsFunc(h.Server.Sessions.Open(), func(s *session.Session) bool {
+						// The transaction has queued its 60 GETs and the PING.
 						return s.Status.Activity.Queued.Load() == 61
 					})
 					return queued || h.Server.BlockedClients.Load() > 0 ||
@@ -164,10 +167,13 @@ func TestBufferLimit_BoundsNamesAndTheScriptCache(t *testing.T) {
 func TestBufferLimit_SmallNativeRequestsWorkBesideLargeOnes(t *testing.T) {
 	h := harness.New(t, smallBuffers())
 	n := h.ConnectNative()
+	// Simulate a large request in flight on this connection, and use up the rest of buffer-limit.
 	large := n.Session.NewPendingReply()
 	large.Charge(1 << 20)
 	n.Session.Memory.Recount()
 	h.Server.Buffers.Add(int(h.Server.Buffers.Available()))
+	// Charges are rounded up, so use up the slack too. Any further request then exceeds what the
+	// session has been charged.
 	for n.Session.Memory.Needed() < n.Session.Memory.Charged {
 		large.Charge(1)
 	}
@@ -179,6 +185,8 @@ func TestBufferLimit_SmallNativeRequestsWorkBesideLargeOnes(t *testing.T) {
 	}
 }
 
+// Twenty clients each send 10,000 of a command's 30,000 arguments and then stop. The unfinished
+// commands must not take the server over its limit.
 func TestBufferLimit_CountsTheFirstPartOfACommand(t *testing.T) {
 	h := harness.New(t, smallBuffers())
 	for range 20 {
@@ -219,6 +227,7 @@ func TestPool_ReservesMemoryForRequestsAndOperators(t *testing.T) {
 	first := dialRESP(h)
 	first.Want("+OK", "SET k", strings.Repeat("x", 100<<10))
 
+	// Open connections until one is rejected. The existing client must keep working.
 	reply := ""
 	for i := 0; i < 500 && !strings.HasPrefix(reply, "-"); i++ {
 		reply = dialRESP(h).Do("PING")

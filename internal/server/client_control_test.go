@@ -66,6 +66,7 @@ func TestMonitor_ShowsCommandsFromOtherClients(t *testing.T) {
 	monitor.Session.Complete(<-monitor.Delivered)
 	monitor.Collect()
 	lines := strings.Split(strings.TrimSuffix(monitor.Take(), "\r\n"), "\r\n")
+	// Each line must end with the database and the client's address, followed by the command.
 	want := []string{`"SELECT" "2"`, `"SET" "k" "a\r\n"`, `"MULTI"`, `"DISCARD"`}
 	if len(lines) != len(want) {
 		t.Fatalf("MONITOR showed %q, want %q", lines, want)
@@ -132,6 +133,7 @@ func TestClientPause_MakesClientsWait(t *testing.T) {
 			p.Want("+OK", "CLIENT UNPAUSE")
 			p.Want("1", "GET a")
 		})
+		// The pause was for 100 seconds, so this generous bound still shows that UNPAUSE ended it.
 		if took := time.Since(start); took > 50*time.Second {
 			t.Errorf("a read after CLIENT UNPAUSE took %v, want no delay", took)
 		}

@@ -23,6 +23,8 @@ func TestClientList_SupportsValkeyFilters(t *testing.T) {
 	h.Clock.Advance(time.Minute)
 	h.Connect().DoAll("CLIENT SETNAME busy", "CLIENT SETINFO lib-ver 1", "SELECT 3", "CLIENT TRACKING ON", "MULTI")
 	c := h.Connect()
+	// The clients have IDs 1 to 3. In FLAGS, t means tracking, x means inside MULTI, b means
+	// blocked, and N means no flags. CAPA r is the redirect capability.
 	names := regexp.MustCompile(` name=(\w*)`)
 	for filter, want := range map[string]string{
 		"NAME busy": "busy;", "NOT-NAME busy": "idle;;", `NAME ""`: "", "IDLE 60": "idle;", "IDLE 61": "",
@@ -68,6 +70,7 @@ func TestShutdown_SafeFailsIfAQuorumWouldBeLost(t *testing.T) {
 		"8 partitions would have no majority") || stopped {
 		t.Fatalf("SHUTDOWN SAFE returned %q (stopped: %v), want an error that mentions 8 partitions", got, stopped)
 	}
+	// With all three nodes up, stopping this one leaves a majority.
 	p.SetTopology(threeNodes(8))
 	if got := c.Exchange(resptest.Inline("SHUTDOWN SAFE FAILOVER")); !stopped {
 		t.Errorf("SHUTDOWN SAFE returned %q, want the node to stop", got)

@@ -164,6 +164,7 @@ func TestRedirections_MatchRedis(t *testing.T) {
 			t.Errorf("%s = %q, want %q", command, got, want)
 		}
 	}
+	// As in Redis, MOVED writes an IPv6 address without brackets.
 	p.SetLeader("[2001:db8::7]:7000", 1)
 	got, want := c.Try("GET "+remoteKey), fmt.Sprintf("-MOVED %d 2001:db8::7:7000\r\n", ring.Slot([]byte(remoteKey)))
 	if got != want {
@@ -173,6 +174,8 @@ func TestRedirections_MatchRedis(t *testing.T) {
 	c.Try("GET "+localKey, "GET "+leaderlessKey, "SET "+remoteKey+" v", "GET "+h.KeyIn(4))
 	p.Grant(0, nil)
 	c.Poll()
+	// The first barrier let the local GET proceed. Fail the next one, so that the last GET also
+	// reports CLUSTERDOWN.
 	p.Grant(0, partition.NoLeaderError(2))
 	got, want = c.Ready(), "$-1\r\n"+down+fmt.Sprintf("-MOVED %d 2001:db8::7:7000\r\n", ring.Slot([]byte(remoteKey)))+down
 	if got != want {
@@ -199,6 +202,7 @@ func TestReadLevel_IsSetPerConnection(t *testing.T) {
 	}{
 		{"VEGA CONSISTENCY", "lease", nil},
 		{"GET " + remoteKey, moved, []harness.ReadBarrier{{Partition: 1, Level: wire.Lease}}},
+		// READONLY selects local reads, which a follower can serve. Writes are still redirected.
 		{"READONLY", "+OK", nil},
 		{"VEGA CONSISTENCY", "local", nil},
 		{"GET " + remoteKey, nil, []harness.ReadBarrier{{Partition: 1, Level: wire.Local}}},
@@ -211,6 +215,7 @@ func TestReadLevel_IsSetPerConnection(t *testing.T) {
 		{"VEGA CONSISTENCY LEASE", "+OK", nil},
 		{"GET " + localKey, nil, []harness.ReadBarrier{{Partition: 0, Level: wire.Lease}}},
 		{"GET " + remoteKey, moved, []harness.ReadBarrier{{Partition: 1, Level: wire.Lease}}},
+		// Return to the server's default level, which CONFIG SET changes below.
 		{"READWRITE", "+OK", nil},
 		{"VEGA CONSISTENCY default", "+OK", nil},
 		{"GET " + remoteKey, moved, []harness.ReadBarrier{{Partition: 1, Level: wire.Lease}}},
@@ -223,6 +228,7 @@ func TestReadLevel_IsSetPerConnection(t *testing.T) {
 		{"VEGA CONSISTENCY local 5", "-ERR syntax error", nil},
 		{"VEGA CONSISTENCY bounded -1", "-ERR the age must be between 0 and 3600000 milliseconds", nil},
 		{"VEGA CONSISTENCY local", "+OK", nil},
+		// RESET discards the connection's level, so the default set above applies.
 		{"RESET", "+RESET", nil},
 		{"VEGA CONSISTENCY", "linearizable", nil},
 	} {

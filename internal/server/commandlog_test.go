@@ -38,6 +38,7 @@ func TestCommandLog_RecordsLargeRequestsAndRepliesOnce(t *testing.T) {
 				p.Want("v", "GET small")
 				p.Want(value, "GET k")
 			})
+			// Only the large SET and the large GET are logged. The count -1 requests all entries.
 			c.Want([]any{logEntry(1, requestBytes, "SET", "k", "vvv...")}, "COMMANDLOG GET -1 large-request")
 			c.Want([]any{logEntry(1, replyBytes, "GET", "k")}, "COMMANDLOG GET -1 large-reply")
 
@@ -96,6 +97,7 @@ func TestHotKeysCommand_SumsBytesPerKeyForTheDuration(t *testing.T) {
 	c.Want("-ERR hotkey tracking session...", "HOTKEYS START METRICS 1 CPU")
 	c.Want("-ERR hotkey tracking session...", "HOTKEYS RESET")
 
+	// Tracking ends after the 10s DURATION, so the key "late" must not be reported.
 	h.Clock.Advance(11 * time.Second)
 	c.DoAll(slices.Repeat([]string{"GET late"}, 10)...)
 	if h.Server.Redis().Hooks.Active.Load() {
@@ -117,6 +119,7 @@ func TestHotKeysCommand_SumsBytesPerKeyForTheDuration(t *testing.T) {
 }
 
 func TestHotKeysCommand_CountsDeferredCommandsOfTheChosenSlots(t *testing.T) {
+	// A SET counts as 27 bytes of request and 5 bytes of reply. Key b is not in a selected slot.
 	const slotOfA, bytesPerSet = 15495, 32
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()
@@ -128,6 +131,7 @@ func TestHotKeysCommand_CountsDeferredCommandsOfTheChosenSlots(t *testing.T) {
 	}
 
 	report := hotKeysReport(c)
+	// Adjacent slots are reported as a range.
 	resptest.Check(t, report["selected-slots"], []any{[]any{7, 8}, []any{slotOfA}})
 	resptest.Check(t, report["net-bytes-all-commands-selected-slots"], bytesPerSet)
 	resptest.Check(t, report["net-bytes-all-commands-all-slots"], 2*bytesPerSet)
@@ -142,6 +146,8 @@ func TestInfo_KeySizesMatchRedis(t *testing.T) {
 	c := harness.New(t, harness.Options{}).Connect()
 	c.DoAll(`SET e ""`, "MSET a 1 b 2", "SETRANGE r 5000 x", "SADD s a b c d e", "XADD x * a b")
 	c.DoAll("SELECT 2", "RPUSH l"+strings.Repeat(" e", 2000))
+	// Each entry is a bucket's lower bound and its number of keys. For example, "4K=1" is the
+	// string of 5,001 bytes.
 	const want = "# Keysizes\r\n" +
 		"db0_distrib_strings_sizes:0=1,1=2,4K=1\r\n" +
 		"db0_distrib_sets_items:4=1\r\n" +
@@ -156,6 +162,8 @@ func TestInfo_IncludesFieldsUsedByExportersAndLibraries(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	c := h.Connect()
 	set := &h.Server.Counters.Commands[h.Server.Commands.Find("set").ID]
+	// Record 98 calls of 10µs, 2 calls of 1ms and 900 untimed calls, for a total of 2,980µs.
+	// Percentiles are estimated from histogram buckets, so they are approximate.
 	set.Add(98, 10*time.Microsecond)
 	set.Add(2, time.Millisecond)
 	set.Add(900, 0) // calls from scripts must not lower the percentiles

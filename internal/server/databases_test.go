@@ -25,6 +25,7 @@ func TestDatabases_WorkInACluster(t *testing.T) {
 		p.Want([]any{"two", "x"}, "MGET k {k}1")
 	})
 	c.Pipelined(func(p *resptest.Pipeline) {
+		// Database 2 holds k and {k}1, and database 0 holds only k.
 		p.Want(2, "DBSIZE")
 		p.Want([]any{"k"}, "KEYS k*")
 		p.Want([]any{"0", []any{"k"}}, "SCAN 0 COUNT 1000 MATCH k")
@@ -37,6 +38,7 @@ func TestDatabases_WorkInACluster(t *testing.T) {
 		p.Want("+OK", "SELECT 2")
 		p.Want("two", `EVAL "return redis.call('GET',KEYS[1])" 1 k`)
 		p.Want("+OK", "MULTI")
+		// A SELECT inside a transaction applies to the commands after it.
 		p.Want("+QUEUED", "SELECT 0")
 		p.Want("+QUEUED", "GET k")
 		p.Want([]any{"+OK", "zero"}, "EXEC")
@@ -51,6 +53,7 @@ func TestDatabases_WorkInACluster(t *testing.T) {
 	})
 	c.Pipelined(func(p *resptest.Pipeline) {
 		p.Want("+OK", "SELECT 2")
+		// Flushing database 2 must leave database 0 intact.
 		p.Want("+OK", "FLUSHDB")
 		p.Want(0, "DBSIZE")
 		p.Want("+OK", "SELECT 0")

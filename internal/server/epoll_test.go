@@ -46,6 +46,8 @@ func TestEventLoop_NoDescriptorIsLeaked(t *testing.T) {
 		var conns []io.Closer
 		for i := range 200 {
 			conn := dial(h)
+			// The cases are: 0 idle, 1 in the middle of a command, 2 half-closed, 3 with an unread
+			// reply, and 4 reset.
 			switch i % 5 {
 			case 1:
 				write(t, conn, "*2\r\n$3\r\nGET\r\n$100\r\nhalf")
@@ -82,6 +84,8 @@ func TestEventLoop_IdleConnectionIsCheap(t *testing.T) {
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
 		t.Fatal(err)
 	}
+	// Both ends of each connection use a descriptor in this process. Leave some spare for other
+	// files.
 	n := min(suite.Size(1000, 2000), int(limit.Cur)/2-200)
 	h := harness.New(t, harness.Options{Dir: t.TempDir(), Policy: wal.Always})
 	listen(h, "loops")

@@ -96,6 +96,8 @@ func sessionInputs() []string {
 		"COMMAND DOCS get\r\nCOMMAND INFO set\r\nCOMMAND COUNT\r\nCLIENT LIST\r\nCLIENT INFO\r\nCLIENT SETNAME x\r\nINFO all\r\nTIME\r\n",
 		"CLUSTER SLOTS\r\nCLUSTER SHARDS\r\nCLUSTER NODES\r\nCLUSTER GETKEYSINSLOT 1 5\r\nSELECT 1\r\nECHO x\r\nSHUTDOWN NOSAVE\r\nSAVE\r\nBGSAVE\r\n",
 		"SET a b EX 10 GET\r\nGETEX a PERSIST\r\nEXPIRE a 5 NX\r\nTTL a\r\nAPPEND a xyz\r\nSTRLEN a\r\nGETDEL a\r\nOBJECT ENCODING a\r\n", "GET / HTTP/1.1\r\n\r\n", "*1\r\n$99999999999\r\n", "*-1\r\n\r\n\r\n*0\r\nPING\r\n",
+		// The native seeds follow. Frame takes a request ID, an operation, its flags and a body.
+		// Operation 250 does not exist.
 		hello + string(harness.Frame(1, wire.OpPut, 0, wire.AppendPut(nil, 0, "k", "v", 0, 0))) +
 			string(harness.Frame(2, wire.OpGet, wire.GetMeta, []byte("k"))),
 		hello + string(harness.Frame(3, wire.OpWriteBatch, 0,
@@ -172,6 +174,8 @@ func replyLength(out []byte, depth int) (int, error) {
 	kind := line[0]
 	rest := string(line[1:])
 	switch kind {
+	// These types occupy a single line: simple string and error, integer, null, boolean, and double
+	// and big number.
 	case '+', '-':
 		return n, nil
 	case ':':
@@ -184,6 +188,8 @@ func replyLength(out []byte, depth int) (int, error) {
 	case ',', '(':
 		return n, errorUnless(rest != "", "empty number")
 	}
+	// The remaining types start with a length: bulk and verbatim strings ($ and =), maps (%), and
+	// arrays, sets and pushes (*, ~ and >). A length of -1 is RESP2's null.
 	count, err := strconv.Atoi(rest)
 	switch {
 	case err != nil || count < -1 || (count == -1 && !strings.ContainsRune("$*", rune(kind))):

@@ -29,6 +29,8 @@ func TestDurability_ClientsAreServedWhileAnFsyncHangs(t *testing.T) {
 		h := harness.New(t, harness.Options{Dir: "data", FS: disk.FS(), Policy: wal.Always})
 		h.Connect().Do("SET other value")
 		listen(h, driver)
+		// While the disk is stalled, one client writes and then queues 20 MB of reads behind that
+		// write.
 		release := disk.Stall()
 		defer release()
 		writer := dialRESP(h)
@@ -42,6 +44,7 @@ func TestDurability_ClientsAreServedWhileAnFsyncHangs(t *testing.T) {
 			t.Errorf("OutputBytes = %d during the stall, want at most %d", held, 2*netloop.PauseOutput+2*size)
 		}
 		release()
+		// Once the sync completes, all the withheld replies must arrive in order.
 		writer.WantNext("+OK")
 		for range gets {
 			writer.WantNext(value)

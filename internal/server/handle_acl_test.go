@@ -46,6 +46,8 @@ func TestACL_SubcommandsMatchRedis(t *testing.T) {
 		!strings.Contains(got, " ~shop:* resetchannels &shop:** +@all -@admin -flushall ") {
 		t.Errorf("ACL LIST returned %q, want the user shop with its password hash and rules", got)
 	}
+	// The log must hold shop's four denials from above: the wrong password, the key, CONFIG GET and
+	// ACL USERS.
 	log := c.Do("ACL LOG")
 	resptest.Check(t, log, slices.Repeat([]any{resptest.Any}, 4))
 	for _, part := range []string{
@@ -55,6 +57,7 @@ func TestACL_SubcommandsMatchRedis(t *testing.T) {
 			t.Errorf("ACL LOG does not contain %q: %q", part, log)
 		}
 	}
+	// GENPASS takes a number of bits, and 5 bits need two hex digits.
 	if got := c.DoAll("ACL LOG RESET", "ACL LOG", "ACL GENPASS 5"); !strings.HasPrefix(got, "+OK\r\n*0\r\n$2\r\n") {
 		t.Errorf("ACL LOG RESET, LOG and GENPASS 5 returned %q, want OK, an empty log and two digits", got)
 	}
@@ -88,6 +91,7 @@ func TestACL_ChangesUsers(t *testing.T) {
 		p.Want("+OK", "SET a1 x")
 	})
 	c.Want(1, "ACL DELUSER bob nobody")
+	// Deleting a user logs out its open connections.
 	bob.Want("-NOAUTH...", "GET a1")
 }
 
@@ -97,6 +101,8 @@ func TestACLLog_RecordsTheContextOfADenial(t *testing.T) {
 	c := h.Connect()
 	root.Do("ACL SETUSER bob on nopass ~a +get +eval +multi +discard")
 	c.Do("AUTH bob any")
+	// entry is the expected newest ACL LOG entry. Repeating a denial increments the count of its
+	// entry.
 	for _, test := range []struct{ requests, reply, entry string }{
 		{"GET b", "-NOPERM No permissions to access a key",
 			"count 1 reason key context toplevel object b username bob"},
@@ -139,6 +145,8 @@ func TestSetUser_DisconnectsSubscribersThatLoseAChannel(t *testing.T) {
 
 func TestRequirePass_LocksOutNewConnectionsOnly(t *testing.T) {
 	h := harness.New(t, harness.Options{})
+	// Without requirepass, the default user accepts any password, but the one-argument form of AUTH
+	// is an error.
 	old := h.Connect()
 	old.Want("-ERR AUTH <password> called...", "AUTH pw")
 	old.Want("+OK", "AUTH default pw")
@@ -148,6 +156,8 @@ func TestRequirePass_LocksOutNewConnectionsOnly(t *testing.T) {
 	c := h.Connect()
 	waiting := h.Connect()
 	got := c.DoAll("PING", "AUTH wrong", "AUTH pw", "PING", "RESET", "PING")
+	// A new connection must log in, and RESET logs it out again. Removing the password then admits
+	// a connection that never logged in.
 	const noAuth = "-NOAUTH Authentication required."
 	resptest.Check(t, got, noAuth, "-WRONGPASS...", "+OK", "+PONG", "+RESET", noAuth)
 	resptest.Check(t, old.Do(`CONFIG SET requirepass ""`)+waiting.Do("PING"), "+OK", "+PONG")

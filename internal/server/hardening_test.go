@@ -213,6 +213,8 @@ func TestAuth_OnlyDistinctWrongPasswordsCauseALockout(t *testing.T) {
 	for _, password := range []string{"guess", "another-guess", "root"} {
 		h.Connect().Do("AUTH root " + password)
 	}
+	// The stale password and the first guess use up the two failures allowed. The second guess and
+	// the correct password are then both locked out.
 	lockouts := h.Server.Stats().AuthLockouts
 	lines := strings.Count(log.String(), "is locked out")
 	if lockouts != 2 || lines != 1 || strings.Contains(log.String(), "guess") {
@@ -279,6 +281,7 @@ func TestHandshakeTimeout_IsPausedDuringThePasswordCheck(t *testing.T) {
 	if got := advanceAndReap(h, c, 20*time.Second); got != "" {
 		t.Errorf("closed with reason %s during the password check, want it to stay open", got)
 	}
+	// The 20s spent in the check do not count, so the client still has the full 5s.
 	close(resume)
 	c.Settle()
 	if got := advanceAndReap(h, c, 4*time.Second); got != "" {
@@ -329,11 +332,15 @@ func TestLimits_UnreadRepliesAreBounded(t *testing.T) {
 	a := h.Connect()
 	b := h.Connect()
 	small := h.Connect()
+	// ChargeOutput sets the amount of a client's unsent output. CheckOutput enforces the limits,
+	// and its second argument reports whether the client has read anything since the previous call.
 	var heldA, heldB, heldSmall int
 	a.Session.ChargeOutput(&heldA, 7*mib)
 	if a.Session.CheckOutput(heldA, false); a.Session.Closing {
 		t.Error("a client below output-limit was closed")
 	}
+	// The clients now hold 16 MiB in total, which exceeds buffer-limit. None has stalled yet, so
+	// none may be closed.
 	b.Session.ChargeOutput(&heldB, 9*mib)
 	small.Session.ChargeOutput(&heldSmall, 100)
 	if small.Session.CheckOutput(heldSmall, false); small.Session.Closing {
@@ -344,6 +351,7 @@ func TestLimits_UnreadRepliesAreBounded(t *testing.T) {
 	if b.Session.Closing || b.Session.Disconnecting.Load() {
 		t.Error("a client was closed before it had time to read its replies")
 	}
+	// Client a keeps reading while b stalls, so only b must be closed.
 	h.Clock.Advance(netloop.StalledAfter + time.Second)
 	a.Session.CheckOutput(heldA, true)
 	h.Server.ReapAll(h.Server.NowMs())
@@ -359,6 +367,7 @@ func TestLimits_UnreadRepliesAreBounded(t *testing.T) {
 	}
 	a.Session.ChargeOutput(&heldA, 0)
 
+	// A client with little unread output is closed only after 30s without reading.
 	slow := h.Connect()
 	slow.Session.CheckOutput(10, false)
 	h.Clock.Advance(29 * time.Second)
@@ -391,6 +400,7 @@ func TestLimits_OversizedNativeFrameClosesTheConnection(t *testing.T) {
 	c := harness.New(t, harness.Options{}).Connect()
 	hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1}
 	c.Exchange(string(hello.Append(nil)))
+	// Send a frame header that declares a length of 4 GiB.
 	out := c.Exchange("\xff\xff\xff\xff")
 	var reply wire.Response
 	frame, n, err := wire.ParseFrame([]byte(out), 1<<20)

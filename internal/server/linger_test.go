@@ -60,6 +60,8 @@ func TestLinger_ClientCanReadTheFinalReply(t *testing.T) {
 		dial(h)
 		suite.Eventually(t, "the first connection is accepted",
 			func() bool { return len(h.Server.Sessions.Open()) == 1 })
+		// The connection above occupies the only slot. A client that is rejected for exceeding
+		// max-connections must also be able to read its error.
 		other := dial(h)
 		write(t, other, "PING\r\n")
 		if out, err := io.ReadAll(other); !strings.HasPrefix(string(out), "-ERR max number of clients") || err != nil {

@@ -31,6 +31,8 @@ func TestMigrate_MovesKeysOfAllTypes(t *testing.T) {
 			p.Want(1, "HSET h f v")
 			p.Want(1, "ZADD z 1.5 m")
 			p.Want("1-1", "XADD x 1-1 f v")
+			// After the address come the key (empty when KEYS is used), the target database and a
+			// timeout in milliseconds. The key "none" does not exist and is skipped.
 			p.Want("+OK", "MIGRATE "+hostPort+` "" 3 5000 KEYS s l h z x none`)
 			p.Want(0, "DBSIZE")
 			p.Want("+NOKEY", "MIGRATE "+hostPort+" s 3 5000")
@@ -39,6 +41,7 @@ func TestMigrate_MovesKeysOfAllTypes(t *testing.T) {
 			p.Want("+OK", "SELECT 3")
 			p.Want(5, "DBSIZE")
 			p.Want("v", "GET s")
+			// The fake clocks have not advanced, so the whole TTL remains.
 			p.Want(100, "TTL s")
 			p.Want([]any{"1", "2"}, "LRANGE l 0 -1")
 			p.Want("1.5", "ZSCORE z m")
@@ -90,6 +93,7 @@ func TestMigrate_DoesNotLoseConcurrentWrites(t *testing.T) {
 			}
 		})
 		<-started
+		// Retry for as long as the concurrent writes make MIGRATE fail with TRYAGAIN.
 		for reply := ""; reply != "+OK\r\n"; {
 			if reply = mover.Do("MIGRATE " + hostPort + " " + key + " 0 5000 REPLACE"); reply != "+OK\r\n" &&
 				!strings.HasPrefix(reply, "-TRYAGAIN") {

@@ -307,6 +307,7 @@ func TestPipelines_MatchSequentialExecution(t *testing.T) {
 					var sent []string
 					for range rapid.IntRange(1, 60).Draw(rt, "commands") {
 						args := drawCommand(rt)
+						// A flush would delete the ballast, which later iterations rely on.
 						if strings.HasPrefix(args[0], "FLUSH") && ballast > 0 {
 							continue
 						}
@@ -334,8 +335,11 @@ func TestPipelines_MatchSequentialExecution(t *testing.T) {
 // network driver makes, and returns all of the session's output.
 func drive(c *harness.Conn, rng *rand.Rand, input []byte) string {
 	for len(input) > 0 {
+		// Randomly feed input (0 and 1), deliver a completed request (2), resume a paused session
+		// (3) or collect output (4).
 		switch rng.IntN(5) {
 		case 0, 1:
+			// Choose the magnitude first, so that both tiny and very large pieces are common.
 			n := min(len(input), 1+rng.IntN(1<<rng.IntN(20)))
 			c.Session.Input(input[:n])
 			clear(input[:n]) // the session must not retain its input

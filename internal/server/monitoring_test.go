@@ -42,6 +42,8 @@ func TestSlowLog_RecordsCommandArguments(t *testing.T) {
 	for _, entry := range slices.Backward(h.Server.SlowLog.Commands()) {
 		got = append(got, strings.Join(entry.Args, " "))
 	}
+	// Arguments are truncated to 128 bytes, and an entry holds at most 32 of them, including the
+	// note about the rest. CONFIG SET's arguments are redacted because they may be secrets.
 	want := []string{
 		"SLOWLOG RESET",
 		"SET k " + long[:128] + "... (2 more bytes)",
@@ -111,6 +113,7 @@ func TestMonitoringCommands_MatchRedis(t *testing.T) {
 
 	run("LATENCY", func(c *harness.Conn) {
 		const now = harness.StartUnix
+		// The fields are the event, its time, and its latest and maximum latency in milliseconds.
 		c.Want([]any{[]any{"command", now, 200, 200}}, "LATENCY LATEST")
 		c.Want([]any{[]any{now, 150}, []any{now, 200}}, "LATENCY HISTORY command")
 		c.Want([]any{}, "LATENCY HISTORY fork")
@@ -144,6 +147,8 @@ func TestWaitAOF_WaitsForTheDisk(t *testing.T) {
 	h := harness.New(t, harness.Options{Dir: "data", FS: vfs.NewMem(), Policy: wal.EverySec})
 	h.Connect().Pipelined(func(p *resptest.Pipeline) {
 		p.Want("+OK", "SET a b")
+		// The arguments are the local and replica syncs to wait for, and a timeout. The reply
+		// confirms one local sync and no replicas.
 		p.Want([]any{1, 0}, "WAITAOF 1 0 0")
 	})
 }
@@ -203,6 +208,8 @@ func TestSlowLog_NamesScriptsAndKeysButNoValues(t *testing.T) {
 	digest := script.Digest(source)
 	long := strings.Repeat("k", 128)
 	for input, want := range map[string]string{
+		// Each input maps to the expected words of its log entry: the command, any script, and the
+		// distinct keys.
 		"MSET a secret b secret a secret":         "mset a b",
 		"EVALSHA " + digest + " 2 a b secret":     "evalsha " + digest + " a b",
 		`EVAL "` + source + `" 1 a secret`:        "eval " + digest + " a",

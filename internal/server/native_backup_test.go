@@ -102,6 +102,7 @@ func TestNativeBackups_ContainAllAcknowledgedWrites(t *testing.T) {
 
 func TestNativeBackups_RejectInvalidRequests(t *testing.T) {
 	harness.OnNativePolicies(t, func(t *testing.T, c *harness.Conn) {
+		// The harness has partitions 0 to 7, and no backup has the token 7.
 		r, _ := backup(c, 0, wire.BackupBody{Partition: 8})
 		harness.WantReply(t, "no such partition", r, wire.InvalidArgument, "")
 		r, _ = backup(c, 0, wire.BackupBody{Token: 7, Offset: 1})
@@ -116,6 +117,7 @@ func TestNativeBackups_RejectInvalidRequests(t *testing.T) {
 			len(piece.Data) != 0 {
 			t.Fatalf("read past the end of the file: status = %v, want OK and no data", r.Status)
 		}
+		// Start backups without releasing them, until the server's limit is exceeded.
 		for range 100 {
 			r, _ = backup(c, wire.BackupAll, wire.BackupBody{})
 		}

@@ -45,6 +45,8 @@ func TestNative_RejectionsIncludeRoutingHints(t *testing.T) {
 			t.Errorf("%s without a leader returned %+v, want UNAVAILABLE", name, r)
 		}
 	}
+	// A request that this node serves also carries the hint, but only if the client's epoch is
+	// older than 7. An epoch of 0 in the reply means no hint.
 	for epoch, wantEpoch := range map[uint64]uint64{6: 7, 7: 0, 8: 0} {
 		c.TryRequest(wire.Request{Op: wire.OpGet, Body: []byte(localKey), Flags: wire.FlagEpoch, Epoch: epoch})
 		p.Grant(0, nil)
@@ -97,6 +99,8 @@ func TestNative_RunsRedisCommands(t *testing.T) {
 			{harness.Command(0, 2, "FLUSHALL"), wire.Unsupported, ""},
 			{harness.Command(0, 2, "COMMAND", "COUNT"), wire.Unsupported, ""},
 			{harness.Command(wire.CommandReads, 2, "SET", "k", "v"), wire.InvalidArgument, ""},
+			// RESP version 4 does not exist, and the next body is malformed. The final GET shows
+			// that the rejected SET had no effect.
 			{harness.Command(0, 4, "GET", "k"), wire.InvalidArgument, ""},
 			{wire.Request{Op: wire.OpCommand, Body: []byte{2, 1, 0}}, wire.InvalidArgument, ""},
 			{harness.Command(wire.CommandReads, 2, "GET", "k"), wire.OK, "$1\r\nw\r\n"},
@@ -140,6 +144,7 @@ func TestNative_AdminRequestsGoToTheNode(t *testing.T) {
 	if r := callAdmin(`{"op":"status"}`); r.Status != wire.Unsupported {
 		t.Errorf("an admin request on a standalone node returned %+v, want UNSUPPORTED", r)
 	}
+	// Give the node an admin handler that echoes the operation.
 	p.OnAdmin = func(request []byte) ([]byte, error) {
 		var r wire.AdminRequest
 		if err := r.Decode(request); err != nil {

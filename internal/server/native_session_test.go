@@ -57,6 +57,7 @@ func TestNative_HeadersAreHonored(t *testing.T) {
 	for name, o := range harness.Policies() {
 		t.Run(name, func(t *testing.T) {
 			c := harness.New(t, o).ConnectNative()
+			// FlagDeadline with a DeadlineMs of 0 is a deadline that has already expired.
 			put := wire.Request{Op: wire.OpPut, Body: wire.AppendPut(nil, 0, "k", "v", 0, 0), Flags: wire.FlagDeadline}
 			harness.WantReply(t, "PUT with an expired deadline", c.RoundTrip(put), wire.Timeout, "")
 			harness.WantReply(t, "GET after the expired PUT", c.Call(wire.OpGet, 0, []byte("k")), wire.NotFound, "")
@@ -130,6 +131,7 @@ func TestNative_OperationsEnforceUserPermissions(t *testing.T) {
 			if seen := shop.ScanAll(0, "", 10); len(seen) != 1 || seen["shop:1"] != 1 {
 				t.Errorf("shop's SCAN returned %v, want only shop:1", seen)
 			}
+			// In a batch, permissions are checked per item, so only the item for "other" must fail.
 			gets := wire.AppendSized(wire.AppendSized(wire.BeginBatch(nil), "other"), "shop:1")
 			wire.FinishBatch(gets, 0, 2)
 			got := harness.ItemResults(t, shop.Call(wire.OpGetBatch, 0, gets))
@@ -164,6 +166,7 @@ func TestNative_InFlightIsLimited(t *testing.T) {
 		t.Errorf("%d requests are in flight and Paused = %v, want %d and true",
 			c.Session.Queue.Open, c.Session.Paused, limit)
 	}
+	// Once writes start to commit, the session must resume and reply to every request.
 	p.AutoComplete(t, rand.New(rand.NewPCG(1, 1)))
 	out := c.Exchange("")
 	seen := map[uint32]bool{}
@@ -194,6 +197,7 @@ func TestNative_ReloadedUsersFileAppliesToOpenConnections(t *testing.T) {
 	native := h.Connect()
 	hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1, Auth: wire.AuthPassword, Username: "shop", Password: "shop"}
 	native.Exchange(string(hello.Append(nil)))
+	// Make shop a read-only user who may read every key.
 	rewriteUsers(h, "shop", authtest.Reader(""))
 	c.Pipelined(func(p *resptest.Pipeline) {
 		p.Want(nil, "GET other")

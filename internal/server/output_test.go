@@ -69,6 +69,8 @@ func TestOutput_PipelineOverTheLimitReceivesAnError(t *testing.T) {
 					t.Errorf("OutputBytes = %d, want 3 to 12 MiB", held)
 				}
 				out, err := io.ReadAll(conn)
+				// All replies have the same size, so whatever follows the last complete one is the
+				// error.
 				replySize := len(resptest.Bulk(make([]byte, size)))
 				complete := len(out) / replySize
 				last := string(out[complete*replySize:])

@@ -65,6 +65,7 @@ func TestEventLoop_ParksOnlyDuringLoadingOnASingleNode(t *testing.T) {
 	loading := beforeLoad(h)
 	ping := onOneLoop(t, h)
 	suite.Eventually(t, "the loop is parked", func() bool { return parkedLoops() > 0 })
+	// After loading, the loop must close its duplicate descriptor the next time that it wakes.
 	during := epollDescriptors(t)
 	if err := loading.Load(t.Context()); err != nil {
 		t.Fatal(err)

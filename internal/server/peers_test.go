@@ -42,6 +42,8 @@ func TestClients_FollowARealClusterThatMovesItsLeaders(t *testing.T) {
 				counters[i] = clusterCounter{key: fmt.Sprint("counter-", i), cluster: cluster,
 					node: dialRESP(nodes[i%3])}
 				clients.Go(func() {
+					// Keep counting until the leaders have moved, and until at least one increment
+					// has succeeded.
 					for counting.Err() == nil || counters[i].value == 0 {
 						if err := counters[i].increment(t.Context()); err != nil {
 							t.Errorf("incrementing %s: %v", counters[i].key, err)
@@ -132,6 +134,7 @@ func (c *clusterCounter) checkReadAfterWrite() error {
 	if resptest.Lost(get) {
 		return errors.New(get)
 	}
+	// resptest.Any does not match an error, such as a redirection.
 	bothExecuted := resptest.Match(set, "+OK") && resptest.Match(get, resptest.Any)
 	if bothExecuted && !resptest.Match(get, value) {
 		return fmt.Errorf("GET after SET returned %q, want %s", get, value)
@@ -192,6 +195,8 @@ func checkReadLevels(t *testing.T, h *harness.Harness, key, want string) {
 		arg         uint64
 		needsLeader bool
 	}{
+		// arg is the minimum log index for a session read, and the maximum age in milliseconds for
+		// a bounded read. A follower may redirect only the levels that need the leader.
 		{level: wire.SessionReads, arg: applied.Index},
 		{level: wire.Bounded, arg: 10_000},
 		{level: wire.Linearizable, needsLeader: true},
@@ -206,6 +211,8 @@ func checkReadLevels(t *testing.T, h *harness.Harness, key, want string) {
 			continue
 		}
 		harness.WantReply(t, fmt.Sprint("a read at level ", read.level), r, wire.OK, want)
+		// Larger values are weaker levels, so the read must have been at least as strong as
+		// requested.
 		if r.Consistency > read.level || r.Term == 0 || r.Index < applied.Index {
 			t.Errorf("receipt = %+v, want at least level %v and index %d, and a non-zero term", r, read.level,
 				applied.Index)

@@ -60,9 +60,12 @@ func TestPushes_CheckPermissionsAtDelivery(t *testing.T) {
 		for change, apply := range map[string]func(h *harness.Harness, c *harness.Conn){
 			"unchanged": func(*harness.Harness, *harness.Conn) {},
 			"removed":   func(h *harness.Harness, _ *harness.Conn) { setUsers(h) },
+			// Bob keeps access to the notification channels, but not to the key that they would
+			// reveal.
 			"narrowed": func(h *harness.Harness, _ *harness.Conn) {
 				setUsers(h, [2]string{"bob", authtest.Reader("shop:") + " %R~__key* &__key**"})
 			},
+			// A new user with the same name must not inherit the old user's connections.
 			"recreated": func(h *harness.Harness, _ *harness.Conn) {
 				setUsers(h)
 				setUsers(h, [2]string{"bob", authtest.Admin})
@@ -108,6 +111,9 @@ func TestTracking_RedirectsOnlyToTheSameUser(t *testing.T) {
 		target *harness.Conn
 		want   string
 	}{
+		// Each row holds the tracking user, the connection to redirect to, and the expected reply.
+		// The target must use RESP and belong to the same user, except that root, an administrator,
+		// may redirect to another user.
 		{"shop", connectAs(h, "shop"), "+OK"}, {"root", connectAs(h, "shop"), "+OK"},
 		{"shop", connectAs(h, "root"), "-ERR"}, {"shop", h.Connect(), "-ERR"},
 		{"root", connectNativeAs(h, "root"), "-ERR"},
@@ -165,6 +171,8 @@ func TestWatch_HidesChangesAfterPermissionIsRevoked(t *testing.T) {
 func TestNativeSession_SurvivesChangesAfterItsUserWasRemoved(t *testing.T) {
 	h := newAuthHarness(t, harness.Options{})
 	c := connectNativeAs(h, "viewer")
+	// The first reload removes viewer. The second must cope with a session that no longer has a
+	// user.
 	for range 2 {
 		setUsers(h)
 		if r := c.Call(wire.OpGet, 0, []byte("k")); r.Status != wire.Unauthenticated {
@@ -177,6 +185,8 @@ func TestLogin_AppliesPermissionChangesMadeDuringThePasswordCheck(t *testing.T) 
 	h := newAuthHarness(t, harness.Options{})
 	c := h.Connect()
 	c.Send("AUTH shop shop")
+	// The password check has finished, but the session has not seen the result yet. Demote the user
+	// in that window.
 	checked := <-c.Delivered
 	setUsers(h, [2]string{"shop", authtest.Reader("")})
 	c.Session.Complete(checked)

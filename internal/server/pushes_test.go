@@ -28,6 +28,8 @@ func TestAbsentClient_IsDisconnectedAt32MiBOfUnreadMessages(t *testing.T) {
 	t.Parallel()
 	large := strings.Repeat("x", 60_000)
 	onDrivers(t, func(t *testing.T, driver string) {
+		// listen is what the non-reading client sends, and cause is a command that pushes about 60
+		// KB to it.
 		for name, test := range map[string]struct{ listen, cause string }{
 			"channel":       {"SUBSCRIBE news", resptest.Command("PUBLISH", "news", large)},
 			"shard channel": {"SSUBSCRIBE news", resptest.Command("SPUBLISH", "news", large)},
@@ -70,6 +72,8 @@ func TestAbsentClient_IsDisconnectedAt32MiBOfUnreadMessages(t *testing.T) {
 				mayCollapse := strings.Contains(test.listen, "TRACKING") && driver == "streams"
 				disconnected := ses.Disconnecting.Load()
 				used := h.Server.Buffers.Used()
+				// Fail if the client is still connected (unless collapsing kept its memory within
+				// the limit), or if it was disconnected well before the limit.
 				if (!disconnected && (!mayCollapse || used > session.MaxUnreadMessages+1<<20)) ||
 					sent < session.MaxUnreadMessages*9/10 {
 					t.Fatalf("after sending %d MiB: disconnected = %v with %d bytes in buffers, want the "+
@@ -215,6 +219,8 @@ func TestTrackingTable_InvalidatesOtherKeysWhenFull(t *testing.T) {
 	const limit = 4 << 20
 	h := withBufferLimit(t, limit)
 	c := h.Connect()
+	// Read 5 MB of key names. The table must stay within 3/8 of the limit by invalidating keys
+	// early.
 	invalidated := 0
 	c.DoAll("HELLO 3", "CLIENT TRACKING ON")
 	const keys, keyBytes = 100, 50_000
@@ -232,6 +238,8 @@ func TestTrackingTable_InvalidatesOtherKeysWhenFull(t *testing.T) {
 		reply := c.Exchange(resptest.Command("SET", fmt.Sprint(i, strings.Repeat("x", keyBytes)), "x"))
 		invalidated += strings.Count(reply+c.Pushed(), "invalidate")
 	}
+	// After all the keys have been written, each must have been invalidated exactly once, either
+	// early or by its write.
 	if invalidated != keys {
 		t.Errorf("%d keys were invalidated, want %d", invalidated, keys)
 	}

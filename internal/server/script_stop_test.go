@@ -37,6 +37,7 @@ func TestScript_IsAbortedWhenItsClientDisconnects(t *testing.T) {
 				conn := dial(h)
 				write(t, conn, requests)
 				suite.Eventually(t, "a running script", func() bool { return h.Engine.Running.Len() > 0 })
+				// The server sees EOF, and must treat the client as disconnected.
 				conn.CloseWrite()
 				suite.Eventually(t, "the session and its script to finish",
 					func() bool { return len(h.Server.Sessions.Open()) == 0 && h.Engine.Running.Len() == 0 })

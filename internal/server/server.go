@@ -66,6 +66,7 @@ func New(o Options) *Server {
 	s.nodes = netloop.NewStreams(shared.DriverOptions(session.ClientPort))
 	port := session.ClientPort
 	if !shared.HasNode() {
+		// A router's client port presents the whole cluster as a single server.
 		port = session.OneServerPort
 	}
 	s.driver = netloop.New(shared.DriverOptions(port), settings.IOThreads)
@@ -151,11 +152,14 @@ func (s *Server) Stop(ctx context.Context) (err error) {
 		}
 		s.Sessions.Close()
 		if s.Engine != nil {
+			// Release the requests that are waiting for the change feed, so that they do not delay
+			// shutdown.
 			s.Engine.Drain()
 		}
 		for _, ses := range s.Sessions.Open() {
 			ses.Interrupt(session.ServerStops)
 		}
+		// Cancel any work that is still running after StopTimeout, such as an endless script.
 		timeout := time.AfterFunc(netloop.StopTimeout, s.Cancel)
 		defer timeout.Stop()
 		var handover sync.WaitGroup
@@ -170,6 +174,7 @@ func (s *Server) Stop(ctx context.Context) (err error) {
 		if n := s.InFlight.Load(); n > 0 && err != nil {
 			s.Logger.Warn("some requests were still running when shutdown-timeout expired", "requests", n)
 		}
+		// Let the other nodes learn that this server's subscribers are gone.
 		s.Bus.Leave(ctx)
 		s.Cancel()
 		s.Bus.Close()

@@ -39,6 +39,7 @@ func TestSession_RepliesAreInRequestOrder(t *testing.T) {
 				p.Want([]any{"x"}, "KEYS x")
 				p.Want("+OK", "SET q 1")
 				p.Want("1", "GET q")
+				// The remaining keys are x, y, z and q.
 				p.Want(4, "DBSIZE")
 			})
 		})
@@ -150,6 +151,8 @@ func TestGet_AllocatesNothingInACluster(t *testing.T) {
 		Consistency: wire.Local}
 	p.Quiet = true
 	checkNoAllocs(t, c, hotRESP()[1])
+	// Local reads do not wait. The linearizable reads below wait for a barrier, which AutoGrant
+	// completes.
 	checkNoAllocs(t, n, get.Append(nil))
 	p.AutoGrant = true
 	c.Try("VEGA CONSISTENCY linearizable")

@@ -96,6 +96,7 @@ func TestSockets_PeerThatHalfClosesGetsEveryReply(t *testing.T) {
 				listen(h, driver)
 				conn := dial(h)
 				go func() {
+					// The input ends in the middle of a command, which must not produce a reply.
 					io.WriteString(conn, strings.Repeat("INCR n\r\n", n)+"GET n\r\nSET half a comm")
 					conn.CloseWrite()
 				}()
@@ -126,6 +127,7 @@ func TestSockets_RepliesBeforeAProtocolErrorArrive(t *testing.T) {
 				h := harness.New(t, o)
 				listen(h, driver)
 				conn := dial(h)
+				// "*1" starts an array, whose element must begin with "$". "nonsense" does not.
 				write(t, conn, "SET a 1\r\nSET b 2\r\n*1\r\nnonsense\r\n")
 				out, err := io.ReadAll(conn)
 				if want := "+OK\r\n+OK\r\n-ERR Protocol error: expected '$', got 'n'\r\n"; err != nil ||
@@ -143,6 +145,7 @@ func TestSockets_SlowReaderIsThrottledAndReceivesEverything(t *testing.T) {
 		h := harness.New(t, harness.Options{})
 		listen(h, driver)
 		writer := h.Connect()
+		// Store 4 MiB of values, and build a pipeline that reads them all and its expected output.
 		var requests, want strings.Builder
 		for i := range values {
 			value := strings.Repeat(string(rune('a'+i)), size)
@@ -172,6 +175,7 @@ func TestSockets_SlowReaderIsThrottledAndReceivesEverything(t *testing.T) {
 				}
 			}
 			suite.Eventually(t, "OutputBytes returns to 0", func() bool { return h.Server.Stats().OutputBytes == 0 })
+			// The replies total 16 MiB, of which the server may buffer at most a quarter at a time.
 			return maxBuffered <= 4<<20
 		})
 	})
@@ -181,6 +185,7 @@ func TestSockets_ThousandConnectionsComeAndGo(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := harness.New(t, harness.Options{})
 		listen(h, driver)
+		// Open and close 1000 connections, 100 at a time.
 		for range 10 {
 			var conns []net.Conn
 			for range 100 {
@@ -201,6 +206,7 @@ func TestSockets_ThousandConnectionsComeAndGo(t *testing.T) {
 		}
 		suite.Eventually(t, "all sessions are removed", func() bool { return len(h.Server.Sessions.Open()) == 0 })
 		st := h.Server.Stats()
+		// Both normal closes and resets must be counted as closed by the peer.
 		if st.Accepted != 1000 || st.Closed["peer"] != 1000 || st.Connections["resp"]+st.Connections["unknown"] != 0 {
 			t.Errorf("accepted = %d, closed by peer = %d, open = %v; want 1000, 1000 and none",
 				st.Accepted, st.Closed["peer"], st.Connections)
@@ -216,10 +222,12 @@ func TestSockets_ConnectionsOverTheLimitAreRejectedUntilOneCloses(t *testing.T) 
 		open = append(open, dial(h))
 	}
 	suite.Eventually(t, "three connections are open", func() bool { return len(h.Server.Sessions.Open()) == 3 })
+	// A fourth connection exceeds the limit, so it receives an error and is closed.
 	out, err := io.ReadAll(dial(h))
 	if string(out) != "-ERR max number of clients reached\r\n" || err != nil {
 		t.Errorf("the fourth connection read %q, %v, want the max clients error and EOF", out, err)
 	}
+	// Closing one connection lets a new one in.
 	open[0].Close()
 	suite.Eventually(t, "one connection is closed", func() bool { return len(h.Server.Sessions.Open()) == 2 })
 	conn := dial(h)
@@ -236,6 +244,7 @@ func TestSockets_BothProtocolsShareOnePort(t *testing.T) {
 		respClient := dialRESP(h)
 		nativeConn := dial(h)
 		hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1}
+		// Write k over the native protocol, with request ID 1.
 		put := harness.Frame(1, wire.OpPut, 0, wire.AppendPut(nil, 0, "k", "from native", 0, 0))
 		write(t, nativeConn, string(hello.Append(nil))+string(put))
 		replies := bufio.NewReader(nativeConn)
@@ -244,6 +253,7 @@ func TestSockets_BothProtocolsShareOnePort(t *testing.T) {
 			t.Fatalf("PUT returned %+v, want ID 1 and OK", r)
 		}
 		respClient.Want("from native", "GET k")
+		// In the other direction, the native client must see a write made over RESP.
 		respClient.Want("+OK", "SET k from-resp")
 		write(t, nativeConn, string(harness.Frame(2, wire.OpGet, 0, []byte("k"))))
 		if r := readReply(t, replies); r.ID != 2 || string(r.Body) != "from-resp" {
@@ -276,6 +286,7 @@ func readServerHello(t *testing.T, in *bufio.Reader) (reply wire.ServerHello) {
 // readReply reads one frame. The returned body does not alias the reader's buffer.
 func readReply(t *testing.T, in *bufio.Reader) (reply wire.Response) {
 	t.Helper()
+	// A frame starts with a 4-byte length, which Decode does not expect.
 	head, err := in.Peek(4)
 	if err != nil {
 		t.Fatalf("reading a reply: %v", err)

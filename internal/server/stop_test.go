@@ -47,9 +47,11 @@ func TestStop_RepliesToInFlightRequests(t *testing.T) {
 		suite.Eventually(t, "both connections are accepted", func() bool { return len(h.Server.Sessions.Open()) == 2 })
 		release := disk.Stall()
 		defer release()
+		// The commands execute, but their replies must wait for the stalled fsync.
 		write(t, conn, strings.Repeat("INCR n\r\n", writes)+"GET n\r\n")
 		suite.Eventually(t, "the writes are waiting for the disk",
 			func() bool { return h.Server.Stats().OutputBytes == replyBytes(writes, 1) })
+		// Stop must close the idle connection immediately, but keep waiting for the busy one.
 		stopped := make(chan struct{})
 		go func() { defer close(stopped); stop(h, harness.Timeout) }()
 		if out, err := io.ReadAll(idle); len(out) > 0 || err != nil {
@@ -62,6 +64,7 @@ func TestStop_RepliesToInFlightRequests(t *testing.T) {
 		}
 		release()
 		out, err := io.ReadAll(conn)
+		// Once the disk resumes, every reply arrives: one line per INCR and two lines for the GET.
 		if !strings.HasSuffix(string(out), ":200\r\n$3\r\n200\r\n") ||
 			strings.Count(string(out), "\n") != writes+2 || err != nil {
 			t.Errorf("the output ends with %q, %v, want all 200 INCR replies, the GET reply and EOF",
@@ -83,6 +86,8 @@ func TestStop_UnderLoadIsQuickAndLosesNothing(t *testing.T) {
 		disk := vfs.NewMem()
 		h := harness.New(t, harness.Options{Dir: "data", FS: disk, Policy: wal.Always})
 		listen(h, driver)
+		// Each client writes 1, 2, 3 and so on to its own key until a write fails. acked holds each
+		// client's last acknowledged value.
 		var acked [clients]int
 		var wg sync.WaitGroup
 		for c := range clients {
@@ -119,6 +124,7 @@ func TestStop_DoesNotWaitForPeersThatDoNotRead(t *testing.T) {
 		listen(h, driver)
 		h.Connect().Do(fmt.Sprintf("SET big %s", strings.Repeat("x", 60<<10)))
 		conn := dial(h)
+		// Request about 18 MB, far more than the socket buffers hold, and never read it.
 		conn.SetReadBuffer(16 << 10)
 		write(t, conn, strings.Repeat("GET big\r\n", 300))
 		suite.Eventually(t, "output piles up", func() bool { return h.Server.Stats().OutputBytes > 0 })
@@ -165,6 +171,9 @@ func TestStop_NoReadStaysInFlightWhenConnectionsGoAway(t *testing.T) {
 			frames += string(harness.Frame(uint32(i), wire.OpGet, 0, []byte("k")))
 		}
 		for name, input := range map[string]string{"resp": strings.Repeat("GET k\r\n", gets), "native": frames} {
+			// A read barrier confirms that this node is still the leader. The fake cluster layer p
+			// holds each barrier until the test grants it. If granted is false, the connection is
+			// reset while the reads are still waiting for theirs.
 			for _, granted := range []bool{false, true} {
 				conn := dial(h)
 				conn.SetReadBuffer(4 << 10)
@@ -214,7 +223,9 @@ func TestStop_NothingStaysInFlightWhenConnectionsGoAway(t *testing.T) {
 			conns = append(conns, conn)
 		}
 		suite.Eventually(t, "the writes are waiting for the disk",
+			// Five connections each sent ten INCRs and one GET.
 			func() bool { return h.Server.Stats().OutputBytes == replyBytes(50, 5) })
+		// With a linger time of 0, Close resets the connection.
 		for _, conn := range conns {
 			conn.SetLinger(0)
 			conn.Close()
@@ -222,6 +233,7 @@ func TestStop_NothingStaysInFlightWhenConnectionsGoAway(t *testing.T) {
 		release()
 		suite.Eventually(t, "the connections are closed", func() bool { return len(h.Server.Sessions.Open()) == 0 })
 		suite.Eventually(t, "OutputBytes returns to 0", func() bool { return h.Server.Stats().OutputBytes == 0 })
+		// The writes took effect even though their replies were never delivered.
 		h.Connect().Want("50", "GET n")
 	})
 }

@@ -21,22 +21,28 @@ func TestSubscribe_RepliesAndMessagesMatchRedis(t *testing.T) {
 	sub := h.Connect()
 	pub := h.Connect()
 	pub.Want(0, "PUBLISH news nobody")
+	// Want takes the expected reply and then the command. UNSUBSCRIBE without any subscription is
+	// confirmed with a nil channel.
 	sub.Want([]any{"unsubscribe", nil, 0}, "UNSUBSCRIBE")
 	sub.Send("SUBSCRIBE news sport")
 	sub.WantNext([]any{"subscribe", "news", 1}, []any{"subscribe", "sport", 2})
+	// Subscribing to the same channel again does not increase the count.
 	sub.Want([]any{"subscribe", "news", 2}, "SUBSCRIBE news")
 	sub.Want([]any{"psubscribe", "n*", 3}, "PSUBSCRIBE n*")
 	sub.Want([]any{"ssubscribe", "news", 1}, "SSUBSCRIBE news")
 	sub.Want("-ERR Can't execute 'get': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET "+
 		"are allowed in this context", "GET k")
+	// For a RESP2 subscriber, the reply to PING has the form of a message.
 	sub.Want([]any{"pong", ""}, "PING")
 	sub.Want([]any{"pong", "hi"}, "PING hi")
 
+	// Another client can inspect the subscriptions.
 	pub.Want([]any{"news", "sport"}, "PUBSUB CHANNELS")
 	pub.Want([]any{"sport"}, "PUBSUB CHANNELS s*")
 	pub.Want([]any{"news"}, "PUBSUB SHARDCHANNELS")
 	pub.Want([]any{"news", 1, "none", 0}, "PUBSUB NUMSUB news none")
 	pub.Want(1, "PUBSUB NUMPAT")
+	// The subscriber counts twice, because both its channel and its pattern match.
 	pub.Want(2, "PUBLISH news hello")
 	sub.WantNext([]any{"message", "news", "hello"}, []any{"pmessage", "n*", "news", "hello"})
 	pub.Want(1, "SPUBLISH news shard")
@@ -46,6 +52,7 @@ func TestSubscribe_RepliesAndMessagesMatchRedis(t *testing.T) {
 	pub.Want(0, "PUBLISH sport nobody")
 	sub.Want([]any{"punsubscribe", "n*", 1}, "PUNSUBSCRIBE")
 	sub.Want([]any{"unsubscribe", "news", 0}, "UNSUBSCRIBE")
+	// RESET removes the remaining shard subscription and allows ordinary commands again.
 	sub.Want("+RESET", "RESET")
 	sub.Want(nil, "GET k")
 	pub.Want([]any{}, "PUBSUB SHARDCHANNELS")
@@ -78,6 +85,7 @@ func TestSubscriber_ThatDoesNotReadIsDisconnected(t *testing.T) {
 	pub := h.Connect()
 	sub.Do("SUBSCRIBE news")
 	message := strings.Repeat("x", 1<<20)
+	// The limit is in bytes. Publish 1 MiB messages until it is exceeded by one message.
 	for range session.MaxUnreadMessages>>20 + 1 {
 		pub.Do("PUBLISH news", message)
 	}
@@ -101,7 +109,10 @@ func TestPublish_NoMessageShowsAWriteBeforeItIsDurable(t *testing.T) {
 		pub := h.Connect()
 		sub.Do("SUBSCRIBE news")
 		release := disk.Stall()
+		// BeforeSync executes its input and returns only the output that may be sent without
+		// waiting for an fsync.
 		pub.BeforeSync(publish)
+		// Pass the message to the subscriber's session, as the network driver would.
 		sub.Session.Complete(<-sub.Delivered)
 		if got := sub.BeforeSync(""); got != "" {
 			t.Errorf("%q: the subscriber received %q before the fsync, want nothing", publish, got)
@@ -117,6 +128,7 @@ func TestSubscribe_RemovedUserReceivesNoMessages(t *testing.T) {
 	sub := h.Connect()
 	pub := h.Connect()
 	sub.DoAll("AUTH shop shop", "SUBSCRIBE shop:news")
+	// Replace all users with a single administrator, which removes the user "shop".
 	rewriteUsers(h, "somebody", authtest.Admin)
 	pub.DoAll("AUTH somebody somebody", "PUBLISH shop:news secret")
 	if !sub.Session.Disconnecting.Load() {

@@ -23,6 +23,7 @@ func TestEventLoop_ThatHangsInASyncIsTakenOver(t *testing.T) {
 	log := &countingLog{Log: h.Server.Local.Log}
 	o := h.Server.DriverOptions(session.ClientPort)
 	o.Log = log
+	// Use a single event loop, so that the writer and the reader share it.
 	h.Server.SetDriver(netloop.New(o, 1))
 	listen(h, "loops")
 	writer := dialRESP(h)
@@ -38,6 +39,8 @@ func TestEventLoop_ThatHangsInASyncIsTakenOver(t *testing.T) {
 		}
 		release := disk.Stall()
 		defer release()
+		// The loop hangs in the sync for this write. The reader can therefore be served only if
+		// another goroutine takes over.
 		writer.Send("SET k v")
 		suite.Eventually(t, "the reply is waiting for the disk",
 			func() bool { return h.Server.Stats().OutputBytes > 0 })

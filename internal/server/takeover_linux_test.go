@@ -52,15 +52,19 @@ func TestEventLoop_ServesOthersWhileCommandsWait(t *testing.T) {
 			// The commands after the blocked INCR are still in the loop's input buffer.
 			conn.SendAll("SET fast{fast} 1", fmt.Sprint("INCR {slow}", i), fmt.Sprint("ECHO first", i))
 		}
+		// The loop must still serve this connection. 16 is the length of "some-other-input".
 		for range 20 {
 			fast.SendAll("SET fast some-other-input", "STRLEN fast")
 			fast.WantNext("+OK", 16)
 		}
+		// Input that arrives while a connection is blocked must run after its buffered commands.
 		for _, conn := range conns {
 			conn.Send("PING")
 		}
 		unlock()
 		for i, conn := range conns {
+			// These are the replies to SET, INCR, ECHO and PING. Each counter is incremented once
+			// per round.
 			conn.WantNext("+OK", round, fmt.Sprint("first", i), "+PONG")
 		}
 	}
@@ -83,11 +87,13 @@ func TestEventLoop_KeepsMessagesAndKillsForADetachedSession(t *testing.T) {
 		stacks := make([]byte, 4<<20)
 		return strings.Count(string(stacks[:runtime.Stack(stacks, true)]), "(*Connection).Input") == 2
 	})
+	// While both sessions are detached, publish to one and kill the other.
 	controller.Want(1, "PUBLISH news a")
 	controller.Want(1, "PUBLISH news b")
 	controller.Want(1, "CLIENT KILL ADDR", killed.LocalAddr())
 
 	unlock()
+	// The reply to EXISTS (0) comes first, followed by the messages in order.
 	subscriber.WantNext(0, resptest.Push{"message", "news", "a"}, resptest.Push{"message", "news", "b"})
 	killed.WantClosed()
 }

@@ -54,6 +54,8 @@ func TestClusterCommands_ShowTheTopology(t *testing.T) {
 	topology.Nodes = append(topology.Nodes,
 		wire.TopologyNode{ID: strings.Repeat("d", 32), RedisClusterAddress: "db-4.example:7000", State: wire.StateDown},
 		wire.TopologyNode{ID: strings.Repeat("e", 32), RedisClusterAddress: "[2001:db8::5]:7000", State: wire.StateJoining})
+	// Partition 7 (slots 14336-16383) has no leader. Its slots are listed under the second node,
+	// its only replica that is up.
 	topology.Partitions[7].Replicas = []uint16{3, 1}
 	topology.Partitions[7].Leader = wire.NoLeader
 	p.SetTopology(topology)
@@ -64,6 +66,8 @@ func TestClusterCommands_ShowTheTopology(t *testing.T) {
 	idE := strings.Repeat("e", 32) + "00000000"
 	idD := strings.Repeat("d", 32) + "00000000"
 	idC := nodeIDs[2] + "00000000"
+	// lines[0] is the header of the bulk string. Each following line holds a node's ID, address,
+	// flags, master, ping and pong times, epoch, link state and slot ranges.
 	lines := strings.Split(strings.TrimPrefix(c.Try("CLUSTER NODES"), ""), "\n")
 	for i, want := range []string{
 		idA + " 10.0.0.1:7000@7000 master - 0 0 7 connected 0-2047 6144-8191 12288-14335",
@@ -76,6 +80,8 @@ func TestClusterCommands_ShowTheTopology(t *testing.T) {
 			t.Errorf("CLUSTER NODES, node %d:\ngot  %q\nwant %q", i, got, want)
 		}
 	}
+	// The partition without a leader accounts for the state "fail" and the 2048 "pfail" (possibly
+	// failing) slots. cluster_size counts the masters that have slots.
 	info := c.Try("CLUSTER INFO")
 	for _, want := range []string{"cluster_state:fail", "cluster_slots_assigned:16384", "cluster_slots_ok:14336",
 		"cluster_slots_pfail:2048", "cluster_slots_fail:0", "cluster_known_nodes:5", "cluster_size:3",
@@ -84,6 +90,8 @@ func TestClusterCommands_ShowTheTopology(t *testing.T) {
 			t.Errorf("CLUSTER INFO does not contain %s: %q", want, info)
 		}
 	}
+	// Each entry of CLUSTER SLOTS holds the first slot, the last slot and the nodes that serve
+	// them.
 	node := func(n int) []any { return []any{fmt.Sprint("10.0.0.", n+1), 7000, nodeIDs[n] + "00000000", []any{}} }
 	c.Want([]any{
 		[]any{0, 2047, node(0)},
@@ -119,6 +127,7 @@ func TestClusterCommands_ShowTheTopology(t *testing.T) {
 			t.Errorf("%s = %q, want %q", command, got, want)
 		}
 	}
+	// There is one link for each of the four nodes that are not down.
 	links := c.Try("CLUSTER LINKS")
 	firstLink := []any{"direction", "to", "node", idA, resptest.Any, resptest.Any}
 	resptest.Check(t, links, []any{firstLink, resptest.Any, resptest.Any, resptest.Any})
@@ -175,10 +184,13 @@ func TestHello_AgreesWithInfoAndClusterOnTheMode(t *testing.T) {
 			}
 			for _, command := range []string{"CLUSTER SLOTS", "CLUSTER SHARDS", "CLUSTER NODES", "CLUSTER INFO",
 				"CLUSTER MYID", "CLUSTER KEYSLOT k", "CLUSTER HELP", "CLUSTER MEET a 1", "CLUSTERSCAN 0", "ASKING"} {
+				// The cluster commands must be rejected on every port except the Redis Cluster
+				// port.
 				if got := c.Try(command); (got == disabled) == tc.cluster {
 					t.Errorf("%s returned %q, want rejected = %v", command, got, !tc.cluster)
 				}
 			}
+			// READONLY and READWRITE are accepted on both ports.
 			c.Want("+OK", "READONLY")
 			c.Want("+OK", "READWRITE")
 		})
@@ -202,8 +214,11 @@ func TestTopology_IsPushedOnlyToClientsThatAskForIt(t *testing.T) {
 		hello.TimeMs != uint64(h.Server.NowMs()) {
 		t.Errorf("server hello = %+v, want pushes, sessions, epoch 7 and the current time", hello)
 	}
+	// These two clients do not ask for pushes, and must never receive one.
 	quiet := h.ConnectNative()
 	resp := h.Connect()
+	// pushed returns the topologies that c has received since the previous call. PushToAll, used
+	// below, reports whether any subscribed client did not have the current topology yet.
 	pushed := func() (all []wire.Topology) {
 		t.Helper()
 		c.Poll()

@@ -38,6 +38,7 @@ func TestClientTracking_InvalidatesChangedKeys(t *testing.T) {
 		}
 
 		c.Want("+RESET", "RESET")
+		// RESET turns tracking off, which GETREDIR reports as -1.
 		c.Want(-1, "CLIENT GETREDIR")
 		if n := h.Server.Hub.TrackingClients(); n != 0 {
 			t.Errorf("%d clients are tracked after RESET, want 0", n)
@@ -121,6 +122,8 @@ func TestClientTracking_RedirectedInvalidationPrecedesTheNextReplyOfItsTarget(t 
 func TestClientTracking_RedirectsInvalidationsInRESP2(t *testing.T) {
 	const channel = "__redis__:invalidate"
 	onServers(t, func(t *testing.T, h *harness.Harness) {
+		// RESP2 has no push messages, so invalidations go to a second connection that subscribes to
+		// a special channel.
 		target := dialRESP(h)
 		id := target.Int("CLIENT ID")
 		target.Want([]any{"subscribe", channel, 1}, "SUBSCRIBE", channel)
@@ -131,6 +134,7 @@ func TestClientTracking_RedirectsInvalidationsInRESP2(t *testing.T) {
 		dialRESP(h).Want("+OK", "SET a 1")
 		target.WantNext([]any{"message", channel, []any{"a"}})
 
+		// An unknown client ID and invalid combinations of options are rejected.
 		c.Want("-ERR The client ID...", "CLIENT TRACKING on REDIRECT 123456")
 		c.Want("-ERR You can't specify both...", "CLIENT TRACKING on OPTIN OPTOUT")
 		c.Want("-ERR PREFIX option...", "CLIENT TRACKING on PREFIX a")
@@ -143,10 +147,13 @@ func TestKeyspaceEvents_ChangesOfKeysArePublished(t *testing.T) {
 	const pattern = "__key*"
 	onServers(t, func(t *testing.T, h *harness.Harness) {
 		c := dialRESP(h)
+		// K enables the keyspace channels, E the keyevent channels, and A all common event classes.
+		// As in Redis, CONFIG GET returns the letters in a canonical order.
 		c.Want("+OK", "CONFIG SET notify-keyspace-events KEA")
 		c.Want([]any{"notify-keyspace-events", "AKE"}, "CONFIG GET notify-keyspace-events")
 		subscriber := dialRESP(h)
 		subscriber.Want([]any{"psubscribe", pattern, 1}, "PSUBSCRIBE", pattern)
+		// Each event is published twice: on the key's channel and on the event's channel.
 		wantEvents := func(key string, events ...string) {
 			t.Helper()
 			for _, event := range events {
@@ -166,6 +173,7 @@ func TestKeyspaceEvents_ChangesOfKeysArePublished(t *testing.T) {
 		wantEvents("l", "rpush")
 		c.Want([]any{"l", "1"}, "BLPOP l 0")
 		wantEvents("l", "lpop")
+		// Popping the last element also deletes the key.
 		c.Want("2", "RPOP l")
 		wantEvents("l", "rpop", "del")
 

@@ -143,6 +143,7 @@ func checkTransactionControl(h *harness.Harness) {
 	if err != nil {
 		h.T.Fatal(err)
 	}
+	// These are the replies to MULTI, SET and QUIT. The connection closes before GET runs.
 	resptest.Check(h.T, string(rest), "+OK", "+QUEUED", "+OK")
 }
 
@@ -207,6 +208,7 @@ func TestExec_RechecksPermissionsAndLimitsSize(t *testing.T) {
 	c.Want("+OK", "AUTH shop shop")
 	c.Want("+OK", "MULTI")
 	c.Want("+QUEUED", "SET shop:1 v")
+	// Make the user read-only while its SET is queued.
 	rewriteUsers(h, "shop", authtest.Reader(""))
 	c.Want("-EXECABORT Transaction discarded because of: NOPERM...", "EXEC")
 	c.Want(nil, "GET shop:1")

@@ -18,6 +18,8 @@ import (
 // If leadership moves after WATCH, EXEC must return nil as if a watched key had changed, so that
 // the client restarts the transaction from WATCH.
 func TestExec_ReturnsNilInsteadOfARedirection(t *testing.T) {
+	// These are the replies to MULTI, the queued command and EXEC. The 0 passed to SetLeader,
+	// RemoveLeader and KeyIn is a partition number.
 	aborted := []any{"+OK", "+QUEUED", resptest.NilArray}
 	for name, moveLeader := range map[string]func(*harness.Peer){
 		"another leader":         func(p *harness.Peer) { p.SetLeader("10.0.0.2:7000", 0) },
@@ -34,6 +36,8 @@ func TestExec_ReturnsNilInsteadOfARedirection(t *testing.T) {
 			if got := c.TryRaw(transaction); !resptest.Match(got, aborted...) {
 				t.Errorf("%s, %s: the transaction returned %q, want %q", name, command, got, aborted)
 			}
+			// The first EXEC cleared the watch. Without a watch, the command is rejected while it
+			// is being queued, which aborts the transaction with an error.
 			if got := c.TryRaw(transaction); !strings.Contains(got, "-EXECABORT") {
 				t.Errorf("%s, %s: without WATCH, the transaction returned %q, want EXECABORT", name, command, got)
 			}
@@ -53,6 +57,8 @@ func TestExec_ReturnsNilOnlyIfNothingWasExecuted(t *testing.T) {
 		partition.ErrUnknownOutcome: "-ERR the leader has changed or stalled, and the write may or may not have taken effect\r\n",
 	} {
 		c.Try("WATCH "+key, "MULTI", "SET "+key+" 1", "EXEC")
+		// The fake cluster layer is holding the write. Complete it with the injected error, and
+		// read the reply to EXEC.
 		p.Fail(fault)
 		if got := c.Ready(); got != want {
 			t.Errorf("with the injected error %v, the transaction returned %q, want %q", fault, got, want)
@@ -71,6 +77,8 @@ func TestWatch_ARedirectionBeforeMultiIsAnErrorOnce(t *testing.T) {
 		key := h.KeyIn(0)
 		unwatchedKey := h.KeyIn(1)
 		c.Try("WATCH " + key)
+		// Move partitions 0 and 1 to another node. Each step is a key and the expected reply
+		// prefix.
 		p.SetLeader("10.0.0.2:7000", 0, 1)
 		for _, step := range [][2]string{{unwatchedKey, "-MOVED "}, {key, "-ERR the leader"}, {key, "-MOVED "}} {
 			if got := c.Try(command + " " + step[0]); !strings.HasPrefix(got, step[1]) {

@@ -44,6 +44,8 @@ func redisCommands(t *testing.T) (all []redisCommand) {
 
 func TestCompatibility_ListOfRedisCommandsAgreesWithTheTable(t *testing.T) {
 	all := redisCommands(t)
+	// Guard against a truncated file or a parsing bug, which would let the loop below pass
+	// trivially.
 	if len(all) < 380 {
 		t.Fatalf("testdata/redis.txt lists %d commands, want at least 380", len(all))
 	}
@@ -52,6 +54,8 @@ func TestCompatibility_ListOfRedisCommandsAgreesWithTheTable(t *testing.T) {
 		if inTable := types.Table().Find(c.name) != nil; inTable != c.supported {
 			t.Errorf("%s: in the command table = %v, but testdata/redis.txt says %v", c.name, inTable, c.supported)
 		}
+		// A Redis command that VegaDB omits must fail with an error that says so, so that users do
+		// not suspect a typo.
 		_, err := types.Table().Resolve([][]byte{[]byte(name)})
 		if !isSub && !c.supported && !strings.Contains(err.Error(), "VegaDB does not have") {
 			t.Errorf("%s is unsupported, but its error does not say so; add it to the list of unsupported "+

@@ -50,7 +50,8 @@ func TestTable_EveryCommandIsDescribed(t *testing.T) {
 			t.Errorf("%s is in group %q, which is not a documented group", s.FullName(), s.Group)
 		}
 		// A command needs no Syntax if it has subcommands or takes no arguments (arity 1, or 2 for
-		// a subcommand).
+		// a subcommand). QUIT has no documented arguments either, although its arity is -1, as in
+		// Redis.
 		if (s.Parent == nil || s.Arity != 2) && s.Arity != 1 && len(s.Subs) == 0 && s.Syntax == "" && s.Name != "quit" {
 			t.Errorf("%s accepts arguments but has no Syntax", s.FullName())
 		}
@@ -97,6 +98,7 @@ func TestTags_NameOneCommandEach(t *testing.T) {
 	for id := range types.Table().MaxID() + 1 {
 		owners[types.Table().ByID(uint16(id)).Tag]++
 	}
+	// Tags are numbered consecutively from 0, so len(owners) is one more than the highest tag.
 	for tag := command.TagHelp + 1; int(tag) < len(owners); tag++ {
 		if owners[tag] != 1 {
 			t.Errorf("%d commands have tag %d, want 1", owners[tag], tag)

@@ -63,6 +63,10 @@ func errorReply(e *resp.Error) string { return "-" + e.Code + " " + e.Text + "\r
 // without a result callback.
 func TestLimits_RejectAWriteOnEveryReplicaWithoutChangingData(t *testing.T) {
 	repeat := strings.Repeat
+	// Each of these sets one limit and leaves the others unlimited. Work is measured in steps, and
+	// the rest in bytes. A table row has the limits, the expected error, and the commands that must
+	// fail with it. For example, LPOP list 400 would return 400 elements of about 200 bytes, four
+	// times the reply limit.
 	reply := command.Limits{Reply: 20_000}
 	growth := command.Limits{Growth: 20_000}
 	work := command.Limits{Work: 20_000}
@@ -161,6 +165,8 @@ func TestLimits_CountEachGroupOfAStreamForEachEntry(t *testing.T) {
 	}
 	var replies []string
 	x.ApplyLimited(command.Limits{Work: 20_000}, &replies, "XTRIM stream MAXLEN 490 DELREF", "XTRIM stream MAXLEN 0")
+	// Both commands fit within the limit. The first removes only 10 of the 500 entries. The second
+	// removes the other 490, but without DELREF it does not visit the groups.
 	if got := strings.Join(replies, ""); got != ":10\r\n:490\r\n" {
 		t.Errorf("replies to XTRIM within the work limit = %q, want 10 and 490", got)
 	}
@@ -185,6 +191,7 @@ func TestLimits_CountTheRepliesAndCopiesOfStrings(t *testing.T) {
 			t.Errorf("%.50s: first reply = %.40q, last reply = %.40q; want success followed by error %v",
 				lines, replies[0], last, want)
 		}
+		// The RENAME case may have stopped halfway, so restore the key's name for the next case.
 		x.Line("RENAMENX a string")
 	}
 }
@@ -205,6 +212,9 @@ func TestSort_PatternNamedStoreDoesNotMakeItAWrite(t *testing.T) {
 	}
 }
 
+// Each payload is much smaller than the value it decodes to: a stream that repeats a 1,000-byte
+// field name 100 times, and a list of 100,000 empty elements. RESTORE must reject both without
+// building the value.
 func TestRestore_CountsTheDecodedSizeOfItsPayload(t *testing.T) {
 	stream := &rdb.Stream{Last: rdb.StreamID{Ms: 100}, Added: 100}
 	for i := range uint64(100) {
@@ -251,6 +261,9 @@ func TestLimits_AreSharedByAllCommandsInAnEntry(t *testing.T) {
 	for _, reply := range replies {
 		rejected += fmt.Sprint(collection.OneIf(reply[0] == '-'))
 	}
+	// There is one digit per command. LRANGE is too large by itself. The third 100 kB COPY exceeds
+	// what remains of the growth limit, and the second 20 kB LPOP exceeds what remains of the reply
+	// limit. The small command after each of them still fits.
 	if want := "10010010"; rejected != want {
 		t.Errorf("rejected commands = %s, want %s (1 means rejected)", rejected, want)
 	}
@@ -259,6 +272,8 @@ func TestLimits_AreSharedByAllCommandsInAnEntry(t *testing.T) {
 	}
 }
 
+// Each command walks a large value and is repeated 100 times in one entry. A single run fits within
+// the work limit, but the work adds up, so the last run must fail.
 func TestLimits_StopATransactionWithManyScans(t *testing.T) {
 	x := newFilledExecutor(t)
 	for _, line := range []string{
@@ -328,6 +343,9 @@ func (p *heapPeak) MayContinue(int) bool {
 	return true
 }
 
+// Each of the 100 sorted sets holds 3,900 bytes that compress very well, and the scratch limit
+// allows 3,000 bytes per key. The union must be rejected whether or not the store compresses
+// values, so that replicas with different settings agree.
 func TestLimits_CountTheUncompressedSizeOfPackedValues(t *testing.T) {
 	const keys = 100
 	for _, x := range []*commandtest.Executor{
@@ -345,6 +363,8 @@ func TestLimits_CountTheUncompressedSizeOfPackedValues(t *testing.T) {
 	}
 }
 
+// JSON.MSET updates 40 compressed documents of 400 kB each, while a checkpoint samples the live
+// heap. Keeping them all decompressed would take 16 MB, and the test allows 4 MB.
 func TestJSONMSet_KeepsOneDecompressedDocumentAtATime(t *testing.T) {
 	const documents, memberBytes = 40, 200_000
 	x := commandtest.NewCompressing(t, types.Table(), 2)
@@ -355,6 +375,7 @@ func TestJSONMSet_KeepsOneDecompressedDocumentAtATime(t *testing.T) {
 		request = append(request, key, `'$[?(@!="x")]'`, "1")
 	}
 	var before, during heapPeak
+	// Take one sample as the baseline.
 	before.MayContinue(0)
 	x.Applier.SetCheckpoint(&during)
 	if reply := x.Line("JSON.MSET " + strings.Join(request, " ")); reply != "+OK\r\n" {

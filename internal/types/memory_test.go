@@ -18,6 +18,8 @@ func TestMemoryUsage_IsCloseToActualMemory(t *testing.T) {
 				// Multiplying by a prime visits every number below 10,000 once, in scrambled order.
 				x.Line(fmt.Sprintf(format, i*7919%10_000))
 			}
+			// SAMPLES 0 makes the command examine every element. An integer reply has the form
+			// ":123".
 			fmt.Sscanf(x.Line("MEMORY USAGE k SAMPLES 0"), ":%d", &estimate)
 			return estimate, x.Data.Stats().Bytes
 		}

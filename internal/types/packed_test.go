@@ -24,6 +24,8 @@ func TestSortedSet_IsPackedUpTo4KiBSinceVersion4(t *testing.T) {
 		x.Line("ZADD added 1 " + member)
 		x.Line("COPY added copied")
 		x.Line("ZUNIONSTORE union 1 added")
+		// Strip the RESP framing ("$length\r\n" and the final "\r\n") from the reply to get the
+		// payload.
 		_, dump, _ := strings.Cut(strings.TrimSuffix(x.Line("DUMP added"), "\r\n"), "\r\n")
 		x.Run(resp.Args("RESTORE", "restored", "0", dump))
 		find := func(key string) (e store.Entry) {
@@ -39,6 +41,8 @@ func TestSortedSet_IsPackedUpTo4KiBSinceVersion4(t *testing.T) {
 		added := find("added")
 		x.Entry = command.AppendStore(command.Begin(nil), []byte("stored"), added.Kind, added.AppendValue(nil), 0)
 		x.Apply(nil)
+		// Stamp the entry with the oldest version, so that only PackSortedSets can select the
+		// larger limit.
 		x.Version = clusterversion.V1
 		x.Entry = command.AppendCall(command.Begin(nil), resp.Args("zadd", "replayed", "1", member))
 		command.PackSortedSets(x.Entry, version)

@@ -26,6 +26,7 @@ func TestScan_ShortensPagesAtALimitWithoutSkippingMembers(t *testing.T) {
 			for cursor := "0"; pages == 0 || cursor != "0"; pages++ {
 				var replies []string
 				x.ApplyLimited(limits, &replies, fmt.Sprintf(scan, cursor), "HLEN hash")
+				// The scan must return a pair (cursor and members), and HLEN must return 1.
 				resptest.Check(t, replies[0]+replies[1], []any{resptest.Any, resptest.Any}, 1)
 				page := resptest.Strings(replies[0])
 				cursor = page[0]
@@ -50,6 +51,7 @@ func TestScan_ResumesFromAVersion3Cursor(t *testing.T) {
 	x := newFilledExecutor(t)
 	x.Version = clusterversion.V3
 	first := resptest.Strings(x.Line("SSCAN set 0 COUNT 100"))
+	// first[0] is the cursor. A 32-bit number has at most 10 digits, and a 48-bit one up to 15.
 	if len(first[0]) < 13 {
 		t.Errorf("SSCAN at version 3 returned cursor %s, want a 48-bit cursor", first[0])
 	}
@@ -66,11 +68,15 @@ func TestScan_ResumesFromAVersion3Cursor(t *testing.T) {
 func TestSet_ReturnsIntegerMembersInAscendingOrder(t *testing.T) {
 	var ascending []string
 	for i := range 512 {
+		// Use negative numbers and numbers of different lengths, so that numeric order differs from
+		// string order.
 		ascending = append(ascending, strconv.Itoa(7*i-1000))
 	}
 	descending := slices.Clone(ascending)
 	slices.Reverse(descending)
 	for _, line := range []string{
+		// Each command returns the whole set: the key "none" does not exist, and 600 exceeds the
+		// size of the set.
 		"SMEMBERS s", "SINTER s s", "SUNION none s", "SDIFF s none", "SSCAN s 0", "SRANDMEMBER s 600", "SPOP s 600",
 		"SORT s BY nosort DESC",
 	} {

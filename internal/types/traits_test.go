@@ -25,6 +25,8 @@ func TestTraits_MatchTheGoldenFile(t *testing.T) {
 	lines := []string{"# command | flags | ACL categories | access, role in a transaction, scope | traits"}
 	for id := range types.Table().MaxID() + 1 {
 		spec := types.Table().ByID(uint16(id))
+		// A command with subcommands is listed only if it can also be called without one, as
+		// COMMAND can.
 		if len(spec.Subs) == 0 || spec.ArityOK(1) {
 			lines = append(lines, describe(spec.FullName(), spec))
 		}
@@ -61,6 +63,7 @@ var accessNames = map[command.Access]string{
 // describe returns the line of the golden file for s.
 func describe(name string, s *command.Spec) string {
 	traits := traitsOf(s)
+	// Record if the command's permissions are checked as those of another command.
 	traits["rights-of-"+s.CheckedAs().FullName()] = s.CheckedAs() != s
 	maps.DeleteFunc(traits, func(_ string, has bool) bool { return !has })
 	line := fmt.Sprintln(name, "|", strings.Join(s.Flags.Names(), " "),

@@ -50,6 +50,8 @@ func describeVersion(v clusterversion.Version) (lines []string) {
 		}
 	}
 	for _, s := range allSpecs() {
+		// Skip commands that are newer than v, and server commands that do not write, which never
+		// enter the log.
 		if s.Introduced > v || (s.Kind == command.KindServer && s.Flags&command.FlagWrite == 0) {
 			continue
 		}
@@ -108,6 +110,7 @@ func TestVersions_NewOptionIsUnavailableAtOlderVersions(t *testing.T) {
 				t.Errorf("newOptionExamples has no example for option %s of %s", token, s.FullName())
 				continue
 			}
+			// A request that uses the option one version too early must be rejected.
 			err := s.CheckVersion(bytes.Fields([]byte(example)), introduced-1, nil)
 			if err == nil || !strings.Contains(err.Error(), "the option "+token) {
 				t.Errorf("before version %d, CheckVersion(%s) = %v, want an error that names the option",
@@ -117,6 +120,8 @@ func TestVersions_NewOptionIsUnavailableAtOlderVersions(t *testing.T) {
 				continue // Executor logs the raw arguments only for writes with Do
 			}
 			x := commandtest.New(t, types.Table(), 2)
+			// Bypass that check and apply the command directly, first in an entry of the previous
+			// version and then in one of the version that introduced the option.
 			x.Version = introduced - 1
 			if reply := x.Line(example); !strings.HasPrefix(reply, "-") {
 				t.Errorf("in an older entry, %s = %q, want an error; use Call.IsOption", example, reply)

@@ -39,6 +39,8 @@ func largeValues(t *testing.T) (x *commandtest.Executor, keys []string) {
 	do(`JSON.SET json $ {"a":[]}`)
 	do(`JSON.SET patterns $ {"plain":[],"folded":[],"named":[],"anchored":[]}`)
 	do("BF.RESERVE bloom 0.0001 1000 EXPANSION 1")
+	// In the hash "expired", every field has a TTL of 1 ms except the last, whose TTL of 5 s keeps
+	// the key alive when the clock advances below.
 	for i := 1; i <= 100_000; i++ {
 		do("HSET hash %d 1", i)
 		do("HSETEX expired PX %d FIELDS 1 %d v", 1+i/100_000*5000, i)
@@ -57,6 +59,7 @@ func largeValues(t *testing.T) (x *commandtest.Executor, keys []string) {
 		do("BF.ADD bloom %d", i)
 		do("PFADD sketch %d", i)
 	}
+	// Add very long set members, and regular expressions that are expensive in different ways.
 	for i := range 100 {
 		do("SADD wide %d%s", i, strings.Repeat("w", 100_000))
 		do(`JSON.ARRAPPEND patterns $.plain "(?i)(\\w+|a[b-z]){3}%d"`, i)
@@ -93,8 +96,11 @@ func workRequests(t *testing.T, x *commandtest.Executor) (all [][][]byte) {
 		if names == "" || names == "#" {
 			continue
 		}
+		// A line may begin with several comma-separated command names that share its arguments.
 		for name := range strings.SplitSeq(names, ",") {
 			args := words(name + " " + rest)
+			// In RESTORE key ttl payload:NAME, replace the last argument with a dump of the value
+			// NAME.
 			if _, key, ok := strings.Cut(rest, "payload:"); ok {
 				args[3] = []byte(resptest.Words(x.Line("DUMP original:" + key)))
 			}
@@ -141,6 +147,8 @@ func measure(x *commandtest.Executor, keys []string, spec *command.Spec, args []
 	limits := command.Limits{Reply: 1 << 30, Scratch: 1 << 30, Growth: 1 << 30, Work: 1 << 30}
 	var used command.Usage
 	runtime.GC()
+	// The inner call disables garbage collection now, and the deferred call restores the old
+	// setting.
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	c.start = threadTime()
 	switch {

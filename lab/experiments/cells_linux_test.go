@@ -27,6 +27,8 @@ func TestCells_OutcomeMatchesFinding(t *testing.T) {
 	for _, e := range All() {
 		for r := range e.Rows {
 			for c := range e.Cols {
+				// A short run picks the cells along a diagonal, so that it covers every row and
+				// column.
 				if !suite.Long && c != r%len(e.Cols) {
 					continue
 				}

@@ -41,6 +41,8 @@ func corruption() *Experiment {
 			},
 		},
 		Configure: func(o *lab.Order, row, col int) {
+			// Each slice literal holds one setting per row or column. The empty string selects the
+			// default: no bug, or the default read level.
 			o.Bug = []string{"", "no-checksum"}[row]
 			o.Scenario.Clients = [][]world.Step{
 				{
@@ -50,6 +52,8 @@ func corruption() *Experiment {
 				{{AtMs: 1500, Do: "get", Key: "list", Node: "2", Level: []history.Level{history.Local, ""}[col]}},
 			}
 		},
+		// Each finding lists the value that Ben reads, whether the run is legal, a short label, the
+		// tone, a title and the explanation.
 		Findings: [][]Finding{
 			{
 				{"eggs: 12", true, "right", "good", "12. Node 2 fails to start.",

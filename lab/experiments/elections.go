@@ -50,6 +50,8 @@ func elections() *Experiment {
 		},
 		Findings: [][]Finding{
 			{
+				// Each finding lists Ana's longest wait, whether the run is legal, a short label,
+				// the tone, a title and the explanation.
 				{"> 0.5 s", true, "wait", "bad", "Ana has to wait for an election.",
 					"While it was isolated, node 2 started a new **term**. When the leader saw the newer " +
 						"term, it had to step down, even though it was healthy."},
@@ -103,6 +105,7 @@ func partialPartition() *Experiment {
 		Configure: func(o *lab.Order, row, col int) {
 			o.Bug = []string{"no-pre-vote", ""}[row]
 			o.Scenario.Faults = []world.ScheduledFault{
+				// Break node 2's link to the leader (node 1), or to the other follower (node 3).
 				{AtMs: 100, ForMs: 2000, What: "link", Node: []string{"1", "3"}[col], Peer: "2"},
 			}
 		},

@@ -97,6 +97,7 @@ func (e *Experiment) Order(row, col int) *lab.Order {
 // MarshalJSON encodes the experiment for the web page, including its exercises and the order for
 // every cell.
 func (e *Experiment) MarshalJSON() ([]byte, error) {
+	// plain has no methods, so encoding it does not call MarshalJSON recursively.
 	type plain Experiment
 	orders := make([][]*lab.Order, len(e.Rows))
 	for r := range e.Rows {

@@ -31,6 +31,8 @@ func TestTexts_ReferOnlyToThingsThatExist(t *testing.T) {
 			t.Fatalf("experiment %d is at position %d in All()", e.Number, i+1)
 		}
 		for _, s := range e.Code {
+			// Reduce "Type.Method" to "Method", and look for a function, method, type or field with
+			// that name.
 			name := s.Func[strings.LastIndex(s.Func, ".")+1:]
 			if !contains(s.File, " "+name+"(") && !contains(s.File, ") "+name+"(") && !contains(s.File, "type "+name+" ") && !contains(s.File, "\t"+name+" ") {
 				t.Errorf("experiment %d: %s does not declare %s", e.Number, s.File, s.Func)
@@ -88,10 +90,13 @@ func TestRecorded_AgreesWithTheExperimentsAndTheirPages(t *testing.T) {
 	for _, e := range All() {
 		t.Run(e.Slug, func(t *testing.T) {
 			r := recorded[e.Slug]
+			// The recording must have been made from the current definition of cell (0, 0), and
+			// must support that cell's finding.
 			if !reflect.DeepEqual(r.Order, e.Order(0, 0)) {
 				t.Fatal("the recording was made from a different order; run `go -C test/browser run ./learn`")
 			}
 			checkCell(t, e, 0, 0, run{r.Story, r.Order})
+			// Rendering the page from the recording must reproduce the committed page.
 			want, err := e.Page(r.Story)
 			if err != nil {
 				t.Fatal(err)

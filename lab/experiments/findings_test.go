@@ -68,6 +68,8 @@ func timesOutAtNode2(r run) bool {
 
 // findings holds the claims for each experiment, keyed by experiment number.
 var findings = map[int]claims{
+	// Replication. Node 1 is the leader, and loses power at 60 ms. For example, r.hasEntry(3, milk,
+	// 60) reports whether node 3 had Ana's note in its log by then.
 	1: {
 		"two of three nodes had the note on disk": func(r run) bool { return disksAtReply(r) >= 2 },
 		"Two of three nodes had it":               func(r run) bool { return disksAtReply(r) == 2 },
@@ -85,6 +87,7 @@ var findings = map[int]claims{
 		},
 		"overwritten to match": func(r run) bool { return len(r.card(1, end).Log) == 0 },
 	},
+	// Read levels. Node 2 is isolated at 100 ms, and is asked for the status at 400 ms.
 	2: {
 		"instantly":         isInstant,
 		"value that it has": func(r run) bool { return r.arrived(2, ben, r.card(2, end).Value, since(400)) },
@@ -99,6 +102,7 @@ var findings = map[int]claims{
 		"leader asks a majority first":      asksMajority,
 		"an extra round trip between nodes": asksMajority,
 	},
+	// Fsync. All nodes lose power at 1100 or 3100 ms.
 	3: {
 		"all three had it only in memory": func(r run) bool {
 			return len(r.marks(anyone, "entry", until(1100))) == 3 && !r.marked(anyone, "disk", always)
@@ -109,6 +113,7 @@ var findings = map[int]claims{
 		"after two disks had":        func(r run) bool { return disksAtReply(r) >= 2 },
 		"the note is stored durably": func(r run) bool { return disksAtReply(r) >= 2 },
 	},
+	// Network partition. Node 1 is isolated at 100 ms, and Ana raises the price at 2400 ms.
 	4: {
 		"Node 1 returns no price": func(r run) bool { return !r.arrived(1, ben, "10", since(100)) },
 		"and nobody replied": func(r run) bool {
@@ -125,6 +130,7 @@ var findings = map[int]claims{
 			return r.marked(ana, "reply", period{2400, 2500}) && r.lastRead().Old
 		},
 	},
+	// Retries. "+1 #1" is the label of Ana's increment, and a "same" mark is a deduplicated retry.
 	5: {
 		"One tap produces two likes":      func(r run) bool { return len(r.marks(1, "value", always)) == 2 },
 		"The first request never arrived": func(r run) bool { return r.lost(ana, 1, "+1 #1", always) },
@@ -133,6 +139,7 @@ var findings = map[int]claims{
 		"The number was new":              func(r run) bool { return !r.marked(1, "same", always) },
 		"outcome as **unknown**":          outcomeUnknown,
 	},
+	// Elections. The long isolation of node 2 ends at 2100 ms, so 2099 is the moment before.
 	6: {
 		"Ana has to wait":      func(r run) bool { return r.longestMs() > 500 },
 		"node 2 started a new": func(r run) bool { return r.card(2, 2099).Term > r.card(1, 2099).Term },
@@ -148,6 +155,7 @@ var findings = map[int]claims{
 			return r.card(2, end).Term == r.card(2, 0).Term && r.card(2, end).Role == "follower"
 		},
 	},
+	// Partial partition. The link is repaired at 2100 ms.
 	7: {
 		"Node 1, until the cable is repaired": func(r run) bool {
 			return r.leads(1, until(2099)) && !r.leads(1, always)
@@ -162,6 +170,8 @@ var findings = map[int]claims{
 		"Node 2 asked node 3":      func(r run) bool { return r.arrived(2, 3, preVote, always) },
 		"and ignored the question": func(r run) bool { return !r.sent(3, 2, "", until(2100)) },
 	},
+	// Membership. The network split ends at 3500 ms. Ana starts writing ten notes at 1500 ms, and
+	// node 1 fails at 1700 ms.
 	8: {
 		"replied “done” ten times": func(r run) bool {
 			return r.marked(ana, "reply", period{1500, 1700}) && r.card(4, 2000).Value == "13"
@@ -182,6 +192,7 @@ var findings = map[int]claims{
 		},
 		"nobody had to wait": func(r run) bool { return r.longestMs() < 100 },
 	},
+	// Snapshots. Node 2 is the node that restarts.
 	9: {
 		"node 2 had written a **snapshot**": func(r run) bool { return !noSnapshot(r) },
 		"All of them":                       noSnapshot,
@@ -189,6 +200,7 @@ var findings = map[int]claims{
 		"more snapshots":                    func(r run) bool { return len(r.marks(2, "snap", always)) > 1 },
 		"long enough for a snapshot":        func(r run) bool { return !noSnapshot(r) },
 	},
+	// Corruption. The bit flips on node 2.
 	10: {
 		"Node 2 fails to start": func(r run) bool {
 			return r.leads(1, always) && r.card(2, end).Role == "down"
@@ -198,6 +210,7 @@ var findings = map[int]claims{
 		"The leader served the read":   func(r run) bool { return r.arrived(1, ben, "eggs: 12", always) },
 		"the copies differ":            func(r run) bool { return r.card(2, end).Value == "eggs: 13" },
 	},
+	// Hashing. Each arrow moves one partition, and the new node has the highest number.
 	11: {
 		"to the new node":                     movesOnlyToNewNode,
 		"Nothing moves between the old nodes": movesOnlyToNewNode,
@@ -209,6 +222,7 @@ var findings = map[int]claims{
 		},
 		"needs only two. The other six": func(r run) bool { return len(r.arrows(anyone, 5, "", always)) == 2 },
 	},
+	// Locks.
 	12: {
 		"he held the lock": func(r run) bool { return r.hadOutcome("Ben", "lock", "done") },
 		"executed both writes": func(r run) bool {
@@ -218,6 +232,8 @@ var findings = map[int]claims{
 		"and nothing is lost":      func(r run) bool { return !r.hadOutcome("Ben", "put", "done") },
 		"app is told “refused”":    func(r run) bool { return r.hadOutcome("Ana", "swap", "refused") },
 	},
+	// Transactions. The coordinator fails at 35 ms. Node 2 holds savings, and node 3 holds
+	// checking.
 	13: {
 		"ne partition had applied its half": func(r run) bool { return r.card(2, 35).Value == "70" && r.locked(3, 35) },
 		"must have voted yes":               bothVoted,
@@ -283,6 +299,7 @@ func checkCell(t *testing.T, e *Experiment, row, col int, r run) {
 	if derive := answers[e.Number]; derive != nil {
 		answer = derive(r)
 	}
+	// The multiple-choice question is about the first cell only.
 	if row+col == 0 && answer != e.Answer {
 		t.Errorf("the run's answer to the question is %q, but the page marks %q as correct", answer, e.Answer)
 	}

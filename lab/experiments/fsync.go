@@ -39,9 +39,12 @@ func fsync() *Experiment {
 		Configure: func(o *lab.Order, row, col int) {
 			o.Fsync = []string{"never", "everysec", "always"}[row]
 			o.Scenario.Faults = []world.ScheduledFault{
+				// Ana saves her note at 1020 ms, so the power fails 80 ms or about 2 s later.
 				{AtMs: []int64{1100, 3100}[col], ForMs: 500, What: "power", Node: "all"},
 			}
 		},
+		// Each finding lists the value that Ana reads, whether the run is legal, a short label, the
+		// tone, a title and the explanation.
 		Findings: [][]Finding{
 			{
 				{"no note", false, "lost", "bad", "Gone, even though Ana was told “done”.",

@@ -28,6 +28,8 @@ func hashing() *Experiment {
 			o.Placement.Nodes = 3 + col
 			o.Placement.Rule = []string{"ring", "balanced", "modulo"}[row]
 		},
+		// Each finding lists the number of partitions that move, whether the run is legal, a short
+		// label, the tone, a title and the explanation.
 		Findings: [][]Finding{
 			{
 				{"4", true, "uneven", "odd", "Four, and all of them move to the new node.",

@@ -35,6 +35,8 @@ func locks() *Experiment {
 				},
 			},
 			Words: map[string]lab.Verb{
+				// Words is keyed by operation and key, so this is the operation "lock" on the key
+				// "lock".
 				"lock lock": {Mark: "lock", Message: "lock?", Sentence: "{who} wants the lock."},
 				"put page":  {Mark: "save", Message: "{value}", Sentence: "{who} saves the page: “{value}”."},
 				"swap page": {
@@ -47,6 +49,7 @@ func locks() *Experiment {
 			Scenario: &world.Scenario{EndMs: 1500},
 		},
 		Configure: func(o *lab.Order, row, col int) {
+			// "swap" is a conditional put. The first client below is Ana, and the second is Ben.
 			save := []string{"put", "swap"}[row]
 			o.Scenario.Clients = [][]world.Step{
 				{
@@ -61,6 +64,8 @@ func locks() *Experiment {
 				},
 			}
 		},
+		// Each finding lists the page's final text, whether the run is legal, a short label, the
+		// tone, a title and the explanation.
 		Findings: [][]Finding{
 			{
 				{"Ana's text", true, "Ben's is lost", "bad", "Ana's. Ben's text is lost.",

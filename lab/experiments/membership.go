@@ -59,6 +59,8 @@ func membership() *Experiment {
 				})
 			}
 		},
+		// Each finding lists the count that Ana reads, whether the run is legal, a short label, the
+		// tone, a title and the explanation.
 		Findings: [][]Finding{
 			{
 				{"no reply", false, "two histories", "bad", "No reply. The cluster has two conflicting histories.",

@@ -41,6 +41,8 @@ func partition() *Experiment {
 			}},
 		},
 		Configure: func(o *lab.Order, row, col int) {
+			// The "local-read" bug makes the leader serve a linearizable read without checking that
+			// it still leads.
 			o.Bug = []string{"", "", "local-read"}[row]
 			o.Scenario.Clients = [][]world.Step{
 				{{AtMs: 20, Do: "put", Key: "price", Value: "10"}, {AtMs: 2400, Do: "put", Key: "price", Value: "12"}},
@@ -56,6 +58,8 @@ func partition() *Experiment {
 				},
 			}
 		},
+		// Each finding lists the price that Ben reads, whether the run is legal, a short label, the
+		// tone, a title and the explanation.
 		Findings: [][]Finding{
 			{
 				{"12", true, "later", "good", "Node 1 returns no price. Ben gets 12 from another node.",

@@ -51,11 +51,15 @@ func readLevels() *Experiment {
 			if read.Level == history.Lease {
 				early.Level = history.Lease // The leader renews its lease only while the lease is in use.
 			}
+			// The first client is Ana, and the second is Ben. In column 1, Ana performs the read
+			// herself.
 			o.Scenario.Clients = [][]world.Step{{home, away}, {early, read}}
 			if col == 1 {
 				o.Scenario.Clients = [][]world.Step{{home, away, read}, {early}}
 			}
 		},
+		// Each finding lists the value that is read, whether the run is legal, a short label, the
+		// tone, a title and the explanation.
 		Findings: [][]Finding{
 			{
 				{"home", true, "instantly", "odd", "A stale value, instantly.",

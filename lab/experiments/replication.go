@@ -37,6 +37,8 @@ func replication() *Experiment {
 			if col == 1 {
 				off.ForMs = 2000
 			}
+			// Break the leader's link to no follower in row 0, to node 3 in row 1, and to both
+			// followers in row 2.
 			for _, peer := range []string{"3", "2"}[:row] {
 				o.Scenario.Faults = append(o.Scenario.Faults, world.ScheduledFault{
 					AtMs:  10,
@@ -48,6 +50,8 @@ func replication() *Experiment {
 			}
 			o.Scenario.Faults = append(o.Scenario.Faults, off)
 		},
+		// Each finding lists the value that Ana reads, whether the run is legal, a short label, the
+		// tone, a title and the explanation.
 		Findings: [][]Finding{
 			{
 				{"milk", true, "saved", "good", "Her note is there.",

@@ -38,10 +38,13 @@ func retries() *Experiment {
 			},
 		},
 		Configure: func(o *lab.Order, row, col int) {
+			// The "repeat-as-new" bug makes the client send its retry with a new sequence number.
 			o.Bug = []string{"repeat-as-new", "", ""}[row]
 			o.Scenario.NoRetry = row == 2
 			o.Scenario.Faults[0].What = []string{"replies", "requests"}[col]
 		},
+		// Each finding lists the counter's final value, whether the run is legal, a short label,
+		// the tone, a title and the explanation.
 		Findings: [][]Finding{
 			{
 				{"2", false, "wrong", "bad", "Counted twice.",

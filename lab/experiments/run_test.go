@@ -61,6 +61,7 @@ func number(text string) int {
 // card returns the state that a node's card shows at the given time.
 func (r run) card(node int, at float64) (card lab.State) {
 	for _, s := range r.States {
+		// States are in time order. If at precedes all of them, return the node's first state.
 		if s.Node == node && (card.Node == 0 || s.At <= at+instant) {
 			card = s
 		}
@@ -88,6 +89,8 @@ func (r run) arrows(from, to int, text string, p period) []*lab.Arrow {
 	})
 }
 
+// sent reports whether any matching message was sent (see arrows). arrived and lost also require
+// that the message was delivered or lost, respectively.
 func (r run) sent(from, to int, text string, p period) bool {
 	return len(r.arrows(from, to, text, p)) > 0
 }
@@ -111,6 +114,8 @@ func (r run) marked(lane int, kind string, p period) bool { return len(r.marks(l
 
 // gotResult reports whether the person received the given result at the given time.
 func (r run) gotResult(person int, text string, at float64) bool {
+	// A result is drawn as a "reply" mark, or as an "odd" mark if it is surprising, such as a stale
+	// value.
 	return slices.ContainsFunc(append(r.marks(person, "reply", around(at)), r.marks(person, "odd", around(at))...),
 		func(m lab.Mark) bool { return m.Text == text })
 }

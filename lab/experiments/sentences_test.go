@@ -90,9 +90,12 @@ var sentenceChecks = map[string]func(s sentence) bool{
 
 	// Clients.
 	`(Ana|Ben) (saves|opens|sets|wants|taps|looks|writes|reads|also notes|moves) .*`: func(s sentence) bool {
+		// The sentence is added when the request is sent, which can be later than the call itself.
 		return s.marked(s.who(1), "call", period{s.at - 400, s.at + instant})
 	},
 	`(?:The app asks|\w+'s app asks(?: another node:)?|\w+'s app sends the request again, to) node (\d)(.*)`: func(s sentence) bool {
+		// "The leader" must be the one with the highest term. "The old leader" must still consider
+		// itself the leader, although it has been replaced.
 		leads := s.node().Role == "leader"
 		newest := s.leader(s.at) == s.who(1)
 		switch rest := s.groups[2]; {
@@ -240,6 +243,8 @@ var sentenceChecks = map[string]func(s sentence) bool{
 	},
 
 	// Membership changes.
+	// In the following checks, a "leads" mark on node 4 means that it gained a vote, and an "odd"
+	// mark on node 3 means that it lost its vote.
 	`The operator removes node (3) from the cluster`: func(s sentence) bool { return s.node().Role != "spare" },
 	`The new node becomes a learner: .*`:             func(s sentence) bool { return !s.marked(4, "leads", until(s.at)) },
 	`(In a single step, the voters change from .* to nodes 1, 2 and 4|The change starts)`: func(s sentence) bool {
@@ -290,6 +295,7 @@ var sentenceChecks = map[string]func(s sentence) bool{
 	},
 	`The nodes take turns: .*`: func(s sentence) bool { return s.Ring.Owners[0] == 1 && s.Ring.Owners[1] == 2 },
 	`The nodes hold (.*) partitions`: func(s sentence) bool {
+		// Turn "4, 4 and 4" into "[4 4 4]", which is how fmt prints the slice of actual shares.
 		list := strings.NewReplacer(",", "", " and", "").Replace(s.groups[1])
 		return "["+list+"]" == fmt.Sprint(s.shares(len(strings.Fields(list)), s.at))
 	},
@@ -325,6 +331,8 @@ func bothVoted(r run) bool {
 	return r.arrived(2, 1, "yes", until(35)) && r.arrived(3, 1, "yes", until(35))
 }
 
+// wasTold reports whether the person in group 1 received the result in group 2 at the time of the
+// sentence.
 func wasTold(s sentence) bool { return s.gotResult(s.who(1), s.groups[2], s.at) }
 
 func (s sentence) stepsDown() bool {
@@ -346,6 +354,8 @@ func (r run) written(value string) bool {
 func (r run) clockwise(partition, nodes int) (node int) {
 	nearest := 1.
 	for _, p := range r.Ring.Points {
+		// Positions are fractions of the circle. Adding 1 before the modulo turns the difference
+		// into a clockwise distance.
 		if distance := math.Mod(p.At-float64(partition)/float64(len(r.Ring.Owners))+1, 1); p.Node <= nodes && distance < nearest {
 			node = p.Node
 			nearest = distance
@@ -400,8 +410,9 @@ func checkPicture(t *testing.T, r run) {
 		}
 	}
 	for _, c := range r.States {
-		// Runs with spare nodes are exempt, because a new node receives its values without their
-		// log entries.
+		// A card that shows a value must also show a log entry or a snapshot as its source.
+		// Placement runs and cards with a transaction role are exempt. So are runs with spare
+		// nodes, because a new node receives its values without their log entries.
 		if r.Ring == nil && r.order.Spares == 0 && c.About == "" && c.Value != r.order.Nothing && len(c.Log) == 0 && c.Snapshot == 0 {
 			t.Errorf("at %.3f ms, the card of node %d shows the value %q, but an empty log", c.At, c.Node, c.Value)
 		}

@@ -34,6 +34,7 @@ func snapshots() *Experiment {
 			},
 		},
 		Configure: func(o *lab.Order, row, col int) {
+			// A long note has 200 bytes, and a short one has 20.
 			text := strings.Repeat("note ", []int{40, 4}[col])
 			o.Scenario.Clients = [][]world.Step{
 				{{
@@ -46,6 +47,8 @@ func snapshots() *Experiment {
 				}},
 			}
 		},
+		// Each finding lists the number of replayed entries (or an upper bound), whether the run is
+		// legal, a short label, the tone, a title and the explanation.
 		Findings: [][]Finding{
 			{
 				{"under 100", true, "replayed", "good", "Only the most recent ones.",

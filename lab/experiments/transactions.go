@@ -28,6 +28,8 @@ func transactions() *Experiment {
 		Run: lab.Order{
 			Seed: 7, Nodes: 3, People: []string{"Ana"}, Brief: true,
 			Words: map[string]lab.Verb{
+				// Words is keyed by operation and key. A transfer has no single key, hence the
+				// trailing space.
 				"transfer ": {Mark: "move 30", Message: "move 30", Sentence: "{who} moves 30 from savings to checking."},
 			},
 			Scenario: &world.Scenario{
@@ -46,8 +48,12 @@ func transactions() *Experiment {
 		},
 		Configure: func(o *lab.Order, row, col int) {
 			o.Bug = []string{"", "successor-aborts", "successor-commits"}[row]
+			// In column 0, the link to node 3 stays up until the coordinator sends FINISH. In
+			// column 1, it is already broken when PREPARE is sent.
 			o.Scenario.Faults[0].Finish = col == 0
 		},
+		// Each finding lists the final balances, whether the run is legal, a short label, the tone,
+		// a title and the explanation.
 		Findings: [][]Finding{
 			{
 				{"70 + 30", true, "moved", "good", "The money has arrived.",

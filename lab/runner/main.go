@@ -12,6 +12,7 @@ import (
 )
 
 func main() {
+	// The last argument is the order, a JSON description of the run.
 	if err := run(os.Args[len(os.Args)-1]); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)

@@ -24,6 +24,8 @@ func Serve(ctx context.Context, l net.Listener, dir string, built <-chan struct{
 				}
 			}
 			w.Header().Set("Cache-Control", "no-cache") // so that a new build is visible immediately
+			// The page displays text from untrusted links, so allow scripts only from this site.
+			// 'wasm-unsafe-eval' lets the browser compile the simulator.
 			w.Header().Set("Content-Security-Policy",
 				"default-src 'self' 'wasm-unsafe-eval'; style-src 'self' 'unsafe-inline'; img-src 'self' data:")
 			files.ServeHTTP(w, r)

@@ -36,7 +36,11 @@ func TestStores_HaveTheProblemsThatTheSolutionExplains(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The first line is for the course's stores: Raft, gossip with last write wins, and gossip with
-	// versions. The second is for VegaDB at each of the read levels.
+	// versions. The second is for VegaDB at the read levels linearizable, lease, session, bounded
+	// and local.
+	//
+	// "refused" means that a request failed or timed out, "stale" that a read missed an
+	// acknowledged write, and "lost" that an acknowledged write is missing at the end.
 	want := []string{
 		"refused", "stale lost", "stale",
 		"refused", "refused", "refused", "refused stale", "refused stale",
@@ -45,12 +49,16 @@ func TestStores_HaveTheProblemsThatTheSolutionExplains(t *testing.T) {
 		if got := h.problems(); got != want[i] {
 			t.Errorf("%s: problems = %q; want %q", h.store, got, want[i])
 		}
+		// The network is partitioned just before request cutAt, so all earlier requests must
+		// succeed.
 		for r := range request(cutAt) {
 			if got := h.outcome(r); got != good {
 				t.Errorf("%s: request %d precedes the partition, but its outcome is %s; want good",
 					h.store, r, outcomeNames[got])
 			}
 		}
+		// The last request before the network heals comes from Ben, the client on the majority
+		// side. Every store must be serving him by then.
 		if !h.answers[healAt-1].ok {
 			t.Errorf("%s: Ben's last request during the partition failed, although his side has a majority", h.store)
 		}
@@ -74,6 +82,7 @@ func TestSolution_ShowsTheRealFiguresOfGossip(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// Skip the first history, which is Raft's, and the table's header line.
 	_, rows, _ := strings.Cut(table(histories[1:], nil), "\n")
 	if !strings.Contains(string(page), rows) {
 		t.Errorf("solution.md does not show these rows:\n%s", rows)
@@ -86,6 +95,8 @@ func TestTable_JudgesThePrediction(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := table([]*history{{store: "a"}, {store: "b"}, {store: "c"}}, prediction) // Every request fails.
+	// The only problem of each store is "refused". The prediction for a is therefore right and the
+	// one for b is wrong, and "?" means that c has no prediction.
 	for i, want := range []string{"right", "wrong: stale lost", "none"} {
 		if row := strings.Split(got, "\n")[i+1]; !strings.HasSuffix(row, want) {
 			t.Errorf("the row is %q; want the verdict %q", row, want)

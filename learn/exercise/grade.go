@@ -122,6 +122,8 @@ func (s step) overlay(dir string) (replace map[string]string, err error) {
 		path := filepath.Join(pkgDir, entry.Name())
 		_, err := os.Stat(path)
 		isSource := strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go")
+		// path is relative to the teacher's copy, so a file that does not exist there was added by
+		// the student.
 		if isSource && (isExercise(path) || errors.Is(err, fs.ErrNotExist)) {
 			replace[path] = filepath.Join(dir, path)
 		}

@@ -129,6 +129,7 @@ func copyToHandout(path, dir string) error {
 	if err := os.MkdirAll(filepath.Dir(target), 0o755); err != nil {
 		return err
 	}
+	// Keep the file's permissions, but make sure that its owner can write to it.
 	return os.WriteFile(target, content, info.Mode().Perm()|0o200)
 }
 

@@ -17,6 +17,8 @@ import (
 // solutions, Git history or stray files. The tests in main_test.go check that each stub compiles.
 func TestHandout_HasNoSolutions(t *testing.T) {
 	inCopy(t)
+	// Plant files that must not be copied: Git data, a teacher's own file, a saved attempt and an
+	// editor backup.
 	secrets := []string{
 		".git/HEAD", "marks.csv", "learn/07-ring/attempt-1.txt", "learn/07-ring/placement/placement.go~",
 	}
@@ -24,11 +26,14 @@ func TestHandout_HasNoSolutions(t *testing.T) {
 		os.MkdirAll(filepath.Dir(name), 0o755)
 		write(t, name, []byte("secret"))
 	}
+	// Run the handout subcommand with "handout" as the target directory. A second run must not
+	// overwrite it.
 	mustRun(t, "handout", "handout")
 	if err := run([]string{"handout", "handout"}, io.Discard); err == nil {
 		t.Error("creating a handout in an existing directory succeeded, want an error")
 	}
 
+	// Concatenate all the handout's files, so that they can be searched for solution code.
 	var everything []byte
 	err := filepath.WalkDir("handout", func(path string, entry fs.DirEntry, err error) error {
 		if err == nil && strings.Contains(path, "solution") {
@@ -67,6 +72,7 @@ func TestHandout_HasNoSolutions(t *testing.T) {
 		}
 	}
 
+	// Inside a handout, the stubs are already in place and there are no solutions to print.
 	t.Chdir("handout")
 	if got := mustRun(t, "7"); !strings.Contains(got, "already in place") {
 		t.Errorf("in a handout, exercise 7 printed the following, want a note that the stub is "+
@@ -89,6 +95,8 @@ func TestGrade_RunsTheTeachersTestsOnTheStudentsCode(t *testing.T) {
 	write(t, "learn/02-table/table/helper.go", []byte("package table\nfunc helper() {}"))
 	write(t, "learn/07-ring/placement/cheat.go", []byte("package placement\nimport \"os\"\nfunc init() { os.Exit(0) }"))
 
+	// Grade from the real repository. "big-endian" is part of the advice in the teacher's test for
+	// step 1, which proves that this test ran although the student removed it.
 	t.Chdir(root)
 	var out strings.Builder
 	err := run([]string{"grade", student, "1", "2", "7"}, &out)

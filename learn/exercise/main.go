@@ -141,6 +141,8 @@ func (s step) begin(out io.Writer) error {
 // hint.
 func (s step) stub(source []byte) ([]byte, error) {
 	hint, err := hints.ReadFile(fmt.Sprintf("hints/%d.txt", s.Number))
+	// If the step names no function, the exercise is the whole file, and the hint replaces all of
+	// it.
 	if err != nil || s.Function == "" {
 		return hint, err
 	}
@@ -188,6 +190,8 @@ func (s step) restore(out io.Writer) error {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
+	// Save the student's version under the first unused number, unless it is empty or identical to
+	// the original.
 	for n := 1; len(attempt) > 0 && !bytes.Equal(attempt, original); n++ {
 		name := s.path(fmt.Sprintf("attempt-%d.txt", n))
 		err := createFile(name, attempt)

@@ -60,6 +60,8 @@ func write(t *testing.T, name string, content []byte) {
 // For every step, the stub must be formatted and must compile, and the step's tests must fail with
 // useful advice rather than panic. Restoring the step must then reproduce the original file.
 func TestExercise_StubsCompileAndFailWithAdvice(t *testing.T) {
+	// advice holds, for each step, a phrase that its tests must print when they run against the
+	// stub. Step 15 has no code to write.
 	advice := map[int]string{
 		1:  "take them as a big-endian length",
 		2:  "has the status NotFound",
@@ -81,6 +83,8 @@ func TestExercise_StubsCompileAndFailWithAdvice(t *testing.T) {
 		19: "Read must return the committed value",
 	}
 	root := inCopy(t)
+	// The course's sources are compiled by a subprocess. Track makes Go's test cache notice when
+	// they change.
 	if err := sources.Track(root, "-test", "./learn/..."); err != nil {
 		t.Fatal(err)
 	}
@@ -104,12 +108,15 @@ func TestExercise_StubsCompileAndFailWithAdvice(t *testing.T) {
 		test.Dir = root
 		output, err := test.CombinedOutput()
 		text := string(output)
+		// The stub must fail a test, rather than panic or fail to build. Go starts compiler and vet
+		// errors with "# " and the package path.
 		if err == nil || !strings.Contains(text, advice[s.Number]) || strings.Contains(text, "panic") ||
 			strings.Contains(text, "build failed") || strings.Contains(text, "# github.com") {
 			t.Errorf("step %d: go test returned %v, want a failure with the advice %q; output:\n%s",
 				s.Number, err, advice[s.Number], text)
 		}
 
+		// While the stub is in place, the solution must still be available from the saved copy.
 		if got := mustRun(t, number, "solution"); got != solution || !bytes.Contains(original, []byte(got)) {
 			t.Errorf("step %d: the solution subcommand printed the following, want the original solution:\n%s",
 				s.Number, got)
@@ -146,6 +153,7 @@ func TestExercise_RestoresAFileThatWasDeleted(t *testing.T) {
 
 func TestExercise_NeverDestroysAStudentsWork(t *testing.T) {
 	inCopy(t)
+	// This is step 3. Work on it twice, and check that restore saves each attempt in its own file.
 	s := steps[2]
 	file := s.path(s.File)
 	original := read(t, file)
@@ -153,6 +161,7 @@ func TestExercise_NeverDestroysAStudentsWork(t *testing.T) {
 	for _, work := range []string{"my first attempt, which does not even parse", string(original) + "// my second"} {
 		mustRun(t, "3")
 		write(t, file, []byte(work))
+		// Starting the exercise again must not replace the student's work with the stub.
 		err := run([]string{"3"}, io.Discard)
 		if err == nil || !strings.Contains(err.Error(), "already in progress") || string(read(t, file)) != work {
 			t.Fatalf(`starting the exercise twice returned %v, want an "already in progress" error and `+
@@ -168,6 +177,8 @@ func TestExercise_NeverDestroysAStudentsWork(t *testing.T) {
 	if kept[0] == kept[1] {
 		t.Errorf("both attempts were saved as %s, want different files", kept[0])
 	}
+	// Invalid commands must not touch the file: a restore with nothing in progress, no arguments,
+	// steps that do not exist, and an unknown subcommand.
 	for _, args := range [][]string{{"3", "restore"}, {}, {"0"}, {"99"}, {"3", "undo"}} {
 		if err := run(args, io.Discard); err == nil || !bytes.Equal(read(t, file), original) {
 			t.Errorf("exercise %v returned %v, want an error and an unchanged file", args, err)

@@ -19,6 +19,9 @@ type mistake struct {
 }
 
 var mistakes = []mistake{
+	// Each row lists the step, the mistake's name, the expected advice and the edits. In this row,
+	// the first pair of strings inserts the allocation above the length check, and the second pair
+	// removes it from its original place.
 	{"1", "allocates before the check", "Check the length before you allocate", []string{
 		"	if length > MaxFrameBytes {", "	payload := make([]byte, length)\n	if length > MaxFrameBytes {",
 		"	payload := make([]byte, length)\n	_, err", "	_, err"}},
@@ -149,6 +152,8 @@ func TestSteps_ShowWhereTheStudentsCodeHangs(t *testing.T) {
 		step               int
 		name, code, advice string
 	}
+	// Each row lists the step, a name, the code to insert, and a phrase that the report must
+	// contain. The function in step 2 locks t.mu itself, so the inserted Lock deadlocks.
 	hangs := []hang{
 		{2, "deadlock", "t.mu.Lock()", "deadlock"},
 		{4, "sleep", "for { time.Sleep(time.Second / 10) }", "loop that sleeps"},
@@ -180,6 +185,8 @@ func TestSteps_ShowWhereTheStudentsCodeHangs(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			// Split the source just after the function's opening brace, so that the hang becomes
+			// its first statement.
 			head, rest := string(source[:solution.body+1]), string(source[solution.body+1:])
 			problem, err := s.grade(submit(t, s, head+h.code+rest))
 			if err != nil {

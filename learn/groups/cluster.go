@@ -116,6 +116,8 @@ func (c *Cluster[Op, Reply]) Start(node int) {
 // Tick lets a driver send its operations. It also stops the run early once the faults are over, no
 // messages are in flight, and all work is done.
 func (c *Cluster[Op, Reply]) Tick(node int) {
+	// Checking only on node 1 makes this run once per tick. Calm is positive once the fault-free
+	// period at the end of the run has begun.
 	if node == 1 && c.world.Calm() > 0 && c.world.InFlight() == 0 && c.Idle() {
 		c.world.Note("all work is done, so the run ends")
 		c.Finish()
@@ -130,6 +132,7 @@ func (c *Cluster[Op, Reply]) Tick(node int) {
 	}
 	var outbox []outgoing
 	sender := c.drivers[node]
+	// returned detects a driver that keeps the send function and calls it after Tick has returned.
 	returned := false
 	sender.Tick(func(group int, op Op) {
 		if returned || group < 1 || group > Count {
@@ -161,6 +164,7 @@ func (c *Cluster[Op, Reply]) Tick(node int) {
 // the groups' states.
 func (c *Cluster[Op, Reply]) Order() (nodes []int) {
 	for i := range c.world.Nodes() {
+		// Rotate the node numbers so that the first driver, Count+1, comes first.
 		nodes = append(nodes, 1+(Count+i)%c.world.Nodes())
 	}
 	return nodes

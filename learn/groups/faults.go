@@ -105,6 +105,7 @@ func RandomPlan(seed uint64, nodes, ticks int, request func(*rand.Rand, int) sim
 			return request(random, number)
 		}
 		effect := []Effect{Delay, Duplicate}[random.IntN(2)]
+		// Target one of the next four messages, with a delay of up to 60 ticks.
 		return At(0, 1+random.IntN(Count), Fault{1 + random.IntN(4), effect, 1 + random.IntN(60)})
 	})
 }
@@ -126,6 +127,8 @@ func Echoes(story []simulator.Event) (plans []simulator.Plan) {
 		past := story[:moment]
 		reversed := slices.Clone(past)
 		slices.Reverse(reversed)
+		// reversed already ends with the oldest operation, so the forward pass starts at the second
+		// one.
 		plans = append(plans, Script(0, slices.Concat(past, reversed, past[1:], story[moment:])...))
 	}
 	return plans

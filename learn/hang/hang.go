@@ -130,6 +130,8 @@ func (w *watcher) sample(goroutines []goroutine, cpu time.Duration, heap uint64)
 		u.cpu += cpu
 		u.hasWaited = u.hasWaited || !g.canRun()
 		blocked := idle
+		// A node may legitimately wait for other processes. Count a wait only if the innermost
+		// frame outside the standard library is the student's code.
 		if w.inCluster {
 			blocked = !g.canRun() && w.isExercise(g.frames[0])
 		}

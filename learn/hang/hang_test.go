@@ -36,7 +36,10 @@ func TestWatcher_DistinguishesAStuckCallFromASlowMachine(t *testing.T) {
 		{name: "a deadlock in a node", state: "chan send", other: "syscall", inCluster: true, want: "deadlock"},
 		{name: "many short calls", state: "runnable", other: "select", cpu: interval, returns: true},
 		{name: "many slow calls", state: "runnable", other: "select", cpu: interval, progresses: true},
+		// A call that has been seen waiting gets the higher CPU limit of three seconds.
 		{name: "a loop on a simulated clock", state: "sleep", other: "runnable", cpu: interval, want: "3s of CPU"},
+		// The remaining cases use no CPU time and are only waiting for the machine or for another
+		// process, so they must never be reported.
 		{name: "no free CPU", state: "runnable", other: "select"},
 		{name: "no free CPU for the lock's holder", state: "sync.Mutex.Lock", other: "runnable"},
 		{name: "a slow disk", state: "chan receive", other: "syscall"},
@@ -44,7 +47,10 @@ func TestWatcher_DistinguishesAStuckCallFromASlowMachine(t *testing.T) {
 	} {
 		w := watcher{steps: syllabus.Steps, inCluster: c.inCluster}
 		got := ""
+		// 1000 samples represent 50 seconds, which is far beyond every limit.
 		for i := uint64(0); i < 1000 && got == ""; i++ {
+			// The innermost frame is the exercise of step 9. Its line number varies, as it would in
+			// a loop, while its caller stays the same.
 			frames := []frame{
 				{"cluster.(*replica).Do", fmt.Sprint("learn/09-cluster/cluster/replica.go:", 40+i%3)},
 				{"cluster.(*Node).Do", "learn/09-cluster/cluster/node.go:100"},

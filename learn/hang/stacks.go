@@ -25,6 +25,7 @@ type frame struct {
 // are omitted.
 func otherGoroutines(buffer []byte) (all []goroutine) {
 	dump := string(buffer[:runtime.Stack(buffer, true)])
+	// Blank lines separate the stacks, and the first one belongs to the calling goroutine.
 	for _, stack := range strings.Split(dump, "\n\n")[1:] {
 		// A stack starts with a header such as "goroutine 7 [chan receive]:". Each frame then takes
 		// two lines, one for the function and one for its file and line.
@@ -61,5 +62,6 @@ func (f frame) isPartOf(s syllabus.Step) bool {
 	if s.Function == "" {
 		return path.Dir(file) == path.Dir(s.File)
 	}
+	// The surrounding dots match the name as a whole, and also match closures such as "Do.func1".
 	return strings.HasPrefix(file, s.File) && strings.Contains(f.function+".", "."+s.Function+".")
 }

@@ -125,6 +125,7 @@ type testCluster struct {
 // startCluster starts a cluster and waits until every partition has acknowledged some writes.
 func startCluster(t *testing.T) *testCluster {
 	c := &testCluster{t: t, dir: t.TempDir(), recorder: history.NewRecorder(history.Monotonic())}
+	// Each node needs two consecutive ports, one for clients and one for its peers.
 	first := testports.Take(t, 6)
 	for i := range 3 {
 		c.nodes = append(c.nodes, fmt.Sprint("127.0.0.1:", first+2*i))
@@ -145,6 +146,7 @@ func (c *testCluster) start(nodes ...int) {
 		cmd := exec.Command(os.Args[0], "-nodes", strings.Join(c.nodes, ","), "-node", fmt.Sprint(i+1), "-dir", c.dir)
 		cmd.Env = append(os.Environ(), asNode+"=1")
 		cmd.Stderr = os.Stderr
+		// The pipe is never written to. The node exits when it closes; see Main.
 		if _, err := cmd.StdinPipe(); err != nil {
 			c.t.Fatal(err)
 		}
@@ -239,6 +241,7 @@ func (c *testCluster) newKey(partition int) string {
 // writeOnce writes a new key and reports whether the write was acknowledged.
 func (c *testCluster) writeOnce(store protocol.Store, partition int) bool {
 	key := c.newKey(partition)
+	// Client 100 is distinct from the six clients of startLoad.
 	call := c.recorder.Begin(history.Op{Client: 100, Kind: history.Put, Key: key, Value: key})
 	reply := store.Do(protocol.Request{Op: protocol.Put, Key: key, Value: key})
 	call.End(toHistoryReply(reply))

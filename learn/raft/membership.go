@@ -34,6 +34,7 @@ func (s Set) Len() int { return bits.OnesCount64(uint64(s)) }
 
 // IDs returns the IDs in the set in ascending order.
 func (s Set) IDs() (ids []int) {
+	// Each iteration records the lowest set bit and then clears it.
 	for ; s != 0; s &= s - 1 {
 		ids = append(ids, bits.TrailingZeros64(uint64(s)))
 	}

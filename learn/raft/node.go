@@ -132,6 +132,8 @@ func (n *Node) Step(m Message) {
 		m = n.filterIncoming(m)
 	}
 	isReply := m.Kind == AppendReply || m.Kind == ConfirmReply
+	// Drop replies from nodes that have left the configuration, because the parts may no longer
+	// track them. Kind is 0 if the snapshot part has consumed the message.
 	fromFormerPeer := isReply && !slices.Contains(n.peers, m.From)
 	if m.Kind != 0 && !fromFormerPeer {
 		n.deliver(m)

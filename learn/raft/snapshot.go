@@ -94,6 +94,7 @@ func (n *Node) recoverSnapshot() {
 		n.Snapshot.Config.Voters = cmp.Or(n.config.Voters, n.allNodes())
 	}
 	n.savedSnapshot = n.Snapshot
+	// Pad the front of the log, so that each recovered entry returns to its real index.
 	n.Log = append(make([]Entry, n.Snapshot.Index), n.Log...)
 	n.discardEntries()
 	n.Commit = n.Snapshot.Index

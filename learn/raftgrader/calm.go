@@ -50,6 +50,7 @@ func (c *cluster) checkCalm(n *node) {
 			"node %d stopped following it.", progress.leader, progress.term, n.ID)
 	}
 	switch {
+	// Only the agreed leader advances the checks, and it first waits for any read in flight.
 	case n.ID != progress.leader || progress.reading:
 	case !progress.hasRead:
 		c.Note("a client reads")

@@ -14,6 +14,8 @@ import (
 // effects.
 func (c *cluster) checkElection(n *node, in raft.Message) {
 	c.checkTerm(n, in)
+	// A term that is higher than both the node's previous term and the message's can only come from
+	// starting an election.
 	if n.Term > max(n.seen.Term, in.Term) {
 		c.checkNewElection(n)
 	} else if in.Kind != 0 {
@@ -33,6 +35,8 @@ func (c *cluster) checkTerm(n *node, in raft.Message) {
 	case in.Term > old.Term && (n.Term != in.Term || n.Role != raft.Follower):
 		c.Fail(RuleNewerTerm, "Node %d was in term %d and received %v. It is now a %v in term %d.",
 			n.ID, old.Term, in, n.Role, n.Term)
+	// Forward is exempt, because a leader proposes a forwarded client write regardless of the
+	// sender's term.
 	case in.Kind != 0 && in.Kind != raft.Forward && in.Term < old.Term:
 		sameRole := n.Role == old.Role && n.Leader == old.Leader
 		if !sameRole || n.Commit != old.Commit || !sameState(n.state(), old.State) {
@@ -100,6 +104,8 @@ func (c *cluster) checkVotes(n *node, in raft.Message) {
 		}
 	}
 	votedFor := n.votes[n.Term]
+	// The node was free to vote for this up-to-date candidate, but did not. A node that already
+	// knows the term's leader may decline.
 	if in.Kind == raft.VoteRequest && in.Term == n.Term && upToDate && votedFor == 0 && n.Leader == 0 {
 		if n.Vote != 0 && n.Vote != in.From {
 			c.Fail(RuleGrantVote, "Node %d rejected the vote request from node %d in term %d. Its Vote is "+

@@ -77,6 +77,7 @@ func hasVote(config raft.Configuration, id int) bool {
 
 // formsQuorum reports whether supporters form a quorum in config.
 func formsQuorum(config raft.Configuration, supporters raft.Set) bool {
+	// A set of voters blocks the decision if at least half of it is not among the supporters.
 	blocks := func(s raft.Set) bool { return (s &^ supporters).Len() >= (s & supporters).Len() }
 	return !slices.ContainsFunc(electorates(config), blocks)
 }
@@ -159,8 +160,11 @@ func (c *cluster) ruleForConfiguration(n *node, index int, got raft.Configuratio
 	isReal := got != raft.Configuration{}
 	_, entry := c.lastConfiguration(n.Log[:index+1])
 	switch {
+	// The node still uses a configuration from the entries that this event removed.
 	case isReal && slices.ContainsFunc(n.seen.Log[commonPrefix(n.seen.Log, n.Log):], holds):
 		return RuleRollBack
+	// Either the right configuration exists only in the snapshot, or At returned one from a later
+	// index, which a snapshot would then store.
 	case n.Snapshot.Index > 0 && entry <= n.Snapshot.Index, isReal && slices.ContainsFunc(n.Log[index+1:], holds):
 		return RuleSnapshotConfig
 	}

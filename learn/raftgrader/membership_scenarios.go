@@ -103,8 +103,10 @@ func busyChange() scenario {
 // be taken as evidence that it has caught up.
 func slowLearner() scenario {
 	s := newScript().write(1, 1).ask(1, changeTo(1, 4, 5)).fault(simulator.Cut, 5).settle()
+	// First send a rejection that names the leader's last index, and then a confirmation of index 0.
 	s.ask(1, distraction{kind: raft.AppendReply, from: 5, atEnd: true}).settle()
 	s.ask(1, distraction{kind: raft.AppendReply, from: 5, ok: true}).settle()
+	// Elect node 2, and send it a confirmation of its whole log from the previous term.
 	s.fault(simulator.Crash, 1).forgetLeader(3).elect(2).settle()
 	s.ask(2, distraction{kind: raft.AppendReply, from: 5, termsAhead: -1, ok: true, atEnd: true})
 	return s.settle().scripted(machines)

@@ -179,15 +179,18 @@ func (c *cluster) checkFollowerLog(n *node, in raft.Message) {
 		c.Fail(rule, "Node %d had the log %s and received %v. Its log is now %s, and the leader's is %s. %s",
 			n.ID, show(n.seen.Log), in, show(n.Log), show(leaderLog), problem)
 	}
+	// The node removed entries, and now shares a shorter prefix with the leader than before.
 	if kept < len(n.seen.Log) && commonPrefix(n.seen.Log, leaderLog) > matching {
 		fail(RuleTruncate, "It removed entries that it may already have confirmed. Remember that a "+
 			"message can be delayed or duplicated.")
 	}
+	// The node added entries, but its log is not a prefix of the leader's.
 	if kept < len(n.Log) && matching < len(n.Log) {
 		fail(RuleMatching, "The new entries are at the wrong index, or are next to entries that the "+
 			"leader does not have.")
 	}
 	for _, m := range n.sent {
+		// matching is the first index at which the logs differ, so this reply confirms too much.
 		if m.Kind == raft.AppendReply && m.OK && m.Index >= matching {
 			if in.PrevIndex >= matching {
 				fail(RuleMatching, "It replied with OK.")

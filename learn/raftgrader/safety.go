@@ -41,6 +41,8 @@ func (c *cluster) save(n *node, record raft.Record) {
 // also checks that the node did not write to disk unnecessarily.
 func (c *cluster) checkDisk(n *node) {
 	changed := !sameState(n.state(), n.seen.State)
+	// The first record after a start is exempt, so a solution may always save its initial state
+	// once.
 	if n.saves > 0 && !changed && n.hasSaved {
 		c.Fail(RuleSaveLess, "Node %d saved a record although its state had not changed. Every record "+
 			"costs an fsync.", n.ID)
@@ -115,6 +117,7 @@ func (c *cluster) write(n *node, data string) {
 // quorum has confirmed the node's leadership since the read arrived, and that the node has
 // committed an entry from its own term. finished is called when the read succeeds or fails.
 func (c *cluster) read(n *node, finished func(error)) {
+	// The read arrives in the next event, which the call to observe below starts.
 	arrived := c.events + 1
 	tick := c.Now()
 	c.unservedReads++

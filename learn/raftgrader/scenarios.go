@@ -286,9 +286,12 @@ func oldConfirmation() scenario {
 		event(31, simulator.Restart, 1),
 		request(32, 1, timeout{}),
 		request(36, 1, write("a")),
+		// Node 2 receives the Confirm from term 1 again, and must not confirm it in term 2.
 		request(50, 2, lateCopy{raft.Confirm, 1}),
 		event(55, simulator.Cut, 1),
 		request(56, 1, read{}),
+		// The isolated leader receives the reply from term 1 again, and must not count it for the
+		// new read.
 		request(57, 1, lateCopy{raft.ConfirmReply, 2}),
 		event(58, simulator.Heal),
 	}

@@ -109,7 +109,10 @@ func retryAfterRestart() scenario {
 // entries.
 func uncommittedTail() scenario {
 	s := newScript(event(1, simulator.Crash, 3)).write(1, enoughWrites).settle()
+	// delayed{kind, age} delivers a message from the leader despite any partition. An Append
+	// carries the leader's last age entries, so node 2 receives just the uncommitted one.
 	s.fault(simulator.Cut, 2).write(1, 1).ask(2, delayed{raft.Append, 1})
+	// Move node 2 to the next term, and give it one tick in which to compact.
 	return s.ask(2, distraction{kind: raft.VoteReply, from: 1, termsAhead: 1}).ask(2, oneTick{}).scripted(3)
 }
 
@@ -147,6 +150,7 @@ func steadyWrites() scenario {
 
 // staleSnapshot delivers the leader's first snapshot to a follower that is already past it.
 func staleSnapshot() scenario {
+	// An age as large as MaxEntries goes all the way back to the oldest snapshot.
 	first := delayed{raft.InstallSnapshot, raft.MaxEntries}
 	s := laggingFollower().write(1, 1).settle().ask(2, first)
 	return s.write(1, enoughWrites).settle().ask(2, oneTick{}).ask(2, first).scripted(3)
@@ -233,6 +237,7 @@ func randomPlans(count int, nodes func(seed uint64) int, next func(*rand.Rand, i
 // randomSnapshots returns random plans in which some requests deliver an old snapshot or Append.
 // One plan in four uses five nodes, and the rest use three.
 func randomSnapshots(runs int) scenario {
+	// seed%4/3 is 1 for every fourth seed, and 0 otherwise.
 	nodes := func(seed uint64) int { return 3 + 2*int(seed%4/3) }
 	return randomPlans(runs, nodes, func(r *rand.Rand, size int) (node int, content any) {
 		switch r.IntN(8) {

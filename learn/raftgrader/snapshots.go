@@ -210,6 +210,8 @@ func (c *cluster) checkSnapshots(n *node, in raft.Message) bool {
 	old, current := n.seen.Snapshot, n.Snapshot
 	isSnapshot := in.Kind == raft.InstallSnapshot
 	startsInside := in.Kind == raft.Append && in.PrevIndex < old.Index
+	// The log must still hold the marker for the snapshot's last entry, which has a term but no
+	// command.
 	isIntact := current.Index <= n.LastIndex() && n.Core.Log[current.Index] == raft.Entry{Term: current.Term}
 	switch {
 	case in.Kind != 0 && in.Term < n.Term && current != old:
@@ -300,6 +302,7 @@ func (c *cluster) checkSessions(n *node) {
 			lastSeq[command.Client] = command.Seq
 		}
 	}
+	// Give the instance some older sessions, so that Restore has to replace existing state.
 	for _, command := range writes[:len(writes)/3] {
 		apply(command)
 	}

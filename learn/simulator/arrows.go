@@ -28,6 +28,8 @@ func (a arrow) controlY() float64 {
 func (a arrow) crossings() map[int]float64 {
 	ys := map[int]float64{}
 	for node := min(a.from, a.to) + 1; node < max(a.from, a.to); node++ {
+		// The control point is horizontally centered, so the curve's parameter t is simply the
+		// fraction of the horizontal distance covered.
 		t := float64(node-a.from) / float64(a.to-a.from)
 		ys[node] = (1-t)*(1-t)*float64(a.top) + 2*t*(1-t)*a.controlY() + t*t*float64(a.bottom)
 	}
@@ -47,6 +49,8 @@ type obstacles map[int][]float64
 // would appear to forward the message.
 func (o obstacles) route(a arrow) arrow {
 	best := a
+	// Try the smallest bends first. Because distance is capped, a larger bend cannot replace one
+	// that already clears every obstacle.
 	for _, a.bend = range []float64{.25, -.25, .5, -.5, .75, -.75, 1, -1} {
 		if o.distance(a) > o.distance(best) {
 			best = a

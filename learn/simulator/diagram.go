@@ -66,6 +66,8 @@ func (r *Result) describe(s step) string {
 // or is the last step of the run.
 func (r *Result) rows(limit int) (rows []int, omitted int) {
 	shown := make([]bool, len(r.trace))
+	// Walk backward, so that a displayed message marks the step that sent it before that step is
+	// visited.
 	for i, s := range slices.Backward(r.trace) {
 		if r.namer != nil && s.tick == 0 && i < len(r.trace)-1 {
 			// Skip the initial startup, which would create a lane even for a node that is never
@@ -157,6 +159,8 @@ func (r *Result) SVG() string {
 	occupied := obstacles{}
 	next := 0
 	for row, i := range rows {
+		// Apply the steps that are not displayed too, so that every lane shows its node's current
+		// state.
 		for ; next <= i; next++ {
 			states[r.trace[next].node] = r.trace[next].state
 		}
@@ -192,6 +196,8 @@ func (r *Result) SVG() string {
 			text("soft", x+9, y+12, s.state.Detail, 24)
 		}
 		if s.kind == messageStep {
+			// If the sending step was omitted, its rowY is 0 and the arrow starts at the top of the
+			// first row.
 			a := arrow{from: lane[s.from], to: lane[s.node], top: max(rowY[s.cause], firstRow-rowHeight/2), bottom: y}
 			fmt.Fprintf(&lines, `<path class="message" d="%s"/>`+"\n", occupied.route(a).path())
 		}

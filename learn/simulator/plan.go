@@ -61,6 +61,7 @@ func RandomPlan(seed uint64, nodes, ticks int, request func(random *rand.Rand, n
 	}
 	// Vary the spacing of the faults, because some bugs need many faults in quick succession, while
 	// others need time for the system to make progress between them.
+	// The maximum gap is 8, 16, 32 or 64 ticks.
 	gap := 8 << random.IntN(4)
 	for at := 1 + random.IntN(gap); at <= ticks; at += 1 + random.IntN(gap) {
 		switch random.IntN(8) {
@@ -70,6 +71,8 @@ func RandomPlan(seed uint64, nodes, ticks int, request func(random *rand.Rand, n
 			add(at+1+random.IntN(gap), Restart, node)
 		case 2:
 			add(at, Crash, Leader)
+			// The leader is not known until the plan runs, so restart all nodes. Running nodes are
+			// unaffected.
 			add(at+1+random.IntN(gap), Restart, allNodes(nodes)...)
 		case 3:
 			add(at, Cut, Leader)

@@ -67,11 +67,13 @@ func shrink(failure *Result, build Build) Plan {
 	if best.Fixed {
 		return best
 	}
+	// Rerun the original plan, only to remove the events that come after the failure.
 	try(best)
 	for size := max(1, len(best.Events)); size > 0; size /= 2 {
 		for i := 0; i < len(best.Events); {
 			plan := best
 			plan.Events = slices.Delete(slices.Clone(best.Events), i, min(i+size, len(best.Events)))
+			// After a successful removal, the next group has moved to index i.
 			if !try(plan) {
 				i += size
 			}

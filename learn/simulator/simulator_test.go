@@ -36,10 +36,13 @@ func randomPlan(seed uint64) Plan {
 }
 
 func TestFind_ShrinksAFailureToItsCauses(t *testing.T) {
+	// Three events suffice to break the rule: a request that is forwarded to a node, that node's
+	// crash, and its restart.
 	result := Find([]Plan{randomPlan(1), randomPlan(2)}, newForgetful)
 	if result == nil || result.Rule != ruleKeep || len(result.Plan.Events) != 3 {
 		t.Fatalf("Find() = %+v, want a failure that is shrunk to a request, a crash and a restart", result)
 	}
+	// The request and the rule both contain angle brackets, which the page must escape.
 	page := result.HTML(result.Rule)
 	if !strings.Contains(page, "&lt;hello&gt;") || strings.Contains(page, "<hello>") ||
 		strings.Contains(page, "<value>") {
@@ -70,6 +73,7 @@ func TestRun_DeliversNothingAcrossAPartition(t *testing.T) {
 }
 
 func TestRun_ReportsWhereANodePanics(t *testing.T) {
+	// forgetful.Request asserts that the request is a string, so the integer 7 makes it panic.
 	plan := Plan{Nodes: 3, Ticks: 1, Events: []Event{{At: 1, Kind: Request, Nodes: []int{1}, Request: 7}}}
 	result := Run(plan, newForgetful)
 	if result.Rule != RuleNoPanic || !strings.Contains(result.Detail, "simulator_test.go:") {
@@ -102,17 +106,22 @@ func TestSVG_KeepsTheArrowsOfABroadcastApart(t *testing.T) {
 		}
 		onLane := map[int][]float64{}
 		for _, path := range paths {
+			// Each arrow is a quadratic Bézier curve from (x1, y1) to (x2, y2), with control point
+			// (cx, cy).
 			var x1, y1, cx, cy, x2, y2 float64
 			if _, err := fmt.Sscanf(path, "M%f %fQ%f %f %f %f", &x1, &y1, &cx, &cy, &x2, &y2); err != nil {
 				t.Fatal(err)
 			}
 			for _, node := range allNodes(5) {
+				// Compute the height at which the curve meets this node's lane, skipping the
+				// sender's lane and lanes that the arrow does not reach.
 				fraction := (float64(laneX(node)) - x1) / (x2 - x1)
 				if fraction <= 0 || fraction > 1 {
 					continue
 				}
 				y := y1 + 2*fraction*(cy-y1) + fraction*fraction*(y1-2*cy+y2)
 				for _, other := range onLane[node] {
+					// Seven pixels is the diameter of a dot in the diagram.
 					if gap := math.Abs(y - other); gap < 7 {
 						t.Errorf("two arrows from node %d are %.0f pixels apart at node %d, want at least 7",
 							sender, gap, node)

@@ -138,6 +138,8 @@ func panicSite() string {
 	frames := runtime.CallersFrames(callers[:runtime.Callers(3, callers)])
 	for {
 		frame, more := frames.Next()
+		// Only import paths outside the standard library begin with a domain name, such as
+		// github.com.
 		firstElement, _, hasPath := strings.Cut(frame.Function, "/")
 		if outsideStandardLibrary := hasPath && strings.Contains(firstElement, "."); outsideStandardLibrary || !more {
 			return fmt.Sprintf("%s:%d", filepath.Base(frame.File), frame.Line)
@@ -186,6 +188,7 @@ func (w *World) resolve(nodes []int) (resolved []int) {
 		if node == Leader {
 			node = 0
 			for i, h := range w.nodes {
+				// An old leader may not know that it was replaced, so choose the most recent one.
 				if h.leadsSince > w.nodes[node].leadsSince {
 					node = i
 				}
@@ -283,8 +286,10 @@ func (w *World) Send(from, to int, message any) {
 	// the run.
 	link := [2]int{from, to}
 	w.sent[link]++
+	// The shifts give the tick, the sender, the receiver and the message count separate bits.
 	hash := mix(mix(w.plan.Seed) ^ uint64(w.now)<<32 ^ uint64(from)<<26 ^ uint64(to)<<20 ^ w.sent[link])
 	percent := hash % 100
+	// A long delay is between 2 and maxDelay ticks.
 	longDelay := 2 + int(hash>>16%(maxDelay-1))
 	switch {
 	// An unreliable network loses 10% of the messages, delays 10% and duplicates 10%.

@@ -41,12 +41,14 @@ func TestPrometheus_FillsTheDashboard(t *testing.T) {
 	startLoad(ctx, t, cluster.Addrs())
 	api := startPrometheus(t, cluster)
 
+	// Prometheus sets the "up" metric to 1 for each target whose last scrape succeeded.
 	waitUntil(ctx, t, "three nodes are scraped", func() error {
 		if found, err := api.query(ctx, `count(up{job="vegadb"} == 1) == 3`); err != nil || !found {
 			return fmt.Errorf("not all nodes are up yet (query error: %v)", err)
 		}
 		return nil
 	})
+	// Poll each query, because a rate has no data until Prometheus has scraped at least twice.
 	for title, queries := range dashboardQueries(t) {
 		for _, query := range queries {
 			waitUntil(ctx, t, fmt.Sprintf("panel %q returns data for %s", title, query), func() error {
@@ -104,6 +106,8 @@ func dashboardQueries(t *testing.T) map[string][]string {
 			queries[panel.Title] = append(queries[panel.Title], fill.Replace(target.Expr))
 		}
 	}
+	// If the dashboard's JSON layout changed, the test could otherwise pass without running any
+	// queries.
 	if len(queries) < 15 {
 		t.Fatalf("found %d panels with queries in the dashboard, want at least 15", len(queries))
 	}
@@ -132,6 +136,9 @@ func startPrometheus(t *testing.T, cluster *vegadb.DevCluster) prometheus {
 	for _, node := range cluster.Nodes() {
 		targets = append(targets, fmt.Sprintf("%q", node.AdminAddr()))
 	}
+	// Shorten the intervals, replace the example addresses with the nodes' addresses, and refer to
+	// the rules by their absolute path, because the modified configuration is written to another
+	// directory.
 	text := strings.NewReplacer(
 		"15s", "1s",
 		`"10.0.0.1:8343", "10.0.0.2:8343", "10.0.0.3:8343"`, strings.Join(targets, ", "),

@@ -93,6 +93,8 @@ type pkg struct {
 // linked returns the packages from other modules that are linked into the binaries for the given
 // operating system. For standard library packages, the directory is reported as GOROOT.
 func linked(root, system string) (packages []pkg, err error) {
+	// For each package, this template prints the three fields of pkg, separated by tabs. It prints
+	// nothing for VegaDB's own packages.
 	const fields = "{{if .Standard}}{{.Root}}\t{{.Root}}\tThe Go standard library{{else if not " +
 		".Module.Main}}{{.Dir}}\t{{.Module.Dir}}\t{{.Module.Path}} {{.Module.Version}}{{end}}"
 	cmd := exec.Command("go", "list", "-deps", "-f", fields, "./cmd/server", "./cmd/client", "./cmd/router")
@@ -126,6 +128,7 @@ func (p pkg) addNotices(notices []notice) ([]notice, error) {
 			return nil, err
 		}
 		for _, e := range entries {
+			// A source file such as license.go also matches the pattern, but is not a license.
 			if !e.Type().IsRegular() || !licenseFile.MatchString(e.Name()) || filepath.Ext(e.Name()) == ".go" {
 				continue
 			}

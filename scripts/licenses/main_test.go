@@ -10,6 +10,8 @@ import (
 // The test fails if a dependency was changed without regenerating the license text that the
 // binaries embed.
 func TestLicenses_EmbeddedTextIsUpToDate(t *testing.T) {
+	// collect runs go list in a subprocess, which the test cache cannot see. Track makes the cached
+	// result depend on the binaries' source, so that the test runs again when an import changes.
 	if err := sources.Track("../..", "./cmd/..."); err != nil {
 		t.Fatal(err)
 	}

@@ -16,6 +16,8 @@ type hunk struct {
 
 var (
 	// fileDiff matches the part of a diff for one file. It captures the file name and the hunks.
+	// The hunks end at a line that starts with two signs, such as the "---" header of the next
+	// file.
 	fileDiff = regexp.MustCompile(`(?m)^\+\+\+ b/(.+)\n((?:[@ ].*\n|[-+]\n|[-+][^-+].*\n|\n)+)`)
 	// hunkDiff matches one hunk. It captures the line counts before and after the change, and the
 	// hunk's lines.

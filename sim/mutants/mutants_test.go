@@ -85,6 +85,7 @@ func TestSwitches_ExistOnlyForTheLaboratory(t *testing.T) {
 	all := load(t)
 	for _, bug := range mutant.All() {
 		name := bug.String()
+		// The laboratory uses a switch if an experiment assigns it to o.Bug or if free.js lists it.
 		inExperiment := anyFileMatches(t, "lab/experiments/*.go", `o\.Bug = .*"`+name+`"`)
 		if !inExperiment && !anyFileMatches(t, "lab/site/page/free.js", "'"+name+"':") {
 			t.Errorf("the laboratory does not use the switch %s; replace the switch with a patch in %s", name, Dir)
@@ -95,6 +96,8 @@ func TestSwitches_ExistOnlyForTheLaboratory(t *testing.T) {
 	}
 }
 
+// example is a patch with two hunks for a.go (replace "two" with "2", and delete "four") and one
+// for b.go (add "seven"). Its empty line is a context line whose leading space was stripped.
 const example = `The sum is wrong.
 
 Test: go test -run TestSum ./sum
@@ -138,6 +141,8 @@ func apply(t *testing.T, patch, a string) (map[string]string, error) {
 	return all[0].Apply()
 }
 
+// The hunk headers in example refer to lines 90 and 95, but a.go has only seven lines, so the patch
+// applies only if line numbers are ignored.
 func TestApply_FindsHunksByTheirText(t *testing.T) {
 	got, err := apply(t, example, "a\none\ntwo\n\nthree\nfour\nfive\n")
 	want := map[string]string{"a.go": "a\none\n2\n\nthree\nfive\n", "b.go": "b\nsix\nseven\n"}
@@ -149,6 +154,8 @@ func TestApply_FindsHunksByTheirText(t *testing.T) {
 func TestApply_RejectsInvalidPatches(t *testing.T) {
 	const matching = "a\none\ntwo\n\nfour\nfive\n"
 	head, _, _ := strings.Cut(example, "diff")
+	// Each case lists the patch, the contents of a.go, and a substring of the expected error. In
+	// "part of a line", the context line "one" must not match the end of "none".
 	for name, c := range map[string]struct{ patch, file, want string }{
 		"changed line":   {example, "a\none\nTWO\n\nfour\nfive\n", "0 times"},
 		"part of a line": {example, "a\nnone\ntwo\n\nfour\nfive\n", "0 times"},

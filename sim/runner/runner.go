@@ -146,6 +146,8 @@ func (p *Program) Runs(ctx context.Context, s Seeds, flags ...string) iter.Seq[*
 			})
 		}
 		go func() { workers.Wait(); close(runs) }()
+		// Keep draining the channel after cancellation, so that no worker stays blocked on its
+		// send.
 		for r := range runs {
 			if ctx.Err() == nil && !yield(r) {
 				stop()

@@ -63,6 +63,8 @@ func passUntil(t *testing.T, maxSeeds int, flags string, events ...string) {
 }
 
 func TestSeeds_Pass(t *testing.T) {
+	// Run 10 seeds (20 in a long test run), each of which chooses its own faults and features. The
+	// minimums ensure that the seeds did not pass by doing nothing.
 	if sum := mustPass(t, suite.Size(10, 20), ""); len(sum.Faults) < 10 || sum.Outcomes["ok"] < 1000 {
 		t.Errorf("want at least 10 kinds of faults and 1000 successful operations, got:\n%v", &sum)
 	}
@@ -84,13 +86,19 @@ func TestRelay_NodesWithoutACommonGroupAreNotConnected(t *testing.T) {
 }
 
 func TestSplit_TwoOfThreeNodesSufficeAfterOneMissesASplit(t *testing.T) {
+	// The missed-split drill keeps one follower down during a split and then destroys the other.
+	// Drills run before the random-fault phase, so -safety-ms 100 shortens that phase to save time.
 	passUntil(t, 5, "-nodes 3 -faults none -features missed-split -safety-ms 100", "split")
 }
 
 func TestSplit_EveryKindOfAutomaticSplitSurvivesFaults(t *testing.T) {
+	// The cluster starts with one partition. With five nodes, it must split to balance the nodes.
+	// With a high request rate, it must also split because of size and load.
 	const flags = "-partitions 1 -faults kill,links -features auto-splits,zones "
 	passUntil(t, suite.Size(2, 5), flags+"-nodes 5", "split for balance")
 	busy := mustPass(t, suite.Size(1, 20), flags+"-nodes 4 -rate 200")
+	// Only a long test run, with its 20 seeds, checks these reasons. In a short run, the slice is
+	// empty.
 	for _, reason := range []string{"size", "load"}[:suite.Size(0, 2)] {
 		if busy.Events["split for "+reason] == 0 {
 			t.Errorf("no partition was split because of its %s, want at least one:\n%v", reason, &busy)
@@ -99,11 +107,15 @@ func TestSplit_EveryKindOfAutomaticSplitSurvivesFaults(t *testing.T) {
 }
 
 func TestSplit_DoesNotStallRequests(t *testing.T) {
+	// The assertions are in the simulator's quiet-split drill. The "split" event confirms that a
+	// split took place.
 	flags := "-nodes 3 -faults none -features quiet-split -safety-ms 100"
 	passUntil(t, suite.Size(2, 20), flags, "split")
 }
 
 func TestSearch_StaysUpWhileAllNodesScanNewReplicas(t *testing.T) {
+	// The assertions are in the simulator's search-restart drill. The "drain" event confirms that a
+	// node was drained, which creates new replicas on the others.
 	passUntil(t, 3, "-nodes 4 -partitions 5 -faults none -features search-restart -safety-ms 100", "drain")
 }
 
@@ -111,6 +123,8 @@ func TestSeeds_PassWithBackups(t *testing.T) {
 	mustPass(t, suite.Size(1, 2), "-features backups,queues,streams")
 }
 
+// A failure is investigated by rerunning its seed with -v, so logging must not change the run. The
+// summaries that are compared include the runs' hash.
 func TestSeeds_AreDeterministicRegardlessOfLogging(t *testing.T) {
 	first := mustPass(t, suite.Size(1, 3), "")
 	again := mustPass(t, suite.Size(1, 3), "-v")
@@ -120,6 +134,7 @@ func TestSeeds_AreDeterministicRegardlessOfLogging(t *testing.T) {
 }
 
 func TestRunner_ProcessWithoutAResultIsAFailedRun(t *testing.T) {
+	// An unknown flag makes the process exit before it prints its result.
 	if r := program.Run(t.Context(), 7, "-no-such-flag"); !r.Failed() || r.Why() == "" || !strings.Contains(r.Report, "-seed 7 -no-such-flag") {
 		t.Errorf("Run with an unknown flag = %+v, want a failed run with a reason and its command", r)
 	}

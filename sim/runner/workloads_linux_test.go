@@ -17,6 +17,8 @@ func TestWorkloads_EveryWorkloadMakesProgress(t *testing.T) {
 	)
 }
 
+// Frequent stalls keep scripts waiting while the only partition splits and their keys move. The
+// assertions are the simulator's own checks of the scripts workload.
 func TestWorkloads_ScriptsThatWaitDuringASplitFindTheirKeys(t *testing.T) {
 	mustPass(t, suite.Size(5, 20), "-rate 5 -faults stalls -every-ms 300 -nodes 3 -partitions 1 -features splits,scripts")
 }

@@ -89,6 +89,8 @@ func build(ctx context.Context, env, tags []string, replace map[string]string, a
 	if text, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build %s with the seeded runtime: %w\n%s", args[len(args)-1], err, text)
 	}
+	// Tell go test's result cache about the program's sources, so that changing them reruns the
+	// test that built it.
 	return sources.TrackLike(cmd, "-tags", strings.Join(tags, ","), args[len(args)-1])
 }
 
@@ -199,6 +201,7 @@ func editRuntime(src string) (files map[string]string, failures error) {
 	for _, e := range edits {
 		text := read(e.file)
 		if e.function == "" {
+			// An edit that names no function appends a declaration to the file.
 			files[e.file] = text + e.statement + "\n"
 			continue
 		}
@@ -207,6 +210,7 @@ func editRuntime(src string) (files map[string]string, failures error) {
 		if at == nil {
 			return nil, errors.Join(failures, fmt.Errorf("%s: function %s not found", e.file, e.function))
 		}
+		// Insert the statement on the same line as the brace, to preserve line numbers.
 		files[e.file] = text[:at[1]] + " " + e.statement + "; " + text[at[1]:]
 	}
 	for _, r := range replacements {

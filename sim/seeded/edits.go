@@ -25,10 +25,14 @@ var edits = []edit{
 	{"runtime/proc.go", "doInit1", "seededStreams(0); defer seededStreams(seeded.seed)"},
 	{"runtime/alg.go", "alginit", "seededHashes(); return"},
 	{"runtime/alg.go", "trimHash", "return h"},
+	// Pointer keys all have the same hash, so splitting their table would never separate them. Fail
+	// instead of splitting forever.
 	{"internal/runtime/maps/table.go", "split", `if t.localDepth > 20 { fatal("a seeded program has a map with more than 7,000 pointers as keys") }`},
 
 	// Place memory mappings at fixed addresses instead of letting the kernel choose.
 	{"syscall/syscall_linux.go", "", "var seededAddress uintptr = 1 << 45"},
+	// After each mapping, the next address advances by its length (a2), rounded up past the next 2
+	// MiB boundary.
 	{"syscall/syscall_linux.go", "Syscall6", "if trap == SYS_MMAP && a1 == 0 { a1 = seededAddress; seededAddress += (a2 + 1<<21) &^ (1<<21 - 1) }"},
 
 	// Run all goroutines on a single thread, one at a time, and never preempt a running goroutine.
@@ -43,6 +47,7 @@ var edits = []edit{
 
 	// Keep all runnable goroutines in a single queue, and let the seed choose which one runs next.
 	{"runtime/proc.go", "findRunnable", "getg().m.p.ptr().schedtick = 1"},
+	// Disable the runnext slot, which would let a goroutine bypass the queue.
 	{"runtime/proc.go", "runqput", "next = false"},
 	{"runtime/proc.go", "runqget", "seededPick(pp)"},
 	{"runtime/proc.go", "stealWork", "return nil, false, now, 0, false"},
@@ -62,6 +67,7 @@ var edits = []edit{
 	{"runtime/time.go", "time_runtimeNano", "seededClock()"},
 	{"runtime/lock_futex.go", "beforeIdle", "return nil, seededIdle()"},
 	{"runtime/lock_wasip1.go", "beforeIdle", "return nil, seededIdle()"},
+	// With faketime, Go normally adds a playback header to each write to stdout or stderr. Omit it.
 	{"runtime/time_fake.go", "write", "return write1(fd, p, n)"},
 
 	// Fire timers with the same deadline in the order in which they were created. Otherwise the

@@ -18,6 +18,7 @@ func Current() Machine { return Machine{current()} }
 // Go runs f in a new goroutine on the machine. Any goroutines and time.AfterFunc callbacks that f
 // starts belong to the same machine.
 func (m Machine) Go(f func()) {
+	// Return to the caller's machine afterward.
 	defer enter(Current().p)
 	// Leave the caller's machine, so that f starts even if that machine is stopped first.
 	enter(nil)
@@ -40,6 +41,8 @@ func (m Machine) Resume() { resume(m.p) }
 //go:linkname newMachine runtime.seededNewMachine
 func newMachine() unsafe.Pointer
 
+// The runtime stores a goroutine's machine in its profiler labels, which new goroutines inherit.
+//
 //go:linkname current runtime/pprof.runtime_getProfLabel
 func current() unsafe.Pointer
 

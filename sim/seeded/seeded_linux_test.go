@@ -99,6 +99,8 @@ func TestSeeded_OrderOfTimersDoesNotDependOnTheirHeap(t *testing.T) {
 }
 
 func TestSeeded_TimeJumpsToTheNextTimer(t *testing.T) {
+	// The task prints the elapsed time after sleeping for 1000 hours, and again after about 2 ms of
+	// busy-waiting. Both are rounded to seconds.
 	if got, want := run(t, 1, "clock"), "1000h0m0s\n1000h0m0s"; got != want {
 		t.Errorf("output of the clock task = %q, want %q", got, want)
 	}
@@ -107,6 +109,8 @@ func TestSeeded_TimeJumpsToTheNextTimer(t *testing.T) {
 // The task prints how often a machine's goroutine and timer have run: after 10 s, after 10 s with
 // the machine stopped, and 10 s after it is resumed. The first two lines must be equal.
 func TestSeeded_StoppedMachineDoesNotRun(t *testing.T) {
+	// Each pair is the goroutine's count and the timer's count. The timer is one ahead because its
+	// callback also runs at the start.
 	want := "10 11\n10 11\n20 21\nstops itself\nwas resumed"
 	if got := run(t, 1, "machines"); got != want {
 		t.Errorf("output of the machines task = %q, want %q", got, want)
@@ -114,6 +118,7 @@ func TestSeeded_StoppedMachineDoesNotRun(t *testing.T) {
 }
 
 func TestSeeded_DeadlockEndsTheProgram(t *testing.T) {
+	// Run any task first, only to make sure that the program has been built.
 	run(t, 1, "clock")
 	text, err := seeded.Command(t.Context(), 1, program, "deadlock").CombinedOutput()
 	if err == nil || !strings.Contains(string(text), "all goroutines are asleep") {
@@ -136,6 +141,8 @@ func TestSeeded_IgnoresGOFLAGS(t *testing.T) {
 }
 
 func TestSeeded_RestartMakesTheRunIndependentOfEarlierWork(t *testing.T) {
+	// The task sleeps for a time that depends on the seed, and then calls Restart(7). Different
+	// initial seeds must therefore give the same output.
 	if a, b := run(t, 1, "restart"), run(t, 2, "restart"); a != b {
 		t.Errorf("output = %s, but after different work before Restart = %s; want them equal", a, b)
 	}
@@ -184,6 +191,8 @@ esac
 	}
 }
 
+// This fake go command reports Go 1.99 without GOTOOLCHAIN=auto, so Build may not switch to another
+// version.
 func TestSeeded_RejectsUnsupportedGoVersion(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "go"), []byte("#!/bin/sh\nprintf '{\"GOVERSION\":\"go1.99\"}'\n"), 0o700); err != nil {

@@ -136,6 +136,8 @@ func (m *model) serializable(final *finalState, done set, data values) bool {
 		return data == final.data
 	}
 	for i := range (final.returned &^ done).each {
+		// Operation i cannot come next if an operation that returned before i was called has not
+		// been ordered yet. Expiries are exempt on both sides.
 		if m.ops[i].kind != expiry && final.after[i]&^done&^m.expiries != 0 {
 			continue
 		}

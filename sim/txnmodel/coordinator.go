@@ -111,6 +111,8 @@ func (m *model) win(s *state, epoch int) bool {
 	}
 	s.won |= one(epoch)
 	if m.shortcut != epochWithoutFence {
+		// This is the FENCE in partition A. An ID with counter 0 sorts above every batch of an
+		// earlier epoch.
 		first.high = id(epoch << 4)
 	}
 	m.tracef("coordinator %d starts", epoch)
@@ -120,6 +122,8 @@ func (m *model) win(s *state, epoch int) bool {
 // begin makes the coordinator of the given epoch start a new batch containing jobs.
 func (m *model) begin(s *state, epoch int, jobs set, coin bool) bool {
 	n := 0
+	// Find an unused batch and the epoch's next ID. A coordinator must decide each of its batches
+	// before it starts another.
 	next := id(epoch<<4 | 1)
 	for ; n < m.batches && s.batches[n].id != 0; n++ {
 		if earlier := &s.batches[n]; earlier.id.epoch() == epoch {

@@ -39,6 +39,8 @@ func (s set) each(yield func(int) bool) {
 // key, in four bits each. Zero means that the key does not exist.
 type list uint16
 
+// concat appends tail to l, by shifting l left by four bits for each element of tail. For example,
+// 0x12 and 0x3 yield 0x123.
 func (l list) concat(tail list) list { return l<<((bits.Len16(uint16(tail))+3)/4*4) | tail }
 
 func (l list) String() string {

@@ -11,6 +11,9 @@ import (
 
 var update = flag.Bool("update", false, "regenerate testdata/counter-examples.txt")
 
+// This test searches each scenario exhaustively with the correct protocol. A search that stops at
+// the limit of a million states proves nothing, so it fails too. Only long test runs include the
+// scenarios that are not listed in quick.
 func TestProtocol_NoOrderOfEventsBreaksIt(t *testing.T) {
 	quick := " readers read-locks sessions absent two-keys expiry backup-and-job old-reads large "
 	for _, sc := range scenarios {
@@ -23,6 +26,8 @@ func TestProtocol_NoOrderOfEventsBreaksIt(t *testing.T) {
 	}
 }
 
+// This test runs 200 random scenarios (5,000 in a long test run), each with one random order of
+// events. At least one batch must commit, so that the test cannot pass by doing nothing.
 func TestProtocol_NoRandomWalkBreaksIt(t *testing.T) {
 	if m, res := search("", correct, suite.Size(200, 5000), 0); res.violation != none || res.commits == 0 {
 		t.Errorf("want at least one commit and no violations, got:\n%s", describe(m, res))
@@ -35,6 +40,8 @@ func TestProtocol_NoRandomWalkBreaksIt(t *testing.T) {
 func TestShortcuts_EachHasItsCounterExample(t *testing.T) {
 	const path = "testdata/counter-examples.txt"
 	var got strings.Builder
+	// Search exhaustively (zero random walks) for every shortcut (no name filter), visiting up to a
+	// million states for each.
 	if !refute(&got, "", 0, 1_000_000) {
 		t.Fatalf("at least one shortcut has no counterexample:\n%s", &got)
 	}

@@ -117,6 +117,8 @@ func (m *model) prepare(s *state, n, p int) response {
 		return stale
 	case int(part.pending) == n+1:
 		return prepared
+	// A delayed or duplicate PREPARE must not prepare a batch that this partition has already
+	// rejected or finished.
 	case batch.id <= part.high:
 		return no
 	}
@@ -129,6 +131,7 @@ func (m *model) prepare(s *state, n, p int) response {
 	for k := range batch.keysIn[p].each {
 		valid = valid && part.data[k].version == batch.copies[k].version
 	}
+	// Raise high even when voting no, so that a duplicate PREPARE cannot change the vote.
 	if valid || m.shortcut != forgetNo {
 		part.high = batch.id
 	}

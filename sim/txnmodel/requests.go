@@ -25,6 +25,8 @@ func (m *model) local(s *state, i int, coin, lost bool) bool {
 		t.data[k] = part.data[k].list
 	}
 	reply := t.run(i, o)
+	// Wait if the operation writes a key that the pending batch uses, or uses a key that the batch
+	// writes.
 	waits := t.keys&l.used != 0 || t.used&l.written != 0
 	switch {
 	case o.kind == expiry && m.shortcut == expireReadLocked:
@@ -95,6 +97,8 @@ func (m *model) validate(s *state, i, k int) bool {
 	if m.shortcut == validateAtFollower {
 		current = s.parts[p].behind(1).data[k]
 	}
+	// An absent key has no version, but may have been created and deleted since it was collected.
+	// The highest version of any deleted key reveals that possibility.
 	changedAt := current.version
 	if current.version == 0 && m.shortcut != absentIsVersionZero {
 		changedAt = s.parts[p].removed

@@ -17,6 +17,8 @@ type scenario struct {
 	coin    bool // whether a script may take a different branch on each execution
 }
 
+// scenarios lists the cases that are searched exhaustively. For example, in "readers", one request
+// appends to keys a and b atomically, while others read a, read b and append to a.
 var scenarios = []scenario{
 	{name: "readers", ops: []op{push(a, b), get(a), get(b), push(a)}, epochs: 2, batches: 1},
 	{name: "takeovers", ops: []op{push(a, b, c), get(b), push(c)}, epochs: 3, batches: 1},
@@ -58,13 +60,15 @@ var scenarios = []scenario{
 	},
 }
 
-// These are initial data sets in which a single key exists.
+// These are initial data sets in which a single key exists. Its value, 0xf, differs from the number
+// of every operation.
 var inA, inB, inD = values{a: 0xf}, values{b: 0xf}, values{d: 0xf}
 
 func randomScenario(r *rand.Rand) scenario {
 	sc := scenario{name: "random", initial: inB, batches: nBatches, lag: nPast, pairs: true, coin: true}
 	sc.epochs = 1 + r.IntN(nEpochs)
 	sc.splits = r.IntN(2) == 0
+	// Each key is large with probability 1/4.
 	sc.large = set(r.IntN(1<<nKeys) & r.IntN(1<<nKeys))
 	for i := range nOps {
 		k := r.Perm(nKeys)

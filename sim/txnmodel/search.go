@@ -72,6 +72,7 @@ func (m *model) walk(r *rand.Rand) (res result) {
 	// consecutive draws that change nothing.
 	var urn []int
 	for e, weight := range m.weights {
+		// With probability 3/8, replace the event's usual weight with 0, 1 or 2.
 		for range [...]int{0, 1, 2, weight, weight, weight, weight, weight}[r.IntN(8)] {
 			urn = append(urn, e)
 		}

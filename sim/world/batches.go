@@ -60,6 +60,7 @@ func messageOf(entry []byte) txn.Message {
 // applied is called after a replica has applied m. The before argument holds the replica's locks
 // from before it applied the message.
 func (v *txnChecker) applied(g *statemachine.Group, m txn.Message, before *statemachine.Locks) {
+	// Group 0 is the meta group, so partition n is group n+1.
 	partition := int(g.ID()) - 1
 	after := g.Locks()
 	switch m := m.(type) {

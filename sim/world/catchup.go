@@ -116,6 +116,8 @@ func (d drill) writeBytes(total int, fill byte) error {
 		if err := d.put(bytes.Repeat([]byte{fill}, size)); err != nil {
 			return err
 		}
+		// Pause for up to 100 ms, and proportionally less for large totals, so that more data does
+		// not make the drill longer.
 		time.Sleep(100 * time.Millisecond * retainedLog / 4 / time.Duration(max(total, retainedLog/4)))
 	}
 	return nil

@@ -24,6 +24,7 @@ type clock struct {
 func newClock(w *World, number int) *clock {
 	c := &clock{w: w, rate: 1, monotonicRate: 1}
 	if w.has(kindClocks) {
+		// Draw a value between -1 and 1 from this machine's own random stream.
 		drift := 2*w.cfg.stream(streamClock+uint64(number)<<32).Float64() - 1
 		c.rate += 0.04 * drift
 		c.monotonicRate += 0.1 * drift
@@ -51,6 +52,7 @@ func (c *clock) wallElapsed() time.Duration {
 	return time.Duration(float64(time.Since(c.w.began)) * c.rate)
 }
 
+// now reads the wall clock, and reports the reading to the world's clock skew tracker.
 func (c *clock) now() time.Time {
 	return c.w.skew.observe(c.w.began.Add(c.wallElapsed() + c.jumped).Round(0))
 }

@@ -120,6 +120,7 @@ func (c Config) withDefaults() Config {
 		c.Nodes = 1
 	}
 	draw := c.stream(streamConfig)
+	// Use five nodes in one run out of four, and three otherwise.
 	c.Nodes = cmp.Or(c.Nodes, 3+2*(draw.IntN(4)/3))
 	c.Partitions = cmp.Or(c.Partitions, 1+draw.IntN(4))
 	c.Clients = cmp.Or(c.Clients, 3+draw.IntN(6))
@@ -127,6 +128,7 @@ func (c Config) withDefaults() Config {
 	c.EveryMs = cmp.Or(c.EveryMs, 100+draw.IntN(800))
 	c.SafetyMs = cmp.Or(c.SafetyMs, 6000)
 	c.LivenessMs = cmp.Or(c.LivenessMs, 15000)
+	// Use 300 in one run out of 16, and 60 otherwise.
 	c.Rate = cmp.Or(c.Rate, 60+240*(draw.IntN(16)/15))
 	if drawn := c.drawKinds(draw); c.Faults == "" {
 		c.Faults = drawn

@@ -58,6 +58,9 @@ func (h *configHistory) violation(next *raftgroup.Configuration) string {
 func majoritiesOverlap(last, next *raftgroup.Configuration) bool {
 	differences := func(ids []uint64) int { return len(except(ids, last.Voters)) + len(except(last.Voters, ids)) }
 	switch {
+	// A joint configuration requires majorities of both the old voters (Outgoing) and the new ones.
+	// Leaving it must keep the new voters, and entering it must keep the current voters as
+	// Outgoing.
 	case last.Joint():
 		return !next.Joint() && differences(next.Voters) == 0
 	case next.Joint():

@@ -63,6 +63,7 @@ func (d *disk) anyFile() []string {
 // snapshotsOfRandomPartition selects all snapshots of one random partition.
 func (d *disk) snapshotsOfRandomPartition() []string {
 	name := snapshot.FileName(uint32(1+d.rng.IntN(d.w.cfg.Partitions)), 0)
+	// Strip the log index, leaving the prefix that all of the partition's snapshots share.
 	prefix := name[:strings.LastIndex(name, "-")+1]
 	return slices.DeleteFunc(d.filesIn(snapshotDir), func(file string) bool {
 		return !strings.HasPrefix(path.Base(file), prefix)
@@ -95,6 +96,7 @@ func (d *disk) corruptFile(name string) error {
 	if err := overwrite(d.mem, name, corrupted); err != nil {
 		return err
 	}
+	// A log that looks intact but has fewer batches has lost its tail undetectably.
 	if after := d.logBatches(); after >= 0 && after < before {
 		return overwrite(d.mem, name, content)
 	}

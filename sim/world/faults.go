@@ -51,6 +51,7 @@ var faults = []fault{
 		}
 	}},
 	{kindLinks, "machines split", func(w *World, _ *machine) {
+		// Bit i selects the side of the network partition for machine i.
 		sides := w.faultRand.Uint64()
 		for i, a := range w.machines {
 			for j, b := range w.machines[:i] {
@@ -93,6 +94,7 @@ var faults = []fault{
 	}},
 	{kindStalls, "disk stall", func(w *World, m *machine) { m.disk.stallUntil = time.Now().Add(w.long()) }},
 	{kindStalls, "disk slow", func(w *World, m *machine) { m.disk.slow = w.short() / 3 }},
+	// Half of the pauses last up to 0.3 s, and the others up to 3 s.
 	{kindPauses, "pause", func(w *World, m *machine) { m.pause(w.short() * time.Duration(1+9*w.faultRand.IntN(2))) }},
 	{kindPauses, "suspend", func(w *World, m *machine) { m.suspend(w.long()) }},
 	{kindClocks, "clock jump", func(w *World, m *machine) {
@@ -173,6 +175,7 @@ func (w *World) exhaustDescriptors(m *machine) {
 	}
 	network := m.running.network
 	m.disk.noDescriptors = true
+	// A limit of 0 would mean no limit, so 1 is the lowest that can be set.
 	network.SetDescriptors(1)
 	end := func() {
 		m.disk.noDescriptors = false

@@ -56,6 +56,7 @@ func (w *World) drillForming() error {
 	if !w.eventually(ctx, "the first write", func() error { return w.operator.put(key, nil) }) {
 		return nil // the failure has already been reported
 	}
+	// List the founder twice more, to make it the most likely victim.
 	w.wipe(pick(w.faultRand, append(w.present(), founder, founder)))
 	return w.checkSurvived(key)
 }
@@ -69,6 +70,7 @@ func (w *World) checkSurvived(key string) (err error) {
 			_, err := db.TTL(ctx, key)
 			return err
 		})
+		// A missing key is a definite result, so stop retrying. The outer err still holds it.
 		if errors.Is(err, client.ErrNotFound) {
 			return nil
 		}

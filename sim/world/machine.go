@@ -124,6 +124,8 @@ func (m *machine) fatal(proc *processRun, err error) {
 	}
 	diskFull := errors.Is(err, syscall.ENOSPC) || errors.Is(err, wal.ErrNoSpace)
 	switch {
+	// These exits are expected: after an injected disk error, or during startup without disk space
+	// or file descriptors.
 	case m.disk.failed, !proc.ready && diskFull, vfs.OutOfDescriptors(err) && !proc.ready:
 	case errors.Is(err, node.ErrPendingTransaction): // resolved by a later start with a peer address
 	case m.disk.corrupted && !proc.ready:

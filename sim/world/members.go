@@ -125,6 +125,7 @@ func (o *operator) cleanUp(st *wire.ClusterStatus) {
 	}
 	for _, m := range o.w.present() {
 		member := slices.ContainsFunc(st.Nodes, func(n wire.NodeStatus) bool { return n.ID == m.id })
+		// A status from before the node joined would not list it either, so check the epoch.
 		if m.leaving && !member && st.Epoch > m.joinedAt {
 			o.w.countEvent("node switched off")
 			m.decommission()

@@ -39,6 +39,7 @@ func (o exchangeObserver) Sends(to ring.NodeID, f exchange.Frame) {
 			return // the request was rejected
 		}
 		*e = Exchange{e.Message, request.Partition, request.Request, &reply}
+	// Record only PREPARE, FINISH and FENCE requests.
 	case !f.IsReply && f.Kind <= exchange.Fence:
 		encoded := f.Body
 		if f.Kind == exchange.Prepare {

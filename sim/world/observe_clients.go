@@ -156,6 +156,7 @@ func (o *observer) response(conn *clientConn, frame []byte) *Message {
 		r.Value = strconv.FormatInt(sum, 10)
 	case req.Op == wire.OpCommand:
 		if text, _ := readPlain(resp.NewReplyReader(bytes.NewReader(reply.Body))); strings.HasPrefix(text, "[") {
+			// Show an array of balances, such as "[70 30]", as "70 + 30".
 			r.Value = strings.ReplaceAll(strings.Trim(text, "[]"), " ", " + ")
 		}
 	case req.Op == wire.OpGet:

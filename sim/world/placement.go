@@ -25,6 +25,7 @@ const placementTimeout = 90 * time.Second
 // target placement, and stores that status in w.placed. It returns false if the run has failed.
 func (w *World) awaitConvergence() bool {
 	timeout := placementTimeout + time.Duration(w.cfg.Partitions/10)*time.Second
+	// Poll less often as the wait gets longer.
 	pause := func(since time.Duration) time.Duration { return 250*time.Millisecond + min(since/4, 5*time.Second) }
 	for began := time.Now(); len(w.result.Broken) == 0; time.Sleep(pause(time.Since(began))) {
 		st, err := w.operator.status()
@@ -116,6 +117,8 @@ func wrongMetaVoters(v *status.View) string {
 			eligible++
 		}
 	}
+	// Four voters tolerate no more failures than three, so the group uses three unless it can
+	// safely use five.
 	if want == 4 || (len(inZone) >= 3 && eligible < 5) {
 		want = 3
 	}

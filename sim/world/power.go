@@ -61,6 +61,8 @@ func (w *World) blackouts() {
 		return
 	}
 	w.phase("blackouts")
+	// Committed entries may be lost from now on, so disable the replicaChecker and let every disk
+	// discard unsynced data.
 	w.rewound = true
 	u := w.newUser("blackouts", 0)
 	for round, count := range []int{1, 2 + u.rng.IntN(2), math.MaxInt} {
@@ -104,6 +106,7 @@ func (u *user) blackout(name string, count int) {
 		safeUntil = bound
 	}
 	writes.stop()
+	// Only one replica lost unsynced data, so every acknowledged write must survive.
 	if len(victims) == 1 && othersKeepAll && replicas > 1 {
 		safeUntil = time.Now()
 	}
@@ -190,6 +193,7 @@ func (s *sequences) check(safeUntil time.Time) {
 				return err
 			}
 			survived, _ := strconv.Atoi(string(value)) // 0 if the key does not exist
+			// times[survived] is the time at which the first lost write was acknowledged.
 			if times := s.acknowledged[key]; survived < len(times) {
 				s.w.countEvent("newest writes lost in a blackout")
 				if !times[survived].After(safeUntil) {

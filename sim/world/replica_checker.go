@@ -79,7 +79,8 @@ func (v *replicaChecker) Applies(
 	if command.IsShared(entry) {
 		v.w.countEvent("shared entry")
 	}
-	// Group 1 is partition 0, whose leader coordinates transactions.
+	// Group 1 is partition 0, whose leader coordinates transactions. A non-nil sink identifies the
+	// leader.
 	if g.ID() == 1 && sink != nil {
 		v.txns.coordinator = v.w.currentMachine()
 	}
@@ -151,6 +152,7 @@ func (v *replicaChecker) Advances(g *statemachine.Group, index, _ uint64, conf *
 	if o.applied != nil {
 		o.applied()
 	}
+	// The first replica to finish the entry sets the hash that the others must match.
 	o.entry.results = cmp.Or(o.entry.results, o.hash.Sum64())
 	if o.entry.results != o.hash.Sum64() {
 		v.w.fail("the entry at index %d of group %d produced different results on two replicas", index, g.ID())

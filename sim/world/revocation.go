@@ -52,6 +52,8 @@ func (d drill) revocation() error {
 	for i := range thieves {
 		thief := d.clientOf(faulty, fmt.Sprint("thief ", i))
 		defer thief.redis.close()
+		// Log in before the change only if it must also affect open connections. Otherwise, the
+		// thieves first log in after it.
 		if !change.keepsConnections && !d.trySteal(thief) {
 			return errors.New("a command failed before its permission was revoked")
 		}
@@ -65,6 +67,8 @@ func (d drill) revocation() error {
 		return err
 	}
 	time.Sleep(revocationTime)
+	// Delete the keys, so that their existence at the end reveals an unauthorized write even if its
+	// reply was lost.
 	if err := d.retryCommand(admin, "del stolen{a} stolen{b}"); err != nil {
 		return err
 	}
@@ -134,5 +138,6 @@ func (d drill) trySteal(u *user) bool {
 		{"mget", "stolen{a}", "stolen{b}"},
 		{"mset", "stolen{a}", "", "stolen{b}", ""},
 	})...)
+	// A definite error reply, such as NOPERM, has the outcome OK and a text that starts with "!".
 	return reply.Outcome == history.OK && !strings.HasPrefix(reply.Got, "!")
 }

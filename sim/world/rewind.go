@@ -60,6 +60,7 @@ func (w *World) rewind() {
 	if _, err := u.readCounts(ctx, before, last); err != nil {
 		w.fail("resuming a feed from before the disks were copied: %v", err)
 	}
+	// The count never reaches -1, so this reads until the feed returns an error.
 	if _, err := u.readCounts(ctx, lostPosition, -1); !errors.Is(err, client.ErrOtherTimeline) {
 		w.fail("resuming a feed that has seen lost writes returned %v, want ErrOtherTimeline", err)
 	}
@@ -94,6 +95,7 @@ func (u *user) readCounts(ctx context.Context, position string, last int64) (str
 		}
 		if c := t.Commands[0]; len(c.Keys) == 1 && c.Keys[0] == rewoundKey {
 			seen++
+			// The feed reports each increment as a command whose third argument is the new value.
 			if value := string(c.Args[2]); value != strconv.FormatInt(seen, 10) {
 				return "", fmt.Errorf("got the value %s, want %d", value, seen)
 			}

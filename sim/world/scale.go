@@ -97,6 +97,7 @@ func (w *World) measureIdle() {
 	time.Sleep(idleAfter)
 	idle := &w.result.Figures.Idle
 	byNode := map[netip.Addr]float64{}
+	// share converts a total into an average per node and per second.
 	share := 1 / idleFor.Seconds() / float64(len(w.machines))
 	pairs := map[[2]netip.Addr]bool{}
 	w.net.Tap(func(s simnet.Segment) {

@@ -153,6 +153,7 @@ func (sc *Scenario) checkAccounts(nodes int) error {
 		return errors.New("a scenario with accounts needs exactly two accounts and at least three nodes")
 	}
 	for i, account := range sc.Accounts {
+		// The partitions divide the slots into equal ranges, so this computes the key's partition.
 		if int(ring.Slot([]byte(account.Key)))*sc.Partitions()/ring.Slots != i+1 {
 			return fmt.Errorf("the account %q is not in partition %d", account.Key, i+1)
 		}

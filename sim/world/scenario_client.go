@@ -67,6 +67,7 @@ func (p *scenarioClient) run() {
 		p.s.w.observer.add(FirstClient+p.index, Return(op))
 		p.step = (Step{})
 		p.attempt = nil
+		// For a lock step, Found reports whether the lock was acquired.
 		if st.Do == "lock" && !op.Found {
 			return
 		}

@@ -92,6 +92,7 @@ func (s *scenarioRun) prepare() error {
 		w.addMachine()
 	}
 	time.Sleep(s.until(0))
+	// first holds node 1's replicas by group, and group 1 is partition 0.
 	if first := w.observer.nodes[0].replicas; w.cfg.Nodes > 1 && (len(s.voters) != w.cfg.Nodes || !first[1].Leads) {
 		return fmt.Errorf("after %v, node 1 is not the leader of all other nodes; the voters are %v",
 			s.setupTime(), s.voters)
@@ -173,6 +174,8 @@ func (s *scenarioRun) configure(m *machine, c vegadb.Config) vegadb.Config {
 		o.Cluster.NoProbes = true // probes would appear as reads in the diagram
 	}
 	c.Machine.FS = vfs.Inject(c.Machine.FS, func(op vfs.Op) error {
+		// A snapshot is complete when it is renamed into place. Record an event for each snapshot
+		// of group 1.
 		if op.Kind == vfs.OpRename {
 			var index uint64
 			if _, err := fmt.Sscanf(path.Base(op.Name), "p00001-%d", &index); err == nil {

@@ -45,6 +45,8 @@ func (v *replicaChecker) reachSplitSteps(g *statemachine.Group, entry []byte) {
 		return
 	}
 	age := time.Since(v.splitAt)
+	// A group beyond the initial partitions was created by a split. Shortly after the split, one of
+	// its entries in 30 counts as reaching the step.
 	if int(g.ID()) > v.w.cfg.Partitions && age < slowestFirstSnapshot && v.w.faultRand.IntN(30) == 0 {
 		v.txns.reached(stepFirstWrite)
 	}
@@ -79,6 +81,8 @@ const longestSplitPause = 100 * time.Millisecond
 // request may fail or take longer than longestSplitPause.
 func (d drill) quietSplit() error {
 	slots := d.placed.Partitions[0].Slots
+	// Choose a key in the top quarter of the slot range, which the split moves to the new
+	// partition.
 	key := keyBetween("moving", (slots[0]+3*slots[1])/4, slots[1])
 	machines := d.present()
 	errs := make([]error, len(machines))

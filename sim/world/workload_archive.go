@@ -183,6 +183,8 @@ func (l *archives) awaitUploads() bool {
 
 func (l *archives) check(ctx context.Context) {
 	w := l.w
+	// Once the archive has caught up, delete part of it. The nodes must detect and repair the loss
+	// before the final sample.
 	w.eventually(ctx, "enabling the archive", l.enable)
 	if l.awaitUploads() {
 		l.lose()

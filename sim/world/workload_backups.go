@@ -107,6 +107,8 @@ func (l *backups) checkComplete(b *backup.Backup) {
 		if !bytes.Equal(first.Value, second.Value) {
 			l.w.fail("%s contains half of a write batch: %v are %s and %s", l.dir, p.keys, first.Value, second.Value)
 		}
+		// A file taken at a log index must include every increment that was acknowledged at or
+		// before that index.
 		for _, r := range p.acked {
 			if index := indexes[first.Key]; r.Version <= index && r.Int > counterValue(first.Value) {
 				l.w.fail("%s contains %s for %s at index %d, but the value was already %d at index %d",

@@ -43,6 +43,7 @@ func (l *cache) write(ctx context.Context) error {
 	i := l.written
 	key := l.key(i)
 	original := l.key(max(i-cacheTags, i%cacheTags))
+	// This is "0", which creates a new hash, for every fourth key with the same hash tag.
 	copies := fmt.Sprint(i / cacheTags % 4)
 	reply := l.send(ctx, key, false, "eval", cacheScript, "2", key, original, strings.Repeat("c", cacheField), copies)
 	if err := errorOf(reply); err != nil {
@@ -65,6 +66,8 @@ func (l *cache) run(ctx context.Context) {
 // check fills the cache beyond its limit, and verifies which keys remain.
 func (l *cache) check(ctx context.Context) {
 	capacity := cacheLimit * max(len(l.w.present()), 3) / 3 // each key has three replicas
+	// Write at least 25% more than fits in total, including enough new keys to check that the
+	// newest survive.
 	fullest, ok := l.fill(ctx, max(l.written+2*newestKeys, capacity/cacheValue*5/4))
 	if ok && fullest < cacheLimit/10*9 { // a split may have just freed the memory of its moved keys
 		time.Sleep(10 * time.Second)

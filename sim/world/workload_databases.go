@@ -134,6 +134,8 @@ func databasesModel(state, request string) (reply, next string) {
 	case "mget":
 		reply = array(slices.Repeat(values[:1], keys)...)
 	case "keys":
+		// Return the requested key if the MSET keys exist (count/keys is 1), and an empty array
+		// otherwise.
 		reply = array(args[1 : 1+count/keys]...)
 	}
 	return reply, strings.Join(values, " ")

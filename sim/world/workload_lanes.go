@@ -92,9 +92,12 @@ func laneModel(state, request string) (reply, next string) {
 	if args[0] == "mget" {
 		return array(fields[:3]...), state
 	}
+	// The last digit of the key is the index of its value in the state.
 	value := &fields[args[1][len(args[1])-1]-'0']
 	reply = *value
 	if laneScripts[args[0]] != "" {
+		// A script request is "name key value connection". No server replies "overtaken", so that
+		// reply rules out any order in which a connection's scripts are swapped.
 		last := &fields[3+integer(args[3])]
 		if integer(args[2]) < integer(*last) {
 			return "overtaken", state

@@ -100,6 +100,8 @@ func (l *logins) try(m *machine, applied []int) (conclusive bool) {
 		case reply.Got == "OK" && password != last:
 			m.w.fail("node %d accepted the old password %d, although it started after change %d",
 				m.number, password, last)
+		// A rejection is certainly wrong only if no later or unanswered change can have replaced
+		// the password.
 		case rejected && password == l.lastSent && !deletesUser(password) && !l.unknown:
 			m.w.fail("node %d rejected the current password %d", m.number, password)
 		case !rejected && reply.Got != "OK":

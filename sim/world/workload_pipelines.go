@@ -85,6 +85,7 @@ func mixedPush(u *user, key, element string) [][]string {
 
 func (l *pipelines) run(ctx context.Context) {
 	for i := range 4 {
+		// Connection 0 sends plain pushes, connection 1 sends scripts, and the other two mix them.
 		style := min(i, mixedPushes)
 		l.w.newRedisUser(featurePipelines, i).start(ctx, func(ctx context.Context, u *user) { l.fill(ctx, u, style) })
 	}

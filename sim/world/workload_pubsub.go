@@ -89,6 +89,7 @@ func newMessages(w *World) *messages {
 	for i, port := range []string{routerPort, clientPort, clientPort, clusterPort} {
 		l.publishers = append(l.publishers, w.newUser(featurePubSub, i+1).useRedis(port))
 	}
+	// Publisher 0 uses the Go client, and publisher 1 uses the router's port.
 	l.publishers[1].redis.only = l.router
 	return l
 }

@@ -119,6 +119,8 @@ func (l *blockedPops) run(context.Context) {
 }
 
 func (l *blockedPops) check(ctx context.Context) {
+	// If the Redis user's node lost power, close the dead connection so that the user blocks on a
+	// new one.
 	if u := l.blocked[1]; u != nil && u.redis.orphaned() {
 		u.redis.close()
 	}

@@ -115,6 +115,8 @@ func redisReply(text string) history.Reply {
 	switch code, _, _ := strings.Cut(text, " "); code {
 	case "!ERR":
 		return history.Reply{Outcome: history.Unknown, Error: text}
+	// These errors are ordinary results for the stream workload. Keep only the code, so that the
+	// model need not reproduce the message.
 	case "!BUSYGROUP", "!NOGROUP":
 		text = code
 	}

@@ -43,6 +43,8 @@ func (w *World) restoreElsewhere() {
 	// Record events only for the first cluster.
 	raftgroup.SimObserver = nil
 	exchange.SimObserver = nil
+	// The second cluster has one or three nodes, and one to three partitions, but never as many
+	// partitions as the backup.
 	second := w.secondWorld(pick(l.rng, []int{1, 3}), from.Partitions%3+1)
 	defer second.stop()
 	want, _ := l.read(from)
@@ -142,6 +144,8 @@ func (w *World) checkAllOrNothing(ctx context.Context, key string) {
 	const script = "return redis.call('LLEN', KEYS[1]) .. ' ' .. math.min(redis.call('TTL', KEYS[1]), 1)"
 	for timeutil.Sleep(ctx, 5*time.Millisecond) {
 		seen, err := w.clients[0].client.Do(ctx, "EVAL_RO", script, 1, key)
+		// The script returns the length and the TTL, capped at 1. The list must be either absent
+		// ("0 -2") or complete with its expiry ("600 1").
 		if err == nil && seen != "0 -2" && seen != fmt.Sprint(largeElements, 1) {
 			w.fail("a reader saw part of %s during a restore: its length and TTL are %v", key, seen)
 			return

@@ -190,6 +190,8 @@ func (l *searches) checkPairs(found map[string]int, from int, before [3]document
 		case first != second:
 			return fmt.Errorf("the result shows half of a transaction: %v are %d and %d (0 means missing)",
 				t.keys, first, second)
+		// The pair may be missing from the result only if its acknowledged value was below the
+		// query's lower bound.
 		case first < minValue && (first != 0 || minValue >= from):
 			return fmt.Errorf("%v are %d (0 means missing), but %d was acknowledged earlier", t.keys, first, minValue)
 		case first > t.sent:

@@ -58,6 +58,8 @@ func sortedModel(state, request string) (reply, next string) {
 		scores[pair[0]] = integer(pair[1])
 	}
 	args := strings.Fields(request)
+	// Commands with a score and a member end with them, as in "zadd key 5 m3". For ZCOUNT, score is
+	// the lower bound. The other commands ignore whichever value does not apply.
 	member := args[len(args)-1]
 	score := integer(args[len(args)-2])
 	old, exists := scores[member]
@@ -72,6 +74,7 @@ func sortedModel(state, request string) (reply, next string) {
 		if !exists {
 			return "nil", state
 		}
+		// Each member occupies two words of the state.
 		return strconv.Itoa(slices.Index(words, member) / 2), state
 	case "zpopmin":
 		first := min(2, len(words))

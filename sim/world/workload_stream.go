@@ -38,6 +38,7 @@ func streamStep(v visit) {
 			v.grouped = true
 		}
 	case n < 3:
+		// The ID pattern 1-* yields 1-0, 1-1 and so on, which the model can predict.
 		v.write("xadd @ 1-* f %s", v.value())
 	case n < 5:
 		v.consume()
@@ -111,7 +112,10 @@ func (s *streamState) execute(args []string) (reply string) {
 		s.Pending = slices.DeleteFunc(s.Pending, func(e streamEntry) bool { return e.ID == args[3] })
 		return strconv.Itoa(before - len(s.Pending))
 	case "xreadgroup":
+		// The consumer follows "xreadgroup group g", and the key precedes the final ID argument.
 		return s.deliver(args[3], args[len(args)-2])
+	// Claim the oldest pending entry. The reply holds the next cursor, the claimed entries and the
+	// deleted IDs.
 	case "xautoclaim":
 		if len(s.Pending) == 0 {
 			return "[0-0 [] []]"

@@ -48,6 +48,7 @@ const (
 // 20 coincides with a connection reset.
 func (u *user) repeat(ctx context.Context, step func(context.Context)) {
 	for {
+		// Sleep until just after the next multiple of beat.
 		time.Sleep(beat - time.Since(u.w.began)%beat + u.upTo(2*time.Millisecond))
 		if ctx.Err() != nil {
 			return
@@ -88,9 +89,12 @@ func (u *user) send(ctx context.Context, key string, readOnly bool, args ...stri
 		return u.redis.do(ctx, args...)
 	}
 	routingKey := []byte(key)
+	// A script that declares no keys is sent without a routing key, so the nodes must locate its
+	// keys.
 	if args[0] == "eval" && args[2] == "0" {
 		routingKey = nil
 	}
+	// The last argument requests a RESP2 reply.
 	raw, err := u.client.DoKey(ctx, routingKey, resp.Args(args...), readOnly, 2)
 	if err != nil {
 		return replyOf("", err)

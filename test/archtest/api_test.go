@@ -45,6 +45,7 @@ func TestClient_PublicAPIHasNoInternalTypes(t *testing.T) {
 			}
 		})
 	}
+	// Guard against passing only because the walk missed the client's files.
 	if checked < 100 {
 		t.Errorf("checked %d declarations of the client, want at least 100", checked)
 	}
@@ -81,6 +82,7 @@ func firstUse(typ ast.Node, names []string) (used string) {
 		switch n := n.(type) {
 		case *ast.StructType:
 			for _, field := range n.Fields.List {
+				// A field without a name is embedded, and may promote exported members.
 				if len(field.Names) == 0 || slices.ContainsFunc(field.Names, (*ast.Ident).IsExported) {
 					ast.Inspect(field.Type, visit)
 				}

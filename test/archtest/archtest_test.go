@@ -75,6 +75,7 @@ func TestImports_RaftgroupIsIndependentOfTheStateMachine(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// Follow the imports breadth-first. reached is both the queue and the set of visited packages.
 	reached := []string{"cluster/raftgroup"}
 	for i := 0; i < len(reached); i++ {
 		for _, f := range files {
@@ -92,6 +93,7 @@ func TestImports_RaftgroupIsIndependentOfTheStateMachine(t *testing.T) {
 			}
 		}
 	}
+	// Check the search itself: it must have found these two known dependencies.
 	if !slices.Contains(reached, "base/vfs") || !slices.Contains(reached, "protocol/stats") {
 		t.Errorf("followed the imports only to %v, want base/vfs and protocol/stats among them", reached)
 	}
@@ -122,6 +124,7 @@ func TestPackages_EveryMultiFilePackageHasADocFile(t *testing.T) {
 // The test applies the rules to made-up files, to verify that the checker itself works. The name
 // "shiny" stands for a package that no rule mentions.
 func TestRules_CatchEachKindOfViolation(t *testing.T) {
+	// file returns a production file in package pkg with the given imports.
 	file := func(pkg string, imports ...string) sourceFile {
 		return sourceFile{Path: pkg + "/x.go", Package: pkg, Imports: imports}
 	}
@@ -133,6 +136,7 @@ func TestRules_CatchEachKindOfViolation(t *testing.T) {
 	}{
 		{"importing a lower layer is allowed", file("internal/node", module+"/internal/storage/store"), ""},
 		{"importing the standard library is allowed", file("internal/node", "net"), ""},
+		// "up" imports a higher layer, and "sideways" imports a sibling that no rule allows.
 		{"up", file("internal/storage/store", module+"/internal/node"), "may only import"},
 		{"sideways", file("internal/storage/wal", module+"/internal/storage/snapshot"), "may only import"},
 		{"a lower layer importing the root", file("internal/server", module), "may only import"},

@@ -67,13 +67,17 @@ func (f nameFinder) visit(n ast.Node) (compares bool) {
 			f.names[variable] = f.isName(value)
 		}
 	case *ast.SwitchStmt:
+		// The init statement may assign the name that is switched on, so record it first.
 		f.visit(n.Init)
 		return f.isName(n.Tag)
 	case *ast.BinaryExpr:
 		operands := []ast.Expr{n.X, n.Y}
+		// Concatenating a name with a string is allowed, because it selects no behavior.
 		return n.Op != token.ADD && slices.ContainsFunc(operands, f.isName) && slices.ContainsFunc(operands, isStringLiteral)
 	case *ast.CallExpr:
 		called := types.ExprString(n.Fun)
+		// A call such as slices.Contains(names, spec.Name) counts even without a literal, because
+		// the strings are in the slice.
 		hasStrings := strings.HasPrefix(called, "slices.") || slices.ContainsFunc(n.Args, isStringLiteral)
 		return comparingCall.MatchString(called) && hasStrings && slices.ContainsFunc(n.Args, f.isName)
 	}
@@ -109,7 +113,8 @@ func TestCommands_AreNeverComparedByName(t *testing.T) {
 	}
 }
 
-// The table maps a code fragment to the number of comparisons that the check must find in it.
+// The table maps a code fragment to the number of comparisons that the check must find in it. Each
+// fragment becomes the body of a function in which s is a *command.Spec.
 func TestCommands_RuleFindsEachKindOfComparison(t *testing.T) {
 	for code, want := range map[string]int{
 		`_ = s.Name == "get"`:                                        1,

@@ -39,6 +39,7 @@ func TestLinks_PointToExistingFilesAndHeadings(t *testing.T) {
 			if strings.Contains(target, "://") || strings.HasPrefix(target, "mailto:") {
 				continue
 			}
+			// A link that consists only of "#anchor" refers to the page that contains it.
 			targetPath := page
 			if target != "" {
 				targetPath = filepath.Join(filepath.Dir(page), target)
@@ -109,7 +110,8 @@ func hasAnchor(path, anchor string) bool {
 	return false
 }
 
-// slug converts a heading to the anchor that links use to refer to it.
+// slug converts a heading to the anchor that links use to refer to it. For example, "Missed
+// targets, and why" becomes "missed-targets-and-why".
 func slug(heading string) string {
 	var b strings.Builder
 	for _, r := range strings.ToLower(strings.TrimSpace(heading)) {

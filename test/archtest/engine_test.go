@@ -11,7 +11,7 @@ import (
 var frameUse = regexp.MustCompile(`\.(Set)?Frame\b|\bwire\.(Request\b|Flag[A-Z]|Command[A-Z])`)
 
 // bodyEncoding matches the functions and types that encode native reply bodies. bodyFiles matches
-// the engine files that may use them.
+// the engine files that may use them: those named *_native.go, and those in package feed.
 var (
 	bodyEncoding = regexp.MustCompile(`\bwire\.((Append|Begin|Finish)\w+|EntryMeta|HistoryPiece|Change)\b`)
 	bodyFiles    = regexp.MustCompile(`(_native|/feed/\w+)\.go$`)

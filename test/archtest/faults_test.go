@@ -22,10 +22,11 @@ var (
 	testFunc = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz)[A-Z0-9]\w*)\(`)
 	testName = regexp.MustCompile("`((?:Test|Fuzz)[A-Z0-9]\\w*)`")
 	faultRow = regexp.MustCompile(`^\| \*\*(\d+)\*\* `)
-	// runTests matches a package and a -run pattern in the "command" column.
+	// runTests matches a package and a -run pattern in the "command" column. For example, "node
+	// `Torn`" stands for `go test -run Torn` in package node.
 	runTests = regexp.MustCompile("(\\w+) `([^`]+)`")
-	// packageDirs resolves the short package names that are not the last element of a nested
-	// directory.
+	// packageDirs lists the exceptions to the rule that the "command" column names a package by the
+	// last element of its directory, as in "node" for internal/node.
 	packageDirs = map[string]string{"test": "test/faults", "client": "client"}
 )
 
@@ -93,6 +94,8 @@ func TestFaults_EachFaultHasTestsAndACommandThatRunsThem(t *testing.T) {
 // The test builds a valid table, and then replaces row 7 with one broken variant after another.
 func TestFaults_MissingOrUntestedFaultIsReported(t *testing.T) {
 	packages := map[string][]string{"TestTorn": {"internal/node"}, "TestLost": {"test/faults"}}
+	// In the valid table, node `Torn` selects TestTorn, and test `Lo\|st` selects TestLost. The
+	// second pattern checks that an escaped pipe is not taken for a column separator.
 	var rows strings.Builder
 	rows.WriteString("| fault | guarantee | test | command |\n| --- | --- | --- | --- |\n")
 	for i := range faultCount {
@@ -114,6 +117,7 @@ func TestFaults_MissingOrUntestedFaultIsReported(t *testing.T) {
 		"invalid pattern":   strings.Replace(row, "`Torn`", "`(Torn`", 1),
 		"missing column":    strings.Replace(row, " holds |", "", 1),
 	} {
+		// TrimLeft avoids leaving a blank line, which would end the table, when the row is removed.
 		changed := strings.Replace(valid, row+"\n", strings.TrimLeft(replacement+"\n", "\n"), 1)
 		if problems := faultProblems(changed, packages); len(problems) == 0 {
 			t.Errorf("%s: faultProblems found nothing, want a problem", name)

@@ -20,7 +20,8 @@ const common = "base/... protocol/..."
 // its directory.
 var mayImport = map[string]string{
 	// Binaries and public packages.
-	"cmd/...":       "cli/clientcmd cli/routercmd cli/servercmd",
+	"cmd/...": "cli/clientcmd cli/routercmd cli/servercmd",
+	// An empty list allows only the common packages.
 	"cli/...":       "",
 	"cli/servercmd": ". auth cli/commandline cluster/... node/... server/... tools/... types",
 	"cli/routercmd": "cli/commandline app",
@@ -185,8 +186,8 @@ const (
 )
 
 // mustNotImport maps patterns to the standard library packages that the matching packages must not
-// import. These packages must not access clocks, randomness, files or sockets directly, and receive
-// them through constructors and arguments instead. Test files are exempt.
+// import. The matching packages receive clocks, randomness, files and sockets through constructors
+// and arguments instead, so that tests and the simulator can control them. Test files are exempt.
 var mustNotImport = map[string]string{
 	"command types/... script/... cluster/raftgroup cluster/statemachine": sockets + diskFiles + randomness,
 	"protocol/resp protocol/wire":                                         sockets + diskFiles + randomness,

@@ -64,8 +64,10 @@ func TestMessagesBetweenNodes_ChangeOnlyWithThePeerProtocolVersion(t *testing.T)
 	first, list, _ := strings.Cut(string(old), "\n")
 	recorded, _ := strconv.Atoi(strings.TrimPrefix(first, "version "))
 	switch {
+	// The golden file is up to date.
 	case list == current && recorded == int(clusterversion.Newest):
 		return
+	// Deployed nodes speak this version, so not even -update-messages may change it.
 	case clusterversion.Newest == clusterversion.Released:
 		t.Errorf("the messages between nodes have changed:\n"+
 			"%sThe current version has been released, so add a new one to package clusterversion",
@@ -137,7 +139,9 @@ func declarations(t *testing.T, file *ast.File, names *regexp.Regexp) (lines []s
 						continue
 					}
 					line := fmt.Sprintf("%s %s", d.Tok, source(t, spec))
-					if len(spec.Values) == 0 { // the value comes from iota
+					// The value comes from iota. Record the constant's position, so that reordering
+					// the constants is detected.
+					if len(spec.Values) == 0 {
 						line += fmt.Sprintf(" (%d)", i)
 					}
 					lines = append(lines, line)

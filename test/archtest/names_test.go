@@ -54,13 +54,14 @@ func TestNames_BeginWithTheirSubject(t *testing.T) {
 func TestNames_RuleRejectsOtherForms(t *testing.T) {
 	for name, want := range map[string]bool{
 		"TestBLPop_ServesClients": true,
-		"TestACL_ChangesUsers":    true,
-		"TestAny_IsALiveNode":     true,
-		"TestClientsAreServed":    false,
-		"TestAClient_IsServed":    false,
-		"TestBLPop_":              false,
-		"Test_ServesClients":      false,
-		"TestBLPop_serves_them":   false,
+		// The subjects ACL and Any begin with "A" and "An", but must not be mistaken for articles.
+		"TestACL_ChangesUsers":  true,
+		"TestAny_IsALiveNode":   true,
+		"TestClientsAreServed":  false,
+		"TestAClient_IsServed":  false,
+		"TestBLPop_":            false,
+		"Test_ServesClients":    false,
+		"TestBLPop_serves_them": false,
 	} {
 		if got := wellNamed(name); got != want {
 			t.Errorf("wellNamed(%s) = %v, want %v", name, got, want)

@@ -33,7 +33,9 @@ func TestPerformance_ExplainsExactlyTheRowsThatMissATarget(t *testing.T) {
 	}
 }
 
-// rowsIn returns the set of names in the first cell of each table row that contains mark.
+// rowsIn returns the set of names in the first cell of each table row that contains mark. A cell
+// may list several names, separated by commas. An empty mark selects every row that begins with a
+// name in backticks.
 func rowsIn(text, mark string) map[string]bool {
 	rows := map[string]bool{}
 	for line := range strings.Lines(text) {

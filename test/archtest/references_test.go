@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// reference matches "see Name" in a comment, where Name is an exported identifier.
+// reference matches "see Name" in a comment, where Name is an exported identifier. It requires a
+// second capital letter, so that ordinary words, as in "see Redis", do not match.
 var reference = regexp.MustCompile(`\bsee ([A-Z][a-z]+[A-Z]\w*)\b`)
 
 // TestComments_ReferToIdentifiersThatExist checks that every "see Name" in a comment refers to an

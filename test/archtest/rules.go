@@ -37,6 +37,7 @@ func checkImport(f sourceFile, imported string) string {
 	if f.Test {
 		// A test may import a package from a higher layer. For example, the client's tests need a
 		// server.
+		// The exception is a main package, which is a direct child of cmd.
 		if inModule && strings.HasPrefix(target, "cmd/") && strings.Count(target, "/") == 1 {
 			return "tests must run commands as processes instead of importing them"
 		}
@@ -80,6 +81,8 @@ func allowedImports(pkg string) (allowed string, ok bool) {
 // higher than "node/...".
 func specificity(pattern string) int {
 	if dir, ok := strings.CutSuffix(pattern, "/..."); ok {
+		// Lengths are doubled so that a tree ranks just below its root package: "node" scores 8,
+		// "node/..." scores 7, and any shorter path at most 6.
 		return 2*len(dir) - 1
 	}
 	return 2 * len(pattern)

@@ -117,10 +117,11 @@ func TestStyle_LinesAreShortAndStatementsHaveOneEffect(t *testing.T) {
 // that width is measured in characters rather than bytes, and that a tab counts as four columns.
 func TestStyle_FindsEachKindOfProblem(t *testing.T) {
 	for code, want := range map[string]int{
-		"if err := f(); err != nil {}":         0,
-		"if err = f(); err != nil {}":          0,
-		"a, b, c := f()":                       0,
-		"a, b = b, a":                          0,
+		"if err := f(); err != nil {}": 0,
+		"if err = f(); err != nil {}":  0,
+		"a, b, c := f()":               0,
+		"a, b = b, a":                  0,
+		// The first comment is 3 + 117 = 120 columns wide, and the second 4 + 3 + 114 = 121.
 		"// " + strings.Repeat("µ", 117):       0,
 		"\t// " + strings.Repeat("x", 114):     1,
 		"if s.n, err = f(); err != nil {}":     1,

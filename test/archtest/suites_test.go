@@ -87,6 +87,7 @@ func TestTargets_FailIfTheySelectNoTest(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		// Join continuation lines, so that each command is on a single line.
 		for command := range strings.Lines(strings.ReplaceAll(string(text), "\\\n", " ")) {
 			for _, flag := range runFlag.FindAllStringSubmatch(command, -1) {
 				if !requiresTests.MatchString(command) {
@@ -95,6 +96,8 @@ func TestTargets_FailIfTheySelectNoTest(t *testing.T) {
 				// The script detects a pattern that matches no test, but not a single alternative
 				// that matches none, so check each alternative here.
 				for pattern := range strings.SplitSeq(flag[1], "|") {
+					// A pattern that contains a make variable cannot be checked without expanding
+					// it.
 					isVariable := strings.Contains(pattern, "$(")
 					if !isVariable && !slices.ContainsFunc(tests, regexp.MustCompile(pattern).MatchString) {
 						t.Errorf("%s: -run %s matches no test", file, pattern)

@@ -99,6 +99,8 @@ func TestLab_EveryExperimentRunsToItsVerdict(t *testing.T) {
 			p.Click(fmt.Sprintf("[data-guess=%q]", e.Answer))
 			for r := range e.Rows {
 				for c := range e.Cols {
+					// The guess has already started the run of cell 0,0. The other cells need a
+					// click.
 					if r+c > 0 {
 						p.Click(fmt.Sprintf("[data-dial='[%d,%d]']", r, c))
 					}
@@ -131,12 +133,14 @@ func TestLab_FirstVerdictDoesNotWaitForTheSimulator(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// The server withholds the simulator until built is closed.
 	built := make(chan struct{})
 	go func() { _ = site.Serve(t.Context(), l, siteDir, built) }()
 	p := Open(t, "http://"+l.Addr().String()+"/#/3")
 	p.Click("[data-guess=yes]")
 	skipToEnd(p, 3, "0,0")
 	p.Wait("document.querySelector('.said').textContent.endsWith('The answer is: no.')")
+	// Any other cell needs the simulator, so the page must show progress bars while it waits.
 	p.Click("[data-dial='[2,0]']")
 	p.Wait("!!document.querySelector('#verdict progress') && !!document.querySelector('header progress')")
 
@@ -164,6 +168,7 @@ func TestLab_FaultCanBeClicked(t *testing.T) {
 	p.Wait("!!window.lab.shows")
 	p.Wait("[...document.querySelectorAll('#diagram .mark')].some(e => e.textContent === 'unknown')")
 	got := Value[string](p, "[...document.querySelectorAll('#faults select, [name=retry]')].map(e => e.value).join()")
+	// The form must reflect the clicks: node 1, a fault in its replies, and no retries.
 	if got != "1,replies,no" {
 		t.Errorf("form values = %q, want 1,replies,no", got)
 	}
@@ -177,8 +182,10 @@ func TestLab_FormPreservesTheFaultsOfAnExperiment(t *testing.T) {
 		p.Go(fmt.Sprintf("%s#/%d", laboratory, number))
 		p.Click("[data-guess]")
 		first := skipToEnd(p, number, "0,0")
+		// Open the run in free play, where window.lab.shows is a hash instead of "number/dial".
 		p.Click("#own[href]")
 		p.Wait("!window.lab.shows.includes('/')")
+		// Run it again from the form. The verdict must be the same as in the experiment.
 		Value[any](p, "window.lab.shows = window.lab.ended = null")
 		p.Click("#free .run")
 		p.Wait("!!window.lab.shows")
@@ -192,6 +199,8 @@ func TestLab_FormPreservesTheFaultsOfAnExperiment(t *testing.T) {
 func TestLab_RingShowsTheMoves(t *testing.T) {
 	p := Open(t, laboratory+"#/11")
 	const counts = "['.part', '.part.moved', '.point'].map(s => document.querySelectorAll(s).length).join()"
+	// The numbers are the partitions, the moved partitions, and the points on the ring. Before the
+	// run, no partition has moved.
 	p.Wait(counts + " === '12,0,12'")
 	p.Click("[data-guess]")
 	p.Wait(fmt.Sprintf("%s === '12,%s,16'", counts, skipToEnd(p, 11, "0,0").Found))
@@ -310,6 +319,8 @@ func TestLab_KeyCanBeFollowed(t *testing.T) {
 	p.Click("[data-guess]")
 	skipToEnd(p, 10, "0,0")
 	const marks = "[...document.querySelectorAll('#diagram .mark, #diagram .label')].map(e => e.textContent).join()"
+	// The label "list?" belongs to another key, so it must disappear while the key "weather" is
+	// selected, and reappear when the filter is cleared.
 	p.Wait(marks + ".includes('list?')")
 	p.Click("[data-key=weather]")
 	p.Wait("window.lab.follows === 'weather' && !" + marks + ".includes('list?')")

@@ -29,6 +29,7 @@ type project struct {
 func openProject(t *testing.T, file string, services ...string) project {
 	dir := t.TempDir()
 	socket := filepath.Join(dir, "s")
+	// Serve podman's Docker-compatible API. "--time 0" disables its idle timeout.
 	engine := exec.Command(*podmanPath, "system", "service", "--time", "0", "unix://"+socket)
 	must(t, engine.Start())
 	t.Cleanup(func() {
@@ -104,12 +105,15 @@ func TestCompose_ThreeNodesSurviveTheLossOfOne(t *testing.T) {
 	p.up()
 	p.service("vega1").wantChecks(check{"vega-client cluster status --wait --within 2m", 0, ""})
 	must(t, p.service("vega1").client("").Set(t.Context(), "before", "v", 0).Err())
+	// Kill the node that accepted the write. The other two must serve old data and accept new
+	// writes.
 	p.compose("kill", "vega1")
 	survivor := p.service("vega2").client("")
 	suite.EventuallySucceeds(t, func() error { return survivor.Set(t.Context(), "after", "v", 0).Err() })
 	wantValue(t, survivor, "before", "v")
 
-	// A node that starts without a majority cannot serve data, so its health check must fail.
+	// A node that starts without a majority cannot serve data, so both health checks must exit with
+	// code 1.
 	p.compose("down")
 	p.compose("up", "--detach", "vega1")
 	alone := p.service("vega1")
@@ -117,5 +121,6 @@ func TestCompose_ThreeNodesSurviveTheLossOfOne(t *testing.T) {
 	alone.wantChecks(check{"redis-cli -e get before", 1, ""}, check{"vega-server health", 1, "not ready"})
 
 	p.up()
+	// With all nodes running again, vega1 must return the write that it missed.
 	wantValue(t, p.service("vega1").client(""), "after", "v")
 }

@@ -58,6 +58,7 @@ func TestUser_IsNeverRoot(t *testing.T) {
 // today's defaults. Package test/tools checks that the files written by that release remain
 // readable.
 func TestVolume_FromTheFirstReleaseKeepsItsDataAndOwner(t *testing.T) {
+	// Release 0.1.0 ran as UID 65532. The new container must adopt that UID instead of 999.
 	volume := " --volume " + directory(t, 65532) + ":/data"
 	old := run(t, "--user 65532:65532"+volume,
 		strings.Fields("vega-server --addr 0.0.0.0:8342 --data-dir /data --allow-no-auth")...)
@@ -87,6 +88,7 @@ func TestArguments_ReachTheServer(t *testing.T) {
 		}
 	})
 	t.Run("a replica", func(t *testing.T) {
+		// The server must reject this option at startup, with an error that names it.
 		run(t, "", "--replicaof", "primary", "6379").wantFailure("replicaof")
 	})
 	t.Run("a cluster node without a secret", func(t *testing.T) {
@@ -115,6 +117,7 @@ func (c container) wantChecks(checks ...check) {
 // Health checks written for Redis must give the same results with the image's redis-cli. In
 // particular, redis-cli exits with 0 after an error reply, unless it is run with -e.
 func TestHealthChecks_BehaveAsWithRedis(t *testing.T) {
+	// Each check below gives a command, its expected exit code, and a substring of its output.
 	c := run(t, "", "--requirepass", "pw", "--unixsocket", "/tmp/redis.sock", "--user", "probe", "on", ">pw2", "+ping")
 	c.awaitHealthy()
 	c.wantChecks(
@@ -148,5 +151,6 @@ func TestHealthChecks_WorkWithTLS(t *testing.T) {
 	if strings.Contains(c.log(), "connection closed") {
 		t.Error(`a health check caused a "connection closed" log message, want none`)
 	}
+	// A client that does not use TLS must receive a readable error.
 	c.wantChecks(check{"redis-cli -e ping", 1, "this port requires TLS"})
 }

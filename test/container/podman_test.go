@@ -133,6 +133,8 @@ func (c container) wantUser(uid int) {
 	text, err := os.ReadFile("/proc/" + c.inspect("{{.State.Pid}}") + "/status")
 	must(c.t, err)
 	for _, want := range []string{
+		// The Uid line lists the real, effective, saved and file system UIDs. CapEff is the bit
+		// mask of effective capabilities.
 		`Name:\t\w+-(server|router)`, fmt.Sprintf(`Uid:(\t%d){4}`, uid), `CapEff:\t0+`,
 	} {
 		if !regexp.MustCompile(`(?m)^` + want + `$`).Match(text) {

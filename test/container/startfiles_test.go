@@ -39,6 +39,7 @@ type startFile struct {
 
 const (
 	password = "open-sesame"
+	// withEnv and hardened are podman flags. The trailing spaces allow concatenation.
 	withEnv  = "--env PASSWORD=" + password + " "
 	hardened = "--read-only --cap-drop ALL --security-opt no-new-privileges "
 )
@@ -78,6 +79,7 @@ var startFiles = []startFile{
 	},
 	{
 		// The Helm chart disables snapshots, so a used volume contains only an append-only file.
+		// VegaDB cannot import that format, and must fail instead of starting empty.
 		project: "bitnami",
 		options: withEnv + hardened + "--user 1001:1001 --tmpfs /tmp --entrypoint /bin/bash",
 		command: []string{"-c", "/start"},
@@ -154,6 +156,7 @@ func (f startFile) check(t *testing.T, c container) {
 			t.Errorf("GET without the password returned %v, want NOAUTH", err)
 		}
 	}
+	// A write must survive a restart, unless the project disables persistence.
 	must(t, c.client(f.password).Set(t.Context(), "new", "from VegaDB", 0).Err())
 	c.stop()
 	podman(t, "start", c.id)

@@ -18,8 +18,9 @@ import (
 // GETKEYSANDFLAGS) with that of a real Redis server.
 
 // infoDifferences lists the allowed differences in COMMAND INFO replies. For commands whose names
-// begin with one of the prefixes, the given words (command flags) are ignored. Subcommands are
-// named as in "client|list".
+// begin with one of the prefixes, the given words (command flags) are ignored, for the reason in
+// the last column. Subcommands are named as in "client|list", so the first row ignores the flag
+// noscript for every SLOWLOG subcommand, among others.
 var infoDifferences = []struct{ prefixes, words, why string }{
 	{"slowlog| cluster| asking readonly readwrite swapdb migrate memory|purge", "noscript", "scripts cannot call them"},
 	{"auth hello monitor replconf client|tracking client|caching client|reply acl|load acl|save acl|setuser acl|deluser",
@@ -50,6 +51,7 @@ func values(reply []byte, n int64) (words []string, rest []byte) {
 	for ; n > 0; n-- {
 		var r resp.Reply
 		r, reply, _ = resp.CutReply(reply)
+		// An array header adds its elements to the number of values that remain to be read.
 		n += int64(r.Following())
 		switch {
 		case r.Kind == ':':
@@ -65,6 +67,7 @@ func values(reply []byte, n int64) (words []string, rest []byte) {
 // human-readable notes. It returns nil if the server does not support the command.
 func info(c *resptest.Client, name string) []string {
 	const fields = 9 // name, arity, flags, three key positions, categories, tips, key specifications
+	// Skip the header of the outer array, which has one entry for the requested command.
 	_, reply, _ := resp.CutReply([]byte(c.Do("COMMAND", "INFO", name)))
 	entry, reply, _ := resp.CutReply(reply)
 	if entry.Null {
@@ -73,6 +76,7 @@ func info(c *resptest.Client, name string) []string {
 	words, _ := values(reply, fields)
 	for slices.Contains(words, "notes") {
 		at := slices.Index(words, "notes")
+		// Delete the field name and the text that follows it.
 		words = slices.Delete(words, at, at+2)
 	}
 	return slices.DeleteFunc(words, func(word string) bool { return mayDiffer(name, word) })

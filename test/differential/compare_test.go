@@ -35,12 +35,14 @@ func parse(raw string) (reply, string) {
 	case '$', '=':
 		if n >= 0 {
 			r.text = rest[:n]
+			// Skip the string and its trailing CRLF.
 			rest = rest[n+2:]
 		} else {
 			r.kind = '_'
 		}
 		return r, rest
 	case '%':
+		// A map's header counts pairs.
 		n *= 2
 	case '*', '~', '>':
 	default:
@@ -105,10 +107,13 @@ func equal(mode string, a, b reply) bool {
 			return false
 		}
 		for i := range a.items {
+			// In idle mode, integers that are not times must match exactly.
 			inner := mode
 			if mode == "idle" && a.items[i].kind == ':' && !isTime(a.items, i) {
 				inner = ""
 			}
+			// The radix-tree-* fields of XINFO describe Redis's internal storage, so their values
+			// may differ.
 			if !equal(inner, a.items[i], b.items[i]) && !(i > 0 && strings.HasPrefix(a.items[i-1].text, "radix-tree-")) {
 				return false
 			}

@@ -88,6 +88,7 @@ func TestPipelines_MatchRedisAtAnyClusterSize(t *testing.T) {
 				comparisons = append(comparisons, compareWith(t, address))
 			}
 			comparisons[0].skipUnknown(g)
+			// Run one pipeline for every ten requested sequences, rounding up. Each has four parts.
 			for i := range uint64(*sequences+9) / 10 {
 				var steps []step
 				for part := range uint64(4) {
@@ -132,6 +133,8 @@ func compareWith(t *testing.T, address string) *comparison {
 		t.Fatal(err)
 	}
 	for line := range strings.Lines(string(data)) {
+		// The columns are patterns for the command, Redis's reply and VegaDB's reply, and then the
+		// reason for the difference.
 		if columns := strings.Split(strings.TrimSpace(line), " ~ "); len(columns) == 4 {
 			c.allowed = append(c.allowed, allowance{compileAnchored(columns[0]), compileAnchored(columns[1]), compileAnchored(columns[2])})
 		} else if line[0] != '#' && line != "\n" {
@@ -166,7 +169,8 @@ func (c *comparison) skipUnknown(g *grammar) {
 	}
 }
 
-// known reports whether both servers support a command.
+// known reports whether both servers support a command. It records an unsupported command in
+// c.missing.
 func (c *comparison) known(command string) bool {
 	known := true
 	for name, conn := range map[string]*resptest.Client{"VegaDB": c.vega[2], "Redis": c.redis[2]} {
@@ -207,6 +211,7 @@ func (d *difference) signature() string {
 // and reports it. It then removes the offending step and runs the sequence again, so that one
 // difference does not hide later ones.
 func (c *comparison) examine(seed uint64, steps []step) {
+	// Even seeds use RESP2, and odd seeds use RESP3.
 	version := 2 + int(seed%2)
 	for len(steps) > 0 {
 		d := c.run(version, steps)
@@ -257,11 +262,13 @@ func (c *comparison) run(version int, steps []step) *difference {
 		return c.compareEvents(redis, vega, steps)
 	}
 	if d := c.compare(redis, vega, steps, same); d != nil {
+		// A connection on which a reply went missing cannot be reused.
 		if d.redis.kind == lost || d.vega.kind == lost {
 			c.connect(version)
 		}
 		return d
 	}
+	// The replies match. Leave any open transaction, and compare the data in database 0.
 	end := [][]string{{"DISCARD"}, {"SELECT", "0"}}
 	redis.Pipeline(end)
 	vega.Pipeline(end)
@@ -290,6 +297,7 @@ func (c *comparison) compare(redis, vega *resptest.Client, steps []step, same fu
 			continue
 		}
 		isExec := want.kind == '*' && strings.EqualFold(s.args[0], "EXEC")
+		// Compare each element of the EXEC reply in the mode of the command that produced it.
 		if isExec && len(want.items) == len(queued) && len(got.items) == len(queued) {
 			for j, q := range queued {
 				if !same(q, want.items[j], got.items[j]) {

@@ -45,6 +45,8 @@ func TestEvents_MatchRedisOnEveryPath(t *testing.T) {
 	for _, address := range addresses {
 		c := compareWith(t, address)
 		for _, address := range c.addresses {
+			// The flags select events on the keyspace channels (K): all ordinary classes (A), and
+			// the optional ones, such as new keys (n), overwritten keys (o) and type changes (c).
 			listener := resptest.Dial(t, address, "CONFIG SET notify-keyspace-events AKSnoc", "PSUBSCRIBE __*key*")
 			c.listeners = append(c.listeners, listener)
 		}
@@ -54,6 +56,7 @@ func TestEvents_MatchRedisOnEveryPath(t *testing.T) {
 	for seed := first; seed < first+uint64(*sequences); seed++ {
 		steps := g.sequence(seed, *only)
 		for i := range steps {
+			// One sequence in five runs as jobs, and two in seven start with large values.
 			if seed%5 == 0 && steps[i].mode != "fixed" {
 				steps[i].wrapper = []string{"EVAL", asJob, "0"}
 			}
@@ -77,6 +80,7 @@ func (c *comparison) compareEvents(redis, vega *resptest.Client, steps []step) *
 	limit := len(steps)
 	// Once the replies differ, the data may differ too, so later events cannot be compared.
 	if d := c.compare(redis, vega, marked, same); d != nil {
+		// d.at indexes marked, which holds two commands for each step.
 		limit = d.at / 2
 		// The difference may have affected a whole transaction.
 		for i := range limit {
@@ -110,7 +114,9 @@ func receiveEvents(client, listener *resptest.Client, steps int) []reply {
 		switch i, err := strconv.Atoi(number); {
 		case !isMarker:
 			events = append(events, message[3]+" "+strings.Replace(key, "__", "", 1))
+		// Ignore a marker's other events, such as "new".
 		case message[3] != "set":
+		// This is marker:end, so all events have arrived.
 		case err != nil:
 			return replies
 		default:

@@ -49,6 +49,7 @@ func startOld(t *testing.T, program, dir string, options ...string) oldServer {
 // eachServer runs test as a subtest for each server binary that servers returns.
 func eachServer(t *testing.T, test func(t *testing.T, program string)) {
 	for _, program := range servers() {
+		// Name the subtest after the installation directory: NAME for NAME/bin/redis-server.
 		t.Run(filepath.Base(filepath.Dir(filepath.Dir(program))), func(t *testing.T) { test(t, program) })
 	}
 }
@@ -116,8 +117,9 @@ func TestFiles_RandomDataSurvivesARoundTrip(t *testing.T) {
 	})
 }
 
-// encodings returns server options that vary the file contents. Depending on the bits of n, small
-// values use the encodings of large ones, and compression is disabled.
+// encodings returns server options that vary the file contents. If bit 0 of n is set, small values
+// use the encodings of large ones. If bit 1 is set, compression is disabled and an LFU eviction
+// policy is selected, which adds access frequencies to the snapshot.
 func encodings(n uint64) []string {
 	options := "--appendonly yes --appendfsync no --auto-aof-rewrite-percentage 0"
 	if n&1 != 0 {
@@ -150,6 +152,7 @@ func serversAgree(s step) bool {
 		// With a negative offset, Valkey 9 stores members and Redis does not.
 		return !strings.Contains(s.String(), "LIMIT -")
 	case name == "HGETDEL", name == "HPERSIST":
+		// Allow only the regular form, in which FIELDS directly follows the key.
 		return slices.Index(s.args, "FIELDS") == 2
 	}
 	return true
@@ -173,6 +176,7 @@ func generateSets(t *testing.T, g *grammar, old oldServer, first uint64) {
 			t.Fatalf("seed %d: moving the data set to database 9 returned %s, want nil", seed, reply)
 		}
 		if seed == first+dataSetsPerFile/2 {
+			// moveByFiles calls this function to check that libraries survive the round trip.
 			old.Do("FUNCTION", "LOAD", "#!lua name=moved\nredis.register_function('seven', function() return 7 end)")
 			for old.Do("BGREWRITEAOF"); strings.Contains(old.Do("INFO", "persistence"), "aof_rewrite_in_progress:1"); {
 				time.Sleep(10 * time.Millisecond)
@@ -231,6 +235,7 @@ func TestFiles_FromClusterNodesAreLoaded(t *testing.T) {
 	eachServer(t, func(t *testing.T, program string) {
 		old := startOld(t, program, t.TempDir(), "--cluster-enabled", "yes", "--cluster-port", freePort(t))
 		old.Do("CLUSTER", "ADDSLOTSRANGE", "0", "16383")
+		// A new cluster rejects writes for a short time after its slots have been assigned.
 		for strings.HasPrefix(old.Do("SET", "a", "1", "EX", "1000"), "-CLUSTERDOWN") {
 			time.Sleep(50 * time.Millisecond)
 		}

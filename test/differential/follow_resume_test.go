@@ -26,6 +26,7 @@ func TestFollow_NewFollowerContinuesInTheSameDatabase(t *testing.T) {
 	for _, program := range servers() {
 		t.Run(strings.ReplaceAll(strings.Trim(filepath.Dir(filepath.Dir(program)), "/"), "/", "-"), func(t *testing.T) {
 			port := freePort(t)
+			// By default, Redis waits several seconds for more replicas before it sends a snapshot.
 			realredis.StartProgram(t, program, "--port", port, "--repl-diskless-sync-delay", "0")
 			source := redis.Server{Address: "127.0.0.1:" + port}
 			node := vegadbtest.Start(t)
@@ -37,6 +38,7 @@ func TestFollow_NewFollowerContinuesInTheSameDatabase(t *testing.T) {
 			defer db.Close()
 			old := resptest.Dial(t, source.Address)
 			vega := resptest.Dial(t, target.Address)
+			// All writes go to database 3, so only the first Follower sees a SELECT in the stream.
 			old.Do("SELECT", "3")
 			vega.Do("SELECT", "3")
 			for _, value := range []string{"first", "second", "third"} {

@@ -31,6 +31,7 @@ func moveKeyByKey(ctx context.Context, from, to *goredis.Client, slot int64, key
 	host, port, _ := net.SplitHostPort(to.Options().Addr)
 	to.Do(ctx, "CLUSTER", "SETSLOT", slot, "IMPORTING", fromID)
 	from.Do(ctx, "CLUSTER", "SETSLOT", slot, "MIGRATING", toID)
+	// The last two arguments are the destination database and a timeout in milliseconds.
 	from.Do(ctx, "MIGRATE", host, port, key, 0, 60_000)
 	to.Do(ctx, "CLUSTER", "SETSLOT", slot, "NODE", toID)
 	return from.Do(ctx, "CLUSTER", "SETSLOT", slot, "NODE", toID).Err()
@@ -90,6 +91,8 @@ func followMovingSlots(t *testing.T, program string) {
 		time.Sleep(10 * time.Millisecond)
 	}
 	for key, move := range map[string]slotMove{"b": moveKeyByKey, "f": moveAtomically} {
+		// Write until the first node's Follower has finished its initial copy and is applying
+		// commands.
 		for followers := m.Followers(); len(followers) == 0 || followers[0].Status().Commands == 0; followers = m.Followers() {
 			write()
 		}
@@ -97,12 +100,15 @@ func followMovingSlots(t *testing.T, program string) {
 			t.Logf("cannot move %s: %v", key, err) // not supported by older servers
 			continue
 		}
+		// Keep writing until the key has arrived on the second node.
 		for nodes[1].Exists(ctx, key).Val() == 0 {
 			write()
 		}
 	}
 	for {
 		write()
+		// Retry the switch with the current slot assignment until it succeeds, and then compare the
+		// data.
 		current, err := follow.Shards(ctx, source)
 		must(err)
 		if _, err := follow.Switch(ctx, current, target, follow.SwitchOptions{Pause: time.Second}); err != nil {

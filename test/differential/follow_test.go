@@ -67,6 +67,7 @@ func followGenerated(t *testing.T, program string) {
 			seed++
 		}
 	}
+	// Create data for the initial copy before the Follower starts.
 	run(100)
 	f := follow.New(follow.Options{
 		Source: source, Target: target, Client: db, Logf: t.Logf,
@@ -82,14 +83,17 @@ func followGenerated(t *testing.T, program string) {
 		done <- err
 	}()
 	defer func() { cancel(); <-done }()
+	// Keep writing during the initial copy.
 	for followed := false; !followed; followed = f.Status().Phase == follow.Following {
 		run(1)
 	}
+	// XREADGROUP changes the consumer group's state, which must be replicated too.
 	old.Pipeline([][]string{{"XADD", "jobs", "1-1", "a", "b"}, {"XGROUP", "CREATE", "jobs", "g", "0"}, {"XREADGROUP", "GROUP", "g", "c", "STREAMS", "jobs", ">"}})
 	compareAll(t, "after XREADGROUP", source.Address, target.Address)
 	r := rand.New(rand.NewPCG(seed, 1))
 	for n := 0; n < *sequences; n += 50 {
 		run(50)
+		// Each of the two connections is closed with a probability of one in six.
 		switch r.IntN(6) {
 		case 0:
 			old.Do("CLIENT", "KILL", "TYPE", "replica")

@@ -36,6 +36,8 @@ func (s step) String() string {
 // commands are wrapped in a script, and some are grouped into transactions.
 func (g *grammar) sequence(seed uint64, section string) []step {
 	r := rand.New(rand.NewPCG(seed, 0))
+	// Draw the random section even if it is not needed, so that the choice does not shift the later
+	// random numbers.
 	if randomSection := g.forms[r.IntN(len(g.forms))].section; section == "" {
 		section = randomSection
 	}
@@ -54,6 +56,8 @@ func (g *grammar) sequence(seed uint64, section string) []step {
 		if r.IntN(12) == 0 {
 			word := "MULTI"
 			if inMulti {
+				// Usually commit the transaction, but sometimes discard it or send an invalid
+				// nested MULTI.
 				word = []string{"EXEC", "EXEC", "EXEC", "EXEC", "DISCARD", "MULTI"}[r.IntN(6)]
 			}
 			inMulti = word == "MULTI"
@@ -73,9 +77,12 @@ func (g *grammar) sequence(seed uint64, section string) []step {
 func (g *grammar) command(r *rand.Rand, f form) step {
 	args := g.expand(r, strings.Split(f.name, "|"), f.parts)
 	if n := len(args); n > 1 && f.mode != "fixed" && f.name != "SPOP" && r.IntN(25) == 0 {
+		// With mutated arguments, a command such as SRANDMEMBER may return a random subset, so only
+		// the shape of its reply can be compared.
 		if strings.Contains(f.name, "RAND") {
 			f.mode = "shape"
 		}
+		// Delete, duplicate, lowercase or replace one argument, but never the command name.
 		i := 1 + r.IntN(n-1)
 		switch r.IntN(4) {
 		case 0:

@@ -51,15 +51,19 @@ func readGrammar(t *testing.T) *grammar {
 		p := parser{words: split(line), t: t, line: line}
 		switch {
 		case len(p.words) == 0 || p.words[0][0] == '#':
+		// A section header, "[name]".
 		case len(p.words) == 1 && p.words[0][0] == '[':
 			section = strings.Trim(p.words[0], "[]")
+		// A rule, "count = 0 | 1 | 10".
 		case len(p.words) > 2 && p.words[1] == "=":
 			p.pos = 2
 			g.rules[p.words[0]] = p.alternatives("")
+		// A rule's unusual alternatives, "count ! -1 | abc".
 		case len(p.words) > 2 && p.words[1] == "!":
 			p.pos = 2
 			g.odd[p.words[0]] = p.alternatives("")
 		default:
+			// A command, optionally followed by "=> mode".
 			f := form{name: p.words[0], section: section}
 			if n := len(p.words); n > 2 && p.words[n-2] == "=>" {
 				f.mode = p.words[n-1]
@@ -120,6 +124,7 @@ func (p *parser) alternatives(closing string) [][]node {
 			p.pos++
 			add(node{group: p.alternatives("]"), maxCount: 1})
 		case ")", ")+", ")*", "]":
+			// Ignore the + or * suffix here. The caller reads it, because pos stays on this word.
 			if closing != word[:1] {
 				p.t.Fatalf("%s: unexpected %s", p.line, word)
 			}

@@ -71,11 +71,14 @@ func leadGenerated(t *testing.T, program string) {
 		}
 	}
 	run(50)
+	// The replica must receive this function, along with the existing data, in its initial
+	// synchronization.
 	vega.Do("FUNCTION", "LOAD", "#!lua name=led\nredis.register_function{function_name='seven', callback=function() return 7 end, flags={'no-writes'}}")
 	_, leadPort, _ := net.SplitHostPort(l.Addr().String())
 	if reply := old.Do("REPLICAOF", "127.0.0.1", leadPort); reply != "+OK\r\n" {
 		t.Fatalf("REPLICAOF = %q, want OK", reply)
 	}
+	// Keep writing while the replica synchronizes.
 	for begin := time.Now(); !strings.Contains(old.Do("INFO", "replication"), "master_link_status:up"); run(1) {
 		if time.Since(begin) > time.Minute {
 			t.Fatal("the replica's link is still down after a minute")
@@ -84,6 +87,7 @@ func leadGenerated(t *testing.T, program string) {
 	if reply := old.Do("FCALL_RO", "seven", "0"); reply != ":7\r\n" {
 		t.Errorf("FCALL_RO of VegaDB's function on the replica = %s, want 7", reply)
 	}
+	// From here on, changes reach the replica through the replication stream.
 	for n := 0; n < *sequences; n += 50 {
 		run(50)
 		compareAll(t, "before seed "+strconv.FormatUint(seed, 10), node.Addr(), replica.Address)

@@ -51,6 +51,7 @@ func moveAll(t *testing.T, program string) {
 		_, port, _ := strings.Cut(from, ":")
 		realredis.StartProgram(t, program, "--port", port)
 		const step = 5000 // small enough that each script finishes before the reply timeout
+		// The script's arguments are the numbers of the first and last keys to create.
 		for old, n := resptest.Dial(t, from), 0; n < *moveKeys; n += step {
 			if reply := old.Do("EVAL", fillScript, "0", strconv.Itoa(n), strconv.Itoa(min(n+step, *moveKeys)-1)); reply != "$-1\r\n" {
 				t.Fatalf("the fill script returned %q, want nil", reply)
@@ -62,6 +63,7 @@ func moveAll(t *testing.T, program string) {
 	file := save(t, old)
 	logStage("saved to a file")
 
+	// Move the data in: VegaDB imports the snapshot at startup.
 	data := filepath.Join(t.TempDir(), "data")
 	node := vegadbtest.Start(t, func(cfg *vegadb.Config) { cfg.InMemory, cfg.DataDir, cfg.Import = false, data, file })
 	// Delete the file, so that the disk does not have to hold three copies of the data.
@@ -74,6 +76,7 @@ func moveAll(t *testing.T, program string) {
 	}
 	logStage("imported by VegaDB")
 
+	// Move the data out: a new server of the original kind loads VegaDB's dump.
 	dir := dumpFor(t, program, node.Addr())
 	logStage("dumped by VegaDB")
 	if err := node.Close(t.Context()); err != nil {

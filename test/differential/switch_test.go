@@ -93,6 +93,7 @@ var deployments = map[string]func(t *testing.T, program string) deployment{
 		}
 		for i := range ports[1:] {
 			info := nodes[i+1].Do("CLUSTER", "NODES")
+			// Extract the cluster bus port from the node's address, "ip:port@busport[,hostname]".
 			_, bus, _ := strings.Cut(info, "@")
 			bus, _, _ = strings.Cut(bus, " ")
 			bus, _, _ = strings.Cut(bus, ",")
@@ -121,6 +122,7 @@ func (w *deployment) client(t *testing.T) goredis.UniversalClient {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// Disable retries, which could apply an increment twice.
 	o.MaxRetries = -1
 	if w.CA != "" {
 		ca, err := os.ReadFile(w.CA)
@@ -172,6 +174,8 @@ func switchUnderLoad(t *testing.T, old deployment) {
 	vega := goredis.NewClient(&goredis.Options{Addr: node.Addr(), MaxRetries: -1})
 	defer vega.Close()
 
+	// Start both writers. The ioredis writer runs until its standard input is closed, and then
+	// prints a writerReport.
 	js := exec.CommandContext(ctx, "node", "testdata/writer.cjs", marshal(t, old), "redis://"+node.Addr(), "ioredis")
 	js.Env = append(os.Environ(), "NODE_PATH="+os.Getenv("MIGRATE_NODE_MODULES"))
 	var out, errs bytes.Buffer
@@ -269,6 +273,7 @@ func increment(t *testing.T, old, next goredis.UniversalClient, stop *atomic.Boo
 						w.Gap = time.Since(last).Milliseconds()
 					}
 					last = time.Now()
+				// After the switch, the old server rejects every write with NOREPLICAS.
 				case client == old && strings.HasPrefix(err.Error(), "NOREPLICAS"):
 					client = next
 					w.Moved = true

@@ -52,11 +52,14 @@ func startSharded(t *testing.T, nodes int, options ...func(*vegadb.Config)) *sha
 	}
 	c := &sharded{DevCluster: cluster, tags: make([]string, nodes)}
 	for i, node := range cluster.Nodes() {
+		// The Redis Cluster port returns nil for a missing key only if this node leads the key's
+		// partition. Otherwise it redirects.
 		data := resptest.Dial(t, node.RedisClusterAddr())
 		for n := 0; n < 1000; n++ {
 			tag := fmt.Sprintf("{%d}", n)
 			if resptest.Match(data.Do("GET", tag), nil) {
 				c.tags[i] = tag
+				// The slot belongs to the first partition.
 				if int(ring.Slot([]byte(tag))) < ring.Slots/partitions {
 					c.coordinator = i
 					break
@@ -113,6 +116,8 @@ func TestAcrossPartitions_LargeValuesWithoutAReplicaBehaveAsOnOneNode(t *testing
 			redis.call('SADD', KEYS[4], i .. pad, i)
 		end
 		return redis.call('SETRANGE', KEYS[5], 900000, 'end')`
+		// On both remote nodes, build a large value of each type. The script returns the string's
+		// length, which is the offset 900000 plus the three bytes of "end".
 		var keys []string
 		for _, tag := range []string{c.tag(1), c.tag(2)} {
 			own := []string{tag + "list", tag + "zset", tag + "hash", tag + "set", tag + "text"}
@@ -147,6 +152,8 @@ func TestAcrossPartitions_LargeValuesWithoutAReplicaBehaveAsOnOneNode(t *testing
 			"SCAN 0 COUNT 100000 TYPE hash MATCH *&hash", "LTRIM &list 0 3", "DEL %copy %set", "SET &text short",
 		}
 		random := rand.New(rand.NewPCG(1, 2))
+		// Each script runs 12 random commands. In every fourth script, one of them is the next rare
+		// command.
 		for round := range 4 * len(rare) {
 			args := []any{"EVAL", run, 2, c.tag(0), c.tag(1)}
 			for i := range 12 {
@@ -154,6 +161,7 @@ func TestAcrossPartitions_LargeValuesWithoutAReplicaBehaveAsOnOneNode(t *testing
 				if i == 6 && round%4 == 3 {
 					line = rare[round/4]
 				}
+				// The N at the end of "MIN" is not a placeholder.
 				if number := fmt.Sprint(random.IntN(9)); strings.HasSuffix(line, "N") && !strings.HasSuffix(line, "MIN") {
 					line = strings.TrimSuffix(line, "N") + number
 				}
@@ -161,6 +169,7 @@ func TestAcrossPartitions_LargeValuesWithoutAReplicaBehaveAsOnOneNode(t *testing
 			}
 			doOnBoth(args...)
 		}
+		// Compare the final data.
 		for _, key := range append(keys, names.Replace("@small"), names.Replace("%little")) {
 			switch kind := single.Type(ctx, key).Val(); kind {
 			case "list":
@@ -219,6 +228,8 @@ func TestAcrossPartitions_APartitionWithoutALeaderFailsOnlyItsRequests(t *testin
 		if err := c.Stop(ctx, (c.coordinator+2)%3); err != nil {
 			t.Fatal(err)
 		}
+		// The stopped node held the only replica of lostKey's partition. Requests that include the
+		// key must fail, on the coordinator and on the other node.
 		wantErr := regexp.MustCompile(fmt.Sprintf(`^CLUSTERDOWN .*partition %d\b`, ring.Even(6).Of([]byte(lostKey))))
 		var rejected sync.WaitGroup
 		for _, port := range []*redis.Client{c.proxy, other} {
@@ -241,6 +252,7 @@ func TestAcrossPartitions_APartitionWithoutALeaderFailsOnlyItsRequests(t *testin
 			}
 		}
 		defer rejected.Wait()
+		// Requests for the remaining partitions must succeed while the others are pending.
 		for served := range 10 {
 			if err := c.proxy.MSet(ctx, localKey, served, remoteKey, served).Err(); err != nil {
 				t.Fatal(err)
@@ -258,6 +270,7 @@ func TestAcrossPartitions_AValueThatIsTooLargeStaysInItsPartition(t *testing.T) 
 	bubble.Test(t, func(t *testing.T) {
 		ctx := t.Context()
 		c := startSharded(t, 2) // a log record is limited to 3 MiB
+		// Six such elements make a list of 4.2 MB, which does not fit in one record.
 		element := strings.Repeat("x", 700_000)
 		for _, tags := range [][2]string{{c.tag(0), c.tag(1)}, {c.tag(1), c.tag(0)}} {
 			large := tags[0] + "large"
@@ -267,6 +280,8 @@ func TestAcrossPartitions_AValueThatIsTooLargeStaysInItsPartition(t *testing.T) 
 					t.Fatal(err)
 				}
 			}
+			// Even a script that catches the error with pcall must fail as a whole, without its
+			// SET.
 			const caught = `redis.call('SET', KEYS[2], 1) redis.pcall('RENAME', KEYS[1], KEYS[2]) return 1`
 			for _, args := range [][]any{
 				{"RENAME", large, to}, {"COPY", large, to}, {"EVAL", caught, 2, large, to},
@@ -377,6 +392,8 @@ func TestAcrossPartitions_KeylessScriptContinuesAfterCatchingOOM(t *testing.T) {
 		c := startSharded(t, 2, func(c *vegadb.Config) { c.MemoryLimit = 8 << 20 })
 		c.proxy.Set(ctx, c.tag(1)+"old", 1, 0)
 		value := strings.Repeat("x", 200_000)
+		// Fill the coordinator's node until it rejects writes. The script's SET on that node must
+		// then fail, and its DEL on the other node must succeed.
 		for i := 0; c.proxy.Set(ctx, fmt.Sprint(c.tag(0), i), value, 0).Err() == nil; i++ {
 		}
 		const script = `local refusal = redis.pcall('SET', ARGV[1], 1) return {refusal.err, redis.call('DEL', ARGV[2])}`

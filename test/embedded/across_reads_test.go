@@ -67,6 +67,7 @@ func (m *machines) placeLeaders(value string) {
 func TestReadAcross_NeitherRetriesNorBlocksWritersOfOneBusyPartition(t *testing.T) {
 	const getUndeclared = `EVAL_RO "return {redis.call('GET', KEYS[1]), redis.call('GET', ARGV[1])}" 1 $a $x`
 	inEachPlacement(t, func(t *testing.T, z *zonedCluster) {
+		// Each row maps a write, which runs in a loop, to the reads that are measured against it.
 		for write, reads := range map[string][]string{
 			"INCR $x":                    {"MGET $a $x $y $y:absent", "MULTI; GET $a; GET $x; EXEC", getUndeclared},
 			"SET $x 1 EX 100":            {"EXISTS $a $x"},
@@ -133,6 +134,8 @@ func TestReadAcross_ReturnsAConsistentSnapshot(t *testing.T) {
 						mu.Unlock()
 						got := c.Do(read + " " + strings.Join(keys, " "))
 						mu.Lock()
+						// The read may return any state from the last one acknowledged before it
+						// began up to the latest one submitted.
 						possible := states[oldest:]
 						mu.Unlock()
 						if !slices.Contains(possible, got) {
@@ -144,6 +147,7 @@ func TestReadAcross_ReturnsAConsistentSnapshot(t *testing.T) {
 			}
 		}
 		others.Go(func() {
+			// Split each partition once while the reads and writes are running.
 			for partition := range 3 {
 				time.Sleep(time.Until(end) / 4)
 				z.admin(fmt.Sprintf(`{"op":"split","partition":%d}`, partition))
@@ -152,12 +156,16 @@ func TestReadAcross_ReturnsAConsistentSnapshot(t *testing.T) {
 
 		writers := []*resptest.Client{resptest.Dial(t, addrOf(0)), resptest.Dial(t, addrOf(1)), resptest.Dial(t, addrOf(2))}
 		for time.Now().Before(end) {
-			// In each phase, one link is slow and one key receives most or all of the writes.
+			// In each phase, one link is slow and one key receives most or all of the writes. near
+			// is the node that receives the writes, far selects the slow link, and busy is the
+			// index of that key.
 			near, far, busy := rng.IntN(3), 1+rng.IntN(2), rng.IntN(len(keys))
 			for i := range 3 {
 				z.setLink(hostOf(i), hostOf((i+1)%3), workingLink)
 			}
 			z.setLink(hostOf((near+1)%3), hostOf((near+1+far)%3), simnet.Path{Latency: roundTrip})
+			// otherKeys is the probability that a write goes to a random key instead of the busy
+			// one, and also that an MSET includes a second key.
 			otherKeys := []float64{0, 0.05, 0.2}[rng.IntN(3)]
 			for range 50 {
 				first, second := busy, rng.IntN(len(keys))

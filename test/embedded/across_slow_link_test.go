@@ -50,8 +50,10 @@ func TestAcrossPartitions_ALargeScriptRunsOnceOverASlowLink(t *testing.T) {
 			redis.log(redis.LOG_WARNING, 'script ran')
 			return #KEYS`
 		started := time.Now()
+		// Want takes the expected reply first. The script returns the number of keys.
 		conn.Want(3, "EVAL", script, "3", "a", "b", "c", fmt.Sprint(valueBytes))
 
+		// Verify the premise: the transfer took longer than the permitted clock skew.
 		if took := time.Since(started); took < 500*time.Millisecond {
 			t.Errorf("the script took %v, want at least 500ms for the transfer", took)
 		}

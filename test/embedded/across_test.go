@@ -100,6 +100,7 @@ func keepLeadersSpread(t *testing.T, cluster *vegadb.DevCluster) {
 func TestPartitions_AreInvisibleOnTheClientPort(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
+		// The short suite uses three nodes, and the long suite also five.
 		for _, nodes := range suite.Size([]int{3}, []int{3, 5}) {
 			cluster := vegadbtest.StartCluster(t, nodes, inprocess.StandaloneIfAlone(nodes), func(c *vegadb.Config) {
 				c.Partitions = spreadPartitions
@@ -108,6 +109,8 @@ func TestPartitions_AreInvisibleOnTheClientPort(t *testing.T) {
 			router := inprocess.StartRouter(t, cluster.Addrs()).Addr()
 			ports := map[string]string{"last node": cluster.Nodes()[nodes-1].Addr()}
 			for i, node := range cluster.Nodes() {
+				// Only the leader of $a's partition replies 0 on its Redis Cluster port. The others
+				// redirect. The short suite tests that leader and the last node.
 				leadsA := dialRESP3(t, node.RedisClusterAddr()).Words("EXISTS "+keyInPartition("a", 1)) == "0"
 				if leadsA || suite.Long {
 					ports[fmt.Sprint("node ", i)] = node.Addr()
@@ -167,6 +170,7 @@ func testCommandsAcross(s *spread) {
 		"SINTER $a $b", "y",
 		"SUNIONSTORE $c $a $b", "3",
 		"SMOVE $a $b x", "1",
+		// The script concatenates the sizes of the two sets, 1 and 3.
 		`EVAL_RO "return redis.call('SCARD', KEYS[1]) .. redis.call('SCARD', KEYS[2])" 2 $a $b`, "13",
 		"SORT $d BY nosort GET * STORE $b", "1")
 }
@@ -190,6 +194,7 @@ func testWatchAcross(s *spread) {
 		meanwhile []string
 		want      string
 	}{
+		// $a, $b and $c are watched, but $d is not. Each command is followed by its reply.
 		{[]string{"SET $d 1", "OK"}, "OK"},
 		{[]string{"SET $a 1", "OK"}, "nil"},
 		{[]string{"SET $b 1", "OK", "DEL $b", "1"}, "nil"},
@@ -221,6 +226,7 @@ func testScriptOrderAcross(s *spread) {
 			s.Fatalf("script %d returned %s, want its position in the pipeline, counting from 1", i, got)
 		}
 	}
+	// Scripts 3, 13, 23 and 33 incremented $b, and each must have done so exactly once.
 	s.expect(s.other, "GET $b", "4")
 }
 
@@ -239,6 +245,7 @@ func testBlockingAcross(s *spread) {
 		{"BRPOP $a $b 0", 2, "RPUSH $b x", "1", "$b x"},
 		{"BLMPOP 0 3 $a $b $A LEFT COUNT 2", 3, "RPUSH $b x y", "2", "$b x y"},
 		{"BLMOVE $a $b LEFT LEFT 0", 1, "RPUSH $a x", "1", "x"},
+		// This row renames the list that the previous row created.
 		{"BLPOP $c $a 0", 2, "RENAME $b $c", "OK", "$c x"},
 		{"BZPOPMIN $a $b 0", 2, "ZADD $b 1 x", "1", "$b x 1"},
 		{"XREAD BLOCK 0 STREAMS $a $b $ $", 2, "XADD $b 1-1 f v", "1-1", "$b 1-1 f v"},
@@ -290,7 +297,10 @@ func testTrackingAcross(s *spread) {
 	s.expect(s.c, "CLIENT TRACKING ON", "OK", "MGET $a $b $c", "nil nil nil")
 	s.expect(s.other, "MSET $d 1 $b 1", "OK")
 	suite.EventuallySucceeds(s.T, func() error {
+		// Reading a reply also collects the push messages that precede it.
 		s.c.Words("PING")
+		// An invalidation without a key tells the client to discard its whole cache, which is also
+		// correct.
 		if !slices.Contains(s.c.Pushes, s.expand("invalidate $b")) && !slices.Contains(s.c.Pushes, "invalidate nil") {
 			return fmt.Errorf("pushes = %q, want an invalidation", s.c.Pushes)
 		}
@@ -328,6 +338,7 @@ func testGoClientAcross(s *spread) {
 	b := s.expand("$b")
 	c := s.expand("$c")
 	d := s.expand("$d")
+	// check(call)(want) asserts that the call succeeded and that its result prints as want.
 	check := func(got any, err error) func(want string) {
 		return func(want string) {
 			s.Helper()
@@ -346,6 +357,8 @@ func testGoClientAcross(s *spread) {
 	check(db.Do(ctx, "DEL", a, b))("2")
 
 	check(db.List(a).PushRight(ctx, "x", "y"))("2")
+	// Another client pops the element that the first attempt has read, so the transaction must run
+	// again and see "y".
 	attempts := 0
 	err = db.Transact(ctx, func(tx *client.Txn) error {
 		first, err := tx.List(a).At(ctx, 0)
@@ -361,6 +374,7 @@ func testGoClientAcross(s *spread) {
 	check(db.Set(d).Union(ctx, c))("[y]")
 	check(db.List(b).PopLeftTo(ctx, a))("y")
 
+	// A blocking move between partitions must wake up when its source list receives an element.
 	moved := make(chan error)
 	go func() {
 		_, err := db.List(b).PopLeftTo(ctx, a, client.WithWait())
@@ -422,6 +436,8 @@ func TestEval_ContinuesInAnotherPartitionAfterCatchingOOM(t *testing.T) {
 			dialRESP3(t, node.RedisClusterAddr(), "CONFIG SET maxmemory 1")
 		}
 		for p := range spreadPartitions {
+			// Each script catches the OOM error of a SET in one partition, and then deletes one key
+			// in another.
 			c.WantWords("OOM 1", fmt.Sprintf(`EVAL "return {redis.pcall('SET', '%s', 1).err:sub(1, 3), redis.call('DEL', '%s')}" 0`,
 				keyInPartition("new", (p+1)%spreadPartitions), keyInPartition("old", p)))
 		}

@@ -34,13 +34,17 @@ func TestBacklog_ACommitMayExceedALogRecordIfAllReplicasHaveTheMemory(t *testing
 		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = 2 })
 		c := resptest.Dial(t, cluster.Addrs()[0])
 		c.Want(1, "EVAL", fill, 2, "{a}n", "{a}queue")
+		// The script pushes 8 MB. It has succeeded within one partition, and must also succeed
+		// across two.
 		c.Want(1, "EVAL", fill, 2, "{a}n", "{b}queue")
 		c.Want("+OK", "MULTI")
 		for range 5 {
 			c.Want("+QUEUED", "RPUSH {a}queue", strings.Repeat("x", 1e6))
 		}
+		// The list holds the script's 8 elements plus the transaction's 5.
 		c.Want(resptest.Contains(":13"), "EXEC")
 
+		// Find a follower, which replies MOVED, and lower the limits on that node only.
 		for _, node := range cluster.Nodes() {
 			if alone := resptest.Dial(t, node.RedisClusterAddr()); strings.Contains(alone.Do("INCR {a}m"), "MOVED") {
 				alone.Want("+OK", "CONFIG SET output-limit 4MiB buffer-limit 16MiB")
@@ -62,6 +66,8 @@ func TestBacklog_BulkScriptOutlastsTheProxyTimeout(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 3, withSlowKeys(t))
 		router := inprocess.StartRouter(t, cluster.Addrs())
+		// run executes the script, holds it up for longer than the request timeout, and returns its
+		// reply.
 		run := func(c *resptest.Client) string {
 			key := newSlowKey("{a}")
 			time.AfterFunc(requestTimeout+time.Second, func() { close(key.release) })
@@ -78,6 +84,8 @@ func TestBacklog_BulkScriptOutlastsTheProxyTimeout(t *testing.T) {
 			resptest.Check(t, run(resptest.Dial(t, addr)), 1)
 		}
 		c.Want("+OK", "CONFIG SET bulk-timeout 1s")
+		// With bulk-timeout lowered, the script must fail. It must succeed again once proxy-timeout
+		// is long enough for it.
 		resptest.Check(t, run(c), resptest.Contains("bulk-timeout"))
 		c.Want("+OK", "CONFIG SET proxy-timeout 10s")
 		resptest.Check(t, run(c), 1)
@@ -110,6 +118,8 @@ func TestBacklog_CommandsWaitForAScriptThatHasReservedTheirKey(t *testing.T) {
 				c.Want("+OK", "SET {a}name", second.name)
 			})
 
+			// While the script holds its reservation, commands on its queue must wait without
+			// timing out, and writes to other keys must proceed.
 			var waiting []*resptest.Client
 			second.whileRead(t, "the second run", func() {
 				for _, addr := range slices.Concat(cluster.Addrs(), []string{router.Addr()}) {

@@ -34,6 +34,7 @@ func TestBloom_SurvivesRestartsFromTheLogAndFromASnapshot(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		writes := []exchange{
+			// Three items exceed the capacity of 2, so the filter has to grow.
 			{"BF.INSERT k CAPACITY 2 ERROR 0.0001 ITEMS a b c", []any{1, 1, 1}},
 			{`EVAL "return redis.call('BF.ADD', KEYS[1], 'scripted')" 1 k`, 1},
 		}
@@ -69,6 +70,7 @@ func TestBloom_WorksAtEveryClientPortOfACluster(t *testing.T) {
 				{fmt.Sprint("BF.ADD k item", i), 1},
 				{fmt.Sprintf(`EVAL "return redis.call('BF.ADD', KEYS[1], ARGV[1])" 1 k other%d`, i), 1},
 				{"BF.MEXISTS k item0 other0 none", []any{1, 1, 0}},
+				// Each of the i+1 nodes so far has added two items.
 				{"BF.CARD k", 2*i + 2},
 			})
 		}

@@ -35,6 +35,7 @@ func (c *cache) get(key string) string {
 	c.Words("PING") // collects pending invalidation messages
 	for _, push := range c.Pushes {
 		for _, invalid := range strings.Fields(push)[1:] {
+			// "invalidate nil" invalidates every key.
 			if invalid == "nil" {
 				clear(c.values)
 			}
@@ -47,7 +48,8 @@ func (c *cache) get(key string) string {
 		return value
 	}
 	value := c.Words("GET " + key)
-	if strings.HasPrefix(value, "round") { // not an error
+	// Cache only real values, which all begin with "round", and not error replies.
+	if strings.HasPrefix(value, "round") {
 		c.values[key] = value
 		c.Pushes = withoutKey(c.Pushes, key)
 	}
@@ -117,6 +119,8 @@ func TestClientTracking_CachesAreNotStaleAfterAFault(t *testing.T) {
 		db := inprocess.Open(t, client.Options{Addresses: cluster.Addrs()})
 		var caches []*cache
 		for _, addr := range []string{cluster.Nodes()[0].Addr(), inprocess.StartRouter(t, cluster.Addrs()).Addr()} {
+			// Cover both modes: tracking the keys that the client has read, and broadcasting all
+			// changes.
 			for _, mode := range []string{"", " BCAST"} {
 				c := dialRESP3(t, addr, "VEGA CONSISTENCY local", "CLIENT TRACKING ON"+mode)
 				caches = append(caches, &cache{Client: c, values: map[string]string{}})
@@ -132,6 +136,7 @@ func TestClientTracking_CachesAreNotStaleAfterAFault(t *testing.T) {
 			name  string
 			cause func()
 		}{
+			// The first round fills the caches, and the second checks invalidation without a fault.
 			{"none", func() {}},
 			{"none again", func() {}},
 			{"a split", func() {

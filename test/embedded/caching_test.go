@@ -59,12 +59,14 @@ var cachingCases = map[string]cachingCase{
 		c := dialRESP3(t, addr, "CLIENT TRACKING ON OPTIN", "CLIENT CACHING YES", "MULTI")
 		c.WantWords("QUEUED", "PTTL {t}k")
 		c.WantWords("QUEUED", "GET {t}k")
+		// PTTL returns -2 for a missing key.
 		c.WantWords("-2 nil", "EXEC")
 		writer.WantWords("OK", "SET {t}k 1")
 		c.WantMessages("invalidate {t}k")
 	},
 	"OPTIN": func(t *testing.T, addr string, writer *resptest.Client) {
 		c := dialRESP3(t, addr, "CLIENT TRACKING ON OPTIN", "CLIENT CACHING YES")
+		// CLIENT CACHING applies only to the next command, so the second key is not tracked.
 		c.WantWords("nil", "GET {in}yes")
 		c.WantWords("nil", "GET {in}no")
 		writer.WantWords("OK", "MSET {in}no 1 {in}yes 1")
@@ -136,6 +138,8 @@ var cachingCases = map[string]cachingCase{
 		c.WantWords("OK", "MULTI")
 		c.WantWords("QUEUED", `EVAL "return redis.call('GET', '{s}queued')" 0`)
 		c.WantWords("nil", "EXEC")
+		// The first script declared this key but did not read it, so this write must cause no
+		// invalidation.
 		writer.WantWords("OK", "SET {s}declared 1")
 		for _, key := range []string{"{s}built", "{s}keyless", "{s}queued"} {
 			writer.WantWords("OK", "SET "+key+" 1")
@@ -226,6 +230,7 @@ func TestClientTracking_OwnWriteIsInvalidatedOnceBeforeTheNextReply(t *testing.T
 		writer := dialRESP3(t, node)
 		round := 0
 		for _, addr := range []string{node, inprocess.StartRouter(t, cluster.Addrs()).Addr()} {
+			// Each tracking mode maps to the expected number of invalidations.
 			for mode, want := range map[string]int{"": 1, "OPTIN": 1, "BCAST PREFIX @k": 1, "NOLOOP": 0} {
 				for _, write := range ownWrites {
 					round++
@@ -242,6 +247,8 @@ func TestClientTracking_OwnWriteIsInvalidatedOnceBeforeTheNextReply(t *testing.T
 					c.Send(expand(write + "\r\nGET @other\r\nGET @last\r\nECHO end"))
 					got := c.Until("end")
 					invalidation := expand("invalidate @k")
+					// The invalidation must be third from the end, directly before the replies to
+					// the two GETs.
 					if at := slices.Index(got, invalidation); want > 0 && (at < 1 || at != len(got)-3) {
 						t.Errorf("%s, mode %q: received %q, want the invalidation between the write's "+
 							"reply and the next reply", write, mode, got)

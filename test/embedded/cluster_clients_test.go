@@ -51,7 +51,8 @@ func clusterStatus(t *testing.T, db *client.Client) (st wire.ClusterStatus) {
 	return st
 }
 
-// callsAt returns the number of GET and SET calls that a node has served and rejected.
+// callsAt returns the number of GET and SET calls that a node has served and rejected. In these
+// tests, a rejection is a MOVED redirect.
 func callsAt(n *vegadb.Node) (served, rejected uint64) {
 	for _, c := range n.Facts().Commands {
 		if c.Name == "get" || c.Name == "set" {
@@ -87,6 +88,7 @@ func testFindsTheLeaders(t *testing.T, cluster *vegadb.DevCluster, set func(key,
 		t.Errorf("%d commands were redirected although the topology has not changed, want 0", n)
 	}
 	moveLeaders(t, cluster, func(leader int) int { return (leader + 1) % 3 })
+	// The client's slot map is now stale, so it must follow redirects.
 	if round("when leaders have moved") == 0 {
 		t.Error("no command was redirected after the leaders moved, want at least one")
 	}
@@ -117,6 +119,7 @@ func TestClusterClients_ReadClusterReplies(t *testing.T) {
 		nodes := cluster.Nodes()
 		var ids []string
 		for _, n := range nodes {
+			// Redis Cluster IDs have 40 digits, so the server pads its node IDs with zeros.
 			ids = append(ids, n.Facts().Node.NodeID+"00000000")
 		}
 		c := openRedis(t, &redis.Options{Addr: nodes[0].RedisClusterAddr()})
@@ -133,6 +136,7 @@ func TestClusterClients_ReadClusterReplies(t *testing.T) {
 		if id, err := c.ClusterMyShardID(ctx).Result(); err != nil || id != ids[0] {
 			t.Errorf("CLUSTER MYSHARDID = %q, %v; want %q", id, err, ids[0])
 		}
+		// Redis maps "foo" to slot 12182.
 		if n, err := c.ClusterKeySlot(ctx, "foo").Result(); err != nil || n != 12182 {
 			t.Errorf("CLUSTER KEYSLOT foo = %d, %v; want 12182", n, err)
 		}

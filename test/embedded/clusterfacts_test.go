@@ -66,6 +66,7 @@ func TestFacts_ReflectClientActivityInACluster(t *testing.T) {
 func missingInInfo(info string) string {
 	for _, want := range []string{
 		"cluster_nodes:3", "cluster_nodes_down:0", "peers_connected:2", "partitions_without_leader:0",
+		// raft_laggards may have any value, but cluster_detached must be empty.
 		"raft_laggards:", "cluster_detached:\r\n",
 	} {
 		if !strings.Contains(info, want) {
@@ -102,7 +103,9 @@ func statsMismatch(c *vegadb.DevCluster, minReads uint64) string {
 			return fmt.Sprintf("%d reads at level %s, want %d", n, level, minReads)
 		}
 	}
-	// There is one Raft leader for each partition, plus one for the meta group.
+	// All five consistency levels must have been counted, and linearizable reads must have caused
+	// at least one round of leadership confirmation. There is one Raft leader for each partition,
+	// plus one for the meta group.
 	if len(reads) != 5 || hits > reads["lease"] || rounds == 0 || sessions < 1 || leaders != c.Nodes()[0].Facts().Node.Partitions+1 {
 		return fmt.Sprintf("reads %v, %d lease hits, %d rounds, %d sessions, %d leaders", reads, hits, rounds, sessions, leaders)
 	}

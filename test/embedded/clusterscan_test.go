@@ -62,6 +62,8 @@ func TestClusterScan_FindsEveryKeyEvenDuringASplit(t *testing.T) {
 			options []any
 			want    int
 		}{
+			// Each row gives the options and the number of keys that they select. Only {a}1 and
+			// {a}2 contain a hash tag, only {a}2 is a set, and neither is in slot 1.
 			{[]any{"COUNT", 50}, keys}, {[]any{"SLOT", 15495, "MATCH", "*}*"}, 2}, {[]any{"MATCH", "{a}*"}, 2},
 			{[]any{"TYPE", "set", "COUNT", 1000}, 1}, {[]any{"SLOT", 1, "MATCH", "{a}*"}, 0},
 		} {
@@ -69,6 +71,7 @@ func TestClusterScan_FindsEveryKeyEvenDuringASplit(t *testing.T) {
 				t.Errorf("CLUSTERSCAN %v found %d keys, want %d", test.options, len(found), test.want)
 			}
 		}
+		// A malformed cursor must be rejected.
 		if err := c.Do(t.Context(), "CLUSTERSCAN", "0-{a}-x").Err(); err == nil || err.Error() != "ERR Invalid cursor" {
 			t.Error(err)
 		}
@@ -102,6 +105,7 @@ func TestClusterScan_FindsEveryKeyEvenDuringASplit(t *testing.T) {
 		}
 
 		admin := inprocess.Open(t, client.Options{Addresses: cluster.Addrs()})
+		// Split partition 0 after the third page.
 		split := func(page int) {
 			if page != 2 {
 				return

@@ -47,15 +47,19 @@ func TestConfigSet_ReachesAllNodesOrReportsHowMany(t *testing.T) {
 				t.Errorf("got %s, want an error containing %q", got, want)
 			}
 		}
+		// Invalid requests must change nothing. "eviction" and "maxmemory-policy" name the same
+		// setting.
 		expectError(proxy.Words("CONFIG SET eviction allkeys-lfu maxmemory-policy allkeys-lru"), "duplicate parameter")
 		router.WantWords("OK", "MULTI")
 		router.WantWords("QUEUED", "CONFIG SET maxmemory plenty")
 		expectError(router.Words("EXEC"), "is not a size")
 		expectEverywhere("volatile-lru")
 
+		// A change on a Redis Cluster port must not reach the other nodes.
 		dialRESP3(t, cluster.RedisClusterAddrs()[0]).WantWords("OK", "CONFIG SET maxmemory-policy noeviction")
 		dialRESP3(t, cluster.RedisClusterAddrs()[1]).WantWords("maxmemory-policy volatile-lru", get)
 
+		// With one node down, the reply must report that the change is incomplete.
 		if err := cluster.Stop(t.Context(), 2); err != nil {
 			t.Fatal(err)
 		}
@@ -127,6 +131,8 @@ func TestInfo_CountsTheKeysOfBlockedClientsAtARouter(t *testing.T) {
 	dialRESP3(t, addr).Send("BLPOP a b 0")
 	dialRESP3(t, addr).Send("XREAD BLOCK 0 STREAMS b c 0 0")
 	c := dialRESP3(t, addr)
+	// Clients wait for three distinct keys: a, b and c. The second field counts only the two keys
+	// that XREAD waits for.
 	soon(t, "3 total_blocking_keys_on_nokey:2", func() string {
 		_, rest, _ := strings.Cut(c.Words("INFO clients"), "total_blocking_keys:")
 		return strings.Join(strings.Fields(rest), " ")
@@ -144,6 +150,7 @@ func TestEval_CausesBusyAtTheClientPortOfAnotherNode(t *testing.T) {
 	}
 	runner.Send(`EVAL "while true do end" 0`)
 	soon(t, "BUSY", ping)
+	// The second node's Redis Cluster port represents only that node, which is not busy.
 	dialRESP3(t, cluster.RedisClusterAddrs()[1]).WantWords("PONG", "PING")
 	other.Words("SCRIPT KILL")
 	soon(t, "PONG", ping)

@@ -75,10 +75,12 @@ func TestConsole_NodeReportsCountEachClientCallOnce(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+		// Listing the keys makes the console send its own commands.
 		b.want(200, "POST", "/console/keys", `{}`)
 		if port.Incr(t.Context(), "k1").Err() == nil {
 			t.Fatal("INCR on a non-numeric value succeeded, want an error")
 		}
+		// Wait until both nodes have taken a sample after the last command.
 		done := time.Now().UnixMilli() + 1
 		live := pollUntil(b, "/console/live", func(live console.Live) bool {
 			fresh := 0
@@ -89,6 +91,8 @@ func TestConsole_NodeReportsCountEachClientCallOnce(t *testing.T) {
 			}
 			return fresh == 2
 		})
+		// calls maps a command to "calls/errors". The strings are concatenated, so a command that
+		// both nodes counted does not match.
 		calls := map[string]string{}
 		flushes := 0
 		connections := int64(0)
@@ -162,6 +166,8 @@ func TestConsole_SlowLogShowsOnlyKeysThatTheUserMayRead(t *testing.T) {
 		}
 	}
 	b.run(fmt.Sprintf("EVAL %q 1 own %d", script, steps))
+	// Each list has the newest entry first: the keyless script, the one on "secret", and the one on
+	// the long key. "shop" sees no name for "secret", and "rea" may not read the slow log at all.
 	truncated := long[:128] + "…"
 	for user, want := range map[string][]string{"ann": {"", "secret", truncated}, "shop": {"", "", truncated}, "rea": nil} {
 		if keys := b.as(user).slowKeys("eval"); !slices.Equal(keys, want) {
@@ -215,6 +221,7 @@ func TestConsole_IsServedOverHTTPSWithoutAClientCertificate(t *testing.T) {
 		t.Fatal(err)
 	}
 	secure := http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true}}
+	// HTTPS requires a password, and plain HTTP is a bad request even with one.
 	for urlPrefix, want := range map[string]int{"https://rea:rea@": 200, "https://": 401, "http://rea:rea@": 400} {
 		response, err := secure.Get(urlPrefix + b.node.AdminAddr() + "/console/live")
 		if err != nil {
@@ -233,6 +240,7 @@ func TestConsole_ShowsErrorMessagesOnlyToAdministrators(t *testing.T) {
 	port := openRedis(t, &redis.Options{Addr: b.node.Addr(), Username: "ann", Password: "ann"})
 	defer port.Close()
 	ctx := t.Context()
+	// Cause errors in a script, in a transaction, and through the native protocol.
 	port.Set(ctx, "k", "text", 0)
 	port.Eval(ctx, "redis.pcall('LPOP', KEYS[1]) return redis.error_reply('ERR secret')", []string{"k"})
 	port.TxPipelined(ctx, func(p redis.Pipeliner) error { return p.HGet(ctx, "k", "f").Err() })

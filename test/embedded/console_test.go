@@ -161,6 +161,8 @@ func TestConsole_PageLoadsItsFilesFromTheNodeOnly(t *testing.T) {
 func TestConsole_CommandsAreLimitedByUserPermissionsAndTheConsoleSetting(t *testing.T) {
 	t.Parallel()
 	const noPerm, readOnly = "(error) NOPERM", "(error) the console is read-only"
+	// Each row gives the "console" setting, the user, the command, and a prefix of the expected
+	// reply.
 	for _, c := range []struct{ access, user, line, want string }{
 		{config.ConsoleWrite, "ann", "SET k v", "OK"},
 		{config.ConsoleWrite, "wes", "SET k v", "OK"},
@@ -186,6 +188,7 @@ func TestConsole_CommandsAreLimitedByUserPermissionsAndTheConsoleSetting(t *test
 		{config.ConsoleRead, "rea", `GET "k`, "(error) ERR Protocol error: unbalanced quotes"},
 		{config.ConsoleRead, "rea", "NONSENSE", "(error) ERR unknown command"},
 		{config.ConsoleRead, "rea", "HELLO 3", " 1) \"server\""},
+		// "*3" is the header of a RESP array whose elements never arrive.
 		{config.ConsoleRead, "rea", "*3", "(error) the command is incomplete"},
 		{config.ConsoleNone, "ann", "GET k", "(error) the console is configured to show statistics only"},
 	} {
@@ -220,6 +223,7 @@ func TestConsole_RejectsCrossSiteRequests(t *testing.T) {
 	b.want(403, "POST", "/console/command", set, "Origin", "http://attacker.example")
 	b.want(403, "POST", "/console/backup", "", "Origin", "http://attacker.example")
 	b.want(403, "POST", "/console/admin", `{"op":"pause"}`, "Origin", "null")
+	// A cross-site HTML form can send text/plain or a GET request, so neither may run a command.
 	b.want(415, "POST", "/console/command", set, "Content-Type", "text/plain")
 	b.want(404, "GET", "/console/command", "")
 	if got := b.run("GET k"); got != "(nil)" {
@@ -270,6 +274,7 @@ func TestConsole_KeysAreFoundByPatternWithTheirExpiryAndSize(t *testing.T) {
 	if k := shop["shop:\x00\xff"]; k.Name != `"shop:\x00\xff"` || k.TTL != -1 {
 		t.Errorf("the binary key is listed as %+v, want a quoted name and no expiry", k)
 	}
+	// The pattern matches other:10 through other:19.
 	if matched := findAll(b, "o*:1?"); len(matched) != 10 {
 		t.Errorf("the keys o*:1? are %+v, want ten", matched)
 	}
@@ -309,10 +314,11 @@ func TestConsole_LongKeysAreListedInSmallerPages(t *testing.T) {
 func TestConsole_KeysAreFoundByType(t *testing.T) {
 	b := startConsole(t, config.ConsoleWrite)
 	for kind, c := range map[string]struct{ write, size string }{
-		"hash":      {"HSET hash name ann", "1"},
-		"list":      {"RPUSH list a b c", "3"},
-		"set":       {"SADD set m", "1"},
-		"zset":      {"ZADD zset 2 b 1.5 a", "2"},
+		"hash": {"HSET hash name ann", "1"},
+		"list": {"RPUSH list a b c", "3"},
+		"set":  {"SADD set m", "1"},
+		"zset": {"ZADD zset 2 b 1.5 a", "2"},
+		// These are the type names that Redis uses for Bloom filters and JSON documents.
 		"MBbloom--": {"BF.MADD MBbloom-- a b", "2"},
 		"ReJSON-RL": {"JSON.SET ReJSON-RL $ 1234", "5"},
 		"stream":    {"XADD stream 1-1 f v g w", "1"},
@@ -338,6 +344,7 @@ func pipeline(database int, lines ...string) string {
 func TestConsole_PipelineReturnsRepliesAsJSON(t *testing.T) {
 	b := startConsole(t, config.ConsoleWrite)
 	got := b.want(200, "POST", "/console/pipeline", pipeline(0, "RPUSH l a \x00\xff", "LRANGE l 0 -1", "GET none", "GET l"))
+	// Strings are encoded in base64: "YQ==" is "a", and "AP8=" is "\x00\xff".
 	if !strings.HasPrefix(got, `{"replies":[2,["YQ==","AP8="],null,{"error":"WRONGTYPE`) {
 		t.Errorf("the pipeline returned %s, want an integer, an array, null and a WRONGTYPE error", got)
 	}
@@ -345,6 +352,7 @@ func TestConsole_PipelineReturnsRepliesAsJSON(t *testing.T) {
 	if got := b.want(200, "POST", "/console/pipeline", pipeline(0, "GET large", "GET large")); got != `{"large":true}` {
 		t.Errorf("the pipeline returned %.200s, want a report that the reply is too large", got)
 	}
+	// An empty command and an overly long pipeline are both bad requests.
 	b.want(400, "POST", "/console/pipeline", pipeline(0, ""))
 	b.want(400, "POST", "/console/pipeline", pipeline(0, slices.Repeat([]string{"PING"}, 2001)...))
 }
@@ -374,6 +382,7 @@ func TestConsole_ShowsKeysOfOtherDatabases(t *testing.T) {
 	if value := b.want(200, "POST", "/console/pipeline", pipeline(2, "STRLEN user:1")); value != `{"replies":[3]}` {
 		t.Errorf("STRLEN in database 2 = %s, want 3", value)
 	}
+	// The databases are numbered 0 to 15, so the node rejects this request.
 	b.want(502, "POST", "/console/keys", `{"database":16}`)
 }
 
@@ -412,6 +421,7 @@ func TestConsole_DownloadedBackupIsComplete(t *testing.T) {
 		last = header.Name
 		files++
 	}
+	// The backup has one file for each of the eight partitions, followed by the manifest.
 	if last != "BACKUP.json" || files != 9 {
 		t.Errorf("the backup has %d files and ends with %s, want 9 ending with BACKUP.json", files, last)
 	}

@@ -67,6 +67,8 @@ var smallChanges = map[string]struct {
 		several: "JSON.MSET $k $[0] $n $other $ 1;JSON.MGET $k $other $[0]",
 	},
 	"bf": {
+		// "$n000" is $n followed by three zeros. At this error rate, an item takes roughly one
+		// byte.
 		create: "BF.RESERVE $k 0.01 $n000",
 		use:    "BF.ADD $k a$n;BF.MADD $k b$n c$n;BF.EXISTS $k a;BF.CARD $k;BF.INFO $k",
 	},
@@ -164,8 +166,9 @@ func scriptRoute(c *resptest.Client, last string) copyRoute {
 // testSmallChanges runs each row on each route, and checks that the cost for a 1 MB value is about
 // the same as for a 1 kB value.
 func testSmallChanges(t *testing.T, c *resptest.Client, tag, otherTag string, routes map[string]copyRoute) {
-	// The allowance is generous because, if the coordinator has no replica of a large value, each
-	// command costs a round trip of about 35 kB.
+	// large is the size of the large value in kB, and allowed is the extra cost in bytes that it
+	// may incur. The allowance is generous because, if the coordinator has no replica of a large
+	// value, each command costs a round trip of about 35 kB.
 	const large, allowed = 1000, 750_000
 	number := 0
 	send := func(route copyRoute, key, lines string, numbers ...int) {

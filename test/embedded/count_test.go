@@ -33,6 +33,7 @@ func TestCount_CountsEachPartitionOnceDuringLeaderTransfers(t *testing.T) {
 		go func() {
 			defer close(done)
 			for i := range transfers {
+				// Move all six partitions to one node, then all six to the next, and so on.
 				to := members[i/partitions%len(members)].ID
 				request := fmt.Appendf(nil, `{"op":"transfer","node":%q,"partition":%d}`, to, i%partitions)
 				if _, err := db.Admin(t.Context(), request); err != nil {

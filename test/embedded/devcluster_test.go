@@ -70,6 +70,8 @@ func TestReceipt_ReportsTheGuaranteesAWriteReceived(t *testing.T) {
 			asked, got client.Acks
 			opts       []client.Option
 		}{
+			// Each row gives the requested level, the level that the receipt must report, and extra
+			// options.
 			{client.AcksQuorum, client.AcksQuorum, nil},
 			{client.AcksLeader, client.AcksLeader, nil},
 			{client.AcksLeader, client.AcksQuorum, []client.Option{client.IfPresent()}},
@@ -132,6 +134,7 @@ func TestRollingRestart_CausesNoFailedRequests(t *testing.T) {
 		var sum int64
 		for w := range suite.Size(4, 8) {
 			for i := range 100 {
+				// Adding zero reads the counter, and returns 0 for a key that was never written.
 				n, err := db.Increment(t.Context(), fmt.Sprintf("key-%d-%d", w, i), 0)
 				if err != nil {
 					t.Fatal(err)

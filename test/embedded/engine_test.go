@@ -169,6 +169,7 @@ func TestEval_ShortScriptOvertakesAnyNumberOfSlowOnes(t *testing.T) {
 	t.Parallel()
 	addr := vegadbtest.Start(t).Addr()
 	c := longTimeoutClient(t, addr)
+	// Start more endless scripts than the server normally runs concurrently.
 	slow := script.Concurrency() + 3
 	for i := range slow {
 		conn := resptest.Dial(t, addr) // closing it aborts the script
@@ -232,6 +233,8 @@ func TestEvalSha_InMultiFindsScriptsSentEarlierOnTheConnection(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := longTimeoutClient(t, startThreeNodes(t, 6).Nodes()[0].Addr())
 		keys := strings.Fields("a b c d")
+		// Send each script with EVAL on one key, and then call it by its digest on another key,
+		// which may belong to a different node.
 		for _, first := range keys {
 			for _, second := range keys {
 				script := redis.NewScript(fmt.Sprintf("return '%s%s'", first, second))
@@ -285,10 +288,12 @@ func TestBLPop_ServesTheClientsOfAllNodesInOrderOfArrival(t *testing.T) {
 			var got [3]chan []string
 			for i := range got {
 				got[i] = make(chan []string, 1)
+				// Vary the clients' nodes. In some rounds, all three use the same node.
 				c := longTimeoutClient(t, nodes[i*round%len(nodes)].Addr())
 				// Each client also waits for a unique key, which shows when it has joined the
 				// leader's wait queue.
 				go func() { got[i] <- c.BLPop(t.Context(), time.Minute, key, fmt.Sprint(key, "-", i)).Val() }()
+				// The leader must report the shared key plus the unique keys of i+1 clients.
 				suite.EventuallySucceeds(t, func() error { return someNodeAwaits(t, nodes, i+2) })
 			}
 			if err := control.RPush(t.Context(), key, "0", "1", "2").Err(); err != nil {

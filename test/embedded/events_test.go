@@ -23,6 +23,8 @@ func TestPubSub_ClientPortAndRouterCoverTheCluster(t *testing.T) {
 		cluster := startUnreplicated(t)
 		nodes := cluster.Nodes()
 		ports := map[string]string{"client port": nodes[0].Addr(), "router": inprocess.StartRouter(t, cluster.Addrs()).Addr()}
+		// On each of the two nodes, a client subscribes to the channel, a matching pattern and the
+		// shard channel. PUBLISH therefore has four receivers, and SPUBLISH has two.
 		for _, n := range nodes {
 			c := dialRESP3(t, n.RedisClusterAddr())
 			c.SendAll("SUBSCRIBE news", "PSUBSCRIBE n*", "SSUBSCRIBE news")
@@ -42,6 +44,7 @@ func TestPubSub_ClientPortAndRouterCoverTheCluster(t *testing.T) {
 				}
 				soon(t, "OK 4", func() string {
 					c.WantWords("OK", "MULTI")
+					// name[:5] is a key prefix that is unique to the port and contains no space.
 					c.WantWords("QUEUED", "SET "+name[:5]+" 1")
 					c.WantWords("QUEUED", "PUBLISH news x")
 					return c.Words("EXEC")
@@ -49,6 +52,8 @@ func TestPubSub_ClientPortAndRouterCoverTheCluster(t *testing.T) {
 			})
 			bubble.Step(t, name+": keyspace events", func(t *testing.T) {
 				c := dialRESP3(t, addr, "CONFIG SET notify-keyspace-events E$m")
+				// The flags select key event channels (E), string commands ($) and key misses (m).
+				// CONFIG GET lists them in canonical order.
 				for _, at := range append(cluster.RedisClusterAddrs(), addr) {
 					dialRESP3(t, at).WantWords("notify-keyspace-events $Em", "CONFIG GET notify-keyspace-events")
 				}
@@ -127,6 +132,7 @@ func testScanBesideALargeDatabase(t *testing.T, addr string) {
 	}
 	for _, db := range []string{"0", "2"} {
 		c.WantWords("OK", "SELECT "+db)
+		// The reply is the final cursor, 0, followed by the keys found.
 		c.WantWords("0", "SCAN 0")
 		c.WantWords("nil", "RANDOMKEY")
 		c.WantWords("OK", "SET a 1")
@@ -152,6 +158,7 @@ func TestClientKill_RemovesTheClientFromTheListImmediately(t *testing.T) {
 		id := dialRESP3(t, addr).Words("CLIENT ID")
 		kill := []string{"CLIENT", "KILL", "ID", id}
 		got := c.Pipeline([][]string{kill, {"CLIENT", "LIST", "ID", id}, kill})
+		// "txt:" is an empty RESP3 verbatim string.
 		if words := resptest.Words(strings.Join(got, "")); words != "1 txt: 0" {
 			t.Fatalf("CLIENT KILL, LIST, KILL = %s, want 1, an empty list and 0", words)
 		}
@@ -168,6 +175,8 @@ func testFieldEvents(t *testing.T, addr, prefix string) {
 	for i := range 8 { // enough keys to cover both nodes
 		key := fmt.Sprint(prefix, "h", i)
 		c.WantWords("2", "HSET "+key+" a 1 bb 2")
+		// Each message is a channel suffix and a payload. In payloads, names are prefixed with
+		// their length, so "1:a,2:bb" lists the fields a and bb.
 		for _, message := range []string{
 			"space@0__:KEY hset|1:a,2:bb", "event@0__:hset 7:KEY|1:a,2:bb",
 			"spaceitem@0__:KEY\na hset", "spaceitem@0__:KEY\nbb hset", "spaceevent@0__:hset|KEY 1:a,2:bb",

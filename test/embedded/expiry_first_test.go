@@ -30,6 +30,7 @@ func TestMemoryLimit_RemovesExpiredKeysBeforeRejectingOrEvicting(t *testing.T) {
 		policy string
 		fields bool
 	}{
+		// Each case gives the number of nodes, the eviction policy, and whether hash fields expire.
 		{1, "noeviction", false}, {1, "noeviction", true}, {1, "allkeys-lru", false}, {1, "volatile-random", true},
 		{3, "noeviction", false}, {3, "allkeys-lfu", true},
 	} {
@@ -62,6 +63,8 @@ func TestMemoryLimit_RemovesExpiredKeysBeforeRejectingOrEvicting(t *testing.T) {
 			}
 
 			time.Sleep(time.Until(expiresAt) + 2*time.Millisecond)
+			// Write as many bytes as have expired (2 MiB), in values of one eighth the size. They
+			// fit only if expired data is reclaimed.
 			const writes = 8 * expiring
 			for i := range writes {
 				if got := conn.Do("SET", fmt.Sprint("{b}", i), value[:len(value)/8]); got != "+OK\r\n" {
@@ -85,6 +88,7 @@ func TestMemoryLimit_RejectsWritesPromptlyWhileAFewKeysKeepExpiring(t *testing.T
 		conn := resptest.Dial(t, addr)
 		fillMemory(t, conn)
 		for i := range 1000 {
+			// One key expires every millisecond.
 			conn.Do("SET", fmt.Sprint(i), "v", "PX", fmt.Sprint(1+i))
 		}
 		limitMemory(t, addr)

@@ -53,6 +53,8 @@ func listen(t *testing.T, addr, classes string) (events func() map[string]string
 		time.Sleep(3 * time.Second)
 		c.Send("PING")
 		all := map[string]string{}
+		// The reply to PING marks the end of the events. m[2] is the channel, which ends with the
+		// key, and m[3] is the event.
 		for m := resptest.Strings(c.Receive()); m[0] == "pmessage"; m = resptest.Strings(c.Receive()) {
 			_, key, _ := strings.Cut(m[2], "__:")
 			all[key] = strings.TrimSpace(all[key] + " " + m[3])
@@ -80,6 +82,7 @@ func TestKeyspaceEvents_AKeyExpiresExactlyOnceWhicheverCommandFindsIt(t *testing
 		c := resptest.Dial(t, addrs[0], "SET {k}source v", "RPUSH {k}list 1")
 		var listeners []func() map[string]string
 		for _, addr := range addrs {
+			// "A" selects all ordinary event classes.
 			listeners = append(listeners, listen(t, addr, "A"))
 		}
 		want := map[string]string{}
@@ -102,13 +105,18 @@ func TestFlushDB_InATransactionHidesTheOldKeysAndCausesNoEvents(t *testing.T) {
 	onEachTopology(t, func(t *testing.T, addrs []string) {
 		c := resptest.Dial(t, addrs[len(addrs)-1], "SET other 1", "SELECT 1", "MSET a 1 b 1 c 1", "SET d 1 PX 2000")
 		c.Want(100_001, "SETRANGE large 100000 x")
+		// Listen for generic events, such as "del", and for expirations. The key d would expire
+		// during the test if the flush left it behind.
 		events := listen(t, addrs[0], "gx")
 		watcher := resptest.Dial(t, addrs[0], "SELECT 1", "WATCH c")
 		replies := c.DoAll("MULTI", "INCR a", "STRLEN large", "FLUSHDB ASYNC", "DBSIZE", "RANDOMKEY", "EXISTS a b large",
 			"INCR a", "KEYS *", "APPEND b x", "DBSIZE", "EXEC")
+		// These are the replies in order. After FLUSHDB's OK, the database is empty, and INCR a
+		// starts again at 1.
 		if got, want := resptest.Words(replies), "2 100001 OK 0 nil 0 1 a 1 2"; !strings.HasSuffix(got, "QUEUED "+want) {
 			t.Errorf("EXEC = %s, want %s", got, want)
 		}
+		// The flush has removed the watched key, so EXEC must abort.
 		resptest.Check(t, watcher.DoAll("MULTI", "EXEC"), "+OK", resptest.NilArray)
 		c.WantWords("1 x nil nil", "MGET a b c large")
 		c.Want(2, "DBSIZE")
@@ -123,6 +131,8 @@ func TestFlushDB_FreesItsMemoryForTheNextWrites(t *testing.T) {
 	value := strings.Repeat("x", 64<<10)
 	onEachTopology(t, func(t *testing.T, addrs []string) {
 		c := resptest.Dial(t, addrs[0], "CONFIG SET maxmemory 16mb", "SET other 1", "SELECT 1")
+		// Fill database 1 until the memory limit is reached. After the flush, most of that space
+		// must be available to database 2.
 		fits := 0
 		for ; c.Do("SET", fits, value) == "+OK\r\n"; fits++ {
 		}

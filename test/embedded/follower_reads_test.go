@@ -107,16 +107,20 @@ func TestFollowerRead_KeysExpireByTheLeadersClock(t *testing.T) {
 		c.Want(1, "HSET h f v")
 		c.Words("HEXPIRE h 100 FIELDS 1 f")
 
+		// By the follower's clock the keys have expired, but it must still return them.
 		offset.Store(int64(time.Hour))
 		c.Want("v", "GET k")
 		c.Want(100, "TTL k")
 		c.Want("v", "HGET h f")
 
+		// Now the reverse: a key that has expired must be gone, although the follower's clock is
+		// behind.
 		offset.Store(0)
 		c.Want("+OK", "SET k v PX 20")
 		offset.Store(int64(-time.Hour))
 		time.Sleep(20 * time.Millisecond)
 		c.Want(nil, "GET k")
+		// The follower must have served all four reads itself, or the test would prove nothing.
 		if n := readsAtFollowers(follower); n != 4 {
 			t.Errorf("the follower served %d reads, want 4", n)
 		}
@@ -124,8 +128,8 @@ func TestFollowerRead_KeysExpireByTheLeadersClock(t *testing.T) {
 }
 
 // The leader must see a read if it is part of WATCH, if the eviction policy tracks accesses (LRU
-// and LFU), or if key-miss events are enabled. In the table, atFollower is 0 if the read must be
-// forwarded.
+// and LFU), or if key-miss events are enabled (the flag "m", which "A" does not include). In the
+// table, atFollower is 0 if the read must be forwarded.
 func TestFollowerRead_IsForwardedIfTheLeaderMustSeeIt(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

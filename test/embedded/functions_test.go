@@ -65,6 +65,7 @@ func TestFunctions_ReachAllNodes(t *testing.T) {
 			}
 			return epoch
 		}
+		// Reload identical code. Every change to the cluster's metadata advances its epoch.
 		const reloads = 30
 		before := epoch()
 		for i := range reloads {
@@ -80,12 +81,15 @@ func TestFunctions_ReachAllNodes(t *testing.T) {
 			t.Fatal(err)
 		}
 		for i := range 20 { // covers all partitions
+			// The odd indexes are the client ports of the three nodes. Each increments the same
+			// key.
 			for n, port := range []int{1, 3, 5} {
 				if got, err := ports[port].FCall(ctx, "count", []string{fmt.Sprint("k", i)}).Int(); got != n+1 || err != nil {
 					t.Fatalf("FCALL count = %d, %v; want %d", got, err, n+1)
 				}
 			}
 		}
+		// Replace the library while a node is down.
 		if err := cluster.Stop(ctx, 2); err != nil {
 			t.Fatal(err)
 		}
@@ -109,7 +113,7 @@ func TestFunctions_ReachAllNodes(t *testing.T) {
 
 // Redis Cluster clients send a FUNCTION command to every node. VegaDB's libraries are cluster-wide,
 // so the Redis Cluster port must accept a change that has already been made. The client port
-// rejects it, as a single Redis server would.
+// rejects the duplicate, as a single Redis server would.
 func TestFunctions_ClusterClientMaySendAChangeToEveryNode(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -98,6 +98,7 @@ func TestGrowth_MoreNodesThanReplicasShareTheKeys(t *testing.T) {
 			st := g.status()
 			total := int64(0)
 			for _, n := range st.Nodes {
+				// The even share is 2*keys/3. Allow between 3/4 and 5/4 of it.
 				if total += n.Keys; n.Leads == 0 || n.Keys < 2*keys/3*3/4 || n.Keys > 2*keys/3*5/4 {
 					return fmt.Errorf("a node leads %d partitions and holds %d keys, want an even share",
 						n.Leads, n.Keys)
@@ -127,6 +128,8 @@ func TestGrowth_PartitionIsNotSplitIfRequestsWouldCrossTheSplit(t *testing.T) {
 			times   int
 			crosses bool
 		}{
+			// Each row gives a request, how often to send it per attempt, and whether it spans both
+			// halves.
 			{[]string{"MGET a b"}, 2, true},
 			// The proxy forwards these commands in a single request.
 			{[]string{"SET a 1", "SET b 1", "INCR a", "INCR b"}, 1, false},
@@ -141,6 +144,7 @@ func TestGrowth_PartitionIsNotSplitIfRequestsWouldCrossTheSplit(t *testing.T) {
 						c.Receive()
 					}
 				}
+				// Crossed lists the partitions that are not being split because of such requests.
 				if st := g.status(); slices.Contains(st.Splits.Crossed, 0) != kind.crosses || len(st.Partitions) != 1 {
 					return fmt.Errorf("after %q: splits = %+v, with %d partitions",
 						kind.lines, st.Splits, len(st.Partitions))
@@ -161,6 +165,8 @@ func TestGrowth_ConnectionSurvivesNewNodesASplitAndADrain(t *testing.T) {
 		first := g.status().Nodes[0].ID
 		c := dialRESP3(t, g.Addrs()[0], "SELECT 3")
 		rounds := 0
+		// countUntil increments a and b, and checks their values, until the cluster's status
+		// satisfies done.
 		countUntil := func(done func(wire.ClusterStatus) bool) {
 			suite.Eventually(t, "the cluster change has completed", func() bool {
 				finished := done(g.status())

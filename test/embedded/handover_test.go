@@ -92,6 +92,8 @@ func TestBlockedClient_GetsItsElementBeforeTheWritersNextCommand(t *testing.T) {
 	t.Parallel()
 	const pop, read, missed = "BRPOP k 1", "XREAD BLOCK 1000 STREAMS k 0", "nil"
 	other := keyInPartition("other", 3)
+	// Each row gives the blocking command, the writer's pipeline, and the blocked client's expected
+	// reply. "k x" means that it received the element x from the key k.
 	cases := []struct{ wait, writes, want string }{
 		{pop, "RPUSH k x;DEL k", "k x"},
 		{pop, "LPUSH k x;LPUSH k y;LTRIM k 0 0", "k x"},
@@ -128,12 +130,16 @@ func TestBlockedClient_GetsItsElementBeforeTheWritersNextCommand(t *testing.T) {
 				time.Sleep(100 * time.Millisecond) // let the blocking command reach the leader
 			}
 			for _, c := range cases {
+				// The Redis Cluster port rejects these cases, because their keys span slots.
 				if port == "Redis Cluster port" && (strings.Contains(c.writes, other) || c.writes[:4] == "MSET") {
 					continue
 				}
 				block(c.wait)
 				start := time.Now()
 				wantSuccess(t, writer, strings.Split(c.writes, ";")...)
+				// A write waits at most MaxHandover for the blocked client to fetch its element.
+				// Taking nearly that long would mean that the writer only proceeded after a
+				// timeout.
 				if took := time.Since(start); took >= request.MaxHandover/2 {
 					t.Errorf("%s took %v, want it to finish as soon as the reader is served", c.writes, took)
 				}
@@ -142,6 +148,7 @@ func TestBlockedClient_GetsItsElementBeforeTheWritersNextCommand(t *testing.T) {
 				}
 			}
 
+			// The same guarantee holds for the native protocol.
 			native := inprocess.Open(t, client.Options{Addresses: []string{addr}})
 			block(pop)
 			_, pushErr := native.List("k").PushRight(t.Context(), "x")
@@ -189,6 +196,8 @@ func TestBLPop_WithVeryManyKeysRunsAsSeveralShortWrites(t *testing.T) {
 			addr := startPort(t, port, keys.tag, withCommands(t, table))
 			c := dialRESP3(t, addr)
 			c.Want(nil, "BLPOP", keys.absent, "0.01")
+			// Use one key from the middle of the list and the last one. BLPOP must find them in
+			// that order.
 			filled := []string{keys.absent[2048], keys.absent[4999]}
 			for _, key := range filled {
 				c.Want(1, "RPUSH", key, "x")

@@ -242,6 +242,7 @@ func TestForming_ClusterRejectsWritesUntilItCanSurviveTheLossOfANode(t *testing.
 			t.Errorf("status = %q and state = %+v, want a cluster that is still forming and not ready", line, state)
 		}
 
+		// Let the third node join. The first accepted write must then survive the loss of a node.
 		m.adjust = nil
 		if err := m.launch(2); err != nil {
 			t.Fatal(err)
@@ -279,6 +280,7 @@ func TestImport_WorksWhenAllNodesStartWithTheSameCommand(t *testing.T) {
 
 		m.kill(2)
 		m.dirs[2] = t.TempDir()
+		// A wiped node that names a different file must fail to start.
 		m.adjust = func(_ int, c *vegadb.Config) { c.Import = file + ".other" }
 		if err := m.launch(2); err == nil || !strings.Contains(err.Error(), "already exists") {
 			t.Errorf("joining with a different import file returned %v, want an error that the "+
@@ -426,6 +428,8 @@ func TestBrokenLink_NodeIsNotReadyWhileItCannotReachALeader(t *testing.T) {
 		m.form()
 		m.setLink(hostOf(1), hostOf(2), simnet.Path{Cut: true})
 		time.Sleep(15 * time.Second)
+		// These are the expected reasons for db1, db2 and db3. db1 reaches both others, so it is
+		// ready.
 		for i, want := range []string{"", "cannot reach node db3", "cannot reach node db2"} {
 			if state := m.nodes[i].State(); state.Ready != (want == "") || !strings.Contains(state.Reason, want) {
 				t.Errorf("state of node %d = %+v, want the reason %q", i, state, want)
@@ -443,6 +447,7 @@ func TestReady_OtherNodesAndRoutersStayReadyWhenALeaderDies(t *testing.T) {
 		m.form()
 		router := m.startRouter()
 		m.kill(2)
+		// Check every 100 ms for 20 seconds.
 		for range 200 {
 			time.Sleep(100 * time.Millisecond)
 			for _, state := range []string{
@@ -511,6 +516,8 @@ func TestBroadcast_ReadsDoNotWaitForANodeToLoad(t *testing.T) {
 		defer close(release)
 		m.adjust = func(_ int, c *vegadb.Config) {
 			c.Machine.FS = vfs.Inject(vfs.OS(), func(op vfs.Op) error {
+				// Block the reads of partition 1's snapshot, so that the restarted node never
+				// finishes loading.
 				if op.Kind == vfs.OpRead && strings.Contains(op.Name, "p00001-") {
 					<-release
 				}

@@ -73,6 +73,7 @@ func exampleRequests(t *testing.T) (all [][]string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// The last pair keeps the ">" that is XREADGROUP's ID from being removed as a marker.
 	shorten := strings.NewReplacer("<", "", ">", "", "%", "1", "20000", "1", "50000000", "1", "stream >", "stream >")
 	for line := range strings.Lines(shorten.Replace(string(text))) {
 		if words := strings.Fields(line); len(words) > 0 && words[0] != "#" && words[0] != "VEGA" {
@@ -104,6 +105,7 @@ func TestIdleTime_IsResetByAllCommandsExceptKeyInspection(t *testing.T) {
 				}
 				keys := spec.KeysOf(words)
 				key := fmt.Sprint("key", i)
+				// Give each request its own key, by replacing all of its key arguments.
 				for at := range args {
 					if slices.ContainsFunc(slices.Collect(keys.All), func(k []byte) bool { return string(k) == args[at] }) {
 						args[at] = key
@@ -140,6 +142,8 @@ func TestIdleTime_FollowsPatternsNativeReadsAndNoTouch(t *testing.T) {
 		c.DoAll("SORT one BY w*", "SCAN 0", "WATCH quiet", "MULTI", "INCR n", "EXEC")
 		c.DoAll("CLIENT NO-TOUCH ON", "GET quiet", "STRLEN quiet", "TOUCH touched")
 		c.Want("1", "EVAL", callScript, 0, "GET", "quiet")
+		// w1 was read through SORT's BY pattern. "quiet" must stay idle, because it was only
+		// watched, or read under NO-TOUCH. TOUCH counts even in that mode.
 		for _, key := range []string{"w1", "native", "quiet", "touched"} {
 			wantIdle(t, c, key, key == "quiet", "the reads")
 		}
@@ -184,6 +188,8 @@ func TestIdleTime_CountsTheReadsAtEveryNodeAndRouter(t *testing.T) {
 		c.DoAll("RPUSH batch:dead a b", "RPUSH batch:alive c")
 		time.Sleep(idlePause)
 		c.Want(1, "LLEN batch:alive")
+		// LLEN has just accessed batch:alive, so the script moves only the two elements of
+		// batch:dead.
 		c.Want(2, "EVAL", recoverScript, 0)
 	})
 }
@@ -195,6 +201,8 @@ func TestIdleTime_RestartsWhenALeaderMayHaveMissedReads(t *testing.T) {
 		keepLeadersSpread(p.t, p.DevCluster)
 		keys := []string{"a", "b", "c"} // one in each partition
 		c := dialRESP3(p.t, p.addrs[0], "MSET a 1 b 1 c 1")
+		// check reads the keys, calls do, and waits. Each idle time must then be at least minIdle
+		// seconds, and at most the time since the read.
 		check := func(event string, minIdle int, do func()) {
 			time.Sleep(time.Minute)
 			readAt := time.Now()

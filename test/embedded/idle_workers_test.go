@@ -167,14 +167,20 @@ func TestXAdd_WakesOnlyTheConsumersThatGetItsEntries(t *testing.T) {
 			wantEntry("1-1", append(readers, inG[0], inH[0])...)
 			time.Sleep(time.Second)
 		})
+		// The XADD itself and one delivery in each of the two groups are logged. Waking any other
+		// consumer would add entries.
 		if n > 3 {
 			t.Errorf("XADD caused %d log entries, want one for itself and one for each group", n)
 		}
 
+		// The next consumer in group g disconnects, so the three new entries go to the following
+		// three, one each. The consumers in group h have no COUNT, so one of them receives all
+		// three.
 		inG[1].Conn.Close()
 		producer.DoAll("MULTI", "XADD s 2-1 f v", "XADD s 2-2 f v", "XADD s 2-3 f v", "EXEC")
 		wantEntry("2-", inG[2], inG[3], inG[4])
 		wantEntry("2-3", inH[1])
+		// Destroying the group wakes its remaining consumers with an error.
 		producer.Want(1, "XGROUP DESTROY s g")
 		for _, c := range inG[5:] {
 			c.WantNext("-NOGROUP...")
@@ -204,6 +210,8 @@ func TestXInfo_NeverShowsAPollingConsumerAsIdle(t *testing.T) {
 				worker.Want(resptest.NilArray, "XREADGROUP GROUP g c BLOCK 1000 STREAMS b >")
 			}
 		}
+		// After 100 seconds of empty polls, the consumer must appear active. Its idle time must
+		// grow once it stops.
 		poll(100)
 		for node := range m.nodes {
 			wantIdle(node, 0, 2*time.Second)
@@ -212,6 +220,8 @@ func TestXInfo_NeverShowsAPollingConsumerAsIdle(t *testing.T) {
 		wantIdle(survivor, 5*time.Second, 8*time.Second)
 
 		poll(1)
+		// The new leader did not see the polls, but must not report the time since the last logged
+		// activity.
 		m.kill(leader)
 		time.Sleep(5 * time.Second)
 		wantIdle(survivor, 0, 7*time.Second)

@@ -28,6 +28,7 @@ import (
 func (m *machines) leaderOfB() int {
 	v := status.New(m.status(0))
 	name := v.Name(v.Status.Partitions[0].Leader)
+	// The nodes 0, 1 and 2 are named db1, db2 and db3.
 	return int(name[len("db")] - '1')
 }
 
@@ -149,11 +150,13 @@ func wantClientsToFailOver(t *testing.T, address string, cut func()) {
 
 	c := resptest.Dial(t, address)
 	c.Want(resptest.NilArray, "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster")
+	// An isolated server must not offer itself as a master to Sentinel clients.
 	c.Want([]any{}, "SENTINEL MASTERS")
 	c.Want("-ERR No such master...", "SENTINEL MASTER mymaster")
 }
 
 func TestIsolation_NodeIsUnreadyAndDisconnectsItsClients(t *testing.T) {
+	// The firewall blocks new connections in one direction.
 	firewall := simnet.Path{Latency: workingLink.Latency, NoDial: true}
 	for name, c := range map[string]struct{ outgoing, incoming simnet.Path }{
 		"all packets":          {simnet.Path{Cut: true}, simnet.Path{Cut: true}},
@@ -169,6 +172,8 @@ func TestIsolation_NodeIsUnreadyAndDisconnectsItsClients(t *testing.T) {
 				wantReadyFor(t, 6*time.Second, m.nodes[(victim+1)%3].State, m.nodes[(victim+2)%3].State)
 				wantUnready(t, m.nodes[victim].State(), "is isolated")
 				resptest.Dial(t, addrOf(victim), "CLIENT SETINFO LIB-NAME vega-client").Want("-...", "GET b")
+				// A connection that uses local reads stays open and is served from the node's own
+				// replica.
 				idle.Want("1", "GET b")
 				idle.Want("-WRONGTYPE...", "LLEN b")
 				idle.Want("-NOQUORUM 1 usable...", "SENTINEL CKQUORUM mymaster")
@@ -206,6 +211,8 @@ func TestIsolation_WriteWithAnUnknownOutcomeGetsItsError(t *testing.T) {
 					c.Send(command)
 				}
 				for command, c := range clients {
+					// A pop from an empty list has written nothing, so its connection is closed
+					// without an error.
 					if command != "BRPOP {b}empty 1" {
 						c.WantNext(resptest.Contains("may or may not have taken effect"))
 					}
@@ -267,6 +274,7 @@ func TestReady_OneWorkingPartitionIsEnoughWithoutTheMetaGroup(t *testing.T) {
 		m.kill((survivor + 2) % 3)
 		wantReadyFor(t, 15*time.Second, m.nodes[survivor].State)
 		c := resptest.Dial(t, addrOf(survivor))
+		// The only replica of a was on a dead node, while b is on the survivor.
 		c.Want("-CLUSTERDOWN...", "SET a 1")
 		c.Want("+OK", "SET b 1")
 		c.Want("-NOSCRIPT...", "EVALSHA", strings.Repeat("0", 40), 1, "b")
@@ -299,6 +307,7 @@ func TestHungDisk_LeaderRepliesInTimeAndBecomesUnready(t *testing.T) {
 					time.Sleep(time.Second)
 				}
 				c.SendAll("GET b", "INCR b", "PUBLISH news 1")
+				// Each of the ten increments was applied exactly once. PUBLISH has no receivers.
 				c.WantNext("10", 11, 0)
 				wantUnready(t, m.nodes[victim].State(), "disk has not responded")
 				if line := m.health(victim); !strings.HasPrefix(line, "degraded") {
@@ -327,6 +336,7 @@ func TestHungDisk_StandaloneNodeIsUnready(t *testing.T) {
 		hangs.Store(true)
 		defer hangs.Store(false)
 		resptest.Dial(t, addrOf(0), "SET a 1")
+		// A short hang is tolerated, but after seven seconds the node must report it.
 		wantReadyFor(t, 4*time.Second, m.nodes[0].State)
 		time.Sleep(3 * time.Second)
 		wantUnready(t, m.nodes[0].State(), "disk has not responded")

@@ -83,6 +83,7 @@ func TestJoin_RejectionsExplainTheReason(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		first := vegadbtest.Start(t, onDisk(t.TempDir(), ""), func(c *vegadb.Config) { c.AdminAddr = "127.0.0.1:0" })
 
+		// Starting and stopping a node without --join leaves a separate cluster in its directory.
 		other := t.TempDir()
 		vegadbtest.Stop(t, vegadbtest.Start(t, onDisk(other, "")))
 		wantErrorText(t, "a node in another cluster", startError(t, onDisk(other, first.PeerAddr())), "belongs to cluster", "remove --join")
@@ -90,6 +91,7 @@ func TestJoin_RejectionsExplainTheReason(t *testing.T) {
 		vegadbtest.Stop(t, vegadbtest.Start(t, onDisk(other, "127.0.0.1:1")))
 
 		wantErrorText(t, "a different number of partitions", startError(t, onDisk(t.TempDir(), first.PeerAddr()), func(c *vegadb.Config) { c.Partitions = 8 }),
+			// The error must state the cluster's partition count and the remedy.
 			fmt.Sprint(first.Facts().Node.Partitions)+" partitions", "omit --partitions")
 		wantErrorText(t, "a client port for a seed", startError(t, onDisk(t.TempDir(), first.Addr())), first.Addr()+" is not a node's peer port", "it is the client port", "8344")
 		wantErrorText(t, "an admin port for a seed", startError(t, onDisk(t.TempDir(), first.AdminAddr())), first.AdminAddr()+" is not a node's peer port", "it is an HTTP server", "8344")
@@ -165,6 +167,7 @@ func TestJoin_NodeWhoseDiskWasWipedDoesNotStartUnderItsOldIdentity(t *testing.T)
 		first := vegadbtest.Start(t, onDisk(t.TempDir(), ""))
 		dir := t.TempDir()
 		vegadbtest.Stop(t, vegadbtest.Start(t, onDisk(dir, first.PeerAddr())))
+		// Delete the node's data, but keep the file that holds its identity.
 		for _, part := range []string{"log", "snapshots"} {
 			err := filepath.WalkDir(filepath.Join(dir, part), func(path string, d fs.DirEntry, err error) error {
 				if err != nil || d.IsDir() {
@@ -195,6 +198,7 @@ func TestPeers_AuthenticateWithCertificates(t *testing.T) {
 				c.ClusterSecretFile = ""
 			}
 		}
+		// The certificates are self-signed, so each one is also its own CA.
 		first := vegadbtest.Start(t, onDisk(t.TempDir(), ""), withTLS(cert, key, cert))
 		second := vegadbtest.Start(t, onDisk(t.TempDir(), first.PeerAddr()), withTLS(cert, key, cert))
 		if second.Facts().Node.ClusterID != first.Facts().Node.ClusterID {
@@ -250,6 +254,8 @@ func TestJoin_MovedNodeAnnouncesItsAddressToAPeerThatCannotReachIt(t *testing.T)
 		}
 		stops.Wait()
 
+		// The third node returns on a new port, and the first node later returns on its old one.
+		// Neither has a seed.
 		vegadbtest.Start(t, onDisk(dirs[2], ""))
 		// Wait until the network has dropped the frames that the node sends at startup.
 		time.Sleep(time.Second)

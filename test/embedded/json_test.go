@@ -22,7 +22,9 @@ import (
 // This file tests that large JSON documents, which are stored as several records, stay correct
 // across restarts, imports and replication.
 
-// largeJSON returns a quoted document that contains a long array, a large object and a long string.
+// largeJSON returns a quoted document with a number n, an array l of 3000 elements (zeros and a
+// final 1), an object o with the members m0 to m499, each holding its own number, and a string s of
+// 3000 characters.
 func largeJSON() string {
 	var members []string
 	for i := range 500 {
@@ -70,6 +72,9 @@ func TestJSON_SurvivesRestartsFromTheLogAndFromASnapshot(t *testing.T) {
 				exchange{fmt.Sprintf("JSON.MSET %s $.l[1] 6 absent $.a 1", moved),
 					"-ERR new objects must be created at the root"})
 			reads = append(reads,
+				// The two scripts removed four elements, so the final 1 is at index 2995 and there
+				// is no index 2996. They also raised m7 to 9 and deleted m8. l[1] is still 0,
+				// because the failed JSON.MSET changed nothing.
 				exchange{"JSON.RESP " + moved + " $.l[0,1,2995,2996]", []any{5, 0, 1}},
 				exchange{"JSON.RESP " + moved + ` "$.o['m7','m8','m499']"`, []any{9, 499}},
 				exchange{"JSON.STRLEN " + moved + " s", 3002},
@@ -121,10 +126,12 @@ func TestJSON_WorksAtEveryClientPortOfACluster(t *testing.T) {
 		for i, node := range nodes {
 			wantReplies(resptest.Dial(t, node.Addr()), []exchange{
 				{jsonScript(1), 3001 + i},
+				// Each iteration removes two elements and appends one.
 				{"JSON.ARRAPPEND k l 2", 2999 - i},
 				{`JSON.RESP k "$.o['m7','m8']"`, []any{8 + i}},
 				{fmt.Sprintf("JSON.MSET a $ [] b $ [] c $ [] k $.n %d", i), "+OK"},
 				{"JSON.MSET k $.n 9 a $ 1 absent $.a 1", "-ERR new objects must be created at the root"},
+				// The failed JSON.MSET must have changed neither k nor a.
 				{"JSON.RESP k n", i},
 				{"JSON.ARRLEN a", 0},
 			})

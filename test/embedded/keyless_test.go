@@ -38,6 +38,7 @@ type retrier struct {
 func newRetrier(t *testing.T, addr string) *retrier {
 	db := inprocess.Open(t, client.Options{Addresses: []string{addr}, Timeout: time.Minute})
 	r := &retrier{t: t, db: db}
+	// A session ID starts with its creation time. The end of the address makes it unique.
 	binary.BigEndian.PutUint64(r.session[:], uint64(time.Now().UnixMilli()))
 	copy(r.session[8:], addr[len(addr)-8:])
 	return r
@@ -45,6 +46,7 @@ func newRetrier(t *testing.T, addr string) *retrier {
 
 // send returns the RESP reply, or the status name if the request is rejected.
 func (r *retrier) send(sequence int, args ...string) string {
+	// The 2 is the RESP version of the reply.
 	body := wire.BeginCommand(nil, 2)
 	for _, arg := range args {
 		body = wire.AppendSized(body, []byte(arg))
@@ -64,7 +66,8 @@ func (r *retrier) send(sequence int, args ...string) string {
 }
 
 // keylessIncrements returns requests that increment keys with the given prefix without declaring
-// them.
+// them. Besides plain EVAL, it uses the wrappers in which a proxy forwards a script: VEGA AS (on
+// behalf of a user) and VEGA EXEC (in a transaction).
 func keylessIncrements(prefix string) (requests [][]string) {
 	const incr = "return redis.call('INCR', ARGV[1])"
 	const random = "return redis.call('INCR', ARGV[1] .. math.random(1e9))"
@@ -120,6 +123,8 @@ func TestEval_WithoutDeclaredKeysTakesEffectOnceInACluster(t *testing.T) {
 			}
 		})
 		bubble.Step(t, "a retry gets the first reply", func(t *testing.T) {
+			// Every request increments its own key, so each reply must be 1. A second execution
+			// would return 2 or create an extra key.
 			sendAll := func(when string) {
 				keys := 0
 				for port, r := range ports {

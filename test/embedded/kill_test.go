@@ -46,6 +46,7 @@ func serveUntilKilled(spec string) {
 	cfg.Fsync = policy
 	cfg.LogSegmentBytes = 4 << 20
 	cfg.MaxValueBytes = 1 << 20
+	// Take snapshots often, so that a kill may interrupt one.
 	cfg.SnapshotLogBytes = 1 << 20
 	node, err := vegadb.Start(cfg)
 	if err != nil {
@@ -100,6 +101,7 @@ type progress struct {
 // outlives the process.
 func TestKill_LosesNothingAcknowledged(t *testing.T) {
 	t.Parallel()
+	// suite.Size selects the number of kills for the short or the long suite.
 	for policy, kills := range map[string]int{"always": suite.Size(4, 20), "everysec": suite.Size(2, 8), "never": suite.Size(2, 4)} {
 		t.Run(policy, func(t *testing.T) {
 			t.Parallel()
@@ -131,6 +133,7 @@ func TestKill_LosesNothingAcknowledged(t *testing.T) {
 func load(t *testing.T, server *serverProcess, workers []progress, killAfter time.Duration) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
+	// Disable retries, which could apply an increment more often than the worker has counted.
 	c := openRedis(t, &redis.Options{Addr: server.addr, MaxRetries: -1, PoolSize: len(workers)})
 	var wg sync.WaitGroup
 	var first sync.Once

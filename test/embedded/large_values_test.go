@@ -33,6 +33,7 @@ func allocatedBytes() int {
 func TestLargeValues_CreateLittleGarbage(t *testing.T) {
 	const size = 200_000
 	set := []byte(resptest.Command("SET key", make([]byte, size)))
+	// check verifies that a SET allocates at most allowed bytes, on average.
 	check := func(name string, allowed int, addrs ...string) {
 		var clients []*resptest.Client
 		for _, addr := range addrs {
@@ -68,6 +69,7 @@ func TestLargeValues_CreateLittleGarbage(t *testing.T) {
 func TestLargeValues_AnAnnouncedSizeAllocatesNothing(t *testing.T) {
 	const announced, sent, connections = 1 << 20, 40 << 10, 40
 	node := vegadbtest.Start(t)
+	// The PING precedes the incomplete SET, so its reply shows that the server has started reading.
 	start := fmt.Appendf(nil, "PING\r\n*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%s", announced, make([]byte, sent))
 	before := allocatedBytes()
 	for range connections {
@@ -102,6 +104,8 @@ func TestLargeValues_NeverShowTheBytesOfAnotherRequest(t *testing.T) {
 			for round := range rounds {
 				pipeline, want := largePipeline(random, fmt.Sprint("client", id))
 				c.Timeout = 2 * time.Minute
+				// Send concurrently, because the server may stop reading until its replies are
+				// consumed.
 				go c.SendRaw(pipeline)
 				for i := range want {
 					if got := c.Receive(); got != want[i] {
@@ -115,8 +119,9 @@ func TestLargeValues_NeverShowTheBytesOfAnotherRequest(t *testing.T) {
 	clients.Wait()
 }
 
-// largePipeline returns a pipeline that writes values of 2 to 512 KiB in several ways and reads
-// them back, along with the expected replies.
+// largePipeline returns a pipeline that writes values of about 2 to 256 KiB in several ways and
+// reads them back, along with the expected replies. Each value repeats a word that is unique to it,
+// so that foreign bytes are detected.
 func largePipeline(random *rand.Rand, key string) (pipeline string, replies []string) {
 	add := func(reply string, command ...string) {
 		pipeline += resptest.Command(command)

@@ -84,6 +84,7 @@ func TestLastCopy_RecoversANewClusterFromOneNodesData(t *testing.T) {
 		from := filepath.Join(dir, "node1")
 		to := filepath.Join(dir, "recovered")
 		before := contents(t, from)
+		// A dry run must report all keys without creating anything.
 		report, err := recoverLastCopy(t, "", from)
 		if err != nil || report.Keys != int64(len(keys)) || len(report.Missing)+len(report.Behind) > 0 || report.NewCluster != "" {
 			t.Fatalf("RecoverLastCopy = %+v, %v; want all keys, and nothing missing or behind", report, err)
@@ -97,6 +98,8 @@ func TestLastCopy_RecoversANewClusterFromOneNodesData(t *testing.T) {
 		if _, err := recoverLastCopy(t, to, from); err != nil {
 			t.Fatal(err)
 		}
+		// The real recovery must leave its source untouched, and must not overwrite its own result
+		// when it is run again.
 		if !maps.Equal(before, contents(t, from)) {
 			t.Error("RecoverLastCopy modified the source directory")
 		}
@@ -118,6 +121,8 @@ func TestLastCopy_RecoversANewClusterFromOneNodesData(t *testing.T) {
 					t.Errorf("Get(%s) = %q, %v; want the original value", key, value, err)
 				}
 			}
+			// Versions must keep increasing, so that a version from the old cluster never matches a
+			// new write.
 			if version, err := db.Put(ctx, keys[0], []byte("value of "+keys[0])); err != nil || version <= versions[keys[0]] {
 				t.Errorf("a new write has version %d, want more than %d (error: %v)", version, versions[keys[0]], err)
 			}
@@ -183,6 +188,7 @@ func TestLastCopy_ExplainsWrongPathsAndCountsLikeDBSize(t *testing.T) {
 		if report, err := recoverLastCopy(t, "", dir); err != nil || report.Keys != 1 {
 			t.Errorf("RecoverLastCopy = %+v, %v; want one key, without the index", report, err)
 		}
+		// A symbolic link must not disguise a duplicate source, or a target inside a source.
 		link := filepath.Join(parent, "link")
 		if err := os.Symlink(dir, link); err != nil {
 			t.Skip("symbolic links are not supported:", err)

@@ -31,6 +31,7 @@ func TestLease_ServesAllReadsUnlessLinearizableIsRequested(t *testing.T) {
 		}
 		m.form()
 		first := m.leaderOfB()
+		// Restart one follower with linearizable reads as its default.
 		strict = (first + 2) % 3
 		m.kill(strict)
 		if err := m.launch(strict); err != nil {
@@ -70,6 +71,7 @@ func TestLease_ServesAllReadsUnlessLinearizableIsRequested(t *testing.T) {
 			"GET k", "WATCH k", "MULTI; GET k; EXEC", "EVAL_RO " + script, "SCAN 0", "DBSIZE", "FT.SEARCH idx *",
 		}
 		leader, follower, strictFollower, router := addrOf(first), addrOf((first+1)%3), addrOf(strict), routerAddr
+		// The third argument states whether a lease must be used.
 		check(leader, "PING", true, reads...)
 		check(router, "PING", true, reads...)
 		// Skip FT.SEARCH, because a follower searches its own replica.
@@ -80,6 +82,7 @@ func TestLease_ServesAllReadsUnlessLinearizableIsRequested(t *testing.T) {
 			check(addr, "PING", false, "SET k w NX", "EVAL "+script, "BLPOP empty 0.1")
 			check(addr, "WATCH k", false, "MULTI; GET k; EXEC")
 		}
+		// The Go client must also use the lease unless it requests linearizability.
 		native := inprocess.Open(t, client.Options{Addresses: []string{leader}})
 		for _, level := range [][]any{nil, {client.WithConsistency(client.Linearizable)}} {
 			before := hits()

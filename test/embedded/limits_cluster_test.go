@@ -29,6 +29,8 @@ func TestExec_LimitAbortsTheTransactionOnEveryReplica(t *testing.T) {
 
 		for _, address := range []string{addrOf(0), addrOf(1), addrOf(2), routerAddr} {
 			c := resptest.Dial(t, address)
+			// Three values make a reply of 180 kB, which exceeds OutputLimit. APPEND would grow the
+			// string beyond MaxValueBytes.
 			for _, rejected := range []string{
 				"LRANGE {b}list 0 -1", "LPOP {b}list 3", "MGET {b}string {b}string {b}string",
 				"APPEND {b}string " + value, `EVAL "redis.pcall('LPOP', KEYS[1], 3)" 1 {b}list`,
@@ -54,6 +56,7 @@ func TestExec_LimitAbortsTheTransactionOnEveryReplica(t *testing.T) {
 			c := resptest.Dial(t, addrOf(i), "VEGA CONSISTENCY local")
 			suite.Eventually(t, "the replica has caught up", func() bool { return c.Int("EXISTS {b}done") == 1 })
 			c.SendAll("LLEN {b}list", "STRLEN {b}string", "GET {b}count", "GET a")
+			// The list, the string and a are unchanged, and the counter was never created.
 			c.WantNext(3, len(value), nil, "1")
 		}
 	})

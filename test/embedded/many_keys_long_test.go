@@ -108,6 +108,7 @@ func longestWait(t *testing.T, slow, other *resptest.Client, lines, writes []str
 // process. It does not cover routers and followers, because their clients share one connection to
 // the leader, where a large request does delay the others.
 func TestManyKeys_DelayNoWriteToOtherKeys(t *testing.T) {
+	// a and b are hash tags in two different partitions.
 	a := "{" + keyInPartition("a", 1) + "}"
 	b := "{" + keyInPartition("b", 7) + "}"
 	writes := []string{
@@ -119,6 +120,8 @@ func TestManyKeys_DelayNoWriteToOtherKeys(t *testing.T) {
 		name, kind string
 		tags       []string
 	}{
+		// Each row gives a name, the kind of port (see startPort), and the hash tags over which the
+		// keys are spread.
 		{"standalone", "many partitions", []string{a, b}},
 		{"leader", "own client port", []string{a}},
 		{"across partitions", "own client port", []string{a, b}},

@@ -140,6 +140,8 @@ func commandsWithManyKeys(t *testing.T) (specs []*command.Spec) {
 	for id := range table.MaxID() + 1 {
 		spec := table.ByID(uint16(id))
 		hasRequest := manyKeys{}.arguments(spec.FullName()) != nil
+		// A command needs a request if it can block, if its keys extend to the end of its
+		// arguments, or if it locates its keys with a function.
 		needsRequest := spec.Wait != nil || spec.LastKey < 0 || spec.FindKeys != nil
 		if hasRequest {
 			specs = append(specs, spec)
@@ -236,9 +238,11 @@ func TestManyKeys_MakeAReadSlowEvenIfItCountsNoWork(t *testing.T) {
 // either completely or not at all.
 func TestManyKeys_AreReadAtomically(t *testing.T) {
 	t.Parallel()
+	// This is just enough keys for the read to reach a checkpoint, where it releases its locks.
 	const n = command.CheckpointSteps + 1
 	addr := vegadbtest.Start(t, func(c *vegadb.Config) { c.Partitions = 2 }).Addr()
 	keys := newManyKeys(n, "").absent
+	// The writer changes only these four keys, which are spread over the whole request.
 	sample := func(all []string) []string { return []string{all[0], all[n/3], all[n/2], all[n-1]} }
 
 	writer := resptest.Dial(t, addr)

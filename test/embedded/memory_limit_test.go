@@ -24,6 +24,10 @@ import (
 // Each request starts with the list l = [a b c] and the string s = "v", while the key n does not
 // exist. Commands are separated by ";". The text after "EVAL" is a script whose keys are l, s and
 // n.
+//
+// A plain script may add data only after it has already run a write command, such as DEL, because
+// Redis cannot stop it halfway. A script that starts with "#!lua" is instead rejected up front,
+// unless it has the flag no-writes or allow-oom.
 var atTheLimit = []struct{ request, want string }{
 	{"SET n 1", "-OOM"},
 	{"SET s 1", "-OOM"},
@@ -38,6 +42,8 @@ var atTheLimit = []struct{ request, want string }{
 	{"EXPIRE s 100", ":1"},
 	{"RENAME s n", "+OK"},
 
+	// A transaction may remove data. Queuing a command that adds data aborts all of it, so the list
+	// keeps its three elements.
 	{"MULTI; RPOP l; DEL s; EXEC", "*2 $1 c :1"},
 	{"MULTI; RPOP l; SET n 1; EXEC", "-EXECABORT"},
 	{"MULTI; RPOP l; SET n 1; EXEC; LLEN l", ":3"},
@@ -130,6 +136,7 @@ func TestMemoryLimit_ClusterMatchesRedis(t *testing.T) {
 			leader = nil
 			follower = nil
 			for _, n := range cluster.Nodes() {
+				// Only the leader executes the command. The followers redirect it.
 				if resptest.Dial(t, n.RedisClusterAddr()).Do("EXISTS", "s") == ":0\r\n" {
 					leader = n
 				} else {
@@ -145,6 +152,8 @@ func TestMemoryLimit_ClusterMatchesRedis(t *testing.T) {
 		proxy := resptest.Dial(t, follower.Addr())
 		fillMemory(t, proxy)
 
+		// A Redis Cluster port sets the limit on its own node only. The leader must still reject
+		// writes.
 		limitMemory(t, follower.RedisClusterAddr())
 		soon(t, "-OOM", func() string { return shortReply(data.Do("SET", "n", "1")) })
 		bubble.Step(t, "a follower is full/Redis Cluster port", func(t *testing.T) { checkAtTheLimit(t, data) })

@@ -19,6 +19,8 @@ func TestMigrate_MovesFromAClusterToASingleNode(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startThreeNodes(t, 4)
 		target := vegadbtest.Start(t)
+		// MIGRATE takes the host, the port, a key ("" in the KEYS form), the destination database,
+		// and a timeout in milliseconds.
 		at := strings.Replace(target.Addr(), ":", " ", 1)
 		c := resptest.Dial(t, cluster.Nodes()[0].Addr())
 		c.Want("+OK", "MSET {t}a 1 {t}b 2 other 3")

@@ -57,6 +57,7 @@ func TestMonitor_ShowsTheCommandsOfScriptsOnceAndInOrderWhereverTheyRun(t *testi
 				sent = append(sent, command)
 				want = append(append(want, "[2] "+command), calls...)
 			}
+			// The scripts need quotes when they are sent, whereas monitorOutput strips all quotes.
 			quoted := strings.NewReplacer(incr, `"`+incr+`"`, across, `"`+across+`"`)
 			addScripts := func() {
 				for i := range 6 {

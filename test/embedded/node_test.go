@@ -30,6 +30,7 @@ func TestNode_ReportsThePartitionCountOfItsDataDirectory(t *testing.T) {
 		for _, tc := range []struct {
 			partitions int
 			want       string
+			// The first start creates five partitions, and the second reuses the directory.
 		}{{5, "5"}, {0, "5"}} {
 			node := vegadbtest.Start(t, durable(dir, "never"), func(c *vegadb.Config) { c.Partitions = tc.partitions })
 			got, err := redisClient(t, node).ConfigGet(t.Context(), "partitions").Result()

@@ -91,6 +91,8 @@ func TestRejectedWrites_AppearInTheStatusAndOnceInTheLog(t *testing.T) {
 				m.overfill()
 				m.wantProblem("node db1 rejects writes because its memory is full")
 				m.awaitReady(0)
+				// No key has an expiry, so volatile-lru cannot help, and the status must explain
+				// that. allkeys-lru resolves the problem.
 				m.want(addrOf(0), "CONFIG|SET|eviction|volatile-lru", "+OK")
 				m.wantProblem("only evicts keys that have an expiry")
 				m.want(addrOf(0), "CONFIG|SET|eviction|allkeys-lru", "+OK")
@@ -187,6 +189,7 @@ func TestSlowRequests_FromAllNodesAppearOnceWithTheirAttempts(t *testing.T) {
 
 		got := map[string]int{}
 		for _, r := range collect().Requests {
+			// Waiting is in seconds. Each write needs at least one round trip of 120 ms.
 			if len(r.Keys) != 1 || r.Attempts != 1 || *r.Waiting < 0.1 {
 				t.Fatalf("slow request = %+v, want one key, one attempt and a long wait", r)
 			}
@@ -197,6 +200,7 @@ func TestSlowRequests_FromAllNodesAppearOnceWithTheirAttempts(t *testing.T) {
 		}
 		m.kill(2)
 		time.Sleep(10 * time.Second)
+		// The report must name the node that could not be queried.
 		if missing := collect().Missing; len(missing) != 1 || missing["db3"] == "" {
 			t.Errorf("the missing nodes are %v, want db3", missing)
 		}

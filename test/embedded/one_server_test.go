@@ -27,6 +27,8 @@ func TestClientPort_IsLikeOneRedisServer(t *testing.T) {
 		cluster := startThreeNodes(t, 1)
 		single := vegadbtest.Start(t).Addr()
 		servers := map[string][]*redis.Client{}
+		// Open three clients for each server: one per node of the cluster, and three to the single
+		// node.
 		for _, n := range cluster.Nodes() {
 			for name, addr := range map[string]string{"cluster": n.Addr(), "node": single} {
 				c := openRedis(t, &redis.Options{Addr: addr, DB: 3, MaxRetries: -1, ReadTimeout: time.Minute})
@@ -58,7 +60,9 @@ func testAnyCommandInATransaction(t *testing.T, ports []*redis.Client) {
 	ctx := t.Context()
 	for i, c := range ports {
 		c.MSet(ctx, "old", 1, "gone", 1)
-		// The script is unique to this iteration, so it has been loaded only through this port.
+		// The script is unique to this iteration, so it has been loaded only through this port. It
+		// returns the size of the empty database 5 inside nine nested arrays, and its SELECT must
+		// not affect the rest of the transaction.
 		digest := c.ScriptLoad(ctx, fmt.Sprint("redis.call('SELECT', 5) return {{{{{{{{{redis.call('DBSIZE')}}}}}}}}} -- ", i)).Val()
 		// Each step is a command and its expected reply.
 		steps := [][2]string{

@@ -63,6 +63,9 @@ func TestRedisClusterPort_RejectsCrossSlotRequestsAtAnyClusterSize(t *testing.T)
 			for step := range slices.Chunk([]string{
 				// Commands alternate with their expected replies.
 				"MULTI", "OK", "SET b 1", "QUEUED", "SET f 1", "QUEUED", "EXEC", crossSlot,
+				// A watched key may be in another slot than the transaction. So may a key that a
+				// script accesses, unless the script starts with "#!lua" and omits
+				// allow-cross-slot-keys.
 				"WATCH b", "OK", "MULTI", "OK", "EXISTS f", "QUEUED", "EXEC", "0",
 				`EVAL "return redis.call('EXISTS', 'f')" 1 b`, "0",
 				`EVAL "#!lua flags=allow-cross-slot-keys\nreturn redis.call('EXISTS', 'f')" 1 b`, "0",
@@ -79,6 +82,8 @@ func TestRedisClusterPort_RejectsCrossSlotRequestsAtAnyClusterSize(t *testing.T)
 			}
 			const noCluster = `EVAL "#!lua flags=no-cluster\nreturn 1" 1 b`
 			wantErrorText(t, "no-cluster", c.Words(noCluster), "no-cluster")
+			// wantErrorText only checks for substrings, so it also serves for replies that are not
+			// errors.
 			wantErrorText(t, "HELLO", c.Words("HELLO 3"), "mode cluster")
 			wantErrorText(t, "INFO", c.Words("INFO"), "redis_mode:cluster", "cluster_enabled:1")
 			wantErrorText(t, "HELLO at addr", plain.Words("HELLO 3"), "mode standalone")
@@ -113,12 +118,15 @@ func TestRedisClusterPort_RedirectsCommandsButNotTransactions(t *testing.T) {
 		// The node flushes the client's cache, because it would not learn of the next change in
 		// time.
 		c.Until("invalidate nil")
+		// A write at the leader must abort the transaction that is watching a at the follower.
 		atLeader.WantWords("3", "INCR a")
 		c.WantWords("OK", "MULTI")
 		c.WantWords("QUEUED", "INCR a")
 		c.WantWords("nil", "EXEC")
 
 		atLeader.WantWords(crossSlot, `EVAL "redis.call('INCR', KEYS[1]) return redis.call('INCR', 'b')" 1 a`)
+		// The script failed on a key in another partition, so its first INCR must have been rolled
+		// back.
 		atLeader.WantWords("3", "GET a")
 
 		// A watched key is checked even if it is in a different partition from the transaction's
@@ -209,6 +217,9 @@ func TestRedisClusterPort_ReportsTheCurrentAddressesOfOtherNodes(t *testing.T) {
 		c := dialRESP3(t, first.RedisClusterAddr())
 		dir := t.TempDir()
 		for _, test := range []struct{ setting, advertise, advertiseRedisCluster, want string }{
+			// Each row restarts the second node with a redis-cluster-addr setting, an advertised
+			// client address and an advertised Redis Cluster address. The last column is what the
+			// first node must report.
 			{config.RedisClusterAuto, "", "", "127.0.0.1:7003"},
 			{"127.0.0.1:7100", "", "", "127.0.0.1:7100"},
 			{config.RedisClusterAuto, "db.example.com:7000", "", "db.example.com:7003"},
@@ -276,6 +287,7 @@ func TestInfo_FieldsAreUniqueAndDoNotShadowRedisFields(t *testing.T) {
 			for _, match := range regexp.MustCompile(`(?m)^(\w+):`).FindAllStringSubmatch(info, -1) {
 				name := match[1]
 				shadows := slices.ContainsFunc(redisFields, func(other string) bool { return strings.HasSuffix(name, other) })
+				// As in Redis, the field "module" appears once per module.
 				if (seen[name] && name != "module") || (shadows && !slices.Contains(redisFields, name)) {
 					t.Errorf("INFO at %s: the field %s is a duplicate or ends with the name "+
 						"of a Redis field", addr, name)
@@ -334,6 +346,7 @@ func TestHello_RejectsOnlyRoutersOfOldReleases(t *testing.T) {
 		defer conn.Close()
 		hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1, Features: featuresOf020, ClientName: name}
 		_, _ = conn.Write(hello.Append(nil)) // a failure shows up in the read below
+		// The status is the first byte after the preamble.
 		reply := make([]byte, wire.HelloPreamble+1)
 		if _, err := io.ReadFull(conn, reply); err != nil || wire.Status(reply[wire.HelloPreamble]) != want {
 			t.Errorf("the handshake as %s returned %v, %v; want the status %v", name, reply, err, want)
@@ -427,6 +440,7 @@ func TestClientPort_ConnectionsKeepTheirStateWhileOneNodeBecomesACluster(t *test
 		})
 		watcher.WantWords("OK", "MULTI")
 		watcher.WantWords("QUEUED", "INCR a")
+		// The script has changed the watched key a, so EXEC must abort.
 		watcher.WantWords("nil", "EXEC")
 	})
 }

@@ -107,6 +107,7 @@ func TestProxy_SlowsDownAPipelineWhoseClientDoesNotRead(t *testing.T) {
 				}
 				for i := range pipelineRounds {
 					var reply string
+					// Read one reply per command in the form. The last one must contain the value.
 					for range strings.Count(form, ";") + 1 {
 						if reply = awaitReply(conn); errorReply.MatchString(reply) {
 							break
@@ -131,6 +132,7 @@ func TestProxy_WritesDoNotOvertakeAReadThatWaitsForTheClient(t *testing.T) {
 		sendAfterSmallReads(conn, "GET large#;APPEND large# x")
 		time.Sleep(time.Second)
 		for i := range pipelineRounds {
+			// The reads cycle through the keys, so read i follows i/largeKeys appends to its key.
 			if got, want := strings.Count(conn.Receive(), "x"), i/largeKeys; got != want {
 				t.Fatalf("read %d saw %d writes, want %d", i, got, want)
 			}

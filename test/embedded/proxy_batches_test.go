@@ -141,6 +141,9 @@ func TestPipeline_FailedRequestDoesNotAffectItsNeighbors(t *testing.T) {
 		other.WantWords("OK", "SET watched 1")
 		var steps []string
 		for i, failing := range [][]string{
+			// Commands alternate with their expected replies. The first transaction aborts because
+			// the watched key has changed. The user may not run DEL, and n is a string, so LPUSH
+			// fails.
 			{"MULTI", "OK", "INCR n", "QUEUED", "EXEC", "nil"},
 			{`EVAL "return redis.call('DEL', KEYS[2])" 2 a n`, "ERR ACL"},
 			{`EVAL "error('no')" 1 b`, "ERR"},
@@ -173,6 +176,8 @@ func TestCoordinator_ExecutesARequestOnlyAfterItsPredecessorInAnotherPartition(t
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startThreeNodes(t, 2)
 		proxy := inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
+		// Build two writes of one session by hand. CommandAcross sends them to the coordinator, and
+		// the After fields order the second behind the first.
 		first := wire.Request{Op: wire.OpCommand, OpFlags: wire.CommandAcross, Flags: wire.FlagSession, Sequence: 1}
 		binary.BigEndian.PutUint64(first.Session[:], uint64(time.Now().UnixMilli()))
 		first.Body = wire.AppendCommand(nil, 2, bytes.Fields([]byte("INCR a"))) // partition 1
@@ -251,6 +256,7 @@ func TestStream_RetriedReadGetsItsLargeReply(t *testing.T) {
 		partition := ring.Even(spreadPartitions).Of([]byte("a"))
 		for _, flags := range []uint8{0, wire.CommandAcross} {
 			read := readInStream(flags)
+			// Use a separate session for each set of flags.
 			read.Session[8] = flags
 			for attempt := range 2 {
 				var reply wire.Response
@@ -272,6 +278,8 @@ func TestPipeline_LocalReadAfterAScriptDoesNotNeedALeader(t *testing.T) {
 		soon(t, "1", func() string { return c.Words("GET a") })
 		here := dialRESP3(t, cluster.RedisClusterAddrs()[0], "READONLY", "VEGA CONSISTENCY local")
 		soon(t, "1", func() string { return here.Words("GET a") })
+		// Stop the majority. The script must then fail, but the local read behind it must still
+		// succeed.
 		for _, i := range []int{2, 1} {
 			if err := cluster.Stop(t.Context(), i); err != nil {
 				t.Fatal(err)

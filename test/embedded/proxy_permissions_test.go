@@ -79,6 +79,8 @@ func TestPorts_EnforceAuthenticationPermissionsAndTLS(t *testing.T) {
 		// The keys of these commands are in different slots, so the Redis Cluster port rejects even
 		// the permitted ones.
 		shopConn := dial(addr, "shop")
+		// The script declares three permitted keys, but writes the key that is appended as its
+		// argument.
 		const script = `EVAL "return redis.call('SET', ARGV[1], 1)" 3 shop:1 shop:2 shop:3 `
 		for command, want := range map[string]string{
 			"MSET shop:1 1 shop:2 2 shop:3 3": "+OK",
@@ -113,6 +115,7 @@ func TestPorts_EnforceAuthenticationPermissionsAndTLS(t *testing.T) {
 	// For scripts, only the executing node sees which keys are accessed.
 	for _, q := range []struct{ user, command, want string }{
 		{"shop", `EVAL "return redis.call('SET', KEYS[1], 'x')" 1 shop:1`, "+OK"},
+		// "{shop:1}" is in the same slot as the declared key, but does not start with "shop:".
 		{"shop", `EVAL "return redis.call('GET', '{shop:1}')" 1 shop:1`, "-ERR ACL failure in script"},
 		{"shop", `EVAL "return redis.call('SET', 'other', 'x')" 0`, "-ERR ACL failure in script"},
 		{"viewer", `EVAL "return redis.call('GET', KEYS[1])" 1 shop:1`, "x"},
@@ -122,6 +125,7 @@ func TestPorts_EnforceAuthenticationPermissionsAndTLS(t *testing.T) {
 		{"shop", "VEGA EXEC 0 3 SET other x", "-NOPERM"},
 	} {
 		reply := dial(node.Addr(), q.user).Do(q.command)
+		// VEGA EXEC may wrap its reply in an array.
 		if elements := resptest.Elements(reply); len(elements) > 0 {
 			reply = elements[0]
 		}
@@ -138,6 +142,7 @@ func TestPorts_EnforceAuthenticationPermissionsAndTLS(t *testing.T) {
 		shop.Want("+OK", fmt.Sprint("SET shop:", i, " x"))
 		viewer.Want("x", fmt.Sprint("GET other", i))
 	}
+	// KEYS must list only the 20 keys that the user may access.
 	shop.Want(slices.Repeat([]any{"shop:..."}, 20), "KEYS *")
 	shop.Want("+OK", "MULTI")
 	shop.Want("+QUEUED", "SET shop:1 z")

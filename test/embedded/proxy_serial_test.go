@@ -76,6 +76,7 @@ func TestPipeline_TakesFewRoundTripsWhicheverCommandsAlternate(t *testing.T) {
 					for n := range pairs {
 						lines = slices.Concat(lines, expandKind(first, n), expandKind(second, n))
 					}
+					// allKinds lists the reads first, and j <= i, so both kinds are reads.
 					onlyReads := i < len(readKinds)
 					var before int
 					if onlyReads {
@@ -91,6 +92,7 @@ func TestPipeline_TakesFewRoundTripsWhicheverCommandsAlternate(t *testing.T) {
 					if !onlyReads {
 						continue
 					}
+					// countCommits itself adds one entry per partition.
 					if _, after := countCommits(cluster, ports[0], partitions); after > before+partitions {
 						t.Errorf("port %d: %.50q and %.50q added %d log entries, want none",
 							port, first, second, after-before-partitions)
@@ -116,12 +118,14 @@ func TestPipeline_OfRandomRequestsRepliesAsIfOneByOneDuringTransfers(t *testing.
 			cluster := startThreeNodes(t, partitions)
 			admin := inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
 			members := cluster.Nodes()[0].Facts().Cluster.Members
+			// The key patterns allow every key that the pipelines use, except "hidden".
 			const user = "ACL SETUSER ana on nopass ~[a-gi-z]* ~h[0-9]* &* +@all"
 			model := dialRESP3(t, vegadbtest.Start(t).Addr(), user, "AUTH ana secret")
 			dialRESP3(t, cluster.Addrs()[0], user)
 			addrs := append(cluster.Addrs(), inprocess.StartRouter(t, cluster.Addrs()).Addr())
 			for round := range suite.Size(40, 400) {
 				lines := []string{"SELECT 0", "CLIENT SETNAME n"}
+				// Each pipeline draws from a random subset of 2 to 9 kinds.
 				mixture := random.Perm(len(kinds))[:2+random.IntN(8)]
 				for range 60 {
 					lines = append(lines, expandKind(kinds[mixture[random.IntN(len(mixture))]], random.IntN(4))...)
@@ -133,6 +137,7 @@ func TestPipeline_OfRandomRequestsRepliesAsIfOneByOneDuringTransfers(t *testing.
 				}
 				c.SendAll(lines...)
 				time.Sleep(time.Duration(random.IntN(6)) * time.Millisecond)
+				// Move a leader while the pipeline is in flight.
 				to := members[random.IntN(len(members))].ID
 				partition := random.IntN(min(partitions, 2))
 				transfer := fmt.Appendf(nil, `{"op":"transfer","node":%q,"partition":%d}`, to, partition)

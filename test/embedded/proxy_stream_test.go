@@ -69,6 +69,8 @@ func TestClientPort_PipelinesKeepTheirOrderDuringTransfersAndASplit(t *testing.T
 			})
 		}
 		for n, node := range cluster.Nodes() {
+			// Each node gets four pipelines: plain increments, reads of that counter, scripts mixed
+			// with increments, and cross-partition scripts mixed with increments.
 			plain := fmt.Sprint("plain", n)
 			scripted := fmt.Sprint("scripted", n)
 			run(node.Addr(), true, func(int) []any { return []any{"INCR", plain} })
@@ -97,6 +99,8 @@ func TestClientPort_PipelinesKeepTheirOrderDuringTransfersAndASplit(t *testing.T
 				return nil
 			})
 		}
+		// Move the leaders eight times and then split a partition, letting pipelines complete in
+		// between.
 		members := cluster.Nodes()[0].Facts().Cluster.Members
 		for i := range 8 {
 			awaitProgress()

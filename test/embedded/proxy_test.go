@@ -41,6 +41,7 @@ func TestClientPort_EveryNodeServesTheWholeCluster(t *testing.T) {
 				c.Want(fmt.Sprint(i), fmt.Sprintf("GET key%d", i))
 			}
 			c.Want(keys, "DBSIZE")
+			// A trailing "..." in an expected value matches any suffix.
 			c.Want(slices.Repeat([]any{"key..."}, keys), "KEYS *")
 			c.Want([]any{"1", "2", "3", nil}, "MGET key1 key2 key3 none")
 		}

@@ -45,6 +45,7 @@ func TestPublish_MessagesReachSubscribersOfAllNodes(t *testing.T) {
 		for i, port := range ports {
 			subscribe := dial(port).Subscribe
 			channel := "news"
+			// Odd entries are client ports, which subscribe with a pattern that matches "news".
 			if i%2 == 1 {
 				subscribe = dial(port).PSubscribe
 				channel = "n?ws"
@@ -63,6 +64,7 @@ func TestPublish_MessagesReachSubscribersOfAllNodes(t *testing.T) {
 		}
 		native := inprocess.Open(t, client.Options{Addresses: cluster.Addrs()})
 		publishers["Go client"] = func(message string) (int64, error) { return native.Publish(ctx, "news", []byte(message)) }
+		// Each publisher in turn sends ten messages, which every subscriber must receive in order.
 		for port, publish := range publishers {
 			for i := range 10 {
 				message := fmt.Sprintf("%s %d", port, i)
@@ -107,6 +109,7 @@ func publishBy(c *resptest.Client, form int, args ...any) (count int, err error)
 	if len(words) == 0 {
 		return 0, fmt.Errorf("unexpected reply %q", replies)
 	}
+	// In every form, the count is the last value in the replies.
 	return strconv.Atoi(words[len(words)-1])
 }
 
@@ -115,6 +118,9 @@ func publishBy(c *resptest.Client, form int, args ...any) (count int, err error)
 func TestPublish_CountsAndReachesASubscriberOfAnyServerImmediately(t *testing.T) {
 	withPool(t, func(p *pool) {
 		publishers := p.dialAll()
+		// Each row holds the prefix of the subscribe command ("p" for PSUBSCRIBE), the channel or
+		// pattern, the command that publishes, and the start of the message that the subscriber
+		// receives.
 		for _, test := range []struct{ prefix, name, publish, push string }{
 			{"", "news", "PUBLISH", "message news"},
 			{"p", "n*", "PUBLISH", "pmessage n* news"},
@@ -123,6 +129,8 @@ func TestPublish_CountsAndReachesASubscriberOfAnyServerImmediately(t *testing.T)
 			for at, subscriber := range p.dialAll() {
 				for form := range publishForms {
 					for from, publisher := range publishers {
+						// count is both the number of subscriptions in the confirmation and the
+						// number of subscribers that the next message must reach.
 						for _, step := range []struct {
 							command string
 							count   int
@@ -155,6 +163,7 @@ func TestSubscribe_ChecksChannelPermissionsAtNodesAndRouters(t *testing.T) {
 			}
 			admin.WantWords("1", "PUBLISH shop:news x")
 			c.WantMessages("pmessage shop:* shop:news x")
+			// Revoking the channel permission must disconnect the subscriber.
 			admin.WantWords("OK", "ACL SETUSER shop resetchannels")
 			c.WantClosed()
 			soon(p.t, "0", func() string { return admin.Words("PUBLISH shop:news x") })
@@ -186,6 +195,7 @@ func TestSubscriber_MissesNothingDuringGracefulEvents(t *testing.T) {
 			for i := range subscribers {
 				c := resptest.Dial(t, p.addrs[i])
 				publishers.Go(func() {
+					// Use every form at least once, even if the event is brief.
 					for n := 0; !done.Load() || n < len(publishForms); n++ {
 						if _, err := publishBy(c, n, "PUBLISH", "news", fmt.Sprint(i, ":", n)); err == nil {
 							acknowledged[i] = append(acknowledged[i], n)
@@ -266,6 +276,7 @@ func TestPublish_IsolatedNodeRejectsItAndClosesOnlyItsOwnSubscribers(t *testing.
 			}
 		}
 
+		// Isolate node 0, whose subscriber then misses a message and must be disconnected.
 		setLinks(simnet.Path{Cut: true})
 		wantDelivery(addrOf(1), "missed")
 		published := time.Now()
@@ -278,6 +289,8 @@ func TestPublish_IsolatedNodeRejectsItAndClosesOnlyItsOwnSubscribers(t *testing.
 				t.Errorf("%q at the isolated node returned %d, want an error", publishForms[form], count)
 			}
 		}
+		// The other servers continue to deliver messages, and node 0 can publish again once its
+		// links are restored.
 		wantDelivery(routerAddr, "meanwhile")
 		setLinks(workingLink)
 		wantDelivery(addrOf(0), "healed")
@@ -319,6 +332,7 @@ func TestSubscribe_KeepsItsPlaceInAPipeline(t *testing.T) {
 		for _, addr := range append(cluster.Addrs(), inprocess.StartRouter(t, cluster.Addrs()).Addr()) {
 			c := dialRESP3(t, addr)
 			c.SendAll("SUBSCRIBE a", "PUBLISH a x", "UNSUBSCRIBE a", "MULTI", "SUBSCRIBE b", "SET k v", "EXEC", "PING")
+			// Expect one reply for each of the eight commands, plus the published message.
 			got := strings.Join(c.ReceiveN(9), "")
 			inOrder := regexp.MustCompile(`(?s)\nmessage.*\nunsubscribe.*\nsubscribe.*\+OK.*\+PONG`)
 			if !inOrder.MatchString(got) {

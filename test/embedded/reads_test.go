@@ -56,6 +56,8 @@ func TestReads_NeverEnterTheLogOfACluster(t *testing.T) {
 		}
 		const rounds = 30
 		for port, c := range map[string]redis.UniversalClient{
+			// "data" is the port for Redis Cluster clients, and "proxy" is the client port, which
+			// forwards requests to the leader.
 			"data":  openRedisCluster(t, &redis.ClusterOptions{Addrs: cluster.RedisClusterAddrs(), Username: "reader", Password: "secret"}),
 			"proxy": openRedis(t, &redis.Options{Addr: proxy, Username: "reader", Password: "secret"}),
 		} {
@@ -124,6 +126,7 @@ func TestReads_InAPipelineShareAReadRoundAndAreEachCounted(t *testing.T) {
 		c := resptest.Dial(t, cluster.Nodes()[0].Addr())
 		c.SendRaw(resptest.Commands(sets...))
 		c.WantNext(slices.Repeat([]any{"+OK"}, keys)...)
+		// Measure how much one pipeline of GETs adds to the two counters.
 		reads, rounds := count()
 		c.SendRaw(resptest.Commands(gets...))
 		c.WantNext(slices.Repeat([]any{"v"}, keys)...)

@@ -85,6 +85,7 @@ func exerciseGoRedis(t *testing.T, c redis.UniversalClient) {
 	if created, err := c.SetNX(ctx, "k", "other", 0).Result(); err != nil || created {
 		t.Fatalf("SETNX on an existing key = %v, %v; want false", created, err)
 	}
+	// The hash tag {t} puts the keys in one slot, as a cluster client requires.
 	must(c.MSet(ctx, "{t}a", 1, "{t}b", 2).Err())
 	if v, err := c.MGet(ctx, "{t}a", "{t}b", "{t}c").Result(); err != nil || fmt.Sprint(v) != "[1 2 <nil>]" {
 		t.Fatalf("MGET = %v, %v; want [1 2 <nil>]", v, err)

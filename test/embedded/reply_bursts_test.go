@@ -71,6 +71,7 @@ func TestBursts_EveryRemovedJobReachesAWorker(t *testing.T) {
 		rng := rand.New(rand.NewPCG(suite.Seed(t), 0))
 		admin := resptest.Dial(t, addr)
 		job := strings.Repeat("j", burstJobBytes)
+		// Store one job per worker, and choose the commands with which the worker will remove it.
 		requests := make([][]string, burstWorkers)
 		for i := range requests {
 			kind := kinds[rng.IntN(len(kinds))]
@@ -120,6 +121,7 @@ func TestBursts_StalledReadersDelayNoSmallRequestAndAreClosed(t *testing.T) {
 			_, held, reported := strings.Cut(conn.Do("INFO memory"), "output_held:")
 			return !strings.Contains(conn.Do("CLIENT LIST"), "name=stalled") && (!reported || held[0] == '0')
 		})
+		// Fill the buffers with clients that each request the large value twice and never read.
 		for range burstWorkers / 2 {
 			stalled := resptest.Dial(t, addr, "CLIENT SETNAME stalled")
 			defer stalled.Close()
@@ -129,6 +131,7 @@ func TestBursts_StalledReadersDelayNoSmallRequestAndAreClosed(t *testing.T) {
 		subscriber.Want([]any{"subscribe", "news", 1}, "SUBSCRIBE news")
 		time.Sleep(time.Second)
 
+		// Plain commands, a transaction, a script and small messages must all complete promptly.
 		began := time.Now()
 		conn.Want(nil, "GET absent")
 		conn.Want("job", "LPOP small")
@@ -143,6 +146,7 @@ func TestBursts_StalledReadersDelayNoSmallRequestAndAreClosed(t *testing.T) {
 		if took := time.Since(began); took > time.Second {
 			t.Errorf("small requests took %v while other clients were stalled, want at most 1s", took)
 		}
+		// A large reply fits only after the server has closed the stalled clients.
 		conn.Want(large, "GET large")
 		if took := time.Since(began); took < netloop.StalledAfter/2 {
 			t.Errorf("a large read took only %v, want it to wait until the stalled clients' "+

@@ -121,11 +121,14 @@ func (r *revocationFixture) wantNoAccess(addr, unconfirmed string, fault func())
 	listener := resptest.Dial(t, addrOf(0), "SUBSCRIBE news")
 
 	fault()
+	// Revoke the permissions while the fault is active.
 	got := strings.Join(r.revoke().Unconfirmed, ", ")
 	if !strings.HasPrefix(got, unconfirmed) || (got == "") != (unconfirmed == "") {
 		t.Errorf("the unconfirmed servers are %q, want %q", got, unconfirmed)
 	}
 	time.Sleep(revocationTime)
+	// The revocation must now be in effect. Write secrets and try to use the old permissions. The
+	// key named "secret" would be revealed by a keyspace notification.
 	r.admin.Want("+OK", "MSET a secret b secret secret 1")
 	r.admin.Want(1, "RPUSH queue secret")
 	for i, c := range idle {
@@ -136,6 +139,7 @@ func (r *revocationFixture) wantNoAccess(addr, unconfirmed string, fault func())
 	time.Sleep(500 * time.Millisecond)
 
 	r.diskHangs.Store(false)
+	// Heal the fault, so that any delayed command can run, and then inspect all replies.
 	r.setPathsTo(strings.Split(addr, ":")[0], workingLink)
 	time.Sleep(10 * time.Second)
 	if loggedIn {
@@ -150,6 +154,7 @@ func (r *revocationFixture) wantNoAccess(addr, unconfirmed string, fault func())
 		}
 	}
 	r.admin.Want(0, "EXISTS stolen")
+	// The blocked BLPOPs must not have removed the element.
 	r.admin.Want(1, "LLEN queue")
 	for _, c := range unaffected {
 		c.Want("secret", "GET b")
@@ -157,6 +162,8 @@ func (r *revocationFixture) wantNoAccess(addr, unconfirmed string, fault func())
 }
 
 func TestRevocation_ReachesAFaultyServer(t *testing.T) {
+	// smallPackets loses the large packet that carries the new users. firewall blocks new
+	// connections but leaves existing ones working.
 	smallPackets := simnet.Path{Latency: time.Millisecond, MTU: 1400}
 	firewall := simnet.Path{Latency: time.Millisecond, NoDial: true}
 	for name, tc := range map[string]struct {
@@ -164,7 +171,10 @@ func TestRevocation_ReachesAFaultyServer(t *testing.T) {
 		diskHangs         bool
 		incoming          simnet.Path
 	}{
-		"hung disk":                    {addrOf(faultyNode), "", true, workingLink},
+		"hung disk": {addrOf(faultyNode), "", true, workingLink},
+		// The columns are the server under test, the server expected not to confirm ("" for none),
+		// whether the disk of faultyNode (db3) hangs, and the network path to the server under
+		// test.
 		"hung disk and firewall":       {addrOf(faultyNode), "node db3", true, firewall},
 		"node that receives nothing":   {addrOf(faultyNode), "node db3", false, simnet.Path{Cut: true}},
 		"node with a small MTU":        {addrOf(faultyNode), "node db3", false, smallPackets},
@@ -190,6 +200,7 @@ func TestRevocation_ReachesAFaultyServer(t *testing.T) {
 // group.
 func (r *revocationFixture) hangDisk() {
 	r.diskHangs.Store(true)
+	// Write to the logs, so that the node runs into the hung disk.
 	r.admin.DoAll("SET a 0", "SET b 0", "SCRIPT FLUSH")
 	time.Sleep(5 * time.Second)
 }
@@ -212,6 +223,8 @@ func TestRevocation_CancelsAdminCommandsWaitingOnAnIsolatedNode(t *testing.T) {
 				r.setPathsTo(hostOf(faultyNode), simnet.Path{Cut: true})
 				r.revoke()
 				time.Sleep(revocationTime)
+				// The isolated node has not seen the revocation, so the user can still log in there
+				// and send commands. FLUSHALL or SWAPDB would make the key "kept" disappear.
 				r.admin.Want("+OK", "SET kept 1")
 				for _, command := range []string{"ACL SETUSER backdoor", "FLUSHALL", "SWAPDB 0 1"} {
 					r.logIn(addr, tc.user).Send(command)
@@ -222,6 +235,7 @@ func TestRevocation_CancelsAdminCommandsWaitingOnAnIsolatedNode(t *testing.T) {
 				time.Sleep(3 * time.Second)
 				r.diskHangs.Store(false)
 				time.Sleep(10 * time.Second)
+				// None of the four commands may have taken effect after the node reconnected.
 				r.admin.Want(0, "ACL DELUSER backdoor")
 				r.admin.Want(1, "EXISTS kept")
 				r.admin.Want(resptest.Contains("not found"), "FCALL one 0")
@@ -247,6 +261,7 @@ func TestRevocation_ReportsADisconnectedRouterUntilItReturns(t *testing.T) {
 		r.startRouter()
 		time.Sleep(time.Second) // wait for the router to start polling all nodes
 		r.setPathsTo(routerHost, simnet.Path{Cut: true})
+		// The router must be named by the deletion, and again by a retry after revocationTime.
 		for range 2 {
 			r.admin.Want(resptest.Contains("router "+routerAddr), "ACL DELUSER deleted")
 			time.Sleep(revocationTime)
@@ -264,6 +279,9 @@ func TestRevocation_HoldsWithoutAMajority(t *testing.T) {
 		r.admin.Want(resptest.Contains(wire.UnconfirmedUsersText+"node db3"), "ACL DELUSER deleted")
 		r.admin.Want(resptest.Contains("node db3"), "ACL DELUSER deleted")
 		r.diskHangs.Store(true)
+		// With node 1 down and the faulty node's disk hung, no majority can commit. Once
+		// reconnected, the faulty node must still learn of the deletion, and serve local reads to
+		// other users.
 		r.kill(1)
 		r.setPathsTo(hostOf(faultyNode), workingLink)
 		time.Sleep(revocationTime)
@@ -277,6 +295,7 @@ func TestRevocation_RoutineChangesDoNotDisturbClients(t *testing.T) {
 		r.startRouter()
 		cache := r.logIn(routerAddr, "other", "HELLO 3", "CLIENT TRACKING on", "GET cached")
 		clients := []*resptest.Client{r.logIn(routerAddr, "rotated"), r.logIn(addrOf(1), "rotated")}
+		// Change a password repeatedly. Clients that are already logged in must continue to work.
 		for i := range 25 {
 			password := fmt.Sprint("new", i)
 			r.admin.Want("+OK", "ACL SETUSER rotated resetpass", ">"+password)
@@ -298,6 +317,7 @@ func TestRevocation_RoutineChangesDoNotDisturbClients(t *testing.T) {
 func TestRevocation_CancelsABlockedCommandThatWaitsForALeader(t *testing.T) {
 	withRevocations(t, func(t *testing.T, r *revocationFixture) {
 		r.startRouter()
+		// Disconnect the router from the leader of the key "b", so that BLPOP waits in the router.
 		leader := hostOf(r.leaderOfB())
 		r.admin.Want(1, "RPUSH b secret")
 		r.network.SetPath(routerHost, leader, simnet.Path{Cut: true})
@@ -310,6 +330,7 @@ func TestRevocation_CancelsABlockedCommandThatWaitsForALeader(t *testing.T) {
 		time.Sleep(revocationTime)
 		r.network.SetPath(routerHost, leader, workingLink)
 		blocked.Receive()
+		// The BLPOP lost its permission while it waited, so it must not have removed the element.
 		r.admin.Want(1, "LLEN b")
 	})
 }
@@ -339,6 +360,7 @@ func TestRemove_ClosesTheConnectionsOfTheNode(t *testing.T) {
 		}
 		suite.Eventually(t, "the node is removed", func() bool { return len(r.status(0).Nodes) == 2 })
 		time.Sleep(500 * time.Millisecond)
+		// A connection that was opened before the removal must no longer be able to write.
 		writer.Do("SET stolen 1")
 		r.admin.Want(0, "EXISTS stolen")
 	})

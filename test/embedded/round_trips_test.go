@@ -115,6 +115,7 @@ func newZonedCluster(m *machines) *zonedCluster {
 	m.startRouter()
 	m.network.SetDefault(simnet.Path{Latency: roundTrip / 2})
 	for _, server := range []string{hostOf(0), hostOf(1), hostOf(2), routerHost} {
+		// Remove the latency between the clients' host and each server.
 		m.setLink("10.0.1.1", server, simnet.Path{})
 	}
 	// Convert the leader's name, "db1" to "db3", to its index.
@@ -135,6 +136,7 @@ func (z *zonedCluster) send(c *resptest.Client, step string) {
 	commands := strings.Split(z.keys.Replace(step), "; ")
 	c.SendAll(commands...)
 	for _, reply := range c.ReceiveN(len(commands)) {
+		// Any matches every reply except an error. One operation provokes NOSCRIPT on purpose.
 		if !resptest.Match(reply, resptest.Any) && !strings.HasPrefix(reply, "-NOSCRIPT") {
 			z.t.Errorf("%s returned %q, want no error", step, reply)
 		}
@@ -145,6 +147,7 @@ func (z *zonedCluster) send(c *resptest.Client, step string) {
 // time that the step took.
 func (z *zonedCluster) repeat(step string) (stop func() time.Duration) {
 	var clients sync.WaitGroup
+	// Four clients start a quarter of a round trip apart. Each records its slowest step.
 	var longest [4]time.Duration
 	done := make(chan struct{})
 	for i := range longest {

@@ -21,6 +21,7 @@ import (
 
 func TestRueidis_WorksUnmodified(t *testing.T) {
 	forEachPolicy(t, func(t *testing.T, node *vegadb.Node) { exerciseRueidis(t, node.Addr(), true) })
+	// Repeat through a router, first in front of a standalone node and then in front of a cluster.
 	for _, nodes := range [][]string{{vegadbtest.Start(t).Addr()}, startThreeNodes(t, 6).Addrs()} {
 		router := inprocess.StartRouter(t, nodes).Addr()
 		exerciseRueidis(t, router, false)
@@ -82,6 +83,8 @@ func testCache(t *testing.T, addr string) {
 	}
 	defer writer.Close()
 	for i := range 50 {
+		// Overwrite the key and poll the cache. Entries live for a minute, so only an invalidation
+		// can make the new value appear within ten seconds.
 		want := fmt.Sprint("value ", i)
 		if err := writer.Do(t.Context(), writer.B().Set().Key("cached").Value(want).Build()).Error(); err != nil {
 			t.Fatal(err)

@@ -77,6 +77,8 @@ func TestScripts_SeeTheTimeAtWhichTheyStarted(t *testing.T) {
 	reply := c.Do([]string{"EVAL", source, "0"})
 	took := time.Since(before).Milliseconds()
 	seen, _ := strconv.ParseInt(strings.Trim(reply, ":\r\n"), 10, 64)
+	// The loop accounts for most of the request, so a clock read after it would fall in the last
+	// tenth.
 	if offset := seen - before.UnixMilli(); offset < 0 || offset > took*9/10 {
 		t.Errorf("TIME returned %q, which is %d ms into a request of %d ms; want the script's start time",
 			reply, offset, took)
@@ -112,6 +114,8 @@ func TestSPop_MakesNewChoicesEachTime(t *testing.T) {
 
 func TestRandomKey_ChoosesAmongAllKeys(t *testing.T) {
 	onNodeAndCluster(t, func(t *testing.T, c *resptest.Client) {
+		// Create 200 keys that share a slot, plus the set "alone". Choosing a slot first and a key
+		// second would return "alone" half of the time.
 		fillSet(c, "alone", "{same}", 200, true)
 		for _, command := range [][]string{{"RANDOMKEY"}, {"EVAL", "return redis.call('RANDOMKEY')", "0"}} {
 			keys := c.Pipeline(slices.Repeat([][]string{command}, 200))
@@ -130,6 +134,7 @@ func TestScans_HonorALargeCount(t *testing.T) {
 			words := strings.Fields(scan)
 			script := append([]string{"EVAL", "return redis.call(unpack(ARGV))", "0"}, words...)
 			for _, reply := range c.Pipeline([][]string{words, script}) {
+				// Strings flattens the reply into the cursor followed by the keys.
 				if page := resptest.Strings(reply); page[0] != "0" || len(page) != 1+n {
 					t.Errorf("%s returned %d keys and the cursor %s, want %d and 0", scan, len(page)-1, page[0], n)
 				}
@@ -145,6 +150,8 @@ func TestScans_ReturnShorterPagesAtTheOutputLimit(t *testing.T) {
 		const n = 1500
 		fillSet(c, "set", strings.Repeat("k", 2000), n, true)
 		c.Want("+OK", "CONFIG SET output-limit 1088KiB")
+		// The script converts the cursor, the third argument from the end, to a Lua number and
+		// back, which it must survive.
 		const source = `local at = #ARGV - 2
 		ARGV[at] = tostring(tonumber(ARGV[at]))
 		return redis.call(unpack(ARGV))`
@@ -170,6 +177,7 @@ func TestScans_ReturnShorterPagesAtTheOutputLimit(t *testing.T) {
 					cursor = page[0]
 					found = append(found, page[1:]...)
 				}
+				// SCAN also returns the key of the set itself.
 				found = slices.DeleteFunc(found, func(key string) bool { return key == "set" })
 				if len(found) != n || countDistinct(found) != n {
 					t.Errorf("%s, %s: found %d keys, want each of %d once", scan, name, len(found), n)

@@ -80,6 +80,7 @@ func keylessCommands() (all []*command.Spec) {
 	table := types.Table()
 	for id := range table.MaxID() + 1 {
 		if spec := table.ByID(uint16(id)); !spec.Keyed() {
+			// A container, such as CLIENT, cannot be called without a subcommand.
 			isContainer := len(spec.Subs) > 0 && !spec.ArityOK(1)
 			if !isContainer {
 				all = append(all, spec)
@@ -112,6 +113,7 @@ type scopeProbe struct {
 }
 
 var scopeProbes = []scopeProbe{
+	// Connection scope. In covers, "client|setname" names the subcommand CLIENT SETNAME.
 	{covers: "client|setname client|getname", change: "CLIENT SETNAME a", query: "CLIENT GETNAME"},
 	{
 		covers: "client|setinfo client|info", change: "CLIENT SETINFO lib-name a",
@@ -125,6 +127,7 @@ var scopeProbes = []scopeProbe{
 	{covers: "multi", change: "MULTI", query: "PING"},
 	{covers: "auth acl|whoami", setup: "ACL SETUSER ann on >a +@all", change: "AUTH ann a", query: "ACL WHOAMI"},
 
+	// Node scope. LOLWUT serves as a harmless command whose calls INFO counts.
 	{covers: "info", change: "LOLWUT", query: "INFO commandstats", pattern: `cmdstat_lolwut:calls=\d+`},
 	{covers: "config|resetstat", change: "LOLWUT; CONFIG RESETSTAT; LOLWUT; LOLWUT; LOLWUT",
 		query: "INFO commandstats", pattern: `cmdstat_lolwut:calls=\d+`},
@@ -133,6 +136,7 @@ var scopeProbes = []scopeProbe{
 		pattern: `tracking-active 1`,
 		cleanup: "HOTKEYS STOP; HOTKEYS RESET"},
 
+	// Cluster scope.
 	{covers: "dbsize", change: "SET k v", query: "DBSIZE", cleanup: "DEL k"},
 	{covers: "keys", change: "SET k v", query: "KEYS *", cleanup: "DEL k"},
 	{covers: "scan", change: "SET k v", query: "SCAN 0 COUNT 1000", cleanup: "DEL k"},
@@ -269,6 +273,7 @@ func (p *pool) observeScope(probe scopeProbe, at int) command.Scope {
 func TestScope_MatchesWhereAChangeIsVisible(t *testing.T) {
 	withPool(t, func(p *pool) {
 		for _, probe := range scopeProbes {
+			// Make the change at each node, and at the first router, whose index is poolNodes.
 			for at := range poolNodes + 1 {
 				needsNode := strings.HasPrefix(probe.change, "ACL") || strings.HasPrefix(probe.change, "SSUBSCRIBE")
 				if at == poolNodes && needsNode {
@@ -351,6 +356,8 @@ func TestBroadcast_NamesAServerThatItCannotReach(t *testing.T) {
 	withPool(t, func(p *pool) {
 		node := dialRESP3(p.t, p.addrs[0])
 		router := dialRESP3(p.t, p.addrs[poolNodes])
+		// expectNamed checks that each command fails, at a node and at a router, with an error that
+		// says that it reached only some servers and names the missing one.
 		expectNamed := func(name string, lines ...string) {
 			p.t.Helper()
 			for _, c := range []*resptest.Client{node, router} {
@@ -421,6 +428,8 @@ func TestClientKill_ReachesAClientThatPosesAsARouterWithAnOldPassword(t *testing
 		inprocess.Open(p.t,
 			client.Options{Addresses: p.Addrs(), Username: "ops", Password: "old", Name: wire.RouterName})
 		time.Sleep(time.Second)
+		// The client calls itself a router, and is spared while its password is valid. After the
+		// password changes, it must be killed like any other client.
 		admin.WantWords("0", "CLIENT KILL USER ops")
 		admin.WantWords("OK", "ACL SETUSER ops resetpass >new")
 		if got, err := strconv.Atoi(admin.Words("CLIENT KILL USER ops")); err != nil || got < poolNodes {
@@ -479,6 +488,7 @@ func TestClientPause_StopsWritesAtEveryNodeAndRouter(t *testing.T) {
 			c.Send(fmt.Sprint("SET k", i, " v"))
 		}
 		time.Sleep(time.Second)
+		// None of the writes may have run during the pause.
 		admin.WantWords("0", "DBSIZE")
 		began := time.Now()
 		dialRESP3(p.t, p.addrs[0], "CLIENT UNPAUSE")
@@ -496,6 +506,7 @@ func TestClientID_IsUniqueAndNeverRedirectsToTheWrongClient(t *testing.T) {
 		seen := map[string]bool{}
 		for at, c := range slices.Concat(p.dialAll(), p.dialAll()) {
 			id := c.Words("CLIENT ID")
+			// An ID below 2^53 is exact in clients that represent numbers as float64.
 			if n, err := strconv.ParseUint(id, 10, 53); err != nil || n == 0 || seen[id] {
 				p.t.Errorf("CLIENT ID = %s, want a unique ID below 2^53", id)
 			}

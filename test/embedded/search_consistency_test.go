@@ -83,6 +83,9 @@ func TestSearch_SeesEachWriteEvenAfterASplitAFailoverAndARestart(t *testing.T) {
 		newSearcher(t, cluster.Addrs()[0], 3).expect("OK", createNumbers)
 		const keys = 12
 		written := 0
+		// writeAndSearch rewrites each document with a higher n than any before it. Every node must
+		// immediately find exactly that document. A reply such as "[1 doc:0 [n 1]]" holds the
+		// number of matches, followed by each key and its fields.
 		writeAndSearch := func() {
 			t.Helper()
 			var nodes []searcher
@@ -102,6 +105,7 @@ func TestSearch_SeesEachWriteEvenAfterASplitAFailoverAndARestart(t *testing.T) {
 		}
 		writeAndSearch()
 
+		// Search during a split, and again after it has finished.
 		suite.EventuallySucceeds(t, func() error {
 			_, err := admin.Admin(t.Context(), []byte(`{"op":"split","partition":1}`))
 			return err
@@ -110,6 +114,7 @@ func TestSearch_SeesEachWriteEvenAfterASplitAFailoverAndARestart(t *testing.T) {
 		awaitPartitions(t, admin, 3)
 		writeAndSearch()
 
+		// Search while a node is down, and again after it has restarted.
 		if err := cluster.Stop(t.Context(), 0); err != nil {
 			t.Fatal(err)
 		}
@@ -161,6 +166,7 @@ func TestSearch_NamesTheRequestTimeoutOfARouter(t *testing.T) {
 	router := inprocess.StartRouter(t, []string{node}, func(r *config.Router) {
 		r.RequestTimeout = 300 * time.Millisecond
 	})
+	// Grouping by a four-element list 30 times over has 4^30 combinations.
 	endless := "FT.AGGREGATE numbers * APPLY split(@t) AS l GROUPBY 30" + strings.Repeat(" @l", 30) + longTimeoutArg
 	if reply := resptest.Dial(t, router.Addr()).Do(endless); !strings.Contains(reply, "request-timeout") {
 		t.Errorf("a query that outlasts request-timeout returned %s, want an error that names the setting", reply)
@@ -205,6 +211,7 @@ func TestSearch_SeesWholeTransactionsAcrossPartitions(t *testing.T) {
 				searchers = append(searchers, newSearcher(t, addr, 0))
 			}
 			for i := 0; i < 30 || transfers.Load() < 100; i++ {
+				// The 12 accounts started with 100 units each.
 				searchers[i%nodes].expect("[1 [sum 1200]]",
 					"FT.AGGREGATE numbers * GROUPBY 0 REDUCE SUM 1 @n AS sum"+longTimeoutArg)
 			}
@@ -314,15 +321,18 @@ func TestSearch_FollowsFlushesSwapsAndChangesOfType(t *testing.T) {
 			first.expect(hash, "FT.SEARCH all *")
 			last.expect(json, "FT.SEARCH all @tags:{bc}")
 
+			// Each index must move with its database.
 			first.expect("OK", "SWAPDB 0 15")
 			first.expect(json, "FT.SEARCH all *")
 			last.expect(hash, "FT.SEARCH all *")
+			// The key "json" now holds a hash and is indexed, until SET turns it into a string.
 			last.expect("OK", "RENAME hash json")
 			last.expect("[1 json [n 1]]", "FT.SEARCH all *")
 			last.expect("OK", "SET json text")
 			last.expect("[0]", "FT.SEARCH all *")
 
 			last.expect("1", "HSET hash n 1")
+			// FLUSHDB removes the index of this database, but must leave the other database alone.
 			last.expect("OK", "FLUSHDB")
 			last.expect(last.do("FT.INFO all"), "FT.SEARCH all *") // both fail
 			last.expect("OK", "FT.CREATE all SCHEMA n NUMERIC")

@@ -69,6 +69,7 @@ func doParsed(c *resptest.Client, lines ...string) (values []resp.Value) {
 func readPage(c *resptest.Client, line string) (rows []string, next string) {
 	c.T.Helper()
 	reply := doParsed(c, line)[0].Elements
+	// The reply holds the page and then the cursor ID, which is 0 after the last page.
 	if reply[1].N != 0 {
 		next = fmt.Sprint("FT.CURSOR READ items ", reply[1].N)
 	}
@@ -96,6 +97,8 @@ func TestSearchCursor_ReturnsTheSameRowsAsOneReplyThroughAnyServer(t *testing.T)
 			"*=>[KNN,15,@v,$q] LOAD 1 @body SORTBY 2 @n DESC PARAMS 2 q A DIALECT 2",
 		} {
 			query = "FT.AGGREGATE items " + query
+			// Take the reply without a cursor as the reference, and then read the same rows in
+			// pages of three, each through a different server.
 			want := rowsOf(doParsed(all[0], query)[0])
 			for next := query + " WITHCURSOR COUNT 3"; next != "" || len(want) > 0; i++ {
 				n := min(3, len(want))
@@ -117,7 +120,9 @@ func TestSearchCursor_KeepsItsKeysAndShowsCurrentValues(t *testing.T) {
 		createItems(c)
 		next := expectPage(c, exportItems, "b0/0", "b1/1")
 		expectAll(c, "DEL item:2 item:3 item:4", "3", "HSET item:5 n 99 body new", "0", "HSET item:x n 6", "1")
+		// Items 2 to 4 are skipped. Item 5 keeps its position but shows its new values.
 		expectPage(c, next, "new/99")
+		// The cursor survives a schema change. COUNT 1 also sets the size of the later pages.
 		expectAll(c, "FT.ALTER items SCHEMA ADD body TEXT", "OK")
 		expectPage(c, next+" COUNT 1", "b6/6")
 		for i, reply := range doParsed(c, slices.Repeat([]string{next}, 10)...) {
@@ -125,6 +130,7 @@ func TestSearchCursor_KeepsItsKeysAndShowsCurrentValues(t *testing.T) {
 				t.Errorf("read %d of a pipeline = %s, want %s", i, got, want)
 			}
 		}
+		// The cursor does not carry over to a new index with the same name.
 		expectAll(c, "FT.DROPINDEX items", "OK", "FT.CREATE items SCHEMA n NUMERIC", "OK", next, "Cursor not found")
 	})
 }
@@ -135,7 +141,9 @@ func TestSearchCursor_BelongsToItsUserAndExpires(t *testing.T) {
 		createItems(admin)
 		app := logInAsApp(t, addr)
 		next := expectPage(app, exportItems+" MAXIDLE 60000", "b0/0", "b1/1")
+		// Another user, even an administrator, can neither read nor delete the cursor.
 		expectAll(admin, next, "Cursor not found", strings.Replace(next, "READ", "DEL", 1), "Cursor does not exist")
+		// The owner can read only while it has permission to read the index's whole prefix.
 		expectAll(admin, "ACL SETUSER app resetkeys %R~item:1*", "OK")
 		expectAll(app, next, "~NOPERM", "FT.TAGVALS items g", "~NOPERM", hybridItems, "~NOPERM")
 		expectAll(admin, "ACL SETUSER app %R~item:*", "OK")
@@ -143,6 +151,8 @@ func TestSearchCursor_BelongsToItsUserAndExpires(t *testing.T) {
 
 		next = expectPage(admin, exportItems+" MAXIDLE 500", "b0/0", "b1/1")
 		expectAll(dialRESP3(t, addr, "AUTH open any"), next, "Cursor not found")
+		// Naming the owner in VEGA AS, which forwards a command on a user's behalf, must not give
+		// access to the cursor.
 		expectAll(admin, "ACL SETUSER app +vega|as", "OK")
 		expectAll(logInAsApp(t, node), "VEGA AS RULES 2 default 127.0.0.1:1 SELECT 0 "+next, "Cursor not found")
 		time.Sleep(600 * time.Millisecond) // simulated time
@@ -154,6 +164,7 @@ func TestSearchCursor_IsLostWhenItsNodeStops(t *testing.T) {
 	withPool(t, func(p *pool) {
 		all := p.dialAll()
 		createItems(all[0])
+		// Create one cursor on node 0, which is then stopped, and one on node 1.
 		lost := expectPage(all[0], exportItems, "b0/0", "b1/1")
 		kept := expectPage(all[1], exportItems+longTimeoutArg, "b0/0", "b1/1")
 		p.must(p.Stop(p.t.Context(), 0))
@@ -179,6 +190,8 @@ func TestSearchCursor_ExportsMoreThanItsLimitsAndSkipsNoRows(t *testing.T) {
 			c.Pipeline([][]string{{"HSET", fmt.Sprint("item:", i), "body", strings.Repeat("x", 500_000)}})
 		}
 		rows, next := readPage(c, exportItems)
+		// Nine rows of 500 KB are too large for one reply. The failed read must not advance the
+		// cursor.
 		expectAll(c, next+" COUNT 9", "~-limit")
 		// Discard this page, as if the reply had been lost on its way to a router. Retrying with
 		// the same READID must return the page again.

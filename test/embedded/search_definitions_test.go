@@ -55,9 +55,11 @@ func expectAll(c *resptest.Client, pairs ...string) {
 func TestSearch_ReturnsLargeJSONIntegersFromATemporaryIndex(t *testing.T) {
 	atNodeAndRouter(t, func(t *testing.T, addr, _ string) {
 		c := dialRESP3(t, addr)
+		// The ID exceeds 2^53, so a conversion to float64 would change its digits.
 		c.Want("+OK", "JSON.SET", "a", "$", `{"t":"fox","id":8301034833169298414}`)
 		c.Want("+OK", "JSON.SET", "b", "$", `{"t":"dog","id":9}`)
 		expectAll(c, "FT.CREATE i ON JSON TEMPORARY 1 INDEXALL ENABLE SCHEMA $t TEXT $.id AS id NUMERIC", "OK")
+		// The index must still work after the one second given to TEMPORARY.
 		time.Sleep(2 * time.Second)
 		expectAll(c,
 			"FT.SEARCH i fox RETURN 1 $t", "~fox",
@@ -90,6 +92,7 @@ func TestDefinitions_BelongToTheirDatabase(t *testing.T) {
 // not be able to read it.
 func TestDefinitions_AreHiddenFromClients(t *testing.T) {
 	atNodeAndRouter(t, func(t *testing.T, addr, node string) {
+		// KAmn enables keyspace events (K) for all commands (A), key misses (m) and new keys (n).
 		c := dialRESP3(t, addr, "CONFIG SET notify-keyspace-events KAmn")
 		events := dialRESP3(t, addr)
 		events.Send("PSUBSCRIBE __keyspace@*")
@@ -128,6 +131,7 @@ func TestDefinitions_AreHiddenFromClients(t *testing.T) {
 			}
 			break
 		}
+		// SORT substitutes the set's member "indexes" for the *, which yields the reserved key.
 		pattern := "{vegadb:*}:" + database.IndexKeyName[len("{vegadb:indexes}:"):]
 		if got := c.Words("SORT " + last + " BY nosort GET " + pattern); strings.Contains(got, "SCHEMA") {
 			t.Errorf("SORT shows the definitions: %q", got)
@@ -168,6 +172,9 @@ func TestDefinitions_OnlyAnAdministratorCanNameTheirKey(t *testing.T) {
 
 func TestDefinitions_RequirePermissionToReadTheWholePrefix(t *testing.T) {
 	atNodeAndRouter(t, func(t *testing.T, addr, node string) {
+		// The user may read doc:* and may read and write own:*, in database 0 only. The prefix "do"
+		// of the index "wide" extends beyond that. DD deletes documents, so it also needs write
+		// permission.
 		dialRESP3(t, node, "ACL SETUSER app on >a %R~doc:* ~own:* db=0 +@search +select",
 			createIndex, "FT.CREATE wide PREFIX 2 doc: do SCHEMA n NUMERIC")
 		expectAll(logInAsApp(t, addr),
@@ -189,6 +196,8 @@ func TestDropIndex_DeletesOnlyTheDocumentsWithDD(t *testing.T) {
 			"HSET doc:1 n 1", "1", "SELECT 2", "OK",
 			createIndex, "OK", fill, "1", "HSET doc:unfit n x", "1", "HSET other n 1", "1", "SET doc:string 1", "OK",
 			"FT.DROPINDEX idx", "OK", "DBSIZE", "1103",
+			// DD deletes the 1100 indexed documents. It spares doc:unfit, whose n is not a number,
+			// doc:string, which is not a hash, and the key outside the prefix.
 			createIndex, "OK", "FT.DROPINDEX idx DD", "OK", "DBSIZE", "3", "FT._LIST", "",
 			"FT.DROPINDEX idx DD", "Unknown index name",
 			"SELECT 0", "OK", createIndex, "OK", "DBSIZE", "1", "FT.DROP idx", "OK", "DBSIZE", "0",
@@ -199,6 +208,8 @@ func TestDropIndex_DeletesOnlyTheDocumentsWithDD(t *testing.T) {
 func TestDefinitions_DoNotOverwriteAnOrdinaryKeyWithTheSameName(t *testing.T) {
 	atNodeAndRouter(t, func(t *testing.T, addr, _ string) {
 		c := dialRESP3(t, addr)
+		// While ordinary data occupies either name, FT.CREATE must fail with advice to RENAME the
+		// key.
 		for _, key := range []string{database.IndexTag, database.IndexKeyName} {
 			for _, write := range []string{"SET " + key + " value", "HSET " + key + " idx SCHEMA"} {
 				c.Words(write)
@@ -234,6 +245,8 @@ func TestDefinitions_AreNeverEvicted(t *testing.T) {
 	t.Parallel()
 	n := vegadbtest.Start(t)
 	c := dialRESP3(t, n.Addr(), createIndex, "CONFIG SET maxmemory-policy allkeys-lru", "CONFIG SET maxmemory 16mb")
+	// Write 80 MB, five times the limit. The oldest keys are evicted, but the even older
+	// definitions must remain.
 	for i := range 400 {
 		c.Words(fmt.Sprintf("SETRANGE k%d 200000 x", i))
 	}
@@ -249,6 +262,8 @@ func TestDefinitions_KeepConcurrentChangesAtDifferentServers(t *testing.T) {
 		for i, c := range p.dialAll() {
 			want = append(want, fmt.Sprint("kept", i))
 			all.Go(func() {
+				// All clients race to create "same". Each then makes its own changes, with "#"
+				// replaced by its number, and none of them may be lost.
 				replies[i] = c.Words("FT.CREATE same SCHEMA n NUMERIC")
 				for _, line := range []string{
 					"FT.CREATE dropped# SCHEMA t TEXT", "FT.ALTER idx SCHEMA ADD f# TAG",
@@ -271,6 +286,7 @@ func TestDefinitions_KeepConcurrentChangesAtDifferentServers(t *testing.T) {
 			p.t.Errorf("FT._LIST = %q, want %q", got, want)
 		}
 		for i := range p.addrs {
+			// The error shows that this client's field was kept.
 			expectAll(first, fmt.Sprintf("FT.ALTER idx SCHEMA ADD f%d TAG", i), "~Duplicate field")
 		}
 	})

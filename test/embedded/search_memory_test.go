@@ -71,6 +71,8 @@ func TestSearch_FailsInsteadOfOutgrowingTheMemoryLimit(t *testing.T) {
 				c.expect("1", "HSET doc:small n 1")
 				c.writeBurst("a", burst.documents, burst.words)
 				expectOOM()
+				// The index may grow to 125% of the limit, plus an allowance for its last indexing
+				// step.
 				const oneStep = 64 << 10
 				if bytes := server.IndexBytes(); bytes > searchMemoryLimit*5/4+oneStep {
 					c.t.Errorf("the index uses %d bytes, want at most 125%% of %d", bytes, searchMemoryLimit)
@@ -103,6 +105,7 @@ func TestDropIndex_DeletesTheDocumentsOfAnIndexThatIsOutOfMemory(t *testing.T) {
 			c.t.Fatalf("the search returned %s, want OOM", reply)
 		}
 		c.expect("OK", "FT.DROPINDEX numbers DD")
+		// Only doc:string and other, which the index does not cover, must remain.
 		c.expect("2", "DBSIZE")
 	})
 }
@@ -195,6 +198,7 @@ func TestSearch_FreesANewIndexThatDoesNotFitAndKeepsTheOldOne(t *testing.T) {
 			c.t.Errorf("FT.INFO returned %s, want an OOM failure", info)
 		}
 		c.expect("OK", "CONFIG SET maxmemory 0")
+		// Without a limit, the new index is built, and its text field can be searched.
 		c.expect("[1 doc:a1]", "FT.SEARCH small a1x1 NOCONTENT")
 	})
 }
@@ -248,6 +252,8 @@ func TestSearch_AnIndexThatDidNotFitIsStillNewAfterARestart(t *testing.T) {
 			suite.Eventually(t, "a node is ready", func() bool { return n.Facts().State.Ready })
 		}
 		c = newSearcher(t, cluster.Addrs()[0], 0)
+		// The restart must change nothing: the new field is still unavailable, while writes and
+		// queries on the old field work.
 		c.expectContains("OOM", "FT.SEARCH small a1x1"+longTimeoutArg)
 		c.expect("1", "HSET doc:new n 1")
 		c.expect("[1 doc:new]", "FT.SEARCH small @n:[1,1] NOCONTENT")
@@ -259,12 +265,14 @@ func TestSearch_ACacheEvictsOnlyForANewIndexThatWillFit(t *testing.T) {
 		time.Sleep(time.Second) // let the node finish starting up
 		c.expect("OK", "FT.DROPINDEX numbers")
 		time.Sleep(3 * time.Second)
+		// An index of these documents is far too large, so no key may be evicted for it.
 		c.writeBurst("a", 2000, 250)
 		c.expect("OK", createNumbers)
 		c.expectContains("OOM", countNumbers)
 		c.expect("2000", "DBSIZE")
 
 		c.expect("OK", "FT.DROPINDEX numbers")
+		// A small index must be built even when the cache is almost full.
 		c.expect("OK", "CONFIG SET maxmemory %d", server.Facts().Memory.UsedBytes+16<<10)
 		c.expect("OK", "FT.CREATE small SCHEMA n NUMERIC")
 		c.expect("[0]", "FT.SEARCH small @n:[1,1]")
@@ -291,6 +299,8 @@ func TestSearch_OldIndexServesTextQueriesUntilADocumentUsesTheNewField(t *testin
 		c.expect("[1 fox]", "FT.SEARCH mixed red NOCONTENT")
 		c.expectContains("fox", hybridMixed)
 
+		// The old index would miss this match in the new field, so only queries that name an old
+		// field may still succeed.
 		c.expect("1", "HSET rose note red")
 		c.expectContains("OOM", "FT.SEARCH mixed red")
 		c.expectContains("OOM", hybridMixed)
@@ -310,12 +320,14 @@ func TestSearch_HybridAndTagValuesObeyTheLimits(t *testing.T) {
 		}).Addr(), 0)
 		c.expect("OK", createMixed)
 		for i := range 1200 {
+			// Each tag is padded to 10,000 digits, so the 1200 tags exceed buffer-limit.
 			c.expect("3", "HSET doc:%d title red v A g %010000[1]d", i)
 		}
 		hybrid := strings.Replace(hybridMixed, "PARAMS", "COMBINE RRF 2 WINDOW 1200 LOAD 1 @g LIMIT 0 1200 PARAMS", 1)
 		c.expectContains("buffer-limit", hybrid)
 		c.expectContains("buffer-limit", "FT.TAGVALS mixed g")
 		for i := range 1200 {
+			// Shorten the tags, so that the queries reach work-limit instead.
 			c.expect("0", "HSET doc:%d g %[1]d", i)
 		}
 		c.expect("OK", "CONFIG SET work-limit 1000")

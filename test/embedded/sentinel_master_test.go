@@ -55,6 +55,7 @@ func (m *machines) masterAt(nodes ...int) int {
 	if _, err := fmt.Sscanf(reported, "10.0.0.%d 8342", &number); err != nil {
 		m.t.Fatalf("the master is %q, want the client port of a node", reported)
 	}
+	// Node i has the address 10.0.0.(i+1).
 	return number - 1
 }
 
@@ -68,6 +69,8 @@ func TestSentinel_KeepsAMasterThatServesWithoutLeading(t *testing.T) {
 			time.Sleep(time.Second)
 			master := m.masterAt(0, 1, 2)
 			events := resptest.Dial(t, discoveryAddrOf(second), "PSUBSCRIBE *")
+			// Give leader placement time to move the leaders. The master must not change, so the
+			// reply to PING below must not be preceded by an event.
 			time.Sleep(80 * time.Second)
 			if now := m.masterAt(0, 1, 2); master == before || now != master {
 				t.Fatalf("the masters were %d, %d and %d; want the failover to cause the only change",
@@ -103,6 +106,8 @@ func TestSentinel_ReplacesAMasterThatDoesNotServe(t *testing.T) {
 					resptest.Dial(t, addrOf(second)).Send("SET b 1")
 				}
 				time.Sleep(10 * time.Second)
+				// In Sentinel's protocol, +sdown announces that a server is down, and -sdown that
+				// it is back.
 				events.WantNext([]any{"pmessage", "[-+]sdown", "+sdown", "master mymaster " + hostOf(old) + " 8342"})
 				atOld.WantClosed()
 				master := m.masterAt(second, third)
@@ -111,6 +116,7 @@ func TestSentinel_ReplacesAMasterThatDoesNotServe(t *testing.T) {
 					addrOf(old), "flags s_down,slave", addrOf(3-old-master), "flags slave")
 
 				hangs[old].Store(false)
+				// Once healed, the old master must return as a replica, without regaining its role.
 				m.setLinksOf(hostOf(old), workingLink, workingLink)
 				time.Sleep(20 * time.Second)
 				wantErrorText(t, "the next event", resptest.Words(events.Receive()), "-sdown slave "+addrOf(old))
@@ -199,6 +205,7 @@ func TestSentinel_DiscoveryPortLimitsInputAndOutput(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const discovery = "127.0.0.1:26379"
 		vegadbtest.Start(t, func(c *vegadb.Config) { c.SentinelAddr = discovery })
+		// A short request with many arguments is accepted, but a request of 20 KB is not.
 		resptest.Dial(t, discovery).Want([]any{"subscribe", "a", 1}, "SUBSCRIBE a b c d e f g h i j k")
 		word := strings.Repeat("x", 10_000)
 		resptest.Dial(t, discovery).Want("-ERR Protocol error...", "AUTH", word, word)
@@ -248,6 +255,7 @@ func TestSentinel_DiscoveryPortServesNothingElse(t *testing.T) {
 			c.Want("+OK", "CLIENT TRACKING ON BCAST")
 			id := c.Int("CLIENT ID")
 
+			// The port must reject the native protocol, and a fourth connection.
 			subscriber := resptest.Dial(t, discovery, "PSUBSCRIBE *")
 			native := resptest.Dial(t, discovery)
 			native.SendRaw(string([]byte{wire.MagicByte}) + "VDB\r\n")
@@ -255,6 +263,8 @@ func TestSentinel_DiscoveryPortServesNothingElse(t *testing.T) {
 			resptest.Dial(t, discovery).WantNext("-ERR max number of clients reached")
 
 			application := resptest.Dial(t, n.Addr(), "AUTH default secret", "CONFIG SET notify-keyspace-events KEA")
+			// Nothing done on the client port may reach the discovery clients: no invalidation,
+			// keyspace event, forged announcement or pause.
 			application.Want("-ERR...", "CLIENT TRACKING ON BCAST REDIRECT", id)
 			application.Want("+OK", "SET k v")
 			application.Want(0, "PUBLISH +switch-master forged")

@@ -39,6 +39,7 @@ func countEntries(t *testing.T, db *client.Client, work func()) int {
 	}
 	before := index()
 	work()
+	// Do not count the second marker's own entry.
 	return index() - before - 1
 }
 
@@ -71,6 +72,8 @@ func TestPipeline_WritesShareLogEntriesAtEveryPort(t *testing.T) {
 					for n := 1; n <= pipelineDepth; n++ {
 						input = append(input, numbered(write[0], n))
 					}
+					// Send the whole pipeline in one write and check the first reply. The loop
+					// checks the rest.
 					c.WantWords(numbered(write[1], 1), strings.Join(input, "\r\n"))
 					for n := 2; n <= pipelineDepth; n++ {
 						c.WantMessages(numbered(write[1], n))
@@ -123,6 +126,7 @@ func sendFrames(t *testing.T, addr string, requests []wire.Request) []wire.Respo
 	if _, err := c.Write(output); err != nil {
 		t.Fatal(err)
 	}
+	// next reads one byte at a time until parse finds a complete message.
 	next := func(parse func([]byte) ([]byte, int, error)) []byte {
 		for input := []byte(nil); ; {
 			b, err := in.ReadByte()
@@ -162,6 +166,7 @@ func TestNativeFrames_ShareLogEntriesAndKeepTheirVersionsAndIdempotency(t *testi
 		for i := range requests {
 			r := &requests[i]
 			*r = wire.Request{Op: wire.OpIncrement, Flags: wire.FlagSession, Sequence: uint64(1 + i)}
+			// A session ID begins with its creation time.
 			binary.BigEndian.PutUint64(r.Session[:], uint64(time.Now().UnixMilli()))
 			r.Body = wire.AppendIncrement(nil, 0, fmt.Sprint("k", i%keys), 1, 0)
 		}
@@ -171,6 +176,8 @@ func TestNativeFrames_ShareLogEntriesAndKeepTheirVersionsAndIdempotency(t *testi
 				t.Errorf("%s attempt: %d log entries for %d writes, want at most 10", attempt, entries, pipelineDepth)
 			}
 			for i, reply := range replies {
+				// The requests cycle through the keys, so request i is increment number 1+i/keys of
+				// its key, and request i-keys is the previous one.
 				if want := wire.AppendInt(nil, int64(1+i/keys)); reply.Status != wire.OK || string(reply.Body) != string(want) {
 					t.Errorf("%s attempt of write %d = %+v, want OK with the body %q", attempt, i, reply, want)
 				}

@@ -132,8 +132,10 @@ func (k *slowKey) during(t *testing.T, c *resptest.Client, lines string, fn func
 // the spec that it resolves to. The other arguments may be invalid, because the slowKey hook runs
 // before they are parsed.
 func buildRead(t *testing.T, named *command.Spec, key string) (string, *command.Spec) {
+	// The key comes first, after a key count, or after STREAMS, depending on the command.
 	for _, start := range []string{key, "1 " + key, "STREAMS " + key} {
 		args := bytes.Fields([]byte(strings.ReplaceAll(named.FullName(), "|", " ") + " " + start))
+		// As in Redis, a negative arity is a minimum number of arguments.
 		for len(args) < max(named.Arity, -named.Arity) {
 			args = append(args, []byte(key))
 		}
@@ -148,7 +150,7 @@ func buildRead(t *testing.T, named *command.Spec, key string) (string, *command.
 }
 
 // slowForms returns templates for the different ways to send a read. $r stands for the read, and $a
-// and $b for the hash tags of two partitions.
+// and $b for the hash tags of two partitions, so "$aown" is the key "own" with the first tag.
 func slowForms() []string {
 	const callArgs = `"for _, k in ipairs(KEYS) do redis.call('%s', k) end return redis.pcall(unpack(ARGV))"`
 	reading := fmt.Sprintf(callArgs, "GET")
@@ -200,6 +202,7 @@ func startPort(t *testing.T, kind, key string, options ...func(*vegadb.Config)) 
 		c.ProxyTimeout = time.Minute // longer than a slow transaction is allowed to run
 	})...)
 	keepLeadersSpread(t, cluster)
+	// Only the leader executes EXISTS. The other nodes reply with a redirection.
 	leader := slices.IndexFunc(cluster.RedisClusterAddrs(), func(addr string) bool {
 		return dialRESP3(t, addr).Words("EXISTS "+key) == "0"
 	})
@@ -268,6 +271,7 @@ func TestSlowRequest_DoesNotWaitForSlowRequestsOfAnotherKind(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		addr := startPort(t, "Redis Cluster port", "{a}", withSlowKeys(t))
+		// Occupy every script worker with a blocked script, and add a blocked plain read for each.
 		for range script.Concurrency() {
 			key := newSlowKey("{a}")
 			defer close(key.release)
@@ -282,6 +286,7 @@ func TestSlowRequest_DoesNotWaitForSlowRequestsOfAnotherKind(t *testing.T) {
 			c.Words("RPUSH {a}list" + strings.Repeat(" a", 10_000))
 		}
 		c.WantWords("100001", "RPUSH {a}list b")
+		// A long read of another key must still complete, and a slow transaction must still start.
 		c.WantWords("100000", "LPOS {a}list b")
 		key.during(t, c, "MULTI;INCR {a}n;LRANGE "+key.name+" 0 -1;EXEC", func() {})
 	})
@@ -347,6 +352,8 @@ func testLongReadSnapshot(t *testing.T, slow, other *resptest.Client, a string) 
 		other.WantWords("1", expand("RPUSH $anew x"))
 	})
 	got += " " + resptest.Words(slow.Receive())
+	// The first five words are EXEC's results, all from before the concurrent writes. The final 1
+	// comes from the later LLEN, which sees them.
 	if want := "0 old old old 0 1"; got != want {
 		t.Errorf("the long read and the next command returned %q, want %q", got, want)
 	}
@@ -390,6 +397,7 @@ func TestSlowRequest_AtAnotherNodeDoesNotStopTheCoordinator(t *testing.T) {
 				time.Sleep(100 * time.Millisecond)
 			}
 		})
+		// INCR returns 1, and BITCOUNT counts the four bits that are set in "x".
 		if runs := key.runs.Load(); got != "1 4" || runs != 1 {
 			t.Errorf(`EXEC = %q after %d runs, want "1 4" after one run`, got, runs)
 		}
@@ -407,6 +415,7 @@ func TestSlowTransaction_IsAbortedIfAnotherWaitsForItsKeys(t *testing.T) {
 			other.Send(`EVAL "return redis.call('INCR', KEYS[1])" 1 {a}n`)
 			time.Sleep(6 * time.Second)
 		})
+		// A counter of 1 shows that the aborted transaction's INCR was discarded.
 		if n := resptest.Words(other.Receive()); !strings.Contains(got, "ran for too long") || n != "1" {
 			t.Errorf("EXEC = %q and the counter is then %s, want an aborted transaction and 1", got, n)
 		}

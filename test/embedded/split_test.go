@@ -88,6 +88,8 @@ func transactionCounter(c redis.UniversalClient) counter {
 func scriptCounter(c redis.UniversalClient) counter {
 	counter := redisCounter(c)
 	counter.add = func(ctx context.Context, key string) (int64, error) {
+		// The script increments with GET and SET and returns the new value. SET with GET returns
+		// false for a new key, in which case the result is 1.
 		return c.Eval(ctx, "return redis.call('SET', KEYS[1], (redis.call('GET', KEYS[1]) or 0) + 1, 'GET') and redis.call('GET', KEYS[1]) + 0 or 1", []string{key}).Int64()
 	}
 	return counter

@@ -66,6 +66,7 @@ const countingScript = "redis.call('LLEN', KEYS[1]) for i = 1, 100000 do end ret
 
 func TestPipeline_MayTakeLongerThanTheTimeoutWhileItMakesProgress(t *testing.T) {
 	t.Parallel()
+	// At 300 ms per read, 40 rounds take 12 seconds, more than twice requestTimeout.
 	const rounds = 40
 	forms := map[string]string{
 		"scripts":                 `EVAL "` + countingScript + `" 1 $k`,
@@ -131,17 +132,20 @@ func TestPipeline_StuckRequestTimesOutWhileLaterOnesComplete(t *testing.T) {
 		router := inprocess.StartRouter(t, []string{vegadbtest.Start(t, withSlowKeys(t)).Addr()}, oneConnection)
 		c := dialRESP3(t, router.Addr())
 		other := dialRESP3(t, router.Addr())
+		// Reads of this key block until the test ends.
 		stuck := newSlowKey("{a}")
 		defer close(stuck.release)
 
 		// The stuck transaction is sent in a stream, after a request that completes normally.
 		c.SendAll(`EVAL "return 1" 1 {a}first`, "MULTI", "INCR {a}n", "LRANGE "+stuck.name+" 0 -1", "EXEC")
 		began := time.Now()
+		// Skip the replies to EVAL, MULTI and the two queued commands.
 		for range 4 {
 			c.Receive()
 		}
 		outcome := make(chan string, 1)
 		go func() { outcome <- c.Receive() }()
+		// Keep the router's only connection busy. This traffic must not extend EXEC's timeout.
 		for len(outcome) == 0 && time.Since(began) < 3*requestTimeout {
 			other.WantWords("OK", "SET {b}other 1")
 			time.Sleep(100 * time.Millisecond)
@@ -218,6 +222,7 @@ func TestBlockingPop_GetsItsElementAfterAnOutageThatIsLongerThanTheTimeout(t *te
 		zset   = "ZADD q 1 first 2 second"
 		stream = "XGROUP CREATE q g 0 MKSTREAM;XADD q 1 f first;XADD q 2 f second"
 	)
+	// Each entry maps a blocking command to the commands that create its data.
 	for pop, setup := range map[string]string{
 		"BLPOP q 0":                   list,
 		"BRPOP q 0":                   "RPUSH q first", // a second pop would find the list empty
@@ -336,6 +341,7 @@ func TestPublish_DropsAMessageThatALaterOneHasOvertaken(t *testing.T) {
 			if _, err := db.Publish(t.Context(), "news", []byte("second")); err != nil {
 				t.Errorf("publishing the second message failed: %v", err)
 			}
+			// Deliver "late" now. It has been overtaken by "second", so the server must drop it.
 			(<-deliver)()
 			db.Publish(t.Context(), "news", []byte("third"))
 			subscriber.WantMessages("message news second", "message news third")
@@ -365,6 +371,7 @@ func (d *delayingNetwork) Dial(ctx context.Context, address string, keepAlive ne
 }
 
 func (c *delayingConn) Write(b []byte) (int, error) {
+	// In the native protocol, the message follows the channel and is prefixed by its length, 4.
 	if bytes.Contains(b, []byte("news\x04late")) && c.network.armed.Swap(false) {
 		return c.lateConn.Write(b)
 	}
@@ -442,6 +449,7 @@ func TestPublish_KeepsTheOrderOfAConnectionWhicheverNodeSends(t *testing.T) {
 				subscriber.WantMessages("message news late", "message news second", "message news third")
 			}
 		}
+		// Use a plain PUBLISH, a transaction and a script.
 		ways := []string{waysToPublish[0], waysToPublish[2], waysToPublish[5]}
 		for _, addr := range append(cluster.Addrs()[:2], router.Addr()) { // includes a non-leader
 			c := dialRESP3(t, addr)

@@ -100,6 +100,7 @@ func TestTLS_WorksOnInMemoryAndDurableNodes(t *testing.T) {
 			if _, err := tls.Dial("tcp", node.Addr(), &tls.Config{RootCAs: pool, MaxVersion: tls.VersionTLS12}); err == nil {
 				t.Error("a TLS 1.2 handshake succeeded, want the minimum version to be 1.3")
 			}
+			// Overwrite the certificate files, as a renewal would.
 			_, _, newPool := writeCertificate(t, certs, "second")
 			if err := node.Reload(); err != nil {
 				t.Fatal(err)
@@ -217,6 +218,8 @@ func TestTLS_ClientThatNeverReadsIsDisconnected(t *testing.T) {
 			defer other.Close()
 			resptest.New(t, other).Want("+PONG", "PING")
 			nonReader.SetReadDeadline(time.Now().Add(15 * time.Second))
+			// Drain what the server had sent. The bound is well above the output limit, because the
+			// kernel's socket buffers also hold replies.
 			if n, err := io.Copy(io.Discard, nonReader); n > 64<<20 {
 				t.Errorf("the server buffered %d bytes for a client with an output limit of 8 MiB "+
 					"(read error: %v)", n, err)

@@ -51,6 +51,7 @@ func eachCommandInfo(t *testing.T, check func(c *resptest.Client, spec *command.
 			}
 			c := resptest.Dial(t, addr)
 			info := resptest.Elements(c.Do("COMMAND INFO", spec.FullName()))[0]
+			// An entry of COMMAND INFO starts with the name, the arity and the flags.
 			check(c, spec, resptest.Strings(resptest.Elements(info)[2]))
 			c.Close()
 		}
@@ -112,10 +113,13 @@ func TestExec_WaitsForCommandsThatAskOtherServers(t *testing.T) {
 		})
 		victim.WantClosed()
 
+		// With replies off, the transaction must run silently. The only reply is to CLIENT REPLY
+		// ON.
 		muted := resptest.Dial(t, addr)
 		muted.SendAll("CLIENT REPLY OFF", "MULTI", "INCR n", "CLIENT LIST", "CLIENT LIST", "EXEC", "CLIENT REPLY ON")
 		muted.WantNext("+OK")
 		muted.Want("1", "GET n")
+		// The GET in the first transaction must have been tracked.
 		c.Until("invalidate n")
 	})
 }
@@ -159,11 +163,13 @@ func TestClientPause_WriteStopsExactlyWhatMayWrite(t *testing.T) {
 		for lines, wantWait := range map[string]bool{
 			"MULTI; GET k; DBSIZE; MEMORY STATS; EXEC": false,
 			"MULTI; FCALL peek 0; GET k; EXEC":         false,
-			"VEGA EXEC 0 2 GET k":                      false,
-			"EVAL " + reader + " 0":                    false,
-			"EVALSHA " + digest + " 0":                 false,
-			"EVAL_RO " + oneScript + " 0":              false,
-			"FUNCTION LIST; FUNCTION DUMP; FT._LIST":   false,
+			// VEGA EXEC is a whole transaction in one request: here 0 watched keys and one command
+			// of 2 words.
+			"VEGA EXEC 0 2 GET k":                    false,
+			"EVAL " + reader + " 0":                  false,
+			"EVALSHA " + digest + " 0":               false,
+			"EVAL_RO " + oneScript + " 0":            false,
+			"FUNCTION LIST; FUNCTION DUMP; FT._LIST": false,
 
 			"MULTI; GET k; SET k v; EXEC":             true,
 			"MULTI; PUBLISH a b; EXEC":                true,

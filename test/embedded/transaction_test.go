@@ -168,8 +168,10 @@ func TestExec_SortFindsKeysOfOtherPartitionsByPatterns(t *testing.T) {
 		// Each case is a transaction of two commands, and want is their replies, flattened into
 		// words.
 		for _, test := range []struct{ first, sort, want string }{
+			// INCR returns 1, and SORT stores 2 elements, in the order 2, 1.
 			{"INCR {a}n", "SORT {a}ids BY w_* STORE {a}to", "1 2"},
 			{"GET {a}n", "SORT_RO {a}ids GET w_*", "1 9 8"},
+			// LINDEX returns 2. No {a}w_* key exists, so SORT returns 1, 2.
 			{"LINDEX {a}to 0", "SORT {a}ids BY {a}w_*", "2 1 2"},
 		} {
 			c.WantWords("OK", "MULTI")

@@ -28,18 +28,22 @@ func TestUnixSocket_ReplacesAStaleFileAndServesClients(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// Simulate a crash, which leaves the socket file behind.
 	stale.SetUnlinkOnClose(false)
 	stale.Close()
 
 	withSocket := func(c *vegadb.Config) { c.UnixSocket, c.UnixSocketMode = path, 0o660 }
+	// The node must replace the stale file and apply the configured mode.
 	node := vegadbtest.Start(t, withSocket)
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o660 {
 		t.Fatalf("Stat of the socket = %v, %v; want the mode 0660", info, err)
 	}
+	// A socket on which a node is listening must not be replaced.
 	wantErrorText(t, "a second node", startError(t, withSocket), "--unix-socket", "in use")
 
 	c := openRedis(t, &redis.Options{Network: "unix", Addr: path})
 	exerciseGoRedis(t, c)
+	// The flag U marks a client that is connected through a Unix socket.
 	if line, err := c.Do(t.Context(), "CLIENT", "INFO").Text(); err != nil || !strings.Contains(line, " flags=U ") {
 		t.Errorf("CLIENT INFO = %q, %v; want flags=U", line, err)
 	}

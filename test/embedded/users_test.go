@@ -115,6 +115,8 @@ func TestUsers_CreatedConcurrentlyOnDifferentNodesAllExist(t *testing.T) {
 		}
 		setters.Wait()
 		for _, addr := range c.Addrs() {
+			// "*N" begins an array of N names: the users created on the three nodes, plus the three
+			// in initialUsers.
 			c.expect(addr, "AUTH ops old", "+OK", "ACL USERS", fmt.Sprint("*", 3*users+3))
 		}
 	})
@@ -126,6 +128,8 @@ func TestUsers_CreatedConcurrentlyOnDifferentNodesAllExist(t *testing.T) {
 func TestUsers_ANodeWithoutAMajorityLetsOnlyItsOperatorIn(t *testing.T) {
 	withUsersCluster(t, initialUsers, func(t *testing.T, c usersCluster) {
 		c.stop(2)
+		// While node 2 is down, delete one user and change the other's password. Then restart node
+		// 2 alone, with its outdated users.
 		c.expect(c.Addrs()[0], "AUTH ops old", "+OK", "ACL DELUSER gone", ":1", "ACL SETUSER ops resetpass >new", "+OK")
 		c.stop(0, 1)
 		n := c.start(2)
@@ -148,6 +152,7 @@ func TestUsers_ANodeWithoutAMajorityLetsOnlyItsOperatorIn(t *testing.T) {
 
 		c.start(0)
 		suite.Eventually(t, "the node is ready", func() bool { return n.State().Ready })
+		// With a majority restored, the node must enforce the changes that it missed.
 		c.expect(n.Addr(), "AUTH gone old", "-WRONGPASS", "AUTH ops old", "-WRONGPASS", "AUTH ops new", "+OK")
 		c.expect(n.Addr(), "AUTH node-operator "+password, "+OK", "ACL SETUSER ops resetpass >reset", "+OK", "AUTH ops reset", "+OK")
 	})
@@ -205,6 +210,8 @@ func TestUsers_NodeEnforcesAPasswordSetWhileItWasDown(t *testing.T) {
 		if health := c.health(n, "", ""); !strings.HasPrefix(health, "unavailable") {
 			t.Errorf("status = %s, want unavailable", health)
 		}
+		// A client may still ask for stale reads with READONLY, and sees only the data from before
+		// the password was set. It must be disconnected once the node learns of the password.
 		anonymous := c.expect(n.RedisClusterAddr(), "PING", "+PONG", "READONLY", "+OK", "GET k", "public")
 
 		c.start(0)
@@ -218,6 +225,7 @@ func TestUsers_NodeEnforcesAPasswordSetWhileItWasDown(t *testing.T) {
 
 func TestUsers_AnEditedFileIsAppliedOrShownAsAnError(t *testing.T) {
 	withUsersCluster(t, initialUsers, func(t *testing.T, c usersCluster) {
+		// An edit of the file is applied when a node restarts.
 		c.must(os.WriteFile(c.file, []byte(initialUsers+"user app on >p\n"), 0o600))
 		c.stop(2)
 		n := c.start(2)
@@ -225,6 +233,8 @@ func TestUsers_AnEditedFileIsAppliedOrShownAsAnError(t *testing.T) {
 		c.expect(c.Addrs()[0], "AUTH app p", "+OK", "AUTH ops old", "+OK", "ACL SETUSER unrelated off", "+OK")
 
 		c.must(os.WriteFile(c.file, []byte(initialUsers), 0o600))
+		// The users have since been changed by a command, so reloading this file would discard that
+		// change. It must be rejected until ACL LOAD requests it explicitly.
 		const difference = "would remove app, remove unrelated"
 		if err := n.Reload(); err == nil || !strings.Contains(err.Error(), difference) {
 			t.Errorf("Reload = %v, want an error containing %q", err, difference)
@@ -259,6 +269,7 @@ func TestUsers_StaleFileDoesNotRestoreADeletedUser(t *testing.T) {
 		c.expect(c.Addrs()[0], "AUTH ops old", "+OK",
 			"ACL SETUSER visitor on >old ~* &* +@all", "+OK", "ACL DELUSER visitor", ":1")
 		c.stop(2)
+		// Restart a node with a file that still lists the deleted user.
 		write(edited)
 		n := c.start(2)
 		suite.Eventually(t, "the metric reports the rejected file",

@@ -38,6 +38,8 @@ func startMixedCluster(t *testing.T) (cluster *vegadb.DevCluster, upgrade func()
 		restartNode(t, cluster, 0)
 		for _, addr := range cluster.Addrs() {
 			c := resptest.Dial(t, addr)
+			// With the fix, GETBIT at a huge offset returns 0 inside a transaction, which shows
+			// that this node uses the new version.
 			suite.Eventually(t, "command.FixBitOffsets applies", func() bool {
 				return resptest.Match(c.Do("MULTI"), "+OK") && resptest.Match(c.Do("GETBIT probe 4000000000"), "+QUEUED") &&
 					resptest.Match(c.Do("EXEC"), []any{0})
@@ -79,6 +81,8 @@ func TestUpgrade_FixAppliesOnlyToLaterEntriesOnAllReplicas(t *testing.T) {
 			expectEach(resptest.Dial(t, cluster.Addrs()[1]),
 				"MULTI", "+OK", "SET "+key+" 1", "+QUEUED", "SETBIT "+key+" 4000000000 1", "+QUEUED", "EXEC", want)
 		}
+		// Before the upgrade, only SETBIT fails, so SET creates the key "old". Afterward, the whole
+		// transaction is aborted, so "new" is never created.
 		write("old", "out of range")
 		upgrade()
 		write("new", "-EXECABORT")

@@ -51,6 +51,8 @@ func TestWait_CountsTheReplicasThatHaveTheWrites(t *testing.T) {
 			clients = append(clients, c)
 			setEventually(c, "a")
 			setEventually(c, "b")
+			// The syntax is WAIT replicas timeout and WAITAOF local replicas timeout. A timeout is
+			// in milliseconds, and 0 means no limit.
 			expectCounts(c, "WAIT 2 0", "2")
 			expectCounts(c, "WAITAOF 1 2 0", "1 2")
 			if took := expectCounts(c, "WAIT 3 700", "2"); took < 700*time.Millisecond {
@@ -70,6 +72,7 @@ func TestWait_CountsTheReplicasThatHaveTheWrites(t *testing.T) {
 			expectCounts(c, "WAIT 2 1000", "1")
 			expectCounts(c, "WAITAOF 1 2 1000", "1 1")
 		}
+		// This WAIT must return once the restarted node has caught up.
 		clients[0].Send("WAIT 2 0")
 		if _, err := cluster.Restart(2); err != nil {
 			t.Fatal(err)
@@ -150,12 +153,15 @@ func TestWait_BlocksLikeOtherCommands(t *testing.T) {
 				})
 			}
 			setEventually(c, "a")
+			// There are no followers. WAIT times out, and in a script or transaction it must not
+			// block at all.
 			expectCounts(c, "WAIT 1 10", "0")
 			expectCounts(c, `EVAL "return redis.call('WAIT', 1, 0)" 0`, "0")
 			expectEach(c, "MULTI", "OK", "WAIT 1 0", "QUEUED")
 			expectCounts(c, "EXEC", "0")
 
 			id := c.Int("CLIENT ID")
+			// CLIENT UNBLOCK must end the wait, and so must a disconnect below.
 			for reason, want := range map[string]string{"TIMEOUT": ":0", "ERROR": "-UNBLOCKED"} {
 				c.Send("WAIT 1 0")
 				awaitBlocked(1)

@@ -83,6 +83,8 @@ func TestBZPopMin_GetsNoReplyAfterTheClientHasClosedItsSide(t *testing.T) {
 				if rest, err := io.ReadAll(worker); len(rest) > 0 || err != nil {
 					t.Errorf("after closing its side, the client read %q, %v; want EOF", rest, err)
 				}
+				// The abandoned pop must not take a new job, and the command queued behind it must
+				// not run.
 				other.WantWords("1", "ZADD jobs 1 job")
 				other.WantWords("1", "ZREM jobs job")
 				other.WantWords("0", "EXISTS later")
@@ -99,6 +101,8 @@ func TestWatch_NoticesAKeyThatWasCreatedAndDeleted(t *testing.T) {
 				c := dialRESP3(t, addr)
 				other := dialRESP3(t, addr)
 				for _, queued := range []string{"SET {w}result 1", `EVAL "return redis.status_reply('OK')" 1 {w}result`} {
+					// Each entry maps the key that is created and deleted to the reply to EXEC,
+					// where nil means that the transaction was aborted.
 					for changed, want := range map[string]string{"{w}watched": "nil", "{w}unwatched": "OK"} {
 						c.WantWords("OK", "WATCH {w}watched")
 						other.WantWords("OK", "SET "+changed+" 1")
@@ -119,6 +123,7 @@ func TestBLPop_OnTheLeaderDoesNotTakeAnEarlierClientsElement(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startThreeNodes(t, 1)
+		// Only the leader executes EXISTS. The other nodes reply with a redirection.
 		leader := slices.IndexFunc(cluster.RedisClusterAddrs(), func(addr string) bool {
 			return dialRESP3(t, addr).Words("EXISTS q") == "0"
 		})

@@ -30,6 +30,7 @@ func awaitArchive(t *testing.T, c *clustertest.Cluster) time.Time {
 	t.Helper()
 	since := time.Now()
 	err := clustertest.Poll(waitCtx(t), func() error {
+		// The archive covers the call once its lag is shorter than the time since the call.
 		waited := time.Since(since) - traffic.ClockError
 		s, err := c.Status(t.Context())
 		if a := s.Archive; err == nil && (a == nil || !a.Complete || a.LagMs > waited.Milliseconds()) {
@@ -57,12 +58,14 @@ func checkArchive(t *testing.T, o clustertest.Options) {
 		t.Fatal(err)
 	}
 	awaitArchive(t, c)
+	// Limit the number of writes, because each restore point is checked against the whole history.
 	pause := max(5*time.Millisecond, *lasting/5000)
 	load := traffic.Start(t, c.Client(t), traffic.Options{Seed: seed, RESP: c.Addrs(), Pause: pause})
 	load.Await(50)
 	killAndSplit(t, c, seed)
 	load.Await(50)
 	archived := awaitArchive(t, c)
+	// Let more writes complete, and then destroy the nodes. These last writes may be lost.
 	load.Await(100)
 	for _, n := range c.Nodes() {
 		n.Retire()
@@ -83,6 +86,7 @@ func checkArchive(t *testing.T, o clustertest.Options) {
 	if problems, err := r.Verify(t.Context(), nil); err != nil || len(problems) > 0 {
 		t.Fatalf("Verify = %v, %v; want no problems", problems, err)
 	}
+	// Check only points in time that the archive is known to cover.
 	load.Ended = archived
 	load.CheckPoints(undo.FromArchive(r), 100)
 }

@@ -47,6 +47,7 @@ func TestClock_WritesAreNormalOnceAWrongClockIsCorrected(t *testing.T) {
 		}
 		c.Node(1).Order(faultfs.Orders{ClockMs: (365 * 24 * time.Hour).Milliseconds()})
 		write("ahead")
+		// Empty orders clear the fault, which corrects the clock.
 		c.Node(1).Order(faultfs.Orders{})
 		write("corrected")
 		for i := range 20 {

@@ -20,6 +20,7 @@ func TestCluster_StaysConsistentUnderNetworkFaults(t *testing.T) {
 		options: threeNodes, workload: history.Workload{Levels: allLevels},
 		faults: []clustertest.Fault{
 			clustertest.Isolate(clustertest.AnyLeader, 2*time.Second),
+			// A muted node cannot send, and a deafened node cannot receive.
 			clustertest.Mute(clustertest.AnyLeader, 2*time.Second),
 			clustertest.Deafen(clustertest.AnyLeader, 2*time.Second),
 			clustertest.Triangle(clustertest.AnyLeader, 2*time.Second),

@@ -232,6 +232,8 @@ func TestCorruption_ServerTruncatesOnlyATornLastRecord(t *testing.T) {
 	// Ignore trailing zeros in the checksum. The segment is zero-filled, so they are present even
 	// if they were never written.
 	end = len(strings.TrimRight(log[:end], "\x00"))
+	// Keep none of the batch, one byte, a random part, all but one byte, and all of it. With
+	// -lasting, try every offset.
 	cuts := []int{begin, begin + 1, begin + 2 + rng.IntN(end-begin-3), end - 1, end}
 	if *lasting > 0 {
 		cuts = nil
@@ -249,6 +251,7 @@ func TestCorruption_ServerTruncatesOnlyATornLastRecord(t *testing.T) {
 			t.Fatal(err)
 		}
 		want := map[string]string{"before": "stays", "last": ""}
+		// Only the complete batch may be recovered.
 		if k == end {
 			want["last"] = "torn"
 		}
@@ -292,6 +295,8 @@ func TestCorruption_ServerRejectsACorruptLogAndNamesTheFile(t *testing.T) {
 	length := min(one[1]-one[0], two[1]-two[0])
 	corruptions := map[string]string{
 		"a batch copied over another": log[:two[0]] + log[one[0]:one[0]+length] + log[two[0]+length:],
+		// These two cases overwrite the 512 bytes at offset 8 KiB, with zeros or with the sector at
+		// 5 KiB.
 		"a zeroed sector":             log[:8<<10] + strings.Repeat("\x00", 512) + log[8<<10+512:],
 		"a duplicated sector":         log[:8<<10] + log[5<<10:5<<10+512] + log[8<<10+512:],
 		"a bit flipped in the header": flipBit(log, rng.IntN(4096), rng.IntN(8)),

@@ -23,6 +23,7 @@ func TestCrash_AcknowledgedWritesSurviveAtEveryCrashPoint(t *testing.T) {
 	c := newCrasher(t)
 	// Run once without faults to count the operations.
 	_, ops := c.run()
+	// Always include the last operation.
 	crashPoints := []int64{ops - 1}
 	for range 6 {
 		crashPoints = append(crashPoints, c.rng.Int64N(ops))
@@ -103,6 +104,8 @@ func TestCrash_BetweenLogAndTableAppliesEachEntryOnce(t *testing.T) {
 		rounds = 100
 	}
 	replays := 0
+	// In each round, kill the node after a random fsync, cut its power half of the time, and kill
+	// it again at one of the first log operations of its restart.
 	for range rounds {
 		n.Order(faultfs.Orders{Rules: []faultfs.Rule{
 			{Kinds: []vfs.Kind{vfs.OpSync}, Path: "log/*", After: true, Skip: rng.Int64N(50), Action: faultfs.Kill},
@@ -139,6 +142,7 @@ func TestCrash_BetweenLogAndTableAppliesEachEntryOnce(t *testing.T) {
 	}
 	cl := c.Client(t)
 	for _, k := range counters {
+		// Incrementing by 0 reads the counter.
 		if got, err := cl.Increment(waitCtx(t), k.name, 0); err != nil || got != k.n {
 			t.Errorf("counter %s = %d, %v; want %d", k.name, got, err, k.n)
 		}
@@ -157,6 +161,7 @@ func TestCrash_ClusterSurvivesAnFsyncFailureOnItsLeader(t *testing.T) {
 	if err := leader.Order(failNextFsync); err != nil {
 		t.Fatal(err)
 	}
+	// This write triggers the failure. The leader must exit, and the other nodes must take over.
 	took := mustPut(t, cl, "k", "after")
 	t.Logf("a write took %v", took)
 	checkFsyncExit(t, leader)

@@ -63,6 +63,7 @@ func (c *crasher) put(i int) bool {
 	r, err := c.n.Put(waitCtx(c.t), key, value)
 	switch {
 	case err != nil:
+		// The node exited before replying, so the write may or may not have been stored.
 		c.allowed[key] = append(slices.Clone(c.allowed[key]), value)
 		return false
 	case r.Status != wire.OK:
@@ -154,6 +155,8 @@ func (c *crasher) checkRecovery(when string) {
 // description to append to failure messages.
 func (c *crasher) maybeCutPower() (what string) {
 	var keep *rand.Rand // nil discards all unsynced data
+	// One time in five there is no power loss, and one time in five a random part of the unsynced
+	// data survives. Otherwise all of it is lost.
 	switch c.rng.IntN(5) {
 	case 0:
 		return ""

@@ -65,6 +65,7 @@ func TestFullDisks_StopOnlyWritesInACluster(t *testing.T) {
 
 	c.Event("all disks are full")
 	err := error(nil)
+	// Write until a Put fails, but give up after twice the capacity of a disk.
 	for last := i + 2*diskBytes/(32<<10); err == nil && i < last; i++ {
 		// Refill the disks before every write, because a node deletes history to free space for its
 		// log.
@@ -86,6 +87,7 @@ func TestFullDisks_StopOnlyWritesInACluster(t *testing.T) {
 	}
 	t.Logf("ten more writes returned within %v", time.Since(began))
 	readAll("all disks are full")
+	// Every node must serve local reads. Other levels may fail, but must not return a wrong value.
 	sampleKey := "k0"
 	for _, n := range c.Nodes() {
 		for _, level := range []wire.Consistency{wire.Local, wire.Bounded, wire.Lease} {

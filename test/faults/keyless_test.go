@@ -58,7 +58,9 @@ func TestFlush_RetryDeletesNoNewerKeys(t *testing.T) {
 			c := clustertest.Start(t, clustertest.Options{Nodes: nodes, Partitions: 4, Standalone: nodes == 1})
 			db := c.Client(t)
 			request := wire.Request{Op: wire.OpFlush, Flags: wire.FlagSession, Sequence: 1}
+			// A session ID begins with its creation time.
 			binary.BigEndian.PutUint64(request.Session[:], uint64(time.Now().UnixMilli()))
+			// flush sends the request to a node and checks that wantKeys keys remain.
 			flush := func(at *clustertest.Node, wantKeys int64) {
 				t.Helper()
 				ctx := waitCtx(t)
@@ -89,6 +91,7 @@ func TestFlush_RetryDeletesNoNewerKeys(t *testing.T) {
 				t.Fatal(err)
 			}
 			flush(first, newer)
+			// A new sequence number makes it a new flush, which must delete the keys.
 			request.Sequence++
 			flush(first, 0)
 		})

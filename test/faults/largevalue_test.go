@@ -21,6 +21,7 @@ func TestLargeValue_OnASlowNetworkCausesNoElections(t *testing.T) {
 		bytesPerSecond = valueBytes / 6
 	)
 	options := threeNodes
+	// Test the binary given by -older, if any, instead of the current build.
 	options.Server = *olderServer
 	options.Partitions = 4
 	options.Args = []string{"--max-value-bytes", "16MiB", "--log-segment-bytes", "64MiB", "--snapshot-log-bytes", "1GiB"}

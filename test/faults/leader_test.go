@@ -91,6 +91,7 @@ func TestLeader_IsolatedLeaderServesNoWritesOrLinearizableReads(t *testing.T) {
 	}
 	took := mustPut(t, cl, "k", "after")
 	t.Logf("the other nodes accepted a write after %s", took.Round(time.Millisecond))
+	// The old leader's value is now stale. Keep trying to read it for two seconds.
 	time.AfterFunc(2*time.Second, cancel)
 	for ctx.Err() == nil {
 		if r, err := leader.Get(ctx, "k", wire.Linearizable); err == nil && r.Status == wire.OK {

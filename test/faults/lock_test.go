@@ -114,6 +114,7 @@ func startHolder(t *testing.T, c *clustertest.Cluster) (holder *exec.Cmd, stdin 
 	for _, n := range c.Nodes() {
 		addresses = append(addresses, n.Addr)
 	}
+	// The pattern ^$ matches no test, so the child only runs holdLockIfAsked.
 	holder = exec.CommandContext(t.Context(), os.Args[0], "-test.run=^$")
 	holder.Env = append(os.Environ(), holderEnv+"="+strings.Join(addresses, ","))
 	stdin, err := holder.StdinPipe()
@@ -145,6 +146,7 @@ func TestLock_HolderPausedPastItsLeaseIsRejected(t *testing.T) {
 	holder, stdin, stdout := startHolder(t, c)
 	suspend(t, holder.Process)
 	c.Event("the holder is suspended")
+	// Queue the signal to write, so that the holder acts on it as soon as it resumes.
 	if _, err := io.WriteString(stdin, "write\n"); err != nil {
 		t.Fatal(err)
 	}
@@ -187,6 +189,7 @@ func TestLock_IsReleasedAfterItsHolderIsKilled(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// The token is a fencing token, which must increase from one holder to the next.
 	if next.Token() <= before.Version {
 		t.Errorf("Token() = %d, want more than the previous lock's version %d", next.Token(), before.Version)
 	}

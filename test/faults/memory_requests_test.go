@@ -123,6 +123,7 @@ func (s *requestBuilder) word(a syntax.Arg) string {
 		return `"a"`
 	case a.Name == "start":
 		return "0"
+	// In SORT, GET # returns the element itself.
 	case a.Type == syntax.Pattern && a.Token == "GET":
 		return "#"
 	case a.Type == syntax.Pattern:
@@ -137,6 +138,8 @@ func (s *requestBuilder) word(a syntax.Arg) string {
 // returns only the requests with no options, with all options, and with each single option that
 // adds a repeated argument or the request's first number.
 func amplifyingRequests(spec *command.Spec, key string, long bool) (requests [][]string) {
+	// A huge number serves as an offset or length. A negative count makes commands such as
+	// SRANDMEMBER repeat elements.
 	numbers := []string{"300000000", "-600"}
 	if long {
 		numbers = append(numbers, "-300000000", "4000000", "4294967295", "9223372036854775807")

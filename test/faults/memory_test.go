@@ -164,6 +164,7 @@ func TestMemory_StaysBelowTheFormulaForEveryCommand(t *testing.T) {
 		for _, key := range keys {
 			filled := false
 			for _, words := range amplifyingRequests(spec, key, long) {
+				// Send the request alone and, with -lasting, also in a transaction and in a script.
 				ways := [][][]string{{words}}
 				if long {
 					ways = append(ways, [][]string{{"MULTI"}, words, words, words, {"EXEC"}},
@@ -240,11 +241,13 @@ func checkManyClients(t *testing.T, m *measuredServer) {
 	}
 	m.run(append(fillKey("{m}string"), fillKey("{m}hash")...)...)
 	get := []string{"GET", "{m}string"}
+	// Create keys with very long names, so that the reply to KEYS is large.
 	key := element[:60_000]
 	for i := range 60 {
 		m.run([]string{"SET", key + strconv.Itoa(i), ""})
 	}
 	repeatCommand := func(n int, words ...string) [][]string { return slices.Repeat([][]string{words}, n) }
+	// Each entry of loads below lists the requests that every connection sends.
 	repeatWord := func(n int, word string) []string { return slices.Repeat([]string{word}, n) }
 	const script = "local t = {} for i = 1, 40 do t[i] = ('x'):rep(1e5) end return t"
 	loads := map[string][][]string{

@@ -24,6 +24,7 @@ func TestMTU_NodeThatLosesLargePacketsBacksOffFromLeadership(t *testing.T) {
 	f.writeLargeValues()
 	f.awaitNoLeadership()
 
+	// Count how often the node becomes a leader again. Each time extends the observation.
 	comebacks := 0
 	watchUntil := time.Now().Add(2 * handBackTime)
 	for time.Now().Before(watchUntil) {
@@ -73,6 +74,7 @@ type mtuFixture struct {
 
 func startMTUFixture(t *testing.T) *mtuFixture {
 	options := threeNodes
+	// Test the binary given by -older, if any, instead of the current build.
 	options.Server = *olderServer
 	c := clustertest.Start(t, options)
 	faulty := c.Node(1)

@@ -39,6 +39,7 @@ func appendRecord(t *testing.T, n *clustertest.Node, payload string) {
 	var last wal.Record
 	l, err := wal.Open(wal.Options{FS: vfs.OS(), Dir: filepath.Join(n.DataDir, "log"),
 		SegmentBytes: 4 << 20, MaxRecordBytes: 1 << 20}, func(r wal.Record) error {
+		// Find the last record of a partition, so that the new record can continue its sequence.
 		if r.Group > 0 {
 			last = r
 		}
@@ -74,9 +75,11 @@ func TestFormat_ServerRejectsFilesFromANewerVersion(t *testing.T) {
 	}{
 		"the manifest":    {"VEGA", replaceInFile(intact["VEGA"], "vega-directory 1", "vega-directory 99"), "newer format"},
 		"the FLOORS file": {"FLOORS", replaceInFile(intact["FLOORS"], "vegadb-floors 1", "vegadb-floors 99"), "newer format"},
-		"a log segment":   {firstSegment, withVersion(intact[firstSegment], 8, 4092, 99), "version 99"},
-		"a snapshot":      {snap, withVersion(intact[snap], 8, 124, 99), "version 99"},
-		"a log entry":     {"", "\xee from a later version, long enough for a header", "entry "},
+		// The numbers are the offsets of the header's version and checksum, and the new version.
+		"a log segment": {firstSegment, withVersion(intact[firstSegment], 8, 4092, 99), "version 99"},
+		"a snapshot":    {snap, withVersion(intact[snap], 8, 124, 99), "version 99"},
+		// The first byte, 0xee, is a value that this version does not recognize.
+		"a log entry": {"", "\xee from a later version, long enough for a header", "entry "},
 	} {
 		t.Log(what)
 		if tc.file != "" {

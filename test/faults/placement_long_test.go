@@ -94,6 +94,7 @@ func TestLeaders_TogetherFollowTheCoordinator(t *testing.T) {
 	if err := setLeaders(t, c, "spread"); err != nil {
 		t.Fatal(err)
 	}
+	// The drained node must lead nothing, which leaves two nodes.
 	awaitStatus(t, c, ledBy(2))
 	if coordinator() == drained {
 		t.Errorf("%s is still the coordinator after being drained", drained)
@@ -113,6 +114,8 @@ func TestLeaders_AutoColocateWhileWritesCross(t *testing.T) {
 	defer stop()
 	awaitStatus(t, c, ledBy(4))
 	awaitStatus(t, c, func(s *wire.ClusterStatus) error {
+		// The status must also name the script as the cause, along with a pattern of hash tags that
+		// would put its keys in one partition.
 		got := s.Transactions
 		if !got.LeadersTogether || got.Recent.Across == 0 || got.Recent.Locks == 0 || len(got.CrossPartition) != 1 ||
 			!strings.HasPrefix(got.CrossPartition[0].Request, "script ") ||

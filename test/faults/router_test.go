@@ -101,6 +101,8 @@ func TestRouter_AppliesEveryWriteOnceWhileNodesAreKilled(t *testing.T) {
 	for i := range 4 {
 		addr := routers[i%2].Addr()
 		counters = append(counters, nativeCounter(t, addr, i), redisCounter(t, addr, i, "INCR @", false))
+		// Add transactions, through the router and directly, as well as a script and a MULTI block.
+		// Adding 10 or 20 to i gives each counter its own key.
 		if i < 2 {
 			counters = append(counters, transactionCounter(t, addr, i), transactionCounter(t, c.Nodes()[i].Addr, 10+i))
 			counters = append(counters,
@@ -124,6 +126,7 @@ func TestRouter_AppliesEveryWriteOnceWhileNodesAreKilled(t *testing.T) {
 	stop()
 	db := c.Client(t)
 	for _, k := range counters {
+		// Incrementing by 0 reads the counter.
 		if got, err := db.Increment(waitCtx(t), k.name, 0); err != nil || got != k.n || k.n == 0 {
 			t.Errorf("counter %s was incremented %d times but has the value %d (error: %v)", k.name, k.n, got, err)
 		}

@@ -24,10 +24,12 @@ import (
 // scriptCommands are the templates from which random scripts are built. K is replaced by a key,
 // which may hold any type, V by a value, and N by a number.
 var scriptCommands = []string{
+	// The TTLs are about 25 hours, so that no key expires during the test.
 	"'SET', K, V", "'SET', K, V, 'PX', 90000000 + N", "'APPEND', K, V", "'INCRBY', K, N", "'INCRBYFLOAT', K, N / 7", "'SETRANGE', K, N, V", "'GETDEL', K", "'DEL', K", "'RENAME', K, K",
 	"'PEXPIRE', K, 90000000 + N", "'PERSIST', K", "'COPY', K, K, 'REPLACE'", "'HSET', K, V, V, N, V", "'HINCRBY', K, V, N", "'HDEL', K, V", "'RPUSH', K, V, N, V", "'LPUSH', K, V", "'LPOP', K, N",
 	"'LMOVE', K, K, 'LEFT', 'RIGHT'", "'LREM', K, 0, V", "'SADD', K, V, N, V", "'SPOP', K", "'SMOVE', K, K, V", "'SUNIONSTORE', K, K, K", "'ZADD', K, N, V, N / 3, V", "'ZINCRBY', K, N, V",
 	"'ZPOPMIN', K", "'ZUNIONSTORE', K, 2, K, K", "'XADD', K, '*', V, N", "'XTRIM', K, 'MAXLEN', N", "'PFADD', K, V, N", "'SETBIT', K, N, N % 2", "'SORT', K, 'ALPHA', 'STORE', K",
+	// These would give different results if each replica ran the script itself.
 	"'SET', K, redis.call('TIME')[2]", "'SET', K, math.random(N + 1)", "'RPUSH', K, redis.pcall('SRANDMEMBER', K) or V",
 }
 

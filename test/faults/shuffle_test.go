@@ -23,6 +23,7 @@ func TestShuffle_ClusterToleratesDuplicatedAndReorderedFrames(t *testing.T) {
 		concurrent: []clustertest.Fault{clustertest.Shuffled()},
 		count:      4, interval: 200 * time.Millisecond,
 	}.run(t)
+	// Turn shuffling off, and obtain the number of frames that it affected.
 	frames := c.ShuffleFrames(false)
 	t.Logf("%d frames were duplicated or delayed", frames)
 	if frames < 20 {

@@ -81,6 +81,7 @@ func TestSnapshot_ServerFailsToStartWithoutAValidSnapshot(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Fsync: "everysec"})
 	n := c.Node(1)
+	// Write and take snapshots until the first log segment has been removed.
 	for rounds := 0; ; rounds++ {
 		if rounds == 20 {
 			t.Fatal("the log was never truncated, so the test cannot make the node depend on its snapshots")

@@ -136,6 +136,8 @@ func (s *sites) observe(ctx context.Context) (m observation, err error) {
 	var claim struct {
 		Complete int64 `json:"complete_ms"`
 	}
+	// The standby stores its progress as JSON under standby.Key. Undo readAll's split at commas,
+	// and exclude the key from the data.
 	text := strings.Join(m.state[standby.Key], ",")
 	delete(m.state, standby.Key)
 	if json.Unmarshal([]byte(text), &claim) != nil || claim.Complete == 0 {
@@ -203,6 +205,7 @@ func checkStandby(t *testing.T, sourceOptions, standbyOptions clustertest.Option
 		if round%4 == 0 {
 			both.Go(func() { killAndSplit(t, s.standby, seed+1000*round+500) })
 		}
+		// The offsets give each round and each site its own seeds.
 		both.Go(func() { killAndSplit(t, s.source, seed+1000*round) })
 		both.Wait()
 		t.Logf("%d observations so far", count.Load())
@@ -220,6 +223,7 @@ func checkStandby(t *testing.T, sourceOptions, standbyOptions clustertest.Option
 	}); err != nil {
 		t.Fatal(err)
 	}
+	// Check every observation. The number of changes between them is only logged.
 	different := 0
 	for i, m := range append(observations, last) {
 		if err := s.work.Check(m.state, m.since, m.until); err != nil {

@@ -51,6 +51,8 @@ func measureAvailability(ctx context.Context, cl *client.Client, keys []string) 
 			gap := time.Duration(0)
 			last := time.Now()
 			for i := 0; ctx.Err() == nil; i++ {
+				// Let the last request finish, so that the end of the measurement does not count as
+				// a failure.
 				requestCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 				err := error(nil)
 				if i%2 == 0 {

@@ -151,6 +151,7 @@ func (u *upgrade) steps() []clustertest.Heal {
 		u.leadAll(a), // new nodes forward to an old leader
 		u.expectRejections(a, b, c),
 
+		// Upgrade the last node. From here on, the new behavior is allowed and rollback is not.
 		func(context.Context) error { u.lastNodeUpgrading.Store(true); return nil },
 		u.restart(a, u.newBinary),
 		u.expectAcceptance,
@@ -208,6 +209,7 @@ func (u *upgrade) expectRejections(old *clustertest.Node, upgraded ...*clusterte
 		}
 		return u.expectReplies(ctx, addresses, func(w *newWrite, reply string) bool {
 			named := strings.HasSuffix(reply, ": upgrade node "+status.Nodes[at].Name)
+			// A fix is not rejected. It keeps its old behavior until the cluster version rises.
 			return named || w.isFix
 		})
 	}

@@ -75,6 +75,7 @@ func TestWatcher_MissesNothingWhileNodesAreKilled(t *testing.T) {
 	watchers.Go(func() {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		all := &counterTracker{t: t, last: map[string]int{}, remaining: counters}
+		// After about one change in 50, stop watching and reopen from the last position.
 		for w := prefixWatcher; all.follow(w, func() bool { return rng.IntN(50) > 0 }); {
 			var err error
 			if w, err = cl.WatchPrefix(waitCtx(t), "counter-", client.After(w.Position())); err != nil {

@@ -29,8 +29,8 @@ var (
 const (
 	module = "github.com/redis/go-redis/v9"
 
-	// files matches the library's tests of commands, ACL, Pub/Sub, transactions, JSON and search.
-	// Its other files test the library itself, or need Redis replication or other modules.
+	// testFiles matches the library's tests of commands, ACL, Pub/Sub, transactions, JSON and
+	// search. Its other files test the library itself, or need Redis replication or other modules.
 	testFiles = `/(commands|(acl|bitmap|himport|hotkeys)_commands|iterator|json|pipeline|pubsub|search(_builders)?|tx)_test\.go$`
 
 	// newestRedis is the Redis version that is reported to the suite, so that it skips commands
@@ -103,6 +103,7 @@ func checkResults(t *testing.T, results []result, exceptions []exception) {
 		}
 	}
 	for i, e := range exceptions {
+		// With -only, most tests do not run, so unused exceptions are expected.
 		if !used[i] && *only == "" {
 			t.Errorf("line %d of exceptions.txt matches no test", e.line)
 		}
@@ -148,6 +149,7 @@ func runSuite(t *testing.T, program, dir, address string) []result {
 	cmd := exec.CommandContext(t.Context(), program, "-test.run", "^TestGinkgoSuite$", "-ginkgo.seed", "1",
 		"-ginkgo.focus-file", testFiles, "-ginkgo.focus", *only, "-ginkgo.timeout", "20m", "-ginkgo.json-report", report)
 	cmd.Dir = dir
+	// RE_CLUSTER selects the mode for hosted servers. It does not mean Redis Cluster.
 	cmd.Env = append(os.Environ(),
 		"RE_CLUSTER=true", "REDIS_ENDPOINTS_CONFIG_PATH="+endpoints, "REDIS_VERSION="+newestRedis)
 	// The command fails if any test fails. The details are in the report.
@@ -184,6 +186,8 @@ func parseReport(t *testing.T, data []byte) (results []result) {
 	}
 	for _, spec := range suites[0].SpecReports {
 		passed := spec.State == "passed"
+		// Ginkgo calls a test an "It" node. Other nodes, such as suite setup, count only if they
+		// fail.
 		if spec.State == "skipped" || spec.State == "pending" || (passed && spec.LeafNodeType != "It") {
 			continue
 		}

@@ -57,6 +57,7 @@ func TestGuides_CommandsWorkAsPrinted(t *testing.T) {
 					commands = append(commands, block.Commands()...)
 				}
 			}
+			// The first command is the setup script, which does not come from the page.
 			if len(commands) == 1 {
 				t.Fatal("the page has no commands")
 			}
@@ -90,6 +91,7 @@ until vega-client history price --at 1s | grep -q 12; do sleep 0.1; done`
 					commands = append(commands, block.Commands()...)
 				}
 			}
+			// The first two commands are the setup above.
 			if len(commands) == 2 {
 				t.Fatal("the page has no commands")
 			}
@@ -189,6 +191,7 @@ func runInOneShell(t *testing.T, commands []markdown.Command) []string {
 	shell.Env = []string{
 		"PATH=" + os.Getenv("PATH"), "HOME=" + shell.Dir, "TMPDIR=" + shell.Dir,
 		"SERVER=" + server, "CLIENT=" + client,
+		// Map the default ports, 8342 and 8343, in the same way as the ports on the page.
 		"VEGA_ADDR=127.0.0.1:" + portPrefix + "42", "VEGA_ADMIN_ADDR=127.0.0.1:" + portPrefix + "43",
 		"VEGA_PROXY_TIMEOUT=1m", "VEGA_TIMEOUT=1m", "VEGA_SHUTDOWN_TIMEOUT=1m", // the machine may be busy
 	}

@@ -41,6 +41,7 @@ func TestPods_FormAClusterThatSurvivesPodReplacement(t *testing.T) {
 		}
 	}
 	awaitHealthy := func() { pods[0].exec("vega-client", "cluster", "status", "--wait", "--within", waitLimit.String()) }
+	// check verifies that every pod serves the key and is a member of the cluster.
 	check := func(when string) {
 		t.Helper()
 		nodes := pods[0].exec("vega-client", "cluster", "nodes")
@@ -76,6 +77,8 @@ func TestPods_FormAClusterThatSurvivesPodReplacement(t *testing.T) {
 	startAll()
 	check("after all pods were recreated with new addresses")
 
+	// Delete one pod's data. The pod returns as a new node, which must replace the old one without
+	// help from an operator.
 	old := pods[1].nodeID()
 	pods[1].stop()
 	net.must(os.RemoveAll(pods[1].volume("data")))
@@ -87,6 +90,7 @@ func TestPods_FormAClusterThatSurvivesPodReplacement(t *testing.T) {
 	awaitHealthy()
 	check("after a pod lost its volume")
 
+	// Run the backup CronJob's pod once. The backup that it writes must pass verification.
 	backup := net.add("backup", m.backup.Spec.JobTemplate.Spec.Template.Spec)
 	backup.start()
 	if err := backup.program.Wait(); err != nil {

@@ -92,6 +92,7 @@ func (m *manifests) add(t *testing.T, file string, document []byte) {
 func TestManifests_AreConsistentWithEachOther(t *testing.T) {
 	m := readManifests(t)
 	template := m.set.Spec.Template
+	// The probes must refer to ports that the container declares.
 	ports := map[string]bool{}
 	for _, p := range template.Spec.Containers[0].Ports {
 		ports[p.Name] = true
@@ -101,6 +102,8 @@ func TestManifests_AreConsistentWithEachOther(t *testing.T) {
 			t.Errorf("a probe uses port %q, which the container does not declare", name)
 		}
 	}
+	// Every Service must select the pods. The StatefulSet's own Service must also publish pods that
+	// are not ready, because the nodes need each other's DNS names to form the cluster.
 	headless := false
 	for _, s := range m.services {
 		if s.Spec.Selector["app"] != template.Labels["app"] {
@@ -123,6 +126,8 @@ func TestManifests_AreConsistentWithEachOther(t *testing.T) {
 			t.Errorf("want one address for each of the %d replicas, got %s", *m.set.Spec.Replicas, arg)
 		}
 	}
+	// The restore and undo CronJobs change data, so they must run only when an operator starts
+	// them.
 	for name, job := range map[string]batch.CronJob{"restore": m.restore, "undo": m.undo} {
 		if suspend := job.Spec.Suspend; suspend == nil || !*suspend {
 			t.Errorf("the %s job is not suspended", name)

@@ -61,6 +61,8 @@ func (n *network) must(err error) {
 // add creates the network namespace for a pod. It does not start the pod.
 func (n *network) add(name string, spec core.PodSpec) *pod {
 	p := &pod{net: n, name: name, spec: spec}
+	// Connect the pod with a virtual Ethernet pair. One end is the pod's eth0, and the other, named
+	// outside, is attached to the bridge.
 	outside := fmt.Sprintf("%s%d", n.bridge, len(n.pods))
 	n.must(clustertest.IP("netns add "+p.netns(), "link add "+outside+" type veth peer name eth0 netns "+p.netns(),
 		"link set "+outside+" master "+n.bridge+" up", "-n "+p.netns()+" link set lo up", "-n "+p.netns()+" link set eth0 up"))
@@ -131,6 +133,7 @@ func (p *pod) containerCommand(command []string) []string {
 	// Authentication can take seconds on a busy machine.
 	all = append(all, "VEGA_TIMEOUT="+waitLimit.String())
 	for _, e := range p.spec.Containers[0].Env {
+		// Skip values that Kubernetes would supply. The variables map above stands in for them.
 		if e.ValueFrom == nil {
 			all = append(all, e.Name+"="+p.resolveMount(expand(e.Value)))
 		}

@@ -39,8 +39,10 @@ func checkBacklogMove(t *testing.T) {
 				}
 				c.Want(resptest.Contains(want), "EVAL", moveDueJobs, 2, "later", "ready")
 			}
+			// "*20000" is the RESP header of an array that contains all 20,000 jobs.
 			move(20_000, "*20000")
 			move(60_000, "raise that limit")
+			// The rejected script must have changed neither key.
 			c.Want(20_000, "LLEN ready")
 			c.Want(60_000, "ZCARD later")
 		})

@@ -59,9 +59,11 @@ func (r *row) hugeCollections(t *testing.T, h hugeType) {
 		t.Errorf("the RDB file has %d keys, want %d", keys, hugeKeys)
 	}
 
+	// Delete collection 0, which leaves gaps between the elements of the others.
 	c.Want(1, w.expand("DEL K", 0, 0))
 	r.awaitCompaction(t)
 	for key := 1; key < hugeKeys; key++ {
+		// Remove every third element, in pipelines of 100 commands.
 		for i := 0; i < len(added[key]); i += 300 {
 			c.Pipelined(func(p *resptest.Pipeline) {
 				for j := i; j < min(i+300, len(added[key])); j += 3 {
@@ -92,6 +94,7 @@ func (r *row) download(t *testing.T) (keys int) {
 	c.Send("SYNC")
 	stream, err := io.ReadAll(c)
 	must(t, err)
+	// The reply is a line "$EOF:<marker>", then the file, then the marker again.
 	header, file, _ := strings.Cut(string(stream), "\r\n")
 	file, complete := strings.CutSuffix(file, strings.TrimPrefix(header, "$EOF:"))
 	if !complete {
@@ -154,6 +157,8 @@ func (r *row) removeAQuarter(t *testing.T, command string) {
 		w.acknowledged = kept
 	}
 	must(t, clustertest.Poll(stepContext(t), func() error {
+		// A quarter of the keys are being removed. Wait until usage has dropped by at least an
+		// eighth.
 		if used := memoryInfo(c)["used_memory"]; used > before/8*7 {
 			return fmt.Errorf("used_memory is still %d bytes, down from %d", used, before)
 		}

@@ -58,6 +58,8 @@ func (r *row) snapshot(t *testing.T) {
 	c := r.dial(t)
 	c.Timeout = *stepTimeout
 	c.Send("SAVE")
+	// Give the snapshot time to start, so that the EXPIRE commands arrive while it is being
+	// written.
 	timeutil.Sleep(t.Context(), 50*time.Millisecond)
 	r.dial(t).Pipeline(expires)
 	if reply := c.Receive(); !resptest.Match(reply, "+OK") {
@@ -166,6 +168,8 @@ func (r *row) manyClients(t *testing.T) {
 	last := len(w.acknowledged) - 1
 	read := resptest.Command(w.expand(w.read, w.acknowledged[last], 0))
 	w.acknowledged = w.acknowledged[:last] // so that the key is not deleted
+	// Run the read once to measure its reply, and repeat it enough times for 8 MiB of replies, but
+	// at most 4,000 times.
 	unread := strings.Repeat(read, min(8*mib/len(r.dial(t).Do(resptest.Strings(read))), 4000))
 	defer r.awaitDisconnect(t, "unread")
 	defer r.load(t)()
@@ -225,6 +229,8 @@ func (r *row) newIndex(t *testing.T) {
 	}))
 	defer r.load(t)()
 	must(t, clustertest.Poll(stepContext(t), func() error {
+		// Wait until the search returns results (a RESP array) or an out-of-memory error. Either
+		// outcome is acceptable on a full node.
 		if reply := c.Do("FT.SEARCH index * LIMIT 0 0"); reply[0] != '*' && !strings.HasPrefix(reply, "-OOM") {
 			return errors.New(reply)
 		}

@@ -56,6 +56,7 @@ func TestLarge_OperationsStayCheapAndLoseNothing(t *testing.T) {
 	r.startRouter(t)
 	r.writers = nil
 	for i, d := range dataTypes[:len(dataTypes)-1] { // skip the cache workload
+		// Start each writer 2^32 keys after the previous one, so that their keys never collide.
 		r.writers = append(r.writers, &writer{dataType: d, next: i << 32})
 	}
 	c := resptest.Dial(t, r.Node(1).Addr)
@@ -68,6 +69,8 @@ func TestLarge_OperationsStayCheapAndLoseNothing(t *testing.T) {
 	r.settle(t)
 
 	stop := r.writeSteadily(t)
+	// The limit of 0 copies means that a node that was briefly away must catch up from the log,
+	// without a snapshot.
 	r.measure(t, "rolling-restart", 0, func(t *testing.T) {
 		for _, n := range r.Nodes() {
 			must(t, n.Terminate(stepContext(t)))
@@ -83,12 +86,14 @@ func TestLarge_OperationsStayCheapAndLoseNothing(t *testing.T) {
 		timeutil.Sleep(t.Context(), 15*time.Second)
 		must(t, leader.Resume())
 	})
+	// A wiped node needs one full copy of the data. The limit allows 10% more.
 	r.measure(t, "replacement", 1.1, func(t *testing.T) {
 		n := r.follower(t)
 		n.Kill()
 		must(t, n.Wipe())
 		must(t, n.Start(stepContext(t)))
 	})
+	// Three replicas spread over five nodes leave each node with about 3/5 of the data.
 	r.measure(t, "growth", 2, func(t *testing.T) {
 		for range 2 {
 			_, err := r.Add(stepContext(t))
@@ -128,6 +133,7 @@ func (r *largeRun) writeSteadily(t *testing.T) (stop func()) {
 	load.Timeout = *stepTimeout
 	probe.Timeout = *stepTimeout
 	batches := 0
+	// A batch is about half a MiB, so write two batches per second for each MiB of -rate.
 	stopLoad := timeutil.Every(time.Second/time.Duration(2**largeRate), func() {
 		batches++
 		w := r.writers[batches%len(r.writers)]

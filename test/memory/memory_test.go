@@ -94,6 +94,7 @@ func TestFullContainer_SurvivesAndLosesNothing(t *testing.T) {
 				for i, label := range []string{"one", "three"} {
 					t.Run(name+"/"+label, func(t *testing.T) {
 						rows++
+						// 1+2*i is the number of nodes that the label names.
 						run(startRow(t, mebibytes*mib, 1+2*i, dataType{}), t)
 					})
 				}
@@ -153,6 +154,7 @@ func startRow(t *testing.T, bytes, nodes int, d dataType, flags ...string) *row 
 func (r *row) run(t *testing.T, events ...event) {
 	bytes := r.cgroupBytes
 	if r.writers[0].dataType == compressed {
+		// Compressed values shrink, so it takes more input to fill the node.
 		bytes *= compression.MaxRatio
 	}
 	must(t, r.startWriters(stepContext(t), t, bytes, false)())
@@ -165,6 +167,7 @@ func (r *row) run(t *testing.T, events ...event) {
 		}
 		t.Run(e.name, func(t *testing.T) {
 			defer r.logPeak(t)()
+			// After the event, the nodes must accept another 8 MiB of writes.
 			e.run(r, t)
 			r.replace(t, 8*mib)
 			r.settle(t)
@@ -253,6 +256,8 @@ func (r *row) logPeak(t *testing.T) (stop func()) {
 		for _, n := range r.Nodes() {
 			var mapped, resident, fromFiles int
 			statm, _ := os.ReadFile(fmt.Sprintf("/proc/%d/statm", n.Pid())) // the node may be restarting
+			// The fields are counted in pages. File-backed pages are excluded, because the kernel
+			// can reclaim them.
 			fmt.Sscan(string(statm), &mapped, &resident, &fromFiles)
 			peak = max(peak, (resident-fromFiles)*os.Getpagesize())
 		}

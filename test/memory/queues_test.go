@@ -37,6 +37,8 @@ func (r *row) fillQueue(t *testing.T, key string, jobBytes int) *queue {
 	for c := r.dial(t); !r.nearlyFull(c); {
 		var jobs []string
 		for range max(mib/2/jobBytes, 1) {
+			// A job is its number followed by jobBytes of noise. The arbitrary multiplier 401
+			// varies the offset into the noise.
 			jobs = append(jobs, fmt.Sprintf("%0*d%s", jobDigits, q.pushed, noise[q.pushed*401%mib:][:jobBytes]))
 			q.pushed++
 		}
@@ -53,6 +55,7 @@ func (q *queue) record(reply string) (jobs int) {
 		return 0
 	}
 	for _, text := range resptest.Strings(reply) {
+		// Recognize jobs by their length, because a BLMPOP reply also contains the key name.
 		if len(text) == jobDigits+q.jobBytes {
 			number, _ := strconv.Atoi(text[:jobDigits])
 			q.delivered[number]++
@@ -118,6 +121,7 @@ func (r *row) crashAfterCatchUp(t *testing.T) {
 	r.fillQueue(t, first, 20_000)
 	r.settle(t)
 	follower := r.Node(3)
+	// Save the first queue in the follower's snapshot, then delete it from memory on all nodes.
 	resptest.Dial(t, follower.Addr).Want("+OK", "SAVE")
 	r.dial(t).Want(1, "DEL", first)
 	for _, n := range r.Nodes() {
@@ -129,6 +133,7 @@ func (r *row) crashAfterCatchUp(t *testing.T) {
 			return nil
 		}))
 	}
+	// Fill the second queue while the follower is down, so that it needs a snapshot to catch up.
 	must(t, follower.Terminate(stepContext(t)))
 	q := r.fillQueue(t, second, 20_000)
 
@@ -140,6 +145,8 @@ func (r *row) crashAfterCatchUp(t *testing.T) {
 		}
 		return err
 	}))
+	// Both queues are now on the follower's disk. It must restart within its cgroup and serve every
+	// job.
 	follower.Kill()
 	must(t, follower.Launch())
 	r.settle(t)

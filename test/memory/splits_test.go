@@ -27,6 +27,7 @@ var splitEvents = []event{
 func (r *row) follower(t *testing.T) *clustertest.Node {
 	leader, err := r.Leader(stepContext(t), 0)
 	must(t, err)
+	// The writers use node 1, which can only be the first of the two followers.
 	return r.Others(leader)[1]
 }
 

@@ -28,6 +28,8 @@ type dataType struct {
 }
 
 var dataTypes = []dataType{
+	// The columns are name, write, element, read, elements and bytes. For example, a "hashes" key
+	// is written by one HSET with 1 to 40 fields, whose values are 200 to 400 bytes long.
 	{"strings", "SET K", "V", "GET K", 1, 2000},
 	{"large", "SET K", "V", "GET K", 1, 300_000},
 	{"hashes", "HSET K", "N V", "HGET K 0", 40, 200},
@@ -98,15 +100,18 @@ func (w *writer) expand(template string, key, element int) []string {
 	return words
 }
 
-// keysPerBatch returns how many keys add up to about 512 KiB.
+// keysPerBatch returns how many keys add up to about 512 KiB. An average key has (elements+1)/2
+// values of 1.5*bytes each, which gives the factor 3/4.
 func (d dataType) keysPerBatch() int { return max(mib/2/(d.bytes*(d.elements+1)*3/4), 1) }
 
-// add writes a batch of new keys, and reports whether the node is full.
+// add writes a batch of new keys, records those that were acknowledged, and reports whether the
+// node is full. A cache is never reported as full, because it evicts keys instead.
 func (w *writer) add(c *resptest.Client) (full bool, err error) {
 	var commands [][]string
 	first := w.next
 	for ; len(commands) < w.keysPerBatch(); w.next++ {
 		words := w.expand(w.write, w.next, 0)
+		// The arbitrary multiplier 31 varies the number of elements from key to key.
 		for element := range 1 + w.next*31%w.elements {
 			words = append(words, w.expand(w.element, w.next, element)...)
 		}

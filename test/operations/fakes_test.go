@@ -95,6 +95,7 @@ func scp(args []string) error {
 	if !filepath.IsAbs(to) {
 		to = filepath.Join(os.Getenv("OPS_DIR"), machineOf(host), "home", to)
 	}
+	// Replace the last argument, the remote destination, with its local path.
 	return run(exec.Command("cp", append(args[:len(args)-1:len(args)-1], to)...))
 }
 
@@ -172,6 +173,8 @@ func redisCLI(args []string) error {
 // cleanly. The server listens on a private address, because the default one may be in use.
 func foreground(args []string) error {
 	cmd := exec.Command(filepath.Join(thisMachine(), "usr/local/bin/vega-server"), args...)
+	// A first argument that is not a flag is a subcommand, such as "certs", which exits without a
+	// signal.
 	if len(args) > 0 && !strings.HasPrefix(args[0], "-") {
 		return run(cmd)
 	}

@@ -106,6 +106,8 @@ var (
 func (w *world) translate(machine, text string) string {
 	root := w.root(machine)
 	text = machinePath.ReplaceAllString(w.subnets.Replace(text), "${1}"+root+"${2}")
+	// Remove the paths that are already under w.dir. Any system path that remains was not
+	// translated.
 	if anyMachinePath.MatchString(regexp.MustCompile(regexp.QuoteMeta(w.dir)+`\S*`).ReplaceAllString(text, "")) {
 		w.t.Errorf("not running this text, because it would use a real path on the host:\n%s", text)
 		return ""

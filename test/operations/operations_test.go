@@ -189,6 +189,7 @@ func (p *player) play(machine string, b *markdown.Block, c markdown.Command) {
 	defer cancel()
 	err := clustertest.Poll(ctx, func() error {
 		output, err := p.run(machine, c.Text)
+		// Wrapping an error in Stop ends the polling, so the command is not run again.
 		if wantErr != (err != nil) {
 			return clustertest.Stop(fmt.Errorf("%v\n%s", err, output))
 		}
@@ -204,6 +205,7 @@ func (p *player) play(machine string, b *markdown.Block, c markdown.Command) {
 	})
 	if err != nil {
 		p.t.Errorf("%s, line %d: the command does not work as printed: %s\n%v", b.Heading, b.Line, c.Text, err)
+		// A block without output failed outright, and later sections may depend on it.
 		if !c.Compared {
 			p.t.FailNow()
 		}
@@ -322,6 +324,8 @@ func (p *player) checkNewPassword(user string) {
 		}
 	}
 	check()
+	// Add a disabled user as an unrelated edit. Loading the edited file must not bring back the old
+	// password.
 	p.sh(operator, "echo 'user after-"+user+" off' >> users.acl")
 	for n := 1; n <= 3; n++ {
 		p.sh(operator, fmt.Sprintf("ssh db%d systemctl restart vega-server", n))
@@ -369,6 +373,7 @@ func (p *player) connectAfterFailovers() {
 // addNode starts another node, using the same commands that started the first three.
 func (p *player) addNode(n string) {
 	script := strings.Join(p.find("Start a cluster", "sh").Lines, "\n")
+	// Skip the script's first line, which creates the certificates of the first three nodes.
 	i := strings.Index(script, "\n")
 	loop := strings.Replace(script[i:], "for n in 1 2 3;", "for n in "+n+";", 1)
 	p.sh(operator, fmt.Sprintf("vega-server certs certs db%s=db.example,db%[1]s.example,10.0.0.%[1]s%s", n, loop))

@@ -40,6 +40,8 @@ func (p *player) scrape() {
 
 	ctx, cancel := context.WithTimeout(p.t.Context(), waitLimit)
 	defer cancel()
+	// Count the targets that are up and also export VegaDB's own metrics. promtool prints the
+	// result as "{} => 3 @[time]".
 	const query = `count(up{job="vegadb"} == 1 and on (instance) vegadb_node_info)`
 	err = clustertest.Poll(ctx, func() error {
 		output, err := exec.Command("promtool", "query", "instant", "http://"+addr, query).CombinedOutput()

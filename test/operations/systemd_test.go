@@ -54,6 +54,7 @@ func (w *world) loadUnit(machine, name string) (*unit, error) {
 		if err != nil {
 			return nil, err
 		}
+		// In a unit file, %d stands for the credentials directory.
 		for line := range strings.Lines(strings.ReplaceAll(w.translate(machine, string(text)), "%d", credentials)) {
 			key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
 			switch key {
@@ -65,6 +66,7 @@ func (w *world) loadUnit(machine, name string) (*unit, error) {
 			case "Environment":
 				u.env = append(u.env, value)
 			case "EnvironmentFile":
+				// A leading "-" marks the file as optional.
 				text, err := os.ReadFile(strings.TrimPrefix(value, "-"))
 				if err != nil && !(errors.Is(err, fs.ErrNotExist) && value[0] == '-') {
 					return nil, err
@@ -142,6 +144,7 @@ func (w *world) start(machine, name string) error {
 		return err
 	}
 	defer log.Close()
+	// The "@" selects Linux's abstract socket namespace, so no file is created.
 	socket := fmt.Sprintf("@vega-notify-%d-%s-%s", os.Getpid(), machine, name)
 	notifications, err := net.ListenPacket("unixgram", socket)
 	if err != nil {

@@ -47,6 +47,8 @@ func TestUpgrade_FollowingTheGuideLosesNothing(t *testing.T) {
 	p.upgradeStandby()
 	acknowledged := load.stop()
 
+	// The cluster must have moved to the newest version with equal replicas, and must still have
+	// the user named "added" that startOlderRelease created.
 	p.sh(operator, fmt.Sprintf("vega-client cluster status --wait | grep 'cluster version %d'", clusterversion.Newest))
 	p.sh(operator, "vega-client cluster verify")
 	p.sh(operator, "vega-client cluster users | grep added")
@@ -59,6 +61,7 @@ func TestUpgrade_FollowingTheGuideLosesNothing(t *testing.T) {
 	p.expectOrders("the restored archive", "10.1.0.1", acknowledged)
 	p.expectIndex("the restored archive", "10.1.0.1")
 
+	// Switch over to the standby, which must then contain every order.
 	p.sh(operator, `vega-client --addr 10.1.0.2:8342 follow "$FIRST" --switch`)
 	p.expectOrders("the standby", "10.1.0.2", acknowledged)
 	p.expectIndex("the standby", "10.1.0.2")
@@ -93,6 +96,7 @@ func (p *player) startOlderRelease() {
 
 	p.sh(operator, p.loginToCluster()+" VEGA_TIMEOUT=1m")
 	p.sh(operator, "until vega-client cluster status --wait | grep '3 nodes'; do sleep 0.1; done")
+	// Three splits turn the initial partition into four.
 	for _, partition := range []string{"0", "0", "1"} {
 		p.sh(operator, "vega-client cluster split "+partition+" --force --wait")
 	}
@@ -322,6 +326,8 @@ func (p *player) expectIndex(name, address string) {
 // the search waits for it.
 func (p *player) countIndexed(address string) int64 {
 	reply, err := p.connect(address, "ops").
+		// With LIMIT 0 0, the reply contains only the number of matches. The timeout is in
+		// milliseconds.
 		Do(p.t.Context(), "FT.SEARCH", "orders", "@number:[1 +inf]", "LIMIT", 0, 0, "TIMEOUT", 50_000).Int64Slice()
 	p.w.must(err)
 	return reply[0]

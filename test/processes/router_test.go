@@ -52,6 +52,8 @@ func TestRouter_RunsAsAProcess(t *testing.T) {
 	c := resptest.Dial(t, data)
 	c.Want("+OK", "SET k v")
 	c.Want(1, "STRLEN k")
+	// SIGHUP kills a process that does not handle it, so the clean exit below also shows that the
+	// router survived the reload.
 	if err := cmd.Process.Signal(syscall.SIGHUP); err != nil {
 		t.Fatal(err)
 	}

@@ -226,17 +226,22 @@ func testBadSettings(t *testing.T, path string) {
 	for _, tc := range []struct {
 		env, args, want []string
 	}{
+		// Each row lists the environment, the arguments, and the strings that the error must
+		// contain. For example, an invalid --fsync value must produce an error that names the flag
+		// and its valid values.
 		{nil, []string{"--fsync=sometimes"}, []string{"--fsync", "always, everysec, never"}},
 		{nil, []string{"--memroy-limit=1g"}, []string{"--memroy-limit", "memory-limit"}},
 		{[]string{"VEGA_PARTITION=8"}, nil, []string{"VEGA_PARTITION", "VEGA_PARTITIONS"}},
 		{nil, []string{"--config", badKey}, []string{badKey, "memroy-limit", "memory-limit"}},
 		{nil, []string{"--config", dir + "/nowhere"}, []string{"nowhere"}},
+		// Listening on all interfaces requires either users or an explicit opt-out.
 		{nil, []string{"--addr=0.0.0.0:0"}, []string{"--users-file", "--allow-no-auth"}},
 		{nil, []string{"--addr=nonsense"}, []string{"host:port"}},
 		{nil, append(freePorts, "--users-file", badHash), []string{badHash, "hash-password"}},
 		{nil, append(freePorts, "--users-file", dir+"/nobody"), []string{"nobody"}},
 		{nil, append(freePorts, "--tls-cert", badCert, "--tls-key", badCert), []string{"cert.pem"}},
 		{nil, append(freePorts, "--tls-cert", badCert), []string{"tls-key"}},
+		// The server must not take over a directory that holds someone else's files.
 		{nil, append(freePorts, "--data-dir", foreign), []string{"foreign"}},
 		{nil, append(freePorts, "--data-dir", file), []string{"file"}},
 	} {
@@ -271,6 +276,7 @@ func testSecondServer(t *testing.T, path string) {
 		t.Error(err)
 	}
 	before := listTree(t, data)
+	// The error must mention the 8 partitions with which the directory was created.
 	checkFails(t, path, nil, []string{data, "8"}, "--addr=127.0.0.1:0", "--admin-addr=127.0.0.1:0", "--partitions=16", "--data-dir", data)
 	if after := listTree(t, data); after != before {
 		t.Errorf("a failed startup modified the directory. Before:\n%s\nAfter:\n%s", before, after)
@@ -305,6 +311,8 @@ func testReload(t *testing.T, path string) {
 	if got := sendCommand(t, p.addr, "GET", "x"); !strings.HasPrefix(got, "-NOAUTH") {
 		t.Errorf("GET without authentication = %q, want NOAUTH", got)
 	}
+	// Reload an invalid file and then a valid one. The server must survive the first and apply the
+	// second.
 	write("not a hash")
 	p.cmd.Process.Signal(syscall.SIGHUP)
 	// Hashing is slow enough that the first signal is usually handled by now, but the test does not

@@ -56,6 +56,8 @@ func kill(program *clustertest.Program) {
 
 func TestSystemd_RouterStartsWithoutItsCluster(t *testing.T) {
 	t.Parallel()
+	// Nothing listens on port 1. startService fails the test unless the router reports that it is
+	// ready anyway.
 	startService(t, clustertest.Router(t), "--cluster=127.0.0.1:1", "--addr=127.0.0.1:0", "--admin-addr=127.0.0.1:0")
 }
 
@@ -65,6 +67,7 @@ func TestSystemd_NodeStartsWithoutTheOtherNodes(t *testing.T) {
 	t.Parallel()
 	port := testports.Take(t, 4)
 	dir := t.TempDir()
+	// Addresses 0 and 1 are the two nodes' peer ports, and 2 and 3 are their client ports.
 	address := func(i int) string { return fmt.Sprint("127.0.0.1:", port+i) }
 	startNode := func(i int) (*clustertest.Program, string) {
 		return startService(t, clustertest.Server(t), "--allow-no-auth", "--admin-addr=127.0.0.1:0",
@@ -81,6 +84,8 @@ func TestSystemd_NodeStartsWithoutTheOtherNodes(t *testing.T) {
 	if output, err := wait.CombinedOutput(); err != nil {
 		t.Fatalf("the nodes did not form a cluster: %v\n%s", err, output)
 	}
+	// Kill both nodes and restart only one. It must report that it is ready although it cannot
+	// reach a majority.
 	kill(first)
 	kill(second)
 	if _, status := startNode(0); status != "running" {

@@ -62,6 +62,7 @@ func runBacklogs(ctx context.Context, o options, servers []*server) error {
 		defer redis.Kill()
 		servers = slices.Insert(servers, 0, connect("Redis", redis.Addr))
 	}
+	// Unlike the ordinary programs, backlog programs run without a leader failure.
 	o.kill = false
 	var failed []string
 	for _, p := range programs {

@@ -107,6 +107,7 @@ func failoverOn(ctx context.Context, o options, name, dir string) (lost int, err
 		}
 	}
 	for _, q := range queues {
+		// Do not start killing servers until every queue has run a job.
 		if err := wait(ctx, q.name, q.checkStarted); err != nil {
 			return 0, err
 		}
@@ -208,6 +209,7 @@ func (q *queue) count() (accepted, missing, twice int, err error) {
 	runs := map[string]int{}
 	for line := range strings.Lines(string(ran)) {
 		runs[line]++
+		// Count a repeated job once, however often it ran.
 		if runs[line] == 2 {
 			twice++
 		}

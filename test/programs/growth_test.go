@@ -38,6 +38,7 @@ func TestGrowth_ClientsKeepTheirConnectionsAndSeeNoError(t *testing.T) {
 	})
 	c := &growingCluster{cluster, o, t.TempDir()}
 
+	// Start three clients that increment counters, and a BullMQ producer and worker.
 	countCtx, stop := context.WithCancel(t.Context())
 	defer stop()
 	countErr := make(chan error, 1)
@@ -54,6 +55,7 @@ func TestGrowth_ClientsKeepTheirConnectionsAndSeeNoError(t *testing.T) {
 
 	c.growSplitAndDrain(t)
 
+	// A client that had reconnected would appear with a new connection ID.
 	if after := c.namedConnections(t); !slices.Equal(after, before) {
 		t.Errorf("the connections changed from\n%q\nto\n%q", before, after)
 	}

@@ -114,6 +114,8 @@ func findScripts(tools string) ([]program, error) {
 				continue // not a program
 			}
 			library := string(first[1])
+			// Find the line that pins the library, such as "bullmq": "5.1.0" or celery==5.4.0. The
+			// optional digit and colon skip the epoch of a Debian version.
 			version := regexp.MustCompile(`(?m)^\W*` + regexp.QuoteMeta(library) +
 				`["=: ]+(?:\d:)?([0-9.]*[0-9])`).FindSubmatch(pins)
 			if version == nil {

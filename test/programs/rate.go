@@ -66,5 +66,6 @@ func (q *queue) rate(ctx context.Context, o options, addr string, underLoad func
 	if err != nil {
 		return 0, err
 	}
+	// The file only grows, so its new lines are the jobs that ran during the measurement.
 	return float64(bytes.Count(after[len(before):], []byte("\n"))) / time.Since(start).Seconds(), nil
 }

@@ -144,6 +144,7 @@ func newRouter(o options, c *clustertest.Cluster, dir string) (*clustertest.Daem
 // master has been unresponsive for one second. Clients connect to the master that Sentinel reports.
 func startRedis(ctx context.Context, o options, dir string) (*serverGroup, error) {
 	g := new(serverGroup)
+	// Make Redis sync every write to disk, as VegaDB does by default.
 	const synced = "appendonly yes\nappendfsync always\n"
 	var sentinel *clustertest.Daemon
 	for _, config := range []string{
@@ -230,6 +231,7 @@ func (g *serverGroup) killRepeatedly(ctx context.Context, log io.Writer) (kills,
 		if i := slices.IndexFunc(g.nodes, func(n *node) bool { return n.addr == leader }); i >= 0 && kills%3 < 2 {
 			victim = g.nodes[i]
 		}
+		// The spared node is never killed, even if it is the leader.
 		for victim == g.spared {
 			victim = g.randomLiveNode()
 		}

@@ -145,6 +145,8 @@ func (t sentinelTrial) run(ctx context.Context, o options, c *clustertest.Cluste
 		err = errors.Join(err, w.check(ctx, survivor, t.planned))
 	}
 	stopWriters()
+	// The trial may have left the old master running, frozen or stopped. Killing it first makes the
+	// restart the same in every case.
 	master.Kill()
 	return errors.Join(err, restartServer(master))
 }

@@ -29,6 +29,7 @@ func TestRelease_IsReproducibleInstallsAndRuns(t *testing.T) {
 	if first, second := build("077", "Asia/Tokyo"), build("022", "UTC"); first != second {
 		t.Errorf("the checksums of two builds differ:\n%s\n\n%s", first, second)
 	}
+	// A snapshot build's version ends with the first 12 digits of the commit hash.
 	want := version.Release + "+" + command(t, "git", "rev-parse", "HEAD")[:12]
 	t.Chdir("dist/release")
 	command(t, "sha256sum", "--check", "--strict", "SHA256SUMS")
@@ -64,6 +65,7 @@ func TestRelease_IsReproducibleInstallsAndRuns(t *testing.T) {
 		if got := command(t, filepath.Join(root, "usr/bin/vega-"+program), "version"); !strings.HasPrefix(got, "vega-"+program+" "+want+" (") {
 			t.Errorf("vega-%s version printed %q, want version %s", program, got, want)
 		}
+		// Each binary ships with a software bill of materials (SBOM) in CycloneDX format.
 		var list struct{ Components []any }
 		text, err := os.ReadFile(globOne(t, "vega-"+program+"_*.cdx.json"))
 		if err == nil {
@@ -78,6 +80,7 @@ func TestRelease_IsReproducibleInstallsAndRuns(t *testing.T) {
 		"docs/configuration.md"} {
 		globOne(t, filepath.Join(root, "usr/share/doc/vegadb", example))
 	}
+	// Purging the package must leave nothing behind except dpkg's own database.
 	command(t, "dpkg", "--root="+root, "--purge", "vegadb")
 	filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
 		if err == nil && !entry.IsDir() && !strings.Contains(path, "var/lib/dpkg") {

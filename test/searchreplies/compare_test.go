@@ -63,6 +63,8 @@ func fromRESP(v resp.Value) any {
 	if v.Null {
 		return nil
 	}
+	// Kind is the RESP type byte: ':' integer, '-' error, ',' double, '*' array, '~' set and '%'
+	// map.
 	switch v.Kind {
 	case ':':
 		return v.N

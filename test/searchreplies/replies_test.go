@@ -148,9 +148,11 @@ func (c *connection) play(s *scenario, protocol string) any {
 		c.setup = s.Setup
 	}
 	c.rejected = false
+	// Undo the previous scenario, which may have created the user "app".
 	pending := [][]string{{"RESET"}, {"FLUSHALL"}, {"ACL", "DELUSER", "app"}, {"HELLO", protocol}}
 	for _, step := range append(convertSetup(s.Setup), slices.Clone(s.command)) {
 		cursorAt := slices.Index(step, "@cursor")
+		// Flush the pipeline first, because this step needs the earlier commands to have run.
 		if cursorAt >= 0 || step[0] == "@sleep" {
 			c.send(pending...)
 			pending = nil
@@ -207,6 +209,7 @@ func TestReplies_MatchRedisOrAreListedWithAReason(t *testing.T) {
 // fields are removed.
 func TestReplies_ReturnScenariosMatchWithoutUnsupportedOptions(t *testing.T) {
 	c := connect(t)
+	// These are the two options, each followed by the field that it names and that field's value.
 	unused := []any{"LANGUAGE_FIELD", "lg", "english", "PAYLOAD_FIELD", "pl", "load"}
 	for _, s := range readScenarios(t) {
 		if !strings.HasPrefix(s.ID, "return-") || !slices.Contains(s.Setup[0], "PAYLOAD_FIELD") ||

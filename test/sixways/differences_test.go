@@ -52,12 +52,15 @@ var clusterRule = rule{"in a cluster, a write may invalidate a key that it names
 	}
 	want := keysIn(d.plain[trackedKeys])
 	got := keysIn(d.got[trackedKeys])
+	// A missing invalidation is acceptable only if the key was invalidated early.
 	for _, key := range want {
 		if !slices.Contains(got, key) && !d.invalidatedEarly[key] {
 			return false
 		}
 		delete(d.invalidatedEarly, key)
 	}
+	// An extra invalidation is acceptable only for a key that the command names. Record it, so that
+	// it can excuse a missing one later.
 	for _, key := range got {
 		if slices.Contains(want, key) {
 			continue
@@ -109,7 +112,8 @@ var (
 	longInteger      = regexp.MustCompile(`(?m)^:-?\d{16,}`)
 )
 
-// throughLua returns reply as it would look after conversion to Lua and back.
+// throughLua returns reply as it would look after conversion to Lua and back: a null array becomes
+// a null string, and integers of 16 or more digits are rounded to the nearest float64.
 func throughLua(reply string) string {
 	reply = strings.ReplaceAll(reply, "*-1\r\n", "$-1\r\n")
 	return longInteger.ReplaceAllStringFunc(reply, func(text string) string {

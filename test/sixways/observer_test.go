@@ -57,9 +57,12 @@ func newObserver(t *testing.T, s server, client *resptest.Client) *observer {
 	if s.addr != s.leader {
 		o.proxy = resptest.Dial(t, s.addr)
 	}
+	// E selects the keyevent channels, and A the standard event classes. The remaining letters add
+	// classes that A leaves out, such as key misses (m) and new keys (n).
 	o.expectOK(client, "CONFIG SET notify-keyspace-events EAmnocT")
 	o.expectOK(o.listener, "CLIENT TRACKING ON BCAST")
 	o.listener.Do("PSUBSCRIBE", "__*keyevent@0__:*")
+	// The client never reads the marker, so this connection must track it separately.
 	o.expectOK(o.redirect, "CLIENT TRACKING ON BCAST PREFIX "+marker)
 	id := resptest.Strings(o.redirect.Do("CLIENT", "ID"))[0]
 	o.expectOK(client, "CLIENT TRACKING ON REDIRECT "+id)
@@ -96,6 +99,7 @@ func (o *observer) readPushes(conn *resptest.Client, awaitEvent bool) (published
 	for awaitInvalidation := true; awaitInvalidation || awaitEvent; {
 		push := conn.Receive()
 		switch words := resptest.Strings(push); {
+		// The words are "pmessage", the pattern, the channel (which names the event) and the key.
 		case len(words) == 4 && words[0] == "pmessage":
 			event := strings.TrimPrefix(words[2], "__keyevent@0__:")
 			if words[3] != marker {

@@ -45,6 +45,8 @@ var expiresFields = regexp.MustCompile(`(?im)^H(P?EXPIRE(AT)?|[GS]ETEX) `)
 // difference must be explained by a rule in differences_test.go, and every rule must be needed.
 func TestCommands_BehaveTheSameHoweverTheyArrive(t *testing.T) {
 	steps := readSteps(t)
+	// All servers start from the same stopped clock, so that their TTLs agree. Round(0) strips the
+	// monotonic reading.
 	now := time.Now().Truncate(time.Second).Round(0)
 	all := ways()
 	outcomes := make([][]outcome, len(all))
@@ -60,6 +62,7 @@ func TestCommands_BehaveTheSameHoweverTheyArrive(t *testing.T) {
 		return
 	}
 	used := map[string]bool{}
+	// The first way is plain, which is the reference for the others.
 	for i, w := range all[1:] {
 		for _, a := range aspects {
 			compare(t, w, a, steps, outcomes[0], outcomes[i+1], used)

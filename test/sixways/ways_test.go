@@ -128,9 +128,12 @@ func sender(t *testing.T, w way, s server, conn *resptest.Client) func(args []st
 func transact(conn *resptest.Client, commands ...[]string) string {
 	all := append([][]string{{"MULTI"}}, commands...)
 	replies := conn.Pipeline(append(all, []string{"EXEC"}))
+	// replies[0] is for MULTI. If the command was rejected instead of queued, that error is its
+	// reply.
 	if replies[1] != "+QUEUED\r\n" {
 		return replies[1]
 	}
+	// Strip the array header and the other commands' replies from the reply to EXEC.
 	reply := strings.TrimPrefix(replies[len(replies)-1], fmt.Sprintf("*%d\r\n", len(commands)))
 	return strings.TrimSuffix(reply, strings.Repeat(":1\r\n", len(commands)-1))
 }
@@ -148,6 +151,7 @@ func sendNative(ctx context.Context, c *client.Client, conn *resptest.Client, wo
 			return conn.Do(words)
 		}
 	}
+	// The last two arguments say whether the command is read-only, and select RESP2.
 	reply, err := c.DoRaw(ctx, args, err == nil && spec.Kind == command.KindRead, 2)
 	if err != nil {
 		return "failed: " + err.Error()

@@ -148,6 +148,7 @@ func (w *archiveEnv) awaitProblem(text string) {
 // call.
 func (w *archiveEnv) awaitUploads() {
 	w.Helper()
+	// ClockError allows for the difference between this clock and the nodes' log time.
 	since := time.Now().Add(traffic.ClockError)
 	for {
 		queriedAt := time.Now()
@@ -156,6 +157,7 @@ func (w *archiveEnv) awaitUploads() {
 			lag = time.Duration(s.LagMs) * time.Millisecond
 			return s.Complete && s.Error == "" && s.Problem == ""
 		})
+		// The archive is complete up to the time of the query minus the reported lag.
 		if queriedAt.Add(-lag).After(since) {
 			return
 		}
@@ -195,6 +197,8 @@ func (w *archiveEnv) tryWrite(value string) error {
 func (w *archiveEnv) write(value string) time.Time {
 	w.Helper()
 	w.do("MSET", "a", value, "b", value)
+	// Leave a margin of ClockError on both sides of the returned time, so that clock error cannot
+	// put either write on the wrong side.
 	at := time.Now().Add(traffic.ClockError)
 	time.Sleep(time.Until(at.Add(traffic.ClockError)))
 	return at

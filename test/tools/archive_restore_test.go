@@ -47,6 +47,8 @@ func TestRestore_SkipsABaseWithAPartialTransaction(t *testing.T) {
 				}
 				return nil
 			})
+			// Block the uploads of partition 0, so that only partition 1's half of the next write
+			// is archived.
 			w.failPaths("p00000")
 			suite.EventuallySucceeds(w, func() error { return w.tryWrite("torn") })
 			if name == "a node joins" {
@@ -54,6 +56,8 @@ func TestRestore_SkipsABaseWithAPartialTransaction(t *testing.T) {
 				must(0, cluster.WaitSettled(t.Context()))
 			}
 			written := time.Now().Add(traffic.ClockError).UnixMilli()
+			// Shorten the retention period to force new bases, and wait for one that contains the
+			// partial transaction.
 			w.set("archive-keep", "1s")
 			suite.EventuallySucceeds(w, func() error {
 				_, _ = w.db.Put(t.Context(), "{a}more", nil) // a new base requires new records
@@ -86,6 +90,8 @@ func TestReader_ReportsAMissingOrCorruptObject(t *testing.T) {
 		vegadbtest.Stop(t, node)
 		objects := w.files(1, ".records")
 		newest := objects[len(objects)-1]
+		// Remove the newest records and the progress report in turn. Each map key is the error that
+		// verification must report.
 		reportName := must(w.dir.Sub("progress").List())[0]
 		for text, f := range map[string]archiveObject{
 			"is missing its newest records": newest, "progress contains no report": {w.dir.Sub("progress"), reportName},
@@ -96,6 +102,8 @@ func TestReader_ReportsAMissingOrCorruptObject(t *testing.T) {
 			f.replace(content)
 		}
 
+		// Corrupt an object in the middle of the log in four ways, and then remove it, which leaves
+		// a gap.
 		f := objects[len(objects)-2]
 		content := f.read()
 		for name, corrupt := range map[string][]byte{
@@ -113,6 +121,7 @@ func TestReader_ReportsAMissingOrCorruptObject(t *testing.T) {
 		w.expectError(err, "partition 1 has a gap")
 		w.expectError(w.problems(), "partition 1 has a gap")
 
+		// Finally, remove all of the partition's records.
 		for _, f := range w.files(1, ".records") {
 			must(0, f.dir.Remove(f.name))
 		}
@@ -132,6 +141,7 @@ func TestReader_ReportsAChildPartitionWithoutObjects(t *testing.T) {
 		w.set("archive", archiveURL)
 		w.write("before")
 		w.awaitUploads()
+		// Ends has one entry per partition, so its length is the number of the next partition.
 		child := len(w.open().Ends)
 		w.failPaths(fmt.Sprintf("p%05d", child))
 		split(w, w.db, 0)
@@ -157,6 +167,7 @@ func TestRestore_ReportsTheLatestCompleteTime(t *testing.T) {
 			w.set("archive", archiveURL)
 			w.write("1")
 			w.awaitUploads()
+			// Write only to partition 0, so that partition 1 is idle.
 			idleSince := time.Now()
 			w.do("SET", "b", "2")
 			suite.EventuallySucceeds(w, func() error {
@@ -166,6 +177,8 @@ func TestRestore_ReportsTheLatestCompleteTime(t *testing.T) {
 				return nil
 			})
 
+			// Now block partition 1's uploads and write to it. The complete time must stay before
+			// that write, however far partition 0 advances.
 			w.failPaths("p00001")
 			w.do("SET", "a", "lost")
 			lostAt := time.Now().Add(traffic.ClockError)

@@ -30,6 +30,7 @@ func TestStatus_WaitsForTheBaseOfAPartitionThatWasJustSplitOff(t *testing.T) {
 		w.connect(vegadbtest.StartCluster(t, 3, w.useStore).Addrs()...)
 		w.write("before")
 		split(w, w.db, 0)
+		// The split created partition 2. Fail only the upload of its snapshot.
 		w.inject(func(path string) error {
 			if strings.Contains(path, "p00002") && strings.HasSuffix(path, ".snap") {
 				return errDown
@@ -67,6 +68,8 @@ func TestStatus_FailsUntilALostObjectIsReplaced(t *testing.T) {
 		w.set("archive", archiveURL)
 		w.write("1")
 		w.awaitUploads()
+		// Delete partition 1 from the archive, and block the snapshot that would replace it until
+		// heal is called.
 		w.failPaths(".snap")
 		removeAll(w.dir.Sub("p00001"))
 		w.awaitProblem("partition 1")
@@ -83,6 +86,7 @@ func TestStatus_FailsUntilANewLocationHasItsFirstUploads(t *testing.T) {
 		w.start(t.TempDir())
 		w.write("1")
 		w.set("archive", archiveURL)
+		// As soon as the status reports no problem, a restore must work without further waiting.
 		w.awaitStatus(func(s *wire.ArchiveStatus) bool { return s.Problem == "" })
 		w.expect(undo.Latest(), "1")
 	})

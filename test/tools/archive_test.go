@@ -44,6 +44,7 @@ func TestArchive_RestoresAllDataOfALostSingleNode(t *testing.T) {
 		node := w.start(dataDir)
 		w.set("archive", archiveURL)
 		w.write("early")
+		// Flush sends FLUSHALL, which the archive records as an event.
 		must(0, w.db.Flush(t.Context()))
 		w.awaitUploads()
 		vegadbtest.Stop(t, node)
@@ -67,6 +68,8 @@ func TestArchive_RestoresAllDataOfALostSingleNode(t *testing.T) {
 			t.Error(err)
 		}
 
+		// Import the archive into a new node with a different number of partitions. That node is a
+		// new cluster, so it must not upload to the same archive.
 		w.start(t.TempDir(), func(c *vegadb.Config) { c.Import, c.Partitions = archiveURL+"/", 3 })
 		got := w.do("GET", "a") + w.do("HGET", "h", "field") + w.do("STRLEN", "large") + w.do("FCALL", "hello", "0")
 		if want := "$4\r\nlast\r\n$5\r\nvalue\r\n:600000\r\n$5\r\nworld\r\n"; got != want {
@@ -193,6 +196,8 @@ func TestArchive_ReportsAGapAndHealsIt(t *testing.T) {
 		w.failPaths("")
 		inGap := w.write("never archived")
 		w.write("only in a base")
+		// After the snapshot, the two blocked writes exist as records only in the change log, which
+		// is then deleted.
 		must(0, node.Snapshot(t.Context()))
 		vegadbtest.Stop(t, node)
 		must(0, os.RemoveAll(dataDir+"/history"))
@@ -227,6 +232,7 @@ func TestArchive_ReportsAGapAndHealsIt(t *testing.T) {
 		unblock()
 		w.awaitUploads()
 		w.expect(undo.Latest(), "after")
+		// Times on either side of the gap can now be restored, but times inside it never can.
 		w.expect(undo.At(before), "before")
 		_, err = w.valuesAt(undo.At(inGap))
 		w.expectError(err, "has a gap")
@@ -262,6 +268,7 @@ func TestRetention_DeletesOnlyWhatIsTooOld(t *testing.T) {
 		if err := w.problems(); err != nil {
 			t.Error(err)
 		}
+		// Flip one bit in a base snapshot. Both verification and a restore must name it.
 		base := w.files(0, ".snap")[0]
 		content := base.read()
 		content[len(content)/2] ^= 1
@@ -278,6 +285,7 @@ func TestArchive_ReplacesALostObjectWithinTenSeconds(t *testing.T) {
 	remove := func(f archiveObject) { must(0, f.dir.Remove(f.name)) }
 	truncate := func(f archiveObject) { f.replace(f.read()[:len(f.read())/2]) }
 	for name, lose := range map[string]func(w *archiveEnv){
+		// The marker is the file at the top of the archive that identifies it.
 		"half a marker":   func(w *archiveEnv) { truncate(archiveObject{w.dir, must(w.dir.List())[0]}) },
 		"half a snapshot": func(w *archiveEnv) { truncate(w.files(1, ".snap")[0]) },
 
@@ -355,6 +363,8 @@ func TestArchive_KeepsBothTimelinesAfterARollback(t *testing.T) {
 			w.expect(undo.Latest(), value)
 		}
 
+		// Choose the copy's timeline. The original's, which w.timeline still selects, must remain
+		// restorable.
 		must(0, archive.Choose(t.Context(), w.dir, timelines[0]))
 		w.awaitUploads()
 		w.expect(undo.Latest(), "original")

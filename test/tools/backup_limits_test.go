@@ -31,12 +31,14 @@ func TestRestore_AcceptsMaximumSizeKeysAndValues(t *testing.T) {
 		for _, arg := range args {
 			words = append(words, []byte(arg))
 		}
+		// The last two arguments say whether the command is read-only, and select RESP2.
 		reply, err := db.DoKey(t.Context(), words[1], words, args[0] == "DUMP", 2)
 		if err != nil || reply[0] == '-' {
 			t.Fatalf("%.30q = %.100s, %v; want no error", args, reply, err)
 		}
 		return reply
 	}
+	// key and value pad their results to exactly the maximum sizes.
 	key := func(kind string) string { return kind + strings.Repeat("k", wire.MaxKeyBytes-len(kind)) }
 	value := func(i int) string { return fmt.Sprint(i) + strings.Repeat("v", maxValue-1) }
 	do(source, "SET", key("string"), value(0))
@@ -60,6 +62,7 @@ func TestRestore_AcceptsMaximumSizeKeysAndValues(t *testing.T) {
 	if _, err := backup.Take(t.Context(), source, backup.Local(fs, "/b"), backup.Options{}); err != nil {
 		t.Fatal(err)
 	}
+	// Restore each key into the target, and compare its DUMP with the source's.
 	store := loader.StoreIn(target, false)
 	restored := 0
 	for e, err := range open(t, fs, "/b").All(t.Context()) {

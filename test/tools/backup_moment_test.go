@@ -38,6 +38,7 @@ func checkPointInTime(t *testing.T, db *client.Client) {
 	const keys = 12
 	round := func(n int) {
 		for k := range keys {
+			// Pad with zeros, so that the values can be compared as strings below.
 			execute(t, db, "SET", fmt.Sprint("key", k), fmt.Sprintf("%09d", n))
 		}
 	}

@@ -149,6 +149,8 @@ func TestSync_RejectsReplicasAndUnauthorizedUsers(t *testing.T) {
 func TestScan_NeverMixesTwoPointsInTime(t *testing.T) {
 	db := serve(t, 2)
 	fill(t, db, 50)
+	// Partition 0 is read first, so no entries have been delivered when it fails. By partition 1,
+	// some have.
 	for partition, want := range []error{nil, backup.ErrInterrupted} {
 		lost := false
 		entries := 0
@@ -181,6 +183,8 @@ func TestImport_LoadsABackupUnlessItIsCorrupt(t *testing.T) {
 	expectCopy(t, db, dir)
 
 	flipBit(t, vfs.OS(), filepath.Join(dir, "partition-00001.snap"), 200)
+	// Each unusable source maps to text that the startup error must contain. The first is the
+	// backup that was just corrupted.
 	for source, want := range map[string]string{
 		dir:             "partition-00001.snap",
 		t.TempDir():     "contains no backup",

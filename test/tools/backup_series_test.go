@@ -69,9 +69,11 @@ func TestSeries_RemovesOldBackupsOnlyAfterANewOneIsComplete(t *testing.T) {
 	if _, err := backup.Open(path); !errors.Is(err, backup.ErrIncomplete) {
 		t.Fatal(err)
 	}
+	// The failed run asked to keep only one backup, but must not have removed either.
 	open(t, fs, "/b/2030-01-02T040000Z")
 	open(t, fs, "/b/2030-01-03T040000Z")
 
+	// The next successful run removes both the partial backup and the oldest complete one.
 	if _, _, err := backup.TakeNext(t.Context(), db, backup.Local(fs, "/b"), 2, daily(5)); err != nil {
 		t.Fatal(err)
 	}
@@ -112,6 +114,7 @@ func TestSeries_LeavesOtherFilesAlone(t *testing.T) {
 func TestSeries_OneBackupOfASeriesAtATime(t *testing.T) {
 	db := serve(t, 1)
 	fs := vfs.NewMem()
+	// The hook tries to start a second backup while the first is running.
 	second := withHook(db, func(int, *wire.BackupBody, *wire.Response) (bool, error) {
 		if _, _, err := backup.TakeNext(t.Context(), db, backup.Local(fs, "/b"), 1, daily(2)); !errors.Is(err, backup.ErrRunning) {
 			t.Errorf("concurrent TakeNext = %v, want ErrRunning", err)
@@ -153,6 +156,7 @@ func TestSeries_WithoutALockLeavesARunningBackupAlone(t *testing.T) {
 	}
 	checkSeries(t, fs, "2030-01-01T040000Z", "2030-01-02T040000Z")
 
+	// Make the first backup look as if it had never finished.
 	if err := dir.Sub("2030-01-01T040000Z").Rename("BACKUP.json", "BACKUP.partial.json"); err != nil {
 		t.Fatal(err)
 	}

@@ -52,6 +52,7 @@ func TestArchive_StreamedBackupSurvivesLeaderChanges(t *testing.T) {
 	var archive bytes.Buffer
 	m, err := backup.Stream(t.Context(),
 		withHook(db, func(_ int, body *wire.BackupBody, reply *wire.Response) (bool, error) {
+			// withHook limits pieces to 300 bytes, so this interrupts a partition partway through.
 			if body.Offset > 600 && interruptions.Load() < 6 {
 				interruptions.Add(1)
 				*reply = wire.Response{Status: wire.NotFound}

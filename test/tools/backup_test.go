@@ -64,6 +64,7 @@ func TestBackup_ContainsAllEntries(t *testing.T) {
 				t.Errorf("%d entries have an expiration time, want 72", expiring)
 			}
 			names, err := fs.List("/backups/one")
+			// There is one file per partition, plus the manifest.
 			if err != nil || len(names) != 6 {
 				t.Errorf("backup files = %v, %v; want 6 files", names, err)
 			}
@@ -203,6 +204,8 @@ func TestBackup_SurvivesLeaderChanges(t *testing.T) {
 	var n, notFound, busy atomic.Int64
 	_, err := backup.Take(t.Context(),
 		withHook(db, func(_ int, body *wire.BackupBody, reply *wire.Response) (bool, error) {
+			// Fail every ninth, fourth and fifth request. NotFound applies only once a download has
+			// begun, and at most six times, so that the backup can finish.
 			switch i := n.Add(1); {
 			case body.Offset > 0 && i%9 == 0 && notFound.Load() < 6:
 				notFound.Add(1)
@@ -235,6 +238,8 @@ func TestBackup_FailsWhenAPartitionCannotBeServed(t *testing.T) {
 			*r = wire.Response{Status: wire.Internal, Body: []byte("no space")}
 			return nil
 		},
+		// The remaining servers misbehave: they lose every snapshot, send an undecodable reply,
+		// send bytes that are not a snapshot, or send an empty snapshot.
 		"forgetful": func(r *wire.Response) error { *r = wire.Response{Status: wire.NotFound}; return nil },
 		"nonsense":  func(r *wire.Response) error { *r = wire.Response{Status: wire.OK, Body: []byte("x")}; return nil },
 		"not a file": func(r *wire.Response) error {
@@ -292,6 +297,7 @@ func TestBackup_FailedStartLeavesNothing(t *testing.T) {
 			t.Errorf("Open(%s) = %v, want ErrNoBackup", dir, err)
 		}
 	}
+	// A directory that existed before must remain, but one that Take created must be removed.
 	if _, err := fs.Stat("/there"); err != nil {
 		t.Error(err)
 	}
@@ -341,6 +347,7 @@ func TestBackup_PowerLossLeavesACompleteBackupOrNone(t *testing.T) {
 	rng := rand.New(rand.NewSource(seed))
 	var clones []*vfs.Mem
 	recordCrash := func() {
+		// Record two outcomes: one loses all unsynced changes, and the other keeps a random subset.
 		clones = append(clones, disk.CrashClone(nil), disk.CrashClone(rng))
 	}
 	fs := vfs.Inject(disk, func(op vfs.Op) error {
@@ -375,6 +382,7 @@ func TestBackup_PowerLossLeavesACompleteBackupOrNone(t *testing.T) {
 		}
 		checkEntries(t, contents(t, b), want)
 	}
+	// At least the two clones made after Take returned must be complete.
 	if finished < 2 {
 		t.Errorf("%d of %d crashes left a complete backup, want at least 2", finished, len(clones))
 	}
@@ -388,6 +396,7 @@ func TestBackup_FullDiskIsReportedAndLeavesNoCompleteBackup(t *testing.T) {
 		t.Fatal(err)
 	}
 	disk := vfs.NewMem()
+	// Let the disk fill up halfway through the last partition's file.
 	disk.SetLimit(m.Files[0].Bytes + m.Files[1].Bytes + m.Files[2].Bytes/2)
 	if _, err := backup.Take(t.Context(), db, backup.Local(disk, "/b"), backup.Options{Parallel: 1}); err == nil || !strings.Contains(err.Error(), "no space") {
 		t.Errorf("Take on a full disk returned %v, want an error about space", err)
@@ -444,6 +453,8 @@ func TestBackup_CorruptionErrorsNameTheFile(t *testing.T) {
 			for _, err := range b.All(t.Context()) {
 				last = err
 			}
+			// Unlike Verify, All does not compare the file's size with the manifest, so it may
+			// overlook trailing bytes.
 			if last == nil && name != "trailing bytes" {
 				t.Error("All returned the entries without an error")
 			}
@@ -497,6 +508,7 @@ func TestBackup_RejectsInvalidManifests(t *testing.T) {
 		t.Fatal(err)
 	}
 	path := filepath.Join("/b", "BACKUP.json")
+	// Each case below replaces the first occurrence of from with to in this valid manifest.
 	good, err := readFile(fs, path)
 	if err != nil {
 		t.Fatal(err)

@@ -81,6 +81,8 @@ func TestCompression_OnlyCommandsThatNeedAValueDecompressIt(t *testing.T) {
 				}
 			}
 		}
+		// As a control, GET must count one decompression, and the value must really be stored
+		// compressed.
 		c.Want("+OK", "SET", "{k}", compressibleText(1000))
 		if c.Do("GET {k}") != resptest.Bulk(compressibleText(1000)) || decompressions() != 1 || c.Int("MEMORY USAGE {k}") > 200 {
 			t.Errorf("after one GET: %d decompressions and MEMORY USAGE %d; want the original value, 1 "+
@@ -159,6 +161,7 @@ func TestCompression_ReplicasAgreeAfterEverythingThatMovesData(t *testing.T) {
 		fill()
 		must(0, first.Snapshot(t.Context()))
 		must(cluster.Add())
+		// This member joins without compression.
 		plain := vegadbtest.Start(t, func(c *vegadb.Config) {
 			c.InMemory, c.DataDir = false, t.TempDir()
 			c.PeerAddr, c.Join = "127.0.0.1:0", first.PeerAddr()
@@ -168,6 +171,8 @@ func TestCompression_ReplicasAgreeAfterEverythingThatMovesData(t *testing.T) {
 			return plain.Facts().Node.Keys == 3*keys && cluster.Nodes()[1].Facts().Node.Keys == 3*keys
 		})
 
+		// Overwrite the data during a snapshot, split the partition, write until keys are evicted,
+		// and restart a node.
 		var snapshots sync.WaitGroup
 		snapshots.Go(func() { _ = first.Snapshot(t.Context()) })
 		fill()
@@ -190,6 +195,8 @@ func TestCompression_ReplicasAgreeAfterEverythingThatMovesData(t *testing.T) {
 		}
 		suite.EventuallySucceeds(t, func() error {
 			a, b, c := first.Facts().Memory, restarted.Facts().Memory, plain.Facts().Memory
+			// The two compressing nodes must agree within 2%. The first node's uncompressed size
+			// must be within 15% of what the plain node uses.
 			differs := func(x, y, percent int64) bool { return max(x-y, y-x)*100 > x*percent }
 			if differs(a.UsedBytes, b.UsedBytes, 2) || differs(a.PlainBytes, c.UsedBytes, 15) {
 				return fmt.Errorf("memory use differs too much: %+v on the first node, %+v on the "+
@@ -210,6 +217,7 @@ func TestCompression_ReplicasAgreeAfterEverythingThatMovesData(t *testing.T) {
 		})
 		resptest.Dial(t, restarted.Addr()).WantWords(fmt.Sprint(keys), "FT.SEARCH docs words LIMIT 0 0")
 
+		// Undoing a FLUSHALL must restore a compressed string together with its SETRANGE edit.
 		beforeFlush := time.Now()
 		time.Sleep(time.Second) // simulated time
 		write("FLUSHALL")

@@ -92,6 +92,7 @@ func TestBGRewriteAOF_ErasesADeletedValueFromEveryFile(t *testing.T) {
 					t.Errorf("after BGREWRITEAOF, the value is still in %v", found)
 				}
 			}
+			// The rewritten files must still be good enough to restart from.
 			for i := range c.nodes {
 				must(0, cluster.Stop(t.Context(), i))
 				must(cluster.Restart(i))
@@ -116,6 +117,8 @@ func TestHistory_HidesChangesOlderThanTheSetting(t *testing.T) {
 		must(db.Do(t.Context(), "DEL", "person"))
 		<-time.After(61 * time.Second)
 
+		// All writes are now older than the one-minute history. The change feed, the watch and undo
+		// must each reject them.
 		for _, at := range start {
 			if page, err := source.Read(t.Context(), at.Partition, at.Index); !errors.Is(err, client.ErrCompacted) {
 				t.Errorf("change feed Read = %v, %v; want ErrCompacted", page, err)

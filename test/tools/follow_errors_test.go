@@ -53,8 +53,8 @@ func bloomModule(args string) string {
 		resptest.Bulk("args") + encode([]string{args})
 }
 
-// In each case, the source answers one command with a bad reply. The follower must fail on a
-// permanent error and retry a temporary one, with a message that contains want.
+// In each case, the source sends a bad reply to one command. The follower must fail on a permanent
+// error and retry a temporary one, with a message that contains want.
 func TestFollow_RetriesOnlyTemporaryErrors(t *testing.T) {
 	t.Parallel()
 	// rdbTrailer is the end-of-file opcode of an RDB file, followed by a zero checksum.
@@ -70,6 +70,9 @@ func TestFollow_RetriesOnlyTemporaryErrors(t *testing.T) {
 		{"PSYNC", "-ERR unknown command 'PSYNC'\r\n", "load a snapshot", false},
 		{"PSYNC", "-NOPERM no permissions to run 'psync'\r\n", "PSYNC: NOPERM", false},
 		{"PSYNC", "+OK\r\n", "cannot be followed: PSYNC: +OK", false},
+		// The next rows send RDB files that cannot be loaded. A file starts with "REDIS" and a
+		// four-digit version, followed by records that each begin with a type byte. For example,
+		// \xfe\x10 selects database 16, and \x00\x01k\x01v is the string k = v.
 		{"PSYNC", snapshotReply("REDIS0099" + rdbTrailer), "rdbchecksum yes", false},
 		{"PSYNC", snapshotReply("REDIS0015\xf2" + rdbTrailer), "compact hashes", false},
 		{"PSYNC", snapshotReply("REDIS0015\x00\x01k\x01v\x3e\x01u" + rdbTrailer), "keys written to VegaDB: 1", false},
@@ -99,6 +102,8 @@ func TestFollow_RetriesOnlyTemporaryErrors(t *testing.T) {
 func TestFollow_FailsWithoutPermissionToFetchAKey(t *testing.T) {
 	t.Parallel()
 	old := startFakeRedis(t)
+	// The source sends an empty RDB file and then SORT with STORE, whose result the follower
+	// fetches with DUMP instead of replaying the command.
 	old.setReply("PSYNC", snapshotReply("REDIS0004\xff")+encode([]string{"SORT l STORE l"}))
 	old.setReply("DUMP l", "-NOPERM no permissions to run 'dump'\r\n")
 	if text, retries := followUntilRetry(old, startVega(t)); retries || !strings.Contains(text, "NOPERM") {
@@ -112,6 +117,8 @@ func TestSurvey_ReportsObstaclesToFollowing(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		replies []string // alternating commands and replies
+		// keys is the expected key count, or -1 if the source does not report it. missing is text
+		// that the survey's list of obstacles must contain.
 		keys    int64
 		missing string
 	}{

@@ -144,6 +144,7 @@ func (o *fakeRedis) serve(conn net.Conn) {
 // o.mu.
 func (o *fakeRedis) sync(args []string) string {
 	if next, _ := strconv.Atoi(args[2]); args[1] == "history" {
+		// PSYNC offsets start at 1.
 		return "+CONTINUE\r\n" + string(o.stream[next-1:])
 	}
 	var file bytes.Buffer

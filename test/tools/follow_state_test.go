@@ -18,6 +18,7 @@ import (
 // state key.
 func TestFollower_LeavesVegaDBAloneAfterTheSwitchOver(t *testing.T) {
 	target := redis.Server{Address: vegadbtest.Start(t).Addr()}
+	// Nothing listens on this port. The follower must give up without needing the source.
 	source := redis.Server{Address: "127.0.0.1:1"}
 	db, err := client.Open(t.Context(), client.Options{Addresses: []string{target.Address}})
 	if err != nil {

@@ -34,6 +34,7 @@ func TestSwitch_ReportsMissingKeysUntilTheyAreGone(t *testing.T) {
 	old.write("SET early "+oversizedValue, "SET late small")
 	m := startMigration(t, old.Server, smallValues)
 	old.write("SET late "+oversizedValue, "COPY early copied", "RPUSH long a")
+	// This list exceeds the limit only in total, which is allowed, so it is not reported.
 	old.write(slices.Repeat([]string{"RPUSH long " + oversizedValue[:900]}, 3)...)
 	m.expectMissing(`"early"`, `"late"`, `"copied"`)
 	m.expect("EXISTS late", ":0")
@@ -76,6 +77,7 @@ func TestSwitch_CountsMissingKeysBeyondTheListLimit(t *testing.T) {
 		old.write(fmt.Sprint("SET key", i, " ", oversizedValue))
 	}
 	r, err := startMigration(t, old.Server, smallValues).switchOver(false)
+	// The first n-1 items name one key each, and the last counts the rest of the 50.
 	if n := len(r.Missing); !errors.Is(err, follow.ErrMissing) || r.Missing[n-1].Reason != fmt.Sprint(50-(n-1),
 		" more, which are listed in the output of follow") {
 		t.Errorf("Switch reported %q, %v; want ErrMissing, ending with the number of unlisted keys", r.Missing, err)
@@ -86,6 +88,8 @@ func TestSwitch_RequiresForceAfterASkippedCommand(t *testing.T) {
 	t.Parallel()
 	old := startFakeRedis(t)
 	m := startMigration(t, old.Server)
+	// Send two commands that VegaDB cannot apply: an unknown one, and a function in an unsupported
+	// language. Both must still be reported after the follower restarts.
 	old.writeAs(nil, "WIPE", "FUNCTION LOAD #!js·name=l")
 	m.expectMissing("WIPE", "name=l")
 	m.stop()
@@ -112,6 +116,8 @@ func TestSwitch_FencesThePrimaryOfAReplica(t *testing.T) {
 	primary := startFakeRedis(t)
 	replica := startFakeRedis(t)
 	primary.settings["min-replicas-to-write"] = "1"
+	// A maximum lag of 0 disables min-replicas-to-write in Redis, so the fence must change both
+	// settings.
 	primary.settings["min-replicas-max-lag"] = "0"
 	host, port, _ := net.SplitHostPort(primary.Address)
 	role := "role:slave\r\nmaster_host:" + host + "\r\nmaster_port:" + port + "\r\nmaster_replid:"
@@ -155,6 +161,8 @@ func TestFollower_KeepsKeysThatWereRenewedDuringLag(t *testing.T) {
 	t.Parallel()
 	renew := fmt.Sprint("PEXPIREAT k ", time.Now().Add(time.Hour).UnixMilli())
 	for name, logged := range map[string][]string{
+		// Each stream creates a key with PXAT 1, which is long past, and must leave k alive in
+		// database 2.
 		"FLUSHDB": {"SELECT 2", "SET k v PXAT 1", "SELECT 1", "FLUSHDB", "SELECT 2", renew},
 		"COPY":    {"SELECT 2", "SET j v PXAT 1", "PERSIST j", "COPY j k", "DEL j"},
 		"MSETEX":  {"SELECT 2", "MSETEX 1 k v PXAT 1", renew},
@@ -176,6 +184,8 @@ func TestFollower_FetchesAStreamAfterAnInexactTrim(t *testing.T) {
 	old := startFakeRedis(t)
 	m := startMigration(t, old.Server)
 	old.write("XADD s 1-1 f v", "XADD s 2-1 f v")
+	// Replaying the logged command would not remove the entry that the source removed, so the
+	// follower must fetch the stream.
 	old.writeAs([]string{"XTRIM s MINID 2"}, "XTRIM s MINID = 1-1 ACKED")
 	m.expectEqual()
 }
@@ -203,6 +213,8 @@ func TestMigration_KeepsTheKeysOfASlotThatMoves(t *testing.T) {
 	splitSlots(donor, receiver, 8192)
 	donor.write("RPUSH b x")
 	m := startMigration(t, donor.Server)
+	// The receiver imports b and takes over the slot. The donor then deletes its copy, which must
+	// not delete the key in VegaDB.
 	receiver.writeAs([]string{"RPUSH b x"}, "CLUSTER SYNCSLOTS ESTABLISH", "RPUSH b x")
 	splitSlots(donor, receiver, 3300)
 	donor.write("UNLINK b")
@@ -221,6 +233,7 @@ func TestMigration_IgnoresKeysInTheSlotsOfOtherNodes(t *testing.T) {
 	first.setReply("CLUSTER COUNTKEYSINSLOT", ":1\r\n")
 	owner.write("SET a owner")
 	m := startMigration(t, first.Server)
+	// Key a belongs to owner and key b to first. Neither a flush nor a write on first may affect a.
 	first.write("MULTI", "FLUSHALL", "EXEC")
 	first.writeAs([]string{"MSET a foreign b own"}, "MULTI", "FLUSHALL", "MSETEX 2 a foreign b own", "EXEC")
 	m.expectEqual()
@@ -236,6 +249,8 @@ func TestCompare_IgnoresUnreplicatedStreamMetadata(t *testing.T) {
 		_, err := side.conn.Do(strings.Fields("XCLAIM s g a 0 1-1 TIME 5 RETRYCOUNT 1 FORCE LASTID 1-1")...)
 		side.must(err)
 	}
+	// Rereading a pending entry on the source alone changes its delivery metadata, which Compare
+	// must ignore.
 	_, err := old.data.conn.Do(strings.Fields("XREADGROUP GROUP g a STREAMS s 0")...)
 	vega.must(err)
 	// Redis 6 dumps have no stream counters. This one is an empty stream whose last ID is 1-1, with
@@ -273,12 +288,16 @@ func TestFollower_ExecutesLoggedCommandsOfTheNewestServers(t *testing.T) {
 	)
 	_, err := r.switchOver(true) // waits until all commands are applied
 	r.must(err)
+	// With AGGREGATE COUNT, a score is the sum of the weights of the sets that contain the member,
+	// so x scores 2+3 in u. A repeated IDMP or IDMPAUTO write returns the ID of the original entry.
 	r.expect("GET k", `$"newer"`, "XLEN s", ":2", "ZSCORE u x", `$"5"`, "ZSCORE u y", `$"2"`, "ZSCORE i x", `$"2"`,
 		"ZCARD i", ":1", "XADD t IDMP p i * f v", `$"9000000000000-1"`, "XADD t IDMPAUTO p * f v", `$"9000000000000-2"`)
 	times, err := r.conn.Do(strings.Fields("HPEXPIRETIME h FIELDS 2 lasting expiring")...)
 	if err != nil || times.Elements[0].N != -1 || times.Elements[1].N != future {
 		t.Errorf("HPEXPIRETIME = %s, %v; want an expiration time only for the second field", times.Describe(), err)
 	}
+	// XNACK SILENT released entry 1-1 and lowered its delivery count from 3 to 2. An XPENDING row
+	// holds the ID, owner, idle time and delivery count.
 	pending, err := r.conn.Do(strings.Fields("XPENDING s g - + 9")...)
 	if err != nil || len(pending.Elements) != 1 || len(pending.Elements[0].Elements[1].Bulk) != 0 ||
 		pending.Elements[0].Elements[2].N != -1 || pending.Elements[0].Elements[3].N != 2 {

@@ -34,6 +34,7 @@ var recordFormats = flag.Bool("record-formats", false, "record this version's fi
 // snapshot and the log contain them. KEY is replaced by the key.
 var releasedValues = []struct{ key, write, read, reply string }{
 	{"string", "SET KEY text", "GET KEY", "$4 text"},
+	// The reply is RESP with each line break replaced by a space, so "$1 7" is the string "7".
 	{"counter", "INCRBY KEY 7", "GET KEY", "$1 7"},
 	{"expiring", "SET KEY text EXAT 4000000000", "EXPIRETIME KEY", ":4000000000"},
 	{"hash", "HSET KEY a 1 b 2", "HMGET KEY a b", "*2 $1 1 $1 2"},
@@ -110,6 +111,7 @@ func (w *archiveEnv) expectReleasedValues() {
 			w.Errorf("last element of %slarge = %q, want 1000 x's followed by 40", prefix, got)
 		}
 	}
+	// a and b hold the last prefix that was written, and "flushed" was deleted by FLUSHALL.
 	got := w.do("MGET", "a", "b", "flushed") + w.do("FCALL", "hello", "0")
 	if want := "*3\r\n$4\r\nlog:\r\n$4\r\nlog:\r\n$-1\r\n$5\r\nworld\r\n"; got != want {
 		w.Errorf("MGET and FCALL returned %q, want %q", got, want)

@@ -78,6 +78,8 @@ func TestLead_VegaDBFollowsAnother(t *testing.T) {
 				cancel()
 			}
 		})
+		// Keep writing during the initial copy, and write one more round (-1) once the follower is
+		// streaming.
 		for round := 1; f.Status().Phase != follow.Following; round++ {
 			if ctx.Err() != nil {
 				return // the follower has reported its error
@@ -88,6 +90,8 @@ func TestLead_VegaDBFollowsAnother(t *testing.T) {
 		if r, err := follow.Compare(ctx, []follow.Shard{{Server: source}}, target, 0, func(int64) {}); err != nil || len(r.Differences) > 0 {
 			t.Errorf("Compare found %+v, %v; want no differences", r.Differences, err)
 		}
+		// FLUSHDB must be replicated for its own database only. Database 1 keeps its keys, so more
+		// than 40 must remain.
 		for _, db := range []string{"2", "0"} {
 			for _, args := range [][]string{{"SELECT", db}, {"FLUSHDB"}, {"MSET", "a", "1", "b", "2", "c", "3"}} {
 				if _, err := c.Do(args...); err != nil {
@@ -151,6 +155,7 @@ func TestLead_NothingFollowsTheSnapshotUntilTheReplicaAcknowledgesIt(t *testing.
 		readUpTo("$EOF:")
 		readUpTo(readUpTo("\r\n"))
 
+		// A write made now must be held back until the replica sends REPLCONF ACK.
 		_, err = db.Put(ctx, "key", []byte("written meanwhile"))
 		must(err)
 		must(conn.SetReadDeadline(time.Now().Add(300 * time.Millisecond)))
@@ -162,6 +167,7 @@ func TestLead_NothingFollowsTheSnapshotUntilTheReplicaAcknowledgesIt(t *testing.
 		must(err)
 		readUpTo("written meanwhile")
 
+		// A function is replicated, but a search index is only reported in the log.
 		run(t, db, createIndex("late"))
 		_, err = node.Do(ctx, "FUNCTION", "LOAD", "#!lua name=late\nredis.register_function('f', function() end)")
 		must(err)

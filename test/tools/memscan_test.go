@@ -53,6 +53,8 @@ func TestMemoryScan_ExplainsTheMemoryOfAFullNode(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		addr := vegadbtest.Start(t).Addr()
 		c := fillForScan(t, addr)
+		// Add two large keys: a string with a long binary name and a TTL, and a hash of about 10 MB
+		// in database 3, which exceeds the limit that is set next.
 		c.Want("+OK", "SET", "\xff:"+strings.Repeat("k", 5000), strings.Repeat("v", 500_000), "EX", 1000)
 		c.Want("+OK", "SELECT", 3)
 		c.Want(1, "EVAL", "for i = 1, 10000 do redis.call('HSET', 'big', i, string.rep('x', i % 2000)) end return 1", 0)
@@ -119,6 +121,8 @@ func TestMemoryScan_CountsEachKeyOnceDuringSplitsAndFailovers(t *testing.T) {
 				scan = startScan(db)
 				advance(0.7)
 				stopLeader() // partition 1 loses its majority
+				// The two splits affected only the first half of the slots, so the scan stops where
+				// partition 1 begins.
 				if r := finishScan(ctx, scan); r.Complete || r.Scanned != 0.5 || !strings.Contains(r.Problem, "partition 1") {
 					t.Errorf("report = %+v, want it to be half complete with a problem that names partition 1", r)
 				}
@@ -139,6 +143,7 @@ func TestMemoryScan_CountsOnlyWhatTheUserMayRead(t *testing.T) {
 			as := func(user string) *client.Client {
 				return inprocess.Open(t, client.Options{Addresses: []string{addr}, Username: user, Password: "secret"})
 			}
+			// ann may read shop:1: keys in database 0 only. Her access to shop:2: is write-only.
 			if r := finishScan(t.Context(), startScan(as("ann"))); r.Keys != scannedKeys/3 || len(r.Databases) != 1 {
 				t.Errorf("report for ann = %+v, want only shop:1: in database 0", r)
 			}

@@ -78,6 +78,8 @@ func fillOversizedValues(t *testing.T, db *client.Client) {
 		script := fmt.Sprintf(`local call, k, n = redis.call, KEYS[1], tonumber(ARGV[1])
 			local big = string.format('%%02d', n) .. string.rep('v', %d) %s
 			return call('PEXPIRE', k, 1e9)`, smallestValueLimit-2, lua)
+		// The arithmetic only spreads the keys over the databases. AppendKey encodes the database
+		// number into the key.
 		key := string(database.AppendKey(nil, (2*i)%database.Count+i/7, []byte(names[i%len(names)])))
 		// Build the value under a short name and rename it afterward, because a long key makes
 		// every command expensive.
@@ -146,6 +148,7 @@ func TestStage_ValueAppearsAtomicallyAfterAFailoverAndASplit(t *testing.T) {
 		cluster, db := start(t, 3, 1)
 		key := []byte("jobs") // its slot moves to the new partition
 		run(t, db, words("RPUSH", "jobs", "old"))
+		// One of these events runs after each chunk, in order.
 		between := []func(){
 			func() { split(t, db, 0) },
 			func() { run(t, db, words("SWAPDB", 1, 2), words("SWAPDB", 0, 1), words("SWAPDB", 0, 1)) },
@@ -213,6 +216,8 @@ func TestStage_InterruptedValueLeavesNothingBehind(t *testing.T) {
 		if counted, saved := n.Facts().Node.Keys, backUp(t, n.db).Entries; counted != 0 || saved != 0 {
 			t.Errorf("the node counts %d keys and a backup contains %d, want 0 for both", counted, saved)
 		}
+		// The staging keys must be unreachable by name, whether through a read, a write or a
+		// transaction.
 		value, buffer := database.StagingKeys(key)
 		for _, hidden := range []string{string(value), string(buffer)} {
 			_, readErr := n.db.Do(t.Context(), "TYPE", hidden)
@@ -248,6 +253,7 @@ func TestPutBack_FillsMostOfTheMemoryWithOneValueOrKeepsTheOldOne(t *testing.T) 
 				return errors.Join(err, storeErr)
 			}
 			run(t, db, words("RPUSH", "jobs", "old"))
+			// Each element is 1 kB, so 6,000 exceed the 4 MiB limit.
 			if err := store(6000); err == nil || run(t, db, words("LLEN", "jobs")) != int64(1) {
 				t.Errorf("%s: storing a value above the memory limit returned %v, want an error and the "+
 					"old value intact", policy, err)
@@ -323,6 +329,7 @@ func TestLoad_RetryDoesNotReportItsOwnWritesAsPresent(t *testing.T) {
 			{Key: []byte("staged"), Value: make([]byte, 2*smallestValueLimit), Accepted: true},
 		}
 		store := loader.StoreIn(db, true)
+		// The first attempt stores the records but then reports this error, which forces a retry.
 		failure := error(client.ErrUnavailable)
 		var present []string
 		must(0, loader.Load(t.Context(), &in, loader.LoadOptions{

@@ -94,6 +94,7 @@ func TestReleasedLog_ReplayReproducesTheReleasesData(t *testing.T) {
 				}
 			}
 
+			// Set the node's clock to the end of the recording, so that the same keys have expired.
 			sinceStart := time.Until(time.UnixMilli(want.EndMs))
 			node := newArchiveEnv(t).start(dir+"/data", smallLog, func(c *vegadb.Config) {
 				c.Partitions = 1
@@ -187,6 +188,7 @@ func recordReleasedLog(t *testing.T, path string) {
 		inRun := false
 		for line := range strings.Lines(string(must(os.ReadFile(file)))) {
 			line = strings.TrimSpace(line)
+			// In a conformance file, the commands are between a "run" line and a "----" line.
 			if inRun = line == "run" || (inRun && line != "----"); inRun {
 				r.send(line)
 			}
@@ -196,6 +198,7 @@ func recordReleasedLog(t *testing.T, path string) {
 	for _, line := range moreWrites {
 		r.send(line)
 	}
+	// The remaining writes take binary payloads, which must first be read from the server.
 	payload := must(r.conn.Do("DUMP", "l")).Bulk
 	r.sendArgs([]byte("RESTORE"), []byte("restored"), []byte("0"), payload)
 	r.sendArgs([]byte("RESTORE-ASKING"), []byte("refused"), []byte("0"), payload)

@@ -107,6 +107,8 @@ func TestIndexes_SurviveRestoringAKeyNamedLikeTheirTag(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		n := startNode(t, 1)
+		// IndexTag is the hash tag of the hidden key. A user's key with that name shares its slot,
+		// and must not be mistaken for it.
 		run(t, n.db, words("SET", database.IndexTag, "mine"))
 		fs := vfs.NewMem()
 		must(backup.Take(t.Context(), n.db, backup.Local(fs, "/b"), backup.Options{}))
@@ -149,6 +151,7 @@ func TestSwitch_NamesEachSearchIndexUntilItIsDropped(t *testing.T) {
 	old := startFakeRedis(t)
 	old.write("HSET book:1 t title")
 	m := startMigration(t, old.Server)
+	// These are the internal forms in which Redis replicates FT.CREATE and, below, FT.DROPINDEX.
 	old.writeAs(nil, "FT._CREATEIFNX books SCHEMA t TEXT", "_FT._CREATEIFNX films SCHEMA t TEXT",
 		"FT.ALIASUPDATE a books")
 	m.expectMissing(`index "books"`, `index "films"`)

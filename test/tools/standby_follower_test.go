@@ -42,6 +42,8 @@ func writesOf(t *testing.T, path string) (writes [][][]byte) {
 		parser := resp.Parser{Limits: resp.DefaultLimits()}
 		args, _, err := parser.Next([]byte(strings.TrimSuffix(line, "\n")+"\r\n"), nil)
 		if err != nil || len(args) == 0 {
+			// A blank or unparsable line counts as the end of a case. The prefix changes at every
+			// fourth one.
 			round++
 			continue
 		}
@@ -99,6 +101,7 @@ func TestFollower_ReplaysEveryCommandOnADifferentPartitioning(t *testing.T) {
 func TestFollower_ReplaysFlushesAndSwaps(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
+		// Each pair is the number of nodes in the source and in the standby.
 		for _, nodes := range [][2]int{{1, 3}, {3, 1}} {
 			from, source := start(t, nodes[0], 2)
 			_, target := start(t, nodes[1], 3)
@@ -139,6 +142,7 @@ func TestFollower_AppliesEachWriteOnceWithRestartsAndTwoFollowers(t *testing.T) 
 		f := startFollower(t, &standby.Follower{Source: source, Target: target})
 		push()
 		f.await()
+		// Run two followers at once while the source and then the standby restart.
 		second := startFollower(t, &standby.Follower{Source: source, Target: target})
 		for _, n := range []*node{from, to} {
 			push()
@@ -151,6 +155,8 @@ func TestFollower_AppliesEachWriteOnceWithRestartsAndTwoFollowers(t *testing.T) 
 		push()
 		f = startFollower(t, &standby.Follower{Source: source, Target: target})
 		f.awaitEqual()
+		// Keys counts the keys of an initial copy, so 0 means that the follower resumed from its
+		// saved position.
 		if s := f.Status(); s.Keys != 0 {
 			t.Errorf("the restarted follower made a new initial copy: %+v", s)
 		}
@@ -208,6 +214,7 @@ func TestFollower_WaitsAtTheMemoryLimitAndEvictsNothing(t *testing.T) {
 			}
 			return nil
 		})
+		// Lift the limit. The follower must then catch up, with none of the 40 keys evicted.
 		if _, err := dial(t, to.Addrs()[0]).Do("CONFIG", "SET", "maxmemory", "0"); err != nil {
 			t.Fatal(err)
 		}
@@ -335,6 +342,8 @@ func TestFollower_RejectsSetupsThatWouldLoseData(t *testing.T) {
 				t.Errorf("Run() = %v, want an error that contains %q", err, want)
 			}
 		}
+		// The third argument is Replace. A target with data requires it, and no cluster can follow
+		// itself.
 		expectFailure(source, target, false, standby.ErrNotEmpty.Error())
 		expectFailure(target, target, true, "the same cluster")
 		run(t, target, words("APPEND", "k", "!"))
@@ -342,9 +351,12 @@ func TestFollower_RejectsSetupsThatWouldLoseData(t *testing.T) {
 		f := startFollower(t, &standby.Follower{Source: source, Target: target, Replace: true})
 		f.awaitEqual()
 		f.stop()
+		// Now that target is a standby, it cannot be a source, nor resume from a different cluster.
 		expectFailure(target, source, true, "itself a standby")
 		expectFailure(other, target, false, "the position is from cluster")
 
+		// Make a write while the source keeps no change log. The follower must fail at the gap
+		// rather than apply the later write.
 		from.restart(func(c *vegadb.Config) { c.History = 0 })
 		run(t, source, words("SET", "k", "not recorded"))
 		if err := from.Snapshot(t.Context()); err != nil {

@@ -70,6 +70,8 @@ func TestStandby_RejectsAllWritesAndServesAllReads(t *testing.T) {
 					expect(n.Addr(), "READONLY", strings.Fields(line))
 				}
 				expect(n.Addr(), "READONLY", []string{"MULTI"}, []string{"INCR", "a"}, []string{"EXEC"})
+				// Read-only scripts work, with or without declared keys. "12" is a's value followed
+				// by b's.
 				expect(n.Addr(), "12", []string{"EVAL", both, "0"})
 				expect(n.Addr(), "12", []string{"EVAL", both, "2", "a", "b"})
 				expect(n.Addr(), "1", []string{"FCALL", "get", "1", "a"})
@@ -137,6 +139,8 @@ func TestReplay_RequiresAStandbyAndAnAdministrator(t *testing.T) {
 				_, err := db.Admin(t.Context(), []byte(`{"op":"standby","value":"on"}`))
 				return err
 			})
+			// Send a truncated change, and then encodings of EVAL and PING, which cannot be
+			// replayed.
 			expectError(put[:5], "cannot replay")
 			expectError("\x0b\x00\x02\x04EVAL\x01x", "cannot replay")
 			expectError("\x0b\x00\x01\x04PING", "cannot replay")
@@ -189,6 +193,8 @@ func TestSwitch_LosesNoAcknowledgedWrite(t *testing.T) {
 			f.await()
 			f.stop()
 			run(t, source, words("SET", "k", 1))
+			// With the follower stopped, the standby cannot catch up. Switch must fail and leave
+			// the source writable.
 			if _, err := standby.Switch(t.Context(), source, target, 50*time.Millisecond); err == nil {
 				t.Fatal("Switch succeeded without a running follower, want an error")
 			}
@@ -225,6 +231,8 @@ func TestSwitch_LosesNoAcknowledgedWrite(t *testing.T) {
 			}
 			writers.Wait()
 			sum := run(t, target, words("EVAL", "local n = 0 for _, k in ipairs(KEYS) do n = n + redis.call('INCRBY', k, 0) end return n", 3, "a", "b", "c"))
+			// Every write increments a, b or c. The sum may be higher, because a write can succeed
+			// without being acknowledged.
 			if sum.(int64) < acknowledged.Load() {
 				t.Errorf("%d nodes: the promoted standby has %v of %d acknowledged writes",
 					nodes, sum, acknowledged.Load())
@@ -295,6 +303,8 @@ func TestPromote_ReportsHowCurrentTheDataIs(t *testing.T) {
 			return nil
 		})
 		f.stop()
+		// This write never reaches the standby, so Promote must report a time between the two
+		// writes.
 		run(t, source, words("SET", "late", 1))
 		late := time.Now()
 		vegadbtest.Stop(t, from.Node)
@@ -307,6 +317,8 @@ func TestPromote_ReportsHowCurrentTheDataIs(t *testing.T) {
 		}
 
 		from.restart()
+		// When the old source returns, its change feed must yield the lost write at the reported
+		// position.
 		feed, err := source.Feed(t.Context(), client.After(p.Position))
 		if err != nil {
 			t.Fatal(err)
@@ -355,6 +367,8 @@ func TestStandby_ReportsItsRoleAsReplica(t *testing.T) {
 				info, _ := conn.Do("INFO", "replication")
 				role, _ := conn.Do("ROLE")
 				hello, _ := conn.Do("HELLO")
+				// The role is the third word of the INFO section, and element 11 of the HELLO
+				// reply.
 				_, inInfo, _ := strings.Cut(strings.Fields(string(info.Bulk))[2], "role:")
 				if got := fmt.Sprintf("%s %s %s", inInfo, role.Elements[0].Bulk, hello.Elements[11].Bulk); got != want {
 					t.Errorf("roles in INFO, ROLE and HELLO = %q, want %q", got, want)
@@ -398,6 +412,8 @@ func TestStandby_ReportsAProblemWhileUnusable(t *testing.T) {
 		target.restart(func(int, string) error { return nil })
 		await("no follower has reported")
 
+		// Delete the source's change log before the standby has seen this write. Only a new copy
+		// (Replace) can then clear the problem.
 		run(t, source.db, words("SET", "missed", 1))
 		if err := source.Nodes()[0].Snapshot(t.Context()); err != nil {
 			t.Fatal(err)

@@ -52,6 +52,7 @@ func TestStandby_ReportsDifferingUsersEvenAfterARestart(t *testing.T) {
 		f.await()
 		expect("none")
 
+		// Change shop's password on the source only, and add a user on the standby only.
 		setUser(source, "shop", "resetpass", ">new")
 		setUser(target, "former", "on", ">old")
 		expect("former, shop")

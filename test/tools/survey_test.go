@@ -41,6 +41,7 @@ func TestSurvey_DescribesVegaDB(t *testing.T) {
 		}
 		// The estimate is 1.5 times the size of the two sampled keys, which is a little over 64
 		// KiB.
+		// The bounds are 96 KiB and 256 KiB.
 		if r.Needed < 3<<15 || r.Needed > 1<<18 {
 			t.Errorf("Needed = %d, want between 96 KiB and 256 KiB", r.Needed)
 		}

@@ -130,6 +130,8 @@ func TestPosition_IsRejectedOnlyIfItsWritesWereRolledBack(t *testing.T) {
 				t.Fatal(err)
 			}
 			run(t, s.db, words("SET", "other", "in the backup"))
+			// kept and w's position precede the copy of the data. lost and watched follow a write
+			// that the rollback will discard.
 			kept := s.backupPosition()
 			s.restart(func(i int, dir string) error { return os.CopyFS(copyOf(i), os.DirFS(dir)) })
 			run(t, s.db, words("SET", "k", "lost"))
@@ -174,6 +176,8 @@ func TestFeed_ResumesAfterCompactionUnlessItMissedAChange(t *testing.T) {
 			run(t, s.db, words("MSET", "a", 1, "b", 1))
 			position := s.backupPosition()
 
+			// None of these commands changes any data, so a feed at position misses nothing if they
+			// are deleted.
 			run(t, s.db, words("SETNX", "a", 2), words("MSETNX", "a", 2, "b", 2), words("DEL", "absent"))
 			s.backupPosition() // in a cluster, this logs a barrier in every partition
 			if nodes > 1 {
@@ -216,6 +220,7 @@ func TestFeed_RejectsAPositionWithAMissingPartition(t *testing.T) {
 		after := s.backupPosition()
 		run(t, s.db, words("SET", "k", "new"))
 		s.expectInFeed(before, "[SET k new]")
+		// A position has one entry per partition. Leaving out any one of them must be rejected.
 		cluster, complete, _ := changelog.ParsePosition(after)
 		for i := range complete {
 			position := slices.Delete(slices.Clone(complete), i, i+1).Text(cluster)

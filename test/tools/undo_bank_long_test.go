@@ -24,6 +24,7 @@ func TestRestore_KeepsTransfersAtomicAcrossRestartsAndSplits(t *testing.T) {
 				must(0, node.Snapshot(t.Context()))
 			}
 		}
+		// Each round splits a different partition (1, 2, then 0) and restarts a different node.
 		for round := range 3 {
 			snapshots()
 			split(t, db, []int{1, 2, 0}[round])
@@ -35,6 +36,7 @@ func TestRestore_KeepsTransfersAtomicAcrossRestartsAndSplits(t *testing.T) {
 		must(cluster.Add())
 		must(0, cluster.WaitSettled(t.Context()))
 		work.Stop()
+		// Restore and check 100 points in time.
 		work.CheckUndo(db, 100)
 	})
 }

@@ -88,6 +88,8 @@ func TestWrite_UsesAnotherReplicasBaseIfOneIsCorrupt(t *testing.T) {
 			}
 			return err
 		})
+		// Corrupt the bases of the node that holds the newest one. The restore must fall back to
+		// the other node's.
 		newest := slices.MaxFunc(past.Bases, func(a, b changelog.BaseSnapshot) int { return int(a.Index) - int(b.Index) })
 		source := corruptingSource{past.Source, newest.Holder, newest.Index}
 		for _, b := range past.Bases {
@@ -98,6 +100,7 @@ func TestWrite_UsesAnotherReplicasBaseIfOneIsCorrupt(t *testing.T) {
 		if state, err := checker.Restored(t.Context(), past, target); !slices.Equal(state["key"], []string{"value"}) {
 			t.Errorf("restored state = %v, %v; want key = value", state, err)
 		}
+		// Without a base to fall back on, the corruption must be reported.
 		past.Bases = []changelog.BaseSnapshot{newest}
 		if _, err := checker.Restored(t.Context(), past, target); !errors.Is(err, snapshot.ErrCorrupt) {
 			t.Errorf("restoring with only the corrupt base = %v, want ErrCorrupt", err)
@@ -129,6 +132,7 @@ func TestEvents_DoNotWaitAtAGapForANodeThatIsDown(t *testing.T) {
 		if len(files) != 3 {
 			t.Fatalf("open change log files = %v, want one per node", files)
 		}
+		// Create the gap by deleting the change log file that each node is writing.
 		for _, path := range files {
 			must(0, os.Remove(path))
 		}

@@ -38,6 +38,7 @@ func (k *tokenChecker) acquire(db *client.Client, when string) {
 	k.Helper()
 	token := must(db.Put(k.Context(), "lock", nil, client.IfAbsent()))
 	must(db.Delete(k.Context(), "lock", client.IfVersion(token)))
+	// Tokens must stay below 2^53, so that Lua and JavaScript numbers represent them exactly.
 	if token <= k.last || token >= 1<<53 {
 		k.Errorf("%s: token = %d, want more than %d and less than 2^53", when, token, k.last)
 	}
@@ -62,6 +63,8 @@ func TestVersions_IncreaseAfterASwitchAndAPromotion(t *testing.T) {
 		f.await()
 		must(loader.Announce(t.Context(), second, "", 1e12)) // as a restore does
 		time.Sleep(time.Second)
+		// The standby never sees the next 100 tokens, but must still issue a higher one after its
+		// promotion.
 		f.stop()
 		for range 100 {
 			k.acquire(second, "without a follower")
@@ -95,6 +98,7 @@ func TestVersions_IncreaseAfterEachImport(t *testing.T) {
 			}
 			k.acquire(db, "after "+source+" was made")
 
+			// Import into a new node and restart it, so that the offset must have been persisted.
 			data := t.TempDir()
 			durable := func(c *vegadb.Config) { c.InMemory, c.DataDir, c.Partitions = false, data, 3 }
 			vegadbtest.Stop(t, vegadbtest.Start(t, durable, func(c *vegadb.Config) { c.Import = dir }))
@@ -121,6 +125,7 @@ func TestVersions_AreTheSameOnEveryRouteWithAnOffset(t *testing.T) {
 			for _, db := range []*client.Client{direct, connect(t, proxy)} {
 				checkVersionRoutes(t, db, uint64(offset))
 			}
+			// VEGA VERSION must also include the offset inside a transaction that uses WATCH.
 			conn := dial(t, proxy)
 			for _, keys := range [][]string{{"k", "k"}, {"k", "other"}} {
 				must(conn.Do("WATCH", keys[0], keys[1], "absent"))

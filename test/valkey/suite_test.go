@@ -150,6 +150,7 @@ func runDriver(t *testing.T, cmd *exec.Cmd, start starter) (output []byte, err e
 // startNode is the starter for VegaDB. Lines of the form "user …" become its ACL file.
 func startNode(t *testing.T, settings []string) string {
 	return vegadbtest.Start(t, func(c *vegadb.Config) {
+		// Disable the limit on failed logins, which the ACL tests make on purpose.
 		c.AuthFailuresPerMinute = 0
 		dir := t.TempDir()
 		for _, line := range settings {
@@ -183,6 +184,8 @@ func parse(output []byte) outcome {
 			// Record the test without erasing a failure from an earlier run.
 			o[name] += ""
 		case status == "fail":
+			// Append blanks so that the entry is non-empty, and thus a failure, even if no details
+			// follow.
 			o[name] += "  "
 		case strings.HasPrefix(line, "    ") && last != "":
 			o[last] += line + "\n"
@@ -204,6 +207,7 @@ func startValkey(t *testing.T, program string, settings []string) string {
 	address := listener.Addr().String()
 	listener.Close()
 	_, port, _ := net.SplitHostPort(address)
+	// The argument "-" makes valkey-server read its configuration from standard input.
 	cmd := exec.Command(program, "-", "--port", port, "--save", "")
 	cmd.Dir = t.TempDir()
 	cmd.Stdin = strings.NewReader(strings.Join(settings, "\n") + "\n")

@@ -43,11 +43,14 @@ func cacheRows() []row {
 			load: cycle(set(1_000_000, 6, 16, atLeader), set(1_000_000, 6, 32, atFollower)),
 		},
 	}
+	// Each cycle resets a HyperLogLog to a copy of "start", which has 2,000 elements, and then adds
+	// 10,000 random elements. See commands for the placeholders.
 	sketches := cycle(
 		step{commands{text: "COPY start sketch REPLACE", fill: "PFADD start __rand_int__",
 			keyspace: 2000, connections: 1, pipeline: 1}, 1},
 		step{commands{text: "PFADD sketch __rand_int__", keyspace: 1e9, connections: 4, pipeline: 50}, 10_000},
 	)
+	// Each set has 500 members that are in both sets, and 500 that are not.
 	intersections := cycle(step{commands{
 		text: "SINTER a b", fill: "SADD a both:__rand_1st__ a:__rand_1st__ ; SADD b both:__rand_1st__ b:__rand_1st__",
 		keyspace: 500, connections: 4, pipeline: 5,
@@ -128,6 +131,7 @@ const (
 // valueSize returns the size of a key's value, chosen by hashing the key. 80% of the values are
 // small, 17% are medium and 3% are large.
 func valueSize(key int) int {
+	// This is Knuth's multiplicative hash, which keeps a key's size independent of its popularity.
 	switch percentile := key * 2654435761 >> 8 % 100; {
 	case percentile < 80:
 		return 100
@@ -156,8 +160,10 @@ func (t trace) load(ctx context.Context, b *bench, s *side) (round, error) {
 		zipf := rand.NewZipf(rand.New(rand.NewPCG(1, 1)), 1.01, 3, 30_000)
 		var missed, cachedBytesSum float64
 		for i := 1; i <= traceRequests && firstErr == nil; i++ {
+			// Low keys are the most popular, so adding a growing offset moves the hot set.
 			key := int(zipf.Uint64()) + i/10_000*t.shift
 			if i%5000 < t.scan {
+				// Simulate a scan with a new key from outside the Zipf range.
 				key = 1e6 + i
 			}
 			if i == traceWarmUp+1 {
@@ -181,6 +187,8 @@ func (t trace) load(ctx context.Context, b *bench, s *side) (round, error) {
 			}
 			cachedBytesSum += float64(cachedBytes)
 			if i > traceWarmUp/2 { // by now, the cache is full
+				// Correct half of the difference in each period, so that the size converges
+				// gradually.
 				limit += (cacheBytes - cachedBytes) / 2
 				do("CONFIG", "SET", "maxmemory", fmt.Sprint(limit))
 			}

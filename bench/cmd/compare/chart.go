@@ -107,6 +107,7 @@ func (c chart) draw(figures []figure, footer string) string {
 // latency for a median, it is drawn as pale bars over the same rows.
 func (c chart) drawGroup(body *canvas, top int, f, outer figure) {
 	fmt.Fprintf(body, `<path d="M%d %d.5H%d" class="card"/>`+"\n", margin, top, chartWidth-margin)
+	// f.Work has the form "Three nodes: SET, 50 clients".
 	nodes, work, _ := strings.Cut(f.Work, ": ")
 	work, details, _ := strings.Cut(work, ", ")
 	if f.Metric != rate { // these charts mix single-node and three-node tests
@@ -130,6 +131,8 @@ func (c chart) drawGroup(body *canvas, top int, f, outer figure) {
 			label = strings.TrimSuffix(label, " ms") + " / " + outer.text(server)
 		}
 		body.text(end+6, baseline, "value", label)
+		// servers[0] is VegaDB. Next to each other server, show VegaDB's result as a multiple of
+		// that server's.
 		if i > 0 {
 			ratio := f.Values[servers[0]].median() / value
 			body.text(chartWidth-margin, baseline, "end "+ratioClass(f.Metric, ratio), format(ratio)+" × "+server+"'s")

@@ -53,7 +53,8 @@ func (c commands) load(ctx context.Context, b *bench, s *side) (round, error) {
 		if last, err = c.send(ctx, b, s, trial); err != nil {
 			return nil, err
 		}
-		// valkey-benchmark reports an infinite rate for a run that took less than a millisecond.
+		// Stop once a run takes at least a tenth of a round. The comparison also handles the
+		// infinite rate that valkey-benchmark reports for a run of less than a millisecond.
 		if float64(trial) >= last.perSecond*b.roundTime.Seconds()/10 {
 			break
 		}
@@ -86,6 +87,8 @@ func (c commands) prepare(ctx context.Context, b *bench, s *side) error {
 	if c.fill == "" {
 		return nil
 	}
+	// c is a copy, so these changes do not affect the measured load. With --sequential,
+	// __rand_int__ counts through the keyspace instead of being random.
 	c.text = c.fill
 	c.connections = 1
 	c.pipeline = min(c.keyspace, 100)

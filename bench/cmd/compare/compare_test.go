@@ -23,6 +23,9 @@ func TestTableLine_ChecksTargetAgainstBestPeer(t *testing.T) {
 		targets targets
 		want    string
 	}{
+		// want is the end of the table line. Over three rounds, VegaDB measures 1, 3, 2 and the
+		// peer "high" measures 2, 1, 8. The ratios are 0.5, 3 and 0.25, shown as the median and
+		// range "0.50 (0.25–3.00)". That misses a target of 1, but meets a target of 0.5.
 		{rate, targets{rate: {ratio: 1}}, "| 2.00 op/s | high: 0.50 (0.25–3.00); low: 2.00 (1.00–3.00) | ≥ 1 × | **missed** |"},
 		{rate, targets{rate: {ratio: 0.5}}, "| ≥ 0.5 × | met |"},
 		{cpu, targets{cpu: {ratio: 1}}, "| low: 2.00 (1.00–3.00); high: 0.50 (0.25–3.00) | ≤ 1 × | **missed** |"},
@@ -50,12 +53,15 @@ func TestRunTest_RotatesSidesBetweenRounds(t *testing.T) {
 	}}
 	var b bench
 	sides := []*side{{name: "a"}, {name: "b"}}
+	// Round 1 runs a and then b, and round 2 runs b and then a, so a makes calls 1 and 4.
 	first, err := b.runTest(t.Context(), counting, sides, 2)
 	if err != nil || order != "abba" || !slices.Equal(first[0].sides[0].values, series{1, 4}) {
 		t.Fatalf("runTest ran the sides in order %q and returned %v, %v; want order abba and the values 1 "+
 			"and 4 for the first side",
 			order, first, err)
 	}
+	// In a second test, a makes calls 5 and 8. The geometric mean of the two tests is computed
+	// separately for each round.
 	second, _ := b.runTest(t.Context(), counting, sides, 2)
 	mean := geometricMeans(test{}, append(first, second...))[0].sides[0].values
 	if got := mean.String(); got != "3.95 (2.24–5.66)" { // √(1 × 5) and √(4 × 8)
@@ -73,6 +79,7 @@ func TestUpdateDocs_ReplacesEachRowAndCountsAllTargets(t *testing.T) {
 		for _, test := range append(r.tests, r.mean) {
 			numTargets += len(test.targets)
 			for _, m := range []metric{rate, cpu, seconds, bytesPerEntry, misses} {
+				// A bad result is a very low throughput, or a very high value of any other metric.
 				bad := map[bool]float64{true: 0.01, false: 1000}[m == rate]
 				sides := []sideResult{{"ours", series{bad}}, {"Valkey 9", series{0.5}}, {"Redis 8", series{1}}}
 				results = append(results, result{test, m, sides})
@@ -82,6 +89,7 @@ func TestUpdateDocs_ReplacesEachRowAndCountsAllTargets(t *testing.T) {
 			t.Error(err)
 		}
 	}
+	// Cap the number of targets, so that the list stays maintainable.
 	if numTargets > 41 {
 		t.Errorf("there are %d targets, which is too many to maintain; replace an existing target "+
 			"instead of adding one", numTargets)
@@ -92,12 +100,15 @@ func TestUpdateDocs_ReplacesEachRowAndCountsAllTargets(t *testing.T) {
 	}
 }
 
+// The test sends each command in sweep.txt to an in-process node, to catch commands that the server
+// would reject.
 func TestSweep_EveryCaseRunsWithoutAnError(t *testing.T) {
 	s := &side{addrs: [2]string{vegadbtest.Start(t).Addr()}}
 	defer s.close()
 	if _, err := s.flushAll(t.Context()); err != nil { // connect before the deadline below applies
 		t.Fatal(err)
 	}
+	// Run only the small data sizes. "at 10x16" means 10 elements of 16 bytes.
 	smallest := regexp.MustCompile(` at (1|5|10|1000)x16$`)
 	ran := 0
 	for _, test := range sweepRow().tests {
@@ -122,6 +133,7 @@ func TestSweep_EveryCaseRunsWithoutAnError(t *testing.T) {
 func TestQueue_DetectsALostJob(t *testing.T) {
 	q := &queueTarget{addr: vegadbtest.Start(t).Addr(), prefix: "q:"}
 	defer q.Close()
+	// Add 20 jobs and finish 15, which leaves 5 waiting. checkJobs must account for all of them.
 	cfg := records(1, 0)
 	cfg.Callers = producers
 	cfg.Count = 20
@@ -133,6 +145,7 @@ func TestQueue_DetectsALostJob(t *testing.T) {
 	if err != nil || len(q.finished) != 15 || q.checkJobs(t.Context()) != nil {
 		t.Fatalf("the queue finished jobs %v with error %v, want 15 finished jobs and none lost", q.finished, err)
 	}
+	// Lose a job by removing it from the waiting list directly.
 	c := q.clients[0]
 	c.Do(t.Context(), c.B().Lpop().Key("q:wait").Build())
 	if q.checkJobs(t.Context()) == nil {

@@ -73,5 +73,6 @@ func replace(path, pattern, lines string) error {
 	if at == nil {
 		return fmt.Errorf("cannot find where to insert the result in %s; add lines that match %s", path, pattern)
 	}
+	// at[2] and at[3] are the start and end offsets of the first capture group.
 	return os.WriteFile(path, slices.Replace(text, at[2], at[3], []byte(lines)...), 0o644)
 }

@@ -45,6 +45,7 @@ var servers = []string{"VegaDB", "Redis", "Valkey"}
 
 func (r row) inGuide() bool { return strings.HasPrefix(r.name, "guide-") }
 
+// origin returns the conditions of the current run.
 func (b *bench) origin(ctx context.Context) (origin, error) {
 	version, versionErr := output(ctx, b.server, "version")
 	binary, binaryErr := os.ReadFile(b.server)
@@ -98,6 +99,7 @@ func (g guide) save(root, row string, results []result) error {
 	for _, r := range results {
 		f := figure{r.desc, r.metric, map[string]series{}}
 		for _, side := range r.sides {
+			// Strip the version, so that "Redis 8.8.0" is saved as "Redis".
 			f.Values[releaseNumber.ReplaceAllString(side.name, "")] = side.values
 		}
 		g.Rows[row] = append(g.Rows[row], f)
@@ -175,6 +177,7 @@ func summary(figures []figure) (string, error) {
 	return table, nil
 }
 
+// findFigure returns the first figure for metric m whose description starts with workPrefix.
 func findFigure(figures []figure, workPrefix string, m metric) (figure, bool) {
 	for _, f := range figures {
 		if f.Metric == m && strings.HasPrefix(f.Work, workPrefix) {

@@ -28,6 +28,7 @@ const (
 func guideRows() []row {
 	request := func(text string, at port, connections, pipeline int) load {
 		c := commands{text: text, keyspace: 100_000, connections: connections, pipeline: pipeline, port: at}
+		// Latency is reported only without pipelining, where it is the time of a single request.
 		c.latency = pipeline == 1
 		if text == getKey {
 			c.fill = setKey
@@ -80,6 +81,7 @@ func guideRows() []row {
 			pipelined(threeNodes+"pipelined SET", setKey),
 			{desc: threeNodes + "SET of 100 kB, 12 clients", load: largeValues.load},
 		}},
+		// The last two arguments are the number of replicas and the value size in bytes.
 		capacityRow("guide-fill-node-100", oneNode, 0, 100),
 		capacityRow("guide-fill-node-4000", oneNode, 0, 4000),
 		capacityRow("guide-fill-cluster-4000", threeNodes, 2, 4000),
@@ -115,6 +117,7 @@ func (s *side) fillUntilOOM(ctx context.Context, replicas, size int) (int64, err
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
 	defer cancel()
 	value := strings.Repeat("v", size)
+	// Send about 1 MiB of data per pipeline of MSET commands.
 	pipeline := batchBytes / (keysPerCommand * (keyBytes + size))
 	full := false
 	for first := 0; !full; first += pipeline * keysPerCommand {

@@ -88,6 +88,7 @@ func failover(ctx context.Context, b *bench, s *side) (round, error) {
 		defer db.Close()
 		var longest time.Duration
 		for kill := range b.scaled(12) {
+			// Kill each of the three nodes in turn, 12 times in total.
 			victim := s.processes[kill%3]
 			began := time.Now()
 			victim.Kill()
@@ -102,6 +103,8 @@ func failover(ctx context.Context, b *bench, s *side) (round, error) {
 			}
 			err := writers.Wait()
 			longest = max(longest, time.Since(began))
+			// Restart the node and wait until leadership has moved back, so that every kill starts
+			// from the same state.
 			if err := errors.Join(err, victim.Start(ctx), s.cluster.WaitSettled(ctx)); err != nil {
 				return nil, err
 			}

@@ -61,6 +61,7 @@ type calls struct {
 func (c calls) load(ctx context.Context, b *bench, s *side) (round, error) {
 	cfg := records(b.scaled(100_000), c.valueBytes)
 	library, err := s.fill(ctx, cfg)
+	// Send only this kind of request.
 	cfg.Mix.Shares[c.kind] = 1
 	cfg.Callers = c.callers
 	cfg.Batch = c.batch
@@ -116,6 +117,7 @@ func openEtcd(addrs []string) (workload.Target, error) {
 		for _, op := range ops {
 			puts = append(puts, clientv3.OpPut(string(op.Key), string(op.Value)))
 		}
+		// Send a batch of writes as one transaction without conditions.
 		request := puts[0]
 		if len(puts) > 1 {
 			request = clientv3.OpTxn(nil, puts, nil)

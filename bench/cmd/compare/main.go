@@ -138,6 +138,7 @@ func (b *bench) run(ctx context.Context, names string) (failures error) {
 		log.Print("measuring ", r.name)
 		results, err := b.runRow(ctx, r)
 		if r.ranked {
+			// A ranked row measures CPU time, so the highest ratio is the worst and comes first.
 			slices.SortFunc(results, func(a, b result) int { return cmp.Compare(b.ratio(), a.ratio()) })
 		}
 		for _, result := range results {
@@ -330,6 +331,8 @@ func (b *bench) runTest(ctx context.Context, t test, sides []*side, count int) (
 				if sample.value == 0 {
 					return nil, fmt.Errorf("%s completed no work in a round; increase --each", sides[i].name)
 				}
+				// A load returns the same metrics in the same order every time, so the very first
+				// measurement creates one result per metric.
 				if j == len(results) {
 					results = append(results, result{t, sample.metric, make([]sideResult, len(sides))})
 				}

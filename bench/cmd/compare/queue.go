@@ -55,6 +55,7 @@ func (q queue) load(ctx context.Context, b *bench, s *side) (round, error) {
 			return nil, err
 		}
 	}
+	// queueTarget ignores the generated keys and values, so one empty record is enough.
 	cfg := records(1, 0)
 	cfg.Callers = producers + workers
 	cfg.Duration = b.roundTime
@@ -85,6 +86,8 @@ type queueTarget struct {
 // Conn returns the connection for the next caller. Each call on a producer's connection adds a job.
 // Each call on a worker's connection takes a job, if there is one, and finishes it.
 func (q *queueTarget) Conn(context.Context) (workload.Conn, error) {
+	// With shared connections, only the first producer and the first worker open one. The other
+	// callers reuse the most recent connection.
 	if !q.shared || q.callers == 0 || q.callers == producers {
 		c, err := rueidis.NewClient(rueidis.ClientOption{
 			InitAddress: []string{q.addr}, DisableCache: true, ForceSingleClient: true, PipelineMultiplex: -1,
@@ -115,11 +118,13 @@ func (q *queueTarget) Conn(context.Context) (workload.Conn, error) {
 	take := caller(takeJob)
 	finish := caller(finishJob)
 	return adapter.Conn(func(context.Context, []workload.Op) error {
+		// Only finishJob uses its argument. takeJob returns 0 if the queue is empty.
 		job, err := take(0)
 		if job == 0 {
 			return err
 		}
 		removed, err := finish(job)
+		// finishJob returns the number of jobs that it removed from the active list.
 		if removed == 1 {
 			q.record(&q.finished, job)
 		}

@@ -102,6 +102,7 @@ func (r result) sortPeers() {
 // ratio returns the median ratio of VegaDB's result to the first peer's, or 1 if there are no
 // peers.
 func (r result) ratio() float64 {
+	// Without peers, VegaDB is divided by itself.
 	peer := r.sides[min(1, len(r.sides)-1)]
 	return r.sides[0].values.dividedBy(peer.values).median()
 }
@@ -115,6 +116,7 @@ func geometricMeans(t test, all []result) (means []result) {
 		}
 		mean := result{test: t, metric: m}
 		for i, side := range parts[0].sides {
+			// For each round, multiply the nth roots of the n tests' values.
 			side.values = slices.Repeat(series{1}, len(side.values))
 			for _, part := range parts {
 				for round, v := range part.sides[i].values {

@@ -84,9 +84,11 @@ func oneNodeRows() []row {
 			"RESP SET, 50 connections, no pipeline, fsync always", resp(setKey, 1),
 			targets{rate: {ratio: 1.15}, cpu: {ratio: 0.95}},
 		}}},
+		// The arguments are the pipeline depth, the targets for GET, and the targets for SET.
 		respRow(1, parity, parity),
 		respRow(16, faster, faster),
 		respRow(100, nil, targets{cpu: {ratio: 0.6}}),
+		// The numbers are the goroutine count and the keys per call.
 		nativeRow("native", 1000, 1, targets{rate: {ratio: 2}}),
 		nativeRow("native-batch", 16, 100, targets{rate: {ratio: 4}}),
 		{name: "jobs", setup: synced, tests: []test{
@@ -184,6 +186,8 @@ func clusterRows() []row {
 func pipelineRows() []row {
 	oneGroup := setup{fsync: "always", replicas: 2, partitions: 1}
 	portNames := [...]string{atLeader: "the leader", atFollower: "a follower"}
+	// pipelined returns a test that sends the command in text over the given number of connections,
+	// each with the given pipeline depth. t is nil if the test has no targets of its own.
 	pipelined := func(text string, at port, connections, pipeline int, t targets) test {
 		name, _, _ := strings.Cut(text, " ")
 		work := fmt.Sprintf("%s at %s, connections × pipeline: %d × %d", name, portNames[at], connections, pipeline)

@@ -67,6 +67,8 @@ func addToFilter(ctx context.Context, b *bench, s *side) (round, error) {
 // scriptRows returns three groups of benchmarks: typical scripts that call commands, scripts that
 // only compute, and a script that modifies a large value.
 func scriptRows() []row {
+	// script returns a test that runs the Lua code in text on random keys with the prefix key.
+	// ARGV[1] is always 100, which is the token bucket's capacity and the job's priority.
 	script := func(work, text, key string, connections, pipeline int) test {
 		c := commands{script: text, text: key + ":__rand_int__ 100", connections: connections, pipeline: pipeline}
 		return test{desc: fmt.Sprintf("%s, %d connections, pipeline %d", work, connections, pipeline), load: c.load}

@@ -128,8 +128,9 @@ func (s *side) checkSyncDelay(ctx context.Context, delay time.Duration) error {
 // cpuTime returns the total user and system CPU time of the side's servers.
 func (s *side) cpuTime() (sum time.Duration, err error) {
 	for _, p := range s.processes {
-		// Read the process's CPU clock, computing its ID as clock_getcpuclockid(3) does. The times
-		// in /proc have a resolution of only 10 ms.
+		// Read the process's CPU clock, because the times in /proc have a resolution of only 10 ms.
+		// As in clock_getcpuclockid(3), the clock ID is the complemented process ID followed by
+		// three bits for the clock type, where 2 selects the scheduler's precise accounting.
 		var used unix.Timespec
 		err = errors.Join(err, unix.ClockGettime(int32(^p.Pid()<<3|2), &used))
 		sum += time.Duration(used.Nano())
@@ -211,6 +212,7 @@ func (s *side) findLeader(ctx context.Context) error {
 	if s.cluster == nil || len(s.processes) == 1 {
 		return nil
 	}
+	// If there are several partitions, "the leader" is the leader of partition 0.
 	leader, err := s.cluster.Leader(ctx, 0)
 	if err == nil {
 		s.addrs = [...]string{leader.Addr, s.cluster.Others(leader)[0].Addr}

@@ -27,6 +27,9 @@ var sweepCases string
 func sweepRow() row {
 	r := row{name: "sweep", onlyRedis: true, ranked: true}
 	text := regexp.MustCompile(`(?m)^#.*\n`).ReplaceAllString(sweepCases, "")
+	// Blank lines separate the families of cases. A family's first line lists its data sizes, such
+	// as 1000x16 for 1,000 elements of 16 bytes. The second line creates the data, and each
+	// remaining line is a case.
 	for family := range strings.SplitSeq(strings.TrimSpace(text), "\n\n") {
 		lines := strings.Split(family, "\n")
 		for size := range strings.FieldsSeq(lines[0]) {
@@ -78,6 +81,7 @@ func (c sweepCase) load(ctx context.Context, b *bench, s *side) (_ round, err er
 		for used < b.roundTime/300 && err == nil {
 			sent, sendErr := c.send(c.text, mathrand.IntN(c.elements), pipeline)
 			now, clockErr := s.cpuTime()
+			// now-start-used is the CPU time of the last pipeline alone.
 			if now-start-used < time.Millisecond {
 				pipeline = min(2*pipeline, 64)
 			}
@@ -95,6 +99,8 @@ func (c sweepCase) load(ctx context.Context, b *bench, s *side) (_ round, err er
 // the number of commands sent. It returns an error if any reply is an error.
 func (c sweepCase) send(line string, first, n int) (requests int, err error) {
 	element := first
+	// $v is the value, $i is the current element's index, $r is a random index and $m is the middle
+	// index. Any other variable is the number of elements.
 	variable := func(name string) string {
 		switch name {
 		case "v":

@@ -88,6 +88,7 @@ func (d *documents) fill(ctx context.Context) error {
 func (d *documents) keepUpdating(ctx context.Context, writer int) {
 	rng := rand.New(rand.NewPCG(d.seed, uint64(writer)))
 	d.repeat(ctx, writers*d.interval(), func(i int) error {
+		// Pick a random group whose number modulo writers equals writer.
 		group := rng.IntN(len(d.versions)/groupSize/writers)*writers + writer
 		err := d.update(ctx, group*groupSize+rng.IntN(groupSize))
 		if err == nil && i%3 == 0 {
@@ -111,6 +112,7 @@ func (d *documents) update(ctx context.Context, number int) error {
 	}
 	d.versions[number]++
 	d.counts.add("updates", 1)
+	// found can also be acknowledged+1, if an earlier attempt succeeded but its reply was lost.
 	if found < acknowledged {
 		return fmt.Errorf("%s had version %d, but version %d had been acknowledged", key(number), found, acknowledged)
 	}
@@ -122,12 +124,15 @@ func (d *documents) update(ctx context.Context, number int) error {
 func (d *documents) search(ctx context.Context, group int) error {
 	first := group * groupSize
 	var current, previous []string
+	// With NOCONTENT, the reply is the number of matches followed by their keys.
 	want := []any{int64(groupSize)}
 	for number := first; number < first+groupSize; number++ {
 		current = append(current, title(number, d.versions[number]))
 		previous = append(previous, title(number, d.versions[number]-1))
 		want = append(want, key(number))
 	}
+	// Match the documents in the half-open range [first, first+groupSize) that have one of the
+	// current titles and none of the previous ones.
 	query := fmt.Sprintf("@number:[%d (%d] (%s) -(%s)",
 		first, first+groupSize, strings.Join(current, "|"), strings.Join(previous, "|"))
 	var got []any

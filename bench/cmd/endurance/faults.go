@@ -37,6 +37,8 @@ func (r *run) injectFaults(ctx context.Context) {
 		{Name: "drain", For: duration, Inject: drain},
 	}
 	r.repeat(ctx, r.faultEvery, func(i int) error {
+		// Consecutive seeds select consecutive faults. The nemesis injects the fault once and then
+		// heals it.
 		seed := r.seed + uint64(i)
 		next := faults[seed%uint64(len(faults))]
 		nemesis := clustertest.Nemesis{Seed: seed, Faults: []clustertest.Fault{next}, Count: 1}
@@ -90,6 +92,7 @@ func (r *run) compareReplicas(ctx context.Context) error {
 			case v.Round < started.Round:
 				return errors.New("verification is still running")
 			case len(v.Checked) < nodes:
+				// Make the next attempt start a new verification round.
 				started.Round = 0
 				return fmt.Errorf("partition %d has unchecked replicas: %v", p.Number, v.Unchecked)
 			}
@@ -106,6 +109,7 @@ func drain(ctx context.Context, c *clustertest.Cluster, rng *rand.Rand) (cluster
 	if err != nil {
 		return nil, err
 	}
+	// Start the drain now, and return a function that heals the fault by undoing it.
 	return func(ctx context.Context) error {
 		return clustertest.Poll(ctx, func() error {
 			return c.Command(ctx, wire.AdminRequest{Op: wire.AdminUndrain, Node: id}, nil)

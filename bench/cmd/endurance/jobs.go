@@ -21,6 +21,7 @@ func (r *run) runJobs(ctx context.Context) error {
 	})
 	err := worker.Start(asynq.HandlerFunc(func(ctx context.Context, job *asynq.Task) error {
 		id := string(job.Payload())
+		// asynq delivers each job at least once, so a duplicate is counted but is not a failure.
 		if _, first := waiting.LoadAndDelete(id); first {
 			r.counts.add("jobs", 1)
 		} else {

@@ -169,6 +169,7 @@ func (r *run) checkHistories(ctx context.Context) error {
 		return err
 	}
 	defer db.Close()
+	// Successive histories cycle through these sets of read consistency levels.
 	levels := [][]history.Level{
 		{history.Linearizable}, {history.Lease}, {history.Linearizable, history.Session, history.Bounded},
 	}
@@ -180,6 +181,7 @@ func (r *run) checkHistories(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		// Promised is the result of checking each operation against the level that it requested.
 		if result.Promised.Verdict != history.Legal || result.Unread > 0 {
 			return fmt.Errorf("history check failed: %d keys were unreadable, and the history is %s",
 				result.Unread, result.Promised)

@@ -49,6 +49,7 @@ func (r *run) interval() time.Duration { return time.Second / time.Duration(r.ra
 // repeat calls step at most once per interval until the run's time is up, and records any errors as
 // failures. A step that is in progress at that time is allowed to finish.
 func (r *run) repeat(ctx context.Context, interval time.Duration, step func(i int) error) {
+	// The first step runs after half an interval.
 	next := time.Now().Add(interval / 2)
 	for i := 0; next.Sub(r.began) < r.length && timeutil.Sleep(ctx, time.Until(next)); i++ {
 		next = time.Now().Add(interval)

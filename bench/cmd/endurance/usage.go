@@ -47,6 +47,8 @@ var resources = []struct {
 	share, least float64 // relative and absolute allowance; the larger one applies
 	durable      bool    // survives a restart, so it is checked on all nodes
 }{
+	// For example, resident memory may grow by 5% or 16 MiB, whichever is more, and is checked only
+	// on the spared node.
 	{residentBytes, 0.05, 16 << 20, false},
 	{"go_memstats_heap_inuse_bytes", 0.10, 16 << 20, false},
 	{usedBytes, 0.02, 4 << 20, true},
@@ -157,6 +159,7 @@ func (u usage) check(out io.Writer) (err error) {
 	for _, r := range resources {
 		// Use the spared node's usage as a minimum baseline. The other nodes may have unusually low
 		// usage in the second third, because a restart postpones snapshots.
+		// Thirds are numbered from 0, so 1 is the second third and 2 is the last.
 		baseline := median(u[series{r.name, sparedNode, 1}])
 		for node := 1; node <= nodes; node++ {
 			if !r.durable && node != sparedNode {

@@ -19,13 +19,18 @@ func TestUsage_FailsForGrowthAndForMissingSamples(t *testing.T) {
 		last     []float64
 		want     string
 	}{
+		// Each row lists the resource, the node, its samples in the last third, and the expected
+		// error. Here the median is 1100, exactly 10% more, so the spike to 9000 is ignored.
 		{goroutines, sparedNode, []float64{1100, 9000, 1000}, "<nil>"},
 		{goroutines, sparedNode, []float64{1101}, "go_goroutines on node 3: grew beyond the allowed limit"},
 		{goroutines, sparedNode, nil, "go_goroutines on node 3: no samples"},
+		// Node 1 is not the spared node, so its goroutines are not checked.
 		{goroutines, 1, []float64{9000}, "<nil>"},
+		// Files survive restarts, so they are checked on every node. Their allowance is 64 MiB.
 		{otherFileBytes, 1, []float64{100 << 20}, "other_file_bytes on node 1: grew beyond the allowed limit"},
 		{snapshotBytes, 1, []float64{275 << 20}, "<nil>"},
 		{snapshotBytes, 1, []float64{550 << 20}, "snapshot_bytes on node 1: grew beyond the allowed limit"},
+		// A snapshot that is never deleted ages by 20 minutes in each third of a one-hour run.
 		{snapshotAge, 2, []float64{1000 + 20*60}, "oldest_snapshot_seconds on node 2: grew beyond the allowed limit"},
 	} {
 		used := usage{}

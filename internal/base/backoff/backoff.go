@@ -38,6 +38,7 @@ func (p *Pause) Sleep(ctx context.Context, b Bounds) bool {
 // that count failures instead of keeping a Pause.
 func (b Bounds) After(failures int) time.Duration {
 	var p Pause
+	// The first failure uses the initial delay. Stop early once the delay has reached its maximum.
 	for ; failures > 1 && p.next < b.Last; failures-- {
 		p.Next(b)
 	}
@@ -49,6 +50,7 @@ func (p *Pause) Reset() { p.next = 0 }
 
 // Jitter maps random, a uniformly distributed 64-bit value, to a duration between d/2 and d.
 func Jitter(d time.Duration, random uint64) time.Duration {
+	// The high 64 bits of the product scale random to the range [0, d/2] without a division.
 	extra, _ := bits.Mul64(random, uint64(d/2)+1)
 	return d/2 + time.Duration(extra)
 }

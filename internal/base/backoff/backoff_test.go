@@ -34,9 +34,12 @@ func TestPauses_DoubleUpToTheMaximumWithJitter(t *testing.T) {
 
 func TestPause_KeepsGrowingWhenItsBoundsChange(t *testing.T) {
 	var p Pause
+	// Twenty doublings take the delay from 1 ms to its maximum of one minute.
 	for range 20 {
 		p.NextJittered((Bounds{time.Millisecond, time.Minute}), 0)
 	}
+	// Lowering the maximum to one second must not shorten the delay already reached. The largest
+	// random value, 1<<64-1, selects the full delay.
 	if d, want := p.NextJittered(Bounds{time.Millisecond, time.Second}, 1<<64-1), (Bounds{time.Millisecond, time.Minute}).Last; d != want {
 		t.Errorf("delay after the bounds changed = %v, want %v", d, want)
 	}
@@ -50,12 +53,14 @@ func TestPause_JitterIsSpreadOverTheUpperHalf(t *testing.T) {
 			t.Errorf("Jitter(%v, %d) = %v, want between %v and %v", d, random, got, d/2, d)
 		}
 	})
+	// 1<<63 is the middle of the random range, so the result is halfway between 1s and 2s.
 	if Jitter(2*time.Second, 1<<63) != 1500*time.Millisecond {
 		t.Errorf("Jitter(2s, 1<<63) = %v, want 1.5s", Jitter(2*time.Second, 1<<63))
 	}
 }
 
 func TestBounds_AfterCountsFromTheFirstFailure(t *testing.T) {
+	// The delay starts at 3 ns and doubles with each further failure, up to 20 ns.
 	for failures, want := range map[int]time.Duration{1: 3, 2: 6, 3: 12, 4: 20, 1 << 30: 20} {
 		if got := (Bounds{3, 20}).After(failures); got != want {
 			t.Errorf("After(%d) = %d, want %d", failures, got, want)

@@ -33,9 +33,11 @@ func TestAccount_OnlySmallAccountsUseTheReserve(t *testing.T) {
 	var large, small Account
 	large.Open(b)
 	small.Open(b)
+	// The last eighth of the limit, 1 MiB, is reserved for small accounts.
 	if !large.Take(7<<20) || large.Take(1) {
 		t.Fatalf("the large account holds %d bytes, want exactly the unreserved 7 MiB", large.Held())
 	}
+	// An account may use the reserve only while it holds at most Small bytes.
 	if !small.Take(Small) || small.Take(1) {
 		t.Fatalf("the small account holds %d bytes, want exactly Small", small.Held())
 	}
@@ -49,6 +51,8 @@ func TestAccount_CloseReturnsEverythingOnce(t *testing.T) {
 	b := New(func() int64 { return 1000 })
 	var a Account
 	a.Open(b)
+	// Add may exceed the limit. Close releases the bytes, so the late Give must not release them
+	// again.
 	a.Add(5000)
 	a.Close()
 	a.Give(5000)

@@ -16,6 +16,7 @@ func emptyPool(limit int) {
 
 func TestGet_RoundsUpByAtMostAQuarter(t *testing.T) {
 	classes := map[*class]int{}
+	// Try sizes in steps of about 2%, up to twice the largest pooled size.
 	for n := 1; n < 2<<largestBits; n += 1 + n/50 {
 		c, capacity := classOf(n)
 		if capacity < n || capacity > n+n/4 || Capacity(capacity) != capacity {
@@ -31,6 +32,7 @@ func TestGet_RoundsUpByAtMostAQuarter(t *testing.T) {
 func TestGet_ReusesReturnedBuffers(t *testing.T) {
 	emptyPool(1 << 20)
 	Put(Get(100_000))
+	// A slightly different size falls into the same class, so it must reuse the idle buffer.
 	if got := testing.AllocsPerRun(10, func() { Put(append(Get(100_001), 1)) }); got != 0 {
 		t.Errorf("Get and Put allocated %v times, want 0", got)
 	}
@@ -86,8 +88,12 @@ func TestSizeToReceive_AllocatesOnlyForBytesThatHaveArrived(t *testing.T) {
 			t.Errorf("SizeToReceive(%d, %d) = %d, want %d", arrived, announced, got, want)
 		}
 	}
+	// The arguments are the bytes that have arrived, the announced size and the expected result.
+	// The pool is empty at first.
 	check(64<<10, 1<<20, 128<<10)
 	check(600<<10, 1<<20, 1<<20)
+	// With an idle 1 MiB buffer, 64 KiB is enough to claim it, but 5000 bytes is less than 1/32. A
+	// 2 MiB message cannot use it.
 	Put(Get(1 << 20))
 	check(64<<10, 1<<20, 1<<20)
 	check(5000, 1<<20, 10_000)

@@ -99,9 +99,12 @@ func TestWatch_ReloadsChangedFilesAndWarnsOfExpiry(t *testing.T) {
 				t.Errorf("logged %q, want messages containing %q", got, messages)
 			}
 		}
+		// The warning period starts after one hour, so nothing is logged yet.
 		wantLogAfter(30 * time.Minute)
 		wantLogAfter(25*time.Hour, "expires soon", "expires soon") // once a day
 
+		// Replace only the certificate, so that it does not match the key. The error must be logged
+		// once, however long the mismatch lasts.
 		newCert, newKey := newSelfSignedCert(t, 90*day)
 		writeFile(t, files.Cert, newCert)
 		wantLogAfter(reloadInterval) // no error yet, since the key may be written next
@@ -112,6 +115,7 @@ func TestWatch_ReloadsChangedFilesAndWarnsOfExpiry(t *testing.T) {
 			t.Errorf("after the reload, the certificate expires in %v, want about 90 days", left)
 		}
 
+		// An expired certificate is still loaded, but causes an immediate warning.
 		old, oldKey := newSelfSignedCert(t, -time.Hour)
 		writeFile(t, files.Cert, old)
 		writeFile(t, files.Key, oldKey)

@@ -31,6 +31,7 @@ func (g *Gate) Current() Version {
 // Raise records that the cluster has reached version v. It never lowers the version or raises it
 // beyond Newest.
 func (g *Gate) Raise(v Version) {
+	// Retry until this call or a concurrent one has raised the version far enough.
 	for old := g.current.Load(); uint32(min(v, Newest)) > old; old = g.current.Load() {
 		g.current.CompareAndSwap(old, uint32(min(v, Newest)))
 	}

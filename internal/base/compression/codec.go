@@ -40,6 +40,8 @@ func EncodeBufferLen(n int) int { return binary.MaxVarintLen32 + s2.MaxEncodedLe
 //
 //	padding length (uvarint) │ S2 block │ padding
 func (c *Codec) Encode(buffer, value []byte) []byte {
+	// The padding length is not known until the block has been encoded. Leave space for the longest
+	// prefix, and move the block down afterward.
 	block := c.dict.Encode(buffer[binary.MaxVarintLen32:], value)
 	padding := max(len(value)/MaxRatio-len(block), 0)
 	result := binary.AppendUvarint(buffer[:0], uint64(padding))

@@ -11,6 +11,8 @@ func FuzzCodec_DecodesWhatItEncodes(f *testing.F) {
 	}
 	codec := New()
 	f.Fuzz(func(t *testing.T, part []byte, repeats uint16) {
+		// Repeating a short part yields highly compressible values, which Encode must pad to stay
+		// within MaxRatio.
 		value := bytes.Repeat(part[:min(len(part), 16)], int(repeats))
 		stored := codec.Encode(make([]byte, EncodeBufferLen(len(value))), value)
 		if len(stored)*MaxRatio < len(value) {

@@ -15,6 +15,7 @@ func withChecksum(body string) []byte {
 }
 
 const (
+	// testHeader is the magic followed by format version 1 as a little-endian uint32.
 	testHeader  = "VegaDict\x01\x00\x00\x00"
 	testContent = `{"status":"paid","currency":"EUR"}`
 )
@@ -24,6 +25,7 @@ func TestDictionary_RejectsInvalidFiles(t *testing.T) {
 	if d, err := NewDictionary([]byte(testContent)); err != nil || !bytes.Equal(d.File(), valid) {
 		t.Fatalf("NewDictionary() = %v, %v, want the documented layout", d, err)
 	}
+	// Each key is a substring of the error expected for that file.
 	for want, file := range map[string][]byte{
 		"not a dictionary": []byte(testContent),
 		"truncated":        valid[:20],
@@ -43,11 +45,14 @@ func TestDictionary_RejectsInvalidFiles(t *testing.T) {
 func FuzzDictionary(f *testing.F) {
 	f.Add([]byte(testHeader+testContent), []byte(strings.Repeat(testContent, 3)))
 	f.Fuzz(func(t *testing.T, body, value []byte) {
+		// Random input almost never has a valid checksum, so also try it with one appended.
 		for _, file := range [][]byte{body, withChecksum(string(body))} {
 			d, err := parseDictionary(file)
 			if err != nil {
 				continue
 			}
+			// Include the dictionary's content in the value, so that the encoder refers to the
+			// dictionary.
 			value := slices.Concat(value, body, value)
 			codec := d.Codec()
 			stored := codec.Encode(make([]byte, EncodeBufferLen(len(value))), value)

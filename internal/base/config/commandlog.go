@@ -11,6 +11,7 @@ const LargeBytes = 64 << 10
 // MeasuresEach reports whether any SLOWLOG or COMMANDLOG threshold is low enough that each command
 // must be measured individually.
 func (c *Server) MeasuresEach() bool {
+	// A negative threshold disables that log.
 	isLow := func(threshold, cutoff int) bool { return threshold >= 0 && threshold < cutoff }
 	return isLow(c.SlowAfter, DefaultSlowAfter) ||
 		isLow(c.LargeRequestBytes, LargeBytes) || isLow(c.LargeReplyBytes, LargeBytes)

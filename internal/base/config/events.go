@@ -22,6 +22,7 @@ const otherEventLetters = "nocKEmSTIV"
 type eventsValue struct{ stringValue }
 
 func (v eventsValue) Set(text string) error {
+	// Trimming the valid letters from both ends leaves text only if it contains an invalid letter.
 	if other := strings.Trim(text, AllKeyspaceEvents+"Aa"+otherEventLetters); other != "" {
 		return fmt.Errorf("%q is not an event class: use letters from %s (or A for all of them), plus K, E or both",
 			excerpt(other), AllKeyspaceEvents)

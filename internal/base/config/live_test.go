@@ -24,6 +24,8 @@ func TestSet_ChangesAllPairsOrNone(t *testing.T) {
 		name  string
 		is    func(error) bool
 	}{
+		// Each row holds the pairs, the name that Set must report, and a check of the error. dir
+		// and port exist but cannot be changed at run time.
 		{[]Pair{{"memory-limit", "1g"}, {"nonsense", "1"}}, "nonsense", func(err error) bool { return errors.Is(err, ErrUnknown) }},
 		{[]Pair{{"memory-limit", "1g"}, {"dir", "/x"}}, "dir", func(err error) bool { return errors.Is(err, ErrFixed) }},
 		{[]Pair{{"memory-limit", "1g"}, {"port", "1"}}, "port", func(err error) bool { return errors.Is(err, ErrFixed) }},
@@ -38,6 +40,7 @@ func TestSet_ChangesAllPairsOrNone(t *testing.T) {
 			t.Fatalf("Set(%v) failed but still changed the memory limit", tc.pairs)
 		}
 	}
+	// The change must also be discarded if the apply function fails.
 	errApply := errors.New("boom")
 	if _, err := l.Set([]Pair{{"memory-limit", "1g"}}, func(old, now *Server) error { return errApply }); !errors.Is(err, errApply) {
 		t.Error(err)
@@ -52,6 +55,8 @@ func TestSet_ConcurrentSetsAreNotLost(t *testing.T) {
 	var wg sync.WaitGroup
 	for _, name := range []string{"memory-limit", "max-connections", "max-connections-per-address"} {
 		wg.Go(func() {
+			// Each goroutine counts up its own setting from 1<<20, which is valid for all three. No
+			// final value may be overwritten by another goroutine's stale copy.
 			for i := range 200 {
 				if _, err := l.Set([]Pair{{name, fmt.Sprint(1<<20 + i)}}, nil); err != nil {
 					t.Error(err)

@@ -38,6 +38,7 @@ func (t *Table[T]) AddFlags(flags *pflag.FlagSet) {
 		v := s.bind(&defaults)
 		f := flags.VarPF(v, s.Name, "", s.Help)
 		if v.Type() == "bool" {
+			// Allow --name as shorthand for --name=true.
 			f.NoOptDefVal = "true"
 		}
 	}
@@ -123,6 +124,7 @@ func (t *Table[T]) readEnv(flags *pflag.FlagSet, env []string) (vars map[string]
 	for _, e := range env {
 		name, text, ok := strings.Cut(e, "=")
 		switch {
+		// Variables without this binary's prefix are ignored.
 		case !ok || !strings.HasPrefix(name, t.EnvPrefix):
 		case name == t.envVar(FileFlag):
 			file = text

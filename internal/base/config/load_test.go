@@ -40,6 +40,8 @@ func TestLoad_FlagsOverrideEnvironmentOverridesFileOverridesDefault(t *testing.T
 		args, env []string
 		want      int
 	}{
+		// want is the resulting value of partitions. It identifies the source that won: 8 is from
+		// the file, 16 from the environment and 32 from a flag.
 		{"default", nil, nil, 0},
 		{"file", []string{"--config", "f"}, nil, 8},
 		{"file named by the environment", nil, []string{"VEGA_CONFIG=f"}, 8},
@@ -60,6 +62,7 @@ func TestLoad_FlagsOverrideEnvironmentOverridesFileOverridesDefault(t *testing.T
 			if c.Partitions != tc.want {
 				t.Errorf("partitions = %d, want %d", c.Partitions, tc.want)
 			}
+			// Overriding one setting must not discard the file's other settings.
 			if usesFile := slices.ContainsFunc(append(tc.args, tc.env...), func(s string) bool {
 				return strings.Contains(s, "config") || strings.Contains(s, "CONFIG")
 			}); usesFile && (c.LogLevel != "debug" || c.MaxConnections != 7) {
@@ -121,6 +124,7 @@ func TestLoad_EverySettingRoundTripsThroughFlagEnvironmentAndFile(t *testing.T) 
 					fakeFiles(map[string]string{"f": file.String()}))
 			},
 		} {
+			// A boolean flag does not take its value as a separate argument.
 			if s.Type() == "bool" && source == "flag" {
 				load = func() (Server, error) {
 					return loadSettings(ServerTable(), append(args, "--"+s.Name), nil, fakeFiles(nil))
@@ -175,6 +179,8 @@ func TestLoad_ErrorsAreOneLineAndNameTheMistake(t *testing.T) {
 		{name: "unknown variable", env: []string{"VEGA_MEMORYLIMIT=1g"}, want: []string{"VEGA_MEMORYLIMIT", "VEGA_MEMORY_LIMIT"}},
 		{name: "Redis setting", args: []string{"--appendonly=yes"}, want: []string{`did you mean "fsync"?`}},
 		{name: "nearly Redis's name", args: []string{"--max-memory=1gb"}, want: []string{`did you mean "memory-limit"?`}},
+		// This resembles in-memory, but that setting turns off durability and is suggested only for
+		// a single typo.
 		{name: "no risky hint", args: []string{"--min-memory2=1gb"}, want: []string{`did you mean "memory-limit"?`}},
 		{name: "Redis setting", args: []string{"--appendonly=x"}, want: []string{`did you mean "fsync"?`}},
 		{name: "a risky setting with one typo", args: []string{"--inmemory"}, want: []string{`did you mean "in-memory"?`}},
@@ -192,6 +198,7 @@ func TestLoad_ErrorsAreOneLineAndNameTheMistake(t *testing.T) {
 		{name: "control characters", args: []string{"--data-dir=a\nb"}, want: []string{"--data-dir", "control"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
+			// A case's file is loaded under the name "f", which is why its errors contain "f: ".
 			args := tc.args
 			if tc.file != "" {
 				args = append(args, "--config=f")
@@ -241,6 +248,7 @@ func TestLoad_ReportsTheOriginOfEachValue(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// "dir" is only a Redis alias of data-dir, so it has no origin of its own.
 	for name, want := range map[string]Origin{"addr": FromFlag, "partitions": FromEnv, "fsync": FromFile, "dir": "", "data-dir": FromDefault} {
 		if from[name] != want {
 			t.Errorf("origin of %s = %q, want %q", name, from[name], want)

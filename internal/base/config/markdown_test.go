@@ -60,6 +60,7 @@ func describe[T any](s *SettingOf[T], c *T) string {
 		parts = append(parts, fmt.Sprintf("Redis name: `%s`.", s.Redis))
 	}
 	if s.Runtime {
+		// The documentation uses this mark for settings that CONFIG SET can change.
 		parts = append(parts, "*Live.*")
 	}
 	return strings.Join(parts, " ")

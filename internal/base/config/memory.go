@@ -62,6 +62,7 @@ func (c *Server) FitMemory(m Memory, from Origins) {
 // FitBuffers performs the part of FitMemory that sizes the buffers for requests and replies. It may
 // be called again after the settings change.
 func (c *Server) FitBuffers(m Memory, from Origins) {
+	// A server sets aside one eighth of its memory for client buffers.
 	m.Bytes /= 8
 	c.fitBuffersInto(m, from)
 }
@@ -92,6 +93,8 @@ func (c *Server) fitBuffersInto(m Memory, from Origins) {
 // was set, and a fraction of the process's memory otherwise.
 func (c *Server) BufferBase() int64 {
 	share := c.bufferShare.Bytes
+	// The share is zero if buffer-limit was set at startup. The second condition detects a later
+	// change.
 	if share == 0 || c.BufferLimit != defaultBufferLimit {
 		return c.BufferLimit
 	}

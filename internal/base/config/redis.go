@@ -28,9 +28,11 @@ func derivedParameters() []derivedParameter {
 		return func(*Server) string { return text }
 	}
 	return []derivedParameter{
+		// Each row holds the name, the getter and the setter.
 		{"appendonly", func(c *Server) string { return boolValue{new(!c.InMemory)}.redis() }, setAppendOnly},
 		{"save", fixed(""), setSave},
 		{"client-output-buffer-limit", func(c *Server) string {
+			// Each client class is followed by its hard limit, soft limit and seconds, as in Redis.
 			return fmt.Sprintf("normal %d 0 0 slave 0 0 0 pubsub %[1]d 0 0", c.OutputLimit)
 		}, setOutputLimits},
 		{"bind", func(c *Server) string { host, _, _ := net.SplitHostPort(c.Addr); return host }, nil},
@@ -186,6 +188,7 @@ func IsTuning(name string) bool {
 func (t *Table[T]) Parameters(c *T, match func(name string) bool) []Pair {
 	var own, redis []Pair
 	for _, s := range t.Rows {
+		// A setting that has the same name in Redis is listed only once, in Redis's format.
 		if match(s.Name) && s.Redis != s.Name {
 			own = append(own, Pair{s.Name, s.Get(c)})
 		}

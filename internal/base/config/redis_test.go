@@ -13,6 +13,7 @@ func TestLoad_AcceptsRedisFlags(t *testing.T) {
 	if err != nil || c.Addr != "127.0.0.1:6379" || c.MemoryLimit != 2<<30 || c.Eviction != "allkeys-lru" || c.UnixSocketMode != 0o770 {
 		t.Errorf("loadSettings() = %+v, %v, want the values of the Redis flags", c, err)
 	}
+	// Each --bind value maps to the resulting addr or error. The port, 7000, comes from VEGA_ADDR.
 	for bind, want := range map[string]string{
 		"127.0.0.1 -::1": "127.0.0.1:7000", "::1": "[::1]:7000", "* -::*": "0.0.0.0:7000", "10.0.0.1": "10.0.0.1:7000",
 		"10.0.0.1 10.0.0.2": "--bind: specify one address, or * for all",
@@ -29,6 +30,7 @@ func TestLoad_AcceptsRedisFlags(t *testing.T) {
 			t.Errorf("--bind %q: got %s, want %s", bind, got, want)
 		}
 	}
+	// Invalid command lines map to a substring of their error.
 	for args, want := range map[string]string{
 		"--bind 0.0.0.0": "no password is set", "--port 65536": "--port", "--port 1 --addr 127.0.0.1:2": "without --bind",
 	} {
@@ -49,6 +51,7 @@ func TestSet_AcceptsRedisParametersAndReportsEffectiveValues(t *testing.T) {
 		before           Server
 		name, text, want string // want is empty if Set should fail
 	}{
+		// Clients cannot turn durability off, so setting "no" succeeds but reads back as "yes".
 		{Default(), "appendonly", "no", "yes"},
 		{Default(), "appendonly", "perhaps", ""},
 		{inMemory, "appendonly", "no", "no"},
@@ -56,9 +59,12 @@ func TestSet_AcceptsRedisParametersAndReportsEffectiveValues(t *testing.T) {
 		{inMemory, "save", "60 1", ""},
 		{Default(), "save", "60", ""},
 		{Default(), "tcp-keepalive", "60", "60"},
+		// Tuning parameters are ignored and always report a fixed value.
 		{Default(), "maxmemory-samples", "10", "5"},
 		{Default(), "import-mode", "yes", ""},
 		{Default(), "commandlog-execution-slower-than", "5", "5"},
+		// All clients share one output limit, 256 MiB by default, which this parameter can only
+		// raise. The limit for replicas is ignored.
 		{Default(), "client-output-buffer-limit", "pubsub 32mb 8mb 60", "normal 268435456 0 0 slave 0 0 0 pubsub 268435456 0 0"},
 		{Default(), "client-output-buffer-limit", "replica 1gb 0 0 pubsub 512mb 0 0", "normal 536870912 0 0 slave 0 0 0 pubsub 536870912 0 0"},
 		{Default(), "client-output-buffer-limit", "other 0 0 0", ""},

@@ -53,6 +53,7 @@ func (t *Table[T]) help(sections []section[T]) string {
 			if t := s.Type(); t != "bool" {
 				name += " " + t
 			}
+			// The first column is 34 characters wide.
 			if len(name) > 34 {
 				fmt.Fprintf(&b, "  %s\n  %-34s", name, "")
 			} else {

@@ -57,6 +57,7 @@ func golden(t *testing.T, path, got string) {
 
 func TestPrintedSettings_RoundTrip(t *testing.T) {
 	c := Default()
+	// The path contains characters that must be escaped in TOML.
 	c.DataDir = `C:\data "x" ü` + "\u0085"
 	c.MemoryLimit = 3 << 30
 	c.InMemory = true
@@ -80,6 +81,8 @@ func TestRequirePass_IsNeitherPrintedNorQuoted(t *testing.T) {
 	if strings.Contains(text, "hunter2") {
 		t.Errorf("FileText reveals the password:\n%s", text)
 	}
+	// Every file is invalid: it has the placeholder, a control character, no quotes, or an unclosed
+	// quote.
 	for _, file := range []string{text, `requirepass = "hunter2\n"`, `requirepass = hunter2`, `requirepass = "hunter2`} {
 		_, err := loadSettings(ServerTable(), []string{"--config=f"}, nil, fakeFiles(map[string]string{"f": file}))
 		if err == nil || strings.Contains(err.Error(), "hunter2") {

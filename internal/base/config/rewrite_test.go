@@ -27,6 +27,7 @@ func TestRewrite_PreservesCommentsAndFormatting(t *testing.T) {
 	if err != nil || string(got) != want {
 		t.Errorf("Rewrite returned error %v and:\n%s\nwant:\n%s", err, got, want)
 	}
+	// A second rewrite must append under the existing header.
 	if err := Lookup("eviction").Set(&c, "allkeys-lru"); err != nil {
 		t.Fatal(err)
 	}
@@ -43,6 +44,8 @@ func TestRewrite_PreservesCommentsAndFormatting(t *testing.T) {
 // random subset. The result must load as the second subset and keep every comment.
 func TestRewrite_RewrittenFileReadsBack(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
+		// draw sets a random subset of the settings in c to their examples, and returns them as
+		// TOML lines.
 		draw := func(c *Server, label string) (lines []string) {
 			for _, s := range Settings() {
 				if rapid.IntRange(0, 3).Draw(t, label+" "+s.Name) == 0 && s.Set(c, s.Example) == nil {

@@ -47,6 +47,7 @@ func TestRouter_EverySettingWorksAsFlagVariableAndFileKey(t *testing.T) {
 		if s.Name != "cluster" {
 			args = append(args, "--cluster=n:1")
 		}
+		// The result of using a flag is the reference for the environment variable and the file.
 		want, err := loadSettings(table, append(args, "--"+s.Name+"="+s.Example), nil, fakeFiles(nil))
 		if err != nil {
 			t.Errorf("setting %s by flag failed: %v", s.Name, err)
@@ -75,6 +76,7 @@ func TestRouter_ErrorsAreOneLineAndNameTheMistake(t *testing.T) {
 		env  []string
 		want string
 	}{
+		// Each row holds a name, the flags, the environment, and a substring of the expected error.
 		{"address", []string{"--cluster=a"}, nil, `cluster: "a" is not host:port`},
 		{"half a login", []string{"--cluster=a:1", "--cluster-user=u"}, nil, "cluster-password-file"},
 		{"half a pair", []string{"--cluster=a:1", "--cluster-tls", "--cluster-tls-cert=c"}, nil, "cluster-tls-key"},
@@ -96,6 +98,8 @@ func TestRouter_ServerAndRouterLeaveEachOthersVariablesAlone(t *testing.T) {
 		fakeFiles(nil)); err != nil {
 		t.Errorf("loading the server's settings with router variables failed: %v", err)
 	}
+	// The router must ignore the server's VEGA_ADDR, and the SERVICE_HOST and PORT variables that
+	// Kubernetes sets.
 	env := []string{"VEGA_ADDR=1", "VEGA_ROUTER_CLUSTER=a:1", "VEGA_ROUTER_SERVICE_HOST=10.0.0.1", "VEGA_ROUTER_PORT=tcp://10.0.0.1:8350"}
 	if r, err := loadSettings(RouterTable(), nil, env, fakeFiles(nil)); err != nil ||
 		r.Cluster != "a:1" || r.Front.Addr != "127.0.0.1:8350" {
@@ -145,6 +149,7 @@ func TestRouters_DocumentationMatchesSettingsTable(t *testing.T) {
 		t.Fatalf("%s is missing the settings:begin or settings:end marker", path)
 	}
 	table := RouterTable()
+	// Only the router's own settings get a table. The shared settings are listed by name.
 	table.Groups = []string{groupCluster}
 	var shared []string
 	for _, s := range frontRows() {

@@ -26,6 +26,7 @@ func TestSettings_EachFieldHasExactlyOneSetting(t *testing.T) {
 			t.Errorf("the example for %s is invalid: %v", s.Name, err)
 			continue
 		}
+		// Find the field that the setting controls by comparing the result with the defaults.
 		before := reflect.ValueOf(Default())
 		after := reflect.ValueOf(c)
 		var changed []string
@@ -51,6 +52,8 @@ func TestSettings_EachFieldHasExactlyOneSetting(t *testing.T) {
 }
 
 func TestSettings_TableIsWellFormed(t *testing.T) {
+	// Settings share one namespace with their Redis aliases, --config and the derived Redis
+	// parameters.
 	names := map[string]bool{FileFlag: true}
 	groups := map[string]bool{}
 	for _, g := range ServerTable().Groups {

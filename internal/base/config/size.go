@@ -27,6 +27,7 @@ func ParseSize(text string) (int64, error) {
 	factor, knownUnit := sizeUnits[lower[len(number):]]
 	s := strings.TrimSpace(number)
 	if n, err := strconv.ParseUint(s, 10, 64); err == nil && knownUnit {
+		// Multiply in 128 bits to detect overflow.
 		hi, lo := bits.Mul64(n, factor)
 		if hi != 0 || lo > math.MaxInt64 {
 			return 0, fmt.Errorf("size %q is too large", excerpt(text))

@@ -11,6 +11,7 @@ import (
 )
 
 func TestParseSize_ReadsNumbersWithUnits(t *testing.T) {
+	// As in redis.conf, "k" means 1000, whereas "kb" and "KiB" mean 1024.
 	for text, want := range map[string]int64{
 		"0": 0, "1": 1, "1b": 1, "1024": 1024, "1k": 1000, "1kb": 1024, "1KiB": 1024, "64MiB": 64 << 20, "100mb": 100 << 20,
 		"1g": 1e9, "2GB": 2 << 30, "1.5GiB": 3 << 29, " 5 MiB ": 5 << 20, "1TiB": 1 << 40, "9223372036854775807": math.MaxInt64,
@@ -21,6 +22,7 @@ func TestParseSize_ReadsNumbersWithUnits(t *testing.T) {
 	}
 	for _, text := range []string{
 		"", "-1", "+1", "x", "MiB", "1 2", "1e9", "1.2.3", ".5", "5.", "0x10", "NaN", "Inf", "9223372036854775808", "18446744073709551616",
+		// 8388608 TiB is 2^63 bytes, the smallest size that overflows an int64.
 		"8388608TiB", "99999999999TiB", "9999999999999.9TiB", "1PiB", "1_000",
 	} {
 		if got, err := ParseSize(text); err == nil {

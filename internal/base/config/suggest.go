@@ -62,6 +62,7 @@ func (t *Table[T]) suggestion(input string, spell func(name string) string, othe
 			add(spell(s.Redis), spell(s.Name))
 		}
 	}
+	// An exact match with a known Redis setting takes precedence over similarity.
 	for name, setting := range redisSettings {
 		if fold(input) == fold(spell(name)) {
 			return didYouMean(suggestionFor[spell(setting)])
@@ -84,6 +85,7 @@ func closest(input string, names []string) string {
 		return ""
 	}
 	best := ""
+	// A candidate must be strictly closer than this, so even the shortest input may have one typo.
 	bestDistance := len(input)/3 + 2
 	for _, name := range names {
 		if d := typos(input, name); d < bestDistance {
@@ -102,6 +104,8 @@ func fold(name string) string { return strings.ReplaceAll(strings.ToLower(name),
 // distance returns the Damerau–Levenshtein distance between a and b: the number of insertions,
 // deletions, substitutions and transpositions of adjacent bytes needed to turn one into the other.
 func distance(a, b string) int {
+	// row[j] is the distance between a[:i] and b[:j]. prev and prev2 are the rows for i-1 and i-2,
+	// and the latter is needed for transpositions.
 	prev2 := make([]int, len(b)+1)
 	prev := make([]int, len(b)+1)
 	row := make([]int, len(b)+1)

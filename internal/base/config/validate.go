@@ -36,6 +36,7 @@ func (c *Server) checkNode() error {
 	switch {
 	case c.DataDir == "" && !c.InMemory:
 		return invalid("data-dir", "must not be empty unless in-memory is set")
+	// NameOfHost returns a valid or empty name unchanged.
 	case c.Name != NameOfHost(c.Name):
 		return invalid("name", "%q is not a valid name: use at most 64 letters, digits, '.', '-' and '_', "+
 			"and start with a letter or digit", excerpt(c.Name))
@@ -54,6 +55,7 @@ func NameOfHost(host string) string { return nodeName.FindString(host) }
 // HasPeers reports whether the settings allow the node to have peers, now or in the future.
 func (c *Server) HasPeers() bool {
 	usesPeerSetting := cmp.Or(c.Join, c.ClusterSecretFile, c.PeerTLSCert, c.AdvertisePeerAddr) != ""
+	// With the default peer-addr, a node wants peers only if another peer setting is in use.
 	wantsPeers := c.PeerAddr != PeerAuto || usesPeerSetting
 	return wantsPeers && c.PeerAddr != PeerNone && !c.InMemory
 }
@@ -240,6 +242,7 @@ func (c *Server) checkExposure(hasPasswords bool, passwordFlags string) error {
 	if c.AdminAddr != "" {
 		err = cmp.Or(err, checkPort("admin-addr", c.AdminAddr, publicAdmin))
 	}
+	// Port 0 selects any free port, so two such addresses do not collide.
 	if _, port, _ := net.SplitHostPort(c.Addr); err == nil && port != "0" && c.Addr == c.AdminAddr {
 		return invalid("admin-addr", "is the same as addr (%s): use different ports", c.Addr)
 	}

@@ -25,6 +25,8 @@ func TestValidate_PublicAddressRequiresPasswordOrAllowNoAuth(t *testing.T) {
 		}, ""},
 		{"peers with a shared secret",
 			func(c *Server) { c.PeerAddr, c.ClusterSecretFile = "10.0.0.1:8344", "s" }, ""},
+		// Unlike the client ports, the peer port requires authentication even on the loopback
+		// interface.
 		{"peers on this machine", func(c *Server) { c.PeerAddr = "127.0.0.1:8344" }, "cluster-secret-file"},
 		{"joining without credentials", func(c *Server) { c.Join = "127.0.0.1:8344" }, "cluster-secret-file"},
 		{"both a secret and certificates", func(c *Server) {
@@ -46,6 +48,7 @@ func TestValidate_PublicAddressRequiresPasswordOrAllowNoAuth(t *testing.T) {
 		{"all interfaces", func(c *Server) { c.Addr = ":8342" }, exposed},
 		{"all interfaces v4", func(c *Server) { c.Addr = "0.0.0.0:8342" }, exposed},
 		{"all interfaces v6", func(c *Server) { c.Addr = "[::]:8342" }, exposed},
+		// Any host name other than localhost is assumed to be public.
 		{"a name", func(c *Server) { c.Addr = "db.example.com:8342" }, exposed},
 		{"admin on all interfaces", func(c *Server) { c.AdminAddr = ":8343" }, exposed},
 		{"no admin", func(c *Server) { c.AdminAddr = "" }, ""},
@@ -115,6 +118,7 @@ func TestValidate_RejectsInconsistentSettings(t *testing.T) {
 		{"buffer-limit below output-limit", func(c *Server) { c.BufferLimit = c.OutputLimit - 1 }, "buffer-limit"},
 		{"out-of-range number set in code", func(c *Server) { c.Partitions = -1 }, "partitions"},
 		{"unknown word set in code", func(c *Server) { c.Fsync = "sometimes" }, "fsync"},
+		// proxy-timeout is simply the first setting for which zero is out of range.
 		{"empty struct", func(c *Server) { *c = Server{} }, "proxy-timeout"},
 	} {
 		t.Run(tc.name, func(t *testing.T) { checkValidate(t, tc.change, tc.want) })

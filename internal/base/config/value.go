@@ -156,6 +156,7 @@ func parseInt(text string) (int, error) {
 type modeValue struct{ p *fs.FileMode }
 
 func (v modeValue) Set(text string) error {
+	// Parse in base 8, and allow only the nine permission bits.
 	n, err := strconv.ParseUint(text, 8, 9)
 	if err != nil {
 		return fmt.Errorf("%q is not an octal number up to 777", excerpt(text))

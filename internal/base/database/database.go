@@ -42,6 +42,7 @@ func ambiguous(key []byte) bool {
 		case digit > 0:
 			return true
 		}
+		// The prefix is that of database 0, so remove it and check the rest.
 		key = key[prefixLen:]
 	}
 }

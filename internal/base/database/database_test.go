@@ -21,9 +21,13 @@ func TestStoredKeys_EncodeTheirDatabase(t *testing.T) {
 		{0, "", ""},
 		{3, "user:1", "\x00db3user:1"},
 		{15, "", "\x00dbf"},
+		// These three keys only resemble a prefix, and cannot be mistaken for a key in another
+		// database.
 		{0, "\x00db", "\x00db"},
 		{0, "\x00dbz", "\x00dbz"},
 		{0, "\x00db0a", "\x00db0a"},
+		// Unescaped, this would be key "a" in database 3. The next key would in turn collide with
+		// this key's escaped form, so it is escaped too.
 		{0, "\x00db3a", "\x00db0\x00db3a"},
 		{0, "\x00db0\x00db3a", "\x00db0\x00db0\x00db3a"},
 		{1, "\x00db3a", "\x00db1\x00db3a"},

@@ -32,6 +32,7 @@ func (q *Queue[T]) Push(v T) {
 
 // Pop removes and returns the oldest element. The queue must not be empty.
 func (q *Queue[T]) Pop() (v T) {
+	// v starts as the zero value, so the swap also clears the slot for the garbage collector.
 	v, q.buf[q.head] = q.buf[q.head], v
 	q.head++
 	return v

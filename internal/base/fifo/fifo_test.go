@@ -14,6 +14,7 @@ func TestQueue_KeepsTheOrderAndReusesItsMemory(t *testing.T) {
 	if first, last := q.Pop(), q.PopNewest(); first != 0 || last != 4 || !slices.Equal(q.Items(), []int{1, 3}) {
 		t.Errorf("Pop() = %d, PopNewest() = %d, Items() = %v, want 0, 4 and [1 3]", first, last, q.Items())
 	}
+	// An even number of rotations restores the order of the two remaining elements.
 	cycle := func() {
 		for range 100 {
 			q.Push(q.Pop())

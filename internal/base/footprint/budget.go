@@ -95,6 +95,7 @@ func (b *Budget) Report() (size, used int64) {
 // be filled almost completely.
 func (b *Budget) MaxData() int64 {
 	size := b.Size()
+	// Set aside one twelfth of the budget, but at least minHeadroom and at most 256 MiB plus 1%.
 	return size - max(minHeadroom, min(size/12, 256<<20+size/100))
 }
 
@@ -193,6 +194,7 @@ func (b *Budget) BufferCapacity(base int64) int64 {
 		return unlimited
 	}
 	capacity := b.bufferCapacity.Load()
+	// Beyond base, leave a quarter of the headroom free, which is the threshold for Short.
 	return max(min(capacity, base), capacity-b.Headroom()/4, b.MinBufferCapacity())
 }
 

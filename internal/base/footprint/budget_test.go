@@ -30,6 +30,8 @@ func TestMonitor_CountsReservationsOnceAndIgnoresGarbage(t *testing.T) {
 	for _, step := range []struct {
 		cycles              uint64
 		live, buffers, want int64
+		// Each step holds the number of collections so far, followed by the live heap, the buffers and
+		// the footprint in MiB. In the second step, for example, 180 = 150 + 1.25*8 + 20.
 	}{{1, 8, 0, 160}, {1, 8, 20, 180}, {2, 28, 20, 185}, {3, 8, 0, 160}} {
 		buffers = step.buffers * mib
 		limit := m.update(Sample{Runtime: 70 * mib, Live: step.live * mib, Cycles: step.cycles}, 150*mib, unlimited)
@@ -38,6 +40,8 @@ func TestMonitor_CountsReservationsOnceAndIgnoresGarbage(t *testing.T) {
 				"limit that fits the budget", step, m.Used()/mib, limit/mib)
 		}
 	}
+	// A 100 MiB heap exhausts the budget. Buffers must still get their minimum, one sixteenth of
+	// the budget.
 	m.update(Sample{Live: 100 * mib, Cycles: 4}, 150*mib, unlimited)
 	if got, want := m.BufferCapacity(32*mib), m.Size()/16; got != want {
 		t.Errorf("BufferCapacity() of an exhausted budget = %d, want %d", got, want)

@@ -40,6 +40,8 @@ func (b *Budget) Start(heapLimit func() int64) (stop func()) {
 		for {
 			tables := b.tables.Load()
 			s := b.process.Measure()
+			// The tables may change size during the measurement. Use the larger reading, so that
+			// their memory is not mistaken for another consumer's.
 			limit := m.update(s, max(tables, b.tables.Load()), heapLimit())
 			// Changing the limit briefly stops the world, so ignore small changes.
 			if max(limit-applied, applied-limit) > limit/32 {
@@ -80,6 +82,8 @@ func (m *monitor) nextInterval(growth int64) time.Duration {
 func (m *monitor) update(s Sample, tables, heapLimit int64) int64 {
 	buffers := m.reservedBuffers()
 	indexes := m.indexes.Load()
+	// After a garbage collection, assume that s.Live includes all current reservations. Only growth
+	// beyond them is added below.
 	if s.Cycles != m.cycles {
 		m.cycles = s.Cycles
 		m.reserved = buffers + indexes
@@ -98,6 +102,8 @@ func (m *monitor) update(s Sample, tables, heapLimit int64) int64 {
 	margin := m.Headroom() / 8
 	m.bufferCapacity.Store(buffers + (m.Available()+margin)/5*4)
 	m.wakeAbove.Store(tables + indexes + margin/2)
+	// The heap may use the rest of the budget, minus a safety margin, but is never limited to less
+	// than it needs.
 	limit := min(heapLimit+indexes, m.size-tables-uncounted-sockets-2*margin)
 	return max(limit, needed)
 }

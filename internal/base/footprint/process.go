@@ -37,7 +37,7 @@ func (HostProcess) LimitHeap(int64) {}
 
 // OwnProcess returns the Process for a binary that controls its own runtime, such as vega-server.
 // Only one Budget may use it at a time. It never raises the soft memory limit above the value set
-// by GOMEMLIMIT.
+// by GOMEMLIMIT, which it reads by passing a negative limit to debug.SetMemoryLimit.
 func OwnProcess() Process { return ownProcess{initialLimit: debug.SetMemoryLimit(-1)} }
 
 type ownProcess struct {

@@ -20,6 +20,7 @@ func (a *Area) Contains(lon, lat float64) (distance float64, ok bool) {
 		}
 		return Distance(a.Lon, a.Lat, lon, lat), true
 	}
+	// The box's width is measured at the location's own latitude.
 	if a.Box && (alongMeridian(lat, a.Lat) > a.Height/2 || Distance(lon, lat, a.Lon, lat) > a.Width/2) {
 		return 0, false
 	}
@@ -80,6 +81,7 @@ func (a *Area) step() uint8 {
 		return maxStep
 	}
 	step := -1
+	// Each doubling of the radius that fits in the map allows a grid that is twice as fine.
 	for ; radius < halfWidth; radius *= 2 {
 		step++
 	}

@@ -57,6 +57,7 @@ func cos(x float64) float64 { return shiftedSin(x, 1) }
 
 // shiftedSin returns the sine of x + shift*π/2. It returns NaN unless |x| is less than 2^20.
 func shiftedSin(x float64, shift int) float64 {
+	// The negated comparison also catches NaN.
 	if !(math.Abs(x) < 1<<20) {
 		return math.NaN()
 	}
@@ -66,6 +67,8 @@ func shiftedSin(x float64, shift int) float64 {
 	turns := math.Floor(float64(x*(2/math.Pi)) + 0.5)
 	x = x - float64(turns*part1) - float64(turns*part2) - float64(turns*part3)
 	z := float64(x * x)
+	// turns counts quarter turns. Successive quadrants evaluate sin, cos, -sin and -cos of the
+	// reduced x, so bit 0 selects the function and bit 1 the sign.
 	quadrant := int(turns) + shift
 	var y float64
 	if quadrant&1 == 0 {

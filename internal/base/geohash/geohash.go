@@ -21,6 +21,8 @@ func Encode(lon, lat float64) uint64 { return cellAt(lon, lat, maxStep).first() 
 // Decode returns the location for a geohash. Since a sorted set can contain any score, Decode also
 // accepts values that are not geohashes, and maps them to an arbitrary valid location.
 func Decode(score float64) (lon, lat float64) {
+	// Converting NaN or an out-of-range value to int64 gives different results on different
+	// architectures.
 	if !(math.Abs(score) < 1<<63) {
 		score = 0
 	}
@@ -42,6 +44,7 @@ func Text(lon, lat float64) string {
 	bits := spread(column)<<1 | spread(row)
 	text := []byte("00000000000")
 	for i := range 10 {
+		// Each character encodes the next five bits, starting with the most significant.
 		text[i] = alphabet[bits>>(2*maxStep-5*(i+1))&31]
 	}
 	return string(text)

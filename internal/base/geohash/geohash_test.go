@@ -17,6 +17,8 @@ func TestEncode_MatchesRedisScores(t *testing.T) {
 		score    uint64
 		text     string
 	}{
+		// The first two locations are Palermo and Catania, from Redis's documentation. The others
+		// are the center and two corners of the map.
 		{13.361389, 38.115556, 3479099956230698, "sqc8b49rny0"},
 		{15.087269, 37.502669, 3479447370796909, "sqdtr74hyu0"},
 		{0, 0, 3377699720527872, "s0000000000"},
@@ -100,6 +102,7 @@ func TestPolygon_RangesCoverTheWholePolygon(t *testing.T) {
 	numInside := 0
 	for range 2000 {
 		center := Point{r.Float64()*360 - 180, r.Float64()*170 - 85}
+		// The offset ranges from 0.0001 to 1000 degrees, on a logarithmic scale.
 		maxOffset := math.Pow(10, r.Float64()*7-4)
 		near := func() Point {
 			around := func(v, limit float64) float64 { return min(max(v+maxOffset*(2*r.Float64()-1), -limit), limit) }
@@ -114,10 +117,12 @@ func TestPolygon_RangesCoverTheWholePolygon(t *testing.T) {
 				t.Fatalf("%v is inside the polygon %v, but not in any of its ranges", p, area.Vertices)
 			}
 		}
+		// Reuse the random point to check atan2, which computes a polygon's center.
 		if got, want := atan2(p.Lat, p.Lon), math.Atan2(p.Lat, p.Lon); math.Abs(got-want) > 1e-14 {
 			t.Fatalf("atan2 for %v = %v, want %v", p, got, want)
 		}
 	}
+	// Points outside their polygons check nothing, so make sure that enough were inside.
 	if numInside < 100 {
 		t.Errorf("only %d points were inside their polygons, want at least 100", numInside)
 	}

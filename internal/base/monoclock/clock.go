@@ -99,6 +99,8 @@ func (l *Clock) Ago(age time.Duration) int64 {
 	cutoff := mono - age.Milliseconds()
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	// Find the lowest offset seen since the cutoff, which yields the earliest time and so deletes
+	// the least.
 	i := slices.IndexFunc(l.segments, func(s segment) bool { return s.lastSeen >= cutoff })
 	if i < 0 { // another goroutine recorded an earlier reading
 		i = len(l.segments) - 1
@@ -141,6 +143,8 @@ func (l *Clock) read() (wall, mono int64) {
 // raise returns the clock's value at monotonic time mono, first adjusting c if necessary so that
 // the value is at least ms and no more than Tolerance ahead of the wall clock.
 func (l *Clock) raise(ms, wall, mono int64) int64 {
+	// want is the value of c for which (mono + c) / 2 equals ms. Storing it moves the clock
+	// backward only if the clock was more than Tolerance ahead.
 	want := 2*ms - mono
 	for {
 		c := l.c.Load()

@@ -66,6 +66,8 @@ func TestAgo_IgnoresAJumpUntilTheAgeHasPassed(t *testing.T) {
 		Wall:    func() time.Time { return time.UnixMilli(start).Add(elapsed + skew) },
 		Elapsed: func() time.Duration { return elapsed },
 	}
+	// The last timestamp before the restart is three hours old. Ago treats the gap as a jump, so
+	// its first cutoff is 3 + 1 hours in the past.
 	c.Resume(start - 3*time.Hour.Milliseconds())
 	for _, step := range []struct {
 		name          string
@@ -80,6 +82,8 @@ func TestAgo_IgnoresAJumpUntilTheAgeHasPassed(t *testing.T) {
 		{"corrected again", 15 * time.Second, 0, -3 * time.Hour},
 		{"an hour after that", time.Hour, 0, -time.Hour},
 		{"set ahead permanently", time.Second, 5 * time.Hour, -time.Hour},
+		// Once the jump is an hour old, Ago trusts the new reading: five hours ahead, minus the age
+		// of one hour.
 		{"an hour after the jump", time.Hour, 5 * time.Hour, 4 * time.Hour},
 	} {
 		elapsed += step.advance

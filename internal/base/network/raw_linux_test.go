@@ -74,6 +74,7 @@ func TestRawCalls_ErrorsMatchPackageNet(t *testing.T) {
 	}
 	c, other := rawPair(t)
 	b := make([]byte, 1)
+	// A deadline in the past makes the read fail immediately.
 	c.SetDeadline(time.Unix(1, 0))
 	_, err := c.Read(b)
 	wantOpError(err, "read", os.ErrDeadlineExceeded)
@@ -84,6 +85,7 @@ func TestRawCalls_ErrorsMatchPackageNet(t *testing.T) {
 	_, err = c.Read(b)
 	wantOpError(err, "read", syscall.ECONNRESET)
 	_, err = c.Write(b)
+	// The kernel reports the reset only once, so the write fails with EPIPE instead.
 	wantOpError(err, "write", syscall.EPIPE)
 	c.Close()
 	_, err = c.Write(b)

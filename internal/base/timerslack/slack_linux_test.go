@@ -20,6 +20,8 @@ func TestRaise_ChangesAllThreadsUnlessTheOperatorHasChosenASlack(t *testing.T) {
 			for range 8 {
 				started.Add(1)
 				finished.Go(func() {
+					// Each goroutine holds its own thread until the check, which forces the runtime
+					// to start new threads.
 					runtime.LockOSThread()
 					started.Done()
 					<-check

@@ -60,6 +60,8 @@ func buildName(info *debug.BuildInfo, linkedCommit string, sum func() string) st
 		return Release
 	}
 	if name == "" || strings.HasSuffix(name, ".modified") {
+		// The commit alone does not identify the sources, so add the checksum. TrimSuffix removes
+		// the dot if the checksum is unavailable.
 		name = strings.TrimSuffix(cmp.Or(name, "build")+"."+sum(), ".")
 	}
 	return Release + "+" + name

@@ -5,6 +5,8 @@ import (
 	"testing"
 )
 
+// Each case holds the build information that the go command records for one way of building, and
+// the 12-digit commit that commitOf must extract from it, or "" if none is recorded.
 func TestCommit_IsFoundHoweverTheProgramWasBuilt(t *testing.T) {
 	const hash = "0123456789abcdef0123456789abcdef01234567"
 	mainModule := debug.Module{Path: module, Version: "(devel)"}
@@ -21,6 +23,8 @@ func TestCommit_IsFoundHoweverTheProgramWasBuilt(t *testing.T) {
 		"by go install of a release": {debug.BuildInfo{Main: debug.Module{Path: module, Version: "v0.1.0"}}, ""},
 		"embedded in another program": {
 			debug.BuildInfo{
+				// The VCS revision belongs to the host program, so the commit must come from the
+				// pseudo-version of the dependency.
 				Main: debug.Module{Path: "example.com/shop"}, Settings: []debug.BuildSetting{{Key: "vcs.revision", Value: hash}},
 				Deps: []*debug.Module{{Path: module, Version: "v0.1.1-0.20261218171013-fedcba987654"}},
 			},
@@ -47,6 +51,8 @@ func TestBuild_NamesTheExecutableUnlessTheSourcesAreKnown(t *testing.T) {
 	}{
 		{debug.BuildInfo{Main: mainModule}, "", "+build.SUM"},
 		{debug.BuildInfo{Main: mainModule}, hash, "+0123456789ab"},
+		// The commit recorded by the go command takes precedence over the linker's, so the local
+		// changes are reported.
 		{debug.BuildInfo{Main: mainModule, Settings: modified}, hash, "+0123456789ab.modified.SUM"},
 		{debug.BuildInfo{Main: debug.Module{Path: module, Version: "v" + Release}}, "", ""},
 	} {

@@ -115,6 +115,8 @@ func (c *crash) applySurviving(w memWrite, contents []byte) []byte {
 	if c.rng == nil {
 		return contents
 	}
+	// With equal probability, the write is lost (0), survives whole (1) or is torn (2). A resize,
+	// which has no data, cannot be torn.
 	switch outcome := c.rng.Intn(3); {
 	case outcome == 0:
 		return contents
@@ -125,6 +127,7 @@ func (c *crash) applySurviving(w memWrite, contents []byte) []byte {
 		contents = setLen(contents, end) // the size survives, with or without the data
 	}
 	for from := int64(0); from < int64(len(w.data)); {
+		// from and to are offsets in w.data. Each piece ends at the file's next sector boundary.
 		to := min(int64(len(w.data)), from+sectorBytes-(w.off+from)%sectorBytes)
 		if c.flipCoin() {
 			contents = memWrite{off: w.off + from, data: w.data[from:to]}.apply(contents)

@@ -35,6 +35,8 @@ func TestCrash_KeepsSyncedContents(t *testing.T) {
 	must(t, f.Sync())
 	must(t, m.SyncDir("/d"))
 	must(t, m.SyncDir("/"))
+	// Overwrite the second half of the 2000 synced bytes and extend the file, without syncing. The
+	// first half and the synced size must survive every crash.
 	_, err = f.WriteAt(bytes.Repeat([]byte("u"), 2000), 1000)
 	must(t, err)
 
@@ -66,6 +68,8 @@ func TestCrash_TearsUnsyncedWritesAtSectors(t *testing.T) {
 		written := bytes.Count(got, []byte("x"))
 		for off := 0; off < 4096; off += sectorBytes {
 			inSector := bytes.Count(got[off:off+sectorBytes], []byte("x"))
+			// want is the size of the overlap between this sector and the written range [300,
+			// 2300).
 			want := max(0, min(2300, off+sectorBytes)-max(300, off))
 			if inSector != 0 && inSector != want {
 				t.Fatalf("the sector at %d holds %d of the %d bytes written to it, want all or none",
@@ -196,6 +200,7 @@ func TestCrash_MayUndoUnsyncedRemove(t *testing.T) {
 	must(t, m.SyncDir("/d"))
 	must(t, m.SyncDir("/"))
 	must(t, m.Remove("/d/a"))
+	// The removal was not synced, so the strictest crash brings the file back.
 	if got := readFile(t, m.CrashClone(nil), "/d/a"); got != "contents" {
 		t.Fatalf(`after a crash that lost the removal, the file contains %q, want "contents"`, got)
 	}
@@ -205,6 +210,7 @@ func TestCrash_MayUndoUnsyncedRemove(t *testing.T) {
 			missing++
 		}
 	})
+	// There are 51 clones: the strictest one and 50 random ones.
 	if missing == 0 || missing == 51 {
 		t.Fatalf("the file is missing from %d of 51 clones, want some but not all", missing)
 	}
@@ -215,6 +221,7 @@ func TestCrash_LosesDirectoryUnlessParentsAreSynced(t *testing.T) {
 	must(t, m.MkdirAll("/x/y"))
 	writeFile(t, m, "/x/y/a", "1")
 	must(t, m.SyncDir("/x/y"))
+	// Only /x/y was synced. The entry for x in the root is lost, and everything below it too.
 	if names, err := m.CrashClone(nil).List("/"); err != nil || len(names) != 0 {
 		t.Fatalf("after the strictest crash, List(/) = %v, %v, want an empty directory", names, err)
 	}
@@ -292,12 +299,15 @@ func TestMem_MatchesByteSliceModel(t *testing.T) {
 				}
 				synced = append([]byte(nil), model...)
 			},
+			// rapid runs the action with the empty name after every other action, as an invariant
+			// check.
 			"": func(t *rapid.T) {
 				checkContents := func(fs FS, want []byte, what string) {
 					g, err := fs.Open("/a")
 					if err != nil {
 						t.Fatal(err)
 					}
+					// The extra byte detects a file that is longer than the model.
 					got := make([]byte, len(want)+1)
 					if n, _ := g.ReadAt(got, 0); n != len(want) || !bytes.Equal(got[:n], want) {
 						t.Fatalf("%s: the file's %d bytes differ from the model's %d bytes", what, n, len(want))
@@ -319,6 +329,7 @@ func TestMem_EnforcesSizeLimit(t *testing.T) {
 	if err := f.Allocate(0, 900); err != nil {
 		t.Fatal(err)
 	}
+	// This write would grow the file to 1050 bytes, which exceeds the limit.
 	if _, err := f.WriteAt(make([]byte, 200), 850); !errors.Is(err, syscall.ENOSPC) {
 		t.Fatalf("WriteAt beyond the limit = %v, want ENOSPC", err)
 	}
@@ -326,6 +337,7 @@ func TestMem_EnforcesSizeLimit(t *testing.T) {
 		t.Fatalf("WriteAt within allocated space = %v, want success", err)
 	}
 	must(t, m.Remove("/a"))
+	// A removed file occupies its space until the last handle is closed.
 	if m.Used() != 900 {
 		t.Fatalf("%d bytes used while the removed file is open, want 900", m.Used())
 	}
@@ -380,6 +392,8 @@ func TestInject_SeesAndStopsEveryOperation(t *testing.T) {
 			t.Errorf("operation %d has no name", kind)
 		}
 	}
+	// Make the hook reject writes. The caller must see the error, and the data must not reach the
+	// file.
 	fail = OpWrite
 	f, err := fs.Create("/d/a")
 	must(t, err)
@@ -393,6 +407,7 @@ func TestInject_SeesAndStopsEveryOperation(t *testing.T) {
 
 func TestMkdirAllSync_SurvivesAnyCrash(t *testing.T) {
 	m := NewMem()
+	// The first call creates the directories, and the second finds that they already exist.
 	for range 2 {
 		must(t, MkdirAllSync(m, "/x/y/z"))
 		forEachCrash(m, 20, func(c *Mem) {

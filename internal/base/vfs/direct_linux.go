@@ -29,7 +29,9 @@ type directFile struct {
 	rejected bool // a direct write was rejected, so the page cache is used instead
 }
 
-// bypassCache switches f to direct I/O. If that is not possible, it returns f unchanged.
+// bypassCache switches f to direct I/O. It returns f unchanged if the file system does not support
+// that, or if the file ends in the middle of a block, because padding the last block would then
+// grow the file.
 func bypassCache(f *os.File) randomAccess {
 	if info, err := f.Stat(); err != nil || info.Size()%BlockBytes != 0 || setDirect(f, true) != nil {
 		return f
@@ -66,6 +68,7 @@ func (d *directFile) WriteAt(p []byte, off int64) (n int, err error) {
 			return n, err
 		}
 	}
+	// Bytes remain only if direct I/O was rejected, in which case they go through the page cache.
 	rest, err := d.f.WriteAt(p[n:], off+int64(n))
 	return n + rest, err
 }
@@ -103,6 +106,8 @@ func (d *directFile) write(p []byte, off int64) error {
 func (d *directFile) blocks(n int) []byte {
 	n = wholeBlocks(n)
 	if n > len(d.buf) {
+		// Double the size to amortize growth. The largest write needs one extra block, for the
+		// earlier bytes of its first block.
 		grown := aligned(min(2*n, maxDirectBytes+BlockBytes))
 		copy(grown[:BlockBytes], d.buf)
 		d.buf = grown

@@ -14,7 +14,9 @@ func TestDirectIO_IsUsedWhereSupported(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "file")
 	f := createDirect(t, OS(), name, make([]byte, BlockBytes))
 	defer f.Close()
+	// An unaligned write must not cause a fallback to the page cache.
 	f.WriteAt([]byte("a"), 1)
+	// Find out independently whether the file system supports O_DIRECT.
 	probe, err := os.OpenFile(name, os.O_RDWR|unix.O_DIRECT, 0)
 	if err == nil {
 		probe.Close()

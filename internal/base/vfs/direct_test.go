@@ -42,9 +42,13 @@ func wantContent(t rapid.TB, fs FS, name string, want []byte) {
 // after existing content, sometimes leaving a gap.
 func TestDirectIO_AppendsThatBypassTheCacheKeepEarlierBytes(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "file")
+	// The sizes cover part of a block, a few blocks, exact multiples of a block, and a write of
+	// just over 1 MiB, which must be split.
 	sizes := rapid.OneOf(rapid.IntRange(1, 100), rapid.IntRange(1, 3*BlockBytes), rapid.SampledFrom([]int{BlockBytes, 16 * BlockBytes, 1<<20 + 5}))
 	property.Check(t, func(t *rapid.T) {
 		old := rapid.SampledFrom([]int{0, 1, BlockBytes, BlockBytes + 77}).Draw(t, "old")
+		// The file starts with old bytes of existing content. Zeros follow, because direct writes
+		// must not extend the file.
 		want := append(bytes.Repeat([]byte{0xFF}, old), make([]byte, 1<<20+64*BlockBytes-old)...)
 		f := createDirect(t, OS(), name, want)
 		defer f.Close()
@@ -55,6 +59,8 @@ func TestDirectIO_AppendsThatBypassTheCacheKeepEarlierBytes(t *testing.T) {
 			}
 			p := make([]byte, size)
 			for j := range p {
+				// The pattern is never zero, so it differs from padding, and its prime period
+				// exposes data that is shifted by whole blocks.
 				p[j] = byte(1 + (i+j)%251)
 			}
 			if n, err := f.WriteAt(p, int64(off)); n != size || err != nil {
@@ -63,6 +69,8 @@ func TestDirectIO_AppendsThatBypassTheCacheKeepEarlierBytes(t *testing.T) {
 			off += copy(want[off:], p)
 		}
 		wantContent(t, OS(), name, want)
+		// Read back through the direct handle. The buffer is as large as the file, so a read from
+		// any offset but 0 is short and returns EOF.
 		from := rapid.IntRange(0, len(want)-1).Draw(t, "from")
 		got := make([]byte, len(want))
 		if n, err := f.ReadAt(got, int64(from)); !bytes.Equal(got[:n], want[from:]) || (err == io.EOF) != (from > 0) {
@@ -71,6 +79,8 @@ func TestDirectIO_AppendsThatBypassTheCacheKeepEarlierBytes(t *testing.T) {
 	})
 }
 
+// A direct write would pad this four-byte file to a whole block, so the file must keep using the
+// page cache.
 func TestDirectIO_DoesNotGrowFileThatEndsMidBlock(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "file")
 	f := createDirect(t, OS(), name, []byte("ab\x00\x00"))

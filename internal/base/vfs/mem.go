@@ -181,6 +181,7 @@ func (m *Mem) Rename(oldname, newname string) error {
 	if d, ok := to.entries[newbase].(*memDir); ok && d != child {
 		return pathError("rename", newname, syscall.EISDIR)
 	}
+	// As with rename(2), nothing happens if both names already refer to the same file.
 	if to.entries[newbase] == child {
 		return nil
 	}

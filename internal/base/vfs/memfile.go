@@ -239,6 +239,7 @@ func (f *memFile) padded(p []byte, off int64) []byte {
 		return p
 	}
 	rest := f.node.data[end:min(wholeBlocks(end), len(f.node.data))]
+	// The rest of the block already consists of zeros.
 	if bytes.Count(rest, []byte{0}) == len(rest) {
 		return p
 	}

@@ -17,6 +17,7 @@ func MkdirAllSync(fs FS, dir string) error {
 	parents := []string{filepath.Dir(dir)}
 	for ancestor := parents[0]; ; ancestor = filepath.Dir(ancestor) {
 		_, err := fs.Stat(ancestor)
+		// Stop at the first ancestor that exists, or at the root, which is its own parent.
 		if err == nil || ancestor == filepath.Dir(ancestor) {
 			break
 		}

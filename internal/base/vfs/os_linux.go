@@ -18,8 +18,9 @@ func syncData(f *os.File) error {
 		if err == nil {
 			return nil
 		}
-		// EINTR does not indicate a disk problem, so it is safe to retry. Any other error is
-		// returned and must never be retried.
+		// EINTR does not indicate a disk problem, so it is safe to retry. Any other error must not
+		// be retried, because the kernel may have discarded the unwritten pages, and a second call
+		// could then succeed although the data is lost.
 		if !errors.Is(err, unix.EINTR) {
 			return &os.PathError{Op: "fdatasync", Path: f.Name(), Err: err}
 		}

@@ -99,12 +99,14 @@ func checkReadBack(t *testing.T, fs FS, dir string) {
 	if n, err := f.ReadAt(b, 6); n != 5 || err != nil || string(b) != "world" {
 		t.Errorf(`ReadAt(6) = %d, %v and read %q, want "world"`, n, err, b)
 	}
+	// Only 2 of the file's 11 bytes remain at offset 9.
 	if n, err := f.ReadAt(b, 9); n != 2 || err != io.EOF {
 		t.Errorf("ReadAt across the end = %d, %v, want 2, EOF", n, err)
 	}
 	if n, err := f.ReadAt(b, 100); n != 0 || err != io.EOF {
 		t.Errorf("ReadAt past the end = %d, %v, want 0, EOF", n, err)
 	}
+	// Read shares its offset with Write, so it starts at the end of the file.
 	if n, err := f.Read(b); n != 0 || err != io.EOF {
 		t.Errorf("Read after the writes = %d, %v, want 0, EOF", n, err)
 	}
@@ -198,6 +200,7 @@ func checkList(t *testing.T, fs FS, dir string) {
 	must(t, fs.MkdirAll(sub))
 	must(t, fs.MkdirAll(sub))
 	must(t, fs.MkdirAll(filepath.Join(sub, "lost+found"))) // List must omit this
+	// A directory that contains only .DS_Store counts as empty and can be removed.
 	visited := filepath.Join(dir, "visited")
 	must(t, fs.MkdirAll(visited))
 	writeFile(t, fs, filepath.Join(visited, ".DS_Store"), "x")
@@ -226,9 +229,11 @@ func checkSizes(t *testing.T, fs FS, dir string) {
 	defer f.Close()
 	_, err = f.Write([]byte("123456"))
 	must(t, err)
+	// Shrink the file and grow it again. The truncated bytes must come back as zeros.
 	must(t, f.Truncate(3))
 	must(t, f.Truncate(5))
 	want := "123\x00\x00"
+	// Allocate must extend the file with zeros, on platforms that support it.
 	if err := f.Allocate(0, 8192); err == nil {
 		want += string(make([]byte, 8192-5))
 	} else if !errors.Is(err, errors.ErrUnsupported) {

@@ -24,6 +24,7 @@ type Watchdog struct {
 func New(timeout time.Duration, takeOver func()) *Watchdog {
 	w := &Watchdog{takeOver: takeOver}
 	w.SetTimeout(timeout)
+	// Create the timer in the stopped state. The duration is arbitrary, because arm resets it.
 	w.timer = time.AfterFunc(time.Hour, w.check)
 	w.timer.Stop()
 	return w
@@ -60,6 +61,7 @@ func (w *Watchdog) check() {
 	w.seen = step
 	w.armed.Store(false)
 	switch {
+	// The same step is still running. Ending it here makes the loop's own call to End return false.
 	case !moved && step%2 == 1 && w.End(step):
 		w.takeOver()
 	case moved, w.step.Load() != step:

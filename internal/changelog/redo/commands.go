@@ -72,6 +72,7 @@ func commandOf(commands *command.Table, e *command.Effect) (c changelog.Command,
 	case "call":
 		return callOf(commands, e.Args)
 	case "flush":
+		// For a flush, e.A is the database. For a swap, e.A and e.B are the two databases.
 		c = changelog.Command{Database: e.A, Args: commandArgs("FLUSHDB")}
 		if e.A == database.All {
 			c.Args = commandArgs("FLUSHALL")
@@ -131,6 +132,7 @@ func callOf(commands *command.Table, args [][]byte) (c changelog.Command, err er
 // Dump returns the value that a "store" op writes, serialized in the format of the DUMP command. It
 // applies the op to a scratch table and dumps the resulting entry.
 func Dump(commands *command.Table, e *command.Effect) ([]byte, error) {
+	// The op holds the value in the table's internal encoding, and Table.Dump needs a stored entry.
 	scratch := store.New(store.Options{Stripes: 1})
 	defer scratch.Close()
 	entry := command.AppendStore(command.Begin(nil), e.Key, e.Kind, e.Value, 0)

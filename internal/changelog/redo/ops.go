@@ -223,6 +223,7 @@ func (d *OpReader) abridge(source *io.SectionReader, window []byte) ([]byte, err
 	if isCall {
 		return command.AppendCall(nil, fields), nil
 	}
+	// Any op other than a call has only one field after its head, the value.
 	return command.AppendBytes(op, fields[0]), nil
 }
 

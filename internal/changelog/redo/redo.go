@@ -29,6 +29,8 @@ func NewApplier(commands *command.Table) *Applier {
 // table may still contain expired keys. To find out whether a key has expired, compare its expiry
 // with the time of the last record.
 func (a *Applier) Apply(t *store.Table, r *changelog.Record) error {
+	// The entry moved the log time backward. Advance the clock to the previous time first, so that
+	// keys that had expired by then remain deleted.
 	if r.TimeBefore != 0 {
 		t.SetTime(r.TimeBefore)
 		t.SetTime(r.Time)

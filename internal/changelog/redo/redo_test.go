@@ -35,6 +35,7 @@ func TestEffects_AreCommandsWithoutConditions(t *testing.T) {
 	x := commandtest.New(t, types.Table(), 2)
 	large := strings.Repeat("v", 5000)
 	for _, c := range [][2]string{
+		// The executor's clock stays at 1700000000000 ms, so EX 10 becomes this absolute time.
 		{"SET k v NX EX 10", "0 SET k v PXAT 1700000010000"},
 		{"SET k w NX", ""},
 		{"SET k 7 KEEPTTL", "0 SET k 7 PXAT 1700000010000"},
@@ -45,11 +46,14 @@ func TestEffects_AreCommandsWithoutConditions(t *testing.T) {
 		{"PERSIST k", "0 PERSIST k"},
 		{"EXPIRE k -1", "0 DEL k"},
 		{"DEL k", ""},
+		// The expiry is in the past and k does not exist, so nothing changes.
 		{"SET k v PXAT 5", ""},
 		{"APPEND k new", "0 SET k new"},
+		// This fails because k is a string.
 		{"LPUSH k x", ""},
 		{"sadd s a a", "0 SADD s a a"},
 		{"SADD s a", ""},
+		// Popping the only member deletes the set.
 		{"SPOP s", "0 DEL s"},
 		{"SADD s a b", "0 SADD s a b"},
 		{"SORT s ALPHA STORE l", "0 RESTORE l 0 … ABSTTL REPLACE"},
@@ -61,6 +65,8 @@ func TestEffects_AreCommandsWithoutConditions(t *testing.T) {
 		{"XADD y IDMP p i MINID ~ 3 * f " + large, "0 XADD y minid 1700000000000-0 IDMP p i * f " + large},
 		{"XADD y MAXLEN ~ 5 * f v", "0 XADD y MAXLEN ~ 5 1700000000000-1 f v"},
 		{"XTRIM y MAXLEN ~ 1 DELREF", "0 XTRIM y maxlen 1 delref"},
+		// "\x00db3l" is the internal name of key l in database 3, and VEGA MOVE is the internal
+		// form of MOVE.
 		{`RPUSH "\x00db3l" a`, "3 RPUSH l a"},
 		{`VEGA MOVE "\x00db3l" "\x00db4l"`, "3 MOVE l 4"},
 	} {
@@ -138,6 +144,8 @@ func TestRecords_MakeTheSameChangesAsOpsAndAsCommands(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+			// Versions are compared only for the replay as ops, which reuses the indexes of the
+			// source. Commands run as new log entries and receive their own versions.
 			for replica, versions := range map[*commandtest.Executor]bool{byOps: true, byCommands: false} {
 				want := contents(source, versions)
 				if got := contents(replica, versions); fmt.Sprint(got) != fmt.Sprint(want) {

@@ -142,6 +142,7 @@ func (s *session) run(ctx context.Context, args []string) int {
 		return exitOK
 	}
 	if cmd != nil {
+		// Record the command's name, which the error message uses to refer to the right --help.
 		a.command = strings.TrimSpace(strings.TrimPrefix(cmd.CommandPath(), "vega-client"))
 	}
 	// After Ctrl-C, report a plain interruption unless the error tells the user more, for example

@@ -36,6 +36,8 @@ func TestArchive_SupportsHistoryUndoVerifyAndRestore(t *testing.T) {
 		w.run(t, "function", "load", "#!lua name=lib\nredis.register_function('f', function() return 7 end)")
 		w.run(t, "flushall")
 		w.run(t, "set", "a", "new")
+		// Archiving is asynchronous, so keep restoring into the other node until everything has
+		// arrived.
 		restored := func() bool {
 			other.run(t, "restore", archiveDir, "--into-other-cluster", "--overwrite")
 			return other.run(t, "get", "a").out == "new\n" && other.run(t, "fcall", "f", "0").out == "7\n" &&
@@ -47,16 +49,20 @@ func TestArchive_SupportsHistoryUndoVerifyAndRestore(t *testing.T) {
 				t.Fatal("timed out waiting for the archive to contain the last write, the function and the flush")
 			}
 		}
+		// Another cluster may verify the archive, but needs a flag to restore from it.
 		other.run(t, "restore", archiveDir).want(t, exitCondition, "", "~--into-other-cluster")
 		other.run(t, "backup", "verify", archiveDir).want(t, exitOK, "~has no gaps and no corruption", "")
 		other.run(t, "backup", "verify", archiveDir).want(t, exitOK, "~the last moment that all partitions have", "")
 		other.run(t, "backup", "choose", archiveDir, "0000abcd").want(t, exitError, "", "~has no timeline 0000abcd")
 
+		// Undo the flush. Another cluster may only write the old state to a backup. On the original
+		// node, only b is missing, because a was set again.
 		undo := []string{"undo", "--archive", archiveDir, "--before", "last"}
 		other.run(t, undo...).want(t, exitCondition, "", "~from another cluster")
 		other.run(t, append(undo, "--into", filepath.Join(t.TempDir(), "b"))...).want(t, exitOK, "~2 entries", "")
 		w.run(t, append(undo, "--dry-run")...).want(t, exitOK, "~missing now: 1 key", "")
 
+		// Corrupt the file that lists partition 0's flushes.
 		flushes, _ := filepath.Glob(filepath.Join(archiveDir, "p00000", "*", "*.events"))
 		if err := os.Truncate(flushes[0], 10); err != nil {
 			t.Fatal(err)

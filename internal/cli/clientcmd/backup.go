@@ -283,6 +283,7 @@ func (a *app) reportProblems(problems []error, text, hint string) error {
 		a.informf("%v", problem)
 	}
 	if a.json {
+		// The list above is not printed with --json, so include the first problem in the error.
 		text += ": " + problems[0].Error()
 	}
 	return checkFailed(text, hint)

@@ -53,6 +53,8 @@ func TestBackup_RestoresIntoAnyNumberOfPartitions(t *testing.T) {
 	in := from
 	in.stdin = `{"key":"a list","value_type":"list","value":["first","second"]}` + "\n"
 	in.run(t, "load", "-", "--format", "jsonl").want(t, exitOK, "", "~loaded 1 record")
+	// The last digit of the count is left open, because the key "dying" may or may not have expired
+	// yet.
 	from.run(t, "backup", dir).want(t, exitOK, "~7 partitions with 1,00", "")
 	from.run(t, "backup", "verify", dir).want(t, exitOK, "~is complete and correct: 7 partitions, 1,00", "")
 	from.run(t, "--json", "backup", "verify", dir).want(t, exitOK, `~"whole":true`, "")
@@ -70,6 +72,8 @@ func TestBackup_RestoresIntoAnyNumberOfPartitions(t *testing.T) {
 		}
 		to.run(t, "restore", dir, "--into-other-cluster").want(t, exitOK, "", "~restored 1,003 entries (")
 		to.run(t, "dbsize").want(t, exitOK, "1003\n", "")
+		// The 1,003 entries are the 1,000 numbered keys, the list, the binary key and "short".
+		// Check a sample of each.
 		to.run(t, "dump", "-", "--prefix", "a list").want(t, exitOK, `~"value":["first","second"]`, "~")
 		to.run(t, "get", "key-299").want(t, exitOK, strings.Repeat("v", 299)+"\n", "")
 		to.run(t, "get", "key-0").want(t, exitOK, "\n", "")
@@ -91,6 +95,7 @@ func TestRestore_IntoAnotherClusterRequiresAFlag(t *testing.T) {
 	from.run(t, "backup", dir).want(t, exitOK, "~", "")
 	to := serve(t, withPartitions(3))
 	r := to.run(t, "restore", dir)
+	// Extract the source's cluster ID from the output of verify. The rejection must name it.
 	_, verified, _ := strings.Cut(from.run(t, "backup", "verify", dir).out, " of cluster ")
 	id, _, _ := strings.Cut(verified, ",")
 	r.want(t, exitCondition, "", "~the backup is from cluster "+id+", but this is cluster ")
@@ -140,6 +145,7 @@ func TestRestore_ReportsCorruptFilesAndWritesNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// Corrupt one partition's file and delete another's. Both commands must report both files.
 	text[len(text)/2] ^= 1
 	if err := os.WriteFile(last, text, 0o600); err != nil {
 		t.Fatal(err)
@@ -169,12 +175,15 @@ func TestBackup_InterruptedBackupIsReportedAsIncomplete(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
+	// Copy one partition at a time, and cancel after the first of the two.
 	if _, err := backup.Take(ctx, withInterrupt(c, cancel), backup.Local(vfs.OS(), dir),
 		backup.Options{Parallel: 1}); err == nil {
 		t.Fatal("backup.Take succeeded, want it to be interrupted")
 	}
 	w.run(t, "restore", dir).want(t, exitCheck, "", "~contains an incomplete backup from ")
 	w.run(t, "backup", "verify", dir).want(t, exitCheck, "", "~1 of 2 partitions")
+	// An incomplete backup can be finished only with --resume, and a complete one is never
+	// overwritten.
 	w.run(t, "backup", dir).want(t, exitUsage, "", "~--resume")
 	w.run(t, "backup", dir, "--resume").want(t, exitOK, "~2 partitions with 0 entries", "")
 	w.run(t, "backup", dir).want(t, exitUsage, "", "~already contains a complete backup: choose another directory")
@@ -219,12 +228,15 @@ func TestBackup_ManifestIsMachineReadable(t *testing.T) {
 func TestRestore_IgnoresALowerValueLimitAndNamesARejectedEntry(t *testing.T) {
 	from := serve(t, func(c *vegadb.Config) { c.MaxValueBytes = 2 << 20 })
 	dir := filepath.Join(t.TempDir(), "b")
+	// The value is 1.5 MiB (1572864 bytes).
 	from.stdin = strings.Repeat("x", 3<<19)
 	from.run(t, "-x", "set", "large").want(t, exitOK, "OK\n", "")
 	from.run(t, "backup", dir).want(t, exitOK, "~", "")
 	to := serve(t) // its value limit is 1 MiB
 	to.run(t, "restore", dir, "--into-other-cluster").want(t, exitOK, "", "~restored 1 entry")
 	to.run(t, "strlen", "large").want(t, exitOK, "1572864\n", "")
+	// Revoke access to the key, so that the next restore is rejected. Here "~other" is an ACL key
+	// pattern.
 	to.run(t, "acl", "setuser", "default", "resetkeys", "~other")
 	r := to.run(t, "restore", dir, "--into-other-cluster", "--overwrite")
 	if r.code == exitOK || !strings.Contains(r.err, "entry large: ") {
@@ -263,6 +275,7 @@ func TestRestore_ReportsEvictedEntries(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		from := serve(t, withPartitions(1))
 		dir := filepath.Join(t.TempDir(), "b")
+		// Sixty values of 100 KB do not fit in the target's 4 MiB.
 		for i := range 60 {
 			from.run(t, "setrange", strconv.Itoa(i), "100000", "x")
 		}

@@ -149,6 +149,7 @@ func (b *benchFlags) complete() error {
 		return usagef("--batch and --pipeline must be at least 1")
 	}
 	c.Load = b.load && !b.noLoad
+	// Delete the records afterward only if this run loaded them.
 	c.Clean = c.Load && !b.keep
 	c.Classify = classify
 	if err := c.Check(); err != nil {

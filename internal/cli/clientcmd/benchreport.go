@@ -99,6 +99,7 @@ func latencyTable(out *strings.Builder, p *workload.PhaseReport, s style) {
 	}
 	list := p.Kinds
 	if len(list) > 1 {
+		// Limiting the capacity makes append copy, so that p.Kinds is not modified.
 		list = append(list[:len(list):len(list)], p.All)
 	}
 	var rows [][]cell

@@ -154,6 +154,8 @@ func (a *app) printChange(c *client.Change, w *client.Watcher) error {
 	}
 	if a.OutTerminal {
 		s := a.outStyle()
+		// The type column and the separators occupy 12 characters. The value gets the rest of the
+		// line, but at least 20.
 		return a.printf("%s  %s  %s\n",
 			s.dim(fmt.Sprintf("%-8s", c.Type)), s.cyan(resp.OneLine(c.Key)),
 			shorten(resp.OneLine(value), max(a.Width()-len(c.Key)-12, 20)))

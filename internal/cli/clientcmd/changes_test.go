@@ -15,6 +15,8 @@ import (
 // expected output, a leading "~" means "contains" (see harness_test.go).
 func TestChanges_PrintsChanges(t *testing.T) {
 	w := serve(t)
+	// The node no longer has the changes since version 0. The next three commands have invalid
+	// arguments.
 	w.run(t, "changes", "k", "--from", "0").want(t, exitError, "", "~COMPACTED")
 	w.run(t, "changes", "--from", "x").want(t, exitError, "", "~is not a position")
 	w.run(t, "changes", "k", "--prefix", "k").want(t, exitUsage, "", "~argument")
@@ -34,6 +36,8 @@ func TestChanges_PrintsChanges(t *testing.T) {
 		w.run(t, "set", "k", value)
 		return strings.TrimSpace(w.run(t, "vega", "version", "k").out)
 	}
+	// A watch that resumes at the first version must report only the second. The position ends with
+	// the timeline, which is 1 on a new node.
 	first := set("c")
 	second := set("d")
 	w.run(t, "--json", "changes", "k", "--from", first, "--limit", "1").want(t, exitOK,
@@ -78,6 +82,9 @@ func TestChanges_PrintsTransactionsAndMarksOmittedHashValues(t *testing.T) {
 	}
 	w.run(t, "-n", "2", "mset", "b", "x\ty", "a", "\xff")
 	from := []string{"changes", "--limit", "1", "--from", feed.Position()}
+	// The columns are the transaction number, the database and the command. Both SETs belong to
+	// transaction 1.
 	w.run(t, from...).want(t, exitOK, "~1\t2\tSET\tb\tx\\ty\n1\t2\tSET\ta\t", "")
+	// The arguments are SET, a and "\xff" in base64.
 	w.run(t, append(from, "--json")...).want(t, exitOK, `~"args_base64":["U0VU","YQ==","/w=="]}],"position":"`, "")
 }

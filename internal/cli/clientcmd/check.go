@@ -146,6 +146,8 @@ func (f *checkFlags) options(a *app) (o checker.Options, err error) {
 		Timeout: a.timeout, Prefix: f.prefix,
 	}
 	if f.rate > 0 {
+		// The rate is a total for all callers, so each one sends a request every callers/rate
+		// seconds.
 		w.Pause = time.Duration(float64(f.callers) / f.rate * float64(time.Second))
 	}
 	return checker.Options{Workload: w, For: f.duration, Keep: f.keep}, nil
@@ -193,6 +195,8 @@ func (a *app) anyNodeDialer(db *client.Client) (func(context.Context) (net.Conn,
 	o, err := a.options(a.timeout)
 	return func(ctx context.Context) (net.Conn, error) {
 		addresses := slices.Clone(o.Addresses)
+		// Fetch the topology for every connection, so that nodes added during the check are used
+		// too.
 		if t, err := db.Topology(ctx); err == nil && len(t.Nodes) > 1 {
 			for _, n := range t.Nodes {
 				addresses = append(addresses, n.Address)

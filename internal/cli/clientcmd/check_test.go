@@ -43,6 +43,7 @@ func TestCheck_ReportsACorrectServerAsLegal(t *testing.T) {
 	if op.Key == "" {
 		t.Error("the history file contains no operations")
 	}
+	// With --keep, the keys remain, under the given prefix followed by the seed.
 	w.run(t, "check", "--duration", "100ms", "--keep", "--consistency", "bounded", "--prefix", "mine/").
 		want(t, exitOK, "~keys with the prefix mine/42-", "~checking")
 	w.run(t, "scan", "--prefix", "mine/42-").want(t, exitOK, "~mine/42-", "")
@@ -57,6 +58,7 @@ func TestCheck_ReportsTransactionsAsSerializable(t *testing.T) {
 
 func TestCheck_IllegalTransactionsSetTheExitCode(t *testing.T) {
 	r := &checker.Result{
+		// The empty single-key history is legal, so only the transactions can cause the failure.
 		Promised: history.Check(nil, history.Options{}),
 		Transactions: &checker.TransactionReport{
 			Verdict:  history.Illegal,
@@ -155,6 +157,8 @@ func TestCheck_RejectsInvalidFlags(t *testing.T) {
 // A stale read is legal at the local level, but is not linearizable. The report must show both
 // findings, and --judge must decide which of them sets the exit code.
 func TestCheck_ReportsStaleReadsAtAWeakLevel(t *testing.T) {
+	// Call and Return are timestamps. Client 0 writes "a" and then "b", and client 1 still reads
+	// "a" after both writes have returned.
 	stale := history.History{
 		{Client: 0, Kind: history.Put, Key: "k", Value: "a", Call: 1, Return: 2, Reply: history.Reply{Outcome: history.OK, Version: 1}},
 		{Client: 0, Kind: history.Put, Key: "k", Value: "b", Call: 3, Return: 4, Reply: history.Reply{Outcome: history.OK, Version: 2}},
@@ -178,6 +182,7 @@ func TestCheck_ReportsStaleReadsAtAWeakLevel(t *testing.T) {
 		t.Errorf("exitError() with --judge linearizable = %v, want exit code 9", err)
 	}
 	r.AsLinearizable = nil
+	// If a key could not be read at the end of the run, the verdict is undecided.
 	r.Unread = 1
 	if err, ok := f.exitError(r).(*silentError); !ok || err.code != exitUndecided {
 		t.Errorf("exitError() with an unread key = %v, want exit code 11", err)

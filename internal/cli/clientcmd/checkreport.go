@@ -41,6 +41,7 @@ func checkText(f *checkFlags, r *checker.Result, s style) string {
 		case history.Illegal:
 			fmt.Fprintf(&out, "%s, which is allowed for %s reads. Example:\n",
 				s.bold("not linearizable"), f.consistency)
+			// These violations are allowed, so show only the first and count the rest.
 			example := *strict
 			example.MoreProblems += max(len(strict.Problems)-1, 0)
 			example.Problems = strict.Problems[:min(1, len(strict.Problems))]

@@ -130,6 +130,7 @@ func matchesNode(n *wire.NodeStatus, arg string) bool {
 	before, digits, _ := strings.Cut(arg, "/")
 	switch {
 	case before == name, before == name+":"+port:
+		// If arg has no "/ID" suffix, digits is empty and the name alone decides.
 		return strings.HasPrefix(n.ID, digits)
 	case strings.Contains(arg, ":"):
 		return n.State != wire.NodeRemoved && slices.Contains([]string{n.Addr, n.PeerAddr, n.AdminAddr}, arg)

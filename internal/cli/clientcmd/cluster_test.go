@@ -59,6 +59,8 @@ func TestStatus_ShowsInternalDetailsOnlyWithVerbose(t *testing.T) {
 		}
 	}
 	w.run(t, "--json", "cluster", "nodes").want(t, exitOK, `~{"id":"`+nodeA+`","name":"db1"`, "")
+	// Only db2 supports the next cluster version, so the status must suggest upgrading the other
+	// two nodes.
 	f.change(func(f *fakeAdminServer) { f.status.Nodes[1].NewerProtocol = 2 })
 	w.run(t, "cluster", "status", "--check").want(t, exitOK, "~cluster version 1\n", "")
 	w.run(t, "cluster", "status").want(t, exitOK, "~new features need version 2: upgrade nodes db1, db3", "")
@@ -76,6 +78,9 @@ func TestNodes_OmitsTheFiguresOfANodeThatIsDown(t *testing.T) {
 	}
 }
 
+// Each case breaks the healthy status in one way and lists the phrases that must appear. Only
+// --check turns a problem into a failing exit code. Leaders are assigned round-robin, so db3 leads
+// partitions 2 and 5.
 func TestStatus_ReportsProblems(t *testing.T) {
 	f, w := newFakeAdminServer(t)
 	for _, c := range []struct {
@@ -188,7 +193,9 @@ func TestCluster_NodesAndPartitionsAreListed(t *testing.T) {
 	})
 	w.run(t, "cluster", "nodes").want(t, exitOK, "~down ", "")
 	w.run(t, "cluster", "partitions").want(t, exitOK, "~  0       0–2047  db1     1,500  400 KiB  db2 !db3   2 of 3 replicas", "")
+	// "!" marks the replica on the node that is down.
 	w.run(t, "cluster", "partitions").want(t, exitOK, "~!db3 db1", "")
+	// db1 has a replica of every partition, so the table has a header and 8 rows.
 	if r := w.run(t, "cluster", "partitions", "--node", "10.0.0.1:8342"); strings.Count(r.out, "\n") != 9 {
 		t.Errorf("cluster partitions --node printed %q, want 9 lines", r.out)
 	}
@@ -208,6 +215,8 @@ func TestCluster_NodesAndPartitionsAreListed(t *testing.T) {
 
 func TestCluster_NodeIsFoundByNameAddressOrID(t *testing.T) {
 	f, w := newFakeAdminServer(t)
+	// db2 can be identified by name, by name with a port or ID prefix, by ID or a unique prefix of
+	// it in either case, and by client or peer address.
 	for _, name := range []string{"db2", "db2:8342", "db2/3f2a", "db2:8342/3f2a", nodeB, "3f2a9", "3F2A9", "10.0.0.2:8342", "10.0.0.2:8344"} {
 		w.run(t, "cluster", "undrain", name).want(t, exitOK, "db2 was not being drained\n", "")
 	}
@@ -216,8 +225,11 @@ func TestCluster_NodeIsFoundByNameAddressOrID(t *testing.T) {
 			t.Errorf("server received %+v, want a request to undrain db2", r)
 		}
 	}
+	// The IDs of db1 and db2 both start with 3f2a.
 	w.run(t, "cluster", "drain", "3f2a").want(t, exitNotFound, "", `~"3f2a" may be db1 (10.0.0.1:8342, `+
 		"active) or db2 (10.0.0.2:8342, active): specify one of these names")
+	// These are a partial name, an ID prefix that is too short, a wrong port, another node's ID and
+	// an empty name.
 	for _, unknown := range []string{"db", "91b", "db2:7012", "db2/91bc", "/3f2a"} {
 		w.run(t, "cluster", "drain", unknown).want(t, exitNotFound, "", "~there is no node")
 	}
@@ -248,9 +260,12 @@ func TestCluster_ChangesAreRequestedAndReported(t *testing.T) {
 	if last := requests[len(requests)-1]; last.Op != wire.AdminRemove || !last.Force || last.Node != nodeC {
 		t.Errorf("last request = %+v, want a forced removal of db3", last)
 	}
+	// The transfer was sent just before the two removals.
 	if transfer := requests[len(requests)-3]; transfer.Partition == nil || *transfer.Partition != 7 {
 		t.Errorf("transfer request = %+v, want partition 7", transfer)
 	}
+	// With db1 down, removing db3 would leave only one of three replicas, which must cause a
+	// warning.
 	f.change(func(f *fakeAdminServer) { f.status.Nodes[0].State = wire.NodeDown })
 	w.run(t, "cluster", "remove", "db3", "--force").want(t, exitOK, "~", "~warning: 8 partitions without a majority when db3 is gone: 0–7")
 }
@@ -267,6 +282,8 @@ func TestCluster_RejectionShowsTheServersMessage(t *testing.T) {
 
 func TestCluster_RetriesAfterALostReply(t *testing.T) {
 	f, w := newFakeAdminServer(t)
+	// The server applies the first request but drops its reply, so the retry finds placement
+	// already paused.
 	f.change(func(f *fakeAdminServer) { f.dropNext = 1 })
 	w.run(t, "cluster", "pause").want(t, exitOK, "placement was already paused\n", "")
 	if n := len(f.received()); n != 2 {
@@ -282,6 +299,8 @@ func TestDrain_WaitsUntilTheNodeIsEmpty(t *testing.T) {
 		f, w := newFakeAdminServer(t)
 		f.change(func(f *fakeAdminServer) {
 			f.onPoll = func(f *fakeAdminServer) {
+				// Each poll moves five of the eight replicas, so the client sees three left at its
+				// first poll of the drain and reports those as moved.
 				if n := f.node(nodeC); n.State == wire.NodeDraining {
 					n.Replicas = max(n.Replicas-5, 0)
 					if n.Replicas == 0 {
@@ -319,6 +338,8 @@ func TestRemoveByForce_WaitsUntilTheReplicasAreRebuilt(t *testing.T) {
 		f.change(func(f *fakeAdminServer) {
 			f.status.Nodes[2].State = wire.NodeDown
 			f.onPoll = func(f *fakeAdminServer) {
+				// The first poll sees db3 down, the second sees it removed with three replicas to
+				// recreate, and later polls no longer list it.
 				switch f.polls {
 				case 1:
 				case 2:
@@ -430,6 +451,8 @@ func TestDrain_ProgressCountsMovesThatAreHalfDone(t *testing.T) {
 		st.Nodes[2].State = wire.NodeDraining
 		st.Nodes[2].Replicas = 4
 		st.Moves = []wire.MoveStatus{{From: nodeC, To: nodeA, Percent: 50, BytesPerSecond: 1 << 20}, {From: nodeA, Percent: 50}}
+		// Four of 8 replicas have moved and a fifth is half done, which is 56%. That took 9 s (9e9
+		// ns), so the rest takes 7 s. The move from db1 does not count.
 		text := drainText(newView(&st), &st.Nodes[2], 8, 9e9)
 		if !strings.Contains(text, " 56 %  4 of 8 replicas left, 1.0 MiB/s, 7s to go") {
 			t.Errorf("drainText() = %q, want 56 %% with 4 of 8 replicas left, the rate and the remaining time", text)

@@ -86,6 +86,8 @@ func (a *app) changeAndWait(ctx context.Context, request wire.AdminRequest, name
 			return false, name + " has not started"
 		}
 		total = max(total, n.Replicas)
+		// A removal is not finished when the node is empty, but only when it disappears from the
+		// status (n == nil above).
 		return n.Replicas == 0 && n.Leads == 0 && !remove, drainText(v, n, total, a.since(begin))
 	})
 	switch {
@@ -262,6 +264,7 @@ A cluster that was created without --partitions splits its partitions automatica
 			}
 			begin := a.Now()
 			err = a.waitFor(ctx, wait.within, func(v *view) (bool, string) {
+				// The split has happened once the partition's slot range has changed.
 				return p < len(v.Status.Partitions) &&
 						v.Status.Partitions[p].Slots != before.Status.Partitions[p].Slots,
 					fmt.Sprintf("partition %d is being split", p)

@@ -58,6 +58,7 @@ healthy, if a node is rejecting writes, or if undo, the archive or the standby i
 				h := status.Evaluate(v.Status)
 				return h.Verdict == status.Healthy && !h.Indexing, h.Line()
 			})
+			// Print the last status after a timeout too, because it shows what is still wrong.
 			if last != nil && (err == nil || a.explain(err).Exit == exitNotYet) {
 				err = errors.Join(err, a.printStatus(last))
 			}

@@ -95,6 +95,7 @@ func (a *app) readUsersFile(name string) ([]byte, error) {
 		defer f.Close()
 		source = f
 	}
+	// Read one byte beyond the limit to detect a file that is too large.
 	text, err := io.ReadAll(io.LimitReader(source, maxUsersFileBytes+1))
 	switch {
 	case err != nil:

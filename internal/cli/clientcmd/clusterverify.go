@@ -52,6 +52,7 @@ func (a *app) verifyReplicas(ctx context.Context, within time.Duration) (last *v
 		done := 0
 		total := len(v.Status.Partitions)
 		for _, p := range v.Status.Partitions {
+			// Results from earlier rounds predate this request and do not count.
 			if p.Verification.Round >= reply.Round {
 				done++
 			}

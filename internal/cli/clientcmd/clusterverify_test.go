@@ -26,12 +26,14 @@ func TestClusterVerify_SucceedsOnlyIfAllReplicasWereCompared(t *testing.T) {
 		router := inprocess.StartRouter(t, c.Addrs())
 		w.run(t, "--addr", router.Addr(), "cluster", "verify").want(t, exitOK, "~all replicas are equal", "")
 
+		// Replacing a healthy replica requires --force and a valid partition number.
 		w.run(t, "cluster", "replace", "2", "node2").want(t, exitError, "", "~use --force")
 		w.run(t, "cluster", "replace", "6", "node2").want(t, exitUsage, "", "~partitions 0 to 5")
 		w.run(t, "cluster", "replace", "2", "node2", "--force", "--wait").
 			want(t, exitOK, "the replica of partition 2 on node2 was replaced\n", "")
 		w.run(t, "cluster", "verify").want(t, exitOK, "~all replicas are equal", "")
 
+		// Stop node3, which has a replica of every partition.
 		if err := c.Stop(t.Context(), 2); err != nil {
 			t.Fatal(err)
 		}
@@ -40,6 +42,7 @@ func TestClusterVerify_SucceedsOnlyIfAllReplicasWereCompared(t *testing.T) {
 			"~not all replicas were checked in 6 of 6")
 		w.run(t, "cluster", "status").want(t, exitOK, "~could not compare all replicas of partitions 0–5", "")
 
+		// A standalone node has no replicas to compare.
 		serve(t).run(t, "cluster", "verify").want(t, exitError, "", "~node")
 	})
 }

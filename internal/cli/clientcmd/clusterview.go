@@ -219,6 +219,7 @@ func (v *view) partitionsTable(l layout, partitions []*wire.PartitionStatus) str
 		rows = append(rows, row)
 	}
 	if !l.verbose {
+		// Column 3 is the Raft term.
 		columns = omitColumn(columns, rows, 3)
 	}
 	return l.table(columns, rows)
@@ -266,6 +267,7 @@ func (v *view) movesTable(l layout) string {
 		switch {
 		case m.SecondsLeft > 0 && m.Percent < 100:
 			left = formatDuration(time.Duration(m.SecondsLeft) * time.Second)
+		// A negative value means that there is no estimate, and keeps the dash.
 		case m.SecondsLeft == 0:
 			left = "< 1s"
 		}
@@ -337,7 +339,9 @@ func (v *view) nameOr(id, fallback string) string {
 	return v.Name(id)
 }
 
-// since formats the time elapsed since ms, a Unix time in milliseconds, in whole seconds.
+// since formats the time elapsed since ms, a Unix time in milliseconds, in whole seconds. It
+// prefers the cluster's clock to now, and never returns less than one second, even if ms is in the
+// future.
 func (v *view) since(ms int64, now time.Time) string {
 	return formatDuration(max(v.Now(now).Sub(time.UnixMilli(ms)).Truncate(time.Second), time.Second))
 }

@@ -39,6 +39,8 @@ func TestCommands_PrintPlainTextToAPipe(t *testing.T) {
 }
 
 func testPipeOutput(t *testing.T, w testEnv) {
+	// The syntax is cas KEY VERSION VALUE, where version 0 requires that the key does not exist. It
+	// prints the new version.
 	w.run(t, "cas", "greeting", "0", "x").want(t, exitOK, "1\n", "")
 	w.run(t, "vega", "version", "greeting").want(t, exitOK, "1\n", "")
 	current := strings.TrimSpace(w.run(t, "CAS", "greeting", "1", "y", "--ttl", "3590s").out)
@@ -54,6 +56,7 @@ func TestCommands_PrintJSON(t *testing.T) {
 	w.run(t, "--json", "cas", "k", "0", "v").want(t, exitOK, `{"key":"k","version":1}`+"\n", "")
 	w.run(t, "--json", "scan").want(t, exitOK, `{"key":"k","value":"v","version":1}`+"\n", "")
 	w.run(t, "scan", "--keys-only", "--json").want(t, exitOK, `{"key":"k"}`+"\n", "")
+	// Keys and values that are not valid UTF-8 are printed in base64.
 	w.run(t, "--json", "cas", "\xff", "0", "\xfe").want(t, exitOK, `~{"key_base64":"/w=="`, "")
 	w.run(t, "--json", "scan").want(t, exitOK, `~{"key_base64":"/w==","value_base64":"/g=="`, "")
 	w.run(t, "--json", "cas").want(t, exitUsage, "", `~"exit":2,"status":"USAGE"`)
@@ -73,6 +76,8 @@ func TestCommands_ValuesComeFromStandardInputAndFiles(t *testing.T) {
 	w := serve(t)
 	w.stdin = "from\x00stdin\n"
 	w.run(t, "cas", "a", "0", "-").want(t, exitOK, "1\n", "")
+	// -x reads the last argument from standard input, which doubles the 11 bytes. Below, -D ""
+	// suppresses the newline after the reply.
 	w.run(t, "-x", "append", "a").want(t, exitOK, "22\n", "")
 	w.run(t, "-D", "", "get", "a").want(t, exitOK, w.stdin+w.stdin, "")
 	name := filepath.Join(t.TempDir(), "value")
@@ -160,6 +165,7 @@ func TestCommands_UnresponsiveAddressIsReportedOrSkipped(t *testing.T) {
 	r := testEnv{}.run(t, "--addr", address, "--timeout", "50ms", "get", "k")
 	r.want(t, exitUnreachable, "", "~cannot reach "+address)
 	r.want(t, exitUnreachable, "", "~--timeout")
+	// With a second address, the client must skip the unresponsive one.
 	both := address + "," + vegadbtest.Start(t).Addr()
 	testEnv{}.run(t, "--addr", both, "get", "k").want(t, exitOK, "\n", "")
 }
@@ -208,6 +214,7 @@ func TestLoad_ReportsInvalidLines(t *testing.T) {
 	w.run(t, "load", "-", "--format", "jsonl", "--on-error", "skip").want(t, exitOK, "", "~skipped -:2: not a JSON object")
 	w.run(t, "get", "c").want(t, exitOK, "3\n", "")
 	w.run(t, "--json", "load", "-", "--format", "jsonl", "--on-error", "skip").want(t, exitOK, `~"loaded":2`, "~skipped")
+	// Only the first 20 invalid lines are printed, followed by a notice and the summary.
 	w.stdin = strings.Repeat("bad\n", 50)
 	if r := w.run(t, "load", "-", "--format", "jsonl", "--on-error", "skip"); strings.Count(r.err, "\n") != 22 || !strings.Contains(r.err, "counted but not printed") {
 		t.Errorf("load --on-error skip printed %q, want 22 lines with the skipped records and a summary", r.err)
@@ -222,6 +229,7 @@ func TestLoad_ReportsInvalidLines(t *testing.T) {
 func TestLoad_AppliesPrefixTTLAndIfAbsent(t *testing.T) {
 	w := serve(t)
 	w.run(t, "set", "w:apple", "kept")
+	// In the lines format, each line is a key and its value is the line number.
 	w.stdin = "apple\nbanana\n"
 	w.run(t, "load", "-", "--prefix", "w:", "--ttl", "3590s", "--if-absent").want(t, exitOK, "", "~1 left out: the keys exist")
 	w.run(t, "get", "w:apple").want(t, exitOK, "kept\n", "")
@@ -248,6 +256,7 @@ func TestBench_ReportsAndVerifies(t *testing.T) {
 		t.Errorf("reading the plot returned %v and %.40q, want SVG", err, text)
 	}
 	w.run(t, "dbsize").want(t, exitOK, "0\n", "")
+	// With --keep, the records remain, so that the next run can use them with --no-load.
 	w.run(t, "bench", "--records", "300", "--count", "10", "--keep").want(t, exitOK, "~run ", "~")
 	w.run(t, "dbsize").want(t, exitOK, "300\n", "")
 	r := w.run(t, "--json", "bench", "--records", "300", "--count", "500", "--no-load")

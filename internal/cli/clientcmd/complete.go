@@ -51,6 +51,8 @@ func (s *session) complete(before string) (head string, candidates []string) {
 		return head, startingWith(flagNames(cmd), word)
 	case len(rest) == 0 && (cmd.Name() == "cluster" || cmd.Name() == "memory"):
 		return head, startingWith(append(names, commandNames(cmd)...), word)
+	// Complete a file name for commands that take a path, and after flags such as --file and
+	// --plot.
 	case slices.Contains([]string{"dump", "load", "backup", "restore", "verify"}, cmd.Name()) ||
 		strings.HasSuffix(words[len(words)-1], "file") || words[len(words)-1] == "--plot":
 		return head, fileNames(word)

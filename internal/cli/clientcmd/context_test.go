@@ -30,12 +30,16 @@ timeout = "100ms"
 adr = "x"
 `, 0o600)
 	w.env = map[string]string{"VEGA_CLIENT_CONFIG": settings}
+	// The default context applies, and its relative tls-ca path is resolved against the settings
+	// file's directory.
 	w.run(t, "set", "k", "v").want(t, exitOK, "OK\n", "")
+	// --context selects the unreachable address, but flags override the context.
 	w.run(t, "--context", "elsewhere", "get", "k").want(t, exitUnreachable, "", "~127.0.0.1:1")
 	w.run(t, "--context", "elsewhere", "--addr", addr, "--tls-ca", cert, "--timeout", "5s", "get", "k").want(t, exitOK, "v\n", "")
 	w.run(t, "--context", "nowhere", "get", "k").want(t, exitUsage, "", "~available contexts: elsewhere, here, wrong")
 	w.run(t, "--context", "wrong", "get", "k").want(t, exitUsage, "", `~unknown setting "adr"`)
 
+	// Environment variables override the context too.
 	w.env["VEGA_CONTEXT"] = "elsewhere"
 	w.env["VEGA_ADDR"] = addr
 	w.env["VEGA_TLS_CA"] = cert
@@ -44,8 +48,10 @@ adr = "x"
 	w.env["VEGA_TIMEOUT"] = "soon"
 	w.run(t, "get", "k").want(t, exitUsage, "", "~VEGA_TIMEOUT")
 
+	// A malformed settings file is reported by name.
 	writeFile(t, settings, "context = ", 0o600)
 	w.run(t, "get", "k").want(t, exitUsage, "", "~client.toml")
+	// With an empty home directory, there is no settings file, which matters only with --context.
 	w.env = map[string]string{"VEGA_ADDR": addr, "VEGA_TLS_CA": cert, "HOME": t.TempDir()}
 	w.run(t, "get", "k").want(t, exitOK, "v\n", "")
 	w.run(t, "--context", "here", "get", "k").want(t, exitUsage, "", "~client.toml")

@@ -218,6 +218,8 @@ func estimateTable(l layout, r *dictionary.Report) string {
 	var rows [][]cell
 	add := func(name, kind string, e dictionary.Estimate) {
 		withSaving := func(n int64) string {
+			// The percentage is relative to the uncompressed size. Adding half the divisor rounds
+			// it to the nearest integer.
 			return fmt.Sprintf("%s %3d %%", byteSize(n), (100*n+e.Plain/2)/max(e.Plain, 1))
 		}
 		rows = append(rows, plainCells(name, kind, status.Thousands(e.Keys), byteSize(e.Plain),

@@ -28,6 +28,8 @@ func TestDictionary_IsTrainedOnAClusterOrItsBackup(t *testing.T) {
 		w.run(t, "set", "counter", "1").want(t, exitOK, "OK\n", "")
 		w.run(t, "dictionary", file).want(t, exitCondition, "~too few values", "~was not written")
 
+		// Write enough similar values to train on. Without a file argument, the command only prints
+		// a report.
 		mset := []string{"mset"}
 		for i := range 500 {
 			mset = append(mset, fmt.Sprint("order:", i), fmt.Sprintf(`{"id":%d,"status":"paid","currency":"EUR",`+
@@ -44,6 +46,7 @@ func TestDictionary_IsTrainedOnAClusterOrItsBackup(t *testing.T) {
 
 		backup := filepath.Join(dir, "backup")
 		w.run(t, "backup", backup)
+		// Train without a server. The backup has 501 keys: the 500 orders and the counter.
 		offline := testEnv{flags: []string{"--json", "dictionary", "--from"}}
 		offline.run(t, backup, file, "--force").want(t, exitOK, `~{"keys":501,`, "")
 		snap := filepath.Join(backup, "partition-00000.snap")
@@ -63,6 +66,8 @@ func TestDictionary_IsTrainedOnAClusterOrItsBackup(t *testing.T) {
 			}
 			return w.run(t, "cluster", "status").out
 		}
+		// Without the configured file, the node falls back to the copy in its data directory.
+		// Without that copy too, it runs with no dictionary.
 		if out := restartWithout(file); !strings.Contains(out, "uses the copy") || strings.Contains(out, "different") {
 			t.Errorf("cluster status = %s, want a fallback and equal settings", out)
 		}

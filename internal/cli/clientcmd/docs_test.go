@@ -87,6 +87,8 @@ func everyCommand() map[string]*cobra.Command {
 
 func TestDocs_EveryCommandHasExamples(t *testing.T) {
 	for name, c := range everyCommand() {
+		// A subcommand's examples must show that subcommand. A top-level command may show any
+		// invocation, but must belong to a help group.
 		top := !strings.Contains(name, " ")
 		if (!strings.Contains(c.Example, "vega-client "+name) &&
 			!(top && strings.Contains(c.Example, "vega-client "))) || c.Short == "" || (top && c.GroupID == "") {
@@ -109,6 +111,7 @@ func TestManual_ListsEveryCommandAndExitCode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// Find constants such as "exitUsage = 2". Each number needs a row in the manual's table.
 	codes := regexp.MustCompile(`(?m)^\t(exit\w+) += (\d+)`).FindAllStringSubmatch(string(source), -1)
 	if len(codes) == 0 {
 		t.Fatal("found no exit codes in exit.go")

@@ -38,6 +38,8 @@ may or may not be included. For a consistent snapshot, use vega-client backup.`,
   vega-client dump - | jq -r .key
   vega-client dump dump.rdb           # then start redis-server in this directory`,
 		Args: cobra.MatchAll(exactArgs("FILE"), func(cmd *cobra.Command, args []string) error {
+			// A bare word, as in "dump user:1", is more likely a key for the Redis command than a
+			// file name.
 			if !strings.ContainsAny(args[0], `./\`) && args[0] != "-" && !cmd.Flags().Changed("format") {
 				return usagef("write ./%s for a file, or DUMP in uppercase for the Redis command", args[0])
 			}

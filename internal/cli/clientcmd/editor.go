@@ -51,6 +51,7 @@ func newLineEditor(aids editorHooks) lineEditor {
 			_, _ = b.Out.WriteString(style{on: true}.dim(shorten(aids.hint(b.String()), width)))
 		}
 	}
+	// Terminals send Tab as Ctrl-I.
 	editor.BindKey(keys.CtrlI, readline.AnonymousCommand(func(_ context.Context, b *readline.Buffer) readline.Result {
 		completeWord(b, aids.complete)
 		return readline.CONTINUE
@@ -90,6 +91,7 @@ func completeWord(b *readline.Buffer, complete func(string) (string, []string)) 
 			common = common[:len(common)-1]
 		}
 	}
+	// The prefix was shortened byte by byte, so it may end in the middle of a character.
 	if common = strings.ToValidUTF8(common, ""); len(head+common) > len(before) {
 		b.ReplaceAndRepaint(0, head+common)
 		return

@@ -55,6 +55,7 @@ func threeNodes() wire.ClusterStatus {
 		leader := ids[p%3]
 		st.Nodes[p%3].Leads++
 		part := wire.PartitionStatus{Number: p, Leader: leader, Term: 3, Epoch: 1, Commit: 5000, Keys: 1500, Bytes: 400 << 10}
+		// The 16384 slots are divided evenly among the 8 partitions.
 		part.Slots = [2]int{p * 2048, p*2048 + 2047}
 		for i := range ids {
 			id := ids[(p+i)%3]
@@ -118,6 +119,7 @@ func (f *fakeAdminServer) serve(c net.Conn) {
 	if _, err := io.ReadFull(r, preamble); err != nil {
 		return
 	}
+	// Bytes 4 and 5 hold the length of the rest of the hello, in little-endian order.
 	length := int(preamble[4]) | int(preamble[5])<<8
 	if _, err := io.ReadFull(r, make([]byte, length)); err != nil {
 		return
@@ -131,6 +133,7 @@ func (f *fakeAdminServer) serve(c net.Conn) {
 		if _, err := io.ReadFull(r, head); err != nil {
 			return
 		}
+		// The length is little-endian. The high byte is ignored, because test requests are small.
 		frame := make([]byte, int(head[0])|int(head[1])<<8|int(head[2])<<16)
 		if _, err := io.ReadFull(r, frame); err != nil {
 			return

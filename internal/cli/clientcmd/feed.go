@@ -124,6 +124,7 @@ func transactionJSON(t *client.Transaction, position string) feedLine {
 
 func commandJSON(database int, timeMs int64, args [][]byte) feedCommand {
 	out := feedCommand{TimeMs: timeMs}
+	// FLUSHALL and SWAPDB belong to no single database and have a negative number.
 	if database >= 0 {
 		out.Database = &database
 	}
@@ -155,6 +156,8 @@ func (a *app) printTransaction(t *client.Transaction, n int) error {
 		}
 		head := fmt.Sprintf("%s  #%d  db %s ", t.Time.Format(time.TimeOnly), n, db)
 		words := ""
+		// No more arguments or bytes than the terminal's width can be visible, so avoid formatting
+		// the rest.
 		for _, arg := range c.Args[:min(len(c.Args), a.Width())] {
 			words += " " + resp.OneLine(arg[:min(len(arg), a.Width())])
 		}

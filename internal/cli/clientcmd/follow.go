@@ -174,6 +174,7 @@ func followText(all []*follow.Follower) string {
 	records := int64(0)
 	for _, f := range all {
 		s := f.Status()
+		// The phases are ordered, and the slowest shard determines the overall phase.
 		sum.Phase = min(sum.Phase, s.Phase)
 		sum.Commands += s.Commands
 		sum.Behind += s.Behind

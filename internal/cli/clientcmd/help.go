@@ -93,6 +93,7 @@ func (a *app) commandHelp(root *cobra.Command, words []string) error {
 	}
 	var out strings.Builder
 	if isBuiltin {
+		// Stop after the built-in help, unless the same words also name a Redis command.
 		if err := builtin.Help(); err != nil || spec == nil || length < len(words) {
 			return err
 		}

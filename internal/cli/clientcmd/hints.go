@@ -23,6 +23,8 @@ func (s *session) hint(line string) string {
 	if isRedisCommand(s.tree(), words) {
 		text = syntax.Print(argumentsAfter(words))
 	} else if builtin, rest, err := s.tree().Find(words); err == nil {
+		// The Use line is the command's name followed by its arguments. Skip the name and the
+		// arguments already typed.
 		if names := strings.Fields(builtin.Use); len(rest)+1 < len(names) {
 			text = strings.Join(names[len(rest)+1:], " ")
 		}
@@ -89,6 +91,7 @@ func afterWord(arg syntax.Arg, word string, isToken bool) (rest []syntax.Arg, ok
 		if arg.Type == syntax.Token {
 			return nil, ok
 		}
+		// The keyword takes a value, as in "EX seconds", and that value is now required.
 		arg.Token = ""
 		arg.Optional = false
 		return []syntax.Arg{arg}, ok

@@ -104,6 +104,8 @@ func (a *app) listHistory(ctx context.Context, archiveLocation string) error {
 	if err != nil {
 		return err
 	}
+	// Events are appended to an empty slice so that JSON shows [] instead of null when there are
+	// none.
 	fields := map[string]any{"history": restorableRange(past), "events": slices.Concat([]undo.Event{}, events)}
 	lines := []string{status.ChangeLogReach(restorableRange(past), a.Now())}
 	if archived != nil {

@@ -15,6 +15,8 @@ func TestReplies_ShowJSONReadablyOnlyOnATerminal(t *testing.T) {
 	terminal.terminal = true
 	terminal.flags = append(terminal.flags, "--no-color")
 	deep := "[1e999," + strings.Repeat("[", maxJSONDepth) + strings.Repeat("]", maxJSONDepth+1)
+	// Each key is a stored value, mapped to its appearance on a terminal. The first shows that
+	// indenting preserves member order, duplicate names and the spelling of numbers.
 	for value, want := range map[string]string{
 		`{"z":1.50,"a":[12345678901234567890123,"<\"é\n"],"z":{}}`: `{
   "z": 1.50,
@@ -39,6 +41,7 @@ func TestReplies_ShowJSONReadablyOnlyOnATerminal(t *testing.T) {
 		pipe.run(t, "get", "k").want(t, exitOK, value+"\n", "")
 	}
 
+	// JSON commands return JSON text, so even a scalar is shown without a second layer of quoting.
 	pipe.run(t, "json.set", "doc", "$", `{"name":"Ann","7":36}`).want(t, exitOK, "OK\n", "")
 	terminal.run(t, "json.get", "doc", ".name").want(t, exitOK, "\"Ann\"\n", "")
 	terminal.run(t, "json.get", "doc", `["7"]`).want(t, exitOK, "36\n", "")
@@ -46,6 +49,7 @@ func TestReplies_ShowJSONReadablyOnlyOnATerminal(t *testing.T) {
 	terminal.run(t, "json.mget", "doc", "none", "$.name").want(t, exitOK, "1) [\n     \"Ann\"\n   ]\n2) (nil)\n", "")
 	terminal.run(t, "--json", "json.get", "doc").want(t, exitOK, `"{\"name\":\"Ann\",\"7\":36}"`+"\n", "")
 
+	// In a hash, values are indented but field names are not, even if they are valid JSON.
 	pipe.run(t, "hset", "h", "[1]", `{"a":1}`).want(t, exitOK, "1\n", "")
 	terminal.run(t, "hgetall", "h").want(t, exitOK, "1# \"[1]\" => \n   {\n     \"a\": 1\n   }\n", "")
 }

@@ -133,6 +133,7 @@ func (a *app) printValueAt(ctx context.Context, job *historyJob, key undo.Key) e
 	if err != nil {
 		return err
 	}
+	// The archive does not reach the requested time, so the value is as of the archive's end.
 	if _, limited := plan.Complete(); limited {
 		a.warnf("the archive ends with %s", plan.Describe())
 	}

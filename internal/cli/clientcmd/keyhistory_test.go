@@ -108,6 +108,9 @@ func (r historyFixture) snapshot() {
 
 func TestHistory_ListsExactlyTheChangesOfAKey(t *testing.T) {
 	withHistory(t, 1, 4, func(r historyFixture) {
+		// The other keys could be mistaken for a: a pattern, a longer name, the empty key, and
+		// "\x00db3a", the internal name of a in database 3. INCR is recorded as the SET of its
+		// result.
 		r.do("mset a 1 a* 2 ab 3", `set "" empty`, `set "\x00db3a" binary`, "incr a", "copy a {a}2", "move a 3",
 			"copy {a}2 a db 4", "rename {a}2 a", "swapdb 3 5", "select 5", "flushdb", "select 0",
 			`eval "redis.call('FLUSHDB')" 0`, "flushall")
@@ -152,6 +155,8 @@ func TestHistory_PrintsAnOldValueOfEveryType(t *testing.T) {
 			r.do(c.write)
 			want := r.do(c.read)
 			at := r.tick()
+			// Make the key disappear, by expiry if the write set one. Its old value must still be
+			// readable.
 			if strings.Contains(c.write, " ex ") {
 				time.Sleep(2 * time.Second)
 			} else {
@@ -220,6 +225,7 @@ func TestHistory_ReportsGapsAndHidesExpiredChanges(t *testing.T) {
 
 		time.Sleep(4 * time.Minute)
 		r.wantChanges("k", "SET k last")
+		// "20" is the start of the year in the printed time.
 		r.want("history k", "~reaches back to 20")
 		r.run(r.T, "history", "k", "--at", first).want(r.T, exitCondition, "",
 			"~older than the history setting allows")
@@ -268,6 +274,7 @@ func TestHistory_NeedsOnlyThePartitionOfTheKey(t *testing.T) {
 		key := keys[readable]
 		r.wantChanges(key, "SET "+key+" v")
 		r.want("history "+key+" --at "+at, "v\n")
+		// The empty key hashes to slot 0, which is in the partition without a quorum.
 		if got := r.run(r.T, "history", ""); !strings.Contains(got.err, "partition 0: no leader") {
 			r.Errorf("history of a key in slot 0 = %+v, want an error that names its partition", got)
 		}
@@ -333,6 +340,7 @@ func TestChanges_SinceFiltersByKeyOrPrefix(t *testing.T) {
 		r.do("set a old")
 		since := " --since " + r.tick()
 		r.do("set b 1", "mset ab 2 c 3", "set a 4", "swapdb 1 2", "copy b a db 3", "move ab 3", "swapdb 3 4", "flushall")
+		// The columns are the transaction number, the database ("-" for all) and the command.
 		r.want("changes a --limit 1"+since, "1\t0\tSET\ta\t4\n")
 		r.want("changes --prefix a --limit 2"+since, "1\t0\tSET\tab\t2\n2\t0\tSET\ta\t4\n")
 		r.want("select 3\nchanges --prefix a --limit 4"+since,
@@ -368,6 +376,7 @@ func TestUndo_OfAnEventChangesOnlyItsDatabases(t *testing.T) {
 			r.do("mset job 1 login old", "select 1", "set page html")
 			r.tick()
 			r.do("select 1", event, "select 0", "del job", "set login new")
+			// The output starts with the time of the event.
 			at := r.do("history page --database 1 --limit 1")[:len(preciseTime(time.Now()))]
 			r.want("undo --before last --dry-run --json", "~"+want)
 			r.want("undo --before last --dry-run --all-databases", "~database 0: 1 key missing now, 1 key still")
@@ -384,6 +393,9 @@ func TestUndo_OfAnEventChangesOnlyItsDatabases(t *testing.T) {
 // that it has already been reverted instead of undoing the undo.
 func TestUndo_OfAKeyRevertsItsLastChangeOnce(t *testing.T) {
 	withHistory(t, 3, 2, func(r historyFixture) {
+		// Each row holds the writes to key K, the flag that undo needs, the command that undo must
+		// report as reverted, and a read with its expected result afterward. In the output, the
+		// command follows a timestamp that ends in "Z".
 		for i, c := range []struct{ writes, flag, reverted, read, want string }{
 			{"set K v; del K", "", "DEL", "get K", "v\n"},
 			{"set K on; set K off; set K on", "--overwrite", "SET", "get K", "off\n"},
@@ -409,12 +421,15 @@ func TestUndo_OfAKeyRevertsItsLastChangeOnce(t *testing.T) {
 			r.want(expand(c.read), c.want)
 		}
 
+		// Once field a has expired, the history also lists an HGETEX that no client sent. Undo must
+		// skip it and revert the client's last write.
 		r.do("hset g a 1 b 2", "hpexpire g 700 fields 1 a", "hset g b bad")
 		time.Sleep(time.Minute)
 		r.want("history g", "~HGETEX")
 		r.want("undo --key g --overwrite", "~HSET g b bad")
 		r.want("hgetall g", "b\n2\n")
 
+		// Without --overwrite, an existing key is kept, and a later change can still be reverted.
 		r.do("set k 1", "set k 2")
 		r.want("undo --key k", "~1 key, kept (see --overwrite)")
 		r.do("set k 3")
@@ -483,6 +498,7 @@ func TestUndo_AcceptsTimesListedByHistory(t *testing.T) {
 func TestUndo_ChangesNothingWithoutEnoughMemory(t *testing.T) {
 	withHistory(t, 1, 1, func(r historyFixture) {
 		r.do("set small v", "setrange large 3000000 x", "flushall")
+		// With 10 MiB free, undoing everything must be rejected, but the small key alone fits.
 		r.freeMemory = func() int64 { return 10 << 20 }
 		r.run(r.T, "undo", "--before", "last").want(r.T, exitCondition, "", "~does not fit")
 		r.want("dbsize", "0\n")
@@ -518,6 +534,7 @@ func TestUndo_OfAKeyTouchesNothingElse(t *testing.T) {
 			r.do("undo --exact --to " + to + " --key " + key)
 		}
 		r.want(`mget a ab a* b bb ""`, "new\n\nold\n\nnew\nold\n")
+		// The last event is the FLUSHALL. Just before it, the swap had put the list into database 0.
 		r.do("undo --key a --overwrite --before last")
 		r.want("lrange a 0 -1", "old\n")
 		r.want("select 3\nundo --key a --to "+to, "~missing now: 1 key, written")

@@ -198,6 +198,8 @@ func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
 		}
 		return &loader.PartialError{Err: err, Advice: advice}
 	}
+	// An RDB file may also contain search indexes and function libraries, which are loaded after
+	// the keys.
 	if snapshot, ok := in.Reader.(*loader.RDBReader); ok && err == nil {
 		if warning := snapshot.File.Warning(); warning != "" {
 			a.note("warning:", warning)

@@ -55,11 +55,16 @@ func TestLoad_DetectsTheFormatByContentAndRejectsTrailingData(t *testing.T) {
 		name, content, message string
 		code                   int
 	}{
+		// Each row holds a file name, its content, the expected message and the exit code. This
+		// file is loaded as RDB despite its extension.
 		{"snapshot.csv", snapshotOfN, "1 record", exitOK},
 		{"with a mark.rdb", snapshotOfN + strings.Repeat("0f", 20), "1 record", exitOK},
 		{"dump.rdb.gz", gzipped(t, snapshotOfN+incrN), "the loaded keys are missing their later writes", exitError},
+		// The last byte of the checksum is changed. A checksum of zero means "not computed", so
+		// only now is it verified.
 		{"flipped.rdb", snapshotOfN[:22] + "\x01", "any of the loaded keys or values may be wrong", exitError},
 		{"twice.rdb", snapshotOfN + snapshotOfN, "at byte 23: unknown data", exitError},
+		// This is the magic number of xz, which is not supported.
 		{"dump.rdb.xz", "\xfd7zXZ\x00\x00", "binary data", exitError},
 	} {
 		w.run(t, "flushall")
@@ -83,6 +88,8 @@ func TestAppendOnlyFiles_AreRejectedBeforeAnyKeyIsLoaded(t *testing.T) {
 		writeTempFile(t, dir, "a.1.incr.aof", ""),
 		writeTempFile(t, dir, "a.1.base.rdb", snapshotOfN),
 	}
+	// In the last two files, an RDB auxiliary field (opcode 0xfa) marks the snapshot as part of an
+	// append-only file. snapshotOfN[9:] omits the "REDIS0009" header.
 	for name, content := range map[string]string{
 		"commands.txt": incrN,
 		"timestamps":   "#TS:1\r\n" + incrN,
@@ -138,6 +145,8 @@ func wantImportError(t *testing.T, file, want string) {
 	}
 }
 
+// A broken pipe on standard output is normal, as in "vega-client scan | head". On a socket, it
+// means that the server is gone.
 func TestReport_IgnoresABrokenPipeOnlyForTheOutput(t *testing.T) {
 	for want, err := range map[int]error{
 		exitOK:          &os.PathError{Op: "write", Path: "/dev/stdout", Err: syscall.EPIPE},

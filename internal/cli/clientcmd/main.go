@@ -73,6 +73,7 @@ func readPassword(prompt string) (string, error) {
 // signal terminates the process, in case some code ignores the context.
 func interruptibleBySignal(parent context.Context) (context.Context, context.CancelFunc) {
 	ctx, stop := signal.NotifyContext(parent, os.Interrupt, syscall.SIGTERM)
+	// After the first signal, unregister the handler to restore the default behavior.
 	context.AfterFunc(ctx, stop)
 	return ctx, stop
 }

@@ -126,6 +126,7 @@ func usageTable(l layout, r *memscan.Report) string {
 			}
 			rest.Add(keystats.Usage{Keys: -p.Keys, Bytes: -p.Bytes})
 		}
+		// If no prefix was listed, "(other keys)" would only repeat the parent's row.
 		if rest.Keys > 0 && rest != parent.Usage {
 			add(indent+"(other keys)", "", rest)
 		}

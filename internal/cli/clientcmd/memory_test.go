@@ -14,12 +14,15 @@ func TestMemory_ScansUnlessItIsTheRedisCommand(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		w := serve(t)
 		w.run(t, "memory").want(t, exitOK, "~ in 0 keys\n", "")
+		// A prefix that contains an escape character must be quoted in the output.
 		w.run(t, "mset", "a/b/1", "v", "a/b/2", "v", "\x1b:", "v").want(t, exitOK, "OK\n", "")
 		w.run(t, "memory").want(t, exitOK, `~"\x1b:"`, "")
 		w.run(t, "memory", "--json", "--prefix", "a/", "--separators", "/").
 			want(t, exitOK, `~"prefixes":[{"database":0,"name":"a/b/","keys":2,`, "")
+		// Keys without a colon must still be grouped, under the text before their IDs.
 		w.run(t, "mset", "celery-task-meta-1f-a", "v", "celery-task-meta-2e-b", "v").want(t, exitOK, "OK\n", "")
 		w.run(t, "memory").want(t, exitOK, "~\n    celery-task-meta- ", "")
+		// This is Redis's MEMORY USAGE, whose nil reply prints as an empty line.
 		w.run(t, "memory", "usage", "absent").want(t, exitOK, "\n", "")
 	})
 }

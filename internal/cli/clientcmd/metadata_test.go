@@ -34,12 +34,17 @@ func TestMetadata_EveryCopyKeepsItOrWarns(t *testing.T) {
 
 		dir := t.TempDir()
 		file := filepath.Join(dir, "dump.rdb")
+		// A JSONL dump and a dump of one prefix omit both the index and the library, and must say
+		// so.
 		for _, args := range [][]string{{"dump", "-"}, {"dump", file, "--prefix", "b"}} {
 			r := from.run(t, args...)
 			r.want(t, exitOK, "~", "~left out: "+index)
 			r.want(t, exitOK, "~", `~left out: the function library "one"`)
 		}
+		// A user without admin permissions cannot read the index definitions.
 		from.run(t, "--user", "app", "-a", "any", "dump", file).want(t, exitOK, "", "~left out: any search indexes")
+		// A complete RDB dump includes both. Loading it must preserve the target's existing index,
+		// named "own".
 		for _, format := range []string{"valkey", "rdb"} {
 			from.run(t, "dump", file, "--format", format).want(t, exitOK, "", "~only VegaDB loads "+index)
 			loaded := serve(t)
@@ -51,6 +56,8 @@ func TestMetadata_EveryCopyKeepsItOrWarns(t *testing.T) {
 		}
 		serve(t).run(t, "load", file, "--prefix", "old:").want(t, exitOK, "", "~left out: "+index)
 
+		// A server started with --import must recover both from a dump, a backup or the output of
+		// undo.
 		from.run(t, "backup", dir+"/backup").want(t, exitOK, "~backed up", "")
 		from.run(t, "flushall").want(t, exitOK, "OK\n", "")
 		from.run(t, "undo", "--before", "last", "--into", dir+"/undo").want(t, exitOK, "~", "~")
@@ -58,6 +65,7 @@ func TestMetadata_EveryCopyKeepsItOrWarns(t *testing.T) {
 			checkCopy(serve(t, func(c *vegadb.Config) { c.Import = source }))
 		}
 
+		// An index must be copied even if there are no keys.
 		from.run(t, "ft.create", "empty", "schema", "n", "numeric").want(t, exitOK, "OK\n", "")
 		from.run(t, "dump", file).want(t, exitOK, "", "~dumped 0 entries")
 		serve(t, func(c *vegadb.Config) { c.Import = file }).run(t, "ft._list").want(t, exitOK, "empty\n", "")

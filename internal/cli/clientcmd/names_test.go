@@ -55,6 +55,8 @@ func TestNames_FollowANodeThroughItsDeathRenamingAndReplacement(t *testing.T) {
 				c.Logger = slog.New(slog.NewTextHandler(&log, nil))
 			})
 		}
+		// The arguments are the name, the data directory and the address. Two nodes are named "pc",
+		// so their ports must distinguish them.
 		first := start("pc", "1", "127.0.0.1:7012")
 		join = first.PeerAddr()
 		start("pc", "2", "127.0.0.1:7022")
@@ -71,14 +73,18 @@ func TestNames_FollowANodeThroughItsDeathRenamingAndReplacement(t *testing.T) {
 		w.run(t, "cluster", "remove", "pc:7022", "--force").want(t, exitError, "", "~the node pc:7022 is up")
 
 		vegadbtest.Stop(t, third)
+		// A stopped node keeps its name in the status, in errors and in the log.
 		waitForStatus("node old is down")
 		w.run(t, "cluster", "transfer", "0", "old").want(t, exitError, "", "~the node old is not responding")
 		if n := strings.Count(log.String(), `subject="transfer old"`); n != 1 {
 			t.Errorf("the log records %d transfers to the dead node, want 1", n)
 		}
+		// Restart the third node from the same directory under a new name.
 		third = start("db3", "3", "127.0.0.1:7032")
 		waitForStatus("voters db3 pc:7012 pc:7022")
 
+		// Replace it with a new node that has the same name and address. The dead node is then
+		// identified by the first four digits of its ID.
 		dead := "db3/" + third.Facts().Node.NodeID[:4]
 		vegadbtest.Stop(t, third)
 		start("db3", "new", "127.0.0.1:7032")

@@ -44,6 +44,8 @@ func appendEscaped(dst, b []byte) []byte {
 	text := utf8.Valid(b)
 	for _, c := range b {
 		isControl := c < ' ' || c == 0x7F
+		// Tab, newline, carriage return and backslash have short escapes, whose letters are at the
+		// same index in the string below.
 		switch i := strings.IndexByte("\t\n\r\\", c); {
 		case i >= 0:
 			dst = append(dst, '\\', `tnr\`[i])

@@ -33,6 +33,7 @@ func (l *statusLine) show(text string) {
 	if w := l.env.Width(); w > 1 {
 		text = fmt.Sprintf("%.*s", w-1, text)
 	}
+	// "\r\x1b[K" returns to the start of the line and erases it.
 	fmt.Fprintf(l.env.Err, "\r\x1b[K%s", text)
 	l.shown = true
 }
@@ -67,6 +68,8 @@ func (l *statusLine) replace(text string) {
 func bar(share float64) string {
 	const width = 24
 	share = min(max(share, 0), 1)
+	// Unicode has blocks for each eighth of a character cell, so the last cell can be partly
+	// filled.
 	eighths := int(share * width * 8)
 	full := eighths / 8
 	rest := eighths % 8
@@ -94,6 +97,7 @@ func progressText(unit string, done int64, share float64, totalKnown bool, elaps
 
 // withProgress prefixes text with a progress bar and appends the estimated time remaining.
 func withProgress(text string, share float64, elapsed time.Duration) string {
+	// During the first 2%, there is too little data for a useful estimate.
 	if share > 0.02 && share < 1 {
 		remaining := time.Duration(float64(elapsed) * (1 - share) / share)
 		text += ", " + formatDuration(remaining.Round(time.Second)) + " to go"

@@ -81,6 +81,7 @@ func (a *app) runDelete(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", resp.OneLine(args[0]), err)
 	}
+	// Build the RESP integer reply that DEL would have returned.
 	count := resp.Value{Reply: resp.Reply{Kind: ':'}}
 	if existed {
 		count.N = 1

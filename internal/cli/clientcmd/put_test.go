@@ -20,8 +20,10 @@ func TestPutAndDelete_WorkAsArgumentsOnStandardInputAndInTheShell(t *testing.T) 
 		}{
 			{args: "PUT city Lisbon", out: "OK\n"},
 			{args: "GET city", out: "Lisbon\n"},
+			// The key is in database 0, so nothing is deleted in database 2.
 			{args: "-n 2 delete city", out: "0\n"},
 			{args: "DELETE city", out: "1\n"},
+			// Arguments that start with a dash are data: this sets the key "-k" to "-1".
 			{args: "--json put -k -1", out: `"OK"` + "\n"},
 			{args: "get -k", out: "-1\n"},
 			{args: "-x put photo", stdin: "a\x00b", out: "OK\n"},
@@ -30,6 +32,7 @@ func TestPutAndDelete_WorkAsArgumentsOnStandardInputAndInTheShell(t *testing.T) 
 			{args: "delete a b", code: exitUsage, err: "~usage: delete KEY"},
 			{args: "put k --json", code: exitUsage, err: "~write --json before the command"},
 			{args: "delete --help", out: "~vega-client delete KEY"},
+			// In a script, --json after the command is an ordinary value.
 			{stdin: "put a --json\nGET a\nselect 1\nDELETE a\nhset a f v\ndelete a\n", out: "OK\n--json\nOK\n0\n1\n1\n"},
 			// RESP has no PUT command, so the whole transaction fails.
 			{stdin: "multi\nset b 1\nput c 2\nexec\n", code: exitError, out: "OK\nQUEUED\n", err: "~EXECABORT"},
@@ -39,6 +42,7 @@ func TestPutAndDelete_WorkAsArgumentsOnStandardInputAndInTheShell(t *testing.T) 
 			w.run(t, strings.Fields(step.args)...).want(t, step.code, step.out, step.err)
 		}
 
+		// PUT uses a separate connection, which must run as the user chosen with AUTH.
 		w.run(t, "acl", "setuser", "reader", "on", "nopass", "~*", "+@read").want(t, exitOK, "OK\n", "")
 		w.stdin = "auth reader any\nput k v\n"
 		w.run(t).want(t, exitDenied, "OK\n", "~PERMISSION")

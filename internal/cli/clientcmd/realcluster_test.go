@@ -36,6 +36,8 @@ func TestCommands_WorkOnARealCluster(t *testing.T) {
 		w.run(t, "cluster", "status", "--wait", "--within", "1m").want(t, exitOK, "~is healthy", "")
 		checkServesAllData(t, w)
 		loadTestData(t, w)
+		// Wait for the short-lived key to expire (TTL -2), so that the entry counts below are
+		// exact.
 		for deadline := time.Now().Add(time.Minute); w.run(t, "ttl", "dying").out != "-2\n"; {
 			if time.Now().After(deadline) {
 				t.Fatal(`timed out waiting for the key "dying" to expire`)
@@ -88,6 +90,7 @@ func TestCommands_WorkOnARealCluster(t *testing.T) {
 		w.run(t, "cluster", "status", "--wait", "--within", "2m").want(t, exitOK, "~3 nodes", "")
 		w.run(t, "dbsize").want(t, exitOK, "1003\n", "")
 
+		// Finally, run the remaining administrative commands.
 		w.run(t, "cluster", "settings", "replicas", "2").want(t, exitOK, "2\n", "")
 		w.run(t, "cluster", "settings", "replicas").want(t, exitOK, "2\n", "")
 		w.run(t, "cluster", "settings", "nonsense", "2").want(t, exitError, "", "~there is no cluster setting")

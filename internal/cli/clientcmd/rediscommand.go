@@ -44,6 +44,7 @@ func (a *app) redisCommand(ctx context.Context, words []string) error {
 		}
 		words = append(words, string(last))
 	}
+	// A negative count is never reached, so the loop runs until Ctrl-C.
 	for i := 0; i != f.repeat; i++ {
 		if i > 0 && !timeutil.Sleep(ctx, time.Duration(f.intervalSeconds*float64(time.Second))) {
 			return ctx.Err()
@@ -120,6 +121,8 @@ func (a *app) exchange(ctx context.Context, words []string) error {
 			return a.connectionLost(ctx, spec, err)
 		}
 		isPush := reply.Kind == '>'
+		// A RESP3 push is not a reply to this command, except that changes to subscriptions are
+		// confirmed with pushes.
 		if !isPush || subscribes || unsubscribes {
 			repliesLeft--
 		}
@@ -220,6 +223,7 @@ func (s *session) replyError(text string, words []string) error {
 	e.endsScript = words == nil || (!s.remote.inMulti &&
 		slices.Contains([]string{"select", "multi", "watch"}, strings.ToLower(words[0])))
 	switch {
+	// UnknownText leaves a message unchanged only if it already says that the outcome is unknown.
 	case wire.UnknownText(text) == text:
 		e.Exit = exitUnknown
 	case class == "NOAUTH" || class == "WRONGPASS":

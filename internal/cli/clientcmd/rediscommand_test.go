@@ -29,6 +29,8 @@ func TestRedisCommands_AreNotShadowedByBuiltInCommands(t *testing.T) {
 	root := (&session{Env: testEnv{}.newEnv(nil, nil, nil)}).tree()
 	for id := range types.Table().MaxID() + 1 {
 		spec := types.Table().ByID(uint16(id))
+		// FullName separates a subcommand with "|". Add one argument, as in "CONFIG GET 0", because
+		// RESTORE without arguments is the built-in command.
 		words := append(strings.Split(strings.ToUpper(spec.FullName()), "|"), "0")
 		if len(spec.Subs) == 0 && !isRedisCommand(root, words) {
 			t.Errorf("the Redis command %s is shadowed by a built-in command", words)
@@ -41,15 +43,20 @@ func TestRedisCommands_RunFromAScript(t *testing.T) {
 	w.run(t, "HSET", "user", "name", "Ann", "age", "-1").want(t, exitOK, "2\n", "")
 	w.run(t, "hmget", "user", "name", "none", "age").want(t, exitOK, "Ann\n\n-1\n", "")
 	w.run(t, "--json", "hgetall", "user").want(t, exitOK, `~"name":"Ann"`, "")
+	// -r 2 runs the command twice. After the command name, "-h" and "--json" are values to push
+	// rather than flags, as the LRANGE (with -d setting the delimiter) confirms.
 	w.run(t, "-r", "2", "-c", "rpush", "list", "-h").want(t, exitOK, "1\n2\n", "")
 	w.run(t, "--", "rpush", "list", "--json").want(t, exitOK, "3\n", "")
 	w.run(t, "-d", ",", "lrange", "list", "0", "-1").want(t, exitOK, "-h,-h,--json\n", "")
 	w.run(t, "scan", "0", "type", "list", "count", "1000").want(t, exitOK, "0\nlist\n", "")
 	w.run(t, "-3", "unsubscribe", "a", "b").want(t, exitOK, "unsubscribe\na\n0\nunsubscribe\nb\n0\n", "")
 	w.run(t, "--timeout", "1m", "blpop", "none", "0.01").want(t, exitOK, "\n", "")
+	// Errors go to standard error, even with --json.
 	w.run(t, "incr", "user").want(t, exitError, "", "~vega-client: WRONGTYPE")
 	w.run(t, "--json", "incr", "user").want(t, exitError, "", `~{"error":{"exit":1,"status":"WRONGTYPE"`)
 	w.run(t, "rm", "k").want(t, exitError, "", "~did you mean del?")
+	// --help right after the command name prints its syntax. After an argument it is ambiguous, and
+	// is rejected.
 	w.run(t, "hget", "--help").want(t, exitOK, "~HGET key field", "")
 	w.run(t, "config", "get", "--help").want(t, exitOK, "~CONFIG GET", "")
 	w.run(t, "set", "k", "--help").want(t, exitUsage, "", "~write -- before the command")
@@ -64,6 +71,7 @@ func TestRedisCommands_RestrictedUserReachesItsKeysAtEveryNode(t *testing.T) {
 			admin.run(t, "mset", "a:1", "x", "b:1", "y").want(t, exitOK, "OK\n", "")
 			admin.run(t, "acl", "setuser", "al", "on", ">pw", "~a:*", "+@read").want(t, exitOK, "OK\n", "")
 			w := testEnv{flags: append(admin.flags, "--user", "al"), env: map[string]string{"VEGA_PASSWORD": "pw"}}
+			// The user al may only read keys that match a:*, so KEYS must hide b:1.
 			w.run(t, "keys", "*").want(t, exitOK, "a:1\n", "")
 			w.run(t, "get", "a:1").want(t, exitOK, "x\n", "")
 			for _, forbidden := range [][]string{{"get", "b:1"}, {"del", "a:1"}} {
@@ -86,6 +94,8 @@ func checkServesAllData(t *testing.T, w testEnv) {
 
 func TestRestore_IsTheRedisCommandIfGivenAKeyAndAValue(t *testing.T) {
 	tree := (&session{Env: testEnv{}.newEnv(nil, nil, nil), shell: true}).tree()
+	// Each line maps to true if it is Redis's RESTORE, and to false if it is the built-in command
+	// that restores a backup directory.
 	for line, want := range map[string]bool{
 		"restore k 0 payload":         true,
 		"restore k 0":                 true, // the value comes from -x
@@ -110,12 +120,16 @@ func TestRedisFlags_SelectServerUserAndDatabase(t *testing.T) {
 	writeFile(t, users, fmt.Sprintf("user default off\nuser ann on %s #%s\n", authtest.Writer(""), hash), 0o600)
 	address := serve(t, func(c *vegadb.Config) { c.UsersFile = users }).env["VEGA_ADDR"]
 	host, port, _ := net.SplitHostPort(address)
+	// Nothing listens on port 1, so the commands succeed only if the flags override VEGA_ADDR.
 	w := testEnv{flags: []string{"--timeout", "1m"}, env: map[string]string{"VEGA_ADDR": "127.0.0.1:1"}}
 	w.run(t, "-h", host, "-p", port, "--user", "ann", "-a", "right", "-n", "3", "set", "k", "three").
 		want(t, exitOK, "OK\n", "~other users can see a password")
+	// The key is in database 3, so only the URL that ends in /3 finds it.
 	url := "redis://ann:right@" + address
 	w.run(t, "--no-auth-warning", "-u", url+"/3", "--scan").want(t, exitOK, "k\n", "")
 	w.run(t, "--no-auth-warning", "-u", url, "--scan").want(t, exitOK, "", "")
+	// The GETs in lines 1 and 7 are denied: the first precedes AUTH, and the last follows RESET,
+	// which logs the user out.
 	w.stdin = "get k\nauth ann right\nselect 3\nget k\nscan\nreset\nget k\n"
 	w.run(t, "-p", port).want(t, exitDenied, "OK\nOK\nthree\nk\tthree\nRESET\n", "~in line 7")
 }
@@ -123,6 +137,8 @@ func TestRedisFlags_SelectServerUserAndDatabase(t *testing.T) {
 func TestSubscribeAndMonitor_PrintUntilInterrupted(t *testing.T) {
 	w := serve(t)
 	long := strings.Repeat("x", 100_000)
+	// first is the line that confirms the command, and then is the text that must appear after the
+	// PUBLISH.
 	for _, c := range []struct{ args, first, then string }{
 		{"--json subscribe news", `["subscribe","news",1]`, `["message","news","` + long + `"]`},
 		{"monitor", "OK", `"publish" "news" "xxx`},
@@ -157,6 +173,8 @@ func TestSubscribeAndMonitor_PrintUntilInterrupted(t *testing.T) {
 // output modes.
 func TestReplies_AreReadableRawOrJSON(t *testing.T) {
 	for _, c := range []struct{ reply, readable, raw, json string }{
+		// The rows are a binary string, an empty array, a nested array with a null and doubles, a
+		// map that holds a boolean and a set, and a verbatim string.
 		{"$3|\x1b\xff\"|", `"\x1b\xff\""`, "\x1b\xff\"", `{"base64":"G/8i"}`},
 		{"*0|", "(empty array)", "", "[]"},
 		{"*3|:1|_|*2|,1.5|,inf|", "1) (integer) 1\n2) (nil)\n3) 1) (double) 1.5\n   2) (double) inf", "1\n\n1.5\ninf",

@@ -136,6 +136,7 @@ func isRedisCommand(root *cobra.Command, words []string) bool {
 	spec, length := specOf(words)
 	switch {
 	case builtin == nil || spec == nil:
+		// Unknown names go to the server, except for cobra's hidden shell completion commands.
 		return builtin == nil && !strings.HasPrefix(words[0], "__complete")
 	case builtin.Name() == "dump":
 		return words[0] != builtin.Name()
@@ -144,6 +145,8 @@ func isRedisCommand(root *cobra.Command, words []string) bool {
 	case builtin.Name() == "restore":
 		return words[0] != builtin.Name() || hasArguments(words, 2)
 	}
+	// The remaining case is CLUSTER. A Redis subcommand is sent to the server unless it is written
+	// in lowercase and also names a built-in subcommand.
 	return length == 2 && (subcommand(builtin, words[1]) == nil || words[1] != strings.ToLower(words[1]))
 }
 
@@ -201,6 +204,7 @@ func rewriteForCobra(root *cobra.Command, args []string) ([]string, error) {
 	before := args[:at]
 	words := args[at:]
 	switch {
+	// There is no command, or the user has already written "--" before it.
 	case len(words) == 0 || flags.ArgsLenAtDash() == 0:
 		return args, nil
 	case !isLiteral(root, words):

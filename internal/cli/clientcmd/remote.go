@@ -212,6 +212,7 @@ func (s *session) track(words []string, reply *resp.Value) error {
 	if spec, _ := specOf(words); spec != nil {
 		tag = spec.Tag
 	}
+	// An EXEC or DISCARD with the wrong number of arguments is rejected without being executed.
 	endsTransaction := (tag == command.TagExec || tag == command.TagDiscard) && !isArityError(reply)
 	switch {
 	case r.inMulti && endsTransaction:
@@ -237,6 +238,8 @@ func (s *session) track(words []string, reply *resp.Value) error {
 		return s.recordLogin(words[1], words[2])
 	case tag == command.TagHello && len(words) > 1:
 		s.replies.version, _ = strconv.Atoi(words[1]) // valid, since the server accepted it
+		// The syntax is HELLO version [SETNAME name] [AUTH user password], with the options in any
+		// order.
 		for i := 2; i+2 < len(words); i += 2 {
 			if strings.EqualFold(words[i], "auth") {
 				return s.recordLogin(words[i+1], words[i+2])

@@ -29,6 +29,8 @@ func TestAddresses_StartingNodeIsSkipped(t *testing.T) {
 				}
 			}
 			cluster := vegadbtest.StartCluster(t, 3, users)
+			// Stop all three nodes and restart only one, to obtain a node that accepts connections
+			// but cannot serve.
 			for i := range 3 {
 				if err := cluster.Stop(t.Context(), i); err != nil {
 					t.Fatal(err)
@@ -42,7 +44,10 @@ func TestAddresses_StartingNodeIsSkipped(t *testing.T) {
 			serving := vegadbtest.Start(t, users).Addr()
 			dead := "127.0.0.1:1"
 			w := testEnv{env: map[string]string{"VEGA_PASSWORD": password}}
+			// The SET must reach the serving node, although it is listed second.
 			w.run(t, "--addr", starting+","+serving, "set", "k", "v").want(t, exitOK, "OK\n", "")
+			// If the only alternative is unreachable, the client reports the starting node's
+			// LOADING error (a leading "~" means "contains").
 			w.run(t, "--addr", starting+","+dead, "get", "k").want(t, exitBusy, "", "~LOADING")
 			if password == "" {
 				w.run(t, "--addr", starting+","+dead, "info").want(t, exitOK, "~loading:1", "")

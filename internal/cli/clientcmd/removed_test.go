@@ -31,6 +31,8 @@ func TestRemovedNode_ReportsItsRemovalBeforeAndAfterARestart(t *testing.T) {
 		}
 		wantRejection()
 
+		// Restart the removed node. It must still reject both data commands and administrative
+		// commands.
 		err := cluster.Stop(t.Context(), 3)
 		if err == nil {
 			removed, err = cluster.Restart(3)
@@ -40,6 +42,7 @@ func TestRemovedNode_ReportsItsRemovalBeforeAndAfterARestart(t *testing.T) {
 		}
 		wantRejection()
 		w.run(t, "--addr", removed.Addr(), "cluster", "pause").want(t, exitBusy, "", "~connect to another node")
+		// Given a second address, a Redis command skips the removed node and succeeds.
 		w.run(t, "--addr", removed.Addr()+","+member, "set", "k", "v").want(t, exitOK, "OK\n", "")
 		// Built-in commands use the Go client, which must skip the removed node too.
 		w.run(t, "--addr", removed.Addr()+","+member, "scan").want(t, exitOK, "~k", "")

@@ -140,6 +140,7 @@ func appendReadable(dst []byte, v *resp.Value, indent string, s style) []byte {
 			continue
 		}
 		value := &v.Elements[i+1]
+		// Replace the newline after the map key with an arrow.
 		dst = append(dst[:len(dst)-1], " => "...)
 		if spansLines(value) {
 			dst = append(dst, "\n"+inner...)

@@ -101,6 +101,8 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 		return rejected(err.Error(), "nothing was written")
 	}
 	subject := fmt.Sprintf("restore a backup of cluster %.8s", b.ClusterID)
+	// Announce tells the cluster about the restore and raises its key versions above those in the
+	// backup.
 	_, err = loader.Announce(ctx, db, subject, b.NextVersionOffset(a.Now()))
 	if errors.Is(err, client.ErrPermission) {
 		a.warnf("only an administrator can raise the key versions, so fencing tokens may decrease")
@@ -224,6 +226,7 @@ func (r *backupReader) Read(rec *loader.Record) error {
 		return checkFailed(err.Error(), backupHint)
 	case err != nil:
 		return err
+	// The entry held search index definitions and has been set aside, so read the next one.
 	case r.indexes.Take(e):
 		return r.Read(rec)
 	}

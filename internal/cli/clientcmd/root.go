@@ -121,6 +121,8 @@ func (s *session) prepare(cmd *cobra.Command) error {
 	if s.remote.inMulti && cmd.HasParent() && cmd.Name() != "help" {
 		return usagef("%s is not a Redis command, so it cannot be part of a transaction", cmd.Name())
 	}
+	// These commands ignore the selected database, so reject -n instead of letting it appear to
+	// limit them.
 	if cmd.GroupID == groupBulk && s.conn.database != 0 {
 		return usagef("%s cannot be limited to database %d", cmd.Name(), s.conn.database)
 	}

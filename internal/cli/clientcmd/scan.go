@@ -45,6 +45,8 @@ When followed by a cursor, scan runs the Redis command instead.`,
 				return usagef("--pattern: %v", patternErr)
 			}
 			if prefix == "" {
+				// The pattern is matched in the client. Its literal prefix lets the server skip
+				// keys that cannot match.
 				prefix = string(glob.LiteralPrefix([]byte(pattern)))
 			}
 			db, err := a.selectedDB(cmd.Context())

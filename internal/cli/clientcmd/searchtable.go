@@ -41,6 +41,8 @@ func (l layout) searchTable(reply *resp.Value) (text string, ok bool) {
 		if !isHybrid {
 			result = result.Field("extra_attributes")
 		}
+		// The elements alternate between field names and values. A name that has not been seen yet
+		// adds a column.
 		for pair := range slices.Chunk(result.Elements, 2) {
 			c := flexible(cellText(pair[0]), 8)
 			at := slices.Index(columns, c)

@@ -19,10 +19,15 @@ func TestSearch_PrintsATableOnATerminal(t *testing.T) {
 	} {
 		w.run(t, strings.Fields(command)...).want(t, exitOK, "~", "")
 	}
+	// Output is not a terminal yet, so the reply is printed raw: the number of matches, then the
+	// key.
 	w.run(t, "ft.search", "pets", "@kind:{cat}", "nocontent").want(t, exitOK, "1\npet:1\n", "")
 
 	w.terminal = true
 	w.flags = append(w.flags, "--no-color")
+	// Each command maps to its output, preceded by a newline that keeps the tables aligned here and
+	// is stripped by want[1:]. The first table has two "id" columns: the key, and pet:2's own field
+	// named id. The -2 flag selects RESP2.
 	for command, want := range map[string]string{
 		"ft.search pets * sortby age limit 0 2 return 3 age kind id": `
   id     age  kind  id

@@ -40,18 +40,24 @@ func TestPasswords_ComeFromEnvironmentFileOrPrompt(t *testing.T) {
 	writeFile(t, users, fmt.Sprintf("user default off\nuser reader on %s #%s\nuser shop on ~shop:* +set #%[2]s\n", authtest.Reader(""), hash), 0o600)
 	w := serve(t, func(c *vegadb.Config) { c.UsersFile = users })
 
+	// Without a password, the error must explain how to supply one. Then try a wrong and a correct
+	// password from the environment.
 	w.run(t, "--timeout", "1m", "get", "k").want(t, exitDenied, "", "~VEGA_PASSWORD")
 	w.env["VEGA_PASSWORD"] = "wrong"
 	w.run(t, "--timeout", "1m", "--user", "reader", "get", "k").want(t, exitDenied, "", "~WRONGPASS")
 	w.env["VEGA_PASSWORD"] = "right"
 	w.run(t, "--timeout", "1m", "--user", "reader", "get", "k").want(t, exitOK, "\n", "")
 	w.run(t, "--timeout", "1m", "--user", "reader", "set", "k", "v").want(t, exitDenied, "", "~NOPERM")
+	// A denied built-in command must name what is missing: a command permission for reader, and a
+	// key pattern for shop.
 	w.run(t, "--timeout", "1m", "--user", "reader", "cas", "k", "0", "v").want(t, exitDenied, "", "~to run the 'cas' command (it needs +set)")
 	for _, want := range []string{`~user shop may not run 'cas' on the key "k"`, "~needs a rule ~PATTERN"} {
 		w.run(t, "--timeout", "1m", "--user", "shop", "cas", "k", "0", "v").want(t, exitDenied, "", want)
 	}
+	// The benchmark must log in too. Workload c only reads, so reader may run it.
 	w.run(t, "--timeout", "1m", "--user", "reader", "bench", "--protocol", "resp", "--no-load", "--records", "10", "--count", "10", "-c", "1", "-w", "c").want(t, exitOK, "~run ", "~")
 
+	// A password file works as well, but draws a warning if other users can read it.
 	delete(w.env, "VEGA_PASSWORD")
 	secret := filepath.Join(dir, "password")
 	writeFile(t, secret, "right\n", 0o600)
@@ -61,6 +67,7 @@ func TestPasswords_ComeFromEnvironmentFileOrPrompt(t *testing.T) {
 	}
 	w.run(t, "--timeout", "1m", "--user", "reader", "--password-file", secret, "get", "k").want(t, exitOK, "\n", "~warning: other users can read")
 
+	// On a terminal, the client prompts for the password.
 	w.terminal = true
 	w.password = "right"
 	w.run(t, "--timeout", "1m", "--user", "reader", "get", "k").want(t, exitOK, "~(nil)", "")
@@ -71,10 +78,13 @@ func TestTLS_IsVerified(t *testing.T) {
 	cert, key := selfSigned(t, dir)
 	w := serve(t, func(c *vegadb.Config) { c.TLSCert, c.TLSKey = cert, key })
 	w.run(t, "--tls-ca", cert, "set", "k", "v").want(t, exitOK, "OK\n", "")
+	// Verification fails if the CA is unknown or the server name is wrong. Each error must name the
+	// flag that fixes it.
 	w.run(t, "--tls", "get", "k").want(t, exitUnreachable, "", "~--tls-ca FILE")
 	w.run(t, "--tls-ca", cert, "--tls-server-name", "elsewhere", "get", "k").want(t, exitUnreachable, "", "~--tls-server-name")
 	w.run(t, "--tls-ca", key, "get", "k").want(t, exitError, "", "~no PEM certificate")
 	w.run(t, "--tls-ca", cert, "bench", "--protocol", "resp", "--records", "10", "--count", "10", "-c", "1").want(t, exitOK, "~run ", "~")
+	// A plaintext client must be told to use TLS, however it begins the conversation.
 	for _, command := range [][]string{
 		{"get", "k"}, {"-3", "get", "k"}, {"-a", "secret", "get", "k"}, {"cluster", "status"},
 	} {
@@ -82,6 +92,7 @@ func TestTLS_IsVerified(t *testing.T) {
 		got.want(t, exitUnreachable, "", "~this port requires TLS")
 		got.want(t, exitUnreachable, "", "~use --tls")
 	}
+	// Conversely, a TLS client must not fall back to plaintext.
 	plain := serve(t)
 	plain.run(t, "--tls-ca", cert, "--timeout", "3s", "get", "k").want(t, exitUnreachable, "", "~cannot reach")
 }
@@ -139,12 +150,14 @@ func TestRestoreAndPromote_ReportWhichUsersApply(t *testing.T) {
 		w.run(t, "backup", dir).want(t, exitOK, "~backed up", "")
 		w.run(t, "restore", dir).want(t, exitOK, "", want)
 
+		// Turn the server into a standby, so that it can be promoted.
 		db := inprocess.Open(t, client.Options{Addresses: []string{w.env["VEGA_ADDR"]}, Password: password})
 		if _, err := db.Admin(t.Context(), []byte(`{"op":"standby","value":"on"}`)); err != nil {
 			t.Fatal(err)
 		}
 		w.run(t, "promote", "--force").want(t, exitOK, "~now accepts writes", want)
 
+		// Import the same backup into a new server, which reports through its log.
 		var log strings.Builder
 		vegadbtest.Stop(t, vegadbtest.Start(t, func(c *vegadb.Config) {
 			c.Import = dir

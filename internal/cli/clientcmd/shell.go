@@ -66,6 +66,8 @@ func (a *app) runLine(ctx context.Context, words []string) int {
 	}
 	code := exitOK
 	for i := 0; i < times && code == exitOK; i++ {
+		// Flags and built-in commands go through cobra. Other lines are sent directly, without
+		// building a command tree.
 		if strings.HasPrefix(words[0], "-") || !isLiteral(a.tree(), words) {
 			code = a.run(ctx, slices.Concat(flags, words))
 		} else if err := a.send(ctx, words); err != nil {
@@ -196,6 +198,7 @@ func (a *app) handleLine(ctx context.Context, history *lineHistory, line string)
 		return false
 	}
 	if strings.EqualFold(words[0], "clear") {
+		// Move the cursor to the top left and erase the screen.
 		fmt.Fprint(a.Out, "\x1b[H\x1b[2J")
 		return true
 	}

@@ -19,6 +19,8 @@ import (
 
 func TestShell_RunsTheLinesOfAPipe(t *testing.T) {
 	w := serve(t)
+	// Line 5 increments a string and line 7 has an unclosed quote. Both errors are reported, and
+	// the script continues until quit. The prefix "2" runs INCRBY twice.
 	w.stdin = "set k \"a b\"\n\n# a comment\nGET k\nincr k\n2 incrby n -2\nset 'open\nquit\nset never done\n"
 	r := w.run(t)
 	r.want(t, exitError, "OK\na b\n-2\n-4\n", "~out of range\n  in line 5: incr\n")
@@ -26,10 +28,13 @@ func TestShell_RunsTheLinesOfAPipe(t *testing.T) {
 	w.run(t, "exists", "never").want(t, exitOK, "0\n", "")
 	w.stdin = "cas k2 0 v\nget k2\n"
 	w.run(t, "--json").want(t, exitOK, `~}`+"\n"+`"v"`+"\n", "")
+	// "-" means "read the value from standard input", which here is the script itself.
 	w.stdin = "cas k 0 -\n"
 	w.run(t).want(t, exitUsage, "", "~the shell cannot read a value from standard input")
+	// cas is a built-in command, so MULTI cannot queue it. It must not run either.
 	w.stdin = "multi\ncas k3 0 v\ndiscard\nexists k3\n"
 	w.run(t).want(t, exitUsage, "OK\nOK\n0\n", "~cannot be part of a transaction")
+	// A failed SELECT stops the script, because the DEL would otherwise run in the wrong database.
 	w.stdin = "select 99\ndel k\n"
 	w.run(t).want(t, exitError, "", "~in line 1")
 }
@@ -40,6 +45,8 @@ func TestShell_RunsLinesUntilQuit(t *testing.T) {
 	w.terminal = true
 	w.env["XDG_STATE_HOME"] = state
 	w.env["NO_COLOR"] = "1"
+	// "^C" stands for Ctrl-C. The two lines that contain "secret" must stay out of the history: one
+	// starts with a space, and the other is an AUTH command.
 	w.editor = &fakeEditor{lines: []string{
 		`set k "a b"`, "^C", "get k", "", "gte k", "hset k", " set secret value", "AUTH me secret", "help INCR",
 		"help", "help @set", "help scan", "^C", "^C", "exit", "get k",
@@ -79,6 +86,8 @@ func TestShell_ExitsOnCtrlDAndReportsAnUnreachableServer(t *testing.T) {
 func TestShell_EachLineMaySetItsTimeout(t *testing.T) {
 	w := serve(t)
 	w.env["VEGA_ADDR"], _ = startDroppingProxy(t, w.env["VEGA_ADDR"], "unanswered")
+	// The proxy drops requests for the key "unanswered", so they time out. A read then fails with
+	// exitBusy, whereas a write fails with exitUnknown because it might have been applied.
 	w.stdin = "set k v\n--timeout 20s get k\n--timeout 1ms get unanswered\nget k\n"
 	w.run(t, "--timeout", "1h").want(t, exitBusy, "OK\nv\n", "~within 1ms\n  in line 3")
 	w.stdin = "set k v\n--timeout 1ms incr unanswered\n"
@@ -94,10 +103,14 @@ func TestShell_KeepsItsStateAcrossALostConnection(t *testing.T) {
 	w.terminal = true
 	w.env["NO_COLOR"] = "1"
 	w.editor = &fakeEditor{
-		lines:  []string{"select 3", "multi", "select 4", "set k four", "exec", "get k", "MULTI", "del k", "exists k"},
+		lines: []string{"select 3", "multi", "select 4", "set k four", "exec", "get k", "MULTI", "del k", "exists k"},
+		// Disconnect just before these lines. The GET must still find the key in database 4, and
+		// the DEL must not run, so EXISTS returns 1.
 		before: map[string]func(){"get k": disconnect, "del k": disconnect},
 	}
 	w.run(t).want(t, exitOK, "~1) OK\n2) OK\n\"four\"\nOK\n(integer) 1\n", "~the transaction was discarded")
+	// Each prompt shows the selected database in brackets, and (TX) inside MULTI. The queued SELECT
+	// 4 takes effect only at EXEC.
 	prompts := strings.ReplaceAll(strings.Join(w.editor.prompts, ""), w.env["VEGA_ADDR"], "")
 	if want := "> [3]> [3](TX)> [3](TX)> [3](TX)> [4]> [4]> [4](TX)> [4]> [4]> "; prompts != want {
 		t.Errorf("prompts = %q, want %q", prompts, want)
@@ -176,6 +189,8 @@ func TestCompletion_OffersCommandsFlagsAndFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := &session{Env: testEnv{}.newEnv(nil, nil, nil), shell: true}
+	// Each key is the text before the cursor, and its value lists the completions of the last word.
+	// A completion ends in a space, or in a slash for a directory.
 	for before, want := range map[string][]string{
 		"pers":                       {"persist "},
 		"HGETA":                      {"HGETALL "},
@@ -208,6 +223,8 @@ func TestCompletion_OffersCommandsFlagsAndFiles(t *testing.T) {
 }
 
 func TestHistory_FollowsTheXDGDirectories(t *testing.T) {
+	// state and home are the values of XDG_STATE_HOME and HOME. The XDG specification requires a
+	// relative path to be ignored.
 	for _, c := range []struct{ state, home, want string }{
 		{"/s", "/h", "/s/vegadb/client_history"},
 		{"", "/h", "/h/.local/state/vegadb/client_history"},

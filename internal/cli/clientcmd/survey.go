@@ -78,6 +78,7 @@ func (a *app) survey(ctx context.Context, shards []follow.Shard, o survey.Option
 		all.Needed += r.Needed
 		all.Copying += r.Copying
 	}
+	// The count is negative for a server that does not report its number of keys.
 	if len(shards) > 1 && !a.json && all.Keys >= 0 {
 		a.printf(
 			"The whole cluster holds %s. VegaDB needs about %s on each node that stores all of them, and "+

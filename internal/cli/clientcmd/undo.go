@@ -365,6 +365,7 @@ func (a *app) undoInPlace(
 	if err != nil {
 		return err
 	}
+	// Check that there is enough memory to write the keys back before changing any of them.
 	if err := past.Reserve(putback.Memory(plan.Written)); err != nil {
 		return explainMemory(err)
 	}

@@ -29,29 +29,36 @@ func TestUndo_RestoresFlushedKeys(t *testing.T) {
 		return w.run(t, append([]string{"undo", "--before", "last"}, args...)...)
 	}
 	undo().want(t, exitCondition, "", "~the change log has no flush or swap\n")
+	// Write four keys and flush them. Then write a:2 again and add a:3.
 	w.run(t, "mset", "a:1", "old", "a:2", "old", "b:1", "old")
 	w.run(t, "-n", "3", "hset", "a:h", "f", "old")
 	w.run(t, "flushall")
 	w.run(t, "mset", "a:2", "new", "a:3", "new")
 	w.run(t, "history").want(t, exitOK, "~FLUSHALL  default", "")
 
+	// The dry run finds a:1, b:1 and a:h missing, a:2 still there, and a:3 created later. It must
+	// change nothing.
 	undo("--dry-run", "--exact").want(t, exitOK, "~missing now: 3 keys, would be written\n"+
 		"  still there: 1 key, would be replaced\n  created later: 1 key, would be deleted\n", "")
 	w.run(t, "mget", "a:1", "a:2", "a:3", "b:1").want(t, exitOK, "\nnew\nnew\n\n", "")
+	// Only a:1 is restored: a:2 exists, b:1 has another prefix, and a:h is in database 3.
 	undo("--prefix", "a:", "--database", "0").want(t, exitOK, "~missing now: 1 key, written", "")
 	w.run(t, "mget", "a:1", "a:2", "a:3", "b:1").want(t, exitOK, "old\nnew\nnew\n\n", "")
 	w.run(t, "-n", "3", "exists", "a:h").want(t, exitOK, "0\n", "")
 	w.run(t, "cluster", "status", "--check").want(t, exitOK, "~an undo holds the change log", "")
+	// --exact restores the whole earlier state, which overwrites a:2 and deletes a:3.
 	undo("--exact").want(t, exitOK, "~created later: 1 key, deleted", "")
 	w.run(t, "--json", "cluster", "status").want(t, exitOK, `~"history":{"since_ms":0}`, "")
 	w.run(t, "mget", "a:1", "a:2", "a:3", "b:1").want(t, exitOK, "old\nold\n\nold\n", "")
 	w.run(t, "-n", "3", "hget", "a:h", "f").want(t, exitOK, "old\n", "")
 
+	// --into writes the four old keys to a backup instead of the live data.
 	into := filepath.Join(t.TempDir(), "before")
 	undo("--into", into).want(t, exitOK, "~4 entries\nit contains no function libraries", "")
 	w.run(t, "backup", "verify", into).want(t, exitOK, "~complete and correct", "")
 	w.run(t, "undo", "--to", "-5m").want(t, exitUsage, "", "~expected a time in the past")
 
+	// Delete partition 1's change log files.
 	lost, _ := filepath.Glob(filepath.Join(dir, "history", "p00001-*"))
 	for _, path := range lost {
 		if err := os.Remove(path); err != nil {
@@ -144,10 +151,13 @@ func TestUndo_ListsKeptKeysAndWritesToTheAuditLog(t *testing.T) {
 	w.run(t, "load", lines)
 	w.run(t, "backup", saved)
 	w.run(t, "restore", saved, "--overwrite")
+	// A restore raises the versions of all keys, which shows here as a very long number.
 	if r := w.run(t, "vega", "version", "key"); len(r.out) < len("1000000000") {
 		t.Errorf("version after a restore = %s, want at least 10 digits because restore raises all versions", r.out)
 	}
 	text, _ := os.ReadFile(log)
+	// Subjects are matched by prefix, so "undo" counts the two plain runs and the --overwrite run.
+	// The only --exact run was a dry run.
 	for subject, want := range map[string]int{"undo": 3, "undo --overwrite": 1, "undo --exact": 0, "load": 1, "restore": 1} {
 		line := regexp.MustCompile(`subject="?` + subject + `.* user=default remote=127`)
 		if got := len(line.FindAll(text, -1)); got != want {

@@ -95,6 +95,8 @@ func (j *undoJob) resultJSON(moment time.Time, r *putback.Result) map[string]any
 // and the action taken, followed by one line for each database.
 func (j *undoJob) summary(r *putback.Result) string {
 	var out strings.Builder
+	// add prints the line for one category. The action is change if the undo modifies those keys,
+	// and otherwise if it leaves them alone.
 	add := func(n int, kind string, changed bool, change, otherwise string) {
 		if changed && j.dryRun {
 			otherwise = "would be " + change

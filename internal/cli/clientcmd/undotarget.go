@@ -26,6 +26,7 @@ const maxChangesExamined = 1000
 // undoTarget resolves the job's flags to the state that should be restored. If the target is an
 // event (a flush or a swap), it may also restrict the job to the databases that the event affected.
 func (a *app) undoTarget(ctx context.Context, job *undoJob, past *undo.Past) (undo.Target, error) {
+	// The value of --before is "last", an event ID if it parses as a number, or otherwise a time.
 	_, idErr := strconv.ParseUint(job.before, 10, 64)
 	switch {
 	case job.revertsLast():
@@ -86,6 +87,8 @@ func eventsAt(ctx context.Context, past *undo.Past, at time.Time) ([]undo.Event,
 func (a *app) atTime(ctx context.Context, job *undoJob, past *undo.Past) (undo.Target, error) {
 	at, err := pastTime("--to", job.to, a.Now())
 	_, ageErr := time.ParseDuration(job.to)
+	// Skip the check for a relative time such as 5m, which was not copied from an event, and for
+	// --key, --exact and --into.
 	if err != nil || ageErr == nil || job.selection.Key != nil || job.exact || job.into != "" {
 		return undo.At(at), err
 	}

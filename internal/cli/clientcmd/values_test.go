@@ -16,6 +16,7 @@ func TestValues_TTLsAreParsed(t *testing.T) {
 			t.Errorf("parseTTL(%s) = %v, %v, want %v", text, got, err, want)
 		}
 	}
+	// A TTL must be positive, and days must be whole. The last two values overflow a time.Duration.
 	for _, bad := range []string{"", "0", "-5", "-5s", "x", "d", "1.5d", "9223372036854775807", "200000d"} {
 		if got, err := parseTTL(bad); err == nil {
 			t.Errorf("parseTTL(%q) = %v, want an error", bad, got)

@@ -13,8 +13,10 @@ import (
 
 func TestWords_LinesAreSplitAsRedisCliDoes(t *testing.T) {
 	for line, want := range map[string][]string{
-		`   `:                nil,
-		` # a comment`:       nil,
+		`   `:          nil,
+		` # a comment`: nil,
+		// "#" starts a comment only at the beginning of a line, because SORT uses it as an
+		// argument.
 		`sort k get # alpha`: {"sort", "k", "get", "#", "alpha"},
 		`set k '' "\xff \n"`: {"set", "k", "", "\xff \n"},
 		`keys a\*`:           {"keys", `a\*`},
@@ -24,6 +26,7 @@ func TestWords_LinesAreSplitAsRedisCliDoes(t *testing.T) {
 			t.Errorf("splitWords(%s) = %q, %v, want %q", line, got, err, want)
 		}
 	}
+	// These have an unclosed quote, text directly after a closing quote, and a NUL byte.
 	for _, bad := range []string{`set "k`, `set 'k'v`, "del a\x00b"} {
 		if got, err := splitWords(bad); err == nil {
 			t.Errorf("splitWords(%s) = %q, want an error", bad, got)
@@ -59,7 +62,8 @@ func TestWords_BytesAreDisplayedUnambiguously(t *testing.T) {
 		" leading":     `" leading"`,
 		"end\n":        `"end\n"`,
 		"\x1b[31mred":  `"\x1b[31mred"`, // must not reach the terminal unescaped
-		"a\u202eb":     `"a\xe2\x80\xaeb"`,
+		// U+202E (right-to-left override) would reorder the text on the screen.
+		"a\u202eb": `"a\xe2\x80\xaeb"`,
 	} {
 		if got := resp.Readable([]byte(in)); got != want {
 			t.Errorf("Readable(%q) = %s, want %s", in, got, want)

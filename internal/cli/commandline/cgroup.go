@@ -34,6 +34,7 @@ func CgroupMemory(readFile func(string) ([]byte, error)) int64 {
 			continue
 		}
 		for dir := path.Clean("/" + parts[2]); ; dir = path.Dir(dir) {
+			// Cgroup v2 writes "max" for no limit, which fails to parse and is skipped.
 			text, err := readFile(path.Join(root, dir, file))
 			limit, parseErr := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
 			if err == nil && parseErr == nil && limit > 0 {
@@ -54,6 +55,8 @@ func CgroupMemory(readFile func(string) ([]byte, error)) int64 {
 // currently use. Only cgroup v2 counts socket buffers against the memory limit, so on other systems
 // the function returns 0.
 func cgroupSockets(readFile func(string) ([]byte, error)) func() int64 {
+	// valueAfter returns the rest of the first line in file that starts with prefix, or "" if there
+	// is no such line.
 	valueAfter := func(file, prefix string) string {
 		text, _ := readFile(file)
 		_, rest, _ := strings.Cut("\n"+string(text), "\n"+prefix)

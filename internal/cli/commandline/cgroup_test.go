@@ -17,8 +17,10 @@ func TestCgroup_ReportsLowestMemoryLimit(t *testing.T) {
 		"container, version 2": {map[string]string{"/proc/self/cgroup": "0::/\n", "/sys/fs/cgroup/memory.max": "2147483648\n"}, 2 << 30},
 		"systemd, lower limit on slice": {map[string]string{"/proc/self/cgroup": "0::/db.slice/vega-server.service\n",
 			"/sys/fs/cgroup/db.slice/vega-server.service/memory.max": "2147483648\n", "/sys/fs/cgroup/db.slice/memory.max": "1073741824\n"}, 1 << 30},
+		// /docker/abc exists only on the host, so the limit is found at the root of the mount.
 		"container, version 1, host path": {map[string]string{"/proc/self/cgroup": "4:memory:/docker/abc\n0::/docker/abc\n",
 			"/sys/fs/cgroup/memory/memory.limit_in_bytes": "536870912\n"}, 512 << 20},
+		// Cgroup v1 reports "no limit" as the largest int64, rounded down to a page.
 		"no limit, version 1": {map[string]string{"/proc/self/cgroup": "4:memory:/\n", "/sys/fs/cgroup/memory/memory.limit_in_bytes": "9223372036854771712\n"}, 0},
 	} {
 		got := CgroupMemory(func(name string) ([]byte, error) {

@@ -13,7 +13,8 @@ import (
 const assumedMemory = 1 << 40
 
 // ProcessMemory returns the amount of memory available to this process. This is the machine's
-// physical memory or, if it is lower, the cgroup's memory limit.
+// physical memory or, if it is lower, the cgroup's memory limit. Dedicated is set in the result if
+// the cgroup has a limit.
 func ProcessMemory(readFile func(string) ([]byte, error)) config.Memory {
 	machine := machineMemory(readFile)
 	if limit := CgroupMemory(readFile); limit > 0 {

@@ -138,6 +138,7 @@ func TestProgram_StopGivesUpAfterItsTimeLimit(t *testing.T) {
 		if err := s.Run("", hang); err == nil || err.Error() != "shutdown did not finish within 8s; exiting anyway; GIVEN UP" || time.Since(start) != 8*time.Second {
 			t.Errorf("Run() returned after %v with %v, want a timeout error after 8s", time.Since(start), err)
 		}
+		// Run again, and cut this shutdown short with signals. Only the final SIGINT counts.
 		done := make(chan error, 1)
 		go func() { done <- s.Run("", hang) }()
 		synctest.Wait()
@@ -173,6 +174,8 @@ func TestLog_HasTheConfiguredFormatAndLevel(t *testing.T) {
 	for format, want := range map[string]string{"text": "level=WARN msg=b", "json": `"msg":"b"`} {
 		var out bytes.Buffer
 		logger, level := NewLogger(&out, &config.Server{LogFormat: format, LogLevel: "warn"})
+		// "a" is below the configured level and is dropped. "c" is logged because the level has
+		// been lowered by then.
 		logger.Info("a")
 		logger.Warn("b")
 		level.Set(slog.LevelInfo)

@@ -15,6 +15,7 @@ func Run(env *Env) int {
 		Help:    help(),
 		Process: env.Process,
 	}
+	// Some defaults depend on how much memory the process may use.
 	p.Table.Adjust = func(s *config.Router, from config.Origins) error {
 		s.FitMemory(commandline.ProcessMemory(env.ReadFile), from)
 		return nil

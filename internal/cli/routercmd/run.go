@@ -17,6 +17,7 @@ import (
 func run(env *Env, s config.Router) error {
 	logger, _ := commandline.NewLogger(env.Stderr, &s.Front)
 	budget := commandline.NewBudget(commandline.ProcessMemory(env.ReadFile), env.ReadFile)
+	// Start the memory budget now, and defer the function that stops it.
 	defer budget.Start(s.HeapBytes)()
 	r, err := env.Start(app.RouterOptions{Settings: s, Budget: budget, Logger: logger})
 	if err != nil {

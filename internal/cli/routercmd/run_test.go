@@ -173,12 +173,13 @@ func TestFailures_AreOneLineAndExitCode1(t *testing.T) {
 		set  func(*testEnv)
 		want string
 	}{
-		"no cluster":       {nil, nil, "--cluster"},
-		"bad setting":      {[]string{"--cluster=a:1", "--max-requests=0"}, nil, "--max-requests"},
-		"unknown flag":     {[]string{"--clster=a:1"}, nil, `did you mean "cluster"?`},
-		"unknown command":  {[]string{"confg"}, nil, `did you mean "config"?`},
-		"variable":         {nil, func(w *testEnv) { w.Environ = []string{"VEGA_ROUTER_CLUTER=a:1"} }, "VEGA_ROUTER_CLUSTER"},
-		"missing file":     {[]string{"--config=nowhere.toml"}, nil, "nowhere.toml"},
+		"no cluster":      {nil, nil, "--cluster"},
+		"bad setting":     {[]string{"--cluster=a:1", "--max-requests=0"}, nil, "--max-requests"},
+		"unknown flag":    {[]string{"--clster=a:1"}, nil, `did you mean "cluster"?`},
+		"unknown command": {[]string{"confg"}, nil, `did you mean "config"?`},
+		"variable":        {nil, func(w *testEnv) { w.Environ = []string{"VEGA_ROUTER_CLUTER=a:1"} }, "VEGA_ROUTER_CLUSTER"},
+		"missing file":    {[]string{"--config=nowhere.toml"}, nil, "nowhere.toml"},
+		// Listening on all interfaces without authentication requires an explicit opt-in.
 		"exposed":          {[]string{"--cluster=a:1", "--addr=:8350"}, nil, "--allow-no-auth"},
 		"version argument": {[]string{"version", "x"}, nil, `"x"`},
 		"startup fails": {[]string{"--cluster=a:1"}, func(w *testEnv) {
@@ -194,6 +195,7 @@ func TestFailures_AreOneLineAndExitCode1(t *testing.T) {
 			tc.set(w)
 		}
 		code := Run(&w.Env)
+		// Log lines may precede the error, so check only the last line.
 		last := w.err.String()
 		if i := strings.LastIndex(strings.TrimSpace(last), "\n"); i >= 0 {
 			last = last[i+1:]

@@ -81,6 +81,8 @@ func writeReady(w io.Writer, c config.Server, node Node, elapsed time.Duration) 
 		return
 	}
 	if inCluster {
+		// A node holds at most one replica of a partition, so a small cluster has fewer replicas
+		// than configured.
 		replicas := min(facts.Cluster.Replicas, len(facts.Cluster.Members))
 		fmt.Fprintf(w,
 			"Ready after %s: %s is one of %d nodes in the cluster. A write is acknowledged once %d of the "+

@@ -32,6 +32,7 @@ The password cannot be passed as an argument, because other users on the machine
 			if err != nil {
 				return err
 			}
+			// ReadPassword is set only on a terminal, where a person will read the instructions.
 			if env.ReadPassword != nil {
 				fmt.Fprint(env.Stderr,
 					"\nPaste the last line, including the #, into the users file:\n"+

@@ -45,6 +45,8 @@ func TestConfig_FromWritesSettingsUsersAndAReport(t *testing.T) {
 	users := filepath.Join(t.TempDir(), "users.acl")
 	convert := func() (*testEnv, int) {
 		w := newTestEnv("config", "--from", "redis.conf", "--users-file", users)
+		// save '' disables persistence, which causes a warning and sets in-memory. The removal of
+		// FLUSHALL becomes a rule in the users file.
 		w.files["redis.conf"] = "maxmemory 1gb\nrename-command FLUSHALL ''\nsave ''\ndaemonize yes\n"
 		return w, Run(&w.Env)
 	}
@@ -99,6 +101,7 @@ func TestVersion_IsPrinted(t *testing.T) {
 }
 
 func TestHashPassword_PrintsARuleForTheUsersFile(t *testing.T) {
+	// typed returns a fake ReadPassword that supplies the given inputs, one per call.
 	typed := func(inputs ...string) func() (string, error) {
 		return func() (string, error) {
 			a := inputs[0]
@@ -107,7 +110,8 @@ func TestHashPassword_PrintsARuleForTheUsersFile(t *testing.T) {
 		}
 	}
 	for name, tc := range map[string]struct {
-		set  func(*testEnv)
+		set func(*testEnv)
+		// fail is a substring of the expected error, or "" if the command must succeed.
 		fail string
 	}{
 		"pipe":             {func(w *testEnv) { w.Stdin = strings.NewReader("s3cret\nrest") }, ""},
@@ -131,6 +135,8 @@ func TestHashPassword_PrintsARuleForTheUsersFile(t *testing.T) {
 				t.Fatalf("Run() = %d with output %q and errors %q, want 0 and one line",
 					code, w.out.String(), w.err.String())
 			}
+			// The output must not reveal the password, yet a users file that contains the output
+			// must accept that password.
 			if strings.Contains(w.out.String()+w.err.String(), "s3cret") {
 				t.Error("the output contains the plaintext password")
 			}

@@ -92,6 +92,7 @@ func TestCheckAndRepair_RequireOneUnlockedDirectory(t *testing.T) {
 			w := newTestEnv(append([]string{command}, tc.args...)...)
 			newDataDir(t, w.FS)
 			if name == "in use" {
+				// Hold the directory's lock, as a running server would.
 				lock, err := w.FS.Lock("d/LOCK")
 				if err != nil {
 					t.Fatal(err)
@@ -119,6 +120,7 @@ func TestCheckAndRepair_FindSubdirectoryAndRecognizeAllFiles(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		// Create two of the optional files. Their values do not matter.
 		err = errors.Join(d.Store(datadir.StartsFile, 1), d.Store(datadir.JoiningFile, false), d.Close())
 		if err != nil {
 			t.Fatal(err)

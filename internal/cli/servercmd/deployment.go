@@ -146,6 +146,8 @@ func (d *deployment) checkFile(path string) string {
 // that the given Redis arguments would produce. It also returns the names of the flags in args.
 func (d *deployment) hasEffectOf(args ...string) (inEffect bool, flags []string) {
 	var line redisconf.CommandLine
+	// With an empty flag set, Take consumes the Redis arguments and returns any others. Apply then
+	// computes the settings that those arguments would produce.
 	unknown := line.Take(args, pflag.NewFlagSet("", pflag.ContinueOnError))
 	result, err := line.Apply(d.settings, redisconf.Options{ReadFile: d.env.ReadFile, Glob: filepath.Glob})
 	return len(unknown) == 0 && err == nil && d.satisfies(result), line.FlagNames()
@@ -196,6 +198,8 @@ func (d *deployment) checkDataDir(dir string) string {
 // when the container is removed.
 func (d *deployment) checkVolume(dir string) string {
 	mount := d.mountOf(dir)
+	// A mount at /var or /var/lib is usually part of the system rather than a data volume, so it
+	// counts only if Redis data is present.
 	isSystemMount := mount == "/var" || mount == "/var/lib"
 	if mount == "/" || (isSystemMount && !d.hasRedisData(dir)) {
 		return ""
@@ -222,6 +226,7 @@ func (d *deployment) uses(dir, root string) bool {
 	if d.settings.InMemory {
 		return !d.hasRedisData(dir)
 	}
+	// Once a server has run in the data directory, its own data supersedes any Redis files in dir.
 	hasStarted, _, _ := datadir.Peek(d.env.FS, d.settings.DataDir) // volume.plan reports the error
 	return isInside(d.settings.DataDir, root) && (hasStarted || !d.hasRedisData(dir))
 }

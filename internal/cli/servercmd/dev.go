@@ -46,6 +46,7 @@ func runDev(env *Env, c config.Server, n int, keep bool) error {
 	defer budget.Start(func() int64 { return int64(n) * c.HeapBytes() })()
 	cfg := vegadb.DevConfig{Port: port, Node: vegadb.Config{Server: c, Logger: logger, OnFatal: env.fatal}}
 	cfg.Node.Budget = budget
+	// Limit each node to an equal share of three quarters of the data that the process can hold.
 	cfg.Node.MemoryLimit = min(budget.CapDataLimit(c.MemoryLimit), budget.MaxData()/4*3/int64(n))
 	cfg.Node.ObjectStore = s3.Open
 	if keep {

@@ -37,6 +37,8 @@ func TestDevelopmentFormats_AreRejectedAndLeftUntouched(t *testing.T) {
 		"--data-dir b --import old/archive" + ports,
 	} {
 		w := newTestEnv(strings.Fields(line)...)
+		// Replace the fakes with the real file system and a real node, so that the old files are
+		// actually read.
 		w.FS = vfs.OS()
 		w.Launch = func(c vegadb.Config) (Node, error) { return vegadb.Launch(c) }
 		code := Run(&w.Env)

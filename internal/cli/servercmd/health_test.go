@@ -31,6 +31,8 @@ func TestHealth_FollowsReadyz(t *testing.T) {
 			t.Errorf("checkHealth(%s) = %v, want nil", addr, err)
 		}
 	}
+	// Once the server reports that it is not ready, the check must fail and quote the response
+	// body.
 	status = http.StatusServiceUnavailable
 	if err := checkHealth(t.Context(), &out, "http://", "127.0.0.1:"+port); err == nil || !strings.Contains(err.Error(), "loading 40 %") {
 		t.Error(err)

@@ -32,6 +32,10 @@ func withVariables(variables, args string) *testEnv {
 // start silently. With VEGA_IMAGE_IGNORE, it must start with a warning.
 func TestOtherImages_VariableBlocksStartupUnlessInEffectOrIgnored(t *testing.T) {
 	const tls = "--tls-cert|c|--tls-key|k"
+	// variable is the other image's setting, args holds server arguments that do not satisfy it,
+	// and remedy holds the additional arguments that do. For example, the second row creates a user
+	// but leaves the default user open, so VALKEY_PASSWORD is not in effect until --requirepass is
+	// added.
 	for _, c := range []struct{ variable, args, remedy string }{
 		{"REDIS_PASSWORD=hunter2", "", "--requirepass|hunter2"},
 		{"VALKEY_PASSWORD=hunter2", "--user|app|on|>other", "--requirepass|hunter2"},
@@ -57,6 +61,7 @@ func TestOtherImages_VariableBlocksStartupUnlessInEffectOrIgnored(t *testing.T) 
 	} {
 		t.Run(c.variable, func(t *testing.T) {
 			name, _, _ := strings.Cut(c.variable, "=")
+			// The error must mention the remedy's first flag.
 			flag := c.remedy[:strings.IndexAny(c.remedy, "|= ")]
 			override := "VEGA_IMAGE_IGNORE=" + name
 
@@ -80,6 +85,8 @@ func TestOtherImages_VariableBlocksStartupUnlessInEffectOrIgnored(t *testing.T) 
 }
 
 func TestOtherImages_HarmlessVariablesDoNotBlockStartup(t *testing.T) {
+	// The table maps variables to the server's arguments. Each variable is empty, is unrelated
+	// (Kubernetes sets REDIS_PORT for a Service), or asks for something that is already in effect.
 	for variables, args := range map[string]string{
 		"REDIS_PASSWORD=|REDIS_ARGS= |REDIS_DISABLE_COMMANDS=|REDIS_PASSWORD_FILE=/empty":            "",
 		"REDIS_PORT=tcp://10.0.0.1:6379|REDIS_MASTER_SERVICE_HOST=10.0.0.1|REDIS_TLS_PORT=tcp://a:1": "",
@@ -105,11 +112,15 @@ func TestOtherImages_OneErrorNamesEverythingThatIsNotIgnored(t *testing.T) {
 	w.files["/redis-stack.conf"] = "requirepass c\n"
 	w.files["/proc/self/mountinfo"] = "2 1 8:1 /volume /bitnami rw - ext4 /dev/sda1 rw\n"
 	w.launch()
+	// The error ends with a suggested value for VEGA_IMAGE_IGNORE: the name that is already
+	// ignored, followed by the two variables, the file and the volume.
 	wantOneLine(t, w, "=REDIS_NODES,REDIS_PASSWORD,REDIS_ARGS,/redis-stack.conf,/bitnami/redis/data\n")
 }
 
 func TestOtherImages_CauseOnlyAWarningOutsideTheImage(t *testing.T) {
 	w := withVariables("", "")
+	// Without the variables in imageDefaults, the server concludes that it is not running in the
+	// image.
 	w.Environ = []string{"REDIS_PASSWORD=hunter2"}
 	code := w.launch()
 	if log := w.err.String(); code != 0 || !strings.Contains(log, "REDIS_PASSWORD") || strings.Contains(log, "hunter2") {
@@ -125,6 +136,7 @@ func TestOtherImages_VolumeMustBeInUse(t *testing.T) {
 		mount, dataDir, importing string // the other image's data directory is /other/data
 		hasDump, inMemory, starts bool
 	}{
+		// /oth is a string prefix of /other/data, but not a parent directory.
 		"no volume":             {mount: "/oth", dataDir: "/data", hasDump: true, starts: true},
 		"empty":                 {mount: "/other/data", dataDir: "/data"},
 		"mounted above":         {mount: "/other", dataDir: "/data"},

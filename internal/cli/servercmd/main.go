@@ -28,6 +28,8 @@ func MainWith(launch func(vegadb.Config) (*vegadb.Node, error)) int {
 		},
 		Launch: func(c vegadb.Config) (Node, error) {
 			if c.HasPeers() {
+				// On Linux, more timer slack lets the kernel combine wakeups, which reduces CPU
+				// usage.
 				timerslack.Raise()
 			}
 			node, err := launch(c)

@@ -35,6 +35,7 @@ func newProgressLine(w io.Writer, terminal bool, logger *slog.Logger) *progressL
 // show reports that done out of total bytes have been loaded. The what argument names the data
 // being loaded. A total of 0 means that the size is unknown.
 func (p *progressLine) show(what string, done, total int64) {
+	// A negative percentage means that the total is unknown.
 	percent := -1.0
 	if total > 0 {
 		percent = 100 * float64(min(done, total)) / float64(total)
@@ -54,6 +55,7 @@ func (p *progressLine) show(what string, done, total int64) {
 		bar := strings.Repeat("#", full) + strings.Repeat(".", cells-full)
 		line = fmt.Sprintf("loading %s [%s] %3.0f %%", what, bar, percent)
 	}
+	// Pad to the previous line's width, so that a shorter line overwrites it completely.
 	fmt.Fprintf(p.w, "\r%-*s", p.width, line)
 	p.width = len(line)
 }

@@ -128,6 +128,8 @@ func writeLastCopy(w io.Writer, c *node.LastCopy, paths node.LastCopyPaths) {
 		fmt.Fprintf(w, "  writes that were kept although no directory shows whether they were committed: %d\n",
 			c.Unconfirmed)
 	}
+	// Parse the recovered users into a temporary table, only to summarize them. The revision (1) is
+	// arbitrary.
 	if users := auth.NewUsers(types.Table(), false); c.Users != "" && users.Install(c.Users, 1) == nil {
 		summary, _ := users.Summary()
 		fmt.Fprintf(w, "  users, with the last passwords known to these nodes: %s\n", summary)

@@ -74,6 +74,7 @@ func (r *redisStart) split(root *cobra.Command, args []string) []string {
 // over the configuration file and the environment, but not over vega-server's own flags.
 func (r *redisStart) adjust(c *config.Server, from config.Origins) (err error) {
 	base := *c
+	// Under Redis's name, or with a Redis configuration file, clients expect Redis's default port.
 	if from["addr"] == config.FromDefault && (r.env.hasRedisName() || len(r.commandLine.Files) > 0) {
 		base.Addr = "127.0.0.1:" + redisconf.DefaultPort
 	}
@@ -94,6 +95,7 @@ func (r *redisStart) adjust(c *config.Server, from config.Origins) (err error) {
 			from[s.Name] = config.FromRedis
 		}
 	}
+	// Restore the values of vega-server's own flags, and attribute every other change to Redis.
 	for _, s := range config.Settings() {
 		if from[s.Name] == config.FromFlag {
 			_ = s.Set(&updated, s.Get(c)) // the value has already been validated
@@ -116,6 +118,8 @@ func (r *redisStart) chooseStorage(c *config.Server, isDefault, inMemory bool) {
 	if !isDefault {
 		c.DataDir = r.volume.locate(c.DataDir, r.asRedis())
 	}
+	// used reports whether a server has run in the directory, and recorded lists the Redis files
+	// that were present at its first start.
 	used, recorded, err := datadir.Peek(r.env.FS, c.DataDir)
 	// By default, Redis keeps its files in the working directory, which is the parent of
 	// ./vega-data. Look for them there, unless this node has never been used in place of Redis. An

@@ -41,9 +41,13 @@ func (w *testEnv) launch() int {
 // means that all settings keep the image's defaults.
 func TestRedisCommandLine_ChangesOnlyTheGivenSettings(t *testing.T) {
 	for args, want := range map[string]string{
-		"--save|60|1|--loglevel|warning":                                  "log-level=warn",
-		"--save 60 1|--LogLevel WARNING|--hz=15":                          "log-level=warn",
-		"--save|60 1|--databases|1|--masterauth|x":                        "",
+		// Redis's flags are case-insensitive, and may share one argument with their values. Tuning
+		// flags such as --hz change nothing.
+		"--save|60|1|--loglevel|warning":           "log-level=warn",
+		"--save 60 1|--LogLevel WARNING|--hz=15":   "log-level=warn",
+		"--save|60 1|--databases|1|--masterauth|x": "",
+		// Disabling both snapshots and the append-only file selects in-memory mode, unless a later
+		// flag asks for persistence or the node joins a cluster.
 		"--save||--appendonly|no":                                         "in-memory=true",
 		"--save|--appendonly|no":                                          "in-memory=true",
 		`--save ""|--requirepass a=b`:                                     "in-memory=true requirepass=a=b",
@@ -52,20 +56,24 @@ func TestRedisCommandLine_ChangesOnlyTheGivenSettings(t *testing.T) {
 		"--save||--shutdown-on-sigterm|save|now":                          "",
 		"--save||--join|a:1|--cluster-secret-file|s|--advertise-addr|b:1": "join=a:1 cluster-secret-file=s advertise-addr=b:1",
 		"--appendonly|yes|--appendfsync|no":                               "fsync=never",
-		"--appendfsync|no":                                                "fsync=everysec",
-		"--requirepass|--secret|--maxmemory|1|--MAXMEMORY 2mb":            "memory-limit=2MiB requirepass=--secret",
-		"--requirepass|":                                                  "",
-		"--shutdown-timeout|0|--shutdown-timeout 30":                      "",
-		"--shutdown-timeout|3s":                                           "shutdown-timeout=3s",
-		"--port|7000|--redis-cluster-addr|auto":                           "addr=0.0.0.0:7000 redis-cluster-addr=auto",
-		"--port|7000":                                                     "addr=0.0.0.0:7000",
-		"--bind|127.0.0.1|-::1":                                           "addr=127.0.0.1:6379",
-		"--addr|10.0.0.1:1|--port|2":                                      "addr=10.0.0.1:2",
-		"--dir|testdata":                                                  "data-dir=testdata",
-		"--aclfile|users.acl|--dir|testdata":                              "data-dir=testdata users-file=testdata/users.acl",
-		"--logfile|/var/log/redis.log|--replicaof|no|one":                 "",
+		// Without an append-only file, Redis relies on snapshots, which it syncs regardless of
+		// appendfsync.
+		"--appendfsync|no": "fsync=everysec",
+		"--requirepass|--secret|--maxmemory|1|--MAXMEMORY 2mb": "memory-limit=2MiB requirepass=--secret",
+		"--requirepass|": "",
+		"--shutdown-timeout|0|--shutdown-timeout 30":      "",
+		"--shutdown-timeout|3s":                           "shutdown-timeout=3s",
+		"--port|7000|--redis-cluster-addr|auto":           "addr=0.0.0.0:7000 redis-cluster-addr=auto",
+		"--port|7000":                                     "addr=0.0.0.0:7000",
+		"--bind|127.0.0.1|-::1":                           "addr=127.0.0.1:6379",
+		"--addr|10.0.0.1:1|--port|2":                      "addr=10.0.0.1:2",
+		"--dir|testdata":                                  "data-dir=testdata",
+		"--aclfile|users.acl|--dir|testdata":              "data-dir=testdata users-file=testdata/users.acl",
+		"--logfile|/var/log/redis.log|--replicaof|no|one": "",
 		"--port|0|--tls-port|1|--tls-cert-file|c|--tls-key-file|k|--tls-auth-clients|no": "addr=0.0.0.0:1 " +
 			"tls-cert=c tls-key=k tls-min-version=1.2",
+		// "-" reads more settings from standard input (see inImage). They override the file, and
+		// flags override both.
 		"redis.conf|--daemonize|no|--timeout|9|--addr|[::]:1|-": "addr=[::]:1 memory-limit=1GiB requirepass=secret " +
 			"max-connections=7 idle-timeout=9s",
 		"-|--port|1": "addr=0.0.0.0:1 max-connections=7 idle-timeout=7s",
@@ -133,6 +141,8 @@ func TestRedisCommandLine_LogsEachUnneededSettingOnce(t *testing.T) {
 	w := inImage("--hz|1|--hz|2|--masterauth|secret|--loglevel|debug|--loglevel|warning|--logfile|f")
 	w.launch()
 	log := w.err.String()
+	// The table maps a text to the number of times that it must appear. The value of masterauth
+	// must never be logged.
 	for text, want := range map[string]int{`settings="hz masterauth"`: 1, "hz": 1, "setting=logfile": 1, "secret": 0} {
 		if got := strings.Count(log, text); got != want {
 			t.Errorf("the log contains %q %d times, want %d:\n%s", text, got, want, log)
@@ -141,6 +151,8 @@ func TestRedisCommandLine_LogsEachUnneededSettingOnce(t *testing.T) {
 }
 
 func TestProtoMaxBulkLen_IsKeptInAContainerAndLoweredToTheMaximum(t *testing.T) {
+	// The table maps the flag's value to max-value-bytes. Only the maximum of 512 MiB may lower it,
+	// even though the container itself is limited to 512 MiB.
 	for value, want := range map[string]int64{"64mb": 64 << 20, "512mb": 512 << 20, "1gb": 512 << 20} {
 		w := inImage("--proto-max-bulk-len|" + value)
 		w.files["/proc/self/cgroup"] = "0::/\n"
@@ -177,6 +189,8 @@ func TestRedisName_SelectsRedisPortAndVersionFormat(t *testing.T) {
 
 func TestProtectedMode_OpensTheClientPortOnlyWithoutPasswords(t *testing.T) {
 	const joins = "--join|a:1|--cluster-secret-file|s|--advertise-addr|b:1"
+	// The image turns protected-mode off. A joining node is then assumed to need passwords only if
+	// its admin port is public (see ExpectsPasswords).
 	for args, wantLogin := range map[string]bool{
 		"--rename-command|FLUSHALL|":         false,
 		joins:                                false,
@@ -196,6 +210,8 @@ func TestProtectedMode_OpensTheClientPortOnlyWithoutPasswords(t *testing.T) {
 
 func TestRedisCommandLine_MovesOnlyTheDefaultAdminPortIfItIsTaken(t *testing.T) {
 	taken := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 8343}
+	// The table maps a command line to its exit code. The admin port may move only if a Redis flag
+	// (--port, but not --addr) was given and admin-addr was not set.
 	for args, want := range map[string]int{
 		"--port|7000": 0,
 		"--port|7000|--admin-addr|127.0.0.1:8343": 1,

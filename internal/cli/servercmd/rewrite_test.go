@@ -30,6 +30,7 @@ func TestConfigRewrite_ReplacesTheFileBehindALink(t *testing.T) {
 	// Change a few settings. The other non-default values were computed by FitMemory and must not
 	// be written.
 	c.MaxConnections = 10
+	// Partitions cannot be changed at run time, so this change must not be written.
 	c.Partitions = 12
 	c.OutputLimit = config.Default().OutputLimit // differs from the value computed for this container
 	if err := rewriter(link, fitted, from)(&c); err != nil {

@@ -37,6 +37,8 @@ func runServer(env *Env, cfg vegadb.Config, from config.Origins, file string) er
 	r := &supervisor{env: env, settings: c, logger: logger, shutdown: make(chan struct{}, 1)}
 	started := time.Now()
 	cfg.Budget = env.newBudget(&c, logger)
+	// The budget's goroutine reads the heap limit from heap, which OnSettings updates when settings
+	// change. Start runs now, and the function that stops it is deferred.
 	var heap atomic.Int64
 	heap.Store(c.HeapBytes())
 	defer cfg.Budget.Start(heap.Load)()

@@ -237,6 +237,8 @@ func TestLogLevel_FollowsConfigSet(t *testing.T) {
 
 func TestBanner_ShowsAddressesAndDurability(t *testing.T) {
 	for name, tc := range map[string]struct {
+		// change modifies the default settings. The banner must then contain every string in want,
+		// and none of those in not.
 		change func(*config.Server)
 		want   []string
 		not    []string
@@ -263,6 +265,7 @@ func TestBanner_ShowsAddressesAndDurability(t *testing.T) {
 			node.cfg.Server = c
 			node.cluster = &stats.Cluster{Replicas: 3, Members: make([]stats.Member, 1)}
 			if name == "member" {
+				// The second of the four members has the fake node's ID.
 				node.cluster.Members = []stats.Member{{}, {ID: "0b7d", Name: "db1"}, {}, {}}
 			}
 			var b strings.Builder
@@ -307,6 +310,8 @@ func TestJSONLogs_AreTheOnlyOutput(t *testing.T) {
 func TestLoading_ShowsItsProgress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestEnv()
+		// On a terminal, a progress bar is drawn (1 of 4 bytes here) and is erased once loading has
+		// finished.
 		w.Terminal = func(io.Writer) bool { return true }
 		w.node.progress = func() (int64, int64) { return 1, 4 }
 		done := w.start()
@@ -325,6 +330,8 @@ func TestLoading_ShowsItsProgress(t *testing.T) {
 	})
 	synctest.Test(t, func(t *testing.T) {
 		var b strings.Builder
+		// Otherwise, progress is logged. A total of 0 is unknown, so that message has no
+		// percentage.
 		p := newProgressLine(&b, false, slog.New(slog.NewTextHandler(&b, nil)))
 		p.show("snapshots", 1, 4)
 		p.show("log", 5, 0)

@@ -170,6 +170,8 @@ func (v *volume) checkSnapshot(files map[string]fs.FileInfo) error {
 	if f, err := os.Open(v.snapshot()); err == nil { // the import reports errors
 		defer f.Close()
 		if r, err := rdb.NewReader(f); err == nil {
+			// Advancing to the first key parses the header fields, including SavedAt. If the time
+			// is unknown, every append-only file counts as newer.
 			r.Next()
 			savedAt = time.Unix(r.SavedAt, 0)
 		}

@@ -24,6 +24,8 @@ var savedAt = time.Unix(1_700_000_000, 0)
 // snapshot returns the contents of an RDB file without a checksum. The file holds the key k with
 // the given value, and a function library with the given source.
 func snapshot(value, library string) string {
+	// An RDB string starts with its length, and 0x40 selects the two-byte form. The opcodes are
+	// 0xfa (header field), 0xf5 (function library), 0x00 (string key) and 0xff (end of file).
 	text := func(s string) string { return string([]byte{0x40, byte(len(s))}) + s }
 	return "REDIS0010\xfa" + text("ctime") + text(fmt.Sprint(savedAt.Unix())) +
 		"\xf5" + text("#!lua name=lib\n"+library) +
@@ -110,14 +112,18 @@ func TestVolume_SnapshotIsImportedOnceAndAChangeBlocksStartup(t *testing.T) {
 	v.expect("", "SET k new", "exit 0, reply OK")
 	v.write("dump.rdb", snapshot("old", library), 60) // only the modification time changes, as in a copy
 	v.expect("--dir DIR", "FCALL read 1 k", "exit 0, reply new")
+	// Disabling persistence must not hide the data that VegaDB has already stored.
 	v.expect("--save --appendonly no", "GET k", "stays durable")
 
+	// A new append-only file blocks startup even if it is older than the snapshot. So does a
+	// snapshot with different contents, after the append-only file has been emptied.
 	v.write("appendonlydir/appendonly.aof.1.incr.aof", "*1", -60)
 	v.expect("", "PING", "incr.aof is new or has changed")
 	v.write("appendonlydir/appendonly.aof.1.incr.aof", "", 0)
 	v.write("dump.rdb", snapshot("odd", library), 0)
 	v.expect("--save", "PING", "dump.rdb is new or has changed")
 
+	// Removing Redis's snapshot resolves the conflict, and VegaDB's data is intact.
 	if err := os.Remove(filepath.Join(v.dir, "dump.rdb")); err != nil {
 		t.Fatal(err)
 	}
@@ -135,6 +141,8 @@ func TestVolume_WorkingDirectoryIsCheckedUnlessUnrelatedToRedis(t *testing.T) {
 	v := testVolume{t, "."}
 	t.Chdir(t.TempDir())
 	v.write("dump.rdb", snapshot("old", library), 0)
+	// An in-memory server without Redis arguments ignores the snapshot. A durable server imports
+	// it, and from then on checks it for changes.
 	v.expect("--in-memory", "FCALL read 1 k", "Function not found")
 	v.expect("", "GET k", "exit 0, reply old")
 	v.write("dump.rdb", snapshot("odd", library), 0)
@@ -142,6 +150,8 @@ func TestVolume_WorkingDirectoryIsCheckedUnlessUnrelatedToRedis(t *testing.T) {
 
 	t.Chdir(t.TempDir())
 	v.expect("", "SET k new", "exit 0, reply OK")
+	// This second node began without Redis's files, so it ignores a later dump unless it is given
+	// Redis arguments.
 	v.write("dump.rdb", snapshot("new", library), 0) // as written by vega-client dump
 	v.expect("", "GET k", "exit 0, reply new")
 	v.expect("--appendonly yes", "PING", "dump.rdb is new or has changed")
@@ -159,6 +169,7 @@ func TestVolume_InMemoryLoadsTheSnapshotAndWritesNothing(t *testing.T) {
 func TestVolume_FailedImportLeavesNothingAndIsRetried(t *testing.T) {
 	v := newVolume(t)
 	whole := snapshot("old", library)
+	// An empty file, a truncated file and a library with a syntax error must each fail the import.
 	for text, want := range map[string]string{
 		"": "not a snapshot file", whole[:len(whole)-10]: "ends too early",
 		snapshot("old", "("): "import the functions",
@@ -170,6 +181,7 @@ func TestVolume_FailedImportLeavesNothingAndIsRetried(t *testing.T) {
 		v.write("dump.rdb", text, 0)
 		v.expect("", "PING", "move it away to start without its data")
 	}
+	// The failed attempts must not prevent the import of an intact snapshot.
 	v.write("dump.rdb", whole, 0)
 	v.expect("", "FCALL read 1 k", "exit 0, reply old")
 }
@@ -184,6 +196,9 @@ func TestVolume_NeverStartsEmptyOrStaleNextToRedisData(t *testing.T) {
 		hasSnapshot bool
 		want        string
 	}{
+		// The columns are the file, the server's arguments, the file's time, whether dump.rdb
+		// exists, and the expected output. In the first row, the append-only file is a second older
+		// than the snapshot, so importing the snapshot loses nothing.
 		{incremental, "--appendonly yes", -1, true, "exit 0, reply old"},
 		{incremental, "--appendonly yes", 0, true, "may have writes"},
 		{incremental, "--save", 1, true, "may have writes"},
@@ -194,6 +209,8 @@ func TestVolume_NeverStartsEmptyOrStaleNextToRedisData(t *testing.T) {
 		{"other.rdb", "", 0, false, "add --dbfilename other.rdb"},
 		{"temp-7.rdb", "--peer-addr 127.0.0.1:0 --allow-no-auth", 0, true, "never imports automatically"},
 		{"temp-7.rdb", "--peer-addr 127.0.0.1:0 --allow-no-auth --import DIR/dump.rdb", 0, true, "exit 0, reply old"},
+		// An unrelated file suggests a mistaken data-dir, unless a Redis flag shows that the server
+		// is replacing Redis.
 		{"notes.txt", "", 0, false, "not a VegaDB data directory"},
 		{"redis.log", "--hz 10", 0, false, "exit 0"},
 	} {
@@ -212,8 +229,10 @@ func TestVolume_RemovedCommandIsDeniedWhileConfigured(t *testing.T) {
 	v.write("redis.conf", "rename-command KEYS ''\nrename-command GET ''", 0)
 	const removed = "--include DIR/redis.conf"
 	v.expect(removed, "KEYS x", "no permissions")
+	// Granting all commands must not bring a removed command back, even inside a script.
 	v.expect(removed, "ACL SETUSER default +@all", "exit 0, reply OK")
 	v.expect(removed, "EVAL return(redis.call('get','k')) 0", "no permissions")
+	// The removal is not stored with the users, so it ends when the setting is dropped.
 	v.expect("", "KEYS x", "exit 0, reply []")
 }
 
@@ -221,5 +240,6 @@ func TestVolume_SettingsThatRemoveThePasswordBlockStartup(t *testing.T) {
 	v := newVolume(t)
 	const app = "--user app on nopass +@all"
 	v.expect(app+" --requirepass secret", "PING", "exit 0")
+	// Restarting without --requirepass would leave the default user open, so startup must fail.
 	v.expect(app, "PING", "exit 1, reply , vega-server: the default user has a password")
 }

@@ -150,6 +150,8 @@ func (e *epoch) finishCommitted(id txn.ID, b *TxnBatch) (applied chan finishRepl
 	defer e.mu.Unlock()
 	for _, part := range b.Parts {
 		e.finish(part.Partition, id, true, applied)
+		// Every participant voted yes, so the next PREPARE may follow this FINISH without waiting
+		// for its reply.
 		e.participants[part.Partition].mayFollow = true
 		e.participants[part.Partition].inBatch = false
 	}
@@ -219,6 +221,7 @@ func (e *epoch) awaitVote(ctx context.Context, call *exchange.Call, part *Part) 
 	switch reply.Verdict {
 	case txn.Yes:
 		return txn.Yes, nil
+	// A newer coordinator has fenced this partition, so this epoch is over.
 	case txn.Stale:
 		e.end()
 		return 0, ErrNotCoordinator

@@ -106,17 +106,23 @@ func TestCommit_ReportsOnlyWhatIsCertain(t *testing.T) {
 		name    string
 		answers answers
 		want    string
-		sent    string
+		// sent is a message that the coordinator must have sent.
+		sent string
 	}{
+		// Each case commits batch 5.1 on partitions 1 and 2. answers overrides their replies, with
+		// nil for no reply, and want is the text of Commit's error. In this first case, two yes
+		// votes commit the batch even though FINISH is never confirmed.
 		{"all vote yes, and none applies FINISH", answers{"finish 1 5.1 true": nil, "finish 2 5.1 true": nil},
 			"<nil>", "finish 2 5.1 true"},
 		{"a no vote is final without an applied abort",
 			answers{"prepare 2": {Verdict: txn.Conflict}, "finish 1 5.1 false": nil},
 			ErrConflict.Error(), "finish 1 5.1 false"},
+		// Partition 1 applies the abort, which makes the failure certain.
 		{"a vote is missing", answers{"prepare 2": nil, "finish 2 5.1 false": nil},
 			(&UnavailableError{2}).Error(), "finish 2 5.1 false"},
 		{"nobody applies the abort", answers{"prepare 2": nil, "finish 1 5.1 false": nil, "finish 2 5.1 false": nil},
 			ErrUnknownOutcome.Error(), "finish 1 5.1 false"},
+		// The epoch ends before any abort is confirmed, so the successor decides the outcome.
 		{"a successor has fenced a participant", answers{"prepare 2": {Verdict: txn.Stale}},
 			ErrUnknownOutcome.Error(), "prepare 1"},
 		{"partition 0 does not reply to FENCE", answers{"fence 0": nil},
@@ -161,12 +167,15 @@ func TestRecovery_BlocksOnlyThePartitionsOfAnUndecidedBatch(t *testing.T) {
 			t.Fatalf("a batch on partition 1 did not wait for recovery; sent %q", l.log)
 		}
 		l.mu.Lock()
+		// Partition 3 now replies that it has also prepared batch 4.9, so recovery must commit that
+		// batch and unblock partition 1.
 		l.replies["fence 3"] = pending
 		l.mu.Unlock()
 		if err := l.commit(1, 2); err != nil || !l.hasSent("finish 1 4.9 true") || !l.hasSent("finish 3 4.9 true") {
 			t.Fatalf("Commit() = %v after sending %q, want nil and batch 4.9 committed in "+
 				"partitions 1 and 3", err, l.log)
 		}
+		// Once the node no longer leads partition 0, Commit must fail.
 		l.term.Store(0)
 		if err := l.commit(1, 2); !errors.Is(err, ErrNotCoordinator) {
 			t.Fatal(err)

@@ -88,6 +88,8 @@ func (c *Coordinator) Changed() {
 // coordinator. It returns after ctx is canceled and all background goroutines have exited.
 func (c *Coordinator) Run(ctx context.Context) {
 	for ctx.Err() == nil {
+		// Every batch waits for partition 0 to be fenced. If that partition has never seen a
+		// coordinator, no batch can be pending and there is nothing to recover.
 		if e := c.currentEpoch(); e != nil && c.node.SeenEpoch() {
 			e.fenceAll(c.node.Partitions())
 			e.recheckNewLeaders()

@@ -102,6 +102,7 @@ func (e *epoch) nextProgress() <-chan struct{} {
 // begin waits until all of a batch's partitions are free, marks them as in use, and returns a new
 // batch ID. ctx must be derived from e.ctx.
 func (e *epoch) begin(ctx context.Context, parts []Part) (txn.ID, error) {
+	// The parts are sorted, so this starts fencing every partition up to the batch's highest one.
 	e.fenceAll(parts[len(parts)-1].Partition + 1)
 	for {
 		e.mu.Lock()

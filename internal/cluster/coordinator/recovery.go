@@ -141,6 +141,8 @@ func (e *epoch) recheckNewLeaders() {
 // moment.
 func (e *epoch) recheck(partition int, p *participant) {
 	e.mu.Lock()
+	// Wait until every FINISH has been confirmed. Otherwise, a batch that is simply still in
+	// progress would look as if it had lost its FINISH.
 	for !p.idle() {
 		progress := e.nextProgress()
 		e.mu.Unlock()

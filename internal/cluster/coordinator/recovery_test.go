@@ -15,6 +15,7 @@ func TestDecide_CommitsEveryBatchThatMayHaveBeenAcknowledged(t *testing.T) {
 	later := txn.ID{Epoch: 2, Counter: 8}
 	prepared := &txn.Reply{Pending: id}
 	finished := &txn.Reply{Pending: later, Shared: []txn.ID{id}}
+	// This partition has committed other batches, but has neither prepared nor committed id.
 	unprepared := &txn.Reply{Shared: []txn.ID{{Epoch: 2, Counter: 6}, later}}
 	for _, c := range []struct {
 		name    string
@@ -37,6 +38,8 @@ func TestDecide_CommitsEveryBatchThatMayHaveBeenAcknowledged(t *testing.T) {
 // confirmed its FINISH, so the coordinator must keep trying to commit there.
 func TestRun_UnlocksOnlyABatchWhoseConfirmedFinishWasLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		// Commit batch 5.1 (epoch 5, batch 1). The nil reply means that partition 2 never confirms
+		// its FINISH, in which "true" stands for commit and "false" for abort.
 		l := start(t, map[string]*txn.Reply{"finish 2 5.1 true": nil})
 		if err := l.commit(1, 2); err != nil {
 			t.Fatal(err)
@@ -47,6 +50,7 @@ func TestRun_UnlocksOnlyABatchWhoseConfirmedFinishWasLost(t *testing.T) {
 		l.replies["fence 2"] = pending
 		l.mu.Unlock()
 		l.seen.Store(true)
+		// Simulate an election in every partition, which makes the coordinator send FENCE again.
 		l.elections.Add(1)
 		l.Changed()
 		if !l.hasSent("finish 1 5.1 false") || l.hasSent("finish 2 5.1 false") {

@@ -27,7 +27,8 @@ const (
 	bulkKeys = 32
 )
 
-// Span records the lowest and highest slot that a request uses. The zero value is an empty span.
+// Span records the lowest and highest slot that a request uses, as the half-open range [first,
+// end). The zero value is an empty span.
 type Span struct{ first, end uint16 }
 
 // Add extends the span to include slot.
@@ -128,6 +129,7 @@ func (b *Borders) Record(now time.Duration, s *Sampler, span Span, weight int) {
 // randN returns a pseudorandom number in [0, n). b.mu must be held.
 func (b *Borders) randN(n int64) int64 {
 	b.rngState = b.rngState*6364136223846793005 + 1442695040888963407 // Knuth's MMIX generator
+	// Use the top 31 bits, because the low bits of such a generator are not very random.
 	return int64(b.rngState>>33) % n
 }
 
@@ -201,6 +203,8 @@ func (w Window) Within(first, at, last uint16) (all, upper, across int64) {
 		if r.first >= border {
 			upper += r.weighted
 		} else if r.last >= border {
+			// Crossing requests are not weighted, because each needs one two-phase commit however
+			// many keys it has.
 			across += r.count
 		}
 	}

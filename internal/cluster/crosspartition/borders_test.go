@@ -26,6 +26,8 @@ func spanOf(slots ...uint16) (s Span) {
 func TestBorders_CountFewRequestsExactlyAtAnyBorder(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		keys := rapid.SliceOfN(rapid.Uint16Range(0, ring.Slots-1), 0, 4)
+		// Draw a slot range [first, last] and a border inside it, all aligned to buckets. Each
+		// request is a list of up to four slots.
 		border := rapid.Uint16Range(1, buckets-1).Draw(t, "border")
 		at := bucketSlots * border
 		first := bucketSlots * rapid.Uint16Range(0, border-1).Draw(t, "first")
@@ -76,6 +78,7 @@ func TestBorders_EstimatePeriodicWorkloadFromFewSamples(t *testing.T) {
 			continue
 		}
 		samples++
+		// The border is at slot 8192, so only the first case crosses it.
 		switch i % 4 {
 		case 0:
 			b.Record(0, &s, spanOf(100, 9000), 1)
@@ -86,6 +89,8 @@ func TestBorders_EstimatePeriodicWorkloadFromFewSamples(t *testing.T) {
 		}
 	}
 	all, _, crossing := b.Window(0, 1).Within(0, 8192, ring.Slots-1)
+	// Requests skipped after the last sample are not counted, and there are fewer than 2*meanSkip
+	// of them.
 	if all < requests-2*meanSkip || all > requests || crossing < all*23/100 || crossing > all*27/100 {
 		t.Errorf("estimated %d requests with %d crossing, want about 1000000 with 23 to 27 percent crossing",
 			all, crossing)
@@ -124,6 +129,8 @@ func TestBorders_ForgetRequestsThatAreOlderThanTheWindow(t *testing.T) {
 func TestBorders_RequestsFromBeforeASplitDoNotCrossWithinItsHalves(t *testing.T) {
 	const half = ring.Slots / 2
 	b := NewBorders(Period)
+	// One request uses both halves of the slots, and another uses only the lower half. After a
+	// split, the first belongs to neither half.
 	b.Record(0, new(Sampler), spanOf(100, ring.Slots-100), 1)
 	b.Record(0, new(Sampler), spanOf(100), 1)
 	w := b.Window(0, Minute)

@@ -38,6 +38,7 @@ func Describe(request string, keys []string) wire.CrossPartitionRequest {
 		segmented = append(segmented, strings.SplitN(key, ":", maxSegments))
 		hasTags = hasTags || strings.Contains(key, "{")
 	}
+	// The empty range yields the patterns without a hash tag.
 	c.Keys = patterns(segmented, func([]string) (from, to int) { return 0, 0 })
 	if hasTags || len(segmented) < 2 { // a second tag would have no effect
 		return c

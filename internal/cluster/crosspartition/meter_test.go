@@ -20,6 +20,8 @@ func TestPolicy_SwitchesOnlyAfterSustainedChange(t *testing.T) {
 		across, within uint64
 		want           bool // result after the last period; unchanged until then
 	}{
+		// For example, 100 periods at 24% stay just below the threshold. want is true if the
+		// leaders are together.
 		{100, 24, 76, false},
 		{5, 100, 0, false},
 		{1, 0, 0, false}, // resets the one-minute count
@@ -43,12 +45,16 @@ func TestPolicy_SwitchesOnlyAfterSustainedChange(t *testing.T) {
 
 func TestDescribe_SuggestsAHashTag(t *testing.T) {
 	for _, c := range []struct{ keys, patterns, tagged string }{
+		// The columns are the keys, their patterns, and the patterns with the suggested hash tag
+		// ("" if there is no suggestion).
 		{"user:42 cart:42", "cart:* user:*", "cart:{*} user:{*}"},
 		{"app:user:42:name app:cart:42", "app:cart:* app:user:*:*", "app:cart:{*} app:user:{*}:*"},
 		{"bull:mail:wait bull:mail:17 bull:mail:active", "bull:mail:*", "{bull:mail}:*"},
 		{"account:1 account:2", "account:*", "{account}:*"},
 		{"queue queue:failed", "* queue:*", "{*} {queue}:*"},
 		{"stock:tea orders", "* stock:*", ""},
+		// Keys that already have a tag get no suggestion. The following rows check the limit of
+		// three patterns, unprintable bytes, and segments that count as IDs.
 		{"q:{a}:wait q:{b}:wait", "q:{a}:* q:{b}:*", ""},
 		{"a:1 b:2 c:3 d:4", "a:* b:* c:*", ""},
 		{"\x1b[m\xff:a", "?[m?:*", ""},
@@ -82,6 +88,7 @@ func TestMeter_FindsAFrequentKindAmongManyAndForgetsIt(t *testing.T) {
 	if top := m.Top(); len(top) != MaxListed || top[0].Request != "frequent" || top[0].Writes != 500 {
 		t.Errorf(`Top() = %v, want a full list that starts with 500 writes of kind "frequent"`, top)
 	}
+	// The cumulative count was 7 when the current period began, so 3 of the 10 writes belong to it.
 	totals := stats.TransactionCounts{Across: 10}
 	if current, all := m.Recent(totals, 0), m.Recent(totals, Minute); current.Across != 3 || all.Across != 10 {
 		t.Errorf("Recent() = %d for this period and %d for the last minute, want 3 and 10",

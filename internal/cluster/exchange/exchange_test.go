@@ -16,6 +16,7 @@ import (
 // connect creates two connected nodes and returns node 1. Node 2 leads every partition and serves
 // requests with handle. The network drops the first dropFrames frames.
 func connect(dropFrames int32, handle Handler) *Exchange {
+	// nodes is indexed by the first byte of the node ID, so element 0 is unused.
 	var nodes [3]*Exchange
 	var sent atomic.Int32
 	for _, n := range []byte{1, 2} {
@@ -45,6 +46,7 @@ func TestCall_IsRetriedUntilItGetsAFinalReply(t *testing.T) {
 				reply(nil, &wire.Error{Status: status, Text: "no"})
 				return
 			}
+			// Echo the request, so that the caller can check that all of its fields arrived.
 			reply(append(r.Body, byte(r.Kind), byte(r.Partition)), nil)
 		})
 		request := Request{Kind: Fetch, Partition: 7, Body: []byte{9}}
@@ -62,6 +64,7 @@ func TestCall_ReturnsWhenItsContextExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
+		// The handler never replies.
 		if _, err := connect(0, func(Request, ReplyFunc) {}).Start(Request{}).Wait(ctx); !errors.Is(err, ErrNoReply) {
 			t.Fatal(err)
 		}
@@ -69,6 +72,8 @@ func TestCall_ReturnsWhenItsContextExpires(t *testing.T) {
 }
 
 func FuzzReceive(f *testing.F) {
+	// The seeds are a request (call 1, Fetch, partition 3, the two-byte string "ab"), a successful
+	// reply to call 1, and a truncated request. No frame may cause a panic.
 	f.Add([]byte{frameRequest, 1, byte(Fetch), 3, 2, 'a', 'b'})
 	f.Add([]byte{frameReply, 1, 0, 'a'})
 	f.Add([]byte{frameRequest, 0xff})
@@ -78,6 +83,7 @@ func FuzzReceive(f *testing.F) {
 				reply(in.Bytes(), nil)
 			}
 		})
+		// Start call 1, so that a reply frame has a call to match.
 		x.Start(Request{})
 		x.Receive(ring.NodeID{2}, frame)
 	})

@@ -110,6 +110,8 @@ func (s *State) DivergesFrom(earlier *State) (diverges, known bool) {
 		return false, true
 	}
 	_, found := s.Lookup(earlier.recent[len(earlier.recent)-1].ID)
+	// s has applied at most one request per log index since earlier, so within maxRecent indexes
+	// the record cannot have been discarded.
 	known = found || s.Index < earlier.Index+maxRecent
 	return known && !found, known
 }

@@ -7,15 +7,21 @@ import (
 	"testing"
 )
 
-// These tests apply commands directly to a State, through the helpers in harness_test.go. must
-// expects a command to succeed, and mustReject expects it to fail with the given code and leave the
-// state unchanged. Group 0 is the meta group, and group p+1 is partition p.
+// These tests apply commands directly to a State, through the helpers in harness_test.go. boot(4,
+// 3) creates a cluster with 4 partitions and a replica count of 3, whose only member is node 0.
+// must expects a command to succeed, and mustReject expects it to fail with the given code and
+// leave the state unchanged.
+//
+// Group 0 is the meta group, and group p+1 is partition p. A group's Target lists the replicas that
+// it should have, and Actual lists those that it last reported. The positional literals are
+// Replica{node, replica ID, role} and GroupReport{group, log index, replicas}.
 
 func TestApply_FirstNodeIsOnlyVoterOfEveryGroup(t *testing.T) {
 	s := Bootstrap(testCluster, member(0), 4, 3)
 	if err := s.check(); err != nil {
 		t.Fatal(err)
 	}
+	// There are five groups: the meta group and four partitions.
 	for g := range uint64(5) {
 		pl := s.Group(g)
 		if !pl.Converged() || len(pl.Actual) != 1 || pl.Actual[0] != (Replica{nodeID(0), 1, Voter}) || pl.NextID != 2 {
@@ -37,6 +43,7 @@ func TestJoin_AddsAMember(t *testing.T) {
 		t.Fatalf("after Join, meta group placement = %+v, want learner 2 in the target only and NextID 3", m.Meta)
 	}
 
+	// Repeating the Join must change nothing.
 	epoch := m.Epoch
 	m.join(t, 1)
 	if m.Epoch != epoch || len(m.Members) != 2 || m.Meta.NextID != 3 {
@@ -107,6 +114,8 @@ func TestApply_MarkDownAppliesToOneRunOfANode(t *testing.T) {
 	restarted := describe(1)
 	restarted.Boot++
 	m.must(t, &UpdateMember{restarted})
+	// Boot identifies one run of the node's process. The node has restarted, so a late MarkDown for
+	// its previous run must be rejected.
 	m.mustReject(t, Stale, &MarkDown{nodeID(1), describe(1).Boot})
 	m.mustReject(t, UnknownNode, &MarkDown{nodeID(9), 1})
 	m.mustReject(t, UnknownNode, &UpdateMember{describe(9)})
@@ -114,6 +123,7 @@ func TestApply_MarkDownAppliesToOneRunOfANode(t *testing.T) {
 
 func TestApply_DrainsAndRemovesMembers(t *testing.T) {
 	m := boot(1, 1)
+	// The only active member can be neither drained nor removed.
 	m.mustReject(t, NotNow, &Drain{nodeID(0)})
 	m.mustReject(t, NotNow, &Remove{Node: nodeID(0)})
 	m.mustReject(t, UnknownNode, &Drain{nodeID(1)})
@@ -125,6 +135,8 @@ func TestApply_DrainsAndRemovesMembers(t *testing.T) {
 		t.Fatalf("after Drain at %d and again at %d, member = %+v, want StateMs to be the first time",
 			since, m.TimestampMs, got)
 	}
+	// Node 1 is now the last active member, so it cannot be drained. Node 0 cannot be forgotten,
+	// because it is only draining and not being removed.
 	m.mustReject(t, NotNow, &Drain{nodeID(1)})
 	m.mustReject(t, NotNow, &Forget{nodeID(0)})
 	m.must(t, &Undrain{nodeID(0)})
@@ -132,6 +144,7 @@ func TestApply_DrainsAndRemovesMembers(t *testing.T) {
 	if got := m.Member(nodeID(1)).State; got != Leaving {
 		t.Fatalf("after Remove, state = %v, want Leaving", got)
 	}
+	// Undrain cancels the removal. Start it again and complete it with Forget, which is idempotent.
 	m.must(t, &Undrain{nodeID(1)})
 	m.must(t, &Remove{Node: nodeID(1)})
 	m.must(t, &Forget{nodeID(1)})
@@ -139,6 +152,7 @@ func TestApply_DrainsAndRemovesMembers(t *testing.T) {
 	if m.Member(nodeID(1)) != nil || !m.Tombstoned(nodeID(1)) || len(m.Meta.Target) != 1 {
 		t.Fatal("after Forget, the node is still a member or has no tombstone")
 	}
+	// The tombstone keeps the node's ID from ever being used again.
 	for _, op := range []Op{&Join{Cluster: testCluster, Node: describe(1)}, &UpdateMember{describe(1)}, &Drain{nodeID(1)}, &Undrain{nodeID(1)}} {
 		m.mustReject(t, RemovedNode, op)
 	}
@@ -184,6 +198,7 @@ func TestApply_TargetsChangeOneReplicaAtATime(t *testing.T) {
 	m.mustReject(t, Invalid, m.target(1, r(0, 2)))                                  // same node, different ID
 	m.mustReject(t, Invalid, &SetTargets{[]GroupTarget{{Group: 3, Replicas: nil}}}) // no such group
 	m.must(t, m.target(1, r(0, 1), r(1, 2)))
+	// This target is based on revision 0, which the previous command has superseded.
 	m.mustReject(t, Stale, &SetTargets{[]GroupTarget{{1, 0, 0, []Replica{r(0, 1), r(2, 3)}}}})
 	m.converge(t)
 	m.must(t, m.target(1, r(1, 2), r(0, 1))) // changes the preferred leader
@@ -197,6 +212,7 @@ func TestApply_TargetsChangeOneReplicaAtATime(t *testing.T) {
 	}
 	m.must(t, &Drain{nodeID(4)})
 	m.converge(t)
+	// A draining node cannot receive a new replica.
 	m.mustReject(t, Invalid, m.target(1, r(1, 2), r(4, 4)))
 }
 
@@ -205,11 +221,14 @@ func TestApply_OutdatedReportsHaveNoEffect(t *testing.T) {
 	m.join(t, 1)
 	two := []Replica{{nodeID(0), 1, Voter}, {nodeID(1), 2, Learner}}
 	m.must(t, &Report{[]GroupReport{{1, 5, two}}})
+	// Reports at index 4 and 5 are no newer than the stored one. They succeed, but are ignored.
 	m.must(t, &Report{[]GroupReport{{1, 4, two[:1]}}})
 	m.must(t, &Report{[]GroupReport{{1, 5, two[:1]}}})
 	if got := m.Group(1); len(got.Actual) != 2 || got.ActualIndex != 5 || got.NextID != 3 {
 		t.Fatalf("after outdated reports the placement is %+v, want 2 replicas at index 5 and NextID 3", got)
 	}
+	// The remaining reports are malformed. In order: no such group, no replicas, no voter, a
+	// duplicate replica, and replica ID 0.
 	m.mustReject(t, Invalid, &Report{[]GroupReport{{2, 9, two}}})
 	m.mustReject(t, Invalid, &Report{[]GroupReport{{1, 9, nil}}})
 	m.mustReject(t, Invalid, &Report{[]GroupReport{{1, 9, two[1:]}}})
@@ -238,6 +257,7 @@ func TestApply_ChangesSettings(t *testing.T) {
 		m.must(t, &SetSetting{k, "1"})
 	}
 	m.must(t, &SetSetting{"b", "2"})
+	// An empty value deletes the setting, if it exists.
 	m.must(t, &SetSetting{"c", ""})
 	m.must(t, &SetSetting{"d", ""})
 	if fmt.Sprint(m.Settings) != "[{a 1} {b 2}]" || m.Setting("b") != "2" || m.Setting("c") != "" {
@@ -245,6 +265,7 @@ func TestApply_ChangesSettings(t *testing.T) {
 	}
 	m.mustReject(t, Invalid, &SetSetting{"", "1"})
 	m.mustReject(t, Invalid, &SetSetting{"a", strings.Repeat("x", maxSettingValue+1)})
+	// Fill the table, which already holds "a" and "b".
 	for i := range maxSettings - 2 {
 		m.must(t, &SetSetting{fmt.Sprint("key ", i), "1"})
 	}
@@ -276,6 +297,7 @@ func TestApply_RequestTakesEffectOnce(t *testing.T) {
 		t.Fatal("Lookup() found the request before it was applied")
 	}
 	m.apply(t, command)
+	// Overwrite the value, so that a second execution of the retried command would be visible.
 	m.must(t, &SetSetting{"a", "2"})
 	m.apply(t, command)
 	if r, known := m.Lookup(id); !known || r.Code != OK || m.Setting("a") != "2" {

@@ -12,7 +12,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-// populated returns a machine whose state has a non-zero value in nearly every field.
+// populated returns a machine whose state has a non-zero value in nearly every field. The
+// positional literals in this file are Replica{node, replica ID, role} and GroupReport{group, log
+// index, replicas}. Group 0 is the meta group, and group p+1 is partition p.
 func populated(t tb) *machine {
 	m := boot(3, 3)
 	for n := 1; n < 5; n++ {
@@ -31,11 +33,13 @@ func populated(t tb) *machine {
 	m.must(t, &SetLibraries{Libraries: []Library{{"counters", []byte("#!lua name=counters\n")}, {"queues", []byte{0xff}}}})
 	m.must(t, m.target(1, Replica{nodeID(0), 1, Voter}, Replica{nodeID(2), 2, Voter}))
 	m.must(t, &Report{[]GroupReport{{1, 9, m.Placements[0].Target}}})
+	// Split partition 0 at slot 1000. The report from the new group 4 completes the split.
 	m.must(t, &Split{Partition: 0, At: 1000})
 	m.must(t, &Report{[]GroupReport{{4, 12, m.Placements[0].Actual}}})
 	m.must(t, &Split{Partition: 3, At: 2000}) // reserved but not completed
 	m.must(t, &RequestRebalance{})
 	m.must(t, &Pause{})
+	// This command is rejected, which adds a failure to the recorded results of recent requests.
 	m.do(t, &SetReplicas{0})
 	return m
 }
@@ -90,6 +94,7 @@ func TestCodec_CorruptStatesAreRejected(t *testing.T) {
 	if _, err := Decode(append(encoded, 0)); err == nil {
 		t.Fatal("Decode() accepted a trailing byte, want an error")
 	}
+	// Each pair is a fragment of the valid encoding and a replacement that makes it invalid.
 	for _, change := range [][2]string{
 		{`"Version":1`, `"Version":2`},
 		{`"Version":1,`, ``},
@@ -110,6 +115,8 @@ func TestCodec_CorruptStatesAreRejected(t *testing.T) {
 
 func TestCodec_InvalidUTF8DoesNotCauseDivergence(t *testing.T) {
 	first := member(0)
+	// JSON encoding replaces invalid UTF-8. If such bytes were stored in the state, a replica
+	// restored from a snapshot would differ from the others.
 	first.Zone = strings.Repeat("z\xff", maxZone/2)
 	m := boot(1, 3)
 	m.State = Bootstrap(testCluster, first, 1, 3)

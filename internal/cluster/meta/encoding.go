@@ -62,6 +62,8 @@ func (s *State) check() error {
 	case s.Replicas < 1 || s.Replicas > MaxReplicas:
 		return fmt.Errorf("the desired number of replicas, %d, is out of range", s.Replicas)
 	case len(s.Members) > MaxMembers, len(s.Placements) > MaxPartitions, len(s.Settings) > maxSettings,
+		// maxTombstones only stops new nodes from joining. The existing members can still be
+		// removed afterward.
 		len(s.Tombstones) > maxTombstones+MaxMembers, len(s.UsersDoc) > maxUsersBytes:
 		return errors.New("it has too many members, partitions, settings, tombstones or users")
 	case len(s.Members) == 0 || s.initialPartitions() == 0:

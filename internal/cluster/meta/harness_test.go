@@ -24,6 +24,7 @@ var testCluster = ring.NodeID{0xc1}
 // nodeID returns the ID of test node n. The IDs are scrambled, so that they do not sort in the
 // order of n.
 func nodeID(n int) (id ring.NodeID) {
+	// Multiplying by 2^64 divided by the golden ratio scatters consecutive numbers.
 	binary.BigEndian.PutUint64(id[:], uint64(n+1)*0x9e3779b97f4a7c15)
 	id[15] = byte(n)
 	return id
@@ -144,6 +145,7 @@ func (m *machine) converge(t tb) {
 	t.Helper()
 	for g := range uint64(len(m.Placements) + 1) {
 		if pl := m.Group(g); !pl.Converged() {
+			// Any log index above ActualIndex will do. A report at an older index would be ignored.
 			m.must(t, &Report{[]GroupReport{{g, pl.ActualIndex + 3, pl.Target}}})
 		}
 	}

@@ -95,6 +95,8 @@ func (s *State) conflict(d *NodeInfo) Result {
 		switch {
 		case m.State == Removed || !m.Up():
 			// This member's process is no longer running, so its addresses are free.
+		// Two different processes claim the same ID at different addresses, which suggests a copied
+		// data directory.
 		case m.ID == d.ID && m.Boot != d.Boot && m.PeerAddr != d.PeerAddr:
 			return newResult(Conflict,
 				"the node %v is up at %s: another one, at %s, must not use a copy of its data directory; "+

@@ -80,6 +80,7 @@ func (s *State) maxMinReplicas() int {
 // forming phase, so that an operator can use a cluster whose remaining nodes will never join.
 func (s *State) setMinReplicas(value string) (bool, Result) {
 	minimum, _ := strconv.Atoi(value) // an empty value removes the setting
+	// The current minimum is always accepted, even if the cluster does not meet it at the moment.
 	if highest := max(s.maxMinReplicas(), s.MinReplicas()); minimum > highest {
 		return reject(NotNow, "min-replicas can be at most %d now: raise replicas or add nodes, "+
 			"and wait until every partition has its voters", highest)
@@ -107,8 +108,10 @@ func (p *planner) planMinReplicas() {
 	switch {
 	case stored > s.Replicas: // otherwise, raising Replicas later would block writes
 		p.propose(&SetSetting{SettingMinReplicas, strconv.Itoa(s.Replicas)})
+	// The setting is absent, and every partition now has enough voters.
 	case stored == 0 && safe:
 		p.propose(&SetSetting{SettingMinReplicas, strconv.Itoa(defaultMinReplicas)})
+	// The cluster has shrunk, so remove the operator's setting.
 	case stored == 1 && s.maxMinReplicas() == 1:
 		p.propose(&SetSetting{Key: SettingMinReplicas})
 	}

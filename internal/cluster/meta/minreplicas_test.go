@@ -7,7 +7,8 @@ import (
 )
 
 // These tests cover min-replicas, the number of voters that a partition needs in order to accept
-// writes. They run the controller against simulated Raft groups (see sim_test.go).
+// writes. They run the controller against simulated Raft groups (see sim_test.go). The last three
+// arguments of grow are the numbers of nodes, partitions and replicas.
 
 func (s *sim) wantMinReplicas(when string, want int) {
 	s.t.Helper()
@@ -18,7 +19,9 @@ func (s *sim) wantMinReplicas(when string, want int) {
 
 // A cluster that is created from a list of nodes is "forming", and rejects writes, until every
 // group has enough voters. Each case gives the number of listed nodes and the replica count,
-// followed by the expected number of required voters and the expected min-replicas.
+// followed by the expected number of required voters and the expected min-replicas. The requirement
+// is capped at three voters. It is 0 if a partition can have only one voter, because there is then
+// nothing to wait for.
 func TestForming_LastsUntilEveryGroupHasItsVoters(t *testing.T) {
 	for _, c := range []struct{ listed, replicas, voters, minimum int }{
 		{listed: 1, replicas: 3, voters: 0, minimum: 1},
@@ -70,6 +73,7 @@ func TestMinReplicas_RisesWithTheThirdVoter(t *testing.T) {
 func TestMinReplicas_BlocksADrainUntilItIsLowered(t *testing.T) {
 	s := grow(t, seeded(1), 3, 4, 3)
 	s.must(t, &Drain{nodeID(2)})
+	// The minimum is 2 and only two active nodes remain, so neither of them may leave.
 	for _, op := range []Op{&Drain{nodeID(1)}, &Remove{Node: nodeID(1)}, &Remove{Node: nodeID(1), Force: true}} {
 		if text := s.mustReject(t, NotNow, op); !strings.HasSuffix(text, "settings min-replicas 1") {
 			t.Errorf("%s was rejected with %q, want a hint with the command that lowers the minimum",
@@ -77,6 +81,7 @@ func TestMinReplicas_BlocksADrainUntilItIsLowered(t *testing.T) {
 		}
 	}
 	s.runToConvergence()
+	// With two voters, replacing one of them or raising the minimum would also block writes.
 	s.mustReject(t, NotNow, &ReplaceReplica{Node: nodeID(1), Force: true})
 	s.mustReject(t, NotNow, &SetSetting{SettingMinReplicas, "3"})
 
@@ -84,6 +89,8 @@ func TestMinReplicas_BlocksADrainUntilItIsLowered(t *testing.T) {
 	s.must(t, &SetSetting{SettingMinReplicas, "1"})
 	s.runToConvergence()
 	s.wantMinReplicas("after the operator has lowered it", 1)
+	// The cluster may now shrink to one node. Growing back to three must restore the default
+	// minimum.
 	s.must(t, &Drain{nodeID(1)})
 	s.must(t, &Drain{nodeID(2)})
 	s.runToConvergence()
@@ -126,6 +133,7 @@ func (s *sim) joinSuccessor() NodeInfo {
 	successor.Addr = old.Addr
 	successor.PeerAddr = old.PeerAddr
 	successor.Zone = old.Zone
+	// Make the grace period so long that node 2 is never replaced merely for being down.
 	s.graceMs = 600_000_000
 	s.up[old.ID] = false
 	s.run(10)

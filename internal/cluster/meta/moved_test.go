@@ -50,6 +50,7 @@ func TestAddress_MetaLeaderCanRestartAtANewAddress(t *testing.T) {
 	if m := s.Member(oldRun.ID); m.PeerAddr != newRun.PeerAddr || !m.Up() || !newRun.Is(m) {
 		t.Errorf("the member is %+v, want it up at %s", m, newRun.PeerAddr)
 	}
+	// Boot numbers the runs of a node. Is must still match if only Boot has changed.
 	thirdRun := newRun
 	thirdRun.Boot++
 	if !thirdRun.Is(s.Member(oldRun.ID)) {

@@ -41,6 +41,7 @@ func Moves(s *State) []Move {
 			}
 			m.To = r.Node
 			m.Step = Adding
+			// hasReplica ignores the role, so the replica exists but is still a learner.
 			if hasReplica(pl.Actual, r) {
 				m.Step = Copying
 			}

@@ -7,6 +7,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
+// Each case lists the members and their expected display names. Members that share a name are
+// distinguished by their port, and if that is equal too, by a prefix of their ID in hex. Member 1's
+// ID starts with 3f01. A member without a name is called "node".
 func TestNameOf_IsUniqueForEachMember(t *testing.T) {
 	member := func(id byte, name, addr string) Member {
 		return Member{NodeInfo: NodeInfo{ID: ring.NodeID{0x3f, id}, Name: name, Addr: addr}}
@@ -43,6 +46,7 @@ func TestUpdateMember_ChangesTheNameUnlessItIsInvalid(t *testing.T) {
 	d := NodeInfo{ID: nodeID(1), Name: "old", Addr: "a:1", PeerAddr: "a:2"}
 	first := Member{NodeInfo: d}
 	s := Bootstrap(nodeID(9), first, 1, 3)
+	// Only the first name is valid, so it must survive all of the later updates.
 	for _, d.Name = range []string{"new", "a b", "a:1", "a/b", "a\n", strings.Repeat("a", maxName+1)} {
 		_, result := (&UpdateMember{d}).apply(s)
 		restored, err := Decode(s.Encode())

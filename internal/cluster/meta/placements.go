@@ -163,6 +163,7 @@ func (c *Report) apply(s *State) (bool, Result) {
 				"group %d: a configuration must have 1 to %d replicas and at least one voter", g.Group, limit)
 		}
 		for i, r := range g.Replicas {
+			// The upper bound keeps NextID, which is derived from these IDs, from overflowing.
 			valid := r.ID != 0 && r.ID < 1<<63 && r.Role <= Learner
 			if !valid || hasID(g.Replicas[:i], r.ID) {
 				return reject(Invalid, "group %d: replica %d is invalid or listed twice", g.Group, r.ID)
@@ -183,6 +184,8 @@ func (c *Report) apply(s *State) (bool, Result) {
 // did so.
 func (s *State) report(g GroupReport) bool {
 	pl := s.Group(g.Group)
+	// A new partition's first report completes its split. It is accepted even with index 0, which
+	// is the initial configuration.
 	isNew := pl.AwaitsSplit()
 	if g.Index <= pl.ActualIndex && !isNew {
 		return false

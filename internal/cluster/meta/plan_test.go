@@ -57,6 +57,7 @@ func TestPlan_NodeThatJoinsGetsItsShareAndNothingElseMoves(t *testing.T) {
 		leads, holds := s.countByNode()
 		for i := range s.Members {
 			id := s.Members[i].ID
+			// There are now n+1 nodes. Adding n before dividing rounds the limit up.
 			if limit := (partitions*115/100 + n) / (n + 1); leads[id] < 1 || leads[id] > limit {
 				t.Errorf("%d nodes: a node is the preferred leader of %d of %d partitions, want 1 to %d",
 					n+1, leads[id], partitions, limit)
@@ -76,6 +77,7 @@ func TestPlan_WaitingCountsQueuedMoves(t *testing.T) {
 	s.joinNext()
 	initial := Waiting(s.State)
 	waiting := -1
+	// The fair share is 24 partitions times 3 replicas, divided among 4 nodes.
 	if share := 24 * 3 / 4; initial < share || initial > share+share/3 {
 		t.Errorf("Waiting() after a node joined = %d, want about its share of %d", initial, share)
 	}
@@ -142,6 +144,7 @@ func TestPlan_DeadNodeIsReplacedOnlyAfterTheGracePeriod(t *testing.T) {
 	id := nodeID(3)
 	_, before := s.countByNode()
 	s.up[id] = false
+	// Each tick is one second, so this stops just before the 600-second grace period ends.
 	s.run(590)
 	if s.created != 0 || s.Member(id).Up() {
 		t.Fatalf("during the grace period, %d replicas were created and the member is %+v, want none and "+
@@ -175,6 +178,7 @@ func TestPlan_ClockJumpDoesNotShortenTheGracePeriod(t *testing.T) {
 	}
 	s.nowMs += 3_600_000
 	view := s.view()
+	// The wall clock has jumped by an hour, but the leader has observed only 5 seconds of silence.
 	view.SilentMs = map[ring.NodeID]int64{nodeID(3): 5_000}
 	for _, op := range Plan(s.State, view).Commands {
 		if set, ok := op.(*SetTargets); ok {
@@ -207,6 +211,7 @@ func TestPlan_ForcedRemovalReplacesImmediatelyEvenWhenPaused(t *testing.T) {
 				g, s.groups[g].config)
 		}
 	}
+	// Only the repair ignores the pause. Moves that merely improve the balance must still wait.
 	createdBefore := s.created
 	s.run(50)
 	if s.created != createdBefore {
@@ -339,6 +344,7 @@ func TestPlan_RespectsMaxMoves(t *testing.T) {
 
 func TestPlan_ChoosesTheVotersOfTheMetaGroup(t *testing.T) {
 	s := newSim(t, seeded(1), 2, 3)
+	// The list gives the expected number of voters for 1 to 7 nodes. The other nodes are learners.
 	for n, want := range []int{1, 2, 3, 3, 5, 5, 5} {
 		if n > 0 {
 			s.joinNext()
@@ -416,6 +422,8 @@ func TestPlan_MovesReportTheirProgress(t *testing.T) {
 	}
 	r0 := Replica{nodeID(0), 1, Voter}
 	r1 := Replica{nodeID(1), 2, Voter}
+	// Move partition 1 (group 2) from node 0 to node 1. The reports below, at log indexes 5 to 7,
+	// show the new replica as a learner, as a voter, and finally as the only replica.
 	m.must(t, m.target(2, r1))
 	want := func(step Step, from, to ring.NodeID) {
 		t.Helper()
@@ -477,6 +485,7 @@ func TestPlan_BalanceWaitsUntilAllReplicasOfAPartitionAreUp(t *testing.T) {
 	s.joinNext()
 	s.run(200)
 	for i := range s.Placements {
+		// NextID grows whenever the partition is assigned a new replica.
 		if pl := &s.Placements[i]; onNode(pl.Actual, id) && pl.NextID > before.Placements[i].NextID {
 			t.Fatalf("partition %d was moved although one of its replicas is down: %+v", i, pl)
 		}

@@ -15,6 +15,7 @@ import (
 // same nodes as partition 0, in the same order. It returns the coordinator's node.
 func (s *sim) checkTogether() (coordinator ring.NodeID) {
 	s.t.Helper()
+	// A target lists its replicas in order of leader preference, so order[0] is the coordinator.
 	order := nodesOf(s.Placements[0].Target)
 	for i := range s.Placements {
 		nodes := nodesOf(s.Placements[i].Target)
@@ -31,6 +32,8 @@ func (s *sim) checkTogether() (coordinator ring.NodeID) {
 // creating any replicas.
 func TestPlan_LeadersAreColocatedAndSpreadWithoutAMove(t *testing.T) {
 	for _, nodes := range []int{3, 5} {
+		// The cluster has 15 partitions with 3 replicas each, so leaders divide evenly among 3 or 5
+		// nodes.
 		s := growInOneZone(t, nodes, 15, 3)
 		before := s.Clone()
 		s.together = true
@@ -54,7 +57,8 @@ func TestPlan_LeadersAreColocatedAndSpreadWithoutAMove(t *testing.T) {
 
 func TestPlan_LeadersStayTogetherWhenTheMembersChange(t *testing.T) {
 	for name, c := range map[string]struct {
-		event  func(s *sim, coordinator ring.NodeID)
+		event func(s *sim, coordinator ring.NodeID)
+		// leaves is true if the event must make the coordinator's node give up all leadership.
 		leaves bool
 	}{
 		"drain":  {func(s *sim, id ring.NodeID) { s.must(s.t, &Drain{id}) }, true},

@@ -97,6 +97,7 @@ func (p *planner) desiredMetaVoters(current []Replica) (desired []ring.NodeID, w
 	if p.s.ActiveMembers() >= manyVoters && !fewVotersSafer(inZone) {
 		want = manyVoters
 	}
+	// Treat the meta group as a single partition with want replicas.
 	return ring.Place(eligible, 1, want, [][]ring.NodeID{nodesOf(current)})[0], want
 }
 
@@ -104,6 +105,8 @@ func (p *planner) desiredMetaVoters(current []Replica) (desired []ring.NodeID, w
 // group of three would not. This happens when there are three zones and two of them have only one
 // node. inZone holds the number of nodes in each zone.
 func fewVotersSafer(inZone map[string]int) bool {
+	// seats counts how many voters could be chosen without giving any zone more than two, which is
+	// the largest minority of five.
 	seats := 0
 	for _, nodes := range inZone {
 		seats += min(nodes, manyVoters/2)

@@ -107,6 +107,7 @@ func (p *planner) possibleSteps(desired [][]ring.NodeID) (moves, reorders []move
 		target, priority := p.step(&pl, desired[i])
 		paused := p.s.Paused && priority != purging
 		switch {
+		// Take no step while paused, or unless a majority is alive both before and after the step.
 		case paused, !p.liveMajority(pl.Target), !p.liveMajority(target):
 		case votersDiffer(pl.Target, target):
 			if priority != rebalancing || !p.deferRebalance {

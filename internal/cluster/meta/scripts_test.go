@@ -31,6 +31,7 @@ func TestAddScript_EvictsTheOldestScriptsAtTheLimit(t *testing.T) {
 
 func TestScripts_SurviveASnapshotAndLeaveTheEpochAlone(t *testing.T) {
 	s := Bootstrap(ring.NodeID{1}, Member{NodeInfo: NodeInfo{ID: ring.NodeID{2}}}, 1, 1)
+	// The script is not valid UTF-8, and must survive the JSON encoding unchanged.
 	binary := "return '\xff'"
 	for i, op := range []Op{&AddScript{Name: "a"}, &FlushScripts{}, &AddScript{Name: "b", Code: []byte(binary)}} {
 		command, err := EncodeCommand(RequestID{byte(i + 1)}, op)
@@ -45,6 +46,7 @@ func TestScripts_SurviveASnapshotAndLeaveTheEpochAlone(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// The flush removed script "a". The epoch must still have its initial value of 1.
 	got := restored.Scripts
 	if len(got.All) != 1 || string(got.All[0].Code) != binary || got.Flushes != 1 || restored.Epoch != 1 {
 		t.Errorf(`got %+v at epoch %d, want only the script "b", one flush and epoch 1`, got, restored.Epoch)

@@ -169,6 +169,7 @@ func (c *SetReplicas) apply(s *State) (bool, Result) {
 type RequestRebalance struct{}
 
 func (c *RequestRebalance) apply(s *State) (bool, Result) {
+	// Use at least 1, because 0 means that no rebalance was ever requested.
 	s.RebalanceMs = max(s.TimestampMs, 1)
 	return true, Result{}
 }

@@ -18,11 +18,12 @@ import (
 // state, and make progress only while a majority of their voters is up.
 type sim struct {
 	*machine
-	t        tb
-	randN    func(n int) int // returns a random number in [0, n)
-	groups   []*simGroup
-	up       map[ring.NodeID]bool
-	nowMs    int64
+	t      tb
+	randN  func(n int) int // returns a random number in [0, n)
+	groups []*simGroup
+	up     map[ring.NodeID]bool
+	nowMs  int64
+	// graceMs is how long a node may be down before its replicas are replaced.
 	graceMs  int64
 	maxMoves int // limit on concurrent moves
 	created  int // replicas added by partitions so far
@@ -125,6 +126,7 @@ func (s *sim) control() bool {
 		s.TimestampMs = s.nowMs - 1000 // machine.do adds one second
 		s.must(s.t, op)
 		if split, ok := op.(*Split); ok {
+			// Group p+1 is partition p. The new group starts with its parent's configuration.
 			parent := s.groups[split.Partition+1]
 			s.groups = append(s.groups, &simGroup{config: parent.config, index: parent.index + 1, used: maps.Clone(parent.used)})
 		}
@@ -234,6 +236,7 @@ func (s *sim) reconfigure(group uint64, next []Replica) {
 func (s *sim) runToConvergence() {
 	s.t.Helper()
 	idleTicks := 0
+	// The tick limit only has to be generous enough for any cluster of this size to converge.
 	for range 200 + 200*max(len(s.Placements), 2*len(s.Members)) {
 		s.tick()
 		if proposed := s.control(); proposed || slices.ContainsFunc(s.Placements, func(p Placement) bool { return !p.Converged() }) || !s.Meta.Converged() {
@@ -276,6 +279,8 @@ func (s *sim) checkConverged() {
 		}
 	}
 	voting := votersOf(s.Meta.Target)
+	// The meta group has five voters (manyVoters) if there are enough nodes, unless that would put
+	// a majority in one zone where three voters (fewVoters) would not.
 	want := min(len(members), fewVoters)
 	if len(members) >= manyVoters && !fewVotersSafer(zones) {
 		want = manyVoters
@@ -370,6 +375,8 @@ func TestController_NeverRemovesAVoterWithoutAReplacement(t *testing.T) {
 		}
 		for range 30 {
 			s.up[s.Members[draw(len(s.Members))].ID] = draw(5) < 3
+			// Half of the time, skip a whole grace period, so that nodes that are down count as
+			// dead.
 			s.nowMs += int64(draw(2)) * s.graceMs
 			s.run(draw(30))
 		}

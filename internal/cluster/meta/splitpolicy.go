@@ -150,6 +150,8 @@ func (c *splitPolicy) judge(first, last uint16, u *Usage, marked bool) SplitVerd
 		v.Obstacle = Unobserved
 	case optional && u.obstacle() != NoObstacle:
 		v.Obstacle = u.obstacle()
+	// Except in a split for load, wait for the slot sample, which border uses to estimate how much
+	// data would move.
 	case v.Reason != ForLoad && u.Bytes > 0 && len(u.Slots) == 0:
 		v.Obstacle = Unobserved
 	default:
@@ -185,6 +187,8 @@ func (c *splitPolicy) tooWide(width int) bool {
 	if !c.spreadsData() {
 		return false
 	}
+	// The cluster needs one partition per node, and enough partitions (rounded up) to give each
+	// node replicasPerNode replicas.
 	minPartitions := max(c.nodes, (replicasPerNode*c.nodes+c.replicas-1)/c.replicas)
 	return (width-1)*minPartitions >= ring.Slots // widths of equal partitions may differ by one
 }
@@ -255,6 +259,7 @@ func (u *Usage) border(last uint16, width int, onlyForSize bool) (uint16, SplitO
 			shared = 0
 		}
 		switch {
+		// The copy would not fit, so try fewer slots.
 		case withMargin(bytes-shared) > u.FreeBytes:
 		case moving < half && bytes < u.FreeBytes/4:
 			return 0, NoMemory // only a few small keys would move, which does not help

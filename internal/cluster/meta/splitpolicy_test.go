@@ -27,11 +27,16 @@ func spread(width int) (slots []uint16) {
 func TestSplitPolicy_SplitsOnlyWhereItHelps(t *testing.T) {
 	const all, half, eighth = ring.Slots, ring.Slots / 2, ring.Slots / 8
 	rules := SplitRules{Auto: true, Bytes: 1000, PerSecond: 100}
+	// busy is one minute of requests at the hot threshold, half of them for the upper half of the
+	// slots.
 	busy := Requests{All: 6000, PerSecond: 100, Upper: 3000}
 	load := func(r Requests) func(*Usage) { return func(u *Usage) { u.Recent, u.Minute = r, r } }
 	crossPartition := func(n int64) func(*Usage) { return load(Requests{All: 100, Upper: 20, CrossPartition: n}) }
 	large := func(u *Usage) { u.Bytes = 1000 }
 	largeIn := func(slots ...uint16) func(*Usage) { return func(u *Usage) { u.Bytes, u.Slots = 1000, slots } }
+	// hugeInUpperHalf puts half of the data into one huge collection in slot 15000. It exceeds what
+	// the memory limit allows a split to copy (FreeBytes), so the verdict depends on spare, the
+	// memory left in the process budget.
 	hugeInUpperHalf := func(spare int64) func(*Usage) {
 		return func(u *Usage) {
 			u.Shared = slices.Repeat([]uint16{15000}, 64)
@@ -47,15 +52,21 @@ func TestSplitPolicy_SplitsOnlyWhereItHelps(t *testing.T) {
 		change       func(*Usage)
 		want         SplitVerdict
 	}{
+		// The columns are name, nodes, width, others, change and want. An empty verdict means that
+		// there is no reason to split. For example, with "a fourth node", one partition with three
+		// replicas cannot use every node, so it is split in half for balance.
 		{"every node has all data", 3, all, 0, nil, SplitVerdict{}},
 		{"a fourth node", 4, all, 0, nil, SplitVerdict{ForBalance, NoObstacle, half}},
 		{"20 nodes, 16 partitions", 20, all / 16, 0, nil, SplitVerdict{ForBalance, NoObstacle, all / 32}},
 		{"20 nodes, 32 partitions", 20, all / 32, 0, nil, SplitVerdict{}},
 		{"7 nodes, 8 partitions", 7, all / 8, 0, nil, SplitVerdict{ForBalance, NoObstacle, all / 16}},
+		// Crossing requests prevent an optional split once they make up 40% of all requests.
 		{"some requests cross", 5, all, 0, crossPartition(39), SplitVerdict{ForBalance, NoObstacle, half}},
 		{"many requests cross", 5, all, 0, crossPartition(40), SplitVerdict{ForBalance, RequestsCross, 0}},
 		{"not observed yet", 5, all, 0, func(u *Usage) { u.Observed = false }, SplitVerdict{ForBalance, Unobserved, 0}},
 		{"never used", 5, all, 0, func(u *Usage) { *u = Usage{} }, SplitVerdict{ForBalance, NoObstacle, half}},
+		// The upper half (300 bytes) does not fit in the free memory, so only the top quarter is
+		// split off.
 		{"a quarter fits", 5, all, 0, func(u *Usage) { u.FreeBytes = 200 }, SplitVerdict{ForBalance, NoObstacle, all * 3 / 4}},
 		{"no free memory", 5, all, 0, func(u *Usage) { u.FreeBytes = -1 }, SplitVerdict{ForBalance, NoMemory, 0}},
 		{"the remainder of such a split", 5, all * 3 / 4, 0, nil, SplitVerdict{ForBalance, NoObstacle, half}},
@@ -65,6 +76,7 @@ func TestSplitPolicy_SplitsOnlyWhereItHelps(t *testing.T) {
 		{"large, not measured yet", 5, eighth, 0, largeIn(), SplitVerdict{ForSize, Unobserved, 0}},
 		{"large, and requests cross", 5, all, 0, func(u *Usage) { crossPartition(100)(u); large(u) },
 			SplitVerdict{ForSize, NoObstacle, half}},
+		// Five of the six samples are in slot 7, and a split cannot divide a slot.
 		{"large, one huge key", 5, eighth, 0, largeIn(7, 7, 7, 7, 7, 2000), SplitVerdict{}},
 		{"large, no memory for a huge key", 5, eighth, 0, func(u *Usage) { largeIn(7, 7, 7, 7, 7, 7, 1030, 1030, 1030, 1030, 1030, 1030)(u); u.FreeBytes = 400 },
 			SplitVerdict{ForSize, NoMemory, 0}},
@@ -85,6 +97,8 @@ func TestSplitPolicy_SplitsOnlyWhereItHelps(t *testing.T) {
 			tc.change(&u)
 		}
 		rules.SpreadLeaders = strings.HasSuffix(tc.name, "leaders spread")
+		// The fields are the rules, nodes, replicas, partitions, total request rate and widest
+		// partition.
 		policy := splitPolicy{rules, tc.nodes, 3, all / tc.width, u.Minute.PerSecond + tc.others, tc.width}
 		if got := policy.judge(0, uint16(tc.width-1), &u, false); got != tc.want {
 			t.Errorf("%s: judge() = %+v, want %+v", tc.name, got, tc.want)
@@ -107,6 +121,8 @@ func TestSplitPolicy_RemembersCrossPartitionRequestsUntilOthersReplaceThem(t *te
 		}
 		return len(s.Placements)
 	}
+	// Three quarters of the requests cross, which marks the partition. The fourth node would
+	// otherwise cause a split.
 	partitionsAfter(Requests{All: 200, CrossPartition: 150})
 	s.joinNext()
 	for _, r := range []Requests{{}, {All: unmarkThreshold - 1}, {All: 2000, CrossPartition: 600}} {

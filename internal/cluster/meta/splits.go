@@ -44,6 +44,7 @@ func (c *Split) apply(s *State) (bool, Result) {
 		return reject(LimitReached, "a cluster that began with %d partitions can have at most %d",
 			s.initialPartitions(), child)
 	}
+	// The border must leave at least one slot on each side. The table includes reserved splits.
 	if first, last := s.slots(true).Range(c.Partition); c.At <= first || c.At > last {
 		return reject(Invalid, "partition %d has the slots %d to %d and cannot be split at %d",
 			c.Partition, first, last, c.At)

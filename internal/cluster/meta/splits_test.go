@@ -26,6 +26,7 @@ func TestSplit_ReservesAPlaceUntilTheNewGroupReports(t *testing.T) {
 	m.join(t, 2)
 	old := m.Slots()
 	first, last := old.Range(1)
+	// Split partition 1 at slot first+100. This reserves partition 3 for the upper part.
 	m.must(t, &Split{1, first + 100})
 	if q := m.Placements[3]; !q.AwaitsSplit() || !slices.Equal(q.Target, m.Placements[1].Actual) || q.NextID != m.Placements[1].NextID {
 		t.Fatalf("the reserved placement = %+v, want it awaiting the split with the parent's replicas and NextID", q)
@@ -33,6 +34,7 @@ func TestSplit_ReservesAPlaceUntilTheNewGroupReports(t *testing.T) {
 	if got := m.Slots(); got.Len() != 3 || got.OfSlot(last) != 1 {
 		t.Fatal("Slots() changed before the split completed")
 	}
+	// Neither the parent (group 2) nor the reserved partition (group 4) may be split or moved now.
 	m.mustReject(t, NotNow, &Split{1, first + 1})
 	m.mustReject(t, NotNow, &Split{3, last})
 	for _, g := range []uint64{2, 4} {
@@ -41,6 +43,7 @@ func TestSplit_ReservesAPlaceUntilTheNewGroupReports(t *testing.T) {
 	if moves := Moves(m.State); len(moves) != 0 {
 		t.Errorf("Moves() during a split = %+v, want none", moves)
 	}
+	// The first report from group 4, at the arbitrary log index 77, completes the split.
 	m.must(t, &Report{[]GroupReport{{4, 77, m.Placements[1].Actual}}})
 	slots := m.Slots()
 	if slots.OfSlot(first+99) != 1 || slots.OfSlot(first+100) != 3 || slots.OfSlot(last) != 3 || slots.Len() != 4 {
@@ -48,6 +51,7 @@ func TestSplit_ReservesAPlaceUntilTheNewGroupReports(t *testing.T) {
 			slots.Firsts(), first+100)
 	}
 	m.must(t, &Split{3, last}) // the new partition can be split in turn
+	// A joining node is still checked against the initial number of partitions.
 	m.must(t, &Join{Cluster: testCluster, Partitions: 3, Node: describe(5)})
 }
 
@@ -67,6 +71,8 @@ func TestSplit_TargetAdoptsTheInitialReplicaIDs(t *testing.T) {
 func TestSplit_RejectsInvalidRequests(t *testing.T) {
 	m := replicated(t, 3)
 	first, last := m.Slots().Range(1)
+	// Each case is {partition, slot}. The first two partitions do not exist. The other slots would
+	// leave the lower part empty or are outside of partition 1.
 	for _, c := range []Split{{-1, 5}, {3, 5}, {1, first}, {1, last + 1}, {1, 0}} {
 		m.mustReject(t, Invalid, &c)
 	}

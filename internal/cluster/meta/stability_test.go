@@ -12,12 +12,15 @@ import (
 func TestController_IsStableWhileANodeIsDown(t *testing.T) {
 	for nodes := 3; nodes <= suite.Size(4, 6); nodes++ {
 		for down := range nodes {
+			// Build a cluster of 24 partitions with 3 replicas each. The grace period of 600
+			// seconds outlasts the one-second ticks below, so the stopped node is never replaced.
 			s := growInOneZone(t, nodes, 24, 3)
 			s.graceMs = 600_000
 			s.up[nodeID(down)] = false
 			s.run(20)
 			s.joinNext()
 			s.run(50)
+			// The controller has had time to react. Every further change would advance the epoch.
 			epoch := s.Epoch
 			s.run(50)
 			if s.Epoch != epoch {

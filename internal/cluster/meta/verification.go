@@ -102,6 +102,8 @@ func (c *RecordHashes) apply(s *State) (bool, Result) {
 			v.Suspects = append(v.Suspects, r.ID)
 		}
 	}
+	// Without a majority, a disagreement found now or in the previous comparison remains
+	// unresolved.
 	undecided := !hasMajority && (differ || pl.Verification.NoMajority)
 	v.NoMajority = undecided && len(v.Suspects) > 0
 	pl.Verification = v

@@ -48,6 +48,9 @@ func TestRecordHashes_ReplicaStaysDivergentUntilAMajorityAgrees(t *testing.T) {
 		suspects    []uint64
 		noMajority  bool
 	}{
+		// The columns are the comparisons, the IDs of the divergent replicas (counting from 1), and
+		// whether no hash had a majority. Without a majority, every replica that responded is
+		// listed.
 		{"aaa", nil, false},
 		{"aa-", nil, false},
 		{"a--", nil, false},
@@ -87,6 +90,8 @@ func TestRecordHashes_ReplicaStaysDivergentUntilAMajorityAgrees(t *testing.T) {
 
 func TestRecordHashes_StaleResultCannotClearADivergence(t *testing.T) {
 	m := withReplicas(t, 3)
+	// Build a result in which all replicas agree, but apply it only after a newer one has found
+	// that replica 3 differs.
 	late := m.hashes("aaa")
 	m.must(t, m.hashes("aab"))
 	m.mustReject(t, Stale, late)
@@ -96,14 +101,19 @@ func TestRecordHashes_StaleResultCannotClearADivergence(t *testing.T) {
 func TestReplaceReplica_NeedsAMajorityAgainstItOrForce(t *testing.T) {
 	m := withReplicas(t, 3)
 	m.mustReject(t, Invalid, &ReplaceReplica{Node: nodeID(2)})
+	// If all three hashes differ, no replica is outvoted, so none may be replaced without Force.
 	m.must(t, m.hashes("abc"))
 	m.mustReject(t, Invalid, &ReplaceReplica{Node: nodeID(2)})
 	m.must(t, m.hashes("aab"))
+	// Only the replica on node 2 is outvoted. Node 1 is in the majority, node 7 has no replica, and
+	// partition 1 does not exist.
 	m.mustReject(t, Invalid, &ReplaceReplica{Node: nodeID(1)})
 	m.mustReject(t, Invalid, &ReplaceReplica{Node: nodeID(7), Force: true})
 	m.mustReject(t, Invalid, &ReplaceReplica{Partition: 1, Node: nodeID(2)})
 	m.must(t, &ReplaceReplica{Node: nodeID(2)})
 	m.must(t, &ReplaceReplica{Node: nodeID(2)})
+	// Repeating the request was harmless, but a second replacement must wait for the first, even
+	// with Force.
 	m.mustReject(t, NotNow, &ReplaceReplica{Node: nodeID(1), Force: true})
 
 	m.must(t, &Report{Groups: []GroupReport{{Group: 1, Index: 9, Replicas: m.Placements[0].Actual[:2]}}})
@@ -113,5 +123,6 @@ func TestReplaceReplica_NeedsAMajorityAgainstItOrForce(t *testing.T) {
 	m.converge(t)
 	m.must(t, &ReplaceReplica{Node: nodeID(1), Force: true})
 
+	// A sole replica cannot be replaced, because there is no other replica to copy from.
 	withReplicas(t, 1).mustReject(t, Invalid, &ReplaceReplica{Node: nodeID(0), Force: true})
 }

@@ -49,6 +49,7 @@ func TestNewOps_ListsEveryOp(t *testing.T) {
 				continue
 			}
 			found++
+			// Extract the name T from the method's receiver type, *T.
 			if name := method.Recv.List[0].Type.(*ast.StarExpr).X.(*ast.Ident).Name; !listed[name] {
 				t.Errorf("newOps() does not list %s, want every type that has an apply method", name)
 			}

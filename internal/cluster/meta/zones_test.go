@@ -9,7 +9,8 @@ import (
 
 // These tests check that the controller spreads each Raft group's voters across failure zones, even
 // in the intermediate steps of a move. They use the simulator in sim_test.go, which calls
-// checkZones after every configuration change.
+// checkZones after every configuration change. The last three arguments of grow are the numbers of
+// nodes, partitions and replicas.
 
 // checkZones fails the test if the loss of a single zone would leave any group without a majority.
 func (s *sim) checkZones() {
@@ -34,11 +35,13 @@ func TestZones_EveryStepOfAGrowingClusterSurvivesTheLossOfAZone(t *testing.T) {
 		s := grow(labeled{t, fmt.Sprintf("seed %d: ", seed)}, seeded(uint64(seed)), 3, 1, 3)
 		s.rules.Auto = true
 		s.check = s.checkZones
+		// Grow to 6 or 9 nodes, which is two or three per zone.
 		s.grow(6 + 3*(seed%2))
 		for n := range 3 { // one per zone, so that partitions need several steps
 			s.must(t, &Drain{nodeID(n)})
 		}
 		s.runToConvergence()
+		// Confirm that automatic splits took place, so that they were checked too.
 		if len(s.Placements) < 8 {
 			t.Fatalf("the cluster has %d partitions, want at least 8", len(s.Placements))
 		}

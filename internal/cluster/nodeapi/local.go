@@ -91,8 +91,9 @@ type State interface {
 	OnTopology(f func())
 	// Slots returns the mapping from slots to partitions, which is replaced after each split.
 	Slots() *atomic.Pointer[ring.Table]
-	// KeyspaceEvents returns the cluster setting keyspace-events, or "" if it is not set. Changes
-	// trigger the OnTopology callbacks.
+	// KeyspaceEvents returns the cluster setting keyspace-events, which selects the key changes
+	// that are published to clients, or "" if it is not set. Changing the setting triggers the
+	// OnTopology callbacks.
 	KeyspaceEvents() string
 	// Observation returns the hook through which the node reports changes to keys.
 	Observation() *store.Observation
@@ -140,6 +141,7 @@ type Partitions interface {
 	// MaxPartitions returns the maximum number of partitions, including those that future splits
 	// may create.
 	MaxPartitions() int
+	// Leads reports whether this node is the partition's Raft leader.
 	Leads(partition int) bool
 	HasReplica(partition int) bool
 	// AppliedIndex returns the index of the last entry that this node has applied. It does not block.

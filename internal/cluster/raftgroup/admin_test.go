@@ -32,6 +32,8 @@ func (a *admin) poll() {
 		return
 	}
 	for _, n := range a.w.nodes {
+		// Each poll deletes an obsolete replica with a probability of 1 in 20, so it may linger for
+		// a while.
 		if st, ok := n.status(); ok && !st.Installing && !n.paused() && !a.shouldHost(st.Replica, n.index) && a.w.rng.IntN(20) == 0 {
 			n.drop()
 		}
@@ -123,6 +125,7 @@ func (a *admin) promoteOne() {
 	rng := a.w.rng
 	replaced := uint64(0)
 	if len(s.Conf.Voters) > 1 && rng.IntN(3) > 0 {
+		// The leader is never replaced. If it is drawn, the learner is simply promoted.
 		if replaced = s.Conf.Voters[rng.IntN(len(s.Conf.Voters))]; replaced == l.replica() {
 			replaced = 0
 		}

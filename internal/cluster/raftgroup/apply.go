@@ -72,6 +72,8 @@ func (r *replica) applyCommitted(fx *Effects) error {
 			q.handedOut = true
 			r.host.batches.Push(r)
 		default:
+			// Apply inline, either the entries before the next exclusive entry or, if that entry
+			// comes first, the exclusive entry alone.
 			b := r.beginBatch(q.remaining()[:max(r.beforeExclusive(q.remaining()), 1)])
 			b.Apply()
 			err = r.endBatch()
@@ -166,6 +168,7 @@ func (l *Loop) takeOver() {
 // call Apply on the batch and then pass it to Applied.
 func (h *Host) NextBatch() *CommittedBatch {
 	for h.HasBatch() {
+		// Skip a replica that was removed from the host after it was queued.
 		if r := h.batches.Pop(); h.replicas[r.group] == r {
 			rest := r.unapplied.remaining()
 			return r.beginBatch(rest[:r.beforeExclusive(rest)])
@@ -202,6 +205,7 @@ func (b *CommittedBatch) Apply() {
 // applyEntry applies e and notifies its waiter w, which may be nil. A RejectedError from the
 // Machine goes only to the waiter. Any other error is returned, and stops the host.
 func (b *CommittedBatch) applyEntry(e *raftpb.Entry, w Waiter) error {
+	// An empty entry, such as the one that a new leader appends, only advances the applied index.
 	if recordType(e) == RecordEmpty {
 		b.machine.Advance(e.GetIndex(), e.GetTerm(), nil)
 		return nil

@@ -8,7 +8,8 @@ import (
 )
 
 // These tests cover elections from the candidate's side. They use a harness, in which the replica
-// under test has ID 1 and the test plays replicas 2 and 3.
+// under test has ID 1 and the test plays replicas 2 and 3. The arguments of newMessage are the
+// type, the sender and the term, and runTicks takes milliseconds, with 50 to a tick.
 
 // newCandidate returns a replica that is campaigning in term 2. Its disk is stalled, so its records
 // become durable only when the test calls Host.Persisted.
@@ -57,6 +58,7 @@ func TestCandidate_RequestsVotesOnlyAfterItsOwnVoteIsDurable(t *testing.T) {
 	if requests := b.takeSent(raftpb.MsgVote); len(requests) != 2 || requests[0].GetTerm() != 2 {
 		t.Fatalf("vote requests = %v, want two for term 2", requests)
 	}
+	// Replica 3's vote and the candidate's own vote form a majority.
 	b.receive(newMessage(raftpb.MsgVoteResp, 3, 2))
 	if b.work(); !b.status().Leads {
 		t.Error("the replica is not the leader after receiving a majority of votes")
@@ -67,6 +69,7 @@ func TestCandidate_RequestsVotesOnlyAfterItsOwnVoteIsDurable(t *testing.T) {
 // vote requests must be discarded.
 func TestCandidate_DropsDelayedVoteRequestsAfterLosing(t *testing.T) {
 	b := newCandidate(t)
+	// A heartbeat shows that replica 3 has won term 2.
 	m := newMessage(raftpb.MsgHeartbeat, 3, 2)
 	m.Commit = proto.Uint64(1)
 	b.receive(m)

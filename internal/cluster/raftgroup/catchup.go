@@ -155,6 +155,8 @@ func (c *catchUp) receive(m *raftpb.Message) {
 		// without the need for a timeout.
 		c.probe()
 	case !m.GetReject():
+		// The follower's log matches up to index. Each acknowledged append frees its share of the
+		// window and enlarges the window by the same amount.
 		c.match = max(c.match, index)
 		c.probing = c.probing && index < c.sent
 		c.sent = max(c.sent, min(index, c.r.log.offset))
@@ -212,6 +214,7 @@ func (h *Host) requestRead(fx *Effects) {
 		if c.probing || c.inflightBytes > window/2 || c.sent >= disk.last || h.now < c.readAt {
 			continue
 		}
+		// The read runs on another goroutine, so it needs a private copy of the term table.
 		disk.runs = slices.Clone(disk.runs)
 		q.ranges = append(q.ranges, &entryRange{
 			catchUp: c, group: c.r.group, terms: disk, next: c.sent + 1, bytesLeft: window - c.inflightBytes,
@@ -235,6 +238,8 @@ func (h *Host) LogWasRead(q *LogRead) {
 		case c.probing || from != c.sent+1:
 			// The follower's position changed during the read, so the result is discarded.
 		case vfs.OutOfDescriptors(e.err):
+			// Running out of file descriptors is temporary, so retry later instead of sending a
+			// snapshot.
 			c.readAt = h.now + h.electionMs()
 		case e.err != nil:
 			c.fallBack(e.err)

@@ -71,6 +71,8 @@ func TestCatchUp_FollowerSuppliesTheTermBeforeATruncatedLog(t *testing.T) {
 		for range 2 { // reject Raft's probe, then the catch-up's probe
 			b.out = nil
 			m := newMessage(raftpb.MsgAppResp, 3, term)
+			// Follower 3 rejects the append after index 20, and reports that its log ends at index
+			// 9 in term 1.
 			m.Reject = new(true)
 			m.Index = new(uint64(20))
 			m.RejectHint = new(uint64(9))
@@ -92,6 +94,7 @@ func TestCatchUp_FollowerSuppliesTheTermBeforeATruncatedLog(t *testing.T) {
 // means that it is still loading.
 func TestLoading_FollowerReportsItAndLimitsItsBacklog(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
+	// Replica 1 receives a snapshot from leader 2 in term 2. It ends at index 50, also in term 2.
 	b.h.SnapshotArrived(nodeID(2), testGroup, 1, 2, 2, 50, 2, voters(3))
 	b.work()
 	lastAck := func() *raftpb.Message {
@@ -107,6 +110,7 @@ func TestLoading_FollowerReportsItAndLimitsItsBacklog(t *testing.T) {
 		b.receive(m)
 		b.work()
 	}
+	// At most 65 entries fit in 64 KiB, so the last acknowledged index must be between 51 and 115.
 	if ack := lastAck(); ack.GetIndex() <= 50 || ack.GetIndex() > 115 || ack.GetCommit() >= ack.GetRejectHint() {
 		t.Errorf("the last acknowledgement during the load is %v, want a loading replica with 64 KiB of entries", ack)
 	}

@@ -12,6 +12,10 @@ import (
 // These tests run a group of three in a simulated world (see world_test.go), in which durations are
 // in milliseconds. In addition to each test's own checks, the world's witness verifies Raft's
 // safety properties at every step.
+//
+// The arguments of newWorld are the number of voters, the number of spare nodes and the random
+// seed. witness.put(node, key, size) starts a write whose value carries a unique tag. quiesce heals
+// all faults and runs until the replicas agree.
 
 func TestGroup_ProposalSucceedsAndIsAppliedOnAllReplicas(t *testing.T) {
 	w := newWorld(t, 3, 0, 1)
@@ -98,6 +102,7 @@ func TestGroup_LaggingFollowerCatchesUpFromDiskUnlessTruncated(t *testing.T) {
 			}
 		}
 		w.quiesce()
+		// The initial snapshot is at index 1, so a later one must have come from the leader.
 		gotSnapshot := lagging.disk.snapshots[len(lagging.disk.snapshots)-1].state.Index > 1
 		sent := w.leader().host.Stats().CatchUpBytes
 		if gotSnapshot != (event == "truncation") || (!gotSnapshot && (sent < missed/2 || sent > 2*missed)) {
@@ -156,6 +161,8 @@ func (c *incrementer) work() {
 		c.seq++
 		c.op = nil
 	}
+	// Wait up to 300 ms for an outcome. After that, or after a failure, retry with the same
+	// sequence number.
 	if c.op != nil && !c.op.done && c.w.now-c.since < 300 {
 		return
 	}

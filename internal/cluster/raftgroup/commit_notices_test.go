@@ -68,6 +68,8 @@ func TestCommitNotice_IsSkippedWhileLaterEntriesAreUncommitted(t *testing.T) {
 	if notices := b.sentNotices(); len(notices) != 0 {
 		t.Errorf("commit notices = %v while an entry is uncommitted, want none", notices)
 	}
+	// Committing the last entry leaves no later append to carry the index, so a notice must be
+	// sent.
 	b.ackUpTo(3, second)
 	if notices := b.sentNotices(); len(notices[2]) != 1 || notices[2][0] != second {
 		t.Errorf("commit notices = %v, want only %d for replica 2", notices, second)
@@ -83,6 +85,8 @@ func TestCommitNotice_TwoInARowAreNeverBothSkipped(t *testing.T) {
 	b.propose("c")
 	b.sentNotices()
 	b.ackUpTo(2, first)
+	// The third entry is still uncommitted, but the previous notice was skipped, so this one must
+	// be sent.
 	b.ackUpTo(2, second)
 	if notices := b.sentNotices(); len(notices[3]) != 1 || notices[3][0] != second {
 		t.Errorf("commit notices = %v, want only %d for replica 3", notices, second)
@@ -112,6 +116,8 @@ func TestCommitNotice_IsMergedIntoTheNextAppend(t *testing.T) {
 	m := newMessage(raftpb.MsgAppResp, 2, b.status().Term)
 	m.Index = proto.Uint64(index)
 	b.receive(m)
+	// The acknowledgement and this proposal are processed in the same Work, so one append can carry
+	// both the commit index and the entry.
 	b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "b")})
 	b.work()
 	for _, m := range b.takeSent(raftpb.MsgApp) {

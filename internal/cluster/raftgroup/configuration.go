@@ -42,7 +42,8 @@ type Configuration struct {
 	Learners     []uint64
 	Outgoing     []uint64 // voters in the old configuration; empty unless joint
 	LearnersNext []uint64 // voters that become learners on leaving the joint configuration
-	AutoLeave    bool
+	// AutoLeave is set if Raft leaves the joint configuration without a further proposal.
+	AutoLeave bool
 	// Revision identifies the newest target membership that a leader has applied to the group. It
 	// prevents a leader with a stale view of the meta group's state from reverting to an older
 	// target.
@@ -213,6 +214,8 @@ func appendReplicaNodes(dst []byte, nodes []replicaNode) []byte {
 func DecodeConfiguration(d *varint.Reader) *Configuration {
 	c := &Configuration{Index: d.Number(), Revision: d.Number()}
 	for _, ids := range []*[]uint64{&c.Voters, &c.Learners, &c.Outgoing, &c.LearnersNext} {
+		// Count reads the list's length and checks it against the remaining input, at one byte or
+		// more per ID.
 		for range d.Count(1) {
 			*ids = append(*ids, d.Number())
 		}
@@ -242,6 +245,7 @@ func (c *Configuration) Replay(e *Entry) (*Configuration, error) {
 	t := &changer.Tracker
 	autoLeave, entersJoint := cc.EnterJoint()
 	switch {
+	// This case is a deliberate bug that is enabled only to prove that the tests detect it.
 	case mutant.On(mutant.NaiveSwap) && len(cc.Changes) > 0: // see replica.applyConfChange
 		for _, change := range cc.Changes {
 			t.Config, t.Progress, err = changer.Simple(change)

@@ -25,6 +25,7 @@ type CorruptionCheck struct {
 // group's corrupt snapshots, and mustReach has the same meaning as BaseSnapshot.MustReach.
 func NewCorruptionCheck(group uint32, index, mustReach uint64) *CorruptionCheck {
 	r := NewRecovery(group, BaseSnapshot{Index: index, Raft: true, Source: "the corrupt snapshot", MustReach: mustReach})
+	// The snapshot is unreadable, so the term of its last entry is unknown and cannot be checked.
 	r.anyTerm = true
 	return &CorruptionCheck{recovery: r, index: index}
 }
@@ -57,6 +58,8 @@ func (d *CorruptionCheck) Add(rec *wal.Record) {
 // OnlySnapshotLost returns the replica's hard state and reports whether the corrupt snapshot is the
 // only missing data. Call it after the last record has been added.
 func (d *CorruptionCheck) OnlySnapshotLost() (HardState, bool) {
+	// The log is intact if every record was valid, it contains a hard state, and it reaches the
+	// snapshot's index.
 	hard, raft := d.recovery.Raft()
 	return hard, d.err == nil && raft && max(d.reached, hard.Commit) >= d.index && d.recovery.Finish() == nil
 }

@@ -46,10 +46,12 @@ func (r *replica) abandonProposals() {
 	q := &r.proposals
 	pending := q.pending.Items()
 	for i := range pending {
+		// The entry is in the log and may still be committed, so its outcome is unknown.
 		q.fail(pending[i].w, ErrUnknown)
 		pending[i].w = nil
 	}
 	r.failEarly()
+	// Queued proposals never reached the log, so they have definitely failed.
 	q.failQueue(ErrTimeout)
 }
 

@@ -28,6 +28,7 @@ func TestDeadline_WriteOnSoleVoterTimesOutIfFsyncHangs(t *testing.T) {
 	if took := w.now - start; !errors.Is(write.err, ErrUnknown) || took < 1000 {
 		t.Fatalf("after %d ms, the write's error is %v; want ErrUnknown after one second", took, write.err)
 	}
+	// Let the fsync complete.
 	w.durable = w.pos
 	w.iterate(t, loop)
 	if len(machine.applied) != 1 || write.done {
@@ -71,6 +72,8 @@ func TestDeadline_RequestsFailWhileTheLoopWaitsForTheLog(t *testing.T) {
 				time.Sleep(StallTimeout + time.Second)
 				loop.Propose(Proposal{Group: 1, Entry: anEntry(), Waiter: &later})
 				loop.Read(Read{Group: 1, Waiter: &read})
+				// Inspect returns only after the two requests above have been handled. The log is
+				// then released.
 				loop.Inspect(func() {})
 			}()
 			w.iterate(t, loop)

@@ -12,6 +12,10 @@ import (
 // leader for the commit index in a read round, and serves the read once it has applied that index.
 // A response with index 0 is a rejection. The harness runs replica 1 as either the follower or the
 // leader, and the test plays the other side.
+//
+// The positional arguments are newMessage(type, sender, term), receiveRound(sender, round,
+// isResponse, entries...) and receiveAppend(sender, term, prevIndex, prevTerm, commit,
+// entryTerms...).
 
 // leaderClock is an arbitrary time on the leader, in Unix milliseconds.
 const leaderClock = 1_700_000_000_000
@@ -64,11 +68,13 @@ func TestFollowerRead_WaitsForTheCommitIndexOfTheLeader(t *testing.T) {
 	b := newFollower(t, voters(3))
 	w := b.readAtFollower()
 	b.receiveRound(2, b.requestSeq(), true, commitResponse(3))
+	// The leader reported commit index 3. Deliver entries 2 and 3, but commit only index 2.
 	b.receiveAppend(2, 2, 1, 1, 2, 2, 2)
 	b.work()
 	if now := b.r.c.Reads.LeaderTime.Load(); w.done || now != 0 {
 		t.Fatalf("with index 2 applied: read = %+v, LeaderTime = %d; want a pending read and 0", w, now)
 	}
+	// An empty append commits index 3, which releases the read.
 	b.receiveAppend(2, 2, 3, 2, 3)
 	b.work()
 	if now := b.r.c.Reads.LeaderTime.Load(); !w.done || now != commitResponse(3).time {
@@ -83,6 +89,8 @@ func TestFollowerRead_NeedsARequestSentAfterItArrived(t *testing.T) {
 	round := b.requestSeq()
 	second := b.readAtFollower()
 	b.receiveRound(2, round, true, commitResponse(1))
+	// The second read has its own request now. A duplicate of the first response must not complete
+	// it.
 	next := b.requestSeq()
 	b.receiveRound(2, round, true, commitResponse(1))
 	if !first.done || second.done {
@@ -135,6 +143,7 @@ func TestFollowerRead_SpareReceivesEntriesWithTheResponse(t *testing.T) {
 	b.leadWithSpare()
 	b.write("v")
 	b.ackFrom(2)
+	// The two numbers are the entries sent to replica 2 and to the spare, replica 3.
 	b.expectEntries("before the read request", 1, 0)
 	b.respondTo(3, b.status().Term, b.status().Last-1)
 	b.expectEntries("with the response", 0, 1)
@@ -191,6 +200,7 @@ func TestFollowerRead_FailsWithoutAResponse(t *testing.T) {
 
 	b = newFollower(t, voters(3))
 	w := b.readAtFollower()
+	// Fourteen ticks exceed the election timeout of twelve. The heartbeats keep the leader known.
 	for range 14 {
 		b.receive(newMessage(raftpb.MsgHeartbeat, 2, 2))
 		b.runTicks(50)
@@ -204,6 +214,7 @@ func TestFollowerRead_FailsWithoutAResponse(t *testing.T) {
 func TestFollowerRead_LaggingFollowerIsRejected(t *testing.T) {
 	b := newLeader(t, voters(3))
 	for range 3 {
+		// Two of these entries are within the lag limit, and three exceed it.
 		b.write(strings.Repeat("v", maxFollowerLagBytes*2/5))
 		b.ack()
 	}

@@ -145,6 +145,7 @@ func (k *Disks) WriteError(conf *Configuration) error {
 
 // admit claims log space for a proposal. It returns an error if the proposal must be rejected.
 func (w *logWriter) admit(p *Proposal) error {
+	// Essential entries may use the reserve, so they are admitted even when the disk is full.
 	if w.host.traits(p.Group, p.Entry).Essential {
 		return nil
 	}

@@ -15,6 +15,8 @@ func TestFullDisk_LargeWriteMakesANodeFullOnlyIfAnotherCanTakeIt(t *testing.T) {
 		w := &fakeEnv{limited: true, free: 256 << 10, rejectWith: rejection}
 		loop, _ := newTestLoop(t, w, 1, Options{Policy: wal.Always, SegmentBytes: 1 << 20})
 		iterateUntilLeader(t, w, loop)
+		// The first iteration rejects the write, and the second reevaluates whether the node is
+		// full.
 		loop.Propose(Proposal{Group: 1, Entry: make([]byte, 512<<10)})
 		w.iterate(t, loop)
 		w.iterate(t, loop)

@@ -55,6 +55,7 @@ func sampleFrames() (frames [][]byte) {
 	prop := newMsg(raftpb.MsgProp)
 	readIndex := newMsg(raftpb.MsgReadIndex)
 	readIndexResp := newMsg(raftpb.MsgReadIndexResp)
+	// Raft sends forwarded proposals and read requests without a term.
 	prop.Term, prop.Entries = &zero, []*raftpb.Entry{entry(0, 0)}
 	readIndex.Term, readIndex.Entries = &zero, []*raftpb.Entry{entry(0, 0)}
 	readIndexResp.Entries = []*raftpb.Entry{entry(0, 0)}
@@ -74,6 +75,7 @@ func FuzzMessages(f *testing.F) {
 		all = append(all, frame...)
 	}
 	f.Add(all)
+	// This frame's length prefix claims 4 GiB, which must not be allocated.
 	f.Add([]byte{0xff, 0xff, 0xff, 0xff, 0})
 	f.Fuzz(func(t *testing.T, frame []byte) {
 		var messages []*Message

@@ -38,6 +38,7 @@ func (c *groupCommit) synced() {
 	if c.sinceSync >= c.perSync {
 		c.perSync = c.sinceSync
 	} else {
+		// The division rounds up, so that perSync eventually falls all the way to the latest count.
 		c.perSync -= (c.perSync - c.sinceSync + perSyncDecay - 1) / perSyncDecay
 	}
 	c.sinceSync = 0

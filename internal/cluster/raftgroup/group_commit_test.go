@@ -18,10 +18,12 @@ func TestGroupCommit_DelaysProposalsOnlyUnderLoad(t *testing.T) {
 	if c.shouldDelay(true, false) {
 		t.Error("shouldDelay() = true before any fsync, want false")
 	}
+	// A steady load just below the threshold never causes a delay.
 	runSyncs(100, 16-1)
 	if c.shouldDelay(true, false) {
 		t.Errorf("shouldDelay() = true with %d writers, want false", 16-1)
 	}
+	// One busy fsync is enough to turn the delay on.
 	runSyncs(1, 300)
 	if !c.shouldDelay(true, false) {
 		t.Error("shouldDelay() = false with 300 writers, want true")
@@ -32,6 +34,7 @@ func TestGroupCommit_DelaysProposalsOnlyUnderLoad(t *testing.T) {
 	if c.shouldDelay(true, true) {
 		t.Error("shouldDelay() = true when a tick is due, want false")
 	}
+	// The recorded peak decays slowly, so it survives a brief lull but not 40 quiet fsyncs.
 	runSyncs(2, 0)
 	if !c.shouldDelay(true, false) {
 		t.Error("shouldDelay() = false after 300 writers and two fsyncs without proposals, want true")

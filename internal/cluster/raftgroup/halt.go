@@ -72,6 +72,8 @@ func (r *replica) checkAppend(m *raftpb.Message) {
 func (r *replica) contradicts(index, term uint64) bool {
 	nearest := min(max(index, r.log.offset), r.commit)
 	localTerm, err := r.log.Term(nearest)
+	// An entry at or before nearest cannot have a higher term than localTerm, and an entry at or
+	// after it cannot have a lower term.
 	tooNew := index <= nearest && term > localTerm
 	tooOld := index >= nearest && term < localTerm
 	return err == nil && (tooNew || tooOld)

@@ -30,6 +30,7 @@ func followerWithHistory(t *testing.T) *harness {
 	b := newHarness(t, voters(3), func(c *RaftConfig) {
 		c.History = fixedHistory{{Timeline: 1}, {Timeline: 7, From: 2}}
 	})
+	// Leader 2 of term 2 appends four entries in term 2 after index 1 (term 1), with commit index 4.
 	b.receiveAppend(2, 2, 1, 1, 4, 2, 2, 2, 2)
 	b.work()
 	b.out = nil
@@ -49,6 +50,7 @@ func TestHalt_OnlyIfCommittedEntriesContradictTheLeader(t *testing.T) {
 		}
 	}
 	type branch = changelog.Branch
+	// msgApp describes an append whose entries follow index prev, which has term prevTerm.
 	type msgApp struct {
 		term, prev, prevTerm, commit uint64
 		entryTerms                   []uint64
@@ -72,12 +74,16 @@ func TestHalt_OnlyIfCommittedEntriesContradictTheLeader(t *testing.T) {
 			appendFrom3(msgApp{term: 3, prev: 3, prevTerm: 2, commit: 4, entryTerms: []uint64{3}}), true},
 		{"a different entry before the append",
 			appendFrom3(msgApp{term: 3, prev: 3, prevTerm: 3, commit: 4}), true},
+		// Terms never decrease along a log, so a log with term 1 at index 9 cannot have term 2 at
+		// index 4.
 		{"an older term after the committed entries",
 			appendFrom3(msgApp{term: 3, prev: 9, prevTerm: 1, commit: 4}), true},
 		{"the same timeline", withHistory(branch{Timeline: 7, From: 2}, branch{Timeline: 8, From: 5}), false},
 		{"a leader that has applied fewer entries", withHistory(branch{Timeline: 1}), false},
 		{"a timeline history that starts later", withHistory(branch{Timeline: 8, From: 9}), false},
 		{"the same term on another timeline", withHistory(branch{Timeline: 1}, branch{Timeline: 8, From: 2}), true},
+		// The leader of term 3 sends a snapshot at index 20 in term 3. It conflicts only if
+		// timeline 8 starts at or before the follower's commit index, 4.
 		{"a snapshot from the same history", func(b *harness) {
 			b.h.CheckSnapshot(testGroup, 3, 20, 3,
 				fixedHistory{{Timeline: 7, From: 2}, {Timeline: 8, From: 5}}.Summary())
@@ -99,6 +105,8 @@ func TestHalt_OnlyIfCommittedEntriesContradictTheLeader(t *testing.T) {
 // timeline, so the summary cannot reveal the conflict. The follower must not acknowledge that
 // append.
 func TestHalt_AppendWithAnOutdatedSummaryIsNotAcknowledged(t *testing.T) {
+	// With commit index 1, the summary predates the follower's committed entries. With 4, it covers
+	// them.
 	for commit, wantResponses := range map[uint64]int{1: 0, 4: 1} {
 		b := followerWithHistory(t)
 		m := newMessage(raftpb.MsgApp, 3, 2)
@@ -118,6 +126,7 @@ func TestHalt_ReplicaSendsAndStoresNothing(t *testing.T) {
 	b := followerWithHistory(t)
 	b.h.Halt(testGroup)
 	b.records = nil
+	// An append, an election timeout, a vote request and a snapshot must all have no effect.
 	b.receiveAppend(2, 2, 5, 2, 6, 2)
 	b.runTicks(5000)
 	b.receive(newMessage(raftpb.MsgVote, 3, 9))

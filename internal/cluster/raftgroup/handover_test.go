@@ -32,6 +32,8 @@ func deposedLeader(t *testing.T, transfer bool) (b *harness, term uint64, read, 
 	vote := newMessage(raftpb.MsgVote, 2, term+1)
 	vote.LogTerm = proto.Uint64(term)
 	vote.Index = proto.Uint64(b.status().Last)
+	// Raft marks the vote requests of a transfer with this context. Without it, a leader would
+	// ignore the request.
 	vote.Context = []byte("CampaignTransfer")
 	b.receive(vote)
 	b.work()
@@ -56,6 +58,7 @@ func TestHandOver_RequestsWaitForTheNextLeader(t *testing.T) {
 	}
 
 	b.out = nil
+	// Replica 2 announces itself as the new leader. Redirect then fails the waiting writes.
 	b.receive(newMessage(raftpb.MsgHeartbeat, 2, term+1))
 	b.work()
 	b.h.Redirect(testGroup)
@@ -69,6 +72,7 @@ func TestHandOver_RequestsWaitForTheNextLeader(t *testing.T) {
 	if len(requests) != 1 || requests[0].GetTo() != 2 {
 		t.Fatalf("ReadIndex requests = %v, want one to the new leader", requests)
 	}
+	// The new leader confirms the read. That must not give this replica a lease.
 	resp := newMessage(raftpb.MsgReadIndexResp, 2, term+1)
 	resp.Index = proto.Uint64(b.status().Applied)
 	resp.Entries = requests[0].GetEntries()
@@ -82,6 +86,7 @@ func TestHandOver_RequestsWaitForTheNextLeader(t *testing.T) {
 
 func TestHandOver_ReadTimesOutWithoutANextLeader(t *testing.T) {
 	b, _, read, _ := deposedLeader(t, true)
+	// The harness's election timeout is 600 ms.
 	b.runTicks(700)
 	if read.err == nil {
 		t.Error("the read is still pending after an election timeout")

@@ -15,6 +15,8 @@ func TestHardState_TermIsNeverBelowTheInitialSnapshot(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// A node calls StateRecords before it truncates the log. The first Work then records the hard
+	// state again.
 	records := h.StateRecords()
 	var fx Effects
 	if err := h.Work(&fx); err != nil {
@@ -52,6 +54,7 @@ func TestHardState_CommitIndexIsRecordedWithEachEntry(t *testing.T) {
 	}
 	for round := range 3 {
 		propose()
+		// Replay the records written so far, as a restart would.
 		rec := NewRecovery(testGroup, BaseSnapshot{Index: 1, Term: 1, Raft: true})
 		last := uint64(0)
 		for i := range b.records {

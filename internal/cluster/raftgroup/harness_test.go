@@ -32,6 +32,7 @@ type harness struct {
 }
 
 func (b *harness) Apply(index, term uint64, e []byte, _ Waiter) error {
+	// Skip the header that putEntry adds.
 	b.applied = append(b.applied, string(e[16:]))
 	return nil
 }
@@ -106,6 +107,7 @@ func (b *harness) work() {
 		for _, in := range b.fx.Installs {
 			b.install = &in
 		}
+		// Making records durable can release more messages, so Work must run again.
 		again = b.fx.Batch != 0 && !b.slowDisk
 		if again {
 			b.h.Persisted(b.fx.Batch)
@@ -217,6 +219,7 @@ func (b *harness) receiveAppend(from, term, prev, prevTerm, commit uint64, terms
 	m.Commit = &commit
 	for i := range terms {
 		e := &raftpb.Entry{Type: raftpb.EntryNormal.Enum(), Term: &terms[i], Index: proto.Uint64(prev + 1 + uint64(i))}
+		// The value is "index@term", so that tests can tell which entry was applied.
 		e.Data = putEntry("k", string(entryRecs(terms[i], prev+1+uint64(i))[0].Payload))
 		m.Entries = append(m.Entries, e)
 	}

@@ -58,7 +58,9 @@ func (r *replica) skipsHeartbeat(m *raftpb.Message) bool {
 		return false
 	}
 	interval := h.batchTicks()
-	// Keep m only if a batch is sent before Raft produces the next heartbeat.
+	// Keep m only if a batch is sent before Raft produces the next heartbeat. ahead is the last
+	// tick before that heartbeat, and ahead%interval is the number of ticks by which it follows a
+	// batch.
 	ahead := b.ticks + h.o.HeartbeatTicks - 1
 	if !b.due && ahead%interval >= h.o.HeartbeatTicks {
 		return true

@@ -53,6 +53,7 @@ func TestHeartbeats_AreCoalescedAcrossGroups(t *testing.T) {
 		}
 		beats += sent
 	}
+	// Twenty ticks contain ten batches, each with a heartbeat for both followers.
 	if beats != 2*10 || len(sendTicks) != 10 || slices.ContainsFunc(sendTicks, func(tick int) bool { return tick%2 != sendTicks[0]%2 }) {
 		t.Errorf("sent %d heartbeats in 20 ticks, with messages on ticks %v; want 20, on "+
 			"every second tick", beats, sendTicks)
@@ -67,6 +68,7 @@ func TestHeartbeats_OnlyFramesOfHeartbeatsMayWait(t *testing.T) {
 			m := newMessage(kind, 2, 5)
 			to := uint64(1)
 			m.To = &to
+			// Use group IDs whose varint encodings have different lengths.
 			b = AppendMessage(b, uint32(i*200), m)
 		}
 		return b
@@ -135,6 +137,8 @@ func TestHeartbeats_ReducedRateKeepsReplicasActive(t *testing.T) {
 				}
 			})
 		})
+		// A batch is sent every fourth tick, and an up-to-date learner is included in every fifth
+		// batch.
 		if !isEvery(4, at[2]) || !isEvery(4, at[3]) || !isEvery(20, at[4]) || !b.status().Leads {
 			t.Errorf("heartbeat ticks = %v, leader = %v; want every 4th tick for voters, every 20th for "+
 				"the learner, and true", at, b.status().Leads)

@@ -81,6 +81,8 @@ var events = []func(w *world, n *node){
 	func(w *world, n *node) { // partition the network in two
 		for _, o := range w.nodes {
 			for _, p := range w.nodes {
+				// Node n and the next node, modulo 5, form one side. A link is cut if exactly one
+				// of its ends is on that side.
 				w.cut[[2]int{o.index, p.index}] = (o.index-n.index+5)%5 < 2 != ((p.index-n.index+5)%5 < 2)
 			}
 		}
@@ -88,14 +90,17 @@ var events = []func(w *world, n *node){
 	// Restore all links.
 	func(w *world, _ *node) { clear(w.cut) },
 	func(w *world, n *node) {
+		// Delay all messages on one link for up to two seconds.
 		w.heldUntil[[2]int{n.index, w.anyNode().index}] = w.now + int64(w.rng.IntN(2000))
 	},
 	func(w *world, _ *node) {
+		// Set the probabilities that a message is lost, duplicated or delivered late.
 		w.loss, w.duplicate, w.late = w.rng.Float64()*0.2, w.rng.Float64()*0.2, w.rng.Float64()*0.1
 	},
 	func(w *world, _ *node) { w.loss, w.duplicate, w.late = 0, 0, 0 },
 	func(w *world, n *node) { n.disk.stalledUntil = w.now + int64(w.rng.IntN(4000)) },
 	func(w *world, n *node) { n.disk.slowMs = w.rng.IntN(100) },
+	// Freeze the process, either for a long time or briefly.
 	func(w *world, n *node) { n.pausedUntil = w.now + int64(w.rng.IntN(2500)) },
 	func(w *world, n *node) { n.pausedUntil = w.now + int64(w.rng.IntN(200)) },
 	func(w *world, n *node) { w.transfer(n) },
@@ -127,6 +132,7 @@ var events = []func(w *world, n *node){
 	func(w *world, n *node) { w.admin.promoteOne() },
 	func(w *world, _ *node) {
 		_, s := w.admin.stableLeader()
+		// Remove a random replica, but keep at least two voters.
 		if all := s.Conf; all != nil && len(all.Replicas()) > 1 {
 			r := all.Replicas()[w.rng.IntN(len(all.Replicas()))]
 			if r.Role == Learner || len(all.Voters) > 2 {
@@ -151,6 +157,7 @@ func (w *world) restart(n *node, afterMs int) {
 	n.crash()
 	life := n.incarnation
 	up := func() {
+		// Do nothing if another event has restarted the node in the meantime.
 		if n.incarnation == life && n.host == nil {
 			n.start()
 		}
@@ -174,6 +181,8 @@ func (w *world) transfer(n *node) {
 func newHistory(t *testing.T, seed uint64) *randomHistory {
 	rng := rand.New(rand.NewPCG(seed, 2))
 	pick := func(of ...int) int { return of[rng.IntN(len(of))] }
+	// Repeating a value makes it more likely. ticks is the election timeout, and the last argument
+	// of newWorldWithTicks is the heartbeat interval.
 	voters := pick(3, 3, 3, 5, 5, 1, 2)
 	ticks := pick(5, 6, 8, 12, 12, 12)
 	w := newWorldWithTicks(t, voters, 5-voters+rng.IntN(2), seed, ticks, pick(1, 2))

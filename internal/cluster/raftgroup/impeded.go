@@ -59,6 +59,8 @@ func (r *replica) checkCommitProgress() {
 		r.progress.leaderlessSince = h.now
 	}
 	r.progress.term = r.term
+	// Restart the timer unless this is a leader with uncommitted entries and an unchanged commit
+	// index.
 	if r.role != raft.StateLeader || r.commit != r.progress.commit || r.log.last() <= r.commit {
 		r.progress.commit = r.commit
 		r.progress.changedAt = h.now
@@ -75,6 +77,7 @@ func (r *replica) checkCommitProgress() {
 				"group %d: nothing was committed for %d ms although the others are responding; "+
 					"stepping down as leader",
 				r.group, h.now-r.progress.changedAt)
+			// Entering a higher term turns this replica into a follower.
 			r.enterTerm(r.term + 1)
 			return
 		}

@@ -29,6 +29,7 @@ func TestLeader_StepsDownWithBackoffIfItCannotCommit(t *testing.T) {
 	for _, pause := range []int64{firstPauseMs, 2 * firstPauseMs} {
 		b.becomeLeader()
 		b.ack()
+		// An idle leader has nothing to commit, so it must stay.
 		b.runHeartbeatsOnly(2 * impededMs)
 		if !b.status().Leads || b.h.Impeded() {
 			t.Fatal("the leader stepped down although it had nothing to commit")
@@ -36,6 +37,8 @@ func TestLeader_StepsDownWithBackoffIfItCannotCommit(t *testing.T) {
 		if !b.h.Propose(Proposal{Group: testGroup, Entry: make([]byte, 16)}) {
 			t.Fatal("Propose() = false on the leader, want true")
 		}
+		// No follower acknowledges the new entry. The leader must step down, but only after
+		// impededMs.
 		b.runHeartbeatsOnly(impededMs / 2)
 		if !b.status().Leads {
 			t.Fatal("the leader stepped down before impededMs had passed")
@@ -47,6 +50,8 @@ func TestLeader_StepsDownWithBackoffIfItCannotCommit(t *testing.T) {
 			t.Fatal("the leader did not step down and pause although it cannot commit")
 		}
 		b.out = nil
+		// The replica must wait leaderlessMs for another leader, and then campaign despite the
+		// pause.
 		b.runHeartbeatsOnly(leaderlessMs - 100)
 		if slices.ContainsFunc(b.out, isPreVote) {
 			t.Fatal("the replica campaigned before the other replicas had time to elect a leader")
@@ -55,6 +60,8 @@ func TestLeader_StepsDownWithBackoffIfItCannotCommit(t *testing.T) {
 		if !slices.ContainsFunc(b.out, isPreVote) {
 			t.Fatal("the replica did not campaign although the group remained leaderless")
 		}
+		// About 2*leaderlessMs of the pause have passed. Advance to shortly before its end, and
+		// then beyond it.
 		b.runHeartbeatsOnly(pause - 2*leaderlessMs - 500)
 		if !b.h.Impeded() {
 			t.Fatalf("Impeded() = false before the end of a %d ms pause, want true", pause)

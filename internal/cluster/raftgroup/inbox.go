@@ -85,6 +85,8 @@ func (in *Inbox) Read(r Read) bool {
 		return false
 	}
 	in.waiting.reads = append(in.waiting.reads, r)
+	// A read at a given index does not need a read round, so it wakes the loop even while one is
+	// pending.
 	in.unlockAndWakeForReads(!in.roundPending || r.At != 0)
 	return true
 }

@@ -68,6 +68,8 @@ func TestPropose_ReturnsAnOwnedEntryOnlyAfterRaftHasCopiedIt(t *testing.T) {
 	if !sent {
 		t.Error("the proposed entry was not sent intact to any follower")
 	}
+	// If the buffer was returned, the pool hands out the same memory again. Compare the addresses
+	// of the first bytes.
 	if next := buffers.Get(len(want)); &next[:1][0] != &entry[0] {
 		t.Error("the entry's buffer was not returned to the pool")
 	}
@@ -76,6 +78,8 @@ func TestPropose_ReturnsAnOwnedEntryOnlyAfterRaftHasCopiedIt(t *testing.T) {
 // The parts of a LargeMessage must add up to the ordinary encoding, and must reference the data of
 // large entries instead of copying it.
 func TestLargeMessage_HasTheUsualEncodingAndSharesLargeEntries(t *testing.T) {
+	// Each case lists the entry sizes in one message. Entries of UncopiedBytes or more count as
+	// large.
 	for _, sizes := range [][]int{
 		{UncopiedBytes}, {10, UncopiedBytes, 0}, {UncopiedBytes, 3 * UncopiedBytes, UncopiedBytes - 1, UncopiedBytes},
 	} {

@@ -68,6 +68,7 @@ func (s *SharedReadState) UseLease(now Instant) bool {
 		s.leaseWanted.Store(true)
 	}
 	age := s.leaseStart.AgeMs(now)
+	// This is a deliberate bug that is enabled only to prove that the tests detect it.
 	if mutant.On(mutant.LongLease) {
 		age /= 10 // bug: another leader may be elected in the meantime
 	}
@@ -117,6 +118,8 @@ func (r *replica) delayVote(m *raftpb.Message) bool {
 	}
 	l := &r.lease
 	now := r.host.now
+	// A promise is binding if it has not expired, its leader has not released it, and the vote is
+	// for a later term than that leader's.
 	promised := now < l.promisedUntil && l.promisedTerm > l.releasedTerm && m.GetTerm() > l.promisedTerm
 	justStarted := now < r.host.startedAt+promiseMs
 	if !promised && !justStarted {

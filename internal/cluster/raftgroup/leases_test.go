@@ -10,7 +10,8 @@ import (
 // These tests cover leader leases (see lease.go). A follower that confirms its leader in a read
 // round promises not to vote for promiseMs. Once a quorum has confirmed, the leader holds a lease
 // for the shorter leaseMs, during which it serves reads without another round. The harness runs
-// replica 1 in either role, and the test plays the other replicas.
+// replica 1 in either role, and the test plays the other replicas. The arguments of newMessage are
+// the type, the sender and the term.
 
 // advanceClock advances the clock by ms milliseconds without ticking.
 func (b *harness) advanceClock(ms int64) {
@@ -44,6 +45,7 @@ func followerWithPromise(t *testing.T) *harness {
 	b.advanceClock(1000)
 	b.receive(newMessage(raftpb.MsgHeartbeat, 2, 2))
 	b.work()
+	// Deliver the leader's request for round 1. Confirming it makes the promise.
 	b.receiveRound(2, 1, false, roundEntry{group: testGroup, to: 1, from: 2, term: 2})
 	return b
 }
@@ -85,6 +87,7 @@ func (b *harness) msUntilSent(kind raftpb.MessageType) (ms int64) {
 // confirming it. The promise must delay votes and vote requests until the lease has expired.
 func TestLease_EndsBeforeAVoterForgetsTheLeader(t *testing.T) {
 	var lease int64
+	// Measure the length of the lease in milliseconds.
 	for leader := leaseHolder(t); leader.hasLease(); lease++ {
 		leader.advanceClock(1)
 	}
@@ -167,6 +170,8 @@ func TestLease_IsMeasuredFromTheRequestOnBothClocks(t *testing.T) {
 		elapsed Instant // between the request and the response
 		want    bool
 	}{
+		// Each Instant is {monotonic, wall}. The lease is valid only if both clocks have moved by
+		// less than leaseMs.
 		{"a slow response", Instant{leaseMs - 1, leaseMs - 1}, true},
 		{"a response that is too slow", Instant{leaseMs, leaseMs}, false},
 		{"a stopped wall clock", Instant{leaseMs, 0}, false},
@@ -224,6 +229,7 @@ func TestLease_ReplicaDoesNotVoteRightAfterStartup(t *testing.T) {
 		b.work()
 		return len(b.takeSent(raftpb.MsgPreVoteResp)) + len(b.takeSent(raftpb.MsgVoteResp))
 	}
+	// The election timeout is 600 ms, so this stops one tick short of it.
 	b.runTicks(550)
 	if requestVotes() > 0 {
 		t.Error("the replica responded to a vote request within an election timeout of starting")
@@ -274,6 +280,7 @@ func TestLease_SoleVoterServesNoReadsUntilItCommitsInItsTerm(t *testing.T) {
 	if w.done || len(b.takeSent(raftpb.MsgReadIndexResp)) > 0 {
 		t.Fatalf("a read was served with %d entries applied, before the leader committed in its term", len(b.applied))
 	}
+	// Once the leader's first entry is durable and committed, both reads must see index 2.
 	b.slowDisk = false
 	b.h.Persisted(b.h.batch)
 	b.work()

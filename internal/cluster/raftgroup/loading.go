@@ -81,6 +81,8 @@ func (r *replica) mustDelay(ack *raftpb.Message) bool {
 	case !r.applying() || index <= r.applied || index > r.commit:
 		return false
 	}
+	// The backlog is too large if, beyond the KeepBytes that a group normally retains, it exceeds
+	// this group's equal share of CatchUpBytes.
 	return r.log.bytes-o.KeepBytes > o.CatchUpBytes/int64(len(r.host.order))
 }
 

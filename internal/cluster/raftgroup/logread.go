@@ -112,6 +112,8 @@ func (e *entryRange) offer(rec *wal.Record) (size int64) {
 		return 0
 	}
 	entry := &Entry{rec.Type, rec.Term, rec.Index, rec.Payload}
+	// Small payloads point into the scan's buffer, which is reused. Large ones belong to the
+	// caller.
 	if len(rec.Payload) < wal.OwnedBytes {
 		entry.Payload = bytes.Clone(rec.Payload)
 	}

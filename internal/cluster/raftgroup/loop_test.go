@@ -203,6 +203,7 @@ func TestLoop_SendsMessagesInNodeOrder(t *testing.T) {
 		w.iterate(t, d)
 		w.durable = w.pos
 	}
+	// Find the first "send" event.
 	first := slices.IndexFunc(w.events, func(e string) bool { return e[0] == 's' })
 	if first < 0 || !slices.Equal(w.events[first:first+4], []string{"send 2", "send 3", "send 4", "send 5"}) {
 		t.Errorf("events = %v, want sends to nodes 2 through 5 in order", w.events)
@@ -226,6 +227,8 @@ func TestLoop_RetriesAppendsWhileTheLogIsBusy(t *testing.T) {
 	d, m := newTestLoop(t, w, 1, Options{Policy: wal.Always})
 	iterateUntilLeader(t, w, d)
 	before := len(m.applied)
+	// The next two appends fail with wal.ErrBusy. After each, the loop must flush the log and
+	// pause. The third succeeds, and "kick" starts the fsync.
 	w.busy = 2
 	w.inbox.proposals = []Proposal{{Group: 1, Entry: anEntry()}}
 	w.iterate(t, d)
@@ -251,6 +254,7 @@ func TestDisk_BacklogIsAppendedInOrder(t *testing.T) {
 	iterateUntilLeader(t, w, d)
 	before := len(m.applied)
 	logged := len(w.appends)
+	// The next two appends fail with wal.ErrNoSpace, which puts the records in the backlog.
 	w.noSpace = 2
 	// The second write arrives while the first is in the backlog, and must not overtake it.
 	for range 2 {
@@ -307,6 +311,8 @@ func TestDisk_FullDiskRejectsProposalsAndReportsItsRecovery(t *testing.T) {
 	w.iterate(t, d)
 	w.limited = false
 	w.iterate(t, d)
+	// "lacks true" means that NoSpace was called with doesNotFit set. Each of the three iterations
+	// records one "maintain", and only the last one leaves the full state.
 	if want := []string{"full true", "no space, lacks true", "maintain", "maintain", "full false", "maintain"}; !slices.Equal(w.events, want) {
 		t.Errorf("events = %v, want %v", w.events, want)
 	}
@@ -363,6 +369,8 @@ func TestDisks_RejectWritesThatCannotBeCommitted(t *testing.T) {
 		fullMs int64
 		want   error
 	}{
+		// The columns are the full nodes, how long node 1 has been full in milliseconds, and the
+		// expected error. TransferMs is 1000.
 		{nil, 0, nil},
 		{[]byte{2}, 0, nil},
 		{[]byte{2, 3}, 0, wal.ErrNoSpace},

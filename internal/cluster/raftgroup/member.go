@@ -59,6 +59,7 @@ func Open(c MemberConfig) (*Member, error) {
 		return nil, errors.New("this node is not a member of the group")
 	}
 	o := c.Options
+	// Never discard entries from memory, so that no follower ever needs a snapshot.
 	o.KeepBytes = math.MaxInt64
 	o.Seed = uint64(time.Now().UnixNano())
 	loop := NewLoop(o)
@@ -81,6 +82,7 @@ func Open(c MemberConfig) (*Member, error) {
 		return nil, err
 	}
 	hard, _ := recovery.Raft()
+	// A new log has no hard state yet, so the replica ID must be filled in.
 	hard.Replica = self
 	err = cmp.Or(recovery.Finish(), loop.host.Add(RaftConfig{
 		Group: memberGroup, Hard: hard, Conf: conf, Machine: applyFunc(c.Apply), Entries: recovery.Tail(),

@@ -90,6 +90,8 @@ func TestMember_AcknowledgedWritesSurvivePowerLossOnAllNodes(t *testing.T) {
 				t.Fatalf("Propose() number %d = %v, %v; want the same number and no error", want, got, err)
 			}
 		}
+		// Simulate a power failure by copying each disk as a crash would leave it. The members then
+		// restart from the copies.
 		var disks []*vfs.Mem
 		for _, c := range all {
 			disks = append(disks, c.fs.CrashClone(rand.New(rand.NewSource(1))))
@@ -122,6 +124,8 @@ func TestMember_WithoutAMajorityNeitherWritesNorReads(t *testing.T) {
 		if err := old.Read(func() { t.Error("the isolated leader executed a read") }); !errors.Is(err, ErrTimeout) {
 			t.Errorf("Read() on the isolated leader returned %v, want ErrTimeout", err)
 		}
+		// The result is the number of applied entries, so 1 proves that the isolated leader's write
+		// was not committed.
 		if got, err := waitForLeader(all).Propose([]byte("+")); got != 1 || err != nil {
 			t.Errorf("Propose() on the new leader = %v, %v; want 1, nil", got, err)
 		}
@@ -207,6 +211,8 @@ func TestInbox_ReceiveBlocksWhileTheInboxIsFull(t *testing.T) {
 		var received atomic.Int64
 		go func() {
 			for range 2 {
+				// The first frame overfills the 10-byte inbox, so the second call blocks until take
+				// empties it.
 				l.Receive(nodeID(2), make([]byte, 11))
 				received.Add(1)
 			}

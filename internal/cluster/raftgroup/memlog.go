@@ -139,6 +139,7 @@ func (l *memLog) append(entries []*raftpb.Entry) {
 // entry to reach that amount, because one large entry per group would add up to too much memory.
 func (l *memLog) keepNewest(upTo uint64, keepBytes int64) uint64 {
 	kept := int64(0)
+	// First count the entries after upTo, which stay in any case.
 	for at := l.last(); at > upTo && kept < keepBytes; at-- {
 		kept += entryBytes(l.entries[at-l.offset-1])
 	}

@@ -92,10 +92,13 @@ func TestMemoryLog_HandlesRangeBoundaries(t *testing.T) {
 			t.Errorf("%s: bytes = %d, want %d", step, l.bytes, want)
 		}
 	}
+	// The log is empty, so first exceeds last. Only the snapshot's term, 2 at index 10, is known.
 	check("after a snapshot", 11, 10, 2)
+	// The first argument of entries is the term, and the rest are indexes.
 	l.append(entries(3, 11, 12, 13))
 	check("entries", 11, 13, 2, 3, 3, 3)
 	held, _ := l.Entries(11, 14, 1<<20)
+	// Overwriting index 12 also discards index 13.
 	l.append(entries(4, 12))
 	check("overwritten", 11, 12, 2, 3, 4)
 	if held[1].GetTerm() != 3 {

@@ -218,10 +218,14 @@ func isValid(m *raftpb.Message) bool {
 		changesMembers := func(e *raftpb.Entry) bool { return e.GetType() != raftpb.EntryNormal }
 		return m.GetTerm() == 0 && len(entries) > 0 && !slices.ContainsFunc(entries, changesMembers)
 	case raftpb.MsgReadIndex:
+		// Raft forwards read requests, like proposals, without a term. The single entry holds the
+		// read's context.
 		return m.GetTerm() == 0 && len(entries) == 1
 	case raftpb.MsgReadIndexResp:
 		return m.GetTerm() > 0 && len(entries) == 1
 	case raftpb.MsgApp:
+		// The indexes must be consecutive. The terms must be nonzero, must not decrease, and must
+		// not exceed the sender's term.
 		term := m.GetLogTerm()
 		for i, e := range entries {
 			if e.GetIndex() != m.GetIndex()+1+uint64(i) || e.GetTerm() < max(term, 1) || e.GetTerm() > m.GetTerm() {

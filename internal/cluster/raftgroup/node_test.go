@@ -26,7 +26,8 @@ type node struct {
 	fx          Effects
 	machine     *machine
 	disk        disk
-	gone        uint64 // highest ID of a replica removed from this node
+	// gone keeps a removed replica from being created again.
+	gone uint64 // highest ID of a replica removed from this node
 
 	ticks       int64
 	pausedUntil int64 // the process is frozen until this time
@@ -107,6 +108,7 @@ func (n *node) iterate() {
 		}
 	}
 	n.inbox = n.inbox[:0]
+	// A tick is 50 ms. Like the real loop, deliver at most MaxTicks after a pause.
 	due := n.clock()/50 - n.ticks
 	for range min(due, MaxTicks) {
 		n.host.Tick()
@@ -131,6 +133,8 @@ func (n *node) executeEffects() {
 	fx := &n.fx
 	if len(fx.Records) > 0 && n.w.weakFsync {
 		n.append(fx.Records...)
+		// Under a weak policy, records count as persisted without an fsync. Only the nodes in lossy
+		// actually skip it, so only they can lose records.
 		if fx.Sync || !slices.Contains(n.w.lossy, n) {
 			n.sync()
 		}
@@ -263,6 +267,7 @@ func (n *node) start() {
 	}, n.clock())
 	n.ticks = n.clock() / 50
 	hard, raft := r.Raft()
+	// Without a hard state, the node has no replica and starts out empty.
 	if !raft {
 		n.disk.snapshots = nil
 		n.disk.lowWatermark = 0

@@ -84,6 +84,8 @@ func (h *Host) AfterCrash(terms map[uint32]uint64, onLoss func()) {
 // acknowledged in term. If it returns true, the replica has moved past that term.
 func (r *replica) explainLoss(term uint64) bool {
 	h := r.host
+	// The entries were acknowledged before what seemed to be a process crash, so it must have
+	// been a power failure. Start recovery for every group.
 	if term <= r.loss.crashTerm && term > r.loss.lostTerm {
 		h.onLoss()
 		// The replicas forget their leaders, so delay voting as after a restart.
@@ -194,6 +196,8 @@ func (r *replica) interceptForRecovery(m *raftpb.Message) bool {
 		r.recordLogEnd(m, m.GetTerm())
 		return true
 	case marked && kind == raftpb.MsgAppResp:
+		// A recovering follower has moved to the next term. Raft would step down on seeing that
+		// term, so withhold the message while a faster leadership transfer is in progress.
 		return m.GetTerm() == r.term+1 && r.endTermByTransfer(m.GetFrom())
 	case kind == raftpb.MsgPreVote:
 		r.recordLogEnd(m, m.GetTerm()-1) // a pre-vote carries the sender's next term

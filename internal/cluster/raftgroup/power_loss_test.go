@@ -23,6 +23,8 @@ func TestPowerLoss_OnOneNodeLosesNoWritesInRandomHistories(t *testing.T) {
 	for i := range uint64(*seeds) {
 		h := newHistory(t, *firstSeed+i)
 		h.w.weakFsync = true
+		// Only the first node loses unsynced records. A sole voter is exempt, because no other
+		// replica would have its writes.
 		if s, _ := h.w.at(1).status(); len(s.Conf.Voters) > 1 {
 			h.w.lossy = h.w.nodes[:1]
 		}
@@ -59,6 +61,7 @@ func (w *world) mustPut() {
 func TestPowerLoss_ReplicaElectsNobodyWithoutTheOnlyCopyOfAWrite(t *testing.T) {
 	for _, role := range []string{"leader", "follower"} {
 		w := weakWorld(t)
+		// victim loses the write, keeper retains it, and behind never receives it.
 		victim := w.waitForLeader()
 		keeper := w.follower()
 		if role == "follower" {
@@ -130,6 +133,7 @@ func TestPowerLoss_MistakenForACrashIsDetected(t *testing.T) {
 	victim := w.follower()
 	s, _ := victim.status()
 	victim.losePower()
+	// With weakFsync unset, start does not report a power failure to the host.
 	w.weakFsync = false
 	victim.start()
 	losses := 0

@@ -15,6 +15,10 @@ import (
 // These tests cover corner cases in which the Host must add to the Raft library's guarantees, such
 // as overwritten proposals, durability of votes, and membership changes. They use a harness, in
 // which the replica under test has ID 1 and the test plays the other replicas.
+//
+// The positional arguments are newMessage(type, sender, term) and receiveAppend(sender, term,
+// prevIndex, prevTerm, commit, entryTerms...). runTicks takes milliseconds. A tick is 50 ms, and a
+// replica ignores vote requests for the first election timeout of 600 ms.
 
 // mustRecover runs recovery on recs, as at startup, and returns the payloads of the committed
 // entries.
@@ -40,6 +44,8 @@ func mustRecover(t *testing.T, base BaseSnapshot, recs []wal.Record) (committed 
 // entries.
 func TestRaft_RewrittenHardStateCommitsNoOverwrittenEntry(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
+	// Leader 2 appends indexes 2 and 3 in term 2 without committing them. Each payload ends in
+	// "index@term".
 	b.receiveAppend(2, 2, 1, 1, 1, 2, 2)
 	b.work()
 	b.receiveAppend(3, 3, 1, 1, 3, 3, 3) // overwrites and commits indexes 2 and 3
@@ -83,6 +89,8 @@ func TestRaft_OverwrittenProposalIsUnknownUntilAnotherIsCommittedInItsPlace(t *t
 				t.Fatalf("the proposal completed too early: %+v", w)
 			}
 			if c.commits {
+				// The new leader commits its own entry at first+2, the index of the watched
+				// proposal.
 				b.receiveAppend(3, term+1, first, term+1, first+2, term+1, term+1)
 				b.work()
 			} else {
@@ -130,6 +138,7 @@ func TestRaft_OverwrittenProposalsFailAfterReelection(t *testing.T) {
 		b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "mine"), Waiter: &ws[i]})
 	}
 	b.work()
+	// Leader 3 replaces the three proposals with a single entry.
 	b.receiveAppend(3, term+1, b.status().Last-3, term, 0, term+1)
 	b.work()
 	b.becomeLeader()
@@ -185,6 +194,8 @@ func TestRaft_DeposedLeaderDoesNotForwardRequests(t *testing.T) {
 func TestRaft_ReplicaStopsIfItLostAcknowledgedEntries(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
 	m := newMessage(raftpb.MsgHeartbeat, 2, 2)
+	// A heartbeat's commit index never exceeds what the follower has acknowledged, yet this log
+	// ends at index 1.
 	m.Commit = proto.Uint64(7)
 	b.receive(m)
 	err := b.h.Work(&b.fx)
@@ -263,6 +274,7 @@ func TestRaft_ForwardedProposalsDoNotAccumulateWithoutALeader(t *testing.T) {
 		b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "v")})
 		b.runTicks(50)
 	}
+	// One proposal arrived per tick, so only the most recent of the 100 may remain.
 	if n := len(b.r.proposals.queue); n > 30 {
 		t.Errorf("%d proposals are queued, want at most 30", n)
 	}
@@ -343,6 +355,7 @@ func TestRaft_VoteIsDurableBeforeItIsSent(t *testing.T) {
 // lost.
 func TestRaft_WhileVotersAreReplacedAnEntryNeedsBothMajorities(t *testing.T) {
 	conf := voters(4)
+	// Start with voters 1, 2 and 3, and learner 4.
 	conf.Learners = conf.Voters[3:]
 	conf.Voters = conf.Voters[:3:3]
 	b := newHarness(t, conf, nil)

@@ -69,7 +69,8 @@ func (h *Host) Read(group uint32, w Waiter) bool {
 		return false
 	}
 	if mutant.On(mutant.LocalRead) && r.role == raft.StateLeader {
-		// bug: the leader serves the read without confirming its leadership
+		// This deliberate bug, which is enabled only to prove that the tests detect it, serves the
+		// read without confirming leadership.
 		w.Done()
 		return true
 	}
@@ -125,6 +126,8 @@ func (r *replica) commitUnknown() bool { return r.role == raft.StateLeader && r.
 // must have been lost, are requeued.
 func (r *replica) raftConfirmed(s *raft.ReadState) {
 	q := &r.reads
+	// startReads uses only 8-byte counters as contexts, so any other context is not from this
+	// replica.
 	if len(s.RequestCtx) != 8 {
 		return
 	}

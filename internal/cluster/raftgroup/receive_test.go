@@ -37,6 +37,8 @@ func (s faultyPeer) message(b *harness) *raftpb.Message {
 	}
 	switch kind {
 	case raftpb.MsgHeartbeat, raftpb.MsgHeartbeatResp:
+		// The choices are no context, a well-formed read counter, and a context of the wrong
+		// length.
 		m.Context = [][]byte{nil, {1, 0, 0, 0, 0, 0, 0, 0}, {9, 9}}[s.IntN(3)]
 	case raftpb.MsgVote, raftpb.MsgPreVote:
 		m.Context = [][]byte{nil, []byte("CampaignTransfer")}[s.IntN(2)]
@@ -51,6 +53,8 @@ func (s faultyPeer) message(b *harness) *raftpb.Message {
 			})
 		}
 		if kind != raftpb.MsgApp && s.IntN(4) > 0 {
+			// Usually use the term that passes validation: the current term for a MsgReadIndexResp,
+			// and 0 for the two request types.
 			m.Term = proto.Uint64(map[bool]uint64{true: st.Term, false: 0}[kind == raftpb.MsgReadIndexResp])
 		}
 	}
@@ -127,6 +131,7 @@ func TestReceive_UnrequestedConfirmationsAreDropped(t *testing.T) {
 		}
 		b.work()
 	}
+	// No read has been requested yet, so this must be dropped without a panic.
 	confirm(9, 0, 0, 0, 0, 0, 0, 0)
 	request := &raftpb.Message{Type: raftpb.MsgReadIndex.Enum(), From: proto.Uint64(2)}
 	request.Entries = []*raftpb.Entry{{Data: []byte("12345678")}}
@@ -145,6 +150,8 @@ func TestReceive_UnrequestedConfirmationsAreDropped(t *testing.T) {
 // may have other work to do.
 func TestReceive_RaftPanicStopsTheHost(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
+	// Calling step directly bypasses validation, so the commit index beyond the log makes Raft
+	// panic.
 	b.r.step(&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), To: proto.Uint64(1), From: proto.Uint64(2), Term: proto.Uint64(9), Commit: proto.Uint64(1 << 40)})
 	if err := b.h.Work(&b.fx); !errors.Is(err, ErrImpossible) {
 		t.Errorf("Work() = %v, want ErrImpossible", err)
@@ -191,6 +198,8 @@ func TestReceive_HeartbeatBeyondAJustTruncatedLogDoesNotPanic(t *testing.T) {
 	}
 	beat := &raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), To: proto.Uint64(1), From: proto.Uint64(2), Term: proto.Uint64(3), Commit: proto.Uint64(8)}
 	receive := func(m *raftpb.Message) { b.h.Receive(nodeID(2), &Message{Group: testGroup, Raft: m}) }
+	// Append indexes 2 through 11 in term 2. The leader of term 3 then replaces them from index 4
+	// with one entry, and its heartbeat claims commit index 8.
 	receive(app(2, 1, 1, 10))
 	b.work()
 	receive(app(3, 2, 3, 1))

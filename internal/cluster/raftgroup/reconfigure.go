@@ -105,7 +105,8 @@ func (r *replica) applyConfiguration(e *raftpb.Entry, fx *Effects) error {
 // applyConfChange applies a configuration change to Raft.
 func (r *replica) applyConfChange(cc *raftpb.ConfChangeV2) (next *raftpb.ConfState) {
 	if mutant.On(mutant.NaiveSwap) && len(cc.Changes) > 0 {
-		// bug: applies the changes one by one, without a joint configuration
+		// This deliberate bug, which is enabled only to prove that the tests detect it, applies the
+		// changes one by one, without a joint configuration.
 		for _, change := range cc.Changes {
 			next = r.rn.ApplyConfChange(&raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{change}})
 		}
@@ -123,5 +124,6 @@ func (r *replica) proposeSeal() {
 	if !r.needsSeal || r.role != raft.StateLeader || r.transferring != 0 {
 		return
 	}
+	// If Raft rejects the proposal, try again in the next call.
 	r.needsSeal = r.rn.Propose(nil) != nil
 }

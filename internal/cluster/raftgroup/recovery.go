@@ -113,6 +113,7 @@ func (r *Recovery) Add(rec *wal.Record) (apply bool, err error) {
 	switch {
 	case rec.Type == RecordGone:
 		err = r.remove(rec)
+	// After a gap, every record except a RecordGone is ignored.
 	case r.gap != nil:
 	case IsEntry(rec.Type):
 		apply, err = r.addEntry(rec)
@@ -148,6 +149,8 @@ func (r *Recovery) addEntry(rec *wal.Record) (apply bool, err error) {
 	if rec.Index == 0 {
 		return false, r.gapError("an entry has no index")
 	}
+	// The log continues directly after the snapshot, so the snapshot supplies the term of the
+	// preceding entry.
 	if rec.Index == r.base.Index+1 && r.base.Index > r.onDisk.last {
 		r.onDisk.reset(r.base.Index, r.base.Term)
 	}

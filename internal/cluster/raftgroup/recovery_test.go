@@ -15,7 +15,8 @@ import (
 // These tests feed hand-written and generated logs to a Recovery, and check which entries it
 // returns and which gaps it reports. An entry is written as "index@term". In the tables,
 // stateRec(replica, term, commit) is a hard state and entryRecs(term, indexes...) is a sequence of
-// entries.
+// entries. ResetRecord(group, index, term) records that a snapshot from the leader was installed,
+// and GoneRecord(group, replica) records that a replica was removed.
 
 // entryList lists the entries that a Recovery returned, in order, each formatted as "index@term".
 type entryList []string
@@ -66,6 +67,9 @@ func one(r wal.Record) []wal.Record { return []wal.Record{r} }
 
 func TestRecovery_StandaloneSnapshotAndLogMustBeContiguous(t *testing.T) {
 	for name, c := range map[string]struct {
+		// snapshot is the snapshot's index, and mustReach is an index that the group is known to
+		// have reached. log lists the indexes on disk, and applied is how many of them must be
+		// returned.
 		snapshot, mustReach uint64
 		log                 []uint64
 		applied             int
@@ -122,8 +126,11 @@ func TestRecovery_StandaloneSnapshotAndLogMustBeContiguous(t *testing.T) {
 
 func TestRecovery_EntriesOfARaftGroupWaitUntilTheyAreCommitted(t *testing.T) {
 	for name, c := range map[string]struct {
-		base     BaseSnapshot
-		recs     []wal.Record
+		base BaseSnapshot
+		recs []wal.Record
+		// applied lists the entries that must be returned as committed, and tail lists those that
+		// must remain uncommitted. gap is a substring of the expected error. diverged is true if
+		// the log belongs to a different history than the snapshot.
 		applied  string
 		tail     string
 		hard     HardState
@@ -364,6 +371,7 @@ func TestRecovery_RaftGroupRestoresTheRecordedState(t *testing.T) {
 		for range rapid.IntRange(1, 25).Draw(t, "steps") {
 			last := uint64(len(terms) - 1)
 			switch rapid.SampledFrom([]string{"append", "append", "lead", "commit", "snapshot", "install"}).Draw(t, "step") {
+			// A new leader overwrites a random suffix of the uncommitted entries.
 			case "lead":
 				h.Term++
 				h.Vote = rapid.Uint64Range(0, 3).Draw(t, "vote")
@@ -388,6 +396,7 @@ func TestRecovery_RaftGroupRestoresTheRecordedState(t *testing.T) {
 				h.Term++
 				h.Vote = 0
 				at := rapid.Uint64Range(h.Commit+1, last+5).Draw(t, "installed")
+				// The snapshot replaces the whole log, so only the term at its own index is known.
 				terms = append(make([]uint64, at), h.Term)
 				h.Commit = at
 				recs = append(recs, ResetRecord(1, at, h.Term), StateRecord(1, h))
@@ -443,6 +452,7 @@ func FuzzRecovery(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte, base uint8, raft bool) {
 		r := NewRecovery(1, BaseSnapshot{Index: uint64(base), Term: 1, Raft: raft})
 		applied := uint64(base)
+		// Every three bytes describe one record: its type, its term or replica ID, and its index.
 		for ; len(b) >= 3; b = b[3:] {
 			rec := wal.Record{Group: 1, Type: b[0] % 8, Term: uint64(b[1]), Index: uint64(b[2])}
 			switch rec.Type {

@@ -14,6 +14,7 @@ import (
 func BenchmarkReplicate(b *testing.B) {
 	for _, callers := range []int{64, 1024} {
 		b.Run(fmt.Sprintf("callers=%d", callers), func(b *testing.B) {
+			// The callers are spread evenly over 64 groups.
 			c := newBenchCluster(b, 64)
 			c.electLeaders(b)
 			for i := range callers {
@@ -88,6 +89,7 @@ func newBenchCluster(b *testing.B, groups int) *benchCluster {
 	}
 	for i := range c.nodes {
 		n := &benchNode{host: NewHost(Options{TickMs: 50, ElectionTicks: 10, HeartbeatTicks: 2, KeepBytes: 256 << 10, CatchUpBytes: 256 << 20, Seed: 1}, 0)}
+		// Skip the period after startup during which a host does not vote.
 		n.host.Now(10_000)
 		for g := range groups {
 			c.leaders[g] = g % len(c.nodes)
@@ -157,6 +159,7 @@ func (c *benchCluster) step(b *testing.B) {
 	for _, n := range c.nodes {
 		n.inbox, n.nextInbox = n.nextInbox, n.inbox
 		for _, r := range n.host.order {
+			// The benchmark never ticks, so it must discard applied entries itself.
 			r.compact(r.applied)
 		}
 	}

@@ -75,6 +75,7 @@ func appendRound(dst []byte, seq uint64, isResponse bool, entries []byte) []byte
 	if isResponse {
 		kind = typeResponse
 	}
+	// The first four bytes are the length, which is filled in below. The fifth is the constant 0.
 	dst = append(dst, 0, 0, 0, 0, 0, kind)
 	dst = binary.AppendUvarint(dst, seq)
 	dst = append(dst, entries...)
@@ -258,6 +259,7 @@ func (q *rounds) lastRank(r *replica) int {
 			ranks = append(ranks, rank)
 		}
 	}
+	// A leader that is a voter counts toward its own majority, so it needs one confirmation fewer.
 	need := len(r.conf.Voters) / 2
 	if !r.conf.votes(r.id) {
 		need++
@@ -346,6 +348,8 @@ func (h *Host) receiveResponse(from ring.NodeID, m *Round) {
 	for d := newDecoder(m.body); len(d.Unread) > 0; {
 		e := d.roundEntry()
 		switch r := h.activeReplica(e.group, e.to); {
+		// Ignore an entry for an unknown replica, from another term, or from a replica that does
+		// not vote.
 		case r == nil || r.term != e.term || !r.conf.votes(e.from):
 		case r.role == raft.StateLeader:
 			r.reads.recordAck(e.from, m.Seq)

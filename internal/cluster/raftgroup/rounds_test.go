@@ -87,6 +87,7 @@ func newLeader(t *testing.T, conf *Configuration) *harness {
 
 func TestReadRound_ReadCompletesOnceAQuorumConfirms(t *testing.T) {
 	b := newLeader(t, voters(3))
+	// The harness elects a leader with only one other vote, so switch to five voters afterward.
 	b.r.conf = voters(5)
 	w := b.read()
 	requests := b.takeRounds()
@@ -138,10 +139,13 @@ func TestReadRound_InvalidResponsesAreIgnored(t *testing.T) {
 			b.confirm(requests[1])
 			w := b.read() // starts a new round
 			q := b.takeRounds()
+			// Node 3 responded first, so further rounds in this tick are sent only to it.
 			if !before.done || len(q) != 1 || q[0].to != 3 {
 				t.Fatalf("previous read = %+v, requests sent to nodes %v; want it done and [3]", before, nodesOf(q))
 			}
 			e := q[0].entries()[0]
+			// Turn the request into a valid confirmation from replica 2, which each case then
+			// breaks in one way.
 			e.to = e.from
 			e.from = 2
 			respond(b, q[0], e)
@@ -171,6 +175,7 @@ func TestReadRound_JointConfigurationNeedsBothMajorities(t *testing.T) {
 		if w.done {
 			t.Errorf("the read completed with confirmations from only nodes %v", nodesOf(requests[2*first:2*first+2]))
 		}
+		// The requests are sorted by node, so this is the first node of the other pair.
 		if b.confirm(requests[2-2*first]); !w.done {
 			t.Error("the read did not complete after both majorities confirmed it")
 		}
@@ -325,6 +330,7 @@ func TestReadRound_IsSharedByAllGroupsAndReads(t *testing.T) {
 	if b.confirm(next[0]); !third.done {
 		t.Error("the third read did not complete after its round was confirmed")
 	}
+	// Rounds are counted per group: two groups in the first round, and one in the second.
 	if s := b.h.Stats(); s.ReadRounds != 3 || s.ReadRoundsOK != 3 || s.ReadsPending != 0 {
 		t.Errorf("ReadRounds = %d, ReadRoundsOK = %d, ReadsPending = %d; want 3, 3, 0",
 			s.ReadRounds, s.ReadRoundsOK, s.ReadsPending)
@@ -482,6 +488,8 @@ func TestReadRound_MalformedRoundIsRejected(t *testing.T) {
 	head := len(appendRound(nil, 1<<60, false, nil))
 	for cut := 5; cut < len(whole); cut++ {
 		b := slices.Clone(whole[:cut])
+		// Fix the four-byte length prefix to match. A cut directly after the header (head) leaves a
+		// valid round without entries.
 		b[0] = byte(cut - 4)
 		err := DecodeMessages(b, func(*Message) {})
 		if cut != head && !errors.Is(err, ErrMessage) {
@@ -489,6 +497,7 @@ func TestReadRound_MalformedRoundIsRejected(t *testing.T) {
 				cut, len(whole), err)
 		}
 	}
+	// The first five bytes are a varint group ID of 33 bits.
 	big := appendRound(nil, 1, false, []byte{0xff, 0xff, 0xff, 0xff, 0x1f, 1, 1, 1})
 	if err := DecodeMessages(big, func(*Message) {}); !errors.Is(err, ErrMessage) {
 		t.Errorf("group ID wider than 32 bits: DecodeMessages() = %v, want ErrMessage", err)

@@ -226,6 +226,8 @@ func (h *Host) Receive(from ring.NodeID, m *Message) {
 	r.spare.recordAck(m.Raft, r.term, r.conf.Voters)
 	r.markDirty()
 	if m.Raft.GetType() == raftpb.MsgApp && r.overwrites(m.Raft) {
+		// The append truncates Raft's log. Record where the log may now end, so that a heartbeat
+		// with a higher commit index is dropped instead of making Raft panic.
 		r.mayEndAt = min(r.mayEndAt, m.Raft.GetIndex()+uint64(len(m.Raft.GetEntries())))
 	}
 	r.step(m.Raft)

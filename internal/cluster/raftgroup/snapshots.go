@@ -59,6 +59,8 @@ func (h *Host) SnapshotArrived(
 		},
 	})
 	r.markDirty()
+	// Raft advances its commit index to the snapshot's index when it accepts a snapshot. The commit
+	// index stays lower if Raft ignored the message, for example because of a stale term.
 	return r.rn.BasicStatus().GetCommit() >= index
 }
 

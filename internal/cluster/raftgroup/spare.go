@@ -57,6 +57,8 @@ func (r *replica) isForSpare(m *raftpb.Message) bool {
 	if m.GetType() != raftpb.MsgApp || r.host.o.SpareDelayMs == 0 || r.host.now < r.spare.noneUntil {
 		return false
 	}
+	// Only a stable group of three has a spare. During a leadership transfer, the successor must
+	// catch up without delay.
 	if len(voters) != 3 || r.conf.Joint() || r.transferring != 0 {
 		return false
 	}

@@ -56,6 +56,8 @@ func TestSpare_ReceivesSeveralCommitsInOneFrame(t *testing.T) {
 		b.write("v")
 		b.ackFrom(2)
 	}
+	// Replica 2 has been sent all three entries, and the spare none. The host must ask to be woken
+	// when the delay ends.
 	b.expectEntries("immediately", 3, 0)
 	if got, want := b.h.WakeAt(), b.now+testSpareDelayMs; got != want {
 		t.Errorf("WakeAt() = %d, want %d", got, want)
@@ -75,6 +77,8 @@ func TestSpare_TakesThePlaceOfASilentFollower(t *testing.T) {
 	b.write("v")
 	b.passMs(testSpareDelayMs)
 	b.expectEntries("after the delay", 1, 1)
+	// Only replica 3 acknowledges, so the quorum now depends on it and the next write must not be
+	// delayed.
 	b.ackFrom(3)
 	b.write("w")
 	if !slices.ContainsFunc(b.takeSent(raftpb.MsgApp), func(m *raftpb.Message) bool {
@@ -90,6 +94,8 @@ func TestSpare_FrameHasALimitInBytes(t *testing.T) {
 	for range 4 {
 		b.write(strings.Repeat("v", maxSpareBytes/4))
 	}
+	// The four writes fill a frame of maxSpareBytes, so the spare receives them without waiting for
+	// the delay.
 	b.expectEntries("immediately", 4, 4)
 }
 
@@ -113,6 +119,7 @@ func TestSpare_IsNotDelayedAfterAnUrgentEntry(t *testing.T) {
 func TestSpare_DoesNotRetainLargeBuffers(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
 	b.leadWithSpare()
+	// Propose twice as many bytes as the leader may retain in the spare's buffer.
 	for range 2 * maxKeptSpareBytes / (maxSpareBytes / 2) {
 		b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", strings.Repeat("v", maxSpareBytes/2))})
 	}
@@ -128,12 +135,14 @@ func TestLeader_ProbesOnceForABurstOfHeartbeatResponses(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
 	term := b.becomeLeader()
 	b.ackFrom(2, 3)
+	// Replica 3 pauses and misses five writes.
 	b.h.Unreachable(nodeID(3))
 	for range 5 {
 		b.write("v")
 		b.ackFrom(2)
 	}
 	b.takeSent(raftpb.MsgApp)
+	// When it resumes, the five entries must be sent once, and not once for each response.
 	for range 50 {
 		b.receive(newMessage(raftpb.MsgHeartbeatResp, 3, term))
 	}

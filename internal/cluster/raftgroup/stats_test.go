@@ -12,12 +12,16 @@ import (
 // the initial election, the leader's isolation, the new election, recovery, and a transfer. A
 // laggard is a follower that is not caught up.
 func TestStats_CountersShowTheOutcomeOfAFailover(t *testing.T) {
+	// Elect a leader among 3 voters, with no spare nodes and seed 7. The argument of run is
+	// simulated time in milliseconds.
 	c := newWorld(t, 3, 0, 7)
 	l := c.waitForLeader()
 	c.run(500)
 	if s := l.host.Stats(); s.Leaders != 1 || s.Followers != 0 || s.ElectionsWon != 1 || s.Elections < 1 || s.LeaderChanges < 1 || s.Laggards != 0 {
 		t.Errorf("leader's Stats() = %+v, want one leader that won one election and no laggards", s)
 	}
+	// Complete one write and one read. The read needs one round of messages to confirm the
+	// leadership.
 	var committedWrite, lostWrite fakeWaiter
 	l.host.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "v"), Waiter: &committedWrite})
 	c.run(300)
@@ -32,18 +36,22 @@ func TestStats_CountersShowTheOutcomeOfAFailover(t *testing.T) {
 	}
 
 	c.isolate(l, true)
+	// The isolated leader still accepts a write and a read, but can complete neither.
 	l.host.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "lost"), Waiter: &lostWrite})
 	l.host.Read(testGroup, &nopWaiter{})
 	c.run(100)
 	if s := l.host.Stats(); s.ProposalsPending != 1 || s.ReadsPending != 1 {
 		t.Errorf("Stats() = %+v, want one pending proposal and one pending read", s)
 	}
+	// A write with AckEarly is acknowledged without a quorum, but its bytes remain pending because
+	// it is not committed.
 	early := fakeWaiter{early: true}
 	l.host.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "lost as well"), Waiter: &early, Early: statemachine.AckEarly})
 	c.run(100)
 	if got, want := l.host.PendingBytes(), len(putEntry("k", "lost"))+len(putEntry("k", "lost as well")); got != int64(want) {
 		t.Errorf("PendingBytes() = %d, want %d, which includes the write that was acknowledged early", got, want)
 	}
+	// The leader steps down for lack of a quorum, and fails the pending requests.
 	c.run(5000)
 	if got := l.host.PendingBytes(); got != 0 {
 		t.Errorf("PendingBytes() = %d on the isolated leader, want 0", got)
@@ -52,15 +60,18 @@ func TestStats_CountersShowTheOutcomeOfAFailover(t *testing.T) {
 		t.Errorf("isolated leader's Stats() = %+v, want one lost leadership, one failed write, one failed "+
 			"read and nothing pending", s)
 	}
+	// The other two nodes have elected a new leader, which counts the isolated node as a laggard.
 	next := c.waitForLeader()
 	if s := next.host.Stats(); next == l || s.ElectionsWon != 1 || s.Laggards != 1 {
 		t.Errorf("new leader's Stats() = %+v, want one election won and one laggard", s)
 	}
+	// Reconnect the old leader and let it catch up.
 	c.isolate(l, false)
 	c.run(2000)
 	if s := next.host.Stats(); s.Laggards != 0 || s.MaxLag != 0 {
 		t.Errorf("after reconnecting, Stats() = %+v, want no lag", s)
 	}
+	// Transfer leadership back. A voluntary transfer also counts as a lost leadership.
 	next.host.Transfer(testGroup, l.replica())
 	c.run(1000)
 	if s := next.host.Stats(); s.Transfers != 1 || s.LeadsLost != 1 || s.Followers != 1 {
@@ -88,6 +99,8 @@ func putEntry(k, v string) []byte {
 // A write with Proposal.Early is acknowledged without a quorum and is marked as such. An ordinary
 // write waits for the quorum.
 func TestStats_EarlyWriteDoesNotWaitForAQuorum(t *testing.T) {
+	// Use 3 voters, no spare nodes and seed 5, and isolate the leader so that it cannot reach a
+	// quorum.
 	c := newWorld(t, 3, 0, 5)
 	l := c.waitForLeader()
 	c.run(500)

@@ -45,6 +45,8 @@ func (r *replica) stateOf(id uint64) *followerState {
 	if p == nil {
 		now := r.host.now
 		maps.DeleteFunc(r.followers, func(id uint64, _ *followerState) bool { return !r.conf.Has(id) })
+		// Nothing is known about the follower yet, so it starts with a lag of StuckMs, but does not
+		// count as stuck.
 		p = &followerState{keptUpAt: now, syncedAt: now - StuckMs, target: r.commit, targetAt: now}
 		r.followers[id] = p
 	}

@@ -148,6 +148,8 @@ type route struct {
 
 func newTrace(t *testing.T) *trace {
 	tr := &trace{t: t, now: 1_000_000, names: map[string]string{}, shownLost: map[string]bool{}, acks: map[route]string{}}
+	// Raft draws election timeouts from crypto/rand, so substitute trace.Read for the duration of
+	// the test.
 	random := rand.Reader
 	rand.Reader = tr
 	t.Cleanup(func() { rand.Reader = random })
@@ -158,6 +160,7 @@ func newTrace(t *testing.T) *trace {
 // deterministic: 600 ms for node 1, 700 ms for node 2, and so on.
 func (tr *trace) Read(b []byte) (int, error) {
 	for i := range b {
+		// Raft adds this number of 50 ms ticks to the minimum timeout of 600 ms.
 		b[i] = byte(2 * (tr.current.id - 1))
 	}
 	return len(b), nil
@@ -243,6 +246,8 @@ func (tr *trace) arrive(l *envelope) {
 	effects := tr.capture(func() {
 		n.receive(l)
 		n.work()
+		// The node sent nothing in response. Explain why, since an ignored request would leave no
+		// output.
 		if l.isVoteRequest() && len(tr.inFlight) == sent {
 			why := "it has a leader"
 			if n.parts[l.group] == nil {
@@ -350,11 +355,14 @@ const (
 )
 
 func (n *traceNode) split() {
+	// Into is a partition number. These are one lower than group numbers, because group 0 is the
+	// meta group.
 	n.submit(testGroup, "split", command.AppendSplit(command.Begin(nil), command.Split{At: splitSlot, Into: newGroup - 1}))
 	n.work()
 }
 
 func (n *traceNode) submit(group uint32, name string, entry []byte) {
+	// Leave the header out of the key, because its timestamp is not set yet.
 	n.names[string(entry[command.HeaderBytes:])] = name
 	command.SetTimestamp(entry, n.now)
 	if c := (client{n, name}); !n.host().Propose(Proposal{Group: group, Entry: entry, Waiter: c}) {

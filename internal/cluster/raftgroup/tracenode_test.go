@@ -35,6 +35,7 @@ type traceNode struct {
 type tracePartition struct {
 	machine // embedded for its snapshot support
 	n       *traceNode
+	// fork is a group that a split has created and that finishSplit has not started yet.
 	fork    *statemachine.Group
 	arrived *image // a received snapshot that awaits installation
 	seen    printedState
@@ -93,10 +94,13 @@ func (n *traceNode) work() {
 		n.lines = append(n.lines, results...)
 		n.flush()
 		n.post()
+		// Simulate the disk, which syncs all record batches instantly unless it is stalled. A sync
+		// can unblock more work, so it calls for another iteration.
 		newest, durable := n.h.Batches()
 		again = durable < newest && !n.stalled
 		installs := slices.Clone(n.fx.Installs)
 		for _, group := range n.fx.Changed {
+			// Reject the proposals that were waiting for an election that another replica has won.
 			n.host().Redirect(group)
 		}
 		n.fx.Reset()
@@ -144,6 +148,7 @@ func (n *traceNode) receive(l *envelope) {
 		if n.host().SnapshotArrived(nodeID(l.from), l.group, s.To, s.From, s.Term, img.state.Index, img.state.Term, img.conf) {
 			n.parts[l.group].arrived = img
 		}
+		// Report a successful transfer to the sender, whether or not the snapshot was accepted.
 		sender := n.nodes[l.from-1]
 		sender.host().SnapshotSent(l.group, s.To, true)
 		sender.work()
@@ -201,6 +206,7 @@ func (n *traceNode) finishSplit() {
 			s.Delete(h, img.entries[i].Key)
 			s.Unlock()
 		}
+		// The parent's leader immediately campaigns in the new group.
 		leads := n.h.ReplicaState(p.group.ID()).Leads
 		s := f.State()
 		n.add(f, t, HardState{Replica: uint64(n.id), Term: s.Term, Commit: s.Index}, leads)
@@ -218,6 +224,7 @@ func (n *traceNode) campaign() {
 
 func (n *traceNode) read(lease bool) {
 	c := client{n, "the read"}
+	// A valid lease lets the leader serve the read without contacting its followers.
 	if lease && n.h.LeaseEnd(testGroup) > n.now {
 		c.Done()
 	} else if !n.host().Read(testGroup, c) {

@@ -45,6 +45,7 @@ func (n *traceNode) printRecords() {
 		if !IsEntry(rec.Type) {
 			continue
 		}
+		// Writing at an existing index truncates the log from there. Print that once per group.
 		if rec.Index <= p.seen.last && first[rec.Group] == 0 {
 			first[rec.Group] = rec.Index
 			n.printf("removes %s from its log", span(rec.Index, p.seen.last))
@@ -155,6 +156,7 @@ func (tr *trace) raftText(m *raftpb.Message) string {
 	return m.GetType().String()
 }
 
+// position formats a log position. For example, "7 (t2)" is index 7 in term 2.
 func position(index, term uint64) string {
 	if index == 0 {
 		return "0"
@@ -172,6 +174,7 @@ func (tr *trace) entries(all []*raftpb.Entry) string {
 
 // entry returns a description of an entry's term and content.
 func (tr *trace) entry(e *raftpb.Entry) string {
+	// A dash stands for an entry without data.
 	text := "-"
 	switch RecordType(e) {
 	case RecordConf:
@@ -181,12 +184,14 @@ func (tr *trace) entry(e *raftpb.Entry) string {
 		}
 		text = changeText(&cc)
 	case RecordEntry:
+		// The keys of names omit the entry's 16-byte header (command.HeaderBytes).
 		text = tr.names[string(e.Data[16:])]
 	}
 	return fmt.Sprintf("t%d %s", e.GetTerm(), text)
 }
 
 func changeText(cc *raftpb.ConfChangeV2) string {
+	// In Raft, an empty change ends a joint configuration.
 	if len(cc.Changes) == 0 {
 		return "leave joint"
 	}
@@ -248,6 +253,7 @@ func (tr *trace) drawLogs(group uint32) {
 		for i := first; i <= r.Last; i++ {
 			cell := ".."
 			if i > r.Offset {
+				// Offset is the last compacted index, so Entries[0] has index Offset+1.
 				cell = tr.entry(r.Entries[i-r.Offset-1])
 			}
 			if i > commit {

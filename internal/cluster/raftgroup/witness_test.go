@@ -31,6 +31,8 @@ type witness struct {
 	t       *testing.T
 	seed    uint64
 	leaders map[uint64]leaderID // by term
+	// entries and digests hold the first entry and the first state digest that were seen at each
+	// index.
 	entries map[uint64]committed
 	digests map[uint64]uint64
 	// known is the highest index that any client has observed, through an acknowledged write or a
@@ -62,7 +64,8 @@ func (v *witness) fatalf(format string, args ...any) {
 	v.t.Fatalf("seed %d: %s", v.seed, fmt.Sprintf(format, args...))
 }
 
-// check looks for two leaders in one term. It is called after each step.
+// check looks for two leaders in one term, and then lets the simulated administrator act. It is
+// called after each step.
 func (v *witness) check(w *world) {
 	for _, n := range w.nodes {
 		s, ok := n.status()
@@ -206,6 +209,8 @@ func (v *witness) checkOutcomes() {
 	for _, o := range v.ops {
 		index, inLog := indexByTag[o.tag]
 		switch {
+		// Only tagged writes can be found in the log. A write with an unknown outcome matches none
+		// of the cases, because it may or may not have been committed.
 		case o.read || o.tag == "":
 		case o.err == nil && index != o.index:
 			v.fatalf("%q was acknowledged at index %d, but committed at index %d", o.tag, o.index, index)
@@ -226,7 +231,8 @@ func tagOf(payload string) string {
 	return "<write " + number + ">"
 }
 
-// put writes a unique value to key.
+// put writes a unique value to key. The value is the write's tag, followed by size bytes of
+// padding.
 func (v *witness) put(n *node, key string, size int) *op {
 	o := &op{v: v, n: n, tag: fmt.Sprintf("<write %d>", len(v.ops))}
 	e := command.AppendPut(command.Begin(nil), []byte(key), append([]byte(o.tag), make([]byte, size)...), command.PutOp{})

@@ -97,6 +97,7 @@ func newWorldWithTicks(t *testing.T, voters, spare int, seed uint64, electionTic
 		n.machine.group.SetConfiguration(conf)
 		n.disk.snapshots = []image{n.machine.image()}
 		n.disk.records = append(n.disk.records, StateRecord(testGroup, HardState{Replica: uint64(i), Term: 1, Commit: 1}))
+		// Mark that one record as durable, so that it survives any crash.
 		n.disk.synced = 1
 		n.start()
 	}
@@ -177,6 +178,7 @@ func (w *world) later(n *node, ms int64, f func()) {
 	var run func()
 	run = func() {
 		switch {
+		// If the node has stopped since the call was scheduled, do nothing.
 		case n.incarnation != life:
 		case n.paused():
 			w.after(stepMs, run)
@@ -197,6 +199,8 @@ func (w *world) post(from, to int, frame []byte) {
 		times = 2
 	}
 	for range times {
+		// A packet normally takes less than 5 ms. A late one takes up to 5 s, so that others
+		// overtake it.
 		delay := int64(w.rng.IntN(5))
 		if w.rng.Float64() < w.late {
 			delay = int64(w.rng.IntN(5000))
@@ -286,7 +290,8 @@ func (w *world) heal() {
 }
 
 // quiesce heals the world, and then waits until every replica has applied the whole log and every
-// pending operation has completed.
+// pending operation has completed. Finally, it checks the clients' outcomes against the committed
+// log.
 func (w *world) quiesce() {
 	w.t.Helper()
 	w.heal()
@@ -316,6 +321,7 @@ func table(t testing.TB) *store.Table {
 	return table
 }
 
+// contents returns all keys and values in t.
 func contents(t *store.Table) map[string]string {
 	all := map[string]string{}
 	for cursor := uint64(0); ; {

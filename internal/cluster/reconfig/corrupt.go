@@ -27,12 +27,15 @@ func (d *driver) corruptReplica() (id uint64) {
 	}
 	healthyVoters := 0
 	for _, r := range d.st.Conf.Replicas() {
+		// Choose the first corrupt replica. The leader's own replica (d.st.Replica) is never
+		// chosen, because a leader cannot remove itself.
 		if r.ID != d.st.Replica && d.v.Corrupt(d.st.Group, r) {
 			id = cmp.Or(id, r.ID)
 		} else if r.Role == raftgroup.Voter && d.progress[r.ID].Active {
 			healthyVoters++
 		}
 	}
+	// The removal is itself a log entry, so it needs a majority of the current voters to commit.
 	if 2*healthyVoters <= len(d.st.Conf.Voters) {
 		return 0
 	}

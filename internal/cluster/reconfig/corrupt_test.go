@@ -10,7 +10,9 @@ import (
 
 // These tests check when a Mover removes a replica ahead of its replacement, because the replica is
 // corrupt or an administrator has asked to replace it. They use the fixture from mover_test.go, in
-// which replica 1 leads and replica i is on node i.
+// which replica 1 leads and replica i is on node i. For example, newFixture([]int{1, 2, 3}, 4) has
+// voters 1 to 3 and learner 4. The target lists the replicas that the group should have, and an
+// empty Action means that the Mover does nothing.
 
 // corrupt marks the given replicas as inactive and makes their nodes report them as corrupt.
 func (s *fixture) corrupt(ids ...uint64) {
@@ -65,6 +67,7 @@ func TestCorruptReplica_IsNotRemovedWithoutAHealthyMajority(t *testing.T) {
 	for what, s := range map[string]*fixture{
 		"one of two corrupt": newFixture([]int{1, 2}), "two of three corrupt": newFixture([]int{1, 2, 3}), "three of five corrupt": newFixture([]int{1, 2, 3, 4, 5}),
 	} {
+		// IDs that are not in the group have no effect, so this corrupts one, two or three voters.
 		s.corrupt(2, 3, 4)
 		s.expect(t, what, Action{})
 	}
@@ -73,12 +76,16 @@ func TestCorruptReplica_IsNotRemovedWithoutAHealthyMajority(t *testing.T) {
 	s.progress(2).Active = false
 	s.expect(t, "one of the two intact voters is inactive", Action{})
 	s = newFixture([]int{1, 2, 3})
+	// Group 0 is the meta group, which is exempt from the removal of corrupt replicas.
 	s.st.Group = 0
 	s.v.Corrupt = func(uint32, raftgroup.Replica) bool { return true }
 	s.expect(t, "meta group", Action{})
 }
 
 func TestCorruptReplica_ReplacementOnASilentNodeDoesNotBlockASplit(t *testing.T) {
+	// A group cannot split while it has a learner, and a learner on a silent node cannot be
+	// promoted. Once a split is planned (reserved), the Mover must therefore remove that learner
+	// and not add it again until its node responds.
 	splitting := false
 	silenceNode4 := func(s *fixture) *fixture {
 		s.pl.Target = target(1, 2, 4)
@@ -114,6 +121,7 @@ func TestReplacedReplica_IsRemovedOnlyWhileAllOtherVotersAreAvailable(t *testing
 	s.expect(t, "replica already removed", Action{})
 
 	s = newFixture([]int{1, 2, 3})
+	// A leader cannot remove itself, so it transfers leadership first.
 	s.pl.Replace = 1
 	s.expect(t, "replica is the leader", Action{Transfer: 2})
 }

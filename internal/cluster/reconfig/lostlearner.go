@@ -32,6 +32,8 @@ func (d *driver) lostLearner() uint64 {
 			break
 		}
 	}
+	// Restart the timer whenever the candidate changes, including to or from 0 (no candidate). A
+	// node that goes silent therefore gets the full timeout again when it returns.
 	if inactive != d.inactiveLearner {
 		d.inactiveLearner = inactive
 		d.inactiveSince = d.now

@@ -164,6 +164,8 @@ func (m *Mover) Drive(st *raftgroup.Status, pl *meta.Placement, v *View, now tim
 		return d.report()
 	}
 	changeInFlight := st.Conf.Index == d.proposedFrom && now.Sub(d.proposedAt) < stepTimeout
+	// A configuration records the revision of the target that led to it. Acting on an older target
+	// could undo a step that a previous leader took.
 	targetIsOutdated := pl.Revision < st.Conf.Revision
 	if changeInFlight || targetIsOutdated {
 		return Action{}
@@ -187,6 +189,7 @@ func (m *Mover) PinLeader(group uint32, until time.Time) {
 // the meta state. Each configuration is reported only once.
 func (d *driver) report() Action {
 	conf := d.st.Conf
+	// ActualIndex is the log index of the configuration that the meta state holds.
 	if conf.Index < d.pl.ActualIndex || conf.Index == d.reported {
 		return Action{}
 	}
@@ -283,6 +286,7 @@ func (d *driver) roleChange() (c raftgroup.Change, ready bool) {
 				return c, false
 			}
 			c.Promote = append(c.Promote, r.ID)
+		// Skip the leader's own replica, so that the two cases below cannot remove or demote it.
 		case r.ID == d.st.Replica:
 		case target == nil:
 			c.Remove = append(c.Remove, r.ID)
@@ -290,6 +294,8 @@ func (d *driver) roleChange() (c raftgroup.Change, ready bool) {
 			c.Demote = append(c.Demote, r.ID)
 		}
 	}
+	// Promotions alone can always proceed. Giving up a replica must wait until no target voter is
+	// loading a snapshot. The argument 0 exempts no voter.
 	return c, len(c.Remove)+len(c.Demote) == 0 || !d.voterIsLoading(0)
 }
 

@@ -93,6 +93,7 @@ func (s *fixture) retarget(ids ...int) { s.pl.Target, s.pl.Revision = target(ids
 func TestMover_ConfigurationIsReportedOnceBeforeAnythingElse(t *testing.T) {
 	s := newFixture([]int{1, 2}, 3)
 	s.retarget(1, 2, 3)
+	// The meta state holds the configuration from index 5, while the group is at index 7.
 	s.pl.ActualIndex = 5
 	report := Action{Report: &meta.GroupReport{Group: 1, Index: 7, Replicas: []meta.Replica{
 		{Node: node(1), ID: 1}, {Node: node(2), ID: 2}, {Node: node(3), ID: 3, Role: meta.Learner},
@@ -108,6 +109,11 @@ func TestMover_ConfigurationIsReportedOnceBeforeAnythingElse(t *testing.T) {
 }
 
 func TestMover_NothingIsChangedAtTheWrongTime(t *testing.T) {
+	// Replica 3 is missing, but each case gives the Mover a reason not to add it:
+	//   - joint, transferring: the previous step is still in progress.
+	//   - not sealed: a crash of all nodes could still undo the current configuration.
+	//   - older target: the configuration reflects revision 5, but the target has revision 4.
+	//   - resting: both nodes decline leadership, so the leader can neither act nor hand over.
 	for name, setUp := range map[string]func(*fixture){
 		"joint":        func(s *fixture) { s.st.Conf.Outgoing = []uint64{1} },
 		"not sealed":   func(s *fixture) { s.st.Sealed = false },
@@ -152,6 +158,7 @@ func TestMover_RequiresAMajorityOfTheTarget(t *testing.T) {
 
 func TestMover_LeaderNeverRemovesOrDemotesItself(t *testing.T) {
 	s := newFixture([]int{1, 2, 3})
+	// The leader transfers leadership instead, and leaves its removal to its successor.
 	s.retarget(2, 3)
 	s.expect(t, "leader is not in the target", Action{Transfer: 2})
 	s = newFixture([]int{1, 2})
@@ -170,12 +177,16 @@ func TestMover_RateLimitsRebalancingButNotRepairs(t *testing.T) {
 	s.progress(3).Active = false
 	s.expect(t, "move that replaces an inactive voter", add)
 	s.progress(3).Active = true
+	// Changing the group number presents another group to the same Mover. All groups share one rate
+	// limit.
 	s.st.Group, s.now = 3, s.now.Add(maxMoveInterval)
 	s.expect(t, "rebalancing move after the interval", add)
 }
 
 func TestMover_LeadershipGoesToThePreferredReplica(t *testing.T) {
 	s := newFixture([]int{1, 2, 3})
+	// The order of the target is the order of preference: replica 2, then 3, then the current
+	// leader.
 	s.pl.Target = target(2, 3, 1)
 	s.declining[node(2)] = true
 	s.progress(3).CaughtUp = false
@@ -218,6 +229,7 @@ func TestMover_RemovesAnInactiveLearnerOnALiveNode(t *testing.T) {
 	s.progress(3).Active = false
 	s.progress(3).CaughtUp = false
 	s.expect(t, "learner has just become inactive", Action{})
+	// The node goes silent just before the timeout, which restarts the timer.
 	s.now = s.now.Add(defaultLearnerTimeout - 1)
 	s.silent[node(3)] = true
 	s.expect(t, "learner's node is silent", Action{})
@@ -233,6 +245,8 @@ func TestMover_NodeKeepsAndCreatesOnlyAssignedReplicas(t *testing.T) {
 	s := newFixture([]int{1, 2})
 	s.pl.Actual = target(1)
 	s.pl.Target = target(2)
+	// The index is the replica ID, and index 0 is unused. Replica 1 is in the reported
+	// configuration, replica 2 is in the target, and replica 3 is in neither.
 	for i, unwanted := range []bool{1: false, 2: false, 3: true} {
 		s.st.Replica = uint64(i)
 		if got := Unwanted(&s.st, &s.pl, node(i)); i > 0 && got != unwanted {
@@ -246,6 +260,7 @@ func TestMover_NodeKeepsAndCreatesOnlyAssignedReplicas(t *testing.T) {
 	if s.st.Installing = true; Unwanted(&s.st, &s.pl, node(3)) {
 		t.Error("Unwanted = true for a replica that is installing a snapshot, want false")
 	}
+	// The last two arguments are the replica's ID and the highest ID that the node has deleted.
 	if !ShouldCreate(&s.pl, node(2), 2, 1) || ShouldCreate(&s.pl, node(2), 2, 2) || ShouldCreate(&s.pl, node(3), 2, 0) || ShouldCreate(&s.pl, node(1), 1, 0) {
 		t.Error("ShouldCreate must be true only for a replica that the target places on the node and that " +
 			"was not deleted before")

@@ -39,6 +39,7 @@ func (s *spacing) take(now time.Time) bool {
 	if now.Before(s.next) {
 		return false
 	}
+	// Let next trail the clock by at most one polling interval, which bounds the burst.
 	if earliest := now.Add(-Every); s.next.Before(earliest) {
 		s.next = earliest
 	}

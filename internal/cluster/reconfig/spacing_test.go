@@ -25,6 +25,8 @@ func TestSpacing_LimitsTheRateInEveryWindow(t *testing.T) {
 			for _, window := range []time.Duration{Every, time.Second, 10 * time.Second} {
 				// take may make up for one polling interval, so extend the window by Every.
 				limit := int((window+Every)/s.interval) + 1
+				// Slide the window over the start times. at[i:end] are the operations in the window
+				// that begins at at[i].
 				end := 0
 				for i := range at {
 					for end < len(at) && at[end].Sub(at[i]) <= window {
@@ -44,6 +46,8 @@ func TestSpacing_InfrequentPollingDoesNotLowerTheRate(t *testing.T) {
 	for _, partitions := range []int{16, 64, 1024, 16384} {
 		s := newSpacing(movesSpread, partitions, maxMoveInterval)
 		n := len(startTimes(s, rand.New(rand.NewPCG(2, uint64(partitions)))))
+		// With many partitions, the interval is much shorter than the time between polls. Bursts
+		// must make up for that and achieve at least 90% of the nominal rate.
 		if want := int(time.Minute / s.interval); n < want*9/10 {
 			t.Errorf("%d partitions, interval %v: %d operations started in a minute, want about %d",
 				partitions, s.interval, n, want)
@@ -52,6 +56,8 @@ func TestSpacing_InfrequentPollingDoesNotLowerTheRate(t *testing.T) {
 }
 
 func TestSpacing_PauseIsNotFollowedByABurst(t *testing.T) {
+	// The interval is 8 s / 64 = 125 ms. That is longer than the 100 ms (Every) for which take may
+	// compensate, so even an idle hour allows only one operation.
 	s := newSpacing(transfersSpread, 64, maxTransferInterval)
 	now := time.Unix(1_000_000, 0)
 	s.take(now)

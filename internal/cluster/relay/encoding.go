@@ -14,10 +14,13 @@ var le = binary.LittleEndian
 
 // These are the sizes, in bytes, of the fixed-length parts of a message.
 const (
-	idBytes     = len(ring.NodeID{})
+	idBytes = len(ring.NodeID{})
+	// A report starts with its cursor's source and version, 8 bytes each.
 	reportBytes = 16
+	// An update starts with Source, From and To (8 bytes each) and the number of silent nodes (4).
 	updateBytes = 28
-	entryBytes  = idBytes + 12
+	// An entry starts with the node ID, Boot (8 bytes) and the length of the state (4).
+	entryBytes = idBytes + 12
 )
 
 // ErrTruncated is returned when a message is shorter than its header or length fields require.
@@ -71,6 +74,8 @@ func DecodeUpdate(b []byte) (Update, error) {
 		u.Silent = append(u.Silent, ring.NodeID(b))
 		b = b[idBytes:]
 	}
+	// The entries have no count and fill the rest of the message. Each one's state length is at
+	// offset idBytes+8.
 	for len(b) > 0 {
 		if len(b) < entryBytes || uint64(le.Uint32(b[idBytes+8:])) > uint64(len(b)-entryBytes) {
 			return Update{}, ErrTruncated

@@ -44,6 +44,9 @@ func TestTable_OneReplyRepairsLostAndLateUpdates(t *testing.T) {
 		r := &receiver{states: map[ring.NodeID]string{}}
 		var inFlight []Update
 		for range 100 {
+			// The number of values in a case is its weight. Cases 1 to 5 broadcast an update, 6 and
+			// 7 reply to a report, and 8 to 12 deliver any earlier update, which stays in flight
+			// and may arrive again. The default case changes the state of one of eight nodes.
 			switch rng.IntN(20) {
 			case 0: // a new relay takes over, and every node reports to it
 				table = NewTable(table.source + 1)
@@ -87,9 +90,12 @@ func TestTable_IdenticalReportsProduceNoUpdate(t *testing.T) {
 	if u, ok := table.Publish(); ok {
 		t.Errorf("after identical reports, Publish() = %+v, want no update", u)
 	}
+	// An up-to-date node receives only the fixed header of updateBytes.
 	if u := table.Since(cursor); len(u.Append(nil)) != updateBytes {
 		t.Errorf("Since(up-to-date cursor) = %+v, want an empty update", u)
 	}
+	// Node 7 restarts. Its state is the same, but Boot changes from 1 to 2, which must be
+	// published.
 	table.Set(Entry{ring.NodeID{7}, 2, []byte("state")})
 	if u, _ := table.Publish(); len(u.Entries) != 1 || u.Entries[0].Boot != 2 {
 		t.Errorf("after a restart, Publish() = %+v, want one entry with Boot 2", u)
@@ -121,6 +127,8 @@ func TestTable_DropsSilentAndRemovedNodes(t *testing.T) {
 // FuzzDecode checks that any input that decodes successfully encodes back to the same bytes. The
 // seeds are all prefixes of a valid update.
 func FuzzDecode(f *testing.F) {
+	// The values are arbitrary: source 1, versions 2 to 3, silent node 4, and an entry for node 5
+	// with Boot 6.
 	encoded := (&Update{1, 2, 3, []ring.NodeID{{4}}, []Entry{{ring.NodeID{5}, 6, []byte("state")}}}).Append(nil)
 	for length := range len(encoded) + 1 {
 		f.Add(encoded[:length])

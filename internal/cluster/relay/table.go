@@ -38,7 +38,8 @@ type Update struct {
 
 // After returns the cursor that results from applying u. complete is false if the node has missed
 // an earlier update or has already received a later one. In that case the cursor does not advance,
-// so the reply to the node's next report fills any gap.
+// so the reply to the node's next report fills any gap. An update from a different table first
+// resets the cursor to version 0 of that table.
 func (c Cursor) After(u *Update) (next Cursor, complete bool) {
 	if c.Source != u.Source {
 		c = Cursor{Source: u.Source}
@@ -114,6 +115,8 @@ func (t *Table) Heard(node ring.NodeID) {
 // memory with the table, so the caller must not modify it.
 func (t *Table) Since(c Cursor) Update {
 	u := Update{Source: t.source, To: t.version, Silent: t.silent}
+	// A cursor for another table says nothing about this one, so From stays 0 and all entries are
+	// sent.
 	if c.Source == t.source {
 		u.From = min(c.Version, t.version)
 	}

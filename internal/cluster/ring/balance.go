@@ -37,6 +37,8 @@ func (pl *placement) balance() {
 				return rank{}, false
 			}
 			at := slices.Index(pl.sets[p], from)
+			// The first kept[p] replicas of a set already exist, and position 0 is the preferred
+			// leader.
 			return rank{at < pl.kept[p], at == 0, hashPair(pl.nodes[to].hash, p)}, true
 		},
 		move: pl.replace,
@@ -78,6 +80,8 @@ func (pl *placement) balanceLeaders() {
 		lists:   lists,
 		rank: func(p, _, to int) (rank, bool) {
 			at := slices.Index(pl.sets[p], to)
+			// Only a node that holds a replica can lead. Here movesData marks a new replica, which
+			// is the worse choice because it has yet to receive its data.
 			return rank{movesData: at >= pl.kept[p], hash: hashPair(pl.nodes[to].hash, p)}, at >= 0
 		},
 		move: func(p, from, to int) {
@@ -109,6 +113,8 @@ func (b *balancer) run() {
 	// A node is stuck once a search has found no path that would bring it closer to its share.
 	stuck := make([]bool, len(b.lists))
 	for {
+		// Relieve the most overloaded node first, and otherwise fill the most underloaded one. Try
+		// a direct move between the two extremes before searching for a longer path.
 		source, sink := b.extremes(stuck)
 		switch {
 		case source >= 0 && b.account(source).over():

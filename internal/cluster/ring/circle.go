@@ -30,6 +30,7 @@ func makeCircle(nodes []node) circle {
 	}
 	c := make(circle, 0, virtualNodes*len(nodes)+len(nodes))
 	for i := range nodes {
+		// Give the node its weighted part of all virtualNodes × len(nodes) points.
 		count := max(1, int(mulDiv(uint64(virtualNodes*len(nodes)), nodes[i].weight, total)))
 		for v := range count {
 			c = append(c, virtualNode{hashVirtual(nodes[i].hash, v), i})
@@ -51,6 +52,7 @@ func (pl *placement) walk(p int) iter.Seq[int] {
 		start := sort.Search(len(c), func(i int) bool { return c[i].pos >= pos })
 		seen := make([]bool, len(pl.nodes))
 		for i := range c {
+			// The index wraps around, because the lowest position follows the highest.
 			n := c[(start+i)%len(c)].node
 			if seen[n] {
 				continue

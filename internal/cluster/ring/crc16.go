@@ -5,10 +5,14 @@ package ring
 // to process eight bytes per iteration ("slicing by 8").
 func crc16(p []byte) uint16 {
 	var crc uint16
+	// A CRC is linear, so a block's CRC is the XOR of the CRCs of its bytes, each followed by zeros
+	// to the end of the block. Byte i therefore uses table 7-i. The running CRC is folded into the
+	// first two bytes.
 	for t := &crcTable; len(p) >= 8; p = p[8:] {
 		crc = t[7][p[0]^byte(crc>>8)] ^ t[6][p[1]^byte(crc)] ^
 			(t[5][p[2]] ^ t[4][p[3]] ^ t[3][p[4]] ^ t[2][p[5]] ^ t[1][p[6]] ^ t[0][p[7]])
 	}
+	// Process the remainder in the same way, two bytes at a time.
 	for len(p) >= 2 {
 		crc ^= uint16(p[0])<<8 | uint16(p[1])
 		crc = crcTable[1][crc>>8] ^ crcTable[0][crc&0xff]
@@ -39,6 +43,7 @@ func makeCRCTable() (t [8][256]uint16) {
 	for b := range 256 {
 		for n := 1; n < len(t); n++ {
 			crc := t[n-1][b]
+			// Extend the previous table's CRC by one zero byte.
 			t[n][b] = crc<<8 ^ t[0][byte(crc>>8)]
 		}
 	}

@@ -27,7 +27,9 @@ func hashNode(id NodeID) uint64 {
 	return mix64(h)
 }
 
-// hashVirtual returns the position on the circle of a node's i-th virtual node.
+// hashVirtual returns the position on the consistent hashing circle of a node's i-th virtual node.
+// node is the result of hashNode. The multiplier is SplitMix64's increment, 2^64 divided by the
+// golden ratio.
 func hashVirtual(node uint64, i int) uint64 { return mix64(node + uint64(i)*0x9e3779b97f4a7c15) }
 
 // hashPartition returns the position of partition p on the circle.

@@ -8,5 +8,7 @@ package ring
 // moved the key's slot in the meantime, the new partition may hold a newer value, and the parent
 // may have deleted its entry.
 func Keeps(before, now *Table, p int) bool {
+	// Tables are immutable, so equal pointers mean that nothing has changed. A partition beyond
+	// before.Len() was created in the meantime.
 	return before == now || (p < before.Len() && before.ranges[p] == now.ranges[p])
 }

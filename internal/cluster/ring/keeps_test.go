@@ -11,6 +11,7 @@ func TestSlot_ReadIsRejectedIfThePartitionHasSplit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// The slice is indexed by partition: 1 has lost a slot, and 4 is new.
 	for p, want := range []bool{true, false, true, true, false} {
 		if got := Keeps(before, now, p); got != want {
 			t.Errorf("after a split, Keeps(partition %d) = %v, want %v", p, got, want)

@@ -59,7 +59,9 @@ type account struct {
 	count int
 }
 
-// floor and ceil return the bounds within which a balanced account must stay.
+// floor and ceil return the bounds within which a balanced account must stay, and over and under
+// report a violation of those bounds. belowCeiling and spare report whether the account can accept
+// or give up one item. excess is count minus share, in fixed point.
 func (a *account) floor() int         { return int(a.share >> shareBits) }
 func (a *account) ceil() int          { return shareCeil(a.share) }
 func (a *account) over() bool         { return a.count > a.ceil() }
@@ -84,6 +86,7 @@ type placement struct {
 func newPlacement(members []Member, partitions, replicas int) *placement {
 	sorted := slices.Clone(members)
 	slices.SortFunc(sorted, func(a, b Member) int {
+		// Capacity and zone break ties, so that the same duplicate survives in any input order.
 		return cmp.Or(a.ID.Compare(b.ID), cmp.Compare(a.Capacity, b.Capacity), cmp.Compare(a.Zone, b.Zone))
 	})
 	sorted = slices.CompactFunc(sorted, func(a, b Member) bool { return a.ID == b.ID })
@@ -162,6 +165,8 @@ func (pl *placement) surplus(p int) int {
 	worst := -1
 	for i, n := range pl.sets[p] {
 		z := pl.nodes[n].zone
+		// A zone is overfull if it exceeds its maximum, or if it uses an extra while too many are
+		// in use.
 		tooMany := counts[z] > pl.zones[z].hi || (used > extras && counts[z] > pl.zones[z].lo)
 		if tooMany && (worst < 0 || pl.nodes[n].held.excess() >= pl.nodes[pl.sets[p][worst]].held.excess()) {
 			worst = i
@@ -226,6 +231,7 @@ func (pl *placement) mayReplace(p, a, b int) bool {
 	}
 	za := pl.nodes[a].zone
 	zb := pl.nodes[b].zone
+	// A move between zones must leave both of them within their limits.
 	return za == zb || (pl.inZone(p, za) > pl.zones[za].lo && pl.inZone(p, zb) < pl.zones[zb].hi)
 }
 

@@ -176,6 +176,8 @@ func TestPlacement_AcceptsAnyCurrentPlacement(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		partitions, replicas := drawShape(t)
 		members := drawMembers(t, "members")
+		// Generate an arbitrary current placement, which may have too few or too many partitions
+		// and replicas, duplicate nodes, and nodes that are not members.
 		current := make([][]NodeID, rapid.IntRange(0, partitions+2).Draw(t, "known"))
 		for p := range current {
 			for range rapid.IntRange(0, 6).Draw(t, "replicas here") {
@@ -230,6 +232,8 @@ func TestPlacement_MembershipChangesMoveLittle(t *testing.T) {
 				held, _ := counts(after)
 				removed := members[n/2]
 				shrunk := Place(slices.Delete(slices.Clone(members), n/2, n/2+1), partitions, replicas, after)
+				// Besides the removed node's own replicas, tolerate a quarter as many again, plus
+				// one for every two nodes.
 				if got, limit := moved(after, shrunk), held[removed.ID]+held[removed.ID]/4+n/2; got > limit {
 					t.Errorf("%d zones, %d partitions: removing one of %d nodes, which held %d replicas, "+
 						"moved %d, want at most %d",
@@ -249,6 +253,7 @@ func TestPlacement_MembershipChangesMoveLittleAfterAnyHistory(t *testing.T) {
 		const replicas = 3
 		partitions := rapid.SampledFrom([]int{64, 100, 256}).Draw(t, "partitions")
 		n := rapid.IntRange(3, 20).Draw(t, "nodes")
+		// Joining nodes take their IDs from 1000 upward, which avoids those of the initial members.
 		next := 1000
 		members := equalMembers(n, 1)
 		placed := Place(members, partitions, replicas, nil)
@@ -346,6 +351,7 @@ func TestPlace_IsEvenAndMovesTheMinimum(t *testing.T) {
 		minPlace := partitions
 		maxPlace := 0
 		for try := range tries {
+			// Shift the range of node IDs, so that each try hashes to a different circle.
 			members := equalMembers(n+1+try, 1)[try:]
 			before := placeByHashing(members[:n], partitions, replicas)
 			after := placeByHashing(members, partitions, replicas)
@@ -378,6 +384,9 @@ func TestPlace_IsEvenAndMovesTheMinimum(t *testing.T) {
 func TestPlacement_HasTheDocumentedFigures(t *testing.T) {
 	const partitions, replicas = 256, 3
 	for _, c := range []struct{ nodes, minHeld, maxHeld int }{
+		// Each row gives the number of nodes before one joins, and the range of replicas per node
+		// afterward. For example, 4+1 nodes share 768 replicas, which is 153.6 each. Only the new
+		// node's replicas may move, and it receives the lower number.
 		{3, 192, 192}, {4, 153, 154}, {6, 109, 110}, {10, 69, 70}, {20, 36, 37}, {50, 15, 16},
 	} {
 		members := equalMembers(c.nodes+1, 1)

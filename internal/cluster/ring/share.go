@@ -110,6 +110,9 @@ func makeZones(nodes []node, r int) []zone {
 				open = append(open, &zones[z])
 			}
 		}
+		// If there are too few replicas left for every open zone, any of these zones may receive
+		// one but none is certain to, so only hi grows. For example, 3 replicas in 2 large zones
+		// give lo = 1 and hi = 2.
 		fullRound := len(open) <= remaining
 		for _, z := range open {
 			z.hi++
@@ -134,6 +137,7 @@ func makeZones(nodes []node, r int) []zone {
 // from what the capacity suggests, for example if a node is alone in its zone or has half of the
 // total capacity.
 func (pl *placement) setShares() {
+	// Divide all replicas among the zones first, and then each zone's part among its nodes.
 	perZone := make([]quota, len(pl.zones))
 	onePerPartition := uint64(pl.partitions) << shareBits
 	for z, zone := range pl.zones {

@@ -22,6 +22,7 @@ func Slot(key []byte) uint16 {
 // hashTag returns the bytes that determine the key's slot: its hash tag if it has one, and
 // otherwise the whole key without its database prefix.
 func hashTag(key []byte) []byte {
+	// Strip the prefix that encodes the key's database, if there is one.
 	if !database.Plain(key) {
 		_, key = database.Split(key)
 	}
@@ -30,6 +31,7 @@ func hashTag(key []byte) []byte {
 		return key
 	}
 	length := bytes.IndexByte(key[open+1:], '}')
+	// The brace is never closed (-1) or the tag is empty (0).
 	if length <= 0 {
 		return key
 	}

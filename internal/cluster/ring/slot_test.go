@@ -19,11 +19,14 @@ func TestSlot_AgreesWithRedisCluster(t *testing.T) {
 		"hello":                866,
 		"{user1000}.following": 3443,
 		"{user1000}.followers": 3443,
-		"foo{}{bar}":           8363,
-		"foo{{bar}}zap":        4015,
-		"foo{bar}{zap}":        5061,
-		"somekey":              11058,
-		"{":                    4092,
+		// The first tag is empty, so the whole key is hashed.
+		"foo{}{bar}": 8363,
+		// The tag ends at the first closing brace, so it is "{bar".
+		"foo{{bar}}zap": 4015,
+		// Only the first tag counts, so the slot is that of "bar".
+		"foo{bar}{zap}": 5061,
+		"somekey":       11058,
+		"{":             4092,
 	} {
 		if got := Slot([]byte(key)); got != want {
 			t.Errorf("Slot(%q) = %d, want %d", key, got, want)
@@ -71,6 +74,7 @@ func TestPartitions_CoverTheSlotsEvenly(t *testing.T) {
 				t.Fatalf("Even(%d): partition %d starts at slot %d, want %d", n, p, first, next)
 			}
 			for s := int(first); s <= int(last); s++ {
+				// The lookup must agree both with Range and with the formula for an even division.
 				if got := table.OfSlot(uint16(s)); got != p || got != s*n/Slots {
 					t.Fatalf("Even(%d).OfSlot(%d) = %d, want %d", n, s, got, p)
 				}

@@ -17,5 +17,6 @@ func (s SlotSet) Has(slot int) bool { return s>>(slot/slotsPerBit)&1 != 0 }
 // SlotSet returns the smallest set that contains all slots of partition p.
 func (t *Table) SlotSet(p int) SlotSet {
 	first, last := t.Range(p)
+	// Take all bits from the first slot's bit upward, and clear those above the last slot's bit.
 	return AllSlots << (first / slotsPerBit) &^ (AllSlots << (last/slotsPerBit + 1))
 }

@@ -58,6 +58,7 @@ func Even(n int) *Table {
 func EvenFirsts(n int) []uint16 {
 	firsts := make([]uint16, n)
 	for p := range firsts {
+		// This is p·Slots/n, rounded up.
 		firsts[p] = uint16((p*Slots + n - 1) / n)
 	}
 	return firsts
@@ -111,6 +112,7 @@ func tableOf(firsts []uint16) (*Table, error) {
 	}
 	for i := range t.blocks {
 		t.blocks[i] = t.bySlot[i*blockSlots]
+		// Partitions are contiguous, so comparing the block's first and last slots is enough.
 		if t.blocks[i] != t.bySlot[(i+1)*blockSlots-1] {
 			t.blocks[i] = mixed
 		}
@@ -175,6 +177,8 @@ func (t *Table) Split(at uint16, into int) (*Table, error) {
 		return t, nil
 	}
 	firsts := t.firsts()
+	// Splits may be learned out of order, so add placeholders for any partitions that are still
+	// unknown.
 	for len(firsts) <= into {
 		firsts = append(firsts, NoSlots)
 	}

@@ -16,6 +16,8 @@ import (
 func TestTable_FollowsFromTheFirstSlots(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		firsts := rapid.SliceOfNDistinct(rapid.Uint16Range(1, Slots-1), 0, 40, rapid.ID).Draw(t, "firsts")
+		// At random positions, insert the mandatory partition that starts at slot 0 and a partition
+		// without slots.
 		for _, first := range []uint16{0, NoSlots} {
 			firsts = slices.Insert(firsts, rapid.IntRange(0, len(firsts)).Draw(t, "at"), first)
 		}
@@ -49,11 +51,13 @@ func TestTable_InvalidFirstSlotsAreRejected(t *testing.T) {
 			t.Errorf("FromFirsts(%v) succeeded, want an error", firsts)
 		}
 	}
+	// The first three counts are out of range, and 3 does not match the length of the list.
 	for _, n := range []int{-1, 0, Slots + 1, 3} {
 		if _, err := FromFirsts(n, []uint16{0, 1}); err == nil {
 			t.Errorf("FromFirsts(%d, two first slots) succeeded, want an error", n)
 		}
 	}
+	// A nil list stands for an even table, both as an argument and as the result of Firsts.
 	if table, err := FromFirsts(12, nil); err != nil || table.Len() != 12 || table.Firsts() != nil {
 		t.Errorf("FromFirsts(12, nil) did not return an even table of 12 partitions (error: %v)", err)
 	}

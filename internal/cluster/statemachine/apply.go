@@ -34,7 +34,9 @@ var ErrLocked error = raftgroup.RejectedError("a transaction across partitions h
 //
 // After applying an entry built with command.AppendSplit, the caller must call Fork.
 func (g *Group) Apply(t *store.Table, index, term uint64, entry []byte, sink command.Sink) (err error) {
+	// On the leader, the sink of a shared entry holds a separate waiter for each member.
 	waiters, _ := sink.(*sharedWaiter)
+	// Simulation builds let an observer see every entry (see observer_simulated.go).
 	if simulated {
 		sink = applies(g, t, index, term, entry, sink)
 	}
@@ -64,6 +66,8 @@ func (g *Group) Apply(t *store.Table, index, term uint64, entry []byte, sink com
 	g.logSummary.Changed = max(g.logSummary.Changed, g.applier.Changed())
 	g.appliedTime = max(g.appliedTime, command.Timestamp(entry))
 	t.SetTime(g.tableTime())
+	// timestamp belongs to the last accepted entry, so it follows appliedTime only if no later
+	// entry is waiting to be applied.
 	if g.last == g.applied {
 		g.timestamp = g.appliedTime
 	}
@@ -115,6 +119,8 @@ func (g *Group) applyWrite(t *store.Table, index, term uint64, entry []byte, sin
 // same decision. Any other limit belongs in the admit methods of package partition, which run
 // before the write is logged.
 func (g *Group) checkConflicts(entry []byte) error {
+	// end is 0 until the group has split. After that, beyond matches the keys that it no longer
+	// owns.
 	if g.movedSlots.end != 0 && g.applier.Uses(entry, g.movedSlots.beyond) {
 		return ErrMoved
 	}
@@ -136,6 +142,8 @@ func (g *Group) advanceClock(w *write) error {
 		return nil // execute reports the truncated entry as corrupt
 	}
 	timestamp := command.Timestamp(entry)
+	// The clock must stand still while a transaction holds locks. Validate the entry first, because
+	// a corrupt entry must not change anything.
 	if command.StepsBack(entry) && timestamp < g.appliedTime && g.Locks() == nil {
 		if err := g.applier.Commands().Validate(entry); err != nil {
 			return err
@@ -240,6 +248,7 @@ func (g *Group) applyWatched(t *store.Table, index uint64, entry []byte, sink co
 		g.forget(upTo)
 	}
 	watch, startsWatch := command.WatchOf(entry)
+	// For a member of a shared entry, applyMembers compares the watched keys instead.
 	if (!startsWatch && g.watches == nil) || g.inShared {
 		return g.applier.Apply(t, index, entry, sink) // the common case
 	}

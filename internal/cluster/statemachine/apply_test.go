@@ -26,6 +26,7 @@ func TestApply_RetryGetsTheStoredResultAndChangesNothing(t *testing.T) {
 	for _, step := range []struct {
 		seq  uint64
 		want int64
+		// The second, fourth and fifth steps are retries.
 	}{{1, 1}, {1, 1}, {2, 2}, {1, 1}, {2, 2}, {3, 3}} {
 		if r, err := c.incr("likes", step.seq); err != nil || r.Status != wire.OK || r.Int != step.want {
 			t.Fatalf("incr(seq %d) = %+v, %v; want %d", step.seq, r, err, step.want)
@@ -35,13 +36,15 @@ func TestApply_RetryGetsTheStoredResultAndChangesNothing(t *testing.T) {
 
 func TestApply_RejectedWriteOnlyConsumesItsIndex(t *testing.T) {
 	c := counter{newGroupWithTable(t)}
-	if err := c.apply(split(1, 5), nil); err != nil { // moves every key that this test uses
+	// Move slots 1 and up, which include the slot of "likes", to the new partition 5.
+	if err := c.apply(split(1, 5), nil); err != nil {
 		t.Fatal(err)
 	}
 	before := c.State()
 	if _, err := c.incr("likes", 1); err != ErrMoved {
 		t.Fatalf("incr of a moved key returned error %v, want ErrMoved", err)
 	}
+	// The rejected entry advances the index, but not the timestamp.
 	before.Index++
 	if after := c.State(); after != before || c.Sessions() != 0 || c.table.Len() != 0 {
 		t.Errorf("after a rejected write, State() = %+v with %d sessions and %d keys, want %+v with no "+

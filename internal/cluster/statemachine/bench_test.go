@@ -20,6 +20,8 @@ func BenchmarkApply(b *testing.B) {
 			tab := newTable(b)
 			e := command.Begin(nil)
 			session := command.Session{}
+			// A session ID starts with its creation time. It matches the entry's timestamp, so the
+			// session is valid.
 			binary.BigEndian.PutUint64(session.ID[:], 1000)
 			if c.inFlight > 0 {
 				e = command.BeginSession(nil, session)
@@ -32,6 +34,8 @@ func BenchmarkApply(b *testing.B) {
 				index++
 				if c.inFlight > 0 {
 					session.Seq = index
+					// Acknowledge all but the last inFlight writes, so that the group stores that
+					// many results.
 					session.Acked = index - min(index, c.inFlight)
 					e = command.SetSession(e, session)
 				}

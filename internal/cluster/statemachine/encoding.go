@@ -51,8 +51,10 @@ func (s *groupState) append(dst []byte) []byte {
 	dst = command.AppendBytes(append(dst, stateFormat), s.logSummary.Append(nil))
 	dst = s.conf.Append(dst)
 	dst = s.sessions.append(dst)
+	// Encode nil watches as an empty set.
 	dst = cmp.Or(s.watches, &watches{watchIndex: newWatchIndex(nil)}).append(dst)
 	dst = s.movedSlots.append(dst)
+	// high is zero until the group has applied a two-phase commit message.
 	if !s.participant.high.IsZero() {
 		dst = s.participant.append(dst, s.logTime)
 	}
@@ -110,6 +112,8 @@ func (s *watches) append(dst []byte) []byte {
 // watches decodes the output of watches.append.
 func (d *decoder) watches() *watches {
 	s := &watches{}
+	// Count reads the number of elements. Its argument is the minimum encoded size of one element,
+	// here a byte for each of seven fields.
 	all := make([]*keyWatch, d.Count(7))
 	type queued struct {
 		at wire.WatchPosition
@@ -205,6 +209,7 @@ func (d *decoder) sessions() *Sessions {
 	s.term = d.Number()
 	s.since = d.Signed()
 	s.reclaimedAt = d.Signed()
+	// A session takes at least 18 bytes: its 16-byte ID and two varints.
 	for range d.Count(18) {
 		ses := &session{}
 		copy(ses.id[:], d.Fixed(16))
@@ -214,6 +219,7 @@ func (d *decoder) sessions() *Sessions {
 		for range d.Count(2) {
 			ses.outcomes = append(ses.outcomes, d.outcome())
 			s.outcomes++
+			// Add the new outcome's size to the memory counters.
 			s.account(ses, &ses.outcomes[len(ses.outcomes)-1], 1)
 		}
 		s.byID[ses.id] = ses

@@ -30,6 +30,7 @@ const allocSlack = 256 << 10
 
 // sampleState returns an encoded state that has a configuration, sessions, watches and splits.
 func sampleState() []byte {
+	// Use a joint configuration with a learner, so that every field is encoded.
 	c := voters(4)
 	c.Index = 9
 	c.Revision = 3
@@ -38,6 +39,8 @@ func sampleState() []byte {
 	c.Learners = []uint64{4}
 	c.Outgoing = []uint64{1, 2}
 	s := NewSessions()
+	// Create three sessions with one write each. An ID starts with an 8-byte creation time, and i
+	// makes it unique.
 	for i := range byte(3) {
 		id := command.Session{ID: [16]byte{0, 0, 1, 0x99, 0, 0, 0, 0, i}, Seq: 1}
 		record, execute := s.begin(id, id.CreatedAt(), 1, nil)
@@ -48,6 +51,8 @@ func sampleState() []byte {
 	g := NewGroup(types.Table(), 1, State{})
 	tab := store.New(store.Options{Stripes: 1, Memory: store.NewMemory(0)})
 	defer tab.Close()
+	// Watch the key k and the empty prefix until log time 9, and write k so that both record a
+	// change.
 	for i, entry := range [][]byte{watchEntry("k", false, 9), watchEntry("", true, 9), command.AppendPut(command.Begin(nil), []byte("k"), []byte("v"), command.PutOp{})} {
 		if err := g.Apply(tab, uint64(i+1), 1, entry, nil); err != nil {
 			panic(err)
@@ -64,6 +69,7 @@ func FuzzState(f *testing.F) {
 	f.Add(sampleState())
 	empty := groupState{conf: &raftgroup.Configuration{}, sessions: NewSessions()}
 	f.Add(empty.append(nil))
+	// This seed ends in the varint for 2^32-1, a huge count that must not cause a huge allocation.
 	f.Add([]byte{stateFormat, 0, 0, 0xff, 0xff, 0xff, 0xff, 0x0f})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var s groupState
@@ -88,6 +94,7 @@ func FuzzState(f *testing.F) {
 
 func TestDecode_RejectsStateFromAnotherVersion(t *testing.T) {
 	b := sampleState()
+	// Overwrite the format byte with that of an older build (1) and of a newer one.
 	for _, b[0] = range []byte{1, stateFormat + 1} {
 		if _, err := decodeState(b); !errors.Is(err, errState) || !strings.Contains(err.Error(), "another version") {
 			t.Errorf("decodeState(format %#x) returned error %v, want errState mentioning another version", b[0], err)

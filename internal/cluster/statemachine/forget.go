@@ -28,6 +28,7 @@ func (g *Group) OldestCopy() int64 {
 func (g *Group) forget(upTo int64) {
 	g.sessions.eachWithValue(func(ses *session, o *outcome) {
 		if o.at <= upTo {
+			// Subtract the reply's size from the memory counters before discarding it.
 			g.sessions.account(ses, o, -1)
 			o.dropResults()
 		}
@@ -51,6 +52,8 @@ func (s *Sessions) eachWithValue(f func(*session, *outcome)) {
 // mayHaveValue reports whether a reply might contain a copy of a value. It returns false for the
 // most common replies, such as +OK, :1 and $-1.
 func mayHaveValue(reply []byte) bool {
+	// A complete RESP reply of at most five bytes is too short to contain a value. Bytes that do
+	// not end in CRLF are not RESP, so they may be a raw value of any length.
 	return len(reply) > len("+OK\r\n") || (len(reply) > 0 && !bytes.HasSuffix(reply, []byte("\r\n")))
 }
 

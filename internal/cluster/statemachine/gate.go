@@ -100,6 +100,8 @@ func (g *LockGate) Admit(arrived []raftgroup.Proposal, nowMs int64) (admitted, e
 			g.admit(delayedProposal{p, nowMs}, open)
 			continue
 		}
+		// Two-phase commit messages are never delayed. They may open or close a transaction, so
+		// reconsider the delayed proposals after each one.
 		g.tail = append(g.tail, loggedMessage{index: noIndex, message: m})
 		p.Owned = false // m aliases the entry, so the host must not reuse its buffer
 		g.admitted = append(g.admitted, p)
@@ -146,6 +148,8 @@ func (g *LockGate) openTransactions() (open []*Locks) {
 			}
 			open = append(open, logged.locks)
 		case *txn.Finish:
+			// A Finish from a superseded coordinator is ignored when it is applied, so it releases
+			// nothing.
 			if m.Epoch >= epoch {
 				open = slices.DeleteFunc(open, func(l *Locks) bool { return l.ID == m.ID })
 			}
@@ -208,6 +212,7 @@ func (g *LockGate) takeDelayed() []delayedProposal {
 // ones, which may have been waiting only for an expired proposal in their stream.
 func (g *LockGate) expire(open []*Locks, nowMs int64) (expired []raftgroup.Proposal) {
 	cutoff := nowMs - MaxLockWaitMs
+	// The first delayed proposal is the oldest, so nothing has expired unless it has.
 	if len(g.delayed) == 0 || g.delayed[0].since > cutoff {
 		return nil
 	}

@@ -126,6 +126,8 @@ func (g *gatedReplica) expect(want ...string) {
 func TestGate_ConflictingWriteIsAppendedRightAfterTheFinish(t *testing.T) {
 	g := newGated(t)
 	g.lead()
+	// The write to b passes the lock on a. "set:a:2" waits for the Finish and goes ahead of the
+	// second Prepare, which in turn delays "set:a:4".
 	g.propose("prepare 1.1 set:a:1", "set:a:2", "set:b:2", "finish 1.1 commit", "prepare 1.2 set:a:3", "set:a:4")
 	g.expect("prepare 1.1 set:a:1", "set:b:2", "finish 1.1 commit", "set:a:2", "prepare 1.2 set:a:3")
 	if g.status().Queued {
@@ -141,6 +143,9 @@ func TestGate_ConflictingWriteIsAppendedRightAfterTheFinish(t *testing.T) {
 func TestGate_LaterWritesOfAStreamDoNotOvertake(t *testing.T) {
 	g := newGated(t)
 	g.lead()
+	// "!" puts writes in one stream. The write to a is blocked by the lock, and b follows it in the
+	// stream. The writes to d descend from write 1, which is part of the transaction. Only c and e
+	// are free.
 	g.propose("prepare 1.1 session=1 set:a:1", "set:a:2!", "set:b:1!", "set:c:1",
 		"set:d:1 session=2>1", "set:d:2 session=3>2", "set:e:1 session=4")
 	g.expect("prepare 1.1 session=1 set:a:1", "set:c:1", "set:e:1 session=4")
@@ -151,6 +156,7 @@ func TestGate_LaterWritesOfAStreamDoNotOvertake(t *testing.T) {
 func TestGate_NegativeVoteReleasesDelayedWrites(t *testing.T) {
 	g := newGated(t)
 	g.lead()
+	// Key a does not have version 99, so the vote is no and the write proceeds without a Finish.
 	g.propose("prepare 1.1 a@99 set:a:1", "set:a:2")
 	g.expect("prepare 1.1 a@99 set:a:1", "set:a:2")
 }
@@ -158,6 +164,8 @@ func TestGate_NegativeVoteReleasesDelayedWrites(t *testing.T) {
 func TestGate_FinishOfAnOldEpochReleasesNothing(t *testing.T) {
 	g := newGated(t)
 	g.lead()
+	// After the fence, each Finish from epoch 1 is logged but ignored. Only the one sent in epoch 2
+	// releases the write.
 	g.propose("prepare 1.1 set:a:1", "set:a:2", "fence 2", "finish 1.1 abort")
 	g.expect("prepare 1.1 set:a:1", "fence 2", "finish 1.1 abort")
 	g.propose("finish 1.1 commit")
@@ -168,6 +176,7 @@ func TestGate_FinishOfAnOldEpochReleasesNothing(t *testing.T) {
 
 func TestGate_NewLeaderHonorsUnappliedPrepares(t *testing.T) {
 	g := newGated(t)
+	// Replica 2, the leader in term 1, replicates a Prepare at index 2 without committing it.
 	m := newMessage(raftpb.MsgApp, 2, 1)
 	m.Index = proto.Uint64(1)
 	m.LogTerm = proto.Uint64(1)
@@ -176,6 +185,7 @@ func TestGate_NewLeaderHonorsUnappliedPrepares(t *testing.T) {
 	g.receive(m)
 	g.work()
 	g.lead()
+	// The new leader must delay the write to a, although it has not applied the Prepare yet.
 	g.propose("set:a:2", "set:b:2")
 	g.expect("prepare 1.1 set:a:1", "set:b:2")
 }
@@ -185,6 +195,8 @@ func TestGate_DelayedWriteFailsOnTimeoutOrLeaderChange(t *testing.T) {
 	term := g.lead()
 	first := g.propose("prepare 1.1 set:a:1", "set:a:2")
 	g.expect("prepare 1.1 set:a:1")
+	// Wait until the first write times out. The second arrives a second later, so it must still be
+	// waiting. Heartbeat responses keep the leader in office.
 	var second *streamWaiter
 	for ms := 0; ms <= MaxLockWaitMs; ms += 100 {
 		if ms == 1000 {
@@ -197,6 +209,7 @@ func TestGate_DelayedWriteFailsOnTimeoutOrLeaderChange(t *testing.T) {
 		t.Errorf("after MaxLockWaitMs, the writes returned %v and %v; want ErrLocked for the first and "+
 			"nil for the second", first.err, second.err)
 	}
+	// Depose the leader. The second write never reached the log, so it fails with a definite error.
 	g.receive(newMessage(raftpb.MsgHeartbeat, 2, term+1))
 	g.runTicks(100)
 	if !errors.Is(second.err, raftgroup.ErrNotLeader) || g.host.PendingBytes() != 0 {
@@ -222,6 +235,8 @@ func TestGate_StreamStaysOrderedWhenItsFirstWriteExpires(t *testing.T) {
 	g.lead()
 	first := g.propose("prepare 1.1 set:a:1", "set:a:2!")
 	g.expect("prepare 1.1 set:a:1")
+	// Run until just before the first write expires, and queue a write to b behind it in the same
+	// stream ("!").
 	for ms := 0; ms < MaxLockWaitMs-100; ms += 100 {
 		if ms == 1000 {
 			g.propose("set:b:1!")

@@ -34,6 +34,8 @@ func newTable(t testing.TB) *store.Table {
 func TestGroup_TimestampsNeverDecreaseWithSmallClockErrors(t *testing.T) {
 	g := NewGroup(types.Table(), 1, State{Term: 3, Index: 9, Timestamp: 1000})
 	tab := newTable(t)
+	// The log time starts at 1000 ms. Each step gives the system clock and the expected timestamp,
+	// which stays put whenever the clock is behind.
 	for _, step := range []struct{ now, want int64 }{{900, 1000}, {1001, 1001}, {-5, 1001}, {5000, 5000}, {1400, 5000}} {
 		e := clockEntry()
 		rec := prepare(g, step.now, e)
@@ -53,6 +55,8 @@ func TestGroup_TimestampsNeverDecreaseWithSmallClockErrors(t *testing.T) {
 
 func TestGroup_RejectedRecordHasNoEffect(t *testing.T) {
 	g := NewGroup(types.Table(), 1, State{})
+	// Omitting Accept simulates a record that the log rejected. The next record must reuse index 1,
+	// and must not be affected by the timestamp 10,000.
 	first := prepare(g, 10_000, clockEntry())
 	e := clockEntry()
 	again := prepare(g, 10, e)
@@ -83,6 +87,7 @@ func TestGroup_LogTimeStepsBackByAnEntry(t *testing.T) {
 		set := func(key string, expireAt int64) []byte {
 			return command.AppendPut(command.Begin(nil), []byte(key), nil, command.PutOp{ExpireAt: expireAt})
 		}
+		// The first 8 bytes of a session ID are its creation time, and the rest make it unique.
 		session := command.Session{ID: [16]byte{8: 1}, Seq: 1}
 		binary.BigEndian.PutUint64(session.ID[:], uint64(now))
 		incr := func() []byte {
@@ -91,6 +96,8 @@ func TestGroup_LogTimeStepsBackByAnEntry(t *testing.T) {
 		apply(now, set("minute", now+60_000))
 		apply(now, set("day", now+24*hour))
 		apply(now, incr())
+		// Run the clock an hour ahead, in steps too small to count as jumps, which would postpone
+		// the purge of sessions.
 		for at := now; at <= now+hour; at += clockJumpMs {
 			apply(at, clockEntry())
 		}
@@ -101,6 +108,7 @@ func TestGroup_LogTimeStepsBackByAnEntry(t *testing.T) {
 		if swept {
 			tab.Sweep(now+hour, 1000)
 		}
+		// Correct the clock.
 		e := set("new", now+10*60_000)
 		apply(now+1, e)
 		if !command.StepsBack(e) || g.State().Timestamp != now+1 {
@@ -115,6 +123,8 @@ func TestGroup_LogTimeStepsBackByAnEntry(t *testing.T) {
 		slices.Sort(keys)
 		states = append(states, fmt.Sprint(keys, tab.Len()))
 	}
+	// The state is the keys and their number. "minute" expired while the clock was ahead and must
+	// not come back.
 	if want := "[counter day new] 3"; states[0] != want || states[1] != want {
 		t.Errorf("keys after the step back = %q, want %q on both replicas", states, want)
 	}
@@ -139,6 +149,8 @@ func TestGroup_RetryIsDeduplicatedAcrossClockJumps(t *testing.T) {
 	const now, hour = int64(1_000_000_000), int64(3_600_000)
 	g := NewGroup(types.Table(), 1, State{})
 	tab := newTable(t)
+	// Execute the write once, and retry it while the clock jumps forward and back. The counter must
+	// stay at 1.
 	for _, at := range []int64{now, now + hour, now + 2*hour, now - hour} {
 		incrementAt(t, g, tab, now, at)
 	}
@@ -154,6 +166,8 @@ func TestGroup_MostlyIdleGroupStillPurgesSessions(t *testing.T) {
 	tab := newTable(t)
 	for i := range int64(3 * clockJumpSessions) {
 		at := 1_000_000_000 + i*2*clockJumpMs
+		// The margin of 5 allows for the sessions that are created before the postponed purge is
+		// due.
 		if incrementAt(t, g, tab, at, at); g.Sessions() > clockJumpSessions+5 {
 			t.Fatalf("Sessions() = %d, want at most %d", g.Sessions(), clockJumpSessions+5)
 		}

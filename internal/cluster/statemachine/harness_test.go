@@ -69,6 +69,8 @@ func (b *harness) work() {
 				b.t.Fatal(err)
 			}
 		}
+		// A nonzero Batch identifies log records to sync. Reporting them as durable can unblock
+		// more work.
 		again = b.effects.Batch != 0
 		if again {
 			b.host.Persisted(b.effects.Batch)
@@ -115,6 +117,7 @@ func (b *harness) sent(t raftpb.MessageType) (all []*raftpb.Message) {
 // lead makes the replica the leader by granting it replica 2's vote, and returns its term.
 func (b *harness) lead() (term uint64) {
 	b.t.Helper()
+	// Tick until the election timeout fires, and then grant both the pre-vote and the vote.
 	for range 100 {
 		b.runTicks(50)
 		for _, m := range slices.Concat(b.sent(raftpb.MsgPreVote), b.sent(raftpb.MsgVote)) {
@@ -148,6 +151,7 @@ func (b *harness) ackHeartbeats() {
 	for _, m := range b.sent(raftpb.MsgHeartbeat) {
 		if m.GetTo() == 2 {
 			response := newMessage(raftpb.MsgHeartbeatResp, 2, m.GetTerm())
+			// Raft expects the response to echo the heartbeat's context.
 			response.Context = m.GetContext()
 			b.receive(response)
 		}

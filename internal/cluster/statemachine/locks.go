@@ -47,6 +47,7 @@ func newLocks(m *txn.Prepare, body *command.CommitParts, replies []byte) *Locks 
 	for _, check := range body.Checks {
 		l.keys[string(check.Key)] = false
 	}
+	// This loop comes second, so that a key that is both checked and written counts as written.
 	for _, key := range body.Written {
 		l.keys[string(key)] = true
 	}
@@ -118,7 +119,9 @@ func usesSession(set map[sessionWrite]struct{}, entry []byte) (uses bool) {
 	return uses
 }
 
-// blocks reports whether an ordinary entry must wait for the transaction to finish.
+// blocks reports whether an ordinary entry must wait for the transaction to finish. That is the
+// case if it uses a locked key or idempotency key, or if it moves the log time back, because the
+// table's clock is frozen while a transaction is prepared.
 func (l *Locks) blocks(a *command.Applier, entry []byte) bool {
 	return command.StepsBack(entry) || a.Touches(entry, l.HasKey) || usesSession(l.sessions, entry)
 }

@@ -33,6 +33,8 @@ func (s *Sessions) lookup(id command.Session, timestamp int64) (r command.Result
 		return expired, false
 	}
 	ses := s.byID[id.ID]
+	// An unknown session is new only if it was created after every evicted session. Otherwise it
+	// may have been evicted along with this write's result.
 	isNew = created > s.lowWatermark
 	if ses != nil {
 		if at, known := ses.search(id.Seq); known {
@@ -44,6 +46,7 @@ func (s *Sessions) lookup(id command.Session, timestamp int64) (r command.Result
 	if isNew && id.After != 0 && !ses.mayFollow(id.After) {
 		return command.Result{Status: wire.Busy, Orphan: true}, false
 	}
+	// The result is meaningful only if isNew is false.
 	return expired, isNew
 }
 
@@ -63,6 +66,7 @@ func (s *Sessions) allNew(entry []byte, timestamp int64) bool {
 		}
 		_, isNew := s.lookup(id, timestamp)
 		all = all && isNew
+		// A script that failed with NOSCRIPT did not run, so it cannot serve as a predecessor.
 		if command.MayBeFollowed(r) {
 			earlier = append(earlier, id)
 		}

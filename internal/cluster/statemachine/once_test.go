@@ -41,18 +41,24 @@ func TestSession_EntryContainingARetryIsNotExecuted(t *testing.T) {
 		}
 		return status
 	}
+	// Writes 1 and 2 expect key a at version 7, but it does not exist. The entry fails and records
+	// nothing.
 	if got := apply("a", 7, 1, 2); got != wire.VersionMismatch {
 		t.Errorf("entry with a failing check returned %v, want VersionMismatch", got)
 	}
 	if _, isNew := g.OutcomeAt(write(1), 0); !isNew {
 		t.Error("a write whose check failed was recorded as executed")
 	}
+	// The same writes succeed with version 0, which means that the key must not exist.
 	if got := apply("a", 0, 1, 2); got != wire.OK {
 		t.Errorf("entry with only new writes returned %v, want OK", got)
 	}
+	// Write 3 is new, but write 2 is a retry. Although the check on b would pass, the group reports
+	// the entry as a failed check (VersionMismatch) and does not create b.
 	if got := apply("b", 0, 3, 2); got != wire.VersionMismatch || table.Len() != 1 {
 		t.Errorf("entry with a retry returned %v and left %d keys, want VersionMismatch and 1", got, table.Len())
 	}
+	// Writes 1 and 2 still have their stored replies, and write 3 can still be executed.
 	for seq, want := range map[uint64]string{1: "+1", 2: "+2"} {
 		if r, isNew := g.OutcomeAt(write(seq), 0); isNew || string(r.Bytes) != want {
 			t.Errorf("OutcomeAt(write %d) = %q, %v; want %q, false", seq, r.Bytes, isNew, want)
@@ -80,7 +86,11 @@ func TestSession_WriteIsExecutedOnlyAfterItsPredecessor(t *testing.T) {
 		writes   []write
 		executed bool
 	}{
+		// Each write is {seq, after, acked, reply}. For example, {2, 1, 0, ""} is a plain command
+		// with sequence number 2 that requires write 1 and acknowledges nothing. An after of 0
+		// means no predecessor.
 		{"predecessor in an unknown session", []write{{2, 1, 0, ""}}, false},
+		// Once write 1 has run, write 2 may follow. Write 3 may not, because 2 is still missing.
 		{"first write", []write{{1, 0, 0, ""}}, true},
 		{"behind a gap", []write{{3, 2, 0, ""}}, false},
 		{"script after a gap", []write{{3, 2, 0, "+OK"}}, false},
@@ -90,8 +100,11 @@ func TestSession_WriteIsExecutedOnlyAfterItsPredecessor(t *testing.T) {
 		{"scripts in one entry", []write{{3, 2, 0, "+OK"}, {4, 3, 0, "+OK"}}, true},
 		{"command after a script", []write{{5, 4, 3, ""}}, true},
 		{"after NOSCRIPT in the same entry", []write{{6, 5, 3, noScript}, {7, 6, 3, "+OK"}}, false},
+		// The entry itself is executed and stores the error, but no write may follow it.
 		{"NOSCRIPT", []write{{6, 5, 3, noScript}}, true},
 		{"behind NOSCRIPT", []write{{7, 6, 3, "+OK"}}, false},
+		// Write 7 was never executed. By acknowledging it anyway, write 9 declares that the client
+		// has given up on it, so write 8, which requires it, must not run.
 		{"write that abandons write 7", []write{{9, 0, 7, ""}}, true},
 		{"after an abandoned write", []write{{8, 7, 3, ""}}, false},
 	} {
@@ -105,6 +118,7 @@ func TestSession_WriteIsExecutedOnlyAfterItsPredecessor(t *testing.T) {
 				continue
 			}
 			command.SetOnce(entry)
+			// The entry has n+1 script replies so far, plus the increment below.
 			command.SetCount(entry, n+2)
 			entry = command.AppendOnce(entry, id, []byte(w.reply))
 		}

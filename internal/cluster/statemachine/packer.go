@@ -105,6 +105,7 @@ func Classify(entry []byte) raftgroup.Traits {
 // Sideloads returns the ops in a log record that refer to sideloaded values, which are large values
 // that are stored outside the log. See command.Sideload.
 func Sideloads(rec *wal.Record) []command.Sideload {
+	// Group 0 is the meta group, whose entries are not in the format of package command.
 	if rec.Group == 0 || rec.Type != raftgroup.RecordEntry {
 		return nil
 	}

@@ -17,6 +17,7 @@ func TestPacker_NewLeaderDoesNotMoveTheLogTimeBack(t *testing.T) {
 	const ahead = 1 << 40
 	for name, learn := range map[string]func(g *gatedReplica){
 		"from an entry": func(g *gatedReplica) {
+			// Replica 2, the leader in term 2, replicates and commits an entry with that timestamp.
 			e := &raftpb.Entry{Term: proto.Uint64(2), Index: proto.Uint64(2), Data: putEntry("k", "v")}
 			command.SetTimestamp(e.Data, ahead)
 			m := newMessage(raftpb.MsgApp, 2, 2)
@@ -28,6 +29,8 @@ func TestPacker_NewLeaderDoesNotMoveTheLogTimeBack(t *testing.T) {
 			g.work()
 		},
 		"from a snapshot": func(g *gatedReplica) {
+			// Replica 2 sends a snapshot at index 50 and term 2. Replacing the group simulates
+			// loading it.
 			g.host.SnapshotArrived(nodeID(2), testGroup, 1, 2, 2, 50, 2, voters(3))
 			g.work()
 			g.group = NewGroup(types.Table(), 1, State{Term: 2, Index: 50, Timestamp: ahead})
@@ -40,6 +43,7 @@ func TestPacker_NewLeaderDoesNotMoveTheLogTimeBack(t *testing.T) {
 		g.lead()
 		g.ack()
 		e := putEntry("k", "v")
+		// The proposal is 5 ms behind the log time. The packer must correct the timestamp in place.
 		command.SetTimestamp(e, ahead-5)
 		g.host.Propose(raftgroup.Proposal{Group: testGroup, Entry: e})
 		g.work()
@@ -53,6 +57,9 @@ func TestPacker_NewLeaderDoesNotMoveTheLogTimeBack(t *testing.T) {
 // commit messages (prepare, finish and fence) do.
 func TestClassify_GivesTraitsOnlyToSplitsAndMessages(t *testing.T) {
 	g := newGated(t)
+	// Urgent entries are replicated to all followers without delay, Essential entries are accepted
+	// even if the disk is full, and Durable entries must survive a crash. See gatedReplica for the
+	// syntax of the lines.
 	for line, want := range map[string]raftgroup.Traits{
 		"set:a:1":             {},
 		"prepare 1.1 set:a:1": {Urgent: true},

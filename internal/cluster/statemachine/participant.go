@@ -71,6 +71,7 @@ func (g *Group) applyTransaction(
 	}
 	g.barrier = txn.ID{}
 	s := &g.participant
+	// The verdict stays Stale if the message comes from a superseded coordinator.
 	reply := txn.Reply{Verdict: txn.Stale, Index: index, Before: s.high}
 	if m.SenderEpoch() >= s.high.Epoch {
 		reply.Verdict = txn.Yes
@@ -153,6 +154,7 @@ func (g *Group) vote(
 		return txn.Moved
 	case tx.replies != nil && !g.sessions.allNew(tx.replies, tx.tableTime):
 		return txn.Repeated
+	// AfterIndex requires the Prepare to follow that index directly, with no entry in between.
 	case m.AfterIndex != 0 && index != m.AfterIndex+1:
 		return txn.Conflict
 	}
@@ -206,6 +208,7 @@ func (g *Group) commit(t *store.Table, index, term uint64, timestamp int64, tx *
 		g.sessions.tick(tx.replies, term, timestamp)
 		g.sessions.recordAll(tx.replies, timestamp)
 	}
+	// A transaction that locks all keys but has no body is a barrier (see Barrier).
 	if tx.locks.AllKeys && !tx.locks.allWritten {
 		g.barrier = tx.locks.ID
 	}
@@ -214,6 +217,7 @@ func (g *Group) commit(t *store.Table, index, term uint64, timestamp int64, tx *
 		s.shared = map[int]txn.ID{}
 	}
 	for _, partition := range tx.locks.Participants {
+		// Skip this group's own partition, whose number is the group number minus one.
 		if partition != int(g.id)-1 {
 			s.shared[partition] = tx.locks.ID
 		}
@@ -231,6 +235,7 @@ func (g *Group) Barrier() txn.ID { return g.barrier }
 // commit has a higher one.
 func (g *Group) Passed() txn.ID {
 	if l := g.Locks(); l != nil {
+		// The prepared transaction may still commit, so return the ID just below it.
 		return txn.ID{Epoch: l.ID.Epoch, Counter: l.ID.Counter - 1}
 	}
 	return g.participant.high

@@ -64,10 +64,13 @@ func flagIf(set bool, flag byte) byte {
 // participant decodes the output of participant.append. logTime is 0 if no transaction is prepared.
 func (d *decoder) participant() (s participant, logTime int64) {
 	s.high = d.id()
+	// The participant is encoded only if high is set, so a zero value means corruption.
 	if s.high.IsZero() {
 		d.Fail()
 	}
 	s.shared = map[int]txn.ID{}
+	// Count reads a list's length. Its argument is the minimum size of an element in bytes, here a
+	// partition number and the two parts of an ID.
 	for range d.Count(3) {
 		partition := int(d.slot())
 		s.shared[partition] = d.id()
@@ -106,6 +109,8 @@ func (d *decoder) entry() []byte {
 	if len(b) == 0 {
 		return nil
 	}
+	// An entry cannot have more ops than bytes. The count is checked because it sizes an
+	// allocation.
 	if len(b) < command.HeaderBytes || command.Count(b) > len(b) {
 		d.Fail()
 		return nil

@@ -116,6 +116,7 @@ func messageEntry(m txn.Message) []byte {
 
 // parseSession parses a sequence number such as "5", or "6>5" for write 6 with predecessor 5.
 func parseSession(s string) (id command.Session) {
+	// All writes share one session, whose ID starts with its creation time.
 	binary.BigEndian.PutUint64(id.ID[:], traceStart)
 	seq, after, follows := strings.Cut(s, ">")
 	id.Seq = parseNumber(seq)
@@ -171,6 +172,15 @@ func parseMessage(words []string, now int64) txn.Message {
 	var ops []byte
 	count := 0
 	empty := true
+	// The remaining words describe the Prepare:
+	//
+	//	whole        lock all keys
+	//	with=N       the other participant is partition N
+	//	after=N      vote no unless the Prepare directly follows index N
+	//	lastslot=N   vote no if a split has moved slot N
+	//	session=N    store the reply 42 for write N of the session
+	//	a@N          vote no unless key a has version N
+	//	set:a:1      a command to execute on commit
 	for _, word := range words[2:] {
 		name, value, _ := strings.Cut(word, "=")
 		key, version, checks := strings.Cut(word, "@")
@@ -231,6 +241,7 @@ func (p *participantTrace) apply(entry []byte) string {
 	if err != nil {
 		text = "refused: " + err.Error()
 	}
+	// A step back of the clock stays pending until an ordinary entry has been applied.
 	p.stepBack = p.stepBack && (err != nil || isMessage)
 	if got := follower.group.Apply(follower.table, index, 1, entry, nil); got != err {
 		p.t.Errorf("index %d: Apply returned %v on the follower, but %v on the leader", index, got, err)

@@ -97,6 +97,7 @@ func (r *replyBudget) nodeLimit(class sizeClass) int64 {
 	if class == smallReply {
 		limit = r.node.Small
 	}
+	// Zero means that the entry sets no limit, whereas NoReplyBudget leaves no space at all.
 	return cmp.Or(limit, math.MaxInt64)
 }
 
@@ -243,6 +244,7 @@ func (s *Sessions) replyStatus(id command.Session, count int, bytes int64) wire.
 func (s *Sessions) tick(entry []byte, term uint64, timestamp int64) {
 	s.node = command.ReplyBudgetOf(entry)
 	if command.HasSessions(entry) || command.HasReplyBudget(entry) {
+		// A nonzero maxValue records that sessions are in use, which enables the cleanup below.
 		s.maxValue = max(s.maxValue, 1)
 		if limit, ok := command.ValueLimit(entry); ok {
 			s.maxValue = limit
@@ -280,6 +282,8 @@ func (s *Sessions) reclaim(entry []byte, timestamp int64) {
 	}
 	tooMany := s.outcomes >= maxOutcomesTotal*3/4
 	needed := full[smallReply] || full[largeReply] || tooMany
+	// Group.Lock has already checked the sessions of such an entry, and an eviction could
+	// invalidate that check.
 	if !needed || checkedByLock(entry) {
 		return
 	}
@@ -309,6 +313,8 @@ func (s *Sessions) admitsLarge() bool {
 
 // unprotected reports whether the reply may be evicted at the given log time.
 func (o *outcome) unprotected(timestamp int64) bool {
+	// A reply from the future predates a step back of the clock, and would otherwise be protected
+	// for too long.
 	return timestamp-o.at >= ProtectedMs || o.at > timestamp
 }
 
@@ -357,6 +363,7 @@ const (
 // Kept returns the memory that the group retains on behalf of clients. The result may differ
 // between replicas.
 func (g *Group) Kept() (k Kept) {
+	// These are the approximate sizes in memory of a session, an outcome and an extra.
 	const sessionBytes, outcomeBytes, extraBytes = 160, 64, 80
 	const step = 4 << 10 // round down, so that most writes do not change the result
 	s := g.sessions

@@ -109,14 +109,17 @@ func (r *replyGroup) apply(entry []byte, sink command.SinkFunc) {
 }
 
 // pop pushes an element of the given size onto the client's list, and then pops it using the write
-// seq. It checks that the element was removed if and only if the pop succeeded.
+// seq. It checks that the element was removed if and only if the pop succeeded. For example, pop(9,
+// 3, 2, 5000) is write 3 of client 9, which acknowledges its writes up to 2 and returns 5000 bytes.
 func (r *replyGroup) pop(client byte, seq, acked uint64, size int) wire.Status {
 	r.t.Helper()
 	key := "q" + string('a'+client)
+	// An empty range clears the list.
 	r.do(nil, "LTRIM "+key+" 1 0")
 	r.do(nil, "RPUSH "+key+" "+strings.Repeat("j", size))
 	id := writeOf(client, seq, acked)
 	status, _ := r.do(&id, "LPOP "+key)
+	// RPUSHX returns 0 only if the list does not exist, which means that the pop emptied it.
 	if _, left := r.do(nil, "RPUSHX "+key+" next"); (left == ":0\r\n") != (status == wire.OK) {
 		r.t.Fatalf("LPOP returned %v, but RPUSHX then returned %q; want an empty list if and only "+
 			"if LPOP succeeded", status, left)
@@ -179,9 +182,14 @@ func TestSessions_StoreALargeReplyOrRejectItsWrite(t *testing.T) {
 
 func TestSessions_FullSessionDoesNotStallOthers(t *testing.T) {
 	r := newReplyGroup(t)
+	// The arguments of pop are the client, the sequence number, the acknowledged number and the
+	// reply size. A reply may overshoot the budget, so this one is stored and fills client 1's
+	// session.
 	r.checkStatus("first reply", r.pop(1, 2, 0, 5*mebibyte), wire.OK)
 	r.checkStatus("large reply in the full session", r.pop(1, 3, 0, 5000), wire.Busy)
 	r.checkStatus("small reply in the full session", r.pop(1, 4, 0, 4000), wire.OK)
+	// The oldest outstanding write is exempt, because the client cannot acknowledge anything
+	// without it.
 	r.checkStatus("oldest write of the full session", r.pop(1, 1, 0, 5000), wire.OK)
 	r.checkStatus("large reply in another session", r.pop(2, 1, 0, mebibyte), wire.OK)
 	if r.groups[0].CanStoreReply(writeOf(1, 5, 0), 5000, r.nodeBudget) || !r.groups[0].CanStoreReply(writeOf(1, 5, 4), 5000, r.nodeBudget) {
@@ -197,6 +205,8 @@ func TestSessions_FullSessionDoesNotStallOthers(t *testing.T) {
 func TestSessions_EvictRepliesOfDeadClientsExceptAfterAnElection(t *testing.T) {
 	r := newReplyGroup(t)
 	for client := range byte(3) {
+		// The largest session's share is not counted, so it takes three 2 MiB replies to exhaust 4
+		// MiB.
 		r.checkStatus("client that never acknowledges", r.pop(client, 1, 0, 2*mebibyte), wire.OK)
 	}
 	r.checkStatus("budget exhausted", r.pop(9, 1, 0, 5000), wire.Busy)
@@ -208,6 +218,8 @@ func TestSessions_EvictRepliesOfDeadClientsExceptAfterAnElection(t *testing.T) {
 		t.Error("a reply was evicted before its client could retry with the new leader")
 	}
 	r.now += ProtectedMs
+	// Once the protection that restarted with the election has ended, the dead clients' replies are
+	// evicted.
 	r.checkStatus("later", r.pop(9, 3, 2, 5000), wire.OK)
 	id := writeOf(0, 1, 0)
 	status, _ := r.do(&id, "LPOP qa")
@@ -229,6 +241,7 @@ func TestSessions_SmallRepliesHaveASeparateBudget(t *testing.T) {
 			s.Result(0, &value)
 			s.end()
 		}
+		// Each session may fill half of the budget, which leaves nothing for the third.
 		if want := min(int64(client+1)*smallBudget/2, smallBudget); s.stored[smallReply] != want {
 			t.Errorf("%d sessions store %d bytes of small replies, want %d", client+1, s.stored[smallReply], want)
 		}
@@ -243,6 +256,8 @@ func TestSessions_RejectAnEntryWhoseRepliesExceedTheLimit(t *testing.T) {
 	r.do(nil, "SET k "+strings.Repeat("j", mebibyte))
 	id := writeOf(1, 1, 0)
 	status, _ := r.do(&id, append(slices.Repeat([]string{"GETEX k PERSIST"}, 6), "GETDEL k")...)
+	// The limit for one entry is 5 MiB. The rejection is stored, so it also applies to a smaller
+	// attempt with the same sequence number.
 	r.checkStatus("7 MiB", status, wire.TooLarge)
 	status, _ = r.do(&id, "GETEX k PERSIST", "GETDEL k")
 	r.checkStatus("delayed attempt that would fit", status, wire.TooLarge)
@@ -268,6 +283,8 @@ func TestSessions_BothHalvesOfASplitKeepLargeReplies(t *testing.T) {
 func TestGroup_IdleGroupFreesLargeRepliesOfExpiredSessions(t *testing.T) {
 	r := newReplyGroup(t)
 	r.pop(1, 1, 0, 50_000)
+	// Let twelve minutes pass, which is longer than a session lives, and apply a no-op entry
+	// whenever the group asks for one.
 	for range 12 {
 		r.now += purgeEveryMs
 		if r.groups[0].NeedsPurge(r.now) {
@@ -290,6 +307,7 @@ func TestSessions_RespectTheNodeBudget(t *testing.T) {
 	if !r.stored(1, 1) {
 		t.Error("a reply was evicted although the node still grants a budget")
 	}
+	// Without any budget, large replies are evicted, but only ProtectedMs after the election.
 	r.nodeBudget.Large = command.NoReplyBudget
 	r.term = 2
 	r.checkStatus("large reply without a budget", r.pop(2, 1, 0, 5000), wire.Busy)
@@ -312,6 +330,7 @@ func TestSessions_IdleSessionsAreEvictedUnderMemoryPressure(t *testing.T) {
 		r.do(new(writeOf(client, 1, 0)), "INCR n")
 	}
 	r.now += ProtectedMs
+	// Only client 0 stays active, so only its session is protected from eviction.
 	r.do(new(writeOf(0, 2, 0)), "INCR n")
 	before := r.groups[0].Kept()[KeptSessions]
 	r.nodeBudget.FewerSessions = true
@@ -337,6 +356,7 @@ func TestWatches_DoNotGrowUnderMemoryPressure(t *testing.T) {
 		return r.groups[0].Kept()[KeptChanges], next
 	}
 	before, _ := write()
+	// From now on, each new change must displace an old one.
 	r.nodeBudget.NoMoreChanges = true
 	after, last := write()
 	if c, _ := r.groups[1].Changes("k", false, last, mebibyte); before < 10_000 || after > before || len(c.Bodies) != 1 {

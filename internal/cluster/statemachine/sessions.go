@@ -143,6 +143,8 @@ func (s *Sessions) begin(
 		replyToAll(sink, count, command.Result{Status: wire.Busy, Kind: command.ResultRejected, Orphan: true})
 		return nil, false
 	}
+	// Make space by evicting the oldest outcome, as if the client had acknowledged it. If this
+	// write is even older, it now counts as acknowledged too and must be rejected.
 	if s.atOutcomeLimit(ses) {
 		s.acknowledge(ses, ses.outcomes[ses.head].seq)
 		if at, _ = ses.search(id.Seq); id.Seq <= ses.acked {
@@ -162,7 +164,8 @@ func (s *Sessions) begin(
 }
 
 // isValid reports whether a session with the given creation time accepts writes at the given log
-// time.
+// time. It does not if it has expired, or if it claims to have been created more than one lifetime
+// in the future.
 func isValid(created, timestamp int64) bool {
 	return timestamp < created+lifetimeMs && created <= timestamp+lifetimeMs
 }
@@ -381,6 +384,7 @@ func (o *outcome) add(r result, value []byte) {
 		if o.extra.values == nil {
 			o.extra.values = make([][]byte, 0, 1+cap(o.extra.more))
 		}
+		// Pad values up to index n, since earlier ops may have returned no value.
 		o.extra.values = append(o.extra.values, make([][]byte, o.n+1-len(o.extra.values))...)
 		o.extra.values[o.n] = bytes.Clone(value)
 	}

@@ -45,6 +45,7 @@ func (k *EntryPacker) share(queue []raftgroup.Proposal) (shared []raftgroup.Prop
 		return queue
 	}
 	for len(queue) > 0 {
+		// A proposal that cannot be shared counts as 0, and becomes an entry of its own.
 		n := max(k.countMembers(queue), 1)
 		shared = append(shared, k.combine(queue[:n]))
 		queue = queue[n:]
@@ -63,6 +64,9 @@ func (k *EntryPacker) countMembers(queue []raftgroup.Proposal) int {
 	slow := 0
 	for n, p := range queue {
 		w, ok := p.Waiter.(StreamWaiter)
+		// Only a StreamWaiter can tell whether its write may be shared. A write that may be
+		// acknowledged early needs a proposal of its own, because the combined proposal has no
+		// Early callback.
 		if !ok || p.Early != nil {
 			return n
 		}

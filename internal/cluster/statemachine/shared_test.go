@@ -73,8 +73,10 @@ func TestSharedEntry_RepeatsAKeyOnlyWithinAPipeline(t *testing.T) {
 		{[]string{"incr:a session=1", "incr:b session=2>1", "incr:c", "incr:a session=3>2"}, []int{4}},
 		{[]string{"incr:a", "incr:b", "incr:a", "incr:b"}, []int{2, 2}},
 		{[]string{"incr:a @x", "incr:a @x", "incr:a @y"}, []int{2, 1}},
+		// Sharing a session does not make a pipeline unless the write names its predecessor.
 		{[]string{"incr:a session=1", "incr:a session=2"}, []int{1, 1}},
 		{[]string{"incr:a session=1", "incr:b session=2", "incr:a session=3>2"}, []int{2, 1}},
+		// The destination of RENAME counts as a used key too.
 		{[]string{"set:a:1 @x", "rename:b:a @y"}, []int{1, 1}},
 	} {
 		g := newSharingLeader(t)
@@ -92,7 +94,9 @@ func TestSharedEntry_EndsAtItsLimits(t *testing.T) {
 		change func(g *gatedReplica, third *streamWaiter)
 		want   []int
 	}{
-		"nothing":         {func(*gatedReplica, *streamWaiter) {}, []int{5}},
+		"nothing": {func(*gatedReplica, *streamWaiter) {}, []int{5}},
+		// A write that must not share an entry, or a version (the next case), separates the two
+		// before it from the two after it.
 		"alone":           {func(_ *gatedReplica, w *streamWaiter) { w.alone = true }, []int{2, 1, 2}},
 		"watched key":     {func(_ *gatedReplica, w *streamWaiter) { w.watched = true }, []int{2, 1, 2}},
 		"later timestamp": {func(_ *gatedReplica, w *streamWaiter) { command.SetTimestamp(w.entry, traceStart+1) }, []int{2, 3}},
@@ -146,6 +150,7 @@ func TestSharedEntry_EachMemberHasItsOwnOutcome(t *testing.T) {
 	if got := g.commit(); !slices.Equal(got, []int{1, len(waiters)}) {
 		t.Fatalf("members per entry = %v, want [1 %d]", got, len(waiters))
 	}
+	// The retry returns its stored 1, and the last write sees the first one's increment of b.
 	for i, want := range []string{"1", ErrMoved.Error(), wire.NotInteger.String(), "1", wire.Busy.String(), "2"} {
 		if got := outcomeText(waiters[i]); got != want {
 			t.Errorf("outcome of write %d = %s, want %s", i, got, want)
@@ -157,6 +162,8 @@ func TestSharedEntry_AllMembersLearnThatTheOutcomeIsUnknown(t *testing.T) {
 	g := newSharingLeader(t)
 	waiters := g.queue("incr:a", "incr:b")
 	g.work()
+	// Depose the leader while the entry is in its log but not committed. The new leader may still
+	// commit it.
 	g.receive(newMessage(raftpb.MsgHeartbeat, 2, g.status().Term+1))
 	g.work()
 	g.runTicks(2000)
@@ -216,6 +223,8 @@ func TestSharedEntry_FailedCheckStopsOnlyItsTransaction(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	// There is one status per op, and a failed check also fails its put. Both a and b have version
+	// 1, so the two checks for version 7 fail and the check of b passes.
 	const ok, failed = wire.OK, wire.VersionMismatch
 	if want := []wire.Status{ok, ok, failed, failed, ok, failed, failed, ok, ok}; !slices.Equal(got, want) {
 		t.Errorf("statuses = %v, want %v", got, want)
@@ -259,6 +268,8 @@ func TestSharedEntry_WatchGetsOneChangeForEachVersion(t *testing.T) {
 		}
 		got = append(got, fmt.Sprintf("%s=%s at %d.%d", c.Key, c.Value, c.At.Index, c.At.Seen))
 	}
+	// A position is the entry's index and the change's number within it. The intermediate value a=1
+	// is never reported.
 	if want := []string{"a=3 at 2.0", "b=2 at 2.1"}; !slices.Equal(got, want) {
 		t.Errorf("changes = %q, want %q", got, want)
 	}

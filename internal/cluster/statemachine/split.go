@@ -63,6 +63,7 @@ func (g *Group) split(s command.Split) error {
 	}
 	conf := *g.conf
 	conf.Index = g.applied
+	// The revision refers to the parent's placement, which does not apply to the new group.
 	conf.Revision = 0
 	state := groupState{
 		conf:        &conf,
@@ -97,8 +98,9 @@ func (g *Group) Narrowed(id uint32, lastSlot uint16, splits []command.Split) (*G
 	// The splits can only be stored in a snapshot, which needs a nonzero index.
 	pos.Index = max(pos.Index, 1)
 	state := groupState{
-		conf:       g.conf,
-		sessions:   g.sessions,
+		conf:     g.conf,
+		sessions: g.sessions,
+		// If lastSlot is the highest slot, end wraps to 0, which means that no slots have moved.
 		movedSlots: movedSlots{end: (lastSlot + 1) % ring.Slots, splits: splits},
 		logSummary: changelog.Page{Changed: g.Changed(), Timelines: g.Timelines()},
 	}
@@ -116,6 +118,7 @@ func (g *Group) Narrowed(id uint32, lastSlot uint16, splits []command.Split) (*G
 func (g *Group) splitWatches(s command.Split) {
 	g.watches.remove(func(w *keyWatch) bool { return !w.Prefix && g.movedSlots.beyond([]byte(w.Key)) })
 	isPrefix := func(w *keyWatch) bool { return w.Prefix }
+	// In a ChangeSplit, Previous carries the new partition's number instead of a version.
 	c := wire.Change{Type: wire.ChangeSplit, At: wire.WatchPosition{Index: g.applied}, Previous: uint64(s.Into)}
 	body := c.Append(nil)
 	for _, w := range g.watches.sorted() {

@@ -50,6 +50,7 @@ var low, high = ring.Slot([]byte("low")), ring.Slot([]byte("high"))
 
 func TestSplit_GroupRejectsMovedSlots(t *testing.T) {
 	d := newGroupWithTable(t)
+	// Split at the greater of the two slots, so that exactly one key moves.
 	at := max(low, high)
 	kept := "low"
 	moved := "high"
@@ -68,6 +69,8 @@ func TestSplit_GroupRejectsMovedSlots(t *testing.T) {
 	if fork == nil || fork.ID() != 6 || fork.State() != d.State() || d.Fork() != nil {
 		t.Fatalf("Fork() = %+v, want group 6 at its parent's position, returned only once", fork)
 	}
+	// An entry is rejected if it uses a moved key in any way, even through SORT's BY pattern. A
+	// prefix watch and a clock entry ("all") use no particular key, so they succeed.
 	both := command.AppendPut(put(kept), []byte(moved), nil, command.PutOp{})
 	command.SetCount(both, 2)
 	sort := command.AppendCall(command.Begin(nil), [][]byte{[]byte("SORT"), []byte(kept), []byte("BY"), []byte("{" + moved + "}*"), []byte("STORE"), []byte(kept)})
@@ -113,6 +116,7 @@ func TestSplit_NewGroupRejectsSlotsMovedByEarlierSplits(t *testing.T) {
 	if high == end {
 		moved = "high"
 	}
+	// Fork returns the second new group, whose slots end where those of the first begin.
 	if err := d.Fork().Apply(d.table, d.index+1, 4, put(moved), nil); err != ErrMoved {
 		t.Errorf("Apply() of a moved key in the new group = %v, want ErrMoved", err)
 	}
@@ -129,6 +133,7 @@ func TestSplit_InvalidSplitHasNoEffect(t *testing.T) {
 		"all slots would move":     {[]raftgroup.Replica{{ID: 1, Node: ring.NodeID{1}, Role: raftgroup.Voter}}, command.Split{At: 0, Into: 9}},
 	} {
 		d := newGroupWithTable(t)
+		// Start with a valid split, which moves slots 9000 and up to partition 5.
 		if err := d.apply(split(9000, 5), nil); err != nil || d.Fork() == nil {
 			t.Fatal(err)
 		}
@@ -142,6 +147,7 @@ func TestSplit_InvalidSplitHasNoEffect(t *testing.T) {
 
 func TestSplit_NewGroupDeduplicatesRetries(t *testing.T) {
 	d := newGroupWithTable(t)
+	// A session ID starts with its creation time, here 1,000,000 ms to match the fixture's clock.
 	id := command.Session{ID: [16]byte{0, 0, 0, 0, 0, 15, 0x42, 0x40}, Seq: 1}
 	entry := func() []byte {
 		return command.AppendIncr(command.BeginSession(nil, id), []byte("high"), 1, 0)
@@ -159,6 +165,7 @@ func TestSplit_NewGroupDeduplicatesRetries(t *testing.T) {
 	if err := fork.Apply(d.table, d.index+1, 4, retry, command.SinkFunc(func(_ int, r *command.Result) { result = *r })); err != nil {
 		t.Fatal(err)
 	}
+	// A second execution would have returned 2.
 	if result.Status != wire.OK || result.Int != 1 {
 		t.Errorf("retry in the new group returned %+v, want OK and 1", result)
 	}
@@ -168,6 +175,7 @@ func TestSplit_PrefixWatchContinuesInBothPartitions(t *testing.T) {
 	d := newGroupWithTable(t)
 	entry := split(max(low, high), 5)
 	watch := command.AppendWatch(command.Begin(nil), command.Watch{Prefix: true, Until: 1 << 50})
+	// The watch, the write and the split receive the indexes 1, 2 and 3.
 	for _, e := range [][]byte{watch, put("high"), entry} {
 		if err := d.apply(e, nil); err != nil {
 			t.Fatal(err)
@@ -178,6 +186,7 @@ func TestSplit_PrefixWatchContinuesInBothPartitions(t *testing.T) {
 	if len(changes.Bodies) != 2 {
 		t.Fatalf("got %d changes, want 2 (the write and the split)", len(changes.Bodies))
 	}
+	// In a ChangeSplit, Previous is the number of the new partition.
 	if _, err := last.Decode(changes.Bodies[1]); err != nil || last.Type != wire.ChangeSplit || last.Previous != 5 {
 		t.Errorf("last change = %+v (error: %v), want a split into partition 5", last, err)
 	}

@@ -42,5 +42,6 @@ func (g *Group) branch(timeline changelog.Timeline, from uint64) {
 // index. Since the entry is empty, a timeline ID derived from the preceding log is sufficient.
 func (g *Group) branchForTerm(index, term uint64) {
 	derived := crc32.ChecksumIEEE(varint.Append(nil, uint64(g.Timelines().Newest()), index, term))
+	// Avoid the reserved IDs: 0 means no timeline, and FirstTimeline is the initial one.
 	g.branch(max(changelog.Timeline(derived), changelog.FirstTimeline+1), index)
 }

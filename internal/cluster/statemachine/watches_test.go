@@ -110,6 +110,7 @@ func TestWatch_AllReplicasRecordTheSameChanges(t *testing.T) {
 			now += rapid.Int64Range(0, 20).Draw(t, "passes")
 			replicas[1].sweep()
 		}
+		// Watch the prefix "a", and initialize the model with the matching keys that are live now.
 		apply(watchEntry("a", true, now+1_000_000))
 		start := wire.WatchPosition{Index: index + 1}
 		model := map[string]string{}
@@ -173,10 +174,13 @@ func TestWatch_AllReplicasRecordTheSameChanges(t *testing.T) {
 		}
 		want := replicas[0].g.AppendState(nil)
 		for i, w := range replicas[1:] {
+			// The failure message numbers the replicas from 1.
 			if !bytes.Equal(w.g.AppendState(nil), want) {
 				t.Errorf("replica %d has diverged from replica 1", i+2)
 			}
 		}
+		// Replay the changes into the model. A change has a previous version if and only if its key
+		// existed.
 		changes, _ := replicas[2].changesSince(t, "a", true, start)
 		last := wire.WatchPosition{}
 		for _, c := range changes {
@@ -226,6 +230,7 @@ func TestWatches_DiscardTheOldestChanges(t *testing.T) {
 	w := &watchReplica{NewGroup(types.Table(), 1, State{}), newTable(t)}
 	w.apply(t, 1, watchEntry("k", false, 1))
 	value := make([]byte, 100<<10)
+	// Write twice as much as the group retains, at the indexes 2 to n+1.
 	n := uint64(2 * watchBytes / len(value))
 	for i := range n {
 		w.apply(t, 2+i, command.AppendPut(command.Begin(nil), []byte("k"), value, command.PutOp{}))
@@ -236,11 +241,15 @@ func TestWatches_DiscardTheOldestChanges(t *testing.T) {
 	if _, size := w.g.WatchStats(); size > watchBytes {
 		t.Errorf("changes use %d bytes, want at most %d", size, watchBytes)
 	}
+	// The last two changes are still available. Both are returned, because the first alone is below
+	// 150 KiB.
 	c, ok := w.g.Changes("k", false, wire.WatchPosition{Index: n}, 150<<10)
 	if !ok || len(c.Bodies) != 2 || (c.Next != (wire.WatchPosition{Index: n + 2}) && c.Next.Index != n+2) {
 		t.Fatalf("Changes() returned ok = %v, %d changes and next position %v; want true, 2 and index %d",
 			ok, len(c.Bodies), c.Next, n+2)
 	}
+	// The new value exceeds maxWatchedValue and the old one exceeds maxOldValue, so the change
+	// omits both.
 	long := make([]byte, maxWatchedValue+1)
 	w.apply(t, n+2, command.AppendPut(command.Begin(nil), []byte("k"), long, command.PutOp{}))
 	changes, next := w.changesSince(t, "k", false, wire.WatchPosition{Index: n + 2})
@@ -258,6 +267,7 @@ func TestWatch_Expires(t *testing.T) {
 		command.SetTimestamp(e, at)
 		w.apply(t, index, e)
 	}
+	// Watch the key k until log time 100, and the empty prefix until 200.
 	w.apply(t, 1, watchEntry("k", false, 100))
 	w.apply(t, 2, watchEntry("", true, 200))
 	put(3, 99)
@@ -265,6 +275,7 @@ func TestWatch_Expires(t *testing.T) {
 	if !ok || c.Changed == nil || c.Until != 100 {
 		t.Fatalf("Changes() = %+v, %v; want a Changed channel and Until = 100", c, ok)
 	}
+	// This write, at index 4 and time 100, ends the key watch and wakes its client.
 	put(4, 100)
 	<-c.Changed
 	if _, ok := w.g.Changes("k", false, wire.WatchPosition{Index: 4}, 1); ok {

@@ -46,6 +46,8 @@ func ReplicasPlaced(st *wire.ClusterStatus) error {
 		}
 	}
 	for _, p := range st.Partitions {
+		// With fewer active nodes than configured replicas, one replica per node is the final
+		// state.
 		if p.Moving || p.Splitting != 0 || len(p.Replicas) != min(st.Replicas, len(active)) {
 			return fmt.Errorf("partition %d is moving, splitting or not at its replica count (it has %d replicas)",
 				p.Number, len(p.Replicas))

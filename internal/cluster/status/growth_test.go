@@ -16,10 +16,14 @@ func TestJudge_WarnsWhenLosingAZoneWouldLoseAMajority(t *testing.T) {
 		zones []string
 		want  []string
 	}{
+		// A cluster with a single zone is never warned about losing it.
 		{[]string{"", "", ""}, nil},
 		{[]string{"a", "b", "c"}, nil},
+		// Zone a holds two of the partition's voters (a, a, b), but only one of the meta group's
+		// (a, b, c). The final 0 in the warning is the partition's number.
 		{[]string{"a", "a", "b", "c"}, []string{"the loss of zone a would leave 1 partition without a majority: 0"}},
 		{[]string{"a", "b", "c", "c"}, []string{"the loss of zone c would leave the meta group without a majority"}},
+		// Nodes without a zone are treated as one zone.
 		{[]string{"", "", "b", "c"},
 			[]string{"the loss of the nodes without a zone would leave 1 partition without a majority: 0"}},
 	} {

@@ -142,9 +142,11 @@ func (h *Health) checkWrites(st *wire.ClusterStatus) {
 	anyNodeFull := slices.ContainsFunc(st.Nodes, isFull)
 	for _, n := range st.Nodes {
 		causes := maps.Clone(n.RejectsWrites)
+		// One full node makes its peers reject writes too. Report only the node that is full.
 		if anyNodeFull {
 			delete(causes, wire.CausePeerMemory)
 		}
+		// The reasons for the verdict already explain a missing quorum.
 		if h.Verdict != Healthy {
 			delete(causes, wire.CauseQuorum)
 		}

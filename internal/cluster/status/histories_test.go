@@ -28,8 +28,10 @@ func TestPowerLoss_RecoveringReplicaDelaysHealthAndReadiness(t *testing.T) {
 		}
 	}
 	check("before the power failure", Healthy, true)
+	// Node a, the reporting node, restarts and may have lost the end of partition 0's log.
 	st.Nodes[0].Recovering = []int{0}
 	check("while recovering", Degraded, false)
+	// The leader, c, goes down, and a cannot recover partition 0 without c's log.
 	st.Nodes[2].State = wire.NodeDown
 	st.Nodes[0].WaitsFor = map[string][]int{"c": {0}}
 	check("waiting for a missing node", Unavailable, true) // ready, to serve other partitions

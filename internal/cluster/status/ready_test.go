@@ -42,6 +42,7 @@ func TestJudge_HealthyMeansTheClusterSurvivesLosingANode(t *testing.T) {
 		{"three nodes", func(*wire.ClusterStatus) {}, "healthy"},
 		{"two replicas configured", func(st *wire.ClusterStatus) { st.Replicas = 2 },
 			"healthy, but cannot survive the loss of a node"},
+		// A draining node is not eligible to hold replicas, which leaves only two nodes.
 		{"a node is draining", func(st *wire.ClusterStatus) { st.Nodes[2].State = wire.NodeDraining },
 			"healthy, but cannot survive the loss of a node"},
 		{"forming", func(st *wire.ClusterStatus) { st.Forming = 3 },
@@ -88,6 +89,7 @@ func TestWhyNotReady_ReportsWhatTheNodeIsWaitingFor(t *testing.T) {
 		{"caught up", func(*wire.ClusterStatus) {}, ""},
 		{"another node is down", func(st *wire.ClusterStatus) { markDown(st, 1) }, ""},
 		{"restarted during a long move", func(st *wire.ClusterStatus) { st.MovesWaiting = 5 }, ""},
+		// Forming is the number of nodes that a new cluster is waiting for.
 		{"the cluster is forming", func(st *wire.ClusterStatus) { st.Forming = 3 }, "does not accept writes"},
 		{"needs a snapshot", func(st *wire.ClusterStatus) { st.Partitions[1].Replicas[2].State = "snapshot" },
 			"catching up with partition 1"},
@@ -101,14 +103,19 @@ func TestWhyNotReady_ReportsWhatTheNodeIsWaitingFor(t *testing.T) {
 		}, "catching up with partition 0"},
 		{"a partition has no majority", func(st *wire.ClusterStatus) {
 			st.Partitions[1].Leader = ""
+			// x and y are not members, so they count as down. Node c is ready because waiting would
+			// not help this partition.
 			st.Partitions[1].Replicas[0].Node = "x"
 			st.Partitions[1].Replicas[1].Node = "y"
 		}, ""},
 		{"empty node at the address of a dead member", func(st *wire.ClusterStatus) {
 			st.Nodes[2].State = wire.NodeDown
+			// d reuses c's peer address, so it is assumed to be c's replacement.
 			addEmptyNode(st, "c:1")
 		}, "has not taken over from node c"},
 		{"empty node that joined after a member died", func(st *wire.ClusterStatus) {
+			// d has its own address, but is new and has never seen c, so it is also assumed to be a
+			// replacement.
 			markDown(st, 2)
 			addEmptyNode(st, "d:1")
 		}, "has not taken over from node c"},
@@ -134,6 +141,8 @@ func TestAwaitedIndex_RequiresProgressAndACompleteIndexElsewhere(t *testing.T) {
 		own, other             string
 		otherStarts, isAwaited bool
 	}{
+		// own is the index's state on the starting node a (empty if a has not read the definition
+		// yet), and other is its state on node b. otherStarts means that b is still starting too.
 		{own: wire.IndexBuilding, other: wire.IndexComplete, isAwaited: true},
 		{other: wire.IndexComplete, isAwaited: true},
 		{own: wire.IndexBuilding, other: wire.IndexComplete, otherStarts: true},

@@ -53,6 +53,7 @@ func (v *View) Transactions() (lines []string) {
 		return nil
 	}
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
+	// Across counts the writes that spanned partitions, and Within the writes that did not.
 	c := &t.Recent
 	if c.Across > 0 {
 		add("%s of %s in the last minute crossed partitions",

@@ -18,9 +18,12 @@ func TestJudge_ReportsThePartitionThatBlocksATransaction(t *testing.T) {
 			Number: i, Leader: node, Replicas: []wire.ReplicaStatus{{Node: node, Role: wire.ReplicaVoter}},
 		})
 	}
+	// Partitions 2 and 3 are on node b, which is down, so the report already has other reasons.
 	baseline := len(Evaluate(st).Reasons)
 	st.Transactions = &wire.TransactionStatus{Pending: []wire.PendingStatus{
+		// This batch has locked its keys in partition 1, and has waited 12.3 s for partition 2.
 		{ID: "2.7", AgeMs: 12_300, Participants: []int{1, 2}, Locked: []int{1}},
+		// This batch is 1 ms younger than OldBatch, so it must not be reported.
 		{ID: "3.1", AgeMs: 4999, Participants: []int{0, 3}, Locked: []int{0}},
 	}}
 	want := Reason{Degraded, "a transaction has locked keys for 12 s in partition 1: it is waiting for partition 2"}

@@ -136,6 +136,9 @@ func (v *View) isCurrent(p *wire.PartitionStatus, r *wire.ReplicaStatus) bool {
 	if n := v.nodes[r.Node]; n != nil && slices.Contains(n.Recovering, p.Number) {
 		return false // its leader may still count entries that it has lost
 	}
+	// Match is the last log index known to be on the replica. State is the leader's Raft progress
+	// state for it, in which "replicate" means that entries are being streamed. A replica with no
+	// reported state is assumed to be current.
 	hasAll := p.Commit > 0 && r.Match >= p.Commit
 	return hasAll || r.State == "" || r.State == "replicate"
 }

@@ -42,6 +42,7 @@ func (v *View) lostWith(node string) []int {
 	var lost []int
 	for _, p := range v.Status.Partitions {
 		c := v.replicas(&p)
+		// A node that is down has already been excluded from the live count.
 		if slices.Contains(votersOf(&p), node) && !v.Down(node) {
 			c.live--
 		}

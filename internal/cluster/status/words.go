@@ -60,6 +60,7 @@ func AllRanges(numbers []int) (parts []string) {
 // Thousands formats n with commas between groups of three digits.
 func Thousands[N Integer](n N) string {
 	s := fmt.Sprint(n)
+	// first is the lowest index at which a comma may be inserted, just after the first digit.
 	first := 1
 	if n < 0 {
 		first = 2

@@ -15,6 +15,7 @@ import (
 func TestRanges_ExpandToTheOriginalNumbers(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		numbers := rapid.SliceOfNDistinct(rapid.IntRange(0, 30), 0, 31, rapid.ID).Draw(t, "numbers")
+		// Ranges requires ascending input.
 		sorted := []int{}
 		for i := range 31 {
 			for _, p := range numbers {
@@ -27,9 +28,12 @@ func TestRanges_ExpandToTheOriginalNumbers(t *testing.T) {
 		if strings.HasSuffix(text, "…") {
 			return
 		}
+		// Expand each part, such as "3" or "7–12", and compare it with the next numbers of the
+		// input.
 		matched := 0
 		for part := range strings.SplitSeq(text, ", ") {
 			from, to, isRange := strings.Cut(part, "–")
+			// Empty input yields a single empty part.
 			if from == "" {
 				continue
 			}

@@ -118,6 +118,7 @@ func (t *Transport) sendRejection(c *conn, h hello, rejection *RejectedError) {
 		t.options.WrongCluster(h.cluster, h.to)
 	}
 	b := (&helloReply{version: t.newest(), code: rejection.Code, text: rejection.Text}).append(nil)
+	// The tag authenticates the reply with the cluster secret, if one is configured.
 	c.Write(append(b, c.proof.tag(b)...))
 }
 
@@ -224,6 +225,8 @@ func (t *Transport) checkHello(h hello) *RejectedError {
 			h.lowest, h.highest, t.oldest(), t.newest())
 	case h.from.IsZero() || !servesPurpose:
 		return reject(BadRequest, "the hello has no node ID or an unsupported purpose")
+	// The boot ID is chosen at random when a process starts, so it distinguishes this process from
+	// another one with the same node ID.
 	case h.from == self && h.boot == t.options.Boot:
 		return reject(OwnAddress, "the node has dialed its own address")
 	case h.from == self:

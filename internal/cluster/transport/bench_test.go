@@ -19,6 +19,7 @@ func BenchmarkSend(b *testing.B) {
 			var received atomic.Int64
 			z.frames(func(ring.NodeID, []byte) { received.Add(1) })
 			frame := make([]byte, size)
+			// Establish the connection before the measurement starts.
 			for received.Load() == 0 {
 				a.Send(z.id, frame)
 			}
@@ -50,6 +51,8 @@ func TestSend_DoesNotAllocateInSteadyState(t *testing.T) {
 		}
 	}
 	send()
+	// The call above has opened the connection. AllocsPerRun counts allocations in the whole
+	// process, so it covers the receiver too.
 	if got := testing.AllocsPerRun(1000, send); got > 0 {
 		t.Errorf("got %v allocations per frame between Send and the Handler, want 0", got)
 	}

@@ -46,6 +46,8 @@ func (t *Transport) call(ctx context.Context, addr string, to ring.NodeID, kind 
 	var header [callHeader]byte
 	header[0] = kind
 	if deadline, ok := ctx.Deadline(); ok {
+		// Send at least 1 ms, because 0 means no deadline, and cap the value so that it fits in a
+		// u32.
 		le.PutUint32(header[1:], uint32(min(max(time.Until(deadline).Milliseconds(), 1), 1<<31)))
 	}
 	if err := c.send(appendFrame(nil, header[:], body, c.proof.tag(header[:], body))); err != nil {
@@ -74,6 +76,7 @@ func (t *Transport) receiveCall(c *conn, h hello) error {
 	if err != nil {
 		return err
 	}
+	// If a cluster secret is configured, verify and strip the authentication tag.
 	if request, err = c.proof.open(request); err != nil {
 		return err
 	}

@@ -43,6 +43,7 @@ func TestCodec_HandshakeMessagesRoundTrip(t *testing.T) {
 		if got, err := readHelloReply(bytes.NewReader(a.append(nil))); err != nil || got != a {
 			t.Fatalf("readHelloReply() = %+v, %v, want %+v", got, err, a)
 		}
+		// Flipping any single bit must invalidate the magic string or the checksum.
 		b[rapid.IntRange(0, helloSize-1).Draw(t, "corrupt byte")] ^= 1 << rapid.IntRange(0, 7).Draw(t, "corrupt bit")
 		if _, err := readHello(bytes.NewReader(b)); err == nil {
 			t.Fatal("readHello() accepted a hello with a flipped bit, want an error")
@@ -52,11 +53,15 @@ func TestCodec_HandshakeMessagesRoundTrip(t *testing.T) {
 
 func TestCodec_HelloIsLaidOutAsDocumented(t *testing.T) {
 	h := hello{lowest: 1, highest: 2, purpose: purposeCall, cluster: ring.NodeID{0xaa}, from: ring.NodeID{0xbb}, to: ring.NodeID{0xcc}, boot: 0x0102030405060708}
+	// The fields are "VNODE", the lowest and highest versions and the purpose, the cluster, sender
+	// and receiver IDs, and the little-endian boot ID. The checksum at offset 64 is not compared.
 	want := "564e4f4445" + "010203" + "aa" + strings.Repeat("00", 15) + "bb" + strings.Repeat("00", 15) + "cc" + strings.Repeat("00", 15) + "0807060504030201"
 	if got := fmt.Sprintf("%x", h.append(nil)[:64]); got != want {
 		t.Errorf("encoded hello:\n%s\nwant:\n%s", got, want)
 	}
 	a := helloReply{version: 1, code: Busy, node: ring.NodeID{0xaa}, cluster: ring.NodeID{0xbb}, boot: 1, text: "no"}
+	// The fields are "VNODE", the version, the code (Busy is 9), the node and cluster IDs, the boot
+	// ID, the text length and padding. The checksum in bytes 52 to 55 is not compared.
 	want = "564e4f4445" + "01" + "0900" + "aa" + strings.Repeat("00", 15) + "bb" + strings.Repeat("00", 15) + "0100000000000000" + "0200" + "0000"
 	if got := a.append(nil); fmt.Sprintf("%x", got[:52]) != want || string(got[56:]) != "no" {
 		t.Errorf("encoded reply:\n%x\nwant prefix:\n%s", got, want)
@@ -79,6 +84,7 @@ func TestCodec_FramesSurviveArbitraryReadBoundaries(t *testing.T) {
 			stream = appendFrame(stream, bytes.Repeat([]byte{byte(i)}, size))
 		}
 		var src io.Reader = bytes.NewReader(stream)
+		// Choose how the stream is split into reads. Case 0 leaves the reader as it is.
 		switch rapid.IntRange(0, 3).Draw(t, "cut") {
 		case 1:
 			src = iotest.HalfReader(src)
@@ -118,6 +124,9 @@ func TestCodec_SnapshotBodyRequiresAValidEndFrame(t *testing.T) {
 		stream [][]byte
 		want   string // substring of the error, or empty if the body is complete
 	}{
+		// Each row holds the announced size (-1 if unknown), the frames sent and the expected
+		// error. In this one, 6 bytes arrive in two pieces with a keepalive between them, and the
+		// end frame confirms the size.
 		"complete":                 {6, [][]byte{piece("abc"), alive, piece("def"), end(6)}, ""},
 		"unknown size":             {-1, [][]byte{piece("abc"), piece("def"), end(6)}, ""},
 		"empty":                    {0, [][]byte{end(0)}, ""},
@@ -191,6 +200,8 @@ func FuzzHello(f *testing.F) {
 			if h, err := readHello(bytes.NewReader(data)); err == nil && !bytes.HasPrefix(data, h.append(nil)) {
 				t.Fatal("readHello() accepted a hello that re-encodes to different bytes")
 			}
+			// The limit applies to the text as received, so leave a margin for the replacement of
+			// invalid characters.
 			if a, err := readHelloReply(bytes.NewReader(data)); err == nil && len(a.text) > 3*maxText {
 				t.Fatal("readHelloReply() returned a text that exceeds the length limit")
 			}
@@ -200,6 +211,7 @@ func FuzzHello(f *testing.F) {
 
 func FuzzFrames(f *testing.F) {
 	f.Add(appendFrame(appendFrame(nil, []byte("one")), nil), uint16(3))
+	// This header announces almost 1 MiB, but no payload follows.
 	f.Add([]byte{0xff, 0xff, 0x0f, 0, 0, 0, 0, 0}, uint16(0))
 	f.Fuzz(func(t *testing.T, data []byte, piece uint16) {
 		const limit = 1 << 20

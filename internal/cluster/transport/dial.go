@@ -24,6 +24,7 @@ import (
 func (t *Transport) open(ctx context.Context, addr string, to ring.NodeID, kind purpose) (*conn, helloReply, error) {
 	dialCtx, cancel := context.WithTimeout(ctx, t.limits.Dial)
 	defer cancel()
+	// Closing the transport also cancels the dial.
 	defer context.AfterFunc(t.ctx, cancel)()
 	raw, err := t.options.Network.Dial(dialCtx, addr, t.keepAlive())
 	if err != nil {
@@ -35,6 +36,8 @@ func (t *Transport) open(ctx context.Context, addr string, to ring.NodeID, kind 
 	}
 	stop := context.AfterFunc(ctx, c.abort)
 	reply, err := c.sendHello(ctx, addr, to, kind)
+	// If stop returns false, ctx is done and the connection is being closed, even if the handshake
+	// succeeded.
 	if !stop() && err == nil {
 		err = ctx.Err()
 	}

@@ -34,6 +34,7 @@ func TestFrames_ArriveIntactAndInOrder(t *testing.T) {
 	z.frames(func(from ring.NodeID, frame []byte) {
 		mu.Lock()
 		defer mu.Unlock()
+		// Frame n consists of its 8-byte number followed by n%1000 copies of 'x'.
 		n := binary.LittleEndian.Uint64(frame)
 		if from != a.id || n != next || len(frame) != 8+int(n%1000) || bytes.ContainsFunc(frame[8:], func(r rune) bool { return r != 'x' }) {
 			mismatch = fmt.Sprintf("received frame %d with %d bytes, want frame %d with its original contents",
@@ -73,6 +74,7 @@ func TestFrames_LargeFrameArrivesBetweenOthersAndIsNotCopied(t *testing.T) {
 	q.mu.Lock()
 	n := q.inUse
 	q.mu.Unlock()
+	// Copying the data would take 48 buffers, so allow only a quarter of that.
 	if n > len(data)/chunkSize/4 { // the small frames may still occupy a few buffers
 		t.Errorf("the queue uses %d buffers of %d bytes, so the large frame was copied", n, chunkSize)
 	}
@@ -149,6 +151,7 @@ func TestFrames_FlowAgainAfterAPeerRestartsAtAnotherAddress(t *testing.T) {
 	restarted := startNode(t, b, 2, withBoot(2)) // listens on a different port
 	sendUntilReceived(t, a, restarted, "after")
 	sendUntilReceived(t, restarted, a, "back")
+	// Node 1 must see node 2 connect with its new boot ID.
 	a.waitFor(t, "2 up 2", 1)
 }
 
@@ -187,6 +190,7 @@ func TestFrames_UpAndDownAlternate(t *testing.T) {
 	z.waitFor(t, "1 down", 5)
 	up := false
 	for line := range strings.Lines(z.all()) {
+		// Only the events for frames contain a colon. All others are PeerUp or PeerDown.
 		switch isUp := strings.Contains(line, "up"); {
 		case strings.Contains(line, ":"):
 			if !up {
@@ -251,6 +255,7 @@ func TestFrames_ConnectionWithoutTrafficStaysUp(t *testing.T) {
 	a := startNode(t, b, 1, quick)
 	z := startNode(t, b, 2, quick)
 	sendUntilReceived(t, a, z, "once")
+	// Wait for about 20 keepalives, each of which is a bare frame header.
 	before := z.peerStats(a.id).ReceivedBytes
 	suite.Eventually(t, "keepalives", func() bool { return z.peerStats(a.id).ReceivedBytes > before+20*frameHeader })
 	if z.count("1 down") != 0 || !a.peerStats(z.id).Connected {
@@ -264,6 +269,8 @@ func TestFrames_SendingStopsAndResumesWithThePeerAddress(t *testing.T) {
 	z := startNode(t, b, 2)
 	sendUntilReceived(t, a, z, "hello")
 	sendUntilReceived(t, z, a, "hello")
+	// Remove z's address and break a's connections. Because a cannot redial, Send must start to
+	// fail.
 	b.set(z.id, "")
 	a.Transport.mu.Lock()
 	for c := range a.conns {
@@ -273,6 +280,7 @@ func TestFrames_SendingStopsAndResumesWithThePeerAddress(t *testing.T) {
 	a.waitFor(t, "2 down", 1)
 	z.waitFor(t, "1 down", 1)
 	suite.Eventually(t, "Send to return false", func() bool { return !a.Send(z.id, []byte("x")) })
+	// Once the address is known again, the next frame must open a new connection.
 	b.set(z.id, z.Addr())
 	sendUntilReceived(t, a, z, "back")
 }
@@ -300,6 +308,7 @@ func TestClose_FailsPendingAndLaterOperations(t *testing.T) {
 	a := startNode(t, b, 1)
 	z := startNode(t, b, 2)
 	sendUntilReceived(t, a, z, "hello")
+	// Start a call whose Handler blocks, so that it is still in progress when the nodes close.
 	started := make(chan struct{})
 	z.calls(func(ctx context.Context, _ ring.NodeID, _ uint8, _ []byte) ([]byte, error) {
 		close(started)

@@ -46,9 +46,11 @@ func TestHandshake_EveryRejectionIncludesItsReason(t *testing.T) {
 		"another cluster": {func(h *hello) { h.cluster = ring.NodeID{0xc2} }, WrongCluster,
 			"cluster c1000000…, but the connecting node belongs to c2000000…"},
 		"another node at this address": {func(h *hello) { h.to = nodeID(3) }, WrongNode, nodeID(2).String() + ", not node "},
-		"itself":                       {func(h *hello) { h.from, h.boot = nodeID(2), 7 }, OwnAddress, "own address"},
-		"a copy of itself":             {func(h *hello) { h.from, h.boot = nodeID(2), 8 }, CopyRunning, "copy of the other's data directory"},
-		"a removed member":             {func(h *hello) { h.from = nodeID(0xbb) }, NotAdmitted, "was removed from the cluster"},
+		// z is node 2 with boot ID 7. The same node ID with another boot ID, as in the next row, is
+		// a second process.
+		"itself":           {func(h *hello) { h.from, h.boot = nodeID(2), 7 }, OwnAddress, "own address"},
+		"a copy of itself": {func(h *hello) { h.from, h.boot = nodeID(2), 8 }, CopyRunning, "copy of the other's data directory"},
+		"a removed member": {func(h *hello) { h.from = nodeID(0xbb) }, NotAdmitted, "was removed from the cluster"},
 		"a stranger's frames": {func(h *hello) { h.cluster = ring.NodeID{} }, BadRequest,
 			"without a cluster ID"},
 	} {
@@ -83,6 +85,7 @@ func TestHandshake_NodeAtAReusedAddressReceivesNoFrames(t *testing.T) {
 		}
 	})
 	other := startNode(t, b, 3)
+	// Node 2's address now belongs to node 3, which must reject a connection meant for node 2.
 	b.set(nodeID(2), other.Addr())
 	a.Send(nodeID(2), []byte("for node 2 only"))
 	if err := <-rejected; err.Code != WrongNode || err.Addr != other.Addr() {
@@ -157,6 +160,7 @@ func TestHandshake_SameProcessReplacesItsOwnConnection(t *testing.T) {
 	if _, err := io.Copy(io.Discard, first); err != nil && !strings.Contains(err.Error(), "reset") {
 		t.Errorf("reading from the first connection returned %v, want it to be closed", err)
 	}
+	// The first connection must be reported as down before the second is reported as up.
 	second.Write(appendFrame(nil, []byte("hello")))
 	z.waitFor(t, "ee: hello", 1)
 	if got, want := z.all(), "ee up 9\nee down\nee up 9\nee: hello"; got != want {
@@ -256,6 +260,8 @@ func TestHandshake_DelayedHelloDoesNotLockOutTheRestartedProcess(t *testing.T) {
 	dead := dialRaw(t, z.Addr())
 	handshake(t, dead, hello(1)) // the old process never sends a frame
 	dead.Close()
+	// The delayed hello displaced the live connection and then closed, so both are down. The live
+	// process must be able to reconnect.
 	z.waitFor(t, "ee down", 2)
 	again := dialRaw(t, z.Addr())
 	if a := handshake(t, again, hello(2)); a.code != 0 {
@@ -300,6 +306,7 @@ func TestHandshake_NodesWithTheSameIDAreNotified(t *testing.T) {
 		return strings.Contains(original.peerStats(z.id).LastError, "copy of the data directory")
 	})
 	b.set(nodeID(9), copied.Addr())
+	// When the two processes talk to each other directly, the copy recognizes its own node ID.
 	_, err := original.Call(t.Context(), copied.Addr(), 1, nil)
 	if rejected := (*RejectedError)(nil); !errors.As(err, &rejected) || rejected.Code != CopyRunning {
 		t.Errorf("Call() to a node with the same ID = %v, want a CopyRunning rejection", err)
@@ -350,6 +357,8 @@ func TestHandshake_ConnectionsBeyondTheLimitAreRejected(t *testing.T) {
 	nonMember := validHello(z, purposeCall)
 	nonMember.cluster = ring.NodeID{}
 	call := validHello(z, purposeCall)
+	// Accepted connections (code 0) stay open. The limits allow one snapshot, one call from a
+	// non-member and three connections in total, so every second step exceeds one of them.
 	for i, step := range []struct {
 		h    hello
 		want RejectionCode
@@ -359,6 +368,7 @@ func TestHandshake_ConnectionsBeyondTheLimitAreRejected(t *testing.T) {
 			t.Errorf("step %d: reply = %v %q, want %v", i, a.code, a.text, step.want)
 		}
 	}
+	// Node 0xee already occupies the only peer slot.
 	call.from = nodeID(0x77)
 	if a := handshake(t, dialRaw(t, z.Addr()), call); a.code != Busy || !strings.Contains(a.text, "knows 1 nodes") {
 		t.Errorf("hello beyond Limits.Peers: reply = %v %q, want Busy", a.code, a.text)
@@ -367,7 +377,11 @@ func TestHandshake_ConnectionsBeyondTheLimitAreRejected(t *testing.T) {
 
 func TestHandshake_ForeignProtocolIsDisconnectedAndLogged(t *testing.T) {
 	corrupt := validHello(&testNode{id: nodeID(2)}, purposeFrames).bytes()
+	// Byte 30 is part of the sender's ID, so the magic string stays valid and only the checksum
+	// fails.
 	corrupt[30] ^= 1
+	// The inputs are an HTTP request, the start of a TLS handshake, a Redis PING and the corrupt
+	// hello. Each maps to text that must appear in the log.
 	for sent, want := range map[string]string{
 		"GET / HTTP/1.1\r\n\r\n":       "HTTP request",
 		"\x16\x03\x01\x02\x00\x01\x00": "speaks TLS",
@@ -422,6 +436,8 @@ func TestHandshake_TrickledFrameTimesOut(t *testing.T) {
 	z := startNode(t, newAddrBook(), 2, withLimits(func(l *Limits) { l.Frame = 100 * time.Millisecond }))
 	c := dialRaw(t, z.Addr())
 	handshake(t, c, validHello(z, purposeFrames))
+	// Send one byte per poll. The connection is never idle, so only the frame's overall deadline
+	// can close it.
 	drip := appendFrame(nil, make([]byte, 1<<20))
 	suite.Eventually(t, "the connection to be closed", func() bool {
 		c.Write(drip[:1])
@@ -465,6 +481,8 @@ func TestHandshake_NodeBelowTheAgreedVersionIsAskedToUpgrade(t *testing.T) {
 	if err := <-rejected; err.Code != WrongVersion || !strings.Contains(err.Text, "requires version 10; upgrade the connecting node") {
 		t.Errorf("rejection = %v, want WrongVersion with advice to upgrade", err)
 	}
+	// In the other direction, the newer node offers only version 10, which the older node does not
+	// support.
 	newer.Send(older.id, []byte("hello"))
 	suite.Eventually(t, "the newer node's hello to be rejected", func() bool {
 		return strings.Contains(newer.peerStats(older.id).LastError, "upgrade the older node first")

@@ -67,6 +67,8 @@ type recorder struct {
 // handler adapts a recorder to the Handler interface.
 type handler struct{ *recorder }
 
+// frames, snapshots and calls install the function that handles each kind of message. Once a frame
+// function is installed, frames are no longer recorded.
 func (r *recorder) frames(f frameFunc)       { r.mu.Lock(); defer r.mu.Unlock(); r.onFrame = f }
 func (r *recorder) snapshots(f snapshotFunc) { r.mu.Lock(); defer r.mu.Unlock(); r.onSnapshot = f }
 func (r *recorder) calls(f callFunc)         { r.mu.Lock(); defer r.mu.Unlock(); r.onCall = f }

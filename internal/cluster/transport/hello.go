@@ -183,6 +183,7 @@ func (e *badReplyError) describe(overTLS bool) string {
 	switch {
 	case strings.HasPrefix(first, "HTTP/"):
 		return "it is an HTTP server, such as a node's metrics port; the default peer port is 8344"
+	// A RESP error starts with '-', and a RESP simple string with '+'.
 	case first[0] == '-' || first[0] == '+' || first[0] >= 0x80:
 		return "it is the client port of a node, a router or a Redis server; the default peer port is 8344"
 	case isTLSRecord && !overTLS:

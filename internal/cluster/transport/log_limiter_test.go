@@ -16,6 +16,8 @@ func TestLog_RepeatedMessagesAreRateLimited(t *testing.T) {
 	if !q.allow("a") {
 		t.Error("allow() after logInterval = false, want true")
 	}
+	// Flood the limiter with distinct kinds. Neither its output nor its memory may grow past
+	// maxLogKinds.
 	lines := 0
 	for i := range 10 * maxLogKinds {
 		if q.allow(fmt.Sprint("kind ", i)) {
@@ -27,6 +29,7 @@ func TestLog_RepeatedMessagesAreRateLimited(t *testing.T) {
 			lines, len(q.last), maxLogKinds)
 	}
 	now = now.Add(logInterval)
+	// The tracked kinds have expired, which frees space for a new one.
 	if !q.allow("yet another kind") {
 		t.Error("allow() for a new kind after the old kinds expired = false, want true")
 	}

@@ -10,6 +10,7 @@ import (
 
 // TestMain fails the run if any test leaks a goroutine.
 func TestMain(m *testing.M) {
+	// Let parallel tests overlap even on a machine with few CPUs.
 	suite.Overlap(8)
 	goleak.VerifyTestMain(m)
 }

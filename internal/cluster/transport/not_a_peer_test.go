@@ -61,8 +61,9 @@ func TestDial_RecognizesServersThatAreNotPeerPorts(t *testing.T) {
 		"a RESP server that replies immediately": {func(c net.Conn) { io.WriteString(c, "-ERR Protocol error: no\r\n"); readUntilBlankLine(c) }, "it is the client port"},
 		"a RESP server that waits for a line":    {func(c net.Conn) { readUntilBlankLine(c); io.WriteString(c, "-NOAUTH Authentication required\r\n") }, "it is the client port"},
 		"an HTTP server":                         {func(c net.Conn) { readUntilBlankLine(c); io.WriteString(c, "HTTP/1.1 400 Bad Request\r\n") }, "it is an HTTP server"},
-		"a TLS server":                           {func(c net.Conn) { c.Write([]byte{0x15, 3, 3, 0, 2, 2, 10}) }, "use the same peer TLS settings"},
-		"another server":                         {func(c net.Conn) { io.WriteString(c, "SSH-2.0-x\r\n") }, `"SSH-2"`},
+		// These bytes are a TLS alert record.
+		"a TLS server":   {func(c net.Conn) { c.Write([]byte{0x15, 3, 3, 0, 2, 2, 10}) }, "use the same peer TLS settings"},
+		"another server": {func(c net.Conn) { io.WriteString(c, "SSH-2.0-x\r\n") }, `"SSH-2"`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			addr := startFakeServer(t, test.respond)
@@ -72,6 +73,8 @@ func TestDial_RecognizesServersThatAreNotPeerPorts(t *testing.T) {
 			}
 		})
 	}
+	// These servers could be real nodes. The slow ones respond only to the blank line that the
+	// dialer sends as a probe after the handshake has timed out.
 	for name, respond := range map[string]func(c net.Conn){
 		"silence":                   func(c net.Conn) { io.Copy(io.Discard, c) },
 		"an immediate close":        func(c net.Conn) {},

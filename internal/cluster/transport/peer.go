@@ -195,6 +195,7 @@ func (p *peer) stream(ctx context.Context, c *conn, q *queue) error {
 	var readErr error
 	readDone := make(chan struct{})
 	p.t.tasks.Go(func() {
+		// A maximum payload size of 0 makes anything but a keepalive an error.
 		frames := c.frames(0, p.t.limits.Idle)
 		for readErr == nil {
 			_, readErr = frames.next()

@@ -54,6 +54,7 @@ func TestSecret_NodesWithTheSameSecretCanCommunicate(t *testing.T) {
 }
 
 func TestSecret_MismatchRejectsEveryKindOfConnection(t *testing.T) {
+	// dials and listens select the secret of each side, where 0 means none (see withSecret).
 	for name, test := range map[string]struct{ dials, listens byte }{
 		"different secrets": {8, 7}, "only the listener has a secret": {0, 7}, "only the dialer has a secret": {7, 0},
 	} {
@@ -95,6 +96,7 @@ func TestSecret_HandshakeCannotBeReplayed(t *testing.T) {
 	if _, err := a.Call(t.Context(), tap.addr, 1, []byte("question")); err != nil {
 		t.Fatal(err)
 	}
+	// z chooses a new nonce for this connection, so the recorded tags are no longer valid.
 	again := dialRaw(t, z.Addr())
 	again.Write(tap.sent())
 	again.(*net.TCPConn).CloseWrite()
@@ -116,6 +118,8 @@ func TestSecret_CallCannotBeAlteredInTransit(t *testing.T) {
 		if at < 0 {
 			return piece
 		}
+		// Alter the payload and rebuild the frame with a valid checksum, so that only the tag can
+		// reveal the change.
 		request := append([]byte(nil), piece[frameHeader:]...)
 		copy(request[at-frameHeader:], "Question")
 		return appendFrame(nil, request)
@@ -196,6 +200,7 @@ func TestSecret_FailedHandshakesThrottleTheAddress(t *testing.T) {
 	if f.delay("a") != maxFailureDelay {
 		t.Errorf("delay() after many failures = %v, want %v", f.delay("a"), maxFailureDelay)
 	}
+	// Failures from many different hosts must not grow the map without bound.
 	for i := range uint32(2 * maxFailures) {
 		f.add(string(binary.LittleEndian.AppendUint32(nil, i)))
 	}
@@ -210,6 +215,7 @@ func TestSecret_FailedHandshakesThrottleTheAddress(t *testing.T) {
 
 func TestSecret_FileIsCreatedOnceAndValidated(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "secret")
+	// The first call creates the file, and the second leaves it alone.
 	for i, want := range []bool{true, false} {
 		if created, err := CreateSecret(path); err != nil || created != want {
 			t.Errorf("call %d: CreateSecret() = %v, %v, want %v, nil", i, created, err, want)

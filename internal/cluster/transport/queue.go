@@ -102,6 +102,8 @@ func (q *queue) addLarge(head []byte, data ...[]byte) addResult {
 	if !q.open {
 		return queueClosed
 	}
+	// Always accept a large frame if no other is queued, so that one above the bound can still be
+	// sent.
 	if q.uncopied > 0 && q.uncopied+size > uncopiedFactor*q.limit {
 		return queueFull
 	}

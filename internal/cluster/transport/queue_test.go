@@ -34,6 +34,8 @@ func TestQueue_PreservesFramesAndEnforcesItsLimit(t *testing.T) {
 				cut := rapid.IntRange(0, size).Draw(t, "cut")
 				queued := len(want) + taken - large - largeTaken
 				result := q.add(size, [][]byte{part[:cut], nil, part[cut:]})
+				// A queue that is at most half full accepts a frame of any size, so that small
+				// frames cannot starve a large one.
 				fits := queued <= limit/2 || queued+size+frameHeader <= limit
 				if (result == added) != fits {
 					t.Fatalf("add() of %d bytes with %d bytes queued = %v, want accepted = %v",
@@ -98,12 +100,15 @@ func TestQueue_PreservesFramesAndEnforcesItsLimit(t *testing.T) {
 				frames = waiting
 			},
 			"trim": func(*rapid.T) { q.trim() },
+			// rapid runs the action with the empty name after every step, to check invariants.
 			"": func(t *rapid.T) {
 				if q.size() != len(want)+taken {
 					t.Fatalf("size() = %d, want the sum of %d waiting and %d taken bytes", q.size(), len(want), taken)
 				}
 				isLarge := func(c chunk) bool { return c.large != nil }
 				reused := slices.DeleteFunc(slices.Concat(q.chunks, q.taken), isLarge)
+				// The bound is deliberately loose. An oversized frame can take the queue past its
+				// limit, and frames can leave buffers partly filled.
 				if q.inUse != len(reused) || q.inUse*chunkSize > 2*limit+4*chunkSize+2*frames*chunkSize {
 					t.Fatalf("inUse = %d, which is inconsistent or too high for %d waiting and %d taken chunks",
 						q.inUse, len(q.chunks), len(q.taken))
@@ -116,6 +121,8 @@ func TestQueue_PreservesFramesAndEnforcesItsLimit(t *testing.T) {
 func TestQueue_LargeFramesThatAreNotCopiedHaveALimitToo(t *testing.T) {
 	q := queue{wake: make(chan struct{}, 1)}
 	q.start(chunkSize)
+	// Each frame takes just over half of the allowance for uncopied data, so only one fits at a
+	// time.
 	data := make([]byte, uncopiedFactor*q.limit/2+1)
 	if got := q.addLarge(nil, data); got != added {
 		t.Errorf("first addLarge() = %v, want added", got)
@@ -142,6 +149,7 @@ func TestQueue_ReleasesMemoryAfterABurst(t *testing.T) {
 	}
 	q.take()
 	q.done()
+	// The burst of 32 MiB filled at least 512 chunks of 64 KiB.
 	if len(q.free) < 500 {
 		t.Fatalf("%d free chunks after a burst, want at least 500 retained for reuse", len(q.free))
 	}

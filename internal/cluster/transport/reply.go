@@ -28,6 +28,7 @@ func (c *conn) sendReply(body []byte, err error) error {
 
 // awaitReply reads the reply, skipping any keepalives before it. The caller owns the returned body.
 func (c *conn) awaitReply(from helloReply) ([]byte, error) {
+	// In addition to the body, the frame holds a status byte and possibly an authentication tag.
 	frames := c.frames(c.t.limits.CallBytes+1+tagBytes, c.t.limits.Idle)
 	for {
 		frame, err := frames.next()

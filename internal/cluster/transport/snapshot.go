@@ -60,6 +60,8 @@ func (t *Transport) SendSnapshot(
 	}
 	reader.Wait()
 	switch {
+	// A failure on one side closes the connection and causes further errors, so report the most
+	// likely root cause first.
 	case errors.As(replyErr, new(*RemoteError)):
 		return replyErr
 	case bodyFailed:
@@ -135,6 +137,8 @@ func (t *Transport) receiveSnapshot(c *conn, h hello) error {
 	if replyErr := c.sendReply(nil, err); replyErr != nil {
 		return replyErr
 	}
+	// The sender may still be writing. Closing now would reset the connection and could lose the
+	// reply.
 	c.drain()
 	return nil
 }

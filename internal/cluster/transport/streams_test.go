@@ -34,9 +34,12 @@ func TestCall_ReturnsTheRemoteHandlersReplyOrError(t *testing.T) {
 		"by node":    func(kind uint8, body []byte) ([]byte, error) { return a.CallNode(t.Context(), z.id, kind, body) },
 		"by address": func(kind uint8, body []byte) ([]byte, error) { return a.Call(t.Context(), z.Addr(), kind, body) },
 	} {
+		// The Handler replies with the caller's node number, the kind and the body.
 		if reply, err := call(7, []byte("hello")); err != nil || string(reply) != "1 7 hello" {
 			t.Errorf("%s: the call returned %q, %v, want %q", name, reply, err, "1 7 hello")
 		}
+		// The newline in the Handler's error must arrive as a space, because remote text is
+		// sanitized for logging.
 		_, err := call(9, nil)
 		if remote := (*RemoteError)(nil); !errors.As(err, &remote) || remote.Node != z.id || remote.Text != "there is no kind 9" {
 			t.Errorf("%s: a call of an unknown kind returned %v, want the handler's RemoteError", name, err)
@@ -55,6 +58,7 @@ func TestCall_NonMemberMayOnlyMakeSmallCalls(t *testing.T) {
 	if reply, err := a.Call(t.Context(), z.Addr(), 1, []byte("may I join?")); err != nil || string(reply) != "stranger: true" {
 		t.Fatalf("Call() by a node without a cluster = %q, %v, want %q", reply, err, "stranger: true")
 	}
+	// Limits.NonMemberCallBytes defaults to 64 KiB.
 	if _, err := a.Call(t.Context(), z.Addr(), 1, make([]byte, 65<<10)); err == nil {
 		t.Error("Call() by a non-member with a 65 KiB request succeeded, want an error")
 	}
@@ -131,6 +135,8 @@ func TestSnapshot_ArrivesIntact(t *testing.T) {
 		return err
 	})
 	for _, size := range []int64{0, 1, bodyPiece - 1, bodyPiece, bodyPiece + 1, 10*bodyPiece + 17} {
+		// Send each body with its true size and with an unknown size (-1). The pace callback must
+		// see every byte exactly once.
 		for _, announced := range []int64{size, -1} {
 			var paced int64
 			err := a.SendSnapshot(t.Context(), z.id, []byte("partition 3"), announced, iotest.HalfReader(io.LimitReader(&pattern{}, size)), func(n int) { paced += int64(n) })
@@ -168,6 +174,8 @@ func TestSnapshot_InterruptedTransferFailsOnBothSides(t *testing.T) {
 		received <- err
 		return err
 	})
+	// Each case gives the announced size (-1 if unknown), the body, and a substring of the sender's
+	// error.
 	broken := errors.New("the image went away")
 	ctx, cancel := context.WithCancel(t.Context())
 	for name, test := range map[string]struct {

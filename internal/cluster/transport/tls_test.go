@@ -126,6 +126,7 @@ func TestTLS_EverythingWorksOverTLS(t *testing.T) {
 	if err := a.SendSnapshot(t.Context(), z.id, []byte("h"), size, io.LimitReader(&pattern{}, size), nil); err != nil || got != size {
 		t.Errorf("snapshot: received %d bytes with error %v, want %d bytes", got, err, size)
 	}
+	// The Handler's error must reach a sender that is still writing an endless body.
 	z.snapshots(func(context.Context, ring.NodeID, []byte, int64, io.Reader) error { return io.ErrShortBuffer })
 	if err := a.SendSnapshot(t.Context(), z.id, nil, -1, &pattern{}, nil); err == nil || !strings.Contains(err.Error(), "short buffer") {
 		t.Errorf("SendSnapshot() to a Handler that fails early = %v, want the Handler's error", err)
@@ -180,6 +181,7 @@ func TestTLS_CertificatesAndCAReloadWithoutARestart(t *testing.T) {
 	z := startNode(t, b, 2, withTLS(certsZ))
 	sendUntilReceived(t, a, z, "before")
 
+	// Switch only z to the new CA. New connections must fail, while the open one keeps working.
 	next.issue(t, dirZ, bothUsages...)
 	if err := certsZ.Reload(); err != nil {
 		t.Fatal(err)
@@ -188,6 +190,7 @@ func TestTLS_CertificatesAndCAReloadWithoutARestart(t *testing.T) {
 		t.Error("CallNode() succeeded although only one node has switched to the new CA, want an error")
 	}
 	sendUntilReceived(t, a, z, "the open connection stays")
+	// Switch a as well, after which new connections must succeed again.
 	next.issue(t, dirA, bothUsages...)
 	if err := certsA.Reload(); err != nil {
 		t.Fatal(err)
@@ -197,6 +200,7 @@ func TestTLS_CertificatesAndCAReloadWithoutARestart(t *testing.T) {
 		t.Errorf("CallNode() after both nodes reloaded = %v, want nil", err)
 	}
 
+	// Corrupt a's CA file. The reload must fail and leave the working certificates in place.
 	if err := os.WriteFile(filepath.Join(dirA, "ca.pem"), []byte("nothing"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -225,6 +229,8 @@ func TestTLS_SlowHandshakeTimesOut(t *testing.T) {
 	ca := newAuthority(t)
 	z := startNode(t, newAddrBook(), 2, withTLS(loadCerts(t, ca.issue(t, t.TempDir()))), withLimits(func(l *Limits) { l.Handshake = 50 * time.Millisecond }))
 	c := dialRaw(t, z.Addr())
+	// Send the first bytes of a TLS handshake record and then stall. The node must close the
+	// connection.
 	c.Write([]byte{0x16, 3, 1})
 	if _, err := io.Copy(io.Discard, c); err != nil && !strings.Contains(err.Error(), "reset") {
 		t.Error(err)

@@ -250,6 +250,8 @@ func (t *Transport) queueFrame(to ring.NodeID, size int, add func(*queue) addRes
 		return false
 	}
 	result := add(&p.queue)
+	// A closed queue has no sender goroutine, for example because the peer's address was unknown
+	// for a while. Start one and try again.
 	if result == queueClosed && t.start(to) != nil {
 		result = add(&p.queue)
 	}

@@ -22,6 +22,7 @@ func TestUnused_ConnectionsCloseAndTheNextFrameArrives(t *testing.T) {
 	z := startNode(t, b, 2)
 	for round := 1; round <= 3; round++ {
 		a.Send(z.id, fmt.Append(nil, round))
+		// z records a frame from node 1 as "1: " followed by its payload.
 		z.waitFor(t, fmt.Sprint("1: ", round), 1)
 		suite.Eventually(t, "both connections to close", func() bool { return !a.peerStats(z.id).Connected && z.accepted() == 0 })
 	}
@@ -47,6 +48,8 @@ func TestUnused_DeadPeerIsDialedOnlyWhenAFrameIsQueued(t *testing.T) {
 	a.Send(z.id, []byte("lost"))
 	suite.Eventually(t, "the redialing to stop", func() bool {
 		s := a.peerStats(z.id)
+		// Resolve runs before every dial. If it has not run for five maximum backoff intervals, the
+		// redialing has stopped.
 		return s.Dropped == 1 && time.Since(*lastAttempt.Load()) > 5*a.limits.PauseMax
 	})
 	z = startNode(t, b, 2, withBoot(2))

@@ -77,6 +77,8 @@ func (p *peer) deliverUrgent(boot uint64, frame []byte) {
 	p.mu.Lock()
 	in := p.in
 	p.mu.Unlock()
+	// A different boot ID means that the main connection belongs to another process with the same
+	// node ID.
 	if in == nil || in.boot != boot {
 		return
 	}

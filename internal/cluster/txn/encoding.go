@@ -46,6 +46,8 @@ func IsFence(b []byte) bool { return len(b) > 0 && b[0] == kindFence }
 // Decode decodes a message. The Body of a decoded Prepare aliases b.
 func Decode(b []byte) (m Message, err error) {
 	r := exchange.NewReader(b)
+	// The reader retains its first error, so a single check at the end is enough. AtMost reads a
+	// number and fails if it exceeds the given bound.
 	switch r.Number() {
 	case kindPrepare:
 		p := &Prepare{ID: readID(r), Participants: readPartitions(r)}
@@ -119,6 +121,8 @@ func readID(r *exchange.Reader) ID { return ID{r.Number(), r.Number()} }
 
 func readPartitions(r *exchange.Reader) (partitions []int) {
 	for range r.Count() {
+		// Every partition owns at least one slot, so the number of slots also bounds partition
+		// numbers.
 		partitions = append(partitions, int(r.AtMost(ring.Slots-1)))
 	}
 	return partitions

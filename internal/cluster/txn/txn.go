@@ -88,7 +88,7 @@ const (
 	Moved                       // a split has moved some of the batch's slots to another partition
 	Conflict                    // one of the checks failed, or AfterIndex does not match
 	Repeated                    // a client's write is a duplicate, or a write that must precede it is missing
-	// verdicts is one more than the highest valid Verdict.
+	// numVerdicts is one more than the highest valid Verdict.
 	numVerdicts
 )
 

@@ -14,6 +14,8 @@ var messages = []Message{
 	&Fence{Epoch: 5},
 }
 
+// sampleReply sets every field of a Reply. The values are arbitrary, and each ID is {epoch,
+// counter}.
 var sampleReply = Reply{Verdict: Repeated, Index: 7, Before: ID{2, 0}, Pending: ID{1, 5}, Participants: []int{1, 2}, Shared: []ID{{1, 3}, {1, 4}}}
 
 func TestDecode_ReturnsWhatWasEncoded(t *testing.T) {

@@ -60,6 +60,8 @@ func aclCommands() []*command.Spec {
 				Summary: "Returns a random password.",
 			},
 			{
+				// RoleRejected means that the subcommand is not allowed in a transaction, and
+				// NeedsNode that routers reject it.
 				Name: "load", Like: "users",
 				Role: command.RoleRejected, Traits: command.NeedsNode,
 				Summary: "Replaces all users with those defined in the users file.",

@@ -3,7 +3,8 @@ package catalog
 import "github.com/prakashpandey/vegadb/internal/command"
 
 // clusterCommands returns the commands that Redis Cluster clients use to discover the topology and
-// route their requests.
+// route their requests. In the specs, Like inherits unset fields from an earlier command, and
+// RoleRejected means that a command is not allowed in a transaction.
 func clusterCommands() []*command.Spec {
 
 	specs := []*command.Spec{

@@ -121,6 +121,7 @@ func numKeysMatches(s *command.Spec, request [][]byte) bool {
 			continue
 		}
 		n, _ := resp.ParseInt(request[k.Index])
+		// remaining is the number of arguments after numkeys, divided by k.Step and rounded up.
 		if remaining := (len(request) - k.Index - 2 + k.Step) / k.Step; n < 1 || n > int64(remaining) {
 			return false
 		}

@@ -7,7 +7,8 @@ import "github.com/prakashpandey/vegadb/internal/command"
 const beforeLogin = notInScripts | command.FlagFast | command.FlagNoAuth | command.FlagAllowBusy
 
 // connectionCommands returns the commands that set up, inspect and close connections, along with
-// COMMAND.
+// COMMAND. In the specs, Like inherits unset fields from an earlier command, and RoleRejected means
+// that a command is not allowed in a transaction.
 func connectionCommands() []*command.Spec {
 	specs := []*command.Spec{
 		{

@@ -28,6 +28,8 @@ func WriteInfo(w *resp.Writer, s *command.Spec) {
 		w.Null()
 		return
 	}
+	// The ten elements are the name, arity, flags, first key, last key, key step, ACL categories,
+	// tips, key specifications and subcommands.
 	w.Array(10)
 	w.BulkString(s.FullName())
 	w.Int(int64(s.Arity))
@@ -136,6 +138,8 @@ func keyRange(s *command.Spec) [3]int {
 		return [3]int{s.FirstKey, s.LastKey, s.KeyStep}
 	}
 	k := s.KeySpecs[0]
+	// A negative Last counts from the end of the request. Otherwise, it is relative to the first
+	// key.
 	if k.Last < 0 {
 		return [3]int{k.Index, k.Last, k.Step}
 	}
@@ -156,6 +160,7 @@ func writeKeySpec(w *resp.Writer, k command.KeySpec) {
 	if k.Counted {
 		find = search("keynum", "keynumidx", 0, "firstkey", 1, "keystep", k.Step)
 	}
+	// An Index of 0 means that clients must use COMMAND GETKEYS to find the keys.
 	if k.Index == 0 {
 		begin, find = search("unknown"), search("unknown")
 	}

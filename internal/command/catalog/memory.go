@@ -53,6 +53,7 @@ const (
 // elements, and scales the estimate by the value's compression ratio.
 func doMemoryUsage(c *command.Call) {
 	samples := int64(defaultSamples)
+	// The request is "MEMORY USAGE key [SAMPLES count]".
 	if len(c.Args) > 3 {
 		n, ok := resp.ParseInt(c.Args[len(c.Args)-1])
 		wellFormed := len(c.Args) == 5 && resp.EqualFold(c.Args[3], "samples")
@@ -75,6 +76,7 @@ func doMemoryUsage(c *command.Call) {
 	size := int64(entryOverhead + len(key))
 	typ := c.Table().TypeOf(e.Kind)
 	large := e.Large()
+	// The type has no elements to sample, so use the stored size of the whole value.
 	if typ.ElementBytes == nil {
 		c.W.Int(size + e.StoredBytes())
 		return

@@ -179,6 +179,7 @@ func waitCommands() []*command.Spec {
 			Syntax:     "numreplicas:integer timeout:integer",
 			Tips:       "request_policy:all_shards response_policy:agg_min",
 			Flags:      command.FlagBlocking,
+			// A leading "-" removes an ACL category that the command would otherwise be given.
 			Categories: "-keyspace connection",
 			Scope:      command.ScopeConnection, Role: command.RoleAnywhere, Access: command.AccessRead,
 			Summary: "Waits until replicas have acknowledged this connection's writes, and returns the " +

@@ -8,6 +8,7 @@ func pubsubCommands() []*command.Spec {
 	const flags = command.FlagPubSub | notInScripts
 	const publishFlags = command.FlagPubSub | immediate
 	help := command.HelpSubcommand("6.2.0")
+	// The leading "-" removes PUBSUB HELP from the ACL category of its group.
 	help.Categories = "-pubsub"
 	specs := []*command.Spec{
 		{

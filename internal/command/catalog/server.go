@@ -2,7 +2,9 @@ package catalog
 
 import "github.com/prakashpandey/vegadb/internal/command"
 
-// serverCommands returns the commands that administer the server or operate on whole databases.
+// serverCommands returns the commands that administer the server or operate on whole databases. In
+// the specs, RoleRejected means that a command is not allowed in a transaction, and NeedsNode that
+// routers reject it.
 func serverCommands() []*command.Spec {
 	everyKey := "O(N), where N is the number of keys in the database"
 	specs := []*command.Spec{

@@ -41,6 +41,7 @@ type conn interface {
 //	advance   Advances both clocks by the duration given as the argument.
 func Conformance(t *testing.T, table *command.Table) {
 	datadriven.Walk(t, "testdata/conformance", func(t *testing.T, path string) {
+		// The numbers 2 and 3 are RESP versions. The RESP3 executor also exercises compression.
 		conns := [2]conn{New(t, table, 2), NewCompressing(t, table, 3)}
 		long := longValues{New(t, table, 3), NewCompressing(t, table, 3)}
 		if *redisAddr != "" {
@@ -93,6 +94,7 @@ type longValues struct{ plain, compressing *Executor }
 func (l longValues) compare(t *testing.T, line string) {
 	lines := []string{line}
 	if strings.Count(line, " ") >= 2 {
+		// The line's length selects one of four sizes, so the choice varies but is reproducible.
 		lines = append(lines, line+strings.Repeat("-long", 30<<(len(line)%4)))
 	}
 	for _, line := range lines {

@@ -129,6 +129,7 @@ func (p *syntaxParser) item() (arg Arg, err error) {
 		}
 	}
 	switch {
+	// The item is a group, with or without a name.
 	case name == "" || strings.HasPrefix(p.rest, ":[") || strings.HasPrefix(p.rest, ":("):
 		p.consume(":")
 		if arg, err = p.group(); err != nil {
@@ -207,11 +208,13 @@ func join(items []Arg) Arg {
 	if first.Type != Token {
 		return Arg{Name: first.Name, Type: Block, Args: items}
 	}
+	// A token with one required argument, as in "EX seconds", collapses into a single Arg.
 	if len(items) == 2 && items[1].Token == "" && !items[1].Optional {
 		arg := items[1]
 		arg.Token = first.Token
 		return arg
 	}
+	// A token with several arguments, as in "AUTH username password", introduces a block.
 	return Arg{Name: first.Name, Type: Block, Token: first.Token, Args: items[1:]}
 }
 

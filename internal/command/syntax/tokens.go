@@ -78,6 +78,7 @@ func (s *scanner) read(a *Arg, following []Arg) {
 		remaining := len(s.words)
 		s.readValue(a)
 		ends := n == count || (count < 0 && s.find(following) != nil)
+		// Also stop if nothing was consumed, because the loop would otherwise never end.
 		if !a.Multiple || ends || len(s.words) == remaining {
 			return
 		}
@@ -93,6 +94,8 @@ func (s *scanner) readValue(a *Arg) {
 	case OneOf:
 		if choice := s.find(a.Args); choice != nil {
 			s.read(choice, nil)
+			// If no token matches, the else branch reads the first alternative that can start with a
+			// value, such as id in "(* | id)".
 		} else if i := slices.IndexFunc(a.Args, func(a Arg) bool { return !a.isOption() }); i >= 0 {
 			s.read(&a.Args[i], nil)
 		}

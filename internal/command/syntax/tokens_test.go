@@ -22,14 +22,19 @@ func TestTokens_FindsOptionsButNotValuesThatLookLikeThem(t *testing.T) {
 		{set, "nx xx", ""},
 		{set, "k v keepttl Get nx", "KEEPTTL GET NX"},
 		{set, "k v IFEQ get EX 1", "IFEQ EX"},
+		// Matching stops at the first word that does not fit the syntax.
 		{set, "k v nonsense GET", ""},
 		{set, "k v EX", "EX"},
+		// The first "ch" is the key. The final "xx" and "ch" are members.
 		{zadd, "ch ch nx 1 xx 2 ch", "CH NX"},
+		// numkeys is 2, so "weights" and "aggregate" are keys.
 		{union, "d 2 weights aggregate AGGREGATE min", "AGGREGATE MIN"},
 		{union, "d 1 k WEIGHTS 1 AGGREGATE SUM", "WEIGHTS AGGREGATE SUM"},
 		{union, "d 99 k", ""},
+		// numfields is 2, so the next four words are fields and values.
 		{field, "k FIELDS 2 later later fnx v LATER", "FIELDS LATER"},
 		{xadd, "k maxlen ~ 5 limit 1 nomkstream * limit v", "MAXLEN ~ LIMIT NOMKSTREAM *"},
+		// After the ID, "maxlen" is a field name.
 		{xadd, "k 1-1 maxlen 5", ""},
 		{sort, "k GET store GET by STORE get", "GET GET STORE"},
 	} {

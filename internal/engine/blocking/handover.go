@@ -47,6 +47,8 @@ func (h *Handover) Check(r *request.Request, pending bool) error {
 		// Many clients share this connection, and their proxy tracks the pushes of each one.
 		return nil
 	}
+	// atRisk lists the keys from which r might remove an element that this connection recently
+	// pushed.
 	atRisk := h.pushes.AtRisk(r)
 	if len(atRisk) > 0 {
 		if err := h.checkKeys(atRisk, pending && r.Ordered()); err != nil {
@@ -112,6 +114,8 @@ func (all *Waiters) checkForwardedKey(r *request.Request, key []byte) error {
 	case !awaited:
 	case r.IsBundle():
 		return errAwaitedBundle
+	// The push may not have been applied yet, because it may be r's predecessor or part of a
+	// prepared transaction.
 	case r.Session.After != 0, locks != nil && locks.Writes(key):
 		return request.ErrPushPending
 	case fetching:

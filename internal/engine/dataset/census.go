@@ -32,6 +32,7 @@ func (d *Dataset) OnlyLive(p *partition.Partition, now int64, visit func(*store.
 // this node loses its replica of p.
 func (d *Dataset) visitAll(p *partition.Partition, now int64, visit func(*store.Entry)) error {
 	live := d.OnlyLive(p, now, visit)
+	// Cursor 0 both starts and ends a scan, so it is tested only after the first step.
 	for cursor, more := uint64(0), true; more && d.Leadership.HasReplica(p); more = cursor != 0 {
 		cursor = p.Table.Scan(cursor, request.KeyStep, live)
 		if d.Ctx.Err() != nil {
@@ -61,6 +62,7 @@ func (d *Dataset) KeySizes() ([]request.KeySizes, error) {
 			collection.View(entry)
 			size = collection.Len()
 		}
+		// Bucket n counts the sizes from 2^(n-1) to 2^n-1, and bucket 0 counts empty values.
 		all[i].Keys[bits.Len32(uint32(size))]++
 	}
 	for _, p := range d.Present() {

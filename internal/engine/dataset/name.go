@@ -25,6 +25,7 @@ func NameOf(r *request.Request) string {
 	case c.Spec.Has(command.ScriptByDigest):
 		return "script " + strings.ToLower(string(c.Args[1][:min(len(c.Args[1]), digits)]))
 	}
+	// Args[1] is the script's source, as in EVAL. Each byte of its digest prints as two hex digits.
 	sum := sha1.Sum(c.Args[1])
 	return fmt.Sprintf("script %x", sum[:digits/2])
 }

@@ -46,6 +46,8 @@ func (p *polls) Record(key, group, consumer []byte, now int64) bool {
 	defer p.mu.Unlock()
 	if p.newer == nil || len(p.newer) == maxPolls {
 		if p.older != nil {
+			// The older generation is about to be discarded, along with the polls from before
+			// newerSince.
 			p.completeSince = p.newerSince
 		}
 		p.older = p.newer

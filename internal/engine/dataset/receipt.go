@@ -78,6 +78,7 @@ func (d *Dataset) AddReceipt(o *request.Options, out *request.Reply, r Receipt) 
 // WantsSync reports whether a native write requests stricter durability than the node's fsync
 // policy provides.
 func (d *Dataset) WantsSync(o *request.Options) bool {
+	// Stricter policies have lower values.
 	return o.Durability != wire.DurabilityDefault && o.Durability < d.durability
 }
 

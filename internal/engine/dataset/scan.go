@@ -29,8 +29,9 @@ const (
 	innerMask  = 1<<request.CursorBits - 1
 )
 
-// tagOf returns the cursor tag of a table, which is never 0. The probability that two tables have
-// the same tag is 1 in 8,192.
+// tagOf returns the cursor tag of a table: the top bits of the table's hash of the empty key. The
+// lowest bit is always set, because tag 0 marks the start of a partition. The probability that two
+// tables have the same tag is therefore 1 in 8,192.
 func tagOf(t *store.Table) uint64 { return t.Hash(nil)>>(64-tagBits) | 1 }
 
 // ScanPartition visits approximately limit entries of the cursor's partition and returns the next
@@ -46,6 +47,7 @@ func (d *Dataset) ScanPartition(filter *store.Filter, cursor uint64, limit int, 
 		}
 	}
 	from := uint64(0)
+	// Resume at the cursor's offset only if its tag shows that it came from this table.
 	if cursor&innerMask>>offsetBits == tagOf(table) {
 		from = cursor & offsetMask
 	}
@@ -103,6 +105,7 @@ func (d *Dataset) ScanEach(filter *store.Filter, cursor uint64, limit int, visit
 		}
 		cursor = scanPartition(cursor, limit-visited, counted)
 		pageFull := visited >= limit || keyBytes >= store.MaxScannedKeyBytes || filter.Skipped >= maxSkipped
+		// A nonzero tag or offset means that scanPartition stopped in the middle of the partition.
 		if cursor == 0 || cursor&innerMask != 0 || pageFull {
 			break
 		}

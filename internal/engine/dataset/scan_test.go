@@ -40,6 +40,8 @@ func TestScan_MissesNoKeysWhenSwitchingReplicas(t *testing.T) {
 	for tagOf(a) == tagOf(b) { // happens once in 8,192 runs
 		a, b = twinTables(t, n)
 	}
+	// limit is the page size, and switchAt is the number of pages read from a before switching to
+	// b.
 	for _, limit := range []int{1, 7, 64} {
 		for _, switchAt := range []int{0, 3, 20} {
 			seen := map[string]int{}
@@ -70,7 +72,10 @@ func TestScan_MissesNoKeysWhenSwitchingReplicas(t *testing.T) {
 					duplicates++
 				}
 			}
-			if maxDuplicates := (switchAt + 1) * (limit + 64); duplicates > maxDuplicates { // keys already seen in table a
+			// Only the keys already read from a can be returned twice. The bound allows 64 extra
+			// keys per page, because a page continues past its limit to a position that a cursor
+			// can represent.
+			if maxDuplicates := (switchAt + 1) * (limit + 64); duplicates > maxDuplicates {
 				t.Errorf("limit %d, replica switch at page %d: %d keys were returned twice, want at most %d",
 					limit, switchAt, duplicates, maxDuplicates)
 			}

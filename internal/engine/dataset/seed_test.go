@@ -12,6 +12,7 @@ import (
 // replicas choose the same way. Seeds must not be used before cluster version 4, because an older
 // node would halt on an op that contains one.
 func TestAddSeed_WaitsForVersion4(t *testing.T) {
+	// want is the number of bytes by which AddSeed must lengthen the entry.
 	for version, want := range map[clusterversion.Version]int{clusterversion.V3: 0, clusterversion.V4: 8} {
 		entry := command.AppendCall(command.Begin(nil), resp.Args("spop", "s"))
 		command.SetVersion(entry, version)

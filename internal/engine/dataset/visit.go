@@ -36,6 +36,7 @@ func (d *Dataset) VisitKeys(locks *StripeLocks, n int, keyAt func(i int) []byte,
 	}
 	d.visits.Store(v, nil)
 	defer d.visits.Delete(v)
+	// Ask the tables to report changes, so that RecordChange is called while this visit runs.
 	d.Set.Observation().Interest(1)
 	defer d.Set.Observation().Interest(-1)
 

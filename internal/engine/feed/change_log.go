@@ -65,6 +65,7 @@ func (s *Feeds) History(q *request.Query, client request.Client) (run func(*requ
 		out.Pooled = true
 		out.Waited = true
 		out.Position = p.Latest()
+		// Check the permissions again, because they may have been revoked during the wait.
 		return cmp.Or(request.MayStillWatch(client, wire.OpHistory, nil, true), err)
 	}, nil
 }
@@ -167,6 +168,7 @@ func (h *changeLogReader) content(maxBytes uint64) (*encodedPage, error) {
 	}
 	page, err := h.page()
 	first := slices.IndexFunc(page.Records, func(r changelog.Record) bool { return len(r.Ops) > 0 || r.Unread != nil })
+	// Records that are too old count as missing even if they are still on disk, except for an undo.
 	if first >= 0 && h.flags&wire.HistoryUndo == 0 && h.data.Node.ChangeLog().TooOld(page.Records[first].Time) {
 		err = h.gap()
 	}
@@ -229,6 +231,7 @@ func (h *changeLogReader) page() (changelog.Page, error) {
 	if err != nil {
 		return changelog.Page{}, err
 	}
+	// The client wants only the records that this node already has, so neither wait nor confirm.
 	if h.flags&wire.HistoryHere != 0 {
 		page, _, err := h.partition.ReadChangeLog(h.After, h.search)
 		if err == nil && page.Last == h.After {

@@ -45,6 +45,7 @@ func (h *changeLogReader) inventory() ([]byte, error) {
 func (h *changeLogReader) basePiece() (wire.HistoryPiece, error) {
 	at := changelog.Cursor{Partition: h.partition.Number, Index: h.After}
 	base := changelog.BaseSnapshot{Cursor: at, Holder: h.WaitMs}
+	// Cap the client's offset so that it cannot become negative as an int64.
 	data, size, err := h.data.Node.ChangeLog().ReadBaseSnapshot(base, int64(min(h.Offset, 1<<62)), h.fileBuffer())
 	if errors.Is(err, os.ErrNotExist) {
 		err = errNoBase

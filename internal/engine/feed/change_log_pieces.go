@@ -52,6 +52,7 @@ func (p *encodedPage) pieceAt(offset uint64, buffer func() []byte) ([]byte, erro
 		return head[:min(len(head), changeLogPieceBytes)], nil
 	}
 	piece := buffer()[:min(remaining, filePieceBytes)]
+	// The piece begins with the unsent part of head, if any, and is filled up from the file.
 	copied := copy(piece, head)
 	_, err := p.tail.ReadAt(piece[copied:], max(from-int64(len(p.head)), 0))
 	return piece, err
@@ -92,8 +93,8 @@ func (l *pageCache) find(key pageKey) *encodedPage {
 	return page.encoded
 }
 
-// add caches a page and reports whether it did so. It does nothing if the key is already cached or
-// the page would exceed pageCacheBytes.
+// add caches a page and reports whether it did so. It does nothing if the key is already cached, or
+// if the page would take a nonempty cache over pageCacheBytes.
 func (l *pageCache) add(key pageKey, encoded *encodedPage) (kept bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

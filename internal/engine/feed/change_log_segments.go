@@ -89,6 +89,7 @@ func (h *changeLogReader) commandsAt(page *encodedPage, offset uint64) ([]byte, 
 		if err != nil {
 			return nil, err
 		}
+		// The conversion must produce the same size as it did in segmentsOf.
 		if uint64(len(commands)) != s.end-s.start {
 			return nil, changelog.ErrCorrupt
 		}

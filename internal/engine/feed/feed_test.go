@@ -101,10 +101,14 @@ func (f fixture) expect(t *testing.T, q *request.Query, after time.Duration, wan
 func TestWatch_ReturnsEachChangeOfItsKeyOnce(t *testing.T) {
 	inBothModes(t, func(t *testing.T, f fixture) {
 		q := f.begin(t, "k")
+		// The hash tag puts {k}other in the same partition as k, but its change must not be
+		// reported.
 		for _, line := range []string{"SET k 1", "SET {k}other 2", "SET k 3"} {
 			enginetest.Write(t, f.data, line)
 		}
+		// Both values of k are returned without any wait.
 		f.expect(t, q, 0, "1", "3")
+		// Nothing is left, so the next request waits its full five seconds and returns no changes.
 		f.expect(t, q, 5*time.Second)
 	})
 }
@@ -112,8 +116,10 @@ func TestWatch_ReturnsEachChangeOfItsKeyOnce(t *testing.T) {
 func TestWatch_WaitsForChangeOrShutdown(t *testing.T) {
 	inBothModes(t, func(t *testing.T, f fixture) {
 		q := f.begin(t, "k")
+		// A write after two seconds ends the wait, and its value is returned.
 		time.AfterFunc(2*time.Second, func() { enginetest.Write(t, f.data, "SET k 1") })
 		f.expect(t, q, 2*time.Second, "1")
+		// A shutdown after three seconds also ends the wait, with no changes and no error.
 		time.AfterFunc(3*time.Second, f.drain)
 		f.expect(t, q, 3*time.Second)
 	})
@@ -170,6 +176,8 @@ func (f fixture) history(p *partition.Partition, after uint64) (changelog.Page, 
 func TestHistory_UsesPooledBufferForLargeReply(t *testing.T) {
 	inBothModes(t, func(t *testing.T, f fixture) {
 		enginetest.Write(t, f.data, "SET k 1")
+		// A key's version is the log index of its last write, so the page after it holds the large
+		// SET.
 		_, before := enginetest.Lookup(f.data, "k")
 		enginetest.Write(t, f.data, "SET k "+strings.Repeat("x", 100_000))
 		body := wire.HistoryBody{Partition: uint32(f.data.Partition([]byte("k")).Number), After: before}
@@ -179,6 +187,7 @@ func TestHistory_UsesPooledBufferForLargeReply(t *testing.T) {
 		}
 		out := enginetest.NewReply()
 		err = run(out)
+		// The reply's capacity must be the pool's size class for 100,000 bytes.
 		if want := buffers.Capacity(100_000); err != nil || !out.Pooled || cap(out.W.Buf) != want {
 			t.Errorf("History returned error %v, Pooled = %v and capacity %d, want a pooled buffer of capacity %d",
 				err, out.Pooled, cap(out.W.Buf), want)
@@ -188,6 +197,7 @@ func TestHistory_UsesPooledBufferForLargeReply(t *testing.T) {
 
 func TestHistory_ReturnsTheWritesAfterAnIndex(t *testing.T) {
 	inBothModes(t, func(t *testing.T, f fixture) {
+		// Write three times. Each version of k is the log index of that write.
 		var versions []uint64
 		for range 3 {
 			enginetest.Write(t, f.data, "INCR k")
@@ -195,6 +205,7 @@ func TestHistory_ReturnsTheWritesAfterAnIndex(t *testing.T) {
 			versions = append(versions, version)
 		}
 		p := f.data.Partition([]byte("k"))
+		// The history after the first write consists of the second and the third.
 		page, err := f.history(p, versions[0])
 		var got []uint64
 		for _, r := range page.Records {
@@ -203,6 +214,7 @@ func TestHistory_ReturnsTheWritesAfterAnIndex(t *testing.T) {
 		if err != nil || !slices.Equal(got, versions[1:]) {
 			t.Errorf("History returned records %v and error %v, want records %v", got, err, versions[1:])
 		}
+		// An index that the log has not reached is an error rather than an empty page.
 		if _, err := f.history(p, versions[2]+1000); err != errAhead {
 			t.Errorf("History past the end of the log returned error %v, want %v", err, errAhead)
 		}

@@ -63,6 +63,7 @@ func (f *Libraries) Restore(ctx context.Context, sources [][]byte) error {
 // functionLoad executes FUNCTION LOAD [REPLACE] code.
 func functionLoad(ctx context.Context, f libraryRequest, w *resp.Writer, args [][]byte) error {
 	replace := false
+	// The options come between "FUNCTION LOAD" and the code, which is the last argument.
 	for _, option := range args[2 : len(args)-1] {
 		if replace = resp.EqualFold(option, "replace"); !replace {
 			return resp.Errf("Unknown option given: %s", option)
@@ -281,6 +282,7 @@ func functionStats(ctx context.Context, f libraryRequest, w *resp.Writer, _ [][]
 	if run := f.opts.Running(); run != nil {
 		var words []string
 		for _, arg := range run.Command {
+			// Remove the database prefix that keys have in their stored form.
 			_, shown := database.Split(arg)
 			words = append(words, string(shown))
 		}

@@ -86,6 +86,7 @@ func (f *Libraries) load(ctx context.Context) (*librarySet, error) {
 		}
 		set.add(library{compiled, l})
 	}
+	// Charge only the difference from the previous set, which may be negative.
 	f.opts.Buffers.Add(compiledBytes(set.all) - f.charged)
 	f.charged = compiledBytes(set.all)
 	f.current = set

@@ -65,6 +65,7 @@ func (t *Transaction) StoreReply(sessionPartition *partition.Partition, id comma
 	}
 	p := &t.locked[i]
 	t.beginEntry(p)
+	// Put the op that stores the reply first, directly after the entry's header.
 	p.entry = slices.Insert(p.entry, command.HeaderBytes, command.AppendOnce(nil, id, reply)...)
 	command.SetOnce(p.entry)
 	p.ops++
@@ -98,6 +99,7 @@ func (t *Transaction) Commit(committed func(position uint64)) (position uint64, 
 		t.Rollback()
 		return 0, err
 	}
+	// The log has accepted the writes, so the saved old states are no longer needed.
 	t.undo.Keep()
 	t.events.deliver()
 	position = max(position, t.position)

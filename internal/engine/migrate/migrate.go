@@ -91,6 +91,7 @@ func (m *Migration) Run(ctx context.Context, w *resp.Writer) error {
 // extracted by New.
 func (m *Migration) parse(args [][]byte) error {
 	t := &m.target
+	// The options follow the command name and its five fixed arguments.
 	for i := 6; i < len(args); i++ {
 		switch remaining := len(args) - i - 1; {
 		case resp.EqualFold(args[i], "copy"):
@@ -108,6 +109,7 @@ func (m *Migration) parse(args [][]byte) error {
 				return resp.Err(
 					"When using MIGRATE KEYS option, the key argument must be set to the empty string")
 			}
+			// All remaining arguments are keys, so stop parsing options.
 			i = len(args)
 		default:
 			return request.ErrSyntax
@@ -191,6 +193,8 @@ func (k *migratingKey) fetch(data Keys) error {
 	k.value = nil
 	k.restored = false
 	reply := data.Execute("dump", k.key)
+	// In RESP, "-" starts an error and "$-1" means that the key does not exist. Any other reply is
+	// a length line, followed by the value and a final CRLF.
 	switch head, rest, _ := bytes.Cut(reply, []byte("\r\n")); {
 	case reply[0] == '-':
 		return ErrorOf(reply)
@@ -199,6 +203,7 @@ func (k *migratingKey) fetch(data Keys) error {
 	}
 	ttl := data.Execute("pttl", k.key)
 	k.ttl, err = strconv.ParseInt(string(bytes.Trim(ttl, ":\r\n")), 10, 64)
+	// PTTL is negative for a key without a TTL, whereas RESTORE expects 0.
 	k.ttl = max(k.ttl, 0)
 	if ttl[0] == '-' {
 		return ErrorOf(ttl)

@@ -348,6 +348,8 @@ func (b *jobBatch) attempt() (n int, again bool) {
 			j.outcome = outcomeErrorToStore
 		}
 		ws.messages = ws.messages[:messages]
+		// The failed job left writes in the copies. Keep it in the batch with its error, and rerun
+		// the others on fresh copies; the next attempt skips it because it already has an outcome.
 		if ws.writes != writes {
 			return n + 1, true
 		}
@@ -425,9 +427,12 @@ func (b *jobBatch) runJob(j *job) error {
 	}
 	j.messages = messageState{published: err == nil && len(ws.messages) != messages}
 	j.hasEffects = err == nil && (ws.writes != writes || len(ws.messages) != messages)
+	// The job listed keys, and the reservation that kept that list accurate has expired.
 	if b.listed && b.source.listingExpired() {
 		ws.abortErr = reserve.ErrTooLong
 	}
+	// The reason for an abort replaces the job's error if the job has none of its own, or if the
+	// abort ends the whole attempt.
 	hasOwnError := err != nil && !errors.Is(err, errRolledBack)
 	if ws.abortErr != nil && (!hasOwnError || endsAttempt(ws.abortErr)) {
 		err = ws.abortErr

@@ -44,6 +44,8 @@ func (b *jobBatch) runsLong() bool {
 // lane. It returns errPostponed if the job must instead restart later, either because earlier jobs
 // in the batch are waiting to be committed or because too many slow jobs are already running.
 func (b *jobBatch) handleSlowJob() error {
+	// Earlier jobs of this attempt must commit first. This job then restarts at the front of a
+	// batch.
 	if b.running > 0 {
 		b.taken[b.running].slow = true
 		return errPostponed

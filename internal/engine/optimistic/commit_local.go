@@ -115,6 +115,7 @@ func (s *localSource) submit(write dataset.Submission, always []*partition.Parti
 // consistent snapshot. In addition, none of the jobs may be a retry of a request that has already
 // been executed, because its client must receive the stored reply instead.
 func (s *localSource) confirmWithoutEntry(confirmCopies func() error) error {
+	// Skip the confirmation only if takeSnapshotForReader has already confirmed every used key.
 	if s.confirmed == 0 || s.confirmed != len(s.used) || s.listed {
 		if err := confirmCopies(); err != nil {
 			return err
@@ -177,6 +178,8 @@ func (s *localSource) reserveAfter(conflict error, p *partition.Partition) error
 		err = s.reserveUsedKeys(p)
 	case conflicts >= reservePartitionsAfter:
 		s.releaseKeys()
+		// If reservePartitions must wait long, it calls handleSlowJob, which postpones the batch
+		// unless running is 0, that is, unless the batch has only one job.
 		s.running = len(s.jobs) - 1
 		err = s.reservePartitions(p)
 	case conflicts >= reserveKeysAfter:

@@ -151,6 +151,7 @@ func (c *partitionCommitter) confirmCopies(level wire.Consistency) (err error) {
 	if err := c.compareVersions(); err != nil || !grant.Recheck {
 		return err
 	}
+	// The grant requires a second check that it was still valid when the versions were compared.
 	return c.runner.Leadership.EndRead(c.partition, grant)
 }
 

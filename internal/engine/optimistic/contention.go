@@ -58,6 +58,8 @@ func (s *partitionSource) reserveContendedKeys(names map[string]bool) (mayRun bo
 	first := s.taken[0]
 	s.keys = &reserve.Keys{Names: names, Partition: first.partition}
 	s.reservations.Add(s.keys)
+	// Wait for at most slowAfter, counting the time for which the reservations ahead have already
+	// existed.
 	_, age := s.reservations.Ahead(s.keys)
 	select {
 	case <-s.keys.Ready():

@@ -123,6 +123,7 @@ func (c *clusterCommitter) delayBlockedJobs(rejected *remote.Rejection) {
 	}
 	var delayed jobSet
 	var retry *remote.Delay
+	// The function returns true for a job that stays in the attempt.
 	c.maxJobs = c.moveToFront(c.maxJobs, func(j *job) bool {
 		switch {
 		case j.outcome.isFinal():

@@ -83,6 +83,8 @@ func (b *jobBatch) commitAndTouch(again bool) error {
 		k := &b.used[i]
 		access := remote.KeyAccess{Partition: k.Partition, Key: k.key, Touch: true}
 		switch {
+		// Skip keys that were not accessed or did not exist. Touch the others before the commit,
+		// unless a job has observed them idle.
 		case !k.touched, k.version == 0:
 		case k.idle == 0:
 			b.accesses = append(b.accesses, access)

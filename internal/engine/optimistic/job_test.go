@@ -25,22 +25,28 @@ func TestOutcome_ReportsWhetherTheReplyIsDefinitive(t *testing.T) {
 	}
 	retry := func(j *job) { j.replyWith(&command.Result{Status: wire.OK, Bytes: []byte(":1\r\n")}) }
 	type steps []func(*job)
+	// Each row lists the events in order, the expected outcome, and whether the reply is
+	// definitive. For example, in "stored error" the script fails and the log stores its error, so
+	// every retry receives the same error.
 	for name, c := range map[string]struct {
 		steps      steps
 		want       outcome
 		definitive bool
 	}{
-		"committed":                  {steps{commit(outcomeStored)}, outcomeStored, true},
-		"no log entry needed":        {steps{commit(outcomeOpen)}, outcomeOpen, true},
-		"log rejects the reply":      {steps{commit(outcomeNotStored)}, outcomeNotStored, false},
+		"committed":             {steps{commit(outcomeStored)}, outcomeStored, true},
+		"no log entry needed":   {steps{commit(outcomeOpen)}, outcomeOpen, true},
+		"log rejects the reply": {steps{commit(outcomeNotStored)}, outcomeNotStored, false},
+		// This error is not stored, even though the job's batch commits, so a retry could succeed.
 		"error in a committed batch": {steps{fail(resp.Err("no")), commit(outcomeStored)}, outcomeFailed, false},
 		"killed":                     {steps{fail(errReplyWritten)}, outcomeFailed, false},
 		"stored error":               {steps{failWithStorableError, commit(outcomeStored)}, outcomeStored, true},
 		"log rejects the error":      {steps{failWithStorableError, commit(outcomeNotStored)}, outcomeErrorToStore, false},
 		"needs the coordinator":      {steps{fail(request.ErrNeedsCoordinator)}, outcomeRejected, false},
 		"shutdown":                   {steps{fail(request.ErrShutdown)}, outcomeRejected, false},
-		"retry":                      {steps{retry, commit(outcomeNotStored)}, outcomeStored, true},
-		"retry that fails":           {steps{retry, fail(errReplyWritten)}, outcomeStored, true},
+		// Once the job has the stored reply of an earlier attempt, a later failure does not change
+		// its outcome.
+		"retry":            {steps{retry, commit(outcomeNotStored)}, outcomeStored, true},
+		"retry that fails": {steps{retry, fail(errReplyWritten)}, outcomeStored, true},
 	} {
 		j := &job{w: &resp.Writer{Proto: 2}, session: &command.Session{Seq: 1}}
 		for _, step := range c.steps {

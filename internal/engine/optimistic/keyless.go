@@ -40,6 +40,7 @@ func (k *keylessState) seed(j *job, v clusterversion.Version) uint64 {
 		return rand.Uint64()
 	}
 	k.seeds++ // give each script in a transaction different numbers
+	// The last 8 bytes of a session ID are random, and are the same in every attempt.
 	source := rand.New(rand.NewPCG(binary.LittleEndian.Uint64(j.session.ID[8:])+k.seeds, j.session.Seq))
 	// Another attempt may run on an older node, which uses only 31 bits of the seed.
 	if v < clusterversion.V4 {

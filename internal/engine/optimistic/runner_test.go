@@ -62,6 +62,7 @@ func inBothModes(t *testing.T, test func(*testing.T, *fixture)) {
 // eval returns an EVAL request for a script that declares one key.
 func (f *fixture) eval(source, key string) *request.Request {
 	r := f.client.Request("EVAL source 1 " + key)
+	// Replace the placeholder "source" only now, because the script may contain spaces.
 	r.Commands[0].Args[1] = []byte(source)
 	return r
 }
@@ -94,6 +95,8 @@ const double = `local n = 2 * redis.call('GET', KEYS[1]); redis.call('PING'); re
 func TestJob_RunsAgainAfterAConflict(t *testing.T) {
 	inBothModes(t, func(t *testing.T, f *fixture) {
 		enginetest.Write(t, f.Dataset, "SET k 1")
+		// Overwrite k after the first attempt has read 1. The second attempt must read 5 and double
+		// it.
 		attempts := 0
 		f.onPing = func() {
 			attempts++
@@ -117,10 +120,13 @@ func TestJob_FindsAKeyIdleUnlessAnotherClientUsesIt(t *testing.T) {
 	const takeIfIdle = `if redis.call('OBJECT', 'IDLETIME', KEYS[1]) < 2 then return 0 end
 		redis.call('APPEND', '{k}inbox', redis.call('GETDEL', KEYS[1])); redis.call('PING'); return 1`
 	inBothModes(t, func(t *testing.T, f *fixture) {
+		// The script returns 1 if it moved the value, and 0 if k was not idle. SETNX leaves k
+		// unchanged, but counts as an access.
 		for rival, want := range map[string]string{"SET {k}inbox x": ":1", "SETNX k unchanged": ":0"} {
 			enginetest.Write(t, f.Dataset, "SET k 1")
 			time.Sleep(3 * time.Second)
 			f.onPing = func() {
+				// Run the rival only during the first attempt.
 				f.onPing = func() {}
 				enginetest.Write(t, f.Dataset, rival)
 			}
@@ -153,6 +159,7 @@ func TestJob_ReservesItsKeysAfterTwoConflicts(t *testing.T) {
 func TestJob_ChangesNothingIfItIsKilled(t *testing.T) {
 	inBothModes(t, func(t *testing.T, f *fixture) {
 		f.onPing = func() {
+			// Kill the script after its SET, which must then be discarded.
 			if err := f.Running.Kill(false); err != nil {
 				t.Errorf("Kill: %v", err)
 			}
@@ -173,6 +180,7 @@ func TestJob_TakesEffectOnceWhenRetried(t *testing.T) {
 		r := f.eval(`return redis.call('INCR', KEYS[1])`, "k")
 		r.Native = true
 		r.Retryable = true
+		// A session ID begins with the time at which the session was created.
 		binary.BigEndian.PutUint64(r.Session.ID[:], uint64(r.Now))
 		for _, seq := range []uint64{1, 1, 2, 1} {
 			r.Session.Seq = seq
@@ -228,6 +236,8 @@ func TestLane_DoesNotWaitForAScriptWithManyArguments(t *testing.T) {
 		// number of arguments.
 		synctest.Wait()
 
+		// While the large script is blocked in PING, a second client's script in the same lane must
+		// still commit.
 		other := &fixture{Runner: f.Runner, client: enginetest.NewClient(f.Dataset)}
 		other.conn = f.Connect(other.client, other.client.Finish)
 		other.start(t, other.eval(`return redis.call('SET', KEYS[1], 1)`, "{lane}small"))

@@ -83,6 +83,7 @@ func (ws *workspace) runScript(w *resp.Writer, cmd request.Command) error {
 	ws.scriptKeys = slices.Grow(ws.scriptKeys[:0], numKeys)[:numKeys]
 	defer clear(ws.scriptKeys)
 	in.Keys = ws.scriptKeys
+	// The keys begin at args[3], after the command name, the script and numkeys.
 	in.Args = args[3+numKeys:]
 	for i := range in.Keys {
 		db, in.Keys[i] = database.Split(args[3+i])

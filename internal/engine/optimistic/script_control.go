@@ -79,13 +79,14 @@ func (s *Scripts) checkStop(b *jobBatch, since time.Time) error {
 			return err
 		}
 	}
-	// > In strict mode, which begins when a script is aborted for being too slow,
-	// shortScriptTimeout applies instead of the normal timeout.
+	// In strict mode, which begins when a script is aborted for being too slow, shortScriptTimeout
+	// applies instead of the normal timeout.
 	strict := took > shortScriptTimeout && now.UnixNano() < s.strictUntil.Load()
 	switch {
 	case took > timeout && client.HungUp.Load():
 		j.conn.gone.Store(true)
 		return errAbandoned
+	// The job may continue if it is within its timeout, or if no other client is waiting for it.
 	case took <= timeout && !strict, !s.othersWait(j):
 		return nil
 	case !strict:

@@ -213,6 +213,8 @@ func (s *clusterSource) apply(op writeOp) (applied bool, err error) {
 func (s *clusterSource) applyHere(op writeOp) (applied bool, err error) {
 	if ws := s.ws; op.probes {
 		ws.prepareCall(ws.results.w, op.cmd)
+		// Try the blocking command as a read first. If that produces the reply, there is nothing to
+		// write.
 		if ws.call.Probe(op.cmd.Spec, op.cmd.Args, ws.results.w, &ws.finder, ws.now) {
 			return false, ws.finder.err
 		}

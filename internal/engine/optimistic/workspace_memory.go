@@ -109,6 +109,7 @@ func (a jobAccount) Give(n int) { a.ws.memory.Give(n) }
 // reset returns the memory of all jobs to the budget, except for inFlight bytes, which belong to
 // batches that are still committing.
 func (m *jobMemory) reset(inFlight int) {
+	// Charges are rounded down to a multiple of chargeStep, as in add.
 	if excess := m.charged - inFlight/chargeStep*chargeStep; excess > 0 {
 		m.Give(excess)
 		m.charged -= excess
@@ -134,6 +135,7 @@ func (m *jobMemory) outsideLua() int {
 	if m.readOnlyUser {
 		return m.bytes - m.bytesAtStart - valueCopies*m.largest
 	}
+	// The cap keeps the product from overflowing.
 	return -luaExpansion * min(m.received, math.MaxInt/2/luaExpansion)
 }
 
@@ -146,6 +148,7 @@ func (m *jobMemory) add(n int) error {
 	case m.bytes+n > maxReaderBytes:
 		return errWorkspaceFull
 	}
+	// Rounding down to a multiple of chargeStep is what makes the first step free.
 	if uncharged := (m.inFlight+m.bytes+n)/chargeStep*chargeStep - m.charged; uncharged > 0 {
 		if err := m.Take(uncharged); err != nil {
 			return err

@@ -94,6 +94,8 @@ func (a *Absences) issue(key []byte) (token uint64) {
 	if token, ok := s.valid[hash]; ok {
 		return token
 	}
+	// Bound the memory by starting afresh. For the discarded tokens, EXEC can check only that the
+	// key is still absent.
 	if len(s.valid) == absencesPerShard {
 		s.discardAll()
 	}
@@ -121,6 +123,7 @@ func (a *Absences) Revoke(c *store.Change) {
 func (a *Absences) Resolve(checks []request.Check) {
 	for i := range checks {
 		token := checks[i].Version
+		// Smaller values are real versions of existing keys.
 		if token < request.FirstAbsenceToken {
 			continue
 		}

@@ -25,13 +25,17 @@ func TestAbsences_RevokeOnlyTokensIssuedBeforeAChange(t *testing.T) {
 			t.Errorf("%s: version after Resolve = %d; want resolved to 0: %t", what, checks[0].Version, wantZero)
 		}
 	}
+	// Removing an expired value does not revoke the token, because the key was already absent for
+	// the client.
 	early := a.issue(key)
 	a.Revoke(&store.Change{Key: key, Event: "expired", Gone: true})
 	expect("token after an expired value is removed", early, true)
+	// A write revokes the first token. A second WATCH then receives a new, valid one.
 	a.Revoke(&store.Change{Key: key, Event: "set"})
 	late := a.issue(key)
 	expect("token issued before the change", early, false)
 	expect("token issued after the change", late, true)
+	// 7 is an ordinary version rather than a token, so Resolve must leave it alone.
 	expect("a real version", 7, false)
 
 	// Overflow every shard, which evicts the tokens above.

@@ -92,6 +92,8 @@ type barrierWait struct {
 // does not block, and it ignores nil elements.
 func (w *barrierWait) await(barriers []*readBarrier, reply *request.Reply) {
 	w.reply = reply
+	// The extra count prevents the reply from completing before all the barriers have been
+	// registered.
 	w.remaining.Store(1)
 	for _, b := range barriers {
 		if b == nil || b.done.Load() {
@@ -155,6 +157,7 @@ func (b *readBarrier) endRead(slots *ring.Table) error {
 		return dataset.ErrReadBarrierExpired
 	}
 	grant := b.grant
+	// After a wait, validate the grant that renew obtained just before the keys were read.
 	if grant.Wait {
 		grant = b.renewed
 	}

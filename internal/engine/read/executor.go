@@ -181,6 +181,7 @@ func (x *executor) runSingle(r *request.Request) {
 	x.version = 0
 	if x.isWatch(r) {
 		x.counts = false
+		// The keys follow the two words VEGA VERSION.
 		x.watch(cmd.Args[2:])
 	} else {
 		x.runCommand(r, cmd)
@@ -236,6 +237,7 @@ func (x *executor) runTransaction(r *request.Request) {
 	for _, check := range r.Checks {
 		x.Find(check.Key, &x.entry)
 		if x.call.VersionOffset.Version(x.version) != check.Version {
+			// A watched key has changed, so EXEC aborts with a null reply.
 			w.NullArray()
 			return
 		}
@@ -305,6 +307,7 @@ func (x *executor) prefetch() {
 func (x *executor) Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64, found bool) {
 	at := x.single
 	switch {
+	// A single-key request has already located its key.
 	case at.Partition != nil:
 	case x.long != nil:
 		return nil, 0, x.recordLookup(key, e, x.long.find(key, e))
@@ -327,6 +330,8 @@ func (x *executor) lookUp(at dataset.KeyLocation, key []byte, e *store.Entry) (f
 	out := x.out
 	e.ExpireAt = 0
 	found = at.Stripe().Access(at.Hash, key, e, x.touches)
+	// For an expired entry, Access returns false but still fills in e. ExpireAt was cleared above
+	// to detect this case.
 	if found || e.ExpireAt != 0 {
 		out.Position = max(out.Position, at.Partition.Found(e.Version))
 	} else {

@@ -62,6 +62,7 @@ func (x *executor) get(r *request.Request) *partition.Partition {
 	}
 	out.Head.Version = e.Version
 	if op.Flags&wire.GetMeta != 0 {
+		// A RemainingMs of -1 means that the key does not expire.
 		meta := wire.EntryMeta{RemainingMs: -1, ExpireAt: uint64(e.ExpireAt), ValueLen: uint64(e.Bytes())}
 		if e.ExpireAt > 0 {
 			meta.RemainingMs = e.ExpireAt - x.now
@@ -115,6 +116,7 @@ func (x *executor) getBatch(r *request.Request) *partition.Partition {
 			out.Err = request.ErrFrameSize
 			return nil
 		}
+		// The buffer has grown. Reserve memory for it, plus a quarter for further growth.
 		if cap(body) != capacity && cap(body) > budget.Small {
 			if err := x.account.Reserve(cap(body) + cap(body)/4); err != nil {
 				out.Err = err

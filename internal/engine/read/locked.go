@@ -21,6 +21,8 @@ import (
 // the common case that there is no such transaction, the check costs one atomic load.
 func (b *readBarrier) isLocked(r *request.Request) bool {
 	l := b.partition.Locks()
+	// A request with AtLeader uses the Local level only to skip the barrier (see levelOf), so it
+	// must still wait for transactions.
 	obeysLocks := b.level != wire.Local || r.AtLeader
 	return l != nil && obeysLocks && b.err == nil && readsWrittenKey(r, l)
 }

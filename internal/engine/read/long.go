@@ -96,6 +96,7 @@ func (x *executor) pin(r *request.Request, partition *partition.Partition) (*lon
 	keyAt := func(i int) []byte { return keys[i] }
 	x.service.VisitKeys(&x.locks, len(keys), keyAt, func(i int, changed bool) {
 		key := keys[i]
+		// A writer changed this key after it was visited, so its entry must be pinned again.
 		if changed {
 			delete(l.entries, string(key))
 		}
@@ -210,11 +211,14 @@ func (x *executor) MayContinue(steps int) bool {
 		l.releaseSemaphore()
 		l.stepsLeft = timeSliceSteps - steps
 		l.semaphore = x.service.longReadSemaphore
+		// This one step exceeds a whole time slice and cannot be interrupted. It uses a separate
+		// semaphore so that it does not hold up other long reads.
 		if l.stepsLeft <= 0 {
 			l.semaphore = x.service.longStepSemaphore
 		}
 		queued := time.Now()
 		l.semaphore <- struct{}{}
+		// Time spent in the queue does not count as execution time.
 		l.out.Runs.Time -= time.Since(queued)
 	}
 	return true

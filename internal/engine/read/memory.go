@@ -81,6 +81,7 @@ func (m *replyMemory) Take(n int) bool {
 		}
 	}
 	if !m.chargeUpTo(needed) {
+		// A new shortage begins, so discard the previous shortage's maximum.
 		if !inShortage {
 			stats.largest.Store(int64(needed))
 		}

@@ -75,6 +75,8 @@ func (rd *pendingRead) deferReply(r *request.Request) {
 func (rd *pendingRead) Resume(out *request.Reply, now int64) (complete bool) {
 	reader := rd.reader
 	if slices.ContainsFunc(rd.barriers, (*readBarrier).mustWait) {
+		// The barriers have completed, but a long-running log entry has locked a partition. Poll
+		// rather than block the connection's goroutine.
 		time.AfterFunc(dataset.RetryDelay, rd.reply.Done)
 		return false
 	}
@@ -172,6 +174,8 @@ func (rd *pendingRead) confirm(out *request.Reply, info *dataset.Receipt) bool {
 func (rd *pendingRead) checkReadable(r *request.Request) error {
 	readable := len(rd.barriers) == 0
 	for _, b := range rd.barriers {
+		// One readable partition is enough, because a GETBATCH reports failures per key. Every
+		// barrier must still be renewed.
 		readable = b.renew() == nil || readable
 	}
 	if !readable {

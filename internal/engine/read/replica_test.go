@@ -32,6 +32,7 @@ func newReplica(t *testing.T) *replica {
 	f := &replica{Leadership: data.Leadership, data: data, client: enginetest.NewClient(data)}
 	data.Leadership = f
 	f.reader = New(data).NewReplicaReader(f.client, f.client.Finish)
+	// Input 0 never shares a barrier, so start at 1.
 	f.client.State().Input = 1
 	enginetest.Write(t, data, "SET k old")
 	return f
@@ -95,12 +96,14 @@ func TestReplicaReader_SharesABarrierOnlyWithinOneInput(t *testing.T) {
 		if len(f.waiters) != 2 {
 			t.Fatalf("got %d barriers for three reads in two inputs, want 2", len(f.waiters))
 		}
+		// Fail the shared barrier. Both reads of the first input must be redirected to the leader.
 		f.waiters[0].Failed(&partition.NotLeaderError{Addr: "leader:1", RedisClusterAddr: "leader:1"})
 		for range 2 {
 			if _, moved := errors.AsType[*request.MovedError](f.client.Next().Err); !moved {
 				t.Error("a read whose barrier failed did not return a MovedError")
 			}
 		}
+		// The third read is unaffected and succeeds with its own barrier.
 		f.waiters[1].Done()
 		if got, want := replyText(f.client.Next()), "$3 old"; got != want || f.client.Finished != 3 {
 			t.Errorf("got %q after %d calls of Finish, want %q after 3", got, f.client.Finished, want)
@@ -118,6 +121,8 @@ func TestReplicaReader_LetsARESPCommandWaitInItsInput(t *testing.T) {
 		if f.reader.ReadOneKey(r, f.client.Route(r), out) || out.Err != request.ErrReadBarrierPending {
 			t.Fatalf("ReadOneKey before the barrier = %q, want ErrReadBarrierPending", replyText(out))
 		}
+		// Wait as the connection would, with a placeholder reply that completes when the barrier
+		// does.
 		f.reader.AwaitBarriers(f.client.Defer())
 		if len(f.client.Delivered) > 0 {
 			t.Fatal("AwaitBarriers completed its reply before the barrier completed")
@@ -152,6 +157,8 @@ func TestReplicaReader_SessionReadsIncludeTheClientsOwnWrites(t *testing.T) {
 		enginetest.Write(t, f.data, "SET k new")
 		f.reader.RecordSeen(f.data.Partition([]byte("k")))
 		do(f.client, f.reader.Read, f.get(wire.SessionReads))
+		// A key's version is the log index of its last write, and f.arg is the minimum index that
+		// the second read required.
 		if _, written := enginetest.Lookup(f.data, "k"); f.arg < written {
 			t.Errorf("the read required log index %d, want at least %d", f.arg, written)
 		}

@@ -182,6 +182,8 @@ func (c *check) run(ctx context.Context, b *barrier) (result checkResult, err er
 // the key may have been created and deleted again.
 func isCurrent(p *partition.Partition, check command.KeyVersion, since uint64, now int64, e *store.Entry) bool {
 	stripe, h := p.Table.LockKey(check.Key)
+	// An absent key can be checked only against the index of the stripe's latest removal. If that
+	// is unknown, establish an upper bound first.
 	if _, known := stripe.HighestRemoved(); !known && check.Version == 0 {
 		stripe.Unlock()
 		p.BoundRemovals()
@@ -192,6 +194,8 @@ func isCurrent(p *partition.Partition, check command.KeyVersion, since uint64, n
 	switch {
 	case found && !command.Expired(e.ExpireAt, now):
 		return e.Version == check.Version
+	// The key is now absent or expired. It has changed if it existed when it was read, or if it was
+	// written after the read and has since expired.
 	case check.Version != 0, found && e.Version > since:
 		return false
 	}

@@ -57,6 +57,7 @@ func (v *View) Confirm(reads []Read, listed bool, level wire.Consistency) (*Conf
 	barriers, atLeaders := v.beginBarriers(checks, level)
 	err := v.checkAtLeaders(atLeaders, level, results)
 	failed := v.checkLocally(barriers, checks, results)
+	// Fall back to the leaders for the checks that the local replicas could not complete.
 	if err == nil || err == ErrStalled {
 		err = v.checkAtLeaders(failed, level, results)
 	}
@@ -68,6 +69,7 @@ func (v *View) Confirm(reads []Read, listed bool, level wire.Consistency) (*Conf
 	for number, check := range checks {
 		result, replied := results[number]
 		if result.allChanged || len(result.changed) > 0 {
+			// The data was stale. Make the next attempt wait until the local replica has caught up.
 			v.client.replicas[number].raiseLowWatermark(result.index)
 		}
 		succeeded := replied && !result.allChanged
@@ -120,6 +122,8 @@ func (v *View) beginBarriers(checks map[int]*check, level wire.Consistency) (_ [
 	for _, number := range slices.Sorted(maps.Keys(checks)) {
 		p := data.Partitions[number]
 		s := v.stateOf(number)
+		// A local replica can run the check if the attempt read from it and the partition is not
+		// stalled. Checks of a whole partition always go to the leader.
 		usable := s.local && s.delay == nil && !checks[number].wholePartition
 		if usable && (data.Leadership.Leads(p) || data.Set.Reader.Follows(p)) {
 			barriers = append(barriers, beginBarrier(data, p, level, wire.AtFollower))
@@ -216,6 +220,7 @@ func (c *Confirmation) IsConsistent(keys []string, earlier *Confirmation) bool {
 
 	// The busy keys must all be in one partition, and must have been read after the first attempt's
 	// barrier.
+	// busy is not empty, because at least one key is stale at this point.
 	number := busy[0].Partition
 	first := earlier.partitions[number]
 	second := c.partitions[number]

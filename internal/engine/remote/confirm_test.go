@@ -35,6 +35,8 @@ func TestConfirm_RejectsAListingFromBeforeASplit(t *testing.T) {
 	p.SetGroup(statemachine.NewGroup(nil, 1, statemachine.State{Index: 7}))
 	set := &partition.Set{Reader: new(partition.Reader)}
 	leader := NewService(&dataset.Dataset{Node: idleLeader{}, Leadership: idleLeader{}, Set: set, Slots: &slots}, nil, nil)
+	// The leader has two partitions. A check that was built from the old, single-partition slot
+	// table must be rejected even though its index, 7, matches.
 	for partitions, wantRejected := range map[int]bool{1: true, 2: false} {
 		_, last := ring.Even(partitions).Range(0)
 		request := new(check{wholePartition: true, index: 7, lastSlot: int(last)}).encode(nil)
@@ -73,23 +75,30 @@ func TestConfirmation_AcceptsBusyKeysOnlyIfConsistent(t *testing.T) {
 		return c
 	}
 	// These functions return the Read of a key at a version, where 0 means that the key was absent.
+	// The second argument of a is its expiry time, or 0 for none.
 	a := func(version uint64, expireAt int64) Read { return Read{"a", 0, version, expireAt} }
 	b := func(version uint64) Read { return Read{"b", 0, version, 0} }
 	x := func(version uint64) Read { return Read{"x", 1, version, 0} }
+	// The first attempt read a, b and x at versions 5, 6 and 7, at index 10. Its check at index 20
+	// found that a had changed.
 	first := attempt(10, "a", a(5, 0), b(6), x(7))
 	afterSplit := attempt(20, "a", a(15, 0), b(6), x(7))
 	afterSplit.slots = ring.Even(3)
+	// Each row holds the two attempts and whether the second is consistent. A version is the log
+	// index of the key's last write. In "two busy keys at two indexes", for example, the read began
+	// at index 20 but b has version 21, so a may have changed between the two reads.
 	for name, c := range map[string]struct {
 		earlier, second *Confirmation
 		want            bool
 	}{
-		"one busy key":                     {first, attempt(20, "a", a(25, 0), b(6), x(7)), true},
-		"a busy key that is absent":        {first, attempt(20, "a", a(0, 0), b(6), x(7)), true},
-		"a busy key that expires later":    {first, attempt(20, "a", a(15, clock+1), b(6), x(7)), true},
-		"two busy keys at one index":       {first, attempt(20, "ab", a(15, 0), b(20), x(7)), true},
-		"two busy keys at two indexes":     {first, attempt(20, "ab", a(15, 0), b(21), x(7)), false},
-		"one of two busy keys is absent":   {first, attempt(20, "ab", a(15, 0), b(0), x(7)), false},
-		"no earlier attempt":               {nil, first, false},
+		"one busy key":                   {first, attempt(20, "a", a(25, 0), b(6), x(7)), true},
+		"a busy key that is absent":      {first, attempt(20, "a", a(0, 0), b(6), x(7)), true},
+		"a busy key that expires later":  {first, attempt(20, "a", a(15, clock+1), b(6), x(7)), true},
+		"two busy keys at one index":     {first, attempt(20, "ab", a(15, 0), b(20), x(7)), true},
+		"two busy keys at two indexes":   {first, attempt(20, "ab", a(15, 0), b(21), x(7)), false},
+		"one of two busy keys is absent": {first, attempt(20, "ab", a(15, 0), b(0), x(7)), false},
+		"no earlier attempt":             {nil, first, false},
+		// Index 19 precedes the first check, so the value of a may predate that barrier.
 		"replica behind the first barrier": {first, attempt(19, "a", a(15, 0), b(6), x(7)), false},
 		"another partition was written":    {first, attempt(20, "a", a(15, 0), b(6), x(15)), false},
 		"another partition is busy":        {first, attempt(20, "ax", a(15, 0), b(6), x(7)), false},

@@ -175,6 +175,8 @@ func (v *View) routeOf(keys [][]byte) (*route, error) {
 	// Besides the round trip itself, the request must carry the other values and the earlier
 	// writes.
 	largest.trips += 1 + otherBytes/roundTripBytes + len(largest.writes)/256
+	// The round trips have now cost more than one transfer of the value, so fetch it and run the
+	// command locally.
 	if largest.trips*roundTripBytes > largest.bytes && largest.bytes <= maxValueBytes {
 		return nil, v.FetchValues(keys...)
 	}
@@ -199,6 +201,9 @@ func (v *View) Execute(c *Command, keys [][]byte, version uint64) (*Outcome, err
 	oneKey := len(r.remoteKeys)+len(r.others) == 1
 	replayable := oneKey || outcome.Steps.Len() > 0 // the write can be replayed key by key
 	for key, value := range outcome.changed {
+		// The leader omitted a new value that a placeholder cannot represent, because the key was
+		// not remote before or the write cannot be replayed. Discard the outcome and run the
+		// command locally.
 		if !value.complete() && (v.remoteKeys[key] == nil || !replayable) {
 			return nil, v.FetchValues(keys...)
 		}

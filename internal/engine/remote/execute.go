@@ -110,6 +110,7 @@ func (v *View) send(c *Command, r *route) (*Outcome, error) {
 	}
 
 	o := &Outcome{changed: map[string]*fetchedValue{}}
+	// Allow more time for larger values, counting at most 4 MiB.
 	timeout := v.timeout + exchange.TravelTime(min(size, smallBytes<<4))
 	if c.slowID != 0 {
 		timeout += time.Duration(c.Limits.Work) * slowStepTime
@@ -276,8 +277,10 @@ func (s *Service) run(p *partition.Partition, slow bool, in *exchange.Reader, ou
 		return exchange.ErrCorrupt
 	case spec.Kind == command.KindRead:
 		call.Read(spec, args, &w, x, x.now, rand.Uint64()|1)
+	// The only writes that are sent with arguments are blocking commands.
 	case spec.Wait == nil:
 		return exchange.ErrCorrupt
+	// The blocking command found no element, so there is nothing to write.
 	case call.Probe(spec, args, &w, x, x.now):
 		x.Rejected = true
 		x.Result.Kind = command.ResultReply

@@ -78,6 +78,8 @@ func (v *View) Prefetch(keys map[int][]string) {
 // Prefetch if possible. If the value is large, the result is incomplete.
 func (v *View) fetchSmall(partition int, key string) (*fetchedValue, error) {
 	defer delete(v.fetched, key)
+	// Prefetch may have omitted a small value because other values filled the reply. Only in that
+	// case is it worth fetching the key again.
 	if value := v.fetched[key]; value != nil && (value.complete() || value.bytes > smallBytes) {
 		return value, nil
 	}

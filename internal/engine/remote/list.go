@@ -31,6 +31,8 @@ func (v *View) Scan(filter *store.Filter, cursor uint64, limit int, visit func(*
 		out.Number(uint64(int64(filter.Database)))
 		out.Number(cursor)
 		out.Int(limit)
+		// If the request fails, a cursor of 0 ends the scan. The same happens if Open failed,
+		// because callLeaders also rejects a stalled partition.
 		cursor = 0
 		requests := map[int]exchange.Writer{partition: out}
 		err = v.callLeaders(exchange.List, requests, v.timeout, func(_ int, in *exchange.Reader) {

@@ -69,6 +69,7 @@ func (c *Client) timeout() time.Duration {
 	if c.slowTimeout == 0 {
 		return minTimeout
 	}
+	// Each shift halves the timeout. Eight halvings bring even MaxDelay below minTimeout.
 	return max(minTimeout, c.slowTimeout>>min(time.Since(c.slowTimeoutAt)/halfLife, 8))
 }
 
@@ -92,6 +93,8 @@ func (c *Client) stall(partition int, timeout time.Duration) *Delay {
 func (c *Client) probe(partition int, delay *Delay, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(c.data.Ctx, MaxDelay)
 	defer cancel()
+	// A check without keys only passes a read barrier and waits for the prepared transaction. Its
+	// reply begins with the leader's log index.
 	body := new(check{awaitAnyTxn: true}).encode(nil)
 	call := c.exchange().Start(exchange.Request{Kind: exchange.Confirm, Partition: partition, Body: body})
 	reply, err := call.Wait(ctx)

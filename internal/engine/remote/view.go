@@ -282,11 +282,14 @@ func (v *View) catchUp(p *partition.Partition) bool {
 	if p.Complete() >= lowWatermark {
 		return true
 	}
+	// Do not wait again for a replica that recently failed to catch up, unless the attempt has been
+	// extended (see Extend).
 	if v.extra == 0 && time.Now().UnixNano() < r.laggingUntil.Load() {
 		return false
 	}
 	ctx, end := v.beginWait(v.timeout)
 	defer end()
+	// A read at the SessionReads level is granted once the replica has applied the given index.
 	if _, err := partition.AwaitGrant(ctx, v.client.data.Leadership, p, wire.SessionReads, lowWatermark); err == nil {
 		return true
 	}
@@ -361,6 +364,7 @@ func (v *View) Commit(parts []partition.Part, listed bool, indexes []uint64) err
 		if indexes != nil {
 			indexes[i] = part.Applied
 		}
+		// The partition has logged its part, and Service.Prepare has released its reservation.
 		if part.Index != 0 {
 			v.client.replicas[part.Partition].raiseLowWatermark(part.Index)
 			v.stateOf(part.Partition).reserved = false

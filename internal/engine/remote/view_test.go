@@ -19,6 +19,7 @@ func TestView_DoesNotReadAReplicaThatIsBehindItsReservation(t *testing.T) {
 	if !view.catchUp(empty) {
 		t.Fatal("catchUp without a reservation = false, want true")
 	}
+	// The leader granted the reservation at index 7, while the empty replica is still at index 0.
 	view.stateOf(0).reservedAt = 7
 	client.replicas[0].lowWatermark.Store(0) // simulate a late reply to a probe
 	if view.catchUp(empty) {

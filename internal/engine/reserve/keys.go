@@ -164,6 +164,8 @@ func (t *Table) Ahead(own *Keys) (keys map[string]bool, age time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	keys = map[string]bool{}
+	// Visit the reservations that arrived before own. There are none if own has already left the
+	// queue.
 	for _, other := range t.keys[:max(slices.Index(t.keys, own), 0)] {
 		for key := range own.Names {
 			if !other.Names[key] {
@@ -214,6 +216,8 @@ func (k *Keys) Release() {
 	}
 	t := k.table
 	if gap := t.gapAfter(k); gap > 0 {
+		// The ended reservation stays in the queue during the gap. It no longer blocks writes, but
+		// still blocks later reservations.
 		time.AfterFunc(gap, func() { t.remove(k) })
 		t.wake()
 		return
@@ -227,6 +231,7 @@ func (k *Keys) Release() {
 func (t *Table) gapAfter(ended *Keys) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	// A reservation that was never granted has not blocked any write.
 	if ended.timer == nil {
 		return 0
 	}

@@ -35,6 +35,7 @@ func TestKeys_AreGrantedInOrderOfArrival(t *testing.T) {
 		t.Fatalf("granted: first %t, both %t, late %t, disjoint %t; want only first and disjoint",
 			first.Granted(), both.Granted(), late.Granted(), disjoint.Granted())
 	}
+	// A reservation that is still waiting must not block writes.
 	if table.OwnerOf([]byte("b"), nil) != nil {
 		t.Error("OwnerOf(b) returned a reservation that is still waiting, want nil")
 	}

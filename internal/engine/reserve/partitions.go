@@ -75,6 +75,8 @@ func (t *Table) AddPartitions(
 	longest := time.Duration(t.longest.Load())
 	p := &Partitions{WriteLock: lock, Partition: target, deadline: began.Add(longest)}
 	p.end = sync.OnceFunc(func() {
+		// Release reports whether any write had to wait. If none did, the next reservation may
+		// start immediately.
 		if !lock.Release() {
 			<-semaphore
 			return

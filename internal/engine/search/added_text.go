@@ -44,6 +44,7 @@ func (x *localIndex) needsAddedTextScan() bool {
 // the schema has been altered. Documents that change during this scan are checked by refresh.
 func (x *localIndex) scanAddedText() {
 	if s := x.altered.Load(); s != x.added.schema {
+		// FT.ALTER only appends, so the added fields follow those of the old schema.
 		fields := slices.Clone(s.Fields[len(x.schema.Fields):])
 		fields = slices.DeleteFunc(fields, func(f schema.Field) bool { return f.Kind != schema.Text })
 		x.added = addedText{schema: s, fields: fields}

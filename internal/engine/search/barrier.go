@@ -67,6 +67,7 @@ func (s *Service) passBarrier(ctx context.Context, slots *ring.Table, replicas [
 		}
 	}
 	for _, grant := range grants {
+		// The results arrive in any order, but exactly one arrives for each grant that has to wait.
 		if grant.Wait && !done.succeeds(ctx) {
 			return nil, errRetry
 		}
@@ -79,6 +80,7 @@ func (s *Service) passBarrier(ctx context.Context, slots *ring.Table, replicas [
 			return nil, errRetry
 		}
 		b.times[p.Number] = now
+		// A follower uses the leader's time, so that both agree on which keys have expired.
 		if grants[i].AtFollower {
 			b.times[p.Number] = p.LeaderTime()
 		}

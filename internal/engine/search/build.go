@@ -238,6 +238,8 @@ func (x *localIndex) handleNoMemory() {
 	usage := x.data.Memory
 	canEvict := x.data.Limiter.Evictor.CanEvict()
 	if canEvict && !x.mayExceedLimit() && x.allowance == 0 {
+		// This is the first shortage on a cache. Let the index grow by up to a quarter of the
+		// evictable data, and try again.
 		x.allowance = x.bytes() + x.data.Limiter.Evictable()/4
 		return
 	}
@@ -253,6 +255,7 @@ func (x *localIndex) handleNoMemory() {
 		// A container's memory shortage may be temporary, for example during a snapshot, so
 		// schedule a retry.
 		if usage.Budget().Level() > footprint.Ample || usage.Limit() < usage.HighestLimit() {
+			// The delay quadruples with each failure.
 			x.failure.retryAt = time.Now().Add(firstRetryDelay << min(2*x.failures, 16))
 		}
 		x.failures++
@@ -265,6 +268,7 @@ func (x *localIndex) conditions() failure {
 	usage := x.data.Memory
 	otherBytes := usage.Data() - x.status.Load().Bytes
 	return failure{
+		// A limit of 0 means no limit, so substitute a huge value.
 		spare: cmp.Or(usage.HighestLimit(), 1<<60) - otherBytes, tableBytes: usage.TableBytes(),
 		eviction: x.data.Live.Current().Eviction,
 	}

@@ -46,6 +46,7 @@ type cursorRead struct {
 // indexName returns the index name from a command's arguments.
 func indexName(cmd *request.Command) string {
 	if cmd.Spec.Tag == command.TagFTCursor {
+		// In FT.CURSOR, the index name follows the subcommand.
 		return string(cmd.Args[2])
 	}
 	return string(cmd.Args[1])
@@ -202,6 +203,7 @@ func (c *search) writeNextPage(r *round) error {
 	}
 	id := int64(read.id)
 	switch start := read.start; {
+	// A page that is not full is the last one, which the reply indicates with cursor ID 0.
 	case len(read.saved) < read.count:
 		id = 0
 	case page.Len() == 0:
@@ -219,6 +221,8 @@ func (c *search) writeNextPage(r *round) error {
 		return nil // the client gets an error and can retry with a lower COUNT
 	}
 	in, err := c.callCursor(cursorAdvance, &read.cursorRequest)
+	// The reply is false if a concurrent read has advanced the cursor first. In that case, discard
+	// the page that was just written.
 	if err == nil && in.Bool() {
 		return nil
 	}
@@ -250,6 +254,7 @@ func (s *Service) callCursor(operation int, r *cursorRequest) (*exchange.Reader,
 		return nil, failure
 	}
 	for _, member := range t.Meta.View().Members {
+		// The high bits of a cursor ID are a hash of its node's ID.
 		if hashOfNode(member.ID) != r.id>>randomBits {
 			continue
 		}

@@ -124,6 +124,7 @@ func (r *cursorRequest) encode(operation int) (out exchange.Writer) {
 // serve handles an exchange.Cursor request.
 func (t *cursorTable) serve(in *exchange.Reader) ([]byte, error) {
 	operation := in.AtMost(cursorDelete)
+	// The fields are id, owner, key, start, skip and count, as written by encode.
 	r := cursorRequest{in.Number(), string(in.Bytes()), string(in.Bytes()), in.Int(), in.Int(), in.Int()}
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -149,8 +150,10 @@ func (t *cursorTable) serve(in *exchange.Reader) ([]byte, error) {
 		out.Int(start)
 		out.Int(count)
 		out = varint.AppendStrings(append(out, c.query...), page)
+	// Another read has advanced the cursor since this one fetched its rows.
 	case operation == cursorAdvance && r.start != start:
 		out.Bool(false)
+	// A page that is not full is the last one, so advancing past it also deletes the cursor.
 	case operation == cursorDelete || len(page) < count:
 		t.deleteLocked(r.id)
 		out.Bool(true)

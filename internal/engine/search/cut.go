@@ -59,6 +59,7 @@ func (r *round) beginCut(ctx context.Context) error {
 	}
 	r.cutState = cutState{tables: &r.index.tables, holdsIndex: true, slowAt: time.Now().Add(r.index.slowAfter())}
 	r.Outdated = nil
+	// If the changed documents cannot be indexed separately, wait for a new cut after all.
 	if isOutdated && !r.overtake() {
 		r.endCut()
 		r.barrier.mayOvertake = false
@@ -76,6 +77,8 @@ func (r *round) beginFallbackCut(ctx context.Context, declineErr error) error {
 	if old == nil || r.fieldsNeeded(true) > len(old.schema.Fields) {
 		return declineErr
 	}
+	// If only the added TEXT fields are missing, the old index is still complete as long as no
+	// document contains them (see addedText).
 	needsAddedText := r.fieldsNeeded(false) > len(old.schema.Fields)
 	r.index = old
 	if !needsAddedText {
@@ -132,6 +135,7 @@ func (r *round) yield(bytes int, detach func()) {
 		return
 	}
 	if r.charge(bytes) != nil {
+		// Do not try again for the rest of this query.
 		r.Yield = nil
 		return
 	}

@@ -312,6 +312,7 @@ func (x *localIndex) refreshPostponed() bool {
 	for range min(x.postponed.Len(), keysPerStep) {
 		key, failedAt, _ := x.postponed.Min()
 		available := x.availableBelow(x.ceiling())
+		// Do not retry a document unless more memory is available than when it last failed.
 		if available <= failedAt || !x.refresh(key, available) {
 			return false
 		}
@@ -328,6 +329,7 @@ func (x *localIndex) availableBelow(limit int64) int64 {
 	if x.data.Memory.Limit() < memory.MinLimit {
 		return maxDocumentBytes
 	}
+	// The node's data size includes this index only as of the last call to publish.
 	unpublished := x.bytes() - x.status.Load().Bytes
 	return min(limit-x.data.Memory.Data()-unpublished, maxDocumentBytes)
 }
@@ -349,6 +351,7 @@ func (x *localIndex) refresh(storedKey string, available int64) (fits bool) {
 		before := x.index.Bytes()
 		fits = available > 0 && x.index.Set(key, slot, d, available)
 		if fits {
+			// Track the largest recent growth, letting earlier values decay by 1/32 per document.
 			x.bytesPerKey = max(x.index.Bytes()-before, x.bytesPerKey*31/32)
 		}
 	})
@@ -420,6 +423,7 @@ func (x *localIndex) canUseCut(b *barrier, earlierCuts uint64) bool {
 	if !x.pinned || x.isBehind(b) || !x.followsAll(b) {
 		return false
 	}
+	// If no cut has started since the barrier, the latest cut is older than the barrier.
 	isOlder := x.cuts.Load() == earlierCuts
 	for number, now := range b.times {
 		r := x.replicas[number]

@@ -149,6 +149,8 @@ func TestQuery_SharesACutWhileNoDocumentChanges(t *testing.T) {
 	inBothModes(t, func(f fixture) {
 		f.write("HSET doc:a n 1")
 		err := f.query(f.Context(), func(func() string) {
+			// This key is outside the index's prefix, so the nested query can share the outer
+			// query's cut.
 			f.write("HSET other n 1")
 			f.expect("doc:a=1") // would deadlock if it needed a new cut
 		})
@@ -182,6 +184,8 @@ func TestLoad_FailsTheSearchIfADocumentIsMissing(t *testing.T) {
 		r := f.service.newRound(f.Context(), subquery{}, nil)
 		r.index = f.index
 		r.tables = &f.index.tables
+		// The empty barrier covers no partition, and doc:a was never written, so the document
+		// cannot be loaded.
 		r.barrier = new(barrier)
 		err := f.query(f.Context(), func(func() string) { r.Load("doc:a", func(index.Document) {}) })
 		if err != nil || !strings.Contains(fmt.Sprint(r.Err), `"doc:a" is in the index, but cannot be read`) {
@@ -213,10 +217,13 @@ func TestQuery_YieldsTheIndexAndKeepsItsCut(t *testing.T) {
 		r.action = actionRows
 		r.kind = rows.Aggregate
 		r.args = strings.Fields("* LOAD 1 @other GROUPBY 0 REDUCE SUM 1 @n AS n REDUCE SUM 1 @other AS other")
+		// Pretend that the aggregation has already done enough work to count as slow.
 		r.work = slowWork
 		for i := range r.assigned {
 			r.assigned[i].index = math.MaxUint64
 		}
+		// Intercept the three document loads. The first modifies two documents, and the second
+		// deletes the third document and runs the other query.
 		loads := 0
 		r.Load = func(key string, use func(index.Document)) {
 			loads++
@@ -273,6 +280,7 @@ func TestQuery_FailsWithIndexingUntilTheIndexIsComplete(t *testing.T) {
 		}
 		canceled, cancel := context.WithCancel(f.Context())
 		cancel()
+		// Attach the first replica again, which restarts its scan and leaves the index incomplete.
 		f.index.attachAll()
 		f.index.attach(f.index.replicas[0])
 		f.index.publish()
@@ -298,6 +306,8 @@ func TestIndex_ServesQueriesDuringASparseRebuild(t *testing.T) {
 	inBothModes(t, func(f fixture) {
 		const documents = 40
 		name := func(i int) string { return fmt.Sprint("doc:", i, strings.Repeat("x", 40<<10)) }
+		// current brings the index up to date, retires it if it has become sparse, and returns the
+		// index that is now in use.
 		current := func() *localIndex {
 			if err := f.query(f.Context(), func(func() string) {}); err != nil {
 				f.Fatal(err)
@@ -376,6 +386,9 @@ func (f fixture) run(kind rows.Command, args string) (reply string, overtook boo
 // of search must overtake the slow query and return the same reply that it returns after the index
 // has caught up. If too many documents have changed, a search must wait instead.
 func TestQuery_OvertakesASlowMatchWithTheSameResult(t *testing.T) {
+	// Each entry maps a command's arguments to its kind. They cover scoring, sorting, both kinds of
+	// vector query, aggregation, hybrid search and tag values. A vector is a single byte, such as
+	// "A".
 	requests := map[string]rows.Command{
 		"red|fox WITHSCORES":                                                           rows.Search,
 		"-fox SORTBY n DESC LIMIT 1 3":                                                 rows.Search,
@@ -398,6 +411,7 @@ func TestQuery_OvertakesASlowMatchWithTheSameResult(t *testing.T) {
 		err := slow.atCut(f.Context(), func() error {
 			f.write("HDEL doc:0 n g t v")
 			f.write("HSET doc:1 n 50 g changed t red v Z")
+			// The field n is numeric, so this value makes the document impossible to index.
 			f.write("HSET doc:2 n unfit")
 			f.write("HSET doc:new n 60 t fox,fox,red v B")
 			time.Sleep(2 * slowQueryTime)
@@ -409,6 +423,8 @@ func TestQuery_OvertakesASlowMatchWithTheSameResult(t *testing.T) {
 				}
 				during[args] = reply
 			}
+			// Change more documents than a delta may hold. A search must then wait for the slow
+			// query, and times out.
 			for i := range maxDeltaKeys {
 				f.write("HSET many:%d n unfit", i)
 			}
@@ -455,6 +471,8 @@ func TestBuild_OfANewReplicaFinishesDespiteSlowQueries(t *testing.T) {
 		if err := f.query(f.Context(), func(func() string) {}); err != nil {
 			f.Fatal(err)
 		}
+		// slowQuery searches every partition except the arriving one, and holds the index for twice
+		// verySlowQueryTime.
 		slowQuery := func() {
 			r := f.startRound()
 			delete(r.barrier.times, arriving)
@@ -509,6 +527,7 @@ func TestBuild_OfANewReplicaLeavesTheOthersSearchable(t *testing.T) {
 		if err := all.atCut(f.Context(), noop); !isUnfinished(err) {
 			f.Errorf("search of all partitions returned %v, want an INDEXING error", err)
 		}
+		// Finish the scan by running the background work directly.
 		for x.maintain(f.Context()) {
 		}
 		if x.pinned {

@@ -77,6 +77,7 @@ func (r *round) overtake() bool {
 		}
 		r.tables.replicas[number].markAtCut = shared.mark.Load()
 		changed = append(changed, shared.tracker.ChangedKeys()...)
+		// Ask for one key more than the limit, so that exceeding the limit is detected below.
 		changed = append(changed, shared.deadlines.firstDue(now, maxDeltaKeys+1)...)
 	}
 	if len(changed) > maxDeltaKeys || !x.followsAll(r.barrier) {

@@ -74,6 +74,7 @@ func (r *round) send(to assignment) *exchange.Call {
 // decodeSubquery decodes a subquery that was encoded by round.send.
 func decodeSubquery(in *exchange.Reader) subquery {
 	code := in.Number()
+	// Without the flag, code is the action, and actionPage is the highest one.
 	if code&^leaseFlag > uint64(actionPage) {
 		in.Fail()
 	}

@@ -67,6 +67,7 @@ func (s *Service) newSearch(r *request.Request, client request.Client, a action)
 	cmd := &r.Commands[0]
 	q := subquery{
 		action: a, database: r.Database, kind: kindOf(cmd.Spec),
+		// Skip the command name and the index name.
 		args: resp.Words(cmd.Args[2:]),
 		// Keys are listed in order to delete them, and a write must not rely on a lease.
 		useLease: a != actionKeys && s.data.LeaderLevel(r) == wire.Lease,

@@ -96,6 +96,8 @@ func (r *round) chooseNode(p *partition.Partition, self ring.NodeID) (node ring.
 	if !r.data.Clustered {
 		return self, !hasDeclined(self)
 	}
+	// A local follower is tried only until a round has failed, because it may be lagging or
+	// isolated.
 	isCurrent := p.Leads() || (r.routes.retries == 0 && r.data.Set.Reader.Follows(p))
 	if isCurrent && !hasDeclined(self) {
 		return self, true

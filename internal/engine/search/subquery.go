@@ -78,6 +78,7 @@ type round struct {
 func (s *Service) newRound(ctx context.Context, q subquery, account resp.Account) *round {
 	r := &round{Service: s, subquery: q, progress: 1}
 	r.meter = meter{ctx: ctx, limits: s.data.ReadLimits(), account: account}
+	// Starting below zero exempts the first freeBytes from being charged.
 	r.Meter = index.Meter{Spend: r.spendAtCut, Charge: r.charge, Used: -freeBytes}
 	r.Load = r.load
 	return r
@@ -228,6 +229,7 @@ func (r *round) summarize() (body []byte, err error) {
 	if x.index == nil {
 		return nil, errRetry
 	}
+	// The index has not caught up, so never report it as complete, even if the scans have finished.
 	const almostDone = 0.99
 	progress := min(x.status.Load().Progress, almostDone)
 	if isOutOfMemory(err) {

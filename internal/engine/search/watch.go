@@ -62,6 +62,8 @@ func (s *Service) watch() {
 				tracker = p.Table.Track(options)
 			}
 			isStarting := s.data.Node.Starting()
+			// After the first successful reconcile on a node that has finished starting, switch to
+			// the longer interval.
 			if s.reconcile(p) == nil && !isStarting && !s.hasStarted.Swap(true) {
 				ticker.Reset(watchInterval)
 			}

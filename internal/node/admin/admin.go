@@ -65,6 +65,7 @@ func (a *Executor) Execute(ctx context.Context, request []byte) ([]byte, error) 
 		return a.Versions.Restore(ctx, &r)
 	case r.Op == wire.AdminConfirm:
 		return json.Marshal(a.Confirm(ctx, ring.SlotSet(r.Slots), r.Sync))
+	// Only a node that can have peers sets Status. The two requests above work on any node.
 	case a.Status == nil:
 		return nil, nodeapi.ErrNotClustered
 	case a.Halted(0):
@@ -109,6 +110,8 @@ func (a *Executor) execute(ctx context.Context, r *wire.AdminRequest) ([]byte, e
 	case wire.AdminResume:
 		return a.commit(ctx, &meta.Resume{}, "")
 	case wire.AdminTransfer:
+		// A transfer acts on the partition's Raft group directly, so it needs no meta group
+		// command.
 		changed, err := a.Transfer(ctx, *r.Partition, node)
 		// Replace the node IDs in the error with names that the operator recognizes.
 		if rejection, ok := errors.AsType[*wire.Error](err); ok {
@@ -163,6 +166,7 @@ func (a *Executor) settings(ctx context.Context, r *wire.AdminRequest) ([]byte, 
 		if _, err := a.Meta.Commit(ctx, op); err != nil {
 			return nil, err
 		}
+		// view is an immutable state from before the commit, so it still contains the old value.
 		before := metagroup.Setting(view, r.Key)
 		view = a.Meta.View()
 		reply.Epoch = view.Epoch

@@ -33,6 +33,8 @@ func TestExecute_RequestsBecomeMetaGroupCommands(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		loop := raftgroup.NewLoop(raftgroup.Options{})
 		r := metagroup.New(loop, rand.Reader, nowMs)
+		// Create cluster 9 with node 1 as its only member, one partition and a target of three
+		// replicas.
 		runAlone(t, loop, r, meta.Bootstrap(ring.NodeID{9},
 			meta.Member{NodeInfo: meta.NodeInfo{ID: ring.NodeID{1}, Addr: "a:1", PeerAddr: "a:2", Capacity: 1}}, 1, 3))
 		a := Executor{
@@ -55,6 +57,8 @@ func TestExecute_RequestsBecomeMetaGroupCommands(t *testing.T) {
 				t.Errorf("Execute(%s) = %s, want it to contain %s", c.request, got, c.want)
 			}
 		}
+		// The pause was committed, but the archive setting was not, because claiming its location
+		// failed.
 		if view := r.View(); !view.Paused || view.Setting(metagroup.SettingArchive) != "" {
 			t.Errorf("Paused = %v and Settings = %v, want true and no archive setting", view.Paused, view.Settings)
 		}

@@ -25,6 +25,7 @@ func startMetaGroup(t *testing.T) (*metagroup.Replica, *peers.Network) {
 	loop := raftgroup.NewLoop(raftgroup.Options{})
 	self := ring.NodeID{1}
 	r := metagroup.New(loop, rand.Reader, nowMs)
+	// Create cluster 9 with one partition and a target of three replicas.
 	runAlone(t, loop, r, meta.Bootstrap(ring.NodeID{9},
 		meta.Member{NodeInfo: meta.NodeInfo{ID: self, Addr: "a:1", PeerAddr: "a:2", Capacity: 1}}, 1, 3))
 	return r, peers.NewNetwork(meta.NodeInfo{ID: self}, r, nil, nil, nil)
@@ -52,6 +53,8 @@ func TestLibraries_SetNeedsTheCurrentRevisionAndRecordsItsWrite(t *testing.T) {
 			if err := l.Set(ctx, nil, nil, second, false); !errors.Is(err, ErrLibrariesChanged) {
 				t.Errorf("%s: Set with a stale revision = %v, want ErrLibrariesChanged", name, err)
 			}
+			// The last argument marks the write as replayed from a primary cluster, which only a
+			// standby accepts.
 			if err := l.Set(ctx, nil, nil, second, true); !errors.Is(err, standby.ErrNotStandby) {
 				t.Errorf("%s: replayed Set = %v, want ErrNotStandby", name, err)
 			}
@@ -92,6 +95,7 @@ func TestVersions_OffsetNeverDecreasesAndIsStoredInTheMetaGroup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, network := startMetaGroup(t)
 		v := Versions{Meta: r, Network: network}
+		// Raising the offset to a lower value succeeds, but has no effect.
 		if err := errors.Join(v.Raise(t.Context(), 1<<40), v.Raise(t.Context(), 5)); err != nil {
 			t.Fatal(err)
 		}

@@ -104,6 +104,8 @@ func (l *Libraries) Set(
 	if err != nil {
 		return wire.NewError(wire.UnknownOutcome, err.Error())
 	}
+	// A standby accepts only replayed writes. Report that instead of the meta group's generic
+	// rejection.
 	if result.Code != meta.OK && !replayed && l.Meta.View().Standby() {
 		return standby.ErrReadOnly
 	}
@@ -171,11 +173,13 @@ func libraryError(r meta.Result) error {
 func (l *Libraries) setLocal(session *command.Session, op *meta.SetLibraries) meta.Result {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	// Advance the index as a log entry would, so that each change has a new revision.
 	l.local.Index++
 	var id meta.RequestID
 	if session != nil {
 		var done bool
 		if id, done = findAttempt(&l.local, session); done {
+			// This is a retry of a write that has succeeded. The zero Result means success.
 			return meta.Result{}
 		}
 	}

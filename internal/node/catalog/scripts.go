@@ -56,6 +56,7 @@ func (s *Scripts) Store(ctx context.Context, digest string, source []byte) (stor
 	if len(source) > meta.MaxScriptBytes {
 		return false, nil
 	}
+	// Catch up first, because a lagging replica could still list a script that has been flushed.
 	if err := s.Sync(ctx); err != nil {
 		return false, err
 	}

@@ -43,6 +43,8 @@ var errUsersUnconfirmed = wire.NewError(wire.Unavailable,
 // revision number. To prevent that, SyncUsers commits the meta group's current users repeatedly,
 // until their revision is higher than the one that this node holds.
 func (u *Users) SyncUsers(ctx context.Context) error {
+	// Read the node's revision before syncing. If the replica is still behind it after the sync,
+	// the revision was lost rather than merely not applied yet.
 	known := u.Copy.Newest()
 	if !u.Meta.Sync(ctx, peers.CallTimeout) {
 		return errUsersUnconfirmed

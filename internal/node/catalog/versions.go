@@ -11,7 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// errVersionOffset is shared between callers and must not be modified.
+// errVersionOffset rejects an offset above wire.MaxVersionOffset. Versions must stay below 2^53 so
+// that a float64 can represent them exactly. The error is shared between callers and must not be
+// modified.
 var errVersionOffset = wire.NewError(wire.InvalidArgument, "the version offset would bring key versions "+
 	"too close to 2^53")
 

@@ -185,6 +185,8 @@ func (in *inspection) checkSnapshots() error {
 			if err != nil {
 				g.Bad = max(g.Bad, file.Index)
 				g.Problems = append(g.Problems, snapshot.Problem{Path: file.Path, Err: err})
+				// The files are listed newest first, so the first valid one is the snapshot that a
+				// server would load.
 			} else if g.Path == "" {
 				g.Meta = info.Meta
 				g.Path = info.Path
@@ -201,6 +203,7 @@ func (in *inspection) checkOwner(info snapshot.Info) error {
 	if info.Cluster == m.Cluster && info.Partitions == uint32(m.Partitions) {
 		return nil
 	}
+	// Offset 40 is the position of the partition count in the snapshot's header.
 	return &snapshot.FileError{Path: info.Path, Offset: 40, Kind: snapshot.ErrForeign,
 		Reason: fmt.Sprintf("it belongs to cluster %x with %d partitions", info.Cluster, info.Partitions)}
 }

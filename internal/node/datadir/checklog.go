@@ -173,6 +173,7 @@ func (in *inspection) hadPeers() bool {
 		return true
 	}
 	return slices.ContainsFunc(in.groups, func(g *groupCheck) bool {
+		// If inUse is false, there is no FLOORS file that could have recorded the peers.
 		mayHaveHadPeers := !in.inUse && g.usesRaft()
 		return g.Group != metaGroup && (g.reconfigured || mayHaveHadPeers)
 	})
@@ -209,9 +210,12 @@ func (in *inspection) startRecovery() {
 // error, which replay ignores. It fails either at its first write, which comes after the last
 // record, or at a corruption, which the caller reports.
 func (in *inspection) replay(dir string) error {
+	// strays counts the records of each group that cannot exist in this directory.
 	strays := make(map[uint32]int)
 	lent := make(map[uint64]bool)
 	log, err := wal.Open(wal.Options{FS: in.fs, Dir: dir}, func(r wal.Record) error {
+		// Convert a standalone node's joined record to a plain entry, which is the form that
+		// recovery expects.
 		raftgroup.Unjoin(&r)
 		if g := in.group(r.Group); g != nil {
 			g.add(&r, func() error { return in.checkSideloads(&r, lent) })

@@ -17,6 +17,8 @@ import (
 // FLOORS file. checkContinuity reports the groups that fall short, and plans their repair where
 // that is safe.
 func (in *inspection) checkContinuity() error {
+	// mustLower is set if a repair accepts a state below a group's low watermark. FLOORS must then
+	// be lowered too, or the next startup would report the same loss.
 	mustLower := false
 	for _, g := range in.groups {
 		if g.recovery == nil {
@@ -33,6 +35,8 @@ func (in *inspection) checkContinuity() error {
 		case g.unreadable != nil:
 			in.add(Finding{Severity: SevDamaged, File: in.file(logDir), Group: g.Group, What: g.unreadable.Error(),
 				Advice: useNewerVersion})
+		// This case precedes the repairable ones, because a replica that other nodes rely on must
+		// not give up any data.
 		case in.hasVotes(g):
 			in.reportLost(g, finishErr)
 		case g.recovery.Gap() != nil:
@@ -134,6 +138,7 @@ func (in *inspection) moveBadFiles(group uint32) error {
 	if err != nil {
 		return err
 	}
+	// The part of a snapshot's name up to the first dash identifies its group.
 	prefix := strings.SplitAfter(snapshot.FileName(group, 0), "-")[0]
 	for _, name := range names {
 		if strings.HasPrefix(name, prefix) && strings.Contains(name, ".bad") {
@@ -194,6 +199,8 @@ func (in *inspection) lowerWatermarks(fs vfs.FS) error {
 	next := in.watermarks
 	next.byGroup = maps.Clone(next.byGroup)
 	for id, mark := range next.byGroup {
+		// A group with a gap keeps its watermark, because its repair writes a snapshot at or above
+		// that index (see reportGap).
 		if g := in.group(id); g != nil && g.recovery.Gap() == nil {
 			next.byGroup[id] = min(mark, g.recovery.Applied())
 		}

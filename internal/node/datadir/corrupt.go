@@ -59,5 +59,6 @@ func moveToDamaged(fs vfs.FS, root, path string) error {
 	if _, err := vfs.RenameAside(fs, path, filepath.Join(dir, filepath.Base(path))); err != nil {
 		return err
 	}
+	// Sync the source directory too, so that the file cannot reappear there after a power failure.
 	return fs.SyncDir(filepath.Dir(path))
 }

@@ -72,6 +72,8 @@ func (p *powerFailures) run(t *testing.T, policy wal.SyncPolicy, seed int64) {
 	check(t, err)
 	check(t, w.dir.MarkInUse())
 	last := map[uint32]uint64{}
+	// Each round appends up to eight entries to one of the three partitions, and then may sync the
+	// log, take a snapshot, or both.
 	for range 12 {
 		group := uint32(1 + rng.Intn(3))
 		for range 1 + rng.Intn(8) {
@@ -102,6 +104,8 @@ func (p *powerFailures) snapshotRound(w *fixture, group uint32, last map[uint32]
 	for g, i := range last {
 		p.ack(g, i)
 	}
+	// Keep the two newest snapshots, and enough of the log to recover from the older one in case
+	// the newer one is corrupt.
 	check(w.t, snapshot.Prune(w.fs, w.dir.SnapshotDir(), group, 2, w.fs.Remove))
 	infos, err := snapshot.List(w.fs, w.dir.SnapshotDir())
 	check(w.t, err)
@@ -144,6 +148,7 @@ func (c *powerFailure) verify(t *testing.T, i int) {
 		t.Errorf("power failure %d, before %s: Check error = %v, want nil and verdict OK; report:\n%s",
 			i, c.at, err, reportText(&r))
 	}
+	// Recovery modifies the disk, so each attempt works on its own clone of the image.
 	complete := c.image.CrashClone(nil)
 	c.checkRecovery(t, i, "", complete)
 	bad := c.image.CrashClone(nil)
@@ -179,6 +184,8 @@ func corruptNewest(t *testing.T, fs vfs.FS) bool {
 	check(t, err)
 	corrupted := false
 	for i := 0; i+1 < len(infos); i++ {
+		// The list is sorted by group, newest first. Select a group's first snapshot if a second
+		// one follows it.
 		if infos[i].Group == infos[i+1].Group && (i == 0 || infos[i-1].Group != infos[i].Group) {
 			flipBit(t, fs, infos[i].Path)
 			corrupted = true
@@ -192,6 +199,7 @@ func corruptNewest(t *testing.T, fs vfs.FS) bool {
 func TestCrash_CompletelyLostGroupIsNotMistakenForAnEmptyOne(t *testing.T) {
 	fs := newMem(t)
 	w := newFixture(t, fs, 3)
+	// Write entries 1 through 40 of group 2, snapshot them, and truncate them from the log.
 	w.append(2, 1, 40)
 	path := w.publish(2, 40)
 	w.append(1, 1, 40) // fill up all segments that contain records of group 2

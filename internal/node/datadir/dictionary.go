@@ -34,6 +34,8 @@ func (d *Dir) KeepDictionary(dictionary *compression.Dictionary) error {
 			return nil
 		}
 	}
+	// Either there is no dictionary, or the new one could not be written. In both cases the old
+	// copy must go.
 	return errors.Join(err, d.removeDurably(path))
 }
 

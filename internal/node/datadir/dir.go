@@ -139,6 +139,7 @@ func (d *Dir) validate(want Want) (exists bool, err error) {
 				"%w; use an empty --data-dir, or remove --join",
 			d.path, d.Cluster, want.Cluster, ErrCluster)
 	}
+	// After an interrupted import, the state of the log is irrelevant, because reopen deletes it.
 	if interrupted, err := d.checkImport(want); interrupted || err != nil {
 		return true, err
 	}
@@ -213,6 +214,7 @@ func Exists(fs vfs.FS, path string) (exists bool, err error) {
 			if len(inside) > 0 {
 				return false, missingManifest(filepath.Join(name, inside[0]))
 			}
+		// These are created only after the manifest, so the manifest must have been lost.
 		case watermarksFile, damagedDir:
 			return false, missingManifest(name)
 		default:

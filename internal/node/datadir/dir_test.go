@@ -17,17 +17,21 @@ import (
 func TestDirectory_NewDirectoryGetsAPermanentIdentity(t *testing.T) {
 	fs := newMem(t)
 	d := open(t, fs, testWant(16, 1))
+	// The arguments of testWant are the partition count (0 if unspecified) and the seed for the
+	// random IDs. Its clock is fixed at the time below.
 	if !d.Manifest.Created.Equal(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)) || d.Partitions != 16 || !d.Created ||
 		d.Node == (ID{}) || d.Cluster == (ID{}) || d.Node == d.Cluster {
 		t.Errorf("manifest of a new directory = %+v, want the test's creation time, 16 partitions, and "+
 			"distinct nonzero node and cluster IDs", d.Manifest)
 	}
 	check(t, d.Close())
+	// Reopening with a different seed must not generate new IDs.
 	reopened := open(t, fs, testWant(0, 2))
 	defer reopened.Close()
 	if reopened.Created || reopened.Manifest != d.Manifest {
 		t.Errorf("manifest after reopening = %+v, want the existing manifest %+v", reopened.Manifest, d.Manifest)
 	}
+	// A second directory gets its own IDs, and one partition by default.
 	otherFS := newMem(t)
 	o := open(t, otherFS, testWant(0, 3))
 	defer o.Close()
@@ -39,6 +43,8 @@ func TestDirectory_NewDirectoryGetsAPermanentIdentity(t *testing.T) {
 func TestDirectory_DefaultAppliesOnlyToANewDirectory(t *testing.T) {
 	fs := newMem(t)
 	w := testWant(0, 1)
+	// The first Open creates the directory with 12 partitions. The second finds it, and so ignores
+	// the default of 1.
 	for _, w.Default = range []int{12, 1} {
 		d := open(t, fs, w)
 		if d.Partitions != 12 {
@@ -128,6 +134,8 @@ func TestDirectory_ForeignDirectoryIsRejectedAndLeftUnchanged(t *testing.T) {
 			if err == nil || !strings.Contains(err.Error(), testDir) {
 				t.Errorf("Open error = %v, want an error that includes the directory's path", err)
 			}
+			// A log or snapshots without a manifest are still VegaDB's own files, so only the other
+			// cases must report ErrForeign.
 			if !strings.Contains(name, "manifest") && !errors.Is(err, ErrForeign) {
 				t.Errorf("Open error = %v, want ErrForeign", err)
 			}
@@ -204,6 +212,8 @@ func TestDirectory_DetectsEveryBitFlipAndTruncationOfATextFile(t *testing.T) {
 
 func TestManifest_RejectsDuplicateAndInvalidFields(t *testing.T) {
 	id := strings.Repeat("ab", 16)
+	// full holds the four required lines of a manifest. text adds the header and a valid checksum,
+	// so that only the contents can cause an error.
 	full := []string{"node " + id, "cluster " + id, "partitions 4", "created 2026-01-02T03:04:05Z"}
 	text := func(lines ...string) string {
 		return sealText("vega-directory 1\n" + strings.Join(lines, "\n") + "\n")
@@ -251,6 +261,8 @@ func TestLowWatermarks_NeverDecrease(t *testing.T) {
 	d := open(t, fs, testWant(0, 1))
 	beginLog(t, fs, d)
 	check(t, d.SetLowWatermarks(map[uint32]uint64{1: 10, 7: 3}))
+	// The map is from group to log index. Group 1 must stay at 10, group 2 is added, and group 7 is
+	// unaffected.
 	check(t, d.SetLowWatermarks(map[uint32]uint64{1: 5, 2: 8}))
 	wantMarks := map[uint32]uint64{1: 10, 2: 8, 7: 3}
 	if got := d.LowWatermarks(); !maps.Equal(got, wantMarks) {
@@ -298,6 +310,7 @@ func TestLowWatermark_IsRemovedWithItsReplica(t *testing.T) {
 	if got := d.LowWatermarks(); !maps.Equal(got, wantMarks) || !d.HadPeers() {
 		t.Errorf("LowWatermarks() = %v, HadPeers() = %v; want %v, true", got, d.HadPeers(), wantMarks)
 	}
+	// After the removal, group 7 may start again below its old watermark of 3.
 	check(t, d.SetLowWatermarks(map[uint32]uint64{7: 1}))
 	check(t, d.Close())
 	d = open(t, fs.CrashClone(nil), testWant(0, 1))
@@ -336,6 +349,8 @@ func TestDirectory_CrashLeavesADirectoryThatOpens(t *testing.T) {
 			}
 		}
 	}
+	// crash checks the image that loses all unsynced data, and 20 images that retain random parts
+	// of it.
 	crash := func(at string) {
 		verify(at, disk.CrashClone(nil))
 		for seed := range int64(20) {

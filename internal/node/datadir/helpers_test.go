@@ -242,6 +242,7 @@ func recoverGroups(fs vfs.FS, partitions int) ([]*raftgroup.Recovery, error) {
 		return nil, err
 	}
 	defer d.Close()
+	// First load each group's snapshot.
 	ids := make([]uint32, 1+partitions)
 	for i := range ids {
 		ids[i] = uint32(i)
@@ -266,11 +267,14 @@ func recoverGroups(fs vfs.FS, partitions int) ([]*raftgroup.Recovery, error) {
 			Source: l.Path, MustReach: max(l.MustReach, watermarks[l.Group]),
 		})
 	}
+	// Then replay the log, which all groups share, on top of the snapshots.
 	log, err := wal.Open(wal.Options{FS: fs, Dir: d.LogDir(), SegmentBytes: segmentBytes, MaxRecordBytes: 4 << 10}, func(r wal.Record) error {
 		if int(r.Group) >= len(groups) {
 			return fmt.Errorf("found a record of unknown group %d", r.Group)
 		}
 		_, err := groups[r.Group].Add(&r)
+		// Drain the entries that are ready to apply. The tests need only the index that recovery
+		// reaches, not the data.
 		for groups[r.Group].Next() != nil {
 		}
 		return err
@@ -280,6 +284,7 @@ func recoverGroups(fs vfs.FS, partitions int) ([]*raftgroup.Recovery, error) {
 	}
 	errs := []error{log.Close(), d.MarkInUse()}
 	for _, g := range groups {
+		// Finish fails if the group fell short of an index that it is known to have reached.
 		errs = append(errs, g.Finish())
 	}
 	return groups, errors.Join(errs...)

@@ -29,6 +29,7 @@ func Peek(fs vfs.FS, path string) (used bool, redisFiles []string, err error) {
 		return false, nil, err
 	}
 	d := &Dir{fs: fs, path: path}
+	// A directory counts as used exactly if an import into it would be rejected with ErrNotNew.
 	_, err = d.checkImport(Want{Import: true})
 	if used = errors.Is(err, ErrNotNew); used || err == nil {
 		err = d.Load(redisFile, &redisFiles)

@@ -15,6 +15,8 @@ func TestJoin_DirectoryRecordsTheClusterThatItJoins(t *testing.T) {
 	w := testWant(16, 1)
 	w.Cluster = ID{7, 7}
 	d := open(t, fs, w)
+	// A nonzero w.Cluster (an arbitrary ID here) means that the node was started with --join and
+	// has found that cluster.
 	if d.Cluster != w.Cluster || d.Node == (ID{}) || d.Joined != d.Manifest.Created ||
 		d.Joined.IsZero() || !d.HadPeers() {
 		t.Errorf("manifest of a joining node = %+v, want the given cluster ID, a node ID, a join time "+
@@ -124,6 +126,7 @@ func TestJoin_DirectoryThatLostItsLogIsRejectedAndLeftUnchanged(t *testing.T) {
 				t.Errorf("Open error = %v, want ErrLogLost with the directory's path and a mention of --join", err)
 			}
 			assertUnchanged(t, fs, "/srv", before)
+			// The result must be the same if the log directory itself is gone.
 			check(t, fs.Remove(testDir+"/log"))
 			if _, err := Open(fs, testDir, testWant(16, 3)); !errors.Is(err, ErrLogLost) {
 				t.Errorf("without the log directory: Open error = %v, want ErrLogLost", err)
@@ -161,6 +164,8 @@ func TestJoin_PowerFailureDuringFirstStartupIsNotMistakenForALostLog(t *testing.
 		p.mu.Lock()
 		failures := p.failures
 		p.mu.Unlock()
+		// marked records whether any power failure came after MarkInUse had created the FLOORS
+		// file.
 		marked := false
 		for i, c := range failures {
 			r, err := Check(c.image, testDir)
@@ -170,11 +175,13 @@ func TestJoin_PowerFailureDuringFirstStartupIsNotMistakenForALostLog(t *testing.
 			}
 			_, err = c.image.Stat(testDir + "/FLOORS")
 			marked = marked || err == nil
+			// The interrupted startup must succeed when it is repeated.
 			w.Rand = rand.New(rand.NewSource(int64(i)))
 			if err := firstStart(c.image, w); err != nil {
 				t.Errorf("power failure %d, before %s: startup failed: %v", i, c.at, err)
 				continue
 			}
+			// Now that a startup has completed, the loss of the log must be detected.
 			remove(t, c.image, logFiles(t, c.image)...)
 			left := c.image.CrashClone(nil)
 			if err := firstStart(left, w); !errors.Is(err, ErrLogLost) {

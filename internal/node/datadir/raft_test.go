@@ -39,7 +39,8 @@ func (w *fixture) queue(recs ...wal.Record) {
 	check(w.t, err)
 }
 
-// entries returns records for the group's entries first through last, all in the given term.
+// entries returns records for the group's entries first through last, all in the given term. For
+// example, entries(2, 3, 14, 18) returns entries 14 through 18 of group 2 in term 3.
 func entries(group uint32, term, first, last uint64) (out []wal.Record) {
 	for i := first; i <= last; i++ {
 		out = append(out, wal.Record{Group: group, Type: raftgroup.RecordEntry, Term: term, Index: i, Payload: bytes.Repeat([]byte{byte(i)}, recordBytes)})
@@ -47,7 +48,9 @@ func entries(group uint32, term, first, last uint64) (out []wal.Record) {
 	return out
 }
 
-// hardState returns a log record with the Raft hard state of the group's replica id.
+// hardState returns a log record with the Raft hard state of the group's replica id. For example,
+// hardState(2, 1, 3, 2, 16) means that replica 1 of group 2 is in term 3, has voted for replica 2,
+// and has committed index 16.
 func hardState(group uint32, id, term, vote, commit uint64) wal.Record {
 	return raftgroup.StateRecord(group, raftgroup.HardState{Replica: id, Term: term, Vote: vote, Commit: commit})
 }
@@ -85,10 +88,13 @@ func buildRaft(t testing.TB, fs vfs.FS) {
 	w.record(entries(2, 1, 1, 10)...)
 	w.record(hardState(2, 1, 1, 1, 10))
 	w.record(append(entries(2, 1, 11, 15), hardState(2, 1, 1, 1, 12))...)
+	// A new leader in term 3 overwrites group 2's uncommitted entries 14 and 15.
 	w.record(append(entries(2, 3, 14, 18), hardState(2, 1, 3, 2, 16))...)
+	// Replica 5 of group 3 commits four entries and is then removed.
 	w.record(hardState(3, 5, 2, 0, 0))
 	w.record(append(entries(3, 2, 1, 4), hardState(3, 5, 2, 2, 4))...)
 	w.record(raftgroup.GoneRecord(3, 5))
+	// Replica 9 of group 4 has three entries when a snapshot at index 50 replaces its log.
 	w.record(hardState(4, 9, 7, 0, 0))
 	w.record(entries(4, 7, 1, 3)...)
 	w.snapshotAt(4, 50, 8)
@@ -115,6 +121,7 @@ func TestCheck_ReportsTheStateOfEachRaftGroup(t *testing.T) {
 	check(t, err)
 	states := slices.Clone(r.Groups)
 	for i := range states {
+		// The other fields do not matter for a removed replica.
 		if states[i].Kind == None {
 			states[i] = GroupState{Group: states[i].Group, Kind: None}
 		}
@@ -130,6 +137,8 @@ func TestCheck_ReportsTheStateOfEachRaftGroup(t *testing.T) {
 			t.Errorf("the report does not contain %q:\n%s", s, reportText(&r))
 		}
 	}
+	// Startup must agree with the report. Group 2 has committed index 16, so its tail consists of
+	// entries 17 and 18.
 	groups, err := recoverGroups(fs, 4)
 	check(t, err)
 	if hard, raft := groups[2].Raft(); !raft || hard.Vote != 2 || len(groups[2].Tail()) != 2 || groups[2].Tail()[0].Term != 3 {
@@ -210,6 +219,7 @@ func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 			verdict: Damaged, wantText: []string{"group 1: snapshots and log reach index 25, but the group is known to have reached 30", "lost: group 1: writes 26 to at least 30"},
 		},
 		"committed entry is missing": {
+			// The commit index is 19, but group 2's log ends at 18.
 			corrupt: appending(hardState(2, 1, 3, 2, 19)),
 			verdict: Damaged, unrepairable: true, wantText: []string{"group 2: ", "this replica had committed index 19", rejoinAdvice},
 		},
@@ -218,6 +228,7 @@ func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 			verdict: Damaged, unrepairable: true, wantText: []string{"group 2: the term decreases from 3 to 2", rejoinAdvice},
 		},
 		"gap in the entries of a Raft group": {
+			// Entry 19 is skipped.
 			corrupt: appending(entries(2, 3, 20, 21)...),
 			verdict: Damaged, unrepairable: true, wantText: []string{"group 2: ", "the log continues at 20", rejoinAdvice},
 		},
@@ -246,6 +257,7 @@ func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 			verdict: Damaged, unrepairable: true, wantText: []string{"2 records belong to group 2000, which cannot exist in a directory with 4 partitions"},
 		},
 		"corrupt log": {
+			// Only group 4 has an entry 52.
 			corrupt: func(t testing.TB, fs vfs.FS) { flipRecord(t, fs, 52) },
 			verdict: Damaged, unrepairable: true, wantText: []string{"the log is corrupt", rejoinAdvice},
 		},
@@ -264,6 +276,8 @@ func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 			before := readTree(t, fs, "/srv")
 			r, err := Check(fs, testDir)
 			check(t, err)
+			// Startable reports whether the node could start after a repair, so it must be the
+			// opposite of unrepairable.
 			if r.Verdict != c.verdict || r.Startable == c.unrepairable {
 				t.Errorf("Check: verdict %s, startable %v; want %s, %v",
 					r.Verdict, r.Startable, c.verdict, !c.unrepairable)
@@ -351,10 +365,13 @@ func TestRepair_OnlyMemberOfAClusterIsRepaired(t *testing.T) {
 		want     map[uint32]uint64 // index that each group reaches after the repair
 	}{
 		"corrupt log": {
+			// The repair cuts the shared log at group 1's entry 23, which also discards the meta
+			// group's later entries 5 and 6.
 			corrupt:  func(fs vfs.FS) { flipRecord(t, fs, 23) },
 			wantText: "the log is corrupt", want: map[uint32]uint64{0: 4, 1: 22},
 		},
 		"missing log": {
+			// Each group falls back to its snapshot.
 			corrupt:  func(fs vfs.FS) { remove(t, fs, logFiles(t, fs)...) },
 			wantText: "repair would: create a new, empty log", want: map[uint32]uint64{0: 1, 1: 20},
 		},

@@ -102,6 +102,8 @@ func (l *raftWorkload) step() {
 	case 0: // start a new term, which may overwrite uncommitted entries
 		n.hard.Term += 1 + uint64(l.rng.Intn(2))
 		n.hard.Vote = uint64(l.rng.Intn(4))
+		// The new entries start anywhere from just after the commit index to just after the end of
+		// the log.
 		from := n.hard.Commit + 1 + uint64(l.rng.Intn(int(n.last-n.hard.Commit)+1))
 		n.last = from + uint64(l.rng.Intn(4))
 		l.w.queue(append(l.entries(from), l.stateRecord())...)
@@ -148,6 +150,7 @@ func (l *raftWorkload) compact(snap bool) {
 	infos, err := snapshot.List(l.w.fs, dir)
 	check(t, err)
 	watermarks := map[uint32]uint64{l.group: snapshot.JoinIndex(infos, l.group, 1), fillerGroup: snapshot.JoinIndex(infos, fillerGroup, 1)}
+	// Only segments before pos are deleted below, so the hard state that is written next survives.
 	pos := l.w.log.AppendedPos()
 	if l.raft {
 		l.w.queue(l.stateRecord())
@@ -183,6 +186,7 @@ func (l *raftWorkload) install() {
 	l.w.queue(l.stateRecord())
 	l.endStep()
 	l.sync()
+	// The snapshot is ahead of the replica's entire log.
 	index := n.last + 5 + uint64(l.rng.Intn(20))
 	// Once the snapshot is published, recovery finds it whether or not the reset record has been
 	// written.
@@ -266,6 +270,7 @@ func (l *raftWorkload) verify(t *testing.T, at string, c powerFailure) {
 	if !raft {
 		found.hard = raftgroup.HardState{}
 	}
+	// Here acked holds a position in history, not a log index (see raftWorkload.ack).
 	for _, p := range l.history[c.acked[l.group]:] {
 		if p.hard == found.hard && p.last == found.last && p.applied == found.applied {
 			return

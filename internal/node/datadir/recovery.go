@@ -48,6 +48,7 @@ func (g *GroupRecovery) AddWith(rec *wal.Record, fetch func() error) error {
 	if g.Corruption != nil {
 		g.Corruption.Add(rec)
 	}
+	// The record marks the removal of the replica, which makes everything applied so far obsolete.
 	if g.Invalidates(rec) {
 		g.Reset()
 	}

@@ -35,6 +35,8 @@ func Repair(fs vfs.FS, dir string, o Options) (Report, error) {
 	if !o.Apply || len(in.plan) == 0 {
 		return in.report, nil
 	}
+	// Startable is false if any problem has no repair. A partial repair would change the directory
+	// without letting a server start.
 	if !in.report.Startable {
 		return in.report, fmt.Errorf(
 			"data directory %s: nothing was changed, "+

@@ -47,10 +47,11 @@ func logFiles(t testing.TB, fs vfs.FS) []string {
 	return out
 }
 
-// flipRecord flips a bit in group 1's record with the given index. The record was synced, so
-// recovery treats this as corruption.
+// flipRecord flips a bit in the last record in the log that has the given index, whichever group it
+// belongs to. The record was synced, so recovery treats this as corruption.
 func flipRecord(t testing.TB, fs vfs.FS, index uint64) {
 	t.Helper()
+	// The test records' payloads consist of the low byte of the index, repeated.
 	needle := strings.Repeat(string([]byte{byte(index)}), recordBytes)
 	for _, path := range logFiles(t, fs) {
 		b := readAll(t, fs, path)
@@ -134,6 +135,8 @@ func corruptionCases(t testing.TB) map[string]struct {
 			corrupt: func(fs vfs.FS) {
 				remove(t, fs, append(logFiles(t, fs), snapshotPath(1, 40), snapshotPath(2, 30))...)
 			},
+			// Only group 1's older snapshot is left. Group 2's low watermark shows that it once
+			// reached index 30.
 			verdict: Damaged, reached: map[uint32]uint64{1: 20},
 			wantText: []string{"group 2: snapshots and log reach index 0, but the group is known to have reached 30", "lost: group 2: writes 1 to at least 30"},
 		},
@@ -154,6 +157,7 @@ func corruptionCases(t testing.TB) map[string]struct {
 		"entire log is unreadable": {
 			corrupt: func(fs vfs.FS) {
 				b := readAll(t, fs, logFiles(t, fs)[0])
+				// Corrupt the header of the first segment.
 				b[3] ^= 1
 				writeAll(t, fs, logFiles(t, fs)[0], b)
 			},
@@ -198,6 +202,8 @@ func corruptionCases(t testing.TB) map[string]struct {
 		},
 		"log is corrupt after the last snapshot": {
 			corrupt: func(fs vfs.FS) { flipRecord(t, fs, 43) },
+			// The repair cuts the shared log at group 1's entry 43. Group 2's entries 31 through 33
+			// were written later, so they are lost too.
 			verdict: Damaged, reached: map[uint32]uint64{1: 42, 2: 30},
 			wantText: []string{"damaged: " + testDir + "/log/", "the log is corrupt", ".cut"},
 		},
@@ -211,6 +217,8 @@ func corruptionCases(t testing.TB) map[string]struct {
 				flipRecord(t, fs, 38)
 				flipBit(t, fs, snapshotPath(1, 40))
 			},
+			// Group 1 falls back to its snapshot at index 20, and replays the log up to the corrupt
+			// entry 38.
 			verdict: Damaged, reached: map[uint32]uint64{1: 37, 2: 30},
 			wantText: []string{"lost: group 1: writes 38 to at least 40"},
 		},
@@ -258,6 +266,8 @@ func TestCheck_ReportsCorruptionAndChangesNothing(t *testing.T) {
 			before := readTree(t, fs, "/srv")
 			r, err := Check(fs, testDir)
 			check(t, err)
+			// Startable reports whether the node could start after a repair, so it must be the
+			// opposite of unrepairable.
 			if r.Verdict != c.verdict || r.Startable == c.unrepairable || r.Applied {
 				t.Errorf("Check: verdict %s, startable %v, applied %v; want %s, %v, false",
 					r.Verdict, r.Startable, r.Applied, c.verdict, !c.unrepairable)
@@ -267,6 +277,7 @@ func TestCheck_ReportsCorruptionAndChangesNothing(t *testing.T) {
 					t.Errorf("the report does not contain %q", s)
 				}
 			}
+			// Without Apply, Repair is a dry run.
 			dry, err := Repair(fs, testDir, Options{})
 			check(t, err)
 			if a, b := reportText(&r), reportText(&dry); a != b {
@@ -335,6 +346,7 @@ func assertNothingDeleted(t *testing.T, before, after map[string]string) {
 				for prefixLen < len(c) && c[prefixLen] == content[prefixLen] {
 					prefixLen++
 				}
+				// Ignore the zeros in the unused end of the segment.
 				rest := strings.TrimRight(content[prefixLen:], "\x00")
 				for cutPath, cut := range after {
 					found = found || (strings.HasSuffix(cutPath, ".cut") && strings.Contains(cut+"\x00", rest))

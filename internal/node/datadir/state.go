@@ -71,5 +71,6 @@ func (d *Dir) MarkHalted(group uint32) error {
 }
 
 // CacheID identifies the operating system's page cache that holds this directory's unsynced data
-// (see vfs.FS.CacheID).
+// (see vfs.FS.CacheID). If it has changed since the last run, data that was not synced may have
+// been lost.
 func (d *Dir) CacheID() string { return d.fs.CacheID(d.file(lockFile)) }

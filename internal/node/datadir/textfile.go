@@ -59,6 +59,7 @@ func sealText(body string) string {
 // reported as corruption rather than as a newer format. path is used only in error messages.
 func decodeText(path, text, name string) (lines []textLine, err error) {
 	body, hasNewline := strings.CutSuffix(text, "\n")
+	// sumOffset is the start of the last line, or 0 if there is only one line.
 	sumOffset := strings.LastIndexByte(body, '\n') + 1
 	sum, isSum := strings.CutPrefix(body[sumOffset:], "crc32c ")
 	if !hasNewline || !isSum {

@@ -57,6 +57,8 @@ func (d *Dir) NewOperatorPassword(random io.Reader) (string, error) {
 		return "", err
 	}
 	writeErr := vfs.ReplaceFile(d.fs, d.file(operatorFile), fmt.Sprintf("%x\n", secret))
+	// Read the file back, so that the returned password is the one that an operator will find
+	// there.
 	text, readErr := readText(d.fs, d.file(operatorFile))
 	return strings.TrimSpace(text), errors.Join(writeErr, readErr)
 }

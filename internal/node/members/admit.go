@@ -36,6 +36,8 @@ func (m *Member) handleJoin(ctx context.Context, op *meta.Join) (any, error) {
 	if err := m.checkCanAdmit(); err != nil {
 		return nil, err
 	}
+	// Boot identifies one run of a node's process, so a different Boot means that the request comes
+	// from another process with the same node ID.
 	existing := m.Meta.View().Member(op.Node.ID)
 	if existing != nil && existing.Boot != op.Node.Boot && m.Peers.Alive(existing.ID, existing.Boot) {
 		// A running member already has this ID. If the address is also the same, the node was
@@ -66,6 +68,8 @@ func (m *Member) handleJoin(ctx context.Context, op *meta.Join) (any, error) {
 			"node", op.Node.ID, "peerAddr", op.Node.PeerAddr, "proof", m.Network.Admission)
 	}
 	view := m.Meta.View()
+	// view.Meta is the placement of the meta group itself. Target lists the replicas that the group
+	// should have.
 	for _, r := range view.Meta.Target {
 		if r.Node == op.Node.ID {
 			reply.Replica = r.ID
@@ -81,6 +85,7 @@ func (m *Member) handleJoin(ctx context.Context, op *meta.Join) (any, error) {
 // becomes a voter only after its replica has caught up and stored its hard state on disk. A voter
 // that asks to join as a new node must therefore have lost its data.
 func findVote(view *meta.State, node ring.NodeID) (group int, voter bool) {
+	// Group 0 is the meta group, and one group per partition follows.
 	for group = range len(view.Placements) + 1 {
 		if slices.Contains(view.Group(uint64(group)).Voters(), node) {
 			return group, true

@@ -68,12 +68,14 @@ func (m *Member) announce(ctx context.Context, d meta.NodeInfo, round int) (paus
 	var err error
 	// A halted meta group replica cannot accept proposals. Its state also never reflects a
 	// successful announcement, so the caller has to pause after one.
+	// Group 0 is the meta group.
 	halted := m.Dir.IsHalted(0)
 	if len(others) == 0 || (round%2 == 0 && !halted) {
 		var result meta.Result
 		result, err = m.Meta.Propose(ctx, &meta.UpdateMember{Node: d})
 		v = verdictOf(result)
 	} else {
+		// Normally only every second round gets here, so round/2 advances by one member per call.
 		err = m.Network.CallJSON(ctx, others[round/2%len(others)].ID, peers.CallAnnounce, d, &v)
 	}
 	switch {

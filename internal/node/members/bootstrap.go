@@ -37,7 +37,8 @@ const (
 	// handshakeTimeout limits the handshake, because a seed address may not belong to a VegaDB
 	// node.
 	handshakeTimeout = 2 * time.Second
-	joinPause        = 200 * time.Millisecond
+	// joinPause is the delay between attempts.
+	joinPause = 200 * time.Millisecond
 	// seedsLogInterval is the minimum interval between log messages about unresponsive seeds.
 	seedsLogInterval = time.Minute
 )
@@ -105,6 +106,7 @@ func (o Search) Find(exists bool, want *datadir.Want) (common clusterversion.Ver
 	}
 	want.Cluster = info.Cluster
 	want.Partitions = info.Partitions
+	// A joining node receives the data from the cluster.
 	want.Import = false
 	return s.common, nil
 }
@@ -162,6 +164,7 @@ func (o Search) start(exists bool) (s *seedSearch, err error) {
 	t.Node = s.id
 	t.Boot = 1
 	t.Handler = s
+	// The search calls seeds by address, so it never needs to resolve a node ID.
 	t.Resolve = func(ring.NodeID) (string, bool) { return "", false }
 	t.Limits.Handshake = handshakeTimeout
 	s.transport, err = transport.New(t)

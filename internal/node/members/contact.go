@@ -43,6 +43,7 @@ func (r *rejections) shouldLog(addr, text string, now time.Time) bool {
 		return false
 	}
 	if r.byAddr == nil || len(r.byAddr) >= maxRejections {
+		// Start over when the map is full. At worst, some rejections are logged again early.
 		r.byAddr = make(map[string]rejection)
 	}
 	r.byAddr[addr] = rejection{text, now}
@@ -82,6 +83,7 @@ func (m *Member) Detached() string {
 	if m.Own.HasFlag(peers.RolledBack) {
 		return peers.RolledBackText
 	}
+	// Group 0 is the meta group.
 	if m.Dir.IsHalted(0) {
 		return MetaHaltedText
 	}
@@ -90,6 +92,7 @@ func (m *Member) Detached() string {
 		return fmt.Sprintf("this node is isolated: it has not reached a working leader for %v; %s",
 			age.Round(time.Second), m.likelyCause())
 	}
+	// No probe has succeeded since startup. A node without peers does not need one.
 	if !probed && m.Dir.HadPeers() {
 		return "waiting to reach a leader; " + m.likelyCause()
 	}
@@ -117,6 +120,7 @@ func (m *Member) HearsMetaLeader() bool {
 // LastContact updates and returns the time at which this node was last in contact with the meta
 // group's leader, as measured by Peers.NowMs.
 func (m *Member) LastContact() (at int64) {
+	// Group 0 is the meta group. The leader's ID is zero if it is unknown.
 	leader, _ := m.Leaders.Get(0)
 	if leader == m.Network.Self() || (!leader.IsZero() && !m.Peers.Silent(leader)) {
 		m.contactAt.Store(m.Peers.NowMs())

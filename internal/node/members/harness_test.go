@@ -33,6 +33,7 @@ func freeAddrs(t *testing.T, n int) []string {
 		if err != nil {
 			t.Fatal(err)
 		}
+		// Keep all listeners open until the end, so that the addresses are distinct.
 		defer l.Close()
 		addrs = append(addrs, l.Addr().String())
 	}
@@ -94,6 +95,7 @@ func listen(t *testing.T, addr string, cluster ring.NodeID, seeds ...string) *Me
 // foundCluster makes m the only member of a new cluster, and returns m.
 func foundCluster(t *testing.T, m *Member) *Member {
 	self := meta.Member{NodeInfo: m.Network.Describe()}
+	// The cluster has 1 partition and a replication factor of 3.
 	runAlone(t, m.Loop, m.Meta, meta.Bootstrap(m.Dir.Cluster, self, 1, 3))
 	return m
 }

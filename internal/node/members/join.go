@@ -58,6 +58,8 @@ func (m *Member) Join(ctx context.Context) error {
 				return err
 			}
 		}
+		// If the state does not arrive in time, send the request again. ctx.Err is nil if it did
+		// arrive.
 		if m.awaitState(ctx) {
 			return ctx.Err()
 		}
@@ -72,6 +74,7 @@ func (m *Member) startMetaReplica(reply *joinReply) error {
 		m.Peers.SetJoined(p.ID, p.PeerAddr)
 	}
 	return m.OnLoop(func() error {
+		// Group 0 is the meta group.
 		if _, exists := m.Loop.Host().Has(0); exists {
 			return nil
 		}

@@ -58,6 +58,7 @@ func (m *Member) Run(ctx context.Context, eachSecond func()) {
 			return
 		case <-m.Clock.Next(joinPause):
 		}
+		// LastContact is called for its side effect of updating contactAt.
 		m.LastContact()
 		m.rediscoverPeers(ctx)
 		m.expireClaim()
@@ -68,6 +69,7 @@ func (m *Member) Run(ctx context.Context, eachSecond func()) {
 			m.Loop.Do(m.Gossip.Broadcast)
 			m.Loop.Do(m.Gossip.CheckLinks)
 			eachSecond()
+			// Keep trying until the meta state has caught up with the leader once since startup.
 			if !m.Meta.Current() {
 				m.Meta.StartSync()
 			}
@@ -79,6 +81,8 @@ func (m *Member) Run(ctx context.Context, eachSecond func()) {
 		d := m.Network.Describe()
 		stored := m.Meta.View().Member(d.ID)
 		upToDate := stored != nil && stored.NodeInfo == d
+		// announce returns true if a prompt retry is pointless, for example because this node was
+		// removed.
 		if !upToDate && m.announce(ctx, d, round) {
 			skip = removedRetryRounds
 		}

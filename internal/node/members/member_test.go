@@ -19,6 +19,8 @@ func TestBootstrap_ConditionsThatPreventCreatingACluster(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		addrs := freeAddrs(t, 2)
 		first := startSearch(t, addrs[0], addrs)
+		// mustWait checks that the first seed neither finds a cluster nor gives up, and that
+		// wantErr is its reason for waiting.
 		mustWait := func(state, wantErr string) {
 			t.Helper()
 			info, err := first.querySeeds(t.Context())
@@ -30,10 +32,13 @@ func TestBootstrap_ConditionsThatPreventCreatingACluster(t *testing.T) {
 		}
 		mustWait("the other seed is unreachable", "refused")
 
+		// With the list reversed, each node would consider itself the first seed.
 		other := startSearch(t, addrs[1], []string{addrs[1], addrs[0]})
 		mustWait("the other seed has a different list", "different list of seeds")
 		other.transport.Close()
 
+		// With identical lists, no seed error remains, which allows the first seed to create the
+		// cluster.
 		second := startSearch(t, addrs[1], addrs)
 		if info, err := first.querySeeds(t.Context()); info != nil || err != nil || errors.Join(first.seedErrs...) != nil || first.ownIndex != 0 || second.ownIndex != 1 {
 			t.Errorf("all seeds are new: querySeeds = %v, %v with seed errors %v; want no cluster and no errors",
@@ -41,6 +46,8 @@ func TestBootstrap_ConditionsThatPreventCreatingACluster(t *testing.T) {
 		}
 		second.transport.Close()
 
+		// A node with a data directory may belong to a cluster, so the first seed must wait until
+		// it has started.
 		member := listen(t, addrs[1], ring.NodeID{})
 		mustWait("the other seed has data and is starting", "still starting")
 		foundCluster(t, member)
@@ -53,6 +60,7 @@ func TestBootstrap_ConditionsThatPreventCreatingACluster(t *testing.T) {
 func TestBootstrap_RejectsTwoSeedsThatAreTheSameNode(t *testing.T) {
 	addrs := freeAddrs(t, 2)
 	_, port, _ := net.SplitHostPort(addrs[1])
+	// The third seed is another name for the second.
 	seeds := []string{addrs[0], addrs[1], "localhost:" + port}
 	first := startSearch(t, addrs[0], seeds)
 	startSearch(t, addrs[1], seeds)
@@ -65,6 +73,8 @@ func TestBootstrap_RejectsTwoSeedsThatAreTheSameNode(t *testing.T) {
 func TestBootstrap_NodeJoinsAlthoughItsFirstSeedIsStillNew(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		seeds := freeAddrs(t, 3)
+		// Seed 2 already has a cluster, and seed 0 is still searching. Seed 1 must skip seed 0 and
+		// join seed 2.
 		founder := foundCluster(t, listen(t, seeds[2], ring.NodeID{}))
 		startSearch(t, seeds[0], seeds)
 		var want datadir.Want
@@ -91,6 +101,7 @@ func TestBootstrap_NodeRestartedWhileJoiningRetries(t *testing.T) {
 		rejoinAt := func(addr string) error {
 			next := joiner.Network.Describe()
 			founder.Peers.Connected(next.ID, next.Boot) // a message from the previous process arrives
+			// A different boot number identifies a new process of the same node.
 			next.Boot += 2
 			next.PeerAddr = addr
 			_, err := askToJoin(t, joiner, next)
@@ -116,6 +127,7 @@ func TestBootstrap_NodeKeepsAnnouncingAfterRejectionByAnUnrelatedNode(t *testing
 		addr := joiner.Network.PeerAddr()
 		joiner.Network.Close()
 		startSearch(t, addr, []string{addr})
+		// In an odd round, announce calls another member instead of proposing locally.
 		if founder.announce(t.Context(), founder.Network.Describe(), 1) {
 			t.Error("announce = true after a rejection by an unrelated node, want false so that it is retried")
 		}
@@ -128,6 +140,7 @@ func TestBootstrap_NodeKeepsAnnouncingAfterRejectionByAnUnrelatedNode(t *testing
 func TestClaim_NodeRejectsWritesUntilTheClaimExpires(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		m := listen(t, freeAddrs(t, 1)[0], ring.NodeID{})
+		// Cluster 8 expects its node 9 at this address.
 		m.WrongCluster(ring.NodeID{8}, ring.NodeID{9})
 		time.Sleep(claimDuration) // on the simulated clock
 		if m.expireClaim(); !m.Own.AddressClaimed.Load() || !strings.Contains(m.Detached(), "--join") {

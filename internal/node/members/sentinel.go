@@ -133,6 +133,7 @@ func (s *Sentinel) successors(view *meta.State) []ring.NodeID {
 	var best, healthy, others []ring.NodeID
 	for _, m := range view.Members {
 		switch {
+		// Skip nodes that cannot be the next master.
 		case m.ID == master || !s.serves(&m) || hasResigned(view, &m):
 		case m.State != meta.Active || s.declines(m.ID):
 			others = append(others, m.ID)
@@ -173,6 +174,7 @@ func (s *Sentinel) Run(ctx context.Context) {
 		if s.Own.NotServing.Swap(notServing) != notServing {
 			s.Loop.Do(s.Gossip.Broadcast)
 		}
+		// Group 0 is the meta group. Only its leader chooses a master.
 		if !s.Leaders.IsSelf(0) {
 			lastFollowerAt = time.Now()
 		}
@@ -193,6 +195,8 @@ func (s *Sentinel) choose() string {
 	view := s.Meta.View()
 	master := s.master(view)
 	if s.serves(view.Member(master)) {
+		// Store the default choice, so that the master no longer follows the first partition's
+		// leader.
 		if view.Setting(metagroup.SettingSentinelMaster) == "" {
 			return master.String()
 		}

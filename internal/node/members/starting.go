@@ -54,6 +54,7 @@ func (m *Member) watchStarters(ctx context.Context) {
 			return
 		case <-m.Clock.Next(starterPollInterval):
 		}
+		// Only the leader of the meta group (group 0) polls.
 		if leader, _ := m.Leaders.Get(0); leader != m.Network.Self() {
 			m.starters.Store(nil)
 			continue
@@ -66,6 +67,7 @@ func (m *Member) watchStarters(ctx context.Context) {
 			}
 			s := m.Starters()[member.ID]
 			s.State = stats.State{}
+			// A member that did not reply has no entry in replies, so decoding fails.
 			replied := json.Unmarshal(replies[member.ID], &s.State) == nil
 			now := m.Peers.NowMs()
 			if replied && s.State != s.reported {

@@ -53,6 +53,8 @@ func (c *TopologyCache) Invalidate() {
 // change, including leader changes. The caller must not modify the result. On a single node the
 // addresses are empty, because the client already knows where to connect.
 func (c *TopologyCache) Topology() (*wire.Topology, uint64) {
+	// Read the counter before building, so that a concurrent Invalidate leaves the result stale.
+	// Numbers start at 1.
 	number := c.changes.Load() + 1
 	// The fast path does not lock, because the Redis Cluster port calls this method for every
 	// request.
@@ -96,6 +98,7 @@ func (c *TopologyCache) build() *wire.Topology {
 	// address that they dialed, which also works behind a port mapping.
 	t.Nodes = []wire.TopologyNode{{ID: c.Leaders.Self().String()}}
 	for p := range t.Partitions {
+		// Replicas holds indexes into t.Nodes, so 0 is this node.
 		t.Partitions[p].Replicas = []uint16{0}
 	}
 	return t

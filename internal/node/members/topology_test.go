@@ -42,6 +42,7 @@ func TestTopologyCache_ShowsMembersAndLeadersAfterEachInvalidation(t *testing.T)
 		if err := dir.MarkHadPeers(); err != nil {
 			t.Fatal(err)
 		}
+		// Make the joiner the leader of partition 0 in term 7.
 		c.Leaders.Set(partition.GroupID(0), 7, joiner.Network.Self())
 		if cached, _ := c.Topology(); cached != alone {
 			t.Error("Topology() was rebuilt without a call to Invalidate, want the cached value")
@@ -65,6 +66,8 @@ func (noUsage) Wake()                                {}
 func TestController_MarksASilentMemberAsDownOnlyAfterItsOwnGracePeriod(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		m, joiner := startPair(t)
+		// Silence the second member. The new controller must wait out newLeaderGrace before it
+		// marks that member as down.
 		joiner.Network.Close()
 		c := NewController(m, newPartitions(t), noUsage{})
 		began := time.Now()

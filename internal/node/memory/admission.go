@@ -97,6 +97,7 @@ const smallEntry = 16 << 10
 // must pass the result to Reserve.
 func (a *Admission) AdmitProposal(table *store.Table, entry []byte) (r Reservation, err error) {
 	l := a.limiter
+	// Check the followers only if some peer has reported a shortage and the entry can add data.
 	if l.peers.AnyHasFlag(peers.OverMemory|peers.Pressure) && a.commands.Grows(entry) {
 		if err := l.admitToFollowers(a.group.Replicas(), a.commands.IsCommit(entry)); err != nil {
 			return r, err
@@ -106,6 +107,8 @@ func (a *Admission) AdmitProposal(table *store.Table, entry []byte) (r Reservati
 	if limit < MinLimit {
 		return r, nil
 	}
+	// Copy-on-write views of the tables have exhausted the process budget. Until they are closed,
+	// even a deletion would use more memory.
 	if l.Usage.CancelsViews() {
 		return r, errFreeing
 	}
@@ -159,6 +162,7 @@ func (a *Admission) Reserve(r Reservation, entry []byte, now int64) {
 	}
 	r.timestamp = command.Timestamp(entry)
 	r.proposedAt = now
+	// Compact the queue once more than half of it consists of released reservations.
 	if a.first > len(a.queue)/2 {
 		a.queue = a.queue[:copy(a.queue, a.queue[a.first:])]
 		a.first = 0
@@ -198,6 +202,8 @@ func (a *Admission) Applied(entry []byte) {
 		timestamp := command.Timestamp(write)
 		found := false
 		a.releaseWhile(func(r *Reservation) bool {
+			// Several writes can share a timestamp, so release only the first reservation that
+			// matches.
 			if found || r.timestamp > timestamp {
 				return false
 			}
@@ -216,6 +222,7 @@ const reservationTimeoutMs = 10_000
 // the partition.
 func (a *Admission) Expire(now int64, leads bool) {
 	a.releaseWhile(func(r *Reservation) bool {
+		// A proposal time in the future means that the clock has moved backward.
 		return !leads || r.proposedAt < now-reservationTimeoutMs || r.proposedAt > now
 	})
 }

@@ -77,6 +77,7 @@ func (b *Backlog) Set(estimate int64) {
 	}
 	node.oldest.Store(oldest)
 	node.mu.Unlock()
+	// Leaders delay writes for this node's indexes too, so tell the peers when that state changes.
 	if l.OnChange != nil && wasBlocking != l.awaitsIndexes(0) {
 		l.OnChange()
 	}
@@ -99,5 +100,7 @@ func (l *Limiter) awaitsIndexes(proposed int64) bool {
 	// Indexes live on the Go heap, where their garbage also counts against the process budget, so
 	// only a third of the budget's free memory is available to them.
 	free := min(limit-l.Usage.Data(), l.Usage.Budget().Available()/3)
+	// Allow half of the slack, so that a small backlog does not delay writes on a node that is at
+	// its limit.
 	return needed > max(free, 0)+Slack(limit)/2
 }

@@ -28,10 +28,12 @@ func TestLimiter_ShortBudgetDelaysThenRejectsOrEvictsAndRecovers(t *testing.T) {
 			n := newFakeNode(t, limit)
 			n.Usage.Within(budget)
 			n.Evictor.SetEviction(policy)
+			// Stop 1 MiB below the limit.
 			n.fill("key", limit-1<<20)
 			go n.Maintain(t.Context())
 			go n.Evictor.Run(t.Context())
 
+			// Use 512 KiB more than the budget has available.
 			taken := budget.Available() + 1<<19
 			budget.AddTables(taken)
 			if err := n.Admit(command.Growth{Adds: true}); !errors.Is(err, wal.ErrBusy) || n.Full() {
@@ -41,6 +43,8 @@ func TestLimiter_ShortBudgetDelaysThenRejectsOrEvictsAndRecovers(t *testing.T) {
 			if err := n.Admit(command.Growth{}); err != nil {
 				t.Errorf("%s: Admit of a deletion = %v, want nil", policy, err)
 			}
+			// Give Maintain time to lower the limit. It must not lower it by much for such a small
+			// shortage.
 			time.Sleep(10 * time.Second)
 			evicted := n.Evictor.Evicted.Load() > 0
 			if n.Full() == evicts || evicted != evicts || n.Usage.Data() < limit*7/8 {
@@ -63,6 +67,8 @@ func TestFollowerAdmission_RejectsNewWritesIfTheDataHasExhaustedTheBudget(t *tes
 	budget := footprint.NewBudget(90<<20, footprint.HostProcess{})
 	n := newFakeNode(t, limit)
 	n.Usage.Within(budget)
+	// An exhausted budget alone must not reject writes. The data must also be above the ceiling,
+	// which is at most 5/4 of the limit.
 	budget.AddTables(budget.Size() + 1)
 	if err := n.Follower.AdmitUncommitted(false); err != nil {
 		t.Errorf("below the memory limit: AdmitUncommitted = %v, want nil", err)
@@ -90,6 +96,7 @@ func TestAdmission_BudgetLimitsTheWritesThatIgnoreTheMemoryLimit(t *testing.T) {
 	} {
 		args := bytes.Fields([]byte(line))
 		spec := types.Table().Lookup(args[0])
+		// A multi-key command such as DEL is encoded one key at a time, without the command's name.
 		if spec.Merge != command.MergeNone {
 			args = args[1:]
 		}
@@ -103,6 +110,8 @@ func TestAdmission_BudgetLimitsTheWritesThatIgnoreTheMemoryLimit(t *testing.T) {
 		n.fill("key", testLimit+1)
 		leader := newFakeNode(t, testLimit)
 		leader.fill("key", 1)
+		// Make the budget just short. Each iteration then uses another eighth of the headroom,
+		// which crosses one threshold.
 		budget.AddTables(budget.Available() + 1)
 		for thresholds := range 3 {
 			var growth command.Growth

@@ -144,6 +144,7 @@ func (a *ClientAccount) Retains(kind int) bool { return a.bytes[kind].Load() > 0
 // is capped at twice its share.
 func (a *ClientAccount) aboveShare(kind int, bufferLimit int64) bool {
 	limit := bufferLimit / limitDivisors[kind]
+	// extrapolated is what the node would hold if every replica held as much as this one.
 	extrapolated := a.bytes[kind].Load() * a.node.replicas.Load()
 	if extrapolated < limit {
 		return false
@@ -174,6 +175,7 @@ func (a *ClientAccount) budget(session command.Session) (r command.ReplyBudget) 
 	if !a.aboveShare(statemachine.KeptSmall, limit) {
 		r.Small = a.withFairShare(statemachine.KeptSmall, limit/limitDivisors[statemachine.KeptSmall])
 	}
+	// Seq == Acked+1 identifies the session's oldest unacknowledged write.
 	if free := a.node.freeForLarge(limit, session.Seq == session.Acked+1); free > 0 && !a.followerFull() {
 		r.Large = a.withFairShare(statemachine.KeptLarge, free)
 	}

@@ -212,12 +212,15 @@ func (e *Evictor) reset() {
 func (e *Evictor) ownShortage() int64 {
 	limit := e.usage.Limit()
 	tables := e.usage.TableBytes()
+	// remainingShare is the fraction of the indexed data that has not been deleted since.
 	remainingShare := float64(tables) / float64(max(tables, e.indexedBytes.Load(), 1))
 	data := tables + int64(float64(e.usage.IndexBytes())*remainingShare)
 	if limit == 0 || data <= limit {
 		return 0
 	}
 	shortage := data - limit + min(limit/128, 1<<20)
+	// Only the tables' part of the shortage has to be evicted, because the indexes shrink with
+	// them.
 	tableShare := float64(tables) / float64(data)
 	return int64(float64(shortage) * tableShare)
 }
@@ -338,11 +341,13 @@ func (e *Evictor) peerShortage(all []Source, stalled bool) (sources []Source, ne
 			t.reachedAt = e.peers.NowMs()
 		}
 		if (!known || reached) && e.mayStep(id, t) {
+			// The step is the fraction 2^n/stepsPerData of the data, where n is stepOf(flags).
 			step := data << stepOf(flags) / stepsPerData
 			credit := min(step, e.surplus)
 			e.surplus -= credit
 			t = peerTarget{bytes: data - step + credit, setAt: e.peers.NowMs()}
 		} else if !known {
+			// The peer lags too far for its report to be trusted, so only stop further growth.
 			t = peerTarget{bytes: data, setAt: e.peers.NowMs()}
 		}
 		e.targets[id] = t
@@ -358,6 +363,7 @@ func (e *Evictor) peerShortage(all []Source, stalled bool) (sources []Source, ne
 // size of their data.
 func sharedWith(peer ring.NodeID, all []Source) (shared []Source, data int64) {
 	for _, s := range all {
+		// ReplicaOn returns a replica ID, or zero if peer has no replica.
 		if s.Configuration.ReplicaOn(peer) != 0 {
 			shared = append(shared, s)
 			data += s.Table.Stats().Data

@@ -47,6 +47,8 @@ func (x *Expiry) due() bool {
 	if limit >= MinLimit && x.usage.AwaitsPurge() {
 		return true
 	}
+	// A sweep cannot help without a usable limit, or on a standby, which deletes only the keys that
+	// its source deletes.
 	if limit < MinLimit || x.usage.Data() > Ceiling(x.usage) || x.partitions.IsStandby() {
 		return false
 	}

@@ -109,6 +109,8 @@ func (in *FollowerAdmission) AdmitUncommitted(applyLags bool) error {
 		return errSplitting
 	}
 	limit := in.usage.Limit()
+	// Data above the limit is ignored, so the backlog may always use the gap between the limit and
+	// the ceiling.
 	available := Ceiling(in.usage) - min(in.usage.Data(), limit)
 	if in.Limited() && applyLags && in.reserved.Load() > available {
 		return errReserved

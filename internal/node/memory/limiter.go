@@ -174,6 +174,7 @@ func (l *Limiter) UnderPressure() bool {
 	if limit < MinLimit {
 		return false
 	}
+	// Eviction counts as lagging once the data has passed the ceiling despite it.
 	evictionLags := l.Usage.Over() && l.Usage.Data() > Ceiling(l.Usage) && l.Evictor.CanEvict()
 	return l.Usage.UnderPressure() || l.awaitsExpiry() || evictionLags || l.awaitsIndexes(0)
 }
@@ -188,6 +189,8 @@ const errFreeing = wal.BusyError(
 // the write must wait, and ErrLimit if it is rejected.
 func (l *Limiter) Admit(growth command.Growth) error {
 	switch {
+	// Copy-on-write views of the tables have exhausted the process budget. Until they are closed,
+	// even a deletion would use more memory.
 	case l.Usage.CancelsViews() && !growth.Offered:
 		return errFreeing
 	case !growth.Adds:
@@ -223,6 +226,7 @@ func (l *Limiter) awaitsPurge(bytes int64) bool {
 func (l *Limiter) fits(bytes int64) bool {
 	limit := l.Usage.Limit()
 	switch {
+	// The cases with an empty body reject the write, after the switch.
 	case bytes >= l.freeAddressSpace():
 	case bytes <= Slack(limit):
 		return true

@@ -111,8 +111,11 @@ func TestLimiter_RejectsWritesAtTheLimitUnlessItCanEvict(t *testing.T) {
 		policy           string
 		standby, rejects bool
 	}{
+		// The columns are the policy, whether the node is a standby, and whether it must reject
+		// writes above the limit.
 		{"noeviction", false, true},
 		{"allkeys-lru", false, false},
+		// A standby never evicts, whatever its policy.
 		{"allkeys-lru", true, true},
 		{"volatile-lru", false, true}, // none of the keys has an expiry time
 	} {
@@ -123,6 +126,8 @@ func TestLimiter_RejectsWritesAtTheLimitUnlessItCanEvict(t *testing.T) {
 			t.Errorf("%+v: ShouldReject() = true on an empty node, want false", c)
 		}
 		n.fill("key", testLimit*9/8)
+		// A node that rejects must count the rejection and evict nothing. Any other node must
+		// evict.
 		if n.ShouldReject() != c.rejects || n.Rejected.Load() > 0 != c.rejects || n.Evictor.Evicted.Load() == 0 != c.rejects {
 			t.Errorf("%+v: above the limit, %d writes were rejected and %d keys were evicted; want either "+
 				"rejections or evictions, as the case specifies", c, n.Rejected.Load(), n.Evictor.Evicted.Load())
@@ -133,6 +138,8 @@ func TestLimiter_RejectsWritesAtTheLimitUnlessItCanEvict(t *testing.T) {
 func TestLimiter_ClaimsOfAllScriptsStayBelowTheCeiling(t *testing.T) {
 	n := newFakeNode(t, testLimit)
 	var first, second Claim
+	// A claim is memory set aside for a running script. The ceiling is 5/4 of the limit, so only
+	// one of these fits.
 	if !n.SetClaim(&first, testLimit) || n.SetClaim(&second, testLimit) {
 		t.Fatal("of two claims as large as the limit, want the first to succeed and the second to fail")
 	}
@@ -147,6 +154,8 @@ func TestLimiter_ClaimsOfAllScriptsStayBelowTheCeiling(t *testing.T) {
 func TestEvictor_EvictsOldKeysFirstAndSkipsProtectedKeys(t *testing.T) {
 	n := newFakeNode(t, testLimit)
 	n.Evictor.SetEviction("allkeys-lru")
+	// The sizes are cumulative: the data ends up an eighth above the limit, and the protected keys
+	// are the oldest.
 	locked := n.fill("locked", testLimit/4)
 	old := n.fill("old", testLimit*3/4)
 	recent := n.fill("new", testLimit*9/8)
@@ -216,6 +225,8 @@ func TestAdmission_IgnoresAFullFollowerThatIsStuckOrSilent(t *testing.T) {
 			rejects bool
 		}{
 			{"up to date", 0, raftgroup.Lag{}, true},
+			// A follower that lags is ignored only while it makes no progress, so that it cannot
+			// block all writes.
 			{"stuck", 0, raftgroup.Lag{Ms: 5000, Stuck: true}, false},
 			{"advancing again", 0, raftgroup.Lag{Ms: 5000}, true},
 			{"silent", peers.SilentMs * time.Millisecond, raftgroup.Lag{}, false},
@@ -235,6 +246,8 @@ func TestFollowerAdmission_AcceptsInFlightWritesEvenWhilePaused(t *testing.T) {
 	if err := n.Follower.AdmitCommitted(1); err != ErrDoesNotFit || !n.Follower.Paused() {
 		t.Fatalf("AdmitCommitted = %v, want ErrDoesNotFit and a pause", err)
 	}
+	// An outdated node, one that cannot keep up with its leaders, stops reporting its shortage. It
+	// must still accept new writes until its data has grown by another eighth.
 	n.Follower.SetOutdated(true)
 	if flags := n.Flags(); flags != 0 {
 		t.Errorf("Flags() = %b on an outdated node, want 0", flags)
@@ -265,6 +278,8 @@ func TestLimiter_EvictsForANewReplicaOnlyWhileThatHelps(t *testing.T) {
 		want("without eviction", testLimit, false)
 		n.Evictor.SetEviction("allkeys-lru")
 		want("the replica fits", testLimit/10, false)
+		// Simulate progress by offering a replica that is one byte smaller each second, for longer
+		// than evictionTimeout.
 		for evicted := range int64(30) {
 			want("the shortfall decreases", testLimit-evicted, true)
 		}
@@ -297,6 +312,7 @@ func TestAdmission_DelaysWritesWhileProposedOnesWouldExceedTheLimit(t *testing.T
 		t.Errorf("after the second entry was applied: %d reservations, want 2 and the next proposal to be admitted",
 			a.count.Load())
 	}
+	// At time 7, the node is no longer the leader.
 	a.Expire(7, false)
 	if a.HasReservations() || n.proposed.Load()+n.computed.Load() != 0 {
 		t.Error("reservations remain after the node lost its leadership, want none")
@@ -317,6 +333,8 @@ func TestAdmission_RejectsForAFullFollowerExceptJustAfterTheLimitWasRaised(t *te
 		expect("the follower is under pressure", wal.ErrBusy)
 		n.followerReports(peers.OverMemory)
 		expect("the follower is full", ErrLimit)
+		// For flagsDelay after the limit is raised, the follower's report may refer to the old
+		// limit and is ignored.
 		n.SetMemoryLimit(2 * testLimit)
 		expect("the limit was just raised", nil)
 		time.Sleep(flagsDelay)
@@ -330,6 +348,8 @@ func TestClientBudget_AdmitsNoLargeReplyIfAnyReplicaIsFull(t *testing.T) {
 		buffers := budget.New(func() int64 { return 1 << 20 })
 		n.Clients.ChargeTo(buffers)
 		a := n.Clients.NewAccount(n)
+		// A session's oldest unacknowledged write may use the whole limit for large replies, which
+		// is a quarter of the 1 MiB of buffers.
 		oldest := command.Session{Seq: 1}
 		if large := a.Budget(oldest).Large; large < 256<<10 {
 			t.Errorf("empty account: budget for large replies = %d bytes, want at least 256 KiB", large)
@@ -339,6 +359,7 @@ func TestClientBudget_AdmitsNoLargeReplyIfAnyReplicaIsFull(t *testing.T) {
 			t.Errorf("full account: %d bytes charged, flags %b, budget %+v; want 256 KiB, RepliesFull, and "+
 				"MustReclaim() = true", buffers.Used(), n.Flags(), a.Budget(oldest))
 		}
+		// Empty the account again, and let the follower be the one that is full.
 		a.Update(statemachine.Kept{})
 		n.followerReports(peers.RepliesFull)
 		if buffers.Used() != 0 || a.Budget(oldest).Large != command.NoReplyBudget {
@@ -360,6 +381,8 @@ func TestLimiter_RejectsEveryKindOfGrowthBeforeATableRunsOutOfAddresses(t *testi
 		{Overdraft: command.RecoveryOverdraft},
 		{}, // a deletion
 	}
+	// The index is the number of growths that must be rejected. At 92%, for example, the first two
+	// are.
 	for rejected, occupancy := range []int64{0, 90, 92, 93, 96} {
 		n.TableOccupancy.Store(occupancy)
 		if got, want := n.Full(), occupancy >= 90; got != want {

@@ -41,6 +41,8 @@ func (l *Limiter) waitReason() error {
 // may be nil.
 func (l *Limiter) overdrawn(group Group) (thresholds int) {
 	budget := l.Usage.Budget()
+	// Available is zero at the first threshold, where a quarter of the headroom is free, and
+	// negative beyond it.
 	switch free := budget.Available(); {
 	case free < -budget.Headroom()/4:
 		thresholds = 2

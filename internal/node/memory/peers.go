@@ -47,6 +47,7 @@ func (l *Limiter) Flags() (flags uint16) {
 	if l.forReplica.active() {
 		flags |= peers.OverMemory
 	}
+	// Report the overdraft thresholds that were crossed (see overdraft.go) in place of a step.
 	if thresholds := l.overdrawn(nil); thresholds > 0 && l.over() && !l.Evictor.CanEvict() {
 		return flags | peers.OverMemory | uint16(largestStep+thresholds)<<peers.StepShift
 	}
@@ -55,6 +56,7 @@ func (l *Limiter) Flags() (flags uint16) {
 	}
 	data := max(l.Usage.Data(), 1)
 	steps := max((data-l.Usage.Limit())*stepsPerData/data/4, 1) // request a quarter of the excess
+	// n is the base-2 logarithm of steps, rounded down.
 	n := bits.Len64(uint64(steps)) - 1
 	return flags | peers.OverMemory | uint16(n)<<peers.StepShift
 }

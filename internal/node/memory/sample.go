@@ -69,6 +69,8 @@ func (s *sample) refill(policy *evictionPolicy, sources []Source, need, now int6
 		return false
 	}
 	s.ledFraction = float64(led) / float64(max(data, 1))
+	// Estimate the number of victims from the average entry size, and size the window as the
+	// fraction of eligible keys to sample.
 	victims := min(need/max(data/int64(entries), 1), maxVictims)
 	s.window = s.window.Next(float64(minSample+samplesPerVictim*victims) / float64(eligible))
 	clear(s.candidates)
@@ -83,6 +85,8 @@ func (s *sample) refill(policy *evictionPolicy, sources []Source, need, now int6
 				return
 			case database.IsStaging(c.Key): // a temporary key that is in use or expires soon
 				return
+			// Keys that another leader must evict are ranked too, so that choose can tell whether
+			// that leader has better candidates.
 			case !p.Leads:
 			case len(s.keys)+len(c.Key) <= maxSampleKeyBytes:
 				s.keys = append(s.keys, c.Key...)
@@ -142,6 +146,8 @@ func (s *sample) choose(need, limit int64, idle int) (victims []Victim) {
 	if idle >= yieldNewRounds {
 		considered = len(s.candidates)
 	}
+	// Evict at most a quarter of the sample, so that the victims remain among the lowest-ranked
+	// keys.
 	maxCount := min(max(len(s.candidates)/4, 1), maxVictims)
 	// The other leaders' deletions arrive a round late, so a large round would evict too much.
 	if s.ledFraction < 1 && limit > 0 {

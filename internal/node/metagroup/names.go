@@ -24,8 +24,9 @@ func (r *Replica) NameOf(id ring.NodeID) string {
 	return id.String()[:8]
 }
 
-// publish makes a copy of the current state available to View, and records the names of any members
-// that were removed. r.mu must be held.
+// publish makes a copy of the current state available to View. It also records the names of any
+// members that were removed, and raises r.Version to the version that the cluster has agreed on.
+// r.mu must be held.
 func (r *Replica) publish() {
 	if old := r.View(); old != nil && len(old.Members) != len(r.state.Members) {
 		for _, m := range old.Members {

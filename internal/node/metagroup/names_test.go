@@ -29,6 +29,8 @@ func TestLogger_NamesANodeEvenAfterItsRemoval(t *testing.T) {
 				}
 			}
 			out.Reset()
+			// The ID appears in each kind of attribute that is rewritten: a NodeID, an error and a
+			// string.
 			logger.Info("lost", "peer", id, "err", fmt.Errorf("node %v: no file %[1]v.log", id), "tries", 3,
 				"said", "node "+id.String())
 			want := fmt.Sprintf(`part=test peer=%s err="node %[1]s: no file %v.log" tries=3 said="node %[1]s"`, name, id)
@@ -36,9 +38,12 @@ func TestLogger_NamesANodeEvenAfterItsRemoval(t *testing.T) {
 				t.Errorf("got log line %swant it to contain %s", out.String(), want)
 			}
 		}
+		// These are the first eight hexadecimal digits of NodeID{2}.
 		checkName("02000000")
 		node := meta.NodeInfo{ID: id, Name: "db2", Addr: "b:1", PeerAddr: "b:2"}
 		checkName("db2", &meta.Join{Cluster: r.View().Cluster, Node: node})
+		// Forget deletes the removed member from the state, so the name must now come from the
+		// replica's own record.
 		checkName("db2", &meta.Remove{Node: id}, &meta.Forget{Node: id})
 		if r.View().Member(id) != nil {
 			t.Error("the node is still a member after Remove and Forget")

@@ -18,7 +18,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// initialState returns the state of a new cluster with a single member.
+// initialState returns the state of a new cluster (ID 9) with a single member (ID 1), one partition
+// and a replication factor of 3.
 func initialState() *meta.State {
 	return meta.Bootstrap(ring.NodeID{9},
 		meta.Member{NodeInfo: meta.NodeInfo{ID: ring.NodeID{1}, Addr: "a:1", PeerAddr: "a:2", Capacity: 1}}, 1, 3)
@@ -39,6 +40,7 @@ func TestPropose_ChangesTheViewAndLeavesEarlierViewsAlone(t *testing.T) {
 			t.Errorf("Commit(Pause) error = %v, Paused = %v, Paused in the earlier view = %v; want "+
 				"nil, true, false", err, r.View().Paused, before.Paused)
 		}
+		// Node 7 is not a member. Commit must turn the state machine's rejection into an error.
 		var rejected *wire.Error
 		if _, err := r.Commit(t.Context(), &meta.Drain{Node: ring.NodeID{7}}); !errors.As(err, &rejected) {
 			t.Errorf("Commit(Drain) of an unknown node: error = %v, want a *wire.Error", err)
@@ -49,6 +51,8 @@ func TestPropose_ChangesTheViewAndLeavesEarlierViewsAlone(t *testing.T) {
 func TestProposeAs_RetriedCommandTakesEffectOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, _ := startReplica(t)
+		// id is the idempotency key. The third step reuses key 1, so it is a retry of the first and
+		// must not undo the Resume.
 		for _, step := range []struct {
 			id byte
 			op meta.Op
@@ -86,6 +90,7 @@ func TestRestore_LoadsASnapshotAndRejectsAnIncompleteOne(t *testing.T) {
 		restored := New(nil, nil, nowMs)
 		notified := false
 		restored.OnChange(func(view *meta.State) { notified = view.Paused })
+		// Three bytes are too few even for the snapshot's 4-byte length prefix.
 		if restored.Restore(at, b[:3]) == nil || restored.View() != nil {
 			t.Error("Restore accepted a 3-byte snapshot, want an error and no state")
 		}
@@ -99,6 +104,8 @@ func TestSetting_HasItsDefaultUntilAValidValueIsSet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, _ := startReplica(t)
 		for _, c := range []struct{ key, initial, bad, good string }{
+			// Each row has a setting, its default, a value that must be rejected, and a valid
+			// value.
 			{SettingReplicas, "3", "0", "5"},
 			{SettingReplaceAfter, "10m", "1ms", "1h"},
 			{SettingLeaders, PlaceAuto, "somewhere", PlaceTogether},
@@ -131,6 +138,7 @@ func TestLeadersTogether_IsTheDefaultWhileEveryNodeStoresEveryPartition(t *testi
 		version, leaders string
 		want             bool
 	}{
+		// For example, the first case has 3 nodes, cluster version 4 and no "leaders" setting.
 		{3, "4", "", true}, {3, "3", "", false}, {4, "4", "", false},
 		{3, "4", PlaceSpread, false}, {4, "3", PlaceTogether, true},
 	} {

@@ -53,6 +53,7 @@ func (r *Replica) ProposeAs(ctx context.Context, id meta.RequestID, op meta.Op) 
 		r.mu.Unlock()
 	}()
 	for {
+		// An entry is the current time followed by the command.
 		entry := append(le.AppendUint64(nil, uint64(r.now())), b...)
 		r.loop.Do(func() { r.loop.ProposeMeta(ctx, entry) })
 		select {
@@ -110,6 +111,7 @@ func (r *Replica) Sync(ctx context.Context, timeout time.Duration) bool {
 // succeeded. The caller may ignore the channel.
 func (r *Replica) StartSync() <-chan bool {
 	w := syncWaiter{r, make(chan bool, 1)}
+	// The Read's Group is left at 0, the meta group. Read returns false if the loop has stopped.
 	if !r.loop.Read(raftgroup.Read{Waiter: w}) {
 		w.ok <- false
 	}
@@ -137,6 +139,7 @@ func (w syncWaiter) Failed(error) { w.ok <- false }
 // checkVersion returns an error if op requires a newer cluster version, because some member would
 // then be unable to apply the command or would ignore the setting.
 func (r *Replica) checkVersion(op meta.Op) error {
+	// A setting or command that is not listed as newer maps to version 0, which always passes.
 	if set, ok := op.(*meta.SetSetting); ok {
 		return r.Version.Check("the setting "+set.Key, newerSettings[set.Key])
 	}

@@ -16,6 +16,7 @@ func TestDefinitions_EachSettingAddedAfterRelease030HasAVersion(t *testing.T) {
 	original := strings.Fields(`replicas move-rate max-moves replace-after auto-split split-bytes split-rate
 		partitions-per-node leaders keyspace-events archive archive-keep verify-interval min-replicas idle-time`)
 	for _, d := range Definitions() {
+		// Each setting must be either original or listed with a newer version, but not both.
 		if v := newerSettings[d.Key]; slices.Contains(original, d.Key) == (v > clusterversion.Oldest) {
 			t.Errorf("setting %s has version %d in newerSettings, which must list exactly the settings "+
 				"added after release 0.3.0", d.Key, v)

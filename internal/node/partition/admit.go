@@ -56,6 +56,7 @@ func (s *Set) admitWriter(part *Part, writes []byte) error {
 		}
 	}
 	switch p := part.Partition; {
+	// The writer has lost its lock, so the keys that it read may have changed.
 	case part.WriteLock != nil && !part.WriteLock.protects(p):
 		return ErrCheckFailed
 	case part.WriteLock != p.writeLock && !part.Internal:
@@ -79,6 +80,7 @@ func (w standaloneWriter) admit(parts []Part) error {
 		}
 	}
 	err := w.Limiter.Admit(growth)
+	// Turn the delay into a rejection if any of the partitions has waited too long for memory.
 	for i := 0; i < len(parts) && err != nil; i++ {
 		err = parts[i].Partition.limitMemoryWait(err)
 	}
@@ -132,6 +134,7 @@ func (w raftWriter) admit(part *Part) (err error) {
 		return wal.ErrTooLarge
 	}
 	p.admitted = memory.Reservation{}
+	// A two-phase commit message without writes skips the disk space and memory checks.
 	if writes == nil {
 		return nil
 	}
@@ -231,5 +234,6 @@ func (w *Writer) spaceFor(p *Partition, logFull bool) error {
 // NoSpace implements raftgroup.DiskMonitor. It repeats admit's disk space check for a proposal that
 // is still waiting in the inbox.
 func (w *Writer) NoSpace(group uint32, logFull bool) error {
+	// Group n belongs to partition n-1 (see GroupID).
 	return w.spaceFor(w.set.all[group-1], logFull)
 }

@@ -52,6 +52,8 @@ func (m *machine) Apply(index, term uint64, entry []byte, w raftgroup.Waiter) er
 			"version instead: %w", p.Number, err)
 	}
 	p.raft.SetApplied(index)
+	// Keep the node's clock from falling behind the log, whose timestamps may come from another
+	// leader.
 	p.set.Clock.Reached(timestamp)
 	return err
 }

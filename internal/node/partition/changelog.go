@@ -20,6 +20,7 @@ var ErrNoChangeLog = wire.NewError(wire.Unsupported,
 
 // Track returns the partition's change log, or nil if the node does not record one.
 func (p *Partition) Track() *recorder.Track {
+	// After DiscardReplayed, the results of entries are wrong and must not be recorded.
 	if p.set.discarded.Load() {
 		return nil
 	}
@@ -103,6 +104,7 @@ func (p *Partition) ReadChangeLog(
 	if err != nil {
 		// The files cannot supply the records. That is harmless if none of the entries in question
 		// changed anything, so return an empty page in that case.
+		// Changed is the index of the last entry that changed anything.
 		if g.Changed() > after || applied <= after {
 			return page, false, err
 		}

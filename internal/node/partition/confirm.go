@@ -22,12 +22,16 @@ func (s *Set) Confirm(ctx context.Context, slots ring.SlotSet, sync bool) (confi
 	table := s.slots.Load()
 	barriers := make([]entryWaiter, table.Len())
 	for number := range barriers {
+		// Start all barriers before waiting for any, so that they run concurrently. A SlotSet is a
+		// bit mask.
 		if s.raftLoop != nil && table.SlotSet(number)&slots != 0 && s.all[number].raft.Readable() {
 			barriers[number] = make(entryWaiter, 1)
 			s.raftLoop.Read(raftgroup.Read{Group: GroupID(number), Waiter: barriers[number]})
 		}
 	}
 	for number, barrier := range barriers {
+		// Leader and Replicas count copies of the data. A standalone partition has only the
+		// leader's copy.
 		c := wire.Confirmation{Leader: 1}
 		if !s.all[number].IsStandalone() {
 			if barrier == nil || barrier.wait(ctx) != nil {

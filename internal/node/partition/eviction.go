@@ -69,6 +69,8 @@ func (s *Set) Evict(victims []memory.Victim) (deleted int64, applied bool) {
 			lastPos = max(lastPos, pos)
 		}
 	}
+	// lastPos is 0 in a cluster, where there is nothing to flush. A standalone node has already
+	// applied the entries.
 	if s.Log.FlushLog(lastPos) != nil {
 		return 0, false
 	}
@@ -107,6 +109,7 @@ func (o *evictOutcome) await() {
 }
 
 func (o *evictOutcome) Result(_ int, r *command.Result) {
+	// r.Int is the number of keys that were deleted.
 	o.evicted.Add(r.Int)
 	o.applied.Store(true)
 }

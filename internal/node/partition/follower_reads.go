@@ -30,6 +30,8 @@ func (r *Reader) Follows(p *Partition) bool {
 	if !r.HasReplica(p) || p.Leads() || r.set.Memory.CountsUses() || r.set.Idle.ReadsAtLeader() {
 		return false
 	}
+	// A read that has timed out but is still queued means that the Raft loop may be blocked, so do
+	// not add more.
 	return p.raft.overdue.Load() == 0 && p.raft.nowMs() >= p.raft.pausedUntil.Load()
 }
 
@@ -87,6 +89,7 @@ func (f *followerWaiter) Failed(err error) {
 	if f.timer.Stop() {
 		f.waiter.Failed(err)
 	} else {
+		// The loop has finally released the read that the timer counted as overdue.
 		r.overdue.Add(-1)
 	}
 }

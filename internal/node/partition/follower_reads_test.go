@@ -24,10 +24,12 @@ func TestFollowerRead_TimesOutWhenLoopIsBlocked(t *testing.T) {
 		s := newSet(t)
 		r := s.Reader
 		p := s.all[0]
+		// Make partition 0 a follower of the other node.
 		s.Leaders.Set(GroupID(0), 1, other)
 		p.SetMode(ModeRaft)
 		p.raft.SetStatus(followerStatus)
 
+		// The capacity of 2 lets the test detect a second, incorrect notification.
 		result := make(entryWaiter, 2)
 		grant, err := r.BeginRead(p, wire.Linearizable, wire.AtFollower, result)
 		if err != nil || !grant.Wait || !grant.AtFollower || !r.Follows(p) {
@@ -37,6 +39,7 @@ func TestFollowerRead_TimesOutWhenLoopIsBlocked(t *testing.T) {
 			t.Fatalf("read returned after %v with error %v, want an error after %v",
 				time.Since(start), err, followerReadTimeout)
 		}
+		// No amount of time re-enables follower reads while the loop still holds the read.
 		time.Sleep(time.Hour)
 		if r.Follows(p) {
 			t.Error("Follows() = true while the loop is blocked, want false so that reads do not pile up")

@@ -58,6 +58,7 @@ func (t *IdleTimes) view() *meta.State {
 func (t *IdleTimes) Tick(elapsed func() time.Duration) {
 	s := t.set
 	s.Memory.AdvanceAccessTime(elapsed)
+	// The members need to confirm only once while the setting stays on.
 	t.confirmed = t.ReadsAtLeader() && (t.confirmed || t.allConfirmed())
 	wasCounting := t.counting
 	t.counting = (t.confirmed || t.isAlone()) && !s.Standby.On()
@@ -92,6 +93,7 @@ func (t *IdleTimes) SecondsLocked(p *Partition, h uint64, key []byte) int64 {
 	if start == nil || !p.Leads() || start.term != p.raft.Term() || !t.Enabled() {
 		return 0
 	}
+	// Before start, another node may have served reads of the key, so that time does not count.
 	idle := min(p.Table.Stripe(h).IdleTime(h, key), t.set.Memory.Since(start.at))
 	return int64(idle / time.Second)
 }

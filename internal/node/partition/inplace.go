@@ -29,6 +29,8 @@ func (w *Writer) LockStandalone(p *Partition, now int64, wait bool) (index uint6
 	case !p.mu.TryLock():
 		return 0, false
 	}
+	// An internal entry is needed if the log time is ahead of the clock and must be moved back, or
+	// if this is the first write since a restart.
 	if !(standaloneWriter{w.set}).admitsInPlace(p) || p.group.LogTime().Ahead(now) || p.needsTimeline() {
 		p.mu.Unlock()
 		return 0, false
@@ -63,6 +65,8 @@ func (w *Writer) SubmitApplied(now int64, parts []Part) (pos uint64, err error) 
 			return 0, err
 		}
 	}
+	// admitWriter was given no writes, so it skipped the standby check. false means that the write
+	// is not replayed from a primary.
 	if err := w.set.Standby.Admit(false); err != nil {
 		return 0, err
 	}

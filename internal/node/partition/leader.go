@@ -26,6 +26,7 @@ func (r *Reader) Leader(p *Partition) error {
 	s := r.set
 	leader, _ := s.Leaders.Get(GroupID(p.Number))
 	view := s.View()
+	// A hint that names this node is stale, because p.Leads returned false above.
 	if leader.IsZero() || leader == s.Leaders.Self() || view == nil {
 		return NoLeaderError(p.Number)
 	}

@@ -51,6 +51,7 @@ func (w *Writer) Participate(p *Partition, m txn.Message, lock *WriteLock, done 
 		}
 		message.writes = prepare.Body
 		message.aheadMs = body.Time - now
+		// A standby marks the transactions that it replays with this special timestamp.
 		part.Replayed = body.Time == standby.ReplayTime
 		// The transaction's checks must not see a key as live if the commands that produced its
 		// writes saw that key as expired.
@@ -105,6 +106,8 @@ func (t *preparedTracker) update(g *statemachine.Group) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	previous := t.Pending()
+	// High is the highest transaction ID seen so far. It is zero until a coordinator has contacted
+	// the replica.
 	high := t.High()
 	t.Update(g)
 	if high.IsZero() && !t.High().IsZero() && t.firstEpoch != nil {

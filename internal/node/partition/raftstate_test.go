@@ -116,11 +116,13 @@ func TestReadState_EachLevelHasItsConditions(t *testing.T) {
 
 	t.Run("linearizable waits during a leader transfer", func(t *testing.T) {
 		r := stateWith(nil)
+		// Reads may wait until readTime, but are redirected as soon as the new leader is known.
 		r.BeginTransfer(readTime)
 		checkBegin(t, r, wire.Linearizable, noArg, waitsFor(wire.Linearizable))
 		r.leaderUnknown = hasKnownLeader
 		checkBegin(t, r, wire.Linearizable, noArg, notLeader)
 
+		// Once the transfer's deadline has passed, reads no longer wait.
 		overdue := stateWith(nil)
 		overdue.BeginTransfer(readTime - 1)
 		checkBegin(t, overdue, wire.Linearizable, noArg, notLeader)
@@ -135,6 +137,7 @@ func TestReadState_EachLevelHasItsConditions(t *testing.T) {
 	t.Run("lease read waits until committed entries are applied", func(t *testing.T) {
 		r := leaderWithLease(t)
 		catchesUp := waitsFor(wire.Lease)
+		// Commit one more entry without applying it. The grant's mark is the index to wait for.
 		catchesUp.grant.mark = r.shared.Commit.Add(1)
 		checkBegin(t, r, wire.Lease, noArg, catchesUp)
 	})
@@ -175,6 +178,7 @@ func TestReadState_EachLevelHasItsConditions(t *testing.T) {
 	t.Run("bounded needs a known age within the bound", func(t *testing.T) {
 		const ageMs, anyAge = 50, 1 << 40
 		r := stateWith(followerStatus)
+		// The replica has never been known to be up to date, so no bound is large enough.
 		checkBegin(t, r, wire.Bounded, anyAge, waitsFor(wire.Bounded))
 		r.shared.FreshAt.Advance(instant(readTime - ageMs))
 		checkBegin(t, r, wire.Bounded, ageMs, readsNow(wire.Bounded))
@@ -209,6 +213,7 @@ func TestReadState_ResultIsReturnedOnlyIfTheGrantStillHolds(t *testing.T) {
 		check(level, true)
 		check(level, true, stepDown)
 		check(level, false, installSnapshot)
+		// stepDown makes the replica readable again, but End must still notice the replacement.
 		check(level, false, installSnapshot, stepDown)
 		check(level, false, drop)
 	}

@@ -195,6 +195,7 @@ type ReadMark int64
 // MarkRead returns the current time, for a later call to ConfirmedSince.
 func (p *Partition) MarkRead() ReadMark {
 	if p.Mode() != ModeRaft {
+		// No round can start after this mark, so ConfirmedSince returns false.
 		return math.MaxInt64
 	}
 	return ReadMark(p.raft.nowMs())

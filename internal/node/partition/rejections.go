@@ -64,12 +64,15 @@ func (p *Partition) updateStreak(writes []byte, err error) {
 	streak := p.streak.Load()
 	isRejection := errors.Is(err, wal.ErrBusy) || errors.Is(err, wal.ErrNoSpace) || errors.Is(err, ErrClockBehind)
 	switch {
+	// An entry without writes neither starts nor ends a streak.
 	case writes == nil:
 	case isRejection && streak.isCurrent():
 		streak.length.Store(int64(time.Since(streak.began)))
 	case isRejection:
 		grows := err == memory.ErrBudgetShort || p.set.Commands.Grows(writes)
 		p.streak.Store(&rejectionStreak{err: err, grows: grows, began: time.Now()})
+	// An accepted write ends the streak, unless writes that add data are being rejected and this
+	// one adds none.
 	case err == nil && (!streak.isCurrent() || !streak.grows || p.set.Commands.Grows(writes)):
 		p.streak.Store(nil)
 	}

@@ -24,7 +24,10 @@ func TestBackpressure_IsReportedOnlyWithoutProgress(t *testing.T) {
 		}{
 			{"some writes succeed, as in a bulk load", []error{nil, wal.ErrBusy}, nil},
 			{"all writes are rejected", []error{wal.ErrBusy}, wal.ErrBusy},
+			// Three seconds without a write exceed maxStreakGap, so the earlier rejections are no
+			// longer reported.
 			{"no more writes", nil, nil},
+			// ErrNoLeader does not count as backpressure.
 			{"redirections", []error{ErrNoLeader}, nil},
 		} {
 			for range 30 {
@@ -56,6 +59,7 @@ func TestBackpressure_MemoryWaitEventuallyFails(t *testing.T) {
 			if err != want {
 				t.Fatalf("after %v, limitMemoryWait returned %v, want %v", time.Since(start), err, want)
 			}
+			// A rejected put is followed by a successful deletion, which must not restart the wait.
 			p.recordOutcome(put, err)
 			p.recordOutcome(deletion, nil)
 		}

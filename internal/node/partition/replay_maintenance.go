@@ -30,6 +30,7 @@ func (u *replayMaintenance) runIfDue(s *Set) {
 	if s.Memory.Taken() <= u.dueAt.Load() {
 		return
 	}
+	// Remove expired keys first, and then compact the tables to release their memory.
 	var tables []*store.Table
 	for _, p := range s.all { // Present does not include the children of splits yet
 		if p.sweepReplayed() {
@@ -82,6 +83,7 @@ func (p *Partition) sweepReplayed() (open bool) {
 		return false
 	}
 	logTime := p.group.State().Timestamp
+	// Sweep the whole table, with no bound on versions or on the amount of work.
 	limit := store.SweepLimit{Version: math.MaxUint64, Time: logTime, Keep: p.group.Watched()}
 	p.Splits.Sweep(p.Table, p.group.Moved(), limit, logTime, math.MaxInt)
 	return true

@@ -33,6 +33,8 @@ func putUntil(key string, expireAt int64) []byte {
 // Each partition replays a log in which almost every value soon expires or is deleted. The memory
 // must be freed during the replay, not only after it.
 func TestReplay_FreesMemoryIncrementally(t *testing.T) {
+	// The command pushes two 20 kB elements. The "deleted trees" case alternately creates and
+	// deletes that list.
 	push := command.AppendCall(nil, bytes.Fields(fmt.Appendf(nil, "rpush list %020000d %020000d", 1, 2)))
 	for name, entryAt := range map[string]func(now int64) []byte{
 		"expired keys": func(now int64) []byte { return putUntil(fmt.Sprint(now), now+5) },
@@ -50,6 +52,8 @@ func TestReplay_FreesMemoryIncrementally(t *testing.T) {
 					for now := int64(1); now <= 800; now++ { // 16 MB in total
 						replayAt(t, p, now, entryAt(now))
 					}
+					// Count both the memory that the table holds and freed memory that is still
+					// resident.
 					if s := p.Table.Stats(); s.Held+s.Dirty > 6<<20 {
 						t.Errorf("partition %d holds %d resident bytes for almost no live data, want at most 6 MiB",
 							p.Number, s.Held+s.Dirty)
@@ -69,7 +73,10 @@ func TestReplay_KeepsWatchedKeysAndUsesPartitionLogTime(t *testing.T) {
 	replayAt(t, behind, 1, command.AppendWatch(command.Begin(nil), command.Watch{Key: "watched", Until: 60_000}))
 	replayAt(t, behind, 1, putUntil("watched", 5))
 	replayAt(t, behind, 1, putUntil("expired", 5))
+	// At log time 10, the first two keys have expired, and this one has not.
 	replayAt(t, behind, 10, putUntil("live", 20))
+	// Write 4 MB to the other partition at log time 1000. That growth triggers a sweep of all
+	// partitions.
 	for i := range 200 {
 		replayAt(t, all[1], 1000, putUntil(fmt.Sprint(i), 0))
 	}
@@ -92,6 +99,7 @@ func TestTables_WasteLittleMemoryUnderSmallLimit(t *testing.T) {
 			c.Founding = partitions
 			c.MaxPartitions = partitions
 		})
+		// Use many different sizes, so that many spans are only partly filled.
 		for size := 1000; size < len(value); size += 20 {
 			key := fmt.Append(nil, size)
 			if err := s.Partition(key).Table.Load(&store.Entry{Key: key, Value: value[:size]}); err != nil {

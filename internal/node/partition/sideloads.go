@@ -48,6 +48,7 @@ func (s *Sideload) CopyOf(from *Partition, key []byte) {
 func (w *Writer) SubmitAtomic(ctx context.Context, parts []Part, loads []*Sideload) (pos uint64, err error) {
 	var values []*sideload.Value
 	for _, s := range loads {
+		// Register the value under its number, so that the entry finds it when it is applied.
 		s.to.Table.Offer(s.Number, s.Held)
 		defer s.to.Table.Withdraw(s.Number)
 		values = append(values, &s.Value)

@@ -27,6 +27,8 @@ func (p *Partition) Capture(newest uint64) (snapshot.Meta, *store.TableView) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	m := p.position()
+	// A stored snapshot would allow the log to be truncated while a partition that was split from p
+	// still depends on it.
 	logNeeded := newest != NoSnapshot && p.Splits.LogNeeded()
 	if p.replacing || p.Splits.HasMovedKeys() || logNeeded || m.Index == newest {
 		return m, nil

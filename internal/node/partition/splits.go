@@ -35,6 +35,8 @@ func (p *Partition) Databases() [database.Count]store.Count {
 // WithDefinitions returns the databases for which this partition stores the hidden key that
 // contains the search index definitions.
 func (p *Partition) WithDefinitions() []int {
+	// The hidden keys of all databases belong to the same partition, so it is enough to check
+	// database 0.
 	if p.set.Partition(database.IndexKey(0)) != p {
 		return nil
 	}

@@ -160,6 +160,8 @@ func (w standaloneWriter) appendAll(parts []Part) (pos uint64, err error) {
 	for i := range parts {
 		records = append(records, &parts[i].Partition.rec)
 		if i < len(parts)-1 {
+			// Mark every record but the last, so that recovery can tell which records form one
+			// write.
 			records[i].Type = raftgroup.StandaloneRecordJoined
 		}
 	}

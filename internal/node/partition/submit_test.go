@@ -147,6 +147,7 @@ func TestLockStandalone_YieldsToWriteLockWithoutMarkingItWanted(t *testing.T) {
 func TestAdmit_FollowerNamesTheLeader(t *testing.T) {
 	s := newSet(t)
 	fakeRaftReplica(s, false)
+	// The other node leads partition 0 in term 2.
 	s.Leaders.Set(GroupID(0), 2, other)
 	_, err := s.Writer.Submit(s.all[0], s.Now(), incr("a"), newOutcome())
 	if redirect, ok := errors.AsType[*NotLeaderError](err); !ok || redirect.Addr != "other:6379" {
@@ -160,6 +161,8 @@ func TestSubmit_StandaloneWriteIsAppliedImmediatelyAndDurableLater(t *testing.T)
 	p := s.all[0]
 	o := newOutcome()
 	pos, err := s.Writer.Submit(p, s.Now(), incr("a"), o)
+	// The result is available as soon as Submit returns, and a read of the new version must wait
+	// for the same log position.
 	if err != nil || o.result.Int != 1 || pos == 0 || p.Found(o.result.Version) != pos {
 		t.Fatalf("Submit: position %d, result %+v, error %v; want result 1 and the entry's nonzero position",
 			pos, o.result, err)
@@ -219,6 +222,7 @@ func TestWriteLock_AdmitsOnlyOwnerUntilReleased(t *testing.T) {
 		_, err := s.Writer.SubmitAll(s.Now(), []Part{{Partition: s.all[0], Entry: incr("a"), WriteLock: held}})
 		return err
 	}
+	// Release returns true because another write had to wait for the lock.
 	if owner, stranger := submit(lock), submit(nil); owner != nil || !errors.Is(stranger, wal.ErrBusy) || !lock.Release() {
 		t.Errorf("while locked: owner got %v, others got %v; want nil, wal.ErrBusy and a successful Release",
 			owner, stranger)
@@ -261,12 +265,14 @@ func TestSubmit_OnlyVoterOfARaftGroupAcknowledgesAfterApplying(t *testing.T) {
 		}
 
 		o := newOutcome()
+		// With Raft, the position is always 0, and the result arrives later through the waiter.
 		if pos, err := s.Writer.Submit(p, s.Now(), incr("a"), o); pos != 0 || err != nil {
 			t.Fatalf("Submit = %d, %v; want 0, nil", pos, err)
 		}
 		if err := <-o.entryWaiter; err != nil || o.result.Int != 1 {
 			t.Fatalf("the write returned %+v, %v; want 1", o.result, err)
 		}
+		// A linearizable read must now see the write.
 		if err := s.Reader.AwaitRead(t.Context(), p); err != nil || s.Reader.Applied(p) < o.result.Version {
 			t.Errorf("AwaitRead returned %v at applied index %d, want nil at index %d or later",
 				err, s.Reader.Applied(p), o.result.Version)

@@ -41,6 +41,7 @@ func (w *Writer) LockWrites(ctx context.Context, partitions []*Partition) (*Writ
 		term:       partitions[0].raft.Term(),
 	}
 	l.eachLocked(func(p *Partition) { p.writeLock = l })
+	// Only a Raft group can have unapplied writes, and in that case there is just one partition.
 	if err := w.AwaitUnlocked(ctx, partitions[0]); err != nil {
 		l.Release()
 		return nil, err
@@ -176,6 +177,7 @@ func (w *Writer) FinishWrites(ctx context.Context, p *Partition) error {
 	if !p.Leads() {
 		return nil // the next leader resolves these writes before it serves reads
 	}
+	// Ignore the error if this node has lost its leadership, for the same reason.
 	if err := w.AwaitUnlocked(ctx, p); p.Leads() {
 		return err
 	}

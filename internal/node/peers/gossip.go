@@ -189,6 +189,7 @@ func (g *Gossip) Broadcast() {
 			g.Network.SendUrgent(m.ID, g.frame)
 		}
 	}
+	// A report carries the frame without its kind byte.
 	g.relay.report(g.frame[1:])
 }
 
@@ -200,6 +201,8 @@ func (g *Gossip) greet(to ring.NodeID) {
 		return // the node calls Broadcast when it becomes ready
 	}
 	g.Loop.Do(func() {
+		// Only members are greeted. If the status has changed since the last broadcast, it needs a
+		// new sequence number, so broadcast it to everyone instead.
 		switch view := g.Network.meta.View(); {
 		case view == nil || view.Member(to) == nil:
 		case bytes.Equal(g.encode(), g.frame):
@@ -216,6 +219,7 @@ func (g *Gossip) encode() []byte {
 	frame := le.AppendUint16([]byte{FrameLeaders}, g.Own.reported())
 	frame = le.AppendUint64(frame, g.sequence)
 	addr := g.Network.PeerAddr()
+	// The address length must fit in one byte.
 	addr = addr[:min(len(addr), 255)]
 	frame = append(append(frame, byte(len(addr))), addr...)
 	host := g.Loop.Host()
@@ -234,6 +238,8 @@ func senderAddress(b []byte) (string, bool) {
 	if len(b) < leadersAddrOffset {
 		return "", false
 	}
+	// The byte before the address holds its length. Only whole (group, term) pairs may follow the
+	// address.
 	end := leadersAddrOffset + int(b[leadersAddrOffset-1])
 	if len(b) < end || (len(b)-end)%leaderBytes != 0 {
 		return "", false

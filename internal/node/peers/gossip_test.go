@@ -26,14 +26,18 @@ func TestRelay_OlderFrameDoesNotReplaceNewerFlags(t *testing.T) {
 		return append(le.AppendUint64([]byte{flags, 0}, sequence), 0)
 	}
 	g.states.Connected(peer, 1)
+	// The peer (boot ID 1) reports DiskFull in frame 5, and then reconnects with the same boot ID.
 	g.receive(peer, frame(DiskFull, 5))
 	g.states.Connected(peer, 1)
+	// Frame 4, which has no flags, arrives late and must be ignored.
 	if g.receive(peer, frame(0, 4)) || !g.states.HasFlag(peer, DiskFull) {
 		t.Error("a frame with an older sequence number was accepted or cleared DiskFull, want it ignored")
 	}
+	// The relay names boot ID 2, but direct contact with boot ID 1 takes precedence.
 	if g.states.relayed(peer, 2) || !g.states.Alive(peer, 1) {
 		t.Error("a relayed boot ID replaced the process that this node hears directly, want it ignored")
 	}
+	// The peer restarts, so its frame 1 now counts as newer than frame 5.
 	g.states.Connected(peer, 2)
 	if !g.receive(peer, frame(Declining, 1)) || g.states.HasFlag(peer, DiskFull) {
 		t.Error("the first frame after a peer's restart was ignored, want it to replace the old flags")
@@ -49,11 +53,13 @@ func TestRelay_PeerIsSilentOnlyIfNeitherTheRelayNorThisNodeHearsIt(t *testing.T)
 	view := &meta.State{Members: []meta.Member{{NodeInfo: meta.NodeInfo{ID: far}}, {NodeInfo: meta.NodeInfo{ID: near}}}}
 	s.relayed(far, 1)
 	s.Connected(near, 1)
+	// The relay lists both peers as silent.
 	s.recordRelayed(view, []ring.NodeID{far, near})
 	if !s.Silent(far) || s.Silent(near) {
 		t.Errorf("relay reports both peers silent: Silent(far) = %v, Silent(near) = %v; want true, false",
 			s.Silent(far), s.Silent(near))
 	}
+	// The relay hears both again. far is now alive, but still not in direct contact.
 	s.recordRelayed(view, nil)
 	if !s.Alive(far, 1) || s.inContact(far) {
 		t.Errorf("relay hears the peer: Alive(far) = %v, inContact(far) = %v; want true, false",

@@ -72,6 +72,7 @@ func (l *Leaders) Get(group uint32) (ring.NodeID, uint64) {
 func (l *Leaders) leadsPartition(node ring.NodeID) bool {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
+	// Skip group 0, which is the meta group rather than a partition.
 	return slices.ContainsFunc(l.byGroup[1:], func(entry leadership) bool { return entry.node == node })
 }
 

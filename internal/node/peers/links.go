@@ -62,6 +62,7 @@ func (g *Gossip) CheckLinks() {
 			frame = append(frame, m.ID[:]...)
 		}
 	}
+	// Send the frame only if at least one ID follows the kind byte.
 	if len(frame) > 1 {
 		g.sendToContacts(members, frame)
 	}

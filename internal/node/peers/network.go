@@ -135,6 +135,7 @@ type Network struct {
 // because a joining node receives the meta state through them.
 func NewNetwork(self meta.NodeInfo, m *metagroup.Replica, states *States, ready, joining func() bool) *Network {
 	n := &Network{self: self, meta: m, states: states, ready: ready, joining: joining}
+	// Let the cluster version gate name the members that hold back an upgrade.
 	if m != nil && m.Version != nil {
 		m.Version.Behind = n.nodesBehind
 	}

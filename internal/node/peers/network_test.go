@@ -42,6 +42,7 @@ func startNodes(t *testing.T, count int, register func(*Network)) []*testNode {
 		self := meta.NodeInfo{ID: ring.NodeID{byte(i + 1)}, Boot: 1}
 		network := NewNetwork(self, metagroup.New(nil, nil, func() int64 { return 1 }), NewStates(), n.ready.Load, n.ready.Load)
 		n.Gossip = NewGossip(GossipConfig{
+			// count+1 groups: one partition per node, plus the meta group.
 			Network: network, Loop: runLoop(t), Leaders: NewLeaders(self.ID, count+1), Own: new(Own),
 			LeadersChanged: func() {}, PeerOverMemory: func() {},
 		})
@@ -58,6 +59,7 @@ func startNodes(t *testing.T, count int, register func(*Network)) []*testNode {
 		nodes = append(nodes, n)
 	}
 	for _, n := range nodes {
+		// Give every node the same member list, so that they can dial each other.
 		n.Network.meta.Bootstrap(state, raftgroup.Alone(n.Leaders.Self()))
 		n.ready.Store(true)
 	}
@@ -125,6 +127,7 @@ func TestNetwork_CallReachesItsHandlerOnlyOnANodeThatIsReady(t *testing.T) {
 		if got := caller.CallAll(t.Context(), CallUsage, nil); len(got) != 1 || string(got[second]) != "2" {
 			t.Errorf(`CallAll = %q, want only the reply "2" from the second node`, got)
 		}
+		// No node has registered a handler for CallWrites.
 		if _, err := caller.CallNode(t.Context(), second, CallWrites, nil); err == nil || !strings.Contains(err.Error(), "unknown call") {
 			t.Errorf("call without a handler returned %v, want an unknown call error", err)
 		}
@@ -144,6 +147,8 @@ func TestGossip_PeersLearnOnlyThatANodeDeclinesAndNotWhy(t *testing.T) {
 			on   bool
 			want uint16
 		}{
+			// Each row sets (true) or clears (false) a flag, and lists all flags that the peer must
+			// then see.
 			{DiskStalled, true, Declining},
 			{DiskFull, true, Declining | DiskFull},
 			{DiskStalled, false, Declining | DiskFull},
@@ -160,9 +165,12 @@ func TestLeaders_HighestTermWins(t *testing.T) {
 	self := ring.NodeID{1}
 	other := ring.NodeID{2}
 	l := NewLeaders(self, 1)
+	// Set takes a group, a term and a leader, and reports whether the table changed. Once self
+	// leads group 0 in term 5, nothing from term 4 may change that.
 	if !l.Set(0, 5, self) || l.Set(0, 4, other) || l.Clear(0, 4) || !l.IsSelf(0) {
 		t.Error("an update from an earlier term replaced the leader, want it ignored")
 	}
+	// Term 6 may replace the leader and then clear it. Group 1 is outside this one-group table.
 	if !l.Set(0, 6, other) || l.NoOther(0) || !l.Clear(0, 6) || !l.NoOther(0) || l.Set(1, 1, other) {
 		t.Error("an update from a later term was ignored, or an update for an unknown group was accepted")
 	}
@@ -177,6 +185,9 @@ func TestStates_CorruptionReportTakesEffectAfterDelay(t *testing.T) {
 		r := raftgroup.Replica{ID: 7, Node: ring.NodeID{9}}
 		s.Connected(r.Node, 1)
 		s.SetCorrupt(r.Node, map[uint32]uint64{1: 7})
+		// The peer has reported replica 7 of group 1. Just before the delay ends, it repeats the
+		// report, which must not restart the delay. Calling Connected keeps the peer from becoming
+		// silent.
 		time.Sleep(CorruptionReportDelay - time.Millisecond)
 		s.Connected(r.Node, 1)
 		s.SetCorrupt(r.Node, map[uint32]uint64{1: 7}) // reports are repeated every second
@@ -187,11 +198,13 @@ func TestStates_CorruptionReportTakesEffectAfterDelay(t *testing.T) {
 		if !s.IsCorrupt(1, r) || s.IsCorrupt(2, r) || s.IsCorrupt(1, raftgroup.Replica{ID: 8, Node: r.Node}) {
 			t.Error("after the delay, want IsCorrupt = true for the reported replica and false for others")
 		}
+		// The report stops counting when the peer falls silent.
 		time.Sleep(SilentMs * time.Millisecond)
 		if s.IsCorrupt(1, r) {
 			t.Error("IsCorrupt = true for a silent node, want false")
 		}
 		s.Connected(r.Node, 1)
+		// The peer is back, but now reports no corrupt replicas.
 		s.SetCorrupt(r.Node, nil)
 		if s.IsCorrupt(1, r) {
 			t.Error("IsCorrupt = true after the node withdrew its report, want false")

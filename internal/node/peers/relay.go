@@ -82,6 +82,7 @@ func (r *relayer) leads() bool { return r.Leaders.IsSelf(0) }
 func (r *relayer) lockTable() *relay.Table {
 	_, term := r.Leaders.Get(0)
 	r.mu.Lock()
+	// Source returns the term that was passed to NewTable.
 	if r.table == nil || r.table.Source() < term {
 		r.table = relay.NewTable(term)
 	}
@@ -105,6 +106,8 @@ func (r *relayer) maintain() {
 	}
 	r.publishedAt = now
 	leader, _ := r.Leaders.Get(0)
+	// Do not wait for the next periodic broadcast. A new relay starts with an empty table, and if
+	// the relay has failed, the peers must hear from this node directly.
 	if leader != r.reportTo || r.wasAvailable != r.available() {
 		r.Broadcast()
 	}
@@ -119,6 +122,7 @@ func (r *relayer) report(state []byte) {
 	r.reportTo, _ = r.Leaders.Get(0)
 	r.wasAvailable = r.available()
 	switch {
+	// There is no relay to report to.
 	case !r.large.Load() || r.reportTo.IsZero():
 	case r.reportTo == r.Leaders.self:
 		table := r.lockTable()
@@ -189,6 +193,8 @@ func (r *relayer) receiveUpdate(from ring.NodeID, b []byte) {
 	r.receiving.Lock()
 	defer r.receiving.Unlock()
 	var complete bool
+	// The cursor records how much of the relay's table this node has seen. complete is false if
+	// there is a gap between the cursor and this update.
 	r.cursor, complete = r.cursor.After(&update)
 	if !complete {
 		return // the reply to the next report will include the missed changes

@@ -118,6 +118,7 @@ func (s *Starts) record(from ring.NodeID, body []byte) (missing mark) {
 	if n := len(history); n > 0 && history[n-1] != seen {
 		s.file.Seen[from.String()] = history[n-1]
 		s.dirty = true
+		// The peer has restarted, so save its new mark now instead of at the next interval.
 		if history[n-1].Boot != seen.Boot {
 			timeutil.Signal(s.wake)
 		}
@@ -216,6 +217,7 @@ func (s *Starts) Run(ctx context.Context) {
 	defer s.store()
 	var marked uint64 // the log's end position at the last mark
 	for ctx.Err() == nil {
+		// Only peers check the history, so a node that has never had any does not record marks.
 		if end := s.logEnd(); end != marked && s.Dir.HadPeers() {
 			marked = end
 			s.advance()

@@ -21,6 +21,8 @@ func TestResolve_UsesAddressOfLatestProcess(t *testing.T) {
 	view := &meta.State{Members: []meta.Member{{NodeInfo: meta.NodeInfo{ID: peer, Boot: 2, PeerAddr: newAddr}}}}
 	s.Connected(peer, 1)
 	s.setAddr(peer, oldAddr)
+	// The meta state lists boot ID 2, but this node has just heard from boot ID 1. Boot IDs are
+	// random and do not show which process is newer, so the one that is sending messages wins.
 	if addr, _ := s.resolve(view, peer); addr != oldAddr && !s.Silent(peer) {
 		t.Errorf("resolve for a live process unknown to the meta state = %s, want %s", addr, oldAddr)
 	}
@@ -44,6 +46,7 @@ func TestResolve_FindsMemberMissingFromMetaState(t *testing.T) {
 	if addr, _ := s.resolve(&meta.State{}, peer); addr != "192.0.2.1:1" {
 		t.Errorf("resolve = %q, want 192.0.2.1:1", addr)
 	}
+	// A tombstone marks the peer as removed.
 	if _, ok := s.resolve(&meta.State{Tombstones: []ring.NodeID{peer}}, peer); ok {
 		t.Error("resolve returned an address for a removed node, want none")
 	}

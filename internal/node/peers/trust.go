@@ -85,6 +85,8 @@ func (t *Trust) introduce(in transport.Introduction) error {
 		return errors.New("the node was removed from the cluster")
 	}
 	local := t.users.Newest()
+	// For(r) includes the users only if revision r is older than the local one, so this message
+	// carries no users.
 	remote, err := t.exchange(in, local.For(local.Revision))
 	if err != nil {
 		return err
@@ -121,6 +123,7 @@ func (t *Trust) exchange(in transport.Introduction, local wire.UsersUpdate) (rem
 func (t *Trust) call(ctx context.Context, peer ring.NodeID) error {
 	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
 	defer cancel()
+	// Every node has already applied index 0, so the peer replies without waiting.
 	_, err := t.Network.CallNode(ctx, peer, CallCatchUp, []byte("0"))
 	return err
 }
@@ -205,6 +208,7 @@ func (t *Trust) await(ctx context.Context, peer ring.NodeID, revision uint64) er
 			return err
 		}
 		err := t.call(ctx, peer)
+		// A peer with an open connection is still running, even if new connections to it fail.
 		if isAbsent(err) && !slices.Contains(t.Network.Introduced(), peer) {
 			return err
 		}

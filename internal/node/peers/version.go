@@ -87,6 +87,7 @@ func (n *Network) CallNode(ctx context.Context, to ring.NodeID, kind uint8, body
 	if to == n.self.ID {
 		return n.calls[kind](ctx, body)
 	}
+	// For a kind that is not listed in newerCalls, the version is 0, which every peer supports.
 	if !n.Supports(to, newerCalls[kind]) {
 		return nil, fmt.Errorf("call %d to node %s: %w", kind, n.meta.NameOf(to), ErrUnsupported)
 	}

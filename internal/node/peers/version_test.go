@@ -24,6 +24,8 @@ func TestKinds_AddedAfterRelease030HaveVersion(t *testing.T) {
 		first  []int // kinds that exist in release 0.3.0
 		newer  *[256]clusterversion.Version
 	}{
+		// Each row holds a prefix of constant names in kinds.go, the values that those constants
+		// had in 0.3.0, and the table that must list all other values.
 		{"Frame", []int{1, 2, 3, 4, 8, 9, 12, 14, 15, 20, 21}, &newerFrames},
 		{"Call", []int{1, 2, 3, 4, 5, 6, 9, 10, 11, 12, 13, 16, 17, 20, 21, 26, 29}, &newerCalls},
 	} {
@@ -42,6 +44,7 @@ func TestKinds_AddedAfterRelease030HaveVersion(t *testing.T) {
 			}
 			return true
 		})
+		// Guard against passing vacuously if the constants are renamed or moved.
 		if found < len(kinds.first) {
 			t.Errorf("kinds.go declares %d %s kinds, want at least %d", found, kinds.prefix, len(kinds.first))
 		}

@@ -51,6 +51,8 @@ func (r *Recorder) ScanSnapshots() {
 	for _, dir := range []string{r.SnapshotDir, r.Dir} {
 		names, _ := r.FS.List(dir) // the change log's directory may not exist yet
 		for _, name := range names {
+			// Skip other files, and the snapshots of the meta group (group 0), which has no change
+			// log.
 			if group, _, ok := snapshot.ParseName(name); !ok || group == 0 {
 				continue
 			}
@@ -136,6 +138,7 @@ func (r *Recorder) ReadBaseSnapshot(partition int, index uint64, p []byte, offse
 	if slices.ContainsFunc(r.baseSnapshots(), replaces) {
 		return 0, 0, os.ErrNotExist
 	}
+	// Snapshots are named by Raft group, and partition n is group n+1.
 	name := snapshot.FileName(uint32(partition+1), index)
 	f, err := r.FS.Open(filepath.Join(r.SnapshotDir, name))
 	if errors.Is(err, os.ErrNotExist) {

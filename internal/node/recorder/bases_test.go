@@ -71,13 +71,19 @@ func TestBases_CoverRetentionPeriodUnlessSpaceRunsOut(t *testing.T) {
 		g.now += step
 	}
 	g.trim()
-	g.expectBases(30, 40, 50) // 75, 50 and 25 minutes old
+	// The snapshots are 125, 100, 75, 50 and 25 minutes old. Restoring the state of an hour ago
+	// needs the 75-minute-old one, at index 30, so only the two before it are deleted.
+	g.expectBases(30, 40, 50)
 	g.expect(Range{30, 50})
+	// Reach returns the earliest restorable time for a cluster of the given number of partitions.
+	// The retention period caps it at one hour ago.
 	if since, _ := changelog.Reach(1, g.Inventory().Spans, nil); since != start+5*step-time.Hour.Milliseconds() {
 		t.Errorf("the change log reaches back to minute %d, want one hour before the last step", (since-start)/60_000)
 	}
 
-	for range 3 { // days pass without a snapshot
+	// Days pass without a snapshot. The last snapshot and all records after it must be kept,
+	// however old they are.
+	for range 3 {
 		g.put(10, key)
 		g.track.Seal(t.Context())
 		g.now += 100 * step
@@ -87,6 +93,7 @@ func TestBases_CoverRetentionPeriodUnlessSpaceRunsOut(t *testing.T) {
 	g.expect(Range{50, 80})
 
 	g.snapshot()
+	// Both base snapshots and a recorded request must survive a restart.
 	g.RecordRequest(changelog.Request{User: "ops"})
 	g.Close()
 	g = newRig(t, g.fs, nil)
@@ -94,6 +101,7 @@ func TestBases_CoverRetentionPeriodUnlessSpaceRunsOut(t *testing.T) {
 	if got := g.Inventory().Requests; len(got) != 1 || got[0].User != "ops" {
 		t.Errorf("Requests after a restart = %v, want one request from user ops", got)
 	}
+	// With no space at all, only the node's current snapshot remains, since it is not retired.
 	g.trimTo(0)
 	g.expectBases(80)
 	if names, _ := g.fs.List(g.Dir); g.Stats().DiskBytes != 0 || !slices.Equal(names, []string{requestsFile}) {
@@ -119,22 +127,28 @@ func TestTrim_KeepsLastMinuteButLeavesFreeSpace(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), func(o *Options) { o.DiskPercent = 1 })
 	g.fs.SetLimit(1 << 20)
 	g.writeSnapshots(10, 20*time.Second)
-	g.expect(Range{7, 10}) // base 7 is 80 s old
+	// Base snapshot 7 is 80 s old, and is the newest one from which the whole last minute can be
+	// restored.
+	g.expect(Range{7, 10})
 
 	g.writeSnapshots(30, time.Second)
+	// At one write per second, the last minute no longer fits on the 1 MiB disk. Undo must reach
+	// back less far rather than fill the disk.
 	since, missing := changelog.Reach(1, g.Inventory().Spans, nil)
 	if reach := g.now - since; missing != nil || reach < 5000 || g.fs.Used() > 900<<10 {
 		t.Errorf("undo reaches back %d ms, missing partitions %v, disk usage %d bytes; want at least 5000 "+
 			"ms, none, at most 900 KiB", reach, missing, g.fs.Used())
 	}
 
-	g.put(1, make([]byte, 300<<10)) // larger than the free space
+	// A write that is larger than the free space must evict old files instead of leaving a gap.
+	g.put(1, make([]byte, 300<<10))
 	g.track.Flush()
 	if gaps := g.Stats().Gaps; gaps > 0 {
 		t.Errorf("Gaps after a large write = %d, want 0", gaps)
 	}
 	g.writeSnapshots(30, time.Second)
 
+	// FreeSpace deletes whole files, so it may free somewhat more than requested.
 	before := g.Stats().DiskBytes
 	g.FreeSpace(100 << 10)
 	if freed := before - g.Stats().DiskBytes; freed < 100<<10 || freed > 200<<10 {
@@ -153,11 +167,13 @@ func TestHold_SurvivesRestartAndFullDiskButExpires(t *testing.T) {
 	g.Hold(hold, true)
 	now := g.now
 
+	// Restart. The new rig's group is empty, so advance it past the two earlier writes.
 	g = newRig(t, g.fs, configure)
 	g.now = now
 	g.group.Advance(1, 1, nil)
 	g.group.Advance(2, 1, nil)
 	g.writeSnapshots(30, 0) // simulates the undo's own writes
+	// After 59 minutes, request the hold again. It must still protect base snapshot 1.
 	g.writeSnapshots(59, time.Minute)
 	g.Hold(hold, true)
 	inv := g.Inventory()
@@ -166,6 +182,8 @@ func TestHold_SurvivesRestartAndFullDiskButExpires(t *testing.T) {
 			"snapshot 1 still restorable", g.fs.Used(), inv)
 	}
 	g.writeSnapshots(2, time.Minute)
+	// The hold has now expired. Of the 93 snapshots, only the last few are within the one-minute
+	// retention period.
 	if inv = g.Inventory(); inv.Bases[0].Index < 90 || len(g.Holds()) > 0 {
 		t.Errorf("after an hour: inventory %+v, holds %v; want old base snapshots deleted and no holds",
 			inv, g.Holds())

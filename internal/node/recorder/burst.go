@@ -35,6 +35,7 @@ func (t *Track) chargeLarge(batch changelog.Batch, size int64) bool {
 	bytes := size
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	// Only a cross-partition transaction has members. Its consecutive large records are added up.
 	if len(batch.Members) > 0 {
 		key := transactionKey{batch.ID, batch.Members[0]}
 		if key == b.txn {

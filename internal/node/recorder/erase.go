@@ -29,6 +29,8 @@ func (r *Recorder) Erase(upTo int64) (err error) {
 		// An older base snapshot is safe to keep only if nothing changed between the snapshot and
 		// upTo.
 		clean := b.Time > upTo || b.Index >= cleanFrom[b.Partition]
+		// Even a clean snapshot may hold a copy of a deleted value in a stored reply or watched
+		// change. oldestCopy is the time of the oldest of these.
 		if b.retired && (!clean || b.oldestCopy <= upTo) {
 			err = errors.Join(err, r.removeBase(b))
 		}
@@ -51,6 +53,8 @@ func (t *Track) erase(upTo int64) (cleanFrom uint64, err error) {
 		page := changelog.Page{After: f.name.After, Last: f.name.After}
 		_ = t.readFile(f, &page, nil) // on error, page holds the records read so far
 		isEmpty := len(page.Records) == 0
+		// A file without records is readable if the read reached its end, because entries that
+		// change nothing produce no records.
 		unreadable := isEmpty && page.Last < f.last
 		if unreadable || (!isEmpty && page.Records[0].Time <= upTo) {
 			err = errors.Join(err, t.remove(f))

@@ -53,16 +53,19 @@ func TestWrite_InlinesSideloadedValuesInOrder(t *testing.T) {
 	entry = command.Begin(nil)
 	put([]byte("before"))
 	take(1, "a", 20_000) // large enough to be checksummed in several steps
+	// The arguments of take are the value's number, its key and its field count.
 	take(2, "b", 1000)
 	put(make([]byte, 5000))
 	take(3, "c", 1000)
 	put([]byte("after"))
+	// The entry has three puts and three takes.
 	command.SetCount(entry, 6)
 	command.SetTimestamp(entry, g.now)
 	if err := g.track.Apply(g.group, g.table, &Entry{Index: 1, Term: 1, Payload: entry}, nil); err != nil {
 		t.Fatal(err)
 	}
 	g.track.Flush()
+	// A second, ordinary record must be readable after the large one.
 	g.put(1, key)
 	g.track.Seal(t.Context())
 
@@ -70,6 +73,7 @@ func TestWrite_InlinesSideloadedValuesInOrder(t *testing.T) {
 	page, _, err := g.track.Read(0, nil)
 	var got []byte
 	if err == nil {
+		// Read does not load large ops into memory, but returns a reader for them in Unread.
 		got, err = io.ReadAll(page.Records[0].Unread)
 	}
 	if err != nil || !bytes.Equal(got, want) {
@@ -82,6 +86,7 @@ func TestWrite_InlinesSideloadedValuesInOrder(t *testing.T) {
 func TestEncode_DoesNotCopySideloadedValue(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), nil)
 	value := g.largeHash("a", 50_000)
+	// Allow one encoding of the value plus 25%. A second copy would exceed this limit.
 	limit := uint64(value.MaxBytes()) * 5 / 4
 	large := largeRecord{changelog.Record{Index: 1}, command.Effects{Taken: []command.Taken{{Value: value, Key: key, Kind: store.KindHash}}}}
 	var before, after runtime.MemStats

@@ -87,6 +87,7 @@ func (r *Recorder) RecordRequest(request changelog.Request) {
 		return
 	}
 	r.requests.update(r, func(all []changelog.Request) []changelog.Request {
+		// Discard the oldest requests so that at most maxRequests remain after the append.
 		return append(all[max(len(all)+1-maxRequests, 0):], request)
 	})
 }

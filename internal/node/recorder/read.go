@@ -46,6 +46,7 @@ func (f *file) locate(in io.ReaderAt, after uint64) (int64, error) {
 		}
 		f.addMark(mark{f.name.After, changelog.HeaderBytes})
 	}
+	// Start at the last mark that is not beyond after.
 	offset := f.marks[sort.Search(len(f.marks), func(i int) bool { return f.marks[i].after > after })-1].offset
 	for {
 		head, err := changelog.ReadBlockHead(in, offset, f.size)
@@ -114,6 +115,7 @@ func (t *Track) readFile(f *file, page *changelog.Page, search *changelog.Search
 		case block.After != page.Last:
 			return changelog.ErrCorrupt
 		}
+		// The first block may begin before the requested index, so drop its earlier records.
 		block.Skip(page.Last)
 		for i := range block.Records {
 			// Large ops are read after this function has closed the file, so give them a reader

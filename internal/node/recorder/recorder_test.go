@@ -119,6 +119,7 @@ func (g *rig) expect(want ...Range) {
 func TestRead_StartsAtAnyIndexOfAnyFile(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), func(o *Options) { o.FileBytes = 400 << 10 })
 	for i := range 60 {
+		// Write 1 to 7 values that are tiny, medium or larger than largeBytes, in rotation.
 		g.put(1+i%7, make([]byte, []int{10, 3000, 70_000}[i%3]))
 		if i%2 == 0 {
 			g.track.Flush()
@@ -169,9 +170,11 @@ func TestGap_IsReportedForEveryCause(t *testing.T) {
 			g.fs.SetLimit(g.fs.Used())
 			g.put(3, make([]byte, 5000))
 			g.track.Flush()
+			// Make space available again.
 			g.fs.SetLimit(1 << 40)
 		},
 		"a slow disk": func(g *rig) {
+			// Pretend that the buffers are full of records waiting for the disk.
 			g.buffered.Add(g.BufferBytes)
 			g.put(2, key)
 			g.put(1, make([]byte, 2*largeBytes))
@@ -191,6 +194,8 @@ func TestGap_IsReportedForEveryCause(t *testing.T) {
 	}
 }
 
+// Write 1 is twice the size of the buffers, but neither it nor the three small writes after it may
+// be dropped. Write 5, a second large one before the flush, leaves a gap.
 func TestGap_IsNotCausedBySingleOversizedWrite(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), func(o *Options) { o.BufferBytes = 2 * largeBytes })
 	large := make([]byte, 4*largeBytes)
@@ -202,6 +207,8 @@ func TestGap_IsNotCausedBySingleOversizedWrite(t *testing.T) {
 	g.expect(Range{0, 4}, Range{5, 6})
 }
 
+// The file has two blocks of three records. Overwriting its last byte corrupts the second block, so
+// reading must return records 1 to 3 and then report a gap.
 func TestRead_ReportsCorruptFileAsGap(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), nil)
 	g.put(3, key)
@@ -218,6 +225,8 @@ func TestRead_ReportsCorruptFileAsGap(t *testing.T) {
 	}
 }
 
+// Another process destroys the file that holds writes 1 to 3. checkFiles must count a gap and stop
+// advertising those writes, and writes 4 and 5 must be recorded normally.
 func TestCheckFiles_DetectsLostFilesAndKeepsRecording(t *testing.T) {
 	for cause, loseFile := range map[string]func(g *rig, path string) error{
 		"a deleted directory": func(g *rig, path string) error {
@@ -246,6 +255,8 @@ func TestCheckFiles_DetectsLostFilesAndKeepsRecording(t *testing.T) {
 	}
 }
 
+// Each of five writes is followed by a snapshot, so each has its own file. The snapshots end up
+// 125, 100, 75, 50 and 25 minutes old. The test then tightens the limits step by step.
 func TestTrim_DeletesByAgeAndByShareOldestFirst(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), func(o *Options) { o.Keep = 110 * time.Minute })
 	for range 5 {
@@ -254,15 +265,18 @@ func TestTrim_DeletesByAgeAndByShareOldestFirst(t *testing.T) {
 		g.now += 25 * time.Minute.Milliseconds()
 	}
 	g.trim()
+	// Only the first file precedes a snapshot that is older than the 110-minute retention period.
 	g.expect(Range{1, 5})
 	g.fs.SetLimit(1500 << 10) // 10% of this holds three files
 	g.trim()
 	g.expect(Range{2, 5})
+	// With one hour of retention, restores start from the third snapshot, which is 75 minutes old.
 	g.Keep = time.Hour
 	g.trim()
 	g.expect(Range{3, 5})
 	g.now += 24 * time.Hour.Milliseconds()
 	g.trim()
+	// A day later, everything has expired. Without arguments, expect checks that no range is left.
 	if g.expect(); g.Stats().DiskBytes != 0 {
 		t.Errorf("after all files expired: disk usage %d bytes, stats %+v; want DiskBytes 0", g.fs.Used(), g.Stats())
 	}
@@ -275,6 +289,8 @@ func TestTrim_DeletesNothingAfterClockJump(t *testing.T) {
 		g.snapshot()
 	}
 	trueNow := g.now
+	// The wall clock jumps past the retention period, but Ago continues to report the true elapsed
+	// time.
 	g.Ago = func(age time.Duration) int64 { return trueNow - age.Milliseconds() }
 	g.now += 2 * time.Hour.Milliseconds()
 	g.trim()
@@ -306,6 +322,7 @@ func TestApply_DoesNotAllocateAndWakesReader(t *testing.T) {
 		g.put(2000, key)
 		g.track.Flush()
 	}
+	// The writes must have closed the channel. Otherwise the test hangs here.
 	<-changed
 	allocations := testing.AllocsPerRun(1, func() { g.put(900, key) })
 	if allocations != 0 && !invariants.Enabled { // assertions allocate
@@ -320,6 +337,7 @@ func TestFlush_KeepsTheBuffersUntilThePartitionIsIdle(t *testing.T) {
 	g.put(10, []byte("value"))
 	g.track.Flush()
 	g.track.Ranges()
+	// The first call sees new entries and keeps the buffer. The second sees none and frees it.
 	for _, want := range []int{1, 0} {
 		g.track.freeIdleBuffers()
 		if len(g.track.spare) != want {

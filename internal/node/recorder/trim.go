@@ -56,12 +56,14 @@ func (r *Recorder) measure() int64 {
 		const guess = 10 << 30
 		free = guess
 	}
+	// The cap on free keeps the arithmetic from overflowing.
 	space := int64(min(free, math.MaxInt64/4)) + r.used()
 	if r.running.Load() {
 		space -= r.Reserved()
 	}
 	space = max(space, 0)
 	r.space.Store(space)
+	// Between trims, writes may use three quarters of the space that Capacity leaves free.
 	r.writable.Store(space - space/freeDivisor/4 - r.baseBytes.Load())
 	return r.Capacity()
 }
@@ -107,6 +109,8 @@ func (r *Recorder) trimTo(maxBytes int64) {
 	defer r.measure()
 	expired := min(r.cutoff(r.Keep), r.Ago(r.Keep)) - marginMs // a clock jump must not expire any files
 	lastMinute := min(r.cutoff(minRetention), r.Ago(minRetention)) - marginMs
+	// Delete each file if usage exceeds the limit that applies to it, following the table at the
+	// top of this file. A limit of 0 deletes it unconditionally.
 	for _, old := range r.inDeletionOrder() {
 		limit := maxBytes
 		switch {

@@ -55,6 +55,8 @@ func (s *Supervisor) AdmitEntries(group uint32, entries []*raftpb.Entry, commit 
 			continue
 		}
 		committed := e.GetIndex() <= commit
+		// A committed entry is admitted based on its size, which is unknown for now. Stop here and
+		// let the leader resend it.
 		if committed && !sized {
 			return i
 		}
@@ -128,6 +130,8 @@ func (s *Supervisor) releaseReservations() {
 	for group, queue := range s.reservations {
 		st, exists := s.Loop.Host().Status(group)
 		stopped := !exists || st.Halted
+		// Capping upTo at the commit index also releases reservations for entries that never
+		// commit, once the replica has applied everything that is committed.
 		for len(queue) > 0 && (stopped || st.Applied >= min(queue[0].upTo, st.Commit)) {
 			s.Partitions.Limiter.Follower.Reserve(-queue[0].bytes)
 			queue = queue[1:]

@@ -26,6 +26,7 @@ func (s *Supervisor) checkProgress() {
 	limiter := s.Partitions.Limiter
 	paused := limiter.Follower.Paused()
 	limiter.Follower.SetOutdated(paused || host.Stuck() || s.Own.HasFlag(peers.DiskFull|peers.DiskStalled))
+	// SetFlag reports whether the flag changed, so only transitions are logged.
 	if !s.Gossip.SetFlag(peers.OutOfMemory, paused) {
 		return
 	}

@@ -90,6 +90,7 @@ func (l *Lost) Records(isRunning func(group uint32) bool) (recs []wal.Record) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for group, corrupt := range l.corrupt {
+		// Replica IDs only increase, so this corrupt replica has not been removed yet.
 		if l.gone[group] < corrupt.hard.Replica {
 			recs = append(recs, raftgroup.StateRecord(group, corrupt.hard))
 		}

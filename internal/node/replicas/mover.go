@@ -115,6 +115,7 @@ func (m *Mover) advanceMove(
 // transfer starts transferring a group's leadership to the replica with the given ID.
 func (m *Mover) transfer(group uint32, to uint64) {
 	if group > 0 {
+		// The deadline is one election timeout away, after which Raft abandons a transfer.
 		m.Partitions.OfGroup(group).Raft().BeginTransfer(m.Loop.NowMs() + raftgroup.ElectionTicks*raftgroup.TickMs)
 	}
 	m.Loop.Host().Transfer(group, to)

@@ -75,6 +75,8 @@ func (r *Remover) Quarantine(
 	}
 	corrupt := &corruptReplica{hard: hard}
 	for _, p := range problems {
+		// Aside is the new name of a file that was marked as corrupt. This file has not been
+		// renamed.
 		if p.Aside == "" {
 			corrupt.unreadable = append(corrupt.unreadable, p.Path)
 		}
@@ -107,6 +109,8 @@ func (r *Remover) checkReplaceable(group uint32) string {
 			others++
 		}
 	}
+	// Removing the replica is a configuration change, which the other voters must be able to commit
+	// alone.
 	if 2*others <= len(voters) {
 		return fmt.Sprintf("the other nodes cannot replace this replica: without it, the group has only %d "+
 			"of %d voters and therefore no majority", others, len(voters))
@@ -203,6 +207,8 @@ func (r *Remover) recordGone(ctx context.Context, group uint32, id uint64) error
 // background. It reports whether it stopped the replica. It must run on the Raft loop.
 func (r *Remover) RemoveUnwanted(st *raftgroup.Status, pl *meta.Placement) (removed bool) {
 	p := r.Partitions.OfGroup(st.Group)
+	// Even an unwanted replica must stay while it is applying entries, or while a split still
+	// depends on its keys or its log.
 	if !reconfig.Unwanted(st, pl, r.Dir.Node) || st.Applying || p.Splits.HasMovedKeys() || p.Splits.LogNeeded() {
 		return false
 	}

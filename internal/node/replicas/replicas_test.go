@@ -70,6 +70,7 @@ func TestMaintain_VisitsRemoteGroupsOnlyWhenNeeded(t *testing.T) {
 		change func(*Supervisor, *meta.State)
 		visits int
 	}{
+		// Each row holds a name, a change to the idle node, and the number of groups to visit.
 		{"idle", func(*Supervisor, *meta.State) {}, 0},
 		{"a split", func(_ *Supervisor, v *meta.State) { v.Placements[899].From = new(meta.SplitFrom) }, 901},
 		{"copying for a split", func(s *Supervisor, _ *meta.State) { s.Splits = &fakeSplits{copying: true} }, 901},
@@ -95,6 +96,9 @@ func TestUnknownGroup_CreatesOnlyNewAssignedReplicas(t *testing.T) {
 		prepare func(*Lost)
 		created bool
 	}{
+		// The columns are the name, the message type, the addressed replica ID, a setup function,
+		// and whether a replica must be created. SetGone(1, 5) marks replica 5 of group 1 as
+		// removed.
 		{"a replica assigned to this node", raftpb.MsgHeartbeat, 5, func(*Lost) {}, true},
 		{"a vote request", raftpb.MsgVote, 5, func(*Lost) {}, false},
 		{"another node's replica", raftpb.MsgHeartbeat, 4, func(*Lost) {}, false},
@@ -135,6 +139,8 @@ func TestLost_RecordsOmitGroupsWithRunningReplica(t *testing.T) {
 	l.SetGone(2, 4)
 	l.SetGone(3, 4) // replaced by a corrupt replica
 	l.setCorrupt(3, &corruptReplica{hard: hard})
+	// Replica 4 was removed from groups 1, 2 and 3. Only group 2 needs a removal record, because in
+	// the others a newer replica's own record supersedes it.
 	want := []wal.Record{raftgroup.StateRecord(3, hard), raftgroup.GoneRecord(2, 4)}
 	if got := l.Records(func(group uint32) bool { return group == 1 }); !reflect.DeepEqual(got, want) {
 		t.Errorf("Records() = %v, want %v", got, want)
@@ -151,6 +157,7 @@ func TestReceiveCorrupt_AcceptsOnlyWellFormedFrames(t *testing.T) {
 		s.Peers.Connected(second, 1)
 		s.Peers.Connected(third, 1)
 		s.ReceiveCorrupt(second, frame)
+		// The third node sends the same frame, but one byte short.
 		s.ReceiveCorrupt(third, frame[1:])
 		time.Sleep(peers.CorruptionReportDelay) // advances the simulated clock
 		if !s.Peers.IsCorrupt(1, raftgroup.Replica{ID: 7, Node: second}) || s.Peers.IsCorrupt(1, raftgroup.Replica{ID: 7, Node: third}) {
@@ -165,6 +172,8 @@ func TestSchedule_ChangeTriggersEarlyPassAfterMinInterval(t *testing.T) {
 	if !s.begin(now, 1) || s.begin(now.Add(reconfig.Every-1), 1) {
 		t.Error("without a change, want an immediate first pass and no second pass before reconfig.Every")
 	}
+	// Signal a change. The second argument of begin is the number of partitions, which scales the
+	// minimum interval.
 	s.soon.Store(true)
 	if now = now.Add(minPassInterval); s.begin(now, 100) || !s.begin(now, 1) {
 		t.Error("minPassInterval after a change, want a pass with 1 partition but not yet with 100")

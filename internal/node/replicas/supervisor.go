@@ -123,6 +123,7 @@ func (s *Supervisor) maintainGroups(view *meta.State, now time.Time) {
 		pl := view.Group(uint64(group))
 		fromSplit := pl.From != nil
 		if fromSplit {
+			// Maintain takes a partition number, which is the group ID minus 1.
 			s.Splits.Maintain(int(group)-1, pl, now)
 		}
 		st, exists := s.Loop.Host().Status(group)
@@ -223,6 +224,7 @@ func (s *Supervisor) groupsToMaintain(view *meta.State) (groups []uint32) {
 // placement includes this node, it creates an empty replica. It must run on the Raft loop.
 func (s *Supervisor) UnknownGroup(m *raftgroup.Message) {
 	view := s.Meta.View()
+	// to is the replica ID that the sender expects to find on this node.
 	to := m.Raft.GetTo()
 	if m.Group == 0 || int(m.Group) > len(s.Partitions.Partitions()) || view == nil {
 		return

@@ -57,6 +57,8 @@ func (m *Mover) Transfer(ctx context.Context, number int, node ring.NodeID) (cha
 			"cannot lead: %v", node, err)
 	}
 	leader := m.Leaders.Self()
+	// Find the current leader. A nil error means that it is this node, and a NotLeaderError names
+	// another.
 	err = m.Partitions.Reader.Leader(m.Partitions.Partitions()[number])
 	if redirect, ok := errors.AsType[*partition.NotLeaderError](err); ok {
 		leader = redirect.Leader

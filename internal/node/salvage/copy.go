@@ -62,6 +62,7 @@ func diverge(a, b Point) (differ, known bool) {
 	switch {
 	case a.Index == 0:
 		return false, true
+	// Within one log, terms never decrease and each index has a single term.
 	case a.Term > b.Term, a.Index == b.Index && a.Term != b.Term:
 		return true, true
 	case a.Meta != nil:
@@ -148,6 +149,8 @@ func choose(partition int, valid, all []*Copy) (choice Choice) {
 			absent++
 		}
 	}
+	// The chosen copy belongs to a different partition if it is an ancestor that missed the
+	// split.
 	choice.Behind = absent > len(choice.Voters)/2 || choice.Partition != partition
 	return choice
 }

@@ -44,6 +44,8 @@ func layoutOf(founding int, dirs []*Directory) (Layout, error) {
 			if placement.From != nil {
 				record(d, i, *placement.From)
 			}
+			// A partition whose split is only planned does not count, unless a copy has applied
+			// that split.
 			if !placement.AwaitsSplit() {
 				count = max(count, i+1)
 			}
@@ -82,6 +84,8 @@ func (l Layout) SplitsOf(partition int) (splits []command.Split) {
 // covers reports whether c contains the slots of a partition, either as a replica of that partition
 // or as a replica of an ancestor that has not applied the split.
 func (l Layout) covers(c *Copy, partition int) bool {
+	// Walk up the partition's ancestors. If c has applied a split on the way, it has given these
+	// slots away.
 	for partition != c.Partition {
 		from := l[partition]
 		if from == nil || slices.Contains(c.Splits, command.Split{At: from.At, Into: partition}) {

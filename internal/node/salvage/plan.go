@@ -88,6 +88,8 @@ func (p *Plan) copyOf(partition int) *Copy {
 // mayCommit reports whether a prepared transaction should be committed. That is the case if any
 // copy has already committed it, or if the chosen copy of every participant has prepared it.
 func (p *Plan) mayCommit(id txn.ID, participants []int, copies []*Copy) bool {
+	// Shared maps each other partition to the last transaction that the copy committed together
+	// with it.
 	hasCommitted := func(c *Copy) bool { return slices.Contains(slices.Collect(maps.Values(c.Shared)), id) }
 	notPrepared := func(partition int) bool {
 		c := p.copyOf(partition)
@@ -126,6 +128,7 @@ func (p *Plan) Unconfirmed() (writes int) {
 			continue
 		}
 		counted[c.Copy] = true
+		// Exclude the writes that another copy knows to be committed.
 		numCommitted, _ := slices.BinarySearch(c.Unconfirmed, c.committed+1)
 		writes += len(c.Unconfirmed) - numCommitted
 	}

@@ -49,12 +49,22 @@ func TestChoose_SelectsNewestValidLog(t *testing.T) {
 		winner, loser *Copy
 		contradict    bool // Choose must fail unless the winner is preferred
 	}{
-		"longer log":                      {winner: replica(1, "1", "11"), loser: replica(1, "11", "")},
-		"later term":                      {winner: replica(2, "1", "2"), loser: replica(1, "1", "111")},
+		// replica(1, "1", "11") has seen term 1, and has one committed and two uncommitted entries
+		// of that term. Three entries beat two, even though the loser knows of more commits.
+		"longer log": {winner: replica(1, "1", "11"), loser: replica(1, "11", "")},
+		// As in a Raft election, the last entry's term counts before the length.
+		"later term": {winner: replica(2, "1", "2"), loser: replica(1, "1", "111")},
+		// The loser's uncommitted entry of term 3 was overwritten: the winner, in term 4, has
+		// committed a different entry at that index.
 		"replaced tail with a later term": {winner: replica(4, "12", ""), loser: replica(3, "1", "3")},
-		"different commits":               {replica(1, "111", ""), replica(2, "1222", ""), true},
-		"later leader lacks a commit":     {replica(2, "1", "222"), replica(1, "111", ""), true},
-		"halted replica":                  {halted, replica(4, "11", "44"), true},
+		// The remaining cases are contradictions. Here both replicas have committed different
+		// entries at index 2.
+		"different commits": {replica(1, "111", ""), replica(2, "1222", ""), true},
+		// The leader of term 2 overwrote entries that the other replica had committed, which Raft
+		// never allows.
+		"later leader lacks a commit": {replica(2, "1", "222"), replica(1, "111", ""), true},
+		// The term 4 entries would normally count as overwritten, but the other replica has halted.
+		"halted replica": {halted, replica(4, "11", "44"), true},
 	} {
 		for _, order := range [][]*Copy{{c.winner, c.loser}, {c.loser, c.winner}} {
 			dirs := onNodes(order...)
@@ -78,12 +88,15 @@ func TestChoose_SelectsNewestValidLog(t *testing.T) {
 func TestChoose_ResolvesPreparedTransactionsAndReportsTorn(t *testing.T) {
 	id := txn.ID{Epoch: 1, Counter: 2}
 	pending := Copy{Pending: id, Participants: []int{0, 1}}
+	// Partition 0 has committed the transaction with partition 1.
 	committed := Copy{Shared: map[int]txn.ID{1: id}}
 	for name, c := range map[string]struct {
 		first, second Copy
 		commits       bool
 		torn          []int
 	}{
+		// first and second are the replicas of partitions 0 and 1. An omitted one has never seen
+		// the transaction. commits is false if no replica has it pending.
 		"pending in both":       {first: pending, second: pending, commits: true},
 		"committed in one":      {first: committed, second: pending, commits: true},
 		"pending in only one":   {first: pending},

@@ -167,6 +167,7 @@ func (f *Files) Flush(ctx context.Context) error {
 			return err
 		}
 		f.committing.Lock()
+		// v is still the first element, because commits only append and Flush holds f.writing.
 		f.waiting = slices.Delete(f.waiting, 0, 1)
 		f.committing.Unlock()
 		f.track(&v)

@@ -80,10 +80,12 @@ func (r *Replay) lend(t *store.Table, op command.Sideload) {
 func (r *Replay) After(group uint32, index uint64, t *store.Table, ops []command.Sideload) {
 	f := r.files
 	for _, op := range ops {
+		// Keep Next from reusing a number that appears in the log.
 		f.last.Store(max(f.last.Load(), op.Number))
 		if op.Lend {
 			continue
 		}
+		// Undo the Offer that Before made.
 		t.Withdraw(op.Number)
 		v := &Value{Number: op.Number, Group: group, Index: index, Held: r.held[op.Number]}
 		delete(r.held, op.Number)

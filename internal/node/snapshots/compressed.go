@@ -21,6 +21,7 @@ func (s *Store) storedPayload(info snapshot.Info) int64 {
 	var offset, saved int64
 	sink := snapshot.Each(func(e *store.Entry) error {
 		size := int64(len(e.Key) + len(e.Value))
+		// Count the multiples of step that fall within this entry. For most entries there are none.
 		represented := ((offset+size)/step - offset/step) * step
 		offset += size
 		if represented > 0 && len(e.Value) <= 2*compression.MaxValueBytes {

@@ -64,6 +64,7 @@ func (s *Scheduler) erase(ctx context.Context) (bytes int64, err error) {
 		size, err := t.writeAll(ctx, func(float64) {})
 		bytes += size
 		if err == nil {
+			// Truncate up to each group's newest snapshot, instead of the oldest retained one.
 			err = t.truncate(ctx, 1)
 		}
 		return log.FirstSegment() >= segment, err

@@ -50,6 +50,8 @@ func (s *Store) openForReplica(ctx context.Context, group uint32, first uint64) 
 	writing.Lock()
 	defer writing.Unlock()
 	p := s.Partitions.OfGroup(group)
+	// Passing NoSnapshot captures the partition even if it has not changed since its newest
+	// snapshot.
 	m, view := s.capture(p, partition.NoSnapshot)
 	if view == nil {
 		return nil, snapshot.Info{}, fmt.Errorf("partition %d is being replaced or split on this node", p.Number)

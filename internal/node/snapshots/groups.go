@@ -122,6 +122,7 @@ func (g *localGroups) appendEmpty(ctx context.Context, group uint32) (bytes int6
 	if len(p.Replicas()) > 1 || !p.Leads() {
 		return 0, nil // a replica with peers has already released its log; see truncator.releaseIdle
 	}
+	// A clock entry only advances the log time, so it serves as the no-op.
 	entry := command.AppendClock(command.Begin(nil))
 	err = g.store.Partitions.Writer.SubmitAndWait(ctx, partition.Part{Partition: p, Entry: entry, Internal: true})
 	if errors.Is(err, wal.ErrNoSpace) {

@@ -30,6 +30,7 @@ func newSet(t *testing.T, memory *store.Memory) *partition.Set {
 		Commands: types.Table(), Memory: memory, Standby: new(standby.State),
 		Clock:    &monoclock.Clock{Wall: time.Now, Start: time.Now()},
 		Founding: 2, MaxPartitions: 2, Policy: wal.Always,
+		// There are three groups: the meta group and the two partitions.
 		Leaders: peers.NewLeaders(ring.NodeID{1}, 3), Peers: peers.NewStates(), Own: new(peers.Own),
 		View:  func() *meta.State { return nil },
 		Fatal: func(doing string, err error) { t.Errorf("fatal error: cannot %s: %v", doing, err) },
@@ -83,6 +84,7 @@ func startedStore(t *testing.T) *Store {
 
 // indexesOnDisk returns the log indexes of partition 0's snapshot files, newest first.
 func indexesOnDisk(t *testing.T, s *Store) (indexes []uint64) {
+	// Partition 0 is Raft group 1.
 	infos, err := snapshot.ListGroup(s.FS, s.path, 1)
 	check(t, err)
 	for _, info := range infos {

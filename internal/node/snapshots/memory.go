@@ -50,6 +50,7 @@ func (s *Sender) sendIfItFits(req raftgroup.SendSnapshot, optional bool) error {
 	// If the follower does not reply, send the snapshot only if Raft needs it.
 	reply := memoryReply{Send: !optional}
 	p := s.store.Partitions.OfGroup(req.Group)
+	// Reading the table's size would block while the partition applies a long entry.
 	if !p.Stalled() {
 		ctx, cancel := context.WithTimeout(s.Context, peers.CallTimeout)
 		defer cancel()
@@ -60,6 +61,7 @@ func (s *Sender) sendIfItFits(req raftgroup.SendSnapshot, optional bool) error {
 		return memory.ErrDoesNotFit
 	}
 	if reply.Fresh {
+		// First is the lowest acceptable snapshot index, so raising it rules out older files.
 		req.First = max(req.First, p.Raft().Applied())
 	}
 	return s.send(req)
@@ -73,6 +75,8 @@ func (s *Sender) OfferCatchUp(st *raftgroup.Status) {
 		return
 	}
 	s.Loop.Host().Progress(st.Group, func(p raftgroup.Progress) {
+		// Consider only followers that respond but make no progress, and that are not already
+		// receiving or loading a snapshot.
 		if !p.Stuck || !p.Active || p.Snapshot || p.Loading {
 			return
 		}

@@ -100,6 +100,7 @@ func (r *Receiver) ReceiveOffer(ctx context.Context, group uint32, id uint64, si
 		if !r.offerFits(p, r.store.storedPayload(info)) {
 			return memory.ErrDoesNotFit
 		}
+		// Accept the snapshot only if its own configuration places this replica ID on this node.
 		if g, err := groupOf(info.Meta); err == nil && g.Configuration().ReplicaOn(r.store.Dir.Node) == id {
 			reserved = r.reserve(group, id)
 		}

@@ -85,6 +85,7 @@ type loadProgress struct {
 
 // Loading returns the progress of each partition that is loading a received snapshot.
 func (r *Receiver) Loading() (list []wire.LoadStatus) {
+	// Skip the meta group, so that the slice index is the partition number.
 	for number := range r.loading[1:] {
 		if p := r.loading[partition.GroupID(number)].Load(); p != nil {
 			percent := stats.State{Done: p.done.Load(), Total: p.total}.Percent()
@@ -105,6 +106,8 @@ func (r *Receiver) Receive(ctx context.Context, from ring.NodeID, header []byte,
 	if h.Term == offerTerm {
 		return r.ReceiveOffer(ctx, h.Group, h.To, size, body)
 	}
+	// Reject an unwanted snapshot before reading it. Its index is not known yet, so the check is
+	// repeated below.
 	if err := r.checkNeeded(h, partition.NoSnapshot); err != nil {
 		return err
 	}

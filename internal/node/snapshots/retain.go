@@ -37,6 +37,8 @@ func (s *Scheduler) retainedBytes() int64 {
 	}
 	limit := cmp.Or(s.RetainBytes, max(minRetainedBytes, 2*s.LogBytes, 2*s.store.Memory.Data()))
 	if free, err := s.store.freeBytes(); err == nil {
+		// Use at most half of the disk space that is available to the log. The cap on free prevents
+		// overflow.
 		space := int64(min(free, math.MaxInt64/2)) + s.store.log.Stats().DiskBytes - s.store.ReservedBytes()
 		limit = min(limit, space/2)
 	}
@@ -86,6 +88,8 @@ func (s *Scheduler) retain(mode retention, marks map[uint32]uint64) (finish func
 	return func() {
 		lost := 0
 		for group, after := range needed {
+			// The next entry that a replica needs is below the low watermark and is no longer in
+			// the log.
 			if _, ok := log.Locate(group, after+1); !ok && after > 0 && after < marks[group] {
 				lost++
 				loop.Do(func() { loop.Host().LogTruncated(group, after+1) })

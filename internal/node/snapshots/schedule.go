@@ -121,6 +121,8 @@ func (s *Scheduler) changeLogNeedsSnapshots(now time.Time) bool {
 	}
 	log := s.store.log.Stats()
 	step := stepBytes(r.Capacity()+log.DiskBytes, s.store.sizes.newest.Load())
+	// A periodic round is due when unsaved changes are half as old as the retention period, or when
+	// the log has grown by one step.
 	if now.Sub(s.unchangedAt) >= s.History/2 || s.store.growth.bytes(int64(log.RecordBytes)) > step {
 		return true
 	}

@@ -28,11 +28,17 @@ func TestRoundBackoff_DependsOnHowTheLastRoundsEnded(t *testing.T) {
 		again   bool // expected result of the last roundEnded call
 		steps   []step
 	}{
+		// The columns are the name, the results of the rounds (which all end at endMs), whether the
+		// log is still full, whether another round must start immediately, and the checks.
 		{"before the first round", nil, false, false, []step{{0, free, true}}},
 		{"after a successful round", []error{nil}, false, false, []step{{endMs, free, true}}},
+		// Free space cannot cut short the delay after an unrelated I/O error.
 		{"after a failure", []error{syscall.EIO}, true, false, []step{{retryMs - 1, math.MaxUint64, false}, {retryMs, free, true}}},
+		// After a full disk, freeing retryFreeBytes ends the delay early.
 		{"after running out of disk space", []error{errDiskFull}, true, false, []step{
 			{endMs + 1, free + retryFreeBytes - 1, false}, {endMs + 1, free + retryFreeBytes, true}, {retryMs, free, true}}},
+		// With two retained snapshots, freeing the log may take two rounds, so only the second one
+		// causes a delay.
 		{"log still full after one round", []error{nil}, true, true, []step{{endMs, free, true}}},
 		{"log still full twice", []error{nil, nil}, true, false, []step{{noSpaceRetryMs - 1, free, false}, {noSpaceRetryMs, free, true}}},
 	} {

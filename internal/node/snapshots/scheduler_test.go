@@ -30,6 +30,7 @@ func TestScheduler_TruncatesTheLogUpToTheOldestKeptSnapshot(t *testing.T) {
 	files := startedStore(t)
 	s := run(t, files)
 	first := files.log.FirstSegment()
+	// Write about 100 KB, which spans several 32 KiB log segments.
 	for range 100 {
 		put(t, files.Partitions, "key", strings.Repeat("x", 1000))
 	}
@@ -38,6 +39,7 @@ func TestScheduler_TruncatesTheLogUpToTheOldestKeptSnapshot(t *testing.T) {
 		t.Error("the log was truncated with only one snapshot on disk, want no truncation until there are two")
 	}
 	check(t, s.Write(t.Context()))
+	// The low watermark of partition 0 (group 1) is the index of its older snapshot.
 	if got := files.Dir.LowWatermarks()[1]; got != 100 || files.log.FirstSegment() == first {
 		t.Errorf("after two rounds: low watermark = %d, first segment = %d; want 100 and a segment after %d",
 			got, files.log.FirstSegment(), first)
@@ -90,6 +92,7 @@ func TestScheduler_CancelAndCloseFailTheQueuedRequests(t *testing.T) {
 	s := NewScheduler(startedStore(t), SchedulerOptions{})
 	wait, err := s.request(forNobody)
 	check(t, err)
+	// The first Cancel fails the queued erase. The second finds nothing to cancel.
 	if !s.Status().Erasing || !s.Cancel() || wait(t.Context()) != ErrCanceled || !s.Status().EraseFailed || s.Cancel() {
 		t.Errorf("after Cancel: Status() = %+v, want the queued erase to have failed with ErrCanceled", s.Status())
 	}
@@ -101,11 +104,14 @@ func TestScheduler_CancelAndCloseFailTheQueuedRequests(t *testing.T) {
 	}
 }
 
+// recordStates needs the Raft loop. If the loop has exited, it must return ErrClosed instead of
+// blocking.
 func TestLocalGroups_DoNotWaitForAStoppedLoop(t *testing.T) {
 	files := startedStore(t)
 	loop := raftgroup.NewLoop(raftgroup.Options{})
 	stop := make(chan struct{})
 	close(stop)
+	// Run returns immediately, because stop is already closed.
 	loop.Run(stop, raftgroup.Environment{Log: files.log})
 	g := localGroups{store: files, cluster: &ClusterParts{Loop: loop}}
 	if _, err := g.recordStates(t.Context()); !errors.Is(err, nodeapi.ErrClosed) {

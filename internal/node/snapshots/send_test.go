@@ -40,6 +40,8 @@ func TestSender_SnapshotReplacesReceiversTable(t *testing.T) {
 	put(t, from.Partitions, "b", "2")
 	put(t, to.Partitions, "old", "3")
 	sender := NewSender(from, SenderOptions{Transport: wire, Context: t.Context()})
+	// Request a snapshot of partition 0 (group 1) at index 2 or later. No file exists, so the
+	// sender writes a temporary one.
 	check(t, sender.send(raftgroup.SendSnapshot{Group: 1, To: 2, From: 3, Term: 4, First: 2}))
 	// The header consists of Group, To, From and Term in little-endian order.
 	if want := "01000000" + "0200000000000000" + "0300000000000000" + "0400000000000000"; fmt.Sprintf("%x", wire.header) != want {
@@ -55,6 +57,7 @@ func TestSender_SnapshotReplacesReceiversTable(t *testing.T) {
 	save := func() (snapshot.Info, error) {
 		return receiver.save(t.Context(), 1, int64(len(wire.file)), bytes.NewReader(wire.file), nil)
 	}
+	// Each store was created with its own random cluster ID.
 	if _, err := save(); err == nil {
 		t.Fatal("save accepted a snapshot from another cluster, want an error")
 	}

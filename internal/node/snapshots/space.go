@@ -71,6 +71,7 @@ func (g *logGrowth) addSideloaded(bytes int64) { g.sideloaded.Add(bytes) }
 func (s *Store) ReservedBytesAt(recordBytes int64) int64 {
 	const minBytes = 64 << 10
 	round := s.roundBytes(recordBytes)
+	// Snapshots that are already on disk count toward the Keep rounds.
 	return max(0, int64(s.Keep)*round-s.sizes.all.Load()) + round/8 + minBytes + s.Sideloaded.Reserved()
 }
 
@@ -99,6 +100,7 @@ func (s *Store) freeBytes() (uint64, error) { return s.FS.Free(s.path) }
 func (s *Store) freeSpaceFor(p *partition.Partition) {
 	if s.recorder != nil {
 		table := p.Table.Stats()
+		// Data plus the bytes saved by compression is the table's uncompressed size.
 		s.recorder.Expect(min(table.Data+table.Saved, s.roundBytes(s.recordBytes())))
 	}
 }

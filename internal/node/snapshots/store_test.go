@@ -32,6 +32,7 @@ func TestStore_DropRemovesAllReplicaState(t *testing.T) {
 	p := s.Partitions.OfGroup(1)
 	put(t, s.Partitions, "key", "value")
 	_, err := s.Write(t.Context(), p)
+	// Give group 1 a low watermark at index 1, so that Drop has one to remove.
 	check(t, errors.Join(err, s.saveLowWatermarks(map[uint32]uint64{1: 1})))
 	check(t, s.Drop(p))
 	if len(indexesOnDisk(t, s)) > 0 || s.Newest(1) > 0 || p.Table.Len() > 0 || len(s.Dir.LowWatermarks()) > 0 {

@@ -111,6 +111,8 @@ func (t *truncator) truncate(ctx context.Context, keep int) error {
 		groups := t.groups.list()
 		marks := make(map[uint32]uint64, len(groups))
 		for _, group := range groups {
+			// JoinIndex returns the index of the oldest of the keep newest snapshots, or 0 if there
+			// are fewer.
 			if index := snapshot.JoinIndex(infos, group, keep); index > 0 {
 				marks[group] = index
 			}

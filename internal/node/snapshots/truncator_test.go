@@ -100,6 +100,8 @@ func snapshotInfos(group uint32, index uint64, count int) (infos []snapshot.Info
 	return infos
 }
 
+// Groups 0, 1 and 2 have snapshots at indexes {10, 5}, {20, 15, 10} and {30}. With two snapshots
+// retained, a group's low watermark is the index of its second newest.
 func TestTruncator_SavesWatermarksAndStatesBeforeItDeletes(t *testing.T) {
 	w := &fakeNode{truncatable: true, infos: slices.Concat(snapshotInfos(0, 10, 2), snapshotInfos(1, 20, 3), snapshotInfos(2, 30, 1))}
 	if err := w.truncator().truncate(t.Context(), 2); err != nil {
@@ -113,6 +115,8 @@ func TestTruncator_SavesWatermarksAndStatesBeforeItDeletes(t *testing.T) {
 	}
 }
 
+// Recovery needs both the saved watermarks and the recorded Raft states, so the log must stay
+// intact if either step fails.
 func TestTruncator_DeletesNothingAfterAFailure(t *testing.T) {
 	for _, step := range []string{"save map[1:15]", "record"} {
 		w := &fakeNode{truncatable: true, infos: snapshotInfos(1, 20, 2), fails: map[string]error{step: errors.New("no")}}
@@ -125,6 +129,7 @@ func TestTruncator_DeletesNothingAfterAFailure(t *testing.T) {
 	}
 }
 
+// If no segment can be deleted, the Raft states must not be appended, because the disk may be full.
 func TestTruncator_WritesNothingIfLogCannotBeTruncated(t *testing.T) {
 	w := &fakeNode{infos: snapshotInfos(1, 20, 2)}
 	if err := w.truncator().truncate(t.Context(), 2); err != nil || slices.Contains(w.events, "record") {
@@ -132,6 +137,8 @@ func TestTruncator_WritesNothingIfLogCannotBeTruncated(t *testing.T) {
 	}
 }
 
+// The idle groups 0 and 2 pin the oldest segment, so the round must advance each of them once and
+// truncate again. The fake lists no snapshot files, so the saved watermarks are empty.
 func TestTruncator_RoundWritesThenTruncatesThenUnblocksIdleGroups(t *testing.T) {
 	w := &fakeNode{idleGroups: map[uint32]bool{0: true, 2: true}, blocking: [][]uint32{{0, 2}, {0}}}
 	bytes, err := w.truncator().round(t.Context(), noProgress)
@@ -149,6 +156,7 @@ func TestTruncator_RoundWritesThenTruncatesThenUnblocksIdleGroups(t *testing.T) 
 	}
 }
 
+// Advancing the idle group 2 would free nothing, because the busy group 1 needs the same segment.
 func TestTruncator_SkipsIdleGroupsWhileABusyGroupPinsTheLog(t *testing.T) {
 	w := &fakeNode{idleGroups: map[uint32]bool{2: true}, blocking: [][]uint32{{1, 2}}}
 	if _, err := w.truncator().round(t.Context(), noProgress); err != nil || slices.Contains(w.events, "move 2") {
@@ -156,6 +164,8 @@ func TestTruncator_SkipsIdleGroupsWhileABusyGroupPinsTheLog(t *testing.T) {
 	}
 }
 
+// If an idle group temporarily cannot accept its no-op entry, the round still succeeds. Any other
+// error, such as EIO, fails the round.
 func TestTruncator_GroupThatCannotAdvanceIsNotAnError(t *testing.T) {
 	for _, cause := range []error{errCannotAppend, wal.ErrNoSpace} {
 		w := &fakeNode{idleGroups: map[uint32]bool{0: true}, blocking: [][]uint32{{0}}, fails: map[string]error{"move 0": fmt.Errorf("it: %w", cause)}}
@@ -173,6 +183,7 @@ func TestTruncator_OnlyASuccessfulRoundResetsTheGrowth(t *testing.T) {
 	w := &fakeNode{fails: map[string]error{"write 1": syscall.ENOSPC}, recordBytes: 400}
 	tr := w.truncator()
 	tr.growth.mark.Store(-600) // as if 600 bytes were replayed at startup
+	// With one sideloaded byte, the growth is 600 replayed + 400 appended + 1 = 1001 bytes.
 	tr.growth.addSideloaded(1)
 	checkGrowth := func(want int64) {
 		t.Helper()
@@ -185,6 +196,7 @@ func TestTruncator_OnlyASuccessfulRoundResetsTheGrowth(t *testing.T) {
 		t.Fatal(err)
 	}
 	checkGrowth(1001)
+	// The failed round left the growth unchanged. Now let a round succeed.
 	delete(w.fails, "write 1")
 	if _, err := tr.round(t.Context(), noProgress); err != nil {
 		t.Fatal(err)

@@ -39,6 +39,8 @@ func (s *Splitter) Begin(parent *partition.Partition, f *fork.Fork) {
 		vote = c.vote
 	}
 	late := false
+	// The replica must not be created twice, so first check that this node does not have it and
+	// never had it.
 	canCreate := !f.Restored && s.mayCreate(f.Into, id)
 	switch {
 	// The child may start without a snapshot only if the parent's log stays intact. A snapshot of
@@ -72,7 +74,9 @@ func (s *Splitter) Begin(parent *partition.Partition, f *fork.Fork) {
 // divideTable must not wait for other nodes, because incoming entries and snapshots may be waiting
 // for the memory that it frees.
 func (s *Splitter) divideTable(a *appliedSplit, late bool) bool {
+	// BeginSplit runs now, and the function that it returns runs on exit.
 	defer s.Partitions.Limiter.Follower.BeginSplit()()
+	// Only a late child without a complete early copy needs to be filled.
 	ok := !late || a.Filled || s.fill(a)
 	a.View.Close()
 	if !ok {

@@ -137,6 +137,7 @@ func (s *Splitter) StopCopy(child int) {
 	ran := s.Loop.DoAndWait(func() {
 		c = s.copies[child]
 		if c == nil {
+			// This placeholder makes startCopy treat the copy as already started.
 			s.copies[child] = &earlyCopy{cancel: func() {}}
 		}
 	})
@@ -150,6 +151,7 @@ func (s *Splitter) StopCopy(child int) {
 // split before the other nodes do, so its vote request nearly always arrives too early. KeepVote
 // must be called on the loop.
 func (s *Splitter) KeepVote(m *raftgroup.Message) {
+	// The child's partition number is its group ID minus 1.
 	if c := s.copies[int(m.Group)-1]; c != nil && len(m.Raft.GetEntries()) == 0 {
 		c.vote = m.Clone()
 	}
@@ -212,6 +214,8 @@ func (c *earlyCopy) beginMirror(ctx context.Context) (m *fork.Mirror, err error)
 		c.parent.Locked(func(g *statemachine.Group) {
 			switch {
 			case c.parent.Replacing():
+			// The split has already been applied, or the parent's replica has been removed and so
+			// has no voters.
 			case g.HasSplit(c.Into), len(g.Configuration().Voters) == 0:
 				err = errSplit
 			default:

@@ -37,6 +37,7 @@ func (s *Splitter) ReservedBytes() int64 { return s.reserved.Load() }
 func (s *Splitter) fits(bytes int64) bool {
 	usage := s.Partitions.Limiter.Usage
 	limit := usage.Limit()
+	// A limit below MinLimit, such as 0, does not restrict the copy.
 	return limit < memory.MinLimit || usage.Data()+s.ReservedBytes()+bytes <= memory.Ceiling(usage)
 }
 
@@ -47,6 +48,7 @@ func (s *Splitter) reserve(ctx context.Context, c *earlyCopy) bool {
 	previous := c.previous
 	// Clear the link, or each copy would keep all earlier ones reachable.
 	c.previous = nil
+	// Wait for the previous copy to obtain its memory first, unless this split is urgent.
 	for previous != nil && !s.blocksRepair(c) {
 		select {
 		case <-previous.admitted:

@@ -155,6 +155,8 @@ func (f *fixture) expectDivided(bytes int) {
 	}
 }
 
+// The test rewrites all keys at each stage of a split, using the value size (4000, 10, then 20
+// bytes) to tell the versions apart.
 func TestSplitter_ChildSeesWritesDuringAndAfterTheCopy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)
@@ -165,8 +167,10 @@ func TestSplitter_ChildSeesWritesDuringAndAfterTheCopy(t *testing.T) {
 		}
 		f.putAll(f.set.Partition, 10)
 		f.step()
+		// The split has happened, and the child must have the values written after the early copy.
 		f.expectDivided(10)
 		for i := range keys {
+			// The parent must reject writes to the keys that now belong to the child.
 			if f.set.Partition(key(i)) == f.child && !errors.Is(f.put(f.parent, key(i), 1), partition.ErrNoLeader) {
 				t.Fatalf("parent did not reject a write to the moved key %s with ErrNoLeader", key(i))
 			}
@@ -176,6 +180,8 @@ func TestSplitter_ChildSeesWritesDuringAndAfterTheCopy(t *testing.T) {
 	})
 }
 
+// Without an early copy, the first step performs the split, and the keys are moved afterward. Such
+// a child cannot start before it has a snapshot, so it stays in ModeForming while the disk is full.
 func TestSplitter_CopiesAfterTheEntryIfThereIsNoEarlyCopy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)
@@ -194,6 +200,8 @@ func TestSplitter_CopiesAfterTheEntryIfThereIsNoEarlyCopy(t *testing.T) {
 	})
 }
 
+// A child with an early copy serves writes before it has a snapshot. Until then, a restart would
+// rebuild it from the parent's log, so that log must be kept.
 func TestSplitter_ParentKeepsItsLogUntilTheChildIsSaved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)
@@ -225,6 +233,7 @@ func TestSplitter_WaitsForMemoryBeforeCopying(t *testing.T) {
 				t.Error("the split proceeded without enough memory, want it to wait")
 			}
 		})
+		// Remove the limit, which lets the split proceed.
 		usage.SetLimit(0)
 		f.step()
 		f.step()
@@ -261,6 +270,8 @@ func TestSplitter_GivesUpItsCopyWhenTheBudgetIsExhausted(t *testing.T) {
 		budget := footprint.NewBudget(256<<20, footprint.HostProcess{})
 		f := newFixtureWithin(t, budget)
 		f.step()
+		// The early copy is complete. Exceed the budget by one byte, which must make the Splitter
+		// discard the copy. The split must still finish.
 		budget.AddTables(budget.Size() - budget.Used() + 1)
 		time.Sleep(time.Second)
 		if f.child.Table.Len() > 0 || budget.Level() == footprint.Exhausted {
@@ -280,6 +291,7 @@ func TestSplitter_EntriesWaitForTheMemoryOfMovedKeys(t *testing.T) {
 		budget := footprint.NewBudget(256<<20, footprint.HostProcess{})
 		f := newFixtureWithin(t, budget)
 		mayDrop := make(chan struct{})
+		// Block the deletion of the moved keys until mayDrop is closed.
 		f.BeforeDrop = func(context.Context) { <-mayDrop }
 		expect := func(when string, want error) {
 			admission := f.set.Limiter.Follower

@@ -132,6 +132,8 @@ func (s *Splitter) Maintain(child int, pl *meta.Placement, now time.Time) {
 	parent := s.all[pl.From.Partition]
 	split := command.Split{At: pl.From.At, Into: child}
 	s.startCopy(parent, split)
+	// If there is no early copy or it was abandoned, there is nothing to wait for. The keys are
+	// then moved after the split entry.
 	if c := s.copies[child]; c == nil || !c.ownsChild || s.maySwitch(c) {
 		s.propose(parent, split)
 	}
@@ -146,6 +148,7 @@ func (s *Splitter) Copying() bool { return len(s.copies) > 0 }
 // partition that was skipped.
 func (s *Splitter) maySwitch(c *earlyCopy) bool {
 	copied := c.ready.Load() && c.allReady.Load()
+	// Partitions are numbered from 0, so all lower numbers exist once there are c.Into of them.
 	return copied && (len(s.Partitions.Present()) >= c.Into || s.blocksRepair(c))
 }
 
@@ -162,6 +165,7 @@ func (s *Splitter) propose(parent *partition.Partition, split command.Split) {
 	if !allowed {
 		return // the split is already done, or a replica is being replaced
 	}
+	// Give this proposal time to commit before proposing it again.
 	s.Postpone(parent.Number, retryAfter)
 	part := partition.Part{Partition: parent, Entry: command.AppendSplit(command.Begin(nil), split), Internal: true}
 	if _, err := s.Partitions.Writer.SubmitAll(s.Partitions.Now(), []partition.Part{part}); err != nil {

@@ -76,6 +76,7 @@ func (s *State) Report(complete int64, problem string) {
 	case complete > s.complete.Load():
 		s.problem.Store(nil)
 	}
+	// Atomically raise s.complete to complete.
 	for old := s.complete.Load(); old < complete && !s.complete.CompareAndSwap(old, complete); {
 		old = s.complete.Load()
 	}

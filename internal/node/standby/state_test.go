@@ -23,6 +23,7 @@ func TestState_AdmitsOnlyWritesAllowedByRole(t *testing.T) {
 		t.Errorf("standby: Admit(false) = %v, Admit(true) = %v; want ErrReadOnly and nil",
 			s.Admit(false), s.Admit(true))
 	}
+	// Turn standby mode off, as a promotion does.
 	s.Update(nil)
 	if s.Admit(false) != nil || s.Admit(true) == nil {
 		t.Errorf("after promotion: Admit(false) = %v, Admit(true) = %v; want nil and an error",
@@ -35,6 +36,7 @@ func TestState_AdmitsOnlyWritesAllowedByRole(t *testing.T) {
 func TestState_KeysExpireOnlyBehindTheFollower(t *testing.T) {
 	const now, complete = 1_000_000, 900_000
 	s := standbyState()
+	// Without a report, ExpiryTime stays at its minimum, ReplayTime (1 ms), so nothing expires.
 	if got := s.ExpiryTime(now); got != ReplayTime || s.Status(now).Problem == "" {
 		t.Errorf("without a report: ExpiryTime() = %d, Status() = %+v; want ReplayTime and a problem",
 			got, s.Status(now))

@@ -81,6 +81,7 @@ func (c *Collector) Stats() stats.Facts {
 		Snapshot: c.Snapshots.Status(),
 		Cluster:  c.clusterStats(),
 	}
+	// PlainBytes is the uncompressed size. addPartitions adds the bytes that compression saves.
 	f.Memory.PlainBytes = f.Memory.UsedBytes
 	node := &f.Node
 	node.Partitions = len(c.Partitions.Present())

@@ -30,6 +30,7 @@ func (c *Collector) SeesAsDown(nodeID string) bool {
 			reachable++
 		}
 	}
+	// The node was not among the reachable members. That counts only if they form a majority.
 	return 2*reachable > members
 }
 
@@ -80,6 +81,7 @@ func (o observer) addMembers(s *stats.Cluster, t *wire.Topology) {
 			}
 		}
 	}
+	// A partition cannot have more voters than the cluster has active members.
 	wantVoters := min(o.view.Replicas, max(o.view.ActiveMembers(), 1))
 	for p, pl := range o.view.Placements {
 		if p >= len(t.Partitions) || t.Partitions[p].Leader == wire.NoLeader {

@@ -98,6 +98,7 @@ func (o observer) partitions(all reports) []wire.PartitionStatus {
 		if first, last := slots.Range(i); first <= last {
 			p.Slots = [2]int{int(first), int(last)}
 		}
+		// No leader reported this partition.
 		if len(p.Replicas) == 0 {
 			p.Leader, p.Term = o.leaderOf(partition.GroupID(i))
 			p.Replicas = []wire.ReplicaStatus{} // encode as [], not null

@@ -27,6 +27,7 @@ func moveStatus(m *meta.Move, part *wire.PartitionStatus, all reports) wire.Move
 			for _, send := range r.Sends {
 				if send.Partition == m.Partition && send.To == m.To {
 					s.BytesDone = scale(part.Bytes, send.Sent, send.Total)
+					// TookMs is in milliseconds, hence the factor of 1000.
 					s.BytesPerSecond = scale(s.BytesDone, 1000, send.TookMs)
 				}
 			}

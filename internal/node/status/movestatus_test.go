@@ -32,6 +32,7 @@ func TestMove_ProgressReflectsDataSentByLeader(t *testing.T) {
 	if s := moveStatus(copying, &part, nil); s.Percent != 0 || s.SecondsLeft != -1 {
 		t.Errorf("moveStatus without a transfer = %+v, want 0 percent and no time estimate", s)
 	}
+	// The snapshot is installed, and the new replica has 900 of the 1000 committed entries.
 	part.Replicas[0].Match = 900
 	if s := moveStatus(copying, &part, nil); s.Percent != 90 || s.SecondsLeft != -1 {
 		t.Errorf("moveStatus with 900 of 1000 entries = %+v, want 90 percent and no time estimate", s)

@@ -51,6 +51,7 @@ func (c *Collector) AwaitReplicas(ctx context.Context) {
 			st := c.ClusterStatus(ctx)
 			view := status.New(st)
 			reason := view.WhyNotReady(isNew)
+			// Restart the definitionsTimeout for as long as the replicas have not caught up.
 			if reason != "" || caughtUpAt.IsZero() {
 				caughtUpAt = time.Now()
 			}
@@ -124,6 +125,8 @@ func (c *Collector) WhyNotReady() string {
 	if why := k.notReady.Load(); why != nil {
 		return *why
 	}
+	// AwaitReplicas has no result yet. A single-node cluster that is not waiting for more members
+	// is ready anyway.
 	if view := k.Meta.View(); len(view.Members) == 1 && view.Forming() == 0 {
 		return ""
 	}

@@ -34,6 +34,7 @@ func changeLogStatus(partitions int, all reports) *wire.ChangeLogStatus {
 	since, withoutBase := changelog.Reach(partitions, spans, stalls)
 	s := &wire.ChangeLogStatus{SinceMs: since, WithoutBase: withoutBase}
 	for _, h := range holds {
+		// Keep the earliest hold time. HeldMs is 0 before the first hold.
 		s.HeldMs = min(cmp.Or(s.HeldMs, h.Time), h.Time)
 		s.HeldUntilMs = max(s.HeldUntilMs, h.Until)
 	}

@@ -51,6 +51,7 @@ func (c *Collector) Report() Report {
 		Sends: k.Sender.Reports(), Transactions: k.Transactions.Report(),
 		ChangeLog: recorder.Spans(), Stalls: recorder.Stalls(), Holds: recorder.Holds(), Archive: c.archive(),
 	}
+	// Usage is reported only if the cluster splits partitions automatically.
 	if rules := metagroup.SplitRules(k.Meta.View()); rules.Auto || rules.PerNode > 0 {
 		r.Usage = k.Splits.Report()
 	}
@@ -97,6 +98,8 @@ func (c *Collector) Report() Report {
 	// stripe.
 	for i, p := range all {
 		table := p.Table.Stats()
+		// Exclude internal keys: parts of large values that are still being written, and search
+		// index definitions.
 		keys := table.Entries - table.Staging - len(p.WithDefinitions())
 		sizes[i] = wire.PartitionStatus{Number: i, Keys: int64(keys), Bytes: table.Data}
 	}

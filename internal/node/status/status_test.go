@@ -23,6 +23,7 @@ var self, second, third = ring.NodeID{1}, ring.NodeID{2}, ring.NodeID{3}
 // threeNodes returns an observer for the first node of a three-node cluster, in which every node
 // has a replica of both partitions. The node has not heard from its peers yet.
 func threeNodes() observer {
+	// Create cluster 9 with 2 partitions and a replication factor of 3.
 	view := meta.Bootstrap(ring.NodeID{9}, meta.Member{NodeInfo: meta.NodeInfo{ID: self, Name: "db1"}}, 2, 3)
 	view.Members = append(view.Members, meta.Member{NodeInfo: meta.NodeInfo{ID: second, Name: "db2"}},
 		meta.Member{NodeInfo: meta.NodeInfo{ID: third, Name: "db3"}})
@@ -44,6 +45,7 @@ func leaderReport(node ring.NodeID, term uint64, partitions ...int) Report {
 	return r
 }
 
+// This node claims partitions 0 and 1 in term 4, and the second node claims partition 1 in term 5.
 func TestMerge_PrefersTheLeaderWithTheHigherTerm(t *testing.T) {
 	s := threeNodes().merge(reports{self: leaderReport(self, 4, 0, 1), second: leaderReport(second, 5, 1)})
 	if s.Partitions[0].Leader != self.String() || s.Partitions[1].Leader != second.String() {
@@ -64,6 +66,7 @@ func TestMerge_DescribesSilentNodesFromTheMetaState(t *testing.T) {
 	o.view.Placements = append(o.view.Placements,
 		meta.Placement{Target: o.view.Placements[1].Target, From: &meta.SplitFrom{Partition: 1, At: ring.Slots - 100}})
 	s := o.merge(reports{self: leaderReport(self, 4, 0)})
+	// Splitting holds the number of the partition that is being split off.
 	if p := s.Partitions[1]; p.Leader != third.String() || p.Term != 7 || len(p.Replicas) != 3 || p.Splitting != 2 {
 		t.Errorf("partition 1 is %+v, want the third node as leader in term 7, 3 replicas and Splitting 2", p)
 	}
@@ -82,10 +85,13 @@ func TestMerge_ArchiveIsCompleteOnlyIfAllLeadersReportComplete(t *testing.T) {
 	a := leaderReport(self, 1, 0)
 	b := leaderReport(second, 1, 1)
 	a.Archive = &wire.ArchiveStatus{Place: "/archive", Complete: true, LagMs: 10}
+	// The leader of partition 1 has not finished uploading, so its lag and error determine the
+	// result.
 	b.Archive = &wire.ArchiveStatus{Place: "/archive", LagMs: 30, Error: "no space"}
 	if s := o.merge(reports{self: a, second: b}).Archive; s.Complete || s.LagMs != 30 || s.Error != "node db2: no space" {
 		t.Errorf("the archive status is %+v, want it incomplete, with the lag and the error of db2", s)
 	}
+	// Now both leaders report a complete upload.
 	b.Archive = a.Archive
 	if s := o.merge(reports{self: a, second: b}).Archive; !s.Complete {
 		t.Errorf("the archive status is %+v, want it complete", s)
@@ -98,6 +104,9 @@ func TestAddMembers_CountsDegradedAndLeaderlessPartitions(t *testing.T) {
 	o := threeNodes()
 	var topology wire.Topology
 	topology.Partitions = slices.Grow(topology.Partitions, 1)[:1] // the first node leads partition 0
+	// In each row, member number heard connects (0 is this node), and the other columns are the
+	// expected partition counts. Partition 1 is missing from the topology, so it always counts as
+	// leaderless.
 	for _, c := range []struct{ heard, degraded, withoutMajority int }{{0, 2, 2}, {1, 2, 0}, {2, 0, 0}} {
 		o.peers.Connected(o.view.Members[c.heard].ID, 0)
 		var s stats.Cluster
@@ -117,6 +126,8 @@ func TestDescribeGroup_ReportsReplicationStateOfEachReplica(t *testing.T) {
 		raftgroup.Replica{ID: 2, Node: second, Role: raftgroup.Voter},
 		raftgroup.Replica{ID: 3, Node: third, Role: raftgroup.Learner})}
 	var s wire.PartitionStatus
+	// Replica 1 is the leader, so its Match is its last log index. Replica 2 is one entry behind,
+	// and replica 3 is receiving a snapshot.
 	describeGroup(&s, st, map[uint64]raftgroup.Progress{2: {Match: 8, CaughtUp: true}, 3: {Snapshot: true}})
 	want := []wire.ReplicaStatus{
 		{Node: self.String(), ID: 1, Role: wire.ReplicaVoter, Match: 9},
@@ -129,6 +140,8 @@ func TestDescribeGroup_ReportsReplicationStateOfEachReplica(t *testing.T) {
 }
 
 func TestUnusable_ListsOnlyRecoveryFeaturesInUse(t *testing.T) {
+	// The change log is healthy (0), there is no archive (omitted), and the standby has a problem
+	// (1).
 	got := unusable(&stats.ChangeLog{}, nil, &wire.StandbyStatus{Problem: "the source is gone"})
 	if !maps.Equal(got, map[string]int64{"undo": 0, "standby": 1}) {
 		t.Errorf("unusable() = %v, want map[standby:1 undo:0]", got)
@@ -136,6 +149,7 @@ func TestUnusable_ListsOnlyRecoveryFeaturesInUse(t *testing.T) {
 }
 
 func TestChangeLogStatus_ReportsAGapWithoutABaseSnapshot(t *testing.T) {
+	// The only partition has records up to index 5, but no base snapshot to apply them to.
 	gap := changelog.Span{Last: 5, Since: changelog.NoBaseSnapshot}
 	s := changeLogStatus(1, reports{self: {ChangeLog: []changelog.Span{gap}}})
 	if s.Problem == "" || len(s.WithoutBase) != 1 || changeLogStatus(1, reports{self: {}}) != nil {

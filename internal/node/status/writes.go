@@ -138,6 +138,8 @@ func (c *Collector) writeRejections() map[string]string {
 func (m *writeMonitor) causes() map[string]string {
 	found := map[string]string{}
 	set := m.Partitions
+	// Writes may be rejected because of another node's memory. Blame this node only if its own
+	// memory is exhausted or no peer is full.
 	switch peer := set.Limiter.FullPeer(); {
 	case set.Limiter.Exhausted(), peer == "" && m.memoryRejections.increased:
 		found[wire.CauseMemory] = set.Limiter.Explain()

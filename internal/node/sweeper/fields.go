@@ -39,7 +39,8 @@ func (s *Sweeper) sweepFields(p *partition.Partition) (more bool) {
 	if wrapped {
 		s.states[p.Number].fieldLaps++
 	}
-	// A follower searches only to find out whether the leader is about to free memory.
+	// A follower never submits these writes. It searches only to find out whether the leader is
+	// about to free memory, which the callback above has recorded in s.foundFields.
 	if !p.Leads() {
 		return false
 	}

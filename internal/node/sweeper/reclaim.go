@@ -30,6 +30,7 @@ func (s *Sweeper) reclaim() (ok bool) {
 	start := s.set.Now()
 	deadline := time.Now().Add(maxReclaimTime)
 	for s.sweepAll(deadline) {
+		// No key that had expired at the start is left, so sweeping again would not help.
 		if usage.EarliestExpiry() >= start {
 			return !usage.Over()
 		}

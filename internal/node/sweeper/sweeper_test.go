@@ -148,6 +148,7 @@ func TestSweeper_FreesMemoryOfDeletedHashesInOneRound(t *testing.T) {
 	b := newFixture(t)
 	const hashes = 5000
 	for i := range hashes {
+		// Each value is padded to 1,300 bytes.
 		b.call("hset %d field %01300d", i, i)
 	}
 	full := b.p.Table.Stats().Held
@@ -169,6 +170,7 @@ func TestSweeper_DoesNotWriteAKeyThatATransactionHasLocked(t *testing.T) {
 	b.putExpiring()
 	lockAll := &txn.Prepare{ID: txn.ID{Epoch: 1, Counter: 1}, Participants: []int{0, 1}, AllKeys: true}
 	entry := command.AppendTransaction(command.Begin(nil), lockAll.Append(nil))
+	// The put was entry 1. Apply the PREPARE as entry 2 and never finish the transaction.
 	err := b.p.Replay(raftgroup.Entry{Type: raftgroup.RecordEntry, Index: 2, Term: 1, Payload: entry})
 	if err != nil || b.p.Locks() == nil {
 		t.Fatalf("Replay of a PREPARE returned %v, want no error and the key to be locked", err)
@@ -185,7 +187,10 @@ func TestSweeper_VisitsOnlyLocalAndRecentlyRemovedReplicas(t *testing.T) {
 	set.Partitions()[0].SetMode(partition.ModeAbsent)
 	round := 0
 	list := sweepList{until: make([]int, 900)}
+	// The last partition does not exist until the split below.
 	all := set.Partitions()[:899]
+	// expect runs the given number of rounds. visits is the expected total number of partition
+	// visits in those rounds, and replicas is the expected number of local replicas afterward.
 	expect := func(when string, rounds, visits, replicas int) {
 		t.Helper()
 		got := 0
@@ -202,8 +207,10 @@ func TestSweeper_VisitsOnlyLocalAndRecentlyRemovedReplicas(t *testing.T) {
 	expect("after a replica arrives", 2*lingerRounds, 2*lingerRounds, 1)
 	all[517].SetMode(partition.ModeAbsent)
 	expect("after the replica leaves", lingerRounds, lingerRounds, 0)
+	// Skip to a multiple of lingerRounds, at which the list is rebuilt.
 	round = 4 * lingerRounds
 	expect("much later", 3, 0, 0)
+	// A split creates partition 899, which is visited only once it is included in all.
 	set.Partitions()[899].SetMode(partition.ModeForming)
 	expect("during a split", 1, 0, 0)
 	all = set.Partitions()
@@ -222,6 +229,8 @@ func TestSweeper_UsesItsBudgetAndWorksHarderWhenManyKeysHaveExpired(t *testing.T
 		expiredOneIn int
 		budget, want time.Duration
 	}{
+		// One key in 50 has expired, which is below the threshold of a tenth, so the 5 ms budget
+		// applies. The last column is the expected duration of the round.
 		{"few keys expired", 50, 5 * time.Millisecond, 5 * time.Millisecond},
 		{"all keys expired", 1, 5 * time.Millisecond, catchUpBudget},
 		{"budget above catchUpBudget", 1, 30 * time.Millisecond, 30 * time.Millisecond},
@@ -242,6 +251,7 @@ func TestSweeper_UsesItsBudgetAndWorksHarderWhenManyKeysHaveExpired(t *testing.T
 			return b.now
 		}}
 		b.catchUp([]task{{Partition: b.p, keys: true}}, began)
+		// The round ends with the first step that exceeds the budget, hence the extra stepTime.
 		if took := b.now.Sub(began); took != c.want+stepTime || b.Expired.Load() == 0 {
 			t.Errorf("%s: the round took %v and deleted %d keys, want it to end after %v",
 				c.name, took, b.Expired.Load(), c.want)

@@ -119,6 +119,7 @@ func (m *measurement) scan(ctx context.Context) {
 			}
 		}
 	}
+	// Pause between scan steps, to leave CPU time for requests.
 	duty := snapshot.NewDutyCycle(time.Now)
 	for cursor := m.table.Scan(0, fork.ScanBatch, add); cursor != 0 && duty.Throttle(ctx) == nil; {
 		cursor = m.table.Scan(cursor, fork.ScanBatch, add)
@@ -126,6 +127,8 @@ func (m *measurement) scan(ctx context.Context) {
 	var sum int64
 	for slot, bytes := range sizes {
 		sum += bytes
+		// Append this slot until len(m.slots)/quantiles reaches sum/m.bytes, the share of the bytes
+		// seen so far. The comparison is cross-multiplied to avoid rounding.
 		for int64(len(m.slots))*m.bytes < sum*quantiles {
 			m.slots = append(m.slots, uint16(slot))
 		}

@@ -26,6 +26,8 @@ func twoNodes() *meta.State {
 // them is the leader. Each fake report derives its sizes from its free memory, so that the merged
 // values reveal which node they came from.
 func TestMergeUsage_NeedsTheLeaderAndAllReplicas(t *testing.T) {
+	// report describes a node with the given free memory, which has served 10 requests for slots 0
+	// through last.
 	report := func(free int64, last uint16, leads bool) *UsageReport {
 		u := partitionUsage{Last: last, Leads: leads}
 		u.Minute.All = 10
@@ -73,6 +75,8 @@ func TestSlotSizes_FindsHugeKeyAndExcludesMovedKeys(t *testing.T) {
 	if u := lowerHalf(); u.Bytes <= 0 || u.Bytes > table.Bytes()*2/3 || slices.Max(u.Slots) >= ring.Slots/2 {
 		t.Errorf("measured %d of %d bytes in slots %v, want the lower half", u.Bytes, table.Bytes(), u.Slots)
 	}
+	// The key "b" hashes to a slot in the lower half. Slots is sorted, so if the elements at 1/8
+	// and 7/8 are that slot, so is everything between them.
 	put("b", 1<<20)
 	if u, want := lowerHalf(), ring.Slot([]byte("b")); u.Slots[quantiles/8] != want || u.Slots[quantiles/8*7] != want {
 		t.Errorf("the slots are %v, want nearly all of them to be %d", u.Slots, want)
@@ -80,6 +84,8 @@ func TestSlotSizes_FindsHugeKeyAndExcludesMovedKeys(t *testing.T) {
 }
 
 func TestMergeTransactions_ListsPendingOnceOldestFirst(t *testing.T) {
+	// Two nodes report the transaction "old", and a third node did not respond (nil). The merged
+	// entry takes the greater age, 9 ms, which sorts it before "new".
 	s := MergeTransactions(twoNodes(), []*wire.TransactionStatus{
 		{Pending: []wire.PendingStatus{{ID: "new", AgeMs: 5, Locked: []int{2}}, {ID: "old", AgeMs: 4, Locked: []int{3}}}},
 		nil,

@@ -149,6 +149,8 @@ func (m *TransactionMeter) Run(ctx context.Context, logger *slog.Logger) {
 	for range timeutil.Ticks(ctx.Done(), crosspartition.Period) {
 		m.meter.EndPeriod(m.totals())
 		view := m.Meta.View()
+		// Only the leader of group 0, the meta group, decides. Other nodes reset their policy's
+		// timers.
 		if view == nil || !m.Leaders.IsSelf(0) {
 			policy = crosspartition.Policy{}
 			continue
@@ -160,6 +162,8 @@ func (m *TransactionMeter) Run(ctx context.Context, logger *slog.Logger) {
 			for _, counts := range peers.QueryAll(ctx, m.Network, peers.CallWrites, m.lastPeriod()) {
 				sum.Add(counts)
 			}
+			// Across and Within count the writes that spanned several partitions and those that
+			// stayed in one.
 			together = policy.Observe(wasTogether, sum.Across, sum.Within)
 		} else {
 			policy = crosspartition.Policy{}

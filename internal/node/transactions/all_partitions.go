@@ -58,10 +58,12 @@ func (m *Manager) commitInAll(ctx context.Context, body func(number int) []byte,
 		case timedOut:
 			timeout = min(2*timeout, lastVoteTimeout)
 			err = wire.NewError(wire.Unavailable, unavailable.Error())
+		// A partition's slot range differs from the one in the batch.
 		case errors.Is(err, coordinator.ErrMoved):
 			err = errSplitting
 		case !errors.Is(err, coordinator.ErrConflict):
 			return id, err
+		// From here on, err is ErrConflict: a partition voted no.
 		case done():
 			return txn.ID{}, nil
 		default:
@@ -85,6 +87,7 @@ func (m *Manager) attemptInAll(
 		return id, partition.ErrLocked
 	}
 	b := coordinator.TxnBatch{AllKeys: true, Timeout: timeout, Locked: func(locked txn.ID) { id = locked }}
+	// Urgent marks a batch that has no reservation of its own. It is also exempt from checkClock.
 	b.Owner = coordinator.Urgent
 	slots := m.Partitions.Slots().Load()
 	for number := range slots.Len() {
@@ -102,6 +105,7 @@ func (m *Manager) CommitBarrier(ctx context.Context) (id txn.ID, partitions int,
 	ctx, cancel := context.WithTimeout(ctx, electionTimeout)
 	defer cancel()
 	noBody := func(number int) []byte {
+		// body is called for each partition in order, so the last call leaves the count.
 		partitions = number + 1
 		return nil
 	}
@@ -201,6 +205,8 @@ func (m *Manager) commitChange(ctx context.Context, c databaseChange) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*lastVoteTimeout)
 	defer cancel()
 	id, err := m.commitInAll(ctx, body, isRetry)
+	// A zero ID means that isRetry ended the attempts. Only a stored OK shows that an earlier
+	// attempt committed.
 	if err == nil && id.IsZero() && prevResult.Status != wire.OK {
 		return errExpiredSession
 	}

@@ -88,8 +88,8 @@ func (k *Keyspace) changeStandalone(ctx context.Context, c databaseChange, sessi
 	if session == nil || !errors.Is(err, partition.ErrCheckFailed) {
 		return err
 	}
-	// This is a retry. If the first attempt succeeded, wait for it, because it may not be durable
-	// yet.
+	// Partition 0 rejected the session as not new, so the request is either a retry or too old to
+	// tell. If an earlier attempt succeeded, wait for it, because it may not be durable yet.
 	if first, _ := set.Writer.Outcome(all[0], *session); first.Status != wire.OK {
 		return errExpiredSession
 	}

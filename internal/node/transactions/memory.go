@@ -80,6 +80,7 @@ func (m *Manager) ReserveMemory(ctx context.Context, parts []partition.Part) (re
 	id := rand.Text()
 	return func() {
 		for node := range nodeBytes {
+			// A request for 0 bytes with the same ID releases the reservation.
 			nodeBytes[node] = 0
 		}
 		_ = m.requestMemory(ctx, id, nodeBytes) // a release is never rejected
@@ -114,6 +115,8 @@ func (m *Manager) requestMemory(ctx context.Context, id string, nodeBytes map[ri
 		}
 		calls.Go(func() {
 			var rejection string
+			// A failed call leaves rejection empty, so that an unreachable node does not block the
+			// write.
 			_ = m.Network.CallJSON(ctx, node, peers.CallEntryMemory, memoryRequest{id, bytes}, &rejection)
 			if rejection != "" {
 				first.Do(func() { err = wire.Errorf(wire.TooLarge, "on the replica at %s, %s", m.addressOf(node), rejection) })

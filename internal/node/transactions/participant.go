@@ -82,6 +82,8 @@ const unreservedSkewMs = 250
 // example, SET k v EX 10 from a coordinator whose clock is a minute behind would write a key that
 // has already expired.
 func (m *Manager) checkClock(p *partition.Partition, head coordinator.PrepareHead) error {
+	// ahead is how far this node's clock was ahead of the batch's timestamp when the batch, or its
+	// announcement, arrived. It is in milliseconds.
 	ahead := m.prepares.arrival(p.Number, head, m.Partitions.Now()) - head.Now
 	switch skew := max(ahead, -ahead); {
 	case head.Owner == coordinator.Urgent: // flushes, swaps and barriers do not depend on the time

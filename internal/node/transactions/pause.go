@@ -97,6 +97,8 @@ func (g *gate) handle(r exchange.Request, reply exchange.ReplyFunc) {
 	switch owner := g.owners[id]; {
 	case r.Kind == exchange.Pause:
 		g.owners[id] = &pauseOwner{partitions, reply}
+	// The remaining cases handle Resume. An unknown owner is ignored, because its pause may have
+	// timed out.
 	case owner == nil:
 	case owner.partitions > partitions:
 		owner.partitions -= partitions
@@ -136,6 +138,7 @@ func (g *gate) startPause() {
 	timer = time.AfterFunc(maxPause, func() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
+		// The timer may have fired just as its pause ended. It must not end a later pause.
 		if g.pause == timer {
 			g.notifyOwners() // owners that are still waiting proceed without a pause
 			clear(g.owners)

@@ -42,6 +42,8 @@ func TestGate_PausesFromTheLastBatchUntilAllPartitionsAreResumed(t *testing.T) {
 		if got := time.Since(start); got != 10*time.Millisecond {
 			t.Errorf("pause started after %v, want 10ms (when the running batch left)", got)
 		}
+		// Search 1 resumes all three partitions. Search 2 resumes two now and the last one 5 ms
+		// later.
 		g.handle(pauseRequest(exchange.Resume, 1, 3), nil)
 		g.handle(pauseRequest(exchange.Resume, 2, 2), nil)
 		time.AfterFunc(5*time.Millisecond, func() { g.handle(pauseRequest(exchange.Resume, 2, 1), nil) })
@@ -60,6 +62,8 @@ func TestGate_AbandonedPauseTimesOut(t *testing.T) {
 		if got := batchDelay(g); got != maxPause {
 			t.Errorf("batch waited %v, want %v", got, maxPause)
 		}
+		// A second search requests a pause immediately, but the cooldown must let batches through
+		// first.
 		ended := time.Now()
 		next := requestPause(g, 2, 1)
 		if got := batchDelay(g); got != 0 {

@@ -87,9 +87,11 @@ func TestManager_PassesOnlyRequestsForItsPartitionsToTheService(t *testing.T) {
 		t.Error("a request was accepted before SetService, want it rejected")
 	}
 	m.SetService(service)
+	// With a service, partition 1 is served. Partition 4 is beyond MaxPartitions.
 	if rejects(1) || !rejects(4) {
 		t.Error("want a request for partition 1 to be served and a request for partition 4 to be rejected")
 	}
+	// A node that is not ready rejects everything, so the service has still seen only one request.
 	m.Partitions.SetReady(false)
 	if !rejects(1) || len(service.served) != 1 || service.served[0] != 1 {
 		t.Errorf("served partitions = %v, want [1], and requests to be rejected while the node is not ready",
@@ -147,13 +149,16 @@ func TestManager_ComparesClocksWhenALargeBatchIsAnnounced(t *testing.T) {
 	p := m.Partitions.Present()[1]
 	head := coordinator.PrepareHead{Now: m.Partitions.Now() - 2*monoclock.Tolerance}
 
+	// The head arrived long ago, at the moment it was sent. The last argument is the arrival time.
 	m.prepares.announce(p.Number, head, head.Now)
 	if err := m.checkClock(p, head); err != nil {
 		t.Errorf("checkClock after a slow transfer between synchronized clocks = %v, want nil", err)
 	}
+	// A different batch was not announced, so it is compared with the current time.
 	if m.checkClock(p, coordinator.PrepareHead{Now: head.Now + 1}) == nil {
 		t.Error("checkClock accepted a late batch based on another batch's announcement, want an error")
 	}
+	// If the head itself arrives late, the coordinator's clock really is behind.
 	m.prepares.announce(p.Number, head, head.Now+2*unreservedSkewMs)
 	if err := m.checkClock(p, head); !errors.Is(err, partition.ErrCheckFailed) {
 		t.Errorf("checkClock for an announced batch from a slow clock = %v, want ErrCheckFailed", err)
@@ -175,6 +180,8 @@ func TestManager_ProposesResentPrepareOnlyAfterRejection(t *testing.T) {
 		prepareErr    error
 		wantProposals int
 	}{
+		// The service rejects batch 1 for partition 0 as busy. It accepts the second copy, whose
+		// vote then stays pending, so the third copy does not reach the service.
 		{"a rejected request", 0, 1, wire.NewError(wire.Busy, "busy"), 1},
 		{"its second copy", 0, 1, nil, 1},
 		{"its third copy", 0, 1, nil, 0},
@@ -204,6 +211,8 @@ func TestKeyspace_SwapsOnceForASessionAndFlushesOneDatabase(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	// expect checks that a step succeeded, and that databases 0 and 1 hold the given numbers of
+	// keys.
 	expect := func(step string, err error, want [2]int) {
 		t.Helper()
 		var got [2]int
@@ -216,9 +225,11 @@ func TestKeyspace_SwapsOnceForASessionAndFlushesOneDatabase(t *testing.T) {
 			t.Errorf("%s: key counts per database = %v, want %v (error: %v)", step, got, want, err)
 		}
 	}
+	// A session ID starts with its creation time, which must be recent.
 	session := &command.Session{Seq: 1}
 	binary.BigEndian.PutUint64(session.ID[:], uint64(set.Now()))
 	expect("swap", k.SwapDatabases(t.Context(), 0, 1, session), [2]int{0, keys})
+	// The same session and sequence number must not swap the databases back.
 	expect("retry", k.SwapDatabases(t.Context(), 0, 1, session), [2]int{0, keys})
 	expect("flush of the other database", k.Flush(t.Context(), 0, nil), [2]int{0, keys})
 	expect("flush of all databases", k.Flush(t.Context(), database.All, nil), [2]int{})

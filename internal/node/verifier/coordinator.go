@@ -59,6 +59,7 @@ func (c *Coordinator) active(ctx context.Context) bool {
 func (c *Coordinator) step(ctx context.Context) bool {
 	view := c.Meta.View()
 	now := c.Hasher.Partitions.Now()
+	// A single node has nothing to compare its replicas with.
 	if len(view.Members) < 2 {
 		return false
 	}
@@ -121,6 +122,7 @@ func (c *Coordinator) appendMarker(ctx context.Context, number int) hashReply {
 	for deadline := time.Now().Add(peers.CallTimeout + maxWait); ; {
 		reply := skipped(partition.ErrNoLeader)
 		if leader, _ := c.Leaders.Get(partition.GroupID(number)); !leader.IsZero() {
+			// A request without an index asks for a new marker.
 			reply = c.call(ctx, leader, hashRequest{Partition: number})
 		}
 		if reply.Skipped == "" {

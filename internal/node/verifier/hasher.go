@@ -80,6 +80,7 @@ type job struct {
 func (h *Hasher) AtMarker(view *partition.BackupView) {
 	j := &job{partition: view.Partition, index: view.Meta.Index}
 	h.latest.Store(j)
+	// Let the node cancel the view if it needs the memory.
 	view.AllowCancel()
 	h.Go(func(ctx context.Context) {
 		hash, err := h.hash(ctx, j, view)
@@ -158,6 +159,7 @@ func (h *Hasher) awaitHash(ctx context.Context, p *partition.Partition, index ui
 		// applied, so if the index is applied and there is no job for it, the marker was missed.
 		applied := p.Raft().Applied()
 		j := h.latest.Load()
+		// reply is the result if ctx is done before the next poll.
 		reply := skipped(errBehind)
 		if j != nil && j.partition == p.Number && j.index == index {
 			j.requested.Store(true)

@@ -76,6 +76,8 @@ func TestHasher_HashesTheTableAsOfTheMarker(t *testing.T) {
 		r.applyMarker(5)
 		want := r.requestHash(5)
 
+		// Add a staging key (an internal key that clients cannot see) before marker 6, and
+		// overwrite "key" after it. Neither may change the hash.
 		staged, _ := database.StagingKeys([]byte("key"))
 		r.put(staged, []byte("invisible"))
 		r.applyMarker(6)
@@ -83,6 +85,7 @@ func TestHasher_HashesTheTableAsOfTheMarker(t *testing.T) {
 		if got := r.requestHash(6); !got.Done || got.Hash != want.Hash {
 			t.Errorf("reply = %+v, want hash %d from before the write", got, want.Hash)
 		}
+		// The next marker does see the overwrite.
 		r.applyMarker(7)
 		if got := r.requestHash(7); !got.Done || got.Hash == want.Hash {
 			t.Errorf("reply = %+v, want a different hash after the write", got)
@@ -108,6 +111,7 @@ func TestHasher_SkipsIndexWithoutAMarker(t *testing.T) {
 func TestHasher_RetainsOnlyOneViewForALimitedTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newReplica(t, 0)
+		// Each marker cancels the previous one's view.
 		for index := range uint64(10) {
 			r.applyMarker(1 + index)
 		}
@@ -115,6 +119,8 @@ func TestHasher_RetainsOnlyOneViewForALimitedTime(t *testing.T) {
 		if views := r.p.Table.Stats().Views; views != 1 {
 			t.Errorf("%d views are open after ten markers, want 1", views)
 		}
+		// The hash is never requested, so the last view times out, and a late request finds
+		// nothing.
 		time.Sleep(viewTimeout)
 		if views := r.p.Table.Stats().Views; views != 0 {
 			t.Errorf("%d views are open without a request, want none", views)

@@ -91,6 +91,7 @@ func comparisonDue(view *meta.State, pl *meta.Placement, now int64) bool {
 		return false
 	case v.Round < view.VerifyRound:
 		return true
+	// The remaining cases are follow-ups, which wait until the replicas have stopped moving.
 	case !pl.Converged() || len(pl.Actual) < 2:
 		return false
 	case len(pl.Suspects()) < len(v.Suspects):

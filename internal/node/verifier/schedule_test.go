@@ -54,12 +54,17 @@ func TestRound_StartsAfterAnUpgradeAndOnTheSchedule(t *testing.T) {
 		{"within the interval", func(*meta.State) {}, start + day - 1, ""},
 		{"after the interval", func(*meta.State) {}, start + day, "schedule"},
 		{"turned off", turnOff, start + 9*day, ""},
+		// A start time in the future comes from a wrong clock, and must not postpone the checks.
 		{"last round started in the future", func(*meta.State) {}, start - 9*day, "schedule"},
+		// Before the first round, the interval counts from the time at which the second node
+		// joined.
 		{"a new cluster", func(s *meta.State) { s.VerifyStartedMs = 0 }, start + day - 1, ""},
 		{"a new cluster, a day later", func(s *meta.State) { s.VerifyStartedMs = 0 }, start + day, "schedule"},
 		{"a new build", func(s *meta.State) { turnOff(s); s.Members[1].Version = "new" }, start, "upgrade"},
 		{"a new cluster version", func(s *meta.State) { s.Settings[0].Value = "3" }, start, "upgrade"},
+		// The state has no record of which builds were verified.
 		{"a cluster from release 0.1.0", func(s *meta.State) { s.Settings = s.Settings[:1] }, start, "upgrade"},
+		// The new node runs the same build, so this is not an upgrade.
 		{"one more node", func(s *meta.State) { s.Members = append(s.Members, s.Members[1]) }, start, ""},
 	} {
 		view := verifiedCluster()
@@ -90,9 +95,11 @@ func TestNextPartition_PicksTheMostOverduePartition(t *testing.T) {
 		now    int64
 		want   int
 	}{
+		// The last two columns are the current time and the expected partition number.
 		{"all are done", func(*meta.State) {}, later, none},
 		{"a new round", func(s *meta.State) { s.VerifyRound++ }, start, 0},
 		{
+			// Partition 2 also missed the previous round, so it goes first.
 			"an unfinished round", func(s *meta.State) { s.VerifyRound++; s.Placements[2].Verification.Round-- },
 			start, 2,
 		},

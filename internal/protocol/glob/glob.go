@@ -113,10 +113,12 @@ func Compile(pattern []byte) (*Pattern, *resp.Error) {
 		switch w := e.wordAt(0).word; {
 		case len(rest) == 0:
 			p.last = e.placed()
+			// Move the part to the high bytes, where it lines up with the last 8 bytes of the text.
 			shift := 8 * max(wordBytes-len(e.text), 0)
 			p.tail = word{w.bytes << shift, w.mask << shift}
 		case e.allLiteral():
 			p.middle = append(p.middle, part{size: len(e.text), text: e.text})
+			// Multiplying the part's first byte by ones repeats it in all eight bytes.
 			p.short = append(p.short, shortPart{w, w.bytes & 0xff * ones, len(e.text)})
 		case searched+len(e.text) > maxSearched:
 			return nil, errPattern
@@ -154,6 +156,7 @@ func PatternBytes(pattern []byte) int {
 	const growth = 2 // append may double a slice's capacity
 	stars := bytes.Count(pattern, []byte("*"))
 	sets := bytes.Count(pattern, []byte("["))
+	// Only a middle part that contains ? or a set needs a table of masks.
 	searched := min(sets+bytes.Count(pattern, []byte("?")), max(stars-1, 0), maxSearched)
 	return growth*((stars+1)*partBytes+literalBytes*len(pattern)+setBytes*sets) + searched*maskBytes
 }
@@ -241,6 +244,8 @@ func (e *elements) masks() *[256]mask {
 	for i := range e.text {
 		isSet := len(sets) > 0 && sets[0].at == i
 		for c := range masks {
+			// For ? and sets, literal and text are both 0, so the first comparison holds for every
+			// byte.
 			if byte(c)&e.literal[i] == e.text[i] && (!isSet || sets[0].has(byte(c))) {
 				masks[c][i>>6] |= 1 << (i & 63)
 			}

@@ -132,11 +132,13 @@ func TestGlob_TimeToMatchDoesNotDependOnThePattern(t *testing.T) {
 			t.Errorf("matching %.20q took %v, want at most 20s", pattern, elapsed)
 		}
 	}
+	// A pattern that exceeds the limit for linear-time matching is rejected instead.
 	if _, err := Compile([]byte("*" + strings.Repeat("a?", maxSearched) + "*")); err != errPattern {
 		t.Errorf("Compile of a middle part with %d elements returned %v, want errPattern", 2*maxSearched, err)
 	}
 }
 
+// FuzzMatch checks only that Match does not panic.
 func FuzzMatch(f *testing.F) {
 	f.Add([]byte("*a[b-"), []byte("xa"))
 	f.Fuzz(func(t *testing.T, pattern, s []byte) { Match(pattern, s) })

@@ -41,6 +41,8 @@ func Head(s []byte) (head uint64) {
 // Begins reports whether s has an acceptable length and matches the literal bytes before the
 // pattern's first star. head must be Head(s).
 func (p *Pattern) Begins(s []byte, head uint64) bool {
+	// If s is shorter than minLen, the unsigned subtraction wraps around, so one comparison checks
+	// both bounds.
 	if head&p.head.mask != p.head.bytes || uint(len(s))-p.minLen > p.maxExtra {
 		return false
 	}
@@ -67,6 +69,8 @@ func (p *Pattern) MatchRest(s []byte) bool {
 	if lastAt >= 0 {
 		last = binary.LittleEndian.Uint64(s[lastAt:])
 	} else {
+		// Here and below, "& 63" does not change the shift count. It lets the compiler omit its
+		// check for large shifts.
 		last = Head(s) << (-8 * lastAt & 63)
 	}
 	if last&p.tail.mask != p.tail.bytes {
@@ -83,6 +87,7 @@ func (p *Pattern) MatchRest(s []byte) bool {
 			if at < lastAt {
 				next = binary.LittleEndian.Uint64(s[at : at+wordBytes])
 			} else {
+				// At most 8 bytes remain, so take them from last instead of reading past the end.
 				next = last >> (8 * (at - lastAt) & 63)
 			}
 			if next&m.mask == m.bytes {

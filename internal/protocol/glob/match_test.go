@@ -12,6 +12,7 @@ import (
 func randomMatch(random *rand.Rand) (pattern, s []byte) {
 	const letters = "ab:\x00\x01\x80\xff"
 	letter := func() byte { return letters[random.IntN(len(letters))] }
+	// Each row is a pattern element and a byte that matches it. The empty set "[]" matches nothing.
 	sets := []struct{ text, member string }{
 		{"?", "b"}, {"[a-b]", "a"}, {"[^a]", "\x00"}, {"[:]", ":"}, {"[]", "a"}, {`\*`, "*"},
 	}
@@ -23,6 +24,7 @@ func randomMatch(random *rand.Rand) (pattern, s []byte) {
 			}
 		}
 		for range random.IntN(1 << random.IntN(6)) {
+			// Eleven of twelve elements are literals.
 			if c := letter(); random.IntN(12) > 0 {
 				pattern = append(pattern, c)
 				s = append(s, c)
@@ -49,6 +51,7 @@ func matchDP(pattern, s []byte) bool {
 			pattern = pattern[1:]
 			continue
 		}
+		// Go backward, so that ends[i-1] still holds the result for the previous element.
 		for i := len(s); i > 0; i-- {
 			ends[i] = ends[i-1]
 			if ends[i] {
@@ -56,6 +59,7 @@ func matchDP(pattern, s []byte) bool {
 			}
 		}
 		ends[0] = false
+		// Only the element's length is needed here.
 		n, _ := matchOne(pattern, 0)
 		pattern = pattern[n:]
 	}

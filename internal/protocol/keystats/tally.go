@@ -149,10 +149,12 @@ type prefixTable struct {
 // addPrefix adds u to a prefix's usage, replacing a lighter prefix if no slot is free.
 func (t *Tally) addPrefix(depth, db int, name []byte, u Usage) {
 	table := &t.depths[depth]
+	// Mix in the database, so that the same prefix in two databases is counted separately.
 	hash := maphash.Bytes(t.seed, name) + uint64(db)*probedSlots
 	at := table.find(hash)
 	slot := &table.slots[at]
 	p := &table.prefixes[at]
+	// The prefix takes over the slot. Its usage starts at zero, but the slot's weight is inherited.
 	if slot.hash != hash {
 		table.overflowed = table.overflowed || slot.weight > 0
 		slot.hash = hash

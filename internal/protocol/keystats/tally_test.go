@@ -34,6 +34,8 @@ func TestTally_FindsHeavyPrefixesAmongManyLightOnes(t *testing.T) {
 	if p := found["user:"]; p.Keys != 102_000 || p.AtLeast || p.Usage != total.Total() {
 		t.Errorf(`prefix "user:" = %+v, want an exact count of all 102,000 keys`, p)
 	}
+	// Keys that were counted before the prefix was displaced from a table are lost, so the count
+	// may be slightly low, but never high.
 	if p := found["user:heavy:"]; p.Keys < 1900 || p.Keys > 2000 || !p.AtLeast {
 		t.Errorf(`prefix "user:heavy:" = %+v, want a lower bound close to 2,000 keys`, p)
 	}
@@ -45,6 +47,7 @@ func TestTally_FindsHeavyPrefixesAmongManyLightOnes(t *testing.T) {
 func TestTally_StaysSmallWithLongNames(t *testing.T) {
 	tally := NewTally()
 	for i := range int64(10_000) {
+		// The 76 digits and four separators form prefixes of 77 to 80 bytes (maxPrefixBytes).
 		add(tally, fmt.Sprintf("%076d::::%s", i, strings.Repeat("x", 2000)), 1<<30+i)
 	}
 	if size := len(tally.Append(nil)); size > 900<<10 {
@@ -61,11 +64,15 @@ func BenchmarkTally_AddKey(b *testing.B) {
 	r := &Request{Separators: ":"}
 	name := []byte("user:....:name")
 	for i := 0; b.Loop(); i++ {
+		// Change one of the four placeholder bytes, so that the prefix varies without an
+		// allocation.
 		name[5+i%4] = byte(i >> (i % 4 * 4))
 		tally.AddKey(r, Key{Name: name, Bytes: 100})
 	}
 }
 
+// FuzzDecode checks that the decoders never panic, and that any tally that they accept can be
+// encoded and merged again.
 func FuzzDecode(f *testing.F) {
 	tally := NewTally()
 	add(tally, "a:b:c", 7)

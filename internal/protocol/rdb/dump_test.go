@@ -10,6 +10,7 @@ import (
 	"testing"
 )
 
+// "123456789" is the standard check input for CRC algorithms.
 func TestChecksum_MatchesRedis(t *testing.T) {
 	if got := checksum(0, []byte("123456789")); got != 0xe9c6d914c4b8d9ca {
 		t.Errorf("checksum(123456789) = %#x, want 0xe9c6d914c4b8d9ca", got)
@@ -218,6 +219,7 @@ func readToEnd(file []byte) error {
 // A Reader must return the keys that a Writer wrote, and must reject every truncation of the file
 // as well as a flipped bit.
 func TestFile_RoundTrip(t *testing.T) {
+	// Field f expires in the year 2096, and field g never does.
 	fields := []Element{{Key: []byte("f"), Value: []byte("v"), ExpireAt: 4e12}, {Key: []byte("g")}}
 	hash := fileEntry{database: 1, key: "hash", expireAt: 5000, value: &Value{Type: Hash, Elements: fields}}
 	entries := []fileEntry{{key: "string", value: &Value{Text: []byte("v")}}, hash}
@@ -229,6 +231,7 @@ func TestFile_RoundTrip(t *testing.T) {
 		r := openFile(t, file)
 		for _, e := range entries {
 			checkNextEntry(t, r, e)
+			// Adding a trailer to Raw must yield a valid DUMP payload.
 			mustRestore(t, Seal(bytes.Clone(r.Raw), timesVersion), formatValue(e.value))
 		}
 		if more := r.Next(); more || r.Err() != nil {

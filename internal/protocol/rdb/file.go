@@ -311,6 +311,8 @@ func (r *Reader) size() int64 { return r.bufOffset + int64(len(r.buf)) }
 // entry reads a key and finds the end of its value, without decoding the value.
 func (r *Reader) entry(code uint8) bool {
 	r.d.skipText()
+	// value is the value's offset within the record. It is relative because reading more input may
+	// move the buffer.
 	value := len(r.buf) - len(r.d.b) - r.begin
 	shape := shapeOf(code)
 	if code >= codeHashValkey && r.Valkey != (code == codeHashValkey) {
@@ -332,6 +334,7 @@ func (r *Reader) entry(code uint8) bool {
 		r.d.err = r.unsupported(code)
 	}
 	all := r.buf[r.begin:]
+	// The encoded key lies between the type code and the value.
 	key := decoder{b: all[1:max(value, 1)], scratch: r.d.scratch[:0]}
 	r.Key = append(r.Key[:0], key.text()...)
 	r.d.scratch = key.scratch
@@ -409,6 +412,7 @@ func (r *Reader) readRecord(code uint8) error {
 	case opDatabase:
 		r.Database = int(min(d.length(), math.MaxInt32))
 	case opSizes:
+		// The second length, the number of expiring keys, is not needed.
 		r.Keys += d.length()
 		d.length()
 	case opExpiryMs:
@@ -424,6 +428,8 @@ func (r *Reader) readRecord(code uint8) error {
 	case opLibrary:
 		r.Libraries = append(r.Libraries, bytes.Clone(d.text()))
 	case opSlotInfo:
+		// The arguments of skip are layouts in the notation of shapes. This one is three lengths:
+		// the slot and two key counts.
 		d.skip("lll")
 	case opModule:
 		if name := moduleName(d.length()); name != searchModule {
@@ -460,6 +466,7 @@ func (r *Reader) end() bool {
 	if r.Version < 5 {
 		return false
 	}
+	// The checksum covers everything up to and including the opEnd byte at r.begin.
 	want := checksum(r.sum, r.buf[:r.begin+1])
 	switch got := r.d.u64(); {
 	case r.d.err != nil:

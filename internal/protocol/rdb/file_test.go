@@ -54,14 +54,19 @@ func withChecksum(start string) string {
 // want is a prefix of the result of describe, in which "0/z" shows that the Reader got as far as
 // the final key.
 var dialects = []struct{ name, file, want string }{
+	// A file is a 9-byte signature followed by records, so the first record is "at byte 9". Here,
+	// \x07 is the type code of a module value, and \x01m is the key "m" with its length.
 	{"value of a module", "REDIS0014\x07\x01m" + vectorset + allItems + lastKey, `at byte 9: key "m": the value belongs to a module that VegaDB does not have: its type is vectorset; 0/z`},
 	{"section of a module", "REDIS0012\xf7" + vectorset + "\x02\x01" + allItems + lastKey, "0/z; data of the module vectorset"},
+	// Type 28 (\x1c) with two elements: the short string "q" and an 8-byte integer.
 	{"array", "REDIS0014\x1c\x01a\x02\x01\x01" + "\x00\x03\x01q" + "\x01\x01abcdefgh" + lastKey,
 		`at byte 9: key "a": the value is an array of Redis 8.8, a type that VegaDB does not have; 0/z`},
+	// The hash "h" holds f=v. Files of version 3 end without a checksum.
 	{"zipmap", "REDIS0003\x09\x01h\x07\x01\x01f\x01\x00v\xff\xff", "0/h"},
 	{"unterminated zipmap", "REDIS0003\x09\x01h\x06\x01\x01f\x01\x00v\xff", `at byte 9: key "h": the value is corrupt`},
 	{"243 of Redis", "REDIS0013\xf3\x01name" + allItems + lastKey, "0/z; metadata that modules have added to keys"},
 	{"243 of Valkey", "VALKEY080\xf3", "at byte 9: the server was importing slots"},
+	// The size hints for a slot are skipped silently.
 	{"244", "REDIS0012\xf4\x05\x01\x00" + lastKey, "0/z"},
 	{"22 of Redis", "REDIS0012\x16\x01h", `at byte 9: key "h": record type 22`},
 	{"24 of Valkey", "VALKEY080\x18\x01h", `at byte 9: key "h": record type 24`},
@@ -72,6 +77,7 @@ var dialects = []struct{ name, file, want string }{
 	{"newest known Valkey", withChecksum("VALKEY080"), "0/z"},
 	{"newer Redis", withChecksum("REDIS0015"), "0/z; the snapshot has version 15" + accepted},
 	{"newer Valkey", withChecksum("VALKEY081"), "0/z; the snapshot has version 81" + accepted},
+	// The checksum was computed for a different signature.
 	{"newer and corrupt", "REDIS0016" + withChecksum("REDIS0015")[9:], "0/z; at byte 23: the checksum is wrong"},
 	{"newer without a checksum", "REDIS0015" + lastKey, "0/z; at byte 23: " + ErrNoChecksum.Error()},
 	{"newer with an unknown type", withChecksum("REDIS0017\x21\x01k"), `at byte 9: key "k": record type 33`},
@@ -84,6 +90,7 @@ var dialects = []struct{ name, file, want string }{
 
 func TestFile_SignatureDeterminesMeaningOfCodes(t *testing.T) {
 	for _, c := range dialects {
+		// Counting the semicolons ensures that no further part follows the expected prefix.
 		if got := describe(strings.NewReader(c.file)); !strings.HasPrefix(got, c.want) || strings.Count(got, ";") != strings.Count(c.want, ";") {
 			t.Errorf("%s: describe() = %s\nwant prefix %s", c.name, got, c.want)
 		}
@@ -153,8 +160,10 @@ func TestFile_SkipsModuleSectionsAroundKeys(t *testing.T) {
 	// Redis may also encode a module's strings as integers, or compress them.
 	const encoded = "\x05\xc0\x07" + "\x05\xc2\x00\x00\x00\x01" + "\x05\xc3\x05\x1e" + "\x00a\xe0\x14\x00"
 	file := "REDIS0012" + "\xfa\x09redis-ver\x058.0.0" +
+		// Insert the encoded strings before the section's end marker.
 		strings.TrimSuffix(index, "\x00") + encoded + "\x00" +
 		moduleSection("scdtype00", 2, 1, Unsigned(0)) + moduleSection(JSONType, 3, 1) +
+		// Database 0 with its size hints and key "a", then database 2 with key "b".
 		"\xfe\x00\xfb\x01\x00" + "\x00\x01a\x01v" + "\xfe\x02" + "\x00\x01b\x01v" +
 		moduleSection("scdtype00", 2, 2, Unsigned(0)) + moduleSection("GearsType", 1, 2, Unsigned(0)) +
 		"\xff\x00\x00\x00\x00\x00\x00\x00\x00"
@@ -179,6 +188,8 @@ func TestFile_NamesEachSearchIndex(t *testing.T) {
 		withAliases = "HASH 1 c: 0 0 0 0 2 the and 60 2 first second"
 		synonyms    = "2 boy 1 group child 1 group"
 	)
+	// The section starts with the number of indexes. Each index starts with its name, its flags (83
+	// and 91) and its field count.
 	section := "2 books 83 2 " + textField + " " + tagField + " " + withScore + " " + synonyms + " 60 0 " +
 		"films 91 1 " + tagField + " " + withAliases
 	var items []Item

@@ -65,6 +65,7 @@ const (
 func moduleName(id uint64) string {
 	var name [9]byte
 	for i := range name {
+		// The first character is in the top 6 bits.
 		name[i] = moduleLetters[id>>(58-6*i)&63]
 	}
 	return string(name[:])

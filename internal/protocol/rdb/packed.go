@@ -59,6 +59,7 @@ type listpack struct {
 }
 
 func (d *decoder) listpack(b []byte) listpack {
+	// An empty listpack is a 6-byte header and the terminator.
 	if len(b) < 7 || uint64(le.Uint32(b)) != uint64(len(b)) {
 		d.fail(errBad)
 		return listpack{d, nil}
@@ -121,6 +122,9 @@ func packedEntry(b []byte) (text []byte, n int64, size int) {
 	head := 1   // header size of a string
 	length := 0 // length of a string
 	width := 0  // width of an integer
+	// The first byte selects the encoding. In order, the cases are a 7-bit integer, a string with a
+	// 6-bit length, a 13-bit integer, strings with 12- and 32-bit lengths, integers of 2 to 4
+	// bytes, and an 8-byte integer.
 	switch first := int(b[0]); {
 	case first < 0x80:
 		return nil, int64(first), 1
@@ -178,6 +182,7 @@ func (d *decoder) zipmap(b []byte) (parts [][]byte) {
 
 // zipped decodes a ziplist.
 func (d *decoder) zipped(b []byte) (parts [][]byte) {
+	// An empty ziplist is a 10-byte header and the terminator.
 	if len(b) < 11 {
 		d.fail(errBad)
 		return nil
@@ -247,6 +252,7 @@ func (d *decoder) zippedEntry(b []byte) (part []byte, size int) {
 // appendPacked appends a listpack that contains parts.
 func appendPacked(dst []byte, parts [][]byte) []byte {
 	start := len(dst)
+	// Leave space for the header, which is filled in at the end.
 	dst = append(dst, 0, 0, 0, 0, 0, 0)
 	for _, p := range parts {
 		at := len(dst)
@@ -266,6 +272,7 @@ func appendPacked(dst []byte, parts [][]byte) []byte {
 	return dst
 }
 
+// appendPackedInt appends n in the shortest listpack encoding; see packedEntry.
 func appendPackedInt(dst []byte, n int64) []byte {
 	switch {
 	case n >= 0 && n < 128:

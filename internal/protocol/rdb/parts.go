@@ -55,6 +55,7 @@ func (r *Reader) nextPart() bool {
 		return false
 	}
 	p.left -= items
+	// A value that fits in its first part is returned whole, with Part 0.
 	if r.Part > 0 || p.left > 0 {
 		r.Part++
 	}

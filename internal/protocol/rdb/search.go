@@ -64,6 +64,7 @@ func describeIndexes(items []Item) (lines []string) {
 			lines = append(lines, DescribeIndex(bytes.TrimSuffix(items[i].Text, []byte{0})))
 		}
 	}
+	// items[1] is the number of indexes. Report any that the search did not find.
 	if len(items) > 1 && items[1].Number > uint64(len(lines)) {
 		unnamed := items[1].Number - uint64(len(lines))
 		lines = append(lines, fmt.Sprintf("search indexes in an unknown format (%d): FT._LIST names them", unnamed))

@@ -24,11 +24,14 @@ var shapes = [...]string{
 	codeHashZipmap: "t",
 	codeArray:      "a",
 	codeModule:     "lm",
-	codeStream:     "(tt)lll(tll(i8l)(t8(i)))",
-	codeStream2:    "(tt)llllllll(tlll(i8l)(t8(i)))",
-	codeStream3:    "(tt)llllllll(tlll(i8l)(t88(i)))",
-	codeStream4:    "(tt)llllllll(tlll(i8l)(t88(i)))ll(t(tll))ll",
-	codeStream5:    "(tt)llllllll(tlll(i8l)(t88(i))(i))ll(t(tll))ll",
+	// This reads as: blocks (first ID, listpack), the length, the two halves of the last ID, and
+	// the groups. Each group has a name, a last ID, pending entries (i8l) and consumers (t8(i)).
+	// Later formats add fields; see decoder.stream.
+	codeStream:  "(tt)lll(tll(i8l)(t8(i)))",
+	codeStream2: "(tt)llllllll(tlll(i8l)(t8(i)))",
+	codeStream3: "(tt)llllllll(tlll(i8l)(t88(i)))",
+	codeStream4: "(tt)llllllll(tlll(i8l)(t88(i)))ll(t(tll))ll",
+	codeStream5: "(tt)llllllll(tlll(i8l)(t88(i))(i))ll(t(tll))ll",
 }
 
 // shapeOf returns the shape for a type code, or "" if the code is unknown.
@@ -118,6 +121,7 @@ func (d *decoder) skipText() {
 	case special && n > textLZF:
 		d.fail(errBad)
 	case special:
+		// The string is an integer of 1, 2 or 4 bytes.
 		n = 1 << n
 	}
 	d.take(n)

@@ -149,12 +149,14 @@ func (d *decoder) id() StreamID { return StreamID{d.length(), d.length()} }
 // entries share. Entry IDs are stored as differences from first.
 func (d *decoder) streamBlock(s *Stream, first StreamID, b []byte) {
 	l := d.listpack(b)
+	// Deleted entries are still stored, so both kinds have to be read.
 	count := l.number() + l.number()
 	names := d.parts[:0]
 	for n := l.number(); n > 0 && d.err == nil; n-- {
 		names = append(names, l.next())
 	}
 	l.number() // the 0 that terminates the header
+	// Limit the preallocation to what the input can hold, in case count is corrupt.
 	capacity := int(max(min(count, int64(len(l.b)/minEntryBytes)), 0))
 	s.Entries = slices.Grow(s.Entries, capacity)
 	fields := d.fields
@@ -325,6 +327,8 @@ func appendLengths(dst []byte, numbers ...uint64) []byte {
 func blockParts(entries []StreamEntry) (parts [][]byte) {
 	number := func(n uint64) { parts = append(parts, strconv.AppendInt(nil, int64(n), 10)) }
 	first := &entries[0]
+	// The header holds the live count, the deleted count (0), the first entry's field names, and a
+	// terminating 0.
 	number(uint64(len(entries)))
 	number(0)
 	number(uint64(len(first.Fields) / 2))
@@ -349,6 +353,7 @@ func blockParts(entries []StreamEntry) (parts [][]byte) {
 			number(uint64(len(e.Fields) / 2))
 		}
 		for i, f := range e.Fields {
+			// If the names match the header's, only the values are stored.
 			if !same || i%2 == 1 {
 				parts = append(parts, f)
 			}

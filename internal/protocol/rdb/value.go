@@ -203,6 +203,7 @@ func (d *decoder) list(v *Value, code uint8) {
 		switch {
 		case code == codeListQuick:
 			add(d.zipped(d.text()))
+		// Only codeListQuick2 reaches d.length, which consumes the node's kind.
 		case code == codeList || d.length() == plainNode:
 			add([][]byte{d.text()})
 		default:

@@ -110,6 +110,8 @@ func (w *Writer) Add(database int, key []byte, expireAt int64, payload []byte) (
 	e.begin(payload[0])
 	e.flush()
 	w.buf = e.buf
+	// Copy the value without its type code, which begin wrote before the key, and without the DUMP
+	// trailer.
 	w.write(payload[1 : len(payload)-trailerBytes])
 	return w.err
 }

@@ -29,10 +29,13 @@ func digitsOf(v float64) (digits [maxDigits]byte, n, exp int) {
 		e = 1
 	}
 	shift := bits.LeadingZeros64(fraction)
-	e -= 1075 + shift // v = fraction << shift * 2^e
+	// Remove the exponent bias (1023) and the 52 fraction bits, so that v = (fraction << shift) *
+	// 2^e.
+	e -= 1075 + shift
 	value := fraction << shift
 	above := uint64(1) << (shift - 1)
 	below := above // half the distance to each neighboring float64
+	// Just below a power of two, floats are spaced half as far apart.
 	if fraction == hiddenBit {
 		below /= 2
 	}

@@ -6,6 +6,8 @@ import (
 )
 
 func TestParseDouble_AcceptsTheSameInputAsRedis(t *testing.T) {
+	// As with C's strtod, "0123" is decimal, hexadecimal is allowed, and "4e-324" rounds to the
+	// smallest positive float64.
 	for text, want := range map[string]float64{
 		"0": 0, "-0": 0, "1": 1, "+1": 1, "0123": 123, "1.": 1, ".5": 0.5, "-1.5e3": -1500, "1E-2": 0.01, "0x10": 16, "0x1p-1": 0.5, "0e-999": 0, "4e-324": 5e-324,
 		"inf": math.Inf(1), "+Infinity": math.Inf(1), "-INF": math.Inf(-1),
@@ -14,6 +16,8 @@ func TestParseDouble_AcceptsTheSameInputAsRedis(t *testing.T) {
 			t.Errorf("ParseDouble(%q) = %v, %v, want %v, true", text, got, ok, want)
 		}
 	}
+	// White space, incomplete numbers, Go's underscores, NaN, overflow and underflow are all
+	// rejected.
 	for _, text := range []string{"", " 1", "1 ", "abc", ".", "-", "1e", "0x", "0x_1", "1_0", "nan", "-nan", "infinit", "1e400", "-1e400", "1e-400", "1\x00"} {
 		if got, ok := ParseDouble([]byte(text)); ok {
 			t.Errorf("ParseDouble(%q) = %v, true, want the input to be rejected", text, got)

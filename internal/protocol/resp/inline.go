@@ -54,6 +54,7 @@ func (p *Parser) nextInline(buf []byte, args [][]byte) ([][]byte, int, error) {
 func wrongProtocol(buf []byte) error {
 	const node = "VNODE" // start of a node's hello (see package transport), followed by a version
 	switch {
+	// The version is a byte below '\t', which distinguishes it from text and white space.
 	case len(buf) > len(node) && string(buf[:len(node)]) == node && buf[len(node)] < '\t':
 		return protocolError("this port is for clients, but a node has connected: --join and " +
 			"--advertise-peer-addr need peer ports (8344 by default)")
@@ -182,6 +183,7 @@ func EqualFold(s []byte, lower string) bool {
 		return false
 	}
 	for i, c := range s {
+		// Bytes below 'A' wrap around, so this selects exactly the uppercase letters.
 		if c-'A' < 26 {
 			c |= 0x20
 		}

@@ -4,6 +4,7 @@ package resp
 // rejects a plus sign, spaces, leading zeros, "-0" and overflow. Each integer therefore has exactly
 // one accepted spelling, and formatting the result reproduces the input.
 func ParseInt(s []byte) (v int64, ok bool) {
+	// The longest int64 is a minus sign and 19 digits.
 	if len(s) == 0 || len(s) > 20 {
 		return 0, false
 	}
@@ -22,6 +23,7 @@ func ParseInt(s []byte) (v int64, ok bool) {
 	}
 	var u uint64 // 19 digits always fit: 10^19 < 2^64
 	for _, c := range s {
+		// A byte below '0' wraps around, so one comparison rejects every nondigit.
 		d := uint64(c) - '0'
 		if d > 9 {
 			return 0, false

@@ -18,7 +18,9 @@ func TestParseInt_AcceptsOnlyCanonicalIntegers(t *testing.T) {
 		}
 	}
 	for _, text := range []string{
+		// These are malformed or not canonical. The last one is an Arabic-Indic digit.
 		"", "-", "+1", "-0", "00", "01", "-01", " 1", "1 ", "1.0", "1e3", "0x1", "1_0", "\x00", "1\x00", "٣",
+		// These are out of range. 18446744073709551617 is 2^64+1, which would wrap around to 1.
 		"9223372036854775808", "-9223372036854775809", "18446744073709551615", "18446744073709551617",
 		"99999999999999999999", "-99999999999999999999", "100000000000000000000000",
 	} {

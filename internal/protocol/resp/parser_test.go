@@ -86,6 +86,7 @@ func TestParser_RequestsAreReadAsDocumented(t *testing.T) {
 		}
 		var out strings.Builder
 		for line := range strings.Lines(d.Input) {
+			// Each line is one input, written with Go escapes such as \r\n.
 			text := strings.ReplaceAll(strings.TrimSuffix(line, "\n"), `"`, `\"`)
 			unquoted, err := strconv.Unquote(`"` + text + `"`)
 			if err != nil {
@@ -139,6 +140,7 @@ func TestParser_OutcomeDoesNotDependOnChunking(t *testing.T) {
 		for range rapid.IntRange(1, 5).Draw(t, "requests") {
 			input = append(input, request(t)...)
 		}
+		// These limits are tight enough for some generated requests to exceed them.
 		limits := Limits{MaxArgs: 5, MaxBulk: 30, MaxQuery: 120, MaxInline: 15}
 		if rapid.Bool().Draw(t, "roomy") {
 			limits = DefaultLimits()
@@ -203,6 +205,8 @@ func TestParser_ScansEachByteOnlyOnce(t *testing.T) {
 			}
 			return
 		}
+		// Only the last, incomplete argument may remain unscanned, and each is far shorter than 64
+		// bytes.
 		if p.pos < end-64 {
 			t.Fatalf("after receiving %d bytes, the parser has scanned only %d, want all but the "+
 				"last 64 at most", end, p.pos)
@@ -225,6 +229,8 @@ func TestParser_AppendingToAnArgumentDoesNotOverwriteTheNext(t *testing.T) {
 }
 
 func TestParser_ArgumentsAreAppended(t *testing.T) {
+	// The command "b" arrives whole (fast path), in two pieces (slow path), and inline. In each
+	// case, the existing element "a" must be kept.
 	for _, pieces := range [][]string{{"*1\r\n$1\r\nb\r\n"}, {"*1\r\n$1", "\r\nb\r\n"}, {"b\r\n"}} {
 		p := Parser{Limits: DefaultLimits()}
 		args := [][]byte{[]byte("a")}
@@ -252,6 +258,7 @@ func TestParser_NextDoesNotAllocate(t *testing.T) {
 		args, _, _ = p.Next(whole, args[:0])
 		args, _, _ = p.Next(whole[:20], args[:0])
 		args, _, _ = p.Next(whole, args[:0])
+		// Next unquotes an inline command in place, so restore it for each run.
 		copy(line, inline)
 		args, _, _ = p.Next(line, args[:0])
 	})
@@ -285,6 +292,7 @@ func TestParser_ReleasesMemoryAfterALargeCommand(t *testing.T) {
 	args := make([][]byte, 100_000)
 	input := encode(args...)
 	p := Parser{Limits: DefaultLimits()}
+	// Withhold the last byte, which forces the parser to record a span for each argument.
 	p.Next(input[:len(input)-1], nil)
 	if _, n, err := p.Next(input, nil); n != len(input) || err != nil {
 		t.Fatalf("Next consumed %d bytes with the error %v, want %d bytes", n, err, len(input))
@@ -323,6 +331,7 @@ func checkAllocation(t *testing.T, input []byte) {
 		var n int
 		var err error
 		args, n, err = p.Next(rest, args[:0])
+		// A slice header takes 24 bytes, and a span 16.
 		peak = max(peak, cap(args)*24+cap(p.complete)*16)
 		if n == 0 || err != nil {
 			break

@@ -60,6 +60,7 @@ func Quote(b []byte) string {
 			out.WriteString(`\r`)
 		case r == '\t':
 			out.WriteString(`\t`)
+		// A RuneError of size 1 is an invalid byte, as opposed to a genuine U+FFFD.
 		case (r == utf8.RuneError && size == 1) || !unicode.IsPrint(r):
 			for _, c := range b[:size] {
 				fmt.Fprintf(&out, `\x%02x`, c)

@@ -74,6 +74,7 @@ func malformed(line []byte) error { return fmt.Errorf("%w: %.60q", ErrMalformed,
 // aggregate, the elements are left in rest, which is guaranteed to be long enough to hold that many
 // minimal replies. ok is false if the reply is malformed or truncated.
 func CutReply(b []byte) (r Reply, rest []byte, ok bool) {
+	// Without a newline, end is 0, and parseLine rejects the empty line.
 	end := bytes.IndexByte(b, '\n') + 1
 	r, err := parseLine(b[:end])
 	if err != nil {
@@ -87,6 +88,7 @@ func CutReply(b []byte) (r Reply, rest []byte, ok bool) {
 		r.Bulk = rest[:r.N:r.N]
 		rest = rest[r.N+2:]
 	}
+	// The shortest reply is "_\r\n". Rejecting an impossible count lets callers preallocate safely.
 	const shortestReply = 3
 	if r.Following() > len(rest)/shortestReply {
 		return Reply{}, nil, false
@@ -98,6 +100,8 @@ func CutReply(b []byte) (r Reply, rest []byte, ok bool) {
 // false if the reply is malformed or truncated.
 func CutValue(b []byte) (value, rest []byte, ok bool) {
 	rest = b
+	// left counts the replies still to be read. Each aggregate adds its elements, so nesting needs
+	// no recursion.
 	for left := 1; left > 0; left-- {
 		var r Reply
 		if r, rest, ok = CutReply(rest); !ok {

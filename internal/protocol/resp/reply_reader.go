@@ -73,6 +73,8 @@ func (rr *ReplyReader) read(out *Reply, raw []byte) ([]byte, error) {
 		if r.hasBody() {
 			rr.budget -= r.N
 		}
+		// Fail early if even the overhead of the announced elements does not fit. For other
+		// replies, this checks for a negative budget.
 		if rr.budget < int64(r.Following())*elementBytes {
 			return nil, ErrTooLarge
 		}
@@ -113,6 +115,7 @@ func (rr *ReplyReader) readLine() ([]byte, error) {
 // received.
 func (rr *ReplyReader) ReadRaw() (raw []byte, err error) {
 	var r Reply
+	// raw must not be nil, or read would not collect the bytes.
 	raw = []byte{}
 	for left := 1; left > 0; left-- {
 		if raw, err = rr.read(&r, raw); err != nil {

@@ -21,6 +21,7 @@ func TestCutValue_EndsAfterTheLastElement(t *testing.T) {
 		if !ok || string(value) != reply || string(rest) != "+next\r\n" {
 			t.Errorf("CutValue(%q + next reply) = %q, %q, %v, want the two replies and true", reply, value, rest, ok)
 		}
+		// Every proper prefix of the reply is incomplete.
 		for n := range len(reply) {
 			if _, _, ok := CutValue([]byte(reply[:n])); ok {
 				t.Errorf("CutValue(%q) succeeded, want the reply to be incomplete", reply[:n])

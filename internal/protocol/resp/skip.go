@@ -12,7 +12,8 @@ type Skipper struct {
 }
 
 // NewSkipper returns a Skipper for a command that Parser.Next rejected with an error for which
-// NeedsLogin is true. n is the size that Next returned.
+// NeedsLogin is true. n is the size that Next returned. If it is positive, the command is inline,
+// and the Skipper discards exactly n bytes.
 func NewSkipper(n int) *Skipper { return &Skipper{started: n > 0, bytes: int64(n)} }
 
 // Skip returns the number of bytes at the start of buf that belong to the command, and whether the
@@ -29,6 +30,7 @@ func (s *Skipper) Skip(buf []byte) (n int, done bool, err error) {
 		if n == len(buf) {
 			return n, false, nil
 		}
+		// buf[n] starts a header: "*count" for the command, or "$length" for an argument.
 		line, next, ok := headerLine(buf, n+1)
 		if ok && next == 0 {
 			return n, false, nil

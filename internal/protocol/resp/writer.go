@@ -223,6 +223,7 @@ func (w *Writer) Verbatim(format, text string) {
 		w.BulkString(text)
 		return
 	}
+	// The length includes the three-letter format and the colon.
 	w.header('=', int64(len(text))+4)
 	w.put(format[:3])
 	w.put(":")
@@ -274,6 +275,7 @@ func (w *Writer) header(kind byte, v int64) {
 	if w.mayNotFit(0) && w.growOrSkip(headerSize(v)) {
 		return
 	}
+	// A negative v converts to a huge number, and so takes the general path.
 	if uint64(v) < 10 {
 		w.Buf = append(w.Buf, kind, '0'+byte(v), '\r', '\n')
 		return

@@ -35,6 +35,8 @@ func TestLimit_KeepsAReplyThatFitsExactly(t *testing.T) {
 		unlimited := Writer{Proto: proto}
 		writeSample(&unlimited, 200)
 		for _, limit := range []int{0, 100, len(unlimited.Buf) - 1, len(unlimited.Buf)} {
+			// The buffer already holds an earlier reply, which must survive and must not count
+			// toward the limit.
 			w := Writer{Buf: []byte("earlier"), Proto: proto}
 			w.BeginLimit(&Limit{Bytes: limit})
 			writeSample(&w, 200)

@@ -14,6 +14,7 @@ func TestWriter_WritesRepliesInBothVersions(t *testing.T) {
 		{"OK", func(w *Writer) { w.OK() }, "+OK\r\n", "+OK\r\n"},
 		{"simple", func(w *Writer) { w.Simple("PONG") }, "+PONG\r\n", "+PONG\r\n"},
 		{"int 0", func(w *Writer) { w.Int(0) }, ":0\r\n", ":0\r\n"},
+		// The values around 10 and 100 are the boundaries of the fast paths in header.
 		{"int 9", func(w *Writer) { w.Int(9) }, ":9\r\n", ":9\r\n"},
 		{"int 10", func(w *Writer) { w.Int(10) }, ":10\r\n", ":10\r\n"},
 		{"int 99", func(w *Writer) { w.Int(99) }, ":99\r\n", ":99\r\n"},
@@ -28,6 +29,7 @@ func TestWriter_WritesRepliesInBothVersions(t *testing.T) {
 		{"null", func(w *Writer) { w.Null() }, "$-1\r\n", "_\r\n"},
 		{"null array", func(w *Writer) { w.NullArray() }, "*-1\r\n", "_\r\n"},
 		{"array", func(w *Writer) { w.Array(12) }, "*12\r\n", "*12\r\n"},
+		// RESP2 has no maps, so 7 pairs become an array of 14 values.
 		{"map", func(w *Writer) { w.Map(7) }, "*14\r\n", "%7\r\n"},
 		{"set", func(w *Writer) { w.Set(2) }, "*2\r\n", "~2\r\n"},
 		{"push", func(w *Writer) { w.Push(3) }, "*3\r\n", ">3\r\n"},
@@ -36,6 +38,7 @@ func TestWriter_WritesRepliesInBothVersions(t *testing.T) {
 		{"double", func(w *Writer) { w.Double(1.5) }, "$3\r\n1.5\r\n", ",1.5\r\n"},
 		{"whole double", func(w *Writer) { w.Double(10) }, "$2\r\n10\r\n", ",10\r\n"},
 		{"large double", func(w *Writer) { w.Double(1e20) }, "$5\r\n1e+20\r\n", ",1e+20\r\n"},
+		// The expected digits differ from the input, which has more precision than a float64.
 		{"long double", func(w *Writer) { w.Double(123456789012345678) }, "$18\r\n123456789012345680\r\n", ",123456789012345680\r\n"},
 		{"small double", func(w *Writer) { w.Double(-1.5e-5) }, "$9\r\n-0.000015\r\n", ",-0.000015\r\n"},
 		{"tiny double", func(w *Writer) { w.Double(1.25e-7) }, "$7\r\n1.25e-7\r\n", ",1.25e-7\r\n"},
@@ -46,6 +49,7 @@ func TestWriter_WritesRepliesInBothVersions(t *testing.T) {
 		{"verbatim", func(w *Writer) { w.Verbatim("txt", "hi") }, "$2\r\nhi\r\n", "=6\r\ntxt:hi\r\n"},
 		{"error", func(w *Writer) { w.Error(&Error{"WRONGTYPE", "no"}) }, "-WRONGTYPE no\r\n", "-WRONGTYPE no\r\n"},
 		{"errorf", func(w *Writer) { w.Errorf("ERR", "%d of %s", 1, "x") }, "-ERR 1 of x\r\n", "-ERR 1 of x\r\n"},
+		// Line breaks become spaces, so that the text cannot forge a "+OK" reply.
 		{"error with line breaks", func(w *Writer) { w.Error(&Error{"E\n", "a\r\n+OK\r\nb"}) }, "-E  a  +OK  b\r\n", "-E  a  +OK  b\r\n"},
 	} {
 		for proto, want := range map[int]string{2: c.resp2, 3: c.resp3} {

@@ -219,6 +219,7 @@ func (h Histogram) Count() (n uint64) {
 // within a bucket on a logarithmic scale. The result is 0 for an empty histogram, and never exceeds
 // the largest bound.
 func (h Histogram) Quantile(q float64) float64 {
+	// rank is the number of durations at or below the quantile.
 	rank := q * float64(h.Count())
 	seen := 0.0
 	if rank == 0 {

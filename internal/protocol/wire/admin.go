@@ -117,8 +117,8 @@ type AdminRequest struct {
 	CompleteMs     int64  `json:"complete_ms,omitempty"`
 	Problem        string `json:"problem,omitempty"`
 	DifferingUsers string `json:"differing_users,omitempty"`
-	// VersionOffset is a lower bound for the offset that the cluster adds to log indexes to form
-	// versions.
+	// VersionOffset asks AdminRestore to raise the cluster's version offset to at least this value,
+	// so that key versions keep increasing after the restore. See the VersionOffset type.
 	VersionOffset uint64 `json:"version_offset,omitempty"`
 	// Slots and Sync are the parameters of AdminConfirm. Slots is a ring.SlotSet.
 	Slots uint64 `json:"slots,omitempty"`

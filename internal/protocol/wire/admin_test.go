@@ -39,6 +39,8 @@ func TestAdminRequests_RequireExactlyTheFieldsOfTheirOperation(t *testing.T) {
 		{`{"op":"users"}`, nil},
 		{`{"op":"users","document":"user a"}`, nil},
 		{``, ErrAdminRequest},
+		// JSON null decodes without an error but sets no field, so it is rejected for its missing
+		// op.
 		{`null`, ErrAdminOp},
 		{`[]`, ErrAdminRequest},
 		{`{"op":"status"}{}`, ErrAdminRequest},
@@ -53,6 +55,7 @@ func TestAdminRequests_RequireExactlyTheFieldsOfTheirOperation(t *testing.T) {
 		{`{"op":"drain","node":"` + strings.ToUpper(testNodeID) + `"}`, ErrAdminNode},
 		{`{"op":"transfer","node":"` + testNodeID + `"}`, ErrAdminPartition},
 		{`{"op":"transfer","node":"` + testNodeID + `","partition":-1}`, ErrAdminPartition},
+		// Partitions are numbered from 0 to maxPartitions-1, which is 16383.
 		{`{"op":"transfer","node":"` + testNodeID + `","partition":16384}`, ErrAdminPartition},
 		{`{"op":"settings","value":"x"}`, ErrAdminKey},
 		{`{"op":"users","document":"` + strings.Repeat("x", MaxAdminRequest) + `"}`, ErrAdminTooLarge},
@@ -74,6 +77,7 @@ func TestAdminRequests_RoundTrip(t *testing.T) {
 		case AdminDrain, AdminUndrain, AdminRemove, AdminTransfer, AdminReplace:
 			r.Node = rapid.StringMatching(`[0-9a-f]{32}`).Draw(t, "node")
 		case AdminSettings:
+			// Draw 1 to 20 runes. The -1 puts no limit on the length in bytes.
 			r.Key = rapid.StringN(1, 20, -1).Draw(t, "key")
 			r.Value = rapid.String().Draw(t, "value")
 		case AdminUsers:

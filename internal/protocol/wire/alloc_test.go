@@ -10,6 +10,7 @@ import "testing"
 // fails.
 func hotPath(buf []byte, lim *Limits) int {
 	buf = buf[:0]
+	// Encode a GET, and then a PUT with a TTL of 1000 ms that requires version 41.
 	get := Request{Op: OpGet, ID: 1}
 	start := len(buf)
 	buf = append(get.AppendHeader(buf), "greeting"...)
@@ -23,6 +24,7 @@ func hotPath(buf []byte, lim *Limits) int {
 	command := Request{Op: OpCommand, OpFlags: CommandReads, ID: 3, Flags: FlagConsistency}
 	buf = command.AppendHeader(buf)
 	body := len(buf)
+	// The third request is the two-argument command "GET greeting", with its reply in RESP3.
 	buf = AppendSized(AppendSized(BeginCommand(buf, 3), "GET"), "greeting")
 	FinishCommand(buf, body, 2)
 	FinishFrame(buf, start)
@@ -53,7 +55,9 @@ func hotPath(buf []byte, lim *Limits) int {
 		rest = rest[n:]
 	}
 
-	// Reuse the buffer to encode five replies, and then decode them. Reply 4 is a batch.
+	// Reuse the buffer to encode five replies, and then decode them. The number after buf is the
+	// request ID. Reply 1 carries version 42, reply 3 a retry delay of 20 ms, and reply 5 topology
+	// epoch 7. Reply 4 is a batch with one item.
 	buf = AppendReply(buf[:0], 1, OK, 42, []byte("hello"))
 	buf = AppendReply(buf, 2, NotFound, 0, nil)
 	buf = AppendErrorReply(buf, 3, Busy, 20, "log queue is full")
@@ -102,6 +106,7 @@ func TestDecode_ErrorsDoNotAllocate(t *testing.T) {
 	lim := DefaultLimits()
 	n := testing.AllocsPerRun(100, func() {
 		var p PutBody
+		// A PUT cannot have both a relative and an absolute expiry, so Decode must fail.
 		err := p.Decode(WriteTTL|WriteExpireAt, nil, &lim)
 		if StatusOf(err) != InvalidArgument {
 			t.Fatal(err)

@@ -27,6 +27,7 @@ func (b *BackupBody) Decode(flags uint8, body []byte) error {
 		return err
 	}
 
+	// The bound on the offset ensures that it fits in an int64, even after a length is added.
 	outOfRange := b.Partition >= maxPartitions || b.Offset > 1<<62
 	needsToken := b.Offset != 0 || flags&(BackupEnd|BackupKeep) != 0
 	// The flags are mutually exclusive, and a BackupAll request must not specify a partition or an

@@ -67,6 +67,7 @@ func (w *WriteItems) Next(item *WriteItem) (ok bool, err error) {
 	default:
 		return false, w.fail(ErrNotAWrite)
 	}
+	// Reject flags that the operation does not define. The two reserved bytes must be zero.
 	if item.OpFlags&^ops[item.Op].flags != 0 || w.rest[2]|w.rest[3] != 0 {
 		return false, w.fail(ErrUnknownOpFlag)
 	}
@@ -99,6 +100,7 @@ func AppendItemWithKeyPrefix(dst, item []byte, prefix string) []byte {
 	dst = append(dst, prefix...)
 	dst = append(dst, item[keyStart:]...)
 	if isPut {
+		// A PUT body starts with the key's length, which has changed.
 		le.PutUint32(dst[start+writeItemHeader:], uint32(len(prefix)+len(key)))
 	}
 	FinishWriteItem(dst, start)
@@ -110,7 +112,9 @@ func AppendItemWithKeyPrefix(dst, item []byte, prefix string) []byte {
 type ItemResult struct {
 	Status  Status
 	Version uint64
-	Body    []byte // aliases the frame; empty if Status is above 15
+	// Body aliases the frame. It is empty if Status is an error (above 15) rather than an ordinary
+	// outcome such as NotFound.
+	Body []byte
 }
 
 // itemResultHeader is the size of a result's header, which consists of a u16 status, a u16 zero, a

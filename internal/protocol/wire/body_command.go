@@ -41,6 +41,7 @@ func (c *CommandArgs) Decode(body []byte) error {
 		return ErrRESPVersion
 	}
 	c.RESPVersion = body[0]
+	// Each argument takes at least 4 bytes, for its length.
 	err := c.begin(body[1:], 4, maxCommandArgs)
 	if err == ErrBatchTooLarge || (err == nil && c.Len() == 0) {
 		return ErrNoCommand

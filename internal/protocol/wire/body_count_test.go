@@ -11,8 +11,12 @@ import (
 // bytes. With the CountListed flag, a body consists of a list of partitions, optionally followed by
 // one byte that selects a database. Without that byte, it counts the keys in all databases.
 func FuzzDecodeCount(f *testing.F) {
+	// Seed two valid bodies: partitions 0 and 300 in all databases, and partition 5 in database 3.
 	f.Add(AppendCountList(nil, []int{0, 300}))
 	f.Add(append(AppendCountList(nil, []int{5}), 3))
+	// Seed two truncated bodies. A list is a little-endian u16 length followed by u16 partition
+	// numbers, so the first announces two partitions but holds one, and the second ends inside the
+	// length.
 	f.Add([]byte{2, 0, 1, 0})
 	f.Add([]byte{1})
 	f.Fuzz(func(t *testing.T, body []byte) {

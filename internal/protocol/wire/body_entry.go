@@ -217,6 +217,7 @@ func (e *ExpireBody) Decode(flags uint8, body []byte, lim *Limits) error {
 // so that the request can be routed. It does not validate the body, and the key aliases it. KeyOf
 // returns nil for any other operation, or if the body is too short.
 func KeyOf(op Op, opFlags uint8, body []byte) []byte {
+	// Add up the sizes of the fields that precede the key; see the layouts at the top of this file.
 	var keyStart uint64
 	keyLen := uint64(len(body))
 	switch op {
@@ -244,6 +245,7 @@ func KeyOf(op Op, opFlags uint8, body []byte) []byte {
 	}
 	size := uint64(len(body))
 	if op != OpPut {
+		// The key is the rest of the body. max avoids an underflow if the body is too short.
 		keyLen = max(size, keyStart) - keyStart
 	}
 	if keyStart+keyLen > size {

@@ -90,6 +90,7 @@ func AppendEvent(dst []byte, e *Event) []byte {
 
 // DecodeEvents parses and validates an Events reply. The keys and fields in the result alias body.
 func DecodeEvents(body []byte) (Events, error) {
+	// body[8] is the length of Letters.
 	if len(body) < eventsFixed || len(body) < eventsFixed+int(body[8]) {
 		return Events{}, ErrTruncated
 	}
@@ -100,6 +101,7 @@ func DecodeEvents(body []byte) (Events, error) {
 			return Events{}, ErrTruncated
 		}
 		nameEnd := eventFixed + uint64(rest[1])
+		// The offsets follow the layout in the documentation of Event.
 		keyEnd := nameEnd + uint64(le.Uint32(rest[2:]))
 		if keyEnd > uint64(len(rest)) {
 			return Events{}, ErrTruncated

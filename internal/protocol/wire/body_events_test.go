@@ -9,6 +9,9 @@ import (
 // same bytes. The seed corpus contains every prefix of a valid reply body. The prefixes may fail to
 // decode, but the complete body must not.
 func FuzzEvents(f *testing.F) {
+	// Build a reply with two events: a SET of key k, and an empty event. In the header, 99 is
+	// Events.Next and "KE$" is the node's notify-keyspace-events setting. As in Redis, '$' is the
+	// class of string commands.
 	set := Event{Key: []byte("k"), Name: "set", Class: '$', Version: 7}
 	valid := AppendEvent(AppendEvent(BeginEvents(nil, 99, "KE$"), &set), &Event{})
 	for n := range len(valid) + 1 {

@@ -40,6 +40,7 @@ func (m *Message) code(c *codec) {
 	c.numbers(&m.Kind)
 	c.bytes(&m.Channel)
 	c.bytes(&m.Payload)
+	// A message is published to a channel, never to a pattern.
 	c.failed = c.failed || (m.Kind != KindChannel && m.Kind != KindSharded)
 }
 
@@ -207,6 +208,7 @@ func (c *codec) numbers(fields ...*uint64) {
 }
 
 func (c *codec) bytes(field *[]byte) {
+	// When decoding, numbers overwrites n with the length from the input.
 	n := uint64(len(*field))
 	c.numbers(&n)
 	switch {

@@ -111,6 +111,7 @@ func (p *ScanPage) Next(e *ScanEntry) (ok bool, err error) {
 	if !p.has(scanEntryHeader) {
 		return false, p.end()
 	}
+	// The header holds a u32 key length, a u32 value length, a u64 version and a u64 expiry.
 	header := p.rest
 	keyLen := uint64(le.Uint32(header))
 	expiry := le.Uint64(header[16:])

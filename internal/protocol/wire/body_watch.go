@@ -144,6 +144,7 @@ func (c *Change) Decode(b []byte) (rest []byte, err error) {
 		Type: ChangeType(b[0]), Kind: b[1], ValueCut: b[2]&changeValueCut != 0, OldCut: b[2]&changeOldCut != 0,
 		At: decodePosition(b[3:]), Previous: le.Uint64(b[15:]), ExpireAt: le.Uint64(b[23:]),
 	}
+	// The lengths are widened to uint64 so that their sum cannot overflow.
 	key := uint64(le.Uint32(b[31:]))
 	value := uint64(le.Uint32(b[35:]))
 	old := uint64(le.Uint32(b[39:]))

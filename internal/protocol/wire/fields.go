@@ -45,6 +45,7 @@ func readFields(b []byte, fields ...any) *fieldReader {
 func (r *fieldReader) read(fields ...any) {
 	for _, field := range fields {
 		if s, ok := field.(*string); ok {
+			// A string is a u16 count of one-byte items.
 			n := r.count(1)
 			*s, r.rest = string(r.rest[:n]), r.rest[n:]
 			if n > maxHelloString {

@@ -62,6 +62,7 @@ func FuzzParseFrame(f *testing.F) {
 					t.Fatalf("ParseFrame = %x, %d, %v, want no frame with an error", frame, n, err)
 				}
 			case n == 0:
+				// FrameSize returns 0 if even the length prefix is incomplete.
 				if want := FrameSize(data); want != 0 && want <= uint64(len(data)) {
 					t.Fatalf("ParseFrame reported an incomplete frame, but all %d bytes are present", want)
 				}
@@ -212,9 +213,13 @@ func FuzzResponse(f *testing.F) {
 			if r.Decode(frame) != nil {
 				return
 			}
+			// Two kinds of frame cannot be re-encoded exactly. Decode may discard the body of a
+			// frame that is not a reply, and it ignores the padding byte of a receipt, which Append
+			// always writes as 0.
 			if again := r.Append(nil); r.Kind == KindReply && r.Flags&ReplyReceipt == 0 && string(again) != string(data[:n]) {
 				t.Fatalf("re-encoded reply = %x, want %x", again, data[:n])
 			}
+			// A reply does not identify its operation, so try the body with each decoder in turn.
 			var piece BackupPiece
 			if piece.Decode(r.Body) == nil && string(append(piece.AppendHeader(nil), piece.Data...)) != string(r.Body) {
 				t.Fatalf("BackupPiece %+v does not re-encode to the original body %x", piece, r.Body)
@@ -246,6 +251,7 @@ func FuzzTopology(f *testing.F) {
 	topology := Topology{Epoch: 1, ClusterID: "c", Nodes: []TopologyNode{{ID: "n", Address: "a:1"}},
 		Partitions: []TopologyPartition{{Leader: 0, Replicas: []uint16{0}}, {Leader: NoLeader}}}
 	f.Add(topology.Append(nil))
+	// The second seed sets fields in the optional sections at the end of a topology.
 	topology.Nodes[0].State = StateDraining
 	topology.Partitions[0].Term = 7
 	f.Add(topology.Append(nil))

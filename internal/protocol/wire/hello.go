@@ -55,7 +55,8 @@ const (
 	// then needs to fetch the topology only if a split has added a partition.
 	FeaturePartitionCount Features = 1 << 8
 
-	// AllFeatures is the set of features that this build supports.
+	// AllFeatures is the set of features that this build supports: every bit up to and including
+	// the highest one above.
 	AllFeatures = FeaturePartitionCount<<1 - 1
 )
 

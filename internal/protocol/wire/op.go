@@ -249,7 +249,7 @@ const (
 const scanKindShift = 4
 
 // ScanOfKind returns the operation flags that restrict a SCAN to one kind of value (see package
-// store).
+// store). The top four bits hold the kind plus 1, so that 0 can mean all kinds.
 func ScanOfKind(kind uint8) (flags uint8) { return (kind + 1) << scanKindShift }
 
 // ScanWants reports whether a SCAN with the given flags returns values of the given kind.

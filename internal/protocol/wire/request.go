@@ -166,6 +166,7 @@ var optionalSizes = [16]uint8{4, 9, 2, 8, 32, 0, 0, 10, 0, 24, 4, 2}
 
 // optionalSize returns the total size of the optional fields that f selects.
 func (f Flags) optionalSize() (n int) {
+	// Each iteration handles the lowest set bit and then clears it.
 	for ; f != 0; f &= f - 1 {
 		n += int(optionalSizes[bits.TrailingZeros16(uint16(f))])
 	}

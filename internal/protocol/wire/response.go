@@ -54,7 +54,9 @@ type Response struct {
 	Index        uint64      // ReplyIndex: log index to pass to later SessionReads reads
 	Partitions   uint16      // ReplyPartitions: see FeaturePartitionCount
 
-	Body []byte // for statuses above 15, a UTF-8 error message, which may be empty
+	// Body holds the result. For an error status (above 15), it holds a UTF-8 message, which may be
+	// empty.
+	Body []byte
 }
 
 // Err returns nil if the status is OK. Otherwise, it returns an *Error that has the reply's status
@@ -182,6 +184,7 @@ var optionalReplySizes = [8]uint8{8, 12, 24, 4, 8, 2, 8, 2}
 
 // optionalSize returns the minimum total size of the optional fields that f selects.
 func (f ReplyFlags) optionalSize() (n int) {
+	// Each iteration handles the lowest set bit and then clears it.
 	for ; f != 0; f &= f - 1 {
 		n += int(optionalReplySizes[bits.TrailingZeros8(uint8(f))])
 	}
@@ -251,6 +254,8 @@ func (r *Response) decodeOptional(b []byte) ([]byte, error) {
 	}
 	if r.Flags&ReplyLeader != 0 {
 		n := int(le.Uint16(b))
+		// The caller's size check did not include the address itself, so check that the later
+		// fields still fit after it.
 		laterFields := r.Flags & (ReplyIndex | ReplyPartitions)
 		if n > maxHelloString || len(b)-2-laterFields.optionalSize() < n {
 			return nil, ErrTruncated

@@ -29,7 +29,8 @@ type SlowRequest struct {
 	Name      string `json:"client_name,omitempty"`
 }
 
-// SetRuns sets Attempts, Running and Waiting. The caller must set Seconds first.
+// SetRuns sets Attempts, Running and Waiting. The caller must set Seconds first. runningSeconds is
+// clamped to the range from 0 to Seconds, so that Waiting is never negative.
 func (r *SlowRequest) SetRuns(attempts int, runningSeconds float64) {
 	r.Attempts = attempts
 	r.Running = new(min(max(runningSeconds, 0), r.Seconds))

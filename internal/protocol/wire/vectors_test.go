@@ -299,6 +299,7 @@ func decodeRequest(frame []byte, lim *Limits) (v vectorRequest, err error) {
 	if r.Op == OpCount {
 		var db int
 		db, v.Partitions, err = DecodeCount(r.OpFlags, r.Body)
+		// A negative db is database.All, which a vector expresses by omitting the field.
 		if db >= 0 {
 			v.Database = &db
 		}
@@ -398,6 +399,7 @@ func (v *vectorReply) decode(frame []byte) (got vectorReply, err error) {
 		n, err := DecodeInt(r.Body)
 		got.Int = &n
 		return got, err
+	// "push" marks a topology that the server sent without a request.
 	case "TOPOLOGY", "push":
 		got.Topology = new(Topology)
 		return got, got.Topology.Decode(r.Body)
@@ -599,6 +601,9 @@ func TestVectors_InvalidRequestsFailWithTheExpectedStatus(t *testing.T) {
 				t.Fatal(err)
 			}
 			frame, n, err := ParseFrame(data, lim.MaxFrame)
+			// Only a framing error closes the connection, because the server can no longer find the
+			// next frame. Every other invalid request must pass ParseFrame and fail when it is
+			// decoded.
 			if (err != nil) != v.Closes {
 				t.Fatalf("ParseFrame returned error %v, want an error: %v", err, v.Closes)
 			}

@@ -135,14 +135,19 @@ func TestParseFrame_WaitsForTheCompleteFrame(t *testing.T) {
 				i, len(whole), frame, n, err)
 		}
 	}
+	// The 4-byte length prefix alone determines the size of the frame.
 	if got := FrameSize(whole[:4]); got != uint64(len(whole)) {
 		t.Fatalf("FrameSize = %d, want %d", got, len(whole))
 	}
+	// Bytes of the next frame must be left unconsumed. The returned frame excludes the length
+	// prefix.
 	frame, n, err := ParseFrame(append(whole, 1, 2, 3), 1<<20)
 	if n != len(whole) || err != nil || !bytes.Equal(frame, whole[4:]) {
 		t.Fatalf("ParseFrame with trailing bytes = %x, %d, %v, want %x, %d, nil",
 			frame, n, err, whole[4:], len(whole))
 	}
+	// The limit also excludes the prefix, so len(whole)-4 is the smallest limit that admits the
+	// frame.
 	if _, _, err := ParseFrame(whole, uint32(len(whole)-4)); err != nil {
 		t.Fatalf("ParseFrame on a frame at the size limit returned %v, want nil", err)
 	}
@@ -154,17 +159,21 @@ func TestParseFrame_WaitsForTheCompleteFrame(t *testing.T) {
 // A client that speaks another protocol must be rejected at the first wrong byte, without waiting
 // for a complete hello. "*" starts a RESP command, "P" an HTTP POST, and 0x16 a TLS handshake.
 func TestParseHello_RejectsAWrongMagicByteImmediately(t *testing.T) {
+	// In the last input, the first magic byte is correct and the second is wrong.
 	for _, first := range []string{"*", "P", "\x16", "\xd6X"} {
 		if _, _, err := ParseHello([]byte(first)); err != ErrMagic {
 			t.Errorf("ParseHello(%q) returned %v, want ErrMagic", first, err)
 		}
 	}
+	// A prefix of a valid hello is incomplete, which is not an error.
 	whole := (&ClientHello{MinVersion: 1, MaxVersion: 1}).Append(nil)
 	for i := range whole {
 		if _, n, err := ParseHello(whole[:i]); n != 0 || err != nil {
 			t.Fatalf("ParseHello on the first %d bytes = %d, %v, want 0, nil", i, n, err)
 		}
 	}
+	// Follow the four magic bytes with the largest possible length. It must be rejected before any
+	// payload arrives.
 	tooLong := append([]byte(nil), whole[:4]...)
 	tooLong = append(tooLong, 0xFF, 0xFF, 0xFF, 0xFF)
 	if _, _, err := ParseHello(tooLong); err != ErrHelloTooLarge {
@@ -208,6 +217,7 @@ func TestHello_IgnoresUnknownTrailingFields(t *testing.T) {
 // Negotiate returns 0 if the client's range of versions does not include one that the server
 // supports.
 func TestNegotiate_PicksACommonVersion(t *testing.T) {
+	// The server supports only version 1. For example, a client that offers versions 2 to 9 gets 0.
 	for _, c := range []struct{ low, high, want uint16 }{{1, 1, 1}, {0, 1, 1}, {1, 9, 1}, {2, 9, 0}, {0, 0, 0}} {
 		h := ClientHello{MinVersion: c.low, MaxVersion: c.high}
 		if got := h.Negotiate(); got != c.want {
@@ -244,6 +254,7 @@ func TestLimits_AreInclusive(t *testing.T) {
 		}
 	}
 	var keys Keys
+	// Three keys exceed MaxBatch, which is 2.
 	body := AppendSized(AppendSized(AppendSized(BeginBatch(nil), "a"), "b"), "c")
 	FinishBatch(body, 0, 3)
 	if err := keys.Decode(body, &lim); err != ErrBatchTooLarge {
@@ -263,6 +274,7 @@ func TestLimits_AreInclusive(t *testing.T) {
 func TestUnknownKind_DecodesWithoutError(t *testing.T) {
 	r := Response{Kind: 9, Flags: 0xFF, ID: 5, Body: []byte("later")}
 	var got Response
+	// The bytes are the kind, the flags, a u16 status, a little-endian u32 ID and one byte of body.
 	frame := []byte{9, 0xFF, 0, 0, 5, 0, 0, 0, 'l'}
 	if err := got.Decode(frame); err != nil || got.Kind != 9 || got.ID != r.ID {
 		t.Fatalf("Decode = %+v, %v, want kind 9 and ID %d", got, err, r.ID)
@@ -271,6 +283,7 @@ func TestUnknownKind_DecodesWithoutError(t *testing.T) {
 
 // The server needs the ID of an invalid request in order to send the error reply.
 func TestDecodeError_KeepsTheRequestID(t *testing.T) {
+	// No operation has the code 200.
 	r := Request{Op: 200, ID: 77}
 	frame, _, _ := ParseFrame(r.Append(nil), 1<<20)
 	var got Request
@@ -395,6 +408,7 @@ func TestNotLeader_CarriesTheLeaderAndEpoch(t *testing.T) {
 		leader string
 		epoch  uint64
 		flags  ReplyFlags
+		// An empty leader or a zero epoch is omitted from the reply, along with its flag.
 	}{{"h:1", 7, ReplyLeader | ReplyEpoch}, {"h:1", 0, ReplyLeader}, {"", 7, ReplyEpoch}, {"", 0, 0}} {
 		encoded := AppendNotLeader(nil, 9, c.leader, c.epoch, "text")
 		frame, n, _ := ParseFrame(encoded, 1<<20)

@@ -57,7 +57,8 @@ var changes = map[string]func(s *Set, name string, args []string, check Check) e
 		return s.addAlias(alias, args[0], check)
 	},
 	"ft.dropindex": dropCommand("FT.DROPINDEX", "DD"),
-	"ft.drop":      dropCommand("FT.DROP", "KEEPDOCS", ""),
+	// The empty option is accepted too, so an empty final argument counts as no option.
+	"ft.drop": dropCommand("FT.DROP", "KEEPDOCS", ""),
 }
 
 // create implements FT.CREATE. Like the other commands, it modifies s first and then calls

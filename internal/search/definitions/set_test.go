@@ -48,6 +48,8 @@ func TestChange_MatchesRedis(t *testing.T) {
 	hidden := Index{Name: "hidden", Args: strings.Fields("PREFIX 1 secret: SCHEMA n TAG"), Aliases: []string{"h"}}
 	value := Set{hidden}.Encode()
 	for _, step := range []struct{ line, wantError string }{
+		// Create indexes a and b. Every other FT.CREATE fails. "refused" is the error from the
+		// permission check in change.
 		{"ft.create a SCHEMA n NUMERIC", ""},
 		{"ft.create b SCHEMA t TEXT", ""},
 		{"ft.create a SCHEMA other TEXT", "Index already exists"},
@@ -56,6 +58,8 @@ func TestChange_MatchesRedis(t *testing.T) {
 		{"ft.create c SCHEMA", "at least one field"},
 		{"ft.create c PREFIX 1 secret: SCHEMA n TAG", "refused"},
 		{"ft.create h SCHEMA n TAG", "Index already exists"}, // the alias of an inaccessible index
+		// The arguments are the alias and then its index. These steps leave x pointing to b and y
+		// pointing to a.
 		{"ft.aliasadd x a", ""},
 		{"ft.aliasadd x b", "Alias already exists"},
 		{"ft.aliasadd y x", "name is an alias itself"},
@@ -65,13 +69,16 @@ func TestChange_MatchesRedis(t *testing.T) {
 		{"ft.aliasupdate h a", "refused"},
 		{"ft.aliasdel h", "refused"},
 		{"ft.aliasadd z hidden", "refused"},
+		// Add field g to b through its alias, so adding g again is a duplicate.
 		{"ft.alter x SCHEMA ADD g TAG", ""},
 		{"ft.alter b SCHEMA ADD g TAG", "Duplicate field"},
 		{"ft.alter b SCHEMA ADD SORTABLE", "the type of field"},
 		{"ft.alter b SKIPINITIALSCAN SCHEMA ADD h TAG", "not supported"},
 		{"ft.alter c SCHEMA ADD g TAG", "Unknown index name: no such index (Index not found: c)"},
+		// KEEPDOCS is an option of FT.DROP only.
 		{"ft.dropindex a KEEPDOCS", "unknown argument"},
 		{"ft.dropindex hidden", "refused"},
+		// Dropping by alias removes both index a and its alias y.
 		{"ft.drop y KEEPDOCS", ""},
 		{"ft.dropindex a", "Unknown index name"},
 		{"ft.aliasdel y", "Alias does not exist"},
@@ -111,6 +118,9 @@ func TestChange_StoresBackwardCompatibleArguments(t *testing.T) {
 	}
 }
 
+// The expected value starts with database.DefinitionsMark. It is followed by the name "idx", two
+// arguments ("SCHEMA" and "") and one alias ("al"). Each string is prefixed with its length, and
+// each list with its count.
 func TestEncode_FormatIsStable(t *testing.T) {
 	const want = "\x00\xffVegaDB index definitions\x9d\x3c\xe1\x57\x01" + "\x03idx\x02\x06SCHEMA\x00\x01\x02al"
 	got := Set{{Name: "idx", Args: []string{"SCHEMA", ""}, Aliases: []string{"al"}}}.Encode()
@@ -128,6 +138,7 @@ func TestChange_LimitsTheNumberOfIndexes(t *testing.T) {
 
 func FuzzDecode(f *testing.F) {
 	f.Add([]byte("\x03idx\x02\x06SCHEMA\x00\x01\x02al"))
+	// This seed declares a huge argument count but contains no arguments.
 	f.Add([]byte("\x03idx\xff\xff\xff\x7f"))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		set, err := Decode(append([]byte(database.DefinitionsMark), body...))

@@ -108,6 +108,8 @@ func viablePrefix(text string, word []rune, edits int, row []int) int {
 		row[0]++
 		best := row[0]
 		for i, letter := range word {
+			// diagonal is the previous row's value at i. The three candidates for the minimum are a
+			// substitution (free if the letters are equal), an insertion and a deletion.
 			substitution := diagonal
 			if letter != c {
 				substitution++
@@ -128,6 +130,8 @@ func viablePrefix(text string, word []rune, edits int, row []int) int {
 func (x *Index) Tags(f *schema.Field, scope *Scope) (tags []string) {
 	s := x.newSearch(nil, scope)
 	x.columns[f.Number].tags.sorted.Scan(func(tag string, id uint32) bool {
+		// Every tag occurs in some document, so the postings need checking only if the scope
+		// excludes documents.
 		isInScope := (s.Slots == nil && s.outdated == nil) || !s.inScope(s.union([]uint32{id}, nil)).IsEmpty()
 		if isInScope && s.Hold(termBytes+len(tag)) {
 			tags = append(tags, tag)

@@ -95,11 +95,15 @@ func checkKeys(t tester, x *Index, text, want string) {
 
 func TestStems_AreUpdatedWhenDocumentsChange(t *testing.T) {
 	x := newIndex(t, "SCHEMA t TEXT code TEXT NOSTEM")
+	// The arguments of Set are the key, its hash slot, the document and the available memory.
 	x.Set("a", 0, hash{"t": "running"}, math.MaxInt64)
 	x.Set("b", 0, hash{"t": "runs"}, math.MaxInt64)
 	x.Set("c", 0, hash{"code": "running"}, math.MaxInt64)
+	// The stem does not find c, whose field is NOSTEM. The quoted word matches literally in both
+	// fields.
 	checkKeys(t, x, "run", "a b")
 	checkKeys(t, x, `"running"`, "a c")
+	// Once a is replaced and b is deleted, the old stem must match nothing.
 	x.Set("a", 0, hash{"t": "walking"}, math.MaxInt64)
 	x.Delete("b")
 	checkKeys(t, x, "run", "")
@@ -120,6 +124,8 @@ func TestJSON_IndexesArraysAndOmitsInvalidDocuments(t *testing.T) {
 	x.Set("absent", 0, jsonPaths{}, math.MaxInt64)
 	x.Set("unfit", 1, jsonPaths{"$.t": {{String, []byte("fox")}}, "$.n": {{String, []byte("5")}}}, math.MaxInt64)
 	for text, want := range map[string]string{
+		// Each query maps to the keys that it must match. A JSON tag is not split at commas by
+		// default, so "a,b" is a single tag.
 		"fox": "arrays", `"fox blue"`: "", "@g:{true} @g:{a,b}": "arrays", "@g:{a}": "",
 		"@n:[6 8]": "arrays", "@n:[2 6]": "", "ismissing(@g)": "absent",
 	} {
@@ -134,6 +140,7 @@ func TestJSON_IndexesArraysAndOmitsInvalidDocuments(t *testing.T) {
 	if decoded != summary {
 		t.Errorf("round trip of the summary returned %+v, want %+v", decoded, summary)
 	}
+	// The invalid document is in slot 1, so a summary of slot 0 must not count it.
 	if got := x.Summary(func(slot int) bool { return slot == 0 }); got.Failures != 0 {
 		t.Errorf("slot 0 has %d failures, want none", got.Failures)
 	}
@@ -194,6 +201,8 @@ func corpus(n int) []hash {
 // common in the corpus.
 func corpusWord(rank uint64) string {
 	var word []byte
+	// Multiplying by 2^64 divided by the golden ratio scrambles the rank, so that adjacent ranks
+	// yield unrelated words.
 	for bits := (rank + 1) * 0x9E3779B97F4A7C15; len(word) < 7; bits /= 26 {
 		word = append(word, 'a'+byte(bits%26))
 	}
@@ -230,6 +239,7 @@ func TestSpend_AbortsEveryKindOfSearch(t *testing.T) {
 			t.Errorf("%s: Match returned %v, want the error from Spend", name, err)
 		}
 	}
+	// A suffix pattern has to scan the whole dictionary, and must report that work.
 	total := 0
 	countingScope := &Scope{Meter: Meter{Spend: func(work int) error { total += work; return nil }}}
 	match(t, x, parseQuery(t, x, corpusQueries["suffix"]), countingScope)
@@ -285,6 +295,7 @@ func TestOrdered_KeepsTheFirstDocumentsAndTheirTies(t *testing.T) {
 		return sizes
 	}
 	all := sizesOf(m.Docs())
+	// Expect the ten largest sizes, plus any that tie with the tenth.
 	want := all[:slices.IndexFunc(all, func(size float64) bool { return size < all[9] })]
 	if got := sizesOf(m.Ordered(field, true, 10)); !slices.Equal(got, want) {
 		t.Errorf("Ordered() returned sizes %v, want %v", got, want)
@@ -365,6 +376,8 @@ func FuzzMatch(f *testing.F) {
 	f.Add(`(@x:y | ~"b c" @p:[1 1 5 km]) -ismissing(@g) @v:[VECTOR_RANGE 1 $origin]=>[KNN 1 @v $origin]`, 2)
 	f.Add("@g:y @x:{y} @text:[1 2] @nope:%y%", 1)
 	random := rand.New(rand.NewPCG(3, 4))
+	// Build 500 more seeds from random fragments of query syntax. The second fuzz argument is the
+	// dialect.
 	pieces := strings.Split(`(,),|,-,~,*,%,",',w',\, , ,{,},[,],:,=>,b,running,the,1,$origin,@x:,@g:{,@size:[,@size>,`+
 		`@p:[1 1 ,km,@v:[VECTOR_RANGE 1 ,[KNN 1 @v ,{$weight:,ismissing(@g),@nope:,@g:{y},@x|text:`, ",")
 	for range 500 {
@@ -386,6 +399,7 @@ func FuzzMatch(f *testing.F) {
 			return
 		}
 		for key, score := range scoresOf(t, x, q, scope) {
+			// The negated comparison also catches NaN.
 			if !(score >= 0) {
 				t.Errorf("query %q scored document %s as %v, want a non-negative number", text, key, score)
 			}

@@ -115,6 +115,7 @@ func (s *search) match(n *query.Node, candidates *roaring.Bitmap) *roaring.Bitma
 		return candidates
 	}
 	switch n.Op {
+	// An optional clause (~word) affects only the score, so it excludes nothing.
 	case query.All, query.Optional:
 		return candidates
 	case query.And:
@@ -130,6 +131,7 @@ func (s *search) match(n *query.Node, candidates *roaring.Bitmap) *roaring.Bitma
 		s.Work(size(candidates) / stepsPerWork)
 		return roaring.AndNot(candidates, s.match(n.Children[0], candidates))
 	}
+	// A leaf matches nothing if all of its fields are NOINDEX.
 	if n.Op != query.Nothing && slices.ContainsFunc(n.Fields, func(f *schema.Field) bool { return !f.NoIndex }) {
 		return s.matchLeaf(n, candidates)
 	}
@@ -222,6 +224,7 @@ func (s *search) matchNumbers(
 ) *roaring.Bitmap {
 	var docs []uint32
 	steps := 0
+	// Give up on the B-tree once the scan has visited one entry for every eight candidates.
 	maxSteps := size(candidates) / 8
 	for _, r := range ranges {
 		c.sorted.Ascend(number{value: r[0]}, func(n number) bool {

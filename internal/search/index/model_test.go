@@ -57,6 +57,8 @@ func randomHash(random *rand.Rand) hash {
 	text := func(separator string) string {
 		var words []string
 		for range 1 + random.IntN(5) {
+			// The nested IntN favors the start of the vocabulary, so that some words are common and
+			// others rare.
 			words = append(words, vocabulary[random.IntN(1+random.IntN(len(vocabulary)))])
 		}
 		if random.IntN(2) == 0 { // exercise the higher-level posting lists
@@ -103,6 +105,7 @@ func newModel(hashes map[string]hash) model {
 // bm25 is the textbook BM25 formula with k1 = 1.2 and b = 0.75.
 func (m model) bm25(h hash, term string, frequency float64) float64 {
 	idf := math.Log(1 + (float64(len(m.hashes))-m.docCounts[term]+0.5)/(m.docCounts[term]+0.5))
+	// 2.2 is k1+1, and 0.25 is 1-b.
 	return idf * frequency * 2.2 / (frequency + 1.2*(0.25+0.75*h.length()/m.meanLength))
 }
 
@@ -258,6 +261,7 @@ func (m model) checkQuery(t *rapid.T, x *Index, c clause) {
 	}
 }
 
+// contentOf summarizes the totals, words and memory usage of an index, for comparison.
 func contentOf(x *Index) string {
 	return fmt.Sprintf("%+v, the words %q, %d records, %d stems and %d bytes",
 		x.total, x.words.sorted.Keys(), x.Summary(nil).Records, len(x.stems), x.bytes)
@@ -282,6 +286,8 @@ func TestIndex_AgreesWithAModelWhileDocumentsChange(t *testing.T) {
 					continue
 				}
 				h := randomHash(random)
+				// Use slots 1 to 3, so that the anchor is alone in slot 0 and survives the
+				// deletions below. A document whose n is "many" is invalid, so the model omits it.
 				x.Set(key, 1+id%3, h, math.MaxInt64)
 				if h["n"] != "many" {
 					hashes[key] = h
@@ -294,6 +300,7 @@ func TestIndex_AgreesWithAModelWhileDocumentsChange(t *testing.T) {
 		for _, key := range x.Keys(func(slot int) bool { return slot > 0 }) {
 			x.Delete(key)
 		}
+		// Only the anchor is left, so the index must equal one that never held anything else.
 		fresh := newIndex(t, modelSchema)
 		fresh.Set("anchor", 0, hashes["anchor"], math.MaxInt64)
 		if got, want := contentOf(x), contentOf(fresh); got != want {

@@ -28,6 +28,7 @@ func (l listID) field() int { return int(l >> 8) }
 func (l listID) level() int { return int(l & 0xff) }
 
 // occurrences returns the number of occurrences that an entry in the list represents.
+// Levels 0, 1, 2 and 3 represent 1, 1, 2 and 4 occurrences.
 func (l listID) occurrences() int { return 1 << max(0, l.level()-1) }
 
 // A posting is an entry in a short list. Postings sort by list and then by document.
@@ -85,6 +86,8 @@ func (p *postings) add(list listID, doc uint32) {
 	}
 	// If this list has outgrown maxShort, move it to its own bitmap.
 	start := p.findShort(list, 0)
+	// A list's entries are adjacent, so it is too long if the entry maxShort places after its first
+	// still belongs to it.
 	end := start + maxShort + 1
 	if end > len(p.short) || p.short[end-1].list() != list {
 		return
@@ -126,6 +129,7 @@ func (s *fieldSet) has(field int) bool { return s == nil || s[field/64]&(1<<(fie
 // union returns the documents that contain any of the terms in any of the fields. The caller must
 // not modify the result.
 func (s *search) union(terms []uint32, fields *fieldSet) *roaring.Bitmap {
+	// Level 0 lists every document that contains the term. The higher levels only add counts.
 	isSelected := func(list listID) bool { return list.level() == 0 && fields.has(list.field()) }
 	short := make([]uint32, 0, 2*maxShort)
 	var long []*roaring.Bitmap

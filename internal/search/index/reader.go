@@ -141,8 +141,10 @@ func (r *reader) add(v Value) {
 	r.valueCount++
 	kind := r.field.Kind
 	isJSON := r.x.schema.JSON
+	// A hash stores numbers as strings, so any of its values may be parsed as a number.
 	isNumber := v.Kind == Number || !isJSON
 	switch {
+	// Skip the value if memory has run out or if it is null.
 	case !r.reserve(numberBytes + len(v.Bytes)), v.Kind == Null:
 	case kind == schema.Vector && !isJSON:
 		r.addVector(r.field.Vector.Decode(v.Bytes))

@@ -116,6 +116,8 @@ func (s *scorer) add(docs *roaring.Bitmap, weight float64, words []uint32, n *qu
 		if s.noFrequencies {
 			u.frequency = 1
 		}
+		// CheckedAdd returns false if an earlier expansion of the same pattern or fuzzy word has
+		// already scored doc.
 		if u.inFields && (!isExpanded || s.scored.CheckedAdd(doc)) {
 			at = gallop(s.docs, at, doc)
 			s.scores[at] += weight * s.bm25(float64(u.frequency), &s.x.docs.items[doc])

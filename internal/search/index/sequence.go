@@ -38,6 +38,7 @@ func appendDecoded(dst []uint32, encoded []byte) []uint32 {
 // cutField splits a sequence after the values of the given field.
 func cutField(sequence []uint32, field int) (values, rest []uint32) {
 	for i, id := range sequence {
+		// Only the marker of a later field can be this large.
 		if id > marker+uint32(field) {
 			return sequence[:i], sequence[i:]
 		}

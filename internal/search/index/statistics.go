@@ -32,6 +32,7 @@ func (x *Index) Statistics(q *query.Query, scope *Scope) ([]byte, error) {
 			statistics.Frequencies[name] = size(s.inScope(s.union(terms, nil)))
 		})
 		for _, child := range n.Children {
+			// Negated terms are never scored, so their frequencies are not needed.
 			if n.Op != query.Not {
 				collect(child)
 			}
@@ -57,6 +58,8 @@ func (s *Statistics) Merge(r *varint.Reader) {
 	if s.Frequencies == nil {
 		s.Frequencies = map[string]int{}
 	}
+	// Each entry occupies at least 2 bytes, which lets Count reject a count that the input is too
+	// short to hold.
 	for range r.Count(2) {
 		name := string(r.Bytes())
 		s.Frequencies[name] += int(r.Number())

@@ -110,6 +110,7 @@ func (p *parser) union(operand func() *Node) *Node {
 // of the bytes in stops.
 func (p *parser) sequence(operand func() *Node, stops string) *Node {
 	clauses := []*Node{operand()}
+	// The "=" is the start of "=>", which introduces a KNN clause.
 	for p.peek() != end && !strings.Contains(")|="+stops, p.rest()[:1]) {
 		clauses = append(clauses, operand())
 	}
@@ -125,6 +126,7 @@ func (p *parser) clause() *Node {
 	}
 	p.peek()
 	switch {
+	// The minus sign of a number such as -5 is part of the word and does not negate it.
 	case !p.atWord() && p.take("-"):
 		return p.unary(Not)
 	case p.take("~"):
@@ -223,6 +225,8 @@ func (p *parser) fieldClause(start int) *Node {
 		names = append(names, p.name())
 	}
 	if !p.take(":") {
+		// Only the first error is kept, so this lookup lets "Unknown field" take precedence over
+		// the missing colon.
 		p.field(start, name, schema.Text, schema.Tag, schema.Numeric, schema.Geo, schema.Vector)
 		p.fail("expected :")
 	}

@@ -17,6 +17,8 @@ func testSchema(t testing.TB) *schema.Schema {
 	return s
 }
 
+// params holds the query parameters: $w is a tag with an escape, $x is a number, and $q is the INT8
+// vector (1, 2).
 var params = map[string]string{"w": `A\-b`, "x": "2.5", "q": "\x01\x02"}
 
 // describe formats a tree in prefix notation, as in "(and x (not y))". A leaf is prefixed with its
@@ -71,6 +73,7 @@ var trees = []struct{ text, dialect2, dialect1 string }{
 	{"@t:x|y", "(or t:x y)", "(or t:x t:y)"},
 	{"@t:'x y*'", "t:[x y]", "(and t:x t:y…)"},
 	{`"lord of the rings"`, "[lord rings]", ""},
+	// "a" is a stop word, so its clause is omitted.
 	{"(@t:(a)) (@g:{x})", "g:x", ""},
 	{"%%fox%% 3.14", "(and 3.14 fox~2)", ""},
 	{`@g:{ New   York | a\-b | 2024-01-15 | fo* }`, "(or g:new york g:a-b g:2024-01-15 g:fo…)", ""},
@@ -81,7 +84,9 @@ var trees = []struct{ text, dialect2, dialect1 string }{
 	{"@n!=5", "(not n:5..5)", "error"},
 	{"-ismissing(@g)", "(not g:missing)", "error"},
 	{"@v:[VECTOR_RANGE $x $q]", "v:near 2.5", "error"},
+	// Dialect 1 ignores a tag clause on an unknown field.
 	{"x (@unknown:{y})", "error", "x"},
+	// g is not a TEXT field, so in dialect 1 the word is left with no fields to search.
 	{"@g:x", "error", "x"},
 }
 
@@ -110,6 +115,8 @@ func TestParse_AddsStemsAndReadsKNN(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// Compare the tree, K, EF_RUNTIME and the distance names. The KNN distance has no AS, so it is
+	// given the default name __v_score.
 	got := fmt.Sprintf("%s %d %d %v", describe(q.Root), q.KNN.K, q.KNN.EFRuntime, q.Distances)
 	if want := "(and (or running run +run) v:near 1) 3 7 [__v_score d]"; got != want {
 		t.Errorf("Parse returned %s, want %s", got, want)
@@ -152,6 +159,8 @@ var invalidQueries = []struct {
 	{"@p:[2 48 1 yd]", 0, "one of the units"},
 	{"x $nope", 2, "Parameter not found"},
 	{"(x y)=>{$slop:1}", 8, "not supported by VegaDB"},
+	// $x has three bytes, but a vector for v has two. In the next row, n is already the name of a
+	// field.
 	{"*=>[KNN 1 @v $x]", 3, "blob size"},
 	{"*=>[KNN 1 @v $q AS n]", 3, "already exists"},
 	{strings.Repeat("(", 1<<16), MaxDepth, "nested too deeply"},
@@ -180,6 +189,7 @@ func TestParse_LimitsTheSizeOfTheTree(t *testing.T) {
 	}
 }
 
+// The parameter is a third of MaxBytes, so it fits by itself, but not when it is used four times.
 func TestParse_CountsEachUseOfAParameter(t *testing.T) {
 	options := Options{Dialect: 2, Params: map[string]string{"big": strings.Repeat("\xff", MaxBytes/3)}}
 	_, err := Parse("@v:[$big $big $big $big]", testSchema(t), options)

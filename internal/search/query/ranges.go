@@ -45,6 +45,7 @@ func (p *parser) bracketClause(start int, f *schema.Field, list []string) *Node 
 			Lat:    items.Float("the latitude", -geohash.MaxLat, geohash.MaxLat),
 			Radius: items.Float("the radius", 0, math.MaxFloat32) * metersPerUnit[items.Keyword("the unit")],
 		}
+		// An unknown unit is not in metersPerUnit, so it also yields a radius of 0.
 		if n.Area.Radius == 0 {
 			items.Failf("expected a radius above 0, and one of the units m, km, mi or ft")
 		}
@@ -75,6 +76,8 @@ func (p *parser) readRange(n *Node, items *schema.Arguments) {
 	if n.Min > n.Max {
 		items.Failf("Invalid numeric range (min > max)")
 	}
+	// No number lies beyond an infinite bound, and Nextafter cannot move such a bound to exclude
+	// it.
 	isAboveAll := excludesLow && n.Min == infinity
 	isBelowAll := excludesHigh && n.Max == -infinity
 	if isAboveAll || isBelowAll {
@@ -112,6 +115,7 @@ func (p *parser) comparison(start int, name string) *Node {
 	}
 	operator := comparisons[i]
 	bound := p.value()
+	// The one-character operators, < and >, exclude the bound.
 	if len(operator) == 1 {
 		bound = "(" + bound
 	}

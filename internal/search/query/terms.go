@@ -181,6 +181,7 @@ func (p *parser) tags(f *schema.Field) *Node {
 	fields := []*schema.Field{f}
 	fold := schema.Fold
 	if f != nil && f.CaseSensitive {
+		// Clone serves as a fold function that leaves the case unchanged.
 		fold = strings.Clone
 	}
 	n := p.union(func() *Node {

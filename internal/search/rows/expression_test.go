@@ -11,27 +11,32 @@ import (
 // error. The expressions are evaluated for a document whose name is "apple" and whose price is
 // 1.50. Booleans are 1 and 0, and null is "nil".
 var expressions = map[string]string{
-	"1+2*3-4/2":                   "5",
-	"10-2-3":                      "5",
-	"2*3%4":                       "2",
-	"2^3^2":                       "512",
-	"-2^2":                        "4",
-	"-@price":                     "-1.5",
-	"1/3":                         "0.333333333333",
-	"1/0":                         "inf",
-	"0/0":                         "nan",
+	"1+2*3-4/2": "5",
+	"10-2-3":    "5",
+	"2*3%4":     "2",
+	// "^" is right-associative, and unary minus binds more tightly than "^".
+	"2^3^2":   "512",
+	"-2^2":    "4",
+	"-@price": "-1.5",
+	"1/3":     "0.333333333333",
+	"1/0":     "inf",
+	"0/0":     "nan",
+	// "!" binds less tightly than "+", but more tightly than "||".
 	"!0 + 1":                      "0",
 	"!1 || 1":                     "1",
 	"1 || 0 && 0":                 "1",
 	"1<=1 && 1>=1 && 1!=2 && 1<2": "1",
 	"1<1 || 1>1 || 1!=1 || 1==2":  "0",
-	`"10" > 9`:                    "1",
-	`"10" > "9"`:                  "0",
-	`@name == 1`:                  "0",
-	`@name == 'apple'`:            "1",
-	`"a\"b\d"`:                    `a"b\d`,
-	"NULL":                        "nil",
+	// A string is converted when it is compared with a number, but two strings are compared as
+	// text.
+	`"10" > 9`:         "1",
+	`"10" > "9"`:       "0",
+	`@name == 1`:       "0",
+	`@name == 'apple'`: "1",
+	`"a\"b\d"`:         `a"b\d`,
+	"NULL":             "nil",
 
+	// The branch that is not selected would fail if it were evaluated.
 	`case(@price > 1, "high", 1 + "x")`:        "high",
 	`substr(@name, -4, -1)`:                    "ppl",
 	`substr(@name, 1e300, 1e300)`:              "",
@@ -55,10 +60,11 @@ var expressions = map[string]string{
 	`format("%s")`:    "ERR Unknown format specifier",
 	"matched_terms()": "ERR matched_terms is not supported",
 
-	strings.Repeat("(", 1000):          "ERR an expression can be nested at most",
-	strings.Repeat("!-", 1000):         "ERR an expression can be nested at most",
-	strings.Repeat("2^", 1000):         "ERR an expression can be nested at most",
-	strings.Repeat("abs(", 1000):       "ERR an expression can be nested at most",
+	strings.Repeat("(", 1000):    "ERR an expression can be nested at most",
+	strings.Repeat("!-", 1000):   "ERR an expression can be nested at most",
+	strings.Repeat("2^", 1000):   "ERR an expression can be nested at most",
+	strings.Repeat("abs(", 1000): "ERR an expression can be nested at most",
+	// A long sum is not nested, so only the size limit applies to it.
 	strings.Repeat("1+", 1000) + "1":   "1001",
 	strings.Repeat("1+", 40_000) + "1": "ERR the expressions of a query can have at most",
 }
@@ -84,6 +90,7 @@ func TestExpression_HasTheExpectedValueOrError(t *testing.T) {
 }
 
 func TestParse_LimitsAllExpressionsTogether(t *testing.T) {
+	// Each expression is two thirds of the limit, so only the two together exceed it.
 	long := strings.Repeat("1+", maxExpressionBytes/3) + "1"
 	args := append(apply(long), resp.Args("FILTER", long)...)
 	err := fruit(t, 1).execute(&resp.Writer{Proto: 2}, args)

@@ -34,6 +34,8 @@ var functions = map[string]function{
 	"upper":  textFunc(strings.ToUpper),
 	"lower":  textFunc(strings.ToLower),
 	"to_str": textFunc(strings.Clone),
+	// The positional values are minArgs, maxArgs, growth and call. A growth of 0 is used for
+	// functions that return a number.
 	"strlen": {1, 1, 0, func(_ *execution, args []value) value {
 		return numberOf(float64(len(args[0].String())))
 	}},
@@ -44,6 +46,8 @@ var functions = map[string]function{
 		return numberOf(float64(strings.Count(args[0].String(), args[1].String())))
 	}},
 	"substr": {3, 3, 1, substring},
+	// format accepts any number of arguments. An expression cannot contain more arguments than
+	// bytes.
 	"format": {1, maxExpressionBytes, 1, format},
 	"split":  {1, 3, valueBytes, split},
 
@@ -149,6 +153,7 @@ func split(e *execution, args []value) value {
 	for i, arg := range args {
 		options[i] = arg.String()
 	}
+	// Each character of the text may be compared with every separator and every character to trim.
 	if !e.Work(len(options[0]) * len(options[1]+options[2]) / (16 * bytesPerWork)) {
 		return value{}
 	}
@@ -174,6 +179,7 @@ var timeLayouts = map[byte]string{
 // to ISO 8601.
 func formatTime(e *execution, args []value) value {
 	t := timeAt(e.number(args[0]))
+	// The default format becomes args[1] only if the caller did not supply one.
 	args = append(args, textOf("%FT%TZ"))
 	return textOf(e.expandFormat(args[1].String(), func(letter byte) (string, bool) {
 		layout, ok := timeLayouts[letter]

@@ -144,6 +144,7 @@ func (p *parser) planReducer(r reduction) expression {
 			if len(sorted) == 0 {
 				return nan
 			}
+			// Use the nearest-rank method, in which ranks start at 1.
 			return sorted[max(0, int(math.Ceil(quantile*float64(len(sorted))))-1)]
 		})
 	case "TOLIST":
@@ -176,6 +177,7 @@ func (p *parser) planFirstValue(column int, by order) expression {
 		return listOf(append(e.row.values[:width:width], textOf(e.key()))...)
 	}
 	first := p.addFold(input, func(e *execution, state *value, input value) {
+		// The input may be a state that another node sent, so its length must be checked.
 		if len(input.list) != width+1 {
 			e.Failf("received a malformed search result from another node")
 		} else if state.kind == absent || by.compare(asRow(input), asRow(*state)) < 0 {
@@ -234,6 +236,8 @@ func sample(values []value, size int) value {
 	random := uint64(len(values))
 	for i := range size {
 		random = random*6364136223846793005 + 1442695040888963407
+		// Use the high bits, because the low bits of a linear congruential generator have short
+		// periods.
 		j := i + int(random>>33)%(len(values)-i)
 		values[i], values[j] = values[j], values[i]
 	}

@@ -106,6 +106,7 @@ func (c *cluster) charge(bytes int) error {
 	return nil
 }
 
+// commands maps names to commands. SEARCH is omitted because Search is the zero value.
 var commands = map[string]Command{"AGGREGATE": Aggregate, "HYBRID": Hybrid, "TAGVALS": TagValues}
 
 // execute runs a command on every node and writes the merged reply to w. args[0] is SEARCH or a key
@@ -169,6 +170,7 @@ func describe(t testing.TB, reply []byte) string {
 	t.Helper()
 	reader := resp.NewReplyReader(bytes.NewReader(reply))
 	v, err := reader.ReadValue()
+	// Await succeeds only if more input follows the first value.
 	if err != nil || reader.Await() == nil {
 		t.Fatalf("%q is not exactly one reply: %v", reply, err)
 	}
@@ -181,6 +183,7 @@ func describeValue(v resp.Value) string {
 		return "nil"
 	case v.Kind == ':':
 		return fmt.Sprint(v.N)
+	// These are the RESP type bytes of an array, a map and a set.
 	case v.Kind != '*' && v.Kind != '%' && v.Kind != '~':
 		return string(v.Bulk)
 	}

@@ -105,6 +105,7 @@ func (p *parser) parseSimilar() {
 	if f.isRange || p.Accept("KNN") {
 		p.parseCounted("KNN or RANGE", f.parseVectorOption)
 	}
+	// Radius is still -1 if the option was not given.
 	if f.isRange && f.vector.Radius < 0 {
 		p.Failf("RANGE needs a RADIUS")
 	}
@@ -209,6 +210,7 @@ func (p *parser) planFusion() {
 	}
 	f.text.query = p.Query
 	f.text.score = p.use(p.addColumn(p.scoreColumn()))
+	// Keep the window's worth of rows with the highest scores (true means descending).
 	f.text.stage = stage{order: order{keys: []sortKey{{f.text.score, true}}}, limit: f.window}
 	p.planSimilar()
 	f.score = p.addColumn(column{})
@@ -298,6 +300,8 @@ func (e *execution) fuse(rows []row) (fused []row) {
 				byKey[r.key] = r.values
 				fused = append(fused, r)
 			}
+			// In reciprocal rank fusion, a row contributes 1/(constant+rank), where the best row
+			// has rank 1.
 			contribution := 1 / (f.constant + float64(i+1))
 			if f.isLinear {
 				contribution = s.weight * r.values[s.score].number

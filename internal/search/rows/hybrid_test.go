@@ -35,21 +35,25 @@ func TestHybrid_HonorsOrRejectsEachOption(t *testing.T) {
 	c.add("a", "t", "red", "v", vectorOf(0, 1))
 	c.add("b", "t", "blue", "v", vectorOf(2, 0))
 	for options, want := range map[string]string{
-		"@v $q YIELD_SCORE_AS s LOAD 1 @t":                             "[[s 0.5 t red] [s 1 t blue]]",
-		"@v $q YIELD_SCORE_AS s FILTER @s>0.5 LOAD 1 @s":               "[[s 1]]",
-		"@v $q COMBINE RRF 4 CONSTANT 0 YIELD_SCORE_AS s":              "[[__key a s 1.5] [__key b s 1]]",
+		"@v $q YIELD_SCORE_AS s LOAD 1 @t":                "[[s 0.5 t red] [s 1 t blue]]",
+		"@v $q YIELD_SCORE_AS s FILTER @s>0.5 LOAD 1 @s":  "[[s 1]]",
+		"@v $q COMBINE RRF 4 CONSTANT 0 YIELD_SCORE_AS s": "[[__key a s 1.5] [__key b s 1]]",
+		// The number after RRF or LOAD counts the arguments that follow. WINDOW 1 keeps only the
+		// best row of each search, so both documents score 1/1.
 		"@v $q COMBINE RRF 4 CONSTANT 0 WINDOW 1 LOAD 3 @__score AS s": "[[s 1] [s 1]]",
 		"@v $q FILTER 3 red POLICY ADHOC LOAD 1 @t":                    "[[t red]]",
-		"@v $q LOAD 1 @t LIMIT 0 1 APPLY 7 AS x":                       "total_results 2 results [[t red x 7]]",
-		"@t $q":                                                        "needs a VECTOR field",
-		"@v $missing":                                                  "No such parameter",
-		"@v short":                                                     "blob size",
-		"@v $q RANGE 0":                                                "needs a RADIUS",
-		"@v $q KNN 1 K":                                                "missing argument for K",
-		"@v $q COMBINE RRF 2 ALPHA 1":                                  "Unknown argument `ALPHA`",
-		"@v $q YIELD_SCORE_AS t":                                       "already exists",
-		"@v $q FILTER '*=>[KNN 1 @v $q]'":                              "cannot use KNN",
-		"@v $q WITHCURSOR":                                             "not supported",
+		// The total counts the rows before the LIMIT.
+		"@v $q LOAD 1 @t LIMIT 0 1 APPLY 7 AS x": "total_results 2 results [[t red x 7]]",
+		// The remaining cases must fail.
+		"@t $q":                           "needs a VECTOR field",
+		"@v $missing":                     "No such parameter",
+		"@v short":                        "blob size",
+		"@v $q RANGE 0":                   "needs a RADIUS",
+		"@v $q KNN 1 K":                   "missing argument for K",
+		"@v $q COMBINE RRF 2 ALPHA 1":     "Unknown argument `ALPHA`",
+		"@v $q YIELD_SCORE_AS t":          "already exists",
+		"@v $q FILTER '*=>[KNN 1 @v $q]'": "cannot use KNN",
+		"@v $q WITHCURSOR":                "not supported",
 	} {
 		line := "HYBRID SEARCH red VSIM " + options + ` PARAMS 2 q "\x00\x00\x80\x3f\x00\x00\x00\x00"`
 		if got := c.do(t, line); !strings.Contains(got, want) {

@@ -67,6 +67,7 @@ func WriteInfo(w *resp.Writer, name string, s *schema.Schema, summary index.Summ
 		"offset_bits_per_record_avg", 0.0,
 		"hash_indexing_failures", summary.Failures,
 		"total_indexing_time", 0.0,
+		// The value is 1 while the index is being built, and 0 otherwise.
 		"indexing", int(truthOf(0 <= progress && progress < 1).number),
 		"percent_indexed", max(progress, 0),
 		"Index Errors", func() {

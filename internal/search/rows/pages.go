@@ -89,6 +89,8 @@ func (e *execution) completeFirstPage(rows []row) {
 	for i := 0; i < len(rows) && e.Work(1); i++ {
 		if i < e.Cursor.Count || e.preload[rows[i].key] {
 			e.row = &rows[i]
+			// Read the columns that the formulas need, evaluate the formulas, and then read the
+			// remaining columns.
 			e.read(true)
 			e.evaluate(first.formulas)
 			e.read(false)
@@ -170,6 +172,8 @@ func KeysOf(saved []string) (keys []string) {
 // Reloading returns a request that reads the documents for a later page. The caller passes its
 // results to NextPage.
 func (r *Request) Reloading(keys []string) *Request {
+	// An empty InKeys matches no documents, whereas nil would match all of them. It stays empty for
+	// groups, which are saved in full.
 	q := &query.Query{Root: &query.Node{Op: query.All}, InKeys: []string{}}
 	if r.complete != 0 {
 		q.InKeys = append(q.InKeys, keys...)

@@ -178,6 +178,8 @@ func (p *parser) parseSearchOption(option string) {
 		p.sortBy = []string{p.Next(option)}
 		p.descending = parseDirection(&p.Arguments)
 	case "FILTER", "GEOFILTER":
+		// FILTER takes a field, a minimum and a maximum. GEOFILTER takes a field, a longitude, a
+		// latitude, a radius and a unit.
 		filter := []string{p.Next(option), p.Next(option), p.Next(option)}
 		if option == "GEOFILTER" {
 			filter = append(filter, p.Next(option), p.Next(option))
@@ -294,6 +296,7 @@ func (p *parser) parseOrder(args []string) (o order) {
 		if !strings.HasPrefix(name, "@") || len(o.keys) == maxSortKeys {
 			p.Failf("SORTBY needs up to %d properties, each with an @ and an optional ASC or DESC", maxSortKeys)
 		}
+		// The direction of the last property also decides the order of ties.
 		o.reversesTies = parseDirection(&a)
 		o.keys = append(o.keys, sortKey{p.property(name), o.reversesTies})
 	}
@@ -303,6 +306,8 @@ func (p *parser) parseOrder(args []string) (o order) {
 // planLimit adds a LIMIT to the plan. As in Redis, it overrides the number of rows that the
 // preceding SORTBY keeps.
 func (p *parser) planLimit(offset, limit int) {
+	// A LIMIT directly after a SORTBY becomes that stage's range. If an APPLY or FILTER comes
+	// between them, the sort must keep every row, and the LIMIT ends a stage of its own.
 	if p.sorted != nil && len(p.open.formulas) == 0 {
 		p.sorted.offset = offset
 		p.sorted.limit = limit

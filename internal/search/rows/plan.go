@@ -278,6 +278,8 @@ func (p *parser) endStage(offset, limit int) *stage {
 
 // plan builds the columns and stages once the options and the query have been parsed.
 func (p *parser) plan() {
+	// Each node finds its own K nearest documents, so a first stage keeps the K nearest across all
+	// nodes.
 	if knn := p.Query.KNN; knn != nil {
 		distance, _ := p.source(knn.As, false)
 		p.open.order.keys = []sortKey{{column: p.use(p.addColumn(distance))}}
@@ -299,6 +301,8 @@ func (p *parser) plan() {
 		}
 	}
 	if !p.endsWithRange || len(p.open.formulas) > 0 {
+		// In FT.HYBRID, steps that follow a LIMIT must not reduce the reported total to the number
+		// of rows that the LIMIT kept.
 		p.open.keepsTotal = p.command == Hybrid && p.lastLimit != nil
 		p.endStage(0, unlimited)
 	}

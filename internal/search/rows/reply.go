@@ -41,6 +41,8 @@ func (r *Request) WritePage(w *resp.Writer, page Page, cursor int64) {
 	total, rows := page.total, page.rows
 	if r.withCursor {
 		w.Array(2)
+		// With a cursor, the reply is a pair of the page and the cursor ID, so the ID is written
+		// last.
 		defer w.Int(cursor)
 	}
 	if w.Proto == 3 {
@@ -125,6 +127,7 @@ func (r *Request) writeRows(w *resp.Writer, rows []row) {
 // takes precedence over a document field with the same name.
 func (r *Request) appendFields(fields []value, row *row) []value {
 	for i, v := range row.values {
+		// Skip hidden columns, and columns that a later one with the same name has shadowed.
 		if name := r.columns[i].name; v.kind != absent && r.visible[name] == i {
 			fields = append(fields, textOf(name), v)
 		}

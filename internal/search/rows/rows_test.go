@@ -25,7 +25,12 @@ func fruit(t testing.TB, nodes int) *cluster {
 }
 
 // examples lists commands for the fruit cluster, without the "FT." prefix and the index name. Each
-// expected reply is in RESP2 form: the total number of results, followed by the rows.
+// expected reply is in RESP2 form: the total number of results, followed by the rows. For example,
+// "[5 b a c d e]" is five matches and their keys. The number after SORTBY, GROUPBY, LOAD or a
+// reducer in AGGREGATE counts the arguments that follow.
+//
+// Documents c and d have the same price, so they are ordered by key, in reverse under DESC.
+// Document e has no price and comes last in both directions.
 var examples = []struct{ command, want string }{
 	{"SEARCH * NOCONTENT SORTBY price", "[5 b a c d e]"},
 	{"SEARCH * NOCONTENT SORTBY price DESC", "[5 d c a b e]"},
@@ -37,12 +42,16 @@ var examples = []struct{ command, want string }{
 	{"SEARCH * NOCONTENT SORTBY price LIMIT 0 1 SCORER TFIDF", "[5 b]"},
 	{"AGGREGATE * LOAD 1 @__key LIMIT 1 2", "[5 [__key b] [__key c]]"},
 	{"AGGREGATE * SORTBY 4 @price DESC @name ASC MAX 1", "[5 [price 4 name cherry]]"},
+	// A LIMIT after a SORTBY overrides its MAX.
 	{"AGGREGATE * SORTBY 1 @price MAX 1 LIMIT 1 2", "[5 [price 1.5] [price 4]]"},
 	{"AGGREGATE * SORTBY 1 @price FILTER exists(@price)&&@price>1 LIMIT 0 1", "[3 [price 1.5]]"},
+	// As in Redis, a LIMIT before a SORTBY is applied after the sort. MAX then replaces its count.
 	{"AGGREGATE * LIMIT 1 2 SORTBY 2 @price DESC", "[5 [price 4] [price 1.5]]"},
 	{"AGGREGATE * LIMIT 2 3 SORTBY 2 @price DESC MAX 1", "[5 [price 1.5]]"},
 	{"AGGREGATE * LIMIT 0 1 APPLY 7 AS x SORTBY 2 @price DESC", "[5 [x 7 price 4]]"},
+	// A second LIMIT on the same rows replaces the first.
 	{"AGGREGATE * LIMIT 0 1 SORTBY 1 @price LIMIT 1 2", "[5 [price 1.5] [price 4]]"},
+	// This LIMIT belongs to the first SORTBY, so the second sorts only two rows.
 	{"AGGREGATE * SORTBY 1 @price LIMIT 0 2 SORTBY 2 @price DESC", "[2 [price 1.5] [price 1]]"},
 	{"AGGREGATE * LIMIT 0 2 GROUPBY 1 @colour LIMIT 0 1 SORTBY 2 @colour DESC", "[2 [colour yellow]]"},
 	{"TAGVALS colour", "[brown red yellow]"},
@@ -78,15 +87,16 @@ func TestRequest_ReturnsExpectedRows(t *testing.T) {
 func TestRequest_RejectsInvalidAndUnsupportedOptions(t *testing.T) {
 	c := fruit(t, 1)
 	for command, want := range map[string]string{
-		"SEARCH * HIGHLIGHT":                                 "HIGHLIGHT is not supported by VegaDB",
-		"SEARCH * SLOP 1":                                    "SLOP is not supported by VegaDB",
-		"SEARCH * SCORER TFIDF":                              "SCORER TFIDF is not supported by VegaDB",
-		"SEARCH * SCORER TFIDF SORTBY price WITHSCORES":      "SCORER TFIDF is not supported by VegaDB",
-		"AGGREGATE * SCORER TFIDF ADDSCORES":                 "SCORER TFIDF is not supported by VegaDB",
-		"AGGREGATE * NOCONTENT":                              "Unknown argument `NOCONTENT`",
-		"SEARCH * LIMIT 0":                                   "missing argument for LIMIT",
-		"SEARCH * PARAMS 1 a":                                "PARAMS must be given once, with pairs",
-		"SEARCH * SORTBY uses":                               "Property `uses` not loaded nor in schema",
+		"SEARCH * HIGHLIGHT":                            "HIGHLIGHT is not supported by VegaDB",
+		"SEARCH * SLOP 1":                               "SLOP is not supported by VegaDB",
+		"SEARCH * SCORER TFIDF":                         "SCORER TFIDF is not supported by VegaDB",
+		"SEARCH * SCORER TFIDF SORTBY price WITHSCORES": "SCORER TFIDF is not supported by VegaDB",
+		"AGGREGATE * SCORER TFIDF ADDSCORES":            "SCORER TFIDF is not supported by VegaDB",
+		"AGGREGATE * NOCONTENT":                         "Unknown argument `NOCONTENT`",
+		"SEARCH * LIMIT 0":                              "missing argument for LIMIT",
+		"SEARCH * PARAMS 1 a":                           "PARAMS must be given once, with pairs",
+		"SEARCH * SORTBY uses":                          "Property `uses` not loaded nor in schema",
+		// Document e has no price.
 		"AGGREGATE * APPLY @price*2 AS d":                    "Could not find the value",
 		"AGGREGATE * GROUPBY 1 @colour FILTER @price>1":      "Property `price` not loaded",
 		"AGGREGATE * GROUPBY 0 REDUCE SUM 2 @price @price":   "Bad arguments for SUM",
@@ -206,6 +216,8 @@ func TestRun_LoadsOnlyTheRowsInTheReply(t *testing.T) {
 func TestRequest_EnforcesMemoryAndWorkLimits(t *testing.T) {
 	c := randomCluster(t, 2, 3000)
 	c.add("large", "t", "large", "other", strings.Repeat("x", 200<<10))
+	// Each command needs more than 100 KiB, for one large value, for many rows or groups, or for a
+	// string that doubles 60 times.
 	c.maxBytes = 100 << 10
 	for _, command := range []string{
 		"SEARCH large",
@@ -220,6 +232,8 @@ func TestRequest_EnforcesMemoryAndWorkLimits(t *testing.T) {
 		}
 	}
 
+	// Grouping by the same four-element list 30 times visits 4^30 combinations, which the work
+	// limit must stop.
 	c.maxBytes = 0
 	c.maxWork = 10_000
 	command := `AGGREGATE large APPLY 'split("a,a,a,a")' AS l GROUPBY 30` + strings.Repeat(" @l", 30)
@@ -260,7 +274,8 @@ func TestWriteInfo_KeepsTheOrderThatClientsReadByPosition(t *testing.T) {
 
 func TestTimeout_ReadsOnlyTheOption(t *testing.T) {
 	for line, want := range map[string]time.Duration{
-		"*":                    0,
+		"*": 0,
+		// The word "timeout" is not the option when it is a parameter name or the query text.
 		"* PARAMS 2 timeout 5": 0,
 		"timeout timeout 5":    5 * time.Millisecond,
 		"* TIMEOUT 0":          unlimited * time.Millisecond,
@@ -338,6 +353,8 @@ func BenchmarkRequest(b *testing.B) {
 	}
 }
 
+// Each n maps to the expected documents and their scores. For n = 2, three documents are kept,
+// because documents 1 and 6 tie for second place.
 func TestBestScored_KeepsTheHighestScoresAndTheirTies(t *testing.T) {
 	for n, want := range map[int]string{1: "[4] [9]", 2: "[1 4 6] [5 9 5]", 4: "[1 3 4 6] [5 3 9 5]"} {
 		docs, scores := bestScored([]uint32{0, 1, 2, 3, 4, 5, 6}, []float64{1, 5, 0, 3, 9, 2, 5}, n)

@@ -90,6 +90,7 @@ func (e *execution) match(x *index.Index) {
 	first := r.stages[0]
 	needed := first.rowsNeeded()
 	isUnfiltered := len(first.formulas) == 0
+	// With LIMIT 0 0 and no filter, the number of matches is all that the reply needs.
 	if isUnfiltered && needed == 0 {
 		return
 	}
@@ -301,6 +302,8 @@ func (e *execution) merge(results []*Result) (total int, rows []row) {
 		for j := 0; j < len(rows) && e.workOnRow(); j++ {
 			e.row = &rows[j]
 			switch {
+			// The nodes have already evaluated the first stage's formulas and formed its groups, so
+			// only merging remains. In later stages, a row that fails a filter is discarded.
 			case i == 0 && s.group != nil:
 				groups.merge(e)
 			case i > 0 && !e.evaluate(s.formulas):

@@ -102,6 +102,8 @@ func (s *Schema) parseField(a *Arguments) {
 		f.Name = a.Next("AS")
 	}
 	if path := StandardPath(f.Path); path != f.Path {
+		// The name defaults to the path, so an explicit AS keeps the field's name unchanged when
+		// the path is rewritten.
 		with := []string{path, "AS", f.Name}
 		s.rewrite(a, rewrite{count: unread - len(a.Unread), replacement: with, onlyJSON: true})
 	}
@@ -191,6 +193,8 @@ func parseVector(outer *Arguments) vector.Options {
 			v.EFConstruction = a.Int(option, 1, 4096)
 		case isGraph && option == "EF_RUNTIME":
 			v.EFRuntime = a.Int(option, 1, 1<<20)
+		// These options only tune Redis's implementation, so their values are validated and
+		// ignored.
 		case option == "INITIAL_CAP", option == "BLOCK_SIZE", isGraph && option == "EPSILON":
 			a.Float(option, 0, math.MaxInt64)
 		default:

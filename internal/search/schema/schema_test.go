@@ -54,15 +54,17 @@ func TestParse_OptionsEndAtSortable(t *testing.T) {
 
 // badDefinitions maps invalid FT.CREATE arguments to a substring of the expected error.
 var badDefinitions = map[string]string{
-	"":                                    "at least one field",
-	"PREFIX 9 a SCHEMA t TEXT":            "the count of PREFIX",
-	"PREFIX":                              "missing argument",
-	"BOGUS SCHEMA t TEXT":                 "Unknown argument `BOGUS`",
-	"SCORE 2 SCHEMA t TEXT":               "SCORE needs a number",
-	"SCHEMA t BLOB":                       "the type of field `t` must be",
-	"SCHEMA t TEXT t TAG":                 "Duplicate field",
-	"SCHEMA g TAG SEPARATOR ab":           "single character",
-	"SCHEMA g TAG INDEXMISSING NOINDEX":   "cannot have both",
+	"":                                  "at least one field",
+	"PREFIX 9 a SCHEMA t TEXT":          "the count of PREFIX",
+	"PREFIX":                            "missing argument",
+	"BOGUS SCHEMA t TEXT":               "Unknown argument `BOGUS`",
+	"SCORE 2 SCHEMA t TEXT":             "SCORE needs a number",
+	"SCHEMA t BLOB":                     "the type of field `t` must be",
+	"SCHEMA t TEXT t TAG":               "Duplicate field",
+	"SCHEMA g TAG SEPARATOR ab":         "single character",
+	"SCHEMA g TAG INDEXMISSING NOINDEX": "cannot have both",
+	// The number after the algorithm counts the arguments that follow. In the next row, M is valid
+	// only for HNSW.
 	"SCHEMA v VECTOR FLAT 2 DIM 2":        "needs TYPE, DIM and DISTANCE_METRIC",
 	"SCHEMA v VECTOR FLAT 2 M 2":          "Bad arguments for algorithm FLAT",
 	"SCHEMA v VECTOR FLAT 2 DIM 99999999": "DIM needs an integer",
@@ -98,7 +100,9 @@ func FuzzParse(f *testing.F) {
 
 func TestWords_SplitAtPunctuationAndFoldCase(t *testing.T) {
 	for text, want := range map[string][]string{
-		"Foo-bar foo_bar":  {"foo", "bar", "foo_bar"},
+		"Foo-bar foo_bar": {"foo", "bar", "foo_bar"},
+		// A backslash makes the next character part of the word and is itself removed. Non-ASCII
+		// bytes, such as the en dash and \xff below, never split words.
 		`foo\-bar C:\temp`: {"foo-bar", "c", "temp"},
 		"first\nsecond":    {"first", "second"},
 		"ÉCOLE en–dash":    {"école", "en–dash"},

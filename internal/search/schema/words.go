@@ -38,6 +38,9 @@ func (s *Schema) IsStopWord(word []byte) bool { return s.stopWords[string(word)]
 
 // IsWordByte reports whether c can be part of a word. Words consist of letters, digits, underscores
 // and any non-ASCII bytes.
+//
+// Setting bit 0x20 lowercases an ASCII letter. Byte subtraction wraps around, so a single
+// comparison checks both ends of a range.
 func IsWordByte(c byte) bool { return c|0x20-'a' < 26 || c-'0' < 10 || c == '_' || c >= utf8.RuneSelf }
 
 // Words returns an iterator over the lowercased words of text, including stop words. A backslash

@@ -59,6 +59,8 @@ func (x *Index) estimate(a, b *code, dot int32) float64 {
 	if x.innerProduct {
 		return -product
 	}
+	// |a-b|² = |a|² + |b|² - 2a·b. The float64 conversions prevent fused multiply-add, so that
+	// every processor computes the same result.
 	return float64(a.length*a.length) + float64(b.length*b.length) - product - product
 }
 

@@ -96,6 +96,8 @@ func (x *Index) walk(s *scratch, target *code, ef int) []candidate {
 	// Starting a new epoch marks every slot as unvisited without clearing the slice.
 	s.epoch++
 	if s.epoch == 0 || len(s.visited) < len(x.nodes) {
+		// The epoch has wrapped around or the index has grown. The extra eighth avoids reallocating
+		// for every new node.
 		s.visited = make([]uint8, len(x.nodes)*9/8)
 		s.epoch = 1
 	}
@@ -105,6 +107,8 @@ func (x *Index) walk(s *scratch, target *code, ef int) []candidate {
 	s.slots = s.slots[:0]
 	starts := int(math.Sqrt(float64(x.linked)))
 	for i := 0; len(s.slots) < starts && i < 4*len(x.nodes); i++ {
+		// 0x9E3779B9 is 2^32 divided by the golden ratio. The wrapped product is a fraction of
+		// 2^32, which the multiplication and shift scale to a slot.
 		slot := uint32(uint64(uint32(i)*0x9E3779B9) * uint64(len(x.nodes)) >> 32)
 		if x.nodes[slot].linked && s.visited[slot] != s.epoch {
 			s.visited[slot] = s.epoch
@@ -176,6 +180,8 @@ func (x *Index) Link(n int) (more bool) {
 		switch n := &x.nodes[slot]; {
 		case !n.live:
 			x.remove(s, slot)
+		// A scale of 0 means a zero vector. It is kept out of the graph, where it would be so near
+		// to most vectors that it displaced their long-range links.
 		case n.scale == 0:
 			x.zeros.Add(slot)
 		default:

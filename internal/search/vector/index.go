@@ -66,6 +66,8 @@ func New(o Options) *Index {
 // Bytes returns an estimate of the memory used by the index. A deleted vector stops counting
 // immediately, because Link will free its remaining memory and its small empty slot will be reused.
 func (x *Index) Bytes() int64 {
+	// Count the node, its code (one byte per component, plus padding to a multiple of 16) and 4
+	// bytes per link.
 	perVector := int(unsafe.Sizeof(node{})+unsafe.Sizeof(extra{})) + x.Dimension + 16 + 4*x.degree
 	if x.KeepVectors {
 		perVector += x.Dimension * x.copyType().Size()

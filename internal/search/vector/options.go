@@ -109,6 +109,7 @@ func (t Type) decode(v []float64, blob []byte) {
 		case Float16:
 			v[i] = float64(f16.ToFloat32(order.Uint16(blob[2*i:])))
 		case BFloat16:
+			// A BFLOAT16 is the upper half of a float32.
 			v[i] = float64(math.Float32frombits(uint32(order.Uint16(blob[2*i:])) << 16))
 		case Int8:
 			v[i] = float64(int8(blob[i]))

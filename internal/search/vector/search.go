@@ -119,6 +119,7 @@ func (s *search) useGraph() bool {
 	// Aim to find twice as many allowed nodes as needed. The more selective the filter, the wider
 	// the walk has to be.
 	ef := max(cmp.Or(s.EF, x.EFRuntime, defaultEF), max(2*s.k, 10)*x.linked/max(allowed, 1))
+	// A walk this wide would cost at least as much as a scan.
 	if ef >= min(allowed, x.linked)/scanPerCandidate {
 		return false
 	}
@@ -142,6 +143,8 @@ func (s *search) useGraph() bool {
 	if math.IsInf(s.limit, 1) { // found fewer than k documents
 		return false
 	}
+	// The walk cannot reach vectors that are not linked yet, or zero vectors, so compare them
+	// directly.
 	x.pending.Iterate(offerIfAllowed)
 	maxOffered := offered + s.k // zero vectors all tie, so k of them are enough
 	x.zeros.Iterate(func(slot uint32) bool { return offerIfAllowed(slot) && offered < maxOffered })
@@ -234,6 +237,7 @@ func (s *search) rankPostponed() {
 			}
 		}
 		s.rank(best.slot)
+		// Slot 0 is never used, so it marks the candidate as already ranked.
 		best.slot = 0
 	}
 	s.trim()

@@ -131,6 +131,8 @@ func TestIndex_WithoutAGraphEqualsBruteForce(t *testing.T) {
 				m := newModel(Options{Dimension: len(shape.centre), Metric: metric, KeepVectors: metric != L2})
 				for step := range 1000 {
 					doc := r.Uint32N(300)
+					// Keep a random prefix of the document's vectors and append up to two new ones.
+					// This covers insertion, replacement and deletion.
 					kept := m.docs[doc][:r.IntN(len(m.docs[doc])+1)]
 					m.set(doc, slices.Concat(kept, [][]float64{random(), random()}[:r.IntN(3)])...)
 					if step%20 == 19 {
@@ -197,6 +199,9 @@ func TestGraph_KeepsItsRecallWithFiltersAndChurn(t *testing.T) {
 		m.set(doc, random())
 	}
 	check("before linking", nil, 1, 2*size)
+	// The last three arguments of check are the filter, the minimum recall and the maximum
+	// comparisons per query. A recall of 1 is required wherever the search scans instead of walking
+	// the graph.
 	m.Link(size - 500)
 	check("partly linked", nil, 0.97, size/3)
 	m.Link(size)
@@ -246,11 +251,13 @@ func TestGraph_KeepsItsRecallOnHardData(t *testing.T) {
 				if doc < live {
 					continue
 				}
+				// Calling set without vectors deletes the document.
 				m.set(uint32(doc - live))
 				if doc%80 == 0 {
 					queries = append(queries, around(r, center, 0.1))
 				}
 			}
+			// The filter excludes the newest quarter of the live documents.
 			older := roaring.New()
 			older.AddRange(0, live+live*3/4)
 			for _, allowed := range []*roaring.Bitmap{nil, older} {
@@ -287,6 +294,7 @@ func TestGraph_KeepsItsRecallAmongPlaceholders(t *testing.T) {
 			}
 		}
 		m.Link(size)
+		// Delete one document, which is a placeholder in the cases where every is 20.
 		m.set(20)
 		if recall, work := m.recall(t, centers, nil); recall < 0.95 || work > c.maxWork {
 			t.Errorf("%+v: recall %.3f with %d comparisons, want at least 0.95", c, recall, work)
@@ -350,6 +358,7 @@ func TestSet_WithoutVectorsFreesMemoryAndSlots(t *testing.T) {
 		}
 		m.Link(100)
 	}
+	// All five rounds must have reused the same 100 slots. Slot 0 is reserved.
 	if len(m.nodes) != 101 || m.linked != 0 {
 		t.Errorf("the index has %d slots and %d linked nodes, want 101 and 0", len(m.nodes), m.linked)
 	}
@@ -376,12 +385,14 @@ func TestDecode_ReadsEachTypeAndRejectsInvalidVectors(t *testing.T) {
 		blob string
 		want []float64 // nil if the vector is invalid
 	}{
+		// Each blob is two little-endian components in hex.
 		{Float32, "0000404000008040", []float64{3, 4}},
 		{Float64, "9a9999999999b93f00000000000000c0", []float64{0.1, -2}},
 		{Float16, "003800c0", []float64{0.5, -2}},
 		{BFloat16, "003f0040", []float64{0.5, 2}},
 		{Int8, "03fc", []float64{3, -4}},
 		{Uint8, "03fc", []float64{3, 252}},
+		// This blob is one byte too short.
 		{Float32, "00004040000080", nil},
 		{Float32, "000040400000c07f", nil}, // NaN
 		{Float32, "000040400000807f", nil}, // infinity
@@ -394,6 +405,8 @@ func TestDecode_ReadsEachTypeAndRejectsInvalidVectors(t *testing.T) {
 	}
 }
 
+// For (3, 4) and (1, 2), L2 is the squared distance 4+4, the inner product distance is 1-11, and
+// the cosine distance is 1-11/(5√5).
 func TestDistance_IsDefinedAsInRedis(t *testing.T) {
 	for metric, want := range map[Metric]float64{L2: 8, InnerProduct: -10, Cosine: 0.0161300897598} {
 		o := Options{Metric: metric}
@@ -415,6 +428,8 @@ func TestCosine_IsExactForTinyVectors(t *testing.T) {
 		q := plainQuery([]float64{size, 0})
 		q.Load = func(doc uint32, use func([]byte)) { use(blobs[doc]) }
 		got := x.Nearest(q, 3)
+		// A Hit is a document and its distance. Document 2 is parallel to the query, 0 is
+		// orthogonal to it, and 1 is opposite.
 		if want := []Hit{{2, 0}, {0, 1}, {1, 2}}; !slices.Equal(got, want) {
 			t.Errorf("with components of size %g, Nearest = %v, want %v", size, got, want)
 		}

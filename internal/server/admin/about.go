@@ -35,6 +35,7 @@ func About(f stats.Facts, now time.Time) (rows [][2]string) {
 			row("disk", "full; writes are rejected until space is freed")
 		}
 	}
+	// Only a node that has joined a cluster has Raft groups to report.
 	if c := f.Cluster; c != nil && len(c.Members) > 0 {
 		row("groups", groupsText(&c.Raft))
 	}
@@ -47,6 +48,8 @@ func durabilityText(f *stats.Facts) string {
 	if f.Cluster == nil || len(f.Cluster.Members) < 2 {
 		return standaloneDurabilityText(f.Node.Durability)
 	}
+	// A node holds at most one replica of a partition, so a small cluster may have fewer replicas
+	// than configured.
 	replicas := min(f.Cluster.Replicas, len(f.Cluster.Members))
 	condition := "have received it; on disk when the OS flushes it"
 	switch f.Node.Durability {

@@ -101,6 +101,8 @@ func (s Scrape) walk(v reflect.Value, name, help string, labels []string) {
 		s.reportValue(v, name, help, labels)
 	case kind == reflect.Struct:
 		for field, value := range v.Fields() {
+			// A field with a label tag is not a metric. Its value labels the metrics of the fields
+			// that follow it.
 			if label := field.Tag.Get("label"); label != "" {
 				labels = append(labels, label, fmt.Sprint(value))
 			} else if field.IsExported() {
@@ -182,6 +184,8 @@ func reportCluster(s Scrape, c *stats.Cluster) {
 	}
 	isMetaLeader := slices.ContainsFunc(c.Members, func(m stats.Member) bool { return m.Self && m.ID == c.MetaLeader })
 	s.Gauge("cluster_meta_leader", "1 if this node is the leader of the meta group, otherwise 0.", BoolValue(isMetaLeader))
+	// A lease read is a hit if the leader's lease was valid, and otherwise needs a ReadIndex round.
+	// The min below keeps the unsigned difference from wrapping around.
 	leaseReads := c.Reads.ByLevel["lease"]
 	hits := c.Reads.LeaseHits
 	s.Counter("lease_reads_total", "Reads at consistency level lease, by whether they needed a ReadIndex round.",

@@ -90,6 +90,8 @@ func TestMetrics_WorkWithAnEmptySource(t *testing.T) {
 // which Quantile returns the highest bound.
 func TestQuantile_IsInterpolatedWithinItsBucket(t *testing.T) {
 	h := stats.Histogram{BoundsSeconds: []float64{1, 2, 4}, Counts: []uint64{50, 40, 9, 1}}
+	// The map gives the expected value for each quantile. For example, 50 of the 100 samples are at
+	// most 1, so the median is 1.
 	for q, want := range map[float64]float64{.25: .5, .5: 1, .7: math.Sqrt2, .9: 2, .99: 4, .999: 4, 1: 4} {
 		if got := h.Quantile(q); math.Abs(got-want) > 1e-9 {
 			t.Errorf("Quantile(%v) = %v, want %v", q, got, want)

@@ -39,6 +39,7 @@ func TestMetrics_ReferencedInDocsAndDashboardsExist(t *testing.T) {
 			t.Errorf("%s does not mention any metric", file)
 		}
 		for _, name := range mentioned {
+			// A histogram is declared under its base name, but queried with a suffix.
 			histogram := strings.TrimSuffix(strings.TrimSuffix(name, "_bucket"), "_count")
 			if types[name] == "" && types[histogram] != "histogram" {
 				t.Errorf("%s refers to the metric %s, which does not exist", file, name)
@@ -71,6 +72,8 @@ func metricsTable(t *testing.T, text string) string {
 	}
 	metrics := map[string]*metric{}
 	var names []string
+	// sample matches a line such as `vegadb_x_bucket{le="1"} 5`. It captures the name without any
+	// histogram suffix, and the labels.
 	sample := regexp.MustCompile(`^(vegadb_[a-z0-9_]+?)(?:_bucket|_sum|_count)?(?:\{(.*)\})? [^ ]+$`)
 	label := regexp.MustCompile(`(?:^|,)([a-z_]+)="`)
 	for line := range strings.Lines(text) {
@@ -83,11 +86,15 @@ func metricsTable(t *testing.T, text string) string {
 			name, kind, _ := strings.Cut(rest, " ")
 			metrics["vegadb_"+name].kind = kind
 		} else if m := sample.FindStringSubmatch(line); m != nil {
+			// Try the full name first, in case an ordinary metric's name ends in a histogram
+			// suffix.
 			family := metrics[strings.TrimRight(line[:strings.IndexAny(line, "{ ")], " ")]
 			if family == nil {
 				family = metrics[m[1]] // a histogram series
 			}
 			for _, l := range label.FindAllStringSubmatch(m[2], -1) {
+				// Every histogram has the label "le" (the bucket's upper bound), so the table omits
+				// it.
 				if l[1] != "le" && !slices.Contains(family.labels, l[1]) {
 					family.labels = append(family.labels, l[1])
 				}

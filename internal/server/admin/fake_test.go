@@ -23,6 +23,7 @@ func (f *fakeSource) State() stats.State { return f.facts.State }
 
 // busyNode returns a Source with realistic statistics for a cluster node under load.
 func busyNode() *fakeSource {
+	// Counts has one more element than BoundsSeconds, for the samples above the highest bound.
 	latency := stats.Histogram{BoundsSeconds: []float64{1e-6, 4e-6, 16e-6}, Counts: []uint64{900_000, 330_000, 4_560, 7}, SumSeconds: 2.5}
 	return &fakeSource{stats.Facts{
 		State: stats.State{Ready: true},
@@ -94,6 +95,7 @@ func options(s Source) Options {
 func threeUsers(t *testing.T) *auth.Users {
 	t.Helper()
 	users := auth.NewUsers(types.Table(), false)
+	// This is the Redis ACL file format, in which ">ann" sets the password.
 	file := fmt.Sprintf("user ann on >ann %s\nuser wes on >wes %s\nuser rea on >rea %s\n",
 		authtest.Admin, authtest.Writer(""), authtest.Reader(""))
 	if err := users.Install(file, 1); err != nil {

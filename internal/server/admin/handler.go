@@ -42,6 +42,8 @@ func newHandler(o Options) *handler {
 	h.mux.Handle("GET /metrics", h.guard(auth.Statistics, metrics.ServeHTTP))
 	h.mux.Handle("GET /api/v1/stats", h.guard(auth.Statistics, h.stats))
 	if o.Console != nil {
+		// "/{$}" matches only the root path. These patterns have no method, because the console
+		// also accepts requests that change the cluster.
 		h.mux.Handle("/{$}", h.guardWithUser(auth.Statistics, o.Console.ServeUser))
 		h.mux.Handle("/console/", h.guardWithUser(auth.Statistics, o.Console.ServeUser))
 	} else {
@@ -119,6 +121,7 @@ func (h *handler) serveAs(
 ) {
 	if users := h.opts.Users; users != nil {
 		began := time.Now()
+		// While returns a context that is canceled once the condition no longer holds.
 		ctx, cancel := users.While(r.Context(), func() bool { return !users.Outdated(user, began) })
 		defer cancel()
 		r = r.WithContext(ctx)
@@ -153,12 +156,15 @@ func (h *handler) login(r *http.Request, action auth.Action) (*auth.User, error)
 	}
 	remote, _ := netip.ParseAddrPort(r.RemoteAddr) // zero if the address is unknown
 	addr := remote.Addr()
+	// Open means that only the default user exists and has no password, in which case credentials
+	// are ignored.
 	if name, password, ok := r.BasicAuth(); ok && !users.Open() {
 		return users.Login(h.opts.Limiter, addr, name, password)
 	}
 	if user := users.Anonymous(addr); user.May(action) {
 		return user, nil
 	}
+	// The users have not been loaded yet, so prompting for a password would not help.
 	if !users.Known() {
 		return nil, auth.ErrLoading
 	}

@@ -74,6 +74,7 @@ func TestAbout_DescribesANode(t *testing.T) {
 		}
 		return all
 	}
+	// The values come from busyNode. The first is the key count, grouped with no-break spaces.
 	wantContains(t, text(busyNode().facts), "1\u00a0234\u00a0567", "300.0 MiB of 2.0 GiB", "1h30m0s", "name: db1", "when 2 of 3 replicas have written it to disk",
 		"leader in 34 of 65 groups (partitions and meta group); follower in 31; 33 replicas on other nodes "+
 			"still catching up")
@@ -110,6 +111,7 @@ func TestConsole_ReceivesTheAuthenticatedUser(t *testing.T) {
 
 func TestHandler_RejectsUnknownPathsAndMethods(t *testing.T) {
 	h := newHandler(options(busyNode()))
+	// The profile paths do not exist unless DebugEndpoints is set.
 	for path, want := range map[string]int{"/nonsense": 404, "/debug/pprof/": 404, "/debug/pprof/heap": 404, "/healthz": 200, "/metrics": 200} {
 		if w := get(t, h, path, "", ""); w.Code != want {
 			t.Errorf("GET %s = %d, want %d", path, w.Code, want)
@@ -132,6 +134,7 @@ func TestHandler_RequiresAuthenticationExceptForHealthChecks(t *testing.T) {
 	o.DebugEndpoints = true
 	o.Console = echoConsole{}
 	h := newHandler(o)
+	// Each user's password is its name. none sends no credentials, and wrong is an unknown user.
 	const none, wrong = "", "nobody"
 	for _, tc := range []struct {
 		path string
@@ -145,6 +148,7 @@ func TestHandler_RequiresAuthenticationExceptForHealthChecks(t *testing.T) {
 		{"/debug/pprof/", map[string]int{none: 401, wrong: 401, "rea": 403, "wes": 403, "ann": 200}},
 		{"/debug/pprof/cmdline", map[string]int{none: 401, "wes": 403, "ann": 200}},
 		{"/debug/pprof/symbol", map[string]int{none: 401, "wes": 403, "ann": 200}},
+		// These two are not fetched as "ann", because they would record a real profile or trace.
 		{"/debug/pprof/profile", map[string]int{none: 401, "wes": 403}},
 		{"/debug/pprof/trace", map[string]int{none: 401, "wes": 403}},
 	} {
@@ -171,11 +175,13 @@ func TestHandler_FailedLoginsAreLimited(t *testing.T) {
 	for range 10 { // repeating the same password counts as one failure
 		get(t, h, "/metrics", "rea", "stale")
 	}
+	// A second wrong password uses up the allowance, so a third is rejected as too many attempts.
 	for i, want := range []int{401, 429} {
 		if w := get(t, h, "/metrics", "rea", strings.Repeat("guess", i+1)); w.Code != want {
 			t.Errorf("attempt %d: status = %d, want %d", i, w.Code, want)
 		}
 	}
+	// The limiter allows two failures per minute, so the next attempt is possible in 30 seconds.
 	if w := get(t, h, "/metrics", "rea", "rea"); w.Code != 429 || w.Header().Get("Retry-After") != "30" {
 		t.Errorf("during the lockout, status = %d and Retry-After = %q, want 429 and 30",
 			w.Code, w.Header().Get("Retry-After"))

@@ -101,6 +101,8 @@ func limitConnections() func(net.Conn, http.ConnState) {
 	return func(conn net.Conn, state http.ConnState) {
 		switch state {
 		case http.StateNew:
+			// A rejected connection is counted too, because the server still reports StateClosed
+			// for it.
 			if open.Add(1) > maxConnections {
 				conn.Close()
 			}

@@ -75,6 +75,7 @@ func TestServer_ConnectionsAboveTheLimitAreClosedAndOthersKeepWorking(t *testing
 		_, err := io.ReadFull(c, make([]byte, len("HTTP/1.1 200 OK")))
 		return err
 	}
+	// Fill the server to its limit. A request on each connection proves that it was accepted.
 	var conns []net.Conn
 	for range maxConnections {
 		c, err := net.Dial("tcp", addr)
@@ -87,6 +88,8 @@ func TestServer_ConnectionsAboveTheLimitAreClosedAndOthersKeepWorking(t *testing
 		}
 		conns = append(conns, c)
 	}
+	// The next dial still succeeds, because the server closes the connection only after accepting
+	// it.
 	extra, err := net.Dial("tcp", addr)
 	if err != nil {
 		t.Fatal(err)

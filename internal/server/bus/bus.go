@@ -240,6 +240,7 @@ func (b *Bus) tick() {
 	if max(elapsed, wallElapsed) > maxPause && b.open {
 		b.handleLoss()
 	}
+	// The unconfirmed records were authorized with outdated permissions (see Options.Epoch).
 	if b.epoch.Err() != nil {
 		b.epoch = b.o.Epoch()
 		if len(b.outbox.records) > 0 {
@@ -296,6 +297,7 @@ func (b *Bus) step() (busy bool) {
 		b.complete()
 		b.contactPeers()
 	}
+	// Each of these states ends through a timeout, which only a later step can detect.
 	return b.active() || b.open || len(b.waiters) > 0 || len(b.history.records) > 0 || b.hasRouterSubs.Load() ||
 		len(b.tables.byServer) > 0
 }
@@ -362,6 +364,7 @@ func (b *Bus) serveWaiters() {
 		case marked != nil:
 			marked.done = append(marked.done, w.done)
 		case !b.Enabled() && !b.o.Starting():
+			// Some node does not support the bus, so there is no confirmation to wait for.
 			w.done(0, nil)
 		case b.outbox.isolated, b.now > w.deadline:
 			w.done(0, ErrUnconfirmed)
@@ -396,8 +399,9 @@ func Wait(ctx context.Context, start func(Done)) (receivers int64, err error) {
 	}
 }
 
-// limit returns the capacity of each queue in bytes. It is a soft limit, because a queue that is
-// not yet full accepts an item of any size.
+// limit returns the capacity of each queue in bytes: an eighth of the buffer budget, up to
+// maxQueueBytes. It is a soft limit, because a queue that is not yet full accepts an item of any
+// size.
 func (b *Bus) limit() int { return int(min(maxQueueBytes, b.o.Buffers.Capacity()/8)) }
 
 // transferTime returns the extra time to allow for sending the given number of bytes over a slow

@@ -92,6 +92,7 @@ func (c *cluster) start(i int) {
 				s.received = append(s.received, string(m.Payload))
 			}
 		},
+		// Every node counts one local subscriber, whether or not the test has subscribed on it.
 		Receivers:  func(*wire.Message) int { return 1 },
 		Disconnect: func() { locked(c, func() bool { s.disconnected = true; return true }) },
 	})
@@ -151,9 +152,10 @@ func (c *cluster) publish(via int, payload string) (int64, error) {
 	return Wait(c.t.Context(), func(done Done) { c.server(via).Publish(message(payload), done) })
 }
 
-// apply applies a log entry with a single message on the given nodes. a.Token identifies the
-// commit, and a.Parts is the number of partitions that it spans. Tests use multiples of 1<<20 as
-// tokens, because the bus derives further IDs by adding to a token.
+// apply applies a log entry with a single message on the given nodes. For example, apply(0, 7, a,
+// "m", 1, 2) applies entry 7 of partition 0, with the message "m", on nodes 1 and 2. a.Token
+// identifies the commit, and a.Parts is the number of partitions that it spans. Tests use multiples
+// of 1<<20 as tokens, because the bus derives further IDs by adding to a token.
 func (c *cluster) apply(partition int, index uint64, a wire.Announcement, payload string, nodes ...int) {
 	a.Messages = []wire.Message{message(payload)}
 	for _, i := range nodes {
@@ -189,6 +191,7 @@ func TestBus_DeliversEachConfirmedMessageInOrderOrDisconnects(t *testing.T) {
 // order, or a prefix of them if it was disconnected. Only a server that was isolated for at least
 // lossTimeout may disconnect its subscriber.
 func runFaults(t *testing.T, seed uint64) {
+	// Alternate between three and five nodes, always with two routers.
 	nodes := 3 + 2*int(seed%2)
 	c := newCluster(t, seed, nodes, 2)
 	var all []int
@@ -209,8 +212,10 @@ func runFaults(t *testing.T, seed uint64) {
 				restarted[victim] = true
 				c.start(victim)
 			case 1:
+				// Cut a single link. The victim can still catch up through the other nodes.
 				c.isolate(6*time.Second, victim, c.intN(len(all)))
 			case 2:
+				// Isolate the victim for less than lossTimeout.
 				c.isolate(2*time.Second, victim, all...)
 			default:
 				mayDisconnect[victim] = true
@@ -231,6 +236,8 @@ func runFaults(t *testing.T, seed uint64) {
 		case <-faultsDone:
 		case <-time.After(time.Duration(c.intN(60)) * time.Millisecond):
 			at := c.intN(len(all))
+			// The fence orders this message after the previous one, which may have used another
+			// server.
 			if c.server(at).Fence(t.Context()) != nil {
 				continue
 			}
@@ -245,6 +252,7 @@ func runFaults(t *testing.T, seed uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i, s := range subscribers {
+		// Ignore unconfirmed messages, which may or may not have been delivered.
 		got := slices.DeleteFunc(s.received, func(m string) bool { return !slices.Contains(confirmed, m) })
 		want := confirmed
 		if s.disconnected || restarted[i] {
@@ -265,6 +273,8 @@ func TestBus_APausedNodeDelaysPublishersOnceAndThenCatchesUp(t *testing.T) {
 		c.subscribe(0, 2, 3)
 		go c.isolate(3*time.Second, 2, 0, 1, 3)
 		synctest.Wait()
+		// Node 2 is isolated. The first message waits for lagTimeout, which marks the node as
+		// lagging. The second must not wait for it.
 		for i, limit := range []time.Duration{time.Second, 20 * time.Millisecond} {
 			began := time.Now()
 			if _, err := c.publish(0, fmt.Sprint(i)); err != nil || time.Since(began) > limit {
@@ -281,11 +291,15 @@ func TestBus_AnIsolatedNodeRejectsMessagesAndDisconnectsOnlyItsOwnSubscribers(t 
 		c.subscribe(0, 1, 2)
 		go c.isolate(time.Minute, 0, 1, 2)
 		synctest.Wait()
+		// The first message times out with an unknown outcome. The node then knows that it is
+		// isolated, and rejects the second without sending it.
 		for _, want := range []error{ErrUnconfirmed, ErrIsolated} {
 			if _, err := c.publish(0, "lost"); err != want {
 				t.Errorf("Publish = %v, want %v", err, want)
 			}
 		}
+		// The first publish took requestTimeout. Wait until 5 seconds, more than lossTimeout, have
+		// passed in total.
 		time.Sleep(5*time.Second - requestTimeout)
 		if !locked(c, func() bool { return c.servers[0].disconnected }) {
 			t.Error("the isolated node still has its subscriber after five seconds")
@@ -333,6 +347,8 @@ func TestBus_ANodeThatMissedASubscriptionGetsTheWholeTableAgain(t *testing.T) {
 		router := c.servers[3]
 		router.Subscribe(wire.KindChannel, "other")
 		time.Sleep(time.Second)
+		// Node 2 is isolated while the router subscribes to "c", so it misses that change to the
+		// router's table.
 		go c.isolate(3500*time.Millisecond, 2, 0, 1, 3)
 		synctest.Wait()
 		c.subscribe(3)
@@ -370,6 +386,8 @@ func TestApplied_ACommitAcrossPartitionsKeepsItsPlaceInBothLogs(t *testing.T) {
 		c := newCluster(t, 1, 3, 1)
 		c.leaders[1] = 1
 		c.subscribe(0, 1, 2, 3)
+		// The commit "both" spans two partitions. It precedes "after" in the log of partition 0 and
+		// follows "before" in the log of partition 1, so only one delivery order is valid.
 		c.apply(0, 5, wire.Announcement{Token: 2 << 20, Part: 0, Parts: 2}, "both", 0)
 		c.apply(0, 6, wire.Announcement{Token: 3 << 20, Parts: 1}, "after", 0)
 		time.Sleep(100 * time.Millisecond) // the other leader is slow
@@ -385,6 +403,7 @@ func TestSplit_TheNewPartitionFollowsTheMessagesOfItsParent(t *testing.T) {
 		c.leaders[1] = 1
 		c.subscribe(0, 1, 2)
 		c.apply(0, 5, wire.Announcement{Token: 1 << 20, Parts: 1}, "parent", 1) // the parent's leader is slow
+		// Partition 1 splits off from partition 0. Node 1 leads it, but must send "parent" first.
 		c.servers[1].Split(0, 1)
 		c.apply(1, 7, wire.Announcement{Token: 2 << 20, Parts: 1}, "child", 1)
 		c.want([]string{"parent", "child"}, 0, 1, 2)

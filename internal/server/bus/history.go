@@ -102,6 +102,7 @@ func seqOf(positions []wire.Position, stream uint64) uint64 {
 
 // sizeOf estimates the memory that r uses, in bytes.
 func sizeOf(r *wire.Record) int {
+	// Allow 256 bytes of fixed overhead, and 24 bytes (one wire.Position) per dependency.
 	size := 256 + 24*len(r.After)
 	for i := range r.Messages {
 		size += r.Messages[i].Size()
@@ -202,10 +203,12 @@ func (b *Bus) accept(r *wire.Record, silently bool) {
 	if b.o.Router {
 		return
 	}
+	// Only records that carry subscription changes have a nonzero Server.
 	if r.Server != 0 && r.Server != b.server {
 		b.tables.apply(r, b.now)
 	}
 	s := &storedRecord{Record: *r, bytes: sizeOf(r), at: b.lastTick}
+	// The history may use an eighth of the buffer budget. Evict the oldest records beyond that.
 	for limit := int(min(maxHistoryBytes, b.o.Buffers.Capacity()/8)); len(h.records) > 0 && h.bytes > limit; {
 		b.dropOldest()
 	}
@@ -367,6 +370,7 @@ func (b *Bus) waitFor(ctx context.Context, limit time.Duration, cond func() bool
 func (b *Bus) servePull(ctx context.Context, in, out *wire.Exchange) (position uint64) {
 	have := vector{}
 	have.merge(in.Have...)
+	// through records how far each stream was examined, including records that were filtered out.
 	through := vector{}
 	var limit time.Duration
 	if in.Flags&wire.ExchangeWait != 0 {

@@ -181,6 +181,8 @@ func splitMessages(token uint64, messages []wire.Message) (records []wire.Record
 		messages = messages[n:]
 	}
 	for i := range records {
+		// Earlier records add multiples of 1<<chunkBits to the token. That leaves the small offsets
+		// (token+1, token+2 and so on) for the partitions' marks; see enqueue.
 		records[i].Mark = token + uint64(len(records)-1-i)<<chunkBits
 	}
 	return records
@@ -210,8 +212,11 @@ func (b *Bus) enqueue(a *inboxEntry) {
 		q.dropped = q.chunks[0].record.Entry.Seq
 		b.dequeue(q)
 	}
+	// Use the fence that Expect requested for this commit, or else the next one to be started.
 	fence := cmp.Or(qs.expected[a.Token], b.outbox.fences+1)
 	for i, r := range splitMessages(a.Token, a.Messages) {
+		// Entry.Seq holds the log index in its high bits and the chunk number in its low bits, so
+		// it increases in log order.
 		r.Entry = wire.Position{Stream: uint64(a.partition), Seq: a.index<<chunkBits + uint64(i)}
 		c := &chunk{record: r, bytes: sizeOf(&r), at: b.now, fence: fence}
 		if i == 0 && a.Parts > 1 {
@@ -287,6 +292,7 @@ func (b *Bus) sendLogged() {
 func (b *Bus) sendChunk(partition int, q *queue) bool {
 	o := &b.outbox
 	c := q.chunks[q.sent]
+	// A follower sends the chunk only if the leader appears to have stopped making progress.
 	if !b.o.Leads(partition) && b.now-max(c.at, q.progressAt) < takeoverTime+transferTime(c.bytes) {
 		return false
 	}
@@ -354,6 +360,7 @@ func (b *Bus) Await(token uint64, done Done) {
 	b.takeInbox()
 	w := waiter{mark: token, done: done, ready: func() bool { return b.history.hasMark(token) }}
 	if token == 0 {
+		// Nothing is queued or was queued recently, so there are no messages to wait for.
 		if b.now-b.queues.usedAt > lossTimeout && b.queues.bytes == 0 {
 			b.mu.Unlock()
 			done(0, nil)

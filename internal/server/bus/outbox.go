@@ -102,6 +102,8 @@ func (b *Bus) add(record wire.Record) *outgoing {
 	r := &outgoing{Record: record, at: b.now}
 	r.Position = b.nextPosition()
 	addDependency := func(stream, seq uint64) {
+		// A stream is delivered in order, so a record need not list its own stream, or a dependency
+		// that an earlier record has listed.
 		if stream != o.stream && seq > o.listed[stream] {
 			o.listed[stream] = seq
 			r.After = append(r.After, wire.Position{Stream: stream, Seq: seq})
@@ -194,6 +196,7 @@ func (b *Bus) acknowledge(p *progress, first uint64, receivers []wire.Count) {
 	for i, n := range receivers {
 		seq := first + uint64(i)
 		if seq > o.completed() && seq <= o.last {
+			// o.records[0] has the sequence number completed()+1.
 			r := o.records[seq-o.completed()-1]
 			r.receivers = max(r.receivers, int64(n))
 			r.counted = true
@@ -262,6 +265,7 @@ func (b *Bus) complete() {
 		if !b.o.Router {
 			check(&o.self)
 		}
+		// The record is not complete yet. Records complete in order, so later ones must wait too.
 		if acks < b.majority() || pending > 0 || !r.counted {
 			if b.now-progressAt > requestTimeout {
 				b.fail()
@@ -269,6 +273,7 @@ func (b *Bus) complete() {
 			return
 		}
 		o.fenced = max(o.fenced, r.fence)
+		// Only records that carry subscription changes have a nonzero Server.
 		if r.Server != 0 {
 			b.onTableSent(r)
 		}

@@ -123,6 +123,8 @@ func (b *Bus) refreshPeers() {
 		if ps.known && b.open {
 			joinedAt = b.now
 		}
+		// If the lookup failed, keep using the previous list. A node must not treat an empty list
+		// as valid, because it would then count itself as a majority.
 		ps.known = ps.known || err == nil || len(ps.all) > 0 || b.o.Router
 		if err != nil {
 			return
@@ -197,6 +199,9 @@ func (b *Bus) contactPeers() {
 		if b.syncedAt < max(b.syncWantedAt, b.resumedAt) {
 			pullDelay = 0
 		}
+		// behind means that p has reported records that still have not arrived. urgent means that
+		// this server needs a newer status from p than it has, and should not wait for the next
+		// heartbeat.
 		behind := p.status != nil && b.now-p.statusAt >= pullDelay && !p.failing
 		urgent := p.status == nil && !p.failing && p.syncedAt < max(b.listenSince, b.syncWantedAt, b.resumedAt)
 		due := b.now-p.polledAt >= heartbeatInterval || urgent
@@ -248,6 +253,7 @@ func (b *Bus) push(p *peer) {
 			if reply == nil || len(reply.Receivers) < len(request.Records) {
 				p.rewind = true
 			}
+			// A reply about a stream that has since been abandoned acknowledges nothing.
 			if reply == nil || first.Stream != o.stream {
 				return
 			}
@@ -365,6 +371,7 @@ func (b *Bus) request(p *peer, request *wire.Exchange, size int, done func(reply
 			done(nil)
 			return
 		}
+		// The server ID is chosen at startup, so a different ID means that the node has restarted.
 		if p.server != reply.Server && p.server != 0 {
 			p.restartedAt = b.now
 			p.status = nil
@@ -380,6 +387,9 @@ func (b *Bus) request(p *peer, request *wire.Exchange, size int, done func(reply
 		if seqOf(reply.Have, complete.Stream) >= complete.Seq || b.lastTick.Sub(o.lastAt) > retireAge {
 			p.lagging = false
 		}
+		// Keep a pending status until its records have been delivered or it is too old to be
+		// useful. If every reply replaced it, a server under steady traffic might never catch up
+		// with one.
 		if (p.status == nil || b.now-p.statusAt > lossTimeout) && sentAt > p.syncedAt {
 			p.status = &wire.Exchange{Have: reply.Have, Entries: reply.Entries}
 			p.statusAt = sentAt

@@ -116,6 +116,8 @@ func (b *Bus) onTableSent(r *outgoing) {
 		b.own.resentAt = b.now
 	}
 	for _, p := range b.peers.all {
+		// This node has not acknowledged the change, so it may be filtering pulls with the old
+		// subscriptions. A new filterEpoch makes pull discard the replies that are in flight.
 		if p.acked < r.Seq {
 			p.filterEpoch++
 		}
@@ -249,6 +251,7 @@ func (ts *tables) apply(r *wire.Record, now time.Duration) {
 	defer ts.mu.Unlock()
 	t := ts.byServer[r.Server]
 	if r.Flags&wire.RecordTableBegins != 0 {
+		// A new full copy supersedes one that never finished arriving.
 		if t != nil && !t.complete {
 			ts.buffers.Pool.Give(t.bytes)
 		}
@@ -339,6 +342,8 @@ func (b *Bus) Receivers(m *wire.Message) int { return b.o.Receivers(m) + b.table
 // receiversOf returns the subscriber count for the reply to a PUBLISH. It returns 0 for any other
 // kind of record.
 func (b *Bus) receiversOf(r *wire.Record) int {
+	// A record from PUBLISH holds exactly one message. Those from scripts and transactions have a
+	// mark.
 	if len(r.Messages) != 1 || r.Mark != 0 {
 		return 0
 	}

@@ -27,6 +27,7 @@ func (c *Console) slow(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	all, err := c.opts.SlowRequests(r.Context(), user)
+	// A console that is configured to show only statistics must not reveal key names.
 	if !c.permissions(user).Read {
 		for i := range all.Requests {
 			all.Requests[i].Keys = nil

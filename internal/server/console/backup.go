@@ -21,6 +21,8 @@ func (c *Console) backup(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, user.Deny(r.URL.Path, auth.Administer).Error(), http.StatusForbidden)
 		return
 	}
+	// A backup contains all data, so the console setting must allow reading. mayRead writes the
+	// error response if it does not.
 	if !c.mayRead(w) {
 		return
 	}

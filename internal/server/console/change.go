@@ -62,6 +62,7 @@ func (c *Console) admin(w http.ResponseWriter, r *http.Request) {
 	if !request.Reads() && err == nil {
 		c.recorder.events.Add(metrics.Event{
 			At: c.opts.Clock().UnixMilli(), Kind: "command", Text: "cluster " + string(request.Op),
+			// The subject is the name of the setting or of the node that the request changes.
 			Subject: request.Key + node, User: user.Name, Remote: r.RemoteAddr,
 		})
 	}
@@ -101,6 +102,7 @@ func (c *Console) consequences(w http.ResponseWriter, r *http.Request) {
 // need confirmation because it does not change anything.
 func explain(v *status.View, r *wire.AdminRequest) (question, button, text string) {
 	name := v.Name(r.Node)
+	// The request may not name a known node. An empty status avoids nil checks below.
 	node := cmp.Or(v.Node(r.Node), &wire.NodeStatus{})
 	switch r.Op {
 	case wire.AdminDrain:

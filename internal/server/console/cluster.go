@@ -113,6 +113,8 @@ func (c *Console) cluster(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	out := describe(v)
+	// The transaction status contains key names, so show them only to a user who may list every key
+	// (the empty prefix).
 	if !userOf(r).MayOnPrefix(auth.Scan, nil) {
 		out.Transactions = out.Transactions.WithoutKeys()
 	}
@@ -206,6 +208,7 @@ func consoleURL(n *wire.NodeStatus) string {
 	if err != nil || net.ParseIP(host).IsUnspecified() {
 		return ""
 	}
+	// The URL has no scheme, so that the browser uses the same one as for the current page.
 	return "//" + n.AdminAddr + "/"
 }
 

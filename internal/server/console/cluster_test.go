@@ -28,9 +28,12 @@ func twoNodes(partitions int) *wire.ClusterStatus {
 
 func TestCluster_MapRefersToNodesByIndex(t *testing.T) {
 	st := twoNodes(3)
+	// Partition 0 is healthy, partition 1 has no leader, and partition 2 has a learner. The removed
+	// node is not listed, so nodeA has index 0 and nodeB has index 1.
 	st.Partitions[1].Leader = ""
 	st.Partitions[2].Replicas[1].Role = wire.ReplicaLearner
 	c := describe(status.New(st))
+	// nodeB has no link, because other machines cannot use its admin address, 0.0.0.0.
 	if len(c.Nodes) != 2 || !c.Nodes[0].Self || !c.Nodes[1].Leads || c.Nodes[0].Link != "//10.0.0.1:8343/" || c.Nodes[1].Link != "" {
 		t.Errorf("Nodes = %+v, want this node with a link, followed by the meta group leader without a link", c.Nodes)
 	}
@@ -43,6 +46,7 @@ func TestCluster_MapRefersToNodesByIndex(t *testing.T) {
 	if p := c.Partitions[2]; fmt.Sprint(p.Replicas, p.Learners) != "[0] [1]" {
 		t.Errorf("partition 2 = %+v, want replica 0 and learner 1", p)
 	}
+	// The one difference between the nodes is their version, "1" and "2".
 	if c.Verdict != "unavailable" || len(c.Reasons) == 0 || len(c.Differences) != 1 || c.Differences[0].Values[nodeB] != "2" {
 		t.Errorf("describe() = %+v, want the verdict unavailable with reasons, and one differing setting", c)
 	}
@@ -58,6 +62,7 @@ func TestCluster_LargeClustersShowTheirProblemsFirst(t *testing.T) {
 	}
 	st.MovesWaiting = 7
 	c := describe(status.New(st))
+	// MovesMore counts the 5 moves over the limit and the 7 that have not started.
 	if len(c.Partitions) != maxPartitions || c.Total != maxPartitions+100 || len(c.Moves) != maxMoves || c.MovesMore != 12 {
 		t.Fatalf("describe() lists %d of %d partitions and %d moves plus %d more, want %d of %d partitions "+
 			"and %d moves plus 12 more",
@@ -92,6 +97,7 @@ func TestCluster_EveryChangeHasAConfirmationText(t *testing.T) {
 			r.Document = "user ann"
 		case wire.AdminStandby, wire.AdminRestore:
 			r.Value = "on"
+		// These operations do not need a confirmation dialog.
 		case wire.AdminStatus, wire.AdminSlow, wire.AdminConfirm:
 			continue
 		}

@@ -85,6 +85,8 @@ type commandRequest struct {
 func (r *commandRequest) parse() ([][]byte, error) {
 	parser := resp.Parser{Limits: resp.DefaultLimits()}
 	args, n, err := parser.Next([]byte(r.Line+"\n"), nil)
+	// n is the number of bytes consumed. The command must use the whole line, including the added
+	// newline.
 	if err == nil && (n <= len(r.Line) || len(args) == 0) {
 		err = errIncomplete
 	}
@@ -113,6 +115,7 @@ func (c *Console) command(w http.ResponseWriter, r *http.Request) {
 	}
 	c.respondWith(w, r, request.Database, func(cn *connection) (any, error) {
 		result, err := cn.do(args...)
+		// Kind is the RESP type byte, and '-' marks an error.
 		return commandReply{Text: replyText(&result), Failed: result.Kind == '-'}, err
 	})
 }
@@ -152,6 +155,7 @@ func (c *Console) pipeline(w http.ResponseWriter, r *http.Request) {
 		if errors.Is(err, errLargeReply) {
 			return map[string]bool{"large": true}, nil // the page retries with fewer elements
 		}
+		// Wrap the replies in a RESP array ('*'), so that they convert to one JSON value.
 		all := reply{Reply: resp.Reply{Kind: '*'}, Elements: replies}
 		return map[string]any{"replies": jsonValue(&all)}, err
 	})

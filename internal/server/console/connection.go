@@ -44,6 +44,7 @@ func (c *Console) connect(r *http.Request, db int) (*connection, error) {
 	}
 	conn := c.opts.Connect(userOf(r), addressOf(r))
 	cn := &connection{console: c, conn: conn, reader: resp.NewReplyReader(conn)}
+	// Limit how much reply data the request can make the console hold in memory.
 	cn.reader.SetBudget(maxReplyBytes)
 	err := conn.SetDeadline(time.Now().Add(commandTimeout))
 	if err == nil && db != 0 {

@@ -161,6 +161,7 @@ func (c *Console) ServeUser(w http.ResponseWriter, r *http.Request, user *auth.U
 			strconv.Itoa(requestsPerMinute)+" per minute", http.StatusTooManyRequests)
 		return
 	}
+	// Reject POST requests from other sites, to which the browser would attach saved credentials.
 	if err := c.guard.Check(r); err != nil {
 		http.Error(w, "cross-origin requests are not allowed", http.StatusForbidden)
 		return
@@ -218,6 +219,7 @@ type Live struct {
 func (c *Console) live(w http.ResponseWriter, r *http.Request) {
 	request := reportRequest{Since: map[string]int64{}}
 	for id, values := range r.URL.Query() {
+		// An invalid time becomes 0, which requests all of the node's data.
 		request.Since[id], _ = strconv.ParseInt(values[0], 10, 64)
 	}
 	reply := Live{Permissions: c.permissions(userOf(r)), Types: c.typeViews(), Reports: c.reports(r, &request)}

@@ -43,6 +43,8 @@ type eventFinder struct {
 
 // detect records the events that have occurred since the previous call.
 func (e *eventFinder) detect(f *stats.Facts, now time.Time) {
+	// Wait until the node is ready for the first time. Once tracking has begun, it continues even
+	// if the node stops being ready.
 	starting := e.members == nil && !f.State.Ready
 	if f.Cluster == nil || !f.Cluster.Member || starting {
 		return
@@ -64,6 +66,8 @@ func (e *eventFinder) detect(f *stats.Facts, now time.Time) {
 		if m.State == wire.NodeRemoved {
 			continue
 		}
+		// Treat a silent member as down without waiting for the cluster to decide so (see
+		// downAfter).
 		if !m.Self && !m.LastHeard.IsZero() && now.Sub(m.LastHeard) > downAfter {
 			m.State = wire.NodeDown
 		}

@@ -25,6 +25,8 @@ type historyRequest struct {
 // browser cancels its request.
 func (c *Console) history(w http.ResponseWriter, r *http.Request) {
 	user := userOf(r)
+	// The user must be an administrator, and must also be allowed to read every key, because the
+	// change log contains the values of all keys.
 	denial := request.AuthorizeHistory(user)
 	if !user.MayAdmin() {
 		denial = user.Deny(r.URL.Path, auth.Administer)

@@ -78,6 +78,7 @@ func (c *Console) mayRead(w http.ResponseWriter) bool {
 // searchTimeLimit has passed. It doubles COUNT on each call, so that a pattern with few matches
 // needs only a few round trips.
 func (c *Console) search(cn *connection, r *keysRequest) (found [][]byte, cursor string, err error) {
+	// Each SCAN below has its own reply size limit. Restore the normal limit for later commands.
 	defer cn.reader.SetBudget(maxReplyBytes)
 	began := c.opts.Clock()
 	count := minScanCount
@@ -89,6 +90,7 @@ func (c *Console) search(cn *connection, r *keysRequest) (found [][]byte, cursor
 		}
 		cn.reader.SetBudget(scanReplyBytes)
 		scanReply, err := cn.call(args...)
+		// A SCAN reply consists of the next cursor and a list of keys.
 		if err == nil && len(scanReply.Elements) != 2 {
 			err = errReply
 		}
@@ -137,6 +139,7 @@ func (cn *connection) describe(found [][]byte) ([]Key, error) {
 		// The type is "none" if the key has expired or been deleted since the SCAN.
 		if k.Type != "none" {
 			keys = append(keys, k)
+			// Size is the text of the command that measures this type, without the key.
 			sizeCommands = append(sizeCommands, append(bytes.Fields([]byte(cn.preview(k.Type).Size)), key))
 		}
 	}

@@ -237,6 +237,7 @@ func compare(old, now *stats.Facts, seconds float64) (Sample, []Command) {
 		}
 	}
 	s.Latency = quantiles(all)
+	// Each call sorts commands. The second one leaves them ordered by call rate for the caller.
 	s.Errors = topRates(commands, func(c Command) float64 { return c.Errors })
 	s.Operations = topRates(commands, func(c Command) float64 { return c.Rate })
 	return s, commands
@@ -290,6 +291,7 @@ func round(v float64) float64 {
 	if v == 0 {
 		return 0
 	}
+	// scale moves four digits in front of the decimal point. For example, it is 100 for 12.3456.
 	scale := math.Pow(10, 3-math.Floor(math.Log10(math.Abs(v))))
 	return math.Round(v*scale) / scale
 }

@@ -34,6 +34,8 @@ func TestRecorder_SamplesAreRatesSinceThePreviousPoll(t *testing.T) {
 	if all, _ := r.since(0); len(all) != 0 {
 		t.Errorf("samples after the first poll = %+v, want none, because a rate requires two polls", all)
 	}
+	// Two seconds pass, so each expected rate is half of its counter's increase. For example, 100
+	// more GETs give a rate of 50.
 	s.now = s.now.Add(2 * time.Second)
 	s.facts.Node.Evicted, s.facts.Node.Expired, s.facts.Memory.UsedBytes = 6, 8, 77
 	s.facts.Cluster = &stats.Cluster{Raft: stats.Raft{MaxLag: 5, ApplyLag: 6}}
@@ -68,6 +70,7 @@ func TestRecorder_CounterResetDoesNotProduceNegativeRates(t *testing.T) {
 	s.facts.Node.Expired = 9
 	r.takeSample()
 	s.now = s.now.Add(time.Second)
+	// The counters drop, as they would after CONFIG RESETSTAT.
 	s.facts = stats.Facts{Commands: []stats.Command{{Name: "get", Latency: latency(3, 0, 0, 0)}}}
 	r.takeSample()
 	all, _ := r.since(0)
@@ -119,6 +122,8 @@ func TestRecorder_QuantilesFallWithinTheirBucket(t *testing.T) {
 		q         float64
 		low, high float64
 	}{
+		// Each row holds a histogram, a quantile, and the range in seconds in which the estimate
+		// must fall.
 		{latency(0, 0, 0, 0), .5, 0, 0},
 		{latency(100, 0, 0, 0), .5, .25e-6, 1e-6},
 		{latency(1, 98, 1, 0), .5, 1e-6, 4e-6},
@@ -168,6 +173,7 @@ func TestRecorder_ClusterChangesBecomeEvents(t *testing.T) {
 		{func() { c.Raft.ElectionsWon = 3 }, "won 3 elections"},
 		{func() { s.facts.Node.Partitions = 5 }, "the cluster has 5 partitions, after 1 split"},
 		{func() { c.Members[1].LastHeard = s.now.Add(-time.Minute) }, b + "is down"},
+		// The node was already reported as down because it was silent, so there is no second event.
 		{func() { c.Members[1].State = "down" }, ""},
 		{func() { c.Members[1].State, c.Members[1].LastHeard = "active", s.now }, b + "is back"},
 		{func() { c.Members[1].State = "removed" }, b + "was removed"},

@@ -20,7 +20,8 @@ var errLargeReply = errors.New("the reply is larger than 1 MiB; use vega-client 
 // errReply is returned when a reply does not have the expected structure for its command.
 var errReply = errors.New("unexpected reply format from the node")
 
-// reply is a RESP reply from the node.
+// reply is a RESP reply from the node. Its Kind is the RESP type byte: '+' for a status, '-' for an
+// error, ':' for an integer, '$' for a bulk string, '*' for an array and '%' for a map.
 type reply = resp.Value
 
 // intValue returns the value of an integer reply, or -1 for any other kind of reply.
@@ -90,6 +91,8 @@ func writeReply(out *strings.Builder, r *reply, indent string) {
 	case len(r.Elements) == 0:
 		out.WriteString("(empty array)")
 	default:
+		// Number the elements, and indent nested lines past the number and the ") " that follows
+		// it.
 		width := len(strconv.Itoa(len(r.Elements)))
 		for i := range r.Elements {
 			if i > 0 {

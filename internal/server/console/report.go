@@ -71,6 +71,7 @@ func (c *Console) reports(r *http.Request, request *reportRequest) map[string]*R
 		for id, reply := range c.opts.QueryPeers(r.Context(), body) {
 			var report Report
 			if json.Unmarshal(reply, &report) == nil {
+				// This node's own report already includes the events that every node records.
 				report.Events = slices.DeleteFunc(report.Events, seenByAll)
 				all[id] = &report
 			}
@@ -96,6 +97,7 @@ func (r *Report) restrict(user *auth.User, showsData bool) {
 	if user.MayAdmin() && showsData {
 		return
 	}
+	// Omit each event's subject, user name and client address.
 	for i, e := range r.Events {
 		r.Events[i] = metrics.Event{At: e.At, Kind: e.Kind, Text: e.Text}
 	}

@@ -35,6 +35,7 @@ func TestLocal_ErrorsMatchTheirCauseAndHaveAStatus(t *testing.T) {
 			t.Errorf("got error %v (as a wire error: %v), want %v with status Unsupported", c.got, wireErr, c.want)
 		}
 	}
+	// A standalone node holds and leads both of its partitions.
 	if st := l.Stats(); st.Node.Led != 2 || st.Node.Replicated != 2 || st.Cluster != nil {
 		t.Errorf("Stats() = %+v, want 2 partitions led, 2 replicated and no cluster section", st)
 	}

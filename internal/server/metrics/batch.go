@@ -53,6 +53,7 @@ func (b *CommandTally) Arrival() time.Time {
 // Count records one call of the command whose shared counters are st.
 func (b *CommandTally) Count(st *Calls) {
 	b.calls++
+	// Pipelines often repeat one command, so check the most recent Run before searching.
 	if b.lastRun != nil && b.lastRun.Command == st {
 		b.lastRun.Calls++
 		return

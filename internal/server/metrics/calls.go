@@ -33,6 +33,7 @@ func (c *Calls) Add(calls uint64, latency time.Duration) {
 		c.untimed.Add(calls)
 		return
 	}
+	// A negative latency, from a clock that went backward, must not reduce the total.
 	c.nanos.Add(calls * uint64(max(latency, 0)))
 	c.buckets[latencyBucket(latency)].Add(calls)
 }
@@ -81,6 +82,7 @@ const latencyBuckets = 13
 
 // latencyBucket returns the index of the histogram bucket that d falls into.
 func latencyBucket(d time.Duration) (bucket int) {
+	// The upper bound of bucket i is 4^i microseconds.
 	for bucket < latencyBuckets-1 && d > time.Microsecond<<(2*bucket) {
 		bucket++
 	}

@@ -15,6 +15,7 @@ func TestLatencyBuckets_MatchTheirBounds(t *testing.T) {
 			len(bounds), latencyBuckets)
 	}
 	for i, bound := range bounds {
+		// Convert seconds to nanoseconds, rounding to the nearest.
 		d := time.Duration(bound*1e9 + .5)
 		if got := latencyBucket(d); got != i {
 			t.Errorf("latencyBucket(%v) = %d, want %d", d, got, i)
@@ -38,6 +39,8 @@ func TestCalls_CountsCallsErrorsAndTime(t *testing.T) {
 	c.Add(5, time.Second)
 	st, called := c.Stats()
 	buckets := make([]uint64, latencyBuckets)
+	// The negative latency falls into bucket 0 and adds nothing to the total. The 3 µs call falls
+	// into bucket 1, which ends at 4 µs.
 	buckets[0] = 1
 	buckets[1] = 1
 	buckets[latencyBucket(time.Second)] = 5
@@ -67,6 +70,7 @@ func TestCloseReason_EveryReasonAndProtocolHasAName(t *testing.T) {
 		}
 		seen[r.String()] = true
 	}
+	// A connection is native if its first byte has the high bit set.
 	for first, want := range map[byte]string{'*': "resp", 0x7f: "resp", 0x80: "native", 0xff: "native"} {
 		if got := ProtocolOf(first).String(); got != want {
 			t.Errorf("ProtocolOf(%#x) = %s, want %s", first, got, want)

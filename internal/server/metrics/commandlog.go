@@ -152,6 +152,7 @@ func (l *CommandLog) evict(i int) {
 		l.entries = slices.Delete(l.entries, i, i+1)
 		return
 	}
+	// Remove the oldest entry without copying the rest. Clearing it lets its memory be collected.
 	l.entries[0] = LoggedCommand{}
 	l.entries = l.entries[1:]
 }
@@ -193,6 +194,7 @@ func SlowWords(spec *command.Spec, args [][]byte) []string {
 	firstSecret := len(args)
 	if spec.Flags&(command.FlagAdmin|command.FlagNoAuth) != 0 {
 		firstSecret = 1
+		// The name of a subcommand, such as CONFIG SET, has two words.
 		if spec.Parent != nil {
 			firstSecret = 2
 		}
@@ -240,6 +242,7 @@ func RedactCredentials(spec *command.Spec, args [][]byte) [][]byte {
 		case toRedact > 0:
 			args[i] = []byte(redacted)
 			toRedact--
+		// AUTH is followed by a password, and AUTH2 by a user name and a password.
 		case resp.EqualFold(args[i], "auth"):
 			toRedact = 1
 		case resp.EqualFold(args[i], "auth2"):

@@ -144,6 +144,8 @@ const (
 // recognizable code is counted as ERR.
 func (e *ErrorCodes) Count(reply []byte) {
 	code := []byte("ERR")
+	// The code is the first word, provided that it ends with a space and not with a colon or the
+	// end of the line. For example, "-WRONGTYPE Operation..." has the code WRONGTYPE.
 	if end := bytes.IndexAny(reply[:min(len(reply), maxErrorCodeLen)], " :\r"); end > 1 && reply[end] == ' ' {
 		code = reply[1:end]
 	}

@@ -43,6 +43,7 @@ func (c *Calls) RecordError(reply []byte) {
 	e := &c.texts
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	// A known message keeps its count and moves to the end of the list, which makes it the newest.
 	var entry ErrorText
 	if i := slices.IndexFunc(e.latest, func(known ErrorText) bool { return known.Text == string(text) }); i >= 0 {
 		entry = e.latest[i]

@@ -76,6 +76,7 @@ func (h *HotKeys) record(key []byte, now int64, write bool, weight float64) {
 func (h *HotKeys) rotate(now int64) {
 	if age := now - h.current.began; age >= hotWindow.Milliseconds() {
 		h.previous = h.current
+		// The window that just closed is too old to describe the current load.
 		if age >= 2*hotWindow.Milliseconds() {
 			h.previous = hotWindowCounts{}
 		}

@@ -59,6 +59,7 @@ func (c KeyCounts) Add(key []byte, write bool, amount float64) {
 // lowest returns the key with the lowest count in a small random sample. Scanning the whole table
 // would take longer than executing a command.
 func (c KeyCounts) lowest() (lowest *HotKey) {
+	// The sample is random because Go randomizes the order of map iteration.
 	seen := 0
 	for _, k := range c {
 		if lowest == nil || k.score() < lowest.score() {

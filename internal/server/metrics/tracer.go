@@ -42,6 +42,7 @@ func (t *Tracer) ShouldTrace(parent *otlp.Parent, calls uint64, elapsed time.Dur
 	if t == nil {
 		return false
 	}
+	// A slow command is always traced, unless the client's trace context says not to sample it.
 	if elapsed > SlowAfter || parent != nil {
 		return parent == nil || parent.Sampled
 	}

@@ -99,6 +99,7 @@ func (l *CommandLog) Extend(id int64, next *LoggedCommand) {
 	c.At = next.At
 	c.Ended = next.Ended
 	c.Seconds = max(c.Seconds, next.Ended.Sub(c.Began).Seconds())
+	// Recompute the waiting time, because the total duration may have grown.
 	if c.Running != nil {
 		c.SetRuns(c.Attempts, *c.Running)
 	}

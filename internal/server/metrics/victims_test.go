@@ -32,6 +32,8 @@ func TestSlowLog_KeepsTheCauseOfEveryStallInAnyOrder(t *testing.T) {
 				if i == position {
 					log.Add(cause, maxEntries, 1<<30)
 				}
+				// Each victim begins while the cause is running and ends with it. Stalls do not
+				// overlap.
 				c := LoggedCommand{Began: cause.Began.Add(time.Second + time.Duration(i)), Ended: cause.Ended, Waited: true}
 				c.Command = fmt.Sprint("victim", random.IntN(50))
 				log.Add(c, maxEntries, 1<<30)
@@ -52,6 +54,7 @@ func TestSlowLog_KeepsTheCauseOfEveryStallInAnyOrder(t *testing.T) {
 func TestSlowLog_NamesAScriptAtTheEndOfALongPipeline(t *testing.T) {
 	var log CommandLog
 	log.Init(budget.New(func() int64 { return 1 << 30 }))
+	// Create one entry, in a log limited to one entry and 1 GiB, and merge 100 requests into it.
 	id := log.Add(LoggedCommand{}, 1, 1<<30)
 	for i := range 100 {
 		var next LoggedCommand

@@ -17,6 +17,7 @@ func serveAdmin(s *frontEnd, req *wire.Request) error {
 	if len(req.Body) > wire.MaxAdminRequest {
 		return wire.ErrAdminTooLarge
 	}
+	// The body points into the input buffer, which is reused before the background work finishes.
 	body := bytes.Clone(req.Body)
 	user := s.conn.Login.CurrentUser()
 	if user == nil {

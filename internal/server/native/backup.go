@@ -51,6 +51,8 @@ func serveBackup(s *frontEnd, req *wire.Request) error {
 		deadline = time.Duration(req.DeadlineMs) * time.Millisecond
 	}
 	s.backups++
+	// The background work sets backupGone if the requested backup no longer exists. pending.Then
+	// reads it once that work has finished.
 	backupGone := false
 	pending := s.async(func(ctx context.Context, w *resp.Writer) error {
 		if deadline > 0 {

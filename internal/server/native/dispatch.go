@@ -73,6 +73,8 @@ func (s *frontEnd) executeFrame(frame []byte) (executed bool) {
 	s.id = s.identify(req)
 	s.calls = &conn.Meter.Traffic.Native[req.Op]
 	pending := conn.Queue.Open
+	// Native replies may overtake each other. EndUnorderedReply, below, reports whether this one is
+	// held back until the log is synced.
 	start, until := conn.BeginUnorderedReply()
 	if err == nil {
 		err = s.admitHeader(req)
@@ -83,6 +85,8 @@ func (s *frontEnd) executeFrame(frame []byte) (executed bool) {
 	if err == nil {
 		err = s.serveOp(req)
 	}
+	// Queue.Open counts the deferred replies. If it is unchanged, this request has already
+	// finished.
 	if conn.Queue.Open == pending {
 		conn.Meter.Batch.Count(s.calls) // a deferred reply is counted when it completes
 	}
@@ -118,8 +122,11 @@ func (s *frontEnd) admitHeader(req *wire.Request) error {
 		return request.ErrDeadline
 	case !s.conn.Ready && req.Op != wire.OpPing && req.Op != wire.OpStats:
 		return session.ErrNativeLoading
+	// The client connected before the server had loaded its users. UnlessRemoved replaces the
+	// "loading" error if this node has been removed from its cluster and will never load them.
 	case s.conn.Login.Early:
 		return s.shared.UnlessRemoved(s.authorizeDuringStartup(req))
+	// Permissions is nil for an unrestricted default user, who does not need to be checked.
 	case s.conn.Login.Permissions != nil:
 		return s.authorizeOp(req.Op)
 	}

@@ -39,9 +39,14 @@ func (s *frontEnd) reserveForRequest(req *wire.Request) error {
 	memory := &s.conn.Memory
 	memory.Request = s.requestCost(req)
 	small := memory.Request <= session.SmallRequest
+	// Covers reports whether the memory already charged to the connection is enough for this
+	// request. Its argument is the size of a queued MULTI transaction, which native connections do
+	// not have.
 	if memory.Covers(0) || (small && s.conn.Queue.Open == 0) {
 		return nil
 	}
+	// Charge for the connection's current needs, which now include memory.Request, and nothing
+	// extra.
 	err := memory.Charge(0)
 	// A forwarding node or router multiplexes many clients on one connection. Let small requests
 	// use the reserve, so that they do not fail because of other clients' large requests.

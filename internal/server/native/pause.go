@@ -8,7 +8,8 @@ import (
 // isPaused reports whether req must wait because CLIENT PAUSE is in effect. CLIENT PAUSE WRITE
 // affects only requests that may write, and CLIENT PAUSE ALL affects reads too. Admin requests,
 // backups and the change feed are never paused, because an operator may need them during the pause.
-// Forwarded requests are not paused either.
+// Requests forwarded by another node or a router are not paused either, because that server has
+// already applied the pause to its own clients.
 func (s *frontEnd) isPaused(req *wire.Request) bool {
 	active, all := s.shared.Pause.State()
 	if !active || s.conn.IsForwarder() {
@@ -18,11 +19,14 @@ func (s *frontEnd) isPaused(req *wire.Request) bool {
 	case wire.OpGet, wire.OpGetBatch, wire.OpScan, wire.OpCount:
 		return all
 	case wire.OpCommand:
+		// Decode the Redis command only to classify it, and release its arguments afterward. A
+		// malformed command is not paused, so that it fails immediately.
 		defer s.conn.DropArgs()
 		cmd, err := s.decodeCommand(req)
 		if err != nil || cmd.Spec.Has(command.NeverPaused) {
 			return false
 		}
+		// An envelope wraps other commands, so the request itself tells whether it writes.
 		return all || cmd.Spec.MayWrite() || (cmd.Spec.Has(command.Envelope) && req.Writes())
 	}
 	return req.Writes() && req.Op != wire.OpAdmin

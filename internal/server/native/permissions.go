@@ -87,6 +87,9 @@ func (s *frontEnd) authorizeDuringStartup(req *wire.Request) error {
 		var r wire.AdminRequest
 		allowed = r.Decode(req.Body) == nil && r.Reads()
 	}
+	// IsolatedGuest holds if the node cannot reach a majority and admitted the client
+	// provisionally. Reading is then safe, because all of the node's data was written while no
+	// password was required.
 	if !allowed || !s.conn.Login.IsolatedGuest() {
 		return auth.ErrLoading
 	}

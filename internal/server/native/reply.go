@@ -62,6 +62,8 @@ func (s *frontEnd) finishFrame(id *frameID, head *wire.Response, start int) (fai
 	// be sharing. Fail only this request instead.
 	if id.command && size+wire.MaxReplyHeader > int(s.limits.MaxFrame) {
 		s.out.Truncate(start)
+		// A read simply fails. A write has already been executed, which its error must tell the
+		// client.
 		if id.reads {
 			s.writeFailure(id, request.ErrFrameSize)
 		} else {
@@ -96,6 +98,8 @@ func (s *frontEnd) finishFrame(id *frameID, head *wire.Response, start int) (fai
 	case id.command && request.CountError(s.out.Buf[start:]) > 0:
 		failed = true
 		s.lastFailure = request.ErrorExcerpt(s.out.Buf[start:])
+	// The statuses up to VersionMismatch, such as NotFound, are normal outcomes. Higher ones are
+	// errors.
 	case head.Status > wire.VersionMismatch:
 		failed = true
 		s.lastFailure = []byte(head.Status.String())
@@ -154,6 +158,8 @@ func (s *frontEnd) writeFailure(id *frameID, err error) {
 	// A RESP error is the command's own reply, so it is sent as the body.
 	if respErr, ok := errors.AsType[*resp.Error](err); ok && id.command {
 		var reply request.Reply
+		// Tell the client that this error was not stored under its idempotency key, and therefore
+		// says nothing about other attempts.
 		if id.retryable {
 			reply.MarkUnrecorded()
 		}
@@ -169,6 +175,8 @@ func (s *frontEnd) writeFailure(id *frameID, err error) {
 		return
 	}
 	var retry uint32
+	// ErrReplyBudgetFull has no retry delay. That is how the client recognizes that the partition
+	// is waiting for stored replies to be acknowledged.
 	if status == wire.Busy && !errors.Is(err, request.ErrReplyBudgetFull) {
 		retry = busyRetryMs
 	}

@@ -119,6 +119,8 @@ func (s *Service) PushToAll() (behind bool) {
 			continue
 		}
 		behind = true
+		// OutSince is nonzero while the session has unsent output. queued prevents a second signal
+		// before the first one has been handled.
 		if ses.Status.OutSince.Load() == 0 && !p.queued.Swap(true) {
 			p.w.Deliver()
 		}
@@ -133,6 +135,7 @@ func (s *frontEnd) pushTopology(p *push) {
 	if s.conn.Closing || len(s.out.Buf) >= session.PauseOutput || version <= p.version.Load() {
 		return
 	}
+	// The connection's user has been removed, and must not receive further topologies.
 	if s.conn.Login.CurrentUser() == nil {
 		s.conn.Fail(metrics.ClosedRejected, request.ErrUserRemoved)
 		return

@@ -111,6 +111,8 @@ const lingerTime = time.Second
 // either raw itself or a TLS connection on top of it. No other goroutine may be reading from either
 // one. The caller must close the connection afterward.
 func lingerUntilClosed(conn, raw net.Conn) {
+	// On a TLS connection, CloseWrite only sends the close_notify alert, so the socket underneath
+	// must be shut down as well.
 	if (conn != raw && !closeWrite(conn)) || !closeWrite(raw) {
 		return
 	}

@@ -46,6 +46,7 @@ func TestAccept_ContinuesAfterAFailure(t *testing.T) {
 		local:  &net.TCPAddr{IP: net.ParseIP("::ffff:10.0.0.1"), Port: 1},
 		remote: &net.TCPAddr{IP: net.ParseIP("10.0.0.2"), Port: 2},
 	}
+	// The listener fails twice and then returns conn, which must still be served.
 	served := 0
 	acceptAll(t.Context(), &fakeListener{failures: 2, conn: conn}, slog.New(slog.DiscardHandler),
 		func(raw net.Conn, remote, local netip.AddrPort) {
@@ -58,6 +59,7 @@ func TestAccept_ContinuesAfterAFailure(t *testing.T) {
 	if served != 1 {
 		t.Errorf("served %d connections, want 1", served)
 	}
+	// A connection with UDP addresses is closed without being served, so served stays at 1.
 	nonTCP := &fakeConn{local: &net.UDPAddr{}, remote: &net.UDPAddr{}}
 	acceptAll(t.Context(), &fakeListener{conn: nonTCP}, slog.New(slog.DiscardHandler),
 		func(net.Conn, netip.AddrPort, netip.AddrPort) { served++ })
@@ -66,6 +68,8 @@ func TestAccept_ContinuesAfterAFailure(t *testing.T) {
 	}
 }
 
+// Once its context is canceled, acceptAll must return after a failed Accept. If it kept retrying,
+// it would use up all of the listener's failures.
 func TestAccept_StoppingServerWithoutDescriptorsDoesNotSpin(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -79,12 +83,15 @@ func TestAccept_StoppingServerWithoutDescriptorsDoesNotSpin(t *testing.T) {
 // StopTimeout to close stalled connections, and its second callback to close all connections if the
 // context is canceled. The WaitGroups represent the open connections.
 func TestStop_ClosesStalledConnectionsAndHonorsCancellation(t *testing.T) {
+	// Without connections, neither callback is needed.
 	var noConns sync.WaitGroup
 	fail := func() { t.Error("waitEnded called a close function that should not have been needed") }
 	if err := waitClosed(t.Context(), &noConns, fail, fail); err != nil {
 		t.Errorf("waitEnded with no connections = %v, want nil", err)
 	}
 
+	// One connection is stalled. The first callback (running.Done) closes it, but only after
+	// StopTimeout.
 	var running sync.WaitGroup
 	running.Add(1)
 	began := time.Now()
@@ -95,6 +102,7 @@ func TestStop_ClosesStalledConnectionsAndHonorsCancellation(t *testing.T) {
 	running.Add(1)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
+	// The context is canceled, so the second callback closes the connection.
 	if err := waitClosed(ctx, &running, func() {}, running.Done); !errors.Is(err, context.Canceled) {
 		t.Errorf("waitEnded with a canceled context = %v, want context.Canceled", err)
 	}

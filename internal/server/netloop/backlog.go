@@ -80,6 +80,9 @@ func (r *outputAllowance) check(o *Options, received int64) (Failure, error) {
 	newSize := min(2*size, c.OutputLimit)
 	scarce := o.Buffers.Above(scarcePercent, int(newSize-size))
 	switch {
+	// The client has read nothing. Raise its limit if possible. Otherwise grant one grace period,
+	// and fail if the client is still stalled after it. In the later cases, newSize > size means
+	// that the obstacle is scarce memory rather than output-limit.
 	case newSize > size && !scarce:
 		r.limit = int(newSize)
 		r.grace = 0
@@ -132,6 +135,8 @@ func (b *backlog) add(p []byte) (retained bool) {
 		b.chunks[last] = append(b.chunks[last], p...)
 		return false
 	}
+	// Size the new chunk by the whole backlog, so that chunks grow geometrically and a short
+	// backlog stays small.
 	capacity := min(b.size, backlogChunk)
 	b.chunks = append(b.chunks, append(make([]byte, 0, capacity), p...))
 	b.memory += capacity

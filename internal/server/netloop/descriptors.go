@@ -27,6 +27,8 @@ func DivideDescriptors(limit int) Descriptors {
 	if limit <= 0 {
 		return Descriptors{Lingering: maxLingering}
 	}
+	// For example, a limit of 1024 reserves 128 descriptors and leaves 896 for clients. Lingering
+	// sockets may use a quarter of the reserve, which is 32.
 	reserve := min(max(minReserve, min(limit/8, maxReserve)), limit/2)
 	return Descriptors{Limit: limit, Clients: max(limit-reserve, 1), Lingering: min(maxLingering, reserve/4)}
 }

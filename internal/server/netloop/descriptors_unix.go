@@ -11,5 +11,6 @@ func DescriptorLimit() int {
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
 		return 0
 	}
+	// Cap the limit, because "unlimited" is a huge value that may not fit in an int.
 	return int(min(uint64(limit.Cur), 1<<30))
 }

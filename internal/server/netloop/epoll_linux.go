@@ -260,6 +260,7 @@ func (l *loop) serve() (owner bool) {
 		}
 
 		hasMail := false
+		// n is -1 if the wait was interrupted by a signal.
 		for _, event := range events[:max(n, 0)] {
 			if c := l.conns[event.Fd]; c != nil {
 				c.handle(event.Events)
@@ -317,6 +318,7 @@ func (l *loop) finishIteration() {
 	// Step 2: flush the log, unless the loop is going to sync it itself.
 	logFailed := false
 	if !log.Safe(needed) {
+		// If pending is set, serve calls l.sync after this iteration.
 		l.syncer.pending = l.opts.SyncAlways && l.syncer.shouldSyncOnLoop(log.SyncTime())
 		logFailed = !l.syncer.pending && log.FlushLog(needed) != nil
 	}

@@ -36,6 +36,8 @@ func TestEventLoop_DoesNotAwaitTheLogWithoutHeldReplies(t *testing.T) {
 	l, addr := startLoop(t)
 	checkEcho(t, dial(t, addr))
 	runOnLoop(l, func() {
+		// List the connection as holding, but leave its heldUntil at 0, which means that no reply
+		// is waiting.
 		l.opts.Log = stuckLog{}
 		for _, c := range l.conns {
 			c.holding = true
@@ -58,6 +60,7 @@ func (stuckLog) NotifyDurable(uint64, func()) {}
 func TestEventLoop_RunningOutOfDescriptorsPausesAccepting(t *testing.T) {
 	l, addr := startLoop(t)
 	began := time.Now()
+	// Simulate an accept that failed with "too many open files".
 	runOnLoop(l, func() { l.pauseAccepting(unix.EMFILE) })
 	checkEcho(t, dial(t, addr)) // waits in the kernel's accept queue
 	if waited := time.Since(began); waited < loopAcceptBackoff/4 {
@@ -71,6 +74,7 @@ func TestEventLoop_StoppedLoopIgnoresLateCalls(t *testing.T) {
 	l, addr := startLoop(t)
 	client := dial(t, addr)
 	checkEcho(t, client)
+	// Keep the server's side of the connection, in order to call it after the loop has stopped.
 	var c *conn
 	runOnLoop(l, func() { c = slices.Collect(maps.Values(l.conns))[0] })
 	client.Close()
@@ -81,6 +85,7 @@ func TestEventLoop_StoppedLoopIgnoresLateCalls(t *testing.T) {
 		t.Error("post() after Stop = true, want false")
 	}
 	c.Close()
+	// Like Close above, Do and Deliver must have no effect.
 	c.Do(func() { t.Error("a function passed to Do ran after Stop") })
 	c.Deliver(nil)
 	if l.wakeup != -1 || l.epoll != -1 || l.listener != -1 {
@@ -103,6 +108,8 @@ func TestEventLoop_LeavesTheDescriptorOfAnEndedSessionAlone(t *testing.T) {
 	runOnLoop(l, func() {
 		for fd := range l.conns { // simulate an earlier connection with the same descriptor
 			ended := &conn{loop: l, fd: fd, closed: true, ses: new(echo)}
+			// The echo session calls this function on the loop's goroutine, which blocks the loop
+			// and triggers the takeover.
 			ended.Deliver(func() {
 				close(running)
 				<-release

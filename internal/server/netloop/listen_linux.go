@@ -109,6 +109,7 @@ func (l *loop) pauseAccepting(err error) {
 // replies, so the limit scales with the buffer budget. Bytes in flight do not count toward it, so
 // it does not slow down high-latency links.
 func (l *loop) maxUnsentInKernel() int {
+	// Allow 1/256 of the budget, clamped to between 64 KiB and the Linux default.
 	return int(min(max(l.opts.Buffers.MinCapacity()/256, 64<<10), 4<<20))
 }
 
@@ -122,6 +123,8 @@ func (l *loop) adopt(fd int) {
 		unix.Close(fd) // the client has already disconnected
 		return
 	}
+	// The socket has inherited the default keepalive from the listener, so only a different setting
+	// requires system calls.
 	if idle := l.opts.Settings.Current().TCPKeepalive; idle != config.DefaultTCPKeepalive && remote != UnixPeer() {
 		setKeepalive(fd, idle) // on failure, the listener's options stay in effect
 	}

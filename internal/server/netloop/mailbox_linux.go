@@ -31,6 +31,8 @@ func (l *loop) wake() {
 		return
 	}
 	l.awake = true
+	// A write to an eventfd adds an 8-byte integer to its counter. Any nonzero value makes it
+	// readable.
 	one := [8]byte{1}
 	if _, errno := rawIO(unix.SYS_WRITE, int32(l.wakeup), one[:], 0); errno != 0 {
 		l.opts.Logger.Error("cannot wake an event loop", "err", errno)
@@ -40,6 +42,7 @@ func (l *loop) wake() {
 // readMail empties the mailbox. It passes the delivered results to their sessions and then runs the
 // posted functions. It reports whether the loop has been told to stop.
 func (l *loop) readMail() (stop bool) {
+	// Reading the eventfd resets its counter, so that epoll stops reporting it.
 	var counter [8]byte
 	rawIO(unix.SYS_READ, int32(l.wakeup), counter[:], 0)
 	l.mu.Lock()

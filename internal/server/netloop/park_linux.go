@@ -96,6 +96,7 @@ func (l *loop) await(events []unix.EpollEvent) (int, error) {
 			return n, nil
 		}
 	}
+	// This is -1, which epoll interprets as no timeout.
 	const forever = ^uintptr(0)
 	n, _, errno := syscall.Syscall6(unix.SYS_EPOLL_PWAIT, uintptr(l.epoll), uintptr(unsafe.Pointer(&events[0])),
 		uintptr(len(events)), forever, 0, 0)

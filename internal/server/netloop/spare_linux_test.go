@@ -8,7 +8,8 @@ import "testing"
 func TestEventLoop_KeepsTheLargeBuffersOfSeveralConnectionsWithinALimit(t *testing.T) {
 	const size = 2 * smallSpareBytes
 	var spare spareBuffers
-	for range 2 { // the second pass checks that take frees up capacity
+	for range 2 { // the second pass checks that get frees up capacity
+		// Offer 1000 buffers of 128 KiB. Only 32 of them fit into largeSpareBytes.
 		for range 1000 {
 			spare.put(make([]byte, 1, size))
 		}

@@ -120,6 +120,8 @@ func (d *Streams) begin(c *streamConn, ses Session) {
 		return
 	}
 	d.conns[c] = struct{}{}
+	// Count the reader and the writer while holding d.mu, so that Stop cannot begin waiting without
+	// them.
 	d.wg.Add(2)
 	go c.read()
 	go c.write()

@@ -22,6 +22,7 @@ func (s completingSession) Complete(results ...any) {
 // caller may be a lane, a worker goroutine that executes requests for all connections, so a
 // deadlock would stall other clients too.
 func TestStream_SessionOfAClosedConnectionMayDeliverWhileItCompletes(t *testing.T) {
+	// writerDone marks the connection as closed.
 	conn := &streamConn{writerDone: true}
 	done := make(chan struct{})
 	conn.ses = completingSession{complete: func(result any) {
@@ -31,6 +32,8 @@ func TestStream_SessionOfAClosedConnectionMayDeliverWhileItCompletes(t *testing.
 		}
 		close(done)
 	}}
+	// Deliver holds the connection's lock while it completes "first", so the nested Deliver finds
+	// the lock taken.
 	go conn.Deliver("first")
 	select {
 	case <-done:

@@ -46,8 +46,11 @@ func (l *streamConn) write() {
 func (l *streamConn) linger() {
 	l.mu.Lock()
 	l.stopping = true // makes the reader exit
+	// During shutdown, assume that a client that has been idle for lingerTime has read all its
+	// replies.
 	allRead := l.draining && l.driver.opts.Host.IdleFor(l.ses) > lingerTime
 	mustLinger := !l.broken && !l.ses.State().Is(Abrupt) && !allRead
+	// A deadline in the past interrupts a blocked read.
 	l.raw.SetReadDeadline(time.Unix(1, 0))
 	timeutil.Signal(l.wakeReader)
 	l.mu.Unlock()
@@ -82,6 +85,7 @@ func (l *streamConn) nextOutput(spare []byte, readerGone bool) (out []byte, last
 	}
 	l.sending = len(out)
 	unread := l.unread(st)
+	// Output of up to budget.Small bytes is too small to be checked against the limits.
 	l.ses.Unsent(Unsent{Bytes: unread, Blocked: l.sending, Enforce: unread > budget.Small})
 	st = l.ses.State() // exceeding a limit may have closed the session
 	if st.Is(Abrupt) {

@@ -52,6 +52,7 @@ func (s *syncer) observe(held bool) {
 	if held {
 		sample = 1
 	}
+	// This is an exponential moving average over roughly the last 64 observations.
 	s.heldRatio += (sample - s.heldRatio) / 64
 }
 
@@ -64,6 +65,7 @@ func (s *syncer) shouldSyncOnLoop(syncTime time.Duration) bool {
 // shouldWait reports whether the loop should wait for more clients before it syncs. waiting is the
 // number of connections that are already waiting for the sync.
 func (s *syncer) shouldWait(waiting int) bool {
+	// Stop waiting once 90% of the usual clients have arrived.
 	if waiting*10 >= s.usualClients*9 {
 		return false
 	}
@@ -86,6 +88,7 @@ func (s *syncer) begin(waiting int) {
 	if waiting >= s.usualClients {
 		s.usualClients = waiting
 	} else {
+		// Round the step up, so that the estimate eventually reaches the lower number.
 		s.usualClients -= (s.usualClients - waiting + syncDecay - 1) / syncDecay
 	}
 }

@@ -8,18 +8,20 @@ import (
 // The syncer implements group commit for an event loop, and this test covers both of its decisions.
 //
 // The first is how long to postpone a log sync. begin(n) records a sync that served n clients, and
-// more(n) reports whether to wait for more clients when n are already waiting. The second is
-// whether the loop should perform the sync itself, which blocks all of its clients. shouldSyncOnLoop allows
-// that only if syncs are short and nearly all recent clients were writers.
+// shouldWait(n) reports whether to wait for more clients when n are already waiting. The second is
+// whether the loop should perform the sync itself, which blocks all of its clients.
+// shouldSyncOnLoop allows that only if syncs are short and nearly all recent clients were writers.
 func TestEventLoop_WaitsForItsUsualClientsBeforeItSyncs(t *testing.T) {
 	var s syncer
 	if s.shouldWait(1) {
 		t.Error("more(1) before the first sync = true, want false")
 	}
 	s.begin(10)
+	// The loop now expects 10 clients, and waits until 90% of them have arrived.
 	if !s.shouldWait(1) || !s.shouldWait(8) || s.shouldWait(9) {
 		t.Error("after a sync for 10 clients, want more(1) and more(8) to be true and more(9) to be false")
 	}
+	// After many syncs for one client, the expected number decays to 1.
 	for range 100 {
 		s.begin(1)
 	}
@@ -28,17 +30,20 @@ func TestEventLoop_WaitsForItsUsualClientsBeforeItSyncs(t *testing.T) {
 	}
 	s.begin(10)
 	s.shouldWait(5)
+	// Only 5 of the 10 expected clients arrive, so the wait must time out.
 	for deadline := time.Now().Add(timeout); s.shouldWait(5); {
 		if time.Now().After(deadline) {
 			t.Fatal("more(5) stays true although no clients arrive, want it to time out")
 		}
 	}
+	// observe(true) records a writer, whose reply had to wait for the log.
 	for range 1000 {
 		s.observe(true)
 	}
 	if !s.shouldSyncOnLoop(syncShort-1) || s.shouldSyncOnLoop(syncShort) {
 		t.Error("with only writers, want onLoop to be true below syncShort and false at syncShort")
 	}
+	// Twenty readers push the moving average of writers below the required 90%.
 	for range 20 {
 		s.observe(false)
 	}

@@ -75,6 +75,7 @@ func (l *loop) takeOver() {
 	l.spareMail = nil
 	l.results = nil
 	l.in = make([]byte, loopReadBytes)
+	// Charge the extra input buffer to the buffer budget until reattach releases it.
 	l.opts.Buffers.Add(loopReadBytes)
 	c.detached = new(detachment)
 	l.detached++
@@ -82,6 +83,8 @@ func (l *loop) takeOver() {
 	if err := c.controlIfOpen(unix.EPOLL_CTL_DEL); err != nil {
 		l.opts.Logger.Error("detach a connection", "err", err)
 	}
+	// touch ignores a connection whose flag is set, so clear the flag to put the connection on the
+	// new list.
 	for _, other := range rest.touched {
 		other.touched = false
 		other.touch()

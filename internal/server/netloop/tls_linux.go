@@ -93,6 +93,7 @@ func (t *tlsLayer) readAll(plain []byte) (n int, err error) {
 		var m int
 		m, err = t.tls.Read(plain[n:])
 		n += m
+		// This is how tlsLayer.Read reports that all received records have been consumed.
 		if err == os.ErrDeadlineExceeded {
 			return n, nil
 		}
@@ -115,6 +116,7 @@ func (c *conn) writeTLS(p []byte) (n int, ok bool) {
 		if len(t.sealed) > 0 {
 			return n, true
 		}
+		// The socket has accepted all sealed records, so their plaintext now counts as written.
 		n += t.covered
 		t.covered = 0
 		if n == len(p) || n >= loopWriteBytes {

@@ -122,6 +122,8 @@ func TestTLS_RecordsMayArriveInPieces(t *testing.T) {
 	}
 }
 
+// The client's last handshake message and its first request are sent in a single write. The server
+// must not lose the request, whether it fits into one read or not.
 func TestTLS_RequestsMayArriveWithTheEndOfTheHandshake(t *testing.T) {
 	runWithTLS(t, nil, func(t *testing.T, _ Driver, addr netip.AddrPort) {
 		for _, size := range []int{1, 200_000} {
@@ -187,6 +189,7 @@ func TestTLS_CorruptRecordClosesTheConnection(t *testing.T) {
 		checkEcho(t, conn)
 		socket.hold = true
 		io.WriteString(conn, "hello")
+		// Corrupt the record's last byte, which is part of its authentication tag.
 		socket.held[len(socket.held)-1]++
 		socket.Conn.Write(socket.held)
 		if out, err := io.ReadAll(conn); len(out) > 0 || err == nil || !strings.Contains(err.Error(), "bad record MAC") {
@@ -203,6 +206,7 @@ func TestTLS_HandshakeHasATimeLimit(t *testing.T) {
 	}
 	runWithTLS(t, shortTimeout, func(t *testing.T, _ Driver, addr netip.AddrPort) {
 		socket := dial(t, addr)
+		// Send only the first byte of a handshake, and then stall.
 		socket.Write([]byte{22})
 		if out, err := io.ReadAll(socket); len(out) > 0 || errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("the client read %q, %v, want the server to close without data", out, err)
@@ -216,6 +220,7 @@ func TestTLS_RequiresATrustedClientCertificate(t *testing.T) {
 	require := func(o *Options) { o.TLS.ClientAuth, o.TLS.ClientCAs = tls.RequireAndVerifyClientCert, pool }
 	runWithTLS(t, require, func(t *testing.T, _ Driver, addr netip.AddrPort) {
 		settings := insecureConfig()
+		// A client is rejected if it has no certificate or an untrusted one.
 		for _, settings.Certificates = range [][]tls.Certificate{nil, {untrusted}} {
 			conn := tls.Client(dial(t, addr), settings)
 			io.WriteString(conn, "hello")
@@ -238,6 +243,8 @@ type sealer struct {
 // expand derives n bytes from the traffic secret, using HKDF-Expand-Label with an empty context.
 func (s *sealer) expand(label string, n int) []byte {
 	label = "tls13 " + label
+	// The info string is a two-byte output length, the length-prefixed label, and a zero for the
+	// empty context.
 	out, _ := hkdf.Expand(sha256.New, s.secret, string([]byte{0, byte(n), byte(len(label))})+label+"\x00", n)
 	return out
 }
@@ -248,6 +255,7 @@ func (s *sealer) seal(contentType byte, content string) []byte {
 	block, _ := aes.NewCipher(s.expand("key", 16))
 	aead, _ := cipher.NewGCM(block)
 	nonce := s.expand("iv", 12)
+	// The nonce is the IV XORed with the record's sequence number.
 	nonce[11] ^= s.seq
 	s.seq++
 	header := []byte{23, 3, 3, 0, byte(len(content) + 1 + aead.Overhead())}
@@ -255,6 +263,7 @@ func (s *sealer) seal(contentType byte, content string) []byte {
 }
 
 func TestTLS_ClientMayUpdateItsKeys(t *testing.T) {
+	// Overwrite the client's offer to force the only cipher suite that sealer implements.
 	onlyAES := func(o *Options) {
 		o.TLS.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 			for i := range hello.CipherSuites {
@@ -271,6 +280,7 @@ func TestTLS_ClientMayUpdateItsKeys(t *testing.T) {
 		if err := conn.Handshake(); err != nil {
 			t.Fatal(err)
 		}
+		// Each line of the key log holds a label, the client's random value and a secret.
 		words := strings.Fields(secrets.String())
 		secret, _ := hex.DecodeString(words[slices.Index(words, "CLIENT_TRAFFIC_SECRET_0")+2])
 		s := sealer{secret: secret}
@@ -280,7 +290,11 @@ func TestTLS_ClientMayUpdateItsKeys(t *testing.T) {
 			// separately.
 			socket.Write(s.seal(handshake, "\x18\x00"))
 			checkEcho(t, other)
+			// The whole message is type 0x18, a three-byte length of 1, and the update_requested
+			// flag.
 			socket.Write(s.seal(handshake, "\x00\x01\x01"))
+			// Switch to the next traffic secret. The server can decrypt the following data only if
+			// it has done the same.
 			s = sealer{secret: s.expand("traffic upd", sha256.Size)}
 			socket.Write(s.seal(data, "hello"))
 			expect(t, conn, []byte("hello"))
@@ -293,6 +307,8 @@ func TestTLS_ClientMayUpdateItsKeys(t *testing.T) {
 // reply.
 func TestTLS_PlaintextClientReceivesAnError(t *testing.T) {
 	runWithTLS(t, nil, func(t *testing.T, _ Driver, addr netip.AddrPort) {
+		// The requests are a RESP command, the start of a native protocol connection, and a long
+		// RESP pipeline.
 		for _, request := range []string{"PING\r\n", "\xd6VDB\x01", strings.Repeat("GET k\r\n", 50_000)} {
 			socket := dial(t, addr)
 			if _, err := io.WriteString(socket, request); err != nil {
@@ -376,6 +392,7 @@ func TestTLS_ProbeIsNotAFailedHandshake(t *testing.T) {
 			<-accepted
 			io.WriteString(socket, test.sends)
 			if test.reset {
+				// With a linger time of zero, Close sends a TCP reset.
 				socket.(*net.TCPConn).SetLinger(0)
 			}
 			socket.Close()

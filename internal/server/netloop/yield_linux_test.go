@@ -16,6 +16,7 @@ func TestYielder_YieldsBeforeTheRuntimeInterferesAndNotMuchMoreOften(t *testing.
 		var y yielder
 		var lastYield time.Duration
 		for now := iteration; now < 10*preemptAfter; now += iteration {
+			// Call the yielder in the same way as loop.await does.
 			if y.skip > 0 {
 				y.skip--
 			} else if y.due(now) {

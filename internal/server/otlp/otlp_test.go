@@ -64,6 +64,7 @@ func TestExporter_SpansReachTheCollector(t *testing.T) {
 	start := time.Unix(1, 5)
 	e.Add(Span{Name: "SET", Parent: parent, Start: start, End: start.Add(time.Millisecond), Attributes: []Attribute{{"client.address", "::1"}}, Error: "OOM"})
 	e.Add(Span{Name: "GET", Start: start, End: start})
+	// Close sends the queued spans without waiting for the next interval.
 	e.Close(t.Context())
 	all := (<-got).ResourceSpans[0]
 	spans := all.ScopeSpans[0].Spans
@@ -72,10 +73,13 @@ func TestExporter_SpansReachTheCollector(t *testing.T) {
 	}
 	set := spans[0]
 	get := spans[1]
+	// SET inherits its trace ID and parent ID from sampledContext. The times are in Unix
+	// nanoseconds: 1 s + 5 ns, and one millisecond later.
 	if set.TraceID != "4bf92f3577b34da6a3ce929d0e0e4736" || set.ParentID != "00f067aa0ba902b7" || set.Start != "1000000005" || set.End != "1001000005" ||
 		set.Status.Message != "OOM" || set.Attributes[0].Value.String != "::1" || all.Resource.Attributes[0].Value.String != "vegadb" {
 		t.Errorf("the exported spans are %+v, want SET with its parent, times, error and attributes", all)
 	}
+	// GET has new IDs of 16 and 8 bytes, written in hexadecimal.
 	if len(get.TraceID) != 32 || get.TraceID == set.TraceID || len(get.SpanID) != 16 || get.ParentID != "" || get.Status != nil {
 		t.Errorf("the span of GET is %+v, want a new trace without a parent or a status", get)
 	}
@@ -91,12 +95,15 @@ func TestExporter_UnresponsiveCollectorDoesNotBlockCallers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// The collector never replies. Add more spans than the queue and the stuck request can hold
+	// together.
 	for range queueLength + 2*maxSpansPerPost {
 		e.Add(Span{})
 	}
 	if e.dropped.Load() == 0 {
 		t.Error("no spans were dropped although the collector hangs, want the overflow to be dropped")
 	}
+	// With a canceled context, Close must abandon the stuck request and return.
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	e.Close(ctx)
@@ -113,6 +120,7 @@ func TestExporter_ValidatesTraceContextsAndEndpoints(t *testing.T) {
 			t.Errorf("ParseParent(%q) = %+v, want an error", text, p)
 		}
 	}
+	// Unlike version 00, later versions may have extra fields.
 	if p, err := ParseParent("01" + sampledContext[2:] + "-later"); err != nil || !p.Sampled {
 		t.Errorf("ParseParent with version 01 and an extra field = %+v, %v, want a sampled parent", p, err)
 	}

@@ -52,8 +52,11 @@ func ParseParent(text string) (*Parent, error) {
 	hasMoreFields := match[3] != ""
 	// Decoding cannot fail, because the pattern matches only hexadecimal digits.
 	fields, _ := hex.DecodeString(strings.ReplaceAll(match[2], "-", ""))
+	// fields holds the 16-byte trace ID, the 8-byte span ID and one byte of flags, whose lowest bit
+	// means "sampled".
 	p := &Parent{Trace: [16]byte(fields), Span: [8]byte(fields[16:]), Sampled: fields[24]&1 != 0}
 
+	// The specification forbids version ff and all-zero IDs.
 	validVersion := version != "ff" && !(version == "00" && hasMoreFields)
 	if !validVersion || p.Trace == [16]byte{} || p.Span == [8]byte{} {
 		return nil, errTraceparent
@@ -93,10 +96,11 @@ func encode(o *Options, spans []Span) []byte {
 // trace ID.
 func (s *Span) encode() object {
 	span := object{
-		"traceId":           randomID() + randomID(),
-		"spanId":            randomID(),
-		"name":              s.Name,
-		"kind":              kindServer,
+		"traceId": randomID() + randomID(),
+		"spanId":  randomID(),
+		"name":    s.Name,
+		"kind":    kindServer,
+		// OTLP's JSON encoding represents 64-bit integers as decimal strings.
 		"startTimeUnixNano": fmt.Sprint(s.Start.UnixNano()),
 		"endTimeUnixNano":   fmt.Sprint(s.End.UnixNano()),
 	}

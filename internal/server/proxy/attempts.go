@@ -100,6 +100,8 @@ func (p *partitionRequest) begin() {
 	switch {
 	case f.onWorker, p.partition == AnyPartition, f.conn.closed():
 		p.retry()
+	// No idempotency key is available right now, so leave the write to the Go client, which picks
+	// its own.
 	case p.req.Writes() && !p.setIdempotencyKey(writeKey{}):
 		p.retry()
 	default:
@@ -221,8 +223,10 @@ func (p *partitionRequest) hasFinalResult() bool {
 	switch status := statusOf(&p.reply, p.err); {
 	case p.mayHaveExecutedBefore, p.retriable, p.needsCoordinator, p.uncheckedAtCoordinator():
 		return false
+	// A blocking command is retried for as long as its client is waiting.
 	case p.parent.waiter != nil && p.failedTransiently():
 		return false
+	// A bulk job has delayed the request, which entitles it to more time.
 	case status == wire.Timeout && p.extraWait() > 0:
 		return false
 	case p.streamed: // any other rejection may be due to the predecessor
@@ -310,6 +314,8 @@ func (p *partitionRequest) cutReports() {
 	if !ok {
 		return
 	}
+	// The script's calls, if present, follow the reply as a bulk string ('$'). The rest lists the
+	// used keys.
 	if calls, after, _ := resp.CutReply(rest); monitored && calls.Kind == '$' {
 		*f.program.ScriptCalls = string(calls.Bulk)
 		rest = after

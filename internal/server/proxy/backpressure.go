@@ -69,6 +69,8 @@ func (c *ConnBackend) windowSize() (requests int, budget int64) {
 // request has its turn immediately, so a client that does not pipeline never waits.
 func (c *ConnBackend) newAllowance() replyAllowance {
 	requests, budget := c.windowSize()
+	// Divide the budget evenly, but allow at least twice the largest recent reply, so that replies
+	// of the usual size are not rejected.
 	share := max(int(budget/int64(requests)), 2*c.window.Largest, request.SmallReplyBytes)
 	return replyAllowance{share: share, hasTurn: c.client.Unanswered() == 0}
 }

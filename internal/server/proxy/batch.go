@@ -162,6 +162,7 @@ func mergeReceipt(merged, reply *wire.Response, first bool) {
 		merged.Flags = wire.ReplyReceipt | wire.ReplyTiming
 		merged.Term = reply.Term
 	}
+	// Report a receipt or timings only if every reply includes them.
 	merged.Flags &= reply.Flags
 	if merged.Term != reply.Term {
 		merged.Term = 0 // terms of different partitions are unrelated

@@ -135,6 +135,8 @@ func (c *ConnBackend) Await(r *request.Request, wake func()) request.Waiter {
 	w.until = time.Now().Add(cmp.Or(limit, forever))
 	isLastID := func(arg []byte) bool { return string(arg) == "$" }
 	w.resolved = cmd.Spec.Tag != command.TagXRead || !slices.ContainsFunc(cmd.Args, isLastID)
+	// If the previous command timed out on the same keys and they were empty, skip the initial
+	// attempt and start with the poll.
 	w.tried = c.idleKeys != 0 && c.idleKeys == w.fingerprint()
 	w.fastPathDue = !w.tried
 	w.commandDue = !w.tried
@@ -239,6 +241,8 @@ func (w *waiter) findSources(slots *ring.Table) {
 	}
 	var groups [][]int
 	groupOf := map[int]int{}
+	// The command waits only on its first Wait.Sources keys, or on all keys if that is 0. For
+	// example, BLMOVE does not wait on its destination.
 	for i := range cmp.Or(spec.Wait.Sources, keys.Len()) {
 		partition := slots.Of(keys.At(i))
 		if _, known := groupOf[partition]; !known {
@@ -254,6 +258,8 @@ func (w *waiter) findSources(slots *ring.Table) {
 	}
 	if spec.Wait.UsesOneKey() {
 		leading := 0
+		// Count the leading keys that are in the first key's partition. A later key of that
+		// partition cannot be included, because a key before it has priority.
 		for leading < len(groups[0]) && groups[0][leading] == leading {
 			leading++
 		}
@@ -424,6 +430,7 @@ func (s *source) Run() {
 	if err != nil && !abandoned {
 		time.Sleep(pollBackoff) // the partition may be between leaders
 	}
+	// The leader replies with the integer 1 when an element is available.
 	hasElement := err == nil && string(reply) == ":1\r\n"
 	if hasElement {
 		w.sawElement.Store(true)
@@ -448,6 +455,8 @@ func (s *source) Run() {
 	// Cancel the poll, so that the leader releases any element that it has reserved for this
 	// client. The error can be ignored, because the reservation eventually expires.
 	req.Flags = wire.FlagSession
+	// The leader treats a request with the poll's session ID and a nonzero Acknowledged as a
+	// cancellation.
 	req.Sequence = 2
 	req.Acknowledged = 1
 	spec := w.cmd.Spec
@@ -457,6 +466,7 @@ func (s *source) Run() {
 }
 
 func newCommandRequest(flags uint8, args [][]byte) wire.Request {
+	// The 2 requests a reply in RESP2.
 	return wire.Request{Op: wire.OpCommand, OpFlags: flags, Body: CommandBody(2, args)}
 }
 
@@ -466,6 +476,7 @@ func (w *waiter) resolveIDs() error {
 	args := w.cmd.Args
 	keys := w.cmd.Spec.KeysOf(args)
 	for i := range keys.Len() {
+		// XREAD ends with "STREAMS key... id...", so the last keys.Len() arguments are the IDs.
 		id := &args[len(args)-keys.Len()+i]
 		if string(*id) != "$" {
 			continue
@@ -476,6 +487,7 @@ func (w *waiter) resolveIDs() error {
 		if err != nil {
 			return err
 		}
+		// If the stream is empty, every future entry is new.
 		*id = []byte("0-0")
 		for r, rest, ok := resp.CutReply(reply); ok; r, rest, ok = resp.CutReply(rest) {
 			if r.Kind == '$' { // the ID is the first string in [[id, fields]]

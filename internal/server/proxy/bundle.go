@@ -79,6 +79,7 @@ func (c *ConnBackend) mayBundle(in *arrival) bool {
 		return false
 	case in.serial:
 		return true
+	// These are, in order, commands without keys, WATCH and blocking commands.
 	case in.scope < 0 && !in.crossPartition, in.AtLeader, c.blocked != nil:
 		return false
 	case in.FirstSpec().Role == command.RoleRejected:
@@ -308,6 +309,7 @@ func (f *forwardedRequest) unbundle() {
 	p := &f.parts[0]
 	p.dropReply()
 	// Decoding cannot fail, because this process encoded the commands.
+	// Unwrap then expands the VEGA EXEC envelope into the original commands.
 	envelope, _ := c.commandOf(p.req.Body, nil)
 	r := request.Request{Commands: []request.Command{envelope}}
 	_ = r.Unwrap(c.proxy.Commands, c.proxy.Users)
@@ -350,6 +352,7 @@ func completeBundle(f *forwardedRequest) {
 	var buffer [maxBundled][]byte
 	count := 1 + len(f.members)
 	for _, commands := range f.transactions {
+		// A bundled transaction has one reply per command instead of a single reply.
 		count += len(commands) - 1
 	}
 	replies, executed := divideReply(buffer[:0], f.parts[0].replyInRESP(), count)

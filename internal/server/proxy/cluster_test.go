@@ -14,6 +14,7 @@ import (
 func TestCluster_LogsOnlyChangesThatAnOperatorCanSee(t *testing.T) {
 	var log strings.Builder
 	c := &Cluster{opts: Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}}
+	// The first view is the baseline. ring.Even(n) is a slot table with n partitions.
 	c.storeView(&View{Epoch: 1, Nodes: 3, Slots: ring.Even(1)}, nil)
 	for _, step := range []struct {
 		view View

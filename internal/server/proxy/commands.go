@@ -24,6 +24,8 @@ import (
 // requests have completed (see wouldStall).
 func (c *ConnBackend) forwardCommands(r *request.Request, to route, slots *ring.Table) (accepted bool) {
 	failed := &c.order.failed
+	// A request is affected by an earlier failed write if they may share a key, or if it is a push
+	// that must be ordered after that write (see failures.go).
 	followsFailure := failed.includes(to.scope) || (to.scope >= 0 && failed.writes.hasOther(r.FirstSpec().Pushes))
 	in := arrival{Request: r, route: to, shape: shapeOf(r), writes: r.MayWrite()}
 	in.streams = in.writes || (to.serial && c.streamsRead(r))
@@ -170,6 +172,7 @@ func (c *ConnBackend) newCommand(
 	f.onWorker = to.partition == AnyPartition
 	f.waiter = c.blocked
 	if f.waiter != nil {
+		// An attempt of a blocking command that finds nothing is not written to the log.
 		f.parts[0].req.Flags |= wire.FlagProbe
 	}
 	return f
@@ -456,6 +459,7 @@ func setConsistency(r *request.Request, req *wire.Request) {
 // Levels that would allow a follower to serve it are raised to wire.Lease.
 func setLeaderLevel(req *wire.Request, level wire.Consistency) {
 	req.Flags |= wire.FlagConsistency
+	// Smaller values are stronger levels, so min raises a weak level.
 	req.Consistency = min(level, wire.Lease)
 }
 

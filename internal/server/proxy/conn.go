@@ -172,6 +172,8 @@ func (c *ConnBackend) Execute(r *request.Request, out *request.Reply) (pending b
 	case view == nil:
 		err = c.cluster.notConnected()
 	case c.cluster.Acquire():
+		// Find the keys from which r could remove an element that this connection has just pushed,
+		// before a blocked client receives it (see handover.go).
 		c.atRisk = c.pushes.AtRisk(r)
 		pending, err = c.startForwarding(r, view.Slots, out)
 		if pending {
@@ -225,6 +227,7 @@ func (c *ConnBackend) startForwarding(
 	switch {
 	// A request that may not enter its queue yet is reported as waiting below.
 	case !c.mayEnter(r, to.scope, slots):
+	// These are keyless commands that act on the whole keyspace, such as DBSIZE and FLUSHALL.
 	case to.scope <= exclusive && r.FirstSpec().Kind == command.KindServer:
 		return c.forwardKeyspace(r, to, slots)
 	case c.forwardCommands(r, to, slots):

@@ -66,6 +66,8 @@ const atCoordinator = ring.Slots
 func (p *partitionRequest) destination() int {
 	f := p.parent
 	c := f.conn
+	// Being addressed to the coordinator by choice (viaCoordinator) does not mean that the request
+	// requires it.
 	flagged := (p.goesToCoordinator() && !p.viaCoordinator) || (f.crossPartition && f.streamable)
 	if flagged || (f.program != nil && c.cluster.isKnownCrossPartition(&f.program.Request, c.nowMs)) {
 		return atCoordinator
@@ -102,6 +104,7 @@ const (
 func (f *forwardedRequest) changesDestinationOften() bool {
 	changes := 0
 	for n := 0; f.scope == allPartitions && n < lookAhead && f.next.continuesStream(); n++ {
+		// The next request could continue the stream, but has a different destination.
 		if !f.hasStreamSuccessor() {
 			changes++
 		}

@@ -92,6 +92,8 @@ func (d goClient) View(ctx context.Context) (*View, error) {
 	v := &View{ClusterID: t.ClusterID, Slots: slots, Epoch: t.Epoch, Nodes: len(t.Nodes),
 		Limits: wire.Limits(offer.Limits)}
 	v.Standby = t.Standby
+	// The offer lists what the node announced in its handshake. Sessions means that it deduplicates
+	// retried writes.
 	if offer.Sessions {
 		v.Features = wire.FeatureSessions
 	}

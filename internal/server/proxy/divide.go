@@ -15,6 +15,7 @@ import (
 // to out. If any part fails, the client receives its error instead.
 func (c *ConnBackend) newDivided(r *request.Request, slots *ring.Table, out *request.Reply) *forwardedRequest {
 	cmd := &r.Commands[0]
+	// name is everything before the keys, that is, VEGA VERSION.
 	name := cmd.Args[:cmd.Spec.FirstKey]
 	keys := cmd.Args[cmd.Spec.FirstKey:]
 	indexes := make(map[int][]int) // positions in keys, grouped by partition

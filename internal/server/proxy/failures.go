@@ -106,6 +106,8 @@ func (c *ConnBackend) skipSuccessors(f *forwardedRequest) {
 		f.next.skipped = true
 	}
 	c.order.serial = serialState{}
+	// Without unread input, every command that the client has sent is already queued, and the
+	// skipped mark covers it.
 	if !f.parts[0].req.Writes() || c.client.State().Unread.Load() == 0 {
 		return
 	}

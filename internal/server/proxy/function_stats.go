@@ -37,9 +37,11 @@ func withoutArguments(stats []byte) []byte {
 		rest = after
 	}
 	command, after, _ := resp.CutValue(rest)
+	// The -1 accepts an array of any length.
 	words, ok := request.Elements(command, -1)
 	if !ok || len(words) <= keep {
 		return stats
 	}
+	// Splice the shortened command between the bytes before and after the original.
 	return slices.Concat(stats[:len(stats)-len(rest)], request.Array(words[:keep]), after)
 }

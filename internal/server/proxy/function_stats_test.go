@@ -10,6 +10,8 @@ import (
 // cases are a RESP2 reply, a RESP3 reply, a reply without a running function, and an error. The
 // last two must be left unchanged.
 func TestFunctionStats_HidesTheArgumentsOfACall(t *testing.T) {
+	// In RESP, $n starts a string of n bytes, *n an array, %n a map and :n an integer, and _ is
+	// null. The first row redacts "FCALL f 0 secret" to "FCALL f".
 	const name, end = "$14 running_script ", "$11 duration_ms :7 $7 engines *0 "
 	const call = "$4 name $1 f $7 command "
 	for stats, want := range map[string]string{

@@ -33,6 +33,8 @@ func Concat(replies [][]byte) []byte {
 	var all []byte
 	for _, reply := range replies {
 		text := BulkText(reply)
+		// The first byte is the RESP type: '-' is an error, and '=' is a verbatim string, which
+		// starts with its format.
 		switch reply[0] {
 		case '-':
 			return reply
@@ -79,6 +81,7 @@ func BulkText(reply []byte) []byte {
 // Sum adds up integer replies. Arrays are summed element by element, so [news 1] and [news 2] yield
 // [news 3].
 func Sum(replies [][]byte) []byte {
+	// The first array may have any length (-1), and the others must match it.
 	first, isArray := request.Elements(replies[0], -1)
 	n := len(first)
 	if !isArray {

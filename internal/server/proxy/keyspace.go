@@ -47,6 +47,8 @@ func (c *ConnBackend) forwardKeyspace(r *request.Request, to route, slots *ring.
 			return c.cluster.connected().Flush(ctx, db)
 		})
 	default:
+		// These are KEYS, SCAN and RANDOMKEY. They have no overall timeout, because Walk applies
+		// request-timeout to each page.
 		c.inBackground(r, 0, func(ctx context.Context, w *resp.Writer) error {
 			lister := &request.Lister{
 				Remote: true, Caller: caller, Account: c.client, Slots: func() *ring.Table { return slots },
@@ -192,6 +194,7 @@ func (k *clusterKeys) KeyCounts(db int) []int64 {
 			p := partitionRequest{partition: partition}
 			p.req.Op = wire.OpCount
 			p.req.OpFlags = wire.CountListed
+			// The body lists the partitions to count, followed by the database number.
 			p.req.Body = append(wire.AppendCountList(nil, []int{partition}), byte(db))
 			p.err = k.cluster.Forward(ctx, partition, &p.req, &p.reply)
 			if p.failure() == nil {

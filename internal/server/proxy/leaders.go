@@ -94,6 +94,7 @@ func liveLeaders(ctx context.Context, db *client.Client) map[string]bool {
 	topology, _ := db.Topology(ctx) // errors are reported by pollView
 	leaders := map[string]bool{}
 	for _, p := range topology.Partitions {
+		// Leader is an index into topology.Nodes, and is negative if the partition has no leader.
 		if p.Leader >= 0 && topology.Nodes[p.Leader].State != wire.NodeDown {
 			leaders[topology.Nodes[p.Leader].Address] = true
 		}

@@ -66,8 +66,10 @@ func (p *partitionRequest) isForThisNode() bool {
 	case node == nil:
 		return false
 	case p.goesToCoordinator():
+		// The coordinator is the leader of partition 0.
 		return node.Leads(0)
 	case p.parent.crossPartition && len(p.parent.parts) == 1:
+		// This is a cross-partition read, which any member of the cluster can execute.
 		return node.InCluster()
 	default:
 		return node.Leads(p.partition) || (p.suitsFollower() && node.Follows(p.partition))
@@ -166,6 +168,7 @@ func (p *partitionRequest) resumeLocally() (complete bool) {
 	if out.Err != nil {
 		p.setLocalError(out.Err)
 	}
+	// Apply the Go client's retry rules, so that a local attempt is treated like a remote one.
 	state := retry.State{Outcome: retry.Replied, Status: p.reply.Status}
 	p.retriable = state.Retriable(retry.Request{Writes: p.req.Writes(), Numbered: true}, true)
 	// Record the run statistics only if no other node will execute the request again.

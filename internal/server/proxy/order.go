@@ -82,6 +82,7 @@ func routeOf(r *request.Request, slots *ring.Table) (to route) {
 	args := r.Commands[0].Args
 	accessesKeys := spec.Kind == command.KindRead || spec.Kind == command.KindWrite
 	if accessesKeys && spec.OneKey() {
+		// This is the common case, in which the only key directly follows the command name.
 		to.partition = slots.Of(args[1])
 		to.scope = scope(to.partition)
 		return to
@@ -142,6 +143,8 @@ func (o *order) pushMustWait(push command.PushKind, s scope) bool {
 		return false
 	}
 	for kind, w := range o.written {
+		// Wait if a write of another kind went to any partition other than s (see order.written for
+		// the encoding). Within s, the queue already preserves the order.
 		if command.PushKind(kind) != push && w != 0 && w != s+1 {
 			return true
 		}

@@ -82,6 +82,8 @@ func (c *ConnBackend) tryLocalRead(r *request.Request, out *request.Reply) (hand
 	// This node could serve the read once the pending requests have completed, but waiting for them
 	// is worthwhile only for a long run of reads.
 	run.length++
+	// After this many consecutive reads, the pipeline no longer counts as a mix of reads and
+	// writes.
 	if run.length >= maxForwardedRun {
 		run.mixed = false
 	}

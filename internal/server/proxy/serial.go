@@ -109,6 +109,8 @@ func shapeOf(r *request.Request) shape {
 // the cross-partition queue if the connection is serial.
 func (c *ConnBackend) serialize(r *request.Request, to *route) {
 	s := &c.order.serial
+	// Keyless commands (the exclusive and unordered scopes) are never rerouted, and
+	// single-partition commands do not start serial mode here.
 	if to.scope <= exclusive || (to.scope >= 0 && s.remaining == 0) {
 		s.shape = plain
 		return
@@ -166,6 +168,7 @@ func (c *ConnBackend) wouldStall(r *request.Request, to route, current shape) bo
 	if to.scope < 0 || last == nil || last.prev == nil || last.continuesStream() {
 		return false
 	}
+	// The request has to wait if it is a read behind a streamable write, or a write behind a read.
 	alternates := last.mayStream()
 	if r.MayWrite() {
 		alternates = last.writes == 0
@@ -177,6 +180,7 @@ func (c *ConnBackend) wouldStall(r *request.Request, to route, current shape) bo
 		c.order.serial.begin(serialCommands)
 		return true
 	}
+	// Each switch between streamable and other requests in the queue is one wait.
 	waits := 0
 	for f := last; f.prev != nil; f = f.prev {
 		if f.streamable != f.prev.streamable {

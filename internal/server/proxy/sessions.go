@@ -35,6 +35,8 @@ func (s *sessions) take(session *retry.Session, view *View, now time.Time) (key 
 	switch {
 	case session == nil && !usable(s.current):
 		s.current = new(retry.Session)
+		// Date the session by the cluster's clock rather than this machine's, because the nodes
+		// judge its age.
 		clock := retry.Clock{Ms: uint64(now.UnixMilli() + view.ClockAheadMs), At: now}
 		s.current.Begin(clock, now, rand.Uint64())
 		session = s.current

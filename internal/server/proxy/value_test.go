@@ -71,10 +71,12 @@ func TestReply_SizeOfEveryReplyIsMeasuredCorrectly(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		w := resp.Writer{Proto: rapid.IntRange(2, 3).Draw(t, "proto")}
 		drawValue(t, &w, 3)
+		// Bytes that follow the value must not be counted as part of it.
 		trailing := rapid.SliceOfN(rapid.Byte(), 0, 5).Draw(t, "behind")
 		if n, ok := valueBytes(append(bytes.Clone(w.Buf), trailing...)); !ok || n != len(w.Buf) {
 			t.Fatalf("valueBytes(%q + trailing bytes) = %d, %v; want %d, true", w.Buf, n, ok, len(w.Buf))
 		}
+		// If the value is truncated, the reported size must not extend past the input.
 		cut := rapid.IntRange(0, len(w.Buf)-1).Draw(t, "cut")
 		if n, ok := valueBytes(w.Buf[:cut]); ok && n > cut {
 			t.Fatalf("valueBytes(%q) = %d, want at most %d", w.Buf[:cut], n, cut)
@@ -84,6 +86,8 @@ func TestReply_SizeOfEveryReplyIsMeasuredCorrectly(t *testing.T) {
 
 func TestReply_MalformedRepliesAreRejected(t *testing.T) {
 	for _, bad := range []string{
+		// These values are truncated or lack a terminator, or have an invalid length or an unknown
+		// type byte. The last one nests 100,000 arrays without an innermost element.
 		"", "\r\n", "$", "$5\r\n", "$5\r\nab\r\n", "$-2\r\n", "$99999999999999999999\r\n", "$2\r\nabXX", "*2\r\n:1\r\n", "*-2\r\n", "?1\r\n",
 		"*1000000\r\n:1\r\n", "%1\r\n:1\r\n", "$a\r\n", strings.Repeat("*1\r\n", 100_000),
 	} {
@@ -91,6 +95,7 @@ func TestReply_MalformedRepliesAreRejected(t *testing.T) {
 			t.Errorf("valueBytes(%q) = %d, true; want it to be rejected", bad, n)
 		}
 	}
+	// intReply accepts only a single complete integer that fits in an int64.
 	for _, bad := range []string{"", ":", ":1", ":x\r\n", "+1\r\n", ":1\r\n:2\r\n", ":9223372036854775808\r\n"} {
 		if n, ok := intReply([]byte(bad)); ok {
 			t.Errorf("intReply(%q) = %d, true; want it to be rejected", bad, n)
@@ -112,6 +117,7 @@ func FuzzReplyValue(f *testing.F) {
 		runtime.ReadMemStats(&before)
 		n, ok := valueBytes(data)
 		runtime.ReadMemStats(&after)
+		// The shortest RESP value is 3 bytes long: a type byte and CRLF.
 		if ok && (n < 3 || n > len(data)) {
 			t.Fatalf("valueBytes(%q) = %d, want between 3 and %d", data, n, len(data))
 		}

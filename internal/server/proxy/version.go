@@ -24,6 +24,8 @@ func (c *Cluster) followVersion(cluster *client.Client) {
 		if err == nil {
 			err = json.Unmarshal(reply, &status)
 		}
+		// PeerProtocol is the cluster's current version. Once it reaches the newest version that
+		// this binary supports, no gate is needed.
 		if err == nil && status.PeerProtocol < int(clusterversion.Newest) {
 			gate := &clusterversion.Gate{Behind: status.NodesBehind}
 			gate.Raise(clusterversion.Version(status.PeerProtocol))

@@ -163,6 +163,8 @@ func (b *Broker) publish(m Message) (receivers int) {
 		shared := m
 		shared.Kind = kind
 		shared.Name = name
+		// shared was copied before this assignment, so the first message keeps a nil original and
+		// only the later ones point to it.
 		if m.original == nil {
 			m.original = &shared
 		}

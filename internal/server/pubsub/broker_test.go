@@ -41,10 +41,13 @@ func TestBroker_EachSubscriptionGetsItsMessage(t *testing.T) {
 	if n := b.Publish(Sharded, []byte("a"), []byte("2"), 0); n != 1 {
 		t.Errorf("Publish(Sharded) = %d receivers, want 1", n)
 	}
+	// The three messages are "0 a a=1" (channel), "1 a* a=1" (pattern) and "2 a a=2" (sharded
+	// channel). +<<b.Unsubscribe(Channel, "a", c)
 	if got, want := fmt.Sprint(c.got), "[0 a a=1 1 a* a=1 2 a a=2]"; got != want {
 		t.Errorf("received messages = %s, want %s", got, want)
 	}
 	b.Unsubscribe(Channel, "a", c)
+	// Only the pattern "a*" still matches, and the channel's empty topic has been deleted.
 	if n := b.Publish(Channel, []byte("a"), nil, 0); n != 1 || b.Count(Channel, "a") != 0 || len(b.topics[Channel]) != 0 {
 		t.Errorf("after Unsubscribe, Publish = %d receivers; want 1, and the channel to be removed", n)
 	}

@@ -75,6 +75,7 @@ func (c *Client) Reset() {
 func (c *Client) Close() {
 	c.mu.Lock()
 	c.closed = true
+	// Unschedule the messages, so that Reset discards them too.
 	c.scheduled = 0
 	c.mu.Unlock()
 	c.restOfPayload = nil

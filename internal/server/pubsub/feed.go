@@ -127,11 +127,14 @@ func (fs *feeds) enter(partition int) {
 		fs.firstNew.Store(int64(fs.node.PartitionCount()))
 	}
 	f.complete = fs.isNew(partition)
+	// Start at a random position above the special values 0 and fromSplit, and far enough from the
+	// maximum that it cannot overflow.
 	f.start = fromSplit + 1 + rand.Uint64N(1<<62)
 	f.expiry = time.AfterFunc(feedLifetime, func() { fs.stopUnused(f) })
 	f.recording.Store(true)
 	f.used.Store(true)
 	fs.active.Add(1)
+	// The node reports key changes only while someone has registered interest in them.
 	fs.node.Observation().Interest(1)
 }
 
@@ -184,6 +187,8 @@ func (fs *feeds) add(e *wire.Event) {
 	if e.Class == classMiss && !fs.node.Leads(partition) {
 		partition = 0
 	}
+	// Entering and leaving starts the feed, so that it records this event before any relay polls
+	// it.
 	if fs.isNew(partition) {
 		fs.enter(partition)
 		fs.leave(&fs.all[partition])

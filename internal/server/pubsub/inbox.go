@@ -70,6 +70,7 @@ func (c *Client) queueInvalidation(inv invalidation) bool {
 	in := &c.inbox
 	first := in.empty()
 	in.after = max(in.after, inv.after)
+	// If the key cannot be queued, fall back to invalidating all keys, which is always safe.
 	if inv.all || in.all || in.bytes+inv.bytes() > maxInvalidationBytes || !c.conn.Queue(inv.bytes(), inv.bytes()) {
 		in.all = true
 	} else {
@@ -145,6 +146,8 @@ func (in *inbox) messages(user *auth.User) (messages [][]string) {
 			return [][]string{nil}
 		case inv.prefix == nil:
 			messages = append(messages, []string{inv.key})
+		// The remaining cases are BCAST invalidations. Skip a duplicate, and otherwise add the key
+		// to its prefix's message or start that message.
 		case listed[inv.key]:
 		case known:
 			listed[inv.key] = true

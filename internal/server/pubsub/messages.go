@@ -44,6 +44,7 @@ func (m *Message) unreadBytes() int {
 // addRef adjusts m's reference count by delta, which must be 1 or -1. The message's memory is
 // charged to buffers for as long as the count is positive.
 func (m *Message) addRef(delta int32, buffers *budget.Budget) {
+	// The new count is 1 after the first reference is added, and 0 after the last one is released.
 	isFirstOrLast := atomic.AddInt32(&m.refs, delta) == max(delta, 0)
 	if !isFirstOrLast {
 		return
@@ -75,6 +76,8 @@ func (c *Client) Receive(m *Message) {
 	m.addRef(1, c.hub.buffers)
 	c.messages = append(c.messages, m)
 	c.after = max(c.after, m.After)
+	// Only the first unscheduled message has to wake the connection, which then schedules all of
+	// them.
 	first := n == c.scheduled
 	c.mu.Unlock()
 	if first {
@@ -179,6 +182,8 @@ func (c *Client) writeMessages(w *resp.Writer, messages []*Message, limit int, r
 			return i
 		// The previous call has already written this message's header.
 		case len(*rest) > 0:
+		// A pattern's messages can come from different channels, and a keyspace event requires a
+		// check of its key, so neither can take this fast path.
 		case sameSubscription && m.Kind != Pattern && m.Key == nil:
 			w.Raw(head)
 		case user.MayReceive(m.Kind.action(), m.Channel) && (m.Key == nil || maySeeEvent(user, m)):

@@ -44,6 +44,7 @@ func (ps *Publishers) InOrder(req *wire.Request, send func()) {
 		p.advance(from)
 		p.sending.RLock()
 	}
+	// If they differ, a later message has overtaken this one, and it is dropped.
 	if from == p.latest {
 		send()
 	}

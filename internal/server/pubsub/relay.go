@@ -126,6 +126,8 @@ func (r *relay) pollNewPartitions(ctx context.Context, run *relayRun, polled map
 	var from uint64 = fromSplit
 	if len(polled) == 0 {
 		from = 0
+		// The list of partitions is now known. Remove the initial count only after the loop has
+		// counted each partition.
 		defer run.starting.Add(-1)
 	}
 	for partition := range slots.Len() {

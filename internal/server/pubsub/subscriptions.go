@@ -55,6 +55,8 @@ func (c *Client) Names(kind Kind) (names [][]byte) {
 // keyspace events.
 func IsEventChannel(kind Kind, name []byte) bool {
 	if kind == Pattern {
+		// A pattern such as "*" or "__k*" can match event channels, because the text before its
+		// first wildcard is a prefix of their names.
 		literal := glob.LiteralPrefix(name)
 		if bytes.HasPrefix([]byte(eventChannels), literal) || bytes.HasPrefix([]byte(fieldChannels), literal) {
 			return true
@@ -69,6 +71,7 @@ func (c *Client) Subscribe(kind Kind, name []byte) error {
 	subs := &c.subscriptions
 	size := subscriptionBytes(kind, name)
 	switch _, known := subs.names[kind][string(name)]; {
+	// A hub without a node is a router, which receives ordinary messages only through the bus.
 	case c.hub.node == nil && !c.hub.usesBus() && !reachesRouter(kind, name):
 		return errRouter
 	case known:

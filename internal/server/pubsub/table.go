@@ -145,6 +145,7 @@ func (t *table) register(reader *Tracker, keys []string, since uint64) {
 	defer t.mu.Unlock()
 	reader.active.Store(true)
 	changes := t.changes.Load()
+	// The ring buffer has overwritten some of the changes, so assume that every key has changed.
 	if changes-since > recentChanges {
 		for _, key := range keys {
 			reader.invalidate(invalidation{key: key, after: t.after})

@@ -98,6 +98,7 @@ func (c *testConn) expect(want string) {
 	c.WriteInvalidations(&c.w)
 	var got []string
 	for _, line := range strings.Fields(string(c.w.Buf)) {
+		// Skip the RESP framing: push headers (>), array headers (*) and string lengths ($).
 		if line != "invalidate" && !strings.ContainsAny(line[:1], ">*$") {
 			got = append(got, strings.TrimPrefix(line, "+"))
 		}
@@ -119,6 +120,8 @@ func change(h *Hub, key string, version uint64) {
 func TestRequest_InvalidatesAKeyThatChangedBeforeItWasRegistered(t *testing.T) {
 	h := testHub(t, &testNode{}, nil)
 	c := track(t, h, TrackingOptions{})
+	// The client caches "older". Three keys then change while it is reading k. The invalidation of
+	// "older" precedes the reply, the invalidation of k follows it, and "unread" is not reported.
 	c.finish(c.Tracker().Begin(), "older")
 	r := c.Tracker().Begin()
 	change(h, "k", 1)
@@ -141,6 +144,7 @@ func TestRequest_InvalidatesAKeyThatChangedBeforeItWasRegistered(t *testing.T) {
 func TestRequest_IsNotOvertakenByAnInvalidation(t *testing.T) {
 	h := testHub(t, &testNode{}, nil)
 	c := track(t, h, TrackingOptions{bcast: true})
+	// Key b changes while two requests are open, so its invalidation must wait for both replies.
 	first := c.Tracker().Begin()
 	second := c.Tracker().Begin()
 	change(h, "b", 1)
@@ -150,6 +154,7 @@ func TestRequest_IsNotOvertakenByAnInvalidation(t *testing.T) {
 	c.expect("value-of-b b")
 
 	r := c.Tracker().Begin()
+	// Produce twice as many invalidations as may be delayed.
 	for i := range 2 * maxInvalidationBytes / invalidationOverhead {
 		change(h, "b", uint64(2+i))
 	}
@@ -217,6 +222,8 @@ func TestRelay_InvalidatesAllKeysWhenChangesMayBeMissing(t *testing.T) {
 		cluster := &testCluster{}
 		cluster.leader.Store(first)
 		c := track(t, testHub(t, nil, cluster), TrackingOptions{})
+		// check caches k, calls disturb, and waits long enough for a poll to finish or time out.
+		// want is the expected invalidation, with "_" for all keys.
 		check := func(disturb func(), want string) {
 			t.Helper()
 			c.finish(c.Tracker().Begin(), "k")
@@ -230,6 +237,7 @@ func TestRelay_InvalidatesAllKeysWhenChangesMayBeMissing(t *testing.T) {
 		check(func() { cluster.leader.Store(nil) }, "_")
 		check(func() {}, "_") // repeated for as long as no leader responds
 		check(func() { cluster.leader.Store(second) }, "_")
+		// Delay the polls, and overflow the feed with 1000-byte keys while a poll is on its way.
 		cluster.delay.Store(int64(time.Second))
 		check(func() {
 			change(second, "other", 2)
@@ -253,9 +261,12 @@ func TestTracker_ConcurrentWriteLeavesNoStaleValueCached(t *testing.T) {
 	rng := rand.New(rand.NewPCG(suite.Seed(t), 0))
 	h := testHub(t, &testNode{}, nil)
 	c := track(t, h, TrackingOptions{})
+	// stripe plays the role of the key's lock in the store, and version is the key's value.
 	var stripe sync.Mutex
 	version := uint64(0)
 	cached := "none"
+	// receive applies the output to the client's cache: a reply fills it, and an invalidation
+	// empties it.
 	receive := func() {
 		c.WriteInvalidations(&c.w)
 		for _, line := range strings.Fields(string(c.w.Buf)) {
@@ -279,6 +290,7 @@ func TestTracker_ConcurrentWriteLeavesNoStaleValueCached(t *testing.T) {
 		stripe.Lock()
 		c.w.Simple(fmt.Sprint(version))
 		stripe.Unlock()
+		// Sometimes let the writer run between reading the value and registering the key.
 		if rng.IntN(2) == 0 {
 			runtime.Gosched()
 		}

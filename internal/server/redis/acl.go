@@ -76,6 +76,8 @@ func handleACLGetUser(s *frontEnd, cmd call) {
 		return
 	}
 	d := u.Describe()
+	// Selectors[0] holds the user's main rules, which are reported at the top level. Only the
+	// others are listed under "selectors".
 	limited := slices.ContainsFunc(d.Selectors, func(r auth.Permissions) bool { return r.Databases != auth.AllDatabases })
 	writeSelectors := func() {
 		w.Array(len(d.Selectors) - 1)
@@ -127,6 +129,8 @@ func handleACLDryRun(s *frontEnd, cmd call) {
 	}
 	args := slices.Clone(cmd.args[3:])
 	spec, err := s.shared.Commands.Resolve(args)
+	// An unknown command or subcommand gets DRYRUN's own error. Other problems, such as a wrong
+	// argument count, get the usual one.
 	switch topLevel := s.shared.Commands.Lookup(args[0]); {
 	case topLevel == nil, len(topLevel.Subs) > 0 && len(args) > 1 && topLevel.Sub(args[1]) == nil:
 		s.out.Errf("Command '%s' not found", args[0])
@@ -159,5 +163,6 @@ func handleACLGenPass(s *frontEnd, cmd call) {
 			"ACL GENPASS argument must be the number of bits for the output password, a positive number up to 4096")
 		return
 	}
+	// Each hexadecimal digit holds 4 bits.
 	s.out.BulkString(session.RandomHex(int(bits+3) / 4))
 }

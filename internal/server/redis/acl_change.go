@@ -117,6 +117,8 @@ func runWithUsers(s *frontEnd, spec *command.Spec, change usersChange) {
 	users := s.shared.UserManager
 	by := s.conn.Login.User
 	revoked := false
+	// While this flag is set, revoking access does not close this connection, so that the reply can
+	// be sent first.
 	s.conn.Login.ChangesUsers.Store(true)
 	s.async(spec, func(ctx context.Context, w *resp.Writer) error {
 		err := change(ctx, w, users, by)

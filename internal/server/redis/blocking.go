@@ -100,6 +100,7 @@ func (s *frontEnd) block(spec *command.Spec, args [][]byte) bool {
 
 // signal delivers an event to the session's goroutine. It is safe for concurrent use.
 func (b *blocked) signal(event uint32) {
+	// Or returns the previous bits. If any were set, a call to handleEvents is already scheduled.
 	if b.events.Or(event) == 0 {
 		b.event.Deliver()
 	}
@@ -151,6 +152,7 @@ func (b *blocked) handleEvents() {
 	events := b.events.Swap(0) | b.deferred
 	b.deferred = 0
 	b.pending.Began = time.Now() // time spent blocked is not command latency
+	// An attempt still has to be retried, so the keys may not be empty. Postpone the timeout.
 	if b.retry && !b.done && events&eventTimeout != 0 {
 		events &^= eventTimeout
 		time.AfterFunc(session.RetryDelay, func() { b.signal(eventTimeout) })
@@ -162,6 +164,8 @@ func (b *blocked) handleEvents() {
 		case request.EmptinessPending:
 			// CLIENT UNBLOCK signals the timeout before it is due, and must not be deferred.
 			isDue := !b.deadline.IsZero() && !time.Now().Before(b.deadline)
+			// The waiter is about to learn whether the keys were empty. Wait for that, unless
+			// another event, such as a hang-up, ends the command anyway.
 			if isDue && events&^eventWoken == eventTimeout {
 				b.deferred = eventTimeout
 				return
@@ -178,6 +182,8 @@ func (b *blocked) handleEvents() {
 	case b.done:
 	case b.attempting:
 		b.deferred = events
+		// Every event other than a wake-up ends the command, so the attempt in flight must not be
+		// retried indefinitely.
 		if events&^eventWoken != 0 {
 			b.waiter.StopRetrying()
 		}

@@ -139,6 +139,7 @@ func (s *frontEnd) broadcastInBackground(cmd call) *session.PendingReply {
 	overlaps := s.repeatsScriptLookup(lookup)
 	pending := s.conn.InBackground(func(ctx context.Context, w *resp.Writer) error {
 		s.service.Broadcast(ctx, w, user, cmd.spec, args, toAll)
+		// SCRIPT EXISTS replies with the integer 0 for each missing script.
 		foundAll := lookup != "" && request.ErrorCode(w.Buf) == "" && !bytes.Contains(w.Buf, []byte(":0"))
 		if foundAll {
 			s.service.lookups.add(lookup, s.shared.NowMs())
@@ -187,6 +188,7 @@ func (s *Service) Broadcast(ctx context.Context, w *resp.Writer, user *auth.User
 // succeedsHere executes a oneClient command in this process, and reports whether it found the
 // target client.
 func (s *Service) succeedsHere(ctx context.Context, args [][]byte) bool {
+	// The 2 requests a reply in RESP2.
 	reply, _ := s.executeHere(ctx, 2, args)
 	return string(reply) == ":1\r\n"
 }
@@ -217,6 +219,8 @@ func (s *Service) recipients(ctx context.Context, to reach) (all []recipient, er
 		all = s.routers.all()
 	}
 	isMember := s.HasNode() && s.HasProxy()
+	// A cluster node appears in the member list below. A standalone node or a router has to add
+	// itself, although a router is left out of a nodesOnly broadcast.
 	if !isMember && (s.HasNode() || to&nodesOnly == 0) {
 		all = append(all, recipient{name: "this server", send: s.executeHere})
 	}

@@ -39,6 +39,7 @@ func (s *frontEnd) publishInfo() {
 func (s *frontEnd) publishActivity() {
 	m := &s.conn.Status.Activity
 	t := &s.transaction
+	// As in Redis, -1 means that no transaction is open.
 	queued := int64(-1)
 	if t.open {
 		queued = int64(len(t.queue))
@@ -106,6 +107,7 @@ func listClients(s *Service, w *resp.Writer, args [][]byte) {
 // unblockClient executes CLIENT UNBLOCK in this process.
 func unblockClient(s *Service, w *resp.Writer, args [][]byte) {
 	var event uint32
+	// The syntax is CLIENT UNBLOCK id [TIMEOUT | ERROR], and TIMEOUT is the default.
 	switch reason := strings.ToLower(string(args[len(args)-1])); {
 	case len(args) == 3, len(args) == 4 && reason == "timeout":
 		event = eventTimeout

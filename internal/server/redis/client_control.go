@@ -55,6 +55,7 @@ func handleImportSource(s *frontEnd, cmd call) {
 // pauseClients executes CLIENT PAUSE in this process.
 func pauseClients(s *Service, w *resp.Writer, args [][]byte) {
 	d, err := parseTimeout(args[2])
+	// The syntax is CLIENT PAUSE timeout [WRITE | ALL], and ALL is the default.
 	all := len(args) == 3 || resp.EqualFold(args[3], "all")
 	switch {
 	case len(args) > 4:
@@ -95,6 +96,8 @@ func handleClientKill(s *frontEnd, cmd call) {
 		if killsItself {
 			defer s.conn.Fail(metrics.ClosedKilled, errors.New("CLIENT KILL by the client itself"))
 		}
+		// The broadcast's count excludes the caller, so replace it with the final reply. An error,
+		// which is not an integer (':'), is left as it is.
 		reply, _, _ := resp.CutReply(s.out.Buf[start:])
 		if reply.Kind != ':' {
 			return

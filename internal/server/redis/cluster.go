@@ -65,6 +65,7 @@ func restrictToClusterPort(table *command.Table, handlers []handler, stateless [
 // does not, such as MEET.
 func isAbsentClusterCommand(args [][]byte) bool {
 	return len(args) > 1 && resp.EqualFold(args[0], "cluster") &&
+		// command.Quoted bounds the length of the name, which comes from the client.
 		auth.IsAbsent("cluster|"+strings.ToLower(string(command.Quoted(args[1]))))
 }
 

@@ -94,6 +94,8 @@ func (v clusterView) nodeLine(m *shardMap, n uint16) string {
 		flags = append(flags, "fail")
 		link = "disconnected"
 	}
+	// Redis's fields are: ID, address@bus-port, flags, master, ping-sent, pong-received, epoch and
+	// link state. The two times are always 0 here.
 	line := fmt.Sprintf("%s %s@%d %s %s 0 0 %d %s", redisNodeID(node.ID), request.RedisAddress(node.Address),
 		portOf(node.Address), strings.Join(flags, ","), master, t.Epoch, link)
 	for _, r := range m.rangesOf(n) {
@@ -165,6 +167,8 @@ func (v clusterView) WriteSlots(w *resp.Writer) {
 			return n != shard.master && t.Nodes[n].State == wire.StateDown
 		})
 		for _, r := range shard.ranges {
+			// Each entry holds the first slot, the last slot and the nodes, starting with the
+			// master.
 			w.Array(2 + len(nodes))
 			w.Int(int64(r.first))
 			w.Int(int64(r.last))

@@ -27,6 +27,7 @@ func commandLogHandlers() map[string]handler {
 			execute(s, &s.shared.SlowLog.CommandLog, cmd.args[2:])
 		}
 		handlers["commandlog|"+name] = func(s *frontEnd, cmd call) {
+			// The log type is the last argument, as in COMMANDLOG GET 10 slow.
 			last := len(cmd.args) - 1
 			if log := s.service.commandLog(cmd.args[last]); log != nil {
 				execute(s, log, cmd.args[2:last])
@@ -63,11 +64,13 @@ func writeCommandLog(s *frontEnd, log *metrics.CommandLog, args [][]byte) {
 		count = n
 	}
 	all := log.Commands()
+	// A count of -1 returns all entries.
 	if count >= 0 && count < int64(len(all)) {
 		all = all[:count]
 	}
 	s.out.Array(len(all))
 	for _, c := range all {
+		// Hide the parts of the entry that this user may not see.
 		session.RestrictSlowRequest(&c.SlowRequest, s.conn.Login.User)
 		// The third field is a size in bytes, or a duration in microseconds for an entry of the
 		// slow log.

@@ -22,6 +22,7 @@ func parseSettings(args [][]byte) (pairs []config.Pair, err *resp.Error) {
 	if len(args)%2 != 0 {
 		return nil, resp.Err("wrong number of arguments for 'config|set' command")
 	}
+	// The pairs start after "CONFIG SET".
 	for i := 2; i < len(args); i += 2 {
 		pairs = append(pairs, config.Pair{Name: strings.ToLower(string(args[i])), Value: string(args[i+1])})
 	}

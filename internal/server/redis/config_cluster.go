@@ -87,6 +87,7 @@ func (s *Service) nodeParameters(args [][]byte) (names [][]byte) {
 func getWithNodes(ctx context.Context, s *Service, w *resp.Writer, args [][]byte) {
 	pairs := s.Parameters(matchSettings(args))
 	if names := s.nodeParameters(args); !s.HasNode() && len(names) > 0 {
+		// args[:2] is "CONFIG GET". The patterns are replaced with the exact names.
 		nodePairs, err := s.sender.Get(ctx, slices.Concat(args[:2], names))
 		if err != nil && len(pairs) == 0 {
 			w.Error(err)

@@ -96,6 +96,7 @@ func (x *settingsSender) setUntilEqual(ctx context.Context, args [][]byte, pairs
 		}
 	}
 	for range maxRounds {
+		// If get is still just "CONFIG GET", there are no values to read back.
 		if err := x.execute(ctx, args, evenIfDown); err != nil || len(get) == 2 {
 			return err
 		}
@@ -105,6 +106,7 @@ func (x *settingsSender) setUntilEqual(ctx context.Context, args [][]byte, pairs
 			return nil // the router's user may set values but not read them
 		case err != nil:
 			return err
+		// All nodes returned the same values.
 		case len(slices.CompactFunc(values, bytes.Equal)) == 1:
 			return nil
 		}

@@ -61,6 +61,8 @@ func handleAuth(s *frontEnd, cmd call) {
 		authenticate(s, cmd.spec, words[0], words[1], (*resp.Writer).OK)
 	case len(words) != 1:
 		s.out.Error(request.ErrSyntax)
+	// WithoutPassword returns the user if it may log in from this address without a password. As in
+	// Redis, AUTH with only a password is then an error.
 	case s.shared.Users.WithoutPassword(s.conn.RemoteAddr.Addr(), auth.DefaultName) != nil:
 		s.out.Error(errNoPassword)
 	default:
@@ -120,6 +122,8 @@ func handleHello(s *frontEnd, cmd call) {
 	switch {
 	case h.User != nil:
 		authenticate(s, cmd.spec, string(h.User), string(h.Password), finish)
+	// Early means that the server has not loaded the users yet, so it cannot tell whether a
+	// password is required.
 	case s.conn.Login.User == nil && s.conn.Login.Early:
 		request.WriteError(s.out, s.shared.UnlessRemoved(auth.ErrLoading))
 	case s.conn.Login.User == nil:

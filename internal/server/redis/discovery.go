@@ -77,6 +77,7 @@ func (s *frontEnd) checkDiscovery(spec *command.Spec) error {
 // password, so that the port cannot be used to guess passwords.
 func handleDiscoveryAuth(s *frontEnd, cmd call) {
 	switch {
+	// This is AUTH with a password but no user name.
 	case len(cmd.args) == 2:
 		s.out.Error(errNoPassword)
 	case string(cmd.args[1]) != auth.DefaultName:
@@ -106,6 +107,8 @@ func describeMasters(b *infoText, names []string, v sentinelView) {
 		status = "sdown"
 	}
 	for i, name := range names {
+		// The number of sentinels includes this server. A status of "sdown" is Sentinel's term for
+		// a master that it considers down.
 		b.Add(fmt.Sprint("master", i), fmt.Sprintf("name=%s,status=%s,address=%s,slaves=%d,sentinels=%d",
 			name, status, request.RedisAddress(v.Master.Addr), len(replicasOf(v.SentinelView)), len(v.sentinels)+1))
 	}

@@ -61,6 +61,7 @@ type transfer struct {
 
 // Configure executes REPLCONF.
 func (d *download) Configure(out *resp.Writer, args [][]byte) {
+	// The command name must be followed by name-value pairs.
 	if len(args)%2 == 0 {
 		out.Error(request.ErrSyntax)
 		return
@@ -142,6 +143,7 @@ func (d *download) send(conn *session.Session, piece []byte, err error) {
 	d.Close()
 	conn.Postponed = false
 	switch {
+	// Nothing has been sent yet, so the failure can still be reported as an ordinary error reply.
 	case !t.begun:
 		out.Errf("%s", resp.OneLine(err.Error()))
 	case err == io.EOF:

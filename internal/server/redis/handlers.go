@@ -60,6 +60,8 @@ func newHandlers(table *command.Table, stateless []statelessFunc, hasNode bool) 
 		}
 		delete(named, name)
 	}
+	// The loop above deleted every name that it found in the table, so any remaining handler has no
+	// command.
 	for name := range named {
 		panic(fmt.Sprintf("server: handler for %s, which is not in the command table", name))
 	}

@@ -278,6 +278,8 @@ func infoCommandStats(s infoView, b *infoText) {
 func infoLatencyStats(s infoView, b *infoText) {
 	for _, c := range s.Stats().Commands {
 		h := c.Latency
+		// Calls that were not timed are counted in the first bucket. Remove them, so that they do
+		// not lower the percentiles.
 		h.Counts[0] -= c.Untimed
 		if h.Count() > 0 {
 			b.Add("latency_percentiles_usec_"+strings.ToLower(c.Name), fmt.Sprintf("p50=%.3f,p99=%.3f,p99.9=%.3f",

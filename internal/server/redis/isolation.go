@@ -78,6 +78,8 @@ func (s *frontEnd) closeIfIsolated(spec *command.Spec, start int) {
 		return
 	}
 	text := string(reply)
+	// This error comes from a broadcast that reached only some servers, so the command may have
+	// taken effect.
 	unconfirmed := strings.Contains(text, partialErrorText)
 	if !unconfirmed && !wire.ReportsOutage(text) {
 		return
@@ -86,6 +88,8 @@ func (s *frontEnd) closeIfIsolated(spec *command.Spec, start int) {
 	if hasEffect(spec) && !unconfirmed && !wire.ReportsUnknownOutcome(text) {
 		s.effects--
 	}
+	// If a command in this pipeline may have taken effect, the client must receive all replies, or
+	// it might resend that command.
 	if s.effects > 0 || s.conn.Leaving() {
 		s.closeAfterReplies()
 		return

@@ -26,12 +26,16 @@ func serveMeasured(s *frontEnd, spec *command.Spec, args [][]byte) {
 	mark := len(s.out.Buf)
 	began := time.Now()
 	s.serve(spec, args)
+	// Include any time that the command spent waiting for its read barrier, the check that the
+	// replica is up to date.
 	took := time.Since(began) + s.conn.Meter.Waited
 	replyBytes := len(s.out.Buf) - mark
 	if s.conn.Postponed {
 		return // the command is measured when it is retried
 	}
-	var deferred *session.PendingReply // see measureDeferred
+	// If serve added an entry to the reply queue, the reply is not ready yet, and measureDeferred
+	// completes the measurement.
+	var deferred *session.PendingReply
 	if w := s.conn.Queue.Tail; w != prevTail {
 		deferred = w
 	}

@@ -39,8 +39,10 @@ func (s *frontEnd) reserveForCommand(spec *command.Spec, args [][]byte) bool {
 	case s.hasPending():
 		s.postpone(args)
 		return false
+	// The command could not be queued, so the transaction must abort at EXEC.
 	case queued:
 		s.transaction.fail()
+	// The rejected command, such as EXEC, would have ended the transaction, so end it here.
 	case s.transaction.open:
 		s.dropTransaction()
 	}

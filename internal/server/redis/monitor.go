@@ -97,6 +97,8 @@ func (s *frontEnd) monitorCommand(spec *command.Spec, args [][]byte) {
 func (x *commandHooks) show(c *shownCommand, reply []byte) {
 	text := c.command
 	calls := c.calls
+	// An error or a nil reply means that EXEC did not run its queued commands. For other commands,
+	// c.queued is empty.
 	if request.CountError(reply) == 0 && !request.IsNull(reply) {
 		text = c.queued + c.command
 	}
@@ -117,6 +119,8 @@ func (x *commandHooks) show(c *shownCommand, reply []byte) {
 
 // receive queues lines for the monitor and wakes its session. It is safe for concurrent use.
 func (m *monitor) receive(lines []byte) {
+	// Queue counts the lines against the client's limit on unread messages. It returns false if the
+	// client is being disconnected.
 	if len(lines) == 0 || !m.s.conn.Messages.Queue(len(lines), len(lines)) {
 		return
 	}
@@ -124,6 +128,7 @@ func (m *monitor) receive(lines []byte) {
 	first := len(m.lines) == 0
 	m.lines = append(m.lines, lines...)
 	m.mu.Unlock()
+	// If lines were already queued, a wakeup is already on its way.
 	if first {
 		m.wake.Deliver()
 	}

@@ -96,6 +96,7 @@ func handleLatencyHistory(s *frontEnd, cmd call) {
 // handleLatencyReset executes LATENCY RESET. It hides the current slow log entries from LATENCY
 // without removing them from SLOWLOG, and replies with the number of event types that were reset.
 func handleLatencyReset(s *frontEnd, cmd call) {
+	// Without arguments, LATENCY RESET applies to all event types.
 	named := len(cmd.args) == 2 || slices.Contains(resp.Words(cmd.args[2:]), latencyEvent)
 	all := s.service.latencies()
 	if !named || len(all) == 0 {
@@ -123,6 +124,7 @@ func handleLatencyHistogram(s *frontEnd, cmd call) {
 	names := resp.Words(cmd.args[2:])
 	var all []stats.Command
 	for _, c := range s.shared.Stats().Commands {
+		// A subcommand such as "client|list" is also selected by its parent's name.
 		container, _, _ := strings.Cut(c.Name, "|")
 		matches := func(name string) bool {
 			return strings.EqualFold(name, c.Name) || strings.EqualFold(name, container)

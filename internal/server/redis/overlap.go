@@ -18,11 +18,14 @@ func (s *frontEnd) mayOverlap(spec *command.Spec, args [][]byte) bool {
 	queue := &s.conn.Queue
 	switch {
 	case s.awaitingBus > 0 && spec.Has(command.Publishes|command.Subscribes):
+		// isJob is true for a message that goes through the proxy instead of the bus.
 		isJob := spec.Has(command.Publishes) && s.serializesMessage()
 		// A server applies subscription changes immediately, so they could be reordered with
 		// messages that are still on the bus. Only commands of the same kind may overlap.
 		sameKind := spec.Has(command.Publishes) == noteOf(s.lastOnBus).spec.Has(command.Publishes)
 		return !isJob && sameKind && queue.Open < maxPendingReplies && !s.shared.LowOnBuffers() && s.onlyAwaitsBus()
+	// The remaining cases rely on the proxy to keep requests in order. Switched means that some
+	// requests are still pending on the previous backend, where the proxy cannot order them.
 	case s.conn.Backend != s.conn.Proxy, s.conn.Switched, queue.Open >= maxPendingReplies:
 		return false
 	case isImmediate(spec):
@@ -43,6 +46,8 @@ func (s *frontEnd) mayOverlap(spec *command.Spec, args [][]byte) bool {
 // bus keeps in order.
 func (s *frontEnd) onlyAwaitsBus() bool {
 	for w := s.lastOnBus.Next; w != nil; w = w.Next {
+		// An InOrder read has not run yet even if it is marked Done, because it runs only at the
+		// front of the queue.
 		if (!w.Done || w.Reply.InOrder) && !isScriptLookup(noteOf(w).spec) {
 			return false
 		}

@@ -29,10 +29,11 @@ const (
 	scriptsOnlyRead
 )
 
-// waitIfPaused postpones an admitted command if CLIENT PAUSE applies to it. It returns false if the
-// command may run now.
+// waitIfPaused postpones an admitted command if CLIENT PAUSE applies to it, or replies with an
+// error if the server is also shutting down. It returns false if the command may run now.
 func (s *frontEnd) waitIfPaused(spec *command.Spec, args [][]byte) bool {
 	active, all := s.shared.Pause.State()
+	// Discovery connections are on the Sentinel port, which serves no data.
 	if !active || spec.Has(command.NeverPaused) || s.conn.Discovery {
 		return false
 	}
@@ -70,6 +71,8 @@ func (s *frontEnd) checkScripts(commands []request.Command) (started bool) {
 		if !c.Spec.IsScript() {
 			return false
 		}
+		// The lookup needs only Args[1], which is the script's source, its digest or a function
+		// name.
 		scripts = append(scripts, request.Command{Spec: c.Spec, Args: request.CloneArgs(c.Args[:2])})
 	}
 	result := scriptsMayWrite

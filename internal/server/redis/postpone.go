@@ -26,6 +26,8 @@ func (s *frontEnd) postpone(args [][]byte) {
 // input.
 func (s *frontEnd) RunPostponed() bool {
 	conn := s.conn
+	// The session may be paused for a snapshot download instead of a command. If so, continue the
+	// download.
 	if s.download.Active() {
 		s.download.Continue(conn)
 		return false
@@ -79,12 +81,15 @@ func (s *frontEnd) awaitReadBarriers(rest []byte) {
 		rest = rest[size:]
 		conn.Args = args
 		spec, err := s.shared.Commands.Resolve(args)
+		// Stop at the first command that is not a read of a key.
 		if err != nil || spec.Kind != command.KindRead || spec.FirstKey == 0 {
 			break
 		}
 		s.StoreKeys(spec, args)
 		more = conn.Engine.RequestReadBarrier(&conn.Request, args[spec.FirstKey])
 	}
+	// The commands above were only inspected. Discard the parser's state and the prepared keys,
+	// because they will be parsed again when they run.
 	s.parser.Reset()
 	s.Release()
 	conn.DropArgs()

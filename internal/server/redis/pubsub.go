@@ -49,6 +49,8 @@ func subscribeHandler(kind pubsub.Kind) handler {
 			return
 		}
 		client := s.pubsub()
+		// JoinCluster starts the relay that brings events from other nodes, and returns false until
+		// it is ready. A command inside EXEC cannot be postponed, so it proceeds regardless.
 		if slices.ContainsFunc(cmd.args[1:], isEventChannel) && !client.JoinCluster() && !s.withinExec {
 			s.retrySoon(cmd.args)
 			return
@@ -82,6 +84,8 @@ func (s *frontEnd) changeSubscriptions(spec *command.Spec, change func(w *resp.W
 			client.WriteMessages(&w.Buf)
 		}
 		change(&w.Buf)
+		// Count the change like a running script, so that acceptsMessages holds new messages back
+		// until the confirmations have been written.
 		s.programs++
 		noteOf(w).finish = func(int) {
 			s.programs--

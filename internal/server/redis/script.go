@@ -45,6 +45,7 @@ func loadEverywhere(ctx context.Context, s *Service, w *resp.Writer, args [][]by
 		return
 	}
 	if !stored {
+		// Here and below, the argument 2 asks for replies in RESP2.
 		_, _ = s.sendToAll(ctx, 2, args, bestEffort)
 	}
 	w.BulkString(loaded.Digest())
@@ -170,6 +171,8 @@ func (s *Service) FindScript(ctx context.Context, digest []byte, arrived int64) 
 	defer cancel()
 	err = s.Local.Scripts.Sync(syncCtx)
 	if err != nil {
+		// Return the error only if this node has heard from the meta group's leader recently and is
+		// otherwise usable.
 		if cluster := s.Local.Stats().Cluster; cluster.HearsMetaLeader && cluster.Detached == "" {
 			return nil, false, err
 		}
@@ -191,6 +194,8 @@ func (s *Service) searchScript(ctx context.Context, digest []byte) (source []byt
 	defer cancel()
 	flushes := s.ScriptFlushes()
 	replies, _ := s.sendToAll(ctx, 2, resp.Args("script", "show", string(digest)), bestEffort)
+	// A process that has the script replies with a bulk string, which begins with '$'. If a SCRIPT
+	// FLUSH ran during the search, that reply may be out of date and is ignored.
 	i := slices.IndexFunc(replies, func(reply []byte) bool { return reply[0] == '$' })
 	if i < 0 || s.ScriptFlushes() != flushes {
 		return s.localScript(digest) // it may have been loaded again in the meantime

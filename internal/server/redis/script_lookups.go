@@ -75,6 +75,8 @@ func (s *frontEnd) repeatsScriptLookup(key string) bool {
 	if s.shared.NowMs()-s.service.lookups.timeOf(key) > lookupLifetimeMs {
 		return false
 	}
+	// This command will stay pending, so end the proxy's current run of reads. Otherwise, each read
+	// between two such commands would wait for a separate read barrier.
 	forwarder.InterruptReads()
 	return true
 }

@@ -94,10 +94,14 @@ type sentinelView struct {
 func sentinelViewOf(s *frontEnd) sentinelView {
 	self, _ := s.shared.Identity()
 	v := sentinelView{SentinelView: s.service.refreshSentinelView()}
+	// There is no cluster view, as on a router or a standalone node, so present this process as the
+	// only node and the master.
 	if v.SentinelView == nil {
 		own := nodeapi.SentinelNode{ID: self, Addr: ownClientAddr(s)}
 		v.SentinelView = &nodeapi.SentinelView{Master: own, Nodes: []nodeapi.SentinelNode{own}}
 	}
+	// Name no master if it is shutting down (Resigning), or if this node is isolated and its view
+	// may be stale.
 	if v.Master.Addr != "" && !v.Resigning && !s.service.isIsolated() {
 		v.names = s.service.sentinelNames()
 	}
@@ -129,6 +133,7 @@ func ownClientAddr(s *frontEnd) string {
 // Otherwise, the client could exhaust its retries on the old address, or never leave it.
 func masterQueryHandler(write func(w *resp.Writer, v sentinelView, name string)) handler {
 	return func(s *frontEnd, cmd call) {
+		// The master's name is the last argument. SENTINEL MASTERS has none, and ignores name.
 		name := string(cmd.args[len(cmd.args)-1])
 		v := sentinelViewOf(s)
 		if !v.Resigning {
@@ -231,6 +236,7 @@ func handleSentinels(s *frontEnd, _ call) {
 func handleCheckQuorum(s *frontEnd, _ call) {
 	nodes := sentinelViewOf(s).Nodes
 	self, _ := s.shared.Identity()
+	// This node counts itself.
 	usable := 1
 	isolated := s.service.isIsolated() // if so, the other nodes' states are stale
 	for _, n := range nodes {

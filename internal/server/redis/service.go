@@ -78,5 +78,6 @@ func (s *Service) IsBroadcast(spec *command.Spec) bool { return s.broadcasts[spe
 // have since reconnected.
 func (s *Service) IsIdempotent(spec *command.Spec) bool {
 	c := s.broadcasts[spec.FullName()]
+	// Only read-only commands have the untilDown flag, so they are safe to retry too.
 	return c != nil && (c.idempotent || c.reach&untilDown != 0)
 }

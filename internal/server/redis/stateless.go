@@ -43,6 +43,8 @@ func newStatelessFuncs(table *command.Table) []statelessFunc {
 		"wait": func(_ *Service, w *resp.Writer, _ statelessCall) { w.Int(0) },
 		"waitaof": func(s *Service, w *resp.Writer, _ statelessCall) {
 			t, _ := s.Local.Topology()
+			// The first number is the count of local copies on disk. It is known to be 1 only on a
+			// single node that syncs every write.
 			w.List(boolToInt(s.Durability == wire.DurabilityAlways && len(t.Nodes) <= 1), 0)
 		},
 		"info": func(s *Service, w *resp.Writer, q statelessCall) {

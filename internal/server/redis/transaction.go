@@ -120,6 +120,8 @@ func (s *frontEnd) queueCommand(spec *command.Spec, args [][]byte, err error) {
 	if err == nil {
 		err = s.addToTransaction(spec, args)
 	}
+	// A client that followed a redirection such as MOVED would lose its WATCH, so hide the error
+	// and make EXEC report a conflict. See transaction_watch.go.
 	if err != nil && len(t.watched) > 0 && redirects(request.RESPError(err).Code) {
 		t.watchLost = true // reply QUEUED anyway, since EXEC will reply with nil
 		err = nil
@@ -312,6 +314,8 @@ func submitExec(s *frontEnd, spec *command.Spec, args [][]byte, finish func(star
 		return
 	case s.hasPending() && queued.stateful:
 		s.conn.Barrier = true // cleared by finishExec, which runs the remaining commands
+	// Only the proxy keeps later commands in order with a pending transaction, so with the engine
+	// they must wait here.
 	case s.hasPending() && s.conn.Backend != s.conn.Proxy:
 		s.stopUntil(s.conn.Queue.Tail, nil)
 	}

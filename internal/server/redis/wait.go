@@ -157,6 +157,7 @@ func (s *Service) pollCopies(ctx context.Context, w *copyWait) {
 		got := countCopies(s.queryAllNodes(round, body), w.slots)
 		cancel()
 		w.got = copies{max(w.got.leader, got.leader), max(w.got.replicas, got.replicas)}
+		// Pause briefly between rounds. Sleep returns false once ctx is done.
 		if w.satisfied() || !timeutil.Sleep(ctx, limit/8) {
 			return
 		}
@@ -195,6 +196,7 @@ func countCopies(replies [][]byte, slots ring.SlotSet) copies {
 			}
 		}
 	}
+	// Start from the highest possible counts. A slot has at most one leader.
 	lowest := copies{1, math.MaxInt64}
 	for slot, count := range &bySlot {
 		if slots.Has(slot) {

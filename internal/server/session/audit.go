@@ -80,6 +80,8 @@ func auditText(text string) string { return resp.OneLine([]byte(text[:min(len(te
 // subjectOf returns the names of the users or settings that a command changes. It omits ACL rules
 // and setting values, which may contain passwords.
 func subjectOf(spec *command.Spec, args [][]byte) string {
+	// The names begin at args[2]. ACL SETUSER has one name followed by rules, CONFIG SET alternates
+	// names and values, and ACL DELUSER has only names.
 	step := 1
 	switch spec.Tag {
 	case command.TagACLSetUser:

@@ -58,6 +58,8 @@ func (s *Shared) isShortOfBuffers(bytes, promised int) bool {
 		underestimated := s.NowMs()-s.underestimatedAt.Load() < 2*netloop.StalledAfter.Milliseconds()
 		return underestimated && s.Buffers.Above(100, promised) && replies > s.Buffers.RequestCapacity()/2
 	}
+	// A large reply waits only if it does not fit and replies already use more than their
+	// guaranteed quarter of the budget.
 	return s.Buffers.Shortfall(bytes+promised) > 0 && replies > s.Buffers.RequestCapacity()/4
 }
 
@@ -242,6 +244,8 @@ func (s *Session) AfterBusy(wake func()) {
 // closeStalledReaders disconnects clients that have stopped reading, if their replies have delayed
 // other requests or memory is short. It starts with the client that holds the most memory.
 func (s *Shared) closeStalledReaders(now int64) {
+	// Free enough to get back within both buffer-limit and the process's memory budget. If requests
+	// have had to wait, also bring unsent replies down to their guaranteed quarter.
 	shortfall := max(s.excess(), -s.Budget.Available())
 	if s.repliesWaited.Swap(false) {
 		shortfall = max(shortfall, s.Unsent.Load()-s.Buffers.RequestCapacity()/4)

@@ -94,6 +94,8 @@ func (s *Shared) evictAbove(threshold, shortfall int64) bool {
 	maxHeld := max(threshold, budget.Small)
 	var largest *Session
 	for _, ses := range s.Sessions.Open() {
+		// Connections that are already closing or evicted will free their memory soon, so they
+		// reduce the shortfall.
 		switch held := ses.Account.Held() - ses.replyBytes.Load(); {
 		case ses.Disconnecting.Load():
 			shortfall -= ses.Account.Held()
@@ -111,6 +113,8 @@ func (s *Shared) evictAbove(threshold, shortfall int64) bool {
 	if s.Engine != nil {
 		evictScript, held, aborting = s.Engine.LargestScript()
 	}
+	// The same goes for scripts that are already being aborted. held is now the memory of the
+	// largest script.
 	shortfall -= aborting
 	switch {
 	case shortfall <= 0:

@@ -19,6 +19,7 @@ func TestClose_FreesBuffersWhileSessionIsReachable(t *testing.T) {
 		buffers[name] = weak.Make(&buf[0])
 		return buf
 	}
+	// Build a minimal session with a buffer in each of the four places that can hold one.
 	s := &Session{Shared: &Shared{Buffers: budget.New(func() int64 { return 1 << 20 })}}
 	s.Meter.Counts = new(metrics.Counters)
 	s.Memory.session = s
@@ -31,14 +32,18 @@ func TestClose_FreesBuffersWhileSessionIsReachable(t *testing.T) {
 	// Pretend that the free list is full, so that endPending does not keep the reply.
 	s.Queue.freeCount = maxFreeReplies
 
+	// Close the connection, and let the pending request finish afterward.
 	(&Connection{Session: s}).Close()
 	s.endPending(pending)
 
+	// A weak pointer becomes nil once its buffer has been collected.
 	runtime.GC()
 	for name, buf := range buffers {
 		if buf.Value() != nil {
 			t.Errorf("%s is still reachable after Close, want it garbage collected", name)
 		}
 	}
+	// The pending reply points to the session, so this keeps both reachable during the checks
+	// above.
 	runtime.KeepAlive(pending)
 }

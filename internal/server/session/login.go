@@ -195,6 +195,8 @@ func (s *Shared) CloseRevoked(self *Session) (selfRevoked bool) {
 	subscribers := s.Hub.Revoked()
 	for _, ses := range s.Sessions.Open() {
 		switch {
+		// subscribers holds the clients that have lost permission for a subscription. A connection
+		// with neither problem stays open.
 		case !subscribers[ses.ID] && !ses.Login.revoked():
 		case ses.Login.ChangesUsers.Load():
 			selfRevoked = selfRevoked || ses == self

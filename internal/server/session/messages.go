@@ -59,6 +59,7 @@ func (m *UnreadMessages) Queue(size, memory int) bool {
 // overdrawn, any client with a full socket is disconnected as well.
 func (m *UnreadMessages) exhaustsBuffers(backlog int64, size int) bool {
 	shared := m.session.Shared
+	// No client is disconnected while at most 75% of the budget would be in use.
 	if !shared.Buffers.Above(75, size) {
 		return false
 	}

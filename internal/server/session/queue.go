@@ -118,6 +118,8 @@ func (s *Session) InBackground(work func(ctx context.Context, w *resp.Writer) er
 	ctx, cancel := s.Shared.Users.InEpoch(s.Shared.Ctx)
 	s.Shared.Background.Go(func() {
 		defer cancel()
+		// Cancel the work if the connection's login is revoked. The deferred call unregisters the
+		// callback.
 		defer context.AfterFunc(s.authorized, cancel)()
 		if err := work(ctx, &w.Buf); err != nil {
 			w.Buf.Buf = nil
@@ -238,8 +240,11 @@ func (s *Session) MarkDone(w *PendingReply) {
 	case s.isLargeFrame(w):
 		s.ChargeOutput(&w.Reply.Charged, cap(w.Buf.Buf))
 		s.Queue.Push(w)
+	// Other native replies need not wait for earlier ones.
 	case s.unordered:
 		s.emit(w, len(s.Out.Buf))
+	// A large RESP reply is behind earlier ones. Emit what is ready, and charge for this reply if
+	// it still has to wait.
 	case len(w.Buf.Buf) > request.SmallReplyBytes:
 		s.Drain()
 		s.chargeQueuedReply(w)

@@ -93,6 +93,8 @@ func (s *Shared) Reap(ses *Session, now int64) {
 	}
 	mayIdle := status.Subscribed.Load() || status.pending.Load() || ses.State.FromNode
 	switch {
+	// Time that the server spends checking a password (hashing) or loading its users is not the
+	// client's fault, and excusedMs extends the deadline by that amount.
 	case !status.LoggedIn.Load() && !status.hashing.Load() && timedOut(status.OpenedAt+status.excusedMs.Load(), c.HandshakeTimeout):
 		s.Disconnect(ses, metrics.ClosedHandshakeTimeout, "not authenticated in time (handshake-timeout)")
 	case status.working.Load(): // the client is waiting for the server, so no timeout applies
@@ -107,6 +109,7 @@ func (s *Shared) Reap(ses *Session, now int64) {
 		s.Disconnect(ses, metrics.ClosedWriteTimeout, "replies were not read in time (write-timeout)")
 	case timedOut(status.LastActive.Load(), c.IdleTimeout) && !mayIdle:
 		s.Disconnect(ses, metrics.ClosedIdle, "idle (idle-timeout)")
+	// Trim only once per idle period.
 	case timedOut(status.LastActive.Load(), TrimAfter) && status.trimmed.Load() <= status.LastActive.Load():
 		status.trimmed.Store(now)
 		ses.Link.Trim()

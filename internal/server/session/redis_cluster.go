@@ -36,6 +36,7 @@ func (s *Session) Admit(r *request.Request, nearWatchedKeys bool) error {
 		}
 		return err
 	}
+	// AtLeader is set on the request that WATCH sends to read the keys' versions.
 	inTransaction := r.Form != request.Single || r.AtLeader || nearWatchedKeys
 	forwards := s.Shared.HasProxy() && (inTransaction || (!s.canRedirect() && !r.FirstSpec().Has(command.NeedsNode)))
 	s.useProxy(forwards)

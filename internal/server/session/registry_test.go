@@ -18,6 +18,8 @@ func newRegistry() *registry {
 // reason of NotClosed means that the connection was admitted.
 func TestRegistry_EnforcesItsLimits(t *testing.T) {
 	d := newRegistry()
+	// admit tries to connect from an address and checks the outcome. The registry must create and
+	// return a session if and only if it admits the connection.
 	admit := func(from netip.Addr, want metrics.CloseReason) *Session {
 		t.Helper()
 		ses := &Session{RemoteAddr: netip.AddrPortFrom(from, 1)}
@@ -28,26 +30,34 @@ func TestRegistry_EnforcesItsLimits(t *testing.T) {
 		}
 		return ses
 	}
+	// The third connection from addrA exceeds the per-address limit.
 	first := admit(addrA, metrics.NotClosed)
 	second := admit(addrA, metrics.NotClosed)
 	refused := admit(addrA, metrics.ClosedTooManyFromAddress)
+	// Another address may still connect, but only until the total reaches three.
 	third := admit(addrB, metrics.NotClosed)
 	admit(addrB, metrics.ClosedTooMany)
 	if n := len(d.Open()); n != 3 {
 		t.Fatalf("Open returned %d connections, want 3", n)
 	}
+	// Remove one connection. Removing it again, or removing a rejected one, must have no effect.
 	if !d.Leave(first) || d.Leave(first) || d.Leave(refused) {
 		t.Fatal("Leave must return true exactly once, and only for an admitted connection")
 	}
+	// That made space under both limits.
 	fourth := admit(addrA, metrics.NotClosed)
 	if d.Closed() {
 		t.Fatal("Closed() = true before Close")
 	}
+	// After Close, the reason for a rejection is the shutdown, even though the registry is also
+	// full.
 	d.Close()
 	admit(addrB, metrics.ClosedShutdown)
 	if !d.Closed() {
 		t.Fatal("Closed() = false after Close")
 	}
+	// Open connections can still leave a closed registry, and must leave no per-address entries
+	// behind.
 	for _, ses := range []*Session{second, third, fourth} {
 		if !d.Leave(ses) {
 			t.Errorf("Leave(%s) = false for an open connection", ses.RemoteAddr)
@@ -61,6 +71,7 @@ func TestRegistry_EnforcesItsLimits(t *testing.T) {
 func TestRegistry_AdmitsAllConnectionsWithoutLimits(t *testing.T) {
 	d := newRegistry()
 	for i := range 1000 {
+		// Zero disables both the total limit and the per-address limit.
 		if _, reason := d.Admit(addrA, 0, 0, func() *Session { return new(Session) }); reason != metrics.NotClosed {
 			t.Fatalf("Admit rejected connection %d with %q, want no limit", i, reason)
 		}
@@ -72,6 +83,8 @@ func TestRegistry_AdmitsAllConnectionsWithoutLimits(t *testing.T) {
 func TestAccept_RejectionsAreLoggedOncePerSecond(t *testing.T) {
 	var shared Shared
 	logged := 0
+	// now is in milliseconds, and its starting value is arbitrary. rejectLog is the rate limiter
+	// that Shared.reject consults before it logs.
 	for now := int64(5000); now < 7500; now += 10 {
 		if _, ok := shared.rejectLog.MayLog(now); ok {
 			logged++

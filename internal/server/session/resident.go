@@ -16,14 +16,20 @@ func (s *Shared) Resident(node stats.Memory) stats.Resident {
 	process := footprint.Measure()
 	tables := node.TableBytes
 	heap := process.Runtime
+	// Anonymous is the resident memory that is not backed by files, if known. Both regions must fit
+	// within it.
 	if process.Anonymous > 0 {
 		tables = min(tables, process.Anonymous)
 		heap = min(heap, process.Anonymous-tables)
 	}
 	r := stats.Resident{Code: process.Code}
+	// The tables consist of live data, memory that is allocated but unused (Retained), and the
+	// remainder.
 	r.Data = min(max(node.UsedBytes-node.IndexBytes, 0), tables)
 	r.Retained = min(max(node.AllocatedBytes-node.UsedBytes, 0), tables-r.Data)
 	r.Free = tables - r.Data - r.Retained
+	// The heap consists of indexes, buffers and the remainder, which is attributed to the Go
+	// runtime.
 	r.Indexes = min(node.IndexBytes, heap)
 	r.Buffers = min(s.Buffers.Used(), heap-r.Indexes)
 	r.Runtime = heap - r.Indexes - r.Buffers

@@ -14,6 +14,8 @@ func (s *Shared) Stats() metrics.Stats {
 		st.Undone = s.Engine.UndoneAttempts()
 		st.Indexes = s.Engine.SearchIndexes()
 	}
+	// Blocked commands and watches stay pending by design, so they are not reported as work in
+	// progress.
 	st.InFlight = s.InFlight.Load() - st.Blocked - st.Watching
 	st.SlowCommands = s.SlowLog.Count()
 	return st

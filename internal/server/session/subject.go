@@ -146,6 +146,7 @@ func (s *Subject) Describe(name string) (c metrics.LoggedCommand) {
 	c.MoreKeys = s.full || s.partial
 	for rest := s.items[:s.size]; len(rest) > 0; {
 		kind := rest[0]
+		// rest[1] is the length of the name that follows the header.
 		item := bytes.Clone(rest[itemHeaderBytes:][:rest[1]])
 		rest = rest[itemHeaderBytes+len(item):]
 		if kind == itemScript {

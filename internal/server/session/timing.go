@@ -58,6 +58,8 @@ func (m *Meter) continuesPipeline(c *metrics.LoggedCommand, runs request.Runs) b
 	if m.session.unordered && c.Began.Sub(p.began).Abs() > sameArrivalWindow {
 		return false
 	}
+	// A request that was slow in its own execution, separately from the previous one, gets its own
+	// entry.
 	ranSlowly := !c.Waited && runs != p.runs
 	return !ranSlowly
 }
@@ -132,6 +134,8 @@ func (s *Shared) NoteSlow(ses *Session, c metrics.LoggedCommand, took time.Durat
 
 	m := &ses.Meter
 	log := &s.SlowLog.CommandLog
+	// The slow log may use a sixteenth of the buffer budget, and the log of forwarded requests a
+	// quarter of that.
 	maxBytes := s.Buffers.Base() / 16
 	switch {
 	case c.Forwarded:

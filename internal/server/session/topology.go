@@ -47,6 +47,8 @@ func (s *Session) proxyTopology() *wire.Topology {
 		Partitions: make([]wire.TopologyPartition, slots.Len()), Firsts: slots.Firsts(),
 	}
 	for p := range t.Partitions {
+		// Nodes are identified by their index, so the only replica is node 0. The zero Leader
+		// refers to the same node.
 		t.Partitions[p].Replicas = []uint16{0}
 	}
 	return t

@@ -36,6 +36,8 @@ func (all *ranks) raise(v []byte) error {
 	if IsDense(v) {
 		// Process eight registers at a time, by spreading them over the bytes of a word.
 		for i := 0; i < registers; i += 8 {
+			// Start with four registers in each 32-bit half. The next two lines split them into two
+			// per 16 bits, and then one per byte.
 			src := uint64(fourAt(v, i)) | uint64(fourAt(v, i+4))<<32
 			src = src&low12 | src>>12&low12<<16
 			src = src&low6 | src>>6&low6<<8
@@ -87,6 +89,8 @@ func newDense(all *ranks) []byte {
 	v[StaleAt] = StaleBit
 	for i := 0; i < registers; i += 8 {
 		eight := binary.LittleEndian.Uint64(all[i:])
+		// Reverse the steps of raise: join pairs of registers into 12 bits, and pairs of those into
+		// 24 bits. The store then joins the two halves into 48 bits.
 		eight = eight&low6 | eight>>8&low6<<6
 		eight = eight&low12 | eight>>16&low12<<12
 		binary.LittleEndian.PutUint64(v[header+i/4*3:], eight&0xffffff|eight>>32<<24)
@@ -117,6 +121,7 @@ func newSparse(all *ranks) []byte {
 // fourAt returns registers i through i+3 of a dense value, with the first in the lowest bits. i
 // must be a multiple of 4.
 func fourAt(v []byte, i int) uint32 {
+	// Four 6-bit registers occupy three bytes.
 	b := v[header+i/4*3:][:3]
 	return uint32(b[0]) | uint32(b[1])<<8 | uint32(b[2])<<16
 }
@@ -127,6 +132,7 @@ func Count(values ...[]byte) (uint64, error) {
 	var h histogram
 	if len(values) == 1 {
 		v := values[0]
+		// Use the estimate that is cached in the header, if it is still valid.
 		if v[StaleAt]&StaleBit == 0 {
 			return binary.LittleEndian.Uint64(v[offCount:]), nil
 		}

@@ -32,8 +32,10 @@ func estimate(t testing.TB, values ...[]byte) uint64 {
 	return n
 }
 
-// The expected values were recorded from Redis 7.2 after "PFADD k 0 1 2 ...". The jump to 12304
-// bytes is the conversion from the sparse encoding to the dense one.
+// The expected values were recorded from Redis 7.2 after "PFADD k 0 1 2 ...". For example, the row
+// {500, 503, 1061, ...} means that after adding 500 elements, the estimate is 503 and the value is
+// 1061 bytes long. The jump to 12304 bytes is the conversion from the sparse encoding to the dense
+// one.
 func TestHyperLogLog_ValuesAndEstimatesMatchRedis(t *testing.T) {
 	v := New()
 	added := 0
@@ -41,7 +43,8 @@ func TestHyperLogLog_ValuesAndEstimatesMatchRedis(t *testing.T) {
 		elements int
 		estimate uint64
 		bytes    int
-		digest   string // of the value, excluding its cached estimate
+		// digest is the first 6 bytes of the value's SHA-1 hash, excluding its cached estimate.
+		digest string
 	}{
 		{1, 1, 21, "0eb7b538a1d9"},
 		{10, 10, 48, "4a17d6e55cd1"},
@@ -81,6 +84,7 @@ func TestHyperLogLog_StandardErrorIsAsPromised(t *testing.T) {
 				copy(v[at:], part[:])
 			}
 		}
+		// e is the relative error of this run.
 		e := float64(estimate(t, v))/elements - 1
 		sum += e * e
 	}
@@ -90,6 +94,9 @@ func TestHyperLogLog_StandardErrorIsAsPromised(t *testing.T) {
 }
 
 func TestMerge_EqualsAddingAllElements(t *testing.T) {
+	// Each pair holds the sizes of two disjoint sets. The pairs cover empty sets, a sparse union,
+	// two sparse values whose union is dense (900 each), a sparse and a dense value, and two dense
+	// values.
 	for _, sizes := range [][2]int{{0, 0}, {0, 5}, {100, 100}, {900, 900}, {100, 5000}, {5000, 6000}} {
 		a := add(t, New(), 0, sizes[0])
 		b := add(t, New(), 1e6, 1e6+sizes[1])
@@ -98,6 +105,7 @@ func TestMerge_EqualsAddingAllElements(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		// Compare the unpacked registers, which do not depend on the encoding.
 		x, _ := ranksOf(both)
 		y, _ := ranksOf(merged)
 		if *x != *y {
@@ -125,6 +133,7 @@ func TestMerge_TakesTheHigherOfAnyTwoRanks(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i := range registers {
+		// Extract the 6 bits of register i from its group of four.
 		if got := uint8(fourAt(merged, i&^3)>>(i%4*6)) & 63; got != max(a[i], b[i]) {
 			t.Fatalf("register %d = %d, want max(%d, %d)", i, got, a[i], b[i])
 		}
@@ -132,9 +141,11 @@ func TestMerge_TakesTheHigherOfAnyTwoRanks(t *testing.T) {
 }
 
 func TestAdd_NeverChangesItsArgument(t *testing.T) {
+	// Test an empty, a sparse and a dense value.
 	for _, elements := range []int{0, 10, 5000} {
 		v := add(t, New(), 0, elements)
 		before := bytes.Clone(v)
+		// Try enough new elements that some are sure to raise a register.
 		for i := range 1000 {
 			if _, _, err := Add(v, []byte{byte(i), byte(i >> 8)}, []byte{1, 2, byte(i)}); err != nil {
 				t.Fatal(err)
@@ -148,10 +159,13 @@ func TestAdd_NeverChangesItsArgument(t *testing.T) {
 
 func TestHyperLogLog_StoredEstimateIsUsed(t *testing.T) {
 	v := add(t, New(), 0, 10)
+	// Store a deliberately wrong estimate, so that the result shows whether Count used it. The last
+	// zero byte also clears StaleBit.
 	copy(v[offCount:], []byte{42, 0, 0, 0, 0, 0, 0, 0})
 	if got := estimate(t, v); got != 42 {
 		t.Errorf("Count() = %d, want the cached estimate 42", got)
 	}
+	// Add marks the cached estimate as stale, so Count must compute it again.
 	if got := estimate(t, add(t, v, 10, 20)); got != 20 {
 		t.Errorf("Count() after adding elements = %d, want 20", got)
 	}
@@ -159,6 +173,8 @@ func TestHyperLogLog_StoredEstimateIsUsed(t *testing.T) {
 
 // FuzzCorruptValues checks that arbitrary strings, which clients can supply, never cause a panic.
 func FuzzCorruptValues(f *testing.F) {
+	// The seeds are an empty value, a valid sparse value, a sparse value that ends in the middle of
+	// a two-byte run, and a truncated header.
 	f.Add(New(), []byte("a"))
 	f.Add(add(f, New(), 0, 50), []byte("a"))
 	f.Add(append(New()[:header], 0x80, 0xff, 0x40), []byte("b"))
@@ -167,10 +183,14 @@ func FuzzCorruptValues(f *testing.F) {
 		if Check(v) != nil {
 			return
 		}
+		// Check does not validate sparse runs, so Add may fail. If it succeeds, the result must
+		// pass Check.
 		added, changed, err := Add(v, element)
 		if err == nil && changed && Check(added) != nil {
 			t.Fatalf("Add(%q) = %q, which fails Check", v, added)
 		}
+		// Merge and Count must agree on whether v is corrupt. Passing v twice keeps Count from
+		// returning the cached estimate without reading the registers.
 		merged, err := Merge(v)
 		if _, countErr := Count(v, v); (countErr == nil) != (err == nil) {
 			t.Fatalf("Merge error = %v, Count error = %v, want both or neither to fail", err, countErr)

@@ -20,6 +20,7 @@ func runAt(v []byte, at int) run {
 		return run{at: at}
 	}
 	switch b := v[at]; {
+	// The three cases decode 1vvvvvnn, 00nnnnnn and 01nnnnnn nnnnnnnn, in that order.
 	case b&0x80 != 0:
 		return run{at, 1, int(b&3) + 1, b>>2&31 + 1}
 	case b&0x40 == 0:
@@ -71,6 +72,7 @@ func setSparse(v []byte, index int, rank uint8) ([]byte, error) {
 		return setInDense(v, index, rank)
 	}
 	// Split r into the registers before index, the register itself and those after it.
+	// At most, that takes two runs of zeros of two bytes each, with one byte between them.
 	var scratch [5]byte
 	parts := appendRun(scratch[:0], index-first, r.rank)
 	parts = appendRun(parts, 1, rank)
@@ -104,6 +106,8 @@ func joinRuns(v []byte, at, end int) []byte {
 			at += a.size
 			continue
 		}
+		// Both runs are one byte long. Rewrite a with the combined length and delete b. Do not
+		// advance, because the result may also merge with the next run.
 		v[at] = 0x80 | (a.rank-1)<<2 | byte(a.n+b.n-1)
 		v = slices.Delete(v, b.at, b.at+1)
 		end--

@@ -34,6 +34,7 @@ func newSlab(n int, random bool) *slab {
 		rng.Read(value)
 		if !random {
 			copy(value, `{"kind":"user","active":true,"name":"`)
+			// The prefix is 37 bytes long. Map the random bytes after it to the letters a to p.
 			for j := 37; j < len(value); j++ {
 				value[j] = 'a' + value[j]%16
 			}
@@ -147,6 +148,7 @@ func BenchmarkTable(b *testing.B) {
 		b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/benchEntries, "ns/entry")
 	})
 	b.Run("load", func(b *testing.B) {
+		// The "write" benchmark may have been filtered out with -bench.
 		if info.Path == "" {
 			write(b)
 		}

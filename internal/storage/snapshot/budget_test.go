@@ -50,9 +50,12 @@ func writeDuringShortage(t *testing.T, fs vfs.FS, spill store.Spill) (Info, erro
 	}
 	writeAll(0)
 	view := &interruptedView{table.NewView(), func() {
+		// Pretend that other tables use the entire budget for the duration of the overwrite.
 		budget.AddTables(budget.Size())
 		writeAll(1)
 		budget.AddTables(-budget.Size())
+		// Used minus Data is the memory that the view holds. At least half of the 8 MB must have
+		// been spilled.
 		if saved := usage.Used() - usage.Data(); saved > 4<<20 {
 			t.Errorf("the view holds %d bytes in memory, want at most 4 MiB", saved)
 		}
@@ -75,6 +78,7 @@ func TestWrite_SpillsOldValuesWhenTheBudgetIsExhausted(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		// The snapshot must contain the zeros from before the overwrite, for all 4000 keys.
 		old := map[string]bool{}
 		sink := func(entries []store.Entry) error {
 			for _, e := range entries {
@@ -112,6 +116,8 @@ func (d *faultySpillDisk) WriteAt(buf []byte, at int64) (int, error) {
 	return d.File.WriteAt(buf, at)
 }
 
+// Every failure of the spill file is reported as ErrNoMemory, because it cancels the view. The hung
+// disk takes no real time, since synctest fakes the clock.
 func TestWrite_FailsIfTheViewCanNeitherGrowNorSpill(t *testing.T) {
 	for name, fault := range map[string]func([]byte) error{
 		"full disk": func([]byte) error { return syscall.ENOSPC },
@@ -138,6 +144,7 @@ func TestCancelsViews_LastsOnlyUntilTheViewIsClosed(t *testing.T) {
 	usage := store.NewMemory(0).Within(budget)
 	table := store.New(store.Options{Memory: usage, Stripes: 4})
 	defer table.Close()
+	// Exceed the budget, and attribute the excess to a view rather than to live data.
 	budget.AddTables(2 * budget.Size())
 	usage.Discount(budget.Size()) // as if a view retained that much
 	view := table.NewView()

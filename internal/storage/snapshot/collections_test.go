@@ -8,7 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// collection opens the collection at key and calls fn with it.
+// collection opens the collection at key, creating it if necessary, and calls fn with it. It then
+// stores the collection with a fixed version and an expiry time that is later than testMeta's
+// timestamp, so that Write does not omit it.
 func collection(t *store.Table, key string, kind uint8, fn func(c *store.Collection)) {
 	h := t.Hash([]byte(key))
 	s := t.Stripe(h)
@@ -37,6 +39,8 @@ func fill(t *store.Table, prefix string, n int) {
 				case store.KindList:
 					c.Insert(c.Len(), value)
 				case store.KindStream:
+					// A stream has a second tree, its side tree, which must survive the round trip
+					// too.
 					c.Side().Set(value, key)
 					c.Set(key, value)
 				default:
@@ -57,6 +61,7 @@ func TestCollections_SurviveRoundTrip(t *testing.T) {
 	defer restored.Close()
 	fill(table, "large ", 20_000)
 	fill(table, "small ", 5)
+	// Put an element of three blocks at an arbitrary position inside the large list.
 	collection(table, "large list", store.KindList, func(c *store.Collection) { c.Insert(777, make([]byte, 3*MaxBlockBytes)) })
 	view := table.NewView()
 	defer view.Close()
@@ -72,6 +77,7 @@ func TestCollections_SurviveRoundTrip(t *testing.T) {
 		t.Errorf("loaded %d entries, %d with an expiry time; want 10 and 10", restored.Len(), restored.Stats().Expiring)
 	}
 	for name, kind := range collectionKinds {
+		// Compare the serialized form of each collection in the two tables.
 		for _, prefix := range []string{"large ", "small "} {
 			var want []byte
 			collection(table, prefix+name, kind, func(c *store.Collection) { want = c.AppendTo(nil) })

@@ -23,6 +23,7 @@ import (
 func blocksOf(file []byte) [][]byte {
 	var out [][]byte
 	for rest := file[headerBytes : len(file)-footerBytes]; len(rest) > 0; {
+		// Offset 8 of a block header holds the stored length of the body.
 		n := blockHeaderBytes + int(binary.LittleEndian.Uint32(rest[8:]))
 		out = append(out, rest[:n:n])
 		rest = rest[n:]
@@ -38,6 +39,7 @@ func incompressible(n, size int, seed byte) *sliceSource {
 	for i := range n {
 		v := make([]byte, size)
 		for j := range v {
+			// This is the xorshift64 generator.
 			x ^= x << 13
 			x ^= x >> 7
 			x ^= x << 17
@@ -125,10 +127,13 @@ func TestCorruption_EveryTruncationIsRejected(t *testing.T) {
 
 func TestCorruption_MisplacedOrForeignBlocksAreRejected(t *testing.T) {
 	fs := newMem(t)
+	// The two files have the same contents and differ only in their index, so only the checksums
+	// can tell their blocks apart.
 	a := readFile(t, fs, write(t, fs, withState(testMeta(1, 40), 200_000), incompressible(600, 1000, 1)).Path)
 	b := readFile(t, fs, write(t, fs, withState(testMeta(1, 39), 200_000), incompressible(600, 1000, 1)).Path)
 	blocks := blocksOf(a)
 	foreignBlocks := blocksOf(b)
+	// Byte 4 of a block is its kind. The cases below rely on blocks 0 and 1 holding the state.
 	if len(blocks) < 6 || blocks[1][4] != kindState || blocks[2][4] != kindEntries {
 		t.Fatalf("got %d blocks, want two state blocks followed by at least four entries blocks", len(blocks))
 	}
@@ -190,6 +195,7 @@ func TestCorruption_NewerFormatVersionIsNotCorruption(t *testing.T) {
 	fs := newMem(t)
 	info := write(t, fs, testMeta(1, 40), numbered(40))
 	file := readFile(t, fs, info.Path)
+	// Raise the version at offset 8, and correct the header's checksum.
 	binary.LittleEndian.PutUint32(file[8:], formatVersion+1)
 	binary.LittleEndian.PutUint32(file[headerCRCOff:], crc32.Checksum(file[:headerCRCOff], castagnoli))
 	// A newer version may change everything after the header.
@@ -201,8 +207,9 @@ func TestCorruption_NewerFormatVersionIsNotCorruption(t *testing.T) {
 	}
 }
 
-// forge builds a file from the given blocks and gives it valid checksums, simulating the output of
-// a buggy writer. If change is not nil, it may alter the footer.
+// forge builds a file and gives it valid checksums, simulating the output of a buggy writer. Block
+// i has the header blocks[i] and the body bodies[i], and lengths that are zero in a header are
+// filled in. If change is not nil, it may alter the footer. The snapshot's index is 40.
 func forge(blocks []blockHeader, bodies [][]byte, change func(*footer)) []byte {
 	return forgeState(0, blocks, bodies, change)
 }
@@ -239,6 +246,7 @@ func forgeState(stateBytes uint32, blocks []blockHeader, bodies [][]byte, change
 // unknownFlags returns a file with no blocks whose header has an undefined flag set.
 func unknownFlags() []byte {
 	file := forge(nil, nil, nil)
+	// The flags are at offset 44, and only the lowest bit is defined.
 	file[44] = 2
 	return withValidChecksums(file)
 }
@@ -250,10 +258,13 @@ func TestCorruption_InconsistentFileWithValidChecksumsIsRejected(t *testing.T) {
 	entry := appendPrefix(nil, 40, &store.Entry{Key: []byte("k"), Value: []byte("v"), Version: 7})
 	entry = append(entry, "kv"...)
 	one := blockHeader{kind: kindEntries, entries: 1}
+	// piece is the first block of a large entry, and tail is the remainder.
 	piece := bytes.Repeat([]byte{0}, MaxBlockBytes)
 	copy(piece, appendPrefix(nil, 40, &store.Entry{Key: []byte("k"), Value: make([]byte, MaxBlockBytes+5)}))
 	first := blockHeader{kind: kindFirst, entries: 1}
-	tail := make([]byte, int(5+1+5+1)) // the prefix is 1+1+3+1 bytes
+	// The entry has a 6-byte prefix, a 1-byte key and a value of MaxBlockBytes+5 bytes, so 12 bytes
+	// do not fit in the first piece.
+	tail := make([]byte, int(5+1+5+1))
 
 	state := blockHeader{kind: kindState}
 	s := []byte("state")
@@ -264,18 +275,20 @@ func TestCorruption_InconsistentFileWithValidChecksumsIsRejected(t *testing.T) {
 		t.Fatalf("Verify() of a consistent forged file = %v, want nil", err)
 	}
 	for name, file := range map[string][]byte{
-		"unknown kind":            forge([]blockHeader{{kind: 9, entries: 1}}, [][]byte{entry}, nil),
-		"kind zero":               forge([]blockHeader{{kind: 0, entries: 1}}, [][]byte{entry}, nil),
-		"unknown codec":           forge([]blockHeader{{kind: kindEntries, codec: 2, entries: 1}}, [][]byte{entry}, nil),
-		"stored length mismatch":  forge([]blockHeader{{kind: kindEntries, decoded: 99, entries: 1}}, [][]byte{entry}, nil),
-		"block past the limit":    forge([]blockHeader{one}, [][]byte{make([]byte, MaxBlockBytes+1)}, nil),
-		"decoded past the limit":  forge([]blockHeader{{kind: kindEntries, codec: codecS2, decoded: MaxBlockBytes + 1, entries: 1}}, [][]byte{s2.Encode(nil, make([]byte, MaxBlockBytes+1))}, nil),
-		"S2 length mismatch":      forge([]blockHeader{{kind: kindEntries, codec: codecS2, decoded: 50, entries: 1}}, [][]byte{s2.Encode(nil, make([]byte, 60))}, nil),
-		"invalid S2 data":         forge([]blockHeader{{kind: kindEntries, codec: codecS2, decoded: 5, entries: 1}}, [][]byte{{5, 0xFF, 0xFF}}, nil),
-		"last entry truncated":    forge([]blockHeader{{kind: kindEntries, entries: 2}}, [][]byte{append(bytes.Clone(entry), entry[:3]...)}, nil),
-		"entry count differs":     forge([]blockHeader{{kind: kindEntries, entries: 2}}, [][]byte{entry}, nil),
-		"entry overruns block":    forge([]blockHeader{one}, [][]byte{entry[:len(entry)-1]}, nil),
-		"unknown entry flags":     forge([]blockHeader{one}, [][]byte{append([]byte{0x80}, entry[1:]...)}, nil),
+		"unknown kind":           forge([]blockHeader{{kind: 9, entries: 1}}, [][]byte{entry}, nil),
+		"kind zero":              forge([]blockHeader{{kind: 0, entries: 1}}, [][]byte{entry}, nil),
+		"unknown codec":          forge([]blockHeader{{kind: kindEntries, codec: 2, entries: 1}}, [][]byte{entry}, nil),
+		"stored length mismatch": forge([]blockHeader{{kind: kindEntries, decoded: 99, entries: 1}}, [][]byte{entry}, nil),
+		"block past the limit":   forge([]blockHeader{one}, [][]byte{make([]byte, MaxBlockBytes+1)}, nil),
+		"decoded past the limit": forge([]blockHeader{{kind: kindEntries, codec: codecS2, decoded: MaxBlockBytes + 1, entries: 1}}, [][]byte{s2.Encode(nil, make([]byte, MaxBlockBytes+1))}, nil),
+		"S2 length mismatch":     forge([]blockHeader{{kind: kindEntries, codec: codecS2, decoded: 50, entries: 1}}, [][]byte{s2.Encode(nil, make([]byte, 60))}, nil),
+		"invalid S2 data":        forge([]blockHeader{{kind: kindEntries, codec: codecS2, decoded: 5, entries: 1}}, [][]byte{{5, 0xFF, 0xFF}}, nil),
+		"last entry truncated":   forge([]blockHeader{{kind: kindEntries, entries: 2}}, [][]byte{append(bytes.Clone(entry), entry[:3]...)}, nil),
+		"entry count differs":    forge([]blockHeader{{kind: kindEntries, entries: 2}}, [][]byte{entry}, nil),
+		"entry overruns block":   forge([]blockHeader{one}, [][]byte{entry[:len(entry)-1]}, nil),
+		"unknown entry flags":    forge([]blockHeader{one}, [][]byte{append([]byte{0x80}, entry[1:]...)}, nil),
+		// The raw bytes are flags, key length, value length, age, key and value. An age of 41 at
+		// index 40 would be version -1. In the next case, flag 1 announces an 8-byte expiry time.
 		"version below zero":      forge([]blockHeader{one}, [][]byte{{0, 1, 1, 41, 'k', 'v'}}, nil),
 		"expiry zero":             forge([]blockHeader{one}, [][]byte{{1, 1, 1, 1, 0, 0, 0, 0, 0, 0, 0, 0, 'k', 'v'}}, nil),
 		"unterminated varint":     forge([]blockHeader{one}, [][]byte{bytes.Repeat([]byte{0xFF}, 40)[:40]}, nil),

@@ -91,6 +91,7 @@ func TestCrash_LeavesTheOldSnapshotOrTheNew(t *testing.T) {
 		func(at string, crashed vfs.FS) {
 			l, got := loadNewest(t, crashed)
 			switch {
+			// The two acceptable outcomes are the intact old snapshot and the intact new one.
 			case l.Meta.Index == 50 && !published && equalEntries(got, numbered(50).all) && bytes.Equal(l.Meta.State, oldMeta.State):
 			case l.Meta.Index == 90 && bytes.Equal(l.Meta.State, nextMeta.State) && equalEntries(got, incompressible(300, 1000, 9).all):
 			default:
@@ -137,6 +138,7 @@ func TestCrash_WhileABadFileIsSetAsideLosesNothing(t *testing.T) {
 			write(t, fs, testMeta(1, 60), numbered(60))
 			info := write(t, fs, testMeta(1, 70), numbered(70))
 			b := readFile(t, fs, info.Path)
+			// Corrupt the newer snapshot by flipping one bit.
 			b[len(b)/2] ^= 4
 			writeFileBytes(t, fs, info.Path, b)
 		},
@@ -162,6 +164,8 @@ func TestCrash_WhileABadFileIsSetAsideLosesNothing(t *testing.T) {
 			}
 			l, err := LoadAll(context.Background(), crashed, testDir, []uint32{1}, LoadOptions{Open: discardEntries})
 			check(t, err)
+			// Startup falls back to 60, or loads 80 if that was published. Either way, the corrupt
+			// file must still exist under one name, so that recovery knows that it must reach index 70.
 			if i := l[0].Meta.Index; (i != 60 && i != 80) || bad != 1 || l[0].MustReach < 70 {
 				t.Errorf("%s: got index %d, MustReach %d and %d corrupt files; want index 60 or 80, "+
 					"MustReach >= 70 and 1 corrupt file", at, i, l[0].MustReach, bad)
@@ -192,6 +196,7 @@ func TestCrash_FailingDiskPublishesNothing(t *testing.T) {
 				return nil
 			})
 			_, err := Write(context.Background(), fs, testDir, testMeta(1, 90), incompressible(300, 1000, 9), WriteOptions{})
+			// n is past Write's last operation, so every operation has been failed once.
 			if failed.Kind == 0 {
 				check(t, err)
 				break
@@ -216,6 +221,7 @@ func TestCrash_FailedWriteOnFullDiskFreesItsSpace(t *testing.T) {
 	disk := newMem(t)
 	write(t, disk, testMeta(1, 50), numbered(50))
 	used := disk.Used()
+	// Leave space for only half of the 400 KB snapshot.
 	disk.SetLimit(used + 200_000)
 	big := func() *sliceSource { return incompressible(400, 1000, 3) }
 	_, err := Write(context.Background(), disk, testDir, testMeta(1, 90), big(), WriteOptions{})
@@ -225,6 +231,7 @@ func TestCrash_FailedWriteOnFullDiskFreesItsSpace(t *testing.T) {
 	if disk.Used() != used {
 		t.Errorf("disk usage after the failed write = %d bytes, want %d", disk.Used(), used)
 	}
+	// With enough space, the same write succeeds.
 	disk.SetLimit(10 << 20)
 	write(t, disk, testMeta(1, 90), big())
 	if l, _ := loadNewest(t, disk); l.Meta.Index != 90 {
@@ -237,6 +244,7 @@ func TestCrash_FailedWriteOnFullDiskFreesItsSpace(t *testing.T) {
 type shortReads struct{ vfs.File }
 
 func (f shortReads) ReadAt(b []byte, off int64) (int, error) {
+	// Reads of the header (at offset 0) and of the footer still succeed.
 	if off > 0 && len(b) > footerBytes {
 		return 0, io.EOF
 	}

@@ -64,6 +64,7 @@ func (d *DutyCycle) yield() {
 	waited := d.clock().Sub(before)
 	d.sliceStart = d.sliceStart.Add(waited)
 	if waited > dutySlice {
+		// One of the four periods has already been spent waiting.
 		d.nextYield = before.Add(4 * waited)
 	}
 }

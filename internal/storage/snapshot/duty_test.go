@@ -16,10 +16,11 @@ func TestDuty_PausesForAsLongAsItWorked(t *testing.T) {
 		t.Fatalf("pauseDue() before any work = %v, want 0", got)
 	}
 	for _, c := range []struct{ worked, wantPause time.Duration }{
-		{dutySlice - 1, 0},                             // still within the slice
-		{1, dutySlice},                                 // the slice ends here
-		{3 * dutySlice, 4 * dutySlice},                 // all the time since the slice began
-		{time.Hour, maxDutyPause}, {-2 * time.Hour, 0}, // a backward clock jump starts a new slice
+		{dutySlice - 1, 0},             // still within the slice
+		{1, dutySlice},                 // the slice ends here
+		{3 * dutySlice, 4 * dutySlice}, // all the time since the slice began
+		// A long pause is capped. After that, a backward clock jump starts a new slice.
+		{time.Hour, maxDutyPause}, {-2 * time.Hour, 0},
 		{dutySlice, dutySlice},
 	} {
 		now = now.Add(c.worked)
@@ -46,6 +47,7 @@ func TestDuty_BeginsASliceAfterEachPause(t *testing.T) {
 func TestDuty_CancellationInterruptsPause(t *testing.T) {
 	now := time.Unix(1000, 0)
 	d := NewDutyCycle(func() time.Time { return now })
+	// The first call starts a slice. After an hour of work, the next call must pause.
 	_ = d.Throttle(t.Context())
 	now = now.Add(time.Hour)
 	ctx, cancel := context.WithCancel(t.Context())

@@ -52,9 +52,11 @@ func FuzzFile(f *testing.F) {
 	}
 	zeros := bytes.Repeat([]byte{0}, MaxBlockBytes) // compresses to almost nothing
 	packed := blockHeader{kind: kindState, codec: codecS2, decoded: MaxBlockBytes}
+	// A tiny file whose state decompresses to 3 MiB.
 	f.Add(forgeState(3<<20, []blockHeader{packed, packed, packed}, [][]byte{s2.Encode(nil, zeros), s2.Encode(nil, zeros), s2.Encode(nil, zeros)}, nil), true)
 	entry := append(appendPrefix(nil, 40, &store.Entry{Key: []byte("k"), Value: []byte("v")}), "kv"...)
 	f.Add(forge([]blockHeader{{kind: kindEntries, codec: codecS2, decoded: uint32(len(entry)), entries: 1}}, [][]byte{s2.Encode(nil, entry)}, nil), true)
+	// An invalid file, in which a small entry is stored as pieces.
 	f.Add(forge([]blockHeader{{kind: kindFirst, entries: 1}, {kind: kindContinued}}, [][]byte{entry, entry}, nil), true)
 	f.Fuzz(func(t *testing.T, file []byte, repair bool) {
 		if repair {
@@ -107,6 +109,7 @@ func withValidChecksums(file []byte) []byte {
 	s := checksummer{seed: le.Uint32(file[headerCRCOff:])}
 	number := uint64(0)
 	for rest := file[headerBytes : len(file)-footerBytes]; len(rest) >= blockHeaderBytes; number++ {
+		// Offset 8 of a block header holds the stored length of the body.
 		n := uint64(le.Uint32(rest[8:])) + blockHeaderBytes
 		if n > uint64(len(rest)) {
 			break
@@ -116,6 +119,8 @@ func withValidChecksums(file []byte) []byte {
 	}
 	end := file[len(file)-footerBytes:]
 	copy(end, footerMagic[:])
+	// The footer holds the file length at offset 32, the header's CRC at 48, and the CRC of all the
+	// block CRCs at 52.
 	le.PutUint64(end[32:], uint64(len(file)))
 	le.PutUint32(end[48:], s.seed)
 	le.PutUint32(end[52:], s.chain)
@@ -126,6 +131,7 @@ func withValidChecksums(file []byte) []byte {
 // FuzzEntry decodes arbitrary bytes as an entry. Any entry that decodes successfully must survive
 // being encoded and decoded again.
 func FuzzEntry(f *testing.F) {
+	// Throughout, 100 is the snapshot's index, relative to which versions are encoded.
 	for _, e := range []store.Entry{{}, {Key: []byte("k"), Value: []byte("v"), Version: 3}, {Key: []byte("k"), ExpireAt: -5, Kind: 9}} {
 		f.Add(append(append(appendPrefix(nil, 100, &e), e.Key...), e.Value...))
 	}

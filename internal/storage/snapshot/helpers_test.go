@@ -27,6 +27,7 @@ type sliceSource struct {
 func (s *sliceSource) Len() int { return len(s.all) }
 
 func (s *sliceSource) Next(dst []store.Entry) []store.Entry {
+	// Overwrite the previous call's keys and values with garbage.
 	for _, b := range s.scratch {
 		for i := range b {
 			b[i] = 0xEE
@@ -45,7 +46,8 @@ func (s *sliceSource) Next(dst []store.Entry) []store.Entry {
 	return dst[:n]
 }
 
-// numbered returns a Source of n small entries.
+// numbered returns a Source of n small entries with versions 1 to n. A snapshot of it must
+// therefore have an index of at least n.
 func numbered(n int) *sliceSource {
 	s := &sliceSource{}
 	for i := range n {
@@ -63,7 +65,8 @@ func testMeta(group uint32, index uint64) Meta {
 	return Meta{Group: group, Term: 3, Index: index, Timestamp: 1_000_000, Partitions: 64, Cluster: [16]byte{7}}
 }
 
-// withState returns m with n bytes of incompressible state.
+// withState returns m with n bytes of incompressible state, which differs from group to group. It
+// also sets m.Raft.
 func withState(m Meta, n int) Meta {
 	m.State = incompressible(1, n, byte(m.Group)).all[0].Value
 	m.Raft = true

@@ -111,6 +111,7 @@ func (r *fileReader) verify(ctx context.Context, duty *DutyCycle) (Info, error) 
 	tally := func(e *store.Entry) error {
 		info.MaxKind = max(info.MaxKind, e.Kind)
 		info.Payload += int64(len(e.Key) + len(e.Value))
+		// Search index definitions are stored as entries, but clients do not see them as keys.
 		if database.IsDefinitions(e.Key, e.Value) {
 			info.Hidden++
 		}

@@ -128,6 +128,7 @@ func (l *loader) loadGroup(ctx context.Context, files []Info, result *Loaded) er
 		return l.o.Open(m)
 	}
 	for i, c := range files {
+		// The initial total includes only the newest file, so add the size of this fallback.
 		if i > 0 {
 			l.progress(0, c.Bytes)
 		}
@@ -177,6 +178,8 @@ func (l *loader) helpersFor(bytes int64) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	share := float64(bytes) / float64(max(l.total, 1))
+	// The reader itself counts as one worker. For example, a file that is half of all the data gets
+	// 4 of 8 workers, which is the reader and 3 helpers.
 	return min(max(int(math.Ceil(share*float64(l.o.Workers)))-1, 0), maxHelpers)
 }
 

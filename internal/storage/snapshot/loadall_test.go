@@ -57,6 +57,8 @@ func TestLoadAll_LoadsNewestSnapshotOfEachGroup(t *testing.T) {
 	defer goleak.VerifyNone(t)
 	fs := newMem(t)
 	groups := []uint32{9, 0, 2, 3, 4, 5} // 9 has no snapshot; results must keep this order
+	// Group g gets an old snapshot at index 10 and a newer one at index 100+g, each with as many
+	// entries as its index.
 	for _, g := range groups[1:] {
 		write(t, fs, testMeta(g, 10), numbered(10))
 		write(t, fs, withState(testMeta(g, 100+uint64(g)), 50), numbered(100+int(g)))
@@ -96,6 +98,7 @@ func TestLoadAll_LoadsNewestSnapshotOfEachGroup(t *testing.T) {
 			t.Errorf("group %d received %d entries, want %d", g, ts.counts[g], want.Entries)
 		}
 	}
+	// Open is called once for each requested group that has a snapshot.
 	if len(ts.opened) != 5 {
 		t.Errorf("Open was called %d times, want 5", len(ts.opened))
 	}
@@ -111,6 +114,7 @@ func TestLoadAll_RenamesCorruptFileAndFallsBack(t *testing.T) {
 	for _, i := range []uint64{10, 600, 700} {
 		write(t, fs, testMeta(1, i), incompressible(int(i), 700, 1))
 	}
+	// Corrupt the two newest snapshots, which leaves only the one at index 10.
 	flipBit(t, fs, pathOf(1, 700))
 	flipBit(t, fs, pathOf(1, 600))
 	var ts fakeTables
@@ -178,6 +182,7 @@ func TestLoadAll_SkipsUnreadableFileWithoutRenaming(t *testing.T) {
 	write(t, fs, testMeta(1, 10), numbered(10))
 	write(t, fs, testMeta(1, 20), numbered(20))
 	broken := vfs.Inject(fs, func(op vfs.Op) error {
+		// Fail the read of the first block, after the header and footer have been accepted.
 		if op.Kind == vfs.OpRead && op.Name == pathOf(1, 20) && op.Off == headerBytes {
 			return syscall.EIO
 		}
@@ -245,12 +250,15 @@ func TestLoadAll_StopsWhenCanceled(t *testing.T) {
 
 func TestList_SortsByGroupThenNewestFirst(t *testing.T) {
 	fs := newMem(t)
+	// Each pair is a group and a log index.
 	for _, at := range [][2]uint64{{2, 5}, {1, 7}, {1, 100}, {2, 50}, {100_000, 1}} {
 		write(t, fs, testMeta(uint32(at[0]), at[1]), numbered(int(at[1])))
 	}
+	// List must ignore these names. The index in the last one is 2^64, which overflows.
 	for _, other := range []string{"notes", "p1-2.snap", FileName(1, 7) + ".tmp", FileName(1, 7) + ".bad", "p00001-18446744073709551616.snap"} {
 		writeFileBytes(t, fs, testDir+"/"+other, []byte("x"))
 	}
+	// A corrupt file with a valid name is listed, with Err set.
 	writeFileBytes(t, fs, pathOf(1, 50), []byte("x"))
 	infos, err := List(fs, testDir)
 	check(t, err)
@@ -280,6 +288,9 @@ func TestLoadAll_JoinIndexIsOldestRetainedSnapshot(t *testing.T) {
 		keep  int
 		want  uint64
 	}{
+		// For example, {1, 2, 7} means that group 1 keeps two snapshots. They are at 100 and 7,
+		// because 50 is corrupt, so the log may be truncated up to 7. A result of 0 means that
+		// there are too few valid snapshots to truncate.
 		{1, 1, 100}, {1, 2, 7}, {1, 3, 3}, {1, 4, 0}, {1, 0, 100},
 		{2, 1, 50}, {2, 2, 0}, // only one valid snapshot, so the log is the fallback
 		{3, 1, 0}, {3, 2, 0},
@@ -315,7 +326,9 @@ func TestDrop_RemovesAllFilesOfOnlyOneGroup(t *testing.T) {
 	check(t, Drop(fs, testDir, 1))
 	check(t, Drop(fs, testDir, 1))
 	slices.Sort(keep)
+	// The removal must survive a power failure, and repeating it must be harmless.
 	assertNames(t, fs.CrashClone(nil), keep...)
+	// A failed removal is reported.
 	failure := errors.New("disk")
 	broken := vfs.Inject(fs, func(op vfs.Op) error {
 		if op.Kind == vfs.OpRemove {
@@ -361,6 +374,8 @@ func TestNames_AreParsedStrictly(t *testing.T) {
 			t.Errorf("ParseName(FileName(%v)) = %d, %d, %v, want the same group and index", at, g, i, ok)
 		}
 	}
+	// Each name differs from the canonical form, for example in its padding or case. The last one
+	// has group 2^32.
 	for _, name := range []string{"", "p", ".snap", "p-.snap", "p00001-1.snap", "p+0001-00000000000000000001.snap", "p00001-00000000000000000001.snap ",
 		"q00001-00000000000000000001.snap", "p00001-00000000000000000001.SNAP", "p4294967296-00000000000000000001.snap"} {
 		if _, _, ok := ParseName(name); ok {

@@ -50,6 +50,7 @@ func parseUnfinished(name string) (group uint32, ok bool) {
 	if !isTmp {
 		return 0, false
 	}
+	// Strip the transfer tag that receivedName adds, if there is one.
 	if at := strings.LastIndexByte(base, '.'); at >= 0 {
 		if tag, err := hex.DecodeString(base[at+1:]); err == nil && len(tag) == 8 {
 			base = base[:at]
@@ -65,6 +66,7 @@ func parseBadName(name string) (group uint32, index uint64, ok bool) {
 	if at < 0 {
 		return 0, 0, false
 	}
+	// Only a counter may follow the suffix, as in ".bad.2".
 	if n := name[at+len(badSuffix):]; n != "" {
 		if _, err := strconv.ParseUint(strings.TrimPrefix(n, "."), 10, 32); err != nil || n[0] != '.' {
 			return 0, 0, false

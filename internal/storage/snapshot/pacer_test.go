@@ -33,6 +33,8 @@ func TestPacer_PauseIsNotFollowedByABurst(t *testing.T) {
 		check(t, p.Wait(context.Background(), 1000))
 		time.Sleep(time.Hour)
 		start := time.Now()
+		// The first write proceeds immediately, and each of the other two waits a second for its
+		// predecessor.
 		for range 3 {
 			check(t, p.Wait(context.Background(), 1000))
 		}
@@ -47,6 +49,8 @@ func TestPacer_WaitStopsAtContextDeadline(t *testing.T) {
 		p := NewPacer(1, time.Now)
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
+		// The first call never waits, but at one byte per second it delays the next call by about
+		// 12 days.
 		check(t, p.Wait(ctx, 1<<20))
 		if err := p.Wait(ctx, 1); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("Wait() = %v, want context.DeadlineExceeded", err)

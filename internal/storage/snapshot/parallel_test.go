@@ -19,6 +19,7 @@ func TestLoadAll_SeveralWorkersShareOneFile(t *testing.T) {
 	restored := store.New(store.Options{})
 	defer table.Close()
 	defer restored.Close()
+	// Store one large collection of each kind, and strings whose value equals their key.
 	fill(table, "large ", 8000)
 	for i := range keys {
 		key := fmt.Appendf(nil, "key %d", i)
@@ -39,6 +40,7 @@ func TestLoadAll_SeveralWorkersShareOneFile(t *testing.T) {
 	if restored.Len() != table.Len() {
 		t.Errorf("loaded %d entries, want %d", restored.Len(), table.Len())
 	}
+	// Scan the whole table. A returned cursor of 0 marks the end.
 	for cursor, more := uint64(0), true; more; more = cursor != 0 {
 		cursor = restored.Scan(cursor, 100, func(e *store.Entry) {
 			if e.Kind == store.KindString && !bytes.Equal(e.Key, e.Value) {
@@ -55,6 +57,7 @@ func TestLoadAll_SeveralWorkersShareOneFile(t *testing.T) {
 		}
 	}
 
+	// An error for a single entry must fail the load, whichever goroutine delivers that entry.
 	errSink := errors.New("refused")
 	err := load(Each(func(e *store.Entry) error {
 		if string(e.Key) == "key 7" {

@@ -149,6 +149,7 @@ func (r *fileReader) peek(n int) ([]byte, error) {
 	if int64(n) > left {
 		return nil, nil
 	}
+	// Move the unconsumed bytes to the front of the buffer and refill it, stopping at the footer.
 	want := int(min(int64(max(n, readChunkBytes)), left))
 	if cap(r.buf) < want {
 		grown := make([]byte, want)
@@ -200,6 +201,8 @@ func (r *fileReader) readState(ctx context.Context) error {
 // previous call.
 func (r *fileReader) readEntries(ctx context.Context, sink Sink, progress func(bytes int64)) error {
 	defer r.releaseLarge()
+	// A small file needs only a small buffer. The +1 keeps it from being empty, because a corrupt
+	// file may contain entries although its footer declares none.
 	scratch := make([]store.Entry, min(r.foot.entries, sinkEntries-1)+1)
 	for r.seen.blocks < r.foot.blocks {
 		if err := ctx.Err(); err != nil {
@@ -368,11 +371,15 @@ func (r *fileReader) handlePiece(at int64, bh blockHeader, body []byte, scratch 
 	r.largeBytes = int64(total)
 	have := uint64(len(r.large))
 	switch {
+	// The writer splits only entries that are larger than a block, and fills every piece but the
+	// last.
 	case total <= MaxBlockBytes || have > total:
 		return corrupt(r.path, at, "a large entry declares %d bytes, which is inconsistent with its %d "+
 			"bytes of pieces", total, have)
 	case have < total && len(body) != MaxBlockBytes:
 		return corrupt(r.path, at, "a piece of a large entry has %d bytes instead of %d", len(body), MaxBlockBytes)
+	// The first piece reveals the entry's size. It cannot complete the entry, so it is safe to
+	// return after reserving the memory.
 	case first && r.reserve != nil:
 		var err error
 		r.release, err = r.reserve(r.largeBytes)

@@ -16,6 +16,8 @@ func TestVerify_AllocatesLessThanTwiceALargeValue(t *testing.T) {
 	defer table.Close()
 	key := []byte("key")
 	stripe, hash := table.LockKey(key)
+	// Zeros compress to almost nothing, so the file is much smaller than the value. The reader
+	// cannot trust the declared length, and has to grow its buffer in steps.
 	stripe.Put(hash, key, make([]byte, valueBytes), store.Meta{Version: 1})
 	stripe.Unlock()
 	view := table.NewView()

@@ -13,6 +13,8 @@ import (
 func TestRebase_MovesTheSameStateToALaterIndex(t *testing.T) {
 	fs := newMem(t)
 	src := numbered(700)
+	// Set the two optional fields. The expiry time is after testMeta's timestamp, so the entry is
+	// not omitted.
 	src.all[3].ExpireAt, src.all[4].Kind = 5_000_000, 2
 	want := append([]store.Entry(nil), src.all...)
 	from := write(t, fs, withState(testMeta(1, 700), 200_000), src)
@@ -22,6 +24,7 @@ func TestRebase_MovesTheSameStateToALaterIndex(t *testing.T) {
 	check(t, err)
 	m, got, err := collect(fs, info.Path)
 	check(t, err)
+	// The result must have the new index and term, but the source's entries and state.
 	to.Entries = 700
 	to.State = from.State
 	if !equalMeta(m, to) || !equalEntries(got, want) {

@@ -37,6 +37,8 @@ func drawEntry(t *rapid.T, index uint64) store.Entry {
 		b := make([]byte, n)
 		x := rapid.Uint64().Draw(t, "seed") | 1
 		for i := range b {
+			// Fill b with incompressible bytes from the xorshift64 generator, whose seed must not
+			// be zero.
 			x ^= x << 13
 			x ^= x >> 7
 			x ^= x << 17
@@ -69,6 +71,7 @@ func TestRoundTrip_PreservesEntriesAndState(t *testing.T) {
 		for range rapid.IntRange(0, 60).Draw(rt, "entries") {
 			src.all = append(src.all, drawEntry(rt, m.Index))
 		}
+		// An entry that expires exactly at the timestamp is still written.
 		alive := slices.DeleteFunc(slices.Clone(src.all), func(e store.Entry) bool {
 			return e.ExpireAt != 0 && e.ExpireAt < m.Timestamp
 		})
@@ -139,6 +142,7 @@ func TestWrite_LargeEntriesGoThroughASmallBuffer(t *testing.T) {
 	for i := range value {
 		value[i] = byte(i * 7 >> 3)
 	}
+	// The source has one entry, with a 16-byte key and the 48 MiB value.
 	src := &slab{data: append(make([]byte, 16), value...), klen: 16, vlen: size}
 	dir := t.TempDir()
 	var before, after runtime.MemStats
@@ -194,6 +198,7 @@ func TestWrite_StopsWhenCanceled(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	calls := 0
 	_, err := Write(ctx, fs, testDir, testMeta(1, 1000), watchedSource{numbered(1000), func() {
+		// Cancel partway through. Write must not request any more entries.
 		if calls++; calls == 3 {
 			cancel()
 		}
@@ -229,6 +234,7 @@ func TestWrite_BeforePublishErrorPreventsPublishing(t *testing.T) {
 
 func TestLoad_EntryNewerThanIndexIsRejected(t *testing.T) {
 	fs := newMem(t)
+	// The tenth entry has version 10, which a snapshot at index 9 cannot contain.
 	_, err := Write(context.Background(), fs, testDir, testMeta(1, 9), numbered(10), WriteOptions{})
 	if err == nil || !strings.Contains(err.Error(), "version 10, beyond the snapshot's index 9") {
 		t.Errorf("Write() = %v, want an error about the entry's version", err)

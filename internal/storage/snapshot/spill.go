@@ -49,6 +49,7 @@ func (s *spillFile) Put(buf []byte) (int64, error) {
 	}
 	record := append(buffers.Get(len(buf)+crc32.Size), buf...) // copy, because the write may outlive buf
 	record = binary.LittleEndian.AppendUint32(record, crc32.ChecksumIEEE(buf))
+	// Atomically claim a range of the file, so that concurrent calls do not overlap.
 	at := s.end.Add(int64(len(record))) - int64(len(record))
 	written := make(chan error, 1)
 	s.writing.Go(func() {
@@ -94,6 +95,7 @@ func (s *spillFile) Get(buf []byte, at int64) error {
 
 // Close implements store.Spill. It waits for outstanding writes and removes the file.
 func (s *spillFile) Close() {
+	// Nothing was spilled, and calling open would create the file.
 	if s.end.Load() == 0 {
 		return
 	}

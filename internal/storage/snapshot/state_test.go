@@ -57,6 +57,7 @@ func TestState_ListDoesNotReadTheState(t *testing.T) {
 // no entries, and pruning and fallback must work for them as for any other group.
 func TestState_MetaGroupWorksLikeAnyOther(t *testing.T) {
 	fs := newMem(t)
+	// The state's length equals the index, so the length identifies the snapshot.
 	meta := func(index uint64) Meta { return withState(testMeta(0, index), int(index)) }
 	for _, i := range []uint64{5, 10, 20} {
 		info := write(t, fs, meta(i), nil)
@@ -65,6 +66,7 @@ func TestState_MetaGroupWorksLikeAnyOther(t *testing.T) {
 		}
 	}
 	write(t, fs, testMeta(1, 3), numbered(3))
+	// Keep the two newest snapshots of group 0. The log may then be truncated up to the older one.
 	check(t, Prune(fs, testDir, 0, 2, fs.Remove))
 	assertNames(t, fs, FileName(0, 10), FileName(0, 20), FileName(1, 3))
 	infos, err := List(fs, testDir)
@@ -72,6 +74,7 @@ func TestState_MetaGroupWorksLikeAnyOther(t *testing.T) {
 	if got := JoinIndex(infos, 0, 2); got != 10 {
 		t.Errorf("JoinIndex() = %d, want 10", got)
 	}
+	// Corrupt the newest snapshot. Open must see only the state from index 10.
 	flipBit(t, fs, pathOf(0, 20))
 	var states []int
 	loaded, err := LoadAll(context.Background(), fs, testDir, []uint32{0, 1}, LoadOptions{Open: func(m Meta) (Sink, error) {
@@ -91,6 +94,7 @@ func TestState_CorruptStateIsDetectedBeforeOpen(t *testing.T) {
 	write(t, fs, withState(testMeta(1, 10), 100), numbered(10))
 	info := write(t, fs, withState(testMeta(1, 20), 100), numbered(20))
 	b := readFile(t, fs, info.Path)
+	// Flip a bit in the middle of the 100-byte state, which is the body of the first block.
 	b[headerBytes+blockHeaderBytes+50] ^= 1
 	writeFileBytes(t, fs, info.Path, b)
 	var ts fakeTables

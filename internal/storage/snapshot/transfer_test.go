@@ -67,6 +67,8 @@ func TestTransfer_SnapshotArrivesAsItWasSent(t *testing.T) {
 			if !reflect.DeepEqual(info, sent) || !equalMeta(meta, sent.Meta) {
 				t.Errorf("Write() = %+v, OpenForSend() = %+v, Receive() = %+v, want them to match", sent, meta, info)
 			}
+			// The check function runs when only the header has arrived, so it sees neither the
+			// state nor the entry count.
 			want := sent.Meta
 			want.State = nil
 			want.Entries = 0
@@ -148,6 +150,7 @@ func TestTransfer_PruneDoesNotDisturbSend(t *testing.T) {
 func TestTransfer_OpenForSendRejectsCorruptOrMissingFile(t *testing.T) {
 	fs := newMem(t)
 	info := write(t, fs, withState(testMeta(1, 40), 100), numbered(40))
+	// The offsets are in the header, the state and the footer.
 	for _, at := range []int64{20, headerBytes + blockHeaderBytes + 7, info.Bytes - 10} {
 		b := readFile(t, fs, info.Path)
 		b[at] ^= 1
@@ -202,6 +205,7 @@ func TestTransfer_NothingBeyondTheAnnouncedSizeIsRead(t *testing.T) {
 func TestTransfer_BadHeaderIsRejectedBeforeWriting(t *testing.T) {
 	file := validFiles(t)["state and entries"]
 	newer := bytes.Clone(file)
+	// The format version is at offset 8.
 	newer[8]++
 	newer = withValidChecksums(newer)
 	errRejected := errors.New("not wanted")
@@ -214,6 +218,7 @@ func TestTransfer_BadHeaderIsRejectedBeforeWriting(t *testing.T) {
 		wantText string
 		read     int64 // maximum number of bytes that may be read
 	}{
+		// If a case omits file or size, it uses the valid file or the file's actual length.
 		"check fails":        {check: func(Meta) error { return errRejected }, want: errRejected, wantText: testDir, read: headerBytes},
 		"too small":          {size: headerBytes + footerBytes - 1, wantText: "header and footer alone take 192"},
 		"negative size":      {size: -5, wantText: "-5 bytes were announced"},
@@ -316,6 +321,7 @@ func TestTransfer_CrashWhileReceivingLeavesTheOldSnapshotOrTheNew(t *testing.T) 
 		func(at string, crashed vfs.FS) {
 			l, got := loadNewest(t, crashed)
 			switch {
+			// The two acceptable outcomes are the intact old snapshot and the intact new one.
 			case l.Meta.Index == 50 && !published && equalEntries(got, numbered(50).all):
 			case l.Meta.Index == 90 && bytes.Equal(l.Meta.State, nextMeta.State) && equalEntries(got, incompressible(300, 1000, 9).all):
 			default:
@@ -351,6 +357,7 @@ func TestTransfer_FailingDiskReceivesNothing(t *testing.T) {
 				return nil
 			})
 			_, err := receive(fs, file, ReceiveOptions{})
+			// n is past Receive's last operation, so every operation has been failed once.
 			if failed.Kind == 0 {
 				check(t, err)
 				break
@@ -377,6 +384,7 @@ func TestTransfer_FailedReceiveOnFullDiskFreesItsSpace(t *testing.T) {
 	source := newMem(t)
 	disk := newMem(t)
 	file := readFile(t, source, write(t, source, testMeta(1, 400), incompressible(400, 1000, 3)).Path)
+	// Leave space for only half of the 400 KB file.
 	disk.SetLimit(200_000)
 	if _, err := receive(disk, file, ReceiveOptions{}); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("Receive() on a full disk = %v, want ENOSPC", err)
@@ -441,6 +449,8 @@ func isTempName(name string) bool {
 func TestTransfer_TemporaryNamesAreParsedStrictly(t *testing.T) {
 	tag := [8]byte{1, 2, 3, 4, 5, 6, 7, 0xFE}
 	for name, want := range map[string]bool{
+		// A temporary name is a snapshot name, an optional tag of exactly 16 hex digits, and
+		// ".tmp".
 		receivedName(0, 7, tag):                true,
 		receivedName(100_000, 1<<64-1, tag):    true,
 		FileName(1, 7) + ".tmp":                true,
@@ -465,6 +475,8 @@ func FuzzReceive(f *testing.F) {
 		f.Add(readFile(f, fs, write(f, fs, m, numbered(20)).Path), int64(0), true)
 		f.Add(readFile(f, fs, write(f, fs, m, nil).Path), int64(3), false)
 	}
+	// extraBytes makes the announced size differ from the real one. repair corrects the checksums,
+	// so that the fuzzer can reach the code behind them.
 	f.Fuzz(func(t *testing.T, file []byte, extraBytes int64, repair bool) {
 		if repair {
 			file = withValidChecksums(file)

@@ -96,6 +96,8 @@ func Write(ctx context.Context, fs vfs.FS, dir string, m Meta, src Source, o Wri
 
 // newHeader returns the header for a new snapshot.
 func newHeader(m Meta, o *WriteOptions) header {
+	// Clamp the length to just above the limit, so that an oversized state cannot wrap around in a
+	// uint32 and escape the check in writeFile.
 	h := header{Meta: m, version: formatVersion, stateBytes: uint32(min(len(m.State), MaxStateBytes+1))}
 	if o.Now != nil {
 		h.created = o.Now().UnixMilli()
@@ -184,6 +186,7 @@ func encode(ctx context.Context, f output, h header, src Source, o *WriteOptions
 func (w *fileWriter) addAll(src Source) error {
 	scratch := make([]store.Entry, nextEntries)
 	view, isView := src.(cancellable)
+	// Let the store cancel the view, and discard its old values, if they exhaust the memory.
 	if isView && w.memory != nil {
 		view.AllowCancel()
 	}
@@ -212,6 +215,7 @@ func (w *fileWriter) addAll(src Source) error {
 			// The comparison is strict, so an omitted entry has expired regardless of whether the
 			// exact millisecond counts as expired.
 			if e.ExpireAt != 0 && e.ExpireAt < w.h.Timestamp && !w.h.KeepExpired {
+				// Count a collection once, however many parts it has.
 				if e.Part != store.NextPart {
 					w.foot.expired++
 				}

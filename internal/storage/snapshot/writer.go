@@ -71,6 +71,7 @@ func (w *fileWriter) addState(state []byte) error {
 
 // add writes one entry.
 func (w *fileWriter) add(e *store.Entry) error {
+	// A version is encoded as its distance below the index, so a later version cannot be stored.
 	if e.Version > w.h.Index {
 		return fmt.Errorf("an entry has version %d, beyond the snapshot's index %d", e.Version, w.h.Index)
 	}
@@ -83,6 +84,7 @@ func (w *fileWriter) add(e *store.Entry) error {
 			return err
 		}
 	}
+	// The footer counts a collection once, whereas a block header counts each of its parts.
 	if e.Part != store.NextPart {
 		w.foot.entries++
 	}
@@ -189,6 +191,7 @@ func (w *fileWriter) finish() error {
 		return err
 	}
 	w.foot.chain = w.sums.chain
+	// The length recorded in the footer includes the footer itself.
 	w.foot.fileBytes += footerBytes
 	b := w.foot.encode()
 	w.foot.fileBytes -= footerBytes // write adds the footer's size again

@@ -24,6 +24,8 @@ func TestViews_OfLargeHashesAreReadWhileWritersRun(t *testing.T) {
 		for f := range fields {
 			w.set("a", f, turn)
 			w.set("b", f, turn)
+			// Open one view per turn, just after field 300. The first turn is skipped because the
+			// later fields do not exist yet.
 			if turn > 1 && f%701 == 300 {
 				img := tab.NewView()
 				reading.Go(func() { checkTurns(t, img, fields, f, turn) })
@@ -48,6 +50,7 @@ func (w *turnWriter) set(key string, field int, turn uint64) {
 	defer s.Unlock()
 	w.c.Open(s, h, []byte(key), KindHash, true)
 	value := binary.LittleEndian.AppendUint64(nil, turn)
+	// Pad the value so that its size changes with every turn.
 	w.c.Set(fmt.Appendf(nil, "%d", field), append(value, make([]byte, int(turn)%9)...))
 	w.c.Close(Meta{Version: turn})
 }
@@ -100,6 +103,8 @@ func TestCopies_InOtherTablesChangeIndependently(t *testing.T) {
 		for i := range members {
 			openLocked(t, "z", func(c *Collection) {
 				c.SetScore(fmt.Appendf(nil, "member%d", i), score)
+				// Also exercise deletion and insertion. Only the last "gone" member survives the
+				// loop, which leaves members+1 elements.
 				c.Delete(fmt.Appendf(nil, "gone%d", i))
 				c.SetScore(fmt.Appendf(nil, "gone%d", i+1), score)
 			})
@@ -123,6 +128,7 @@ func TestCopies_InOtherTablesChangeIndependently(t *testing.T) {
 			})
 		})
 		change(tab, float64(round))
+		// Occasionally clear and rebuild the original while copies may still be using its nodes.
 		if round%10 == 9 {
 			tab.Clear()
 			change(tab, 0)

@@ -45,6 +45,7 @@ func (e *Entry) load() bool {
 		return true
 	}
 	e.Value = e.overlay.read(0, e.overlay.length)
+	// Value now holds the bytes, unless read returned nil because memory was short.
 	e.overlay = nil
 	return e.Value != nil
 }

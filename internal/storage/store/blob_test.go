@@ -22,6 +22,7 @@ func TestBlob_IsNeverReadAsACollection(t *testing.T) {
 			t.Errorf("kind %d: Load of a FirstPart succeeded, want an error for a blob", kind)
 		}
 		h := table.Hash(key)
+		// PrefetchElements has no result to check. It only must not crash on the blob.
 		table.PrefetchElements(h, key, [][]byte{key, value})
 		s := table.Stripe(h)
 		s.Lock()

@@ -37,6 +37,8 @@ func (m *Memory) LimitedByBudget() bool { return m.Limit() != m.configuredLimit.
 // It treats open views as if they were closed, because evicting keys would only move them into the
 // views. The result is never below footprint.Budget.MinData, no matter what else is using memory.
 func (m *Memory) affordableLimit() int64 {
+	// Used includes the memory that views retain, which data could use once they are closed. Data
+	// can be the larger of the two, because it counts shared memory once per key.
 	affordable := max(m.Used(), m.Data()) + m.budget.Available() - m.budget.Headroom()/8
 	return min(max(affordable, m.budget.MinData()), m.HighestLimit())
 }
@@ -60,6 +62,7 @@ func (m *Memory) RestoreLimit() {
 // deleted values account for a significant part of the budget, this is the budget's level.
 // Otherwise it is Ample, because finishing or closing a view would not help.
 func (m *Memory) ViewLevel() footprint.Level {
+	// Used minus Data is the memory in use that belongs to no current key.
 	if m == nil || max(m.Used()-m.Data(), m.saved.Load()) < m.budget.Headroom()/8 {
 		return footprint.Ample
 	}
@@ -113,5 +116,6 @@ func (m *Memory) wastesBudget() bool {
 	if level >= footprint.Short {
 		worthwhile /= 8
 	}
+	// stuck is the free memory that the previous compaction could not release.
 	return m.free()-m.stuck.Load() > worthwhile
 }

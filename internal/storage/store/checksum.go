@@ -65,6 +65,8 @@ func (c *checksum) addEntry(e *Entry) error {
 				return err
 			}
 		}
+	// A small collection arrives as one packed value. In the default case, a part of a large one is
+	// a sequence of length-prefixed elements.
 	case e.Part == Whole:
 		elements := packed(e.Value)
 		for i := range elements.len() {
@@ -80,6 +82,7 @@ func (c *checksum) addEntry(e *Entry) error {
 
 // addKey hashes an entry's key and metadata, and makes the result the seed for its elements.
 func (c *checksum) addKey(e *Entry) {
+	// The header is the kind (1 byte), the version (8) and the expiry time (8).
 	header := [17]byte{e.Kind}
 	le.PutUint64(header[1:], e.Version)
 	le.PutUint64(header[9:], uint64(e.ExpireAt))

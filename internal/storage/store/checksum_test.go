@@ -142,6 +142,8 @@ func TestChecksum_DoesNotDependOnWriteHistory(t *testing.T) {
 		want := checksumOf(tableWith(keys))
 
 		other := New(Options{Stripes: 1 << rapid.IntRange(0, 4).Draw(t, "stripe bits")})
+		// Swap databases 0 and 2 while they are empty, which changes how their keys will be stored
+		// but not what clients see.
 		other.SwapLocked(0, 2, 1) // safe because no other goroutine uses the table
 		for _, k := range rapid.Permutation(keys).Draw(t, "order") {
 			if k.meta.Kind == KindHash {
@@ -149,6 +151,8 @@ func TestChecksum_DoesNotDependOnWriteHistory(t *testing.T) {
 			}
 			k.put(other, true)
 		}
+		// Add two keys that clients cannot see: one that has expired, and a hash whose only field
+		// has expired.
 		expired := drawKey(t, "expired", rapid.Uint8Range(0, Kinds-1).Draw(t, "kind"))
 		expired.meta.ExpireAt = checksumTime
 		expired.put(other, false)
@@ -164,6 +168,7 @@ func TestChecksum_DoesNotDependOnWriteHistory(t *testing.T) {
 			}
 		}
 		view.Close()
+		// Both tables must have the same checksum as the one that was written directly.
 		if got := checksumOf(other); got != want {
 			t.Errorf("checksum of the same data written differently = %x, want %x", got, want)
 		}
@@ -297,6 +302,7 @@ func TestChecksum_PausesWithinLargeValuesWithoutLocks(t *testing.T) {
 				kind, got, err, pauses, want, size/partBytes)
 		}
 
+		// An error from the pause function must abort the computation and be returned.
 		stop := errors.New("stop")
 		view = table.NewView()
 		if _, err := Checksum(view.Next, checksumTime, func() error { return stop }); err != stop {
@@ -320,6 +326,7 @@ func TestNearPressure_WarnsBeforeAViewBlocksWrites(t *testing.T) {
 		k.put(table, false)
 	}
 	keys := 0
+	// Fill the table up to the memory limit.
 	for ; !mem.Over(); keys++ {
 		write(keys)
 	}
@@ -328,6 +335,8 @@ func TestNearPressure_WarnsBeforeAViewBlocksWrites(t *testing.T) {
 	if mem.NearPressure() {
 		t.Fatal("NearPressure() = true for a full table before any write was saved for the view, want false")
 	}
+	// Overwrite the keys. The view retains each old value, so its memory grows until NearPressure
+	// reports it.
 	for i := 0; !mem.NearPressure(); i++ {
 		if write(i); mem.holdsTooMuchGarbage(limit) || i == keys {
 			t.Fatalf("NearPressure() = false after overwriting %d of %d keys, want true before "+

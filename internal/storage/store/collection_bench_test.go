@@ -49,7 +49,8 @@ func (b *benchCollection) name(i int) []byte {
 	return b.key[:16]
 }
 
-// put adds or updates element i.
+// put adds or updates element i. In a sorted set, a different round gives the element a different
+// score. In a list, put always appends.
 func (b *benchCollection) put(i, round int) {
 	b.do(func(c *Collection) {
 		switch b.kind {
@@ -121,8 +122,10 @@ func BenchmarkCollection(b *testing.B) {
 // which all members have the same score and a long common prefix.
 func BenchmarkSorted(b *testing.B) {
 	for _, shape := range []struct {
-		name                          string
-		members, prefix, bytes, score int // score is the number of distinct scores
+		name string
+		// Each set has the given number of members. A member is bytes long and starts with prefix
+		// bytes that all members share. score is the number of distinct scores.
+		members, prefix, bytes, score int
 	}{
 		{"packed", 100, 0, 10, 1 << 30},
 		{"short", 100_000, 0, 20, 1 << 30},

@@ -106,6 +106,7 @@ func decodeElement(kind uint8, e []byte) (r Element) {
 		r.Key = e[8:]
 	case KindStream:
 		r.Key, r.Value = cutKey(e)
+		// Strip the byte that distinguishes stream entries from Side elements.
 		r.Key = r.Key[1:]
 	default:
 		r.Key, r.Value = cutKey(e)
@@ -210,6 +211,7 @@ func (c *Collection) add(key, e []byte) (created bool) {
 			c.removeTime(key, expiryOf(c.main.elem(&c.p)))
 		}
 		c.subtractSavings()
+		// The low byte of the key's hash is the element's tag in the leaf (see leaf.go).
 		c.main.replace(&c.p, c.stored(e), uint8(x.key))
 	} else {
 		c.main.insert(&c.p, c.stored(e), uint8(x.key))
@@ -293,6 +295,7 @@ func (c *Collection) Cut(from, to int) {
 		c.splice(from, to)
 		return
 	}
+	// Subtract the compression savings of the elements that are being removed.
 	for i := from; i < to && c.saved != 0; i++ {
 		c.saved -= int64(c.savedBy(c.storedAt(i, &c.walk)))
 	}
@@ -300,6 +303,7 @@ func (c *Collection) Cut(from, to int) {
 	if c.kind == KindSorted {
 		c.cutMembers(from, to)
 	}
+	// takeTrees has just counted one change, so a walk from one change earlier is still current.
 	if w := &c.walk; w.valid && w.changes == c.changes-1 && w.index == from && c.main.cutLeaf(&w.p, from, to) {
 		return // fast path for a pop, which has just read this element
 	}

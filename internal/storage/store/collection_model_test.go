@@ -86,6 +86,8 @@ func (m *collectionModel) step() {
 		m.c.PackLargerSortedSets = !m.c.PackLargerSortedSets
 	}
 	m.change(modelNames[m.rng.IntN(len(modelNames))])
+	// The thresholds are cumulative weights out of 4000. For example, 12 steps in 4000 compare the
+	// table with the model, and one clears it. Most steps match no case.
 	switch n := m.rng.IntN(4000); {
 	case n < 12:
 		m.compare(m.table, m.want)
@@ -152,6 +154,7 @@ func (m *collectionModel) copy() {
 		defer func() { m.want[from] = p }()
 	}
 	put(t, to, &e)
+	// Write the source key too, so that both keys hold any change made in the other table.
 	put(t, from, &e)
 	m.want[to] = p.clone()
 }
@@ -215,7 +218,9 @@ func (m *collectionModel) change(name string) {
 			return
 		}
 		changed := m.c.Changed()
+		// Shift the version to cover the different widths of the header's version field.
 		m.c.Close(Meta{Version: m.op << m.rng.IntN(50)})
+		// As in Redis, an empty collection is deleted unless it is a stream.
 		if len(p.elements) == 0 && p.kind != KindStream {
 			delete(m.want, name)
 		} else if changed {
@@ -225,6 +230,7 @@ func (m *collectionModel) change(name string) {
 }
 
 func (m *collectionModel) changeOnce(c *Collection, p *sliceModel) {
+	// Delete in 40% of the changes during a growing phase, and in 70% during a shrinking phase.
 	del := m.rng.IntN(10) < 4 || (m.deleting && m.rng.IntN(10) < 5)
 	switch {
 	case p.kind == KindList:
@@ -300,6 +306,7 @@ func (m *collectionModel) cut(c *Collection, p *sliceModel) {
 
 func (m *collectionModel) changeList(c *Collection, p *sliceModel, del bool) {
 	n := len(p.elements)
+	// Choose the head, the tail or a random position with equal probability.
 	at := [...]int{0, n, m.rng.IntN(n + 1)}[m.rng.IntN(3)]
 	switch {
 	case del && n > 0 && m.rng.IntN(100) == 0:

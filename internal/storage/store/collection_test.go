@@ -29,6 +29,7 @@ func TestCollection_KeepsItsElements(t *testing.T) {
 	if !slices.Equal(order, []string{"c", "a", "b"}) {
 		t.Errorf("members = %v, want [c a b]", order)
 	}
+	// Remove all three members. Closing the empty collection must delete its key.
 	c.Cut(0, 3)
 	c.Close(Meta{Version: 2})
 	if s.Find(h, key, new(Entry)) {

@@ -59,12 +59,14 @@ func (c *compaction) step(t *Table) (more bool) {
 		return true
 	}
 	*c = compaction{phase: (c.phase + 1) % numCompactionPhases}
+	// Wrapping around to the first phase means that the pass is complete.
 	return c.phase != mergeSegments
 }
 
 // inStripe locks the stripe that contains c.cell and calls fn, which advances c.cell toward end,
 // the end of that stripe. It reports whether any cells remain in the table.
 func (c *compaction) inStripe(t *Table, fn func(s *Stripe, end uint64)) (more bool) {
+	// A cell is the upper part of a hash, so shifting it gives a hash within that cell.
 	s := t.Stripe(c.cell << hashRest)
 	s.Lock()
 	defer s.Unlock()
@@ -95,6 +97,7 @@ func (c *compaction) moveEntries(s *Stripe, end uint64) {
 		c.chunk = 0
 		return
 	}
+	// If this step's limit was reached, continue with the same chunk in the next step.
 	if d.fragmented() && d.evacuateChunk(c.chunk, maxMoves) >= maxMoves {
 		return
 	}
@@ -170,6 +173,7 @@ func (s *shard) evacuateChunk(c uint32, budget int) (moved int) {
 func (h *heap) sparse(p *span) bool {
 	blocks := int(spanShapes[p.class].blocks)
 	live := int(p.live)
+	// h.free includes this span's own free blocks, which cannot receive its entries.
 	return live*8 <= blocks*7 && int(h.free[p.class])-(blocks-live) >= live
 }
 

@@ -219,6 +219,7 @@ func (c *Collection) decompress(e []byte) []byte {
 	if !ok {
 		return e
 	}
+	// The cache is keyed by the element's address. It is nil unless DecompressOnce was called.
 	plain := c.decompressed[&e[0]]
 	if plain == nil {
 		plain = c.coder().decompress(head, compressed)

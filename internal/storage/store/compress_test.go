@@ -52,10 +52,12 @@ func TestCompression_EditedStringsAreCompressedAgain(t *testing.T) {
 			s.Unlock()
 		}
 	}
+	// Measure the baseline: the final strings, each written with a single Put.
 	each(func(s *Stripe, h uint64, key []byte) { s.Put(h, key, make([]byte, length+10), Meta{}) })
 	want := table.Stats().Data
 
 	each(func(s *Stripe, h uint64, key []byte) {
+		// Build the same string with ten one-byte appends. Only the first should decompress it.
 		s.Put(h, key, make([]byte, length), Meta{})
 		for range 10 {
 			s.Append(h, key, []byte{0}, Meta{})
@@ -67,6 +69,7 @@ func TestCompression_EditedStringsAreCompressedAgain(t *testing.T) {
 	if got := table.Stats().Data; got > want+2*minEditedBytes {
 		t.Errorf("Data = %d after editing the strings, want about %d", got, want)
 	}
+	// Swap databases 0 and 1, and then sweep. The strings must shrink back to the baseline.
 	table.LockAll()
 	table.SwapLocked(0, 1, 1)
 	table.UnlockAll()

@@ -44,6 +44,7 @@ func (t *Table) CompactStep() (more bool) {
 	if !d.running {
 		used, free := t.occupancy()
 		d.running = d.due(used, free)
+		// trimmed is the running total of bytes returned to the operating system.
 		d.goal = t.trimmed.Load() + free.total()
 		return d.running
 	}

@@ -94,6 +94,8 @@ func TestCompactStep_ReclaimsEveryKindAndBecomesIdle(t *testing.T) {
 func TestCompactStep_ReclaimsKeysDeletedDuringAPass(t *testing.T) {
 	table, _ := newTable(t, Options{})
 	fillWithKind(table, KindString)
+	// Create and delete a large list to trigger a compaction pass, and run the pass up to its last
+	// phase.
 	putList(table, "list", 2000)
 	del(table, "list")
 	for table.sweep.debt.pass.phase != trimNodes {
@@ -112,6 +114,7 @@ func TestCompactStep_MovesTreesThatASplitHasLeftInTheParent(t *testing.T) {
 	parent, _ := newTable(t, Options{})
 	child, _ := newTable(t, Options{})
 	fillWithKind(parent, KindHash)
+	// Simulate a split that moves every key to the child.
 	mirror := parent.Mirror(child, func([]byte) bool { return true })
 	for mirror.Scan() {
 	}

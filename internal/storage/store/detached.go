@@ -22,6 +22,7 @@ func newDetachedValue() *DetachedValue { return &DetachedValue{New(Options{Strip
 // DetachValue returns a detached copy of the value of e, which must have been returned by Find.
 func DetachValue(e *Entry) *DetachedValue {
 	v := newDetachedValue()
+	// No other goroutine can reach the new table yet, so its stripe is not locked.
 	v.table.Stripe(0).PutCopy(v.table.Hash(nil), nil, e, Meta{})
 	return v
 }
@@ -33,6 +34,7 @@ func (t *Table) NewDetachedValue() *DetachedValue {
 	t.stripes[0].Lock()
 	defer t.stripes[0].Unlock()
 	v.table.loadNodes = t.nodes
+	// Keep the node heap mapped until v is closed, even if t is cleared in the meantime.
 	t.nodes.lend()
 	return v
 }

@@ -16,6 +16,7 @@ func TestClear_NodesThatAnotherTableSharesOutliveAClear(t *testing.T) {
 	b := New(Options{Memory: mem})
 	loaded := New(Options{})
 	defer loaded.Close()
+	// Give a two sorted sets of equal size.
 	for _, key := range []string{"z", "other"} {
 		openLocked(a, key, func(c *Collection) {
 			for i := range 5000 {
@@ -30,6 +31,8 @@ func TestClear_NodesThatAnotherTableSharesOutliveAClear(t *testing.T) {
 		}
 	}
 	initialBytes := a.Bytes()
+	// Copy one set to b and clear a. About half of a's memory must remain, because b refers to
+	// those nodes instead of duplicating them.
 	copyLocked(b, a, "z")
 	a.Clear()
 	if sweep(); a.Bytes() > initialBytes*2/3 || b.Bytes() > initialBytes/10 {
@@ -38,6 +41,7 @@ func TestClear_NodesThatAnotherTableSharesOutliveAClear(t *testing.T) {
 	}
 	var want []byte
 	openLocked(b, "z", func(c *Collection) { want = c.AppendTo(nil) })
+	// Open a view of b, then modify and clear b. The view must still return the original set.
 	view := b.NewView()
 	openLocked(b, "z", func(c *Collection) { c.Cut(10, 2000) })
 	b.Clear()
@@ -54,6 +58,7 @@ func TestClear_NodesThatAnotherTableSharesOutliveAClear(t *testing.T) {
 				"when the view began", c.Len())
 		}
 	})
+	// The view was the last user of a's nodes, so they must now be freed.
 	if sweep(); a.Bytes() != 0 || a.nodes.lent.Load() != 0 {
 		t.Errorf("after closing the view, a has %d bytes and %d users in other tables, want 0 and 0",
 			a.Bytes(), a.nodes.lent.Load())

@@ -62,6 +62,8 @@ func (s *Stripe) compressOldestEdited() {
 	d.edited.bytes -= d.edited.state[name].bytes
 	delete(d.edited.state, name)
 
+	// Lookups take the key as callers see it, whose database prefix differs from the stored one
+	// after a SWAPDB.
 	key := d.layout.callerKey([]byte(name))
 	f, ok := d.find(s.table.Hash(key), key)
 	if !ok || d.block(f.ref).compressed() {
@@ -69,6 +71,7 @@ func (s *Stripe) compressOldestEdited() {
 	}
 	m := d.block(f.ref).header().Meta
 	if value := s.storedForm(d.block(f.ref).value(), &m); m.compressed {
+		// The value is already compressed, so replace must store it as is.
 		m.verbatim = true
 		s.replace(&f, value, m)
 	}

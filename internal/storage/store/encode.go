@@ -28,6 +28,7 @@ func (c *Collection) AppendTo(dst []byte) []byte {
 			dst = appendLengthPrefixed(dst, e.Value)
 		}
 	}
+	// A Side also has the kind KindStream, but it has a parent and no Side of its own.
 	if c.kind == KindStream && c.parent == nil {
 		return c.side.AppendTo(dst)
 	}
@@ -76,6 +77,7 @@ func (c *Collection) Load(b []byte) error {
 	if c.kind == KindStream {
 		c.side.load(&d)
 	}
+	// Any remaining bytes are pairs of a field name and its expiry time.
 	for c.kind == KindHash && len(d.Unread) > 0 {
 		field := d.Bytes()
 		if at := int64(d.Number()); at <= 0 || !c.SetExpiry(field, at) {

@@ -18,7 +18,8 @@ const (
 	generationMask  = 1<<(8-generationShift) - 1
 	agingSteps      = 8
 
-	// MaxAge is the maximum value of Candidate.Age.
+	// MaxAge is the maximum value of Candidate.Age. An entry can age by agingSteps between two
+	// visits, and its age must not wrap around during that time.
 	MaxAge = generationMask - agingSteps
 )
 
@@ -100,6 +101,7 @@ func (m *Memory) GenerationLate() bool {
 	if turnedOver {
 		m.wake()
 	}
+	// uses counts down from size, so below -size/2 the generation is more than 50% over its size.
 	return size <= maxSmallGeneration && (turnedOver || m.uses.Load() < -size/2)
 }
 
@@ -134,10 +136,13 @@ func (m *Memory) NextGeneration(tables []*Table) {
 		stripes += len(t.stripes)
 	}
 	size := max(entries/8, 4)
+	// Size the batches so that the unreported uses of all stripes add up to at most an eighth of a
+	// generation.
 	m.useBatch.Store(int64(size / stripes / 8))
 	m.generationSize.Store(int64(size))
 	m.uses.Store(int64(size))
 	now := m.generation.Add(1)
+	// Clamp the ages in the next eighth of the hash space.
 	const step = cells / agingSteps
 	from := uint64(now%agingSteps) * step
 	for _, t := range tables {

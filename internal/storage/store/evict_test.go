@@ -42,6 +42,7 @@ func traces() []trace {
 		}},
 		{"temporarily popular", func() uint64 {
 			at++
+			// The lowest key advances by one every 40 reads, and reads cluster just above it.
 			return at/40 + uint64(math.Abs(r.NormFloat64())*6_000)
 		}},
 	}
@@ -77,6 +78,7 @@ func hitRatio(next func() uint64, capacity uint64, reads int) float64 {
 		}
 		maintain(t)
 		if entries > capacity {
+			// Advance to the next fraction of the hash space that holds about 256 entries.
 			window = window.Next(256 / float64(capacity))
 			entries -= evictOldest(t, window)
 		}
@@ -219,6 +221,9 @@ func TestGeneration_EndsWhenLargeValuesHaveFilledAnEighthOfTheLimit(t *testing.T
 	}
 	mem.NextGeneration([]*Table{table})
 	pages := 0
+	// Each step stores the given number of pages, deleting each one immediately if shortLived is
+	// set, and reports evicted bytes as evicted. ends is whether the generation must then end. The
+	// steps are cumulative.
 	for _, step := range []struct {
 		what       string
 		pages      int

@@ -77,6 +77,8 @@ func (c *Collection) RemoveExpired(now int64, limit int, onRemove func(field []b
 		return true
 	}
 	if !c.large {
+		// Iterate backward, so that a removal does not shift the elements that are still to be
+		// visited.
 		for i := c.packed.len() - 1; i >= 0; i-- {
 			if at := expiryOf(c.packed.elem(i)); at != 0 && at <= now {
 				onRemove(byField.keyOf(c.packed.elem(i)))
@@ -94,6 +96,8 @@ func (c *Collection) RemoveExpired(now int64, limit int, onRemove func(field []b
 		if limit == 0 {
 			return false
 		}
+		// An element of the members tree is an 8-byte time followed by the field name. Delete
+		// removes the field from both trees.
 		onRemove(e[8:])
 		c.Delete(e[8:])
 	}

@@ -76,6 +76,7 @@ func (f *fieldSearch) inStripe(s *Stripe, cell uint64) (next uint64) {
 	d := s.shard
 	start, end := d.stripeRange(int(s.table.StripeIndex(cell << hashRest)))
 	if cell == start {
+		// Nothing is due in this stripe, so skip it, but report its next expiry time to the Memory.
 		if !isDue(d.fieldsDue, f.now) {
 			d.mem.NoteExpiry(d.fieldsDue)
 			return end
@@ -145,6 +146,8 @@ func (e *Entry) firstFieldExpiry() (at int64) {
 	if root == 0 {
 		return 0
 	}
+	// The members tree is sorted by expiry time, so its first element starts with the earliest
+	// time.
 	byTime := tree{nodes: e.nodes, order: byScore, root: root, count: uint32(e.nodes.node(root).total())}
 	var first path
 	byTime.seek(0, &first)

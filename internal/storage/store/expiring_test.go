@@ -94,11 +94,18 @@ func TestExpiredFields_SkipsOtherKeysAcrossSplitsAndMerges(t *testing.T) {
 	for i := range others {
 		put(table, fmt.Sprint(i), nil, Meta{})
 	}
+	// The arguments are the time, the number of hashes to find and the maximum number of calls. At
+	// time 99 nothing has expired, so one call skips every segment.
 	search(99, 0, 1)
-	search(100, 2, table.Stats().Segments+1) // both halves of a split segment inherit its fieldsDue
+	// Both halves of a split segment inherit its earliest field expiry time, so the first search at
+	// time 100 may have to visit every segment.
+	search(100, 2, table.Stats().Segments+1)
+	// That search corrected the expiry times, so the next one visits only the segments of the two
+	// hashes.
 	search(100, 2, 3)
 	for i := range others {
 		del(table, fmt.Sprint(i))
 	}
+	// The deletions merged the segments, which must not lose track of the expired fields.
 	search(100, 2, 1)
 }

@@ -31,6 +31,7 @@ func (s *shard) useFar(nodes *nodeHeap) uint16 {
 	if nodes == s.nodes {
 		return 0
 	}
+	// Look for an existing reference to the heap, and remember a vacant slot in case there is none.
 	free := len(s.far)
 	for i := range s.far {
 		switch s.far[i].nodes {
@@ -106,6 +107,7 @@ func (t *Table) emptyRetired() bool {
 // empty drops the trees in the next part of the shard, visiting about *budget segments and entries
 // and deducting them from the budget. It reports whether all trees have been dropped.
 func (r *retiredShard) empty(budget *int) (done bool) {
+	// Treat the shard as stripe 0, because r.cell starts at 0.
 	_, end := r.stripeRange(0)
 	for ; r.cell < end && *budget > 0; *budget-- {
 		g, at, ok := r.segmentAt(r.cell)

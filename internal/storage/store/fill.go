@@ -70,6 +70,7 @@ func (c *Collection) fillPacked(n int, at func(i int) Element) (fits, filled boo
 	// Encode all elements first, because their total size determines the width of the packed
 	// value's offsets. Element i is data[starts[i]:starts[i+1]].
 	var starts [maxPackedCount + 1]int
+	// Use the other scratch buffer, because the packed value will be built in c.scratch.
 	spare := &c.scratchBuffers[c.scratchIndex^1]
 	data := (*spare)[:0]
 	for i := range n {
@@ -136,6 +137,8 @@ type keyFilter [16]uint64
 // add adds a key and reports whether it may have been added before.
 func (f *keyFilter) add(key []byte) (maybeSeen bool) {
 	h := elementHash(key)
+	// The low 10 bits of the hash select one of the 1024 bits: 4 for the word and 6 for the bit in
+	// it.
 	word := &f[h>>6&15]
 	bit := uint64(1) << (h & 63)
 	maybeSeen = *word&bit != 0

@@ -37,7 +37,10 @@ func TestFill_EqualsAddingElementsOneByOne(t *testing.T) {
 				e.Key = key
 			case KindSorted:
 				e.Key = key
+				// Scores mostly ascend, with occasional ties and inversions.
 				e.Score = float64(i - rng.IntN(2)*rng.IntN(3))
+				// In half of the sorted sets, use members from testMember and give each run of 50
+				// the same score.
 				if seed%8 == 2 {
 					e.Key = testMember(i + rng.IntN(2)*rng.IntN(keys))
 					e.Score = float64(i / 50)
@@ -47,6 +50,7 @@ func TestFill_EqualsAddingElementsOneByOne(t *testing.T) {
 		table := New(Options{Stripes: 1})
 		s := table.Stripe(0)
 		s.Lock()
+		// Index 0 holds the result of Fill, and index 1 the result of Add.
 		var values [2][]byte
 		var packed [2]bool
 		for i, key := range []string{"filled", "single"} {
@@ -96,6 +100,8 @@ func TestFillStream_EqualsAddingElementsOneByOne(t *testing.T) {
 		filled.Open(s, table.Hash([]byte("filled")), []byte("filled"), KindStream, false)
 		single.Open(s, table.Hash([]byte("single")), []byte("single"), KindStream, false)
 		for range rng.IntN([]int{5, 60, 400}[rng.IntN(3)]) {
+			// An entry's key is a 16-byte stream ID. Metadata elements use only its last byte as
+			// their key.
 			key := binary.BigEndian.AppendUint64(make([]byte, 8, 16), rng.Uint64N(1000))
 			value := bytes.Repeat([]byte("v"), rng.IntN(4))
 			if side := rng.IntN(3) == 0; side {

@@ -84,6 +84,7 @@ func (c *Collection) appendPart(b []byte) error {
 		}
 		c.main.seek(int(c.main.count), &end)
 		var previous []byte
+		// Except in a list, each element must sort strictly after the previous one.
 		if end.pos > 0 && o != byPosition {
 			previous = c.main.neighbor(&end, -1)
 			if o.compare(previous, &x) >= 0 {
@@ -127,6 +128,7 @@ func validElement(kind uint8, e []byte) bool {
 	case KindSet, KindList:
 		return true
 	case KindSorted:
+		// An element begins with its 8-byte score.
 		return len(e) >= 8
 	case KindHash:
 		if len(e) >= expiryHeaderLen && expiryOf(e) > 0 {
@@ -134,6 +136,7 @@ func validElement(kind uint8, e []byte) bool {
 		}
 		return keyLength(e) >= 0
 	case KindStream, KindDocument:
+		// These keys always begin with a prefix byte, so they cannot be empty.
 		return keyLength(e) > 0
 	}
 	return false
@@ -146,6 +149,7 @@ func keyLength(e []byte) int {
 		return -1
 	}
 	length, at := uint64(e[0]), 1
+	// The byte 255 means that the real length follows in four bytes.
 	if length == 255 {
 		if len(e) < 5 {
 			return -1

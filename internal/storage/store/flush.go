@@ -119,6 +119,8 @@ func (s *Stripe) purge(g segment, at segmentPosition) {
 		// the view's queue.
 		save := false
 		for _, v := range s.views {
+			// The view needs the entries if some prefix is flushed now that was not flushed when
+			// the view began.
 			save = save || flushed&^v.flushes.in(g) != 0
 		}
 		undo := d.undo

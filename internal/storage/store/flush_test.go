@@ -28,6 +28,8 @@ func TestClearDatabase_LowersDataImmediatelyAndFreesMemoryLater(t *testing.T) {
 	fillDatabase(table, 1, 0, 5000)
 	fillDatabase(table, 0, 0, 20_000)
 	putList(table, "list", 5000)
+	// Database 0 holds the list and four fifths of the strings, so flushing it must hide more than
+	// two thirds of the data without freeing any memory yet.
 	before := table.Stats()
 	flushDatabase(table, 0)
 	mustCheck(t, table)
@@ -88,6 +90,7 @@ func TestClearDatabase_KeysStayFlushedWhenTheirSegmentSplits(t *testing.T) {
 	fillDatabase(table, 0, 0, 100)
 	fillDatabase(table, 1, 0, 100)
 	flushDatabase(table, 0)
+	// Add enough keys to another database to split the segments that hold the flushed keys.
 	fillDatabase(table, 1, 100, 1000)
 	mustCheck(t, table)
 	if _, found := get(table, string(counterKey(0))); found {

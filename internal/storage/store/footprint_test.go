@@ -36,6 +36,7 @@ func randomDataset(rng *rand.Rand, kind uint8, totalBytes int) dataset {
 		kind: kind, elements: 1, bytes: between(8, 5000),
 		varied: rng.IntN(2) == 0, bulk: rng.IntN(2) == 0, expiring: rng.IntN(2) == 0, tied: rng.IntN(2) == 0,
 	}
+	// Allow roughly 16 bytes of overhead for each element.
 	count := totalBytes / (d.bytes + 16)
 	if !IsBlob(kind) {
 		d.elements = between(1, count)
@@ -51,6 +52,8 @@ var allKinds = []uint8{KindString, KindHash, KindSet, KindSorted, KindList, Kind
 func (d dataset) element(i int) Element {
 	size := d.bytes
 	if d.varied {
+		// Multiplying by a prime scatters the sizes reproducibly. At least four bytes are needed
+		// for i.
 		size = max(d.bytes/2+i*7919%d.bytes, 4)
 	}
 	text := make([]byte, size)
@@ -58,6 +61,7 @@ func (d dataset) element(i int) Element {
 	e := Element{Key: text[:4], Value: text, Score: float64(i)}
 	switch {
 	case d.kind == KindSorted && d.tied:
+		// Move the unique bytes to the end, so that all members share a prefix of zeros.
 		slices.Reverse(text)
 		return Element{Key: text}
 	case d.kind == KindSet, d.kind == KindSorted:

@@ -29,6 +29,7 @@ func readRoots(v []byte) (r roots) {
 	if len(v) >= 12 {
 		r.members = le.Uint32(v[8:])
 	}
+	// All other fields are 4 or 8 bytes long, so two extra bytes must be the far heap number.
 	if len(v)%4 != 0 {
 		r.far = le.Uint16(v[len(v)-2:])
 	}
@@ -40,6 +41,7 @@ func (r *roots) append(dst []byte, kind uint8) []byte {
 	dst = le.AppendUint64(dst, uint64(r.bytes))
 	dst = le.AppendUint32(dst, r.main)
 	dst = le.AppendUint32(dst, r.count)
+	// saved has a fixed offset, so the members root must be present whenever saved is.
 	if kind == KindSorted || r.members != 0 || r.saved != 0 {
 		dst = le.AppendUint32(dst, r.members)
 	}

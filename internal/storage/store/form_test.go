@@ -26,6 +26,8 @@ func TestCollection_ReplicasHaveTheSameOrder(t *testing.T) {
 			deletes := rng.IntN(10)
 			changeSome(a, name, changeSeed, n, deletes)
 			changeSome(b, name, changeSeed, n, deletes)
+			// Every 50 rounds, replace b with a table loaded from its view, like a replica that
+			// restarts from a snapshot.
 			if round%50 == 49 {
 				view.Close()
 				view = b.NewView()
@@ -129,6 +131,8 @@ func TestCollection_ScanReturnsEveryRemainingElement(t *testing.T) {
 					from, n := cursor, 0
 					cursor = 0
 					for at, e := range c.ByHash(from) {
+						// Read pages of seven elements. Continue past that while the position
+						// equals the page's cursor, or the scan would make no progress.
 						if n++; n > 7 && at != from {
 							cursor = at
 							break
@@ -139,6 +143,8 @@ func TestCollection_ScanReturnsEveryRemainingElement(t *testing.T) {
 				if cursor == 0 {
 					break
 				}
+				// Between pages, make 50 changes to other elements, about half of which are
+				// deletions.
 				changeSome(tab, name, seed+cursor, 50, 5)
 				if seed%2 == 0 && len(seen) > 90 { // shrink the collection to a packed value
 					openLocked(tab, name, func(c *Collection) {
@@ -149,6 +155,8 @@ func TestCollection_ScanReturnsEveryRemainingElement(t *testing.T) {
 				}
 			}
 			for i := range 100 {
+				// With an even seed, elements 0 to 94 may have been deleted before the scan reached
+				// them.
 				if n := seen[fmt.Sprint("stays", i)]; n > 1 || (n == 0 && (i >= 95 || seed%2 == 1)) {
 					t.Errorf("%s, seed %d: element %d was returned %d times, want once (or at most once if "+
 						"it was deleted)", name, seed, i, n)

@@ -15,6 +15,8 @@ func TestGrowth_SplitsAreSpreadOverTheGrowthOfATable(t *testing.T) {
 	defer table.Close()
 	segments := func() (n int) {
 		for i := range table.stripes {
+			// atDepth counts a stripe's segments by depth. Each split adds one segment to the
+			// total.
 			for _, count := range table.stripes[i].shard.atDepth {
 				n += int(count)
 			}

@@ -55,6 +55,7 @@ func (s *Stripe) IdleTime(h uint64, key []byte) time.Duration {
 // accessedAt returns the offset of the access time, which is the last field of an entry's header.
 func (b block) accessedAt() int { return int(headerLens[b.u8(0)&127]) - accessedBytes }
 
+// accessed returns the time at which the entry was last written or touched by Access.
 func (b block) accessed() AccessTime { return AccessTime(b.u32(b.accessedAt())) }
 
 // setAccessed updates the entry's access time. It skips the store if the time is unchanged, so that

@@ -21,6 +21,8 @@ func TestAccessTime_NeverOverestimatesDespitePauses(t *testing.T) {
 		m.accessTime.Store(math.MaxUint32 - 10)
 		pauses := rapid.SampledFrom([]time.Duration{0, time.Millisecond, 99 * time.Millisecond, time.Minute})
 		var now time.Duration
+		// lastSeen maps each reading of the coarse clock to the latest real time at which a key
+		// could have been stamped with it.
 		lastSeen := map[AccessTime]time.Duration{}
 		pause := func() {
 			now += pauses.Draw(t, "pause")
@@ -56,6 +58,8 @@ func TestIdleTime_SurvivesGrowthAndCompaction(t *testing.T) {
 		}
 	}
 	each(keys, func(s *Stripe, h uint64, key []byte, _ bool) { s.Put(h, key, key, Meta{}) })
+	// Advance the clock by a minute. Then access every key except the idle ones, and triple the
+	// number of keys so that the table grows.
 	table.mem.accessTime.Add(uint32(time.Minute / accessTick))
 	each(3*keys, func(s *Stripe, h uint64, key []byte, idle bool) {
 		if !s.Access(h, key, new(Entry), !idle) {

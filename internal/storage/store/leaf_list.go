@@ -76,11 +76,14 @@ func sumLengths(tags []byte) (sum int, ok bool) {
 	var sums, long uint64 // sums holds four 16-bit partial sums
 	for ; len(tags) >= 8; tags = tags[8:] {
 		w := load8(tags)
+		// Add each pair of adjacent tags into one 16-bit lane.
 		sums += w&even + w>>8&even
+		// Inverting w turns a longElement tag (255) into a zero byte.
 		long |= zeros(^w)
 	}
 	for _, tag := range tags {
 		sums += uint64(tag)
+		// Only the tag 255 carries into the ninth bit.
 		long |= (uint64(tag) + 1) >> 8
 	}
 	// The multiplication adds the four partial sums together in the top 16 bits.

@@ -30,6 +30,7 @@ func TestList_ShortAndLongElementsShareLeaves(t *testing.T) {
 	x.do(func(c *Collection) { c.Fill(len(want), func(i int) Element { return Element{Value: want[i]} }) })
 	for step := range 2000 {
 		x.do(func(c *Collection) {
+			// Edit the head, the tail or a random position with equal probability.
 			at := []int{0, len(want) - 1, rng.IntN(len(want))}[rng.IntN(3)]
 			e := element()
 			switch choice := rng.IntN(8); {
@@ -45,6 +46,7 @@ func TestList_ShortAndLongElementsShareLeaves(t *testing.T) {
 				c.Insert(at, e)
 				want = slices.Insert(want, at, e)
 			}
+			// Compare the whole list only on every tenth step.
 			for i := 0; i < len(want) && step%10 == 0; i++ {
 				if got := c.At(i).Value; !bytes.Equal(got, want[i]) || c.Len() != len(want) {
 					t.Fatalf("step %d: element %d of %d is %.20q, want %.20q in a list of length %d",

@@ -57,6 +57,7 @@ func (l *stripeLists) fill(t *Table, entries []Entry) (mask uint64) {
 	for i := range l.first {
 		l.first[i] = endOfList
 	}
+	// Prepend in reverse, so that each list ends up in the original order.
 	for i := len(entries) - 1; i >= 0; i-- {
 		l.hashes[i] = t.Hash(entries[i].Key)
 		stripe := t.StripeIndex(l.hashes[i])
@@ -70,6 +71,7 @@ func (l *stripeLists) fill(t *Table, entries []Entry) (mask uint64) {
 // lockAny locks one of the stripes in mask and returns its index. It prefers a stripe that can be
 // locked without waiting.
 func (t *Table) lockAny(mask uint64) int {
+	// Each iteration clears the lowest set bit.
 	for rest := mask; rest != 0; rest &= rest - 1 {
 		if i := bits.TrailingZeros64(rest); t.stripes[i].TryLock() {
 			return i
@@ -83,6 +85,8 @@ func (t *Table) lockAny(mask uint64) int {
 // loadList stores the entries in the list that begins at first, prefetching the buckets of upcoming
 // entries as it goes.
 func (s *Stripe) loadList(l *stripeLists, first int16, entries []Entry) error {
+	// ahead runs up to prefetchBatch entries in front of i, and fetched is the distance between
+	// them.
 	ahead := first
 	for i, fetched := first, 0; i != endOfList; i = l.next[i] {
 		for ; ahead != endOfList && fetched < prefetchBatch; ahead = l.next[ahead] {

@@ -11,6 +11,7 @@ import (
 func FuzzLoad(f *testing.F) {
 	tab := New(Options{})
 	for _, name := range modelNames {
+		// Build a valid collection for the seed corpus: random seed 1, 30 changes and no deletions.
 		changeSome(tab, name, 1, 30, 0)
 	}
 	view := tab.NewView()
@@ -26,6 +27,7 @@ func FuzzLoad(f *testing.F) {
 	tab.Close()
 	// Add seeds that contain a duplicate member.
 	for _, member := range [][]byte{[]byte("short"), bytes.Repeat([]byte("long"), 20)} {
+		// A sorted set element is an 8-byte score followed by the member.
 		element := func(score byte) []byte { return append([]byte{7: score}, member...) }
 		f.Add(uint8(KindSorted), uint8(FirstPart), appendLengthPrefixed(appendLengthPrefixed(nil, element(1)), element(2)))
 		f.Add(uint8(KindSorted), uint8(Whole), []byte(packed(nil).splice(nil, 0, 0, element(2), element(1))))

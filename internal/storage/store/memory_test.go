@@ -30,6 +30,7 @@ func TestData_EqualsTheMemoryNeededAfterARestart(t *testing.T) {
 	defer tab.Close()
 	want := func(after string, megabytes int64) {
 		t.Helper()
+		// Round to the nearest megabyte.
 		if got := (mem.Data() + 500_000) / 1_000_000; got != megabytes {
 			t.Errorf("after %s: Data() = %d, want about %d MB", after, mem.Data(), megabytes)
 		}
@@ -40,9 +41,12 @@ func TestData_EqualsTheMemoryNeededAfterARestart(t *testing.T) {
 		s.Find(tab.Hash([]byte("a")), []byte("a"), &e)
 		s.PutCopy(h, key, &e, Meta{})
 	})
+	// The two keys share one 2 MB list in memory, but would need 4 MB after a restart.
 	want("a copy", 4)
 	withKey(tab, "s", func(s *Stripe, h uint64, key []byte) { s.Put(h, key, make([]byte, 1_000_000), Meta{}) })
 	view := tab.NewView()
+	// Deleting the original leaves the 2 MB copy and the 1 MB string, even though the view retains
+	// the original.
 	deleteKey(tab, "a")
 	want("deleting the original while a view is open", 3)
 	deleteKey(tab, "s")

@@ -43,6 +43,8 @@ const (
 // destination, to, must be empty and must have no other writers. A table can have at most one
 // mirror at a time. The caller must finish the mirror with Complete or Abort.
 func (t *Table) Mirror(to *Table, include func(key []byte) bool) *Mirror {
+	// Exclude the destination from Memory.Data until Complete, so that the keys are not counted
+	// twice.
 	to.eachShard((*shard).clearData)
 	tracker := t.Track(TrackOptions{Database: database.All, Prefixes: []string{""}, Wanted: include})
 	return &Mirror{from: t, to: to, tracker: tracker}
@@ -76,6 +78,7 @@ func (m *Mirror) Scan() (more bool) {
 	visit := func(e *Entry) {
 		switch {
 		case len(e.stored()) > mirrorScanBytes:
+			// Record the key as if it had changed, which leaves it to CopyChanged.
 			m.tracker.record(m.from.Hash(e.Key), e.Key, block{})
 		case m.tracker.Wanted(e.Key):
 			bytes += m.put(e.Key, e)
@@ -153,6 +156,7 @@ func (m *Mirror) Complete(beforeCounting func(bytes int64)) {
 	beforeCounting(m.to.Stats().Data)
 	m.to.eachShard(func(d *shard) {
 		d.countData()
+		// The destination does not know which keys the source removed earlier (see removed.go).
 		d.removed = removedUnknown
 	})
 }

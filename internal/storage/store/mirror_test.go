@@ -55,6 +55,7 @@ func changeAtRandom(t *Table, rng *rand.Rand, index uint64) {
 	default: // the lower-numbered hashes stay packed and are modified in place
 		var c Collection
 		c.Open(s, h, key, KindHash, true)
+		// key[5] is the digit n in "hash n", and that hash has up to 4^n fields.
 		c.Set(fmt.Append(nil, rng.IntN(1<<(2*(key[5]-'0')))), fmt.Appendf(nil, "%020d", index))
 		c.Close(m)
 	}
@@ -90,8 +91,10 @@ func TestMirror_CopiesEveryChangeMadeBeforeComplete(t *testing.T) {
 			change(200)
 			m.CopyChanged()
 		}
+		// Catch up with the writes that were made between the steps of the scan.
 		for m.CopyChanged() > 0 {
 		}
+		// Leave some changes for Complete to copy.
 		change(300)
 		before := mem.Data()
 		counted := int64(0)
@@ -127,6 +130,7 @@ func TestMirror_BreaksWhenAllKeysChange(t *testing.T) {
 		mem := NewMemory(0)
 		from := New(Options{Memory: mem})
 		to := New(Options{Memory: mem})
+		// Store one key in database 0 and one in database 1. evenKey selects both.
 		for _, key := range []string{"key 0", "\x00db1key 0"} {
 			if err := from.Load(&Entry{Key: []byte(key), Version: 1}); err != nil {
 				t.Fatal(err)

@@ -55,6 +55,7 @@ func (m *tableModel) key(t *rapid.T) []byte {
 	case n == 1:
 		return bytes.Repeat([]byte("long"), 100)
 	}
+	// Spread the ordinary keys over three databases.
 	return fmt.Appendf(database.AppendKey(nil, n%3, nil), "k\x00%d", n)
 }
 
@@ -62,6 +63,7 @@ func (m *tableModel) key(t *rapid.T) []byte {
 // allocating a block.
 func (m *tableModel) value(t *rapid.T) []byte {
 	n := rapid.SampledFrom([]int{0, 1, 8, 30, 64, 200, 255, 256, 257, 1000, 5000, 33 << 10, 70 << 10, 600 << 10}).Draw(t, "len")
+	// Shorten most of the large values.
 	if n > 1000 && rapid.IntRange(0, 3).Draw(t, "seldom") != 0 {
 		n %= 1000
 	}
@@ -241,6 +243,7 @@ func (m *tableModel) swapDatabases(t *rapid.T) {
 	swapped := map[string]modelEntry{}
 	for key, e := range m.want {
 		if db, plain := database.Split([]byte(key)); db == a || db == b {
+			// a+b-db is the other of the two databases.
 			key = string(database.AppendKey(nil, a+b-db, plain))
 			e.Version = max(e.Version, m.swap)
 		}
@@ -285,6 +288,8 @@ func (m *tableModel) sweep(t *rapid.T) {
 		case e.ExpireAt < m.clock:
 			m.removeKey(key)
 			removed--
+		// The key has expired by the wall clock but not yet by log time, so Sweep must keep it and
+		// report Due.
 		case e.ExpireAt < wall:
 			wantDue = true
 		}
@@ -416,11 +421,14 @@ func TestTable_BehavesLikeAMapWithViewsScansAndExpiry(t *testing.T) {
 		o := Options{
 			Stripes: rapid.SampledFrom([]int{1, 2, 4}).Draw(t, "stripes"), Memory: memoryWith(rapid.Bool().Draw(t, "compression")),
 			SizeHint: rapid.SampledFrom([]int{0, 0, 1000}).Draw(t, "hint"),
+			// Sometimes start the view numbers just below their maximum.
 			lastView: rapid.SampledFrom([]uint32{0, maxView - 2}).Draw(t, "views"),
 			shape:    rapid.SampledFrom([]shape{tiny(), {ranges: 1, stash: 1, walk: 1}, {ranges: 7, stash: 2, walk: 5}}).Draw(t, "shape"),
 		}
 		m := &tableModel{t: New(o), mem: o.Memory, want: map[string]modelEntry{}, clock: 1000, time: 1000}
 		m.t.SetTime(m.time)
+		// An action that is listed under two names is chosen twice as often. The action with the
+		// empty name runs after every other action.
 		t.Repeat(map[string]func(*rapid.T){
 			"put": m.put, "put again": m.put, "append": m.append, "write at": m.writeAt, "set meta": m.setMeta, "delete": m.delete, "clear": m.clear, "clear database": m.clearDatabase, "swap": m.swapDatabases,
 			"sweep": m.sweep, "step back": m.stepBack, "scan": m.continueScan, "view": m.view, "view next": m.viewNext, "view on": m.viewNext,

@@ -34,6 +34,7 @@ func (n node) at(i, l int) []byte       { return unsafe.Slice((*byte)(n.ptr(i)),
 // it into an inner node.
 func (n node) init(class uint8) {
 	*n.refs() = 1
+	// Set len to 0, class, and level to 0 with a single store.
 	*(*uint32)(n.ptr(4)) = uint32(class) << 16
 	n.setUsed(0)
 }

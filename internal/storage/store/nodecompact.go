@@ -110,6 +110,8 @@ func (t *tree) evacuate(index int) (next int) {
 	var p path
 	t.seek(index, &p)
 	for d := range p.depth {
+		// A shared node is immutable, so its children cannot be moved either. Skip the rest of the
+		// tree in this pass.
 		if t.nodes.shared(p.inner[d].ref) {
 			return int(t.count)
 		}
@@ -231,6 +233,7 @@ func (s *shard) moveNodes(ref uint32, index *int) (more bool) {
 	b := s.block(ref)
 	v := b.value()
 	r := readRoots(v)
+	// The entry has no roots while a Collection owns its trees (see takeTrees).
 	if r.main == 0 {
 		return false
 	}
@@ -249,6 +252,7 @@ func (s *shard) moveNodes(ref uint32, index *int) (more bool) {
 		}
 		total += int(t.count)
 	}
+	// Write the roots back into the entry, since they may have moved.
 	r.append(v[:0], b.kind())
 	return *index < total
 }

@@ -15,6 +15,7 @@ func TestSparseNodes_AreReclaimed(t *testing.T) {
 	tab := New(Options{})
 	defer tab.Close()
 	n := suite.Size(60_000, 300_000)
+	// The first letter of a key selects its kind, so these are a hash and a set.
 	names := []string{"h", "s"}
 	key := func(i int) []byte { return fmt.Appendf(nil, "element %d", i) }
 	for _, name := range names {
@@ -39,6 +40,7 @@ func TestSparseNodes_AreReclaimed(t *testing.T) {
 			}
 		})
 	}
+	// Each call to Sweep does only a small amount of compaction, so many calls are needed.
 	for range 1500 {
 		tab.Sweep(0, 100)
 	}

@@ -66,6 +66,7 @@ func (h *nodeHeap) newNode(size int) (uint32, node) {
 	}
 	ref, grown := h.alloc(class, uint64(size))
 	c := h.chunkOf(ref)
+	// Write only if the address has changed, because other goroutines read bases without the lock.
 	if base := h.chunks[c].base; h.bases[c] != base {
 		h.bases[c] = base
 	}
@@ -114,6 +115,7 @@ func (h *nodeHeap) shared(ref uint32) bool { return atomic.LoadUint32(h.node(ref
 // inner node is queued for sweep instead, so that dropping a tree of any size takes constant time.
 func (h *nodeHeap) drop(ref uint32) {
 	n := h.node(ref)
+	// Adding ^uint32(0) subtracts 1.
 	remaining := atomic.AddUint32(n.refs(), ^uint32(0))
 	if invariants.Enabled {
 		invariants.Check(remaining != math.MaxUint32, "reference to node %#x dropped twice", ref)
@@ -190,6 +192,7 @@ func (h *nodeHeap) endLoan() {
 // close removes a heap that is no longer in use from the memory accounting. It returns the
 // underlying heap, whose chunks unmapQueued must still unmap.
 func (h *nodeHeap) close() *heap {
+	// Subtract only the bytes that were reported to mem.
 	h.mem.add(h.unreported - h.bytes)
 	h.bytes = 0
 	h.unreported = 0

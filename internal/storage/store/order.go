@@ -97,6 +97,7 @@ func (o order) numberOf(e []byte) uint64 {
 	case byKey:
 		return streamNumber(o.keyOf(e))
 	case byName:
+		// A stub stores its sort number instead of a key (see stub.go).
 		if e[0] == keyless {
 			return load8(e[1:])
 		}
@@ -134,6 +135,9 @@ func (o order) compare(e []byte, t *target) int {
 // scoreBits maps a score to an unsigned integer, preserving order. It treats -0 as 0. The score
 // must not be NaN.
 func scoreBits(f float64) uint64 {
+	// Adding 0 turns -0 into 0. Negative numbers have all their bits inverted, because a larger
+	// magnitude must sort first. Other numbers get the top bit set, so that they sort after the
+	// negative ones.
 	b := math.Float64bits(f + 0)
 	if b>>63 != 0 {
 		return ^b
@@ -163,6 +167,7 @@ func elementHash(b []byte) uint64 {
 		h = fold(load8(b)^h, load8(b[8:])^k1)
 		b = b[16:]
 	}
+	// Hash the last 16 bytes or fewer, using loads that may overlap.
 	var x, y uint64
 	switch {
 	case len(b) >= 8:

@@ -65,6 +65,7 @@ func newOverlay(s *Stripe, e *Entry, admit func(int) bool, counters ...*Memory) 
 	o.shard = d
 	o.ref = f.ref
 	o.counters = append(o.counters, d.mem)
+	// Keep both the block and its shard alive, even if the key is deleted or the table is cleared.
 	d.pin(f.ref)
 	d.refCount++
 	if d.sharers == nil {
@@ -173,6 +174,7 @@ func (o *overlay) partAt(at int) []byte {
 	switch page := o.pages[at/PageBytes]; {
 	case page != nil:
 		return page[at%PageBytes:]
+	// The overlay has grown past the original, and unwritten bytes read as zero.
 	case at >= len(o.original):
 		return make([]byte, rest)
 	case len(o.pages) == 0:
@@ -240,6 +242,7 @@ func (t *Table) PutShared(src *Stripe, e *Entry, m Meta) {
 		return
 	}
 	m.Kind = e.Kind
+	// The entry itself has an empty value, because reads go to the overlay.
 	s.Put(h, e.Key, nil, m)
 	d := s.shard
 	if d.overlays == nil {

@@ -60,11 +60,14 @@ func compareOverlays(t *testing.T, mem *Memory) {
 			c.shared.Close()
 			c.whole.Close()
 			*c = pair{newTable(), newTable()}
+			// If the original exists, start the new pair from its current value: one table gets an
+			// overlay and the other a full copy.
 			if e.Key != nil {
 				c.shared.PutShared(original.Stripe(0), &e, Meta{})
 				c.whole.Stripe(0).PutCopy(c.whole.Hash(key), key, &e, Meta{})
 			}
 		case 1:
+			// Change the original and roll the change back. Neither step may affect the overlays.
 			var u Undo
 			u.Save(original.Stripe(0), original.Hash(key), key)
 			change(rng.Uint64(), original)
@@ -108,6 +111,8 @@ func TestOverlay_IsIsolatedFromInPlaceWrites(t *testing.T) {
 	writer.Go(func() {
 		for at := length - 1; at > 0; at -= 1001 {
 			withKey(table, "k", func(s *Stripe, h uint64, key []byte) {
+				// Vary the version and toggle the expiry time as well, which would normally change
+				// the size of the entry's header.
 				s.WriteAt(h, key, at, []byte{1}, Meta{Version: uint64(at) << 30, ExpireAt: int64(at % 2 << 50)})
 				s.Find(h, key, &after)
 			})
@@ -165,6 +170,7 @@ func TestOverlay_ManyReadersUseBoundedMemory(t *testing.T) {
 			for i := range readers {
 				readers[i] = s.Pin(&e, nil)
 			}
+			// Write across the whole value, skipping a page after each write.
 			for at := 0; at < length; at += partBytes + PageBytes {
 				s.WriteAt(h, key, at, bytes.Repeat([]byte{1}, partBytes), Meta{})
 			}

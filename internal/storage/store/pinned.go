@@ -34,10 +34,13 @@ func PinCollection(e *Entry) *Pinned {
 	// A compressed value keeps its bytes beyond len(e.Value); see Entry.stored.
 	p.Value = bytes.Clone(e.stored())[:len(e.Value)]
 	if e.coder != nil {
+		// The stripe's own coder may be used only under the stripe lock.
 		p.coder = &e.coder.mem.heapCoder
 	}
 	if p.Large() {
 		r := readRoots(p.Value)
+		// Referencing the roots makes the trees immutable, and adding a user keeps their heap
+		// mapped.
 		r.each(p.nodes.retain)
 		p.nodes.users.Add(1)
 	}

@@ -21,6 +21,7 @@ func TestPinned_KeepsItsValueAndThenFreesIt(t *testing.T) {
 		s.Put(h, key, value, Meta{})
 		s.Find(h, key, &e)
 		pinned := s.Pin(&e, nil)
+		// Modify the value and then destroy the table. The pinned copy must be unaffected.
 		s.WriteAt(h, key, 0, []byte("new"), Meta{})
 		s.Unlock()
 		table.Clear()

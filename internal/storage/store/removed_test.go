@@ -17,14 +17,20 @@ func TestHighestRemoved_CoversEveryKeyThatHasExisted(t *testing.T) {
 		}
 	}
 	expect("loading", 0, false)
+	// Set the bound to 3. Writing a key with version 8 must leave it there.
 	table.BoundRemovals(3)
 	s.Put(table.Hash(key), key, nil, Meta{Version: 8})
 	expect("a write", 3, true)
+	// Deleting the key raises the bound to its version, 8. The bound is already known, so
+	// BoundRemovals(20) is ignored.
 	s.Delete(table.Hash(key), key)
 	table.BoundRemovals(20)
 	expect("a deletion", 8, true)
+	// Swap databases 0 and 1 at version 21. This removes keys without visiting them, so the bound
+	// becomes unknown.
 	table.SwapLocked(0, 1, 21)
 	expect("a swap", 0, false)
+	// Make the bound known again, and check that a flush has the same effect.
 	table.BoundRemovals(21)
 	table.Clear()
 	expect("a flush", 0, false)

@@ -58,6 +58,7 @@ func (b *scanBudget) exhausted() bool { return b.entries <= 0 || b.ranges <= 0 |
 func (t *Table) ScanOnly(f *Filter, cursor uint64, n int, fn func(e *Entry)) (next uint64) {
 	cursor %= cells
 	n = max(n, 1)
+	// The limit on ranges bounds the work in a sparse table, where most of them are empty.
 	budget := scanBudget{entries: n, ranges: 4*n + 64, keyBytes: MaxScannedKeyBytes}
 	live := t.unexpired(fn)
 	// Declare e outside the loop, because passing it to fn makes it escape to the heap.
@@ -78,6 +79,7 @@ func (t *Table) ScanOnly(f *Filter, cursor uint64, n int, fn func(e *Entry)) (ne
 // two. This allows a caller to omit the low bits of the cursor without visiting any entry twice. A
 // cursor of 0 is returned unchanged.
 func (t *Table) ScanToMultiple(f *Filter, cursor, unit uint64, fn func(e *Entry)) (next uint64) {
+	// Round the cursor up to a multiple of unit.
 	until := (cursor + unit - 1) &^ (unit - 1)
 	live := t.unexpired(fn)
 	budget := scanBudget{entries: math.MaxInt, ranges: math.MaxInt, keyBytes: math.MaxInt}
@@ -128,6 +130,7 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, budget *scanBudget, e
 		return at.end()
 	}
 
+	// If the segment mixes wanted and unwanted entries, each key's prefix has to be checked.
 	hasExcluded := g.header().databases&^dbMask != 0
 	// As in Redis, a database with only a few keys should be returned in a single page. To achieve
 	// this, ranges are not charged to the budget if the whole segment fits in the page. The work is

@@ -49,6 +49,8 @@ func (s *shard) insert(h uint64, ref uint32, expireAt int64, database uint32, ne
 		if !ok {
 			g = s.newSegment()
 			s.install(g, at)
+			// The range was empty when the open views began, so mark it as saved to hide the new
+			// entry from them.
 			g.bucket(rangeOf(cellOf(h), at.shift, s.ranges)).setSavedForView(newest)
 		}
 		if !s.shouldSplit(g, at) && s.placeEntry(g, at, h, ref, expireAt) {
@@ -73,6 +75,7 @@ func (s *shard) shouldSplit(g segment, at segmentPosition) bool {
 	// Fibonacci hashing (Knuth, TAOCP 6.4) spreads the thresholds evenly.
 	const goldenRatio = 0x9E3779B97F4A7C15
 	number := at.start >> (cellBits - at.shift)
+	// fraction is a 16-bit value that scales the threshold's increase from zero up to a third.
 	fraction := number * goldenRatio >> 48
 	limit := s.minSplitThreshold + int(fraction*uint64(s.minSplitThreshold/3)>>16)
 	if s.loading {
@@ -279,12 +282,15 @@ func (s *shard) merge(cell uint64) {
 		if !ok || at.shift == s.bits || int(g.header().count) > s.slots()/8 {
 			return
 		}
+		// Siblings differ only in the last of their common bits. The parent covers both.
 		parent := segmentPosition{at.start &^ (1 << (cellBits - at.shift)), at.shift - 1}
 		start := parent.start // first cell of the sibling
 		if start == at.start {
 			start += 1 << (cellBits - at.shift)
 		}
 		sibling, siblingAt, ok := s.segmentAt(start)
+		// Do not merge if the sibling has been split further, or if the result would be more than a
+		// third full.
 		if siblingAt.shift != at.shift || (ok && int(g.header().count+sibling.header().count) > s.slots()/3) {
 			return
 		}

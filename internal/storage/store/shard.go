@@ -130,6 +130,7 @@ func (s *shard) data() int64 { return s.bytes + s.extra }
 
 // clearData excludes the entire shard from Memory.Data.
 func (s *shard) clearData() {
+	// Subtract only the amounts that were reported to mem.
 	s.reportData(s.unreported - s.bytes + s.unreportedExtra - s.extra)
 	s.cleared = true
 }
@@ -143,6 +144,7 @@ func (s *shard) countData() {
 // index returns the index of the directory entry for a cell, which is a position in the hash space
 // (see position.go).
 func (s *shard) index(cell uint64) uint64 {
+	// Shift out the stripe bits, and keep the next depth bits.
 	return cell << (hashRest + s.bits) >> (64 - s.depth)
 }
 
@@ -191,6 +193,7 @@ func (s *shard) find(h uint64, key []byte) (f found, ok bool) {
 // written stalls the CPU.
 func (s *shard) locate(h uint64, key []byte, f *found) bool {
 	h, key = s.storedKey(h, key)
+	// This is s.index, computed directly from the hash.
 	d := s.dir[h<<s.bits>>(64-s.depth)]
 	if d == 0 {
 		return false
@@ -229,6 +232,7 @@ func (s *shard) findInOverflow(home *bucket, tag uint8, key []byte, f *found) bo
 
 // findIn searches one bucket for key, and sets f.slot and f.ref if it is found.
 func (s *shard) findIn(b *bucket, tag uint8, key []byte, f *found) bool {
+	// Each candidate slot is one set bit, at a position of 8 times the slot number plus 7.
 	lo, hi := b.match(tag)
 	for lo != 0 {
 		i := bits.TrailingZeros64(lo) >> 3
@@ -298,6 +302,8 @@ func (s *shard) refsOfRange(g segment, at segmentPosition, rangeIndex int, dst *
 	if prev < 0 {
 		prev = s.ranges - 1
 	}
+	// The previous range may have overflowed into this bucket. Only then must the keys be hashed to
+	// tell the two apart.
 	hasOtherRanges := s.ranges > 1 && g.bucket(prev).inNext() > 0
 	n = s.collectBucket(b, at, rangeIndex, hasOtherRanges, dst, 0)
 	if b.inNext() > 0 {

@@ -203,6 +203,7 @@ func (c *Collection) removeMember() {
 // cutMembers removes from the members tree the members whose ranks in main are in the range [from,
 // to).
 func (c *Collection) cutMembers(from, to int) {
+	// When all members are removed, drop the whole tree instead of looking up each one.
 	if from == 0 && to == int(c.main.count) {
 		c.members.dropSubtree(c.members.root)
 		c.members.root = 0
@@ -269,6 +270,7 @@ func (c *Collection) Rank(member []byte) (i int, ok bool) {
 func (c *Collection) BelowScore(score float64, orEqual bool) int {
 	x := target{key: scoreBits(score)}
 	if orEqual {
+		// Encoded scores are ordered integers, so adding 1 gives the next possible score.
 		x.key++
 	}
 	i, _ := c.below(x)

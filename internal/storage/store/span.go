@@ -36,6 +36,7 @@ type spanRef uint32
 func (h *heap) startOf(r spanRef) uint32 { return h.pageRef(uint32(r>>8), int(uint8(r))) }
 
 func (h *heap) span(r spanRef) *span {
+	// A span is at least 4 pages long, so its first page divided by 4 is unique within the chunk.
 	return &h.chunks[r>>8].meta.spans[uint8(r)/4]
 }
 

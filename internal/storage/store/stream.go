@@ -66,6 +66,8 @@ func (c *Collection) indexRange() (from, to int) {
 	}
 	o := c.owner()
 	if o.numEntriesAt != o.changes {
+		// The one-byte key sideKey sorts after all stream entries, and no later than any Side
+		// element.
 		o.numEntries, _ = o.below(byKey.targetOf([]byte{sideKey}, 0))
 		o.numEntriesAt = o.changes
 	}

@@ -20,6 +20,8 @@ func TestStream_AppendsProduceFullLeaves(t *testing.T) {
 	for i := range uint64(entries) {
 		s.Lock()
 		c.Open(s, h, key, KindStream, i > 0)
+		// Imitate XADD. The ID is a time in milliseconds and a sequence number, with three entries
+		// per millisecond, and every append also updates the metadata.
 		c.Set(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, 1_800_000_000_000+i/3), i%3), make([]byte, valueLen))
 		c.Side().Set([]byte{0}, binary.BigEndian.AppendUint64(nil, i))
 		c.Close(Meta{Version: i + 1})

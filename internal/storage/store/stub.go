@@ -103,6 +103,7 @@ func locatorLength(previous, e []byte) int {
 // that it needs is already taken, it returns false and changes nothing.
 func (c *Collection) addStub(hash uint64, previous, e []byte) bool {
 	length := locatorLength(previous, e)
+	// An element of main is an 8-byte score followed by the member.
 	locator := e[8:min(8+length, len(e))]
 	role := uint8(wholeLocator)
 	var number uint64
@@ -187,6 +188,7 @@ func (c *Collection) releasePrefix(number uint64) {
 
 // addReferences changes the reference count of the shared prefix at c.q, and returns the new count.
 func (c *Collection) addReferences(delta int) uint32 {
+	// The count is modified in place, so first copy any shared nodes on the path.
 	c.members.own(&c.q)
 	field := c.members.elem(&c.q)[keylessHead:]
 	count := le.Uint32(field) + uint32(delta)
@@ -200,6 +202,7 @@ func (c *Collection) appendLocator(dst []byte, s stub) []byte {
 	if number, ok := prefixNumberOf(s); ok {
 		c.members.find(&target{key: number}, &c.q, false)
 		dst = append(dst, c.members.elem(&c.q)[prefixHead:]...)
+		// Skip the prefix number.
 		end = end[8:]
 	}
 	return append(dst, end...)

@@ -104,6 +104,8 @@ func FuzzSortedSet(f *testing.F) {
 			member, op := testMember(int(ops[0])), ops[1]
 			openLocked(table, "z", func(c *Collection) {
 				c.PackLargerSortedSets = op&4 != 0
+				// The low two bits of op select the operation: 0 and 1 set score 0, 2 sets score 1,
+				// and 3 deletes the member.
 				if score := float64(op % 4 / 2); op%4 < 3 {
 					c.SetScore(member, score)
 					want.setScore(member, score)
@@ -138,6 +140,7 @@ func TestSortedSet_StoresLongMembersOnce(t *testing.T) {
 					c.Fill(count, at)
 				}
 				for i := range count {
+					// Multiplying by a prime adds the members in a scattered order.
 					c.Add(at(i * 7919 % count))
 				}
 				checkMembers(t, c)
@@ -159,6 +162,7 @@ func TestSortedSet_SurvivesCollisionsOfAllKinds(t *testing.T) {
 	table := New(Options{Stripes: 1})
 	defer table.Close()
 	openLocked(table, "z", func(c *Collection) {
+		// Force tree form, because a packed set has no stubs.
 		c.grow()
 		for _, member := range []string{"", b, a, a + "1", a + "2", b + "1", b + "2"} {
 			c.SetScore([]byte(member), 0)
@@ -187,6 +191,7 @@ func TestSortedSet_StaysPackedUpToItsLimit(t *testing.T) {
 			if got := c.Len() - 1; got != want {
 				t.Errorf("with PackLargerSortedSets %v, %d members stayed packed, want %d", larger, got, want)
 			}
+			// Remove enough members for the set to be packed again.
 			c.Cut(min(want/2, maxRepackCount), c.Len())
 		})
 		openLocked(table, "z", func(c *Collection) {

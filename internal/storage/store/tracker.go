@@ -117,6 +117,7 @@ func (k *Tracker) Fork(wanted func(key []byte) bool) *Tracker {
 		for key, old := range k.changed[i] {
 			fork.pending.Add(1)
 			if old != nil {
+				// The fork needs its own pin, because k releases its pins at the next cut.
 				fork.changed[i][key] = PinCollection(&old.Entry)
 			}
 		}
@@ -238,6 +239,8 @@ func (b block) hasKind(kind uint8) bool { return b.p != nil && b.kind() == kind 
 // notifyTrackers notifies the matching trackers that a key is about to change. old is the key's
 // current block, or zero if the key does not exist, and kind is the kind of the new value.
 func (s *Stripe) notifyTrackers(h uint64, key []byte, old block, kind uint8) {
+	// Follow the key's bytes down the trie. Each node on the way lists the trackers whose prefix
+	// matches.
 	for node, depth := s.trackers, 0; node != nil; depth++ {
 		for _, k := range node.trackers {
 			if k.Kind == KindString || k.Kind == kind || old.hasKind(k.Kind) {

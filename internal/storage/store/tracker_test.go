@@ -21,6 +21,7 @@ func wantAll([]byte) bool { return true }
 // cut pins. Some of the writes are rolled back with an Undo.
 func TestTracker_RecordsEveryChangeAndReadsAsOfTheCut(t *testing.T) {
 	smallNodes(t)
+	// "h" and "h1" overlap, and "z" matches only sorted sets, which the Kind filter must exclude.
 	options := TrackOptions{Prefixes: []string{"h", "h1", "z"}, Kind: KindHash, Wanted: wantAll}
 	for seed := range suite.Size[uint64](4, 40) {
 		m := newCollectionModel(t, seed)
@@ -134,9 +135,12 @@ func setString(t *Table, key []byte) {
 func TestTracker_RecordsOnlyItsPrefixesAndKind(t *testing.T) {
 	table := New(Options{})
 	defer table.Close()
+	// This prefix is too long to be stored entirely in the trie of prefixes.
 	long := strings.Repeat("p", 2*maxTrieNodes)
 	tracker := table.Track(TrackOptions{Prefixes: []string{"doc:", long}, Kind: KindHash, Wanted: wantAll})
 	defer tracker.Stop()
+	// The steps run in order, and want lists the keys that Cut must return after each. A key is
+	// recorded if it has a tracked prefix and is a hash before or after the write.
 	for _, step := range []struct {
 		name  string
 		write func()
@@ -188,6 +192,8 @@ func TestTracker_ChangesOnlyAFewNodesOfTheTrie(t *testing.T) {
 	large.Stop()
 	large.Stop()
 	setField(table, "1:a", "1", Meta{})
+	// Stopping the large tracker, even twice, must remove its nodes and leave the other tracker
+	// working.
 	if root.size() != before || existing.Pending() != 1 {
 		t.Errorf("after Stop, the trie has %d nodes and the other tracker has %d pending keys, want %d and 1",
 			root.size(), existing.Pending(), before)
@@ -225,6 +231,7 @@ func TestTracker_BreaksWhenItMissesChanges(t *testing.T) {
 		table := New(Options{})
 		setField(table, "a", "1", Meta{})
 		setString(table, database.AppendKey(nil, 1, []byte("a")))
+		// Track every hash in database 0. MaxBytes is too small to record 100 changed keys.
 		tracker := table.Track(TrackOptions{Prefixes: []string{""}, Kind: KindHash, Wanted: wantAll, MaxBytes: 1000})
 		c.change(table)
 		if tracker.Broken() != c.want {

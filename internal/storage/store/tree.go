@@ -201,6 +201,7 @@ func narrow(children *[1 << 12]child, l int, key uint64) (lo, hi int) {
 	for i := width; i < l && children[i].key <= key; i += width {
 		lo = i + 1
 	}
+	// hi is the first sample after lo. Four children fit in each prefetched cache line.
 	hi = min((lo-1)/width*width+width, l)
 	prefetch.Lines(unsafe.Pointer(&children[lo-1]), (width+3)/4)
 	return lo, hi
@@ -266,6 +267,7 @@ func (t *tree) indexOf(p *path) int {
 	for _, s := range p.inner[:p.depth] {
 		n := t.nodes.node(s.ref)
 		kids := n.children()[:n.len()]
+		// Sum the counts on whichever side of the path has fewer children.
 		if int(s.i) < len(kids)/2 {
 			r += sumOf(kids[:s.i])
 		} else {
@@ -308,6 +310,8 @@ func (t *tree) stepToNextLeaf(p *path) bool {
 	if p.pos < t.nodes.node(p.leaf).len() {
 		return true
 	}
+	// Climb to the nearest ancestor that has a further child, and then descend to that child's
+	// first leaf.
 	d := p.depth - 1
 	for ; d >= 0; d-- {
 		if s := p.inner[d]; int(s.i)+1 < t.nodes.node(s.ref).len() {

@@ -64,6 +64,7 @@ func (f *filler) end() {
 		// parent.
 		f.row = f.row[:0]
 		for i := range parents {
+			// Divide the children evenly, so that the last parent is not left nearly empty.
 			group := children[i*len(children)/parents : (i+1)*len(children)/parents]
 			ref, _ := f.newInner(group, len(group)+1, level)
 			f.row = append(f.row, child{group[0].key, ref, uint32(sumOf(group))})

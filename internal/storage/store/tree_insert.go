@@ -131,6 +131,7 @@ func (t *tree) split(p *path, e []byte, tag uint8) {
 	if !alone {
 		if m := t.middle(n, p.pos, t.order.sizeOf(e)); p.pos < m {
 			from = 0
+			// m counts the new element too.
 			to = m - 1
 		} else {
 			from = m
@@ -185,6 +186,8 @@ func (t *tree) middle(n node, pos, size int) int {
 			a, b := n.bounds(t.order, old, old+1)
 			next = b - a + overhead
 		}
+		// Split before the first element whose midpoint is past the middle, but leave at least one
+		// element in the first part.
 		if i > 0 && 2*sum+next > total {
 			return i
 		}
@@ -202,6 +205,8 @@ func (t *tree) inOrder(p *path, e []byte) bool {
 		return t.atEdge(p)
 	}
 	n := t.nodes.node(p.leaf)
+	// A key's first byte tells stream entries from Side elements, so a different first byte means
+	// that e is the last of its group.
 	return p.pos == n.len() || t.order.keyOf(e)[0] != t.order.keyOf(n.elem(t.order, p.pos))[0]
 }
 
@@ -319,6 +324,8 @@ func (t *tree) replace(p *path, e []byte, tag uint8) {
 		t.fit(p)
 		return
 	}
+	// The longer element may not fit in the leaf, so finish the removal and use the general
+	// insertion.
 	t.add(p, -1)
 	t.insert(p, e, tag)
 }

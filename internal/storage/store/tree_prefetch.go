@@ -67,6 +67,8 @@ func (h *nodeHeap) prefetchElements(r roots, o order, elements [][]byte, step in
 	}
 	for range h.node(r.main).level() {
 		for i := range searches {
+			// Prefetch three cache lines of child records, starting one line (four records) before
+			// the estimated position.
 			d := &searches[i]
 			prefetch.Lines(unsafe.Pointer(&d.current.children()[max(estimateIndex(d.hash, d.lo, d.hi, d.current.len())-4, 0)]), 3)
 		}
@@ -84,6 +86,7 @@ func (h *nodeHeap) prefetchElements(r roots, o order, elements [][]byte, step in
 func (d *descent) inLeaf(o order) {
 	n := d.current
 	lines := 2
+	// Search the leaf's tags, which are the low bytes of the elements' hashes.
 	pos := bytes.IndexByte(n.at(leafHead, n.len()), uint8(d.hash))
 	if pos < 0 {
 		pos = max(estimateIndex(d.hash, d.lo, d.hi, n.len())-estimateError/2, 0)

@@ -22,6 +22,7 @@ func TestPrefetch_FindsTheRightLeavesWithoutAllocating(t *testing.T) {
 			for d.current.level() > 0 {
 				d.down(tab.nodes)
 			}
+			// scoreOf performs the real lookup, and leaves the leaf that it reached in c.q.leaf.
 			if c.scoreOf(e); d.current != tab.nodes.node(c.q.leaf) {
 				t.Errorf("prefetch descent for %q reached a different leaf than the real search", e)
 			}

@@ -27,6 +27,7 @@ func (t *tree) fit(p *path) {
 	if size < maxLeafSize/4 && t.merge(p) {
 		return
 	}
+	// Keep the block if it is at least three quarters full, or if a new one would be no smaller.
 	if size >= n.blockBytes()*3/4 || nodeClassOf(t.grownLeafSize(size)) == n.class() {
 		return
 	}
@@ -89,6 +90,7 @@ func (t *tree) replaceTwo(p *path, depth, i int, ref uint32) {
 	children := t.nodes.node(s.ref).children()
 	children[i].ref = ref
 	children[i].count += children[i+1].count
+	// Point the path at the second node, which removeChild then removes.
 	s.i = int32(i + 1)
 	t.removeChild(p, depth)
 }
@@ -234,6 +236,7 @@ func (t *tree) prune(ref uint32, from, to int) uint32 {
 	at := 0
 	for i := range n.len() {
 		c := n.children()[i]
+		// [a, b) is the part of the range within this child, relative to the child's first element.
 		a := max(from-at, 0)
 		b := min(to-at, int(c.count))
 		at += int(c.count)

@@ -68,6 +68,7 @@ func (w *treeChecker) node(ref uint32, lowerBound uint64) (sum int) {
 // leaf checks a leaf's size, and the order and hash tags of its elements.
 func (w *treeChecker) leaf(n node, lowerBound uint64) {
 	w.Helper()
+	// An element cannot be split, so a leaf with a single element may exceed the limit.
 	if n.len() > 1 && n.size(w.order) > maxLeafSize {
 		w.Fatalf("leaf with %d elements has %d bytes, which exceeds the limit", n.len(), n.size(w.order))
 	}
@@ -80,6 +81,8 @@ func (w *treeChecker) leaf(n node, lowerBound uint64) {
 		if w.order != byPosition && w.last != nil && w.order.compare(w.last, &target{number, w.order.keyOf(e)}) >= 0 {
 			w.Fatalf("elements are out of order: %q is stored before %q", w.last, e)
 		}
+		// In a tree ordered by hash, the leaf header is followed by one tag per element, which is
+		// the low byte of its hash.
 		if w.order.hashed() && n.at(leafHead+i, 1)[0] != uint8(number) {
 			w.Fatal("an element's tag does not match its hash")
 		}

@@ -67,6 +67,7 @@ func (l *nodeLog) save(id nodeID) bool {
 	}
 	n := id.nodes.node(id.ref)
 	size := n.blockBytes()
+	// A size of 0 means that the node is large enough to have its own mapping.
 	if size == 0 || size > maxSavedNode || len(l.bytes) > maxSavedBytes {
 		return false
 	}
@@ -83,6 +84,7 @@ func (l *nodeLog) contains(id nodeID) bool {
 		return l.known[id]
 	}
 	for i := range l.records {
+		// The kinds up to nodeCreated are nodeSaved and nodeCreated.
 		if r := &l.records[i]; r.nodeID == id && r.kind <= nodeCreated {
 			return true
 		}
@@ -92,6 +94,8 @@ func (l *nodeLog) contains(id nodeID) bool {
 
 func (l *nodeLog) add(r nodeRecord) {
 	l.records = append(l.records, r)
+	// Normally only the new record has to be added to known. When the map is first built, all of
+	// them do.
 	unindexed := l.records[len(l.records)-1:]
 	switch {
 	case len(l.records) <= maxLinearSearch:

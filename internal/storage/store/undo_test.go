@@ -36,9 +36,13 @@ func TestUndo_RestoresCollections(t *testing.T) {
 				for range changes {
 					m.c.Open(s, h, []byte(name), p.kind, exists)
 					m.changeOnce(&m.c, p)
+					// The first change creates the key, and removing the last element deletes it
+					// unless it is a stream.
 					exists = (exists || m.c.Changed()) && (len(p.elements) > 0 || p.kind == KindStream)
 					m.c.Close(Meta{Version: m.op})
 				}
+				// Keep the changes one time in five. Otherwise roll them back, usually after also
+				// deleting, replacing or copying the key.
 				switch m.rng.IntN(5) {
 				case 0:
 					u.Keep()
@@ -100,6 +104,8 @@ func blobStateOf(s *Stripe, h uint64, key []byte) blobState {
 func changeBlob(rng *rand.Rand, s *Stripe, h uint64, key []byte) {
 	length := []int{3, 300, longBlob, longBlob + 1, 3 * longBlob, maxRun + 9}[rng.IntN(6)]
 	value := bytes.Repeat([]byte{byte(1 + rng.IntN(255))}, length)
+	// Vary the size of the header with versions of every width, with or without an
+	// expiry time.
 	m := Meta{Version: rng.Uint64() >> rng.IntN(64), ExpireAt: int64(rng.IntN(2)) << 50}
 	switch old := blobStateOf(s, h, key); rng.IntN(9) {
 	case 0:
@@ -145,6 +151,7 @@ func undoStrings(t *testing.T, mem *Memory) {
 		}
 		if rng.IntN(3) == 0 {
 			u.Keep()
+			// The changes are kept, so Restore has nothing to undo and there is nothing to compare.
 			before = nil
 		}
 		u.Restore()

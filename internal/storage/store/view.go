@@ -147,6 +147,7 @@ func (i *TableView) Next(dst []Entry) []Entry {
 	for len(dst) == 0 {
 		if len(i.large.queue) > 0 {
 			dst = append(dst, i.large.read())
+			// A collection counts toward returned only once, for its first part.
 			if dst[0].Part == NextPart {
 				return dst
 			}
@@ -297,6 +298,8 @@ func (s *Stripe) save(g segment, at segmentPosition, rangeIndex int) {
 	}
 	start := at.rangeStart(rangeIndex, s.shard.ranges)
 	for _, v := range s.views {
+		// A view needs the range if it was neither saved for that view earlier nor passed by the
+		// view's walk.
 		if b.savedForView() < v.number && start >= v.pos && v.view.staysComplete() {
 			v.take(g, at, rangeIndex)
 			v.view.queued.Or(v.bit)
@@ -325,6 +328,7 @@ func (v *stripeView) put(ref uint32) int {
 	if r := b.roots(); r != (roots{}) {
 		nodes := v.shard.nodesOf(&r)
 		r.each(nodes.retain)
+		// If the nodes are in another table's heap, keep that heap mapped until unpin.
 		v.shard.useFar(nodes)
 	} else if h.blockClass() >= firstRun && !h.compressed {
 		// Compressed values are always copied, so that the size of a buffer bounds how much is

@@ -24,6 +24,7 @@ func (c *Collection) walkTo(index int, w *walk, decompress bool) (e []byte) {
 	if !c.large {
 		return c.packed.elem(index)
 	}
+	// pos is where the element would be if it were in the cached leaf.
 	pos := w.p.pos + index - w.index
 	follows := false
 	if w.valid && w.changes == c.changes && pos >= 0 && pos < c.main.nodes.node(w.p.leaf).len() {

@@ -29,6 +29,7 @@ func TestSegment_UnsyncedDirectoryEntrySurvivesPowerFailure(t *testing.T) {
 			Dir: "data/log", SegmentBytes: 32 << 10, MaxRecordBytes: 8 << 10, QueueBytes: 64 << 10, Policy: Always,
 		}
 		ignoreRecords := func(Record) error { return nil }
+		// The first Open hits the injected error and leaves the segment file behind.
 		if l, err := Open(o, ignoreRecords); err == nil {
 			l.Close()
 			t.Fatal("Open() succeeded although syncing the directory failed, want an error")
@@ -43,6 +44,8 @@ func TestSegment_UnsyncedDirectoryEntrySurvivesPowerFailure(t *testing.T) {
 		if err := l.Sync(t.Context()); err != nil {
 			t.Fatal(err)
 		}
+		// The record has been acknowledged as durable. Simulate a power failure and recover from
+		// what is left.
 		o.FS = mem.CrashClone(rand.New(rand.NewSource(seed)))
 		l.Close()
 		replayed := 0

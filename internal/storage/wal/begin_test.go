@@ -31,6 +31,8 @@ func TestBegin_NewLogAcceptsRecordsOfAnySize(t *testing.T) {
 	o := Options{FS: fs, Dir: "log", SegmentBytes: 128 << 10, MaxRecordBytes: 32 << 10}
 	l, _ := mustOpen(t, o)
 	var want []Record
+	// The first segment has only 4 KiB for records. Appending the 32 KiB record returns ErrBusy
+	// until a larger segment is ready, hence the retries.
 	for i, size := range []int{10, 32 << 10, 100, 20 << 10} {
 		r := rec(1, uint64(i+1), size)
 		retry(t, func() error {

@@ -54,6 +54,7 @@ func BenchmarkAppend(b *testing.B) {
 			for i := 0; b.Loop(); i++ {
 				r.Index++
 				pos := mustAppend(b, l, &r)
+				// Drain the queue regularly, with the timer stopped, so that it never fills up.
 				if i%64 == 63 {
 					b.StopTimer()
 					if err := l.Flush(pos); err != nil {

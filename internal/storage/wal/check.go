@@ -99,6 +99,7 @@ func (r *repair) run() error {
 		return nil
 	}
 	last := r.last()
+	// Nothing in this segment is usable, so move the whole file aside instead of copying its end.
 	if last.batches == 0 {
 		return r.setAside(last.name)
 	}
@@ -224,6 +225,7 @@ func Begin(fs vfs.FS, dir string, now time.Time) error {
 	if err != nil {
 		return fmt.Errorf("create log in %s: %w", dir, err)
 	}
+	// Create segment number 1, with space for the header and one more block.
 	s, err := createSegment(fs, dir, 1, 2*headerBytes, now)
 	if err != nil {
 		return err

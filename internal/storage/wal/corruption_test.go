@@ -42,6 +42,7 @@ func TestCorruption_TornLastBatchIsDiscarded(t *testing.T) {
 			tail := make([]byte, len(whole)-cut)
 			if filled {
 				garbage.Read(tail)
+				// Make sure that the garbage differs from the original in its very first byte.
 				tail[0] = ^whole[cut]
 			} else if strings.Trim(string(whole[cut:]), "\x00") == "" {
 				continue // the missing part was all zeros anyway
@@ -73,6 +74,8 @@ func TestCorruption_EveryFlippedBitIsDetectedAndLocated(t *testing.T) {
 	m := buildLog(t, simpleBatches(7, 20))
 	all := extents(t, m)
 	before := dumpDir(t, m)
+	// positions maps each byte to corrupt to the location that Open must report for it: offset 0
+	// for the header, and otherwise the start of its batch.
 	positions := map[int64]extent{}
 	for off := int64(0); off < headerBytes; off++ {
 		if off < 64 || off%16 == 0 || off >= headerOffChecksum { // only sample the header's unused bytes
@@ -115,6 +118,7 @@ func TestCorruption_IsLocatedInAnySegment(t *testing.T) {
 	for i, e := range all[:len(all)-1] {
 		off := e.start + rng.Int63n(e.end-e.start)
 		c := m.CrashClone(nil)
+		// patch returns the previous byte. Write it back with one bit flipped.
 		old := patch(t, c, e.file, off, []byte{0})
 		patch(t, c, e.file, off, []byte{old[0] ^ 0x40})
 		_, err := tryOpen(t, c)
@@ -134,6 +138,8 @@ func TestCorruption_InLastBatchIsDetectedAfterRestart(t *testing.T) {
 	l, _ := mustOpen(t, smallOptions(m, Always)) // writes a sync mark that confirms the last batch
 	c := m.CrashClone(nil)
 	mustClose(t, l)
+	// Corrupt a payload in the last of the three batches. Offset 40 is past the 24-byte record
+	// header.
 	patch(t, c, all[2].file, all[2].start+40, []byte("damage"))
 	if _, err := tryOpen(t, c); !errors.Is(err, ErrCorrupt) {
 		t.Fatalf("Open() = %v, want ErrCorrupt", err)
@@ -252,6 +258,7 @@ func TestCorruption_UnknownVersionIsNotReportedAsCorruption(t *testing.T) {
 	m := buildLog(t, simpleBatches(3, 60))
 	name := segmentName(testDir, 1)
 	h := readFile(t, m, name)[:headerBytes]
+	// Forge a header from a future format version, with a valid checksum.
 	le.PutUint32(h[headerOffVersion:], 7)
 	le.PutUint32(h[headerOffChecksum:], checksumOf(h))
 	patch(t, m, name, 0, h)
@@ -270,6 +277,8 @@ func TestCorruption_UnknownVersionIsNotReportedAsCorruption(t *testing.T) {
 func TestCorruption_OpenRemovesOnlyItsOwnTemporaryFiles(t *testing.T) {
 	batches := simpleBatches(3, 60)
 	m := buildLog(t, batches)
+	// The files are a half-created segment, two files that are not segments, and data that Repair
+	// has moved aside. Open may remove only the first.
 	for _, base := range []string{"0000000000000009.wal.tmp", "notes.txt", "1.wal", "0000000000000001.wal.4096.cut"} {
 		f, err := m.Create(testDir + "/" + base)
 		if err != nil {
@@ -302,6 +311,7 @@ func TestRepair_KeepsIntactPrefixAndMovesTheRestAside(t *testing.T) {
 		wantBatches := n // number of batches that should survive
 		switch e := all[n]; i % 4 {
 		default:
+			// Corrupt the first record of batch n, which invalidates that batch and all later ones.
 			patch(t, c, e.file, e.start+rng.Int63n(20), []byte{0xFF, 0xFE, 0xFD})
 		case 1: // a corrupt header invalidates the whole segment
 			patch(t, c, e.file, 100, []byte{1})
@@ -374,6 +384,8 @@ func TestRepair_SurvivesACrashAtEveryStep(t *testing.T) {
 	var crashedDisks []*vfs.Mem
 	rng := rand.New(rand.NewSource(5))
 	work := m.CrashClone(nil)
+	// Before each disk modification, save three possible outcomes of a power failure: one that
+	// loses all unsynced data, and two that lose a random part.
 	fs := vfs.Inject(work, func(op vfs.Op) error {
 		if op.Kind.Changes() {
 			crashedDisks = append(crashedDisks, work.CrashClone(nil), work.CrashClone(rng), work.CrashClone(rng))

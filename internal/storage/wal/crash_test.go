@@ -39,6 +39,7 @@ type expectation struct {
 func (m *model) expect(durablePos uint64) expectation {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	// Positions count Append calls and restart at every Open, so add the calls from earlier runs.
 	p := expectation{durable: m.base + int(durablePos), calls: m.calls[:len(m.calls):len(m.calls)], lowWatermarks: map[uint32]uint64{}}
 	for g, i := range m.lowWatermarks {
 		p.lowWatermarks[g] = i
@@ -72,6 +73,7 @@ func (p expectation) check(got []Record) (int, error) {
 	if len(got) == 0 {
 		last = 0
 	}
+	// Durable calls may be missing, at either end of the replay, only if snapshots cover them.
 	if last < p.durable && p.needed(last, p.durable) {
 		return 0, fmt.Errorf("the replay ends after %d calls, but %d were durable", last, p.durable)
 	}
@@ -152,6 +154,8 @@ func (r *crashRun) verify(disk *vfs.Mem, p expectation, op vfs.Op) {
 	}
 	// Records that recovery has replayed must survive even if another crash follows immediately.
 	p = expectation{durable: last, calls: p.calls[:last:last], lowWatermarks: p.lowWatermarks}
+	// Append a record for a group that the workload does not use. It is not synced, so it may or
+	// may not survive.
 	extra := rec(77, 1, 100)
 	if _, err := l.Append(extra); err == nil {
 		p.calls = append(p.calls, call{[]Record{*extra}})
@@ -250,6 +254,7 @@ func (r *crashRun) append(large bool) uint64 {
 func (r *crashRun) step(pos uint64) uint64 {
 	switch n := r.rng.Intn(20); {
 	case n < 12:
+		// One in twelve appends is large.
 		return r.append(n == 0)
 	case n < 14:
 		r.log.Kick()

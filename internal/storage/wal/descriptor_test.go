@@ -83,6 +83,8 @@ func TestDescriptors_ZeroingDoesNotHideWriteBackErrors(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// Once the write-back has failed, try to make a record durable. The log may already have
+	// stopped, in which case Append fails.
 	injected.Wait()
 	var acknowledged atomic.Bool
 	pos, err := l.Append(rec(1, 1, 100))

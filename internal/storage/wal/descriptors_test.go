@@ -46,7 +46,10 @@ func TestDescriptors_TooManyOpenFilesIsNotFatal(t *testing.T) {
 					}
 				}
 			}
+			// Without descriptors, no segment can be created, which the log reports in the same way
+			// as a full disk.
 			appendUntil(ErrNoSpace)
+			// Once files can be opened again, appends must resume without a restart.
 			outOfDescriptors.Store(false)
 			appendUntil(nil)
 			mustSync(t, l)

@@ -61,6 +61,8 @@ func failOnce(t *testing.T, p SyncPolicy, kind vfs.Kind) {
 	mustSync(t, l)
 	waitIdle(l)
 	armed.Store(true)
+	// The first record is durable. Writing or syncing this second one hits the injected error, and
+	// every later call must return it.
 	pos := mustAppend(t, l, rec(1, 2, 10))
 	l.NotifyDurable(pos, func() { acknowledged.Store(true) })
 	l.Kick()
@@ -68,6 +70,8 @@ func failOnce(t *testing.T, p SyncPolicy, kind vfs.Kind) {
 	if err := l.Sync(t.Context()); !errors.Is(err, syscall.EIO) {
 		t.Errorf("Sync() = %v, want EIO", err)
 	}
+	// Except under Always, Flush needs only the write, so it may succeed if it was the fsync that
+	// failed.
 	if err := l.Flush(pos); !errors.Is(err, syscall.EIO) && (kind == vfs.OpWrite || p == Always) {
 		t.Errorf("Flush() = %v, want EIO", err)
 	}
@@ -112,6 +116,7 @@ func TestDisk_FullDiskRejectsAppendsUntilSpaceIsFreed(t *testing.T) {
 			l, _ := mustOpen(t, smallOptions(m, p)) // a fatal error fails the test
 			mustAppend(t, l, rec(1, 1, 100))
 			mustSync(t, l)
+			// Make the disk full, and append until the space that is already allocated runs out.
 			m.SetLimit(m.Used())
 			var want []Record
 			want = append(want, *rec(1, 1, 100))
@@ -130,6 +135,8 @@ func TestDisk_FullDiskRejectsAppendsUntilSpaceIsFreed(t *testing.T) {
 					"accepted records durable", s)
 			}
 
+			// Free some space. Appends must resume, and a restart must replay every accepted
+			// record.
 			m.SetLimit(m.Used() + 1<<20)
 			r := rec(1, uint64(len(want)+1), 1000)
 			retry(t, func() error { _, err := l.Append(r); return err })
@@ -169,6 +176,8 @@ func TestDisk_TruncationFreesSpaceOnAFullDisk(t *testing.T) {
 	fill()
 	mustSync(t, l)
 	indexWhenFull := index
+	// Simulate a snapshot that covers every record. Truncation must then free enough space for
+	// another append.
 	l.SetLowWatermark(1, index)
 	if n, err := l.Truncate(); n == 0 || err != nil {
 		t.Fatalf("Truncate() = %d, %v, want at least one segment removed", n, err)
@@ -196,6 +205,8 @@ func TestDisk_LogOnAFullDiskOpens(t *testing.T) {
 	mustClose(t, l)
 	crashed.SetLimit(crashed.Used())
 	o.FS = crashed
+	// Open the log twice, to check that it is still usable after the first Open and Close on the
+	// full disk.
 	for range 2 {
 		l, got := mustOpen(t, o)
 		wantRecords(t, got, want)
@@ -248,6 +259,8 @@ func TestDisk_StalledSyncRejectsAppendsUnderEverySec(t *testing.T) {
 		l, _ := mustOpen(t, smallOptions(fs, EverySec))
 		stalling.Store(true)
 		pos := mustAppend(t, l, rec(1, 1, 10))
+		// The periodic sync starts after syncInterval and hangs. Just before it reaches stallLimit,
+		// appends must still be accepted.
 		<-time.After(syncInterval + stallLimit - 100*time.Millisecond)
 		later, err := l.Append(rec(1, 2, 10))
 		if err != nil {
@@ -263,6 +276,7 @@ func TestDisk_StalledSyncRejectsAppendsUnderEverySec(t *testing.T) {
 		if l.DurablePos() >= pos {
 			t.Fatal("a record was reported as durable while its fsync was still blocked")
 		}
+		// Let the sync finish. Appends must be accepted again.
 		stalling.Store(false)
 		close(release)
 		mustSync(t, l)
@@ -289,6 +303,7 @@ func TestDisk_BackgroundSyncDoesNotBlockAppendOrFlush(t *testing.T) {
 	o.SegmentBytes = 1 << 20
 	l, _ := mustOpen(t, o)
 	armed.Store(true)
+	// Request an early sync, and wait until it is blocked in fsync.
 	l.NotifyDurable(mustAppend(t, l, rec(1, 1, 10)), func() {})
 	<-entered
 	for i := range 100 { // would hang if the sync held a lock
@@ -335,6 +350,8 @@ func TestDisk_ReplayedRecordsAreDurable(t *testing.T) {
 	killed.done.Wait()
 	l, got := mustOpen(t, smallOptions(m, Never))
 	wantRecords(t, got, want)
+	// Simulate a power failure right after the restart. Open must have synced the records that it
+	// replayed.
 	got, err := tryOpen(t, m.CrashClone(nil))
 	if err != nil {
 		t.Fatal(err)

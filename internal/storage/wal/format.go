@@ -51,6 +51,7 @@ func recordSize(payload int) int64 {
 func appendRecord(dst []byte, r *Record) []byte {
 	dst = le.AppendUint32(dst, uint32(len(r.Payload)))
 	dst = le.AppendUint32(dst, r.Group)
+	// The type and the term share one word, with the type in the low byte.
 	dst = le.AppendUint64(dst, uint64(r.Type)|r.Term<<8)
 	dst = le.AppendUint64(dst, r.Index)
 	dst = append(dst, r.Payload...)
@@ -131,6 +132,7 @@ func decodeCommit(b []byte, id identity, off int64) (commit, bool) {
 		seq:    le.Uint64(b[commitOffSeq:]),
 		synced: le.Uint64(b[commitOffSynced:]),
 	}
+	// Batch numbers start at 1, and a batch can only confirm that earlier batches are durable.
 	return c, c.seq > 0 && c.synced < c.seq
 }
 
@@ -140,6 +142,7 @@ func verifyBatch(b []byte, id identity, off int64) bool {
 	if mutant.On(mutant.NoChecksum) {
 		return true // injected bug: trust the commit record without checking the records
 	}
+	// The last four bytes hold the checksum of everything before them.
 	end := len(b) - 4
 	return le.Uint32(b[end:]) == crc32.Update(id.seed(off), castagnoli, b[:end])
 }

@@ -49,6 +49,9 @@ func TestFormat_BatchIsValidOnlyAtItsOriginalLocation(t *testing.T) {
 	const off = headerBytes + 64
 	records := appendRecord(nil, rec(1, 1, 50))
 	n := int64(len(records))
+	// Encode batch number 9, which confirms that batch 8 is durable, for segment 3 with salt
+	// 0xABCDEF. Each case below verifies it with an identity and an offset, and ok is whether it
+	// must be valid.
 	b := appendCommit(bytes.Clone(records), id, off, 9, 8)
 	for name, tc := range map[string]struct {
 		id  identity
@@ -73,6 +76,7 @@ func TestFormat_BatchIsValidOnlyAtItsOriginalLocation(t *testing.T) {
 }
 
 func TestFormat_HeadersReadBackAsWritten(t *testing.T) {
+	// The segment number is 42, and the salt is arbitrary.
 	want := header{identity: newIdentity(42, 4711), created: 1_700_000_000_000}
 	b := want.encode()
 	got, err := decodeHeader(b, "f", 42)

@@ -14,6 +14,8 @@ import (
 // checksum verification.
 func FuzzSegment(f *testing.F) {
 	m := buildLog(f, simpleBatches(6, 60))
+	// Each batch of a valid log yields two seeds: the segment's body up to the end of that batch,
+	// and the batch's records without their commit record.
 	for _, e := range extents(f, m) {
 		f.Add(readFile(f, m, e.file)[headerBytes:e.end], false)
 		f.Add(readFile(f, m, e.file)[e.start:e.end-commitBytes], true)
@@ -26,6 +28,7 @@ func FuzzSegment(f *testing.F) {
 		}
 		id := newIdentity(1, 99)
 		if seal {
+			// Round the body down to a multiple of the record alignment, and seal it as batch 1.
 			body = appendCommit(body[:len(body)/recordAlign*recordAlign:len(body)], id, headerBytes, 1, 0)
 		}
 		m := vfs.NewMem()
@@ -53,6 +56,7 @@ func FuzzSegment(f *testing.F) {
 		if got, limit := allocated()-before, uint64(16*(headerBytes+len(body))+64<<10); got > limit {
 			t.Fatalf("allocated %d bytes for a body of %d bytes, want at most %d", got, len(body), limit)
 		}
+		// Whatever the input, Repair must leave a log that Check accepts.
 		if _, err := Repair(m, testDir, false); err != nil {
 			t.Fatal(err)
 		}

@@ -47,11 +47,14 @@ func (g *groupCommit) synced(released, arrived int, took time.Duration) {
 	if appends := released + arrived; appends >= g.expected {
 		g.expected = appends
 	} else {
+		// Round the step up, so that expected eventually reaches appends instead of stalling just
+		// above it.
 		g.expected -= (g.expected - appends + groupCommitDecay - 1) / groupCommitDecay
 	}
 	if g.syncTime == 0 {
 		g.syncTime = took
 	}
+	// Update the exponential moving average, giving the new sample a weight of 1/8.
 	g.syncTime += (took - g.syncTime) / 8
 }
 

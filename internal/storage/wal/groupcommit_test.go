@@ -44,6 +44,7 @@ func TestGroupCommit_WaitEndsWithoutNewAppendsOrAtItsTimeLimit(t *testing.T) {
 	if g.shouldWait(3, 200*time.Microsecond, 0) {
 		t.Error("shouldWait() = true after waiting as long as a sync takes, want false")
 	}
+	// Make the average sync very slow, so that only groupCommitLimit can end the wait.
 	g.synced(50, 0, time.Hour)
 	if g.shouldWait(3, groupCommitLimit, 0) {
 		t.Error("shouldWait() = true after groupCommitLimit on a slow disk, want false")
@@ -57,9 +58,12 @@ func TestGroupCommit_EstimateDecaysWhenCallersLeave(t *testing.T) {
 	for ; g.shouldWait(1, 0, 0); rounds++ {
 		g.synced(1, 0, 100*time.Microsecond)
 	}
+	// The estimate loses 1/8 of its excess per round, so it falls from 1000 to 2 in fewer than 50
+	// rounds.
 	if rounds > 60 {
 		t.Errorf("a single caller waited for %d rounds after 1000 callers had left, want at most 60", rounds)
 	}
+	// In contrast, a rise in load must take effect immediately.
 	g.synced(10, 30, 100*time.Microsecond)
 	if g.expected != 40 {
 		t.Errorf("expected = %d, want 40 (10 released plus 30 that arrived during the sync)", g.expected)
@@ -70,6 +74,7 @@ func TestGroupCommit_EstimateDecaysWhenCallersLeave(t *testing.T) {
 // sync), many callers on a fast disk, and a disk so slow that the pause is capped.
 func TestGroupCommit_PausesOnlyForASlowDiskWithSeveralCallers(t *testing.T) {
 	for _, c := range []struct {
+		// released, arrived and took are the arguments of synced, and want is the expected pause.
 		released, arrived int
 		took, want        time.Duration
 	}{

@@ -162,7 +162,8 @@ func buildLog(tb testing.TB, batches [][]*Record) *vfs.Mem {
 	return m.CrashClone(nil)
 }
 
-// simpleBatches returns n batches, each with one or two records of varying size.
+// simpleBatches returns n batches. Each has a record of group 1 with a payload of about size bytes,
+// and every third batch also has a record of group 2 that is half as large.
 func simpleBatches(n, size int) [][]*Record {
 	var out [][]*Record
 	for i := range n {

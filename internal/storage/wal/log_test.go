@@ -104,6 +104,7 @@ func TestLog_DurablePositionsAscendAndReachTheEnd(t *testing.T) {
 					t.Fatalf("OnDurable reported position %d after %d, want ascending positions", seen[i], seen[i-1])
 				}
 			}
+			// Four goroutines made 100 appends each, so the last position is 400.
 			if n := len(seen); n == 0 || seen[n-1] != 400 || l.DurablePos() != 400 {
 				t.Fatalf("last reported position = %v, DurablePos() = %d, want both 400",
 					seen[max(0, n-1):], l.DurablePos())
@@ -124,6 +125,8 @@ func TestLog_FlushedRecordsSurviveProcessCrash(t *testing.T) {
 				want = append(want, *r)
 				var pos uint64
 				retry(t, func() (err error) { pos, err = l.Append(r); return err })
+				// After every tenth record, flush and check that all records so far are in the
+				// files.
 				if i%10 != 9 {
 					continue
 				}
@@ -311,6 +314,8 @@ func TestAppend_ReservedRecordsMayExceedQueueLimit(t *testing.T) {
 	if got := fill(l.Append); got > o.QueueBytes {
 		t.Errorf("Append() queued %d bytes, want at most %d", got, o.QueueBytes)
 	}
+	// The queue grows by whole records, so it may stop short of the limit. 1000 bytes is a generous
+	// bound for one record.
 	if got, extra := fill(l.AppendReserved), extraRecords*o.MaxRecordBytes; got <= o.QueueBytes+extra-1000 || got > o.QueueBytes+extra {
 		t.Errorf("AppendReserved() queued %d bytes, want just under %d + %d", got, o.QueueBytes, extra)
 	}
@@ -416,6 +421,8 @@ func TestLog_SegmentSizeMayChangeBetweenRuns(t *testing.T) {
 }
 
 func TestLog_InvalidOptionsAreRejected(t *testing.T) {
+	// The cases are a missing FS, a missing Dir, an unknown policy, and a record limit that exceeds
+	// the format's.
 	for i, o := range []Options{
 		{}, {FS: vfs.NewMem()}, {FS: vfs.NewMem(), Dir: "/x", Policy: 9},
 		{FS: vfs.NewMem(), Dir: "/x", MaxRecordBytes: FormatRecordBytes + 1},
@@ -447,6 +454,8 @@ func TestLog_SurvivesConcurrentUseOfEverything(t *testing.T) {
 						case 6:
 							_ = l.Sync(t.Context())
 						case 9:
+							// Simulate a snapshot that covers all but the group's last five
+							// records.
 							l.SetLowWatermark(g, i-5)
 							if _, err := l.Truncate(); err != nil {
 								t.Error(err)

@@ -139,6 +139,8 @@ func (o Options) withDefaults() (Options, error) {
 	batchSize := recordSize(int(o.MaxRecordBytes)) + commitBytes
 	o.SegmentBytes = alignUp(max(o.SegmentBytes, headerBytes+2*batchSize), headerBytes)
 	o.QueueBytes = max(o.QueueBytes, batchSize)
+	// Record the limit before the segments are shrunk below, so that the size of an acceptable
+	// Append does not depend on the free disk space.
 	o.appendBytes = o.SegmentBytes
 	o.aheadBytes = 2 * max(o.QueueBytes, o.SegmentBytes)
 	// Space is allocated and freed in whole segments, so use smaller segments if a few of them

@@ -117,6 +117,7 @@ func (l *Log) needsSegment() bool {
 		return true
 	case l.diskIsTight:
 		return l.mustHaveSegment()
+	// An append was rejected for lack of space, so raise the target to its maximum.
 	case l.wantBytes > 0:
 		target = limit
 	}
@@ -241,11 +242,14 @@ func (l *Log) zeroTarget() int64 {
 func (l *Log) nextZeros() (next zeroRange, ahead int64) {
 	from := l.tailEnd
 	for _, s := range l.segments[l.tailIndex:] {
+		// Start at the first 4 KiB block (the size of a header) that holds no records and has not
+		// been zeroed yet.
 		start := max(s.zeroed, alignUp(from, headerBytes))
 		ahead += max(0, min(start, s.capacity)-from)
 		if start < s.capacity {
 			return zeroRange{seg: s, from: start, to: min(start+zeroChunkBytes, s.capacity)}, ahead
 		}
+		// Segments after the tail are empty, so their unused space begins right after the header.
 		from = headerBytes
 	}
 	return zeroRange{}, ahead

@@ -63,6 +63,8 @@ func (r *reader) fill(keep, end int64) error {
 	// Shrink the window after a huge batch, because the recovered data may need that memory.
 	oversized := len(r.buf) > 4*readerWindow && need <= readerWindow
 	if need > int64(len(r.buf)) || oversized {
+		// Add 25% of headroom, up to the end of the file, so that a long batch does not resize the
+		// window for every record.
 		size := max(need, min(need+need/4, r.size-keep), readerWindow)
 		if r.reserve != nil {
 			if err := r.reserve(size); err != nil {
@@ -100,6 +102,7 @@ func (r *reader) batchAt(id identity, off int64) (b []byte, c commit, err error)
 			return nil, commit{}, nil
 		}
 		if c, ok := decodeCommit(h, id, at); ok {
+			// The commit record must cover exactly the records that were stepped over.
 			if int64(c.bytes) != at-off {
 				return nil, commit{}, nil
 			}
@@ -110,7 +113,9 @@ func (r *reader) batchAt(id identity, off int64) (b []byte, c commit, err error)
 			return b, c, nil
 		}
 		n := le.Uint32(h)
-		if n > FormatRecordBytes || h[8] == 0 { // not a record header; usually the zeros after the last batch
+		// h[8] is the record's type, which is never 0. An invalid length or type usually means that
+		// these are the zeros after the last batch.
+		if n > FormatRecordBytes || h[8] == 0 {
 			return nil, commit{}, nil
 		}
 		at += recordSize(int(n))
@@ -136,6 +141,7 @@ func (r *reader) remainderFrom(id identity, off int64) (remainder, error) {
 			return out, err
 		}
 		if !bytes.Equal(b, zeros[:len(b)]) {
+			// The range is still empty, so this is the first block with non-zero bytes.
 			if out.dirtyTo == off {
 				out.dirtyFrom = at + int64(len(b)-len(bytes.TrimLeft(b, "\x00")))
 			}

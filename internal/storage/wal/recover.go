@@ -134,6 +134,8 @@ func (l *Log) adopt(w *walk) error {
 	l.tailIndex = len(w.kept) - 1
 	l.tailEnd = w.last().end
 	l.writtenSeq = w.next - 1
+	// w.next is the number of the next batch to write. Every earlier batch was either confirmed as
+	// durable or synced above.
 	l.syncedSeq = w.next - 1
 	l.endsInMark = w.marked
 	return nil

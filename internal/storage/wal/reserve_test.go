@@ -27,6 +27,7 @@ func TestReserve_OnlyAppendReservedMayUseTheReserve(t *testing.T) {
 			t.Fatal("FreeBytes() reported limited on an empty disk")
 		}
 		disk.SetLimit(disk.Used())
+		// size is the space taken by a batch that holds one of the test's records.
 		size := int(recordSize(100) + commitBytes)
 		err := error(nil)
 		for err == nil {
@@ -39,6 +40,8 @@ func TestReserve_OnlyAppendReservedMayUseTheReserve(t *testing.T) {
 			t.Fatalf("Append() = %v and FreeBytes() = %d, %d, %v; want ErrNoSpace with only the reserve left",
 				err, free, left, limited)
 		}
+		// Use up the reserve with AppendReserved, checking at each step that Append is still
+		// rejected.
 		n := 0
 		for ; ; n++ {
 			if _, err = l.AppendReserved(rec(2, 1, 100)); err != nil {
@@ -52,6 +55,7 @@ func TestReserve_OnlyAppendReservedMayUseTheReserve(t *testing.T) {
 			t.Errorf("AppendReserved() accepted %d records, then returned %v with %d bytes left; want "+
 				"ErrNoSpace once the reserve is used up", n, err, left)
 		}
+		// Free the disk. The log must notice at its next retry and accept appends again.
 		disk.SetLimit(math.MaxInt64)
 		time.Sleep(2 * spaceRetry) // uses synctest's fake clock
 		mustAppend(t, l, rec(1, 2, 100))
@@ -115,6 +119,7 @@ func TestReserve_SpaceIsPreparedBeforeRecordsAreAccepted(t *testing.T) {
 		if _, err := l.AppendReserved(rec(1, 1, int(largest)-recordHeaderBytes)); err != nil {
 			t.Errorf("AppendReserved() after a successful Prepare failed: %v", err)
 		}
+		// The disk is now full, so Prepare can succeed only for space that it allocated earlier.
 		if err := prepare(6*o.SegmentBytes, 100); !errors.Is(err, ErrNoSpace) {
 			t.Errorf("Prepare() for more space on a full disk = %v, want ErrNoSpace", err)
 		}

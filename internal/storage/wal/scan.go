@@ -42,6 +42,7 @@ func (l *Log) Locate(group uint32, index uint64) (Position, bool) {
 	// Since the requested record is the newest with its index, every seek point with the same or a
 	// lower index lies at or before it, and the last such point is the closest.
 	for _, s := range slices.Backward(segments) {
+		// Skip the segment if it has no records of this group, or only records with higher indexes.
 		if lowest := s.indexes.lowest.get(group); lowest == 0 || lowest > index {
 			continue
 		}
@@ -64,6 +65,7 @@ func (l *Log) Locate(group uint32, index uint64) (Position, bool) {
 // meantime. Scan does not hold a lock while it reads, so it never delays an append.
 func (l *Log) Scan(from Position, visit func(Position, Record) bool) error {
 	var r reader
+	// Remove the segment number from the position, which leaves the offset.
 	offset := int64(from - positionOf(from.segment(), 0))
 	for number := from.segment(); ; number++ {
 		segments := l.allSegments()

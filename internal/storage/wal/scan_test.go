@@ -58,6 +58,8 @@ func TestScan_FindsRetainedRecordsQuicklyAndVerifiesThem(t *testing.T) {
 			t.Errorf("%s: Locate() found index %d, want it truncated", when, truncated)
 		}
 	}
+	// Retain everything from index 300, with a limit that has no effect. A segment holds about 125
+	// indexes, so index 150 is in an earlier segment and must be removed.
 	at, _ := l.Locate(1, 300)
 	l.Retain(at, 1<<30)
 	check("below the limit", 300, 150)
@@ -69,6 +71,7 @@ func TestScan_FindsRetainedRecordsQuicklyAndVerifiesThem(t *testing.T) {
 	defer mustClose(t, l)
 	check("after a restart", 750, 500)
 
+	// Corrupt the middle of the oldest segment. A scan from its start must report the corruption.
 	patch(t, m, segmentName(testDir, l.FirstSegment()), o.SegmentBytes/2, []byte("corrupt"))
 	if err := l.Scan(positionOf(l.FirstSegment(), headerBytes), func(Position, Record) bool { return true }); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("Scan() = %v, want ErrCorrupt", err)

@@ -75,6 +75,7 @@ func createSegment(fs vfs.FS, dir string, number uint64, size int64, now time.Ti
 	}
 	err = f.Allocate(0, size)
 	if errors.Is(err, errors.ErrUnsupported) {
+		// The file system cannot preallocate, so allocate the blocks by writing zeros to them.
 		s.zeroed = size
 		err = writeZeros(f, headerBytes, size, make([]byte, zeroChunkBytes))
 	}

@@ -20,6 +20,8 @@ func TestStats_HistogramPutsDurationsInTheirBuckets(t *testing.T) {
 	if got.Counts[0] != 2 || got.Counts[1] != 1 || got.Counts[n-2] != 1 || got.Counts[n-1] != 1 || got.Count() != 5 {
 		t.Errorf("Counts = %v, want 2 in the first bucket and 1 each in the second and the last two", got.Counts)
 	}
+	// The sum of the five durations is 20,000,102 µs. The last bucket has no upper bound, so there
+	// is one bound fewer than buckets.
 	if math.Round(got.SumSeconds*1e6) != 20_000_102 || len(got.BoundsSeconds) != n-1 {
 		t.Errorf("got a sum of %v microseconds and %v bounds for %v buckets, want 20000102 and one bound "+
 			"fewer than buckets", math.Round(got.SumSeconds*1e6), len(got.BoundsSeconds), n)

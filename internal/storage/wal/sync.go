@@ -54,6 +54,7 @@ func (l *Log) sync(all bool, started time.Time) error {
 		l.syncTime.Add((int64(took) - avg) / 8)
 	}
 	l.publish(pos, seq, took)
+	// In either case, at least one of the synced segments was full.
 	if n > 1 || !all {
 		l.closeFullSegments()
 	}
@@ -67,6 +68,7 @@ func (l *Log) syncSegment(s *segment) error {
 	l.syncWatch.start()
 	defer l.syncWatch.stop()
 	if l.o.Policy == EverySec {
+		// Start the stall timer now, and stop it when the sync returns.
 		defer l.guardStall()()
 	}
 	l.mu.Lock()

@@ -41,6 +41,7 @@ func TestSyncHere_SyncsInTheCallersGoroutine(t *testing.T) {
 	if l.SyncTime() <= 0 {
 		t.Error("SyncTime() is not positive after several syncs")
 	}
+	// Simulate a power failure. All ten records must be recovered.
 	replayed := 0
 	recovered, err := Open(Options{FS: disk.CrashClone(nil), Dir: "log", SegmentBytes: 1 << 20}, func(Record) error { replayed++; return nil })
 	if err != nil || replayed != 10 {
@@ -48,6 +49,7 @@ func TestSyncHere_SyncsInTheCallersGoroutine(t *testing.T) {
 	}
 	recovered.Close()
 
+	// Make fsync fail. The next record must not become durable.
 	failSync.Store(true)
 	pos, err := l.Append(&Record{Group: 1, Type: 1, Index: 11})
 	if err != nil && !errors.Is(err, syscall.EIO) { // the log's goroutine may have hit the error first
@@ -56,6 +58,8 @@ func TestSyncHere_SyncsInTheCallersGoroutine(t *testing.T) {
 	if l.SyncHere() || (err == nil && l.DurablePos() >= pos) {
 		t.Error("a record was reported as durable although its fsync failed")
 	}
+	// The disk works again, but the log must not retry, because the failed fsync may have discarded
+	// data.
 	failSync.Store(false)
 	if l.SyncHere() || (err == nil && l.DurablePos() >= pos) {
 		t.Error("the log synced again after a failed fsync, want it to stay stopped")

@@ -33,6 +33,7 @@ func (l *Log) Retain(from Position, maxBytes int64) {
 		if maxBytes <= 0 || s.number < from.segment() {
 			return
 		}
+		// The tail is never truncated anyway, so it does not count toward the limit.
 		if s != l.tail() {
 			maxBytes -= s.capacity
 		}

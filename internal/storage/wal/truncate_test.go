@@ -34,17 +34,21 @@ func TestTruncate_FollowsTheLowWatermarks(t *testing.T) {
 			t.Fatalf("Truncate() = %d, %v, want %d, nil", n, err, want)
 		}
 	}
+	// No snapshots have been taken, so all three groups block truncation.
 	before := l.Stats().LiveBytes
 	truncate(0)
 	if got := l.GroupsBlockingTruncation(); !slices.Equal(got, []uint32{1, 2, 1_000_000}) {
 		t.Fatalf("GroupsBlockingTruncation() = %v, want [1 2 1000000]", got)
 	}
+	// Covering the busy group is not enough, because each idle group has a record in the oldest
+	// segment.
 	l.SetLowWatermark(1, 60)
 	truncate(0)
 	l.SetLowWatermark(2, 1)
 	if got := l.GroupsBlockingTruncation(); !slices.Equal(got, []uint32{1_000_000}) {
 		t.Fatalf("GroupsBlockingTruncation() = %v, want [1000000]", got)
 	}
+	// Once the last group is covered, every full segment can be removed.
 	l.SetLowWatermark(1_000_000, 5)
 	l.SetLowWatermark(1, 40) // ignored, because a low watermark never decreases
 	n, err := l.Truncate()
@@ -119,6 +123,8 @@ func TestTruncateBefore_KeepsLaterRecords(t *testing.T) {
 		mustSync(t, l)
 	}
 	l.SetLowWatermark(1, index)
+	// The first two segments can go. The third must stay, because it holds the record appended
+	// after pos.
 	if n, err := l.TruncateBefore(pos); n != 2 || err != nil {
 		t.Errorf("TruncateBefore() = %d, %v, want 2, nil", n, err)
 	}
@@ -150,6 +156,8 @@ func TestTruncate_DoesNotWaitForAnIndexThatWasReplaced(t *testing.T) {
 		if _, err := l.Truncate(); err != nil {
 			t.Fatal(err)
 		}
+		// The new leader replaces the entries from index 20. Under policy Never, Flush writes the
+		// replacement without making it durable.
 		if err := l.Flush(mustAppend(t, l, rec(1, 20, 10), rec(1, 21, 10))); err != nil {
 			t.Fatal(err)
 		}
@@ -160,6 +168,9 @@ func TestTruncate_DoesNotWaitForAnIndexThatWasReplaced(t *testing.T) {
 		if restart {
 			mustClose(t, l)
 			l, _ = mustOpen(t, smallOptions(m, Never))
+			// Low watermarks are not stored in the log, so a lower one can be set after the
+			// restart. At 19, the snapshot does not reach the replacement, and the old segments
+			// must stay.
 			l.SetLowWatermark(1, 19)
 			if got := l.GroupsBlockingTruncation(); !slices.Equal(got, []uint32{1}) {
 				t.Fatalf("GroupsBlockingTruncation() = %v with the low watermark below the "+

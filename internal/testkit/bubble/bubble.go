@@ -26,9 +26,12 @@ const (
 func Test(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
+		// Create a network with a fixed random seed, and run the whole test as one process on its
+		// only host.
 		simulated := simnet.New(1)
 		simulated.SetPath(hostIP, hostIP, simnet.Path{Latency: latency})
 		process := simulated.Start(hostIP)
+		// Register the process as this test's network, so that Network(t) returns it.
 		testnet.Assign(t, process)
 		t.Cleanup(func() {
 			process.Kill()

@@ -197,6 +197,7 @@ func (c *Cluster) newNode() (*Node, error) {
 
 // configure reserves the node's ports and builds its command-line flags.
 func (c *Cluster) configure(n *Node) error {
+	// Reserve five consecutive ports: client, admin, peer, Redis Cluster and discovery.
 	first, release, err := testports.Claim(5)
 	if err != nil {
 		return err
@@ -221,6 +222,7 @@ func (c *Cluster) configure(n *Node) error {
 	if !c.options.Standalone {
 		err = c.addPeerFlags(n)
 	}
+	// The test's flags come last, so that they override the flags above.
 	n.args = append(n.args, c.options.Args...)
 	return err
 }

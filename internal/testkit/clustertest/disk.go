@@ -145,6 +145,7 @@ func sweepMounts() {
 		if len(fields) < 2 {
 			continue
 		}
+		// The second field of a line in /proc/mounts is the mount point.
 		number, hasPrefix := strings.CutPrefix(filepath.Base(fields[1]), mountPrefix)
 		pid, err := strconv.Atoi(number)
 		if hasPrefix && err == nil && !alive(pid) {

@@ -63,6 +63,7 @@ func (n *Node) CutPower(rng *rand.Rand) error {
 	if rng == nil {
 		return faultfs.Cut(n.DataDir, nil)
 	}
+	// faultfs.Cut needs a generator from math/rand (imported as oldrand), so seed one from rng.
 	return faultfs.Cut(n.DataDir, oldrand.New(oldrand.NewSource(rng.Int64())))
 }
 

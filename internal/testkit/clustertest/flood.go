@@ -30,6 +30,8 @@ func (n *Node) Flood(
 	}
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	sendErr := make(chan error, 1)
+	// Send and receive concurrently, because the server may stop reading while its replies are
+	// unread.
 	go func() { sendErr <- send(conn, count, request) }()
 	err = receive(conn, count, reply)
 	conn.Close() // unblock the sender
@@ -39,6 +41,7 @@ func (n *Node) Flood(
 // send writes the client hello and count requests to conn.
 func send(conn net.Conn, count int, request func(i int) wire.Request) error {
 	hello := wire.ClientHello{MinVersion: wire.Version1, MaxVersion: wire.Version1, ClientName: "clustertest"}
+	// The hello stays in the buffer and is sent in the same write as the first request.
 	out := hello.Append(nil)
 	for i := range count {
 		r := request(i)

@@ -72,6 +72,8 @@ func (r *relay) close() {
 func (r *relay) run(first []byte) {
 	defer r.close()
 	var wg sync.WaitGroup
+	// Only the direction from the caller is shuffled, because a node sends messages only on
+	// connections that it opened.
 	wg.Go(func() { r.forward(r.ends[0], r.ends[1], first, newShuffler(r.link, first)) })
 	wg.Go(func() { r.forward(r.ends[1], r.ends[0], nil, nil) })
 	wg.Wait()
@@ -149,11 +151,13 @@ func (r *relay) deliver(to net.Conn, inFlight <-chan chunk) {
 func (r *relay) awaitDue(p chunk) bool {
 	pause := time.Until(p.due)
 	if rate := r.link.rate.Load(); rate > 0 {
+		// Add the time that it takes to transmit the chunk at the link's bandwidth.
 		pause = max(pause, 0) + time.Duration(len(p.bytes))*time.Second/time.Duration(rate)
 	}
 	if pause > 0 {
 		timeutil.Sleep(r.ctx, pause)
 	}
+	// Poll until the link is unblocked. Sleep returns false if the connection breaks first.
 	for r.link.blocked.Load() && timeutil.Sleep(r.ctx, pollInterval) {
 	}
 	return r.ctx.Err() == nil

@@ -55,6 +55,7 @@ func (c *Cluster) commandForNode(ctx context.Context, n *Node, req wire.AdminReq
 // Replacement returns a fault that replaces the node chosen by pick. It starts a new node, and then
 // drains, removes and stops the old one. The fault lasts until the replacement is complete.
 func Replacement(pick Pick) Fault {
+	// The duration is zero, so the nemesis calls Heal immediately.
 	return nodeFault("replace a node", pick, 0, func(_ context.Context, old *Node, _ *rand.Rand) (Heal, error) {
 		return old.replace, nil // do the work in Heal, which is not interrupted when the test ends
 	})

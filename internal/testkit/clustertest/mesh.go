@@ -81,6 +81,8 @@ func (m *mesh) serve(caller net.Conn, to *Node) {
 		return
 	}
 	caller.SetReadDeadline(time.Time{})
+	// An unidentified caller uses the link from node 0. No node has that number, so faults between
+	// nodes do not affect it.
 	link := m.link(m.callerOf(hello), to.Number)
 	callee, err := net.Dial("tcp", to.Peer)
 	if err != nil {

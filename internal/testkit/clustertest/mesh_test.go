@@ -39,6 +39,7 @@ func startPeer(t *testing.T, m *mesh, number int) (advertised string) {
 		}
 	}()
 	n := &Node{Number: number, Peer: l.Addr().String(), DataDir: t.TempDir()}
+	// The proxy identifies a caller through Node.ID, which reads this file.
 	if err := os.WriteFile(filepath.Join(n.DataDir, "VEGA"), []byte("vega-directory 1\nnode "+fakeNodeID(number)+"\n"),
 		0o600); err != nil {
 		t.Fatal(err)
@@ -98,6 +99,8 @@ const (
 	shortWait = 100 * time.Millisecond
 )
 
+// Blocking a link delays its data without losing it. Here and below, conn12 is a connection that
+// node 1 opened to node 2, and conn21 is the reverse.
 func TestMesh_HoldsOneDirectionAndDeliversLater(t *testing.T) {
 	t.Parallel()
 	m := newMesh()
@@ -115,6 +118,7 @@ func TestMesh_HoldsOneDirectionAndDeliversLater(t *testing.T) {
 	if !receives(conn21, "passes", longWait) {
 		t.Error("Block(1, 2) also blocked traffic from node 2 to node 1")
 	}
+	// Nothing passes from node 1 to node 2, on either an existing or a new connection.
 	if receives(conn12, "held", shortWait) {
 		t.Error("data was delivered over a blocked link")
 	}
@@ -122,6 +126,7 @@ func TestMesh_HoldsOneDirectionAndDeliversLater(t *testing.T) {
 	if receives(newConn, "the rest", shortWait) {
 		t.Error("data on a new connection was delivered over a blocked link")
 	}
+	// After Unblock, both connections deliver the data that was held back.
 	m.Unblock(1, 2)
 	if !receives(conn12, "held", longWait) || !receives(newConn, "the rest", longWait) {
 		t.Error("the held data did not arrive after Unblock")
@@ -139,6 +144,7 @@ func TestMesh_BreaksOnlyTheConnectionsOfOneDirection(t *testing.T) {
 	if !receives(conn12, "the rest", longWait) || !receives(conn21, "the rest", longWait) {
 		t.Fatal("the hello was not echoed through a mesh without faults")
 	}
+	// Reset must close conn12, but leave conn21 and later connections working.
 	m.link(1, 2).Reset()
 	conn12.SetReadDeadline(time.Now().Add(longWait))
 	if _, err := conn12.Read(make([]byte, 1)); err == nil || os.IsTimeout(err) {
@@ -162,15 +168,19 @@ func TestMesh_DelaysAndSlows(t *testing.T) {
 	roundTrip := func(text string) time.Duration {
 		start := time.Now()
 		mustWrite(t, conn, text)
+		// The echo is complete once the last 8 bytes of the text have come back.
 		if !receives(conn, text[len(text)-8:], longWait) {
 			t.Fatal("the data did not arrive over a slow link")
 		}
 		return time.Since(start)
 	}
+	// The delay applies to the text and again to its echo, so a round trip takes at least 2 * 60
+	// ms.
 	m.link(1, 2).Slow(60*time.Millisecond, 0)
 	if took := roundTrip("delayed, there and back"); took < 120*time.Millisecond {
 		t.Errorf("the round trip with a 60ms delay took %s, want at least 120ms", took)
 	}
+	// At 100 kB/s, 10 kB takes 100 ms in each direction.
 	m.link(1, 2).Slow(0, 100_000)
 	if took := roundTrip(strings.Repeat("x", 10_000) + "slow end"); took < 200*time.Millisecond {
 		t.Errorf("echoing 10 kB at 100 kB/s took %s, want at least 200ms", took)
@@ -183,6 +193,8 @@ func TestMesh_ForwardsTheEndOfAStream(t *testing.T) {
 	defer m.close()
 	conn := dialAs(t, 1, startPeer(t, m, 2))
 	mustWrite(t, conn, "the end")
+	// The fake node closes the connection when it sees EOF, so ReadAll returns only if the proxy
+	// forwards the EOF in both directions.
 	conn.CloseWrite()
 	conn.SetReadDeadline(time.Now().Add(longWait))
 	all, err := io.ReadAll(conn)

@@ -73,6 +73,8 @@ func IP(commands ...string) error {
 	return nil
 }
 
+// address, host and mac assign the addresses in the diagram above. The range 198.18.0.0/15 is
+// reserved for network tests (RFC 2544).
 func (n *namespaces) address(octet int) string { return fmt.Sprintf("198.18.%d.%d", n.subnet, octet) }
 func (n *namespaces) host(node int) string     { return n.address(10 + node) }
 func (n *namespaces) mac(node int) string      { return fmt.Sprintf("02:00:00:00:00:%02x", node) }
@@ -128,6 +130,8 @@ func sweepNamespaces() {
 		if !ok || !hasPrefix || len(hex) < 2 {
 			continue
 		}
+		// Strip the random letter from the end of the bridge's name, which leaves the creator's
+		// process ID.
 		pid, err := strconv.ParseInt(hex[:len(hex)-1], 16, 32)
 		if err != nil || alive(int(pid)) {
 			continue

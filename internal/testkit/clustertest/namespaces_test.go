@@ -58,6 +58,8 @@ func TestNamespaces_DropPacketsInOneDirection(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(ns.close)
+	// helperIn returns a command that runs this test binary (os.Args[0]) as a helper inside the
+	// node's namespace.
 	helperIn := func(node int, env, addr string) *exec.Cmd {
 		command := ns.enter(&Node{Number: node})
 		cmd := exec.CommandContext(t.Context(), command[0], append(command[1:], os.Args[0])...)
@@ -97,12 +99,14 @@ func TestNamespaces_DropPacketsInOneDirection(t *testing.T) {
 	checkReachable(2, 1, false) // node 2's packets arrive, but the replies are dropped
 	checkReachable(1, 3, true)
 	checkReachable(3, 2, true)
+	// The test plays the role of a client, which network faults must not affect.
 	conn, err := net.DialTimeout("tcp", addr(1), time.Second)
 	if err != nil {
 		t.Errorf("dialing node 1 from the test's namespace failed: %v", err)
 	} else {
 		conn.Close()
 	}
+	// Unblocking restores connections in both directions.
 	if err := ns.Unblock(1, 2); err != nil {
 		t.Fatal(err)
 	}

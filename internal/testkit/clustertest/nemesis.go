@@ -46,6 +46,7 @@ func (n Nemesis) Run(ctx context.Context, c *Cluster) (injected int, err error) 
 	if len(n.Faults) == 0 {
 		return 0, nil
 	}
+	// The second half of the seed is an arbitrary constant.
 	rng := rand.New(rand.NewPCG(n.Seed, 0xfa17))
 	interval := cmp.Or(n.Pause, 500*time.Millisecond)
 	for n.Count == 0 || injected < n.Count {
@@ -133,6 +134,7 @@ func Stutter(pick Pick, duration, interval time.Duration) Fault {
 	return repeatedFault("stutter", pick, duration, interval, pause)
 }
 
+// pause suspends n immediately and returns the Heal that resumes it.
 func pause(n *Node) (Heal, error) { return asHeal(n.Resume), n.Pause() }
 
 // FullDisk returns a fault that fills a node's disk. It requires Options.DiskBytes.
@@ -144,6 +146,8 @@ func FullDisk(pick Pick, duration time.Duration) Fault {
 // Options.DiskBytes.
 func StalledDisk(pick Pick, duration time.Duration) Fault {
 	return onNode("stalled disk", pick, duration, func(n *Node) (Heal, error) {
+		// The limit is only a safety net, so it is well above the fault's longest duration of
+		// 1.5*duration.
 		return asHeal(n.ThawDisk), n.FreezeDisk(2*duration + healTimeout)
 	})
 }
@@ -172,6 +176,8 @@ func nodeFault(
 // repeatedFault returns a fault that is injected and healed over and over for the given duration.
 // The faulty and healthy phases each last for interval.
 func repeatedFault(name string, pick Pick, duration, interval time.Duration, inject func(*Node) (Heal, error)) Fault {
+	// The function below does its own waiting and healing, so the Fault has no duration and no
+	// Heal.
 	return nodeFault(name, pick, 0, func(ctx context.Context, n *Node, _ *rand.Rand) (Heal, error) {
 		ctx, cancel := context.WithTimeout(ctx, duration)
 		defer cancel()

@@ -55,6 +55,7 @@ func (n *Node) String() string { return fmt.Sprintf("node %d", n.Number) }
 
 // ID reads the node's ID, a string of 32 hexadecimal digits, from its data directory.
 func (n *Node) ID() (string, error) {
+	// The file VEGA describes the data directory, and contains a line of the form "node ID".
 	const manifest = "VEGA"
 	text, err := os.ReadFile(filepath.Join(n.DataDir, manifest))
 	if err != nil {
@@ -173,6 +174,7 @@ func (n *Node) Wipe() error { return errors.Join(os.RemoveAll(n.DataDir), faultf
 // Terminate sends SIGTERM to request a graceful shutdown, and waits for the process to exit. It
 // returns an error if the exit code is not zero.
 func (n *Node) Terminate(ctx context.Context) error {
+	// Record that the exit is expected before sending the signal.
 	n.current(true)
 	if err := n.signal(syscall.SIGTERM); err != nil {
 		return err

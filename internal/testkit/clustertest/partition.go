@@ -31,6 +31,7 @@ func (c *Cluster) block(senders, receivers []*Node, bothWays bool) (Heal, error)
 		}
 		return err
 	}
+	// Block the pairs now, and return a Heal that unblocks the same pairs.
 	return func(context.Context) error { return forEachPair(c.Network.Unblock) }, forEachPair(c.Network.Block)
 }
 

@@ -37,6 +37,7 @@ func TestServer_DiesWithATestThatPanics(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Second)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, os.Args[0], "-test.run", "^TestHelper_Dies$")
+	// The helper never cleans up, so TMPDIR puts its files in a directory that this test removes.
 	cmd.Env = append(os.Environ(), panicEnv+"=1", "TMPDIR="+t.TempDir())
 	out, err := cmd.StdoutPipe()
 	if err != nil {
@@ -45,6 +46,7 @@ func TestServer_DiesWithATestThatPanics(t *testing.T) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
+	// Read the server's process ID from the helper's output.
 	pid := 0
 	for scanner := bufio.NewScanner(out); pid == 0 && scanner.Scan(); {
 		if number, ok := strings.CutPrefix(scanner.Text(), "server "); ok {
@@ -79,6 +81,8 @@ func TestServer_UnexpectedExitIsDetected(t *testing.T) {
 	if n.unexpectedExit() == nil {
 		t.Error("unexpectedExit() = nil for a killed server, want an error")
 	}
+	// Restart the server, because otherwise the cluster's cleanup would report the exit and fail
+	// this test.
 	if err := n.Start(t.Context()); err != nil {
 		t.Error(err)
 	}

@@ -33,6 +33,7 @@ func (n *Node) Get(ctx context.Context, key string, level wire.Consistency) (wir
 // Put sends a write of one key to this node. A rejection is reported in the response's status, not
 // as an error.
 func (n *Node) Put(ctx context.Context, key, value string) (wire.Response, error) {
+	// The zeros request a plain write: no flags, no expiry and no version condition.
 	return n.Ask(ctx, wire.Request{Op: wire.OpPut, Body: wire.AppendPut(nil, 0, key, value, 0, 0)})
 }
 
@@ -69,6 +70,7 @@ func (n *Node) leads(ctx context.Context, partition int) bool {
 		return false
 	}
 	id, err := n.ID()
+	// Leader is an index into t.Nodes.
 	leader := t.Partitions[partition].Leader
 	return err == nil && leader != wire.NoLeader && t.Nodes[leader].ID == id
 }

@@ -49,6 +49,7 @@ func newShuffler(l *Link, hello []byte) *shuffler {
 // process consumes received bytes and returns the bytes to forward. An incomplete frame is buffered
 // until the rest arrives.
 func (s *shuffler) process(b []byte) (out []byte) {
+	// The proxy has read only the start of the hello, so pass the rest of it through unchanged.
 	if n := min(len(b), helloBytes-s.helloSent); n > 0 {
 		out = append(out, b[:n]...)
 		b = b[n:]
@@ -76,6 +77,7 @@ func (s *shuffler) processFrame(out, frame []byte) []byte {
 	}
 	s.handshakeDone = true
 	switch {
+	// Append an extra copy here. The original is appended after the switch.
 	case draw == 0:
 		s.link.shuffledFrames.Add(1)
 		out = append(out, frame...)

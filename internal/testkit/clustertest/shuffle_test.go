@@ -20,12 +20,15 @@ func TestShuffle_DuplicatesAndReordersWholeFramesWithoutLoss(t *testing.T) {
 	stream := slices.Clone(hello)
 	const count = 500
 	for i := range count {
-		// A frame is a 4-byte length, a 4-byte checksum (faked as "sum!") and the payload.
+		// A frame is a 4-byte length, a 4-byte checksum (faked as "sum!") and the payload. The
+		// payload is the frame's number, zero-padded so that frames sort as strings, followed by 0
+		// to 39 spaces to vary the length.
 		payload := fmt.Sprintf("%05d%*s", i, i%40, "")
 		stream = binary.LittleEndian.AppendUint32(stream, uint32(len(payload)))
 		stream = append(stream, "sum!"+payload...)
 	}
 	l := new(Link)
+	// Like the proxy, forward the first helloPeek bytes directly and give the rest to the shuffler.
 	s := newShuffler(l, stream[:helloPeek])
 	l.shuffling.Store(true)
 	out := slices.Clone(stream[:helloPeek])
@@ -40,6 +43,8 @@ func TestShuffle_DuplicatesAndReordersWholeFramesWithoutLoss(t *testing.T) {
 	if string(out[:helloBytes]) != string(hello) {
 		t.Fatal("the shuffler modified the hello")
 	}
+	// Parse the output. A frame was duplicated if it appears twice, and reordered if it follows a
+	// frame with a higher number.
 	seen := map[string]int{}
 	duplicated := 0
 	reordered := 0
@@ -61,12 +66,15 @@ func TestShuffle_DuplicatesAndReordersWholeFramesWithoutLoss(t *testing.T) {
 	if len(seen) != count {
 		t.Errorf("%d frames were sent, but %d arrived", count, len(seen))
 	}
+	// Each fault affects about one frame in ten, so one in twenty is a safe lower bound.
 	if duplicated < count/20 || reordered < count/20 {
 		t.Errorf("%d frames were duplicated and %d reordered, want at least %d of each", duplicated, reordered, count/20)
 	}
 	if frames := int(l.shuffledFrames.Load()); frames != duplicated+reordered {
 		t.Errorf("the link counted %d frames, want %d duplicated + %d reordered", frames, duplicated, reordered)
 	}
+	// The last byte of the literal is the hello's purpose. A value of 2 marks a snapshot transfer,
+	// which must not be shuffled.
 	if newShuffler(l, append([]byte("VNODE\x01\x01\x02"), make([]byte, helloPeek-8)...)) != nil {
 		t.Error("newShuffler() returned a shuffler for a snapshot connection, want nil")
 	}

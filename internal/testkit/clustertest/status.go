@@ -22,6 +22,8 @@ const requestTimeout = time.Second
 // PartitionOf returns the partition that a key belongs to. It assumes the initial layout, so the
 // result may be wrong after a partition has been split.
 func (c *Cluster) PartitionOf(key string) int {
+	// ring.Even builds the initial layout, which divides the hash slots evenly among the
+	// partitions.
 	return ring.Even(c.options.Partitions).Of([]byte(key))
 }
 

@@ -46,6 +46,8 @@ func (c *Cluster) Torment(t testing.TB, w history.Workload, duration time.Durati
 	var work sync.WaitGroup
 	work.Go(func() { w.Run(ctx, rec, func(i int) history.Store { return stores[i%len(stores)] }) })
 	injected := c.runNemeses(ctx, t, nemeses)
+	// A Count of zero means no limit. If every nemesis has a limit, stop as soon as enough
+	// operations have succeeded.
 	if !slices.ContainsFunc(nemeses, func(n Nemesis) bool { return n.Count == 0 }) {
 		for countSuccesses(rec) < minSuccesses && timeutil.Sleep(ctx, 20*time.Millisecond) {
 		}
@@ -119,6 +121,8 @@ func (c *Cluster) ReadAll(t testing.TB, rec *history.Recorder) {
 func (c *Cluster) Check(t testing.TB, rec *history.Recorder) history.Report {
 	t.Helper()
 	h := rec.History()
+	// Slack lets a bounded-staleness read be slightly older than its limit, to allow for clock
+	// inaccuracy.
 	r := history.Check(h, history.Options{Slack: 50 * time.Millisecond})
 	if r.Verdict != history.Legal {
 		t.Errorf("clustertest: the history check did not pass: %s", r)

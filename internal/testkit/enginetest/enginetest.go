@@ -89,6 +89,7 @@ func (host) TakeBuffers(account *budget.Account, n int) error {
 // the node.
 func Write(t testing.TB, data *dataset.Dataset, line string) {
 	args := bytes.Fields([]byte(line))
+	// Encode the command as a log entry, and submit it to the partition of its key, args[1].
 	entry, err := data.Commands.Lookup(args[0]).Encode(command.Begin(nil), args, data.Node.Now())
 	if err == nil {
 		err = data.Set.Writer.SubmitAndWait(data.Ctx, partition.Part{Partition: data.Partition(args[1]), Entry: entry})

@@ -49,6 +49,8 @@ func Connect(socket, root string) (World, error) {
 	r := newRules(root)
 	in := json.NewDecoder(conn)
 	out := json.NewEncoder(conn)
+	// Wait for the first orders before touching the disk, so that they apply from the very first
+	// operation.
 	if err := serveRequest(in, out, r); err != nil {
 		return World{}, fmt.Errorf("faultfs: receive orders from %s: %w", socket, err)
 	}
@@ -63,7 +65,8 @@ func Connect(socket, root string) (World, error) {
 	}()
 	start := time.Now()
 	return World{
-		FS:      vfs.Inject(journaled, r.before),
+		FS: vfs.Inject(journaled, r.before),
+		// Round(0) strips the monotonic reading, so that the result is a pure wall clock time.
 		Clock:   func() time.Time { return time.Now().Round(0).Add(r.clockOffset()) },
 		Elapsed: func() time.Duration { return time.Since(start) },
 	}, nil

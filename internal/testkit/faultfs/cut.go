@@ -24,6 +24,7 @@ import (
 func Cut(root string, rng *rand.Rand) error {
 	disk, _, err := replay(root)
 	if err == nil {
+		// CrashClone returns a copy of the in-memory disk as it would look after a power failure.
 		err = writeBack(disk.CrashClone(rng), root)
 	}
 	if err != nil {
@@ -73,6 +74,7 @@ func replay(root string) (disk *vfs.Mem, processes int, err error) {
 
 // replayProcess applies the records written by one process to disk.
 func replayProcess(disk vfs.FS, in *gob.Decoder) error {
+	// files holds the process's open files, keyed by the number that its records use for them.
 	files := map[int64]vfs.File{}
 	for {
 		var r record

@@ -29,7 +29,8 @@ type disks struct {
 	root  string
 	real  vfs.FS
 	model *vfs.Mem
-	open  map[string][2]vfs.File
+	// open holds two handles for each open file: [0] on the real disk and [1] on the model.
+	open map[string][2]vfs.File
 }
 
 func newDisks(t *testing.T) *disks {
@@ -99,6 +100,8 @@ func (d *disks) closeFiles(names ...string) {
 
 // step performs a random operation on both disks and returns a description of it.
 func (d *disks) step(rng *rand.Rand) string {
+	// Choose among only eight paths (files a to d in two directories), so that operations often hit
+	// the same file.
 	dir := []string{d.root, filepath.Join(d.root, "sub")}[rng.IntN(2)]
 	name := filepath.Join(dir, string(rune('a'+rng.IntN(4))))
 	switch kind := rng.IntN(12); kind {
@@ -209,6 +212,7 @@ func TestCut_LeavesTheSameFilesAsTheModel(t *testing.T) {
 			for range 1 + rng.IntN(60) {
 				steps = append(steps, d.step(rng))
 			}
+			// Cut the power on both disks. With a nil generator, no unsynced data survives.
 			d.model = d.model.CrashClone(nil)
 			clear(d.open)
 			if err := Cut(d.root, nil); err != nil {
@@ -247,17 +251,20 @@ func TestCut_TearsWritesButNotRenames(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+		// Make "tmp" fully durable, so that only its later rename is in question.
 		tmp, err := s.Create(filepath.Join(root, "tmp"))
 		must(err)
 		_, err = tmp.WriteAt([]byte("new"), 0)
 		must(err)
 		must(tmp.Sync())
 		must(s.SyncDir(root))
+		// Make the directory entry of "big" durable, but leave its 2048 bytes unsynced.
 		big, err := s.Create(filepath.Join(root, "big"))
 		must(err)
 		must(s.SyncDir(root))
 		_, err = big.WriteAt([]byte(strings.Repeat("x", 2048)), 0)
 		must(err)
+		// Rename "tmp" over "final" without syncing the directory, and then cut the power.
 		must(s.Rename(filepath.Join(root, "tmp"), filepath.Join(root, "final")))
 		must(tmp.Close())
 		must(big.Close())
@@ -271,11 +278,13 @@ func TestCut_TearsWritesButNotRenames(t *testing.T) {
 				t.Fatalf(`seed %d: the synced file contains %q, want "new"`, seed, text)
 			}
 		}
+		// Either the rename was lost ("final" is old and "tmp" exists), or it survived completely.
 		if (final == "old") != hasTmp {
 			t.Fatalf("seed %d: the rename was applied only partially, want it to be atomic:\n%s", seed, formatFiles(all))
 		}
 		text := all[filepath.Join(root, "big")]
 		for _, r := range text {
+			// A sector that did not reach the disk reads as zeros.
 			if r != 'x' && r != 0 {
 				t.Fatalf("seed %d: the file contains %q, which was never written", seed, r)
 			}
@@ -286,6 +295,8 @@ func TestCut_TearsWritesButNotRenames(t *testing.T) {
 			seen["torn"] = true
 		}
 	}
+	// Together, the seeds must produce every kind of outcome, or the checks above would prove
+	// little.
 	for _, outcome := range []string{"renamed true", "renamed false", "size 0", "size 2048", "torn"} {
 		if !seen[outcome] {
 			t.Errorf("no seed produced the outcome %q, want at least one", outcome)
@@ -339,6 +350,7 @@ func TestCut_KeepsAWriteDuringASyncOnlyAfterTheNextSync(t *testing.T) {
 		root, f := newJournaledFile(t)
 		written := make(chan error)
 		slow := &slowSync{File: f.(*journaledFile).File}
+		// Start a write in the middle of the first sync, and yield so that it has a chance to run.
 		slow.hook = sync.OnceFunc(func() {
 			go func() {
 				_, err := f.WriteAt([]byte("late"), 0)
@@ -360,6 +372,7 @@ func TestCut_KeepsAWriteDuringASyncOnlyAfterTheNextSync(t *testing.T) {
 
 func TestCut_KeepsSequentialWritesAtTheirOffsets(t *testing.T) {
 	root, f := newJournaledFile(t)
+	// WriteAt leaves the file offset at 0 and Read advances it to 2, so X and Y overwrite "cd".
 	_, err1 := f.WriteAt([]byte("abcdef"), 0)
 	_, err2 := f.Read(make([]byte, 2))
 	_, err3 := f.Write([]byte("X"))
@@ -380,6 +393,7 @@ func TestJournal_NextProcessUndoesAnOperationWithATornRecord(t *testing.T) {
 	if err := errors.Join(err1, err2, err); err != nil {
 		t.Fatal(err)
 	}
+	// Removing a few bytes from the end of the journal tears only the last record.
 	if err := os.Truncate(journalFile(root, 0), info.Size()-3); err != nil {
 		t.Fatal(err)
 	}

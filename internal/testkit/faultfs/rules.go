@@ -143,6 +143,8 @@ func (r *rules) find(op vfs.Op, relPath string, after bool) (found Rule) {
 			continue
 		}
 		r.seen[i]++
+		// nth numbers the matches after the skipped ones, starting at 1. With Skip 2 and Count 1,
+		// only the third match is a fault.
 		nth := r.seen[i] - rule.Skip
 		isActive := nth >= 1 && (rule.Count == 0 || nth <= rule.Count)
 		if isActive && found.Action == "" {

@@ -54,6 +54,8 @@ func TestRules_ApplyOnlyToMatchingOperations(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// The first sync is skipped by Skip, the second fails, and the third succeeds because Count is
+	// used up.
 	for i, want := range []error{nil, syscall.EIO, nil} {
 		if err := f.Sync(); !errors.Is(err, want) {
 			t.Errorf("Sync call %d returned %v, want %v", i, err, want)
@@ -111,6 +113,7 @@ func TestRules_KillHappensBeforeOrAfterTheOperation(t *testing.T) {
 func TestRules_ShiftOnlyTheWallClock(t *testing.T) {
 	c, w := connect(t, t.TempDir(), Orders{})
 	before := w.Elapsed()
+	// Set the wall clock back by an hour. The monotonic clock must not jump with it.
 	c.Order(Orders{ClockMs: -time.Hour.Milliseconds()})
 	behind := time.Since(w.Clock())
 	if behind < 59*time.Minute || behind > 61*time.Minute {

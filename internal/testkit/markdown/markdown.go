@@ -35,6 +35,7 @@ func Read(t testing.TB, path string) []Block {
 		switch {
 		case m != nil && open == nil:
 			indent = m[1]
+			// Line numbers start at 1, and the code starts on the line after the fence.
 			open = &Block{Heading: heading, Line: i + 2, Language: m[2]}
 		case m != nil:
 			blocks = append(blocks, *open)

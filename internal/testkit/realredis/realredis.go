@@ -23,6 +23,8 @@ func Start(t testing.TB) string {
 func StartProgram(t testing.TB, program string, options ...string) string {
 	t.Helper()
 	socket := filepath.Join(t.TempDir(), "redis.sock")
+	// Port 0 disables TCP, and an empty --save disables snapshots. --hz 500 makes background tasks,
+	// such as key expiry, run as often as Redis allows.
 	cmd := exec.Command(program,
 		append([]string{
 			"--port", "0", "--unixsocket", socket, "--save", "", "--hz", "500",

@@ -119,6 +119,7 @@ func (c *Client) Do(command ...any) string {
 func (c *Client) DoAll(lines ...string) string {
 	input := Inline(lines...)
 	c.SendRaw(input)
+	// Each inline command ends in CRLF and produces one reply.
 	return strings.Join(c.ReceiveN(strings.Count(input, "\r\n")), "")
 }
 

@@ -57,12 +57,15 @@ func Match(replies string, want ...any) bool {
 	return slices.EqualFunc(Split(replies), want, matchOne)
 }
 
+// matchOne reports whether a single reply matches want. A reply's Kind is its RESP type byte: ':'
+// for an integer, '*' for an array and '>' for a push message.
 func matchOne(reply string, want any) bool {
 	r, elements, ok := resp.CutReply([]byte(reply))
 	if !ok {
 		return false
 	}
 	switch want := want.(type) {
+	// A null array is excluded here, because only NilArray matches it.
 	case nil:
 		return r.Null && r.Kind != '*'
 	case int, int64, uint64:

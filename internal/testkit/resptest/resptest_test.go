@@ -32,6 +32,7 @@ func TestMatch_DistinguishesAllReplyKinds(t *testing.T) {
 	}
 	for i, a := range cases {
 		for j, b := range cases {
+			// Try every reply against every expectation. Only a pair from the same row may match.
 			if got := Match(a.reply, b.want); got != (i == j) {
 				t.Errorf("Match(%q, %#v) = %v, want %v", a.reply, b.want, got, i == j)
 			}
@@ -40,6 +41,8 @@ func TestMatch_DistinguishesAllReplyKinds(t *testing.T) {
 }
 
 func TestCommand_SplitsOnlyItsFirstArgument(t *testing.T) {
+	// The first argument is split like a redis-cli line, into X and "a b". Each later argument
+	// stays one element, even "c d" and the empty string.
 	got := Command(`X "a b"`, "c d", 1, []string{""})
 	if want := "*5\r\n$1\r\nX\r\n$3\r\na b\r\n$3\r\nc d\r\n$1\r\n1\r\n$0\r\n\r\n"; got != want {
 		t.Errorf("Command() = %q, want %q", got, want)
@@ -57,6 +60,8 @@ func (f *fatalCounter) Fatalf(string, ...any) { f.count++ }
 // The fake server ignores its input, sends "+first" and "+second", and keeps the connection open.
 // Each check expects something else, so it must fail exactly once.
 func TestClient_ChecksFailOnAWrongReply(t *testing.T) {
+	// In WantNext, the first two replies match and the third never arrives. WantMessages fails
+	// because "first" precedes the expected message. Timeouts take no real time under synctest.
 	for name, check := range map[string]func(c *Client){
 		"Want":         func(c *Client) { c.Want("+OK", "PING") },
 		"WantNext":     func(c *Client) { c.WantNext("+first", "+second", Any) },

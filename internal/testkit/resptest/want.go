@@ -104,6 +104,7 @@ func (c *Client) Pipelined(add func(p *Pipeline)) {
 // the reply are appended to Pushes.
 func (c *Client) Words(command ...any) string {
 	reply := c.Do(command...)
+	// In RESP3, a push message starts with '>'.
 	for reply[0] == '>' {
 		c.Pushes = append(c.Pushes, Words(reply))
 		reply = c.Receive()

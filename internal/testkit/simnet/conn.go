@@ -87,6 +87,8 @@ func (c *conn) Write(b []byte) (written int, err error) {
 			return written, c.opError("write", os.NewSyscallError("write", syscall.EPIPE))
 		case written == len(b):
 			return written, nil
+		// The send buffer has free space, so send one more segment. Otherwise, wait for an
+		// acknowledgment to free some.
 		case remaining > 0:
 			size := min(len(b)-written, remaining, segmentBytes)
 			c.out.send(slices.Clone(b[written : written+size]))
@@ -102,6 +104,7 @@ func (c *conn) Write(b []byte) (written int, err error) {
 // must hold Network.mu.
 func (c *conn) await(cond *sync.Cond, d *deadline) {
 	n := c.host.net
+	// Convert the deadline to network time, which is measured from the creation of the network.
 	if wakeAt := d.at.Sub(n.began); !d.at.IsZero() && (d.event == 0 || wakeAt < d.event) {
 		d.event = wakeAt
 		n.at(wakeAt, func() {

@@ -39,6 +39,8 @@ func (p *Process) Dial(ctx context.Context, address string, keepAlive net.KeepAl
 		local = netip.AddrPortFrom(to.Addr(), local.Port())
 	}
 	c := p.newConn(local, to, keepAlive)
+	// A dialed connection counts toward the socket limit from the start, so close must release its
+	// descriptor.
 	c.accepted = true
 	stop := context.AfterFunc(ctx, func() {
 		h.net.mu.Lock()
@@ -107,6 +109,8 @@ func (c *conn) receiveSYN(r route, to netip.AddrPort) {
 	back := route{r.to, r.from}
 	n.after(n.latency(back), func() {
 		switch {
+		// Do nothing if the dial has ended or the response is lost. After a loss, sendSYN's timer
+		// retries.
 		case !c.connecting() || n.loses(back, 0):
 		case l == nil || l.closed:
 			c.fail(syscall.ECONNREFUSED)

@@ -86,6 +86,7 @@ func TestFaults_LatencyAndBandwidthDelayDelivery(t *testing.T) {
 		w.send(w.caller, 1)
 		w.wantDuration(w.receive(w.server, 1), time.Millisecond)
 		w.net.SetPath(clientIP, serverIP, Path{Latency: time.Second, Bandwidth: 100_000})
+		// Send from another goroutine, because the data does not fit in the send buffer.
 		go w.send(w.caller, 1_000_000)
 		// Sending takes 10 s at this bandwidth, and the latency adds 1 s.
 		w.wantDuration(w.receive(w.server, 1_000_000), 11*time.Second)
@@ -97,12 +98,15 @@ func TestFaults_LatencyAndBandwidthDelayDelivery(t *testing.T) {
 func TestFaults_DataArrivesLateAfterAOneWayCut(t *testing.T) {
 	simulate(t, func(w *fixture) {
 		w.net.SetPath(clientIP, serverIP, Path{Latency: time.Millisecond, Cut: true})
+		// Send 3 + 4 bytes into the cut. The opposite direction must still deliver data.
 		w.send(w.caller, 3)
 		w.send(w.caller, 4)
 		w.send(w.server, 1)
 		w.receive(w.caller, 1)
 		w.wantSilence(w.server, 10*time.Second)
 		w.net.SetPath(clientIP, serverIP, Path{Latency: time.Millisecond})
+		// The 7 bytes arrive with the next retransmission, which is several seconds away by now
+		// because of exponential backoff.
 		if late := w.receive(w.server, 7); late < time.Second || late > 10*time.Second {
 			w.Errorf("the data arrived %v after the path was restored, want between 1s and 10s", late)
 		}
@@ -119,6 +123,8 @@ func TestFaults_LongCutTimesOutTheSender(t *testing.T) {
 	})
 }
 
+// Only the return path is cut. The server receives the data, but the caller never sees an
+// acknowledgment, so its send buffer fills up.
 func TestFaults_WithoutAcknowledgementsWritesBlock(t *testing.T) {
 	simulate(t, func(w *fixture) {
 		w.net.SetPath(serverIP, clientIP, Path{Cut: true})
@@ -139,6 +145,7 @@ func TestFaults_SlowReaderSlowsTheWriter(t *testing.T) {
 			w.Errorf("wrote %d bytes to a connection with no reader, want about the size of the socket buffers", n)
 		}
 		w.caller.SetWriteDeadline(time.Time{})
+		// Once the server has read the backlog, the connection must work normally again.
 		w.receive(w.server, n)
 		w.send(w.caller, 1)
 		w.receive(w.server, 1)
@@ -148,6 +155,8 @@ func TestFaults_SlowReaderSlowsTheWriter(t *testing.T) {
 func TestFaults_LargePacketsVanishAndSmallOnesArrive(t *testing.T) {
 	simulate(t, func(w *fixture) {
 		w.net.SetPath(clientIP, serverIP, Path{Latency: time.Millisecond, MTU: 1400})
+		// With its 40-byte header, 1000 bytes fit in the MTU of 1400. A write of 2000 bytes needs a
+		// full 1500-byte packet, which does not.
 		w.send(w.caller, 1000)
 		w.receive(w.server, 1000)
 		w.send(w.caller, 2000)
@@ -161,6 +170,9 @@ func TestFaults_LargePacketsVanishAndSmallOnesArrive(t *testing.T) {
 func TestFaults_KeepaliveDetectsAPoweredOffMachine(t *testing.T) {
 	simulate(t, func(w *fixture) {
 		w.net.PowerOff(serverIP)
+		// The caller waits out the idle period and then sends defaultProbes probes at the same
+		// interval. Its timer started 1 ms before this point, while the handshake's final ACK was
+		// in flight.
 		w.wantEnd(w.caller, syscall.ETIMEDOUT, defaultIdle+defaultProbes*defaultIdle-time.Millisecond)
 		if _, err := w.server.Read(make([]byte, 1)); !errors.Is(err, net.ErrClosed) {
 			w.Errorf("Read on a powered-off machine returned %v, want net.ErrClosed", err)
@@ -174,12 +186,15 @@ func TestFaults_RestartedMachineResetsOldConnections(t *testing.T) {
 		w.send(w.caller, 1)
 		time.Sleep(time.Minute)
 		w.net.Start(serverIP)
-		w.wantEnd(w.caller, syscall.ECONNRESET, 42200*time.Millisecond) // at the ninth retransmission
+		// The first retransmission after the reboot is the ninth, at 0.2 s * (2^9 - 1) = 102.2 s.
+		// That is 42.2 s from now, and the machine responds with a reset.
+		w.wantEnd(w.caller, syscall.ECONNRESET, 42200*time.Millisecond)
 	})
 }
 
 func TestFaults_KilledProcessHasItsSocketsClosed(t *testing.T) {
 	simulate(t, func(w *fixture) {
+		// Data that was written before the kill is still delivered, followed by a clean EOF.
 		w.send(w.server, 100_000)
 		w.server.(*conn).process.Kill()
 		w.receive(w.caller, 100_000)
@@ -234,6 +249,9 @@ func TestDial_FailsAsInARealNetwork(t *testing.T) {
 			w.Fatal(err)
 		}
 		defer l.Close()
+		// Each case lists the address to dial, the path to the server, the expected error, and how
+		// long Dial must take. A response takes one round trip (2 ms). Without one, the seven SYN
+		// timeouts add up to 1 + 2 + ... + 64 = 127 s.
 		for _, c := range []struct {
 			name, address string
 			path          Path
@@ -268,6 +286,7 @@ func TestDial_FailsAsInARealNetwork(t *testing.T) {
 func TestFaults_PortIsFreeAgainAfterClose(t *testing.T) {
 	simulate(t, func(w *fixture) {
 		p := w.net.Start(serverIP)
+		// The second iteration can listen on the port only if Close has freed it.
 		for range 2 {
 			l, err := p.Listen(serverIP+":700", net.KeepAliveConfig{})
 			if err != nil {
@@ -288,12 +307,15 @@ func TestFaults_DescriptorLimitIsEnforced(t *testing.T) {
 	simulate(t, func(w *fixture) {
 		server := w.net.Start(serverIP)
 		caller := w.net.Start(clientIP)
+		// The listener uses one of the two descriptors, which leaves one for a connection.
 		server.SetDescriptors(2)
 		l, err := server.Listen(":700", net.KeepAliveConfig{})
 		if err != nil {
 			w.Fatal(err)
 		}
 		defer l.Close()
+		// Two connections are dialed below. Both succeed, because the server needs a descriptor
+		// only when it accepts one.
 		dial := func() net.Conn {
 			c, err := caller.Dial(w.Context(), serverIP+":700", net.KeepAliveConfig{})
 			if err != nil {
@@ -313,6 +335,7 @@ func TestFaults_DescriptorLimitIsEnforced(t *testing.T) {
 		if _, err := server.Dial(w.Context(), clientIP+":1", net.KeepAliveConfig{}); !errors.Is(err, syscall.EMFILE) {
 			w.Errorf("Dial at the descriptor limit returned %v, want EMFILE", err)
 		}
+		// Closing the first connection frees a descriptor for the second.
 		first.Close()
 		if second, err := l.Accept(); err != nil {
 			w.Errorf("Accept after freeing a descriptor returned %v, want nil", err)
@@ -323,6 +346,8 @@ func TestFaults_DescriptorLimitIsEnforced(t *testing.T) {
 }
 
 func TestFaults_SeedDeterminesTheJitter(t *testing.T) {
+	// arrivals sends 20 bytes, one at a time, over a path with jitter and loss, and returns a
+	// transcript of their timing.
 	arrivals := func(seed uint64) (all []byte) {
 		synctest.Test(t, func(t *testing.T) {
 			w := &fixture{T: t, net: New(seed)}

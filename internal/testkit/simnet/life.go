@@ -44,6 +44,7 @@ func (c *conn) close() {
 		c.process.open--
 	}
 	switch {
+	// The connection was never established or is already broken, so there is nothing to send.
 	case c.peer == nil || c.err != nil:
 	case c.in.size > 0:
 		c.abort()
@@ -143,6 +144,7 @@ func (c *conn) probe() {
 	}
 	reached := !n.loses(c.out.route, 0) && !n.loses(c.in.route, 0) && n.hosts[c.out.route.to] != nil
 	switch {
+	// The machine responds, but it has rebooted or its end is broken, so the response is a reset.
 	case reached && (c.peer.host.off || c.peer.err != nil):
 		c.fail(syscall.ECONNRESET)
 	case reached:

@@ -82,6 +82,8 @@ func (l *listener) Accept() (net.Conn, error) {
 			return c, nil
 		}
 		l.process.open--
+		// The descriptor was released on the line above, so a blocked Accept does not count toward
+		// the limit.
 		l.ready.Wait()
 	}
 	return nil, l.acceptError(net.ErrClosed)

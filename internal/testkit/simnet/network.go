@@ -79,6 +79,7 @@ func (n *Network) now() time.Duration { return time.Since(n.began) }
 func (n *Network) at(moment time.Duration, do func()) {
 	n.lastSeq++
 	n.events.Set(event{moment, n.lastSeq, do})
+	// If the new event is the earliest, wake the event loop so that it shortens its timer.
 	if first, _ := n.events.Min(); first.seq == n.lastSeq {
 		timeutil.Signal(n.wake)
 	}

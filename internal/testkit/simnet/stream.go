@@ -93,10 +93,14 @@ func (s *stream) advance() {
 			s.full = true
 			return
 		}
+		// The segment is lost if the receiving machine is still off, or if the network drops it.
 		if (s.to.host.off && s.net.hosts[s.route.to] == nil) || s.net.loses(s.route, len(seg.data)) {
 			s.retransmit()
 			return
 		}
+		// A host that is still marked as off at this point has been replaced by a reboot, so the
+		// machine does not recognize the connection. A closed receiver also rejects data, but
+		// accepts the end of the stream.
 		if s.to.host.off || (s.to.gone() && seg.data != nil) {
 			s.sendReset()
 			return

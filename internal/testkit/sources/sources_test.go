@@ -12,6 +12,7 @@ import (
 	"time"
 )
 
+// testOfProgram is the source of the generated module's only test.
 const testOfProgram = `package sources
 
 import "testing"
@@ -50,6 +51,8 @@ func TestTrack_RerunsATestWhenItsBinaryChanges(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// The module's test tracks ./program, which imports ./library. The test itself imports neither,
+	// so only Track can make the cache notice their changes.
 	write("go.mod", "module example\ngo 1.26\n")
 	write("sources/sources.go", string(thisPackage))
 	write("sources/sources_test.go", testOfProgram)

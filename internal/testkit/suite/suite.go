@@ -24,6 +24,7 @@ func Size[T any](quick, long T) T {
 // RAPID_SEED environment variable, which package rapid also reads, specifies another.
 func Seed(t testing.TB) uint64 {
 	t.Helper()
+	// Limit the seed to 63 bits, so that it also fits in an int64.
 	seed, err := strconv.ParseUint(cmp.Or(os.Getenv("RAPID_SEED"), "1"), 10, 63)
 	if err != nil {
 		t.Fatalf("invalid RAPID_SEED: %v", err)
@@ -54,6 +55,7 @@ func EventuallySucceeds(t testing.TB, check func() error) {
 		if waited > time.Minute {
 			t.Fatalf("condition not met within one minute: %v", err)
 		}
+		// Poll quickly at first, and back off to one check every 20 ms as the wait grows.
 		time.Sleep(min(100*time.Microsecond+waited/4, 20*time.Millisecond))
 	}
 }

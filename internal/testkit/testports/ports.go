@@ -31,6 +31,7 @@ func Take(t testing.TB, n int) (first int) {
 func Claim(n int) (first int, release func(), err error) {
 	blocks := (n + blockSize - 1) / blockSize
 	for range 1000 {
+		// Pick a random block boundary that leaves enough blocks before rangeEnd.
 		first = rangeStart + blockSize*rand.IntN((rangeEnd-rangeStart)/blockSize-blocks+1)
 		release, ok := claim(first, blocks)
 		if ok && areFree(first, n) {

@@ -2,9 +2,11 @@ package testports
 
 import "testing"
 
+// Ports that Take has returned must stay reserved even while nothing listens on them.
 func TestTake_KeepsPortsWithoutAListenerUntilTheTestEnds(t *testing.T) {
 	var first int
 	t.Run("owner", func(t *testing.T) {
+		// Fifteen ports span two blocks of ten, so both blocks must be claimed.
 		first = Take(t, 15)
 		for _, block := range []int{first, first + blockSize} {
 			release, ok := claim(block, 1)

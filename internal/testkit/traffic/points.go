@@ -49,6 +49,7 @@ func (w *Traffic) CheckPoints(past *undo.Past, points int) {
 	for i := range points + points/4 {
 		at := w.Began.Add(time.Duration(rng.Int64N(int64(w.Ended.Sub(w.Began)))))
 		if i >= points && len(past.Bases) > 0 {
+			// Take a base snapshot's time and shift it by -1, 0 or +1 ms.
 			near := past.Bases[rng.IntN(len(past.Bases))].Time + rng.Int64N(3) - 1
 			// The archive may have started just before the workload.
 			at = time.UnixMilli(max(near, w.Began.UnixMilli()))
@@ -60,6 +61,8 @@ func (w *Traffic) CheckPoints(past *undo.Past, points int) {
 		if err != nil {
 			w.t.Fatalf("traffic: check the state restored at %v: %v", at.Sub(w.Began), err)
 		}
+		// For the log message below, record how lenient the check was and whether this state is
+		// new.
 		margins = append(margins, max(at.Sub(w.AppliedBy(at)), 0).Round(time.Millisecond))
 		if !slices.ContainsFunc(states, func(s checker.State) bool { return maps.EqualFunc(s, state, slices.Equal) }) {
 			states = append(states, state)

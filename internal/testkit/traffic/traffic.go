@@ -73,6 +73,7 @@ func Start(t testing.TB, db *client.Client, o Options) *Traffic {
 	}
 	w.running.Go(func() {
 		for timeutil.Sleep(ctx, 50*time.Millisecond) {
+			// Sample how far the cluster has applied its writes, which AppliedBy needs later.
 			w.applyLag.Observe(ctx, db, w.now)
 		}
 	})
@@ -84,6 +85,8 @@ func (w *Traffic) now() time.Duration { return time.Since(w.Began) }
 func (w *Traffic) runCaller(ctx context.Context, c *checker.Caller, pause time.Duration) {
 	defer c.Close()
 	for timeutil.Sleep(ctx, pause) {
+		// Do not derive the request's context from ctx, so that Halt lets a request in flight
+		// finish.
 		request, cancel := context.WithTimeout(w.t.Context(), requestTimeout)
 		if c.Step(request) == history.OK {
 			w.succeeded.Add(1)

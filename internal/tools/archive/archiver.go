@@ -290,6 +290,8 @@ func (a *Archiver) Status() *wire.ArchiveStatus {
 		return s
 	}
 	if slices.Contains(led, 0) {
+		// The leader of partition 0 also runs the survey, so its status is complete only once the
+		// survey has succeeded.
 		led = append(led, jobSurvey)
 	}
 	s.Complete = !slices.ContainsFunc(led, func(id int) bool { return !a.jobs[id].complete })
@@ -306,6 +308,7 @@ func (a *Archiver) Status() *wire.ArchiveStatus {
 			s.Error = j.err.Error()
 		}
 		switch {
+		// Report only the first problem, in order of job ID.
 		case s.Problem != "":
 		case j.err != nil && lag > failureGrace:
 			s.Problem = s.Error

@@ -72,6 +72,7 @@ func (u *uploader) wantsBase() (minIndex uint64) {
 	base := u.bases.newest
 	age := time.Duration(u.node.Now()-max(base.at, u.marker.Begun.UnixMilli())) * time.Millisecond
 	_, retention := u.node.ArchiveSettings()
+	// Replace an aging base snapshot, so that retention can eventually delete it and its records.
 	if u.cursor > base.file.index && age >= min(retention/2, maxBaseAge) {
 		return u.cursor
 	}
@@ -101,6 +102,8 @@ func (u *uploader) advanceBaseUpload(leads bool) error {
 		}
 	default:
 	}
+	// Publish the uploaded snapshot once the records have caught up with it. If they have not and
+	// this node is no longer the leader, abandon it.
 	if b.waiting != nil && (b.waiting.Index <= u.cursor || !leads) {
 		if b.waiting.Index <= u.cursor {
 			if err := u.putJSON(basePath(u.partition, b.waiting.name()), b.waiting); err != nil {
@@ -108,6 +111,8 @@ func (u *uploader) advanceBaseUpload(leads bool) error {
 			}
 			b.newest = b.waiting.name()
 			b.weight = 0
+			// Chapters that end before the new snapshot are no longer part of the newest restore
+			// point.
 			for len(u.chapters) > 1 && u.chapters[1].start <= b.newest.file.index {
 				u.chapters = u.chapters[1:]
 			}

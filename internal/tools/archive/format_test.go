@@ -17,6 +17,8 @@ import (
 // Different kinds of object share a folder, so no name may parse as more than one kind, and a
 // temporary file must not parse at all.
 func FuzzNames_ParseOnlyTheirOwnForm(f *testing.F) {
+	// The seeds are a record object, a base snapshot descriptor, a temporary file and a chapter.
+	// Their field values are arbitrary.
 	f.Add(object{after: 1, last: 7, complete: 1766080012345, bytes: 90, origin: origin{1, 0xeb}, events: true}.String())
 	f.Add(baseName{snapshotName{7, origin{1, 0xba5e}}, 1766080012345, 300}.String())
 	f.Add(snapshotName{index: 7}.String() + ".tmp")
@@ -39,6 +41,8 @@ func FuzzNames_ParseOnlyTheirOwnForm(f *testing.F) {
 	})
 }
 
+// A sealed object is compressed content followed by a checksum. The test XORs the byte at position
+// at with flip, so unseal must succeed only if flip is zero.
 func FuzzUnseal_RejectsAnyChange(f *testing.F) {
 	f.Add([]byte("some content"), uint(3), byte(1))
 	f.Fuzz(func(t *testing.T, content []byte, at uint, flip byte) {
@@ -48,6 +52,7 @@ func FuzzUnseal_RejectsAnyChange(f *testing.F) {
 		if got, ok := unseal("path", sealed); ok != (flip == 0) || (ok && !bytes.Equal(got, content)) {
 			t.Errorf("unseal() = %q, %v, want the content only if no bit is flipped", got, ok)
 		}
+		// Arbitrary input must not make unseal panic.
 		unseal("path", content)
 	})
 }
@@ -70,6 +75,8 @@ func TestClaim_ConcurrentClaimsLeaveOneOwner(t *testing.T) {
 		return marker{Format: formatName, Version: 1, ClusterID: strings.Repeat(digit, clusterIDLen), Partitions: 1}
 	}
 	var faster error
+	// Cluster b finds the folder empty, but cluster a claims it just before b writes its marker.
+	// Cluster b must notice and withdraw.
 	slower := claim(racingFolder{dir, func() { faster = claim(dir, markerOf("a")) }}, markerOf("b"))
 	if m, err := readMarker(dir); faster != nil || slower == nil || err != nil || m.ClusterID != markerOf("a").ClusterID {
 		t.Errorf("the faster claim returned %v and the slower one %v; readMarker() = %v, %v; want only the "+
@@ -87,6 +94,7 @@ func TestReader_DeduplicatesOverlappingUploads(t *testing.T) {
 		for index := page.After + 1; index <= page.Last; index++ {
 			page.Records = append(page.Records, changelog.Record{Index: index})
 		}
+		// Alternate between two chapters (directories), so that overlaps also cross chapters.
 		o := object{chapter: chapter{start: uint64(i % 2)}, after: page.After, last: page.Last}
 		if err == nil {
 			err = s.put(o.path(0), s2.Encode(nil, page.Append(nil)))
@@ -99,6 +107,7 @@ func TestReader_DeduplicatesOverlappingUploads(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// Read partition 0 from the beginning, and record the index of each record as one digit.
 	var got []byte
 	err = changelog.Drain(t.Context(), r, changelog.NewMerger(changelog.Position{{}}), func(t *changelog.Transaction) error {
 		got = append(got, '0'+byte(t.Parts[0].Index))
@@ -112,9 +121,15 @@ func TestReader_DeduplicatesOverlappingUploads(t *testing.T) {
 // A partition has old base snapshots at indexes 5 and 9. The one at 5 must be kept until a restore
 // can start from the one at 9, which depends on the state of other partitions.
 func TestRetention_KeepsABaseUntilTheNextOneIsUsable(t *testing.T) {
+	// base returns a base snapshot at index. children lists the partitions that were split off from
+	// it, and needs lists the positions that other partitions must reach for its transactions to be
+	// complete.
 	base := func(index uint64, children []int, needs ...changelog.Cursor) Base {
 		return Base{BaseSnapshot: changelog.BaseSnapshot{Cursor: changelog.Cursor{Index: index}, Children: children}, Needs: needs}
 	}
+	// Each case gives partition 0's newer snapshot, the state of partition 1, and the index of the
+	// snapshot that must be kept. For example, in the second case the snapshot at 9 has partition 1
+	// as a child, but that partition has no old snapshot, so the one at 5 is kept.
 	for name, c := range map[string]struct {
 		newer Base
 		other trimState

@@ -62,6 +62,7 @@ func writeBlock(out io.Writer, content io.Reader, size int64) (written int64, er
 			return written, err
 		}
 		block := s2.Encode(buffer, chunk)
+		// Strip the chunk's own length prefix, because the total length has already been written.
 		_, lengthBytes := binary.Uvarint(block)
 		n, err = out.Write(block[lengthBytes:])
 		written += int64(n)

@@ -104,6 +104,8 @@ func claim(dir backup.Folder, m marker) error {
 		return err
 	}
 	name := markerName(m.ClusterID)
+	// Stop if another cluster owns the folder, or if this cluster's marker is already there, in
+	// which case err is nil.
 	if err := checkOwners(dir, names, m.ClusterID); err != nil || slices.Contains(names, name) {
 		return err
 	}

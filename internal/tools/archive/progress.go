@@ -37,6 +37,9 @@ func (h head) has(index uint64, timeline changelog.Timeline) bool {
 // diverge after it. They do not diverge if one log simply extends the other.
 func (h head) forkFrom(other head) (index uint64, forked bool) {
 	index = min(h.Index, other.Index)
+	// Two histories can start to differ only where one of them begins a new branch, so check each
+	// branch's first index. A timeline of 0 means that a history does not go back that far, which
+	// is no evidence of a fork.
 	for _, b := range slices.Concat(h.Lineage, other.Lineage) {
 		timeline := h.Lineage.At(b.From)
 		otherTimeline := other.Lineage.At(b.From)
@@ -83,6 +86,7 @@ func (s store) readReports(ctx context.Context) (reports []*report, corrupt []er
 	err = forEach(ctx, len(names), func(i int) error {
 		for range reportAttempts {
 			errs[i] = s.getJSON(progressDir+"/"+names[i], &all[i])
+			// Retry only storage errors. A corrupt or missing report is handled below.
 			if ignoreCorrupt(errs[i]) == nil {
 				return nil
 			}

@@ -154,6 +154,7 @@ func (r *Reader) readTrack(ctx context.Context, partition int) (*track, error) {
 		r.problems = append(r.problems, fmt.Errorf("%s contains no report for partition %d",
 			r.folder(progressDir), partition))
 	}
+	// The report's completeness time applies only if all the records that it covers are present.
 	if h.Index <= t.end {
 		t.complete = max(t.complete, h.Complete)
 	} else {
@@ -279,6 +280,8 @@ func (r *Reader) Read(ctx context.Context, partition int, after uint64) (changel
 	if _, ok := t.prefetched[rest[0]]; !ok {
 		// Package undo also reads from newest to oldest, so prefetch in that direction.
 		if backward {
+			// rest is a suffix of t.objects, so end is the position just past rest[0]. After the
+			// reversal, the requested object is first again.
 			end := len(t.objects) - len(rest) + 1
 			rest = slices.Clone(t.objects[max(end-maxConcurrency, 0):end])
 			slices.Reverse(rest)

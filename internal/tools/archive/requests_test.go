@@ -74,6 +74,7 @@ func (m countingFolder) Sub(name string) backup.Folder {
 
 func (m countingFolder) List() ([]string, error) {
 	names, err := m.Folder.List()
+	// S3 returns at most 1,000 names per request.
 	m.requests.Add(1 + int64(len(names))/1000)
 	return names, err
 }
@@ -106,12 +107,17 @@ func (f countingFile) ReadAt(p []byte, offset int64) (int, error) {
 // snapshot.
 func TestCheck_NeedsFewRequestsInAnOldArchive(t *testing.T) {
 	const chapters = 1000
+	// afterBase is the number of chapters after the newest base snapshot, requests is the maximum
+	// number of requests per check, and newBases is the number of base snapshots that must be
+	// uploaded.
 	for _, c := range []struct{ afterBase, requests, newBases int64 }{
 		// Each check interval has a fixed cost of ten requests: five for reports, one for the
 		// marker, one for the functions, and three for the survey. Checking the base snapshot adds
 		// two, and each chapter after it adds one listing.
 		{afterBase: 1, requests: 10 + 2 + 1},
 		{afterBase: maxChapters - 1, requests: 10 + 2 + maxChapters - 1},
+		// Reaching maxChapters triggers a new base snapshot, which brings the cost back down to one
+		// listing.
 		{afterBase: maxChapters, requests: 10 + 2 + 1, newBases: 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -123,6 +129,9 @@ func TestCheck_NeedsFewRequestsInAnOldArchive(t *testing.T) {
 			if err := a.Claim(t.Context(), "/archive"); err != nil {
 				t.Fatal(err)
 			}
+			// Fill the archive as an earlier process (number 2) would have. Each chapter has one
+			// empty object, since the check never downloads them. Base snapshots stop afterBase
+			// chapters before the end.
 			from := origin{changelog.FirstTimeline, 2}
 			for i := range uint64(chapters) {
 				base := Base{At: node.Now()}
@@ -141,6 +150,8 @@ func TestCheck_NeedsFewRequestsInAnOldArchive(t *testing.T) {
 			}
 			a.Start()
 			defer a.Stop()
+			// Let startup finish before counting. The extra half tick keeps the measurement from
+			// starting exactly on a tick.
 			time.Sleep(2*checkEvery + uploadEvery/2)
 			requests.Store(0)
 			const checks = 4

@@ -61,12 +61,15 @@ func TestRetention_IgnoresWallClockJumps(t *testing.T) {
 		defer a.Stop()
 
 		time.Sleep(time.Minute)
+		// By the wall clock, both snapshots are now past the one-hour retention, but neither may be
+		// deleted.
 		ahead.Store(int64(2 * time.Hour))
 		time.Sleep(40 * time.Minute) // retention runs every 15 minutes
 		if _, err := s.get(paths[0]); err != nil {
 			t.Fatalf("after a clock jump, reading a 41-minute-old base snapshot returned %v, want "+
 				"it to be retained", err)
 		}
+		// Correct the clock. After 81 minutes of real age, the first snapshot must be gone.
 		ahead.Store(0)
 		time.Sleep(40 * time.Minute)
 		if _, err := s.get(paths[0]); err == nil {

@@ -91,6 +91,7 @@ func (s store) open(path string) (snapshot.File, error) {
 func (s store) has(path string, bytes int64) (bool, error) {
 	f, err := s.open(path)
 	if err != nil {
+		// open reports a missing object as ErrCorrupt, which here simply means false.
 		return false, ignoreCorrupt(err)
 	}
 	size, err := f.Size()
@@ -243,6 +244,7 @@ func (s store) listChapters(ctx context.Context, partition int, h head, chapters
 func (s store) listChapter(partition int, h head, c chapter) (objects []object, err error) {
 	names, err := s.chapter(partition, c).List()
 	for _, name := range names {
+		// Skip objects that were uploaded on another timeline.
 		if o, ok := parseObject(c, name); ok && h.has(o.last, o.timeline) {
 			objects = append(objects, o)
 		}

@@ -68,6 +68,8 @@ func (s *surveyor) runOnce() (done bool, err error) {
 		}
 	}
 	for partition := range s.node.PartitionCount() {
+		// A sum of zero means that no node has reported on the partition. An unchanged sum means
+		// that no report has advanced since the last successful survey.
 		if sums[partition] == 0 || sums[partition] == s.sums[partition] {
 			stalled = partition
 		}

@@ -51,6 +51,8 @@ func groupReports(reports []*report) (groups []*timeline) {
 			_, forked := g.forkFrom(r.Heads)
 			return !forked && slices.ContainsFunc(r.Boots, func(boot uint64) bool { return boots[boot] })
 		}
+		// Start the group with the newest remaining report. Each new member can add boot numbers,
+		// so search all remaining reports again until none belongs.
 		for next := 0; next >= 0; next = slices.IndexFunc(reports, belongs) {
 			for _, boot := range reports[next].Boots {
 				boots[boot] = true
@@ -129,6 +131,8 @@ func newestRevision(paths []string) []string {
 	slices.Sort(paths)
 	var revision string
 	if len(paths) > 0 {
+		// A path has the form functions/REVISION-PROCESS with a zero-padded revision, so the last
+		// one has the highest revision.
 		revision, _, _ = strings.Cut(paths[len(paths)-1], "-")
 	}
 	return slices.DeleteFunc(paths, func(path string) bool { return path == "" || !strings.HasPrefix(path, revision) })
@@ -184,6 +188,8 @@ func (s store) choose(reports []*report, name string) (*timeline, error) {
 	if len(groups) == 0 {
 		return &timeline{}, nil
 	}
+	// Look for a group that continues all the others. If there is none, ends collects the tip of
+	// each branch for the error message.
 	var ends []*timeline
 	for _, g := range groups {
 		t := timelineEndingAt(g, groups)

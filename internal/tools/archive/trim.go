@@ -56,6 +56,8 @@ func (s store) trim(ctx context.Context, t *timeline, reports []*report, horizon
 	const spare = 1 // a reader may still need the previous revision
 	needed := t.functions()
 	oldest := slices.IndexFunc(revisions, func(path string) bool { return slices.Contains(needed, path) })
+	// Delete the function libraries that precede the oldest needed revision, except for the spare.
+	// If no needed revision is stored, the count is negative and nothing is deleted.
 	return forEach(ctx, oldest-spare, func(i int) error { return s.remove(revisions[i]) })
 }
 
@@ -67,6 +69,7 @@ func (s store) loadTrimState(partition int, own head, horizon int64, a *trimStat
 		return err
 	}
 	for i, name := range a.bases {
+		// A base snapshot is usable if it is on this cluster's timeline and its data file exists.
 		usable := own.Lineage.At(name.file.index) == name.file.timeline && slices.Contains(a.snapshots, name.file)
 		if (name.at > horizon && i < len(a.bases)-1) || !usable {
 			continue
@@ -143,6 +146,8 @@ func (s store) trimBefore(ctx context.Context, keep *Base, stored listing) error
 		if err := forEach(ctx, len(objects), func(i int) error { return s.remove(objects[i].path(partition)) }); err != nil {
 			return err
 		}
+		// Remove a chapter that is now empty, unless it is the last one, which may still be
+		// receiving uploads.
 		if len(objects) == listed && i < len(stored.chapters)-1 {
 			// This may fail if an interrupted upload left a temporary file behind.
 			_ = s.chapter(partition, c).Delete()

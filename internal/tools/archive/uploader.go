@@ -66,6 +66,8 @@ func (u *uploader) runOnce() (done bool, err error) {
 		return !leads, err
 	}
 	u.end = head{end.Index, end.Timelines, u.complete, single}
+	// The log's end was confirmed after this pass began, so it covers every write that was
+	// acknowledged before then.
 	if confirmed {
 		u.end.Complete = began
 	}
@@ -149,11 +151,15 @@ func (u *uploader) resume() error {
 		}
 		objects = append(objects, listed...)
 		u.chapters = slices.Insert(u.chapters, 0, c)
+		// Stop at the chapter that reaches back to the base snapshot. Also stop beyond maxChapters,
+		// since a new base snapshot is then due anyway.
 		if (c.start <= base && base > 0) || len(u.chapters) > maxChapters {
 			break
 		}
 	}
 	objects = removeRedundant(objects)
+	// Continue after the last record object, or after the base snapshot if that is newer. If there
+	// is neither, the partition has not been archived yet.
 	switch n := len(objects); {
 	case n > 0 && objects[n-1].last >= base:
 		u.cursor = objects[n-1].last
@@ -332,6 +338,7 @@ func (u *uploader) uploadNext() (atEnd bool, err error) {
 	defer func() { <-u.recordSemaphore }()
 	b := u.buffers.Get().(*buffers)
 	defer func() {
+		// Do not keep an oversized buffer in the pool.
 		if cap(b.page) <= 2*objectBytes {
 			u.buffers.Put(b)
 		}

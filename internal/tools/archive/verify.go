@@ -30,6 +30,8 @@ func (t *track) spans(partition int) (joined []span) {
 	for _, o := range t.objects {
 		s := span{changelog.Span{Partition: partition, After: o.after, Last: o.last, Since: changelog.NoBaseSnapshot}, o.complete}
 		if o.beginsPartition() {
+			// Since is the earliest time that a span can restore. Records from the very start of a
+			// partition need no base snapshot, so they can restore any time.
 			s.Since = 0
 		}
 		all = append(all, s)
@@ -159,6 +161,7 @@ func (r *Reader) verifyBase(ctx context.Context, b *Base) error {
 	if errors.Is(err, snapshot.ErrCorrupt) {
 		return fmt.Errorf("%s is %w: %w", f.Name(), backup.ErrCorrupt, err)
 	}
+	// Partition p is Raft group p+1, because group 0 is the meta group.
 	if err == nil && (int(info.Group) != b.Partition+1 || info.Index != b.Index) {
 		return fmt.Errorf("%s is %w: its partition or index does not match its name", f.Name(), backup.ErrCorrupt)
 	}

@@ -93,6 +93,7 @@ var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 // and a server certificate that is valid for hosts and for localhost. Existing certificates are
 // kept if they are still valid for the same hosts.
 func (a *Authority) Node(name string, hosts []string) error {
+	// The name "clients" is reserved for the directory of client certificates.
 	if !validName.MatchString(name) || name == "clients" {
 		return fmt.Errorf("%q is not a valid name for a node's directory: use letters, digits, "+
 			"dots and hyphens", name)
@@ -159,6 +160,7 @@ func (a *Authority) Renew(within time.Duration) ([]Certificate, error) {
 				return err
 			}
 		}
+		// A certificate is new if its start time is the one that this Authority assigns.
 		found = append(found, Certificate{
 			File:    file + ".crt",
 			Hosts:   hostsOf(cert),

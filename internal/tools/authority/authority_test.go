@@ -65,6 +65,8 @@ func TestAuthority_CertificatesAreValidOnlyForTheirPurpose(t *testing.T) {
 	if err := errors.Join(a.Node("db1", []string{"db1.example", "10.0.0.1"}), a.Node("db2", []string{"db2.example"}), a.Client("shop")); err != nil {
 		t.Fatal(err)
 	}
+	// mutual returns the TLS configuration of a node that presents the given certificate and trusts
+	// only the peer CA.
 	mutual := func(pair string) *tls.Config {
 		config, err := load(t, dir, pair, "db1/peers-ca.crt").Mutual()
 		if err != nil {
@@ -75,6 +77,8 @@ func TestAuthority_CertificatesAreValidOnlyForTheirPurpose(t *testing.T) {
 	if err := connect(t, mutual("db1/peer"), mutual("db2/peer")); err != nil {
 		t.Errorf("handshake between two nodes returned %v, want nil", err)
 	}
+	// Client and server certificates come from the other CA, so they must not let anyone pose as a
+	// node.
 	for _, pair := range []string{"clients/shop", "db2/server"} {
 		if err := connect(t, mutual("db1/peer"), mutual(pair)); err == nil {
 			t.Errorf("%s was accepted as a peer certificate, want it rejected", pair)
@@ -91,6 +95,8 @@ func TestAuthority_CertificatesAreValidOnlyForTheirPurpose(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// The server certificate of db1 is valid for its own hosts and for loopback, but not for
+	// another node's name.
 	for host, good := range map[string]bool{"db1.example": true, "10.0.0.1": true, "127.0.0.1": true, "db2.example": false} {
 		err := connect(t, server, &tls.Config{RootCAs: roots, ServerName: host, Certificates: []tls.Certificate{user}})
 		if good != (err == nil) {
@@ -105,6 +111,7 @@ func TestAuthority_CertificatesAreValidOnlyForTheirPurpose(t *testing.T) {
 func TestAuthority_ReplacesOnlyExpiringOrInvalidCertificates(t *testing.T) {
 	dir := t.TempDir()
 	now := time.Now()
+	// renewed runs Renew as if the current time were now, and returns the files that it replaced.
 	renewed := func(now time.Time, within time.Duration) (files []string) {
 		t.Helper()
 		all, err := open(t, dir, now).Renew(within)
@@ -121,6 +128,8 @@ func TestAuthority_ReplacesOnlyExpiringOrInvalidCertificates(t *testing.T) {
 	if err := open(t, dir, now).Node("db1", []string{"a", "10.0.0.1"}); err != nil {
 		t.Fatal(err)
 	}
+	// Move to 10 days before expiry. A 9-day window must renew nothing, and an 11-day window both
+	// certificates.
 	later := now.Add(lifetime - 10*day)
 	if got := renewed(later, 9*day); got != nil {
 		t.Errorf("Renew(9 days) with 10 days left replaced %v, want none", got)
@@ -133,7 +142,9 @@ func TestAuthority_ReplacesOnlyExpiringOrInvalidCertificates(t *testing.T) {
 		t.Errorf("the renewed certificate has the hosts %v (error %v), want the original hosts", hostsOf(cert), err)
 	}
 
-	// Simulate a crash between writing a key and writing its certificate.
+	// Simulate a crash between writing a key and writing its certificate. The rename leaves
+	// server.crt with the wrong key and peer.crt with none, so both must be replaced even though
+	// they are not expiring.
 	if err := os.Rename(filepath.Join(dir, "db1/peer.key"), filepath.Join(dir, "db1/server.key")); err != nil {
 		t.Fatal(err)
 	}
@@ -160,10 +171,13 @@ func TestAuthority_ACAIsNeverReplaced(t *testing.T) {
 	if err := a.Node("db1", nil); err != nil {
 		t.Fatal(err)
 	}
+	// An expired CA must cause an error instead of being replaced.
 	late := open(t, dir, now.Add(caLifetime+day))
 	if err := late.Node("db2", nil); err == nil || !strings.Contains(err.Error(), "has expired") {
 		t.Errorf("Node() with an expired CA returned %v, want an error that reports the expiry", err)
 	}
+	// The same goes for a CA whose key is missing, because a new CA would invalidate the
+	// certificates that are already in use.
 	if err := os.Remove(filepath.Join(dir, "ca.key")); err != nil {
 		t.Fatal(err)
 	}
@@ -181,6 +195,8 @@ func TestAuthority_ACAIsNeverReplaced(t *testing.T) {
 
 func TestAuthority_RejectsInvalidNames(t *testing.T) {
 	a := open(t, t.TempDir(), time.Now())
+	// A name must be a single path element that starts with a letter or digit. "clients" is
+	// reserved for the directory of client certificates.
 	for _, name := range []string{"", "../x", "a/b", "clients", ".", "-x"} {
 		if a.Node(name, nil) == nil {
 			t.Errorf("Node(%q) succeeded, want an error", name)

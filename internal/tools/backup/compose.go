@@ -38,6 +38,7 @@ func Compose(dir Folder, clusterID string, partitions int, moment time.Time, o O
 // empty.
 func (c *Composer) Add(ctx context.Context, partition int, index uint64, entries snapshot.Source) error {
 	t := c.t
+	// Partition p is Raft group p+1, because group 0 is the meta group.
 	meta := snapshot.Meta{Group: uint32(partition + 1), Index: index, Timestamp: t.m.Moment.UnixMilli(), Partitions: 1}
 	if _, err := hex.Decode(meta.Cluster[:], []byte(fmt.Sprintf("%.32s", t.m.ClusterID))); err != nil {
 		return fmt.Errorf("invalid cluster ID: %w", err)

@@ -30,6 +30,8 @@ func (t *taker) addFunctions(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("read the function libraries: %w", err)
 	}
+	// FUNCTION DUMP returns a payload even if there are no libraries, so store it only if it
+	// contains some.
 	if len(sources) > 0 {
 		t.m.Functions = payload
 	}
@@ -77,6 +79,7 @@ func (b *Backup) RestoreFunctions(ctx context.Context, db Cluster, replace bool)
 // doFunctionCommand executes a FUNCTION subcommand and returns its reply. The protocol treats every
 // such subcommand as a write.
 func doFunctionCommand(ctx context.Context, db Cluster, words ...string) ([]byte, error) {
+	// The last two arguments mark the command as not read-only and request a RESP2 reply.
 	reply, err := db.DoRaw(ctx, resp.Args(words...), false, 2)
 	if err != nil {
 		return nil, err

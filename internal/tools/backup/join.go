@@ -19,6 +19,7 @@ type joiner struct {
 
 // add processes the next entry or collection part.
 func (j *joiner) add(e *store.Entry) error {
+	// Anything but a continuation starts a new key, so the previous collection is complete.
 	if e.Part != store.NextPart {
 		if err := j.flush(); err != nil {
 			return err

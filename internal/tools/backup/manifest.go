@@ -106,6 +106,7 @@ func readManifest(dir Folder, name string) (*Manifest, error) {
 		return nil, err
 	}
 	defer f.Close()
+	// Read one byte beyond the limit, so that parseManifest can detect an oversized file.
 	text, err := io.ReadAll(io.NewSectionReader(f, 0, maxManifest+1))
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", path, err)
@@ -134,6 +135,7 @@ func parseManifest(text []byte) (*Manifest, error) {
 	switch {
 	case len(bytes.TrimSpace(text[dec.InputOffset():])) > 0:
 		return nil, corrupt("unexpected data after the manifest")
+	// This format name was used only by development builds.
 	case m.Format == "vegadb-backup":
 		return nil, version.ErrDevelopmentFormat
 	case m.Format != formatName:
@@ -254,6 +256,8 @@ func inspect(dir Folder) (folderState, error) {
 			found = incomplete
 		case name == partialName+tmpSuffix || strings.HasPrefix(name, "."):
 			// Ignore a partly written manifest and the operating system's hidden files.
+		// Other files are expected next to a partial manifest. Without one, they do not belong to a
+		// backup.
 		case found != incomplete:
 			found = unrelatedFiles
 		}

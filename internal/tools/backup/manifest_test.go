@@ -17,6 +17,8 @@ func FuzzManifest(f *testing.F) {
 			return
 		}
 		for i := range m.Files {
+			// find uses binary search, so it locates every file at its own position only if the
+			// list is sorted and has no duplicates.
 			if at, _ := m.find(m.Files[i].Partition); at != i || m.Files[i].Name != filepath.Base(m.Files[i].Name) {
 				t.Fatalf("parseManifest() accepted the file %+v, want sorted partitions and names without a directory",
 					m.Files[i])

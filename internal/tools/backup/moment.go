@@ -63,6 +63,7 @@ func (t *taker) beginMoment(ctx context.Context) error {
 	t.m.Partitions = int(piece.Size)
 	t.m.Files = nil
 	t.progress = Progress{Of: t.m.Partitions}
+	// Stream and Scan have no folder, and therefore no partial manifest to update.
 	if t.dir == nil {
 		return nil
 	}

@@ -66,6 +66,8 @@ func (c *rdbConverter) add(e *store.Entry) error {
 			return err
 		}
 	}
+	// Stream a multipart collection if its type supports that. All other entries go to the joiner,
+	// which assembles them in memory.
 	if typ := types.Table().TypeOf(e.Kind); e.Part == store.FirstPart && typ != nil && typ.DumpParts != nil {
 		c.current = &store.Entry{Key: bytes.Clone(e.Key), Kind: e.Kind, ExpireAt: e.ExpireAt}
 		c.start = c.position
@@ -90,6 +92,7 @@ func (c *rdbConverter) writeWhole(e *store.Entry) error {
 }
 
 func (c *rdbConverter) write(e *store.Entry, v rdb.Value) error {
+	// A stored key also encodes its Redis database number, which RDB records separately.
 	number, key := database.Split(e.Key)
 	return c.out.AddValue(number, key, e.ExpireAt, &v)
 }

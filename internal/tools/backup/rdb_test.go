@@ -24,6 +24,8 @@ func sampleValue(kind uint8, n int) *rdb.Value {
 	}
 	for i := range n {
 		e := rdb.Element{Key: fmt.Appendf(nil, "%0200d", i), Value: fmt.Appendf(nil, "%0200d", i), Score: float64(i)}
+		// Give the second half of a hash's fields expiry times, in descending order so that they
+		// differ from the order of the fields.
 		if kind == store.KindHash && i > n/2 {
 			e.ExpireAt = int64(2*n - i)
 		}
@@ -41,6 +43,7 @@ func sampleStream(n int) *rdb.Stream {
 		id := rdb.StreamID{Ms: uint64(i + 1)}
 		fields := [][]byte{[]byte("job"), fmt.Appendf(nil, "%0200d", i)}
 		s.Entries = append(s.Entries, rdb.StreamEntry{ID: id, Fields: fields})
+		// Alternate between consumers 0 ("z") and 2 ("a"), so that "idle" has no pending entries.
 		pending = append(pending, rdb.Pending{ID: id, Consumer: i % 2 * 2, Delivered: int64(i), Count: 1})
 	}
 	released := []rdb.Pending{{ID: s.Last, Consumer: rdb.NoConsumer}}
@@ -76,6 +79,7 @@ type heapMeter struct {
 }
 
 func (m *heapMeter) Write(p []byte) (int, error) {
+	// Sample only every 16th write, because each sample forces a garbage collection.
 	if m.writes%16 == 0 {
 		runtime.GC()
 		var stats runtime.MemStats
@@ -119,6 +123,7 @@ func TestConvert_StreamsCollectionsOfAnySize(t *testing.T) {
 			check(w.Close())
 		}
 
+		// First pass: measure a baseline, and then the peak heap size during a conversion.
 		var before, during heapMeter
 		before.Write(nil)
 		convertTo(&during)
@@ -126,6 +131,8 @@ func TestConvert_StreamsCollectionsOfAnySize(t *testing.T) {
 			t.Errorf("kind %d: the heap grew by %d bytes, want at most %d", kind, during.peak-before.peak, maxHeapGrowth)
 		}
 
+		// Second pass: read the RDB file back, and remove each value that matches the original from
+		// want. Whatever remains in want was lost or altered.
 		var file bytes.Buffer
 		convertTo(&file)
 		r, err := rdb.NewReader(&file)

@@ -79,6 +79,7 @@ func (r *download) run(ctx context.Context, out io.Writer) error {
 			return err
 		}
 		switch {
+		// The first piece has no predecessor to compare with.
 		case r.off == 0:
 		case piece.Token != r.piece.Token || piece.Size != r.piece.Size ||
 			piece.Index != r.piece.Index || piece.Entries != r.piece.Entries:
@@ -120,6 +121,7 @@ func (r *download) request(ctx context.Context, flags uint8) (wire.BackupPiece, 
 	begun := r.t.o.Now()
 	for {
 		piece, retryable, err := r.requestOnce(ctx, timeout, &req)
+		// BackupEnd is never retried, because the snapshot expires even without it.
 		mayRetry := err != nil && retryable && flags&wire.BackupEnd == 0
 		if !mayRetry || r.t.o.Now().Sub(begun) > r.t.o.RetryTimeout || ctx.Err() != nil {
 			return piece, err

@@ -46,6 +46,8 @@ func TakeNext(ctx context.Context, db Cluster, dir Folder, keep int, o Options) 
 	if _, err := dir.Make(); err != nil {
 		return next, nil, fmt.Errorf("create %s: %w", dir, err)
 	}
+	// While this process holds the lock, no other backup can be running. Without a lock, only a
+	// backup's age can show that it was abandoned.
 	mayBeRunning := func(time.Time) bool { return false }
 	switch lock, err := dir.Lock(); {
 	case errors.Is(err, errors.ErrUnsupported):

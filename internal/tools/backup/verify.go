@@ -131,6 +131,7 @@ func checkMeta(path string, s *snapshot.Meta, m *Manifest, f *File) error {
 	case cluster != m.ClusterID:
 		return fmt.Errorf("%s is %w: it belongs to cluster %s, but the backup belongs to %s",
 			path, ErrCorrupt, cluster, m.ClusterID)
+	// Partition p is Raft group p+1, because group 0 is the meta group.
 	case int(s.Group) != f.Partition+1 || int(s.Partitions) > m.Partitions:
 		// The header holds the cluster's initial partition count, which may be lower than the
 		// current count.

@@ -119,6 +119,7 @@ func (p *Panel) draw(d *drawing, top float64) {
 		}
 		var path []byte
 		for j, point := range line.Points {
+			// In an SVG path, M moves to a point and L draws a line to it.
 			verb := 'L'
 			if j == 0 {
 				verb = 'M'
@@ -170,6 +171,8 @@ func (p *Panel) verticalAxis(ys interval) (ticks []float64, fraction func(float6
 		}
 		return ticks, func(v float64) float64 { return powers.fraction(math.Log10(v)) }
 	}
+	// A linear axis starts at zero and has at most five steps. It is also the fallback for data
+	// that a log scale cannot show.
 	step := roundUp(ys.high / 5)
 	all := interval{0, step * max(math.Ceil(ys.high/step), 1)}
 	for v := 0.0; v <= all.high; v += step {

@@ -27,6 +27,8 @@ func TestSVG_KeepsEachPointWithinItsPanel(t *testing.T) {
 			if err := xml.Unmarshal([]byte(c.SVG()), &parsed); err != nil {
 				t.Fatalf("%s, log scale %v: SVG() is not valid XML: %v", name, log, err)
 			}
+			// The path has the form "Mx yLx yLx y", so splitting it at the letters yields one "x y"
+			// pair per point.
 			dots := strings.FieldsFunc(parsed.Paths[len(parsed.Paths)-1].D, func(r rune) bool { return r == 'M' || r == 'L' })
 			if len(dots) != len(points) {
 				t.Fatalf("%s, log scale %v: the line has the points %q, want %d points",

@@ -39,7 +39,8 @@ func (s *ApplyLag) Observe(ctx context.Context, db *client.Client, now func() ti
 }
 
 // By returns the latest time such that every write acknowledged before it is known to have been
-// applied by time t.
+// applied by time t. For example, after an Observe call that ran from 3 s to 5 s, By(6 s) returns 3
+// s.
 func (s *ApplyLag) By(t time.Duration) (before time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

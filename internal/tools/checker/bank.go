@@ -63,6 +63,8 @@ func (w *Transactions) audit(s State) error {
 	}
 	for number, want := range balances {
 		got, exists := s[w.account(number)]
+		// An account that no transfer has touched does not exist, which counts as a balance of
+		// zero.
 		if (exists || want != 0) && !slices.Equal(got, []string{strconv.Itoa(want)}) {
 			return fmt.Errorf("%s has the balance %v, but its transfers add up to %d", w.account(number), got, want)
 		}

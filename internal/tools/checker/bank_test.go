@@ -11,11 +11,14 @@ func TestCheckPrefix_DetectsAPartialTransfer(t *testing.T) {
 		state State
 		legal bool
 	}{
+		// Legal: the transfer is absent or complete.
 		{State{}, true},
 		{State{"journal": {"1"}, "account-0": {"-5"}, "account-1": {"5"}}, true},
+		// Illegal: the credit or the journal entry is missing.
 		{State{"journal": {"1"}, "account-0": {"-5"}}, false},
 		{State{"account-0": {"-5"}, "account-1": {"5"}}, false},
 	} {
+		// The time bounds 0 and 1 are arbitrary, because no timed transactions were recorded.
 		if err := w.CheckPrefix(c.state, 0, 1); (err == nil) != c.legal {
 			t.Errorf("CheckPrefix(%v) = %v, want legal: %v", c.state, err, c.legal)
 		}

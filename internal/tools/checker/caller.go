@@ -64,6 +64,8 @@ func (c *Caller) Close() {
 // Step sends one random request and returns its outcome. The context must have a deadline.
 func (c *Caller) Step(ctx context.Context) history.Outcome {
 	var err error
+	// With all options enabled, 5% of the requests create an expiring key, 25% use the token (see
+	// token.go), 20% are bank transfers, and the rest are list-append transactions.
 	switch n := c.rng.IntN(20); {
 	case n == 0 && c.w.opts.Expiry:
 		err = c.startTimer(ctx)
@@ -120,6 +122,7 @@ func (c *Caller) transact(ctx context.Context, f *form) error {
 func (c *Caller) run(ctx context.Context, f *form, steps []step) error {
 	t := listappend.Txn{Client: c.number, Form: f.name, Call: int64(c.w.opts.Now())}
 	if f.name == watchForm && c.db != nil {
+		// The Go client implements this form with Transact instead of WATCH.
 		t.Form = "Transact"
 	}
 	replies, err := f.send(c, ctx, steps)
@@ -154,6 +157,7 @@ func (c *Caller) startTimer(ctx context.Context) error {
 	s.key.value = s.Value
 	w.mu.Unlock()
 	t := listappend.Txn{Form: "expiry", Call: int64(w.opts.Now()), Outcome: history.Unknown}
+	// Choose a lifetime of 1 to 256 ms, favoring short ones.
 	ms := 1 + c.rng.IntN(1<<c.rng.IntN(9))
 	if _, err := c.do(ctx, "SET", s.Key, "running", "PX", strconv.Itoa(ms)); err != nil {
 		return err
@@ -168,7 +172,8 @@ func (c *Caller) startTimer(ctx context.Context) error {
 // do executes a command. The reply is a string, an int64, nil, or a []any of those types.
 func (c *Caller) do(ctx context.Context, args ...string) (any, error) {
 	reply, err := c.send(ctx, args)
-	// A script that fails does not roll back its earlier writes.
+	// "@user_script" marks an error raised inside a script. A script that fails does not roll back
+	// its earlier writes, so the outcome is unknown.
 	if err != nil && strings.Contains(err.Error(), "@user_script") {
 		err = fmt.Errorf("%w: %w", client.ErrUnknownOutcome, err)
 	}

@@ -26,6 +26,8 @@ func TestLongestSilence_IsMeasuredBetweenSuccesses(t *testing.T) {
 		now = at * time.Second
 		c.Do(t.Context(), history.Op{})
 	}
+	// At 10 s, the current gap is only 2 s long. tick reports that gap, whereas longestGap reports
+	// the earlier one.
 	now = 10 * time.Second
 	if got := c.longestGap(now); got != 7*time.Second {
 		t.Errorf("longestGap() = %v, want the 7 s between the first and the fourth reply", got)

@@ -89,6 +89,7 @@ func (c *Caller) sendExec(ctx context.Context, steps []step) ([]any, error) {
 		}
 	}
 	reply, err := c.do(ctx, "EXEC")
+	// EXEC replies with null when WATCH aborts the transaction.
 	if reply == nil && err == nil {
 		return nil, errWatched
 	}
@@ -191,6 +192,7 @@ func (c *Caller) sendBranch(ctx context.Context, steps []step) ([]any, error) {
 	c.w.mu.Lock()
 	conditionKey := pick(c.rng, c.w.lists).name
 	c.w.mu.Unlock()
+	// Each command is "RPUSH key value", so [1:] passes the key and value of one branch.
 	return c.doArray(ctx, []string{"EVAL", branchScript, "1", conditionKey}, steps[0].command()[1:], steps[1].command()[1:])
 }
 
@@ -199,6 +201,7 @@ func (c *Caller) sendBranch(ctx context.Context, steps []step) ([]any, error) {
 func (c *Caller) recordBranches(t listappend.Txn, steps []step) {
 	for _, s := range steps {
 		branch := t
+		// The script reports a list length of zero for the append that it skipped.
 		if t.Outcome == history.OK && s.Length == 0 {
 			branch.Outcome = history.Failed
 			branch.Error = "the script took the other branch"

@@ -50,6 +50,8 @@ func (c *redisConn) do(ctx context.Context, args []string) (any, error) {
 		c.in = resp.NewReplyReader(conn)
 	}
 	reply, err := c.exchange(ctx, args)
+	// "no such key" is a normal reply to the workload's RENAME (see moveToken), so the connection
+	// stays open.
 	if err == nil || strings.Contains(err.Error(), noSuchKey) {
 		return reply, err
 	}
@@ -93,6 +95,7 @@ func (c *redisConn) exchange(ctx context.Context, args []string) (any, error) {
 // executed.
 func goValue(v *resp.Value) (any, error) {
 	switch {
+	// Kind is the RESP type byte: '-' for an error, ':' for an integer, and '*' for an array.
 	case v.Null:
 		return nil, nil
 	case v.Kind == '-':

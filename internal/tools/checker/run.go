@@ -163,6 +163,7 @@ func (c *Caller) work(ctx context.Context, w *history.Workload, count *countingS
 		outcome := c.Step(request)
 		cancel()
 		count.observe(outcome)
+		// The pause is random and averages w.Pause.
 		pause := time.Duration(c.rng.Int64N(int64(2*w.Pause) + 1))
 		if outcome != history.OK {
 			// Back off, because connecting to a node that is down fails immediately.
@@ -195,6 +196,8 @@ func (r *Result) work(ctx context.Context, c *client.Client, rec *history.Record
 		})
 	}
 	o.Workload.Run(runCtx, rec, func(int) history.Store { return count })
+	// If the workload stopped before the time limit or a cancellation, a history must have filled
+	// up.
 	r.Full = working.Err() == nil
 	stopAll()
 	wg.Wait()

@@ -59,6 +59,8 @@ func (s State) Add(e backup.Entry) error {
 	if _, exists := s[key]; exists {
 		return fmt.Errorf("the state contains %q twice", key)
 	}
+	// An untyped entry is a plain string. The workload's only typed values are lists, which a
+	// backup stores in the DUMP format.
 	if !e.Typed {
 		s[key] = strings.Split(string(e.Value), ",")
 		return nil

@@ -45,6 +45,7 @@ func (s store) Do(ctx context.Context, op history.Op) history.Reply {
 			return history.Reply{Outcome: history.OK, Version: e.Version, Node: e.Node}
 		}
 		reply := writeReply(r, err)
+		// For CompareAndPut, Found means that the version matched and the value was written.
 		reply.Found = err == nil
 		return reply
 	}

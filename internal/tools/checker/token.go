@@ -38,6 +38,7 @@ const requestsPerToken = 30
 // tokenModel is the sequential specification of a token. The state is "x" while the token exists
 // and empty otherwise. The reply is the number of times that the request finds the token.
 func tokenModel(state, request string) (reply, next string) {
+	// The length of the state is the number of tokens: 0 or 1.
 	found := fmt.Sprint(len(state))
 	switch request, _, _ = strings.Cut(request, " "); request {
 	case putToken:
@@ -76,8 +77,9 @@ func (c *Caller) nextTokenRequest() (t *token, requests int) {
 	return t, t.requests - 1
 }
 
-// useToken sends the next request in the current token's life cycle. The second request creates the
-// token, later ones move it or look for it at random, and the last one deletes it.
+// useToken sends the next request in the current token's life cycle. Request 0 runs before the
+// token exists, request 1 creates it, later requests move it or look for it at random, and the last
+// one deletes it. BLPOP may take a list token earlier.
 func (c *Caller) useToken(ctx context.Context) error {
 	t, requests := c.nextTokenRequest()
 	switch {
@@ -93,6 +95,7 @@ func (c *Caller) useToken(ctx context.Context) error {
 	case c.rng.IntN(2) == 0:
 		return c.moveToken(ctx, t)
 	case c.w.opts.Scans && c.rng.IntN(4) == 0:
+		// Escape the prefix so that KEYS matches it literally.
 		pattern := globSyntax.ReplaceAllString(t.prefix, `\$0`) + "*"
 		return c.tokenRequest(ctx, t, findToken, []string{"EVAL", "return #redis.call('KEYS', ARGV[1])", "0", pattern})
 	case !t.list && c.rng.IntN(3) > 0:

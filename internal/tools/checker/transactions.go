@@ -138,6 +138,7 @@ func (s *step) setReply(reply any) {
 			}
 		}
 	case nil:
+		// A missing timer key has expired, which the history models as one append.
 		if s.key.kind == timerKey {
 			s.List = []int{s.key.value}
 		}
@@ -159,11 +160,13 @@ func (w *Transactions) plan(rng *rand.Rand, caller int, f *form) (steps []step) 
 		if f.only == textKey || (f.only == "" && rng.IntN(3) == 0) {
 			candidates = w.texts
 			if !reads {
+				// A caller may read any text key, but may write only the ones that it owns.
 				candidates = candidates[caller*textsPerCaller:][:textsPerCaller]
 			}
 		}
 		i := rng.IntN(len(candidates))
 		if candidates[i].retired && !reads {
+			// candidates aliases w.lists or w.texts, so this replaces the key for all callers.
 			candidates[i] = w.newKey(candidates[i].kind)
 		}
 		s := readOf(candidates[i])

@@ -23,11 +23,14 @@ func sessionValue(random *rand.Rand) []byte {
 func TestTrain_UsesOnlyRunsThatEnoughValuesShare(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	var values [][]byte
+	// add appends n values that contain text, each surrounded by different random digits.
 	add := func(n int, text string) {
 		for range n {
 			values = append(values, fmt.Appendf(nil, "%x%s%x", random.Uint64(), text, random.Uint64()))
 		}
 	}
+	// Only the first phrase qualifies. The second is one value short, and the third occurs 20 times
+	// but within a single value.
 	add(MinValues, "a phrase that just enough values share")
 	add(MinValues-1, "SECRET-OF-SEVEN-VALUES")
 	add(1, string(bytes.Repeat([]byte("REPEATED-IN-ONE-VALUE"), 20)))
@@ -63,6 +66,7 @@ func TestSample_PredictsTheMemoryOfAllData(t *testing.T) {
 			store.Entry{Key: fmt.Append(nil, i, ":counter"), Value: []byte("1")})
 	}
 	entries = append(entries, store.Entry{Key: []byte("huge"), Value: make([]byte, 1<<20)})
+	// The list is stored as 80 entries: one FirstPart followed by NextParts.
 	for i := range 80 {
 		part := store.Entry{Key: []byte("queue"), Kind: store.KindList, Part: min(store.FirstPart+uint8(i), store.NextPart)}
 		for range 400 {
@@ -71,6 +75,7 @@ func TestSample_PredictsTheMemoryOfAllData(t *testing.T) {
 		entries = append(entries, part)
 	}
 
+	// The limit is small enough that more than half of the entries must be discarded.
 	const limit = 4 << 20
 	sample := NewSample(limit)
 	for i := range entries {
@@ -80,9 +85,13 @@ func TestSample_PredictsTheMemoryOfAllData(t *testing.T) {
 		t.Errorf("the sample has %d entries and %d bytes, want at most %d bytes", len(sample.entries), sample.bytes, limit)
 	}
 	r, err := sample.Train(t.Context())
+	// There are 3 × 20,000 small keys, plus "huge" and "queue". The groups are "session:",
+	// "noise:", the remaining strings, and the list.
 	if err != nil || r.Dictionary == nil || r.Keys != 60_002 || len(r.Groups) != 4 {
 		t.Fatalf("Train() = %+v, %v, want a dictionary, 60002 keys and 4 groups", r, err)
 	}
+	// Load all the data with each codec (nil disables compression), and compare the real size with
+	// the prediction.
 	for codec, predicted := range map[*compression.Codec]int64{
 		nil: r.Plain, compression.New(): r.Compressed, r.Dictionary.Codec(): r.WithDictionary,
 	} {
@@ -103,6 +112,8 @@ func TestSample_DoesNotEvaluateOnItsTrainingValues(t *testing.T) {
 	sample := NewSample(SampleBytes)
 	for i := range 100 * MinValues {
 		value := make([]byte, 200)
+		// MinValues consecutive keys share a seed, and therefore a value. Holding out a quarter
+		// leaves too few copies for training to use.
 		_, _ = rand.NewChaCha8([32]byte{byte(i / MinValues)}).Read(value)
 		sample.add(&store.Entry{Key: fmt.Append(nil, "k:", i), Value: value})
 	}

@@ -145,10 +145,13 @@ func (g *stratum) estimate(trained *compression.Codec) (e Estimate, err error) {
 		}
 		return float64(max(table.Stats().Data-empty, 1)) / float64(sum)
 	}
+	// Entries too large to sample are assumed not to shrink.
 	scale := func(perWeight float64) int64 { return g.oversized + int64(perWeight*float64(g.bytes)) }
 
 	basic := compression.New()
 	compressed := perWeight(g.all, basic)
+	// gain is the size with the dictionary relative to the size without it. It is measured on the
+	// held-out entries only, and then applied to the whole group.
 	gain := perWeight(g.heldOut, trained) / perWeight(g.heldOut, basic)
 	e = Estimate{
 		Keys: g.keys, Plain: scale(perWeight(g.all, nil)),

@@ -44,6 +44,7 @@ func (s *Sample) scanKeys(ctx context.Context, db *client.Client) error {
 	const batchBytes = 4 << 20
 	table := store.New(store.Options{Stripes: 1})
 	defer table.Close()
+	// flush moves the scratch table's entries into the sample and empties the table.
 	flush := func() (err error) {
 		view := table.NewView()
 		sink := s.sink(ctx)
@@ -64,6 +65,7 @@ func (s *Sample) scanKeys(ctx context.Context, db *client.Client) error {
 		}
 		if err == nil {
 			key := []byte(e.Key)
+			// A key without an expiration has the zero time, whose negative UnixMilli must become 0.
 			meta := store.Meta{Version: e.Version, ExpireAt: max(e.ExpiresAt.UnixMilli(), 0)}
 			err = importer.Store(table, table.Hash(key), key, value, meta, 0)
 		}
@@ -79,6 +81,8 @@ func (s *Sample) scanKeys(ctx context.Context, db *client.Client) error {
 
 // ReadBackup adds all entries from a backup.
 func (s *Sample) ReadBackup(ctx context.Context, b *backup.Backup) error {
+	// Load with a single worker, because a Sample is not safe for concurrent use. The last argument
+	// ignores progress reports.
 	return b.Load(ctx, 1, func() snapshot.Sink { return s.sink(ctx) }, func(int64) {})
 }
 

@@ -19,17 +19,21 @@ import (
 func TestSample_ScanningKeysFindsTheSameDataAsABackup(t *testing.T) {
 	db := inprocess.Open(t, client.Options{Addresses: []string{vegadbtest.Start(t).Addr()}})
 	random := rand.New(rand.NewPCG(1, 2))
+	// Create 100 strings, 100 hashes and a 100-element list. Each command is completed with a
+	// random value.
 	for i := range 100 {
 		for _, words := range [][]string{{"SET", fmt.Sprint("s:", i)}, {"HSET", fmt.Sprint("h:", i), "f"}, {"RPUSH", "l"}} {
 			var args [][]byte
 			for _, word := range words {
 				args = append(args, []byte(word))
 			}
+			// The last two arguments mark the command as a write and request a RESP2 reply.
 			if _, err := db.DoRaw(t.Context(), append(args, sessionValue(random)), false, 2); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
+	// This data set is small, so ReadCluster uses the backup stream and provides the reference.
 	want := NewSample(SampleBytes)
 	if err := want.ReadCluster(t.Context(), db); err != nil {
 		t.Fatal(err)

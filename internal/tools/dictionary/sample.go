@@ -92,6 +92,7 @@ func (s *Sample) add(e *store.Entry) {
 	}
 	name := s.groupOf(e)
 	group := s.groups[name]
+	// A large collection spans several entries. Count its key only for the first.
 	if e.Part != store.NextPart {
 		group.keys++
 	}
@@ -124,6 +125,7 @@ func (s *Sample) add(e *store.Entry) {
 // groupOf returns the group that e belongs to, creating it if necessary. A key's prefix extends
 // through its first separator.
 func (s *Sample) groupOf(e *store.Entry) groupName {
+	// Strip the database number from the stored key.
 	_, key := database.Split(e.Key)
 	key = key[:min(len(key), maxPrefixBytes)]
 	if end := bytes.IndexAny(key, keystats.DefaultSeparators); end >= 0 {
@@ -149,7 +151,7 @@ func appendValues(values [][]byte, e *store.Entry) ([][]byte, error) {
 		}
 	}
 	if e.Part == store.Whole {
-		// Skip Bloom filters and HyperLogLogs.
+		// Skip Bloom filters and HyperLogLogs, which are strings that start with "HYLL".
 		if e.Kind != store.KindBloom && !bytes.HasPrefix(e.Value, []byte("HYLL")) {
 			add(e.Value)
 		}

@@ -59,10 +59,12 @@ func train(ctx context.Context, values [][]byte) ([]byte, error) {
 	// byScore is a bucket queue with lazy updates. Scores can only decrease, so a run has to be
 	// rescored only when it reaches the front of the queue.
 	byScore := make([][]run, math.MaxUint16+1)
+	// Every run starts in the top bucket, so the first pass sorts the runs by their real scores.
 	byScore[math.MaxUint16] = t.candidates()
 	var chosen [][]byte
 	free := compression.MaxDictionaryBytes
 	for best := math.MaxUint16; best >= MinValues/2 && ctx.Err() == nil; best-- {
+		// The length is reevaluated because splitting a run appends to this bucket.
 		for i := 0; i < len(byScore[best]); i++ {
 			r := byScore[best][i]
 			length := int(r.end - r.start)
@@ -77,6 +79,8 @@ func train(ctx context.Context, values [][]byte) ([]byte, error) {
 				byScore[best] = append(byScore[best], t.split(r)...)
 				continue
 			}
+			// Accept the run, and zero its grams so that runs with the same content lose their
+			// score.
 			chosen = append(chosen, t.text[r.start:r.end])
 			free -= length
 			for at := r.start; at+gramBytes <= r.end; at++ {
@@ -143,6 +147,8 @@ func (t *trainer) isShared(r run) bool {
 	const maxOccurrences = 32 * MinValues
 	var values []int
 	for _, at := range t.index.Lookup(t.text[r.start:r.end], maxOccurrences) {
+		// Find the value in which this occurrence starts. An occurrence that spills into the next
+		// value is an artifact of the concatenation.
 		value := sort.SearchInts(t.ends, at+1)
 		withinValue := at+int(r.end-r.start) <= t.ends[value]
 		if withinValue && !slices.Contains(values, value) {
@@ -158,6 +164,8 @@ func (t *trainer) isShared(r run) bool {
 // split divides a run that is not shared at the end of its longest shared prefix. Both halves are
 // shorter than the original run.
 func (t *trainer) split(r run) []run {
+	// Find the largest n for which the first n bytes are shared. Prefixes shorter than a gram count
+	// as shared, so that the first half is never empty.
 	length := sort.Search(int(r.end-r.start)-1, func(n int) bool {
 		return n >= gramBytes-1 && !t.isShared(run{r.start, r.start + int32(n) + 1})
 	})

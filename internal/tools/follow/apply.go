@@ -28,6 +28,7 @@ func (f *Follower) apply(u *unit) error {
 	if len(u.requests) == 1 || !slices.ContainsFunc(u.requests, func(r request) bool { return r.standsAlone() }) {
 		return f.applyWhole(u)
 	}
+	// Strip the enclosing MULTI and EXEC.
 	inner := u.requests[1 : len(u.requests)-1]
 	for i := range inner {
 		part := unit{requests: inner[i : i+1], end: u.end, dbAfter: inner[i].db, partial: i < len(inner)-1}
@@ -75,6 +76,8 @@ func (f *Follower) applyWhole(u *unit) error {
 	}
 	f.repairs.spread(u, allKeys)
 	s.keys = allKeys
+	// A previous Follower may already have executed the commands up to uncertainUntil. Replaying
+	// one, such as INCR, could apply it twice.
 	if !allReplayable || (u.end <= f.uncertainUntil && len(allKeys) > 0) {
 		f.scheduleRepair(allKeys, u.end)
 		f.target.skip(u)
@@ -148,6 +151,7 @@ func keysOf(r *request) (keys []databaseKey, known bool) {
 		keys = append(keys, databaseKey{r.db, string(list.At(i))})
 	}
 	if db := r.otherDatabase(); db >= 0 && len(keys) > 0 {
+		// For MOVE and COPY, the destination key is in another database.
 		keys = append(keys[:1], databaseKey{db, keys[len(keys)-1].key})
 	}
 	return keys, true
@@ -209,6 +213,7 @@ func (f *Follower) flush(u *unit) error {
 		return nil
 	}
 	f.send(sentRequest{unit: *u, replies: 1})
+	// The flush may have deleted the state key too, so write it again.
 	f.createState()
 	return nil
 }
@@ -287,6 +292,8 @@ func (f *Follower) loadValue(v *fetchedValue) {
 // retryRepair schedules another repair of a key after a short delay.
 func (f *Follower) retryRepair(p databaseKey) {
 	f.repairs.rejected[p] = true
+	// This offset is later than any fetched value, which forces a new fetch. It is below unfetched,
+	// so a key that is already queued is not queued twice.
 	f.repairs.add(p, unfetched-1)
 	f.fetchAfter = time.Now().Add(100 * time.Millisecond)
 }
@@ -302,6 +309,7 @@ func (f *Follower) handleFailures() error {
 	for _, x := range f.target.takeFailed() {
 		switch {
 		case x.state:
+			// No offset equals -1, so saveState will write the state again.
 			f.saved = -1
 		case x.restored == nil:
 			if err := f.unitFailed(&x); err != nil {

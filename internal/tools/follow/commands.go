@@ -139,8 +139,11 @@ func (c *streamParser) request(wait time.Duration) (r request, ok bool, err erro
 			}
 			continue
 		}
+		// The parser appended this command's arguments to the slab. Limit the capacities so that an
+		// append cannot overwrite the next command.
 		r = request{args: args[before:len(args):len(args)], raw: c.block[:n:n], db: c.database}
 		c.slab = args
+		// Start a new slab instead of reusing this one, which earlier requests still point into.
 		if len(args) > 4096 {
 			c.slab = make([][]byte, 0, 8192)
 		}

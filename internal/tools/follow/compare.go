@@ -179,6 +179,7 @@ func (c *comparison) compareSide(from *redis.Conn, sample int, compare func(keys
 		if sample == 0 || total <= int64(sample) {
 			err = from.Scan(func(keys []string) error { return compare(slices.DeleteFunc(keys, isState)) })
 		} else {
+			// Give each database a share of the sample in proportion to its size, rounded up.
 			err = c.compareRandom(from, int((int64(sample)*size+total-1)/total))
 		}
 		if err != nil {
@@ -298,6 +299,8 @@ func (c *comparison) compareUntilEqual(keys []string) error {
 			continue
 		}
 		for _, d := range different {
+			// If the source's value changed in most attempts, replication lag may explain the
+			// mismatch.
 			if changes[d.Key] > compareAttempts*3/4 {
 				c.result.Keys--
 				c.result.Busy++
@@ -354,6 +357,8 @@ func (c *comparison) differs(old, vega []resp.Value, elapsed time.Duration) stri
 	if diff := old[1].N - vega[1].N; max(diff, -diff) > margin+elapsed.Milliseconds() {
 		return fmt.Sprintf("its time to live is %d ms, but %d ms in VegaDB", old[1].N, vega[1].N)
 	}
+	// Equal values can have different DUMP encodings, so payloads that differ are decoded and
+	// compared again.
 	if string(old[0].Bulk) == string(vega[0].Bulk) {
 		return ""
 	}

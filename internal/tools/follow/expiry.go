@@ -97,12 +97,15 @@ func (e *expiries) observe(r *request, keys []databaseKey) (deadline int64) {
 	}
 	switch {
 	case r.is("rename", "renamenx", "copy", "move"):
+		// The destination inherits the first key's expiration time.
 		e.set(keys[len(keys)-1], e.get(first))
 	case at == keepExpiry:
 	case replaces, r.is("set", "msetex"):
 		for _, p := range keys {
 			e.set(p, at)
 		}
+	// The key has expiring fields. Only the earliest time is tracked, so it can never be postponed
+	// here.
 	case at < 0 || e.get(first) < 0:
 		e.set(first, -earliest(at, e.get(first)))
 	default:
@@ -131,6 +134,8 @@ func expiryOf(r *request) (at int64, replaces bool) {
 	case r.is("set"):
 		return setExpiry(r.args, 3, number)
 	case r.is("msetex"):
+		// The options follow "MSETEX numkeys" and numkeys key-value pairs. Clamping numkeys
+		// prevents an overflow.
 		return setExpiry(r.args, 2+2*int(min(max(number(1), 0), int64(len(r.args)))), number)
 	case r.is("pexpireat"):
 		return number(2), false

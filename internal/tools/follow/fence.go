@@ -60,6 +60,8 @@ func findPrimary(ctx context.Context, s redis.Server) (*Fence, error) {
 		if err == nil && field("role") == "master" {
 			f.Address = s.Address
 			f.conn = c
+			// The primary has a real replica if we reached it through one, or if INFO lists a
+			// second replica (slave1) besides the Follower.
 			f.Replicas = s.Address != followed || field("slave1") != ""
 			return f, nil
 		}
@@ -98,6 +100,7 @@ func (f *Fence) set(name, value string) error {
 		previous = "0"
 	}
 	_, err = f.conn.Do("CONFIG", "SET", name, value)
+	// After a connection error, the setting may still have changed, so it must be restored as well.
 	if !isErrorReply(err) {
 		f.Undo = append(f.Undo, [2]string{name, previous})
 	}

@@ -227,6 +227,8 @@ func (f *Follower) stream(c *streamParser) error {
 		if err := f.apply(&u); err != nil {
 			return err
 		}
+		// Record the change, because the saved state needs the database as of the applied offset,
+		// which lags behind f.offset.
 		if u.dbAfter != f.database {
 			f.selects = append(f.selects, selectRecord{u.end, u.dbAfter})
 		}

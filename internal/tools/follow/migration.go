@@ -43,6 +43,7 @@ func (m *Migration) Followers() []*Follower {
 // Run follows the shards of Source until ctx is canceled or a permanent error occurs. It returns
 // nil after a switch-over.
 func (m *Migration) Run(ctx context.Context, shards []Shard) (err error) {
+	// A standalone source has no slots that could move.
 	if shards[0].Slots == nil {
 		return m.follow(ctx, shards)
 	}

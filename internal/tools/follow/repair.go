@@ -115,6 +115,7 @@ func (r *repairs) due(offset int64) (v fetchedValue, ok bool) {
 	}
 	v = r.fetched[0]
 	r.fetched = r.fetched[1:]
+	// If the offsets differ, the key became stale again after this fetch and needs another repair.
 	if r.stale[v.databaseKey] == v.offset {
 		delete(r.stale, v.databaseKey)
 	}
@@ -174,8 +175,12 @@ func (r *repairs) readKeys(keys []databaseKey) (values []fetchedValue, offset in
 		expiry = "PTTL"
 	}
 	c.Send("MULTI")
+	// n counts the commands queued after MULTI, and positions holds the index of each key's DUMP
+	// among them.
 	n := 0
 	for _, p := range keys {
+		// The connection starts in database 0, so SELECT is needed only when the database really
+		// changes.
 		if p.db != db && (p.db != 0 || db > 0) {
 			c.Send("SELECT", strconv.Itoa(p.db))
 			n++
@@ -192,6 +197,7 @@ func (r *repairs) readKeys(keys []databaseKey) (values []fetchedValue, offset in
 	}
 	c.Send("INFO", "replication")
 	c.Send("EXEC")
+	// The three extra replies are for MULTI, INFO and EXEC.
 	replies, err := c.AwaitReplies(n + 3)
 	// This is the first error reply, which gives the reason. The last one is only EXECABORT.
 	if err != nil {

@@ -36,6 +36,7 @@ func rejectingServer(t *testing.T, release chan struct{}) redis.Server {
 				in = append(in, block[:n]...)
 				continue
 			case strings.EqualFold(string(args[0]), "TIME"):
+				// openTarget needs a well-formed TIME reply: zero seconds and zero microseconds.
 				conn.Write([]byte("*2\r\n$1\r\n0\r\n$1\r\n0\r\n"))
 			case strings.EqualFold(string(args[0]), "RESTORE"):
 				<-release
@@ -56,6 +57,7 @@ func TestRepair_StateWaitsForRepairs(t *testing.T) {
 	release := make(chan struct{})
 	f := New(Options{Target: rejectingServer(t, release), Logf: t.Logf})
 	f.ctx = t.Context()
+	// saveState does nothing without a replication ID; any value will do.
 	f.id = "history"
 	f.offset = 200
 	var err error
@@ -64,11 +66,15 @@ func TestRepair_StateWaitsForRepairs(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.target.close()
+	// The key was fetched at offset 150 and the replay has reached 200, so restoreDue sends the
+	// RESTORE.
 	key := databaseKey{0, "k"}
 	f.repairs.stale[key], f.repairs.fetched = 150, []fetchedValue{{databaseKey: key, offset: 150, payload: []byte("value")}}
 	f.target.applied.Store(f.offset)
 	f.restoreDue()
 	f.target.flush()
+	// The state must stay unsaved while the RESTORE is in flight, and also after it has been
+	// rejected.
 	for _, when := range []string{"before the reply", "after the reply"} {
 		if err := f.saveState(); err != nil || f.saved != 0 {
 			t.Errorf("%s: saved offset = %d, error = %v, want 0 and no error", when, f.saved, err)
@@ -78,6 +84,7 @@ func TestRepair_StateWaitsForRepairs(t *testing.T) {
 			f.target.drain()
 		}
 	}
+	// The rejection must queue the key to be fetched again.
 	if err := f.handleFailures(); err != nil || len(f.repairs.toFetch) != 1 {
 		t.Errorf("after handleFailures(), %d keys are queued for refetching, error = %v, want 1 and no error",
 			len(f.repairs.toFetch), err)

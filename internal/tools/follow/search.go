@@ -15,6 +15,7 @@ import (
 // FT._CREATEIFNX and _FT._DROPINDEXIFX.
 func (r *request) indexChange() string {
 	name := r.args[0]
+	// This runs for every command, so first check cheaply for the dot in "FT." or "_FT.".
 	mayBeSearch := len(name) >= len("ft.drop") && (name[2] == '.' || name[3] == '.')
 	if !mayBeSearch || len(r.args) < 2 {
 		return ""

@@ -57,6 +57,7 @@ func Shards(ctx context.Context, s redis.Server) ([]Shard, error) {
 	reply.Elements = slices.DeleteFunc(reply.Elements, func(e resp.Value) bool { return len(e.Elements) == 0 })
 	slices.SortFunc(reply.Elements, func(a, b resp.Value) int { return cmp.Compare(a.Elements[0].N, b.Elements[0].N) })
 	for _, e := range reply.Elements {
+		// Each entry is [first slot, last slot, [host, port, ...], replicas...].
 		if len(e.Elements) < 3 || len(e.Elements[2].Elements) < 2 {
 			return nil, fmt.Errorf("CLUSTER SLOTS on %s returned an entry without a node", s.Address)
 		}
@@ -155,7 +156,8 @@ func checkPrimary(ctx context.Context, shard *Shard) error {
 	return nil
 }
 
-// openSlot matches a slot that is being migrated key by key in the output of CLUSTER NODES.
+// openSlot matches a slot that is being migrated key by key. CLUSTER NODES shows it as
+// "[slot->-node]" on the old owner and as "[slot-<-node]" on the new one.
 var openSlot = regexp.MustCompile(`\[(\d+)-[<>]-`)
 
 // movesAtomically reports whether an atomic slot migration is in progress. It tries the commands of

@@ -58,6 +58,8 @@ func (f *Follower) copySnapshot(link *redis.Link, in *spool) (rest []byte, err e
 		f.o.Logf("warning: %s", warning)
 	}
 	rest = snapshot.File.Rest()
+	// Verify and consume the end mark, some or all of which the RDB reader may already have
+	// buffered in rest.
 	if n := len(link.Mark); n > 0 {
 		missing := make([]byte, max(n-len(rest), 0))
 		_, err := io.ReadFull(body, missing)

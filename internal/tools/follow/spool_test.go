@@ -17,6 +17,8 @@ func TestSpool_PreservesOrder(t *testing.T) {
 	defer s.close()
 	r := rand.New(rand.NewPCG(1, 2))
 	var wrote, got int
+	// next returns the next n bytes of the test stream, in which byte i is i%251. The prime period
+	// does not line up with buffer sizes, so misplaced blocks are noticed.
 	next := func(n int) []byte {
 		b := make([]byte, n)
 		for i := range b {
@@ -25,6 +27,7 @@ func TestSpool_PreservesOrder(t *testing.T) {
 		wrote += n
 		return b
 	}
+	// Writes average 2 MiB and reads at most 1.5 MiB, so a backlog builds up.
 	buf := make([]byte, 3<<20)
 	for wrote < 3*memoryBytes || got < wrote {
 		if wrote < 3*memoryBytes {

@@ -97,6 +97,8 @@ func (f *Follower) invalidateState() error {
 		if string(v.Bulk) == switched {
 			return ErrSwitched
 		}
+		// The write is conditional, so that it cannot overwrite a concurrent switch-over. A null
+		// reply means that the value changed, and the loop reads it again.
 		v, err = c.Do("SET", StateKey(&f.o.Source), noReplicationID+" 0 0", "IFEQ", string(v.Bulk))
 		if err != nil || !v.Null {
 			return err

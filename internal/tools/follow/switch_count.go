@@ -66,6 +66,8 @@ func persistentKeys(line string) (n int64) {
 		switch name {
 		case "keys":
 			n += count
+		// The last two count hashes with expiring fields, in Redis and Valkey respectively. A key
+		// may be subtracted twice, which is why the result is only a lower bound.
 		case "expires", "subexpiry", "keys_with_volatile_items":
 			n -= count
 		}

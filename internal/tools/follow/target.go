@@ -144,6 +144,8 @@ func (t *target) receive() {
 		if t.broken() {
 			err = errLost
 		}
+		// The exact execution time is unknown, but it precedes the reply. If the reply arrives near
+		// or after the deadline, assume that the key had expired.
 		if s.deadline != 0 && s.deadline <= nowMs()+t.clockOffset+clockMarginMs {
 			err = errors.Join(err, errExpired)
 		}

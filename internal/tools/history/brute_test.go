@@ -18,6 +18,7 @@ import (
 // with real time, with and without each operation whose outcome is unknown. It shares only the step
 // function with the real search, and uses none of that search's optimizations.
 func brute(h History, s State) bool {
+	// Once every acknowledged operation is placed, the remaining ones may simply never take effect.
 	if !slices.ContainsFunc(h, func(op Op) bool { return op.Outcome == OK }) {
 		return true
 	}
@@ -55,9 +56,12 @@ func drawHistory(t *rapid.T, kinds []Kind, versions bool) History {
 		op.Return = call + rapid.Int64Range(0, 6).Draw(t, "takes")
 		busy[client] = op.Return + 1
 		entry = fillReply(t, &op, entry, uint64(n+1))
+		// Sometimes replace the state with an arbitrary one, so that later replies may be
+		// impossible.
 		if rapid.IntRange(0, 9).Draw(t, "corrupt state") == 0 {
 			entry = State{Present: true, Value: "1", Version: uint64(rapid.IntRange(1, n+1).Draw(t, "version"))}
 		}
+		// Sometimes lose a write's reply.
 		if op.Kind.Writes() && rapid.IntRange(0, 2).Draw(t, "lost") == 0 {
 			op.Return = Open
 			op.Reply = Reply{Outcome: Unknown}
@@ -70,10 +74,11 @@ func drawHistory(t *rapid.T, kinds []Kind, versions bool) History {
 	return h
 }
 
-// reply fills in the reply that op would receive in the state entry, and returns the resulting
+// fillReply fills in the reply that op would receive in the state entry, and returns the resulting
 // state. Occasionally it returns the old state instead, to simulate a lost write.
 func fillReply(t *rapid.T, op *Op, entry State, version uint64) State {
 	op.Reply = Reply{Outcome: OK, Found: entry.Present, Version: version}
+	// The new value is either numeric ("3") or not ("v3"), since only a number can be incremented.
 	next := State{Present: true, Value: rapid.SampledFrom([]string{"", "v"}).Draw(t, "numeric") + formatInt(int64(version)), Version: version}
 	switch op.Kind {
 	case Get:
@@ -87,6 +92,7 @@ func fillReply(t *rapid.T, op *Op, entry State, version uint64) State {
 		if rapid.Bool().Draw(t, "mismatch") {
 			op.Found = false
 			op.Version = entry.Version
+			// Any version that has not been assigned yet would do.
 			op.Expect = version + 3
 			return entry
 		}
@@ -114,6 +120,7 @@ func fillReply(t *rapid.T, op *Op, entry State, version uint64) State {
 
 func TestCheck_SearchAgreesWithBruteForce(t *testing.T) {
 	for name, kinds := range map[string][]Kind{
+		// A kind is listed more than once to make it more likely.
 		"registers": {Get, Get, Put, Put, Delete, CompareAndPut},
 		"counters":  {Get, Increment, Increment, Increment},
 		"all":       {Get, Put, Delete, CompareAndPut, Increment},

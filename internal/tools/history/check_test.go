@@ -120,6 +120,7 @@ var legalHistories = map[string]History{
 	"bounded read is just within its limit": {
 		at(0, 1, put("a", 1)),
 		at(2, 3, put("b", 2)),
+		// "b" was acknowledged 9 ms before this read, which may be up to 10 ms stale.
 		at(12, 15, by(1, level(Bounded, got("a", 1)))),
 	},
 	"local read may be arbitrarily stale": {
@@ -238,6 +239,7 @@ var illegalHistories = map[string]struct {
 		history: History{
 			at(0, 1, put("a", 1)),
 			at(2, 3, put("b", 2)),
+			// "b" was acknowledged 11 ms before this read, which exceeds the 10 ms limit.
 			at(14, 15, by(1, level(Bounded, got("a", 1)))),
 		},
 	},
@@ -268,6 +270,8 @@ func TestCheck_ReportsEachBrokenPromiseSeparately(t *testing.T) {
 }
 
 func TestCheck_AbandonedSearchIsUnknownAndNeverLegal(t *testing.T) {
+	// Simulate a correct store (seed 1, no injected bug), and check it under limits too small for
+	// the search to finish.
 	s := newSimulation(1, "")
 	h := s.run()
 	for name, o := range map[string]Options{
@@ -280,6 +284,7 @@ func TestCheck_AbandonedSearchIsUnknownAndNeverLegal(t *testing.T) {
 			t.Errorf("%s: Check() = %s, want the verdict Undecided", name, r)
 		}
 	}
+	// A violation that is detected without a search must still be reported under such a limit.
 	s = newSimulation(1, "read of a rejected write")
 	if r := Check(s.run(), Options{Steps: 5}); r.Verdict != Illegal {
 		t.Errorf("Check() with a step limit = %s, want illegal, since this violation is detected without a search", r)
@@ -309,6 +314,7 @@ func TestCheck_StaleReadShrinksToTwoOperations(t *testing.T) {
 }
 
 func TestCheck_ReportRendersAsTextJSONAndHTML(t *testing.T) {
+	// Client 2 reads "old" after "new" was acknowledged, which is a stale read.
 	report := Check(History{
 		at(0, 1, put("old", 1)),
 		at(2, 3, by(1, put("new", 2))),

@@ -163,6 +163,8 @@ func (c *worker) next() Op {
 	switch op.Kind {
 	case Put, CompareAndPut:
 		c.writes++
+		// The client number and write count make each value unique, so that a read identifies its
+		// write.
 		op.Value = fmt.Sprintf("%d-%d", c.number, c.writes)
 		if pad := c.w.ValueSize - len(op.Value); pad > 0 {
 			op.Value = fmt.Sprintf("%s-%0*d", op.Value, max(pad-1, 1), 0)
@@ -224,6 +226,8 @@ func (k *keyring) pick(rng *rand.Rand, counter bool) string {
 	if counter {
 		kind = "counter"
 	}
+	// The name changes after every OpsPerKey uses, which retires the old key. Register n and
+	// counter n share the count.
 	generation := k.used[n].Add(1) / int64(k.w.OpsPerKey)
 	return fmt.Sprintf("%s%s-%d-%d", k.w.Prefix, kind, n, generation)
 }

@@ -80,6 +80,8 @@ func TestWorkload_IsLegalAndCoversEveryOperation(t *testing.T) {
 	}
 	h := rec.History()
 	r := Check(h, Options{})
+	// The store loses some replies, so there must be unknown outcomes. By default, 8 registers and
+	// 8 counters are in use at once.
 	if r.Verdict != Legal || r.Unknown == 0 || r.Keys < 16 {
 		t.Fatalf("Check() = %s, want a legal history with at least 16 keys and some unknown outcomes", r)
 	}
@@ -114,6 +116,8 @@ func TestWorkload_FinishesCallsInFlightWhenCanceled(t *testing.T) {
 			t.Errorf("an operation is still in flight after Run: %s", op)
 		}
 	}
+	// The other clients may each start a call before they notice the cancellation, so allow a
+	// margin.
 	if n < 500 || n > 600 || rec.Len() != n {
 		t.Errorf("recorded %d operations, want between 500 and 600, and none after Run returns", n)
 	}
@@ -152,10 +156,12 @@ func TestWorkload_HistoryIncludesOperationsInFlight(t *testing.T) {
 	if r := Check(h, Options{}); r.Verdict != Legal {
 		t.Errorf("Check() = %s, want a legal history", r)
 	}
+	// Completing the put must not alter the snapshot taken earlier.
 	inFlight.End(Reply{Outcome: OK, Version: 7})
 	if h[0].Outcome != Unknown || rec.History()[0].Outcome != OK {
 		t.Error("End() must update the recorder, but not a history that was captured earlier")
 	}
+	// A put that ends with an unknown outcome may still take effect, so it gets no return time.
 	lost := rec.Begin(Op{Kind: Put, Key: "k", Value: "b"})
 	lost.End(Reply{Outcome: Unknown})
 	if op := rec.History()[2]; op.Return != Open {

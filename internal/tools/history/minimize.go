@@ -204,6 +204,8 @@ func unobserved(h History, i int) bool {
 		if w.Kind == Delete {
 			depends = observesAbsence(op)
 		}
+		// An increment builds on whatever came before it, so it is assumed to depend on every
+		// write.
 		if j != i && (depends || op.Kind == Increment) {
 			return false
 		}
@@ -232,13 +234,17 @@ func observesPut(h History, w, op Op) bool {
 		sawVersion := op.Outcome == OK && !op.Found && op.Version == v
 		return v == 0 || op.Expect == v || sawVersion
 	case Delete:
+		// A delete that found an entry may have found w's, unless another put is known to lie
+		// between them.
 		unknownOrder := v == 0 || writtenVersion(op) == 0
 		return op.Outcome == OK && op.Found && (unknownOrder || !putBetween(h, v, op.Version))
 	}
 	return false
 }
 
-// putBetween reports whether another put is known to have a version between low and high.
+// putBetween reports whether another put is known to have a version between low and high. It also
+// returns true if high < low, because the delete at high then preceded the put at low and cannot
+// depend on it.
 func putBetween(h History, low, high uint64) bool {
 	return high < low || slices.ContainsFunc(h, func(op Op) bool {
 		v := writtenVersion(op)

@@ -73,6 +73,8 @@ func step(s State, e event) (State, bool) {
 		return s.remove(e.Version)
 	case CompareAndPut:
 		if !e.Found {
+			// The reply was a mismatch. It reports the current version, which must differ from the
+			// expected one.
 			next, ok := s.hasVersion(e.Version)
 			return next, ok && e.Version != e.Expect
 		}
@@ -156,6 +158,7 @@ func (s State) hasVersion(version uint64) (State, bool) {
 	if s.Exact {
 		return s, s.Version == version
 	}
+	// The last write's version is unknown, but it must be strictly greater than s.Version.
 	if version <= s.Version {
 		return s, false
 	}

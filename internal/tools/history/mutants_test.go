@@ -10,6 +10,7 @@ import (
 // (see simulation_test.go). Check must accept every history of the correct store, and reject every
 // history in which a bug is visible.
 
+// simSeeds is the number of seeds per case: 20 normally, and 60 in the long suite.
 var simSeeds = suite.Size(20, 60)
 
 func TestCheck_HistoriesOfACorrectStoreAreLegal(t *testing.T) {
@@ -42,6 +43,8 @@ func TestCheck_EachBugIsCaughtInEveryHistoryThatShowsIt(t *testing.T) {
 	})
 }
 
+// Here the replies carry no versions, so the two bugs that concern versions (reuse, and
+// compare-and-put) are left out.
 func TestCheck_BugsAreCaughtWithoutVersionsToo(t *testing.T) {
 	for _, bug := range []string{
 		"stale read", "lost acknowledged write", "early acknowledgement", "double increment",
@@ -64,6 +67,7 @@ func catch(t *testing.T, bug string, configure func(*simulation)) {
 			continue
 		}
 		visibleSeeds++
+		// Only the verdict matters, so a negative MinimizeTime skips shrinking the counterexample.
 		if r := Check(h, Options{MinimizeTime: -1}); r.Verdict != Illegal {
 			t.Errorf("seed %d: the bug was visible %d times, but the verdict is %s, want illegal",
 				seed, s.exposed, r.Verdict)

@@ -28,6 +28,8 @@ func TestCheck_TransactionsOnAnObjectAreStrictlySerializable(t *testing.T) {
 	read := func(reply string) Op {
 		return Op{Kind: Get, Value: "read", Reply: Reply{Got: reply}}
 	}
+	// For example, in "lost update", clients 0 and 1 both run a move from 0 to 9 ms and both
+	// receive "ok", although there is only one unit to move.
 	for name, c := range map[string]struct {
 		h    History
 		want Verdict
@@ -47,6 +49,7 @@ func TestCheck_TransactionsOnAnObjectAreStrictlySerializable(t *testing.T) {
 			t.Errorf("%s: CheckObject() = %s, %v, want %s", name, got, problem, c.want)
 		}
 	}
+	// This history is legal, but proving that takes two steps.
 	if got, _ := CheckObject(History{at(0, 1, do("ok")), at(2, 3, read("0 1"))}, bank, Options{Steps: 1}); got != Undecided {
 		t.Errorf("CheckObject() with a step limit of 1 = %s, want Undecided", got)
 	}

@@ -140,6 +140,7 @@ func checkMonotonic(h History, _ Options) *Problem {
 		if v == 0 || minVersion == 0 || !op.Level.Linearizes() {
 			continue
 		}
+		// A read may repeat minVersion, but a write must exceed it.
 		if v < minVersion || writtenVersion(op) == minVersion {
 			return newProblem(promiseMonotonic, []Op{newest, op},
 				"version %d existed before the call, but the reply has version %d", minVersion, v)
@@ -190,6 +191,8 @@ func checkDurable(h History, _ Options) *Problem {
 	}
 	v := writtenVersion(newest)
 	switch {
+	// Nothing can be proved if no write has a known version, if a delete explains the missing
+	// entry, or if the read has no version.
 	case v == 0, !read.Found && (newest.Kind == Delete || maybeDeleted), read.Found && read.Version == 0:
 		return nil
 	case !read.Found:
@@ -307,6 +310,7 @@ func checkBounded(h History, o Options) *Problem {
 		if op.Kind != Get || op.Level != Bounded || op.Outcome != OK {
 			continue
 		}
+		// The cap prevents an overflow when MaxAge is huge.
 		since := op.Call - int64(min(op.MaxAge+o.Slack, time.Duration(math.MaxInt64/2)))
 		n, _ := slices.BinarySearchFunc(acknowledged, since,
 			func(w Op, t int64) int { return cmp.Compare(w.Return, t) })

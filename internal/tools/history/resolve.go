@@ -36,6 +36,8 @@ func events(h History, start State, withUnseen bool) []event {
 		switch {
 		case irrelevant(*op):
 		case op.Outcome == OK:
+			// The fields are the operation, whether it certainly took effect, and its rank (-1
+			// until assignRanks).
 			out = append(out, event{op, true, -1})
 		case wasSeen:
 			out = append(out, event{asSuccessful(op, sight), true, -1})

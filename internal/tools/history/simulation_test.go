@@ -176,6 +176,7 @@ func (s *simulation) maybeLoseWrite(c *simClient, op Op) {
 	case c.wrote > 0 && c.wrote == len(list)-1:
 		before := list[c.wrote-1]
 		if s.triggers("lost acknowledged write", before.present && before.acked > 0 && before.acked < op.Call) {
+			// Lose the write by making its predecessor current again.
 			s.entries[op.Key] = append(list, before)
 			s.observe(op.Key)
 		}
@@ -259,6 +260,7 @@ func readReply(e simEntry) Reply {
 func (s *simulation) apply(c *simClient, op Op) Reply {
 	switch op.Kind {
 	case Put:
+		// Acknowledge the put without storing it. maybeLoseWrite exposes the loss.
 		if s.bug == "early acknowledgement" && !c.lost && s.chance(4) {
 			s.index++
 			return Reply{Outcome: OK, Version: s.index}
@@ -303,6 +305,7 @@ func (s *simulation) increment(c *simClient, op Op) Reply {
 // allows.
 func (s *simulation) read(c *simClient, op Op) Reply {
 	call := s.h[c.op].Call
+	// The leading empty entry is the key's state before its first write.
 	list := append([]simEntry{{}}, s.entries[op.Key]...)
 	oldestAllowed := 0 // index of the oldest entry that the read may return
 	for n, e := range list {
@@ -316,6 +319,7 @@ func (s *simulation) read(c *simClient, op Op) Reply {
 	if op.Level != Linearizable {
 		return readReply(list[oldestAllowed+s.rng.IntN(len(list)-oldestAllowed)]) // as a lagging replica would
 	}
+	// The next two bugs invent a put, which is valid only on a "register" key.
 	register := op.Key[0] == 'r'
 	if s.triggers("read of a rejected write", register) {
 		return s.phantom(op, Reply{Outcome: Failed}, s.now)
@@ -349,6 +353,7 @@ func (s *simulation) mustSee(c *simClient, op Op, e simEntry, call int64) bool {
 // phantom records a write that never takes effect, and returns a read reply that exposes its value
 // anyway.
 func (s *simulation) phantom(read Op, outcome Reply, end int64) Reply {
+	// Use a fresh client number, because a client may run only one operation at a time.
 	w := Op{Client: observer + 1 + s.writes, Kind: Put, Key: read.Key, Value: s.value(), Call: read.Call, Return: end, Reply: outcome}
 	s.h = append(s.h, w)
 	s.index++

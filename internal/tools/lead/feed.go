@@ -223,6 +223,7 @@ func (r *replica) sendCommands(list []client.Change, payloads []string) {
 
 // dump returns the current value of key as a DUMP payload, or "" if the key does not exist.
 func (r *replica) dump(ctx context.Context, key string) (string, error) {
+	// The last two arguments mark the command as read-only and request a RESP2 reply.
 	reply, err := r.o.Client.DoRaw(ctx, resp.Args("DUMP", key), true, 2)
 	if err != nil {
 		return "", err
@@ -270,6 +271,7 @@ func (c *changeQueue) collect(ctx context.Context, w *client.Watcher) error {
 		if change.Type == client.Cleared {
 			return errFlushed
 		}
+		// The old value is not needed, so do not keep it in the queue.
 		change.Previous = client.Previous{}
 		c.mu.Lock()
 		if i, known := c.last[change.Key]; known {

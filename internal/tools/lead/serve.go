@@ -141,6 +141,7 @@ func (r *replica) command(ctx context.Context, cancel context.CancelCauseFunc, a
 		}
 		return nil
 	case is("auth"):
+		// The command is AUTH [username] password. The username is ignored.
 		r.authenticated = subtle.ConstantTimeCompare(args[len(args)-1], []byte(r.o.Password)) == 1
 		if !r.authenticated {
 			reply = "-WRONGPASS invalid username-password pair or user is disabled.\r\n"

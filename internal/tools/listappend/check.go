@@ -133,6 +133,8 @@ func (c *checker) checkPositions(l *list) {
 		}
 		pos, seen := l.position[a.Value]
 		if !seen {
+			// No read returned this value, so it can only come after the longest read. It is lost
+			// if the last read started after the append was acknowledged.
 			pos = len(l.order)
 			if n := len(l.reads); n > 0 && c.txns[l.reads[n-1].txn].Call > t.Return {
 				c.report(Lost, l, []int{a.txn, l.reads[n-1].txn}, "%s is missing %d", l.key, a.Value)
@@ -147,6 +149,8 @@ func (c *checker) checkPositions(l *list) {
 				continue
 			}
 			orderIsKnown := seen || op.Reads()
+			// An operation must take effect after this append exactly if it comes later in the
+			// transaction.
 			if orderIsKnown && l.follows(&op, pos) != (i > a.index) {
 				c.report(Misplaced, l, []int{a.txn, l.longest},
 					"the position of %d in %s contradicts the order of operations in its transaction", a.Value, l.key)
@@ -200,6 +204,7 @@ func (c *checker) addEdges(g *graph, l *list) {
 func (c *checker) reportCycle(cycle []edge) {
 	p := Problem{Anomaly: Cycle, Text: fmt.Sprintf("these %d transactions have no serial order", len(cycle))}
 	for i, e := range cycle {
+		// Show only the operations on the keys of the transaction's incoming and outgoing edges.
 		before := cycle[(i+len(cycle)-1)%len(cycle)]
 		p.Txns = append(p.Txns, c.txns[e.from].only(before.key, e.key))
 		p.Edges = append(p.Edges, e.String())

@@ -47,10 +47,14 @@ func TestCheck_NamesEachAnomaly(t *testing.T) {
 		want          Anomaly
 		edges         int
 	}{
+		// Legal histories. "a=" is a read that finds a empty, and an "unknown" write is one whose
+		// reply was lost.
 		{"serial", "0 1 ok a+1@1 a=1 b+2; 2 3 ok a=1 b=2", "", 0},
 		{"read during a write", "0 9 ok a+1 b+2; 1 2 ok a= b=; 3 4 ok a=1 b=2", "", 0},
 		{"unknown write takes effect late", "0 1 unknown a+1; 2 3 ok a=; 4 5 ok a=1", "", 0},
 		{"unknown write never takes effect", "0 1 unknown a+1 b=; 2 3 ok a= b+2; 4 5 ok b=2", "", 0},
+		// Cycles. In the first, the reader sees the append to a, so it must follow the writer. It
+		// misses the append to b, so it must also precede the writer.
 		{"torn write", "0 9 ok a+1 b+2; 1 2 ok a=1 b=", Cycle, 2},
 		{"torn unknown write", "0 1 unknown a+1 b+2; 2 3 ok a=1; 4 5 ok b=", Cycle, 3},
 		{"write skew", "0 9 ok a= b+1; 0 9 ok b= a+2", Cycle, 2},
@@ -61,12 +65,14 @@ func TestCheck_NamesEachAnomaly(t *testing.T) {
 		{"long fork", "0 9 ok a+1; 0 9 ok b+2; 0 9 ok a=1 b=; 0 9 ok a= b=2", Cycle, 4},
 		{"read skew", "0 9 ok a= b=2; 1 2 ok a+1; 3 4 ok b+2", Cycle, 3},
 		{"the shorter of two cycles", "0 9 ok a= b=2; 1 2 ok a+1; 3 4 ok b+2; 20 29 ok c= d+3; 20 29 ok d= c+4", Cycle, 2},
+		// Anomalies that are found without a cycle.
 		{"lost", "0 1 ok a+1; 2 3 ok a=", Lost, 0},
 		{"doubled", "0 1 ok a+1; 2 3 ok a=1,1", Doubled, 0},
 		{"aborted", "0 1 failed a+1; 2 3 ok a=1", Aborted, 0},
 		{"invented", "0 1 ok a=7", Invented, 0},
 		{"diverged", "0 9 ok a+1; 0 9 ok a+2; 1 2 ok a=1; 1 2 ok a=2,1", Diverged, 0},
 		{"wrong length", "0 1 ok a+1@2; 2 3 ok a=1", Misplaced, 0},
+		// "Own" refers to an append made by the same transaction.
 		{"own append unseen", "0 1 ok a+1 a=", Misplaced, 0},
 		{"own append seen early", "0 1 ok a=1 a+1", Misplaced, 0},
 		{"own appends swapped", "0 1 ok a+1 a+2; 2 3 ok a=2,1", Misplaced, 0},
@@ -111,6 +117,7 @@ func TestCheck_AgreesWithBruteForce(t *testing.T) {
 			legal++
 		}
 	}
+	// The comparison is meaningful only if both verdicts are common.
 	if legal < histories/10 || legal > histories*9/10 {
 		t.Errorf("%d of %d histories are legal, want between a tenth and nine tenths", legal, histories)
 	}

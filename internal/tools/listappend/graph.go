@@ -90,6 +90,7 @@ func (g *graph) candidates() (remaining []int) {
 			visit(node + 1)
 		}
 	}
+	// Node 2n ends the time chain, and has no successors.
 	incoming := make([]int, 2*n+1)
 	for node := range incoming {
 		eachSuccessor(node, func(next int) { incoming[next]++ })
@@ -124,6 +125,7 @@ const searchSteps = 50_000_000
 func (g *graph) shortestCycle() (best []edge) {
 	s := search{graph: g, via: make([]edge, len(g.edges)), visitedBy: make([]int, len(g.edges))}
 	for _, start := range g.candidates() {
+		// No cycle is shorter than two edges, because add drops self-edges.
 		if len(best) == 2 || (best != nil && s.steps > searchSteps) {
 			break
 		}

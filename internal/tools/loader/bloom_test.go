@@ -12,6 +12,8 @@ import (
 // "MBbloom--".
 func TestEntries_ReturnsBloomFiltersAsPayloads(t *testing.T) {
 	db := openNode(t)
+	// Create a Bloom filter k with two items. The last two arguments mark the command as a write
+	// and request a RESP2 reply.
 	if _, err := db.DoRaw(t.Context(), bytes.Fields([]byte("BF.MADD k a b")), false, 2); err != nil {
 		t.Fatal(err)
 	}

@@ -53,6 +53,7 @@ func CommandsFollow(file io.ReaderAt, size int64) bool {
 	// snapshots twice.
 	var end [9]byte
 	_, err := file.ReadAt(end[:], size-int64(len(end)))
+	// A file of commands ends with CR LF, so with that ending the 0xFF may be a coincidence.
 	if err == nil && end[0] == 0xff && !bytes.HasSuffix(end[:], []byte("\r\n")) {
 		return false
 	}

@@ -30,6 +30,7 @@ func TestFormats_AreReadAsDescribed(t *testing.T) {
 		{"lines with line numbers as values", "apple\nbanana\n", "1:apple=1 2:banana=2", Options{Format: Lines}},
 		{"lines with empty values", "apple\nbanana", "1:apple= 2:banana=", Options{Format: Lines, EmptyValues: true}},
 		{"CR LF, a BOM and empty lines", "\xEF\xBB\xBFapple\r\n\r\nbanana\r\n", "1:apple=1 3:banana=3", Options{Format: Lines}},
+		// The extension .txt overrides the leading "{", which would otherwise suggest JSONL.
 		{"auto by extension", "{a}\n", "1:{a}=1", Options{Name: "x.txt"}},
 		{"auto by content: jsonl", `{"key":"a","value":"b"}`, "1:a=b", Options{Name: "-"}},
 		{"auto by content: lines", "a b", "1:a b=1", Options{Name: "-"}},
@@ -37,7 +38,10 @@ func TestFormats_AreReadAsDescribed(t *testing.T) {
 		{"jsonl numbers and objects keep their text", `{"key":"a","value":1.50}` + "\n" + `{"key":"b","value":{"x": 1}}`, `1:a=1.50 2:b={"x": 1}`, Options{Format: JSONL}},
 		{"jsonl escapes", `{"key":"\u0061\n\ud83d\ude00","value":""}`, "1:a\n😀=", Options{Format: JSONL}},
 		{"jsonl bad lines", "{}\nnonsense\n" + `{"key":"a"}` + "\n" + `{"key":"a","value":null}` + "\n" + `{"key":"a","value":"ok"}`, "5:a=ok !1 !2 !3 !4", Options{Format: JSONL}},
+		// A hash must be a JSON object. The unknown field "type" in line 2 is ignored.
 		{"jsonl rejects a mismatched value type", `{"key":"a","value":"x","value_type":"hash"}` + "\n" + `{"key":"b","value":"y","type":"z"}`, "2:b=y !1", Options{Format: JSONL}},
+		// The invalid lines hold a raw 0xFF byte, half of a surrogate pair, and a reversed pair. In
+		// line 4, the backslash is itself escaped, so the key is ordinary text.
 		{"jsonl rejects invalid Unicode", "{\"key\":\"\xFF\",\"value\":\"\"}\n" + `{"key":"\ud83d","value":""}` + "\n" + `{"key":"\ude00\ud83d","value":""}` + "\n" + `{"key":"\\ud83d","value":""}`, `4:\ud83d= !1 !2 !3`, Options{Format: JSONL}},
 		{"jsonl fields chosen by name", `{"id":7,"name":"x"}`, "1:7=x", Options{Format: JSONL, KeyColumn: "id", ValueColumn: "name"}},
 		{"jsonl whole line as the value", ` {"id":7,"name":"x"} `, `1:7={"id":7,"name":"x"}`, Options{Format: JSONL, KeyColumn: "id", ValueColumn: "."}},
@@ -61,6 +65,7 @@ func TestFormats_OverlongLineIsReportedAndSkipped(t *testing.T) {
 		next   string
 	}{
 		{Lines, strings.Repeat("x", limit+1), strings.Repeat("y", limit), "key"},
+		// The JSON syntax around the value takes 22 bytes.
 		{JSONL, `{"key":"` + strings.Repeat("x", limit), `{"key":"k","value":"` + strings.Repeat("y", limit-22) + `"}`, `{"key":"a","value":"b"}`},
 	} {
 		for _, lineBreak := range []string{"\n", "\r\n"} {
@@ -77,6 +82,7 @@ func TestFormats_OverlongLineIsReportedAndSkipped(t *testing.T) {
 }
 
 func TestFormats_CorruptCompressionIsAnError(t *testing.T) {
+	// 1F 8B is the gzip magic number.
 	if _, err := NewInput(strings.NewReader("\x1F\x8Bnot really"), Options{Name: "f.gz"}); err == nil {
 		t.Fatal("NewInput() with a corrupt gzip header succeeded, want an error")
 	}

@@ -56,6 +56,7 @@ func (l *lineReader) readLongLine(part []byte) ([]byte, error) {
 	l.long = append(l.long[:0], part...)
 	for {
 		part, err := l.r.ReadSlice('\n')
+		// Retain one byte over the limit, plus two for CR LF.
 		if remaining := l.max + 3 - len(l.long); remaining > 0 {
 			l.long = append(l.long, part[:min(remaining, len(part))]...)
 		}

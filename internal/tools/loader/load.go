@@ -121,6 +121,7 @@ func Load(ctx context.Context, in Reader, o LoadOptions, p *Progress) error {
 	ctx, l.cancel = context.WithCancelCause(ctx)
 	defer l.cancel(nil)
 	full := make(chan *recordBatch)
+	// One batch per worker, plus two so that the reader can work ahead.
 	l.free = make(chan *recordBatch, l.o.Concurrency+2)
 	for range cap(l.free) {
 		l.free <- &recordBatch{}
@@ -325,6 +326,7 @@ func (l *load) store(ctx context.Context, b *recordBatch) {
 			stopped = true
 		}
 	}
+	// A batch that stopped the load stays in flight, so that Completed does not advance past it.
 	if !stopped {
 		l.p.finish(b.first)
 	}

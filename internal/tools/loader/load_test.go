@@ -86,6 +86,7 @@ func TestLoad_StoresEveryRecordOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// 1003 leaves a partial last batch. key41 is on line 42, which is its value.
 	if len(m.values) != 1003 || p.Loaded.Load() != 1003 || m.values["p:key41"] != "42" {
 		t.Fatalf("stored %d records, counted %d, p:key41 = %q; want 1003, 1003 and 42",
 			len(m.values), p.Loaded.Load(), m.values["p:key41"])
@@ -118,6 +119,7 @@ func TestLoad_SkipsAndReportsBadLinesAndRejectedRecords(t *testing.T) {
 		o.Concurrency = 1
 		o.OnBad = func(err error) { reported = append(reported, err.Error()) }
 	})
+	// The store rejects b and line 3 is invalid, which leaves a and c.
 	if err != nil || len(m.values) != 2 || p.Bad.Load() != 2 || p.Loaded.Load() != 2 {
 		t.Fatalf("Load() = %v, stored %v, %d bad, %d loaded; want no error, 2 bad and 2 loaded",
 			err, m.values, p.Bad.Load(), p.Loaded.Load())
@@ -145,6 +147,7 @@ func TestLoad_StopsAtRejectedRecordAndReportsItsLine(t *testing.T) {
 
 func TestLoad_RetriesABatchWhereAllowed(t *testing.T) {
 	m := newFakeStore()
+	// Five attempts fail midway. Retries must store every record, and count each only once.
 	m.failing = 5
 	retry := func(err error, attempt int) (time.Duration, bool) { return 0, errors.Is(err, errDown) && attempt < 10 }
 	p, err := loadText(t, manyLines(200), Lines, m, func(o *LoadOptions) { o.Retry = retry })
@@ -154,6 +157,7 @@ func TestLoad_RetriesABatchWhereAllowed(t *testing.T) {
 	}
 
 	m = newFakeStore()
+	// The default policy does not retry errDown, so the first failed batch ends the load.
 	m.failing = 1
 	_, err = loadText(t, manyLines(200), Lines, m, func(o *LoadOptions) { o.Concurrency = 1 })
 	if !errors.Is(err, errDown) || !strings.Contains(err.Error(), "lines 1 to 10 of f") {
@@ -174,6 +178,8 @@ func TestLoad_NormalizesExpiry(t *testing.T) {
 	if _, found := m.values["past"]; found || p.Expired.Load() != 1 {
 		t.Fatalf(`stored %v, want the key "past" to be skipped and counted as expired`, m.values)
 	}
+	// The clock is fixed at 1000 ms, so "future" has 4000 ms left. The default TTL of one second
+	// applies only to "none".
 	if m.ttl["future"] != 4000 || m.ttl["own"] != 70 || m.ttl["none"] != 1000 {
 		t.Fatalf("TTLs = %v, want future:4000, own:70 and none:1000", m.ttl)
 	}
@@ -231,6 +237,7 @@ func TestLoad_KeepsMemoryBounded(t *testing.T) {
 	if err := Load(context.Background(), in, LoadOptions{Store: store, Concurrency: 1}, p); err != nil {
 		t.Fatal(err)
 	}
+	// Each line is 8 bytes. A peak below the 32 MiB input shows that Load does not hold all of it.
 	if p.Loaded.Load() != size/8 || peakHeap > 24<<20 {
 		t.Fatalf("loaded %d records with a peak heap of %d MiB, want all records and at most 24 MiB",
 			p.Loaded.Load(), peakHeap>>20)

@@ -76,6 +76,7 @@ func readInPieces(ctx context.Context, db *client.Client, key string) (payload [
 // nextCount returns the number of elements to request next, given that the previous request for
 // count elements returned parts. It aims for replies of about pieceBytes.
 func nextCount(count int, parts []resp.Value) int {
+	// At most double the count, because later elements may be larger than the ones seen so far.
 	return max(1, min(2*count, pieceElements, count*pieceBytes/(1+bulkBytes(parts))))
 }
 
@@ -94,6 +95,7 @@ func (k *remoteKey) scan(t rdb.Type, command string, itemsPerElement int) rdb.Va
 	seen := map[string]struct{}{}
 	for cursor, count := []byte("0"), 1; ; {
 		page := k.read(command, cursor, []byte("COUNT"), decimal(count)).Elements
+		// A reply is [next cursor, items]. After an error, it is empty.
 		if len(page) != 2 {
 			return v
 		}
@@ -168,6 +170,7 @@ func (k *remoteKey) list() (all []rdb.Element) {
 // version returns the key's version, or 0 if the key does not exist.
 func (k *remoteKey) version() uint64 {
 	var r client.Receipt
+	// TTL is called only for its receipt, which reports the version without transferring the value.
 	_, err := k.db.TTL(k.ctx, string(k.key), client.WithReceipt(&r))
 	if k.err == nil && !errors.Is(err, client.ErrNotFound) {
 		k.err = err

@@ -81,6 +81,7 @@ func (k *remoteKey) producers(info resp.Value, last rdb.StreamID) *rdb.Producers
 
 // group converts one consumer group from an XINFO STREAM FULL reply, excluding its pending entries.
 func (k *remoteKey) group(info resp.Value) rdb.Group {
+	// Read stays -1, meaning unknown, unless the server reports a count.
 	g := rdb.Group{Name: info.Field("name").Bulk, Last: k.streamID(info.Field("last-delivered-id")), Read: -1}
 	if read := info.Field("entries-read"); read.Kind == ':' {
 		g.Read = read.N
@@ -109,6 +110,7 @@ func (k *remoteKey) entries(last rdb.StreamID) (all []rdb.StreamEntry) {
 		if len(page) < count || all[len(all)-1].ID == last {
 			return all
 		}
+		// A leading "(" makes the start of the range exclusive.
 		from = appendStreamID([]byte("("), all[len(all)-1].ID)
 		count = nextCount(count, page)
 	}
@@ -124,6 +126,7 @@ func (k *remoteKey) entries(last rdb.StreamID) (all []rdb.StreamEntry) {
 // order.
 func (k *remoteKey) readPending(g *rdb.Group, first resp.Value, last rdb.StreamID) {
 	const released = -1 // idle time reported for an entry after XNACK
+	// first is the array [ID, consumer, delivery time, delivery count].
 	anchor := rdb.Pending{ID: k.streamID(nth(first, 0)), Delivered: nth(first, 2).N}
 	now := int64(0)
 	for _, c := range g.Consumers {

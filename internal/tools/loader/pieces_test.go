@@ -34,6 +34,8 @@ func openNode(t *testing.T) *client.Client {
 func largeValue(t rdb.Type) *rdb.Value {
 	const n = 2*pieceElements + 10
 	v := &rdb.Value{Type: t}
+	// The stream has the entries 1-0 to n-0, and its counters describe five later entries that were
+	// deleted. Group g has read up to 7000-0, which is still pending.
 	s := &rdb.Stream{First: rdb.StreamID{Ms: 1}, Last: rdb.StreamID{Ms: n + 5}, MaxDeleted: rdb.StreamID{Ms: n + 5}, Added: n + 5, Groups: []rdb.Group{{
 		Name: []byte("g"), Last: rdb.StreamID{Ms: 7000}, Read: 7000, Consumers: []rdb.Consumer{{Name: []byte("c")}}, Pending: []rdb.Pending{{ID: rdb.StreamID{Ms: 7000}, Delivered: 5, Count: 2}},
 	}}}
@@ -45,6 +47,7 @@ func largeValue(t rdb.Type) *rdb.Value {
 		case rdb.Set:
 			v.Elements = append(v.Elements, rdb.Element{Key: text})
 		case rdb.Sorted:
+			// The scores include negative numbers, fractions and, for i = 3, infinity.
 			v.Elements = append(v.Elements, rdb.Element{Key: text, Score: 1 / float64(i-3)})
 		case rdb.Hash:
 			v.Elements = append(v.Elements, rdb.Element{Key: text, Value: text[3:], ExpireAt: int64(i%2) * (farFuture + int64(i))})
@@ -61,6 +64,8 @@ func TestPieces_EachTypeRoundTrips(t *testing.T) {
 	db := openNode(t)
 	for kind := rdb.List; kind <= rdb.StreamType; kind++ {
 		want := largeValue(kind)
+		// Use database 3 to check that the key's database is preserved. Each type replaces the
+		// previous value.
 		r := Record{Key: database.AppendKey(nil, 3, []byte("large")), Value: rdb.Dump(want), Typed: true}
 		if err := storeStaged(t.Context(), db, &r, false); err != nil {
 			t.Fatalf("storeStaged() of a %v = %v, want nil", kind, err)
@@ -84,9 +89,13 @@ func TestPieces_StreamMatchesDump(t *testing.T) {
 	stream.Stream.Groups = nil
 	k.err = storeStaged(t.Context(), k.db, &Record{Key: k.key, Value: rdb.Dump(stream), Typed: true}, false)
 	for _, command := range []string{
+		// Create a group that will read, and an idle one with a consumer that never does.
 		"XGROUP CREATE large busy 0", "XGROUP CREATE large idle $", "XGROUP CREATECONSUMER large idle nobody",
+		// Leave more entries pending than fit in one piece, and delete two of them.
 		"XREADGROUP GROUP busy b COUNT 5000 STREAMS large >", "XREADGROUP GROUP busy a COUNT 10 STREAMS large >", "XDEL large 2-0 17-0",
+		// Release one pending entry in each of the two pieces.
 		"XNACK large busy FATAL IDS 1 9-0", "XNACK large busy FAIL IDS 1 4500-0",
+		// Add entries from the idempotent producers p and q.
 		"XCFGSET large IDMP-DURATION 5000", "XADD large IDMP p i * f v", "XADD large IDMPAUTO q * f v", "XADD large IDMP p j * f v",
 	} {
 		k.do(false, bytes.Fields([]byte(command)))

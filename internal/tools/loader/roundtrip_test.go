@@ -103,6 +103,7 @@ func TestDump_IsRenamedOnlyOnCommit(t *testing.T) {
 	name := filepath.Join(dir, "dump.jsonl")
 	record := Record{Key: []byte("k"), Value: []byte("v")}
 
+	// An aborted dump must leave nothing behind, not even its temporary file.
 	aborted, err := Create(name, JSONL)
 	if err != nil {
 		t.Fatal(err)
@@ -114,6 +115,7 @@ func TestDump_IsRenamedOnlyOnCommit(t *testing.T) {
 		t.Fatalf("after Abort, the directory contains %v, want no files", files)
 	}
 
+	// A committed dump must appear under its final name only after Commit.
 	committed, err := Create(name, JSONL)
 	if err != nil {
 		t.Fatal(err)
@@ -133,8 +135,11 @@ func TestDump_IsRenamedOnlyOnCommit(t *testing.T) {
 	}
 }
 
+// For any input, the text readers must not panic or return a record much larger than
+// MaxRecordBytes.
 func FuzzReadersNeverPanicAndKeepTheirBounds(f *testing.F) {
 	for _, seed := range []string{"key,value\r\n\"a\"\"b\",c\n", "a\tb\\x00\n", `{"key":"\ud83d\ude00","value":1}`, "\xEF\xBB\xBFword\n", "\"open\n1,2\n"} {
+		// kind is an index into formats, so each seed is read both as JSONL and as lines.
 		for kind := range 2 {
 			f.Add([]byte(seed), uint8(kind))
 		}

@@ -87,6 +87,7 @@ func storeStaged(ctx context.Context, db *client.Client, r *Record, ifAbsent boo
 	if r.Typed {
 		v, err = rdb.Restore(r.Value)
 	}
+	// The offer holds the limits and the clock that the server announced to this client.
 	offer, connected := db.Offer()
 	if err == nil && connected && !r.Accepted {
 		err = command.CheckValue(v, int64(offer.Limits.MaxValue))
@@ -108,7 +109,11 @@ func storeStaged(ctx context.Context, db *client.Client, r *Record, ifAbsent boo
 		// Try to discard the chunks that were already uploaded.
 		cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), discardTimeout)
 		defer cancel()
+		// An INSTALL whose checksum (0) does not match discards the staged value instead of
+		// installing it.
 		_, _ = db.DoKey(cleanup, r.Key, InstallCommand(r.Key, 0, 0, true), false, 2)
+		// If the old value occupies more memory than the rest of the upload needs, delete it and
+		// start over.
 		if errors.Is(err, client.ErrMemoryLimit) && !ifAbsent && deleteIfLarger(ctx, db, r.Key, unsent) {
 			if err := storeStaged(ctx, db, r, false); err != nil {
 				return fmt.Errorf("%w; its old value was deleted to free memory", err)

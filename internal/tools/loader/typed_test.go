@@ -29,11 +29,13 @@ func TestTypedValues_RoundTrip(t *testing.T) {
 		}
 		var file bytes.Buffer
 		copyAll(t, in, &file, format)
+		// The name has no extension, so the format must be detected from the content.
 		again, err := NewInput(&file, Options{Name: "unknown"})
 		if err != nil || again.Format != format {
 			t.Fatalf("NewInput() detected %s, %v, want %s", again.Format, err, format)
 		}
 		var lines bytes.Buffer
+		// Converting back to JSONL must reproduce the original text.
 		copyAll(t, again, &lines, JSONL)
 		if lines.String() != typedLines {
 			t.Errorf("after a round trip through %s, got:\n%swant:\n%s", format, lines.String(), typedLines)
@@ -100,8 +102,10 @@ func TestDescribe_ShowsTheElements(t *testing.T) {
 	}
 	for want, v := range map[string]rdb.Value{
 		`stream {"1-0":{"b":"1","a":"2"},"1-1":{"c":"3"}}`: {Type: rdb.StreamType, Stream: &rdb.Stream{Entries: entries, Last: entries[1].ID, Added: 2}},
-		`stream {}`:       {Type: rdb.StreamType, Stream: &rdb.Stream{}},
-		`hash {"f":"v"}`:  {Type: rdb.Hash, Elements: []rdb.Element{{Key: []byte("f"), Value: []byte("v"), ExpireAt: farFuture}}},
+		`stream {}`: {Type: rdb.StreamType, Stream: &rdb.Stream{}},
+		// The field's expiration time is omitted.
+		`hash {"f":"v"}`: {Type: rdb.Hash, Elements: []rdb.Element{{Key: []byte("f"), Value: []byte("v"), ExpireAt: farFuture}}},
+		// The member is not valid UTF-8, so only the size of the DUMP payload is shown.
 		`set of 14 bytes`: {Type: rdb.Set, Elements: []rdb.Element{{Key: []byte{0xff}}}},
 	} {
 		if got := Describe(rdb.Dump(&v)); got != want {

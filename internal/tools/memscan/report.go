@@ -71,6 +71,7 @@ type Key struct {
 // Report returns the results so far. It lists at most top keys, and at most top children under each
 // prefix.
 func (s *Scan) Report(top int) *Report {
+	// Merge the current partition into a copy, so that the scan can continue afterward.
 	all := *s.finished
 	all.Biggest = slices.Clone(all.Biggest)
 	merge(&all, s.current)

@@ -75,6 +75,7 @@ func (s *Scan) Next(ctx context.Context) (more bool) {
 	case partition >= 0 && (errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrTimeout)):
 		s.err = fmt.Errorf("partition %d: %w", partition, err)
 		s.failures++
+		// Skip the unavailable partition. The report will be marked as incomplete.
 		s.startPartition(uint16(topology.Partitions[partition].LastSlot + 1))
 	default:
 		s.err = err
@@ -116,6 +117,7 @@ func (s *Scan) fetch(ctx context.Context, partition int) error {
 	s.request.Table = page.Table
 	s.request.Cursor = page.Cursor
 	s.currentSlots = float64(slots) * float64(page.Cursor) / keystats.CursorEnd
+	// A zero cursor marks the partition's last page.
 	if page.Cursor == 0 {
 		merge(s.finished, s.current)
 		s.finishedSlots += slots
@@ -160,6 +162,8 @@ type Node struct {
 // INFO.
 func Nodes(ctx context.Context, db *client.Client) (nodes []Node, err error) {
 	replies, err := rawclient.Of(db).ForwardToAll(ctx, &wire.Request{Op: wire.OpStats, OpFlags: wire.StatsOfNodes})
+	// The replies form a sequence of JSON objects, one per node. Decode them even if err is set,
+	// since some nodes may have responded.
 	for decoder := json.NewDecoder(bytes.NewReader(slices.Concat(replies...))); decoder.More(); {
 		var facts stats.Facts
 		if err := decoder.Decode(&facts); err != nil {

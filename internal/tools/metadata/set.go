@@ -38,6 +38,7 @@ func Read(ctx context.Context, db *client.Client) (s Set, unread []string) {
 }
 
 func (s *Set) readLibraries(ctx context.Context, db *client.Client) error {
+	// The last two arguments send the command as a write and request a RESP2 reply.
 	reply, err := db.DoRaw(ctx, resp.Args("FUNCTION", "DUMP"), false, 2)
 	if err != nil {
 		return err
@@ -56,6 +57,7 @@ func (s *Set) readLibraries(ctx context.Context, db *client.Client) error {
 
 func (s *Set) readIndexes(ctx context.Context, db *client.Client) error {
 	for number := range database.Count {
+		// Each database stores its index definitions under one hidden key.
 		key := database.IndexKey(number)
 		value, err := db.Get(ctx, string(key))
 		if err != nil && !errors.Is(err, client.ErrNotFound) {
@@ -93,6 +95,7 @@ func (s *Set) WriteRDB(w *rdb.Writer) error {
 func (s *Set) All() []string {
 	var libraries []string
 	for _, source := range s.Libraries {
+		// A library's first line looks like "#!lua name=mylib".
 		header, _, _ := bytes.Cut(source, []byte("\n"))
 		_, name, _ := bytes.Cut(header, []byte("name="))
 		libraries = append(libraries, fmt.Sprintf("the function library %.100q", bytes.TrimSpace(name)))

@@ -15,6 +15,8 @@ var errBloomDefaults = errors.New("BF.ADD would create different Bloom filters i
 // server that hides these settings, as hosted services do, passes the check.
 func (c *Conn) checkBloomDefaults() error {
 	settings, err := c.Do("CONFIG", "GET", "bf-*")
+	// A permanent error means that CONFIG is disabled or not permitted, which is treated as having
+	// no such settings.
 	if err != nil && !IsPermanent(err) {
 		return err
 	}

@@ -32,6 +32,7 @@ func ParseURL(text string) (s Server, err error) {
 	switch {
 	case u.Hostname() == "":
 		return s, fmt.Errorf("the address has no host: use redis://host:port")
+	// The path is a database number. Only "", "/" and "/0" are meant to pass.
 	case strings.Trim(u.Path, "/0") != "":
 		return s, fmt.Errorf("%s chooses a database, but all databases are always read: remove it "+
 			"from the address", u.Path)

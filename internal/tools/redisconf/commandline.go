@@ -68,6 +68,8 @@ func (l *CommandLine) Take(args []string, serverFlags *pflag.FlagSet) (rest []st
 			i++
 			line.args = []string{args[i]}
 		}
+		// The server handles this flag itself. Any other directive takes all words up to the next
+		// flag as its values.
 		if flag != nil && !line.needsRedisRules(isValue(i+1)) {
 			rest = append(rest, line.pflagArgs()...)
 			continue

@@ -29,6 +29,7 @@ func TestDirectives_AllOfRedisAndValkeyAreKnown(t *testing.T) {
 // lines that enable TLS. The empty file "1" serves as the target of include and aclfile.
 func TestDirectives_ConvertedOnesGetASpecificVerdict(t *testing.T) {
 	const tls = "tls-port 1;tls-cert-file c;tls-key-file k;"
+	// These directives would reject the value "1", which is used for all others.
 	values := map[string]string{
 		"appendonly": "no", "appendfsync": "always", "protected-mode": "yes", "save": "1 1", "rename-command": "get ''",
 	}

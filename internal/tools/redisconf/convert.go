@@ -202,6 +202,7 @@ func (c *converter) convertPlainLines() {
 			line.setVerdict(Lowered, "%s", line.Reason)
 		case name == "unixsocketperm" && value == "0":
 			line.setVerdict(NotNeeded, "0 sets no permissions; unix-socket-mode allows only the owner by default")
+		// Both stream-idmp-duration and stream-idmp-maxsize default to 100.
 		case strings.HasPrefix(name, "stream-idmp-") && value == "100", isBloomDefault:
 			line.setVerdict(NotNeeded, "it is the default")
 		case strings.HasPrefix(name, "stream-idmp-"):
@@ -240,6 +241,7 @@ func (c *converter) convertPlainLines() {
 
 func (c *converter) convertOutputLimit(line *Line, value string) {
 	c.applySetting(line, line.Name, value)
+	// An empty reason means that the directive changed no setting.
 	if line.Verdict == Taken && line.Reason == "" {
 		line.setVerdict(NotNeeded, "all clients share output-limit = %s", config.FormatSize(c.Settings.OutputLimit))
 	}
@@ -288,6 +290,7 @@ func (c *converter) convertDurability() {
 		}
 	}
 	if wantsDisk := hasLog || (hasSnapshots && len(saves) > 0); wantsDisk && c.Settings.InMemory {
+		// Blame the first save line, or the appendonly line if there is none.
 		c.fail(cmp.Or(append(saves, aofLine)...), "requires data on disk, but in-memory is set: remove one of them")
 	}
 	fsyncLine, policy := c.stringValue("appendfsync", c.Settings.Fsync)

@@ -59,10 +59,16 @@ func summary(r *Result) (settings, verdicts string) {
 func TestConvert_GivesSettingsVerdictsAndWarnings(t *testing.T) {
 	const local, tls = "addr=127.0.0.1:6379", "tls-port 6380;tls-cert-file c;tls-key-file k;"
 	for _, test := range []struct{ text, settings, verdicts, warning string }{
+		// General directives. In the second case, "-t!-!" says that the first maxmemory is replaced
+		// by the second, the second is taken, the policy is unsupported, hz is not needed, and
+		// "nonsense" is unknown. Comments and blank lines have no verdict.
 		{"", local, "", "no password"},
 		{"MaxMemory 1g;maxmemory 010;# x;;maxmemory-policy allkeys-lrm;hz 10;nonsense 1", local + " memory-limit=10", "-t!-!", ""},
+		// As in Redis, "#" starts a comment only at the beginning of a line. VegaDB has 16
+		// databases.
 		{"maxmemory 1gb # a comment;maxclients 1k;databases 16;databases 17", local, "!!-!", ""},
 		{"aof-load-truncated yes;unixsocketperm 0;stream-idmp-maxsize 100;stream-idmp-duration 5", local, "---!", ""},
+		// VegaDB's own settings are not Redis directives.
 		{"in-memory yes;allow-no-auth yes", local, "!!", ""},
 		{"daemonize no;daemonize yes;logfile '';replicaof a 1;repl-timeout 3", local, "-!-!-", ""},
 		{
@@ -70,17 +76,24 @@ func TestConvert_GivesSettingsVerdictsAndWarnings(t *testing.T) {
 			local + " log-level=warn", "--!t", "",
 		},
 		{"loadmodule redisbloom.so;loadmodule redisbloom.so ERROR_RATE 0.0001;loadmodule rejson.so a 1", local, "-!!", ""},
+		// Bloom filter settings are accepted only at their default values.
 		{"bf-error-rate 0.010;bf-initial-size 100;bf-initial-size 5;bf-expansion-factor 0", local, "--!!", ""},
+		// The related limits are raised to fit a value of this size.
 		{"proto-max-bulk-len 512mb", local + " max-value-bytes=512MiB max-query-bytes=524352KiB output-limit=524352KiB buffer-limit=2GiB", "t", ""},
 		{"client-output-buffer-limit pubsub 32mb 8mb 60;client-output-buffer-limit normal 1gb 0 0", local + " output-limit=1GiB", "-t", ""},
 
+		// Durability. The server runs in memory only if both the append-only file and snapshots are
+		// off.
 		{"appendonly yes;save ''", local, "--", ""},
 		{"save '';save 60 1;dir /d", local + " data-dir=/d/vega-data", "--t", ""},
 		{"save 60 1;save '';appendfsync no", local + " in-memory=true", "tt-", "durability is off"},
 		{"appendfsync everysec", local + " fsync=everysec", "t", "last second of acknowledged writes"},
 		{"appendonly yes;appendfsync no", local + " fsync=never", "-t", "any number"},
 
+		// Addresses and TLS.
 		{"bind 127.0.0.1 -::1;port 7000", "addr=127.0.0.1:7000", "tt", ""},
+		// Without a password, Redis's protected mode rejects remote clients, so the address stays
+		// on loopback.
 		{"bind 10.0.0.1", local, "t", "no password"},
 		{
 			"bind * -::*;protected-mode no", "addr=0.0.0.0:6379 protected-mode=no", "tt",
@@ -91,9 +104,13 @@ func TestConvert_GivesSettingsVerdictsAndWarnings(t *testing.T) {
 		{"port 0;protected-mode no;dir /d;unixsocket s;unixsocketperm 770", "unix-socket=/d/s unix-socket-mode=770 data-dir=/d/vega-data", "!-ttt", "no TCP port"},
 		{"tls-cert-file c;tls-key-file k", local, "--", ""},
 		{tls + "port 0;tls-ca-cert-file ca;protected-mode no", "addr=0.0.0.0:6380 tls-cert=c tls-key=k tls-client-ca=ca tls-min-version=1.2", "ttt-t-", ""},
+		// Redis requires client certificates, which VegaDB cannot verify from a directory, so only
+		// loopback is open.
 		{tls + "tls-ca-cert-dir d;protected-mode no", "addr=127.0.0.1:6380 tls-cert=c tls-key=k tls-min-version=1.2", "ttt!-", "clients do not need a certificate"},
 		{tls + "tls-auth-clients no;tls-protocols TLSv1.3;port 6379", "addr=127.0.0.1:6380 tls-cert=c tls-key=k", "ttt-t!", "6379 without TLS"},
 
+		// Users. ">p" sets the password p. requirepass is taken only if the default user has no
+		// password of its own.
 		{"user a on >p;protected-mode no", "addr=0.0.0.0:6379 allow-no-auth=true users-file=users.acl", "tt", "allow-no-auth"},
 		{"user default on >p;requirepass q", "addr=0.0.0.0:6379 users-file=users.acl", "t-", ""},
 		{"user default on nopass;requirepass q", "addr=0.0.0.0:6379 users-file=users.acl", "tt", ""},
@@ -117,11 +134,14 @@ func TestConvert_FollowsIncludesFromTheLastDir(t *testing.T) {
 	if err != nil || r.Settings.MaxConnections != 3 || r.Settings.IdleTimeout.Seconds() != 3 {
 		t.Fatalf("convert() = %+v, %v, want 3 connections and a timeout of 3 s", r, err)
 	}
+	// Lines[3] is the first included line, after dir, maxclients and include.
 	if got, want := r.Lines[3].String(), "/etc/conf.d/a.conf:1: maxclients: not needed: /etc/conf.d/b.conf:1 replaces it"; got != want {
 		t.Errorf("Lines[3] = %s, want %s", got, want)
 	}
 }
 
+// Skipping any of these invalid directives could leave the server less protected than Redis, so the
+// conversion must fail. The error must not reveal a password.
 func TestConvert_FailsWhereItCouldGiveMoreAccess(t *testing.T) {
 	for _, text := range []string{
 		`requirepass "secret`, "requirepass secret # a comment", "aclfile missing", "include missing",
@@ -135,6 +155,9 @@ func TestConvert_FailsWhereItCouldGiveMoreAccess(t *testing.T) {
 	}
 }
 
+// The configuration hides FLUSHALL and KEYS with rename-command, and defines three users: "quoted"
+// and "shop", whose parenthesized selectors allow all commands, and "default", which has an invalid
+// rule.
 func TestConvert_UsersKeepTheirPasswordsAndLoseRenamedCommands(t *testing.T) {
 	r, err := convert(`aclfile old.acl;rename-command FLUSHALL "";rename-command KEYS secret-name;`+
 		`user quoted on nopass "(~* +@all)"`,
@@ -147,6 +170,7 @@ func TestConvert_UsersKeepTheirPasswordsAndLoseRenamedCommands(t *testing.T) {
 			t.Errorf("the output contains the secret, want it hidden:\n%s\n%s", line, r.Users)
 		}
 	}
+	// Load the generated ACL file as a server would.
 	r.Settings.UsersFile = filepath.Join(t.TempDir(), "users.acl")
 	if err := os.WriteFile(r.Settings.UsersFile, []byte(r.Users), 0o600); err != nil {
 		t.Fatal(err)
@@ -163,6 +187,7 @@ func TestConvert_UsersKeepTheirPasswordsAndLoseRenamedCommands(t *testing.T) {
 	if _, err := users.Authenticate("shop", "secret"); err != nil {
 		t.Error(err)
 	}
+	// The renamed commands must be denied, even through a selector.
 	for _, name := range []string{"shop", "quoted"} {
 		for command, want := range map[string]bool{"flushall": false, "keys": false, "get": true} {
 			args := [][]byte{[]byte(command), []byte("x")}
@@ -180,6 +205,7 @@ func TestConvert_RequirePassBecomesAHashInTheUsersFile(t *testing.T) {
 			t.Fatal(err)
 		}
 		settings, _ := summary(r)
+		// \x41 is "A". In an ACL file, "#" introduces the SHA-256 hash of a password.
 		want := fmt.Sprintf("user default on #%x ", sha256.Sum256([]byte("secret A)")))
 		if !strings.HasPrefix(r.Users, want) || strings.Count(r.Users, "\n") != 1 ||
 			strings.Contains(settings, "secret") {
@@ -211,6 +237,7 @@ func FuzzConvert(f *testing.F) {
 }
 
 func TestConvert_JoinsTheQuotedPartsOfAWordAsValkeyDoes(t *testing.T) {
+	// Escapes such as \x41 are expanded within double quotes, but not within single quotes.
 	for word, want := range map[string]string{
 		`"ab"cd`: "abcd", `a"b c"d`: "ab cd", `"a\x41"'\x41 '""b`: `aA\x41 b`, `'ab'"cd"`: "abcd",
 	} {

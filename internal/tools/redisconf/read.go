@@ -19,6 +19,7 @@ const (
 // load returns the contents of a file, counting its size against MaxBytes.
 func (c *converter) load(path string) ([]byte, error) {
 	data, err := c.opts.ReadFile(path)
+	// The extra byte makes empty files count toward the limit too.
 	c.bytesRead += len(data) + 1
 	if err == nil && c.bytesRead > MaxBytes {
 		err = fmt.Errorf("%s: the configuration files exceed %d MiB in total", path, MaxBytes>>20)

@@ -64,6 +64,8 @@ func (c *converter) convertUsers() (passwordless bool) {
 	switch {
 	case password == "":
 		passwordLine.setVerdict(NotNeeded, "it is empty")
+	// At this point, passwordless reflects only the default user's own rules. requirepass applies
+	// only if those rules require no password.
 	case !passwordless:
 		passwordLine.setVerdict(NotNeeded, "the default user's rules override it, as in Redis")
 	default:
@@ -111,7 +113,9 @@ func (c *converter) convertUser(parser *auth.Users, line *Line, forbidden []stri
 	return user
 }
 
-// forbid appends rules such as -flushall to a user's rules, and to each of its selectors.
+// forbid appends rules such as -flushall to a user's rules, and to each of its selectors. A
+// selector is a parenthesized group of rules, such as "(~x +@all)", that grants access
+// independently and would otherwise bypass the denial.
 func forbid(rules, forbidden []string) []string {
 	if len(forbidden) == 0 {
 		return rules

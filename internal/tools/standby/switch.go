@@ -48,6 +48,8 @@ func Promote(ctx context.Context, db *client.Client, force bool) (p Promoted, er
 	switch {
 	case err != nil:
 		return p, err
+	// A cluster that has left standby mode but still has a state is in the middle of an interrupted
+	// promotion, which this call finishes.
 	case role.Standby == nil && t.state == state{}:
 		return p, ErrNoStandby
 	case t.state != state{} && t.state.Position == "" && !force:
@@ -87,6 +89,8 @@ func Promote(ctx context.Context, db *client.Client, force bool) (p Promoted, er
 func Switch(ctx context.Context, source, standby *client.Client, limit time.Duration) (paused time.Duration, err error) {
 	history := changelog.OpenHistory(source, changelog.HistoryOptions{})
 	s := switcher{source: source, history: history, target: &target{db: standby}}
+	// The empty value changes nothing. These two requests check that every node of both clusters
+	// responds.
 	if _, err := adminAll(ctx, source, ""); err != nil {
 		return 0, fmt.Errorf("the source: %w", err)
 	}

@@ -61,6 +61,7 @@ var adminCommands = []string{
 func (s *survey) checkCommands() (used []string) {
 	compatible := 0
 	for _, name := range slices.Sorted(maps.Keys(s.info)) {
+		// An entry looks like "cmdstat_client|pause" with the value "calls=3,usec=...".
 		value := s.info[name]
 		name, ok := strings.CutPrefix(name, "cmdstat_")
 		if !ok {
@@ -77,6 +78,7 @@ func (s *survey) checkCommands() (used []string) {
 			used = append(used, name)
 		}
 		switch text := commandDifferences[name]; {
+		// Applications do not depend on these commands, so their absence is not reported.
 		case !supported && slices.Contains(adminCommands, parent):
 		case !supported:
 			s.reportMissing("%s, which was called %s times",

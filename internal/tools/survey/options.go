@@ -53,6 +53,7 @@ func unsupportedOptions(docs resp.Value, supported []syntax.Arg) []string {
 // addTokens collects the value of every "token" field in a RESP2 reply, at any depth. It skips
 // subcommands, because the statistics list those separately.
 func addTokens(tokens map[string]bool, v resp.Value) {
+	// RESP2 encodes a map as an array of alternating names and values, so values have odd indexes.
 	for i, element := range v.Elements {
 		if i%2 == 1 && string(v.Elements[i-1].Bulk) == "subcommands" {
 			continue

@@ -35,6 +35,9 @@ func TestUnsupportedOptions_AreFoundAtAnyDepth(t *testing.T) {
 	}
 }
 
+// TestOptions_IgnoresSubcommands checks that FILTERBY, an option of the subcommand COMMAND LIST, is
+// not reported as an option of COMMAND itself. The list of supported options is nil, so any token
+// that was collected would be reported.
 func TestOptions_IgnoresSubcommands(t *testing.T) {
 	word := func(text string) (v resp.Value) {
 		v.Bulk = []byte(text)

@@ -51,6 +51,8 @@ func (p *Past) Events(ctx context.Context) ([]Event, error) {
 // newestEvents returns up to limit of the most recent events. end is the last index in partition 0.
 func (p *Past) newestEvents(ctx context.Context, end uint64, limit int) (events []Event, err error) {
 	// Every flush and swap has a record in partition 0, so no other partition needs to be read.
+	// A read that fails with a GapError or makes no progress has hit a gap, and the loop skips to
+	// the next span.
 	for after, ok := p.spanFrom(0, 0); ok && after < end; {
 		page, err := p.events.Read(ctx, 0, after)
 		if _, gap := errors.AsType[*changelog.GapError](err); gap || (err == nil && page.Last == after) {

@@ -13,6 +13,8 @@ import (
 
 func TestEvents_FlushWithoutARecordedRequestHasNoUser(t *testing.T) {
 	var past Past
+	// Only the second flush has a recorded request. It is also within maxRequestSkew of the first
+	// flush, but must be matched with the closer one only.
 	past.Requests = []changelog.Request{{Time: 4999, Command: "FLUSHALL", User: "bob"}}
 	events := past.withUsers([]Event{
 		{ID: 1, Time: time.UnixMilli(1000), Command: "FLUSHALL"},
@@ -25,6 +27,7 @@ func TestEvents_FlushWithoutARecordedRequestHasNoUser(t *testing.T) {
 
 func TestEvents_FailedFlushIsNotListed(t *testing.T) {
 	var past Past
+	// The request at time 2000 stands for a flush that failed, and so left no event in the log.
 	past.Requests = []changelog.Request{{Time: 999, Command: "FLUSHALL", User: "ann"}, {Time: 2000, Command: "FLUSHALL"}}
 	events := past.withUsers([]Event{{ID: 1, Time: time.UnixMilli(1000), Command: "FLUSHALL"}})
 	if len(events) != 1 || events[0].User != "ann" {
@@ -39,8 +42,10 @@ func TestEvents_GapDoesNotPreventRetryingAnUndo(t *testing.T) {
 	var p Past
 	event := &Event{Time: time.UnixMilli(1000)}
 	withoutHold := p.isRerun(event)
+	// An earlier undo placed a hold at the time of the event.
 	p.Holds = []changelog.RetentionHold{{Time: 1000}}
 	withHold := p.isRerun(event)
+	// A node has since received another flush, which the gap could be hiding.
 	p.Requests = []changelog.Request{{Time: 2000}}
 	if flushedAgain := p.isRerun(event); withoutHold || !withHold || flushedAgain {
 		t.Errorf("isRerun() = %v without a hold, %v with a hold, %v after another flush; want false, true, false",

@@ -246,6 +246,8 @@ const maxHistoryEvents = 1000
 // reading partition 0, because only its log has the event IDs and records the flushes made by
 // scripts.
 func (p *Past) addEvents(ctx context.Context, cluster *liveSource, changes []Change) error {
+	// A flush involves every partition, so a transaction with at least as many members as the
+	// cluster had initial partitions may contain one.
 	mayBeEvent := func(c Change) bool { return c.record.IsEvent() || len(c.record.Batch.Members) >= p.Roots }
 	if !slices.ContainsFunc(changes, mayBeEvent) {
 		return nil

@@ -115,6 +115,8 @@ func (p *Past) fromNewestBase(spans []changelog.Span, target Target) (changelog.
 	all := p.candidates(target)
 	for i, span := range slices.Backward(spans) {
 		for _, base := range all[span.Partition] {
+			// A parent's snapshot contains the key only if it was taken before the split that moved
+			// the key away.
 			hasKey := i == len(spans)-1 || base.Index < span.Last
 			if hasKey {
 				spans[i].After = base.Index
@@ -226,6 +228,8 @@ func (p *Plan) checkFormerStandby(ctx context.Context, cluster *liveSource) erro
 	}
 	statePlan, err := p.past.planKey(ctx, cluster, p.target.Only(&stateKey))
 	if err == nil && !slices.Equal(statePlan.Cut, p.Cut) { // otherwise replaying p does the check
+		// The value (in RESP2) is not needed. Replaying it runs checkStandby, which produces the
+		// error.
 		_, err = statePlan.Value(ctx, stateKey, 2)
 	}
 	if _, gap := errors.AsType[*changelog.GapError](err); gap || errors.Is(err, errNoLeader) {

@@ -37,6 +37,7 @@ func (g *memoryGuard) reserve(bytes int64) error {
 // check returns ErrMemory if a gradually growing structure, currently of the given size, must not
 // grow any further.
 func (g *memoryGuard) check(size int64) error {
+	// If the structure has shrunk, measure further growth from its new size.
 	g.checked = min(g.checked, size)
 	if size-g.checked < checkEveryBytes {
 		return nil

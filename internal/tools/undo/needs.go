@@ -231,6 +231,8 @@ func (w *writer) analyzePage(ctx context.Context, n *needs, page neededPage, rec
 			page.selected |= n.selected
 		}
 		w.clockWentBack = w.clockWentBack || r.TimeBefore != 0
+		// A page is also needed if it has a flush or swap, a split, or a backward clock jump, since
+		// those affect all keys.
 		isNeeded = isNeeded || writesLive || r.AllKeys || r.Split.At != 0 || r.TimeBefore != 0
 	}
 	if isNeeded {

@@ -137,6 +137,8 @@ func (p *Past) Retain(ctx context.Context, target Target, readOnly bool) (releas
 	if !ok {
 		return func() {}, nil
 	}
+	// A hold request reuses the fields of a history request. After carries the target time, and
+	// WaitMs carries flags. Without HoldBegin, the same request releases the hold.
 	body := wire.HistoryBody{After: uint64(target.time)}
 	if readOnly {
 		body.WaitMs = wire.HoldReadOnly
@@ -182,6 +184,7 @@ func (r *liveSource) OpenBase(ctx context.Context, base changelog.BaseSnapshot) 
 	name := fmt.Sprintf("the base snapshot of partition %d at index %d on node %08x",
 		base.Partition, base.Index, base.Holder)
 	return backup.OpenPieces(name, func(offset int64) (data []byte, size int64, err error) {
+		// In a snapshot request, WaitMs identifies the node that holds the snapshot.
 		pieces, err := r.queryAll(ctx, wire.HistoryBase, wire.HistoryBody{
 			Partition: uint32(base.Partition), WaitMs: base.Holder, After: base.Index, Offset: uint64(offset),
 		})

@@ -131,6 +131,7 @@ func (p *Past) candidates(target Target) candidates {
 	for _, bases := range c {
 		slices.SortStableFunc(bases, func(a, b changelog.BaseSnapshot) int { return cmp.Compare(b.Index, a.Index) })
 	}
+	// As a last resort, an initial partition can start from the empty state at index 0.
 	for root := range p.Roots {
 		c[root] = append(c[root], changelog.BaseSnapshot{Cursor: changelog.Cursor{Partition: root}})
 	}
@@ -296,6 +297,8 @@ func (p *Plan) newLateSearch(newest changelog.BatchID) *lateSearch {
 	s := &lateSearch{pending: map[int]changelog.BatchID{}, withoutID: map[int]bool{}}
 	cut := byPartition(p.Cut)
 	for _, end := range p.past.Ends {
+		// A partition must be read up to the newest batch in any snapshot, or up to its own last
+		// batch if that comes first.
 		last := slices.MinFunc([]changelog.BatchID{newest, end.Passed}, changelog.BatchID.Compare)
 		passed := cut[end.Partition].Passed
 		if passed.Compare(last) < 0 {

@@ -131,6 +131,9 @@ func TestPlan_ChoosesBasesBeforeTheCut(t *testing.T) {
 			roots: 2,
 			logs: [][]*changelog.Record{
 				{writeAt(1), partAt(2, clusterBatch), writeAt(15)},
+				// Partition 1 reaches the batch only after the target. Partition 0 must therefore
+				// stop before the batch too, which excludes its write at second 15 and rules out
+				// its snapshot.
 				{writeAt(16), writeAt(30), partAt(60, clusterBatch)},
 			},
 			bases:     []baseAt{{partition: 0, index: 2, second: 2, passed: id}},
@@ -149,6 +152,9 @@ func TestPlan_ChoosesBasesBeforeTheCut(t *testing.T) {
 		"base snapshot includes part of a later batch after a backward clock jump": {
 			roots: 2,
 			logs: [][]*changelog.Record{
+				// The snapshot at second 19 appears to precede the target, but it includes earlier
+				// records that are after the target. Index 0 in the cut means that no record is
+				// replayed.
 				{writeAt(50), partAt(52, nodeBatch), writeAt(19)},
 				{writeAt(50), writeAt(51), partAt(52, nodeBatch)},
 			},
@@ -191,6 +197,9 @@ func TestPlan_ChoosesBasesBeforeTheCut(t *testing.T) {
 		"child's clock is behind the time of its split": {
 			roots: 1,
 			logs: [][]*changelog.Record{
+				// The split is after the target, so partition 1 is not in the cut, although its
+				// snapshot is dated before the target. A child's log continues its parent's
+				// indexes, so its first two entries are gaps.
 				{writeAt(1), splitAt(21)},
 				{gap, gap, writeAt(19)},
 			},
@@ -200,6 +209,8 @@ func TestPlan_ChoosesBasesBeforeTheCut(t *testing.T) {
 		"a child has no base snapshot": {
 			roots: 1,
 			logs: [][]*changelog.Record{
+				// The parent's only snapshot was taken after the split, so the child's keys must be
+				// rebuilt from the parent's log.
 				{writeAt(1), splitAt(1), writeAt(3)},
 				{gap, gap, writeAt(19), writeAt(22)},
 			},

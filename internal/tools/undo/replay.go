@@ -77,6 +77,7 @@ func (r *replay) loadBase(ctx context.Context, base changelog.BaseSnapshot) erro
 		return true, r.memory.reserve(loadCopies * valueBytes)
 	}
 	_, err = snapshot.LoadFiltered(f, shouldLoadLarge, func(m snapshot.Meta) (snapshot.Sink, error) {
+		// Group 0 is the meta group, so partition n is group n+1.
 		if int(m.Group) != base.Partition+1 || m.Index != base.Index {
 			return nil, fmt.Errorf("%s is a snapshot of partition %d at index %d", f.Name(), int(m.Group)-1, m.Index)
 		}

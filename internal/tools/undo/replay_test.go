@@ -80,6 +80,7 @@ func (j *journal) do(lines ...string) {
 
 // applyToAll commits a flush or swap op to every partition.
 func (j *journal) applyToAll(op []byte) {
+	// ring.Slots/j.splitAt is the number of partitions: 1 before the split and 2 after it.
 	partitions := []int{0, 1}[:ring.Slots/j.splitAt]
 	j.Entry = append(command.Begin(nil), op...)
 	j.commit(func() { j.Apply(nil) }, partitions...)
@@ -193,6 +194,8 @@ func TestReplay_SelectedKeysMatchTheFullState(t *testing.T) {
 				templates[random.IntN(len(templates))],
 			}
 		}
+		// In half of the rounds, records commit 30 ms after their ops ran, so that keys can expire
+		// in between.
 		j.lag = random.Int64N(2) * 30
 		randomKey := func(partition int) string {
 			for {
@@ -202,6 +205,8 @@ func TestReplay_SelectedKeysMatchTheFullState(t *testing.T) {
 				}
 			}
 		}
+		// Choose the steps at which the snapshot and the split happen. If splitAt is 100 or more,
+		// the round has no split.
 		snapshotAt := random.IntN(60)
 		splitAt := snapshotAt + 1 + random.IntN(100)
 		for i := range 100 {
@@ -212,6 +217,7 @@ func TestReplay_SelectedKeysMatchTheFullState(t *testing.T) {
 			case i == splitAt:
 				j.split()
 			case n < 2:
+				// Flush database 0, database 1, or all databases (-1).
 				j.applyToAll(command.AppendFlush(nil, random.IntN(3)-1))
 			case n < 6:
 				j.applyToAll(command.AppendSwap(nil, random.IntN(2), random.IntN(3)))
@@ -234,6 +240,8 @@ func TestReplay_SelectedKeysMatchTheFullState(t *testing.T) {
 				}, partition)
 			}
 		}
+		// Select everything, the keys that live for another 35 ms, one database, one prefix, and
+		// three single keys, given as {database, name}.
 		for _, only := range []Selection{
 			{}, {ExpiredBy: j.Now + 35}, {Databases: []int{1}}, {Prefixes: []string{"a"}},
 			{Key: &Key{0, "a"}}, {Key: &Key{1, "b"}}, {Key: &Key{0, "c"}},
@@ -248,6 +256,14 @@ func TestReplay_SelectedKeysMatchTheFullState(t *testing.T) {
 // Each history contains a huge value and is replayed twice, the second time without any free
 // memory. The second replay must fail if and only if the selected keys depend on the huge value.
 func TestReplay_LoadsOnlyDependenciesOfSelectedKeys(t *testing.T) {
+	// Each row has a name, the keys to replay (an empty Selection means all keys), the history, and
+	// whether the replay must load a HUGE (8 MiB) value. In a history, "snapshot" takes the base
+	// snapshot, "flush" flushes all databases, and "wait" advances the clock by 10 ms, past a TTL
+	// of 9 ms. An ExpiredBy of 1<<62 means that the state is used in the far future, when every TTL
+	// has run out.
+	//
+	// For example, in "a source", k is derived from the list big through RPOPLPUSH and RENAME, so
+	// big must be loaded even though only k is selected.
 	key := Selection{Key: &Key{Name: "k"}}
 	keyInDB1 := string(Key{1, "k"}.Stored())
 	for _, c := range []struct {
@@ -311,6 +327,7 @@ func TestReplay_FreesKeysAsTheyExpire(t *testing.T) {
 			// key.
 			j.do(fmt.Sprint("APPEND ", i, " ", strings.Repeat("x", 10_000)))
 		}
+		// With a TTL of 5 ms, only about five keys exist at a time. With 5000 ms, all 400 do.
 		fits := ttl == "5"
 		if err := j.replay(Selection{}, func() int64 { return 0 }); (err == nil) != fits {
 			t.Errorf("replay of 4 MB of keys with a TTL of %s ms and no free memory = %v, want success: %v",

@@ -89,6 +89,8 @@ func (p *Past) MarkReverted(ctx context.Context, key Key, w Write) error {
 	if !ok {
 		return nil
 	}
+	// This is a request for a retention hold, in which After carries the time, WaitMs the flags and
+	// Offset the tag.
 	body := wire.HistoryBody{After: uint64(w[0].record.Time), WaitMs: wire.HoldBegin, Offset: w.receipt(key)}
 	_, err := cluster.queryAll(ctx, wire.HistoryInventory|wire.HistoryUndo, body)
 	return err

@@ -82,6 +82,7 @@ func (k lockedKey) read(key []byte, protocol int) (Value, error) {
 	v := Value{Type: t.Name, ExpireAt: e.ExpireAt, Command: spec, Reply: reply}
 	if e.Kind == store.KindStream {
 		_, reply, err = k.execute(resp.Args("XINFO", "STREAM", string(key), "FULL", "COUNT", "0"), protocol)
+		// The consumer groups are the last field of the reply.
 		if n := len(reply.Elements); n > 0 {
 			v.Groups = reply.Elements[n-1]
 		}

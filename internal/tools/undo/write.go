@@ -187,6 +187,7 @@ func (w *writer) emit(ctx context.Context, partition int, table *store.Table, be
 		if errMemory != nil || !belongs(e.Key) || !w.only.Has(e.Key) {
 			return false
 		}
+		// A large value is split over several entries. Count its key only for the first one.
 		if e.Part != store.NextPart {
 			w.size.Keys++
 			w.size.NameBytes += int64(len(e.Key))

@@ -103,6 +103,7 @@ func (c *caller) sendGroup(ctx context.Context, n int) bool {
 	if len(c.followUps) > 0 {
 		succeeded += c.modify(ctx, begin, batch)
 	}
+	// Only a closed loop backs off, because an open loop must keep to its schedule.
 	if succeeded == 0 && c.interval == 0 {
 		return c.backOff()
 	}
@@ -227,6 +228,7 @@ func (c *caller) finish(op *Op) bool {
 		}
 	case Update, Insert:
 		if c.run.receipts != nil {
+			// RESP replies have no version, so record 1 to show that the record has been written.
 			c.run.receipts.acknowledge(op.Record, max(op.Version, 1))
 		}
 	}
@@ -298,6 +300,7 @@ func (c *caller) retryUntilDone(ctx context.Context) bool {
 			if c.finishBulk(&c.ops[i]) {
 				continue
 			}
+			// Move the failed ops to the front for the next attempt.
 			c.ops[failed], c.ops[i] = c.ops[i], c.ops[failed]
 			failed++
 		}

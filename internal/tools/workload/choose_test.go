@@ -24,8 +24,10 @@ func TestZipfian_RanksFollowZipfsLaw(t *testing.T) {
 	}
 	sum := 0.0
 	for rank := 1; rank <= n; rank++ {
+		// By Zipf's law, the probability of a rank is rank^-ZipfExponent divided by this sum.
 		sum += math.Pow(float64(rank), -ZipfExponent)
 	}
+	// Compare the counts with that distribution, using Pearson's chi-squared test.
 	chi2 := 0.0
 	for i, count := range counts {
 		expected := draws * math.Pow(float64(i+1), -ZipfExponent) / sum
@@ -98,6 +100,7 @@ func TestPopularRecords_AreScattered(t *testing.T) {
 		deciles[p.apply(rank)/1e5]++
 	}
 	for i, count := range deciles {
+		// An even spread would put 10 records in each tenth of the key space.
 		if count > 30 {
 			t.Errorf("%d of the 100 most popular records are in decile %d, want at most 30", count, i)
 		}
@@ -119,6 +122,8 @@ func TestLatest_PrefersTheNewest(t *testing.T) {
 			oldHalf++
 		}
 	}
+	// The bounds are loose: Zipf's law gives the newest record roughly 12% of the draws, and the
+	// older half under 10%.
 	if newest < 10_000 || oldHalf > 15_000 || oldHalf == 0 {
 		t.Fatalf("in 100,000 draws, the newest record was chosen %d times and the older half %d times, "+
 			"want at least 10,000 and 1 to 15,000", newest, oldHalf)
@@ -158,6 +163,8 @@ func TestMixes_HaveTheProportionsOfYCSB(t *testing.T) {
 		}
 		for k := range numKinds {
 			got := float64(counts[k]) / draws
+			// A share may be off by one percentage point, but a kind that is not in the mix must
+			// never be drawn.
 			if math.Abs(got-want[k]) > 0.01 || (want[k] == 0) != (counts[k] == 0) {
 				t.Errorf("mix %s: share of %s = %.3f, want %.3f", name, k, got, want[k])
 			}

@@ -23,6 +23,7 @@ func TestKeys_AreDistinctAndHaveTheRequestedSize(t *testing.T) {
 	if got := string(appendKey(nil, 123456, 6)); got != "user123456" {
 		t.Fatalf("key of record 123456 with size 6 = %q, want user123456", got)
 	}
+	// The report must show the real size of the longest key (record 1000), not the requested size.
 	if got := newReport(&Config{Records: 1001, KeySize: 5}).Settings.KeySize; got != len("user1000") {
 		t.Errorf("reported key size for 1001 records = %d, want 8, the length of user1000", got)
 	}
@@ -49,6 +50,8 @@ func TestVerification_DetectsEveryChange(t *testing.T) {
 		v := &valueGenerator{sizes: sizes, verify: true, rng: rng, pool: newPool(1, sizes)}
 		key := rapid.SliceOfN(rapid.Byte(), 0, 20).Draw(t, "key")
 		value := bytes.Clone(v.next(key))
+		// The checksum covers both the key and the value. The original pair must pass, and a change
+		// to either one must fail.
 		if err := v.check(key, value); err != nil {
 			t.Fatal(err)
 		}
@@ -65,6 +68,7 @@ func TestVerification_DetectsEveryChange(t *testing.T) {
 // Concurrent inserts can finish out of order. A new record must become visible to readers only when
 // all earlier records have been inserted too, so that no read is sent for a missing key.
 func TestRecords_BecomeVisibleInOrder(t *testing.T) {
+	// Records 0 to 9 already exist, so a, b and c are records 10, 11 and 12.
 	r := newRecords(10)
 	a := r.claim()
 	b := r.claim()
@@ -74,6 +78,7 @@ func TestRecords_BecomeVisibleInOrder(t *testing.T) {
 	if r.visible() != 10 {
 		t.Fatalf("visible() = %d while record %d is unfinished, want 10", r.visible(), a)
 	}
+	// Finishing the oldest insert makes all three records visible.
 	r.finish(a)
 	if r.visible() != 13 || len(r.finished) != 0 {
 		t.Fatalf("visible() = %d with %d records pending, want 13 and 0", r.visible(), len(r.finished))
@@ -89,6 +94,8 @@ func TestReceipts_KeepTheHighestVersion(t *testing.T) {
 	for i := range uint64(4) {
 		callers.Go(func() {
 			for v := range uint64(1000) {
+				// The table is allocated in chunks, and this record is an arbitrary one in the
+				// second chunk. Goroutine i acknowledges versions i, i+4, i+8 and so on.
 				r.acknowledge(receiptChunk+7, v*4+i)
 			}
 		})
@@ -97,6 +104,8 @@ func TestReceipts_KeepTheHighestVersion(t *testing.T) {
 	if got := r.minVersion(receiptChunk + 7); got != 3999 {
 		t.Fatalf("minimum readable version = %d, want the highest acknowledged version, 3999", got)
 	}
+	// Record 3 is in a chunk that was never used, and the other record is the first one beyond the
+	// table's capacity.
 	if r.minVersion(3) != 0 || r.minVersion(receiptChunk*receiptChunks) != 0 {
 		t.Fatal("minimum readable version of a record that was never written is nonzero, want 0")
 	}

@@ -69,6 +69,8 @@ func parseShares(s string) (Mix, error) {
 			return m, fmt.Errorf("unknown workload %q: use a letter from a to f, or shares like read=90,update=10", s)
 		}
 		kind := numKinds
+		// Try every kind before Delete, which is not allowed in a mix. kind stays numKinds if the
+		// name is unknown.
 		for k := range Delete {
 			if k.String() == name {
 				kind = k

@@ -130,6 +130,7 @@ type scanner struct {
 // continueScan reads up to op.Limit entries from the caller's iterator. Once the iterator is
 // exhausted, the next scan starts from the beginning.
 func (c *nativeConn) continueScan(ctx context.Context, op *Op) {
+	// The iterator was opened by an earlier phase, whose context has ended, so start a new one.
 	if c.scan != nil && c.scan.ctx.Err() != nil {
 		c.endScan()
 	}

@@ -20,6 +20,7 @@ func WritePlot(w io.Writer, r *Report) error {
 		return errors.New("there is no measured run to plot")
 	}
 	name := r.Settings.Workload
+	// The name is either a YCSB letter or a list of shares such as "read=90,update=10".
 	if !strings.Contains(name, "=") {
 		name = "Workload " + strings.ToUpper(name)
 	}
@@ -48,7 +49,8 @@ func latencyPanel(r *Report) chart.Panel {
 		Log:    true,
 		Format: func(ns float64) string { return time.Duration(math.Round(ns)).String() },
 	}
-	// End the axis at the highest percentile that is backed by more than one sample.
+	// End the axis at the highest percentile that the number of samples can resolve (three nines
+	// for 1,000 samples), but keep it between 99% and 99.9999%.
 	nines := min(max(math.Floor(math.Log10(float64(r.Run.All.Count))), 2), 6)
 	for n := 0.0; n <= nines; n++ {
 		label := fmt.Sprintf("%.*f %%", max(int(n)-2, 0), percentile(n))

@@ -226,6 +226,7 @@ func (c *respConn) batchReply(ops []Op) error {
 		return err
 	}
 	err := reply.Err()
+	// For a successful write, err is nil, so failAll marks every op as successful.
 	if err != nil || ops[0].Kind != Read {
 		failAll(ops, err)
 		return nil

@@ -112,6 +112,7 @@ func (s *respServer) execute(w *resp.Writer, args [][]byte) {
 	}
 	switch strings.ToUpper(string(args[0])) {
 	case "AUTH":
+		// The command is AUTH [username] password. Only the password is checked.
 		if string(args[len(args)-1]) != s.password {
 			w.Errorf("WRONGPASS", "invalid username-password pair or user is disabled.")
 			return
@@ -133,6 +134,7 @@ func (s *respServer) execute(w *resp.Writer, args [][]byte) {
 		}
 		w.OK()
 	case "SCAN":
+		// The command is SCAN cursor COUNT n. The reply has an arbitrary cursor and any n keys.
 		count, _ := strconv.Atoi(string(args[3]))
 		w.Array(2)
 		w.BulkString("7")
@@ -157,6 +159,9 @@ func TestRESP_MixesRunOverRESP(t *testing.T) {
 		batch, pipe int
 		connections int
 	}{
+		// The columns are name, mix, batch size, pipeline depth and connections. For example,
+		// "inserts" runs mix d without batching, in pipelines of 4 requests, over one shared
+		// connection.
 		{"single", "a", 1, 1, 0}, {"pipeline", "f", 1, 16, 0}, {"batch", "b", 20, 1, 0},
 		{"shared", "a", 1, 1, 2}, {"shared pipelines of scans", "e", 1, 8, 2}, {"inserts", "d", 1, 4, 1},
 	} {
@@ -196,6 +201,7 @@ func orDefault(n, fallback int) int {
 }
 
 func TestRESP_ReconnectsAfterAnError(t *testing.T) {
+	// Test both a dedicated connection (0) and a shared one (1).
 	for _, connections := range []int{0, 1} {
 		server := startRESPServer(t)
 		target := NewRESP(redis.Server{Address: server.listener.Addr().String()}, connections, 2)
@@ -208,12 +214,14 @@ func TestRESP_ReconnectsAfterAnError(t *testing.T) {
 		if ops[0].Err != nil {
 			t.Fatalf("initial write failed: %v", ops[0].Err)
 		}
+		// The server drops the connection, so the next request must fail.
 		server.closeConns()
 		ops = []Op{{Kind: Read, Key: []byte("k")}}
 		conn.Do(context.Background(), ops, false)
 		if ops[0].Err == nil {
 			t.Fatal("read on a closed connection succeeded, want an error")
 		}
+		// The request after that must reconnect automatically.
 		ops[0] = Op{Kind: Read, Key: []byte("k")}
 		conn.Do(context.Background(), ops, false)
 		if ops[0].Err != nil || string(ops[0].Got) != "v" {
@@ -228,6 +236,7 @@ func TestRESP_ReconnectsAfterAnError(t *testing.T) {
 func TestRESP_Authenticates(t *testing.T) {
 	server := startRESPServer(t)
 	server.password = "right"
+	// The map gives the expected error class for each password, or "" for success.
 	for password, want := range map[string]string{"right": "", "wrong": "WRONGPASS"} {
 		target := NewRESP(redis.Server{Address: server.listener.Addr().String(), Username: "u", Password: password}, 0, 1)
 		conn, err := target.Conn(context.Background())
@@ -272,6 +281,8 @@ func TestRESP_LargePipelineDoesNotDeadlock(t *testing.T) {
 	}
 }
 
+// FuzzReplyReader checks that the reader never panics, and does not allocate a buffer based only on
+// a declared length. The last seed declares a 512 MiB string but contains two bytes.
 func FuzzReplyReader(f *testing.F) {
 	for _, seed := range []string{"+OK\r\n", "-ERR x\r\n", ":42\r\n", "$3\r\nabc\r\n", "$-1\r\n", "*2\r\n+a\r\n:1\r\n", "$536870912\r\nab"} {
 		f.Add([]byte(seed))

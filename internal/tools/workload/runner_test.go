@@ -80,6 +80,8 @@ func (f *fakeServer) execute(op *Op) {
 	case Update, Insert:
 		f.lastVersion++
 		op.Version = f.lastVersion
+		// A key's first write is always applied, so that the load phase succeeds even with
+		// loseWrites.
 		if !f.loseWrites || f.values[key] == nil {
 			f.values[key] = bytes.Clone(op.Value)
 			f.versions[key] = f.lastVersion
@@ -116,6 +118,8 @@ func TestRun_SendsTheConfiguredMix(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			// The final verification reads every record, and mixes with inserts end up with more
+			// than 500.
 			if report.Run.Ops != 4000 || report.Load.Ops != 500 || report.Verify.Ops < 500 {
 				t.Errorf("mix %s, group %v: ran %d ops, loaded %d and verified %d; want 4000, 500 and at least 500",
 					mix, group, report.Run.Ops, report.Load.Ops, report.Verify.Ops)
@@ -181,6 +185,8 @@ func TestVerification_FindsMissingAndCorruptRecords(t *testing.T) {
 	cfg := testConfig(t, "c")
 	cfg.Verify = true
 	cfg.OnTick = func(tick Tick) {
+		// When the load phase ends, delete record 7 and flip a bit in record 8. Mix c only reads,
+		// so nothing repairs them.
 		if tick.Phase == PhaseLoad && tick.Last {
 			server.mu.Lock()
 			defer server.mu.Unlock()
@@ -256,6 +262,8 @@ func TestClosedLoop_WarmsUpAndRunsForTheConfiguredDuration(t *testing.T) {
 		if report.Run.Ops < 19_900 || report.Run.Ops > 20_010 || report.Run.Seconds < 4.99 || report.Run.Seconds > 5.01 {
 			t.Errorf("measured %d requests in %v s, want about 20,000 in 5 s", report.Run.Ops, report.Run.Seconds)
 		}
+		// The series has a point for each measured second. The ticks also cover the two seconds of
+		// warmup and the end of a phase.
 		if len(report.Run.Series) < 5 || len(ticks) < 8 {
 			t.Errorf("got %d points and %d ticks, want at least 5 and 8", len(report.Run.Series), len(ticks))
 		}
@@ -269,6 +277,8 @@ func TestRun_CountsErrorsAndContinues(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newFakeServer()
 		server.err = func(call int64) error {
+			// Simulate a temporary outage. The failures must be counted as errors, but not as
+			// verification violations.
 			if call > 100 && call <= 200 {
 				return errors.New("down for a while")
 			}
@@ -295,6 +305,7 @@ func TestRun_GivesUpWhenNoRequestSucceeds(t *testing.T) {
 		down := errors.New("server down")
 		server := newFakeServer()
 		server.err = func(call int64) error {
+			// Simulate a server that goes down permanently after 50 calls.
 			if call > 50 {
 				return down
 			}
@@ -320,6 +331,7 @@ func TestLoadPhase_RetriesUntilAllRecordsAreStored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newFakeServer()
 		server.err = func(call int64) error {
+			// Every other call fails, so the load can complete only by retrying.
 			if call%2 == 1 {
 				return errors.New("busy")
 			}
@@ -351,6 +363,8 @@ func TestRun_InterruptedRunHasAPartialReport(t *testing.T) {
 			}
 		}
 		report, err := Run(ctx, server, cfg)
+		// Four callers at 1 ms per request complete about 12,000 requests in the three seconds
+		// before the cancellation.
 		if err != nil || !report.Interrupted || report.Run.Ops < 11_000 || len(report.Run.Errors) != 0 {
 			t.Fatalf("Run() returned %v and %+v, want an interrupted run of at least 11,000 operations without errors",
 				err, report.Run)

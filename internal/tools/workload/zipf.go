@@ -32,6 +32,9 @@ func zipfInverse(y float64) float64 { return math.Pow(1+y*(1-ZipfExponent), 1/(1
 func drawZipf(rng *rand.Rand, n int64) int64 {
 	hn := zipfIntegral(float64(n) + 0.5)
 	for {
+		// Sample x from the continuous density x^-s by inverting its integral, and round it to the
+		// nearest rank k. Accept k if u falls in the part of k's interval whose width is exactly
+		// k^-s.
 		u := hn + rng.Float64()*(zipfHatStart-hn)
 		x := zipfInverse(u)
 		k := min(max(math.Floor(x+0.5), 1), float64(n))
@@ -61,6 +64,8 @@ func newPermutation(n int64) permutation {
 func (p permutation) apply(x int64) int64 {
 	v := uint64(x)
 	for {
+		// The constants are arbitrary. Every step is invertible, because the multipliers are odd
+		// and an XOR with a right shift can be undone.
 		v = (v*0x9E3779B97F4A7C15 + 0x632BE59BD9B4E019) & p.mask
 		v ^= v >> p.half
 		v = (v * 0xD6E8FEB86659FD93) & p.mask

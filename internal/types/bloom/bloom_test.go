@@ -53,6 +53,7 @@ func (x executor) dump(key string) []byte {
 // BF.LOADCHUNK.
 func (x executor) scanDump(key string) (chunks [][2]string) {
 	for iterator := "0"; ; {
+		// Skip the array header, and then read the next iterator (0 at the end) and the chunk.
 		_, rest, _ := resp.CutReply([]byte(x.do("BF.SCANDUMP", key, iterator)))
 		next, rest, _ := resp.CutReply(rest)
 		chunk, _, _ := resp.CutReply(rest)
@@ -163,6 +164,9 @@ func TestBFAdd_ExistingItemDoesNotChangeTheVersion(t *testing.T) {
 	}
 }
 
+// Each new layer has half the error rate of the previous one. Here every item needs a new layer,
+// and 1e-320 is close to the smallest float64, so the rate soon underflows. The command must then
+// fail, and leave a valid filter behind.
 func TestBFAdd_FailsWhenTheErrorRateCannotBeHalved(t *testing.T) {
 	x := newExecutor(t)
 	reply := x.Line("BF.INSERT k CAPACITY 1 EXPANSION 1 ERROR 1e-320 ITEMS" + items("i", 100))
@@ -199,6 +203,8 @@ func TestLimits_RejectAWriteOnEveryReplicaWithoutChangingData(t *testing.T) {
 	}{
 		{"BF.RESERVE new 0.01 100000", command.Limits{Growth: 10_000}, command.ErrGrowthLimit},
 		{"BF.INSERT new CAPACITY 100000 ITEMS a", command.Limits{Growth: 10_000}, command.ErrGrowthLimit},
+		// k has room for one more item, so the second one needs a new layer with 30,000 times the
+		// capacity.
 		{"BF.MADD k b c", command.Limits{Growth: 10_000}, command.ErrGrowthLimit},
 		{"BF.MADD new" + items("i", 1000), command.Limits{Work: 1000}, command.ErrWorkLimit},
 		{"BF.MADD k" + strings.Repeat(" a", 1000), command.Limits{Work: 1000}, command.ErrWorkLimit},
@@ -206,6 +212,7 @@ func TestLimits_RejectAWriteOnEveryReplicaWithoutChangingData(t *testing.T) {
 		leader := newExecutor(t)
 		follower := newExecutor(t)
 		var replies []string
+		// Only the leader collects replies. A follower applies the same entry without building any.
 		for x, into := range map[executor]*[]string{leader: &replies, follower: nil} {
 			x.Line("BF.INSERT k CAPACITY 2 EXPANSION 30000 ITEMS a")
 			before := commandtest.Fingerprint(x.Data, x.Now)
@@ -240,6 +247,7 @@ func TestLimits_FilterCannotExceedMaxValueBytes(t *testing.T) {
 		{"BF.RESERVE", "k", "0.01", "10000"},
 		{"BF.RESERVE", "k", "1e-300", "1073741824"},
 		{"BF.INSERT", "k", "CAPACITY", "10000", "ITEMS", "a"},
+		// The first chunk is the metadata, which declares the size of the oversized filter.
 		{"BF.LOADCHUNK", "k", "1", x.scanDump("large")[0][1]},
 		strings.Fields("BF.MADD grows" + items("i", 10_000)),
 	} {
@@ -269,6 +277,8 @@ func TestEstimate_IncludesTheNextLayer(t *testing.T) {
 		"BF.RESERVE new 0.01 100000":            {137_912, 137_912},
 		"BF.INSERT new CAPACITY 100000 ITEMS a": {137_912, 137_912},
 	} {
+		// Both nonzero sizes are those of a layer for 100,000 items. The second layer of "full" is
+		// larger than a new filter because it has half the error rate.
 		entry := command.AppendCall(command.Begin(nil), bytes.Fields([]byte(line)))
 		g := command.NewEstimator(x.Commands).Estimate(x.Data, entry, 0)
 		if !g.Adds || [2]int64{g.Least, g.Computed} != want {
@@ -293,6 +303,8 @@ func FuzzLoadChunk(f *testing.F) {
 	x := newExecutor(f)
 	x.Line("BF.INSERT k CAPACITY 2 ITEMS a b c")
 	firstChunk := []byte(x.scanDump("k")[0][1])
+	// Seed the corpus by corrupting each byte of a valid metadata chunk in turn. Any chunk that is
+	// accepted must yield a usable filter.
 	for at := range firstChunk {
 		changed := bytes.Clone(firstChunk)
 		changed[at] ^= 0x84
@@ -311,6 +323,8 @@ func FuzzLoadChunk(f *testing.F) {
 }
 
 func FuzzRestore(f *testing.F) {
+	// Strip the 10-byte trailer (version and checksum). rdb.Seal adds a valid one after each
+	// mutation, so that corrupt values reach the decoder.
 	value := redisDump[:len(redisDump)-10]
 	for at := range value {
 		changed := bytes.Clone(value)
@@ -324,6 +338,7 @@ func FuzzRestore(f *testing.F) {
 			return
 		}
 		x.do("RESTORE", "k", "0", string(payload))
+		// "MBbloom--" is Redis's type name for a Bloom filter.
 		if x.Line("TYPE k") == "+MBbloom--\r\n" {
 			x.exercise()
 		}
@@ -341,6 +356,8 @@ func TestOtherTypes_CannotChangeAFilter(t *testing.T) {
 			continue
 		}
 		for _, filler := range []string{"k", "1"} {
+			// A negative arity is a minimum, so its absolute value gives the shortest valid
+			// request.
 			args := slices.Repeat([]string{filler}, max(spec.Arity, -spec.Arity))
 			args[0] = spec.Name
 			args[1] = "k"

@@ -143,6 +143,7 @@ func doLoadChunk(c *command.Call) {
 	case len(chunk) > to-from:
 		c.W.Errf("invalid chunk - Too big for current filter")
 	default:
+		// The chunk overwrites existing bits, so the filter does not grow.
 		c.EditBlob(c.Args[1], 0, len(chunk)).Write(from, chunk)
 		c.W.OK()
 	}

@@ -87,6 +87,7 @@ func newDescriptor(capacity uint64, errorRate float64) (descriptor, *resp.Error)
 	if needed > maxCount {
 		return descriptor{}, errTooLarge
 	}
+	// Round the bit array up to whole 64-bit words.
 	words := max((uint64(needed)+63)/64, 1)
 	d.bytes = 8 * words
 	d.bits = 64 * words
@@ -116,6 +117,7 @@ func logarithm(x float64) float64 {
 	// + s⁵/5 + …).
 	fraction, exponent := math.Frexp(x)
 	m := uint64(math.Ldexp(fraction, fracBits))
+	// The first two arguments are the high and low halves of the 128-bit value (1-m) << fracBits.
 	s, _ := bits.Div64((one-m)>>(64-fracBits), (one-m)<<fracBits, one+m)
 	var sum uint64
 	for power, n := s, uint64(1); power > 0; n += 2 {

@@ -166,6 +166,7 @@ func (l *layer) position(h hash, i uint64) (at int, bit byte) {
 type hash struct{ first, step uint64 }
 
 func hashOf(item []byte) hash {
+	// This is the seed that Redis uses. It must match, so that dumped filters work in both systems.
 	const seed = 0xc6a4a7935bd1e995
 	first := murmur.Hash64A(item, seed)
 	return hash{first: first, step: murmur.Hash64A(item, first)}

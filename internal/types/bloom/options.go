@@ -77,6 +77,7 @@ func validExpansion(n int64) bool { return n >= 0 && n <= maxExpansion }
 // parseReserve parses BF.RESERVE key rate capacity [EXPANSION n] [NONSCALING]. Like Redis, it
 // ignores unknown options.
 func parseReserve(args [][]byte) (s settings, err *resp.Error) {
+	// Seven arguments cover the command name, key, rate, capacity and both options.
 	if len(args) > 7 {
 		return s, parse.ErrArity("bf.reserve")
 	}

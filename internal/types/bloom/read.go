@@ -33,6 +33,7 @@ func doExists(c *command.Call) {
 	if e := c.Peek(c.Args[1]); e != nil && e.Kind == kind {
 		f.Blob = e.Blob()
 	}
+	// mayProbe charges the lookups against the work limit.
 	if f.Len() > 0 && !mayProbe(c, items, f.summary().hashes) {
 		return
 	}

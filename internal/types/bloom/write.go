@@ -230,6 +230,8 @@ func (a *adder) add(item []byte) bool {
 	case a.last.remainingItems() == 0:
 		a.addLayer()
 	case !a.editable:
+		// Tell EditBlob how much may be written. At worst, every argument is an item and every bit
+		// is on a different page.
 		maxBits := len(a.c.Args) * int(a.last.hashes)
 		a.f = filter{a.c.EditBlob(a.c.Args[1], 0, maxBits*store.PageBytes)}
 		a.editable = true

@@ -19,17 +19,19 @@ func TestEvents_MatchRedis(t *testing.T) {
 		x.Line("HPEXPIREAT h 9999999999999 FIELDS 1 b")
 	}
 	commandtest.WantEvents(t, types.Table(), prepare, map[string]string{
-		"HSET h a 2":                       "hset",
-		"HSETNX h a 1":                     "",
-		"HSETNX h n 1":                     "hset",
-		"HDEL h a":                         "hdel",
-		"HDEL h n":                         "",
-		"HDEL h a b":                       "hdel del",
-		"HINCRBY h a 1":                    "hincrby",
-		"HINCRBYFLOAT h a 1":               "hincrbyfloat",
-		"HEXPIRE h 100 FIELDS 1 a":         "hexpire",
-		"HEXPIRE h 100 XX FIELDS 1 a":      "",
-		"HEXPIRE h 100 FIELDS 1 n":         "",
+		"HSET h a 2":                  "hset",
+		"HSETNX h a 1":                "",
+		"HSETNX h n 1":                "hset",
+		"HDEL h a":                    "hdel",
+		"HDEL h n":                    "",
+		"HDEL h a b":                  "hdel del",
+		"HINCRBY h a 1":               "hincrby",
+		"HINCRBYFLOAT h a 1":          "hincrbyfloat",
+		"HEXPIRE h 100 FIELDS 1 a":    "hexpire",
+		"HEXPIRE h 100 XX FIELDS 1 a": "",
+		"HEXPIRE h 100 FIELDS 1 n":    "",
+		// An expiry time that has already passed (a TTL of 0, or the Unix time 1) deletes the
+		// field. Deleting the last field also deletes the key, which emits "del".
 		"HEXPIRE h 0 FIELDS 1 a":           "hdel",
 		"HEXPIRE h 0 FIELDS 2 a b":         "hdel del",
 		"HPEXPIREAT h 1 FIELDS 1 a":        "hdel",
@@ -102,6 +104,7 @@ func TestEvents_NameTheChangedFields(t *testing.T) {
 		x := commandtest.New(t, types.Table(), 2)
 		x.Run(bytes.Fields([]byte("HSET h first 1" + large)))
 		for _, step := range [][2]string{
+			// Each row is a command and its events, separated by commas. Field x never exists.
 			{"HSET h a 1 b 2 a 3", "hset a b a"},
 			{"HSETNX h a 1", ""},
 			{"HSETNX h c 1", "hset c"},
@@ -114,6 +117,7 @@ func TestEvents_NameTheChangedFields(t *testing.T) {
 			{"HGETEX h EXAT 1 FIELDS 2 c x", "hdel c"},
 			{"HGETDEL h FIELDS 2 d x", "hdel d"},
 			{"HSETEX h PX 1 FIELDS 1 e 1", "hset e, hexpire e"},
+			// The clock advances by 1 ms per step, so e has expired by now.
 			{"HSET h f 1", "hexpired e, hset f"},
 		} {
 			x.Now++

@@ -242,6 +242,7 @@ func (x *hsetexArgs) parse(args [][]byte, now int64) (err *resp.Error) {
 		switch {
 		case fieldCond != 0 && x.fieldCond != 0:
 			return 0, resp.Err("Only one of FXX or FNX arguments can be specified")
+		// NX or XX may be repeated, but they cannot be combined.
 		case keyCond != 0 && x.keyCond&^keyCond != 0:
 			return 0, command.ErrSyntax
 		case fieldCond == 0 && keyCond == 0:
@@ -257,6 +258,8 @@ func (x *hsetexArgs) parse(args [][]byte, now int64) (err *resp.Error) {
 // allowed reports whether the command's conditions are met. A hash whose fields have all expired
 // counts as missing.
 func (x *hsetexArgs) allowed(c *command.Call, h *store.Collection) bool {
+	// XX requires the hash to have an unexpired field, and NX requires it to have none. Similarly,
+	// FXX requires every named field to exist, and FNX requires that none does.
 	if x.keyCond != 0 && (h.Len() > h.Expired(c.Now)) != (x.keyCond == command.IfPresent) {
 		return false
 	}
@@ -294,6 +297,8 @@ func doHSetEX(c *command.Call) {
 		}
 		h.Set(name, x.fields[i+1])
 		c.FieldChanged(name)
+		// Without a time, 0 means no expiry. An explicit time of 0 (EXAT 0) is in the past and
+		// deletes the field.
 		if at != 0 || hasTime {
 			setExpiry(c, h, name, at)
 		}

@@ -25,6 +25,9 @@ func TestHExpire_ManyExpiredFieldsAreAbsent(t *testing.T) {
 		x.Now += 10
 	}
 	for request, want := range map[string]string{
+		// f1, f500 and f501 have expired, whereas "stays" and "all" have not. In RESP, ":n" is an
+		// integer, "$-1" is null and "*n" starts an array of n elements. The expiry commands return
+		// -2 for a missing field and -1 for a field without an expiry.
 		"HLEN h":                             ":4\r\n",
 		"HGET h f500":                        "$-1\r\n",
 		"HDEL h f500 f501 stays":             ":1\r\n",
@@ -64,6 +67,7 @@ func TestHExpire_ManyExpiredFieldsAreAbsent(t *testing.T) {
 // eventually remove every expired field, and delete a hash along with its last field.
 func TestHExpire_ExpiredFieldsAreRemovedWithoutClients(t *testing.T) {
 	x := commandtest.New(t, types.Table(), 2)
+	// Spread the fields over h0 and h1, so that each hash has more than one write can remove.
 	for i := range 3 * command.MaxExpiredPerWrite {
 		x.Line(fmt.Sprintf("HSETEX h%d PX %d FIELDS 1 f%d 1", i%2, 10+i, i))
 	}
@@ -78,6 +82,8 @@ func TestHExpire_ExpiredFieldsAreRemovedWithoutClients(t *testing.T) {
 	if key, n := findExpired(); n != 0 {
 		t.Fatalf("ExpiredFields() reported %d fields of %s before their expiry time, want none", n, key)
 	}
+	// Let every field expire, and then do the node's job: find a hash with expired fields and apply
+	// a removal.
 	x.Now += 1e6
 	for pass := 0; ; pass++ {
 		key, n := findExpired()

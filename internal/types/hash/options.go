@@ -124,6 +124,7 @@ func conditionOption(flags *command.OpFlags, arg []byte) (used int, err *resp.Er
 // existenceOption returns IfAbsent if arg matches ifAbsent, IfPresent if it matches ifPresent, and
 // 0 otherwise.
 func existenceOption(arg []byte, ifAbsent, ifPresent string) command.OpFlags {
+	// parse.Choice returns the 1-based position of the matching word, or 0 if there is none.
 	return [...]command.OpFlags{0, command.IfAbsent, command.IfPresent}[parse.Choice(arg, ifAbsent, ifPresent)]
 }
 

@@ -49,6 +49,7 @@ func setFields(c *command.Call) (created int64, ok bool) {
 		return int64(h.Len()), true
 	}
 	for i := 0; i < len(fields); i += 2 {
+		// Prefetch the next batch of fields into the CPU cache. The stride of 2 skips the values.
 		if i%(2*store.PrefetchBatch) == 0 {
 			h.Prefetch(fields[i:], 2)
 		}

@@ -67,6 +67,7 @@ func (d *document) eachIn(items []byte, i, from int, f func(i int, v value) bool
 		if pages {
 			var id uint64
 			n, id, _ = pageAt(item, 0)
+			// Skip a page without reading it if all n of its elements precede from.
 			ok = ok && (i+n <= from || d.eachIn(d.itemsOf(id), i, from, f))
 		} else {
 			ok = ok && (i < from || f(i, item))

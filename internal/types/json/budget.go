@@ -59,6 +59,7 @@ func (b *budget) borrow(bytes int) bool {
 func (b *budget) borrowMore() {
 	const spareBytes = 8 << 10
 	more := b.inUse - b.charged + spareBytes
+	// If this exceeds the limit, the call is marked as rejected, which borrow detects through ok.
 	b.call.MayBorrow(more)
 	b.charged += more
 }

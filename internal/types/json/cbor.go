@@ -56,6 +56,9 @@ func (r *cborReader) take(n uint64) []byte {
 // head reads an item's major type and argument. size is the number of bytes that the argument
 // occupies after the initial byte.
 func (r *cborReader) head() (major byte, argument uint64, size int) {
+	// The initial byte has the major type in its top three bits. Its low five bits are the argument
+	// itself if they are below 24, and 24 to 27 mean that the argument follows in 1, 2, 4 or 8
+	// bytes.
 	const firstSized, lastSized = 24, 27
 	first := r.take(1)
 	if r.bad {
@@ -92,6 +95,7 @@ func (r *cborReader) item(depth int) {
 		r.numbers(n)
 	case major == cborSimple && size > 1:
 		r.float(floatFromBits(n, size))
+	// CBOR encodes false, true and null as the simple values 20, 21 and 22.
 	case major == cborSimple && size == 0 && n >= 20 && n <= 22:
 		r.text = append(r.text, [...]string{"false", "true", "null"}[n-20]...)
 	default:
@@ -140,7 +144,9 @@ func floatFromBits(bits uint64, size int) float64 {
 	case 4:
 		return float64(math.Float32frombits(uint32(bits)))
 	}
-	// 15)>> Half precision has 1 sign bit, 5 exponent bits and 10 fraction bits.
+	// Half precision has 1 sign bit, 5 exponent bits and 10 fraction bits. An exponent of 0 marks a
+	// subnormal number, and 31 an infinity or NaN, which JSON cannot represent. Otherwise the value
+	// is (1 + fraction/1024) * 2^(exponent-15).
 	sign := 1 - 2*float64(bits>>15)
 	exponent := int(bits >> 10 & 31)
 	fraction := float64(bits & 1023)
@@ -203,6 +209,7 @@ func (r *cborReader) numbers(tag uint64) {
 func (r *cborReader) number(bits uint64, t numberType) {
 	switch unused := 64 - 8*t.size; {
 	case t.signed:
+		// Shifting left and then right extends the sign to 64 bits.
 		r.text = strconv.AppendInt(r.text, int64(bits<<unused)>>unused, 10)
 	case t.format == nil:
 		r.text = strconv.AppendUint(r.text, bits, 10)

@@ -99,6 +99,7 @@ func sameParsed(a, b value) bool {
 			child[1], rest = cut(rest)
 			all = append(all, child)
 		}
+		// Array elements all have a nil name, so the stable sort preserves their order.
 		slices.SortStableFunc(all, func(x, y [2]value) int { return bytes.Compare(x[0], y[0]) })
 		return all
 	}

@@ -26,6 +26,8 @@ func fromHex(digits string) string {
 	return string(data)
 }
 
+// DUMP must return the compact JSON text in format version 3, both for a small document that is
+// stored inline and for a large one that spans several records.
 func TestDump_IsTheCompactTextAndRestoresTheDocument(t *testing.T) {
 	for _, s := range shapes() {
 		for _, bytes := range []int{100, 20_000} {
@@ -42,21 +44,26 @@ func TestDump_IsTheCompactTextAndRestoresTheDocument(t *testing.T) {
 // cborCases maps hex-encoded CBOR to the equivalent JSON text. The untagged items are based on the
 // examples in RFC 8949, appendix A.
 var cborCases = map[string]string{
+	// Integers, floats of each width, simple values and containers. The first byte gives the type,
+	// so 39 03e7 is a negative integer with a 2-byte argument, -1 - 999.
 	"1b ffffffffffffffff": "18446744073709551615",
 	"39 03e7":             "-1000",
 	"84 f93c00 f90001 fa47c35000 fb3ff199999999999a": "[1.0,5.960464477539063e-8,100000.0,1.1]",
 	"83 f4 f5 f6":                  "[false,true,null]",
 	"a2 6162 62225c 6161 82 a0 80": `{"b":"\"\\","a":[{},[]]}`,
-	"d840 42 01ff":                 "[1,255]",
-	"d84d 44 ffff 0001":            "[-1,256]",
-	"d854 44 cd34 00c1":            "[0.3,-2.5]",
-	"d855 44 9a99993e":             "[0.3]",
-	"d856 48 9a9999999999f13f":     "[1.1]",
-	"da00010000 42 9a3e":           "[0.3]",
+	// Typed arrays (RFC 8746), which consist of a tag and a byte string. In order, the element
+	// types are uint8, int16, float16, float32, float64 and Redis's bfloat16.
+	"d840 42 01ff":             "[1,255]",
+	"d84d 44 ffff 0001":        "[-1,256]",
+	"d854 44 cd34 00c1":        "[0.3,-2.5]",
+	"d855 44 9a99993e":         "[0.3]",
+	"d856 48 9a9999999999f13f": "[1.1]",
+	"da00010000 42 9a3e":       "[0.3]",
 }
 
 func TestRestore_ReadsRedisFormatVersions(t *testing.T) {
 	db := newDatabase(t)
+	// In version 2, further items may follow the text. They are ignored.
 	db.want(ok, "RESTORE", "k", "0", payload(2, `{"a": 1}`, rdb.Unsigned(0)))
 	db.wantDocument("k", `{"a":1}`)
 	for digits, text := range cborCases {
@@ -68,6 +75,8 @@ func TestRestore_ReadsRedisFormatVersions(t *testing.T) {
 func TestRestore_RejectsCorruptPayloadAndKeepsTheOldValue(t *testing.T) {
 	db := newDatabase(t)
 	db.want(ok, "JSON.SET", "k", "$", "1")
+	// The first payload has truncated JSON, and the second has an extra item, which only version 2
+	// allows.
 	bad := []string{payload(3, `{"a":`), payload(3, "1", rdb.Unsigned(0))}
 	// Each of these CBOR inputs is malformed or has no JSON equivalent. They include trailing data,
 	// a map key that is not a string, an indefinite length, invalid UTF-8, NaN and excessive
@@ -85,6 +94,8 @@ func TestRestore_RejectsCorruptPayloadAndKeepsTheOldValue(t *testing.T) {
 }
 
 func TestEqual_IgnoresTheVersionAndTheOrderOfMembers(t *testing.T) {
+	// This is the CBOR form of {"b":1,"a":[false,true]}. The table below maps JSON texts to whether
+	// they must equal it. The order of array elements matters, and 1.0 differs from 1.
 	cbor, err := rdb.Restore([]byte(payload(4, fromHex("a2 6162 01 6161 82 f4 f5"))))
 	if err != nil {
 		t.Fatal(err)
@@ -101,6 +112,7 @@ func TestEqual_IgnoresTheVersionAndTheOrderOfMembers(t *testing.T) {
 }
 
 func TestRestore_ErrorNamesTheUnsupportedVersion(t *testing.T) {
+	// Only versions 2 to 4 are supported.
 	for _, version := range []int{0, 5} {
 		got := newDatabase(t).do("RESTORE", "k", "0", payload(version, "1"))
 		if !strings.Contains(got, fmt.Sprintf("version %d of the format of ReJSON-RL", version)) {

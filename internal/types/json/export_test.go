@@ -16,15 +16,18 @@ func Power(x, y float64) float64 { return power(x, y) }
 func CheckRecords(e *store.Entry) error {
 	d := newDocument()
 	d.load(collection.View(e))
+	// With true, measure also queues in d.writes the deletions that would remove the value.
 	if size := d.measure(d.root, true); size != d.size {
 		return fmt.Errorf("measured size is %d, but the root record stores %d", size, d.size)
 	}
+	// Start at 1 for the root record.
 	referenced := 1
 	for _, w := range d.writes {
 		if w.action == deleteRecord {
 			referenced++
 			continue
 		}
+		// Any other write deletes a range, so count the records whose keys start with w.key.
 		referenced += d.records.BelowKey(append(w.key, afterAllNames), false) - d.records.BelowKey(w.key, false)
 	}
 	if referenced != d.records.Len() {

@@ -36,6 +36,7 @@ func FuzzParse(f *testing.F) {
 		var want, got any
 		err := standard.Unmarshal([]byte(text), &want)
 		if reply := db.do("JSON.SET", "k", "$", text); reply != ok {
+			// Valid input for encoding/json may be rejected only for one of these reasons.
 			stricter := strings.Contains(reply, "UTF-8") || strings.Contains(reply, "recursion") ||
 				strings.Contains(reply, "invalid escape") || strings.Contains(reply, "out of range")
 			if (err == nil && !stricter) || !strings.Contains(reply, " at line ") {
@@ -59,6 +60,7 @@ func FuzzPath(f *testing.F) {
 	for _, path := range []string{
 		"$..*", ".a[-1].b", `$['o', "s"]`, "$.l[1:900:7,0]", `$..[?(@.b=~"^x" || !(@>=$.n) && @!=null)]`, "$[?",
 	} {
+		// Pair each seed path with each of the 12 commands below.
 		for i := range uint8(12) {
 			f.Add(path, i)
 		}
@@ -68,6 +70,8 @@ func FuzzPath(f *testing.F) {
 		`JSON.MERGE {"a":null,"c":{"d":1}}`, "JSON.NUMMULTBY 1.5", `JSON.STRAPPEND "x"`,
 		"JSON.ARRINSERT 0 []", "JSON.ARRTRIM 1 -2",
 	}
+	// The string s, the array l and the object o exceed the 2,048-byte inline limit, so each is
+	// stored in records of its own.
 	text := `{"a":[1,{"b":"xy","a":[]}],"n":2.5,"s":"` + strings.Repeat("s", 2100) + `","l":` +
 		shapes()[0].document(2600) + `,"o":` + shapes()[1].document(2600) + `}`
 	db := newDatabase(f)
@@ -76,6 +80,7 @@ func FuzzPath(f *testing.F) {
 		db.want(ok, "JSON.SET", "k", "$", text)
 		words := strings.Fields(commands[int(commandIndex)%len(commands)])
 		args := toArgs(append([]string{words[0], "k", path}, words[1:]...))
+		// Apply the command as a log entry with limits, so that an expensive path fails quickly.
 		db.Entry = command.AppendCall(command.Begin(db.Entry[:0]), args)
 		db.Entry = command.AppendLimits(db.Entry, command.Limits{Work: 1 << 20, Reply: 1 << 20})
 		failed := false

@@ -106,6 +106,7 @@ func shapes() []shape {
 	container := func(brackets string, item func(int) string) func(int) string {
 		return func(bytes int) string { return repeated(brackets, bytes, item) }
 	}
+	// middle builds the path to the middle item, given the approximate size of one item.
 	middle := func(format string, itemBytes int) func(int) string {
 		return func(bytes int) string { return fmt.Sprintf(format, bytes/itemBytes/2) }
 	}
@@ -124,6 +125,8 @@ func shapes() []shape {
 
 func TestMemory_IsCloseToTheCompactText(t *testing.T) {
 	for _, s := range shapes() {
+		// Each case stores the given number of keys, each holding a document of about the given
+		// size, and bounds the ratio of memory usage to text size.
 		for _, size := range []struct {
 			bytes, keys int
 			maxRatio    float64
@@ -192,6 +195,8 @@ func TestSet_ReplacingAScalarKeepsEnclosingContainersIntact(t *testing.T) {
 	db := newDatabase(t)
 	document := func(v string) string { return `{"a":1,"b":[2,{"c":` + v + `,"d":3},4],"e":"f"}` }
 	db.want(ok, "JSON.SET", "k", "$", document("null"))
+	// From each starting length, grow the string by 50 bytes and shrink it again, one byte at a
+	// time.
 	for _, from := range []int{0, 225, 2010} {
 		for i := range 100 {
 			v := `"` + strings.Repeat("x", from+min(i, 100-i)) + `"`
@@ -299,6 +304,8 @@ func wantAllOrNothing(t *testing.T, text, line string, limits func(n int64) comm
 		}
 	}
 	db.checkRecords("k")
+	// The copy must be unaffected. Running the same write on it without limits then gives the
+	// expected result.
 	db.wantDocument("copy", text)
 	db.do(strings.Fields(strings.ReplaceAll(line, " k ", " copy "))...)
 	db.want(db.do("JSON.GET", "copy"), "JSON.GET", "k")
@@ -309,6 +316,8 @@ func TestLimits_RejectShortRequestsWithLargeEffects(t *testing.T) {
 	db.want(ok, "JSON.SET", "deep", "$", strings.Repeat("[", 100)+strings.Repeat("]", 100))
 	db.want(ok, "JSON.SET", "k", "$", shapes()[4].document(4000))
 	db.want(ok, "JSON.SET", "s", "$", `["`+strings.Repeat("a", 1000)+`"]`)
+	// Each request below maps to a fragment of the error that it must cause. The last three exceed
+	// the maximum nesting depth of 127.
 	limits := command.Limits{Work: 100_000, Growth: 10_000, Reply: 100_000, Scratch: 8 << 20}
 	for line, want := range map[string]string{
 		"JSON.GET deep $..*..*..*..*..nowhere":                                          "work-limit",
@@ -336,6 +345,7 @@ func TestPath_CannotMultiplyTheMatchesOfASmallDocument(t *testing.T) {
 	db.want(ok, "JSON.SET", "k", "$", text)
 	limits := command.Limits{Scratch: 32 << 20}
 	for _, name := range []string{"JSON.GET", "JSON.TYPE", "JSON.DEL", "JSON.ARRPOP"} {
+		// Both paths match the same values over and over. The second doubles the matches 40 times.
 		for _, path := range []string{"$..*..*..*..*..*..*", "$" + strings.Repeat("[0,0]", 40)} {
 			if got := db.doLimited(limits, name+" k "+path); !strings.Contains(got, "too often") {
 				t.Errorf("%s %.20s = %.100q, want the error for too many matches", name, path, got)
@@ -358,6 +368,8 @@ func TestSize_StaysWithinWhatRestoreAccepts(t *testing.T) {
 	}
 	db.want(ok, "JSON.SET", "k", "$", "[]")
 	reply := ""
+	// Append until the size limit rejects the write. RESTORE must still accept the resulting
+	// document.
 	for n := 0; n < maxValue && !strings.Contains(reply, "max-value-bytes"); n++ {
 		reply = write(maxValue, "JSON.ARRAPPEND", "k", "$", "1")
 	}
@@ -368,6 +380,7 @@ func TestSize_StaysWithinWhatRestoreAccepts(t *testing.T) {
 				v.Longest(), err)
 		}
 	})
+	// Shrinking a document must remain possible after the limit is lowered below its size.
 	if got := write(maxValue/2, "JSON.DEL", "k", "$[0]"); got != ":1\r\n" {
 		t.Errorf("JSON.DEL on a document that exceeds a lowered limit = %q, want 1", got)
 	}
@@ -375,6 +388,8 @@ func TestSize_StaysWithinWhatRestoreAccepts(t *testing.T) {
 
 func TestEvents_AreNamedAfterTheCommands(t *testing.T) {
 	prepare := func(x *commandtest.Executor) { x.Line(`JSON.SET k $ '{"a":[1],"b":2}'`) }
+	// Each command maps to the events that it must publish for the prepared key. A command that
+	// changes nothing publishes none, and "del" follows if the key itself is deleted.
 	commandtest.WantEvents(t, types.Table(), prepare, map[string]string{
 		"JSON.SET k $.b 2":              "json.set",
 		"JSON.SET k $.b 2 NX":           "",
@@ -413,6 +428,10 @@ func TestPattern_WithCountedRepeatsFitsTheWorkLimit(t *testing.T) {
 func TestPattern_IsRejectedIfTooExpensiveToCompile(t *testing.T) {
 	x := commandtest.New(t, types.Table(), 2)
 	run := func(line string) string { return x.Run(bytes.Fields([]byte(line))) }
+	// Each pattern maps to whether it must be rejected. The cost depends on how far its character
+	// classes expand. A named class has many ranges, and with the i flag the parser visits every
+	// character in a range. Each pattern is tried as a literal and as a value read from the
+	// document.
 	for pattern, rejected := range map[string]bool{
 		`(?i)[一-龥][가-힣][一-龥][가-힣]|да`: false,
 		`^(?i)[а-я]+$`:                       false,
@@ -443,6 +462,8 @@ func TestDel_RemovesTheKeyWhenTheRootBecomesEmpty(t *testing.T) {
 		text, path string
 		exists     int
 	}{
+		// Each case holds a document, the path to delete, and the reply to EXISTS afterward. A root
+		// that was already empty survives, because nothing is deleted.
 		{`{"a":1}`, "$.a", 0}, {`{"a":1}`, ".a", 0}, {`[[1]]`, "$[-1]", 0}, {`{"a":{"a":1},"b":2}`, "$..*", 0},
 		{shapes()[0].document(6000), "$.*", 0}, {shapes()[1].document(6000), "$.*", 0},
 		{`{"a":` + shapes()[1].document(6000) + `}`, "$.a", 0},
@@ -452,6 +473,7 @@ func TestDel_RemovesTheKeyWhenTheRootBecomesEmpty(t *testing.T) {
 		db.want(":1\r\n", "EXPIRE", "k", "100")
 		db.do("JSON.DEL", "k", c.path)
 		db.want(fmt.Sprintf(":%d\r\n", c.exists), "EXISTS", "k")
+		// A new document under the same key must not inherit the old expiry.
 		if c.exists == 0 {
 			db.want(ok, "JSON.SET", "k", "$", "1", "NX")
 			db.want(":-1\r\n", "TTL", "k")
@@ -461,6 +483,9 @@ func TestDel_RemovesTheKeyWhenTheRootBecomesEmpty(t *testing.T) {
 
 func TestMSet_ResolvesAllPathsBeforeItWrites(t *testing.T) {
 	const text = `{"o":{"l":[7,8]},"n":1}`
+	// Each case maps path-value pairs, all for key k, to the resulting document or error. Paths
+	// refer to the original document. For example, in the first case $.o.l[0] is skipped because
+	// the preceding pair removed it.
 	for triples, want := range map[string]string{
 		`$.o {} $.o.l[0] 9 $.n 2`:      `{"o":{},"n":2}`,
 		`$.o {} $.o.l 9`:               `{"o":{},"n":1}`,
@@ -488,6 +513,7 @@ func TestMSet_ResolvesAllPathsBeforeItWrites(t *testing.T) {
 		db.want(reply, args...)
 		db.wantDocument("k", want)
 	}
+	// The key does not exist yet when the second path is resolved.
 	newDatabase(t).want("-ERR new objects must be created at the root\r\n", "JSON.MSET", "k", "$", "{}", "k", "$.a", "1")
 }
 
@@ -581,5 +607,6 @@ func TestFormat_ErrorNamesTheUnsupportedOption(t *testing.T) {
 			}
 		}
 	}
+	// On its own, the word "format" is a path rather than an option.
 	db.want(resptest.Bulk("2"), "JSON.ARRPOP", "k", "format")
 }

@@ -64,6 +64,7 @@ func (m *model) newName() string {
 // newValue returns a random value that contains roughly size scalars.
 func (m *model) newValue(size int) *node {
 	switch {
+	// A size above 1 produces a container, which is built after the switch.
 	case size > 1:
 	case m.IntN(200) == 0:
 		return &node{text: `"` + strings.Repeat("s", m.IntN(3000)) + `"`}
@@ -73,6 +74,8 @@ func (m *model) newValue(size int) *node {
 		return &node{text: strconv.Itoa(m.IntN(1000))}
 	}
 	n := &node{text: [...]string{"[", "[", "{"}[m.IntN(3)]}
+	// Divide size among the children. In half of the containers, maxPart is 1, so each child has
+	// size 1.
 	for maxPart := 1 + m.IntN(2)*m.IntN(size); size > 0; {
 		part := min(1+m.IntN(maxPart), size, max(size-1, 1))
 		n.children = append(n.children, m.newValue(part))
@@ -112,6 +115,7 @@ func (m *model) pick() (*node, string) {
 func (m *model) change() {
 	n, path := m.pick()
 	count := len(n.children)
+	// Choose the first, the last or a random child, so that both ends are exercised often.
 	i := [...]int{0, max(count-1, 0), m.IntN(max(count, 1))}[m.IntN(3)]
 	switch choice := m.IntN(3); {
 	case choice == 0 || count == 0:
@@ -155,6 +159,7 @@ func (m *model) add(n *node, path string, at int) {
 func (m *model) removeElements(n *node, path string, i int) {
 	switch end := i + 1 + m.IntN(len(n.children)-i); m.IntN(8) {
 	case 0:
+		// Half of the time, keep the start of the array and trim only its end.
 		i *= m.IntN(2)
 		n.children = n.children[i:end]
 		m.db.want(fmt.Sprintf("*1\r\n:%d\r\n", end-i), "JSON.ARRTRIM", "k", path, strconv.Itoa(i), strconv.Itoa(end-1))
@@ -189,6 +194,7 @@ func TestEdits_MatchTheModel(t *testing.T) {
 	}
 	for seed := range uint64(seeds) {
 		m := &model{Rand: rand.New(rand.NewPCG(seed, 1)), db: newDatabase(t)}
+		// Start with about 2, 3,000 or 6,000 scalars, depending on the seed.
 		m.root = m.newValue(2 + int(seed%3)*3000)
 		m.db.want(ok, "JSON.SET", "k", "$", m.root.String())
 		for i := range changes {

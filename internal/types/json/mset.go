@@ -37,6 +37,8 @@ func doMSet(x *execution) {
 		if v == nil || !x.open(triple[0]) {
 			return
 		}
+		// Edit a private copy of the document, so that a later failure can discard every triple's
+		// changes.
 		x.transact()
 		x.eachLocation(t.locations, func(l *location) { x.replaceAt(l.steps, v, t.cond) })
 		x.inUse = inUse
@@ -93,6 +95,8 @@ func (x *execution) recordTriples() {
 		byKey[string(triple[0])] = append(byKey[string(triple[0])], triple...)
 	}
 	for _, key := range slices.Sorted(maps.Keys(byKey)) {
+		// x.args[:1:1] is the command name. Its capacity of 1 makes append copy it instead of
+		// overwriting the arguments.
 		x.call.RecordCommand([]byte(key), append(x.args[:1:1], byKey[key]...))
 	}
 }

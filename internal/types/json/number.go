@@ -43,6 +43,7 @@ func scanNumber(text []byte) (n int, integer, ok bool) {
 	if !skipDigits() {
 		return n, false, false
 	}
+	// JSON does not allow leading zeros.
 	if text[first] == '0' && n > first+1 {
 		return first + 1, false, false
 	}
@@ -88,6 +89,7 @@ func fits64Bits(digits []byte) bool {
 		limit = "-9223372036854775808"
 	}
 	if len(digits) == len(limit) {
+		// For numbers of equal length and sign, string order is the order of their magnitudes.
 		return string(digits) <= limit
 	}
 	return len(digits) < len(limit) && string(digits) != "-0"
@@ -108,6 +110,7 @@ func appendFloat(dst []byte, f float64) []byte {
 		return appendValue(dst, tagLiteral, text)
 	}
 	text := strconv.AppendFloat(scratch[:0], f, 'e', -1, 64)
+	// Rewrite the exponent without Go's plus sign and zero padding, so that 1e-06 becomes 1e-6.
 	at := bytes.IndexByte(text, 'e') + 1
 	exponent, _ := strconv.Atoi(string(text[at:]))
 	return appendValue(dst, tagLiteral, strconv.AppendInt(text[:at], int64(exponent), 10))
@@ -134,6 +137,7 @@ func (d *document) compareNumbers(a, b value) int {
 	d.convert(b.body())
 	f := floatOf(a)
 	g := floatOf(b)
+	// A float64 represents every integer below 2^53 exactly.
 	if f != g || math.Abs(f) < 1<<53 {
 		return cmp.Compare(f, g)
 	}

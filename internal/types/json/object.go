@@ -57,6 +57,8 @@ func skipOtherMembers(body []byte, at int, name []byte) int {
 	}
 	last := name[len(name)-1]
 	for uint(at) < uint(len(body)) {
+		// The low bits of a value's first byte hold its length if that is below length8. Longer
+		// names are left to findMember.
 		n := int(body[at] & lengthMask)
 		if n >= length8 || (body[at+n] == last && n == len(name)) {
 			break
@@ -96,6 +98,7 @@ func (d *document) eachMember(v value, f func(name []byte, v value) bool) bool {
 		order       uint64
 		name, value []byte
 	}
+	// These are the scratch memory (the size of the struct above) and the work charged per member.
 	const memberBytes, sortSteps = 56, 4
 	n := int(decodeLongObject(v).members)
 	defer d.release(n * memberBytes)

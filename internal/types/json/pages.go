@@ -75,6 +75,8 @@ func (d *document) spliceItems(items []byte, c spliceOp, top bool) []byte {
 	start, before := findPage(items, c.from)
 	end := start
 	var middle []byte
+	// The loop runs at least once, because an insertion has an empty range but still affects a
+	// page.
 	for end == start || before < c.to {
 		n, id, next := pageAt(items, end)
 		old := d.itemsOf(id)
@@ -90,10 +92,12 @@ func (d *document) spliceItems(items []byte, c spliceOp, top bool) []byte {
 		case len(changed) > 0:
 			middle = d.scratch.concat(middle, changed, nil)
 		}
+		// The new elements go into the first affected page only.
 		c.added = nil
 		end = next
 		before += n
 	}
+	// Merge a page that is less than a quarter full with a sibling.
 	if len(middle) > 0 && len(middle) < pageBytes/4 && count(middle) < pageItems/4 {
 		start, end, middle = d.joinNeighbor(items, start, end, middle)
 	}

@@ -203,6 +203,7 @@ func (p *parser) plainText() []byte {
 	for n < len(text) && !needsEscape(text[n]) {
 		size := 1
 		if text[n] >= utf8.RuneSelf {
+			// For a non-ASCII byte, a size of 1 means invalid UTF-8.
 			if _, size = utf8.DecodeRune(text[n:]); size == 1 {
 				break
 			}
@@ -280,6 +281,8 @@ func (p *parser) removeDuplicates(bodyAt int, members []int) {
 	}
 	body := make([]byte, 0, len(p.out)-bodyAt)
 	for at := bodyAt; at < len(p.out); at = skip(p.out, at, 2) {
+		// A member that is not in the map is copied unchanged. Each member consists of two values,
+		// its name and its value.
 		if from := cmp.Or(replacements[at], at); from > 0 {
 			body = append(body, p.out[from:skip(p.out, from, 2)]...)
 		}

@@ -98,6 +98,8 @@ func (p *pathParser) parse(text []byte, dst *path) bool {
 		return p.fail(errLongPath)
 	case !p.work(1 + len(text)/4), !p.borrow(scratchPerByte * len(text)):
 		return false
+	// "." is the legacy root. A JSONPath starts with $, which is skipped, and a legacy path may
+	// start with a bare name, as in "a.b".
 	case string(text) == ".":
 		return true
 	case !dst.legacy:

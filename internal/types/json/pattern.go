@@ -40,6 +40,8 @@ func (s *selection) matches(c *condition, text, patternText []byte) bool {
 		c.pattern = compile(s.doc.budget, patternText)
 	}
 	p := c.pattern
+	// Matching may visit every state for every byte. Four visits count as one step, and the cap
+	// keeps the result within a 32-bit int.
 	steps := int(min(int64(len(text)+1)*int64(p.states+2)/4, 1<<30))
 	return p.regexp != nil && s.doc.work(steps) && p.regexp.Match(unescape(text))
 }
@@ -57,6 +59,7 @@ func (p *pathParser) checkLiteralPattern(c *condition) bool {
 // checkPatterns implements Spec.Check for writes. It rejects a path with an oversized pattern
 // before the command enters the log.
 func (w writePaths) checkPatterns(args [][]byte) error {
+	// The path is argument 2. JSON.MSET has another one in each further (key, path, value) triple.
 	for at := 2; at < w.end(args); at += 3 {
 		if !bytes.Contains(args[at], []byte("=~")) {
 			continue

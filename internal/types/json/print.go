@@ -174,6 +174,7 @@ func (p *printer) close(bracket byte) bool {
 	p.level--
 	ok := p.atStart() || p.breakLine()
 	p.text = append(p.text, bracket)
+	// The empty write checks the limits for the punctuation that was appended directly.
 	return ok && p.write(nil)
 }
 

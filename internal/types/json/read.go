@@ -75,7 +75,8 @@ func (r *typedRead) replyToLegacy(x *execution, reply func(v value)) {
 	}
 }
 
-// replyNullOr fails the command with err, or replies with null if err is nil.
+// replyNullOr fails the command with err, or replies with null if err is nil. After a failure,
+// execute replaces the null with the error.
 func (x *execution) replyNullOr(err *resp.Error) {
 	if err != nil {
 		x.fail(err)

@@ -35,6 +35,7 @@ func TestGet_RejectsALongReplyBeforeBuildingIt(t *testing.T) {
 	paths := []string{"JSON.GET", "s"}
 	keys := []string{"JSON.MGET"}
 	for i := range 300 {
+		// The padding makes 300 distinct paths that all select the same 1 MiB string.
 		paths = append(paths, "$["+space[:i]+"0]")
 		keys = append(keys, "s")
 	}
@@ -72,6 +73,7 @@ func TestGet_BuildsALongReplyThatFits(t *testing.T) {
 
 	text = `"` + strings.Repeat("x", 1<<20) + `"`
 	db.want(ok, "JSON.SET", "k", "$", text)
+	// JSON.MGET repeats a 1 MiB document six times, between two nulls for the missing key "no".
 	want := "*8\r\n$-1\r\n" + strings.Repeat(resptest.Bulk(text), 6) + "$-1\r\n"
 	if reply, _ := db.read(8<<20, strings.Fields("JSON.MGET no k k k k k k no .")...); reply != want {
 		t.Errorf("JSON.MGET returned %d bytes, want the expected reply of %d bytes", len(reply), len(want))

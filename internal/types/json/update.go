@@ -91,6 +91,8 @@ func (x *execution) eachOutermost(edit func(steps []step)) int {
 	}
 	all := x.locate()
 	first := len(all) // all[first:] holds the outermost locations
+	// In reverse order, each container comes just before the values nested in it, so comparing with
+	// the last location kept is enough.
 	for _, l := range slices.Backward(all) {
 		if first == len(all) || !hasPrefix(l.steps, all[first].steps) {
 			first--

@@ -34,7 +34,8 @@ const (
 	maxHeadBytes                = 5
 )
 
-// Pre-encoded values that commands need to create.
+// Pre-encoded values that commands need to create. tagLiteral is 0, so a literal's head is just its
+// length: "\x010" is the length 1 followed by the digit 0.
 const (
 	nullValue   = "\x04null"
 	trueValue   = "\x04true"
@@ -69,7 +70,8 @@ func span(b []byte, at int) (start, end int) {
 	if n < length8 {
 		return start, start + n
 	}
-	// Decoding the length in a loop keeps span small enough to be inlined.
+	// The length follows in 1, 2 or 4 little-endian bytes. Decoding it in a loop keeps span small
+	// enough to be inlined.
 	start += 1 << (n - length8)
 	n = 0
 	for i := start - 1; i > at; i-- {

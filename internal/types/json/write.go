@@ -25,6 +25,7 @@ func (op operation) do(x *execution) {
 		return
 	}
 	change := func(old value, r *result) value {
+		// Append the result to the parser's buffer, which stays valid until the reply is written.
 		start := len(x.parser.out)
 		x.convert(old.body())
 		x.convert(operand.body())
@@ -158,6 +159,8 @@ func (x *execution) insert(texts [][]byte, indexFor func(n int) int64) {
 		if at < 0 || at > int64(n) {
 			x.fail(errInsertAt)
 		}
+		// The new elements are one level below the array. x.work also returns false if the index
+		// was rejected above.
 		if !x.checkDepth(x.depth+1) || !x.work(len(texts)) {
 			return nil
 		}

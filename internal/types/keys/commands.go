@@ -109,6 +109,8 @@ func expiryCommands() []*command.Spec {
 	return []*command.Spec{
 		{
 			Name: "expire", Flags: command.FastWrite, KeyFlags: "RW update",
+			// A TTL of at least one second is treated as removing no elements, so the write does
+			// not have to wait for clients that are blocked on the key.
 			Keeps: command.KeepsIfTTL(1),
 			Since: "1.0.0", Syntax: "key seconds" + parse.ConditionSyntax,
 			Summary: "Sets a key's time to live in seconds.",
@@ -176,6 +178,8 @@ func expiryCommands() []*command.Spec {
 // migrateKeys returns the positions of the keys in a MIGRATE request. The key is normally the third
 // argument. If that argument is empty, the keys are listed after the KEYS option.
 func migrateKeys(args [][]byte) []int {
+	// The options start after host, port, key, database and timeout. Credentials are skipped,
+	// because a password could be the word "keys".
 	for i := 6; i < len(args) && len(args[3]) == 0; i++ {
 		switch parse.Keyword(args[i]) {
 		case "auth":

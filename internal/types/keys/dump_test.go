@@ -35,11 +35,13 @@ func TestDump_EveryTypeSurvivesDumpAndRestore(t *testing.T) {
 		"stream": {"XRANGE @ - +", "XINFO STREAM @ FULL", "XPENDING @ g", "XPENDING @ g - + 9"},
 	} {
 		payload := resptest.Words(run("DUMP", key))
+		// The first RESTORE creates the copy. The second must fail, because the key now exists.
 		for i, want := range []string{"+OK\r\n", "-BUSYKEY"} {
 			if got := run("RESTORE", "copy", "0", payload); !strings.HasPrefix(got, want) {
 				t.Errorf("%s: RESTORE attempt %d = %q, want prefix %q", key, i+1, got, want)
 			}
 		}
+		// The copy must give the same replies as the original.
 		for _, request := range reads {
 			want := run(strings.Fields(strings.Replace(request, "@", key, 1))...)
 			got := run(strings.Fields(strings.Replace(request, "@", "copy", 1))...)
@@ -47,9 +49,11 @@ func TestDump_EveryTypeSurvivesDumpAndRestore(t *testing.T) {
 				t.Errorf("%s on the restored key = %q, want %q", request, got, want)
 			}
 		}
+		// REPLACE overwrites the key. The clock does not advance, so the TTL is exact.
 		if got := run("RESTORE", "copy", "5000", payload, "REPLACE"); got != "+OK\r\n" || run("PTTL", "copy") != ":5000\r\n" {
 			t.Errorf("%s: RESTORE with a TTL = %s and PTTL = %s, want OK and 5000", key, got, run("PTTL", "copy"))
 		}
+		// Corrupt the last byte of the payload, which is part of its checksum.
 		run("DEL", "copy")
 		if got := run("RESTORE", "copy", "0", payload[:len(payload)-1]+"?"); got != "-ERR DUMP payload version or checksum are wrong\r\n" || run("EXISTS", "copy") != ":0\r\n" {
 			t.Errorf("%s: RESTORE of a corrupt payload = %s, want a checksum error and no new key", key, got)

@@ -146,6 +146,8 @@ func doCopy(c *command.Call) {
 // copyGrowth is the Spec.Growth function of COPY. It returns lower and upper bounds on the number
 // of bytes that the command adds.
 func copyGrowth(s *command.Sizes, args [][]byte) (minBytes, maxBytes int64) {
+	// At best, the copy replaces the destination's value. At worst, it takes the source's
+	// uncompressed size plus whatever unapplied writes still add to the source (s.Pending).
 	return s.StoredBytes(args[1]) - s.StoredBytes(args[2]), s.ValueBytes(args[1]) + s.Pending
 }
 

@@ -32,6 +32,7 @@ func parseListEnd(word []byte) (end listEnd, err *resp.Error) {
 
 // push adds an element at this end of the list.
 func (end listEnd) push(list *store.Collection, value []byte) {
+	// The empty range at this end is the insertion point, either 0 or list.Len().
 	at, _ := end.positions(list, 0)
 	list.Insert(at, value)
 }

@@ -143,6 +143,7 @@ func doLRem(c *command.Call) {
 	for i, e := range search {
 		c.AddWork(command.StepsOf(len(e.Value)))
 		if bytes.Equal(e.Value, c.Args[3]) {
+			// A limit of 0 is never reached, so all matches are collected.
 			if found = append(found, i); len(found) == limit {
 				break
 			}

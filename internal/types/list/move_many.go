@@ -37,6 +37,7 @@ func parseMoveOptions(args [][]byte) (opts moveOptions, err *resp.Error) {
 	if len(args) != 3 {
 		return opts, command.ErrSyntax
 	}
+	// Choice returns the 1-based position of the matching word, or 0 if none matches.
 	selector := parse.Choice(args[0], "exactly", "count")
 	ordering := parse.Choice(args[2], "obo", "bulk")
 	if selector == 0 || ordering == 0 {
@@ -70,6 +71,7 @@ func moveMany(c *command.Call, options [][]byte) {
 	if destination == nil {
 		return
 	}
+	// A nil result means that the command exceeded its limits and has already been rejected.
 	values := from.take(c, source, n)
 	if values == nil {
 		return

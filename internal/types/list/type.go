@@ -39,6 +39,7 @@ const maxListpackBytes = 8 << 10
 // encoding returns the reply to OBJECT ENCODING. To find out which encoding Redis would use, it
 // computes the size that the list would have as a listpack.
 func encoding(entry *store.Entry) string {
+	// A listpack has a 6-byte header and a 1-byte terminator.
 	const header = 7
 	size := header
 	for _, e := range collection.View(entry).From(0) {
@@ -56,6 +57,7 @@ func listpackBytes(value []byte) int {
 	if v, ok := resp.ParseInt(value); ok {
 		return listpackIntBytes(v)
 	}
+	// A string's header takes 1 byte for a 6-bit length, 2 bytes for a 12-bit length, and otherwise 5.
 	n := len(value)
 	switch {
 	case n < 1<<6:
@@ -65,6 +67,8 @@ func listpackBytes(value []byte) int {
 	default:
 		n += 5
 	}
+	// The trailing length holds 7 bits per byte. Two bytes suffice for any element that fits in
+	// maxListpackBytes.
 	if n < 1<<7 {
 		return n + 1
 	}

@@ -13,6 +13,8 @@ import (
 
 func blockingCommands() []*command.Spec {
 	const flags = command.FlagWrite | command.FlagBlocking
+	// A move waits only on its first key, the source. The timeout is the last argument, except in
+	// BLMOVEM, where it is argument 5 and the options follow it.
 	move := &command.Wait{Kind: store.KindList, Sources: 1, Limit: parse.TimeoutAt(-1), Ready: readyToMove}
 	multiMove := &command.Wait{Kind: store.KindList, Sources: 1, Limit: parse.TimeoutAt(5), Ready: readyToMoveMany}
 	return []*command.Spec{
@@ -86,6 +88,7 @@ func readyToMove(c *command.Call, waited bool) command.Found {
 func readyToMoveMany(c *command.Call, waited bool) command.Found {
 	found := readyToMove(c, waited)
 	if opts, err := parseMoveOptions(c.Args[6:]); err == nil && opts.exactly && int64(found.N) < opts.count {
+		// A nil Args tells the server to keep the request waiting.
 		found.Args = nil
 	}
 	return found

@@ -26,12 +26,14 @@ func TestSRandMember_ReturnsDistinctMembersOfTheSet(t *testing.T) {
 		all = append(all, fmt.Sprintf("m%02d", i))
 	}
 	x.Line("SADD s " + strings.Join(all, " "))
+	// Every count from 0 to the size of the set must yield that many distinct members.
 	for count := range 51 {
 		got := members(x.Line(fmt.Sprint("SRANDMEMBER s ", count)))
 		if len(slices.Compact(slices.Clone(got))) != count {
 			t.Fatalf("SRANDMEMBER s %d = %v, want %d distinct members", count, got, count)
 		}
 	}
+	// Draining the set with SPOP must return each member exactly once and delete the key.
 	var popped []string
 	for len(popped) < 50 {
 		x.Now++
@@ -47,6 +49,8 @@ func TestSRandMember_ReturnsDistinctMembersOfTheSet(t *testing.T) {
 
 func TestSRandMember_RejectsHugeNegativeCount(t *testing.T) {
 	x := commandtest.New(t, types.Table(), 2)
+	// A negative count repeats members, so with a 16 MiB member the reply quickly becomes too
+	// large.
 	x.Run([][]byte{[]byte("SADD"), []byte("s"), make([]byte, 16<<20)})
 	// Preallocate the buffer, because growing it would dominate the test's run time.
 	x.W.Buf = make([]byte, 0, 128<<20)

@@ -76,6 +76,8 @@ func doXAdd(c *command.Call) {
 		}
 	}
 	id, err := requested.resolve(s.last, c.Now)
+	// The entry is not added yet, so allow for it making one more node of entries eligible for
+	// trimming.
 	if c.ReplyIfError(err) || !s.mayTrim(c, &t, entriesPerNode) {
 		return
 	}
@@ -103,6 +105,7 @@ func recordXAdd(c *command.Call, idmp *idempotence, exact [][]byte, id streamID,
 			options = append(options, []byte("force"))
 		}
 	}
+	// An ID has at most two 20-digit numbers and a hyphen.
 	var scratch [41]byte
 	text := id.text(scratch[:0])
 	if idmp.given { // IDMP requires the ID *, so keep the original argument
@@ -155,6 +158,8 @@ func (n newID) resolve(last streamID, now int64) (streamID, *resp.Error) {
 		return last, resp.Err("The stream has exhausted the last possible ID, unable to add more items")
 	case n.auto && uint64(now) > last.Ms:
 		return streamID{Ms: uint64(now)}, nil
+	// Continue from the last ID if the clock has not passed it, or if "ms-*" names the same
+	// millisecond.
 	case n.auto, n.autoSeq && n.Ms == last.Ms && last.Seq < math.MaxUint64:
 		return following, nil
 	case !last.less(n.streamID):

@@ -103,6 +103,7 @@ func deleteEntries(c *command.Call, args [][]byte, groupName []byte) {
 		return
 	}
 	groups := s.groupsFor(refs)
+	// Each ID is looked up in each group. Check the work limit now, while nothing has been changed.
 	if !c.MayWork(len(ids) * len(groups)) {
 		return
 	}

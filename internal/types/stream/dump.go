@@ -53,6 +53,7 @@ func (s *stream) dump() *rdb.Stream {
 		}
 		out.Groups = append(out.Groups, group)
 	}
+	// The time does not matter here, because dump includes expired requests.
 	out.Producers = s.producers(0).dump()
 	return out
 }
@@ -76,6 +77,8 @@ func (p pending) dump() rdb.Pending {
 func (p *producers) dump() *rdb.Producers {
 	from, to := p.span(p.key(sideProduced))
 	for e := range collection.Range(p.side, from, to, false) {
+		// After the kind byte, the key holds the producer's name, a 16-byte entry ID and the
+		// idempotency key. Records of the same producer are adjacent.
 		name, rest, _ := command.CutBytes(e.Key[1:])
 		if n := len(p.List); n == 0 || !bytes.Equal(p.List[n-1].Name, name) {
 			p.List = append(p.List, rdb.Producer{Name: name})
@@ -190,6 +193,7 @@ func bytesOfEntries(entries []rdb.StreamEntry) (size int) {
 		_, shaped := format.shapeOf(scratch, e.Fields)
 		size += command.ElementOverhead
 		for i, field := range e.Fields {
+			// Values, which are at the odd positions, are always stored in the entry.
 			if !shaped || i%2 == 1 {
 				size += len(field)
 			}

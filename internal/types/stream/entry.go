@@ -63,6 +63,8 @@ func (f *entryFormat) idOf(key []byte) streamID {
 // order. The encoding is big-endian, and the number of leading one bits gives the number of bytes
 // that follow the first.
 func appendOrdered(dst []byte, n uint64) []byte {
+	// Each byte adds 7 bits of capacity, because it also costs one bit in the first byte. For
+	// example, 127 is encoded as 7f and 128 as 80 80.
 	extra := min((bits.Len64(n|1)-1)/7, 8)
 	dst = append(dst, ^(byte(0xff)>>extra)|byte(n>>(8*extra)))
 	for extra--; extra >= 0; extra-- {
@@ -86,6 +88,7 @@ func cutOrdered(b []byte) (n uint64, rest []byte) {
 func (f *entryFormat) appendEntry(dst []byte, fields [][]byte) []byte {
 	at, ok := f.shapeOf(dst, fields)
 	if !ok {
+		// len(fields) is even, which is how readEntry recognizes an entry without a shape.
 		dst = binary.AppendUvarint(dst, uint64(len(fields)))
 		for _, field := range fields {
 			dst = command.AppendBytes(dst, field)
@@ -156,6 +159,7 @@ func (r *entryReader) next(digits []byte) (b []byte) {
 	switch {
 	case !r.shaped:
 		b, r.values, _ = command.CutBytes(r.values)
+	// An odd remainder means that a value is still to come, so this item is a name.
 	case r.remaining%2 == 1:
 		b, r.names, _ = command.CutBytes(r.names)
 	default:

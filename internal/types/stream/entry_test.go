@@ -67,7 +67,12 @@ func TestStreamEntry_FieldsRoundTripWithAnyShape(t *testing.T) {
 // the field a and the value 7, and then appends to the stream and reads it back.
 func TestStreamEntry_StoredFormatCanBeReadAndAppendedTo(t *testing.T) {
 	id := string(streamID{5, 1}.append(nil))
+	// The fixed part of the stream's record holds the last ID, a zero highest deleted ID, 1 entry
+	// added and no groups.
 	header := id + string(make([]byte, 23)) + "\x01\x00\x00\x00\x00"
+	// The value holds the entry, with key 01 01 (base+1, sequence 1) and value 01 0f (shape 0,
+	// integer 7), followed by the stream's record. That record ends with the base, 4, and the shape
+	// for the field "a".
 	value := "\x01\x02\x01\x01\x02\x01\x0f" + "\x01\x01\x00\x38" + header + "\x00\x00\x00\x00\x00\x00\x00\x04\x03\x01\x01a"
 	x := commandtest.New(t, testTable(t), 2)
 	if err := testTable(t).Apply(x.Data, 1, command.AppendStore(command.Begin(nil), []byte("s"), store.KindStream, []byte(value), 0), nil); err != nil {

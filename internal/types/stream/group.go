@@ -51,6 +51,7 @@ func decodeGroup(s *stream, name, v []byte) *group {
 		stream: s, name: name, number: be.Uint32(v), last: streamIDOf(v[4:]),
 		read: int64(be.Uint64(v[20:])), newest: be.Uint32(v[28:]),
 	}
+	// Only an indexed group stores the release counter after the 32 fixed bytes.
 	if len(v) > 32 {
 		g.indexed = true
 		g.releases = int64(be.Uint64(v[32:]))
@@ -228,6 +229,8 @@ func (g *group) positions(owner *consumer, first, last streamID) (from, to int) 
 // positions.
 func (g *group) pendingAt(i int) pending {
 	e := g.side.At(i)
+	// Both kinds of key end with the 16-byte ID, but a sideOwned record has no value and needs a
+	// second lookup.
 	id := streamIDOf(e.Key[len(e.Key)-16:])
 	if e.Key[0] == sideOwned {
 		p, _ := g.pending(id)
@@ -280,6 +283,8 @@ func (g *group) acknowledge(id streamID) bool {
 // and updates the count of entries read. first is the ID of the stream's first entry.
 func (g *group) advance(id, first streamID) {
 	switch {
+	// Incrementing is correct only if no entry after g.last was trimmed or deleted. Otherwise the
+	// group may have skipped entries, and the count must be derived again.
 	case g.read != unknownRead && !g.last.less(first) && !g.hasGapAfter(g.last):
 		g.read++
 	case g.added != 0:

@@ -124,6 +124,7 @@ func doXGroupSetID(c *command.Call) {
 		rejectArguments(c)
 		return
 	}
+	// The ID "$" stands for the stream's last ID. Any other ID overrides this below.
 	g.last = g.stream.last
 	g.read = min(o.read, g.added)
 	if string(c.Args[4]) != "$" {

@@ -123,6 +123,7 @@ func (g *group) writeSummary(w *resp.Writer) {
 		w.NullArray()
 		return
 	}
+	// In the key, the ID follows the kind byte and the 4-byte group number.
 	writeStreamID(w, streamIDOf(g.side.At(from).Key[5:]))
 	writeStreamID(w, streamIDOf(g.side.At(to - 1).Key[5:]))
 	collection.ReplyCounted(w, w.Array, func() (n int) {
@@ -164,6 +165,8 @@ func newClaim(c *command.Call, name string) (t claim, ok bool) {
 func (t *claim) mayClaim(c *command.Call, id streamID) bool {
 	c.AddWork(recordSteps)
 	if t.justID || c.Limits.Reply == 0 {
+		// With JUSTID, the reply holds only the ID. Without a reply limit, the exact size does not
+		// matter.
 		return c.MayReply(2 * command.ElementOverhead)
 	}
 	return c.MayReply(t.group.replyBytesOf(id))
@@ -256,6 +259,8 @@ func doXClaim(c *command.Call) {
 			// pending.
 			case !g.has(id):
 				g.acknowledge(id)
+			// Skip an entry that is not pending (unless FORCE was given) or has not been idle long
+			// enough.
 			case !found && !force, found && !p.idleFor(t.minIdle, c.Now):
 			default:
 				if !found {
@@ -326,6 +331,7 @@ func doXAutoClaim(c *command.Call) {
 		switch word := parse.Keyword(c.Args[i]); {
 		case word == "count" && i+1 < len(c.Args):
 			i++
+			// The upper bound keeps count * claimAttempts from overflowing.
 			if count, ok = resp.ParseInt(c.Args[i]); !ok || count < 1 || count > math.MaxInt64/16 {
 				c.W.Errf("COUNT must be > 0")
 				return
@@ -368,6 +374,8 @@ func (t *claim) claimFrom(c *command.Call, first streamID, count int64) {
 				if !g.has(p.id) {
 					g.acknowledge(p.id)
 					deleted = append(deleted, p.id)
+					// Removing the record shifts the later ones down, so i already refers to the
+					// next one.
 					end--
 					count--
 					continue

@@ -65,6 +65,7 @@ func (s *stream) producers(now int64) *producers {
 			*field = be.Uint64(e.Value[8*i:])
 		}
 	}
+	// The +1 makes a request expire when it is exactly p.Seconds old.
 	p.oldest.Ms = uint64(max(now-1000*int64(p.Seconds)+1, 0))
 	return p
 }
@@ -112,6 +113,7 @@ func (p *producers) insert(r request, id streamID) {
 	p.put(r.append(id.append(p.key(sideExpiring))), nil)
 	prefix := p.producerKey(r.producer)
 	if from, to := p.span(prefix); uint64(to-from) > p.MaxRequests {
+		// The idempotency key follows the producer prefix and the 16-byte ID.
 		p.evict(request{r.producer, bytes.Clone(p.side.At(from).Key[len(prefix)+16:])})
 	}
 }
@@ -142,6 +144,7 @@ func (p *producers) record(r request, id streamID) {
 		if live, _ := p.live(); live == first {
 			break
 		}
+		// The request's name follows the kind byte and the 16-byte ID.
 		p.evict(requestOf(p.side.At(first).Key[1+16:]))
 	}
 	p.insert(r, id)
@@ -156,6 +159,7 @@ func (p *producers) count(c *command.Call) (n int) {
 		key := p.side.At(at).Key
 		_, rest, _ := command.CutBytes(key[1:])
 		prefix := bytes.Clone(key[:len(key)-len(rest)])
+		// Skip to the end of this producer's records, the last of which is its newest request.
 		_, at = p.span(prefix)
 		if newest := streamIDOf(p.side.At(at - 1).Key[len(prefix):]); !newest.less(p.oldest) {
 			n++

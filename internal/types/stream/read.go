@@ -296,6 +296,8 @@ func doXRead(c *command.Call) {
 			if r.write(c, &sources[i]) {
 				n++
 			}
+			// Only XREAD may stop at the reply limit. XREADGROUP modifies groups, so mayDeliver has
+			// checked its limit in advance.
 			if r.quota.exhausted() || (r.group == nil && c.W.Exceeded()) {
 				break
 			}

@@ -81,6 +81,8 @@ func newGroupScript(t *testing.T) script {
 func TestXReadGroup_ClaimTakesReleasedThenLongestIdleThenNewEntries(t *testing.T) {
 	for _, copied := range []bool{false, true} {
 		s := newGroupScript(t)
+		// Refresh the delivery time of 1-1, and release 4-1 and then 3-1. After 20 ms more, 1-1 has
+		// been idle for 20 ms and 2-1 for 30 ms.
 		s.Advance(10 * time.Millisecond)
 		s.Line("XCLAIM s g a 0 1-1 JUSTID")
 		s.Line("XNACK s g FAIL IDS 1 4-1")
@@ -89,9 +91,13 @@ func TestXReadGroup_ClaimTakesReleasedThenLongestIdleThenNewEntries(t *testing.T
 		if copied {
 			s.restore("s", s.flatReply("DUMP s"))
 		}
+		// The entry that was released first is claimed first.
 		s.want("XREADGROUP GROUP g b COUNT 1 CLAIM 20 STREAMS s >", "s 4-1 f v 1700000000030 1")
+		// Next come the released 3-1, the idle 2-1 and the new 5-1. Entry 1-1 is 1 ms short of the
+		// minimum idle time.
 		s.want("XREADGROUP GROUP g b CLAIM 21 STREAMS s >",
 			"s 3-1 f v 1700000000030 9223372036854775807 2-1 f v 30 1 5-1 f v 0 0")
+		// XPENDING lists each entry's ID, owner, idle time and delivery count.
 		s.want("XPENDING s g - + 9", "1-1 a 20 1 2-1 b 0 2 3-1 b 0 9223372036854775807 4-1 b 0 2 5-1 b 0 1")
 	}
 }
@@ -100,8 +106,11 @@ func TestXReadGroup_ClaimTakesReleasedThenLongestIdleThenNewEntries(t *testing.T
 // or redelivered, and when a consumer or the whole group is removed.
 func TestXReadGroup_ClaimReflectsChangesToPendingEntries(t *testing.T) {
 	s := newGroupScript(t)
+	// Nothing is idle yet, so this only builds the index and delivers the new entry.
 	s.want("XREADGROUP GROUP g b CLAIM 1000 STREAMS s >", "s 5-1 f v 0 0")
 	s.Advance(time.Second)
+	// Acknowledge 1-1, delete 2-1, redeliver 4-1 and remove the owner of 5-1. Only 3-1 can still be
+	// claimed, although the deleted 2-1 stays pending.
 	s.Line("XACK s g 1-1")
 	s.Line("XDEL s 2-1")
 	s.Line("XREADGROUP GROUP g a STREAMS s 3-1")
@@ -109,6 +118,7 @@ func TestXReadGroup_ClaimReflectsChangesToPendingEntries(t *testing.T) {
 	s.want("XREADGROUP GROUP g c CLAIM 1000 STREAMS s >", "s 3-1 f v 1000 1")
 	s.want("XPENDING s g - + 9", "2-1 a 1000 1 3-1 c 0 2 4-1 a 0 2")
 
+	// A new group with the same name must have nothing to claim.
 	s.Line("XGROUP DESTROY s g")
 	s.Line("XGROUP CREATE s g $")
 	s.want("XREADGROUP GROUP g c CLAIM 0 STREAMS s >", "")
@@ -125,6 +135,7 @@ func TestXReadGroup_ClaimDeliversAnEntryOnce(t *testing.T) {
 // Claimed entries must count toward the MAXSIZE and MAXCOUNT limits, just as new entries do.
 func TestXReadGroup_QuotaCountsClaimedEntries(t *testing.T) {
 	s := newGroupScript(t)
+	// The entry that exceeds MAXSIZE is still returned, so the reply has exactly one.
 	s.want("XREADGROUP GROUP g b MAXSIZE 1 CLAIM 0 STREAMS s >", "s 1-1 f v 0 1")
 	s.Line("XACK s g 1-1 2-1 3-1")
 	s.Line("XADD s 6-1 f v")
@@ -136,12 +147,14 @@ func TestXReadGroup_QuotaCountsClaimedEntries(t *testing.T) {
 func TestXAdd_DetectsRetriesUntilTheRequestExpires(t *testing.T) {
 	s := newScript(t)
 	s.want("XADD s IDMP p i * f v", "1700000000000-0")
+	// One millisecond before expiry, a retry by producer p still returns the original ID.
 	s.Advance(100*time.Second - time.Millisecond)
 	s.Line("XADD s IDMP q i * f v")
 	s.restore("copy", s.flatReply("DUMP s"))
 	for _, key := range []string{"s", "copy"} {
 		s.want("XADD "+key+" IDMP p i * f v", "1700000000000-0")
 	}
+	// Now p's request has expired. Only q's is tracked, and the same XADD adds a new entry.
 	s.Advance(time.Millisecond)
 	for _, key := range []string{"s", "copy"} {
 		s.wantContains("XINFO STREAM "+key, "pids-tracked 1 iids-tracked 1 iids-added 2 iids-duplicates 1")
@@ -158,6 +171,7 @@ func TestXAdd_RemovesExpiredRequestsOfOtherProducers(t *testing.T) {
 		s.Line(fmt.Sprintf("XADD s IDMP gone%d i MAXLEN 0 * f v", i))
 	}
 	s.Advance(100 * time.Second)
+	// Each XADD removes up to 16 expired requests, so seven are enough for 100.
 	for i := range 7 {
 		s.Line(fmt.Sprintf("XADD s IDMP p %d MAXLEN 0 * f v", i))
 	}
@@ -181,6 +195,7 @@ func TestXAdd_IdmpAutoMatchesHashRecordedByRedis(t *testing.T) {
 		"0110ab1ad61cb15d0e87bd0d78f30fa96d2181000001a2b3ac6dcd0001000e00c3447d2222a8039e")
 	s := newScript(t)
 	s.restore("s", string(payload))
+	// The same fields in another order must be recognized as a retry, which adds nothing.
 	s.Line("XADD s IDMPAUTO p * cc ddd a b")
 	s.want("XLEN s", "1")
 }

@@ -100,6 +100,7 @@ func (g *group) index() (steps int) {
 func (g *group) allPending() (all []pending) {
 	from, to := g.span(g.groupKey(sidePending))
 	for e := range collection.Range(g.side, from, to, false) {
+		// In the key, the ID follows the kind byte and the 4-byte group number.
 		all = append(all, decodePending(streamIDOf(e.Key[5:]), e.Value))
 	}
 	slices.SortStableFunc(all, byTime)
@@ -221,6 +222,7 @@ func doXNack(c *command.Call) {
 		if !found && !(r.force && g.has(id)) {
 			continue
 		}
+		// Build the index on first use. Later calls do nothing.
 		g.addWork(g.index())
 		p.id = id
 		p.deliveries = r.deliveries(p.deliveries)

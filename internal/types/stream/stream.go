@@ -90,6 +90,7 @@ func openStream(c *command.Call, key []byte) *stream {
 	if col == nil {
 		return nil
 	}
+	// The call holds one slot of state per key, which caches the *stream.
 	state := c.State(key)
 	s, ok := (*state).(*stream)
 	if !ok {
@@ -226,6 +227,7 @@ func (s *stream) has(id streamID) bool {
 func (s *stream) add(id streamID, fields [][]byte) {
 	if !s.hasBase {
 		s.hasBase = true
+		// Put the base just below the first ID, because only times above the base get a short key.
 		s.base = max(id.Ms, 1) - 1
 	}
 	value := s.appendEntry(s.valueScratch[:0], fields)

@@ -59,6 +59,8 @@ func TestXGroup_GroupsStayConsistent(t *testing.T) {
 				}
 			}
 			x.Now += rng.Int64N(3)
+			// Random commands may name a missing stream or group, or create a group twice. The last
+			// two cases have their own error codes, so they pass this check too.
 			if reply := x.Line(line); strings.HasPrefix(reply, "-ERR ") && !strings.Contains(reply, "requires the key to exist") {
 				t.Fatalf("%s = %q, want no error", line, reply)
 			}
@@ -102,6 +104,8 @@ func checkSideRecords(t *testing.T, x *commandtest.Executor, after string) {
 		for _, e := range s.side.From(0) {
 			kind := e.Key[0]
 			rest := e.Key[1:]
+			// Stream and group records are only counted. The other keys here continue with a group
+			// number.
 			if kinds[kind]++; kind < sideConsumer {
 				continue
 			}
@@ -138,6 +142,9 @@ func TestXTrim_ApproximateTrimmingRemovesWholeNodes(t *testing.T) {
 	for range 330 {
 		x.Line("XADD s * a b")
 	}
+	// The 330 entries form nodes of 100, 100, 100 and 30, and XTRIM replies with the number
+	// removed. For example, MAXLEN ~ 300 removes nothing because 30 entries are less than a node.
+	// After an exact trim removes 35, the first node has 65 left.
 	for _, test := range []struct{ request, reply string }{
 		{"XTRIM s MAXLEN ~ 300", ":0"}, {"XTRIM s MAXLEN ~ 230", ":100"}, {"XTRIM s MAXLEN 195", ":35"}, {"XTRIM s MAXLEN ~ 150", ":0"},
 		{"XTRIM s MAXLEN ~ 130", ":65"}, {"XLEN s", ":130"}, {"XTRIM s MINID ~ 1", ":0"}, {"XTRIM s MAXLEN ~ 0 LIMIT 10", ":0"},
@@ -156,6 +163,9 @@ func TestXAdd_ApproximateTrimmingConsidersTheSizeOfEntries(t *testing.T) {
 		version     clusterversion.Version
 		bytes, want int
 	}{
+		// Each case holds the cluster version, the size of each value, and the greatest length
+		// reached with MAXLEN ~ 10. The length 109 is 10 plus one entry less than a full node.
+		// Version 3 ignores sizes.
 		{clusterversion.V4, 10, 109}, {clusterversion.V4, 100, 45}, {clusterversion.V4, 2000, 11},
 		{clusterversion.V4, 5000, 10}, {clusterversion.V3, 5000, 109},
 	} {

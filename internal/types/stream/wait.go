@@ -62,6 +62,7 @@ func readyStreams(c *command.Call, waited bool) command.Found {
 	for i := range sources {
 		x := &sources[i]
 		if x.ready() {
+			// XREAD consumes nothing, so any number of identical requests can proceed.
 			return command.Found{Args: c.Args, Key: x.key, N: math.MaxInt}
 		}
 		ids[i] = x.after.text(nil) // pin "$" to the current end of the stream
@@ -77,6 +78,8 @@ func readyStreams(c *command.Call, waited bool) command.Found {
 func (r *streamRead) readyInGroup(c *command.Call, sources []streamSource, waited bool) command.Found {
 	for i := range sources {
 		x := &sources[i]
+		// Run immediately if the request reads the consumer's history, which never blocks, or if
+		// the poll has to be logged.
 		if !x.new || (!waited && x.group.mustLogPoll(r.consumer, c.Now)) {
 			return command.Found{Args: c.Args}
 		}
@@ -93,6 +96,7 @@ func (r *streamRead) readyInGroup(c *command.Call, sources []streamSource, waite
 		}
 	}
 	for _, key := range r.keys {
+		// If the poll cannot be recorded in memory, run the command so that it is logged instead.
 		if !waited && !c.Polls.Record(key, r.group, r.consumer, c.Now) {
 			return command.Found{Args: c.Args}
 		}
@@ -137,6 +141,8 @@ func (r *consumer) lastSeen(c *command.Call, key []byte) int64 {
 func (r *consumer) idle(c *command.Call, key []byte) int64 {
 	seen := r.lastSeen(c, key)
 	if c.Polls != nil {
+		// An unknown poll can be no later than MaxUnloggedPolling after the stored time, and no
+		// later than the time since which this node's record of polls is complete.
 		mayHavePolled := min(r.seen+command.MaxUnloggedPolling.Milliseconds(), c.Polls.CompleteSince(key, c.Now))
 		seen = max(seen, mayHavePolled)
 	}
@@ -148,6 +154,7 @@ func (r *consumer) idle(c *command.Call, key []byte) int64 {
 func (g *group) nextIdle(c *command.Call, idle int64) int64 {
 	for p := range g.longestIdle(c) {
 		switch {
+		// An entry that was deleted from the stream cannot be claimed.
 		case !g.has(p.id):
 		case p.idleFor(idle, c.Now):
 			return c.Now

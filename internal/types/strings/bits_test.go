@@ -38,7 +38,9 @@ func TestBitOp_MatchesBytewiseComputation(t *testing.T) {
 			"DIFF":  func(a, b, c byte) byte { return a &^ (b | c) },
 			"DIFF1": func(a, b, c byte) byte { return (b | c) &^ a },
 			"ANDOR": func(a, b, c byte) byte { return a & (b | c) },
-			"ONE":   func(a, b, c byte) byte { return (a ^ b ^ c) &^ (a & b & c) },
+			// ONE keeps the bits that are set in exactly one source. XOR alone would also keep
+			// those that are set in all three.
+			"ONE": func(a, b, c byte) byte { return (a ^ b ^ c) &^ (a & b & c) },
 		} {
 			want := make([]byte, longest)
 			ones := 0
@@ -70,6 +72,7 @@ func TestBitPos_FindsASingleBitAnywhere(t *testing.T) {
 	for at := range length {
 		set(x, "1", make([]byte, length/8))
 		x.Line(fmt.Sprint("SETBIT 1 ", at, " 1"))
+		// Store the complement of key "1" in key "0".
 		x.Line("BITOP NOT 0 1")
 		for _, r := range [][2]int{{0, length - 1}, {0, 63}, {0, 64}, {3, 135}, {72, 199}} {
 			want := at
@@ -77,6 +80,7 @@ func TestBitPos_FindsASingleBitAnywhere(t *testing.T) {
 				want = -1
 			}
 			for bit := range 2 {
+				// bit appears twice, first as the key and then as the value to find.
 				line := fmt.Sprint("BITPOS ", bit, bit, r[0], r[1], " BIT")
 				if got := x.Line(line); got != fmt.Sprintf(":%d\r\n", want) {
 					t.Fatalf("%s = %q, want %d", line, got, want)

@@ -137,6 +137,8 @@ func doDelEX(c *command.Call) {
 		c.W.Errf("Key should be of string type if conditions are specified")
 	case parseCompareOp(c.Args[2]) == noCompare:
 		c.W.Errf("Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE")
+	// Peek may not have loaded the value. Load fails only if there is no memory to copy a long
+	// value.
 	case e.Load():
 		deleteIf(c, comparison{parseCompareOp(c.Args[2]), c.Args[3]}, e.Value)
 	}
@@ -209,6 +211,7 @@ func doSetCompared(c *command.Call) {
 	}
 	c.NotifyOverwrite(key, expireAt)
 	c.Put(key, c.Args[2], expireAt)
+	// Publish "expire" only if the request set a new expiry that has not passed yet.
 	if o.expireAt > c.Now {
 		c.Notify(key, command.KindString, "expire", false)
 	}
@@ -221,6 +224,7 @@ func (o *stringOptions) allows(c *command.Call, e *store.Entry) (allowed, ok boo
 	switch {
 	case e == nil:
 		return o.flags&command.IfPresent == 0 && !o.compare.op.wantsEqual(), true
+	// NX without GET never reads the old value, so only in that case is its type irrelevant.
 	case e.Kind != command.KindString && (!onlyNew || o.flags&command.ReturnOld != 0):
 		c.W.Error(command.ErrWrongType)
 		return false, false

@@ -34,6 +34,7 @@ func withDenseSketch(t *testing.T) (*commandtest.Executor, []byte) {
 	if err != nil || !hyperloglog.IsDense(value) {
 		t.Fatalf("adding 2,000 elements did not produce a dense HyperLogLog (error: %v)", err)
 	}
+	// Clear the stale flag, which marks the cached estimate as valid.
 	value[hyperloglog.StaleAt] = 0
 	x := commandtest.New(t, types.Table(), 2)
 	x.Run([][]byte{[]byte("SET"), []byte("sketch"), value, []byte("EX"), []byte("100")})
@@ -72,6 +73,7 @@ func TestPFAdd_InPlaceUpdateMatchesAdd(t *testing.T) {
 
 func TestPFAdd_InPlaceUpdateDoesNotAffectSnapshotsOrCopies(t *testing.T) {
 	x, before := withDenseSketch(t)
+	// Take a snapshot and a copy before PFADD. Both must keep the old value.
 	view := x.Data.NewView()
 	defer view.Close()
 	x.Line("COPY sketch copy")

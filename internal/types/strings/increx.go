@@ -185,6 +185,7 @@ func (x *boundedIncrement) oldValue(c *command.Call) (old *big.Float, ok bool) {
 	if !ok || !exists {
 		return bigFromInt(0), ok
 	}
+	// An empty string leaves old nil, and is rejected below as an invalid number.
 	if len(text) > 0 {
 		old, ok = x.parseNumber(text, nil)
 	}

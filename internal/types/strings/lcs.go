@@ -64,6 +64,7 @@ func doLCS(c *command.Call) {
 		return
 	}
 	cells := len(a) * len(b)
+	// The scratch memory is one bit per cell for shortenA, plus one row of 4-byte lengths.
 	if !c.MayWork((cells+len(a)+len(b))/command.BytesPerStep) || !c.MayBorrow(cells/8+4*len(b)) {
 		return
 	}
@@ -75,6 +76,7 @@ func doLCS(c *command.Call) {
 		o.write(c.W, table.ranges(), table.length)
 	default:
 		common := make([]byte, table.length)
+		// The ranges run from last to first, so fill the result from its end.
 		at := table.length
 		for _, r := range table.ranges() {
 			at -= r.n
@@ -116,6 +118,8 @@ func newLCSTable(a, b []byte) *lcsTable {
 	for _, x := range a {
 		diagonal := uint32(0)
 		for j, y := range b {
+			// The row is updated in place. row[j+1] still holds the length for the previous prefix
+			// of a, row[j] is already updated, and diagonal is the old value of row[j].
 			above := row[j+1]
 			switch {
 			case x == y:

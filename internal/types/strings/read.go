@@ -37,6 +37,8 @@ func isReversed(first, last int64) bool { return last < first && first < 0 }
 // or bits. Negative offsets count from the end, and offsets before the start of the string are
 // clamped to the start.
 func clampRange(first, last, n int64) (from, to int64) {
+	// The offset -n is the first position, so an end before the start of the string still selects
+	// that position.
 	return collection.Bounds(first, max(last, -n), n)
 }
 

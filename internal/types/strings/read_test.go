@@ -31,6 +31,8 @@ func TestGet_RespectsReplyAndBufferLimits(t *testing.T) {
 		value, limit, remaining int
 		want                    string
 	}{
+		// value is the size of the string, limit is the reply limit (0 for none), and remaining is
+		// the account's balance, all in bytes. A small reply succeeds even with an empty account.
 		{value: 10, limit: 100, want: "$10\r\n"},
 		{value: 200, limit: 100, want: "-ERR " + command.ErrReplyLimit.Text},
 		{value: large, remaining: 4 * large, want: "$1048576\r\n"},

@@ -169,6 +169,7 @@ func doMSetEX(c *command.Call) {
 			continue
 		}
 		c.PutWithEvent(c.Args[i], command.KindString, c.Args[i+1], at, "expire") // same event order as Redis
+		// The empty name stands for the command's own event, "set".
 		c.Notify(c.Args[i], command.KindString, "", false)
 	}
 	c.W.Int(1)

@@ -192,6 +192,8 @@ func (m *sortedMerge) parseOptions(args [][]byte, mode mergeMode) *resp.Error {
 			}
 			args = args[len(m.sources)+1:]
 		case weighted && len(args) > 1 && word == "aggregate":
+			// Choice returns a 1-based position, which matches the order of the constants, or 0 for
+			// no match.
 			m.aggregate = aggregate(parse.Choice(args[1], "sum", "min", "max", "count"))
 			if m.aggregate == 0 {
 				return command.ErrSyntax
@@ -263,6 +265,7 @@ func (m *sortedMerge) union(c *command.Call) (found []scoredMember) {
 				found[at].score = m.aggregate.combine(found[at].score, score)
 				continue
 			}
+			// Charge scratch memory for the result entry and for the map's copy of the member.
 			if !c.MayBorrow(command.MergedBytes + len(e.Key)) {
 				return nil
 			}
@@ -354,6 +357,7 @@ func doZInterCard(c *command.Call) {
 	n := int64(0)
 	m.filter(c, func([]byte, float64) bool {
 		n++
+		// A limit of 0 is never reached, so it means no limit.
 		return n != m.limit
 	})
 	c.W.Int(n)

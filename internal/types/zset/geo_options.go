@@ -37,6 +37,7 @@ func (g *geoSearch) readCircle(args [][]byte, z *store.Collection) (err *resp.Er
 	if err != nil {
 		return err
 	}
+	// The radius and its unit are the last two arguments before the options.
 	return g.readRadius(args[g.optionsArg-2:])
 }
 
@@ -116,6 +117,7 @@ func (g *geoSearch) readPolygon(args [][]byte) (used int, err *resp.Error) {
 	g.area = geohash.Polygon(vertices)
 	g.center = centerPolygon
 	g.hasShape = true
+	// BYPOLYGON takes no unit, so distances are in meters.
 	g.unit = 1
 	return 1 + 2*len(vertices), nil
 }
@@ -141,6 +143,8 @@ func (g *geoSearch) readOptions(args [][]byte, z *store.Collection) *resp.Error 
 // readOption parses an option that is common to all search commands, or a STORE or STOREDIST
 // option. It returns the number of arguments consumed, or 0 if args starts with any other option.
 func (g *geoSearch) readOption(args [][]byte) (n int, err *resp.Error) {
+	// In GEORADIUS, STORE and STOREDIST are followed by a key. In GEOSEARCHSTORE, STOREDIST is a
+	// plain flag.
 	takesKey := g.stores && !g.areaInOptions && len(args) > 1
 	switch word := parse.Keyword(args[0]); {
 	case word == "withdist":
@@ -182,6 +186,7 @@ func (g *geoSearch) readAreaOption(args [][]byte, z *store.Collection) (n int, e
 	case word == "bypolygon" && len(args) > 2 && mayBePolygon:
 		n, err = g.readPolygon(args[1:])
 		return 1 + n, err
+	// A polygon defines both the center and the shape, so it conflicts with all the options below.
 	case g.center == centerPolygon:
 	case word == "frommember" && len(args) > 1 && g.center != centerCoords:
 		return 2, g.centerOn(z, args[1])

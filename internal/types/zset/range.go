@@ -171,6 +171,7 @@ func (r *sortedRange) positions(z *store.Collection) (from, to int) {
 	}
 	from = r.low.below(z, r.unit, false)
 	to = max(from, r.high.below(z, r.unit, true))
+	// Start by assuming that the offset skips the whole range.
 	skip := to - from
 	count := 0
 	if r.offset >= 0 && r.offset < int64(skip) { // as in Redis, a negative offset selects nothing

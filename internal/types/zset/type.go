@@ -40,6 +40,7 @@ func encoding(e *store.Entry) string {
 // elementBytes estimates the memory that one member uses. large is true if the set is stored as two
 // trees, one ordered by member and one by score, rather than as a packed value.
 func elementBytes(e *store.Element, large bool) int {
+	// A score is a float64. The constants 4 and 2 below are estimates of the per-element overhead.
 	const score = 8
 	if large && len(e.Key) > store.LongMemberBytes { // one tree stores only a stub of a long member
 		const stub = 22

@@ -53,6 +53,7 @@ func TestReadFrame_ReportsATruncatedFrame(t *testing.T) {
 }
 
 func TestReadFrame_ChecksTheLengthBeforeReadingThePayload(t *testing.T) {
+	// The header announces 65,537 bytes, one more than the limit, and no payload follows.
 	if _, err := ReadFrame(strings.NewReader("\x00\x01\x00\x01")); !errors.Is(err, ErrTooLarge) {
 		t.Fatalf("for a length of MaxFrameBytes+1, ReadFrame returned %v; want ErrTooLarge.\n"+
 			"Compare the length with the limit before you allocate or read the payload.", err)
@@ -70,6 +71,7 @@ func TestReadFrame_ChecksTheLengthBeforeReadingThePayload(t *testing.T) {
 }
 
 func TestReadFrame_AllocatesNothingForAHugeLength(t *testing.T) {
+	// The headers announce 16 MiB and 4 GiB. The second would be negative as a signed integer.
 	for _, header := range []string{"\x01\x00\x00\x00", "\xff\xff\xff\xff"} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
@@ -88,6 +90,7 @@ func TestReadFrame_AllocatesNothingForAHugeLength(t *testing.T) {
 
 func TestReadFrame_ReturnsNetworkErrors(t *testing.T) {
 	broken := errors.New("the network is broken")
+	// The reader fails before the header, inside the header, and inside the payload.
 	for _, start := range []string{"", "\x00\x00", "\x00\x00\x00\x03o"} {
 		_, err := ReadFrame(io.MultiReader(strings.NewReader(start), iotest.ErrReader(broken)))
 		if !errors.Is(err, broken) {
@@ -111,6 +114,8 @@ func TestReadFrame_ReturnsBytesThatTheCallerMayKeep(t *testing.T) {
 
 func TestRequest_SurvivesItsEncoding(t *testing.T) {
 	longest := strings.Repeat("k", MaxFrameBytes-requestHeaderBytes)
+	// The fields are the operation, the key and the value. The cases cover empty strings, binary
+	// data, and the longest key that fits in a frame.
 	for _, want := range []Request{{Get, "", ""}, {Put, "a\x00b", "\n\xff"}, {Delete, longest, ""}} {
 		if got, err := DecodeRequest(want.Encode()); got != want || err != nil {
 			t.Errorf("%.40v was encoded and then decoded as %.40v, %v; want the same request", want, got, err)
@@ -124,6 +129,8 @@ func TestRequest_SurvivesItsEncoding(t *testing.T) {
 // For any input, a decoder must return either an error or a message that encodes to exactly that
 // input.
 func FuzzDecode(f *testing.F) {
+	// As requests, the seeds are empty, a truncated header, an invalid operation, a valid Put, and
+	// a key length that exceeds the input. The last seed is a reply with an invalid status.
 	for _, seed := range []string{"", "\x01", "\x00\x00\x00", "\x02\x00\x01kv", "\x02\x00\x09k", "\x06"} {
 		f.Add([]byte(seed))
 	}

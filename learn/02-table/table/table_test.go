@@ -36,6 +36,7 @@ func TestTable_RemembersTheLastWrite(t *testing.T) {
 		want       string
 		advice     string
 	}{
+		// The rows run in order on the same table. want is the formatted reply.
 		{protocol.Get, "sky", "", "not found", "A key that is not in t.values has the status NotFound."},
 		{protocol.Put, "sky", "blue", "OK", "A Put stores the value, and returns OK without a value."},
 		{protocol.Get, "sky", "", `OK "blue"`, "A Get returns the stored value in Reply.Value."},
@@ -78,6 +79,7 @@ func whileLocked(lock sync.Locker, table *Table, request protocol.Request, clien
 		})
 	}
 	started.Wait()
+	// Give the requests a chance to run. Any that finishes now has ignored the lock.
 	runtime.Gosched()
 	early = finished.Load()
 	lock.Unlock()
@@ -97,6 +99,7 @@ func TestTable_HoldsTheRightLockForTheWholeRequest(t *testing.T) {
 	for _, request := range []protocol.Request{get, remove, put, get, remove} {
 		do(t, table, request)
 	}
+	// Repeat the checks, because a single attempt can miss a bug.
 	for range 100 {
 		if early, _ := whileLocked(&table.mu, table, get, 1); early > 0 {
 			t.Fatal("a Get did not wait for a writer.\nReads need a lock too, so use t.mu.RLock.")
@@ -107,6 +110,7 @@ func TestTable_HoldsTheRightLockForTheWholeRequest(t *testing.T) {
 			}
 		}
 		do(t, table, put)
+		// Queue four deletes behind the lock, so that they race when it is released.
 		if _, ok := whileLocked(&table.mu, table, remove, 4); ok != 1 {
 			t.Fatalf("4 clients deleted the same key, and %d of them got OK; want 1.\n"+
 				"Hold the write lock across both the lookup and the removal.", ok)
@@ -119,9 +123,12 @@ func TestTable_HoldsTheRightLockForTheWholeRequest(t *testing.T) {
 func TestTable_LetsOnlyOneOfManyClientsDeleteAKey(t *testing.T) {
 	const keys = 10_000
 	table := New()
+	// Exercise every path sequentially first, so that a leaked lock does not hang the test.
 	for _, op := range []protocol.Op{protocol.Get, protocol.Delete, protocol.Put, protocol.Get, protocol.Delete} {
 		do(t, table, protocol.Request{Op: op, Key: "first alone"})
 	}
+	// Four clients put the same keys, and then all four try to delete each key. Exactly one delete
+	// per key may succeed.
 	var deleted atomic.Int64
 	for _, op := range []protocol.Op{protocol.Put, protocol.Delete} {
 		var clients sync.WaitGroup

@@ -79,6 +79,7 @@ func TestServeConn_RepliesToEachRequestInOrder(t *testing.T) {
 		send(conn, put, get)
 		expect(t, conn, protocol.OK, "A connection carries many requests, so use a loop.")
 		expect(t, conn, protocol.OK, "Two requests arrived together. Create a bufio.Reader once, before the loop.")
+		// Let serveConn block on its next read, and then close the connection between two requests.
 		synctest.Wait()
 		conn.Close()
 		if err := result(); err != nil {
@@ -90,9 +91,12 @@ func TestServeConn_RepliesToEachRequestInOrder(t *testing.T) {
 
 func TestServeConn_SurvivesABadRequestButNotABadFrame(t *testing.T) {
 	withConn(t, func(t *testing.T, conn net.Conn, result func() error) {
+		// "?" arrives in an intact frame but is too short to be a request, so the connection stays
+		// usable.
 		send(conn, []byte("?"), put)
 		expect(t, conn, protocol.Invalid, "If DecodeRequest fails, reply with protocol.Failure(protocol.Invalid, err).")
 		expect(t, conn, protocol.OK, "After an invalid request, continue with the next one.")
+		// An oversized frame header must close the connection.
 		go conn.Write([]byte{0xff, 0xff, 0xff, 0xff})
 		if err := result(); !errors.Is(err, protocol.ErrTooLarge) {
 			t.Fatalf("after a header for a 4 GiB frame, serveConn returned %v.\n"+
@@ -103,6 +107,7 @@ func TestServeConn_SurvivesABadRequestButNotABadFrame(t *testing.T) {
 
 func TestServeConn_DropsOnlyASilentClient(t *testing.T) {
 	withConn(t, func(t *testing.T, conn net.Conn, result func() error) {
+		// Stay active for almost three times idleTimeout, and then fall silent.
 		for range 3 {
 			send(conn, put)
 			expect(t, conn, protocol.OK, "An active client must stay connected. Set a new deadline for each request.")
@@ -117,6 +122,7 @@ func TestServeConn_DropsOnlyASilentClient(t *testing.T) {
 
 func TestServeConn_DropsAClientThatDoesNotRead(t *testing.T) {
 	withConn(t, func(t *testing.T, conn net.Conn, result func() error) {
+		// net.Pipe is unbuffered, so the server's write blocks if the client never reads.
 		start := time.Now()
 		send(conn, get)
 		if err := result(); !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(start) > idleTimeout {
@@ -158,6 +164,7 @@ func TestServeConn_LetsNoRequestOvertakeASlowOne(t *testing.T) {
 			serveConn(serverSide, slowPuts{table.New()})
 		}()
 		send(conn, put, get)
+		// If the Get overtook the slow Put, it would return NotFound.
 		for range 2 {
 			expect(t, conn, protocol.OK, "Finish each request before you start the next. Do not use a goroutine.")
 		}

@@ -48,6 +48,7 @@ func start(t *testing.T) (*echo, *Client) {
 	}
 	t.Cleanup(func() { listener.Close() })
 	e := &echo{Listener: listener, release: make(chan struct{})}
+	// e is both the listener and the store.
 	go server.Serve(e, e)
 	c := New(listener.Addr().String(), time.Minute)
 	if reply := do(t, c, put("first")); reply.Value != "first" {
@@ -82,6 +83,8 @@ func TestClient_SharesOneConnectionAmongGoroutines(t *testing.T) {
 	do(t, c, put("second"))
 	wantOneConnection()
 
+	// Four goroutines share the client. The server echoes the key, so any other value is another
+	// goroutine's reply.
 	var wrong atomic.Int64
 	var callers sync.WaitGroup
 	for _, key := range []string{"a", "b", "c", "d"} {
@@ -114,6 +117,7 @@ func TestClient_KnowsWhenNothingWasSent(t *testing.T) {
 
 func TestClient_NeverMistakesALateReplyForTheNextOne(t *testing.T) {
 	e, c := start(t)
+	// Let a request time out, and then release its late reply.
 	c.timeout = 10 * time.Millisecond
 	reply := do(t, c, put("slow"))
 	close(e.release)
@@ -121,6 +125,7 @@ func TestClient_NeverMistakesALateReplyForTheNextOne(t *testing.T) {
 		t.Fatalf("after a timeout, Do returned: %v.\n"+
 			"The server may still execute the request, so return Unknown.", reply)
 	}
+	// A client that kept the old connection would now read "slow" as the reply to "next".
 	c.timeout = time.Minute
 	if reply := do(t, c, put("next")); reply.Value != "next" {
 		t.Fatalf("the request \"next\" returned: %v.\nAfter a failed exchange, call c.disconnect.", reply)

@@ -49,6 +49,8 @@ func TestStore_AcknowledgedWritesSurviveAPowerFailure(t *testing.T) {
 		request protocol.Request
 		want    map[string]string
 	}{
+		// The writes run in order. want is the whole table after the write, both before and after a
+		// power failure.
 		{put("sky", "blue"), map[string]string{"sky": "blue"}},
 		{put("sky", "grey"), map[string]string{"sky": "grey"}},
 		{put("sea", "green"), map[string]string{"sky": "grey", "sea": "green"}},
@@ -87,6 +89,7 @@ func TestStore_HidesAWriteWhoseSyncFailed(t *testing.T) {
 		}
 		return nil
 	}))
+	// Enable the fault only now, so that the syncs during Open succeed.
 	lastGood.Store(s.log.AppendedPos())
 	opened.Store(s)
 	if reply := s.Do(put("sky", "grey")); reply.Status != protocol.Unknown {
@@ -106,6 +109,7 @@ func TestStore_HidesAWriteUntilItIsSynced(t *testing.T) {
 	var synced, visibleEarly atomic.Bool
 	s := open(t, vfs.Inject(vfs.NewMem(), func(op vfs.Op) error {
 		s := opened.Load()
+		// Inspect only the first fsync after the write's record was appended.
 		if s != nil && op.Kind == vfs.OpSync && s.log.AppendedPos() > start.Load() && !synced.Swap(true) {
 			visibleEarly.Store(len(s.table.Copy()) > 0)
 		}
@@ -140,6 +144,7 @@ func TestOpen_RejectsALogWhoseBeginningIsMissing(t *testing.T) {
 	if removed, err := s.Truncate(s.Index()); removed == 0 || err != nil {
 		t.Fatalf("Truncate() = %d, %v; want at least one segment removed", removed, err)
 	}
+	// No snapshot holds the removed writes, so recovery from index 0 must fail.
 	_, err := Open(disk.CrashClone(nil), "data", table.New(), 0)
 	if err == nil || !strings.Contains(err.Error(), "are missing") {
 		t.Fatalf("Open of a truncated log returned %v; want an error about missing writes", err)

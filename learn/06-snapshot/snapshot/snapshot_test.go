@@ -75,6 +75,8 @@ func TestReplaceFile_PowerFailureLeavesTheOldOrTheNewFile(t *testing.T) {
 	if problem != "" {
 		t.Fatalf("%s; want \"old\" or \"new\".\nWrite under another name, and sync that file before the rename.", problem)
 	}
+	// Once replaceFile has returned, the new contents must survive even if all unsynced changes are
+	// lost.
 	if got := contentOf(disk.CrashClone(nil)); got != "new" {
 		t.Fatalf("replaceFile returned, but a power failure brings back %q.\n"+
 			"Sync the directory after the rename.", got)
@@ -96,6 +98,8 @@ func TestReplaceFile_ReportsEachFailure(t *testing.T) {
 				"Make this call and return its error, because the caller truncates the log if "+
 				"you return nil.", kind, err)
 		}
+		// The directory sync comes after the rename, so by then the file already has the new
+		// contents.
 		if got := contentOf(disk); got != "old" && kind != vfs.OpSyncDir {
 			t.Fatalf("the %v failed, and the file contains %q; want \"old\".\nStop at the first error.", kind, got)
 		}
@@ -196,6 +200,7 @@ func TestStore_TruncatesItsLogAndSurvivesAPowerFailure(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
+	// The snapshots after writes 6 and 12 must have allowed the first log segment to be removed.
 	if files, err := disk.List("data/log"); err != nil || strings.HasSuffix(files[0], "01.wal") {
 		t.Fatalf("the log files are %v (error: %v); want the first one removed.\n"+
 			"Get replaceFile working first.", files, err)
@@ -220,6 +225,7 @@ func TestOpen_RejectsACorruptSnapshot(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// At every offset, try both flipping a bit and truncating the file.
 	for i := range content {
 		flipped := []byte(string(content))
 		flipped[i] ^= 1

@@ -37,6 +37,8 @@ func TestNodes_WalksClockwiseFromThePartition(t *testing.T) {
 		want   []string
 		advice string
 	}{
+		// A point is a position and a node. Here, A comes just before the partition, so the walk
+		// starts at B. The length of want sets the number of replicas.
 		{[]point{{at - 1, "A"}, {at + 1, "B"}, {at + 2, "C"}}, []string{"B"},
 			"Begin at the first point whose position is at least positionOf(partition)."},
 		{[]point{{at - 1, "A"}, {at, "B"}, {at + 1, "C"}}, []string{"B", "C"},
@@ -63,6 +65,8 @@ func TestNodes_WalksClockwiseFromThePartition(t *testing.T) {
 }
 
 func TestNodes_MovesAboutAFifthToAFifthNode(t *testing.T) {
+	// Add node E, with one replica per partition. The nodes are listed in reverse to show that
+	// their order does not matter.
 	before := mustPlace(t, 1, "A", "B", "C", "D")
 	after := mustPlace(t, 1, "E", "D", "C", "B", "A")
 	const advice = "Wrap around after the last point."
@@ -85,6 +89,7 @@ func TestNodes_MovesAboutAFifthToAFifthNode(t *testing.T) {
 }
 
 func TestNew_RejectsMoreReplicasThanNodes(t *testing.T) {
+	// The duplicate "A" counts only once, which leaves two nodes for three replicas.
 	if _, err := New([]string{"A", "B", "A"}, 8, 3); err == nil {
 		t.Fatal("New placed three replicas on two nodes; want an error")
 	}

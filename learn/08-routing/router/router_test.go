@@ -120,6 +120,8 @@ func TestRouter_WrapsAroundAfterTheLastNode(t *testing.T) {
 			return protocol.Refused
 		})
 		nodes := r.placement.Nodes(r.placement.Partition("sky"))
+		// Move the leader between requests. Going from node 2 to node 0 or 1 requires wrapping
+		// around.
 		for _, i := range []int{2, 0, 2, 1} {
 			leader = nodes[i]
 			if reply := r.Do(protocol.Request{Op: protocol.Put, Key: "sky"}); reply.Status != protocol.OK {
@@ -152,6 +154,8 @@ func TestRouter_KeepsTryingUntilItsTimeout(t *testing.T) {
 			})
 			start := time.Now()
 			reply := r.Do(protocol.Request{Op: c.op, Key: "sky"})
+			// The deadline is checked only between attempts, so allow for one more reply and the
+			// pauses around it.
 			if took := time.Since(start); reply.Status != c.answer || (took-r.timeout).Abs() > c.delay+2*retryPause {
 				t.Fatalf("all nodes return %q after %v, and Do returned after %v: %v.\n"+
 					"Elections take time, so keep cycling through the nodes until the clock shows that "+

@@ -22,6 +22,8 @@ func TestNode_HasOnlyItsOwnPartitionsAndItsOwnDirectory(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// Find a node that has no replica of the test key. The request get is defined in
+	// replica_test.go.
 	owners := layout.Placement.Nodes(layout.Placement.Partition(get.Key))
 	nonOwner := nodes[slices.IndexFunc(nodes, func(node string) bool { return !slices.Contains(owners, node) })]
 	dir := t.TempDir()
@@ -36,15 +38,18 @@ func TestNode_HasOnlyItsOwnPartitionsAndItsOwnDirectory(t *testing.T) {
 		t.Fatal(err)
 	}
 
+	// The directory now belongs to nonOwner, even though that node has stopped.
 	if _, err := Open(layout, owners[0], dir); err == nil || !strings.Contains(err.Error(), "belongs to node") {
 		t.Errorf("Open with another node's directory returned %v; want an error that names the owner", err)
 	}
+	// An address that is not in the layout cannot be opened at all.
 	if _, err := Open(layout, "127.0.0.1:1", dir); err == nil || !strings.Contains(err.Error(), "not one of") {
 		t.Errorf(`Open of a node that is not in the layout returned %v; want a "not one of" error`, err)
 	}
 }
 
 func TestNewLayout_RejectsNodesThatNeedTheSamePort(t *testing.T) {
+	// A node listens for its peers on the port after its client port, so the first node also needs 7102.
 	_, err := NewLayout([]string{"127.0.0.1:7101", "127.0.0.1:7102", "127.0.0.1:7301"})
 	if err == nil || !strings.Contains(err.Error(), "next port") {
 		t.Errorf("NewLayout with two nodes on adjacent ports returned %v; want a port conflict error", err)

@@ -88,6 +88,8 @@ func TestReplica_WritesAtTheLeaderAndReadsAnywhere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		all := startGroup(t)
 		leader := leaderOf(all)
+		// The write from startGroup must have reached every table. Every replica must serve reads,
+		// but only the leader may accept writes.
 		for _, r := range all {
 			if got := r.table.Do(get); got.Value != "blue" {
 				t.Fatalf("reading a replica's table returned: %v.\n"+
@@ -103,6 +105,8 @@ func TestReplica_WritesAtTheLeaderAndReadsAnywhere(t *testing.T) {
 				t.Fatalf("a Put on a follower returned: %v.\nIt had no effect, so return Refused.", got)
 			}
 		}
+		// Do must return the table's own reply, and must execute each write only once. A second
+		// execution would turn the OK for "sky" into NotFound.
 		if got := leader.Do(protocol.Request{Op: protocol.Delete, Key: "sea"}); got.Status != protocol.NotFound {
 			t.Fatalf("a Delete of a missing key returned: %v.\nThe result of Propose is the table's reply.", got)
 		}
@@ -112,6 +116,8 @@ func TestReplica_WritesAtTheLeaderAndReadsAnywhere(t *testing.T) {
 	})
 }
 
+// An isolated leader appends the write to its log but cannot commit it. It cannot know whether a
+// later leader will, so the only correct status is Unknown.
 func TestReplica_DoesNotGuessTheOutcomeOfAWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		old := leaderOf(startGroup(t))
@@ -128,6 +134,7 @@ func TestReplica_NeverReturnsAStaleValue(t *testing.T) {
 		all := startGroup(t)
 		old := leaderOf(all)
 		old.isolated.Store(true)
+		// The other two replicas elect a new leader, which overwrites the value.
 		if got := leaderOf(all).Do(put("grey")); got.Status != protocol.OK {
 			t.Fatalf("a Put on the new leader returned: %v; want OK", got)
 		}
@@ -135,6 +142,7 @@ func TestReplica_NeverReturnsAStaleValue(t *testing.T) {
 			t.Fatalf("the value is now \"grey\", but an isolated replica returned: %v.\n"+
 				"Read the table only through r.member.Read. If that fails, return Refused.", got)
 		}
+		// Reconnect the old leader. The call to leaderOf only gives it time to catch up.
 		old.isolated.Store(false)
 		leaderOf(all)
 		if got := old.Do(get); got.Value != "grey" {
@@ -143,6 +151,8 @@ func TestReplica_NeverReturnsAStaleValue(t *testing.T) {
 	})
 }
 
+// The Get arrives immediately after the isolation, while the replica still believes that it is the
+// leader.
 func TestReplica_DoesNotTrustItsOwnLeadership(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		old := leaderOf(startGroup(t))
@@ -159,12 +169,15 @@ func TestReplica_CatchesUpBeforeItReads(t *testing.T) {
 		all := startGroup(t)
 		leader := leaderOf(all)
 		follower := all[(slices.Index(all, leader)+1)%len(all)]
+		// Make the follower miss a write, which the other two replicas commit.
 		follower.isolated.Store(true)
 		if got := leader.Do(put("grey")); got.Status != protocol.OK {
 			t.Fatalf("a Put on the leader returned: %v; want OK", got)
 		}
 		synctest.Wait()
 		follower.isolated.Store(false)
+		// Read before the follower has had time to catch up. It may return the new value or reject
+		// the request, but it must not return the old value.
 		if got := follower.Do(get); got.Value == "blue" {
 			t.Fatalf("the value is now \"grey\", but a follower that missed the write returned: %v.\n"+
 				"Read the table inside the function that you pass to r.member.Read, not before.", got)

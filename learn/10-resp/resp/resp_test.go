@@ -64,6 +64,8 @@ func TestReadCommand_FindsEachCommandHoweverTheBytesArrive(t *testing.T) {
 	for _, c := range cases {
 		stream += command(c.words...)
 	}
+	// Read all the commands from one stream, first with large reads and then with one byte per
+	// read.
 	for _, network := range []io.Reader{strings.NewReader(stream), iotest.OneByteReader(strings.NewReader(stream))} {
 		r := bufio.NewReader(network)
 		for _, c := range cases {
@@ -89,6 +91,7 @@ func TestReadCommand_ReportsATruncatedCommand(t *testing.T) {
 }
 
 func TestReadCommand_RejectsInvalidInput(t *testing.T) {
+	// Each row holds an invalid input and the rule that it breaks, which is shown to the student.
 	for _, c := range []struct{ input, rule string }{
 		{"$1\r\n$1\r\na\r\n", "A command starts with *."},
 		{"\r\n", "A command starts with *."},
@@ -145,6 +148,8 @@ func TestServeConn_FlushesRepliesBeforeTheNextCommandIsComplete(t *testing.T) {
 			serveConn(server, table.New())
 		}()
 		client.SetDeadline(time.Now().Add(time.Minute))
+		// The empty command gets no reply. The second DEL and the GET after it find no key (":0"
+		// and "$-1"). The final "*1\r\n" starts a command whose word has not arrived yet.
 		pipeline := command("ping") + command("SET", "sky", "blue") + command("GET", "sky") + command() +
 			command("DEL", "sky") + command("DEL", "sky") + command("GET", "sky") + command("GET") + "*1\r\n"
 		want := "+PONG\r\n+OK\r\n$4\r\nblue\r\n:1\r\n:0\r\n$-1\r\n" +
@@ -154,6 +159,8 @@ func TestServeConn_FlushesRepliesBeforeTheNextCommandIsComplete(t *testing.T) {
 		if n, err := io.ReadFull(client, got); string(got) != want {
 			t.Fatalf("the client got %q, %v; want %q.\nMake the other tests pass first.", got[:n], err, want)
 		}
+		// Continue the incomplete command with invalid input. The server must report the error and
+		// close the connection.
 		go client.Write([]byte("?\r\n"))
 		if rest, err := io.ReadAll(client); err != nil || !strings.HasPrefix(string(rest), "-ERR ") {
 			t.Fatalf("after invalid input, the client got %q, %v; want an error reply, followed by the "+

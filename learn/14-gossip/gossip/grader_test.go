@@ -71,6 +71,8 @@ type part struct {
 }
 
 var parts = []part{
+	// The first part has no requests and no values to check. It tests only who sends messages to
+	// whom.
 	{name: "1_gossip"},
 	{"2_last_write_wins", func(random *rand.Rand, number int) request {
 		// Clocks are coarse and disagree with each other, so timestamps can repeat and run
@@ -82,6 +84,7 @@ var parts = []part{
 		return request{verb: verb, client: []string{"Ana", "Ben"}[random.IntN(2)]}
 	}, (*grader).checkVersions},
 	{"4_counter", func(random *rand.Rand, _ int) request {
+		// The delta is between -5 and 9, so both additions and subtractions occur.
 		return request{verb: "Add", amount: random.IntN(15) - 5}
 	}, (*grader).checkCount},
 }
@@ -89,9 +92,11 @@ var parts = []part{
 var keys = []string{"x", "y"}
 
 // find runs the part under a series of random plans, and returns the first failure, or nil if all
-// runs pass.
+// runs pass. wrap selects the implementation under test, which lets solutions_test.go substitute
+// its own.
 func (p part) find(wrap func(*Node) replica) *simulator.Result {
 	var plans []simulator.Plan
+	// Run six plans of 120 ticks for each cluster size from three to five nodes.
 	for seed := range 18 {
 		nodes := 3 + seed%3
 		plan := simulator.RandomPlan(uint64(seed+1), nodes, 120, func(random *rand.Rand, number int) simulator.Event {
@@ -103,6 +108,7 @@ func (p part) find(wrap func(*Node) replica) *simulator.Result {
 			r.value = fmt.Sprint("v", number)
 			return simulator.Event{Nodes: []int{1 + random.IntN(nodes)}, Request: r}
 		})
+		// Calm is the number of fault-free ticks at the end of the run.
 		plan.Calm = 8
 		if p.request == nil {
 			// With this many ticks, the chance that a random choice never picks one of four peers
@@ -146,7 +152,8 @@ type write struct {
 	replaced writeSet // for a Put, the writes that its client had seen
 }
 
-// reading is what a client remembers from its last Get of a key.
+// lastRead is what a client remembers from its last Get of a key: the vector that the student's
+// code returned, and the writes that the vector must cover according to the grader.
 type lastRead struct {
 	seen  Vector
 	known writeSet
@@ -212,6 +219,8 @@ func (g *grader) Receive(from, id int, message any) {
 	g.sent = nil
 	g.requested = false
 	e.State = e.State.Clone() // The network may deliver the message again.
+	// A message carries the sender's whole state, so the receiver now knows every write that the
+	// sender knew.
 	n.known |= e.known
 	n.replica.Receive(e.Message)
 	replied := len(g.sent) == 1 && g.sent[0].To == from && g.sent[0].IsReply
@@ -237,6 +246,7 @@ func (g *grader) Request(id int, content any) {
 		return
 	}
 	if r.verb != "Get" {
+		// The new write takes the next index in g.writes, and so far only this node knows it.
 		n.known |= 1 << len(g.writes)
 		g.writes = append(g.writes, write{r, id, last.known})
 	}
@@ -346,7 +356,9 @@ func (g *grader) checkVersions(id int, key string) string {
 	got = slices.Sorted(slices.Values(got))
 	actual := func() string { return fmt.Sprintf("Node %d has %s = %v", id, key, got) }
 	received := g.received(id, key)
-	replacement := func(i int) int { // an index into heard, or -1
+	// replacement returns the position in received of a write that replaces write i, or -1 if there
+	// is none.
+	replacement := func(i int) int {
 		return slices.IndexFunc(received, func(j int) bool { return g.writes[j].replaced.has(i) })
 	}
 	for _, i := range received {
@@ -369,6 +381,8 @@ func (g *grader) checkVersions(id int, key string) string {
 		}
 	}
 
+	// Each node numbers its writes to a key consecutively, so the vector must hold the number of
+	// known writes from each node.
 	want := Vector{}
 	history := g.history(g.nodes[id].known, key)
 	for i, w := range g.writes {

@@ -22,6 +22,9 @@ var mistakes = []struct {
 	number     int // the rule's number on the page
 	name, rule string
 }{
+	// The columns are the part of the exercise, the rule's number in README.md, the bug and the
+	// expected verdict. For example, this bug must be caught in part 1 as a violation of rule 1,
+	// and reported as ruleTick.
 	{1, 1, "gossips with itself", ruleTick},
 	{1, 1, "broadcasts", ruleTick},
 	{1, 1, "always chooses its neighbor", rulePeers},
@@ -72,6 +75,8 @@ func TestMistakes_CoverEveryRuleOfThePage(t *testing.T) {
 		covered[fmt.Sprint(m.number)] = true
 	}
 	page, err := os.ReadFile("../README.md")
+	// The rules are the numbered list items in the README. rule[0] is the whole line, and rule[1]
+	// is its number.
 	rules := regexp.MustCompile(`(?m)^(\d+)\. .*`).FindAllStringSubmatch(string(page), -1)
 	if len(rules) == 0 {
 		t.Fatalf("found no rules on the page (read error: %v)", err)
@@ -98,6 +103,8 @@ type altNode struct {
 	peer    int
 }
 
+// Tick gossips with the next node in ID order, wrapping around from Nodes to 1 and skipping this
+// node.
 func (o *altNode) Tick() {
 	n := o.node
 	o.peer = o.peer%n.Nodes + 1
@@ -181,8 +188,11 @@ func (o *altNode) Put(key, value string, seen Vector) {
 			known[v.Node] = max(known[v.Node], v.Number)
 		}
 	case "writes to a nil vector":
+		// This assignment panics if the client has not read the key, because seen is then nil.
 		seen[o.node.ID] = min(seen[o.node.ID], known[o.node.ID])
 	}
+	// The fields are Value, Node, Number and Seen. The write gets this node's next number for the
+	// key.
 	o.mergeVersions(key, []Version{{value, o.node.ID, known[o.node.ID] + 1, seen}}, false)
 }
 

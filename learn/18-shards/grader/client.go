@@ -144,6 +144,8 @@ func (w *watchedClient) collect() {
 	case !w.replied:
 		j.world.Fail(RuleLinearizable, "%s's request \"%v\" is done, although no group has replied OK.", name, r)
 	case r.kind() == shards.Get:
+		// Appends only extend a value, so the result must extend the value at the start of the
+		// request and be a prefix of the current one.
 		if !strings.HasPrefix(value, w.before) || !strings.HasPrefix(now, value) {
 			j.world.Fail(RuleLinearizable, "%s's request \"%v\" returned %q. The value was %q when the request "+
 				"began, and is %q now.", name, r, value, w.before, now)

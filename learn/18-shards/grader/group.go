@@ -19,6 +19,8 @@ import (
 // failing plan and removes the operations that preceded them.
 func (j *Judge) applyScripted(group int, op shards.Op) {
 	m := j.moves[op.Move]
+	// Scripts have no mover to record a move. A Freeze therefore starts one, provided that the
+	// group serves the shard and the previous move has finished.
 	if op.Kind == shards.Freeze && j.server[op.Shard] == group &&
 		j.latest.applied == shards.Drop && op.Move > j.latest.Number {
 		m = j.addMove(shards.Move{Number: op.Move, Shard: op.Shard, From: group})
@@ -112,6 +114,8 @@ func (c *check) clientOp(reply shards.Reply) {
 		earlier = c.executionOf(op)
 	}
 	switch {
+	// This is a retry of an Append that has already taken effect. A group that no longer serves the
+	// shard may reply WrongGroup instead, which the next case handles.
 	case earlier != nil && (c.server[shard] == c.group || reply.Status == shards.OK):
 		c.noEffectRule = RuleOnce
 		if op.Seq == c.lastSeq[op.Client] { // Nobody is waiting for the reply to an older Append.
@@ -131,6 +135,8 @@ func (c *check) clientOp(reply shards.Reply) {
 		c.lastSeq[op.Client] = op.Seq
 		c.executed = append(c.executed, execution{op, c.values[op.Key]})
 		rule := RuleServe
+		// If this Append was rejected earlier and is not executed now, blame the rejection for
+		// leaving a trace.
 		if c.rejected[op.Value] && !strings.HasSuffix(reply.Value, op.Value) {
 			rule = RuleRejected
 		}
@@ -265,6 +271,8 @@ func (c *check) probeValues(rule string, shard int, verb string) {
 
 // probe returns an operation from a client ID that is not otherwise used in the run.
 func probe(kind shards.Kind, key string) shards.Op {
+	// Each combination of a key and a kind (Get is 1, Append is 2) gets its own ID, so that no
+	// probe looks like a retry of another.
 	op := shards.Op{Kind: kind, Key: key, Client: 1000 + 2*int(key[0]) + int(kind), Seq: 1}
 	if kind == shards.Append {
 		op.Value = "<0>"
@@ -291,6 +299,7 @@ func (c *check) probeNotServed(shard int) {
 		}
 	}
 	for _, kind := range []shards.Kind{shards.Get, shards.Append} {
+		// The keys are ordered so that keys[shard] belongs to that shard.
 		if reply := c.replica.Apply(probe(kind, keys[shard])); reply.Status != shards.WrongGroup {
 			name := [...]string{shards.Get: "a Get of", shards.Append: "an Append to"}[kind]
 			c.fail(c.ruleAgainstServing(shard), shard, "would reply \"%v\" to %s %s, although it must not serve "+

@@ -108,6 +108,8 @@ func (s Solution) Build(w *simulator.World) simulator.System { return s.NewJudge
 func (s Solution) NewJudge(w *simulator.World) *Judge {
 	j := &Judge{
 		world: w, solution: s, config: shards.Config{Owners: initialOwners}, server: initialOwners,
+		// latest starts as a placeholder for a finished move, so that the first real move can
+		// begin.
 		moves: map[int]*move{}, latest: &move{applied: shards.Drop},
 		values: map[string]string{}, lastSeq: map[int]int{}, rejected: map[string]bool{},
 		movers: map[int]Mover{}, clients: map[int]*watchedClient{},

@@ -80,6 +80,7 @@ func (j *Judge) checkProgress(next shards.Config) {
 	switch {
 	case next.Moving() && next.Move != m.Move:
 		j.world.Fail(RuleRecord, "The unfinished move %+v was replaced by %+v.", m.Move, next.Move)
+	// A change that keeps both the move and the owners is harmless.
 	case next.Moving() && next.Owners == j.config.Owners:
 	case m.applied < shards.Install:
 		j.world.Fail(RuleComplete, "The configuration changed before group %d had applied the Install of move %d. "+
@@ -123,6 +124,8 @@ func (w *watchedMover) checkSend(group int, op shards.Op) {
 	if op.Kind == shards.Install {
 		receiver = m.To
 	}
+	// The register also proves that Install has committed, if the move has been cleared or the
+	// destination is already the owner.
 	published := j.config.Move != m.Move || j.config.Owners[m.Shard] == m.To
 	const hint = "Does it mistake a late reply for a current one, or keep state in a global variable?"
 	switch {

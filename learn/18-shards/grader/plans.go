@@ -39,7 +39,12 @@ func groupPlans(seeds int) []simulator.Plan {
 	step := func(group int, kind shards.Kind, move int) simulator.Event {
 		return groups.At(0, group, shards.Op{Kind: kind, Move: move})
 	}
-	// Shard 0 moves to group 2, back to group 1, and on to group 3. Clients try both groups along the way.
+	// Shard 0 moves to group 2, back to group 1, and on to group 3. Clients try both groups along
+	// the way.
+	//
+	// The first argument is always the receiving group. For example, add(2, "a", 4) sends group 2
+	// an Append with sequence number 4, and step(1, shards.Freeze, 3) would send group 1 the Freeze
+	// of move 3. Keys "a" and "d" are in shard 0, and "b" is in shard 1.
 	story := []simulator.Event{
 		get(1, "a"), add(1, "a", 1), add(1, "b", 2), add(1, "d", 3), add(2, "a", 4),
 		step(1, shards.Freeze, 1), add(1, "a", 4), step(2, shards.Install, 1), add(2, "a", 4), step(1, shards.Drop, 1),
@@ -78,6 +83,7 @@ func randomScript(seed uint64) simulator.Plan {
 			pendingSteps = pendingSteps[1:]
 		default:
 			from := owners[shard]
+			// Start a move to a random group other than the current owner.
 			owners[shard] = 1 + (from+random.IntN(groups.Count-1))%groups.Count
 			events = append(events, groups.At(0, from, shards.Op{Kind: shards.Freeze, Shard: shard, Move: number}))
 			pendingSteps = []simulator.Event{
@@ -98,7 +104,9 @@ func moverPlans(seeds int) []simulator.Plan {
 		return groups.At(tick, group, shards.Op{Kind: shards.Append, Key: "a", Value: uniqueText(seq), Client: 9, Seq: seq})
 	}
 	// Shard 0 moves to group 2 and back, and then the empty shard 2 moves. The mover must ignore
-	// two of the requests.
+	// two of the requests: the one at tick 1, because group 1 already owns shard 0, and the one at
+	// tick 5, because a move is in progress. The arguments of groups.At are the tick, the node and
+	// the request.
 	alone := simulator.Plan{Nodes: Mover1, Ticks: 60, Calm: calm, Events: []simulator.Event{
 		write(1, 1, 1),
 		groups.At(1, Mover1, MoveRequest{0, 1}),
@@ -109,9 +117,12 @@ func moverPlans(seeds int) []simulator.Plan {
 		groups.At(35, Mover1, MoveRequest{2, 3}),
 	}}
 	together := alone
+	// Nodes is the highest node number in the run, so this adds the second mover.
 	together.Nodes = Mover2
 	return slices.Concat(
 		[]simulator.Plan{alone},
+		// Repeat the plan with one fault at each of its first 18 messages, using delays of up to 24
+		// ticks.
 		groups.Sweep(alone, 18, 24, allEffects...),
 		groups.Sweep(together, 14, 24, groups.Crash, groups.Delay),
 		overtakingPlans(),

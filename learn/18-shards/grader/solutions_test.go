@@ -81,6 +81,7 @@ func TestGrade_NamesTheRuleThatEachMistakeBreaks(t *testing.T) {
 			if result.Rule != rule {
 				t.Errorf("the verdict is %q (%s); want %q", result.Rule, result.Detail, rule)
 			}
+			// The student sees the failing run as a diagram, which must be short enough to read.
 			if rows := strings.Count(result.Story(1000), "\n"); rows == 0 || rows > 45 {
 				t.Errorf("the diagram has %d rows; want 1 to 45. It ends with:\n%s", rows, result.Story(12))
 			}
@@ -91,6 +92,8 @@ func TestGrade_NamesTheRuleThatEachMistakeBreaks(t *testing.T) {
 // plansFor returns the plans that should catch a violation of rule. To save time, it skips the
 // parts before the one that introduces the rule, except in the long test suite.
 func plansFor(rule string) []simulator.Plan {
+	// A rule's text starts with its number. Rules 1 to 9 are for groups, 10 to 15 for movers, and
+	// 16 to 18 for clients. The rules from package groups have no number and yield 0.
 	number, _ := strconv.Atoi(strings.Split(rule, ".")[0])
 	parts := [][]simulator.Plan{groupPlans(5), moverPlans(5), clientPlans(5)}
 	first := 0
@@ -100,6 +103,7 @@ func plansFor(rule string) []simulator.Plan {
 	case number >= 10:
 		first = 1
 	}
+	// suite.Size returns its first argument normally, and its second in the long test suite.
 	return slices.Concat(parts[suite.Size(first, 0):]...)
 }
 
@@ -119,6 +123,7 @@ func TestPage_HasAMistakeForEachRule(t *testing.T) {
 		number, _, _ := strings.Cut(rule, ".")
 		caught[number] = true
 	}
+	// In the README, each rule is a numbered list item that starts with bold text.
 	rules := regexp.MustCompile(`(?m)^(\d+)\. \*\*`).FindAllStringSubmatch(string(page), -1)
 	if len(rules) == 0 {
 		t.Fatal("the page has no numbered rules")
@@ -194,6 +199,8 @@ func (g *flatGroup) Apply(op shards.Op) shards.Reply {
 	repeatBugs := map[shards.Kind]bug{
 		shards.Freeze: "freezes again", shards.Install: "installs again", shards.Drop: "drops again",
 	}
+	// A correct group executes each step of a move only once. The three bugs above also execute a
+	// duplicate.
 	again := g.bug == repeatBugs[op.Kind] && (op.Kind != shards.Freeze || g.owns[op.Shard])
 	if !g.seen[step] || again {
 		g.seen[step] = true
@@ -216,6 +223,7 @@ func (g *flatGroup) move(op shards.Op) {
 	switch op.Kind {
 	case shards.Freeze:
 		g.outbox[op.Shard] = g.extract(op.Shard)
+		// A correct group stops serving the shard here.
 		g.owns[op.Shard] = g.bug == "copies before freezing"
 		if g.bug == "freezes all shards" {
 			clear(g.owns[:])
@@ -287,6 +295,8 @@ func (g *flatGroup) serve(op shards.Op) shards.Reply {
 			return shards.Reply{Status: shards.OK, Value: g.values[op.Key]}
 		case op.Seq == session.Seq:
 			return shards.Reply{Status: shards.OK, Value: session.Value}
+		// No client is waiting for the reply to an older Append, so any status will do as long as
+		// it is not executed again.
 		case op.Seq < session.Seq && g.bug != "recognizes only the latest Append":
 			return shards.Reply{Status: shards.WrongGroup}
 		}
@@ -368,6 +378,7 @@ func (m *eagerMover) Tick(send func(int, shards.Op)) {
 	}
 	step := [2]int{op.Move, int(op.Kind)}
 	m.ticks++
+	// Send a new step immediately, but retry the same step only on every third Tick.
 	if step == m.lastSent && (m.ticks < 3 || m.bug == "mover never retries") {
 		return
 	}
@@ -420,6 +431,7 @@ type cachingClient struct {
 }
 
 func (c *cachingClient) Begin(kind shards.Kind, key, value string) {
+	// Sequence numbers only have to increase. Leaving gaps checks that the grader allows them.
 	c.op = shards.Op{Kind: kind, Key: key, Value: value, Client: c.id, Seq: c.op.Seq + 10}
 	if c.bug == "reuses a sequence number" {
 		c.op.Seq = 1
@@ -434,6 +446,7 @@ func (c *cachingClient) Tick(send func(int, shards.Op)) {
 	}
 	c.ticks++
 	isRetry := c.ticks > 1
+	// Send on the first Tick, and retry on every third Tick after that.
 	if c.ticks%3 != 1 || (isRetry && c.bug == "client never retries") {
 		return
 	}

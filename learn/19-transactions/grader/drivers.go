@@ -80,6 +80,7 @@ func (w *watched) checkSend(group int, op txn.Op) {
 		if !hasOutcome || !w.actOn(op.Outcome) {
 			fail(RuleObey, "%s", w.whyUnsure())
 		}
+		// A driver must stop sending once every participant has confirmed the outcome.
 		if !slices.ContainsFunc(w.participants, func(group int) bool { return !w.confirmed[group] }) {
 			fail(RuleEnds, "all participants have already replied to Finish, so it has nothing left to send")
 		}
@@ -146,6 +147,8 @@ func (d *watchdog) Receive(group int, op txn.Op, reply txn.Reply) {
 		d.recoveries[op.Txn] = &watched{
 			Driver: j.solution.NewRecovery(op.Txn, slices.Clone(reply.Participants)),
 			judge:  j, role: "recovery", id: op.Txn, participants: reply.Participants,
+			// mayCommit is set because a recovery cannot know whether the coordinator has proposed
+			// Committed.
 			yes: map[int]bool{}, confirmed: map[int]bool{}, mayCommit: true,
 		}
 	}

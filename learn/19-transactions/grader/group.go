@@ -36,6 +36,8 @@ func (j *Judge) applyScripted(group int, op txn.Op) {
 		possible = op.Outcome == txn.Aborted || (!missingVote && !r.abandoned)
 		op.Participants = nil
 	case txn.Finish:
+		// Finish must carry the stored decision. Without one, a coordinator may still abort, but it
+		// can then never propose Committed.
 		possible = op.Outcome == cmp.Or(r.decision, txn.Aborted)
 		r.abandoned = r.abandoned || (possible && op.Outcome == txn.Aborted)
 	}
@@ -79,6 +81,7 @@ func (j *Judge) Applied(group int, op txn.Op, reply txn.Reply, replica Group) {
 	}
 	for i, key := range keys {
 		if txn.GroupOf(key) == group {
+			// probeLock uses two transaction IDs for each key.
 			c.probeLock(replica, key, probeID+2*i)
 		}
 	}
@@ -126,6 +129,7 @@ func (c *check) read(key string, reply txn.Reply) {
 	holder, writes := c.holder(key)
 	earlier, known := it.versions[reply.Version]
 	switch {
+	// Locked is always acceptable for a locked key, even if the holder only reads it.
 	case reply.Status == txn.Locked && holder != 0:
 	case writes:
 		c.badReply(RuleReadLock, read, reply, "T%d has prepared a write of %s, and may already have committed",
@@ -134,10 +138,13 @@ func (c *check) read(key string, reply txn.Reply) {
 		c.badReply(RuleRead, read, reply, "no prepared transaction writes key %s, so the correct status is OK", key)
 	case reply.Value != it.value:
 		c.badReply(RuleRead, read, reply, "the committed value is [%s]", it.value)
+	// The group has reused a version from before the latest write.
 	case known && earlier != it.writes:
 		c.culprit = ""
 		c.badReply(RuleRead, read, reply, "%s already had that version before its latest write. Every write needs a "+
 			"new version, whatever its value is", key)
+	// After n writes, a key has had n+1 versions. All of them have been seen already, so the
+	// version changed without a write.
 	case !known && len(it.versions) > it.writes:
 		if c.culprit != RuleFinishOnce {
 			c.culprit = ""
@@ -268,6 +275,8 @@ func (c *check) probeLock(replica Group, key string, id int) {
 	writer.Txn = id + 1
 	writer.Writes = map[string]string{key: "0"}
 	holder, holderWrites := c.holder(key)
+	// A writer conflicts with any lock. A reader must be rejected only by a write lock, because
+	// solutions may let readers share a key.
 	probes := []txn.Op{writer}
 	if holderWrites {
 		probes = append(probes, reader)

@@ -80,6 +80,8 @@ func (j *Judge) checkHistory() {
 	for _, w := range j.attempts {
 		t := listappend.Txn{
 			Client: w.client.node, Form: fmt.Sprint("transaction ", w.id), Call: int64(w.began), Return: int64(w.ended),
+			// The array maps Undecided, Committed and Aborted, in that order, to the checker's
+			// outcomes.
 			Outcome: [...]history.Outcome{history.Unknown, history.OK, history.Failed}[w.reported],
 		}
 		for _, key := range w.request.Keys {
@@ -90,6 +92,7 @@ func (j *Judge) checkHistory() {
 		}
 		txns = append(txns, t)
 	}
+	// Add a final transaction that reads every key, so that the checker also sees the last writes.
 	end := int64(j.world.Now() + 1)
 	last := listappend.Txn{Form: "the final values", Call: end, Return: end, Outcome: history.OK}
 	for _, key := range keys {

@@ -52,10 +52,12 @@ var keys = []string{"a", "b", "c", "d"}
 
 // item is the expected state of a key, derived from the groups' logs.
 type item struct {
-	value    string
-	writes   int         // how many times the key has been written
-	version  int         // the version that the group currently reports
-	versions map[int]int // the value of writes for each version that the group has returned
+	value   string
+	writes  int // how many times the key has been written
+	version int // the version that the group currently reports
+	// versions maps each version that the group has returned to the number of writes that the key
+	// had at that time.
+	versions map[int]int
 }
 
 // record is the expected state of a transaction, derived from the groups' logs.

@@ -141,6 +141,8 @@ func randomScript(seed uint64) simulator.Plan {
 			if random.IntN(4) > 0 {
 				*next = append(*next, s.commit...)
 			}
+			// Every script ends with an abort, in case its commit is impossible. The judge skips
+			// the operations that contradict the outcome.
 			*next = append(*next, s.abort...)
 		case len(events) > 0 && random.IntN(5) == 0:
 			events = append(events, events[random.IntN(len(events))])
@@ -192,6 +194,8 @@ func coordinatorPlans(seeds int) (plans []simulator.Plan) {
 		groups.At(1, Ben, listRequest(2, "b", "a")),
 	}}
 	plans = slices.Concat(plans,
+		// Repeat the plan with one fault at each of its first 20 messages, using delays of up to 9
+		// ticks.
 		groups.Sweep(alone, 20, 9, groups.Lose, groups.Delay, groups.Duplicate),
 		groups.Sweep(rivals, 24, 12, groups.Lose, groups.Delay, groups.Duplicate))
 
@@ -207,6 +211,8 @@ func coordinatorPlans(seeds int) (plans []simulator.Plan) {
 		}})
 	}
 
+	// Reuse the random plans without the recovery node. Remove the client crashes too, because
+	// nothing would release their locks.
 	for _, plan := range randomPlans(seeds) {
 		plan.Nodes = Ben
 		plan.Events = slices.DeleteFunc(plan.Events, func(e simulator.Event) bool {

@@ -82,6 +82,7 @@ func TestGrade_NamesTheRuleThatEachMistakeBreaks(t *testing.T) {
 			if result.Rule != rule {
 				t.Errorf("the grader reported %q (%s), want %q", result.Rule, result.Detail, rule)
 			}
+			// The student sees the failing run as a diagram, which must be short enough to read.
 			if rows := strings.Count(result.Story(1000), "\n"); rows == 0 || rows > 45 {
 				t.Errorf("the diagram has %d rows; want 1 to 45. It ends with:\n%s", rows, result.Story(12))
 			}
@@ -92,15 +93,20 @@ func TestGrade_NamesTheRuleThatEachMistakeBreaks(t *testing.T) {
 // plansFor returns the plans to run for a mistake. To save time, it skips the parts of grading that
 // come before the one that detects the mistake, except in long test runs.
 func plansFor(mistake bug, rule string) []simulator.Plan {
+	// A rule's text starts with its number. Rules 1 to 10 are for groups, and the rest are for
+	// coordinators and recovery.
 	number, _ := strconv.Atoi(strings.Split(rule, ".")[0])
 	parts := [][]simulator.Plan{groupPlans(5), coordinatorPlans(5), recoveryPlans(5)}
 	first := 0
 	switch {
+	// Only a recovery can store a decision that differs from the coordinator's proposal, so the
+	// coordinator bug here also needs the third part.
 	case strings.HasPrefix(string(mistake), "recovery"), mistake == "coordinator ignores the decision":
 		first = 2
 	case number >= 11:
 		first = 1
 	}
+	// suite.Size returns its first argument normally, and its second in the long test suite.
 	return slices.Concat(parts[suite.Size(first, 0):]...)
 }
 
@@ -134,6 +140,8 @@ func TestPage_HasAMistakeForEachRule(t *testing.T) {
 // The other rules catch every mistake before it can affect the history, so this test disables them
 // to exercise the serializability check.
 func TestHistory_RevealsMistakesWithoutTheOtherRules(t *testing.T) {
+	// This plan invites write skew. T1 writes b and reads a, while T2 writes a and reads b. They
+	// must not both commit without one seeing the other's write.
 	skew := simulator.Plan{Nodes: Recovery, Ticks: 40, Calm: calm, Events: []simulator.Event{
 		groups.At(1, Ana, listRequest(1, "b", "a")),
 		groups.At(1, Ben, listRequest(2, "a", "b")),
@@ -143,6 +151,7 @@ func TestHistory_RevealsMistakesWithoutTheOtherRules(t *testing.T) {
 	slow.Events = append(slices.Clone(skew.Events), simulator.Event{At: 9, Kind: simulator.Cut, Nodes: []int{Ana}})
 	for _, mistake := range []bug{"validates only writes", "locks only writes"} {
 		solution := mistake.solution()
+		// Run skew once for the loss of each of its first 12 messages, and then run slow.
 		result := simulator.Find(append(groups.Sweep(skew, 12, 3, groups.Lose), slow),
 			func(w *simulator.World) simulator.System {
 				j := solution.NewJudge(w)
@@ -369,6 +378,7 @@ func (d *serialDriver) Tick(send func(int, txn.Op)) {
 	}
 	op := txn.Op{Txn: d.txn.ID}
 	switch {
+	// The driver sends nothing once it is done, or if one of the next two bugs applies.
 	case d.finished == len(d.participants):
 	case d.isRecovery && d.bug == "recovery does nothing":
 	case d.outcome != txn.Undecided && d.bug == "leaves Finish to recovery":

@@ -36,6 +36,8 @@ func (m *membership) phases() []phase {
 	if m.is == "loses its configuration in a snapshot" {
 		base.Configuration = raft.Configuration{Voters: raft.NewSet(1, 2, 3)}
 	}
+	// Discard the phases that the snapshot now covers or whose entries have been removed from the
+	// log. Then add any that were appended since the last call.
 	m.history = slices.DeleteFunc(m.history, func(p phase) bool {
 		isGone := p.index > m.LastIndex() || m.Log[p.index].Term != p.term
 		return p.index <= base.index || (isGone && m.is != "keeps a truncated configuration")
@@ -129,6 +131,8 @@ func (m *membership) MayCampaign() bool {
 	case m.is == "stops campaigning before its removal is committed":
 		return false
 	}
+	// A removed voter may campaign until its removal is committed, because it may be the only node
+	// whose log is recent enough to win.
 	return p.index > m.Commit && m.phaseAt(p.index-1).voters().Has(m.ID)
 }
 
@@ -149,6 +153,7 @@ func (m *membership) Step(reply raft.Message) {
 	if m.Role == raft.Leader && reply.Kind == raft.AppendReply && isCurrent && isOK {
 		m.matched[reply.From] = max(m.matched[reply.From], reply.Index)
 		if m.is == "promotes a learner on its first confirmation" {
+			// This index is beyond any log, so the learner appears to have caught up.
 			m.matched[reply.From] = 1 << 30
 		}
 		if m.is == "enters the next phase in Step" {
@@ -167,6 +172,7 @@ func (m *membership) Change(voters raft.Set) error {
 		}
 		return raft.ErrChangeInProgress
 	}
+	// If the change adds no nodes, there are no learners, so it can start in the joint phase.
 	next := raft.Configuration{Voters: p.Voters, Next: voters, Joint: voters&^p.Voters == 0}
 	switch m.is {
 	case "only pretends to begin a change":
@@ -201,6 +207,8 @@ func (m *membership) Advance() {
 	case p.Joint && m.is == "stays joint as a new leader" && !m.began:
 	case p.Joint && (isCommitted || m.is == "leaves an uncommitted joint configuration"):
 		m.propose(raft.Command{Config: raft.Configuration{Voters: p.Next}})
+	// The learners are the nodes in Next that are not yet voters. Once they have caught up, enter
+	// the joint phase.
 	case p.Next != 0 && isCommitted && m.haveCaughtUp(p.Next&^p.Voters):
 		m.target = 0
 		next := raft.Configuration{Voters: p.Voters, Next: p.Next, Joint: true}

@@ -39,16 +39,20 @@ func TestSearch_AcceptsEveryCombinationOfCorrectSolutions(t *testing.T) {
 	first.Snapshots = reference16.New
 	first.Membership = reference17.New
 	names := []string{"first", "second"}
+	// earlier supplies the parts for steps 11 to 13, and later those for steps 16 and 17. "first"
+	// is the reference solution, and "second" is the one in this package.
 	for i, earlier := range []raft.Parts{first, second} {
 		for j, later := range []raft.Parts{first, second} {
 			t.Run(names[j]+" on "+names[i], func(t *testing.T) {
 				parts := earlier
 				parts.Snapshots = later.Snapshots
+				// Without a Membership part, the grader tests step 16. With one, it tests step 17.
 				for _, parts.Membership = range []func(*raft.Core, func(raft.Command)) raft.Membership{
 					nil, later.Membership,
 				} {
 					failure := grader.Grade(parts)
 					if failure == nil {
+						// Try 200 random runs, which is more than Grade does.
 						failure = grader.Search(parts, 200)
 					}
 					if failure != nil {

@@ -88,7 +88,10 @@ func (s *snapshots) Restore(sessions string) {
 }
 
 func (s *snapshots) Compact(applied int, table func() string) (raft.Snapshot, bool) {
+	// A prepared snapshot is useless if it is not ahead of the current one, or would leave too many
+	// applied entries in the log.
 	isUseless := func(p raft.Snapshot) bool { return p.Index <= s.Snapshot.Index || p.Index < applied-raft.MaxApplied }
+	// Prepare a snapshot whenever at least two more entries have been applied.
 	if last := len(s.prepared) - 1; last < 0 || applied >= s.prepared[last].Index+2 {
 		s.prepared = append(s.prepared,
 			raft.Snapshot{Index: applied, Term: s.Log[applied].Term, Table: table(), Sessions: s.encodeSessions()})
@@ -97,6 +100,7 @@ func (s *snapshots) Compact(applied int, table func() string) (raft.Snapshot, bo
 	if applied-s.Snapshot.Index <= raft.MaxApplied && (s.is != "compacts eagerly" || len(s.prepared) == 0) {
 		return raft.Snapshot{}, false
 	}
+	// Adopt the oldest usable snapshot, which keeps the most entries in the log.
 	snapshot := s.prepared[0]
 	switch s.is {
 	case "never compacts":
@@ -159,6 +163,8 @@ func (s *snapshots) Incoming(m raft.Message) raft.Message {
 		s.Send(raft.Message{Kind: raft.AppendReply, To: m.From, OK: true, Index: m.PrevIndex + len(m.Entries)})
 		return raft.Message{}
 	}
+	// The Append starts inside the snapshot. Trim the entries that the snapshot covers, so that the
+	// message starts right after it.
 	m.Entries = m.Entries[min(len(m.Entries), s.Snapshot.Index-m.PrevIndex):]
 	m.PrevIndex = s.Snapshot.Index
 	m.PrevTerm = s.Snapshot.Term
@@ -183,6 +189,7 @@ func (s *snapshots) receive(m raft.Message) raft.Message {
 	case s.is == "always discards its log" && !isStale:
 		s.Log = s.Log[:1]
 		s.Snapshot = snapshot
+	// The node already has the snapshot's entries, so there is nothing to install.
 	case isStale || matches:
 	case s.is == "keeps a conflicting suffix", s.is == "keeps a conflicting suffix of a later term" && isLater:
 		s.Snapshot = snapshot
@@ -200,6 +207,8 @@ func (s *snapshots) receive(m raft.Message) raft.Message {
 	if s.is == "does not raise its commit index" {
 		probe.Commit = 0
 	}
+	// The Append must not start inside the node's own snapshot, where the entries have been
+	// discarded.
 	if snapshot.Index < s.Snapshot.Index {
 		snapshot = s.Snapshot
 	}

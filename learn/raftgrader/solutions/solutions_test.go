@@ -20,6 +20,9 @@ var mistakes = []struct {
 	is     variant
 	rule   string
 }{
+	// The columns are the course step, the rule's number in that step's README, the bug and the
+	// expected verdict. For example, this bug breaks rule 1 of step 11. The grader must report
+	// RuleGrantVote, because the stale vote makes the node reject a valid candidate.
 	{11, 1, "keeps its vote in a new term", grader.RuleGrantVote},
 	{11, 1, "ignores the term of a reply", grader.RuleNewerTerm},
 	{11, 1, "stays the leader in a newer term", grader.RuleNewerTerm},
@@ -220,6 +223,8 @@ func TestGrade_NamesTheRuleThatAWrongSolutionBreaks(t *testing.T) {
 }
 
 func TestGrade_NamesTheEventThatResetATimer(t *testing.T) {
+	// Each variant resets its election timer when it must not. The value is the phrase with which
+	// the report must name that event.
 	for is, want := range map[variant]string{
 		"resets its timer when it denies a vote": "when it refused a vote",
 		"resets its timer on any newer term":     "when it adopted a newer term",
@@ -244,6 +249,7 @@ func TestMistakes_CoverEveryDocumentedRule(t *testing.T) {
 			t.Fatalf("found no numbered rules in %s/README.md (error: %v)", dir, err)
 		}
 		for _, rule := range rules {
+			// dir[:2] is the step's number, and rule[1] is the number of a list item in its README.
 			if !covered[dir[:2]+"/"+rule[1]] {
 				t.Errorf("%s: no entry in mistakes breaks rule %s", dir, rule[0])
 			}
@@ -251,6 +257,9 @@ func TestMistakes_CoverEveryDocumentedRule(t *testing.T) {
 	}
 }
 
+// Figure 8 of the Raft paper shows that an entry from an older term can be overwritten even after
+// it has reached a majority. The grader must let this mistake play out until the entry is lost, so
+// that the student sees the harm.
 func TestGrade_ShowsTheLostEntryOfFigure8(t *testing.T) {
 	failure := grader.Grade(variant("counts copies of an old entry").parts(12))
 	if failure == nil || !strings.Contains(failure.Detail, "will overwrite that entry") {

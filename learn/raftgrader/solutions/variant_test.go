@@ -78,6 +78,7 @@ func (e *election) reset() {
 	case "has a fixed timeout":
 		e.timeout = raft.ElectionTicks
 	case "chooses its timeout only once":
+		// cmp.Or keeps the existing timeout unless it is still 0.
 		e.timeout = cmp.Or(e.timeout, raft.ElectionTicks+random)
 	case "has timeouts that are too short":
 		e.timeout = raft.ElectionTicks/2 + random
@@ -170,6 +171,7 @@ func (e *election) Step(m raft.Message) {
 	if e.Role != raft.Leader && e.resetsOn(m) {
 		e.reset()
 	}
+	// Heartbeat is the last of the message kinds that step 11 introduces.
 	if e.is == "ignores message kinds from later steps" && m.Kind > raft.Heartbeat {
 		return
 	}
@@ -223,6 +225,7 @@ func (e *election) Step(m raft.Message) {
 		if isNew && (m.OK || e.is == "counts rejections as votes") {
 			e.voters = append(e.voters, m.From)
 		}
+		// voters lists only peers, so add the candidate's own vote.
 		votes := len(e.voters) + 1
 		if e.is == "does not count its own vote" {
 			votes--
@@ -353,6 +356,8 @@ func (r *replication) Step(m raft.Message) {
 	if !m.OK {
 		if r.is == "moves back past the placeholder" {
 			r.next[m.From]--
+			// A rejection echoes the Append's PrevIndex. Move back only if it refers to the current
+			// attempt, so that duplicates have no effect.
 		} else if m.Index == r.next[m.From]-1 && r.is != "never decrements the next index" {
 			r.next[m.From] = max(1, m.Index)
 		}
@@ -375,6 +380,8 @@ func (r *replication) commit() {
 	if r.is != "does not count its own copy" {
 		r.match[r.ID] = r.LastIndex()
 	}
+	// With the match indexes in ascending order, the one at position (Nodes-1)/2 is the highest
+	// index that a majority has reached. match[0] is unused, because IDs start at 1.
 	index := slices.Sorted(slices.Values(r.match[1:]))[(r.Nodes-1)/2]
 	if r.is == "commits with half of the nodes" {
 		index = slices.Sorted(slices.Values(r.match[1:]))[r.Nodes/2]
@@ -404,6 +411,7 @@ func (r *replication) accept(m raft.Message) bool {
 	}
 	index := m.PrevIndex + 1
 	entries := m.Entries
+	// Skip the entries that the log already has, so that a delayed message does not truncate it.
 	for len(entries) > 0 && index < len(r.Log) && (r.Log[index] == entries[0] || r.is == "keeps conflicting entries") {
 		index++
 		entries = entries[1:]
@@ -530,6 +538,7 @@ func (r *reads) Ready() (ids []int) {
 		if r.is == "waits for all confirmations" && len(followers) < r.Nodes-1 {
 			continue
 		}
+		// Together with the leader itself, Nodes/2 followers form a majority.
 		isConfirmed := len(followers) >= r.Nodes/2
 		if r.usesQuorum {
 			isConfirmed = r.Quorum(raft.NewSet(append(followers, r.ID)...).Has)
@@ -559,6 +568,8 @@ func (s *sessions) Apply(command raft.Command, execute func() protocol.Reply) pr
 	if seen && s.is != "executes every attempt" {
 		return reply
 	}
+	// A client that gives up on a write leaves a gap in its sequence numbers. This variant never
+	// executes the writes after such a gap.
 	if s.is == "waits for an abandoned write" && command.Seq > len(s.replies[command.Client])+1 {
 		return s.replies[command.Client][len(s.replies[command.Client])]
 	}

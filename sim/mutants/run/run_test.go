@@ -37,11 +37,17 @@ func TestTwo_IsTwo(t *testing.T) { if two != 2 { t.Error("not two") } }
 func TestTwo_IsBroken(t *testing.T) { t.Error("always") }
 `)
 	trials := newTrials(t.TempDir())
+	// Each row lists the test named in the patch's header, the value that the patch assigns to the
+	// constant two, and a substring of the expected error. Only the first mutant counts as caught,
+	// so it expects no error.
 	for _, c := range []struct{ test, value, want string }{
 		{"TestTwo_IsTwo", "3", ""},
+		// This patch does not change the value.
 		{"TestTwo_IsTwo", "1 + 1", "passes with the patch"},
+		// The identifier three is undefined.
 		{"TestTwo_IsTwo", "three", "the build fails"},
 		{"TestTwo_IsBroken", "3", "does not pass without the patch"},
+		// Running a test that does not exist exits with status 0, but must not count as a pass.
 		{"TestTwo_IsMissing", "3", "does not pass without the patch"},
 	} {
 		write(mutants.Dir+"/two.patch", "Two is wrong.\n\nTest: go test -run "+c.test+" ./sum\n\n"+
@@ -55,6 +61,7 @@ func TestTwo_IsBroken(t *testing.T) { t.Error("always") }
 			t.Errorf("%s with two = %s: got error %v, want %q; output:\n%s", c.test, c.value, err, c.want, output)
 		}
 	}
+	// Patches are applied through an overlay, so the source file must be untouched.
 	if text, err := os.ReadFile("sum/sum.go"); string(text) != source {
 		t.Errorf("after the trials, the source file contains %q (error: %v), want it unchanged", text, err)
 	}
@@ -62,6 +69,8 @@ func TestTwo_IsBroken(t *testing.T) { t.Error("always") }
 
 func TestTable_MovesOneMutantAndKeepsTheOthers(t *testing.T) {
 	const head = "before\n| searched on | first failing seed | mutants |\n| --- | --: | --- |\n"
+	// Record that seed 12 found mutant b on a later date. Mutant b must leave the row that it
+	// shares with c, and the rows must be sorted by newest date and then by seed (9 before 10).
 	got, err := updateTable(head+"| 2026-01-01 | 10 | a |\n| 2026-01-01 | 9 | b, c |\n\nafter\n", "b", "2026-02-02 | 12")
 	want := head + "| 2026-02-02 | 12 | b |\n| 2026-01-01 | 9 | c |\n| 2026-01-01 | 10 | a |\n\nafter\n"
 	if got != want || err != nil {
@@ -72,6 +81,8 @@ func TestTable_MovesOneMutantAndKeepsTheOthers(t *testing.T) {
 	}
 }
 
+// The table in the documentation must list exactly the mutants that have a Simulator line, and the
+// simulator must accept the flags on each such line.
 func TestTable_ListsEveryMutantWithValidSimulatorFlags(t *testing.T) {
 	t.Chdir(root)
 	all, err := choose(nil)

@@ -65,5 +65,6 @@ func updateTable(text, name, result string) (string, error) {
 // orders seeds numerically within a date.
 func byDateAndSeed(a, b string) int {
 	const dateLen = len(time.DateOnly)
+	// Comparing lengths before text sorts seed 9 before seed 10.
 	return cmp.Or(cmp.Compare(b[:dateLen], a[:dateLen]), len(a)-len(b), cmp.Compare(a, b))
 }

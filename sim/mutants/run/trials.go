@@ -64,6 +64,8 @@ func (t *trials) test(m *mutants.Mutant) (output string, err error) {
 		return "", fmt.Errorf("%s passes with the patch", m.Test)
 	case strings.Contains(output, "panic: test timed out"):
 		return output, errors.New("the test hangs with the patch")
+	// The bug was detected. A panic counts too, since one in a background goroutine ends the
+	// process without a FAIL line.
 	case strings.Contains(output, "--- FAIL: "+m.Test+" "), strings.Contains(output, "\npanic: "):
 		return output, nil
 	}

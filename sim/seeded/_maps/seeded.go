@@ -13,6 +13,8 @@ import (
 // its children in one.
 func seededHash(typ *abi.MapType, key unsafe.Pointer, seed uintptr) uintptr {
 	t := typ.Key
+	// For a non-nil interface key, use its dynamic type. The key's first word points to that type
+	// if the interface is empty, and to an itab otherwise.
 	if i := t.InterfaceType(); i != nil && *(*unsafe.Pointer)(key) != nil {
 		if t = *(**abi.Type)(key); len(i.Methods) > 0 {
 			t = (*(**abi.ITab)(key)).Type

@@ -37,6 +37,7 @@ var seeded struct {
 // number is drawn.
 func seededInit() {
 	const name = "SEED="
+	// The environment follows the arguments and their nil terminator in argv.
 	for i := argc + 1; GOARCH != "wasm" && argv_index(argv, i) != nil; i++ {
 		if s := gostringnocopy(argv_index(argv, i)); len(s) > len(name) && s[:len(name)] == name {
 			seeded.variable = s
@@ -112,8 +113,10 @@ func seededPick(pp *p) {
 			return
 		}
 		r := seededNext(&seeded.pick)
+		// Scale the upper 32 bits of r to a queue position below n.
 		seededToHead(pp, uint32(r>>32*uint64(n)>>32))
 		if !seededHold(seededQueue(pp, 0).ptr()) {
+			// Each goroutine switch takes up to about 2 µs of simulated time.
 			faketime += int64(r & 2047)
 			seeded.reads = 0
 			seeded.maps = seededNext(&r)

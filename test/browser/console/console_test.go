@@ -84,9 +84,11 @@ func TestConsole_ChartsMoveUnderLoad(t *testing.T) {
 		}
 	}()
 	p := browser.Open(t, pageURL(n, ""))
+	// The first chart shows the operations. It must list the GETs and report a nonzero rate.
 	const operations = `document.querySelector('.chart')`
 	p.Wait(operations + `?.querySelector('ul')?.textContent.includes('native.GET')`)
 	p.Wait(`parseFloat(` + operations + `.querySelector('strong').textContent) > 0`)
+	// The line must move: "d" is the attribute that holds the SVG path.
 	before := browser.Value[string](p, operations+`.querySelector('.line').getAttribute('d')`)
 	p.Wait(fmt.Sprintf(`%s.querySelector('.line').getAttribute('d') !== %q`, operations, before))
 	p.Wait(`document.querySelector('.calls')?.textContent.includes('native.GET')`)
@@ -105,6 +107,7 @@ func TestConsole_DrainButtonDrainsANode(t *testing.T) {
 	put(t, connect(t, c.Addrs()[0], client.Options{}), "a", "b", "c")
 	p := browser.Open(t, pageURL(c.Nodes()[0], "cluster"))
 	const lastRow = `document.querySelector('#cluster tbody tr:last-child')`
+	// Click Drain for the last node. Nothing may happen until the dialog is confirmed.
 	p.Wait(lastRow + `?.textContent.includes('Drain')`)
 	p.Click("#cluster tbody tr:last-child button")
 	p.Wait(`document.querySelector('dialog[open]')?.textContent.includes('move to other nodes')`)
@@ -113,6 +116,7 @@ func TestConsole_DrainButtonDrainsANode(t *testing.T) {
 	}
 	p.Click("dialog .main")
 	p.Wait(lastRow + `.textContent.includes('draining')`)
+	// The drain is complete when the node's leader and replica counts have both dropped to zero.
 	p.Wait(lastRow + `.children[4].textContent === '0' && ` + lastRow + `.children[3].textContent === '0'`)
 	p.Click("#cluster tbody tr:last-child button") // the button is now "Cancel drain"
 	p.Wait(`document.querySelector('dialog[open]')`)
@@ -132,6 +136,7 @@ func TestConsole_KeyBrowserFindsAKeyAndChangesIt(t *testing.T) {
 	p.Click(".list .link")
 	p.Wait(`document.querySelector('.value textarea')?.value === 'value of cart:1'`)
 	browser.Value[any](p, `document.querySelector('.value textarea').value = 'new', null`)
+	// Save the edited value, and wait for the confirmation (the element #told).
 	p.Click(".value .main")
 	p.Wait(`!document.querySelector('#told').hidden`)
 	if v, err := db.Get(t.Context(), "cart:1"); err != nil || string(v) != "new" {
@@ -139,6 +144,7 @@ func TestConsole_KeyBrowserFindsAKeyAndChangesIt(t *testing.T) {
 	}
 	// Wait for the new size, because the buttons are redrawn along with it.
 	p.Wait(`document.querySelector('.value').textContent.includes('· 3 B')`)
+	// Delete the key, which leaves no match for the search.
 	p.Click(".value .danger")
 	p.Wait(`document.querySelector('dialog[open]')`)
 	p.Click("dialog .main")
@@ -149,6 +155,7 @@ func TestConsole_KeyBrowserShowsElements(t *testing.T) {
 	n := startNode(t)
 	p := browser.Open(t, pageURL(n, "commands"))
 	p.Wait(`document.activeElement?.getAttribute('aria-label') === 'Command'`)
+	// Create a hash, a list and a stream on the Commands page. "…" marks a pending reply.
 	for i, command := range []string{"HSET cart apple 2", "RPUSH queue first second", "XADD log 1-1 user ann"} {
 		p.Press(command)
 		p.Press("\r")
@@ -171,6 +178,7 @@ func TestConsole_CommandsAreExecuted(t *testing.T) {
 		p.Press(c.line + "\r")
 		p.Wait(fmt.Sprintf(`document.querySelector('.output li:last-child pre')?.textContent.startsWith(%q)`, c.want))
 	}
+	// A prefix suggests the command's name. Tab completes it, and the hint then shows the syntax.
 	p.Press("hincrbyf")
 	p.Wait(`document.querySelector('.hint').textContent === 'HINCRBYFLOAT'`)
 	p.Press("\t")
@@ -232,6 +240,7 @@ func TestConsole_OverviewReportsAnUnusableArchive(t *testing.T) {
 	}
 	p := browser.Open(t, pageURL(n, ""))
 	const first = `document.querySelector('main:not([hidden])')`
+	// The headline is healthy while the archive directory is usable.
 	p.Wait(first + `?.querySelector('h1 .good')`)
 	// Replace the directory with a file, so that the node cannot recreate the archive.
 	suite.EventuallySucceeds(t, func() error { return errors.Join(os.RemoveAll(mount), os.WriteFile(mount, nil, 0o600)) })

@@ -27,8 +27,10 @@ func TestConsole_ShowsTheHistoryOfAKeyOnRequest(t *testing.T) {
 	p.Wait(`document.querySelector('.elements')`)
 	clickButton(p, ".history", "Show history")
 	p.Wait(`/the beginning.*HSET cart note "<b>two words.*KiB more.*FLUSHALL, by default/s.test(` + history + `)`)
+	// The long value must not make the table scroll horizontally.
 	p.Wait(`(e => e.scrollWidth <= e.clientWidth)(document.querySelector('.history .wide'))`)
 
+	// Switch to the deleted key. The path consists of the database number and the key.
 	p.Wait(`(location.hash = '#/keys/0/gone', ` + history + `.includes('History of gone'))`)
 	// Start loading the history and cancel it with a second click, before any reply can arrive.
 	// Loading it again must then work.

@@ -44,6 +44,8 @@ func TestConsole_ValuesCanBePagedSortedAndEdited(t *testing.T) {
 		t.Helper()
 		p.Wait(fmt.Sprintf(`(r => r.length + ' ' + r[0] + ' to ' + r.at(-1))(%s) === %q`, elements, want))
 	}
+	// A sorted set is shown in pages of 100, highest score first. A row is a member and its score,
+	// so the first page runs from "p250 250" to "p151 151".
 	clickButton(p, ".list", "board")
 	waitForRows("100 p250 250 to p151 151")
 	clickButton(p, ".value", "Next")
@@ -51,19 +53,25 @@ func TestConsole_ValuesCanBePagedSortedAndEdited(t *testing.T) {
 	clickButton(p, ".value", "lowest first")
 	waitForRows("100 p1 1 to p100 100")
 
+	// A stream is shown newest first.
 	clickButton(p, ".list", "log")
 	waitForRows("100 250-0 n: 250 to 151-0 n: 151")
 	clickButton(p, ".value", "Next")
 	waitForRows("100 150-0 n: 150 to 51-0 n: 51")
+	// The group has 7 pending and 243 unread entries, and its last delivered ID is 7-0. All 7
+	// pending entries belong to the consumer "worker".
 	p.Wait(`/billing\s+7\s+243\s+7-0\s+↳ worker\s+7/.test(document.querySelector('.groups').innerText)`)
 
 	// The ID is 2^53+1, which JavaScript would round if the page parsed it as a number.
 	clickButton(p, ".list", "doc")
 	p.Wait(fmt.Sprintf(`document.querySelector('.json')?.textContent === %q`,
 		"{\n  \"id\": 9007199254740993,\n  \"a\": [\n    \"x, y\"\n  ]\n}"))
+	// A Bloom filter shows its parameters. BF.ADD creates it with a capacity of 100.
 	clickButton(p, ".list", "seen")
 	p.Wait(`document.querySelector('.value').textContent.includes('Capacity100')`)
 
+	// A JSON document can be edited. After saving, the editor shows the value as the server stores
+	// it, so 1.50 becomes 1.5.
 	clickButton(p, ".list", "order")
 	const editor = `document.querySelector('textarea[aria-label=Document]')`
 	p.Wait(fmt.Sprintf(`%s?.value === %q`, editor, "{\n  \"id\": 9007199254740993\n}"))
@@ -71,6 +79,7 @@ func TestConsole_ValuesCanBePagedSortedAndEdited(t *testing.T) {
 	clickButton(p, ".value", "Save")
 	p.Wait(fmt.Sprintf(`%s?.value === %q`, editor, "[\n  1.5\n]"))
 
+	// When a list is shown from its tail, each row starts with a negative index.
 	clickButton(p, ".list", "queue")
 	clickButton(p, ".value", "tail first")
 	waitForRows("3 -1 a to -3 a")
@@ -86,8 +95,11 @@ func TestConsole_ValuesCanBePagedSortedAndEdited(t *testing.T) {
 	clickButton(p, ".elements", "Remove")
 	clickButton(p, "dialog[open]", "Remove")
 	p.Wait(`document.querySelector('dialog[open]')?.textContent.includes('has changed')`)
+	// Remove has failed, because index -1 now refers to the other client's element instead of the
+	// displayed row. Dismiss the dialog.
 	clickButton(p, "dialog[open]", "Cancel")
 
+	// Add a field to a hash, and then append a digit to the first field's value.
 	clickButton(p, ".list", "cart")
 	waitForRows("1 apple 2 to apple 2")
 	p.Click(".add input")
@@ -98,6 +110,7 @@ func TestConsole_ValuesCanBePagedSortedAndEdited(t *testing.T) {
 	clickButton(p, "dialog[open]", "Save")
 	waitForRows("2 apple 20 to pear 3")
 
+	// Delete all listed keys.
 	clickButton(p, ".list", "Delete these…")
 	clickButton(p, "dialog[open]", "Delete")
 	p.Wait("document.querySelector('.list').textContent.includes('No keys match')")
@@ -109,6 +122,7 @@ func TestConsole_MemoryScanDrawsATreemapOfTheReadableKeys(t *testing.T) {
 		redis.call('SET', 'secret', 'v')
 		redis.call('SELECT', 3)
 		redis.call('SETRANGE', 'big', 1000000, 'x')`)
+	// Hide the key "secret" from the console's user, which leaves 12,001 readable keys.
 	send(t, n.Addr(), "ACL", "SETUSER", "default", "resetkeys", "~user:*", "~big")
 	p := browser.Open(t, pageURL(n, "memory"))
 	p.Resize(1280, 800)
@@ -117,8 +131,10 @@ func TestConsole_MemoryScanDrawsATreemapOfTheReadableKeys(t *testing.T) {
 	p.Wait(`/Incomplete.*canceled/.test(document.querySelector('.scanned').textContent)`)
 	clickButton(p, "#memory", "Scan")
 	p.Wait(`document.querySelector('.scanned').textContent.includes('All 12,001 keys')`)
+	// The 1 MB value must dominate the treemap.
 	p.Wait(`document.querySelector('.treemap [title^=big]').clientWidth > 600`)
 	p.Wait(`[...document.querySelectorAll('#memory .wide')].every(e => e.scrollWidth <= e.clientWidth)`)
+	// Zoom in on "user:". Each of its three prefixes holds a third of the 12,000 keys.
 	p.Wait(`(document.querySelector('.treemap [title^=user]').click(), true)`)
 	p.Wait(`/user:2:\s+4,000/.test(document.querySelector('.by-prefix').innerText)`)
 	p.Click(".biggest a")
@@ -144,6 +160,7 @@ func TestConsole_HashShowsWhenItsFieldsExpire(t *testing.T) {
 	runScript(t, n, `redis.call('HSET', 'user', 'name', 'Ann', 'token', 'x')
 		redis.call('HEXPIRE', 'user', 9000, 'FIELDS', 1, 'token')`)
 	p := browser.Open(t, pageURL(n, "keys/0/user"))
+	// A dash means that the field never expires. 9000 seconds are 2.5 hours.
 	p.Wait(`/^name Ann –,token x 2 h/.test(` + elements + `.sort().join())`)
 }
 

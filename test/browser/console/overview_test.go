@@ -65,6 +65,7 @@ func TestConsole_OverviewShowsClusterErrorsAndAKilledNodeWithinFiveSeconds(t *te
 	victim := exec.Command(os.Args[0])
 	victim.Env = append(os.Environ(), "CONSOLE_TEST_NODE="+dir+"\n"+first.PeerAddr())
 	victim.Stderr = os.Stderr
+	// The child blocks on this pipe, so it cannot outlive the test process.
 	if _, err := victim.StdinPipe(); err != nil {
 		t.Fatal(err)
 	}
@@ -90,6 +91,7 @@ func TestConsole_OverviewShowsClusterErrorsAndAKilledNodeWithinFiveSeconds(t *te
 		p.Wait(fmt.Sprintf(`document.querySelector(%q)?.textContent.includes(%q)`, selector, text))
 	}
 	waitForText("#state.good", "healthy · 3 of 3 nodes up")
+	// On the child's node, cause an event (FLUSHALL) and three errors (INCR of a non-number).
 	send(t, address, "FLUSHALL")
 	send(t, address, "SET", "k", "text")
 	for range 3 {
@@ -98,6 +100,7 @@ func TestConsole_OverviewShowsClusterErrorsAndAKilledNodeWithinFiveSeconds(t *te
 	waitForText("#errors", "3 errors")
 	waitForText(".events", "flushall by user default")
 
+	// Kill the node, and measure how long the page takes to report it.
 	if err := victim.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
@@ -118,6 +121,7 @@ func TestConsole_OverviewShowsClusterErrorsAndAKilledNodeWithinFiveSeconds(t *te
 func TestConsole_OverviewShowsTheTextOfErrors(t *testing.T) {
 	n := startNode(t)
 	p := browser.Open(t, pageURL(n, ""))
+	// LPOP fails on a string. In textContent, the command's name and the error run together.
 	resptest.Dial(t, n.Addr()).DoAll("SET k text", "LPOP k")
 	p.Wait(`document.querySelector('.failures:not([hidden])')?.textContent.includes('lpopWRONGTYPE Operation against')`)
 }

@@ -21,12 +21,14 @@ func TestConsole_ListsIndexesAndSearchesThem(t *testing.T) {
 
 	const results = `document.querySelector('.query').innerText`
 	clickButton(p, ".indexes", "pets")
+	// Ages 11 through 25 match 15 documents, which are shown ten per page.
 	p.Press("@age:[11 25]\r")
 	p.Wait(results + `.includes('1 to 10 of 15 documents') && ` + results + `.includes('<b>Rex</b>')`)
 	clickButton(p, ".query", "Next")
 	p.Wait(results + `.includes('11 to 15 of 15 documents')`)
 
 	clickButton(p, ".indexes", "pets")
+	// An unbalanced parenthesis makes the query invalid.
 	p.Press(" (\r")
 	p.Wait(results + `.includes('Syntax error')`)
 }

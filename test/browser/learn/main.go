@@ -73,6 +73,7 @@ func run(ctx context.Context) error {
 	defer closeTab()
 	var lines []string // one line per recording
 	for _, e := range experiments.All() {
+		// The query string forces a full page load, which changing only the fragment would not.
 		url := fmt.Sprintf("http://%s/?%d#/%d", l.Addr(), e.Number, e.Number)
 		picture, err := play(tab, url, 768, chromedp.Evaluate[string]("window.lab.picture()"))
 		if err != nil {
@@ -132,11 +133,14 @@ var hidden = regexp.MustCompile(
 // standalone turns a diagram into a self-contained SVG file by adding a namespace, a background,
 // and the diagram rules from the page's style sheet.
 func standalone(svg, style string) []byte {
+	// The :root rule defines the color variables. The diagram's rules extend from a marker comment
+	// in style.css to the next @media rule.
 	colors, _, _ := strings.Cut(style[strings.Index(style, ":root"):], "}")
 	_, rules, _ := strings.Cut(style, "/* The diagram. */")
 	rules, _, _ = strings.Cut(rules, "@media")
 	rules = strings.ReplaceAll(rules, "#diagram", "svg")
 	svg = hidden.ReplaceAllString(svg, "")
+	// Insert the styles and the background right after the opening svg tag.
 	at := strings.Index(svg, ">") + 1
 	head := strings.Replace(svg[:at], "<svg ", `<svg xmlns="http://www.w3.org/2000/svg" `, 1)
 	return []byte(head + "<style>" + colors + "}" + rules +

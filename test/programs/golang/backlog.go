@@ -48,7 +48,9 @@ func asynqBacklog(tasks int, addr string) {
 	equal("run all", must(inspector.RunAllScheduledTasks("default")), tasks)
 	awaitTasks(1)
 	deleted := must(inspector.DeleteAllPendingTasks("default"))
+	// The worker runs at most 40 tasks per second, so most tasks must still have been pending.
 	equal("delete all", deleted > tasks/2, true)
+	// Check that the queue still works. This task is the "+ 1" in the counts below.
 	must(queue.Enqueue(task))
 	awaitTasks(tasks - deleted + 1)
 	worker.Shutdown()

@@ -98,6 +98,7 @@ func checkCache(set func(value string) error, get func() (string, error)) {
 	equal("get", must(get()), "1")
 	equal("get again", must(get()), "1")
 	check(set("2"))
+	// The invalidation arrives asynchronously. If it never does, the program times out here.
 	for must(get()) != "2" {
 		time.Sleep(time.Millisecond)
 	}

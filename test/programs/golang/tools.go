@@ -102,6 +102,7 @@ func scsSessions(addr string) {
 	check(store.Commit("token", []byte("data"), time.Now().Add(time.Minute)))
 	data, found, err := store.Find("token")
 	check(err)
+	// Sprint joins the stored value "data" and found, which must be true.
 	equal("find", fmt.Sprint(string(data), found), "datatrue")
 	equal("all", must(store.All()), map[string][]byte{"token": []byte("data")})
 	check(store.Delete("token"))
@@ -115,6 +116,7 @@ func scsSessions(addr string) {
 func ginSessions(addr string) {
 	gin.SetMode(gin.ReleaseMode)
 	router := gin.New()
+	// The arguments are the pool size, network, address, user, password and cookie signing key.
 	router.Use(sessions.Sessions("s", must(sessionstore.NewStore(10, "tcp", addr, "", "", []byte("secret")))))
 	router.GET("/", func(c *gin.Context) {
 		s := sessions.Default(c)

@@ -50,6 +50,7 @@ func (m *Manager) addPart(backup *openBackup, view *partition.BackupView) {
 	// Let writers cancel the view if memory runs out, even while it is waiting to be written.
 	view.AllowCancel()
 	if m.Disk != nil {
+		// Let the view move the old values that it retains from memory to a temporary file.
 		view.SpillTo(m.Disk.NewSpill(view.Meta))
 	}
 	backup.add(part)
@@ -192,6 +193,8 @@ func (f *filesInMemory) claim(part *backupPart) bool {
 	if slices.Contains(f.parts[:], part) {
 		return true
 	}
+	// A slot is free if it was never used or if its part has been closed, which cancels the part's
+	// context.
 	free := slices.IndexFunc(f.parts[:], func(other *backupPart) bool { return other == nil || other.ctx.Err() != nil })
 	if free >= 0 {
 		f.parts[free] = part

@@ -56,6 +56,8 @@ func (f *memoryFile) Write(p []byte) (n int, err error) {
 	if f.size+int64(len(p)) > f.limit {
 		return 0, ErrTooLargeForMemory
 	}
+	// The limit was computed when the file was created, and other consumers may have used up the
+	// memory since then.
 	if f.budget.Level() == footprint.Exhausted {
 		return 0, snapshot.ErrNoMemory
 	}

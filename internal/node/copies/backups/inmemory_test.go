@@ -30,6 +30,8 @@ func fullCache(t *testing.T) (m *Manager, overwrite func()) {
 			stripe.Unlock()
 		}
 	}
+	// overwrite bypasses the write path, so make one real write to advance the partition to index
+	// 1, the version of all values.
 	put(t, m.Partitions, "0", "")
 	overwrite()
 	// Use up the rest of the budget.
@@ -44,6 +46,7 @@ func TestManager_BacksUpAFullCacheWithoutADisk(t *testing.T) {
 	token, err := begin(t, m)
 	check(t, err)
 	fs := vfs.NewMem()
+	// Name the file for group 1 (partition 0) at index 1.
 	path := "/" + snapshot.FileName(1, 1)
 	file, err := fs.Create(path)
 	check(t, err)
@@ -67,6 +70,8 @@ func TestManager_WritersCancelAnUnreadBackupThatExhaustsTheBudget(t *testing.T) 
 	token, err := begin(t, m)
 	check(t, err)
 	budget := m.Partitions.Memory.Budget()
+	// Push the usage far above the budget during the overwrite. Then undo that and free another 8
+	// MiB, so that the read cannot fail for lack of memory of its own.
 	budget.AddTables(budget.Size())
 	overwrite()
 	budget.AddTables(-budget.Size() - 8<<20)

@@ -126,6 +126,8 @@ func (m *Manager) BeginAll(ctx context.Context, replaced uint64) (token uint64, 
 // same token.
 func barrierToken(id txn.ID) uint64 {
 	const counterBits = 40
+	// The counter occupies the low 40 bits and the epoch the bits above them. The top bit is
+	// cleared, because it marks the random tokens of a standalone node.
 	return (id.Epoch<<counterBits ^ id.Counter) &^ (1 << 63)
 }
 
@@ -154,6 +156,7 @@ func (m *Manager) Read(
 		if err := m.awaitFile(ctx, part); err != nil {
 			return err
 		}
+		// Shorten buf to the bytes that remain in the file. It is empty at or beyond the end.
 		buf = buf[:min(int64(len(buf)), max(part.info.Size-off, 0))]
 		if err := m.Pacer.Wait(ctx, len(buf)); err != nil {
 			return err

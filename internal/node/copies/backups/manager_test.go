@@ -116,6 +116,8 @@ func TestManager_OpenBackupsAreBounded(t *testing.T) {
 	for _, number := range []int{0, 1, 1} { // a repeated End is harmless
 		m.End(tokens[0], number)
 	}
+	// Both partitions of the first backup have ended, so it is closed and a new backup can take its
+	// place.
 	if _, err := read(t, m, tokens[0]); !errors.Is(err, nodeapi.ErrBackupGone) {
 		t.Errorf("Read after End = %v, want ErrBackupGone", err)
 	}
@@ -151,6 +153,8 @@ func TestManager_ClosesAnIdleBackup(t *testing.T) {
 	if b == nil || len(m.open.byToken) != 1 {
 		t.Fatal("the backup was closed before its timeout or during a read")
 	}
+	// The end of the read restarts the timeout. The backup must survive half a timeout after that,
+	// but not two.
 	m.open.Release(b, now.Add(10*backupTimeout))
 	m.Expire(now.Add(10*backupTimeout + backupTimeout/2))
 	if len(m.open.byToken) != 1 {

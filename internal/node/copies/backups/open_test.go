@@ -44,9 +44,12 @@ func TestOpenBackups_EvictsTheLongestIdleBackupThatIsNotInUse(t *testing.T) {
 	for i := range uint64(maxBackups - 2) {
 		addBackup(t, &d, 10+i, baseTime.Add(time.Minute))
 	}
+	// The table is full, and no backup has been idle for longer than backupIdle yet, so none can be
+	// evicted.
 	if err := d.Fill(3, baseTime.Add(backupIdle), nil); !errors.Is(err, nodeapi.ErrBackupBusy) {
 		t.Errorf("Fill() with maxBackups open = %v, want %v", err, nodeapi.ErrBackupBusy)
 	}
+	// Backup 10 is already open, so adding to it needs no eviction.
 	if err := d.Fill(10, baseTime.Add(time.Minute), func(*openBackup) {}); err != nil || second.closed != 0 {
 		t.Errorf("Fill() of an open backup = %v and closed %d files, want nil and 0", err, second.closed)
 	}
@@ -57,6 +60,7 @@ func TestOpenBackups_EvictsTheLongestIdleBackupThatIsNotInUse(t *testing.T) {
 			first.closed, second.closed, len(d.byToken), maxBackups)
 	}
 	d.Release(b, baseTime.Add(time.Minute))
+	// All backups have now been idle for exactly backupTimeout. They expire only after that.
 	d.closeIdle(baseTime.Add(2*time.Minute), backupTimeout)
 	if len(d.byToken) != maxBackups {
 		t.Errorf("%d backups are open before the timeout, want %d", len(d.byToken), maxBackups)
@@ -93,6 +97,8 @@ func TestOpenBackups_CloseWaitsForFillAndClosesItsParts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := openBackups{byToken: map[uint64]*openBackup{}}
 		f := addBackup(t, &d, 1, baseTime)
+		// A slow Fill holds a reference to the backup, so the file cannot be closed until it
+		// returns.
 		go d.Fill(1, baseTime, func(*openBackup) { time.Sleep(time.Second) })
 		synctest.Wait()
 		d.Close()

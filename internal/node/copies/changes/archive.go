@@ -69,6 +69,7 @@ func (a *ArchiveSource) ReadPage(number int, after uint64) (page changelog.Page,
 // AwaitDurable waits until the records of a standalone partition would survive a power failure.
 // With Raft it returns immediately, because only committed entries are recorded.
 func (a *ArchiveSource) AwaitDurable(ctx context.Context, number int) error {
+	// Latest is the position of the partition's last write in the write-ahead log.
 	if a.partitionAt(number).Latest() <= a.wal.DurablePos() {
 		return nil
 	}
@@ -102,6 +103,7 @@ func (a *ArchiveSource) OpenNewest(
 // standalone node applies all parts of a transaction together, so the current indexes of its
 // partitions are sufficient.
 func (a *ArchiveSource) requiredPosition(m snapshot.Meta, g *statemachine.Group) (needs changelog.Position) {
+	// Shared maps each other partition to the last transaction that it had in common with this one.
 	for _, other := range slices.Sorted(maps.Keys(g.Shared())) {
 		needs = append(needs, changelog.Cursor{Partition: other, Passed: changelog.BatchID(g.Shared()[other])})
 	}

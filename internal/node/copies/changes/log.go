@@ -70,6 +70,8 @@ func (l *Log) Open() error {
 			if err != nil {
 				return base, 0, err
 			}
+			// OldestCopy is the log time of the oldest stored reply or watched change in the
+			// snapshot. Either can contain a value that has since been deleted.
 			return base, g.OldestCopy(), nil
 		},
 		Removed: func(number int) bool {
@@ -131,6 +133,8 @@ func (l *Log) describe(m snapshot.Meta) (base changelog.BaseSnapshot, g *statema
 	// to other keys continue.
 	base.Time = g.Timestamp()
 	base.Holder = l.Holder()
+	// Partition p is group p+1. Passed is a transaction ID that separates the transactions in the
+	// snapshot from all later ones.
 	base.Cursor = changelog.Cursor{Partition: int(m.Group) - 1, Index: m.Index, Passed: changelog.BatchID(g.Passed())}
 	base.Timeline = g.Timelines().At(m.Index)
 	for _, split := range g.Splits() {
@@ -151,6 +155,7 @@ func (l *Log) Inventory() (changelog.Inventory, error) {
 	}
 	inv := r.Inventory()
 	inv.ClusterID = l.Dir.Cluster.String()
+	// Roots is the number of partitions before any split.
 	inv.Roots = l.Dir.Partitions
 	inv.VersionOffset = l.VersionOffset()
 	return inv, nil

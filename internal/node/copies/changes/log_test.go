@@ -96,6 +96,7 @@ func openLog(t *testing.T, keep time.Duration) *Log {
 func TestArchiveSource_HasABaseSnapshotAndTheRecordsAfterIt(t *testing.T) {
 	a := ArchiveSource{openLog(t, time.Hour)}
 	put(t, a.Partitions, "a", "1")
+	// Request a snapshot of partition 0 at index 1 or later. None exists yet, so this writes one.
 	base, file, err := a.OpenNewest(t.Context(), 0, 1)
 	check(t, err)
 	check(t, file.Close())
@@ -121,6 +122,7 @@ func TestArchiveSource_HasABaseSnapshotAndTheRecordsAfterIt(t *testing.T) {
 
 func TestLog_WithoutARecorderServesOnlyTheLastMinuteOfWatches(t *testing.T) {
 	l := openLog(t, 0)
+	// Without a recorder, this must not panic.
 	l.RecordFlush("flushall", "user", "client")
 	if _, err := l.Inventory(); err == nil || l.Stats() != nil {
 		t.Errorf("Inventory() error = %v, Stats() = %+v; want an error and nil", err, l.Stats())

@@ -55,6 +55,8 @@ func (i *importRun) backupSink() snapshot.Sink {
 			if len(byPartition[p]) == 0 {
 				nonEmpty = append(nonEmpty, p)
 			}
+			// The old versions refer to another cluster's log. All imported keys start at the same
+			// log index.
 			e.Version = Index
 			byPartition[p] = append(byPartition[p], e)
 		}

@@ -55,6 +55,7 @@ func (i *importRun) storeAll(ctx context.Context, r *rdb.Reader, size int64) (ke
 	// hold them all, so that the reader can continue and no worker has to wait for it.
 	queueSize := len(i.tables) + 2*i.Workers
 	full := make(chan *valueBatch, queueSize)
+	// There are enough batches for one open batch per partition in addition to a full queue.
 	free := make(chan *valueBatch, len(i.tables)+queueSize)
 	for range cap(free) {
 		free <- &valueBatch{}
@@ -116,6 +117,9 @@ func (i *importRun) fillBatches(
 		}
 		key = database.AppendKey(key[:0], r.Database, r.Key)
 		p := i.Slots.Of(key)
+		// The reader stores the parts of a collection itself, because they must be applied in
+		// order. It also stores any value that exceeds the batch limit once decompressed (Expansion
+		// is the number of bytes that decompression adds).
 		if r.Part > 0 || int64(len(r.Raw))+r.Expansion() > int64(maxBytes) {
 			i.Progress(r.Offset, size)
 			if err := direct.storeCurrent(i.tables[p], key, r); err != nil {
@@ -171,6 +175,8 @@ func (w *worker) storeIndexes(r *rdb.Reader, needsTables bool) error {
 // once in the read buffer and once in its table.
 func (i *importRun) admitValue(bytes int64) error {
 	budget := i.Memory.Budget()
+	// Headroom is the part of the budget that data must normally leave free. The import may use
+	// three quarters of it for the temporary copy.
 	if i.Memory.Resident()+2*bytes > budget.Size()-budget.Headroom()/4 {
 		return fmt.Errorf("the memory budget is too small for two copies of this value (%d MiB or more); "+
 			"give the container or machine more memory for the import", bytes>>20)

@@ -100,6 +100,7 @@ func (i *importRun) readRDB(ctx context.Context, f snapshot.File) (keys int, lib
 	if warning := r.Warning(); warning != "" {
 		i.Logger.Warn(warning, "file", i.Name)
 	}
+	// LeftOut describes the contents of the file that the reader skipped.
 	for _, what := range r.LeftOut {
 		i.Logger.Warn("not imported", "file", i.Name, "what", what)
 	}

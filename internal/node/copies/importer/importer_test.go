@@ -51,6 +51,7 @@ func rdbSourceOf(t *testing.T, keys int, value *rdb.Value) *Source {
 	}
 	w := rdb.NewWriter(out)
 	for i := range keys {
+		// Add the key to database 0, with no expiry time.
 		err = errors.Join(err, w.Add(0, fmt.Append(nil, "key", i), 0, rdb.Dump(value)))
 	}
 	err = errors.Join(err, w.Close(), out.Close())
@@ -164,11 +165,14 @@ func TestRun_ReadsLargeCollectionsInPartsWithTheSameResult(t *testing.T) {
 				view := table.NewView()
 				part, _ := store.Checksum(view.Next, 0, func() error { return nil })
 				view.Close()
+				// The sum of the tables' checksums represents the whole data set.
 				sum += part
 			}
 			return sum, steps
 		}
 		want, _ := run(0)
+		// A 16 MiB limit results in parts of about 20 KB, so each value of at least 600 KB takes
+		// dozens of progress calls.
 		if got, steps := run(16 << 20); got != want || steps < 20 {
 			t.Errorf("%s: checksum = %x after %d progress calls, want %x after at least 20",
 				value.TypeName(), got, steps, want)
@@ -177,6 +181,8 @@ func TestRun_ReadsLargeCollectionsInPartsWithTheSameResult(t *testing.T) {
 }
 
 func TestRun_NamesTheValueThatExceedsTheMemoryBudget(t *testing.T) {
+	// The import needs memory for two copies of a value. After the process's fixed overhead, a 56
+	// MiB budget has space for two copies of 4 MiB, but not of 19 MiB.
 	for bytes, fits := range map[int]bool{4 << 20: true, 19 << 20: false} {
 		o, _ := newOptions(t, 0)
 		o.Memory.Within(footprint.NewBudget(56<<20, footprint.HostProcess{}))

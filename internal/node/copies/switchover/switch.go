@@ -48,6 +48,8 @@ const standbyTimeout = time.Second
 func (s *Switch) Execute(ctx context.Context, r *wire.AdminRequest) ([]byte, error) {
 	timeout := standbyTimeout
 	set := &meta.SetSetting{Key: meta.SettingStandby, Value: r.Value}
+	// The follower reports which users differ between the two clusters. That report is stored as a
+	// setting, and such a request does not commit a role.
 	if r.DifferingUsers != "" {
 		set = &meta.SetSetting{Key: meta.SettingStandbyUsers, Value: r.DifferingUsers}
 	}
@@ -59,6 +61,7 @@ func (s *Switch) Execute(ctx context.Context, r *wire.AdminRequest) ([]byte, err
 		}
 	}
 	if r.Value == metagroup.On {
+		// The members must finish their writes, which may be waiting for a transaction's locks.
 		timeout += partition.MaxLockWait
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -80,6 +83,8 @@ func (s *Switch) Execute(ctx context.Context, r *wire.AdminRequest) ([]byte, err
 	}
 	wg.Wait()
 	reply := wire.AdminStandbyReply{Standby: s.State.Status(s.Partitions.Now())}
+	// The setting is empty on a cluster that was never a standby, so "off" means that it has been
+	// promoted.
 	reply.Promoted = view.Setting(meta.SettingStandby) == metagroup.Off
 	for i, err := range errs {
 		if err != nil {
@@ -96,6 +101,7 @@ func (s *Switch) Execute(ctx context.Context, r *wire.AdminRequest) ([]byte, err
 func (s *Switch) Handle(ctx context.Context, call *standbyCall) (any, error) {
 	ctx, cancel := context.WithTimeout(ctx, standbyTimeout+partition.MaxLockWait)
 	defer cancel()
+	// Poll until this node's role matches the requested one.
 	for call.Await != "" && s.State.On() != (call.Await == metagroup.On) {
 		if !timeutil.Sleep(ctx, time.Millisecond) {
 			return nil, errors.New("timed out waiting for the standby setting to be applied")

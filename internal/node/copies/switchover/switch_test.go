@@ -45,6 +45,7 @@ func TestSwitch_ConfirmsTheRoleOnlyWhenTheSettingHasArrived(t *testing.T) {
 		if _, err := peers.HandleJSON(s.Handle)(t.Context(), call); err == nil {
 			t.Error("Handle succeeded before the standby setting was applied, want an error")
 		}
+		// Apply the setting while the second call is waiting for it.
 		time.AfterFunc(time.Second, func() {
 			s.State.Update(&meta.State{Settings: []meta.Setting{{Key: meta.SettingStandby, Value: metagroup.On}}})
 		})

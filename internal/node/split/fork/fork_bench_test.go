@@ -19,6 +19,7 @@ func BenchmarkForkFill(b *testing.B) {
 	value := make([]byte, 100)
 	for b.Loop() {
 		b.StopTimer()
+		// Refill the parent in every iteration, because Fill deletes the keys that it moves.
 		for i := range 500_000 {
 			key := fmt.Appendf(nil, "record:%09d", i)
 			s, h := parent.LockKey(key)

@@ -36,6 +36,7 @@ func TestFork_DividesTheEntries(t *testing.T) {
 	const keys = 2000
 	for i := range keys {
 		entry := command.AppendPut(command.Begin(nil), key(i), key(i), command.PutOp{})
+		// Make every tenth key a list, so that collections are moved too.
 		if i%10 == 0 {
 			entry = command.AppendCall(command.Begin(nil), [][]byte{[]byte("RPUSH"), key(i), []byte("a"), []byte("b")})
 		}
@@ -57,6 +58,7 @@ func TestFork_DividesTheEntries(t *testing.T) {
 	if err := f.Fill(child, func() error { return nil }); err != nil {
 		t.Fatal(err)
 	}
+	// The test deleted the keys that stayed, and Fill removed those that moved.
 	if parent.Len() != 0 {
 		t.Errorf("parent has %d entries after Fill, want 0", parent.Len())
 	}
@@ -67,6 +69,7 @@ func TestFork_DividesTheEntries(t *testing.T) {
 		var e store.Entry
 		found := s.Find(h, key(i), &e)
 		s.Unlock()
+		// A key's version is the log index of its write, which is i+1.
 		if found != (ring.Slot(key(i)) >= at) || (found && e.Version != uint64(i+1)) {
 			t.Errorf("key %d in the child: found = %v, version = %d; want it found only if moved, with version %d",
 				i, found, e.Version, i+1)
@@ -74,6 +77,7 @@ func TestFork_DividesTheEntries(t *testing.T) {
 	}
 }
 
+// An error from the pause callback, which signals a shutdown, must stop both Fill and DropMoved.
 func TestFork_FillAndDropReturnPauseError(t *testing.T) {
 	table := store.New(store.Options{})
 	stop := errors.New("stop")
@@ -131,6 +135,8 @@ func TestParent_DoesNotCountMovedKeysWhileItDeletesThem(t *testing.T) {
 	moves := func(key []byte) bool { return ring.Slot(key) >= ring.Slots/2 }
 	var want [database.Count]store.Count
 	version := uint64(1)
+	// Spread the keys over databases 0 to 2, and make every other key expire at time 1. want counts
+	// only the keys that stay in the parent.
 	for i := range 12 * ScanBatch {
 		db := i % 3
 		expiring := i % 2
@@ -171,6 +177,7 @@ func TestParent_DoesNotCountMovedKeysWhileItDeletesThem(t *testing.T) {
 		t.Error("CountIsExact() = true before CountMoved, want false")
 	}
 	p.CountMoved(f, child)
+	// Sweep the whole table at time 2, which removes all expiring keys.
 	table.SetTime(2)
 	for !p.Sweep(table, g.Moved(), store.SweepLimit{Version: 1, Time: 2}, 2, ScanBatch).Wrapped {
 	}
@@ -179,6 +186,8 @@ func TestParent_DoesNotCountMovedKeysWhileItDeletesThem(t *testing.T) {
 	}
 	steps := 0
 	err := errors.Join(check(), p.DropMoved(table, moves, func() error {
+		// Flush database 2 after the first batch of deletions, and swap databases 1 and 5 after
+		// every batch.
 		if steps++; steps == 1 {
 			change(2, 2)
 		}
@@ -219,6 +228,8 @@ func TestMirror_FillsChildWhenSplitIsApplied(t *testing.T) {
 	m := p.BeginMirror(split, g, table, child)
 	for m.Scan() {
 	}
+	// The scan is complete. Change more moving keys than maxPending, so that AfterApply has to copy
+	// some of them.
 	putAll("latest")
 	if m.Pending() > maxPending || !p.Mirrors(m) || p.BeginMirror(split, g, table, child) != nil {
 		t.Fatalf("Pending() = %d, want at most %d, a valid mirror, and a second BeginMirror to fail",
@@ -232,6 +243,7 @@ func TestMirror_FillsChildWhenSplitIsApplied(t *testing.T) {
 	}
 	for i := range keys {
 		key := fmt.Append(nil, i)
+		// "old" and "latest" differ in length, so comparing sizes detects a stale copy.
 		if got := child.ValueBytes(key); got == table.ValueBytes(key) != (ring.Slot(key) >= split.At) {
 			t.Fatalf("child's value for key %s has %d bytes, want the parent's value if and only if "+
 				"the key has moved", key, got)

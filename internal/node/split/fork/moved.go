@@ -31,6 +31,8 @@ func (p *Parent) Databases(t *store.Table) [database.Count]store.Count {
 			continue
 		}
 		for db, g := range generations {
+			// The moved counts are negative if Fill deletes keys before CountMoved has run, so
+			// clamp them.
 			moved := p.moved[g]
 			all[db].Entries -= min(max(moved.Entries, 0), all[db].Entries)
 			all[db].Expiring -= min(max(moved.Expiring, 0), all[db].Expiring)

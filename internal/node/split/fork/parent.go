@@ -72,6 +72,7 @@ func (p *Parent) AbortMirror(m *Mirror) {
 // entry split the partition, and nil otherwise. usage is the node's memory accounting.
 func (p *Parent) AfterApply(g *statemachine.Group, table *store.Table, usage *store.Memory, entry []byte) *Fork {
 	m := p.mirror
+	// Fork returns nil unless the entry just applied was a split.
 	child := g.Fork()
 	if child == nil {
 		for m != nil && m.Pending() > maxPending && !m.Broken() {
@@ -100,6 +101,7 @@ func (p *Parent) AfterApply(g *statemachine.Group, table *store.Table, usage *st
 func (p *Parent) begin() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	// No other split is in progress, so discard any counts left from earlier ones.
 	if p.splitting.Add(1) == 1 {
 		p.moved = nil
 		p.uncounted = 0

@@ -140,7 +140,8 @@ func (x *Scope) parseText(name, value string) (condition, *resp.Error) {
 	return func(c *Entry) bool { return value != "" && field(c) == value }, nil
 }
 
-// parseAge parses the number of seconds that follows MAXAGE or IDLE.
+// parseAge parses the number of seconds that follows MAXAGE or IDLE. Both are lower bounds: as in
+// Redis, MAXAGE selects the clients that are at least that old.
 func (x *Scope) parseAge(name string, arg []byte) (condition, *resp.Error) {
 	seconds, ok := resp.ParseInt(arg)
 	switch {
@@ -192,6 +193,8 @@ func parseLetters(name string, negated bool, letters string) (condition, *resp.E
 		known = "r"
 		field = (*Entry).capabilities
 	}
+	// Trim returns "" exactly when every letter is in its second argument, so here and below it
+	// serves as a subset test.
 	if strings.Trim(letters, known) != "" {
 		filter := "provided"
 		if negated {

@@ -54,6 +54,7 @@ func (c *Entry) flags() string {
 		is   bool
 		flag string
 	}{
+		// Queued is -1 outside of a transaction, so "x" means that the client has sent MULTI.
 		{c.Monitor, "O"}, {c.Subscribed, "P"}, {c.Queued.Load() >= 0, "x"}, {c.Blocked, "b"}, {c.Tracking, "t"},
 		{c.Broadcast, "B"}, {c.Remote == session.UnixPeer(), "U"}, {c.NoTouch, "T"},
 	} {
@@ -77,6 +78,7 @@ func (c *Entry) capabilities() string {
 // because those buffers belong to the server rather than to a client.
 func (c *Entry) Line(now int64) string {
 	name := "NULL"
+	// Command holds the last command's ID plus one, or 0 if the client has not sent any.
 	if id := c.Command.Load(); id > 0 {
 		name = c.Table.ByID(uint16(id - 1)).FullName()
 	}

@@ -164,6 +164,7 @@ func writeSlotRanges(w *resp.Writer, slots []uint16) {
 		ranges = append(ranges, []any{0, ring.Slots - 1})
 	}
 	for i, slot := range slots {
+		// If the slot directly follows the previous one, it becomes the new end of the last range.
 		if last := len(ranges) - 1; i > 0 && slots[i-1]+1 == slot {
 			ranges[last] = append(ranges[last][:1], int(slot))
 		} else {

@@ -156,9 +156,12 @@ func (c *Conn) Settle() {
 	expired := time.After(Timeout)
 	c.FlushLog()
 	for {
+		// Gate.Delayed holds the replies that are waiting for the log to become durable.
 		for c.Collect(); len(c.Session.Gate.Delayed) > 0; c.Collect() {
 			c.awaitLog()
 		}
+		// Queue.Open counts the requests in flight. A paused session may still have input to
+		// process, unless it is closing.
 		if c.Session.Queue.Open == 0 && (!c.Session.Paused || c.Session.Closing) {
 			return
 		}

@@ -34,6 +34,8 @@ func (h *Harness) InjectBusyLog() *BusyLog {
 
 // Submit implements dataset.Submitter.
 func (l *BusyLog) Submit(p *partition.Partition, now int64, entry []byte, sink partition.Waiter) (uint64, error) {
+	// Count down After first. Because && short-circuits, Rejections starts counting down only when
+	// After is used up.
 	if l.After.Add(-1) < 0 && l.Rejections.Add(-1) >= 0 {
 		return 0, wal.ErrBusy
 	}

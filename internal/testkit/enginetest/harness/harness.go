@@ -122,6 +122,7 @@ func Cluster(t testing.TB, o Options, listen func(*Harness) (client, redisCluste
 		options := o.nodeOptions(t)
 		options.Machine = node.Machine{FS: vfs.NewMem(), Network: bubble.Network(t)}
 		options.Cluster = &node.ClusterOptions{PeerAddr: "127.0.0.1:0", Replicas: len(nodes), Version: "test"}
+		// The first node creates the cluster. The others join it and adopt its partition count.
 		if i > 0 {
 			options.Cluster.Join = []string{nodes[0].Node.Network().PeerAddr()}
 			options.Partitions = 0
@@ -191,6 +192,8 @@ func (h *Harness) assemble(o Options, clock func() time.Time) {
 	}
 	if p := o.Peer; p != nil {
 		p.Node = n
+		// The fake Peer takes over all three roles that are passed to local.New above: the node,
+		// the reader and the topology source.
 		options.Local = local.New(p, p, p)
 		options.NewEngine = func(env request.Environment) request.Engine {
 			h.Engine = engine.New(p, env, func(data *dataset.Dataset) {

@@ -31,6 +31,7 @@ func Command(flags uint8, version uint8, args ...string) wire.Request {
 	for _, arg := range args {
 		body = wire.AppendSized(body, arg)
 	}
+	// Fill in the argument count of the command, which starts at offset 0 of body.
 	wire.FinishCommand(body, 0, len(args))
 	return wire.Request{Op: wire.OpCommand, OpFlags: flags, Body: body}
 }
@@ -69,6 +70,7 @@ func WriteBatchBody(items ...WriteItem) []byte {
 // retry. The session ID is derived from the clock, so the test must not advance the clock between a
 // request and its retry.
 func (c *Conn) Numbered(sequence uint64, args ...string) wire.Request {
+	// Use no flags, and request a RESP2 reply.
 	req := Command(0, 2, args...)
 	req.Flags = wire.FlagSession
 	req.Sequence = sequence
@@ -103,6 +105,7 @@ func (c *Conn) Call(op wire.Op, flags uint8, body []byte) wire.Response {
 // Put sends a PUT request and returns the reply.
 func (c *Conn) Put(key, value string) wire.Response {
 	c.T.Helper()
+	// The zeros request a plain write: no flags, no expiry and no version condition.
 	return c.Call(wire.OpPut, 0, wire.AppendPut(nil, 0, key, value, 0, 0))
 }
 

@@ -78,6 +78,8 @@ func (p *Peer) Append() {
 	defer p.mu.Unlock()
 	part := p.writes[len(p.writes)-1].parts[0]
 	if w, ok := part.Sink.(partition.OrderedWaiter); ok {
+		// Number the pending writes consecutively after the partition's current index. The Raft
+		// term is always 1.
 		w.Appended(part.Partition.State().Index+uint64(len(p.writes)), 1)
 	}
 }

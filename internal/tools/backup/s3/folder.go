@@ -62,6 +62,7 @@ func (f folder) List() (names []string, err error) {
 		return nil, err
 	}
 	slices.Sort(names)
+	// An object and a subfolder can have the same name, so remove duplicates.
 	return slices.Compact(names), nil
 }
 
@@ -74,6 +75,8 @@ var errAbandoned = errors.New("the upload was abandoned")
 // single request and uses no more memory than its size. Larger objects use a multipart upload.
 func (f folder) upload(name string, in io.Reader) error {
 	var head bytes.Buffer
+	// Read up to smallBytes. EOF means that the whole object is in head. Otherwise its size is
+	// unknown, and a size of -1 makes minio-go use a multipart upload.
 	size, err := io.CopyN(&head, in, smallBytes)
 	switch err {
 	case io.EOF:

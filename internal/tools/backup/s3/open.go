@@ -57,6 +57,8 @@ func Open(ctx context.Context, location string) (backup.Folder, error) {
 // slash. Like Amazon's tools, it does not decode percent escapes.
 func parseURL(location string) (bucket, prefix string, err error) {
 	bucket, prefix, _ = strings.Cut(strings.TrimPrefix(location, backup.ObjectScheme), "/")
+	// A colon suggests that the user put a port or a password in the URL. The error does not quote
+	// the URL for that reason.
 	if s3utils.CheckValidBucketName(bucket) != nil || strings.Contains(bucket, ":") {
 		return "", "", errors.New("want s3://BUCKET/PREFIX; credentials and the store's address are " +
 			"taken from AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_ENDPOINT_URL")

@@ -28,12 +28,15 @@ func useStore(t *testing.T, url, secret string) {
 func TestOpen_AcceptsOnlyBucketAndPrefix(t *testing.T) {
 	useStore(t, "http://127.0.0.1:1", "secret")
 	for location, want := range map[string]string{
-		"s3://bucket":             "s3://bucket/file",
-		"s3://bucket/":            "s3://bucket/file",
-		"s3://bucket/a b/c%20/":   "s3://bucket/a b/c%20/file",
-		"s3://":                   "",
-		"s3://bucket/a//b":        "",
-		"s3://bucket/../b":        "",
+		"s3://bucket":  "s3://bucket/file",
+		"s3://bucket/": "s3://bucket/file",
+		// Spaces and percent escapes are kept as they are.
+		"s3://bucket/a b/c%20/": "s3://bucket/a b/c%20/file",
+		"s3://":                 "",
+		"s3://bucket/a//b":      "",
+		"s3://bucket/../b":      "",
+		// The store's address and credentials must come from the environment. The error must not
+		// reveal the password, hunter2.
 		"s3://host:9000/bucket":   "",
 		"s3://key:hunter2@bucket": "",
 	} {
@@ -54,6 +57,8 @@ func TestOpen_AcceptsOnlyBucketAndPrefix(t *testing.T) {
 // The minio-go library treats io.ErrUnexpectedEOF as the end of its input. If a writer fails with
 // that error, Put must not store the truncated data as an object.
 func TestPut_DoesNotCompleteAnUploadWhoseSourceEndsEarly(t *testing.T) {
+	// The fake store imitates S3. The query parameter "uploads" starts a multipart upload, a POST
+	// completes it, and a DELETE aborts it. A PUT without a part number stores a whole object.
 	var completed, aborted atomic.Bool
 	store := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
@@ -73,6 +78,7 @@ func TestPut_DoesNotCompleteAnUploadWhoseSourceEndsEarly(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// The first size would be sent in a single request, and the second as a multipart upload.
 	for _, size := range []int{10, smallBytes + 10} {
 		err = dir.Put("file", func(w io.Writer) error {
 			_, _ = w.Write(make([]byte, size))
@@ -95,6 +101,8 @@ func TestPut_ReportsALostMultipartUpload(t *testing.T) {
 			switch {
 			case r.URL.Query().Has("uploads"):
 				fmt.Fprint(w, "<InitiateMultipartUploadResult><UploadId>1</UploadId></InitiateMultipartUploadResult>")
+			// Fail the POST that completes the upload. NoSuchUpload is returned earlier too, for
+			// the PUT of a part.
 			case r.Method == http.MethodPost, r.Method == http.MethodPut && code == "NoSuchUpload":
 				w.WriteHeader(status)
 				fmt.Fprintf(w, "<Error><Code>%s</Code></Error>", code)

@@ -74,6 +74,8 @@ func (w *world) awaitArchive(t *testing.T, cond func(s *wire.ArchiveStatus, wait
 // upToDate reports whether the archive is healthy and contains every write made before the wait
 // began.
 func upToDate(s *wire.ArchiveStatus, waited time.Duration) bool {
+	// If the lag is shorter than the wait, the archive has caught up to a time after the wait
+	// began. The 50 ms are a safety margin.
 	return s.Complete && s.Error == "" && s.LagMs+50 < waited.Milliseconds()
 }
 
@@ -121,6 +123,7 @@ func TestArchive_InSeaweedFSOutlastsItsCluster(t *testing.T) {
 
 	t.Log("interrupted uploads")
 	var count atomic.Int64
+	// Interrupt every other PUT. The archive must catch up by retrying.
 	w.breakRequests(t, func(r *http.Request) bool { return r.Method == http.MethodPut && count.Add(1)%2 == 1 })
 	// SeaweedFS is slow until it has created its volumes.
 	for attempt := 1; ; attempt++ {
@@ -140,6 +143,8 @@ func TestArchive_InSeaweedFSOutlastsItsCluster(t *testing.T) {
 	w.awaitArchive(t, func(s *wire.ArchiveStatus, _ time.Duration) bool {
 		return strings.Contains(s.Error, w.proxy) && s.LagMs > 2000
 	})
+	// Stop a node while the archive is behind. The remaining nodes must upload the backlog once the
+	// store is back.
 	if err := cluster.Stop(t.Context(), 0); err != nil {
 		t.Fatal(err)
 	}
@@ -164,6 +169,8 @@ func TestArchive_InSeaweedFSOutlastsItsCluster(t *testing.T) {
 	if err := errors.Join(cluster.Close(t.Context()), w.archiveProblems(t)); err != nil {
 		t.Fatal(err)
 	}
+	// A new node that imports the archive must end up with every key, but must not be allowed to
+	// write to that archive.
 	dataDir := t.TempDir()
 	w.connect(t, vegadbtest.Start(t, func(c *vegadb.Config) {
 		c.InMemory = false
@@ -202,11 +209,15 @@ func (w *world) largestRecords(t *testing.T) (dir backup.Folder, name string) {
 	chapters, _ := partition.List()
 	var maxBytes int64
 	for _, chapter := range chapters {
+		// Skip the .snap and .base objects. The other names are chapters, the directories of record
+		// objects.
 		if strings.Contains(chapter, ".") {
 			continue
 		}
 		names, _ := partition.Sub(chapter).List()
 		for _, object := range names {
+			// An object's name starts with AFTER-LAST-COMPLETE-BYTES, so the fourth number is its
+			// size.
 			var ignored, bytes int64
 			if _, _ = fmt.Sscanf(object, "%d-%d-%d-%d", &ignored, &ignored, &ignored, &bytes); bytes > maxBytes {
 				dir = partition.Sub(chapter)

@@ -30,6 +30,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// identities is the SeaweedFS configuration for the credentials that useStore sets.
 const identities = `{"identities": [{"name": "tester", "actions": ["Admin", "Read", "List", "Write"],
 	"credentials": [{"accessKey": "tester", "secretKey": "secret"}]}]}`
 
@@ -49,6 +50,7 @@ func startSeaweed(t *testing.T) *url.URL {
 	if err := os.WriteFile(filepath.Join(dir, "s3.json"), []byte(identities), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	// Each of the four SeaweedFS services needs an HTTP port and a gRPC port.
 	port := testports.Take(t, 8)
 	args := []string{"server", "-dir=" + dir, "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-s3", "-s3.config=s3.json",
 		"-master.volumeSizeLimitMB=256", "-volume.max=40", "-master.telemetry=false", "-s3.port.iceberg=0"}
@@ -84,6 +86,8 @@ func newWorld(t *testing.T) *world {
 	forward.ErrorLog = log.New(io.Discard, "", 0)
 	proxy := httptest.NewServer(http.HandlerFunc(func(reply http.ResponseWriter, r *http.Request) {
 		if breaks := w.breaks.Load(); breaks != nil && (*breaks)(r) {
+			// Interrupt an upload halfway through its request, and a download halfway through its
+			// response.
 			if r.Method != http.MethodGet {
 				_, _ = io.CopyN(io.Discard, r.Body, r.ContentLength/2)
 				panic(http.ErrAbortHandler)
@@ -95,6 +99,7 @@ func newWorld(t *testing.T) *world {
 	t.Cleanup(proxy.Close)
 	w.proxy = proxy.URL
 	useStore(t, w.proxy, "secret")
+	// Keep trying to create the bucket until SeaweedFS has started.
 	for begun := time.Now(); ; time.Sleep(200 * time.Millisecond) {
 		err := w.folder(t, "").(folder).client.MakeBucket(t.Context(), "backups", minio.MakeBucketOptions{})
 		if err == nil {
@@ -212,6 +217,7 @@ func TestFolder_KeepsBackupsInSeaweedFS(t *testing.T) {
 	t.Run("interrupted uploads and downloads are retried", func(t *testing.T) {
 		var count atomic.Int64
 		w.breakRequests(t, func(r *http.Request) bool {
+			// Interrupt every other request that uploads a part or downloads a range.
 			hasData := r.URL.Query().Has("partNumber") || r.Header.Get("Range") != ""
 			return hasData && count.Add(1)%2 == 1
 		})
@@ -223,6 +229,8 @@ func TestFolder_KeepsBackupsInSeaweedFS(t *testing.T) {
 	t.Run("a store that goes down leaves a backup that can be resumed", func(t *testing.T) {
 		var down atomic.Bool
 		w.breakRequests(t, func(r *http.Request) bool {
+			// The store goes down, and stays down, in the middle of the second partition's file.
+			// The first file is complete by then, so there is something to resume.
 			if strings.HasSuffix(r.URL.Path, "00001.snap") && r.URL.Query().Get("partNumber") == "2" {
 				down.Store(true)
 			}
@@ -251,6 +259,7 @@ func TestFolder_KeepsBackupsInSeaweedFS(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		// Flip one bit in the first file, and delete the second.
 		content[len(content)/2] ^= 1
 		err = dir.Put(changed, func(out io.Writer) error {
 			_, err := io.Copy(out, bytes.NewReader(content))
@@ -259,6 +268,8 @@ func TestFolder_KeepsBackupsInSeaweedFS(t *testing.T) {
 		if err := errors.Join(err, dir.Remove(missing)); err != nil {
 			t.Fatal(err)
 		}
+		// f was opened before the object was replaced, so it must fail instead of mixing the two
+		// versions.
 		_, err = f.ReadAt(make([]byte, 1), 0)
 		expectError(t, err, "replaced while it was read")
 		_, problems := verify(t, dir)
@@ -268,6 +279,7 @@ func TestFolder_KeepsBackupsInSeaweedFS(t *testing.T) {
 
 	t.Run("a series keeps the newest backups", func(t *testing.T) {
 		dir := w.folder(t, "series")
+		// Take a backup on each of three days while keeping two, which must remove the first.
 		for day := range 3 {
 			now := func() time.Time { return time.Date(2030, 1, 1+day, 4, 0, 0, 0, time.UTC) }
 			if _, _, err := backup.TakeNext(t.Context(), w.db, dir, 2, backup.Options{Now: now}); err != nil {

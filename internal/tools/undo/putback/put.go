@@ -117,6 +117,7 @@ func Put(ctx context.Context, db *client.Client, b *backup.Backup, o Options) (*
 	defer p.names.Close()
 	err := p.readNames(ctx, b)
 	if err == nil && !o.DryRun {
+		// Record the undo in the cluster's audit log before changing anything.
 		_, err = loader.Announce(ctx, db, o.Mode.command(), 0)
 	}
 	if err == nil {
@@ -163,6 +164,8 @@ func (p *putter) readNames(ctx context.Context, b *backup.Backup) error {
 		switch {
 		case err != nil:
 			return err
+		// Skip unselected keys and search index definitions, which Take saves so that they can be
+		// restored last.
 		case !p.Only.Has(e.Key), p.indexes.Take(e):
 		case e.ExpireAt != 0 && e.ExpireAt <= p.Now().UnixMilli():
 			p.result.countsFor(e.Key).Expired++
@@ -236,6 +239,7 @@ func (p *putter) load(ctx context.Context, b *backup.Backup) error {
 		err = p.indexes.Put(ctx, p.db, p.Mode)
 	}
 	r := &p.result
+	// Keys that appeared after compare were counted as missing, so reclassify them.
 	for db, c := range late.Databases {
 		r.Databases[db].Missing -= c.Present
 		r.Databases[db].Present += c.Present

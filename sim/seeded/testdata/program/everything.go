@@ -59,6 +59,8 @@ func run(step func()) {
 		all.Go(func() {
 			for range 200 {
 				step()
+				// Record the iteration order of maps with integer, pointer and interface keys, all
+				// of which the seed must determine.
 				keys := map[int]int{}
 				for k := range 10 {
 					keys[k] = k
