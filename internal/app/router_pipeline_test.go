@@ -344,7 +344,7 @@ func TestPipeline_ReadsThatWaitAreSentAsOneRequest(t *testing.T) {
 		}
 	}
 	if n := f.attempts.Load(); n != 2 {
-		t.Errorf("the commands took %d requests, want 2", n)
+		t.Errorf("the commands took %d requests, want 2: one for the SET and one for all five reads", n)
 	}
 }
 

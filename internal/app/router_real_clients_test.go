@@ -90,7 +90,7 @@ func exerciseGoRedis(t *testing.T, c redis.UniversalClient) {
 		t.Fatalf("SCAN returned %v, want 7 keys", keys)
 	}
 	if n, err := c.DBSize(ctx).Result(); err != nil || n != 8 {
-		t.Fatalf("DBSIZE = %d, %v; want 8", n, err)
+		t.Fatalf("DBSIZE = %d, %v; want 8 (k and the seven counters)", n, err)
 	}
 	if _, err := c.Incr(ctx, "k").Result(); err == nil || err.Error() != "ERR value is not an integer or out of range" {
 		t.Fatalf(`INCR of a non-numeric value returned %v, want Redis's "not an integer" error`, err)

@@ -96,7 +96,7 @@ func TestRollback_NodeIsRejectedAfterAllNodesHaveRestarted(t *testing.T) {
 				c.start(1)
 				c.awaitConverged(3)
 				if ids := c.nodes[0].network.Starts.RolledBackNodes(); len(ids) != 0 {
-					t.Errorf("after restoring the current directory, SetBack() = %v, want none", ids)
+					t.Errorf("after restoring the current directory, RolledBackNodes() = %v, want none", ids)
 				}
 			})
 		})

@@ -105,14 +105,14 @@ func exerciseGoRedis(t *testing.T, c redis.UniversalClient) {
 	})
 	must(err)
 	if got := results[100].(*redis.StringCmd).Val(); got != "141" {
-		t.Fatalf("GET after 100 pipelined INCRs = %q, want 141", got)
+		t.Fatalf("GET after INCRBY 41 and 100 pipelined INCRs = %q, want 141", got)
 	}
 	keys := map[string]bool{}
 	for key := range c.Scan(ctx, 0, "*", 3).Iterator().Vals(ctx) {
 		keys[key] = true
 	}
 	if len(keys) != 4 {
-		t.Fatalf("SCAN found %v, want 4 keys", keys)
+		t.Fatalf("SCAN found %v, want the 4 keys k, n, {t}a and {t}b", keys)
 	}
 	if n, err := c.Del(ctx, "{t}a", "{t}b", "{t}c").Result(); err != nil || n != 2 {
 		t.Fatalf("DEL = %d, %v; want 2", n, err)

@@ -68,7 +68,7 @@ func TestEval_ScriptsFindTheirKeysInACluster(t *testing.T) {
 			t.Errorf("KEYS with a hash tag = %v, %v; want one key", keys, err)
 		}
 		if keys, err := c.Eval(ctx, list, nil, "*").StringSlice(); len(keys) != 41 || err != nil {
-			t.Errorf("KEYS across all partitions = %v, %v; want 41 keys", keys, err)
+			t.Errorf("KEYS across all partitions = %v, %v; want 41 keys (k0 to k39, and {shop}:1)", keys, err)
 		}
 	})
 }

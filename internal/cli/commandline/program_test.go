@@ -181,7 +181,7 @@ func TestLog_HasTheConfiguredFormatAndLevel(t *testing.T) {
 		level.Set(slog.LevelInfo)
 		logger.Info("c")
 		if text := out.String(); strings.Contains(text, "a\n") || !strings.Contains(text, want) || strings.Count(text, "\n") != 2 {
-			t.Errorf("the %s logger wrote %q, want only the enabled message, with %q", format, text, want)
+			t.Errorf("the %s logger wrote %q, want two lines (b and c, but not a), containing %q", format, text, want)
 		}
 	}
 }

@@ -134,7 +134,9 @@ func TestPlan_NodeThatIsDrainedIsEmptiedAndStays(t *testing.T) {
 	s.must(t, &Undrain{id})
 	s.runToConvergence()
 	if _, holds := s.countByNode(); holds[id] != 9 {
-		t.Fatalf("after Undrain, the node holds %d replicas, want 9", holds[id])
+		t.Fatalf("after Undrain, the node holds %d replicas, want 9 (a quarter of 12 partitions "+
+			"times 3 replicas)",
+			holds[id])
 	}
 }
 

@@ -224,7 +224,7 @@ func TestWriteLock_AdmitsOnlyOwnerUntilReleased(t *testing.T) {
 	}
 	// Release returns true because another write had to wait for the lock.
 	if owner, stranger := submit(lock), submit(nil); owner != nil || !errors.Is(stranger, wal.ErrBusy) || !lock.Release() {
-		t.Errorf("while locked: owner got %v, others got %v; want nil, wal.ErrBusy and a successful Release",
+		t.Errorf("while locked: owner got %v, others got %v; want nil, wal.ErrBusy and Release() = true",
 			owner, stranger)
 	}
 	if owner, stranger := submit(lock), submit(nil); owner != ErrCheckFailed || stranger != nil {

@@ -85,9 +85,9 @@ func TestAccept_StoppingServerWithoutDescriptorsDoesNotSpin(t *testing.T) {
 func TestStop_ClosesStalledConnectionsAndHonorsCancellation(t *testing.T) {
 	// Without connections, neither callback is needed.
 	var noConns sync.WaitGroup
-	fail := func() { t.Error("waitEnded called a close function that should not have been needed") }
+	fail := func() { t.Error("waitClosed called a close function that should not have been needed") }
 	if err := waitClosed(t.Context(), &noConns, fail, fail); err != nil {
-		t.Errorf("waitEnded with no connections = %v, want nil", err)
+		t.Errorf("waitClosed with no connections = %v, want nil", err)
 	}
 
 	// One connection is stalled. The first callback (running.Done) closes it, but only after
@@ -96,7 +96,7 @@ func TestStop_ClosesStalledConnectionsAndHonorsCancellation(t *testing.T) {
 	running.Add(1)
 	began := time.Now()
 	if err := waitClosed(t.Context(), &running, running.Done, fail); err != nil || time.Since(began) < StopTimeout {
-		t.Errorf("waitEnded returned %v after %v, want nil after at least %v", err, time.Since(began), StopTimeout)
+		t.Errorf("waitClosed returned %v after %v, want nil after at least %v", err, time.Since(began), StopTimeout)
 	}
 
 	running.Add(1)
@@ -104,7 +104,7 @@ func TestStop_ClosesStalledConnectionsAndHonorsCancellation(t *testing.T) {
 	cancel()
 	// The context is canceled, so the second callback closes the connection.
 	if err := waitClosed(ctx, &running, func() {}, running.Done); !errors.Is(err, context.Canceled) {
-		t.Errorf("waitEnded with a canceled context = %v, want context.Canceled", err)
+		t.Errorf("waitClosed with a canceled context = %v, want context.Canceled", err)
 	}
 }
 

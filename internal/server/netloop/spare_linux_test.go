@@ -16,7 +16,7 @@ func TestEventLoop_KeepsTheLargeBuffersOfSeveralConnectionsWithinALimit(t *testi
 		kept := 0
 		for b := spare.get(); b != nil; b = spare.get() {
 			if kept += cap(b); len(b) != 0 {
-				t.Fatalf("take() returned a buffer of length %d, want 0", len(b))
+				t.Fatalf("get() returned a buffer of length %d, want 0", len(b))
 			}
 		}
 		if kept != largeSpareBytes {

@@ -21,7 +21,7 @@ func TestYielder_YieldsBeforeTheRuntimeInterferesAndNotMuchMoreOften(t *testing.
 				y.skip--
 			} else if y.due(now) {
 				if now-lastYield < yieldInterval {
-					t.Fatalf("with iterations of %v, two yields were %v apart, want at least yieldEvery",
+					t.Fatalf("with iterations of %v, two yields were %v apart, want at least yieldInterval",
 						iteration, now-lastYield)
 				}
 				lastYield = now

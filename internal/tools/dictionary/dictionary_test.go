@@ -82,7 +82,8 @@ func TestSample_PredictsTheMemoryOfAllData(t *testing.T) {
 		sample.add(&entries[i])
 	}
 	if sample.bytes > limit || len(sample.entries) > len(entries)/2 {
-		t.Errorf("the sample has %d entries and %d bytes, want at most %d bytes", len(sample.entries), sample.bytes, limit)
+		t.Errorf("the sample has %d entries and %d bytes, want at most %d entries and %d bytes",
+			len(sample.entries), sample.bytes, len(entries)/2, limit)
 	}
 	r, err := sample.Train(t.Context())
 	// There are 3 × 20,000 small keys, plus "huge" and "queue". The groups are "session:",

@@ -85,7 +85,7 @@ func TestPermutation_ReachesEveryRecordOnce(t *testing.T) {
 		for x := range n {
 			y := p.apply(x)
 			if y < 0 || y >= n || seen[y] {
-				t.Fatalf("of(%d) = %d, want a value in [0, %d) that has not been returned before", x, y, n)
+				t.Fatalf("apply(%d) = %d, want a value in [0, %d) that has not been returned before", x, y, n)
 			}
 			seen[y] = true
 		}

@@ -97,7 +97,7 @@ func TestHExpire_ExpiredFieldsAreRemovedWithoutClients(t *testing.T) {
 		x.Apply(nil)
 	}
 	if got := x.Line("EXISTS h0 h1 other"); got != ":1\r\n" {
-		t.Fatalf("EXISTS h0 h1 other = %q, want 1", got)
+		t.Fatalf("EXISTS h0 h1 other = %q, want 1, because only the hash without expiring fields should remain", got)
 	}
 }
 

@@ -104,6 +104,7 @@ func TestReadCommand_RejectsInvalidInput(t *testing.T) {
 		{"*1\r\n$-1\r\n", "A length is not negative."},
 		{fmt.Sprintf("*%d\r\n", MaxWords+1), "Check MaxWords before you read the words."},
 		{fmt.Sprintf("*1\r\n$%d\r\n", MaxWordBytes+1), "Check MaxWordBytes before you read the word."},
+		// This length is the largest int64, so allocating a buffer for it would panic.
 		{"*1\r\n$9223372036854775807\r\n", "Check MaxWordBytes before you allocate."},
 		{"*" + strings.Repeat("1", 1<<20), "Give up on a line that never ends. ReadString would collect all of it."},
 	} {
