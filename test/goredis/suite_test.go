@@ -103,6 +103,7 @@ func checkResults(t *testing.T, results []result, exceptions []exception) {
 		}
 	}
 	for i, e := range exceptions {
+		// With -only, most tests do not run, so unused exceptions are expected.
 		if !used[i] && *only == "" {
 			t.Errorf("line %d of exceptions.txt matches no test", e.line)
 		}
@@ -149,6 +150,7 @@ func runSuite(t *testing.T, program, dir, address string) []result {
 		"-ginkgo.focus-file", testFiles, "-ginkgo.focus", *only, "-ginkgo.timeout", "20m",
 		"-ginkgo.json-report", report)
 	cmd.Dir = dir
+	// RE_CLUSTER selects the mode for hosted servers. It does not mean Redis Cluster.
 	cmd.Env = append(os.Environ(),
 		"RE_CLUSTER=true", "REDIS_ENDPOINTS_CONFIG_PATH="+endpoints, "REDIS_VERSION="+newestRedis)
 	// The command fails if any test fails. The details are in the report.
@@ -185,6 +187,8 @@ func parseReport(t *testing.T, data []byte) (results []result) {
 	}
 	for _, spec := range suites[0].SpecReports {
 		passed := spec.State == "passed"
+		// Ginkgo calls a test an "It" node. Other nodes, such as suite setup, count only if they
+		// fail.
 		if spec.State == "skipped" || spec.State == "pending" || (passed && spec.LeafNodeType != "It") {
 			continue
 		}

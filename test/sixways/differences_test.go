@@ -111,7 +111,8 @@ var (
 	longInteger      = regexp.MustCompile(`(?m)^:-?\d{16,}`)
 )
 
-// throughLua returns reply as it would look after conversion to Lua and back.
+// throughLua returns reply as it would look after conversion to Lua and back: a null array becomes
+// a null string, and integers of 16 or more digits are rounded to the nearest float64.
 func throughLua(reply string) string {
 	reply = strings.ReplaceAll(reply, "*-1\r\n", "$-1\r\n")
 	return longInteger.ReplaceAllStringFunc(reply, func(text string) string {

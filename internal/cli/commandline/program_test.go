@@ -143,6 +143,7 @@ func TestProgram_StopGivesUpAfterItsTimeLimit(t *testing.T) {
 			time.Since(start) != 8*time.Second {
 			t.Errorf("Run() returned after %v with %v, want a timeout error after 8s", time.Since(start), err)
 		}
+		// Run again, and cut this shutdown short with signals. Only the final SIGINT counts.
 		done := make(chan error, 1)
 		go func() { done <- s.Run("", hang) }()
 		synctest.Wait()
@@ -178,12 +179,14 @@ func TestLog_HasTheConfiguredFormatAndLevel(t *testing.T) {
 	for format, want := range map[string]string{"text": "level=WARN msg=b", "json": `"msg":"b"`} {
 		var out bytes.Buffer
 		logger, level := NewLogger(&out, &config.Server{LogFormat: format, LogLevel: "warn"})
+		// "a" is below the configured level and is dropped. "c" is logged because the level has
+		// been lowered by then.
 		logger.Info("a")
 		logger.Warn("b")
 		level.Set(slog.LevelInfo)
 		logger.Info("c")
 		if text := out.String(); strings.Contains(text, "a\n") || !strings.Contains(text, want) || strings.Count(text, "\n") != 2 {
-			t.Errorf("the %s logger wrote %q, want only the enabled message, with %q", format, text, want)
+			t.Errorf("the %s logger wrote %q, want two lines (b and c, but not a), containing %q", format, text, want)
 		}
 	}
 }

@@ -69,6 +69,7 @@ func (s *Service) passBarrier(
 		}
 	}
 	for _, grant := range grants {
+		// The results arrive in any order, but exactly one arrives for each grant that has to wait.
 		if grant.Wait && !done.succeeds(ctx) {
 			return nil, errRetry
 		}
@@ -81,6 +82,7 @@ func (s *Service) passBarrier(
 			return nil, errRetry
 		}
 		b.times[p.Number] = now
+		// A follower uses the leader's time, so that both agree on which keys have expired.
 		if grants[i].AtFollower {
 			b.times[p.Number] = p.LeaderTime()
 		}

@@ -39,6 +39,7 @@ func TestSparseNodes_AreReclaimed(t *testing.T) {
 			}
 		})
 	}
+	// Each call to Sweep does only a small amount of compaction, so many calls are needed.
 	for range 1500 {
 		tab.Sweep(0, 100)
 	}
