@@ -31,7 +31,6 @@ func (o order) hashed() bool { return o <= byMember }
 // appendKey appends a length-prefixed key, which is how an element with both a key and a value
 // begins. The length is encoded either as one byte or as the byte 255 followed by a uint32. The
 // byte 254 is reserved for expiryMarker, which introduces an expiry time.
-
 func appendKey(dst, key []byte) []byte {
 	if len(key) < expiryMarker {
 		dst = append(dst, uint8(len(key)))
