@@ -20,7 +20,7 @@ import (
 // TestMain checks for leaked goroutines, ignoring those that the server's dependencies start during
 // package initialization.
 func TestMain(m *testing.M) {
-	suite.Overlap(8)
+	suite.SetParallelism(8)
 	goleak.VerifyTestMain(m, goleak.IgnoreCurrent())
 }
 

@@ -26,8 +26,8 @@ import (
 
 func TestMain(m *testing.M) {
 	// These tests mostly wait, so run at least eight in parallel however few cores there are.
-	suite.Overlap(8)
-	suite.CollectLessOften()
+	suite.SetParallelism(8)
+	suite.ReduceGCFrequency()
 	goleak.VerifyTestMain(m)
 }
 

@@ -18,8 +18,8 @@ import (
 
 // TestMain runs the tests and then verifies that they have not leaked any goroutines.
 func TestMain(m *testing.M) {
-	suite.Overlap(8)
-	suite.CollectLessOften()
+	suite.SetParallelism(8)
+	suite.ReduceGCFrequency()
 	goleak.VerifyTestMain(m)
 }
 

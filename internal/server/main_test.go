@@ -12,7 +12,7 @@ import (
 
 // TestMain verifies that the tests in this package do not leak goroutines.
 func TestMain(m *testing.M) {
-	suite.Overlap(8)
-	suite.CollectLessOften()
+	suite.SetParallelism(8)
+	suite.ReduceGCFrequency()
 	goleak.VerifyTestMain(m)
 }

@@ -27,11 +27,11 @@ import (
 const serverEnv = "VEGADB_TEST_SERVER"
 
 func TestMain(m *testing.M) {
-	suite.Overlap(8)
+	suite.SetParallelism(8)
 	if spec := os.Getenv(serverEnv); spec != "" {
 		serveUntilKilled(spec)
 	}
-	suite.CollectLessOften()
+	suite.ReduceGCFrequency()
 	os.Exit(m.Run())
 }
 

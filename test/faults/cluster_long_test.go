@@ -102,7 +102,7 @@ func TestCluster_NodesReplacedUnderLoadAndKillsLoseNothing(t *testing.T) {
 }
 
 func TestCluster_FiveNodesStayConsistentUnderNetworkSplitsAndReplacement(t *testing.T) {
-	skipUnlessLasting(t)
+	skipUnlessLongRun(t)
 	t.Parallel()
 	scenario{
 		options:  clustertest.Options{Nodes: 5, Network: clustertest.Proxied},

@@ -31,7 +31,7 @@ func TestDisk_NodeStaysConsistentWithAFullOrStalledDisk(t *testing.T) {
 // When the leader's disk stalls, the other nodes must take over and accept a write. The old leader
 // is still reachable, and must not serve the overwritten value.
 func TestStalledDisk_OnLeaderCausesNoOutageOrStaleReads(t *testing.T) {
-	skipUnlessLasting(t)
+	skipUnlessLongRun(t)
 	t.Parallel()
 	options := threeNodes
 	options.DiskBytes = diskBytes
@@ -60,7 +60,7 @@ func TestStalledDisk_OnLeaderCausesNoOutageOrStaleReads(t *testing.T) {
 }
 
 func TestDisk_ClusterStaysConsistentWithFullOrStalledDisks(t *testing.T) {
-	skipUnlessLasting(t)
+	skipUnlessLongRun(t)
 	t.Parallel()
 	options := threeNodes
 	// Leave space for the logs, which keep growing while snapshots cannot be written.

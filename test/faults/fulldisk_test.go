@@ -130,7 +130,7 @@ func TestFullDisks_StopOnlyWritesInACluster(t *testing.T) {
 // log's size never triggers a snapshot. The nodes must still take snapshots and truncate their logs
 // when space runs out.
 func TestFullDisk_TriggersLogTruncation(t *testing.T) {
-	skipUnlessLasting(t)
+	skipUnlessLongRun(t)
 	t.Parallel()
 	options := threeNodes
 	options.DiskBytes = diskBytes

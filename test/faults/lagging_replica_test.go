@@ -85,7 +85,7 @@ func TestLaggingReplica_CatchesUpFromSnapshotsDespiteKills(t *testing.T) {
 }
 
 func TestLaggingReplica_CatchesUpWhileNewSnapshotsAreTaken(t *testing.T) {
-	skipUnlessLasting(t)
+	skipUnlessLongRun(t)
 	t.Parallel()
 	c, n, all := startLagging(t)
 	if err := n.Launch(); err != nil {

@@ -35,7 +35,7 @@ var (
 
 func TestMain(m *testing.M) {
 	holdLockIfAsked()
-	suite.Overlap(suite.Size(8, 4)) // most long tests run three servers
+	suite.SetParallelism(suite.Size(8, 4)) // most long tests run three servers
 	os.Exit(clustertest.Main(m))
 }
 
@@ -92,9 +92,9 @@ func waitCtx(t *testing.T) context.Context {
 	return ctx
 }
 
-// skipUnlessLasting skips a test unless the flag -lasting is set. Use it where a smaller or faster
+// skipUnlessLongRun skips a test unless the flag -lasting is set. Use it where a smaller or faster
 // test checks the same guarantee.
-func skipUnlessLasting(t *testing.T) {
+func skipUnlessLongRun(t *testing.T) {
 	t.Helper()
 	if *lasting == 0 {
 		t.Skip("only with -lasting: see make test-cluster")

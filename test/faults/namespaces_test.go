@@ -13,7 +13,7 @@ import (
 // This test runs each node in its own Linux network namespace, so that the kernel drops the packets
 // rather than a proxy.
 func TestNamespaces_ClusterStaysConsistentWhenPacketsAreDropped(t *testing.T) {
-	skipUnlessLasting(t)
+	skipUnlessLongRun(t)
 	t.Parallel()
 	options := threeNodes
 	options.Network = clustertest.Namespaces

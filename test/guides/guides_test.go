@@ -24,7 +24,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	suite.Overlap(8)
+	suite.SetParallelism(8)
 	os.Exit(clustertest.Main(m))
 }
 

@@ -17,6 +17,6 @@ import (
 const waitLimit = 2 * time.Minute
 
 func TestMain(m *testing.M) {
-	suite.Overlap(8)
+	suite.SetParallelism(8)
 	os.Exit(clustertest.Main(m))
 }

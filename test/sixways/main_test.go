@@ -7,6 +7,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	suite.CollectLessOften()
+	suite.ReduceGCFrequency()
 	m.Run()
 }

@@ -9,7 +9,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	suite.Overlap(8)
-	suite.CollectLessOften()
+	suite.SetParallelism(8)
+	suite.ReduceGCFrequency()
 	m.Run()
 }

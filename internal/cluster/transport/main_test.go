@@ -11,6 +11,6 @@ import (
 // TestMain fails the run if any test leaks a goroutine.
 func TestMain(m *testing.M) {
 	// Let parallel tests overlap even on a machine with few CPUs.
-	suite.Overlap(8)
+	suite.SetParallelism(8)
 	goleak.VerifyTestMain(m)
 }

@@ -22,5 +22,5 @@
 //
 // A test that waits for an election or a timeout should use a simulated clock (see package bubble).
 // If it needs real sockets or processes instead, it should call t.Parallel, and its package's
-// TestMain should call [Overlap].
+// TestMain should call [SetParallelism].
 package suite

@@ -60,16 +60,16 @@ func EventuallySucceeds(t testing.TB, check func() error) {
 	}
 }
 
-// Overlap allows at least n parallel tests to run concurrently. Package testing defaults to the
-// number of cores, which is too low for tests that spend most of their time waiting. Call Overlap
+// SetParallelism allows at least n parallel tests to run concurrently. Package testing defaults to the
+// number of cores, which is too low for tests that spend most of their time waiting. Call SetParallelism
 // from TestMain before flags are parsed, so that an explicit -parallel flag takes precedence.
-func Overlap(n int) {
+func SetParallelism(n int) {
 	if err := flag.Set("test.parallel", strconv.Itoa(max(n, runtime.GOMAXPROCS(0)))); err != nil {
 		panic(err)
 	}
 }
 
-// CollectLessOften makes the garbage collector run less frequently. Tests that start nodes allocate
+// ReduceGCFrequency makes the garbage collector run less frequently. Tests that start nodes allocate
 // heavily but keep a small heap, so with the default setting they would collect very often. Call it
 // from TestMain.
-func CollectLessOften() { debug.SetGCPercent(400) }
+func ReduceGCFrequency() { debug.SetGCPercent(400) }
