@@ -30,7 +30,7 @@ var update = flag.Bool("update", false, "regenerate knowncommands.go")
 // The client's table of commands, knowncommands.go, is generated from the server's command table.
 // This test checks that the file is up to date, and regenerates it when run with -update.
 func TestKnownCommands_MatchTheServer(t *testing.T) {
-	const shape = "{first: %d, last: %d, step: %d, reads: %v}"
+	const shape = "{first: %d, last: %d, step: %d, readOnly: %v}"
 	names := map[string][]string{}
 	for _, s := range types.Table().All() {
 		reads := s.Kind == command.KindRead || (s.Flags&command.FlagReadOnly != 0 && s.Kind == command.KindServer)

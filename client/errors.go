@@ -3,6 +3,7 @@ package client
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -140,7 +141,7 @@ func (e *Error) Error() string {
 		text += ": " + e.Message
 	}
 	if e.Cause != nil && e.Cause.Error() != e.Message { // do not print the same text twice
-		text += ": " + e.Cause.Error()
+		text = strings.TrimSuffix(text, ".") + ": " + e.Cause.Error()
 	}
 	if e.RetryAfter > 0 {
 		text += fmt.Sprintf(" (retry after %v)", e.RetryAfter)

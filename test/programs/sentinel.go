@@ -223,7 +223,7 @@ func awaitWrites(ctx context.Context, writers []sentinelWriter) error {
 		time.Sleep(500 * time.Millisecond) // poll slowly, because the logs are long
 		for i, w := range writers {
 			if acknowledged, rest := w.output(); len(acknowledged) < before[i]+30 {
-				err = errors.Join(err, fmt.Errorf("%s is not completing any writes: %.1000s", w.library, rest))
+				err = errors.Join(err, fmt.Errorf("%s completed too few new writes: %.1000s", w.library, rest))
 			}
 		}
 		return err

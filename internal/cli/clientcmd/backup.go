@@ -266,8 +266,8 @@ func (a *app) verifyBackup(ctx context.Context, b *backup.Backup, dir string) er
 	if err != nil || len(problems) == 0 {
 		return err
 	}
-	text := fmt.Sprintf("%s: %s of %s corrupt, missing or unreadable",
-		dir, countOf(len(problems), "file"), status.Thousands(len(b.Files)))
+	text := fmt.Sprintf("%s: found problems in %s of %s",
+		dir, status.Thousands(len(problems)), countOf(len(b.Files), "file"))
 	return a.reportProblems(problems, text, backupHint)
 }
 

@@ -158,7 +158,7 @@ func TestRestore_ReportsCorruptFilesAndWritesNothing(t *testing.T) {
 		r := to.run(t, args...)
 		r.want(t, exitCheck, "", "~"+last+" is corrupt")
 		r.want(t, exitCheck, "", "~"+gone+" is missing")
-		r.want(t, exitCheck, "", "~2 files of 4 corrupt, missing or unreadable")
+		r.want(t, exitCheck, "", "~found problems in 2 of 4 files")
 	}
 	to.run(t, "dbsize").want(t, exitOK, "0\n", "")
 	to.run(t, "--json", "backup", "verify", dir).want(t, exitCheck, "", `~"status":"CHECK_FAILED"`)

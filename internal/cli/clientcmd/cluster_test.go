@@ -249,7 +249,7 @@ func TestCluster_NodeIsFoundByNameAddressOrID(t *testing.T) {
 func TestCluster_ChangesAreRequestedAndReported(t *testing.T) {
 	f, w := newFakeAdminServer(t)
 	w.run(t, "cluster", "drain", "db3").want(t, exitOK, "db3 is being drained\n",
-		"~warning: without it the cluster has 2 nodes: each partition will have 2 replicas instead of 3\n"+
+		"~warning: the cluster will be left with 2 nodes: each partition will have 2 replicas instead of 3\n"+
 			"to see progress: vega-client cluster status; to wait until it is empty: vega-client cluster "+
 			"drain db3 --wait\n")
 	w.run(t, "cluster", "drain", "db3").want(t, exitOK, "~was already being drained", "~warning")

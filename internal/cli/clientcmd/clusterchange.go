@@ -451,7 +451,7 @@ func (a *app) printSettingsTable(reply *wire.AdminSettingsReply) error {
 		return printEach(a, reply.Settings)
 	}
 	columns := []column{leftAligned("setting"), flexible("value", 10),
-		flexible("default", 8), flexible("is", 20)}
+		flexible("default", 8), flexible("description", 20)}
 	var rows [][]cell
 	for _, s := range reply.Settings {
 		row := plainCells(s.Key, s.Value, s.Default, s.Describe)

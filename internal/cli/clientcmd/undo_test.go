@@ -45,7 +45,7 @@ func TestUndo_RestoresFlushedKeys(t *testing.T) {
 	undo("--prefix", "a:", "--database", "0").want(t, exitOK, "~missing now: 1 key, written", "")
 	w.run(t, "mget", "a:1", "a:2", "a:3", "b:1").want(t, exitOK, "old\nnew\nnew\n\n", "")
 	w.run(t, "-n", "3", "exists", "a:h").want(t, exitOK, "0\n", "")
-	w.run(t, "cluster", "status", "--check").want(t, exitOK, "~an undo holds the change log", "")
+	w.run(t, "cluster", "status", "--check").want(t, exitOK, "~an undo is retaining the change log", "")
 	// --exact restores the whole earlier state, which overwrites a:2 and deletes a:3.
 	undo("--exact").want(t, exitOK, "~created later: 1 key, deleted", "")
 	w.run(t, "--json", "cluster", "status").want(t, exitOK, `~"history":{"since_ms":0}`, "")

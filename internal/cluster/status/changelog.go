@@ -30,7 +30,8 @@ func ChangeLogReach(h *wire.ChangeLogStatus, now time.Time) string {
 func (h *Health) noteRetentionHold(s *wire.ChangeLogStatus) {
 	if s.HeldUntilMs != 0 {
 		format := func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
-		h.note("an undo holds the change log since %s (as disk space allows), until it completes or until %s",
+		h.note("an undo is retaining the change log from %s onward (as disk space allows), "+
+			"until it completes or until %s",
 			format(s.HeldMs), format(s.HeldUntilMs))
 	}
 }

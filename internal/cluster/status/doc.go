@@ -4,7 +4,7 @@
 //
 //	v := status.New(st)      // st is the reply to the administrative status operation
 //	h := status.Evaluate(st) // "degraded: node db1 is down"
-//	v.Warnings(&request)     // "without it the cluster has 2 nodes: each partition will have 2 replicas instead of 3"
+//	v.Warnings(&request)     // "the cluster will be left with 2 nodes: each partition will have 2 replicas..."
 //
 // The package performs no I/O and does not read the clock.
 package status

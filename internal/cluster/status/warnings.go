@@ -24,7 +24,7 @@ func (v *View) Warnings(r *wire.AdminRequest) (warnings []string) {
 			remaining--
 		}
 		if remaining < v.Status.Replicas && remaining > 0 {
-			warn("without it the cluster has %s: each partition will have %s instead of %d",
+			warn("the cluster will be left with %s: each partition will have %s instead of %d",
 				CountOf(remaining, "node"), CountOf(remaining, "replica"), v.Status.Replicas)
 		}
 	}

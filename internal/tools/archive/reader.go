@@ -131,7 +131,8 @@ func (r *Reader) readTrack(ctx context.Context, partition int) (*track, error) {
 		name := stored.bases[i]
 		bases[i], problems[i] = r.getBase(partition, name)
 		if !slices.Contains(stored.snapshots, name.file) {
-			problems[i] = fmt.Errorf("%s is missing: %w", r.url(basePath(partition, name.file)), backup.ErrCorrupt)
+			problems[i] = fmt.Errorf("%s is missing, so the archive is %w",
+				r.url(basePath(partition, name.file)), backup.ErrCorrupt)
 		}
 		return ignoreCorrupt(problems[i])
 	})
@@ -367,7 +368,7 @@ func (r *Reader) Functions(context.Context) (payload []byte, err error) {
 		}
 		paths = newestRevision(stored)
 	}
-	err = fmt.Errorf("%s is missing: %w", r.folder(functionsDir), backup.ErrCorrupt)
+	err = fmt.Errorf("%s is missing, so the archive is %w", r.folder(functionsDir), backup.ErrCorrupt)
 	for i := 0; i < len(paths) && err != nil; i++ {
 		payload, err = r.get(paths[i])
 	}

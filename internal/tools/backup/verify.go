@@ -47,7 +47,7 @@ func checkFile(ctx context.Context, dir Folder, m *Manifest, f *File, onRead fun
 	path := dir.Path(f.Name)
 	in, err := dir.Open(f.Name)
 	if errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("%s is missing: %w", path, ErrCorrupt)
+		return fmt.Errorf("%s is missing, so the backup is %w", path, ErrCorrupt)
 	}
 	if err != nil {
 		return err
