@@ -56,7 +56,7 @@ func TestCheckAndRepair_ReportCorruptionWithoutChangingFiles(t *testing.T) {
 		if code := Run(&w.Env); code != 1 {
 			t.Errorf("Run(%v) = %d, want 1", args, code)
 		}
-		wantOneLine(t, w, "d is corrupt")
+		wantOneLine(t, w, "d is damaged")
 		if !strings.Contains(w.out.String(), "VEGA") {
 			t.Errorf("Run(%v): the report does not mention the corrupt file VEGA: %s", args, w.out.String())
 		}

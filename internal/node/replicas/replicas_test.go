@@ -126,7 +126,7 @@ func TestQuarantine_RequiresMajorityOfOtherVoters(t *testing.T) {
 	voters := []meta.Replica{{ID: 1, Node: self}, {ID: 2, Node: second}, {ID: 3, Node: third}}
 	s := newSupervisor(t, []meta.Placement{{Actual: voters}, {Actual: voters[:2]}})
 	r := Remover{Config: s.Config}
-	for group, want := range map[uint32]string{1: "", 2: "no majority", 3: "does not know"} {
+	for group, want := range map[uint32]string{1: "", 2: "no majority", 3: "cannot locate"} {
 		if got := r.checkReplaceable(group); !strings.Contains(got, want) || (want == "" && got != "") {
 			t.Errorf("checkReplaceable(%d) = %q, want %q", group, got, want)
 		}
