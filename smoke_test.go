@@ -23,6 +23,8 @@ import (
 // clock, network and disk, so that they can run as part of a plain "go test ./...". The integration
 // tests cover the same scenarios with real processes.
 
+// A single node loses power, and with it everything that it has not synced to disk. After a
+// restart, it must still have every write that it acknowledged.
 func TestNode_RecoversItsDataAfterAPowerFailure(t *testing.T) {
 	withSimulatedNetwork(t, func(t *testing.T, network *simnet.Network) {
 		m := newMachine(network, 1)
@@ -61,7 +63,9 @@ func TestCluster_SurvivesTheLossOfItsLeader(t *testing.T) {
 	})
 }
 
-// withSimulatedNetwork runs test in a synctest bubble with a new simulated network.
+// withSimulatedNetwork runs test with a new simulated network, inside a testing/synctest bubble.
+// The bubble has a fake clock that jumps ahead whenever all goroutines are blocked, so election
+// timeouts and sleeps take no real time. The network's random seed is fixed at 1.
 func withSimulatedNetwork(t *testing.T, test func(*testing.T, *simnet.Network)) {
 	synctest.Test(t, func(t *testing.T) {
 		network := simnet.New(1)
@@ -73,7 +77,8 @@ func withSimulatedNetwork(t *testing.T, test func(*testing.T, *simnet.Network)) 
 	})
 }
 
-// A machine is a simulated host that runs one node with a single partition.
+// A machine is a simulated host that runs one node. The node keeps all keys in a single partition,
+// which is one Raft group, so a cluster of machines has exactly one leader for its data.
 type machine struct {
 	network *simnet.Network
 	host    string

@@ -14,6 +14,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file implements Do, which picks one of two transports for a Redis command. If the client can
+// locate the command's keys, it wraps the command in a COMMAND request of VegaDB's native protocol
+// and sends it to the leader of the keys' partition, with safe retries. Any other command is sent
+// once, to any node, on a plain Redis protocol (RESP) connection.
+
 // Do executes an arbitrary Redis command and returns its reply:
 //
 //	added, err := c.Do(ctx, "HSET", "user:1", "name", "Ann", "age", 36) // int64(2)
@@ -53,9 +58,10 @@ func (c *Client) Do(ctx context.Context, command string, args ...any) (any, erro
 	return c.doInRESP(ctx, name, words)
 }
 
-// commandShape describes a command in knownCommands. The fields first, last and step give the
-// positions of the command's keys, as in COMMAND INFO, where a negative last counts from the end.
-// They are zero for a command that Do does not send over the native protocol.
+// commandShape describes a command in knownCommands, a table that is generated from the server's
+// command table. The fields first, last and step give the positions of the command's keys, as in
+// COMMAND INFO, where a negative last counts from the end. For example, MSET has first 1, last -1
+// and step 2. The fields are zero for a command that Do does not send over the native protocol.
 type commandShape struct {
 	first, last, step int
 	readOnly          bool
@@ -194,8 +200,8 @@ func (c *Client) doNatively(
 	if len(positions) == 0 {
 		cl.tag = nil
 	} else if cl.tag == nil {
-		// A nil tag means that there is no key, but the empty key belongs to a partition like any
-		// other.
+		// The tag is the key by which the call is routed. A nil tag means that there is no key, but
+		// the empty key belongs to a partition like any other.
 		cl.tag = []byte{}
 	}
 	allowed := writeOptions
@@ -215,7 +221,9 @@ func (c *Client) doNatively(
 	if err := cl.apply(opts, allowed); err != nil {
 		return nil, err
 	}
-	if isReadOnlyScript { // only leaders run scripts, so weaker levels do not apply
+	// Only leaders run scripts, so the weaker levels that followers serve do not apply. Weaker
+	// levels have higher values, so min raises them to Lease.
+	if isReadOnlyScript {
 		cl.req.Consistency = min(cl.req.Consistency, wire.Lease)
 	}
 	c.routeCommand(cl, name, words, positions)

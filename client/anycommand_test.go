@@ -25,6 +25,12 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests Client.Do, Options.Database and subscriptions against real nodes that run in the
+// test process. vegadbtest.Start starts one in-memory node, and startCluster(t, n) a cluster of n
+// nodes. bubble.Test runs a test with a fake clock and a simulated network, which bubble.Dialer
+// connects to, and bubble.Step stands in for t.Run there. must fails the test on any error, and
+// wantErr fails it unless the error matches the given one.
+
 var update = flag.Bool("update", false, "regenerate knowncommands.go")
 
 // The client's table of commands, knowncommands.go, is generated from the server's command table.
@@ -86,6 +92,8 @@ func wantReply(t *testing.T, c *Client, want any, command string, args ...any) {
 	}
 }
 
+// Do must behave the same on a single node and on a cluster, and in both the default database and a
+// database whose keys the client has to prefix.
 func TestDo_ExecutesCommandsOfAllKinds(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -180,6 +188,8 @@ func TestDo_DoesNotWriteOnABrokenIdleConnection(t *testing.T) {
 	wantReply(t, c, "OK", "FLUSHALL")
 }
 
+// Union and PopLeftTo name a second key besides the handle's own. That key must also be looked up
+// in the client's database (3) rather than in database 0.
 func TestDatabase_AppliesToTheOtherKeysOfACollection(t *testing.T) {
 	ctx := t.Context()
 	address := vegadbtest.Start(t).Addr()

@@ -10,6 +10,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// These benchmarks measure the client's own overhead. They run over loopback TCP against a
+// fakeServer, an in-process implementation of the native protocol that keeps its data in a map and
+// has no log or replication.
+
 // runConcurrently calls f a total of b.N times from the given number of goroutines, passing the
 // goroutine's index and the iteration number.
 func runConcurrently(b *testing.B, goroutines int, f func(g, i int)) {
@@ -92,9 +96,10 @@ func BenchmarkPut(b *testing.B) {
 	}
 }
 
-// BenchmarkPutInCluster measures the cost of routing each write and, unless sessions are disabled
-// (plain=true), of assigning it a session. The fake server does no work, so any difference is due
-// to the client and to 32 extra bytes on the wire.
+// BenchmarkPutInCluster measures the cost of routing each write to one of 64 partitions and, unless
+// sessions are disabled (plain=true), of giving it a session ID and a sequence number, which make
+// retries safe. The fake server does no work, so any difference is due to the client and to 32
+// extra bytes on the wire.
 func BenchmarkPutInCluster(b *testing.B) {
 	keys := benchKeys()
 	value := make([]byte, 64)
@@ -116,7 +121,8 @@ func BenchmarkPutInCluster(b *testing.B) {
 				if r.Op == wire.OpTopology {
 					body = encoded
 				}
-				// Reply with an arbitrary version, 7, without executing the request.
+				// The intercept hook sees each request first, and returning true skips its
+				// execution. Reply with an arbitrary version, 7.
 				fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 7, body)
 				return true
 			})

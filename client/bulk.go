@@ -41,15 +41,20 @@ func (s *sweeper) bulkWait() time.Duration {
 	return 0
 }
 
-// BulkWait implements rawclient.API.
+// BulkWait returns how long a proxy should wait for the bulk job that was last reported, or 0 if
+// there is no recent report. It implements rawclient.API.
 func (c rawClient) BulkWait() time.Duration { return c.sweeper.bulkWait() }
 
-// allowForBulkJob extends the timeout of a proxied call if the call is late, meaning that it has
-// used more than half of its time, and a bulk job is running. A call is extended in this way only
-// once. The now argument is the sweeper's current tick.
+// allowForBulkJob extends the timeout of a call that a proxy is forwarding (cl.raw) if the call is
+// late, meaning that it has used more than half of its time, and a bulk job is running. A call is
+// extended in this way only once.
 //
-// It returns true if the call is late but no bulk job has been reported, in which case the caller
-// should PING the node to find out whether one is running.
+// The sweeper measures time in ticks: now is the current tick, cl.expires is the tick at which the
+// call times out, and s.timeoutTicks is the length of a full timeout. The extension is stored in
+// cl.detached.extraTicks, which the sweeper counts down while it postpones the timeout.
+//
+// allowForBulkJob returns true if the call is late but no bulk job has been reported, in which case
+// the caller should PING the node to find out whether one is running.
 func (s *sweeper) allowForBulkJob(cl *call, now uint32) (needsPing bool) {
 	late := cl.mayExpire && int32(cl.expires-now) < int32(s.timeoutTicks/2)
 	if !late || !cl.raw || cl.state != callSent || cl.detached.behindBulkJob {

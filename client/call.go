@@ -18,6 +18,14 @@ import (
 // outcome and sending on done once. That goroutine is the connection's reader, the sweeper (which
 // enforces timeouts), or whichever goroutine closes the connection. Ownership of the call then
 // returns to the caller.
+//
+// A call may take several attempts, possibly on different nodes. To make that safe, a write
+// normally belongs to a session, which gives it an ID and a sequence number by which the server
+// recognizes a retry.
+//
+// The word "slot" has two meanings below. The slots field is the table that maps a key's hash slot,
+// as in Redis Cluster, to its partition. The slot field is the call's index in its connection's
+// table of requests in flight. The connection's window is the limit on those requests.
 type call struct {
 	done   chan struct{} // capacity 1
 	lane   uint32        // fixed number that selects one of a node's connections
@@ -40,10 +48,12 @@ type call struct {
 	partition       int         // target partition, AnyPartition or unrouted
 	slots           *ring.Table // slot table used to compute partition; nil if the caller set it
 	routedByKey     bool        // whether partition was computed from the key
-	tokenGeneration uint64      // nonzero if the read renews a SessionReads token; see tokens
-	target          *node       // if non-nil, the only node that may receive the call
-	singleAttempt   bool        // try only once, on the current connection
-	pin             *conn       // if non-nil, the only connection that may be used
+	// tokenGeneration is nonzero if this read was made linearizable in order to relearn the
+	// partition's log index, which later reads at the SessionReads level must reflect. See tokens.
+	tokenGeneration uint64
+	target          *node // if non-nil, the only node that may receive the call
+	singleAttempt   bool  // try only once, on the current connection
+	pin             *conn // if non-nil, the only connection that may be used
 	receipt         *Receipt
 	previous        *Previous
 	dst             []byte   // buffer for the reply body; allocated if nil
@@ -166,7 +176,10 @@ func (cl *call) replyHas(field wire.ReplyFlags) bool {
 // isBatch reports whether the call consists of multiple items, each with its own status.
 func (cl *call) isBatch() bool { return cl.req.Op == wire.OpWriteBatch || cl.req.Op == wire.OpGetBatch }
 
-// allowsFollower reports whether the call is a read that any replica may serve.
+// allowsFollower reports whether the call is a read that any replica may serve. That requires the
+// SessionReads level or a weaker one (weaker levels have higher values), that no replica has
+// rejected the read yet (AtLeader), and that the read is not marked as spanning partitions
+// (across).
 func (cl *call) allowsFollower() bool {
 	return cl.req.Flags&wire.FlagConsistency != 0 && cl.req.Consistency >= wire.SessionReads &&
 		!cl.try.AtLeader && !cl.across()
@@ -186,7 +199,8 @@ func (cl *call) request() retry.Request {
 }
 
 // boundToNode reports whether the call cannot be sent to another node. This is true of a call that
-// is pinned to a connection, and of a batch that has not been split by partition.
+// is pinned to a connection, and of a batch that has not been split by partition, whose partition
+// number is therefore negative.
 func (cl *call) boundToNode() bool {
 	return cl.pin != nil || (cl.partition < 0 && cl.isBatch())
 }
@@ -277,7 +291,8 @@ func (cl *call) apply(opts []Option, allowed optionKind) error {
 }
 
 // fillPrevious stores the previous entry in the variable passed to WithPrevious, if any. The server
-// includes that entry in its reply even when the write's condition was not met.
+// includes that entry in its reply even when the write's condition was not met. It is missing only
+// from error replies, whose statuses start at wire.InvalidArgument.
 func (cl *call) fillPrevious() error {
 	if cl.previous == nil || cl.try.Outcome != retry.Replied || cl.try.Status >= wire.InvalidArgument {
 		return nil

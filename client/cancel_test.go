@@ -17,9 +17,15 @@ import (
 // central rule is that a write that has been sent ends with ErrUnknownOutcome, whereas a read or an
 // unsent write ends with ErrTimeout or ErrCanceled. "The window" is a connection's limit on
 // requests in flight (Options.MaxInFlight and MaxInFlightBytes).
+//
+// The tests use a fakeServer s, which keeps its data in a map and counts the connections
+// (s.accepted) and requests (s.requests) that it receives. A hook installed with s.setIntercept
+// sees each request first. It may append a reply to fs.out, and returns true to keep the server
+// from executing the request.
 
 // bubble runs f in a new synctest bubble, with a client that is connected to a fake server through
-// a pipe. Inside the bubble, time advances only when all goroutines are blocked.
+// a pipe. Inside the bubble, time advances only when all goroutines are blocked. The optional
+// functions after f adjust the client's options before it connects.
 func bubble(t *testing.T, f func(t *testing.T, s *fakeServer, c *Client), change ...func(*Options)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {

@@ -20,17 +20,22 @@ import (
 // before it reports a gap.
 const gapWait = 20 * time.Second
 
-// historyReader reads a cluster's change log through the native HISTORY operation. It implements
-// changelog.History and is safe for concurrent use.
+// historyReader reads a cluster's change log, the record of committed writes from which change
+// feeds are served, through the native HISTORY operation. It implements changelog.History and is
+// safe for concurrent use.
 //
 // Each partition has its own log of changes, which is read one page at a time. A large page is
-// transferred in several pieces. A position holds one cursor for each partition. Reading from a
-// position can fail in two ways: there is a gap if no node retains the records that follow it, and
-// a fork if the cluster has lost writes that precede it and has continued on a new timeline.
+// transferred in several pieces. A position holds one cursor for each partition.
+//
+// Reading from a position can fail in two ways. There is a gap if no node retains the records that
+// follow the position. There is a fork if the cluster has lost writes that precede the position,
+// for example in a rollback, and has reused their log indexes for other writes. To make forks
+// detectable, each branch of a partition's history has an ID, called its timeline.
 type historyReader struct {
 	changelog.HistoryOptions
 	c *Client
-	// cannotSearch is set once a node or a router has rejected HistoryOptions.Search.
+	// cannotSearch is set once a node or a router has rejected HistoryOptions.Search, which asks
+	// the server to filter the records. Later reads request unfiltered pages.
 	cannotSearch atomic.Bool
 
 	mu      sync.Mutex
@@ -76,8 +81,8 @@ func (h *historyReader) bindCluster(cluster string) error {
 	return nil
 }
 
-// Read implements changelog.Source. An error that reports a gap in the log also matches
-// ErrCompacted.
+// Read returns the page of the partition's records that follows the log index given by after. It
+// implements changelog.Source. An error that reports a gap in the log also matches ErrCompacted.
 func (h *historyReader) Read(ctx context.Context, partition int, after uint64) (page changelog.Page, err error) {
 	body := wire.HistoryBody{Partition: uint32(partition), WaitMs: uint32(h.WaitMs), After: after}
 	if !h.cannotSearch.Load() {
@@ -130,6 +135,8 @@ func (h *historyReader) EndsAfter(ctx context.Context, from changelog.Position) 
 		pending = append(pending, partition)
 	}
 	var all []changelog.End
+	// An end lists the partitions that were split off its partition (Children). Keep querying until
+	// no reply names a partition that the topology did not include.
 	for len(pending) > 0 {
 		ends, err := h.EndsOf(ctx, pending)
 		if err != nil {
@@ -168,7 +175,8 @@ func positionError(cause error) error {
 	return &Error{Op: wire.OpHistory.Name(), Status: Status(status), Cause: cause}
 }
 
-// EndsOf implements changelog.History.
+// EndsOf queries the given partitions concurrently and returns the end of each one's log, in the
+// same order. It implements changelog.History.
 func (h *historyReader) EndsOf(ctx context.Context, partitions []int) ([]changelog.End, error) {
 	return Gather(ctx, partitions, func(ctx context.Context, number int) (changelog.End, error) {
 		encoded, err := h.fetch(ctx, wire.HistoryEnd, wire.HistoryBody{Partition: uint32(number)})
@@ -189,9 +197,11 @@ func (h *historyReader) Newest(ctx context.Context) (changelog.Position, error) 
 	if err != nil {
 		return nil, err
 	}
-	// If any part of a cross-partition write precedes the first set of ends, then all of its parts
-	// precede the second set. Merging from the first set to the second therefore arrives at a
-	// transaction boundary.
+	// The first ends may cut a transaction in two. For example, if T writes to partitions 0 and 1,
+	// the end of 1 may have been read before T and the end of 0 after it. However, if any part of a
+	// cross-partition write precedes the first set of ends, then all of its parts precede the
+	// second set. The merger consumes the partitions' logs one whole transaction at a time, so
+	// running it from the first set to the second arrives at a transaction boundary.
 	second, err := h.Ends(ctx)
 	if err != nil {
 		return nil, err

@@ -16,6 +16,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file checks that writes are applied at most once, and acknowledged writes exactly once,
+// under random faults. The client relies on sessions for this: each write carries a session ID and
+// a sequence number, by which the cluster recognizes a retry.
+//
+// The tests run on a simulated clock against a fakeCluster fc, a set of fake nodes that share one
+// data store, in which only a partition's leader serves it. The faults use these methods:
+//
+//   - lead(n, p) makes node n the leader of partition p, and failOver(n) moves node n's partitions
+//     to a healthy node.
+//   - kill closes a node's connections and rejects new ones until revive. hang leaves them open,
+//     but stops processing requests until unhang.
+//   - setHooks(before, after) runs functions around each request. Either can change the pending
+//     reply in fs.out, and before returns true to skip the request.
+
 // The faults that nemesis injects.
 const (
 	faultLeaderChange = iota
@@ -255,6 +269,7 @@ func isExpectedUnderFaults(err error) bool {
 // 10 ms, each increment must succeed and be applied exactly once.
 func TestChaos_SessionsMaskBrokenConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		// The cluster has 3 nodes and 6 partitions.
 		fc := newFakeCluster(t, 3, 6)
 		c := fc.open(t)
 		var wg sync.WaitGroup

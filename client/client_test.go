@@ -17,6 +17,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file tests the basic key-value API and defines helpers that the other test files share. A
+// fakeServer is an in-process server that implements the native protocol on top of a map. A test
+// can replace its handshake reply (s.hello), or inspect each request with s.setIntercept, whose
+// hook returns false to let the server execute the request as usual.
+
 // TestMain checks for leaked goroutines, ignoring those that the server's dependencies start during
 // package initialization.
 func TestMain(m *testing.M) {

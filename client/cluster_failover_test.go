@@ -14,9 +14,18 @@ import (
 
 // This file tests how the client behaves when a node dies or hangs. The tests run against a
 // fakeCluster on a simulated clock, so elapsed times are exact. The two numbers passed to
-// clusterBubble are the numbers of nodes and partitions. Initially, partition p is led by node p
-// modulo the number of nodes, and fc.keyIn(p) is a key in that partition. Incrementing a counter by
-// 0 reads it.
+// clusterBubble are the numbers of nodes and partitions, and an optional last argument adjusts the
+// client's options. Initially, partition p is led by node p modulo the number of nodes, and
+// fc.keyIn(p) is a key in that partition. Incrementing a counter by 0 reads it.
+//
+// The fake cluster never elects leaders on its own. The tests drive it with these methods:
+//
+//   - kill(n) closes node n's connections and rejects new ones until revive(n).
+//   - hang(n) keeps the connections open, but stops processing requests until unhang(n).
+//   - failOver(n) moves node n's partitions to a healthy node, and notifies the client if
+//     fc.pushing is set, as it is by default.
+//   - setHooks installs a function that sees each request first. It can append a reply to fs.out
+//     and return true to skip the request.
 
 // Node 1 dies, and its partitions fail over one second later. Writes to the other partitions must
 // not be delayed, and writes to its partitions must complete soon after the failover, with or
@@ -120,8 +129,10 @@ func TestFailover_AnUnknownOutcomeNamesTheUnavailablePartition(t *testing.T) {
 	})
 }
 
-// A hung node keeps its connections open but never replies. Once it has been silent for
-// silentAfter, its pending calls must move to the new leader.
+// A hung node keeps its connections open but never replies. Once it has been silent for silentAfter
+// (one second), its pending calls must move to the new leader. Resending the increment is safe
+// because it carries a session ID and a sequence number, by which the cluster recognizes a
+// duplicate.
 func TestFailover_HungNodesCallsMoveToTheNewLeader(t *testing.T) {
 	clusterBubble(t, 3, 6, func(t *testing.T, fc *fakeCluster, c *Client) {
 		key := fc.keyIn(1)

@@ -17,10 +17,18 @@ import (
 
 // This file tests how the client follows changes in a cluster's membership, and the operations that
 // address specific nodes or all of them. The tests run against a fakeCluster on a simulated clock.
-// Node 0 is the client's seed, the only address that it is given.
+// Node 0 is the client's seed, the only address that it is given. The client learns the rest from
+// the topology, the list of members and partition leaders, whose version number is the epoch.
 //
-// The two numbers passed to clusterBubble are the numbers of nodes and partitions. fc.lead(n, p...)
-// makes node n the leader of the listed partitions, or leaves them without a leader if n is -1.
+// The two numbers passed to clusterBubble are the numbers of nodes and partitions. Partition p is
+// initially led by node p modulo the number of nodes, and fc.keyIn(p) is a key in it. The tests
+// drive the cluster with these methods:
+//
+//   - lead(n, p...) makes node n the leader of the listed partitions, or leaves them without a
+//     leader if n is -1. It pushes the topology to the client unless fc.pushing is false.
+//   - kill(n) disconnects node n, hang(n) stalls its requests, and failOver(n) moves its partitions
+//     to a healthy node.
+//   - setHooks installs a function that sees each request first, and returns true to skip it.
 
 // setMembers starts a new epoch with the given members. It does not push the topology to clients.
 func (fc *fakeCluster) setMembers(epoch uint64, members ...int) {
@@ -146,6 +154,9 @@ func TestTopology_SingleServerBecomesACluster(t *testing.T) {
 	})
 }
 
+// The nodes advertise addresses such as "node-1:1". AddressMap turns that into "forwarded-1:9", and
+// the test's dialer records the address and translates it back, as port forwarding would. The
+// client must dial only the mapped addresses, but still report the advertised ones.
 func TestAddressMap_DialsTheMappedAddresses(t *testing.T) {
 	dialed := map[string]int{}
 	var mu sync.Mutex

@@ -14,8 +14,13 @@ import (
 )
 
 // This file tests the routing of relaxed reads, which are reads at a consistency level that any
-// replica may serve (SessionReads, BoundedReads or LocalReads). The tests run against a fakeCluster
-// of three nodes and three partitions, in which node 0 leads partition 0.
+// replica may serve (SessionReads, BoundedReads or LocalReads).
+//
+// clusterBubble(t, 3, 3, ...) runs a test on a simulated clock, against a fake cluster fc of three
+// nodes and three partitions. Every node holds a replica of every partition, node p leads partition
+// p, and fc.keyIn(p) is a key in that partition. fc.kill disconnects a node, and fc.hang makes it
+// stop replying. fc.setHooks installs a function that sees each request first, and that can append
+// its own reply to fs.out and return true to skip the request.
 
 func TestRelaxedReads_GoToReplicasInTheSameZone(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
@@ -62,6 +67,8 @@ func TestRelaxedReads_GoToReplicasInTheSameZone(t *testing.T) {
 	}, func(o *Options) { o.Zone = "b" })
 }
 
+// Both followers reject every read. Each read must then succeed on the leader, node 0, and the
+// rejections must not change which node the client regards as the leader.
 func TestRelaxedReads_FallBackToTheLeaderWhenRejected(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		key := fc.keyIn(0)
@@ -116,6 +123,9 @@ func TestRelaxedReads_RedirectToADeadLeaderDoesNotOverrideTheTopology(t *testing
 	})
 }
 
+// Both followers hang. Reads that were sent to them must move to the leader once the connection has
+// been silent for silentAfter (one second). The key was never written, so ErrNotFound shows that a
+// node replied.
 func TestRelaxedReads_MoveAwayFromAHungReplica(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		fc.hang(1)

@@ -14,12 +14,20 @@ import (
 )
 
 // This file tests that the client sends each request to the leader of its key's partition, and that
-// it learns about new leaders from redirects (NOT_LEADER replies) and from pushed topologies. The
-// tests run against a fakeCluster in which partition p is initially led by node p modulo the number
-// of nodes.
+// it learns about new leaders from redirects (NOT_LEADER replies) and from pushed topologies. A
+// topology lists the nodes and each partition's leader and Raft term, and its epoch is its version
+// number.
 //
-// The two numbers passed to clusterBubble are the numbers of nodes and partitions. fc.lead(n, p...)
-// makes node n the leader of the listed partitions, or leaves them without a leader if n is -1.
+// clusterBubble(t, nodes, partitions, f) runs f on a simulated clock, against a fake cluster fc in
+// which partition p is initially led by node p modulo the number of nodes. The tests use these
+// methods:
+//
+//   - keyIn(p) returns a key in partition p.
+//   - lead(n, p...) makes node n the leader of the listed partitions, or leaves them without a
+//     leader if n is -1. It pushes the topology unless fc.pushing is false.
+//   - rejections counts the redirects so far, and executed returns a line "node op key" for each
+//     executed request.
+//   - setHooks installs a function that sees each request first, and returns true to skip it.
 
 func TestRouting_EachRequestGoesToTheLeaderOfItsKey(t *testing.T) {
 	clusterBubble(t, 3, 8, func(t *testing.T, fc *fakeCluster, c *Client) {

@@ -8,6 +8,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file tests DoRaw, DoKey and Admin, which pass requests and replies through without
+// interpreting them. In DoRaw(ctx, args, readOnly, respVersion), the last two arguments declare
+// that the command only reads, and select RESP2 or RESP3 for the reply.
+//
+// bubble runs a test on a simulated clock, with a client c that is connected to a fake server s.
+// The hook given to s.setIntercept plays the server's part: it inspects request r, appends a reply
+// to fs.out, and returns true to mark the request as handled.
+
 // decodeCommand decodes the body of a COMMAND request into its RESP version and arguments.
 func decodeCommand(t *testing.T, body []byte) (version uint8, args []string) {
 	var iter wire.CommandArgs
@@ -77,7 +85,7 @@ func TestDo_RejectsInvalidCommands(t *testing.T) {
 }
 
 // The server closes the connection instead of replying to the first attempt. It does not support
-// sessions, so only a read can be retried safely.
+// sessions, which would let it recognize a retried write, so only a read can be retried safely.
 func TestDo_LostCommandIsRetriedOnlyIfReadOnly(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		for _, readOnly := range []bool{true, false} {

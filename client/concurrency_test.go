@@ -15,6 +15,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file stresses the sharing of connections among goroutines. newFakeServer starts an
+// in-process TCP server that keeps its data in a map, and open connects a client to it, applying
+// any option changes that follow. Setting MaxInFlight below the number of goroutines forces calls
+// to queue in the client.
+
 // A thousand goroutines share two connections, and each must read back exactly the values that it
 // wrote. This test is most useful with -race.
 func TestConcurrency_EachGoroutineGetsItsOwnReply(t *testing.T) {
@@ -157,8 +162,9 @@ func TestConcurrency_NoSlotIsLeaked(t *testing.T) {
 	}
 }
 
-// staticServer returns a fake server that replies to every request immediately and without
-// allocating.
+// staticServer returns a fake server that replies to every request immediately, with value for a
+// GET and the arbitrary version 7. It does not allocate, because AllocsPerRun would count the
+// server's allocations along with the client's.
 func staticServer(t testing.TB, value []byte) *fakeServer {
 	s := newFakeServer(t)
 	s.setIntercept(func(fs *fakeSession, r *wire.Request) bool {

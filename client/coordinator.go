@@ -7,13 +7,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// This file routes commands whose keys span several partitions. Any node can execute such a command
-// if it only reads. If it writes, it must be executed by the coordinator, which is the leader of
-// partition 0.
+// This file routes commands whose keys span several partitions, such as an MSET of unrelated keys.
+// Each partition is a separate Raft group. Any node can execute such a command if it only reads. If
+// it writes, it must be executed by the coordinator, which is the leader of partition 0 and applies
+// the write to all the partitions atomically.
 //
-// If the client knows a command's keys, it sets wire.CommandAcross on the first attempt. Otherwise,
-// a node replies with NEEDS_COORDINATOR, and the client retries with the flag set, keeping the same
-// session and sequence number.
+// If the client knows a command's keys, it marks the first attempt as spanning partitions, with the
+// flag wire.CommandAcross. Otherwise, a node replies with NEEDS_COORDINATOR, and the client retries
+// with the flag set. The retry keeps the write's idempotency key (its session and sequence number),
+// so the write is still applied only once.
 
 // across reports whether the call is marked as spanning partitions, and therefore goes to the
 // coordinator.
@@ -30,7 +32,8 @@ func (cl *call) destination() int {
 }
 
 // needsCoordinator reports whether the last reply was NEEDS_COORDINATOR and the call can be
-// redirected to the coordinator.
+// redirected to the coordinator. That excludes a call that was already sent there, and a call that
+// only waits for an element to become available (wire.CommandAwait).
 func (cl *call) needsCoordinator() bool {
 	return cl.repliedWith(wire.NeedsCoordinator) &&
 		cl.req.Op == wire.OpCommand && cl.req.OpFlags&(wire.CommandAcross|wire.CommandAwait) == 0
@@ -74,6 +77,8 @@ func (c *Client) routeByKeys(cl *call, keys []string) {
 	case cl.req.Writes():
 		cl.req.OpFlags |= wire.CommandAcross
 	case cl.isSessionRead():
-		cl.req.Consistency = wire.Linearizable // a session read can track only one partition's log index
+		// A session read tells the replica which log index it must have applied. A request has room
+		// for only one index, which is not enough for several partitions.
+		cl.req.Consistency = wire.Linearizable
 	}
 }

@@ -6,9 +6,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// The native protocol carries keys in the form in which the server stores them, where keys in
-// databases 1 to 15 begin with a prefix that identifies the database. Each public method adds the
-// prefix exactly once, and strips it from the keys that it returns.
+// This file implements Redis's numbered databases (Options.Database). VegaDB's native protocol has
+// no SELECT command. Instead, it carries keys in the form in which the server stores them, where
+// keys in databases 1 to 15 begin with a prefix that identifies the database. Client.prefix holds
+// that prefix, and is empty for database 0.
+//
+// Each public method adds the prefix exactly once, and strips it from the keys that it returns, so
+// callers never see it.
 
 // storedKey returns key with the prefix for Options.Database added.
 func (c *Client) storedKey(key string) string {

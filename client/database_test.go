@@ -13,6 +13,11 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// The client implements numbered databases by adding a prefix to every key. This test uses database
+// 3, makes calls on the key "k" fail in many different code paths, and checks that Error.Key is
+// always "k" rather than the prefixed key.
+//
+// It runs against a real in-memory node, with a fake clock and a simulated network (bubble.Test).
 func TestDatabase_PrefixDoesNotAppearInErrors(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -24,11 +29,15 @@ func TestDatabase_PrefixDoesNotAppearInErrors(t *testing.T) {
 				t.Errorf("%s: got %v, want an error for the key k", name, err)
 			}
 		}
+		// IfAbsent is valid only for writes such as Client.Put, so it is an easy way to make other
+		// calls fail.
 		_, err := c.Get(ctx, "k", IfAbsent())
 		check("invalid option for Get", err)
 		_, err = c.List("k").PopLeft(ctx, IfAbsent())
 		check("invalid option for PopLeft", err)
 
+		// A transaction cannot read a key that it has written. The queued pop finds an empty list,
+		// which it reports through its Later after the commit.
 		var popped *Later[string]
 		Must(t, c.Transact(ctx, func(tx *Txn) error {
 			popped = tx.List("k").PopLeft()
@@ -38,12 +47,15 @@ func TestDatabase_PrefixDoesNotAppearInErrors(t *testing.T) {
 		}))
 		_, err = popped.Result()
 		check("queued pop", err)
+		// The key does not exist, so it cannot have version 99.
 		check("Require", c.Transact(ctx, func(tx *Txn) error { tx.Require("k", 99); return nil }))
 		check("invalid option in a transaction", c.Transact(ctx, func(tx *Txn) error {
 			tx.Put("k", nil, IfAbsent())
 			return nil
 		}))
 
+		// The document has no member b, a path must start with $, and a channel cannot be encoded
+		// as JSON.
 		Must(t, c.JSON("k").Set(ctx, "$", map[string]int{"a": 1}))
 		check("missing path", c.JSON("k").Get(ctx, "$.b", new(int)))
 		check("invalid path", c.JSON("k").Get(ctx, "b", new(int)))

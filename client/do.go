@@ -11,6 +11,16 @@ import (
 
 // This file executes a call: it applies the deadline, makes the first attempt, and converts the
 // outcome into an error. A call whose first attempt fails continues in retry.go.
+//
+// The result of the latest attempt is kept in cl.try. Its Outcome says whether the server replied
+// and, if not, whether the request had been sent. Its MayHaveExecuted field is set once any attempt
+// may have run without the client receiving the result. Such a write can still be retried if it
+// belongs to a session, which numbers the writes so that the server applies each only once.
+//
+// Some calls need special handling. A raw call is an already encoded request that a proxy is
+// forwarding. A pinned call may use only one connection. A session read, which is a read at the
+// SessionReads level, may go to any replica, and carries a token: the highest log index that the
+// client has seen in the partition.
 
 // do executes cl, retrying if necessary, and reports it to the observer. In the common case, this
 // takes a single attempt on an established connection. The result is nil or an *Error.
@@ -46,6 +56,8 @@ func (c *Client) execute(ctx context.Context, cl *call) error {
 	if cl.session != nil {
 		cl.leaveSession()
 	}
+	// A scan, backup or prefix watch must not miss keys that a split has just moved to a new
+	// partition, so check for partitions that the client does not know yet.
 	if err == nil && cl.coversPartition() {
 		return c.discoverPartitions(ctx, cl, deadline)
 	}
@@ -112,17 +124,17 @@ func (c *Client) send(ctx context.Context, cl *call, cn *conn) bool {
 	if !cn.checkLimits(cl) {
 		return false
 	}
-	// FlagProbe tells the server that no earlier attempt of a blocking command can take effect (see
-	// popOrWait). Clear it if an earlier attempt of a write may have been executed, because only
-	// the log can determine the outcome of that attempt.
+	// FlagProbe marks a blocking command, such as BLPOP, that the server need not write to its log
+	// if it finds nothing, because no earlier attempt can take effect. Clear the flag if an earlier
+	// attempt of a write may have been executed, because only the log can determine the outcome of
+	// that attempt.
 	if !cn.probes || (cl.try.MayHaveExecuted && cl.req.Writes()) {
 		cl.req.Flags &^= wire.FlagProbe
 	}
 	if cl.req.Op == wire.OpPublish {
 		cn.link.node.publisher.setHeader(&cl.req)
 	}
-	// A session read carries a token, which is the highest log index that the client has seen in
-	// the partition. The replica must not return older data.
+	// The replica must not return data that is older than the token.
 	if cl.isSessionRead() && !cl.raw {
 		cl.req.ConsistencyArg = 0
 		if toks := c.tokens.Load(); toks != nil {
@@ -180,9 +192,14 @@ func (c *Client) succeeded(cl *call) bool {
 	return true
 }
 
-// recordIndex updates the session read tokens with the log index from the call's reply. In
-// addition, if the call is a single-partition batch that was rejected as a whole, it sets the
-// call's status to the reason for the rejection.
+// recordIndex raises the token of the call's partition to the log index in the reply, so that later
+// session reads reflect this call. An entry's version is the log index of its last write, so it
+// serves the same purpose. If the reply does not say how far each affected partition has advanced,
+// recordIndex invalidates all tokens by incrementing their generation, and the next session read of
+// each partition is made linearizable.
+//
+// In addition, if the call is a single-partition batch that was rejected as a whole, recordIndex
+// sets the call's status to the reason for the rejection.
 func (cl *call) recordIndex(toks *tokens) {
 	if cl.singleAttempt { // the items may belong to many partitions
 		return

@@ -9,15 +9,21 @@ import (
 
 // An earlyConn sends requests one at a time on a new connection, before the connection's reader and
 // writer goroutines have started. It is used for a rawclient.Handshake, an optional extra step that
-// runs after the protocol's hello messages have been exchanged.
+// runs after the protocol's hello messages have been exchanged. For example, a router (VegaDB's
+// proxy) uses that step to introduce itself to a node before it forwards any requests.
 type earlyConn struct {
-	conn     net.Conn
+	conn net.Conn
+	// maxFrame is the size, in bytes, of the largest frame that the server may send.
 	maxFrame uint32
-	unread   []byte
+	// unread holds bytes that have been received but not yet parsed. The regular reader takes them
+	// over after the handshake.
+	unread []byte
 }
 
-// roundTrip sends a request and waits for its reply. It ignores any topology that the server
-// pushes, because Client.connected requests the topology again afterward.
+// roundTrip sends a request and returns the body of its reply, with an error if the server rejected
+// the request. A server may push the cluster's topology (its nodes and partition leaders) at any
+// time. roundTrip skips such frames, which is safe because the client requests the topology once
+// the connection is established.
 func (c *earlyConn) roundTrip(req *wire.Request) ([]byte, error) {
 	if _, err := c.conn.Write(req.Append(nil)); err != nil {
 		return nil, err

@@ -18,8 +18,17 @@ import (
 )
 
 // This file tests how the client handles broken connections, invalid replies, and a Close while
-// calls are pending. The fake server does not support sessions here, so a write whose reply is lost
-// cannot be retried and has an unknown outcome.
+// calls are pending. The fake server does not support sessions here, which would let it recognize a
+// retried write. A write whose reply is lost therefore cannot be retried, and has an unknown
+// outcome.
+//
+// bubble runs a test on a simulated clock, with a client c that is connected to a fake server s. An
+// optional last argument adjusts the client's options. The tests inject faults in these ways:
+//
+//   - s.setIntercept installs a hook that sees each request first. The hook can append bytes to the
+//     reply buffer fs.out or close the socket fs.nc, and returns true to skip the request.
+//   - withholdReplies(s, op) makes the server accept requests for op without replying.
+//   - s.hello replaces the server's handshake reply, and s.dropConnections closes all connections.
 
 // wantConnections checks how many connections the server has accepted so far.
 func wantConnections(t *testing.T, s *fakeServer, want int64) {
@@ -397,6 +406,8 @@ func TestConnection_ReconnectsAfterAServerRestart(t *testing.T) {
 	}
 }
 
+// A standalone server reports a new cluster ID after its data has been deleted. The client must
+// reconnect to it, although it would reject a different ID from any other address.
 func TestConnection_ServerWithANewClusterIDIsAccepted(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		_, err := c.Put(context.Background(), "k", nil)

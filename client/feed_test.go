@@ -21,6 +21,13 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests Client.Feed, which delivers every committed write of a cluster as a transaction
+// of Redis commands. The feed is read from the change log that each partition keeps on disk, and
+// its position is a string from which a later feed can resume.
+//
+// The tests use real nodes, which vegadbtest starts in the test process. bubble.Test gives them a
+// fake clock and a simulated network.
+
 // A feedTester writes to a cluster and reads the resulting change feed.
 type feedTester struct {
 	*testing.T
@@ -211,6 +218,9 @@ func TestFeed_FailsIfTheChangesAreUnavailable(t *testing.T) {
 	})
 }
 
+// Two feeds follow a three-node cluster, one directly and one through a router (VegaDB's proxy).
+// Both must deliver every write while the only partition is split in two, and after node 0 has been
+// stopped.
 func TestFeed_ContinuesThroughASplitAndAFailover(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = 1 })

@@ -12,6 +12,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
+// This file lets a proxy use a Client to relay requests that are already encoded in VegaDB's native
+// protocol. The Client contributes routing, connections and retries. The request keeps the original
+// sender's session ID and sequence number, which are the idempotency key by which the cluster
+// applies a retried write only once.
+//
+// The epoch in a header is the version of the cluster's topology that the sender knows. It applies
+// to a single hop, so it is not relayed in either direction.
+
 // AnyPartition is used in place of a partition number for a request that any node can execute, and
 // for a COMMAND that declares no keys. It is needed only by the proxies in this module.
 const AnyPartition = -1
@@ -70,10 +78,12 @@ func (c *Client) forward(ctx context.Context, cl *call, req *wire.Request, reply
 	return nil
 }
 
-// attemptContext returns the context for one attempt of cl. This is normally ctx itself. If ctx
-// carries a rawclient.Extension, however, the deadline must be extensible, which a context's
-// deadline is not. attemptContext then arranges for the sweeper (the goroutine that enforces
-// timeouts) to enforce the deadline, and returns the extension's context.
+// attemptContext returns the context for one attempt of cl. This is normally ctx itself.
+//
+// A proxy can attach a rawclient.Extension to ctx, which allows the attempt to outlive the deadline
+// while it is queued behind a bulk job (a very large script or transaction). A context's deadline
+// cannot be extended, so attemptContext then converts the deadline to ticks of the sweeper, the
+// goroutine that enforces timeouts, and returns the extension's context.
 func (c *Client) attemptContext(ctx context.Context, cl *call) context.Context {
 	if !cl.raw {
 		return ctx
@@ -112,7 +122,8 @@ type detached struct {
 	lane    uint32
 	inOrder bool // do not send it as a large frame, which later requests can overtake
 	// extraTicks is the number of additional sweeper ticks for which the call may wait, as long as
-	// the node remains responsive. See sweeper.allowForBulkJob.
+	// the node remains responsive. behindBulkJob is set once the call has been granted extra time
+	// because the node reported a bulk job. See sweeper.allowForBulkJob.
 	extraTicks    int
 	behindBulkJob bool
 }

@@ -12,11 +12,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// This file tests the low-level API that proxies use to forward already encoded requests (see
-// rawClient).
+// This file tests the low-level API that proxies use to forward already encoded requests.
+// rawclient.Of(c) returns that API, and Forward(ctx, partition, req, reply) sends req to the given
+// partition.
+//
+// bubble runs a test on a simulated clock with a client c and a fake server s, and clusterBubble(t,
+// nodes, partitions, f) does the same with a fake cluster fc. A hook installed with s.setIntercept
+// or fc.setHooks sees each request first, and returns true to keep the fake from executing it.
 
-// Forward may replace only the ID, the deadline and the epoch of a request. The term and the
-// timings in the reply are fixed values from the fake server.
+// Forward may replace only the fields that apply to a single hop: the request ID, the deadline and
+// the epoch (the version of the cluster's topology that the sender knows). In particular, it must
+// preserve the session and sequence number, by which the server recognizes a retry. The request's
+// values are arbitrary. Term 7 and SyncNs 3 in the reply are fixed values from the fake server.
 func TestForward_SendsTheRequestUnchanged(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		var seen atomic.Pointer[wire.Request]
@@ -112,8 +119,10 @@ func TestOffer_MatchesTheServersHandshake(t *testing.T) {
 	}
 }
 
-// An inventory request asks a node which change log files it has. It must be retried, because the
-// restarted node may hold the only base snapshot from which earlier data can be recovered.
+// An inventory request asks a node which files of the change log, the on-disk record of past
+// writes, it has. Node 2 drops the connection on the first request, as if it had restarted. The
+// request must be retried, because that node may hold the only base snapshot from which earlier
+// data can be recovered.
 func TestForwardToAll_RetriesTheInventoryOfARestartedNode(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		var restarted atomic.Bool

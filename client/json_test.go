@@ -9,10 +9,14 @@ import (
 	. "github.com/prakashpandey/vegadb/client"
 )
 
-// This test calls the JSON methods on a real node, both directly and in transactions, and compares
-// each recorded result with the corresponding entry in the list at the end. The ID 9007199254740993
-// is 2^53+1, which would be rounded if it passed through a float64. The second transaction contains
-// an invalid path, so its Delete must not be applied.
+// This test calls the JSON methods on a real node, both directly and in transactions. s.record
+// stores each call's results as text, and s.want at the end compares them, in order, with the
+// expected texts. A call that returns only a nil error is recorded as "<nil>", a value and a nil
+// error as "2 <nil>" (without the space if the value is a string), and a failure as the text of its
+// Err variable.
+//
+// The ID 9007199254740993 is 2^53+1, which would be rounded if it passed through a float64. The
+// second transaction contains an invalid path, so its Delete must not be applied.
 func TestJSON_MethodsRunTheirCommands(t *testing.T) {
 	c := openReal(t)
 	ctx := t.Context()
@@ -36,6 +40,8 @@ func TestJSON_MethodsRunTheirCommands(t *testing.T) {
 	s.record(j.Increment(ctx, "$.items", 2))
 	s.record(j.Merge(ctx, "$", map[string]any{"note": "<b>"}))
 	s.record(j.Get(ctx, "$.none", &id))
+	// The two items started with n = 1 and n = 5, and both were incremented by 2, so counts must be
+	// [3 7].
 	err := j.GetAll(ctx, "$..n", &counts)
 	s.record(counts, err)
 	s.record(j.Delete(ctx, "$.items[*]"))

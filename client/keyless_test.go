@@ -13,8 +13,10 @@ import (
 // This file tests the routing of scripts. A keyless script, which declares no keys, is first sent
 // to the leader of partition 0 and is then redirected to the node that owns the key it accesses.
 //
-// The two numbers passed to clusterBubble are the numbers of nodes and partitions. Partition p is
-// initially led by node p modulo the number of nodes.
+// clusterBubble(t, nodes, partitions, f) runs f on a simulated clock, against a fake cluster fc.
+// Partition p is initially led by node p modulo the number of nodes, fc.keyIn(p) is a key in that
+// partition, and fc.rejections counts the redirects so far. The second function passed to
+// fc.setHooks runs after a request has been executed and before its reply, fs.out, is sent.
 
 // evalWith runs an EVAL that declares the given number of keys and whose only other argument is
 // last. The fake cluster treats last as the key that the script accesses.
@@ -36,6 +38,8 @@ func TestEval_WithDeclaredKeysGoesToTheirLeader(t *testing.T) {
 	})
 }
 
+// The redirect for a keyless script names a node but not a partition, so the client must follow it
+// without updating the leaders in its routing table.
 func TestEval_WithoutKeysFollowsARedirectAndKeepsTheRoutes(t *testing.T) {
 	clusterBubble(t, 3, 6, func(t *testing.T, fc *fakeCluster, c *Client) {
 		began := time.Now()
@@ -53,7 +57,8 @@ func TestEval_WithoutKeysFollowsARedirectAndKeepsTheRoutes(t *testing.T) {
 }
 
 // Node 1 executes a keyless script and then fails before replying. The retry on the new leader,
-// node 2, must be flagged as a retry and must not execute the script again.
+// node 2, must be flagged as a retry. It must also carry the first attempt's sequence number, by
+// which the cluster recognizes it as a duplicate, so that the script is not executed again.
 func TestEval_WithoutKeysKeepsItsSequenceNumberInAFailover(t *testing.T) {
 	for name, fail := range map[string]func(*fakeCluster){
 		// Node 1 either closes its connections or stays connected without replying.

@@ -14,6 +14,12 @@ import (
 // can fail with that rejection if its partition remains unavailable. Without it, the deadline could
 // expire in the middle of the last attempt, and the caller would see a timeout or an unknown
 // outcome with no explanation.
+//
+// For example, suppose that a write has a 5s deadline and each attempt is rejected as UNAVAILABLE
+// after 2s. A third attempt would start at 4s and be cut off by the deadline, leaving the client
+// unable to tell whether it was executed. The client therefore skips it and reports UNAVAILABLE
+// (see beginAttempt). A read is harmless to interrupt, so it is attempted, and its timeout is
+// replaced by the rejection afterward (see explainTimeout).
 type lastRejection struct {
 	deadline time.Time // zero if the call has no deadline
 	timeout  time.Duration
@@ -88,7 +94,9 @@ func (r *lastRejection) explainTimeout(cl *call) bool {
 }
 
 // unavailablePart describes the part of the cluster that the call could not reach, for use in an
-// error message.
+// error message. A command whose keys span partitions (cl.across) also depends on partition 0,
+// whose leader coordinates it. A negative partition number means that the call is not tied to any
+// partition.
 func (cl *call) unavailablePart() string {
 	switch {
 	case cl.across():

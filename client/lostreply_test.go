@@ -15,7 +15,9 @@ import (
 )
 
 // This file checks against a real server that a write whose reply is lost takes effect exactly
-// once.
+// once. The client retries such a write with the same session ID and sequence number, and the
+// server returns the stored reply instead of executing the write again. vegadbtest.Start runs the
+// server in the test process, and Must fails the test on any error.
 
 // A replyDropper dials connections that can lose a reply. When a request contains the stored text,
 // the dropper clears the text and breaks that connection before the reply is delivered.
@@ -68,7 +70,7 @@ func TestLostReply_WritesWhoseReplyIsLostHappenOnce(t *testing.T) {
 		var length, sum *Later[int64]
 		err := c.Transact(ctx, func(tx *Txn) error {
 			_, err := tx.List("other").Len(ctx)
-			// These two keys belong to different partitions.
+			// Each write returns a Later, whose result is available after the commit.
 			length = tx.List("other").PushRight("x")
 			sum = tx.Increment("sum", 1)
 			return err
@@ -113,6 +115,8 @@ func TestLostReply_RetryOfACommittedTransactionSucceeds(t *testing.T) {
 	}))
 }
 
+// Unlike a write, a published message has no sequence number, so a retry could deliver it twice.
+// The client must report an error instead.
 func TestLostReply_MessageWhoseReplyIsLostIsNotSentAgain(t *testing.T) {
 	if _, err := lossyClient(t, "news").Publish(t.Context(), "news", nil); err == nil {
 		t.Error("Publish() succeeded although its reply was lost, so the message was sent twice; want an error")

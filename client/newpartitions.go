@@ -14,9 +14,14 @@ import (
 // prefix watches) do not miss a partition that has just been split off.
 //
 // After a split, the original partition no longer holds the keys that moved, and at first only its
-// own replicas know that the new partition exists. Before relying on the number of partitions, the
-// client therefore requests the topology from the node that replied. Scans and counts skip this
-// round trip if the reply shows that the node knows of no additional partitions.
+// own replicas know that the new partition exists. For example, suppose that the client knows
+// partitions 0 to 2, and that partition 0 moves half of its keys to a new partition 3. A scan of
+// partitions 0 to 2 would succeed, but silently omit those keys.
+//
+// Before relying on the number of partitions, the client therefore requests the topology (the list
+// of nodes and partitions) from the node that replied. If the reply already reflected the split,
+// that node knows about partition 3. Scans and counts skip this round trip if the reply shows that
+// the node knows of no additional partitions.
 
 // coversPartition reports whether a successful call accounts for a whole partition. That is the
 // case for the last page of a partition in a scan, and for the first request of a backup or a
@@ -25,10 +30,13 @@ func (cl *call) coversPartition() bool {
 	switch cl.req.Op {
 	case wire.OpScan:
 		var page wire.ScanPage
-		// The low cursorBits bits are the position within a partition. If they are zero, the next
-		// page starts another partition or the scan is complete.
+		// A scan cursor holds the partition number in its high bits and the position within that
+		// partition in its low cursorBits bits. If the low bits are zero, the next page starts
+		// another partition or the scan is complete.
 		return page.Decode(cl.req.OpFlags, cl.dst) == nil && page.NextCursor&(1<<cursorBits-1) == 0
 	case wire.OpBackup:
+		// A request starts a backup if it has no backup token yet, or has the BackupAll flag, which
+		// fixes one point in time for all partitions.
 		var body wire.BackupBody
 		return body.Decode(cl.req.OpFlags, cl.value) == nil && (body.Token == 0 || cl.req.OpFlags&wire.BackupAll != 0)
 	case wire.OpWatch:
@@ -69,6 +77,8 @@ func (c *Client) discoverPartitions(ctx context.Context, cl *call, deadline time
 		page.Decode(cl.req.OpFlags, cl.dst) != nil || page.NextCursor != 0 {
 		return nil
 	}
+	// A raw call is one that a proxy is forwarding. See searchPartition for why it needs a wider
+	// search.
 	if cl.raw {
 		c.searchPartition(ctx, cl.partition+1)
 	}

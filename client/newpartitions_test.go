@@ -8,7 +8,16 @@ import (
 )
 
 // This file checks that operations which visit every partition also find one that has just been
-// split off, even though the client has not been sent the new topology.
+// split off, even though the client has not been sent the new topology (the list of nodes and
+// partitions).
+//
+// clusterBubble(t, nodes, partitions, f) runs f against a fake cluster fc, in which partition p is
+// initially led by node p. fc.split(p, n) moves the upper half of partition p's hash slots to a new
+// partition that node n leads. fc.setHooks installs a function that sees each request first, and
+// that can append its own reply to fs.out and return true to skip the request.
+//
+// A scan cursor holds the partition number above its low cursorBits bits, so 3 << cursorBits is the
+// start of partition 3.
 
 // splitWithoutPush splits partition 0 without pushing the new topology to the client.
 func splitWithoutPush(fc *fakeCluster) {

@@ -12,6 +12,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file tests how Open chooses among its addresses and reports failures. newFakeServer starts
+// an in-process TCP server, whose hello field lets a test replace the reply to the client's
+// handshake. clusterBubble(t, nodes, partitions, f) provides a fake cluster fc on a simulated
+// clock, and fc.open opens another client for it.
+
 // silentAddress returns the address of a listener that never accepts connections, so that they wait
 // in its backlog without ever receiving a reply.
 func silentAddress(t *testing.T) string {
@@ -98,6 +103,8 @@ func TestOpen_DoesNotWaitForASilentAddress(t *testing.T) {
 	must(t, c.Ping(ctx))
 }
 
+// The first address rejects the login, and Open then waits for the second, which never replies. The
+// client must not keep redialing the first in the meantime, because servers limit failed logins.
 func TestOpen_DoesNotRetryAWrongPassword(t *testing.T) {
 	t.Parallel()
 	s := newFakeServer(t)
@@ -134,6 +141,9 @@ func TestOpen_RejectsAServerFromAnotherCluster(t *testing.T) {
 	}
 }
 
+// Node 0, the first address, is still loading its data and rejects every request, and its partition
+// has moved to node 1. Open must fetch the cluster's layout from the second address instead, so
+// that writes to all three partitions succeed.
 func TestOpen_SkipsANodeThatIsLoading(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, _ *Client) {
 		fc.lead(1, 0)

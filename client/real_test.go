@@ -31,8 +31,16 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests the client against a real node rather than a fake server. vegadbtest.Start runs
+// an in-memory node in the test process, and its optional arguments adjust the node's
+// configuration.
+
+// must fails the test on any error, and wantErr fails it unless the error matches the given one.
+// Both come from the tests in package client.
 var must, wantErr = Must, WantErr
 
+// The tests in package client cannot import the server without an import cycle, so init supplies
+// the function through which they start a real node.
 func init() {
 	StartRealNode = func(t *testing.T, secure bool) (address string, security *tls.Config) {
 		if !secure {
@@ -248,7 +256,7 @@ func TestRealServer_AppliesRetriedWritesOnce(t *testing.T) {
 				}
 				b.Reset()
 				b.Increment(key, 1)
-				b.Put(fmt.Sprint(key, " ", i), nil, IfAbsent()) // usually belongs to another partition
+				b.Put(fmt.Sprint(key, " ", i), nil, IfAbsent()) // a new key each time
 				b.Increment(key, 1)
 				results, err := c.Batch(context.Background(), &b)
 				if err != nil || results[2].Int != 3*i+3 || results[1].Err() != nil {

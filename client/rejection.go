@@ -11,7 +11,15 @@ import (
 // This file detects rejections that are not visible in a reply's status. A reply with status OK can
 // still contain a Redis error or rejected batch items. These matter most for a retried write: a
 // rejection shows only that the latest attempt was not executed, so if an earlier attempt may have
-// been, the outcome is unknown.
+// been (cl.try.MayHaveExecuted), the outcome is unknown.
+//
+// For example, suppose that the connection breaks after an INCR has been sent, and that the retry
+// receives "-OOM". Returning that error would tell the caller that the counter is unchanged,
+// although the first attempt may have incremented it.
+//
+// The server recognizes retries by their session, a client-chosen ID under which writes are
+// numbered and their replies stored. The status SessionExpired means that the server cannot supply
+// the stored reply.
 
 // innerStatus examines the body of an OK reply for rejections that are relevant to the retry
 // policy, and returns the status that the call should be treated as having. It returns OK if there

@@ -13,6 +13,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
+// This file tests how the client classifies rejections: errors, such as TRYAGAIN or a full disk,
+// with which a server declines a request because of its current state. A rejection normally proves
+// that a write did not happen. If an earlier attempt lost its reply, however, that attempt may have
+// been executed, and the caller must receive ErrUnknownOutcome instead.
+
 // A reply with status OK can contain a rejection in its body. On a first attempt, that rejection is
 // simply the result. If an earlier attempt may have been executed, however, it says nothing about
 // that attempt, so the outcome must be unknown. The want field is the status that the retry policy
@@ -27,6 +32,8 @@ func TestRejection_InAReplyBodyReachesTheRetryPolicy(t *testing.T) {
 		wire.FinishBatch(body, 0, len(statuses))
 		return string(body)
 	}
+	// Each case lists the operation, whether an earlier attempt may have been executed, the body of
+	// the OK reply, and the expected status.
 	for name, c := range map[string]struct {
 		op              wire.Op
 		mayHaveExecuted bool
@@ -47,6 +54,8 @@ func TestRejection_InAReplyBodyReachesTheRetryPolicy(t *testing.T) {
 		"expired in one partition": {wire.OpWriteBatch, false, batch(wire.SessionExpired, wire.OK), wire.OK},
 	} {
 		db := new(Client) // a client without routes, as for a standalone server
+		// Build a call in the state that it has just after its reply has arrived, without using a
+		// server.
 		cl := &call{dst: []byte(c.body), session: &session{conn: new(conn)}}
 		cl.req.Op = c.op
 		cl.try = retry.State{Outcome: retry.Replied, MayHaveExecuted: c.mayHaveExecuted}

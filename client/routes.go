@@ -13,9 +13,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// routes maps keys to partitions and partitions to nodes. Each new topology replaces the whole
-// value. The only in-place modification is to a partition's leader, when a node redirects a call to
-// a new one.
+// routes is the client's routing table. A key hashes to a slot, as in Redis Cluster, the slot
+// belongs to a partition, and the partition is a Raft group whose leader and replicas are nodes.
+//
+// The table is built from a topology, which is the description of the cluster that the nodes send
+// to clients. A topology's epoch is its version number. Each new topology replaces the whole table.
+// The only in-place modification is to a partition's leader, when a node redirects a call to a new
+// one.
+//
+// A client of a standalone server has no routes, and sends every call to a seed, which is a node
+// listed in Options.Addresses.
 type routes struct {
 	nodes []*node                 // in topology order; nil for a node that cannot be dialed
 	parts []retry.Partition[node] // indexed by partition; modified under client.mu
@@ -30,7 +37,13 @@ const unrouted = -2
 const cursorBits = 48
 
 // route returns the node to which the next attempt of cl should be sent. The node is not
-// necessarily connected.
+// necessarily connected. The candidates are, in order:
+//
+//   - the node or connection to which the call is bound (cl.target or cl.pin);
+//   - the node named by the last redirect (cl.hint), if there are no routes or the call is a script
+//     that declares no keys;
+//   - the leader of the call's partition, or any replica if the call is a read that allows it;
+//   - any node.
 func (c *Client) route(cl *call) *node {
 	if cl.target != nil {
 		return cl.target
@@ -52,6 +65,8 @@ func (c *Client) route(cl *call) *node {
 		cl.slots = r.slots
 		cl.routedByKey = true
 	}
+	// A session read must reflect the highest log index that the client has seen in its partition.
+	// If that index is unknown, prepare makes the read linearizable instead.
 	if cl.isSessionRead() && !cl.raw {
 		if toks := c.tokens.Load(); toks != nil {
 			toks.prepare(cl)

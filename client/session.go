@@ -77,7 +77,8 @@ func (cn *conn) dropSession(s *session) {
 }
 
 // A sentAttempt identifies a request that was sent, but whose reply no caller is waiting for
-// anymore.
+// anymore. The request occupies a slot in its connection's table of requests in flight. Slots are
+// reused, and the generation distinguishes one use from the next.
 type sentAttempt struct {
 	conn       *conn
 	slot       uint32
@@ -87,6 +88,10 @@ type sentAttempt struct {
 // An abandonedWrite is a write whose caller stopped waiting before the reply arrived. The session
 // must not acknowledge the write until every attempt that was sent has either received a reply or
 // been lost with its connection, so the outstanding attempts are reference counted.
+//
+// For example, a write may be sent to a node that hangs, be retried on a second node, and then time
+// out. Both attempts are still in flight. Acknowledging the write now would let the server discard
+// the record by which it recognizes one attempt as a duplicate of the other.
 type abandonedWrite struct {
 	session    *session
 	sequence   uint64

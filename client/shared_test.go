@@ -10,6 +10,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file tests an optimization for callers that pass the same context to many calls. After
+// sharedAfter consecutive calls with one context, the connection treats it as "shared": it
+// registers a single cancellation callback for it, so that each call does not have to wait on the
+// context separately.
+//
+// bubble(t, f, changes...) runs f in virtual time with a client c that has one connection to a fake
+// server s. withholdReplies(s, op) makes the server accept requests for op without replying, until
+// the returned function is called. The sweeper is the client's background check for timeouts, which
+// runs at least once every maxTick while calls are active.
+
 // watchedContext returns the Done channel of the shared context that the client's only connection
 // is watching, or nil if it is not watching one.
 func watchedContext(c *Client) <-chan struct{} {

@@ -9,17 +9,26 @@ import (
 	. "github.com/prakashpandey/vegadb/client"
 )
 
-// The limit applies both to messages that arrive during the wait and to those already present.
+// TestStream_LimitAppliesWithWait checks that a blocking read of a Redis stream returns no more
+// messages than its limit, both for a plain read (XREAD) and for a consumer group (XREADGROUP).
+//
+// Five messages are added in one transaction while a read with a limit of 2 is waiting. That read
+// must return two of them. A second read, which finds messages already present and does not wait,
+// must also return two. eachTopology runs the test against a single node and against a three-node
+// cluster.
 func TestStream_LimitAppliesWithWait(t *testing.T) {
 	t.Parallel()
 	eachTopology(t, func(t *testing.T, c *Client) {
 		ctx := t.Context()
+		// The ID "0", here and below, means the beginning of the stream. "worker" names the
+		// consumer within the group.
 		group := c.Stream("grouped").Group("g")
 		Must(t, group.Create(ctx, "0"))
 		for key, read := range map[string]func() ([]Message, error){
 			"plain":   func() ([]Message, error) { return c.Stream("plain").After(ctx, "0", 2, WithWait()) },
 			"grouped": func() ([]Message, error) { return group.Read(ctx, "worker", 2, WithWait()) },
 		} {
+			// Delay the messages, so that the first read finds the stream empty and blocks.
 			added := make(chan error, 1)
 			time.AfterFunc(100*time.Millisecond, func() {
 				added <- c.Transact(ctx, func(tx *Txn) error {

@@ -18,6 +18,9 @@ import (
 // completion was delivered, it could complete twice. That would fill its channel and block the
 // connection's reader on every later probe.
 func TestProbe_IsNotResentDuringReplyDelivery(t *testing.T) {
+	// Build a connection without a socket or goroutines, so that the test can play the part of its
+	// reader one step at a time. The reader completes a call in two steps: endCalls removes it from
+	// the connection, and wake then signals its channel. init(0) disables timeouts.
 	c := &Client{opts: Options{MaxInFlight: 8, MaxInFlightBytes: 1 << 20}}
 	c.sweeper.init(0)
 	cn := newConn(&link{node: &node{client: c}}, nil, wire.ServerHello{}, nil)
@@ -47,6 +50,9 @@ func TestProbe_IsNotResentDuringReplyDelivery(t *testing.T) {
 func TestSweeper_DistantDeadlineDoesNotWrapAround(t *testing.T) {
 	c := new(Client)
 	c.sweeper.init(time.Minute)
+	// With an Extension in the context, attemptContext converts the context's deadline into a tick
+	// count for the sweeper to enforce. At 50 ms per tick, 100 years is far more than 32 bits can
+	// hold.
 	ctx := rawclient.WithExtension(t.Context(), rawclient.Extension{Context: t.Context(), Extra: time.Second})
 	ctx, cancel := context.WithTimeout(ctx, 100*365*24*time.Hour)
 	defer cancel()

@@ -7,13 +7,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// tokens implements SessionReads. For each partition, it stores a token: the highest log index that
-// the client has seen in a reply. A session read sends the token along, and the replica must not
-// return older data.
+// tokens implements SessionReads, the consistency level at which any replica may serve a read, but
+// the client never sees data older than what it has already written or read. For each partition, it
+// stores a token: the highest Raft log index that the client has seen in a reply. A session read
+// sends the token along, and the replica must not return older data. For example, after a write at
+// index 42, a follower that has applied only index 40 cannot serve the read yet.
 //
 // A log index is meaningful only within its partition, so all tokens become invalid when a split
-// changes the slot table. The next session read of each partition is then upgraded to a
-// linearizable read, whose reply provides a new token.
+// changes the slot table, which maps keys to partitions. The next session read of each partition is
+// then upgraded to a linearizable read. That read reflects all earlier writes, so the index in its
+// reply is a safe new token.
 type tokens struct {
 	slots *ring.Table // slot table that the tokens refer to
 	// generation is incremented to invalidate all tokens. This happens when they replace the tokens

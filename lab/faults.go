@@ -7,9 +7,13 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// This file narrates the faults that the simulator injects. Each fault is drawn as a Span on the
-// affected node's lane in the diagram, and is described by one sentence when it starts and,
-// optionally, another when it ends.
+// This file narrates the faults that the simulator injects. The narrator turns a simulated cluster
+// run into a story, which is a sequence diagram with one lane per node, accompanied by captions
+// called steps. Each fault is drawn as a Span, a time interval on the affected node's lane. It is
+// described by one step when it starts and, optionally, another when it ends.
+//
+// t.step adds a step. Its arguments are the tone (such as "bad"), the name of the VegaDB function
+// responsible (empty for a fault), and the formatted sentence.
 
 // faultText holds a fault's label in the diagram, and the sentences that narrate its start and end.
 // Operator commands have no duration, so their label is empty.
@@ -51,7 +55,8 @@ func (t *narrator) onFault(n *nodeView, e world.Fault) {
 	text := faultTexts[e.Name]
 	fill := strings.NewReplacer("{node}", n.String(), "{peer}", nodeName(e.Peer)).Replace
 	switch {
-	// A run given by simulator flags has random faults, which are only named.
+	// A run that replays a simulator test from its command-line flags has random faults, which are
+	// only named.
 	case t.order.Flags != "":
 		t.step("bad", "", "%s: %s.", n, e.Name)
 	case e.Ends:

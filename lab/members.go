@@ -8,10 +8,19 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
+// This file narrates membership changes. The narrator turns a simulated cluster run into a story,
+// which is a sequence diagram with one lane per node, accompanied by captions. It uses two methods
+// to do so:
+//   - t.markAt(offset, node, style, label, minor) puts a labeled mark on a node's lane. The offset
+//     is relative to the current time, and a minor mark is hidden by default.
+//   - t.step(tone, code, format, args...) adds a caption. The tone is "good", "odd", "bad" or
+//     empty, and code names the VegaDB function that caused the event.
+
 // onMembers narrates a change to the Raft group's membership. It marks each node that gained or
 // lost its vote, and adds a sentence for the stage that the change has reached. m.Outgoing is
 // non-empty during a joint configuration, in which both the old and the new voters must agree.
 func (t *narrator) onMembers(m world.Members) {
+	// A cluster runs several Raft groups, but a story follows only one.
 	if m.Group != t.group {
 		return
 	}
@@ -39,8 +48,8 @@ func (t *narrator) onMembers(m world.Members) {
 	// The voters changed without a joint configuration, which is unsafe.
 	case before != voters:
 		t.step("bad", code, "In a single step, the voters change from %[2]s to **%[1]s**.", voters, before)
-		// Save an explanation, which the verdict shows if the simulator reports this change as an
-		// error.
+		// Save an explanation for the verdict, the summary of violated guarantees at the end of the
+		// story. It is shown if the simulator reports this change as an error.
 		t.unsafeVoterChange = fmt.Sprintf("a majority of the new voters (%s) and a majority of the old voters (%s) "+
 			"need not have a node in common",
 			voters, before)

@@ -10,9 +10,18 @@ import (
 )
 
 // This file narrates what happens to a write on each node: it is appended to the log, synced to
-// disk, committed and applied. The narrator keeps a nodeView per node, and compares it with each
-// new event to find out what changed. It also updates the node's card, the status box that shows
-// the node's role, value and latest log entries.
+// disk, committed and applied.
+//
+// The narrator turns a simulated cluster run into a story, which is a sequence diagram with one
+// lane per node, accompanied by captions. A story follows one key (Order.Key) and the Raft group
+// that stores it (t.group). The narrator keeps a nodeView per node, and compares it with each new
+// event to find out what changed. It also updates the node's card, the status box that shows the
+// node's role, value and latest log entries.
+//
+// t.markAt puts a mark on a lane, and t.stepAt and t.detail add a caption. Their first argument is
+// an offset in microseconds that orders simultaneous events. A caption also has a tone, such as
+// "good", and names the VegaDB function responsible. While t.repeating is positive, a client is
+// repeating an operation many times, and routine events are omitted.
 
 // nodeView is the last known state of a node.
 type nodeView struct {
@@ -127,8 +136,9 @@ func (t *narrator) valueAt(n *nodeView) string {
 }
 
 // dropLostChanges discards the changes that a new leader does not have, for example after a power
-// failure without fsync. Their log indexes are reused for other entries, starting with the two that
-// every new leader appends: an empty entry and its timeline entry.
+// failure without fsync. Their log indexes are reused for other entries, starting with the two
+// bookkeeping entries that every new leader appends: Raft's empty entry, and VegaDB's timeline
+// entry.
 func (t *narrator) dropLostChanges(leader *world.Replica) {
 	if t.story.Nodes > 1 {
 		// The leader's own two entries are at Last-1 and Last, so a recorded change at Last-1 or

@@ -13,6 +13,16 @@ import (
 // This file narrates the clients' side of a simulator run. Each client is presented as a person who
 // uses an app. An operation begins with onCall, consists of one or more attempts (onRequest,
 // followed by onResponse or onTimeout), and ends with onReturn.
+//
+// The output is a story: a sequence diagram with one lane per person and node, accompanied by
+// captions. t.send draws a message as an arrow, t.markAt puts a mark on a lane, and t.step and
+// t.stepAt add a caption. The first argument of markAt and stepAt is an offset in microseconds that
+// orders simultaneous events. A caption has a tone, such as "bad", and names the VegaDB code
+// responsible. Arrows and marks that are flagged as minor are hidden by default.
+//
+// A person follows a script of world.Steps, each of which runs one operation, possibly many times.
+// t.repeating counts the people who are in such a repeating step. While it is positive, routine
+// events are omitted to keep the story short.
 
 // person tracks a client and its current operation.
 type person struct {

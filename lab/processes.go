@@ -8,10 +8,17 @@ import (
 )
 
 // This file narrates the life cycle of a node's process in a simulator run: starting, exiting,
-// writing snapshots, and recovering from disk. The handlers add marks to the diagram and sentences
-// to the story.
+// writing snapshots, and recovering from disk. The output is a story, a sequence diagram with one
+// lane per node and with captions, and the handlers add to it as follows:
+//   - t.markAt(offset, node, style, label, minor) puts a labeled mark on a node's lane. A minor
+//     mark is hidden by default.
+//   - t.step(tone, code, format, args...) adds a caption. The tone is "good", "odd", "bad" or
+//     empty, and code names the VegaDB function that caused the event.
+//   - t.addState(n) publishes n, the narrator's record of a node, to the status box that the page
+//     shows for that node.
 
-// onProcess handles a node's process starting or exiting.
+// onProcess handles a node's process starting (up is true) or exiting. A node that starts for the
+// first time is shown as a spare, which means that it has no data yet.
 func (t *narrator) onProcess(n *nodeView, up bool) {
 	n.starting = up
 	n.electionPhase = ""
@@ -95,7 +102,9 @@ func (t *narrator) onSnapshot(n *nodeView, index uint64) {
 // step.
 const restartWindowMs = 100
 
-// narrateRecovery narrates what a node read from disk during startup.
+// narrateRecovery narrates what a node read from disk during startup. The first startup is skipped,
+// because there is nothing to recover. If the previous caption describes another restart within
+// restartWindowMs, that caption is extended instead.
 func (t *narrator) narrateRecovery(n *nodeView) {
 	n.starting = false
 	if n.starts == 1 {

@@ -11,8 +11,15 @@ import (
 )
 
 // This file translates the Raft messages of a simulator run into labeled arrows, and narrates
-// elections and leadership checks. Most messages, such as heartbeats, are unimportant to the story.
-// Their arrows are flagged as minor, and the page shows them only on request.
+// elections and leadership checks. The output is a story: a sequence diagram with one lane per node
+// and per person (client), accompanied by captions. Most messages, such as heartbeats, are
+// unimportant to the story. Their arrows are flagged as minor, and the page shows them only on
+// request.
+//
+// t.step adds a caption, given a tone ("good", "odd" or empty), the name of the code responsible,
+// and a sentence. t.detail also takes a time offset, and adds its caption only to a full story, not
+// a brief one. While t.repeating is positive, a client is repeating an operation many times, and
+// routine messages are omitted.
 
 // onFrame draws one arrow for a frame, which carries one or more messages between two nodes.
 func (t *narrator) onFrame(n *nodeView, f *world.Frame) {
@@ -40,7 +47,8 @@ func (t *narrator) onFrame(n *nodeView, f *world.Frame) {
 	}
 }
 
-// concerns reports whether a message belongs to the Raft group that the story describes. ReadIndex
+// concerns reports whether a message belongs to the Raft group that the story describes. A cluster
+// also runs other groups, including the meta group, which stores the cluster's metadata. ReadIndex
 // rounds need special care, because the meta group's leader runs them too, and it may be a follower
 // in this group.
 func (t *narrator) concerns(a *Arrow, m *raftgroup.Message) bool {

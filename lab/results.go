@@ -9,9 +9,14 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// This file formats operations and their results as short labels for the diagram.
+// This file formats client operations and their results as short labels, such as "done", "+1" or
+// "not me". The labels appear in a story, the captioned sequence diagram that the narrator builds
+// from a simulated cluster run. There are three kinds: the outcome that the client reports
+// (result), the reply that a node sends (responseText), and the entry in a node's log (entryText).
 
-// result returns the text that the story shows for a successful operation's outcome.
+// result returns the label for the outcome of an operation that completed without an error. op is
+// the operation as recorded in the run's history. A read or an arbitrary command (history.Do) shows
+// the value that it returned, an increment shows the new total, and other writes show "done".
 func (t *narrator) result(op history.Op) string {
 	switch {
 	// For a compare-and-put, Found reports whether the comparison succeeded.

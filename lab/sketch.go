@@ -2,12 +2,16 @@ package lab
 
 import "slices"
 
-// Sketch is a thumbnail of a story: a sequence diagram of its messages and faults, without text. It
-// is 100 units wide and 44 units high, and time runs downward.
+// Sketch is a thumbnail of a Story, the captioned diagram of a simulated cluster run. It shows the
+// messages and faults without any text. It is 100 units wide and 44 units high, and time runs
+// downward. Each person (client) and each node has a vertical lane. For example, one person and
+// three nodes have lanes at x = 12, 37, 62 and 87.
 type Sketch struct {
 	Lanes []int `json:"lanes"` // x coordinate of each lane, people first and then nodes
-	// Each line consists of a kind, x1, y1, x2 and y2. The kind is client, raft, move, lost, fault,
-	// aside, repeats or snap.
+	// Each line consists of a kind, x1, y1, x2 and y2. Lines between lanes are messages, of the
+	// kind client, raft, move (a partition changes nodes) or lost. Lines along a lane are of the
+	// kind fault, aside (a person is idle), repeats (a person repeats an operation) or snap (a node
+	// writes a snapshot).
 	Lines [][5]any `json:"lines"`
 }
 

@@ -6,19 +6,26 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// values tracks what clients have written to one key, in the form that the story displays. The
-// narrator uses it to point out reads that return a stale value (Answer.Old), or a value that no
-// client wrote (Answer.Foreign).
+// values tracks what clients have written to one key during a simulated run, as display strings.
+// The narrator, which writes the captions for the run, uses it to point out reads that return a
+// stale value (Answer.Old), or a value that no client wrote (Answer.Foreign).
+//
+// For example, suppose that the writes "home" and "away" have been acknowledged, so that
+// acknowledged is ["nothing", "home", "away"]. A read that begins now and returns "home" is stale.
+// A read that began before "away" was acknowledged may return either value.
 type values struct {
 	sent         []string // all values sent, regardless of the outcome
 	acknowledged []string // oldest first, starting with the text for a missing value
 	computed     bool     // the key can hold values that no client sent, as a counter does
 }
 
-// recordCall records the start of an operation.
+// recordCall records that the client p has started op. It saves the current number of acknowledged
+// values in p, so that checkOutcome can tell which writes preceded a read.
 func (t *narrator) recordCall(p *person, op history.Op) {
 	v := t.values[op.Key]
 	if v == nil {
+		// A run without a scripted scenario has a random workload, so it is not checked for foreign
+		// values.
 		v = &values{acknowledged: []string{t.nothing()}, computed: t.order.Scenario == nil}
 		t.values[op.Key] = v
 	}
@@ -31,8 +38,9 @@ func (t *narrator) recordCall(p *person, op history.Op) {
 	}
 }
 
-// checkOutcome records an acknowledged write. For a read, it compares the result with the recorded
-// writes, and sets a.Old and a.Foreign.
+// checkOutcome is called when op has succeeded, and a is the outcome that will be displayed. For a
+// write, it records the new value as acknowledged. For a read, it compares the result with the
+// recorded writes, and sets a.Old and a.Foreign.
 func (t *narrator) checkOutcome(p *person, op history.Op, a *Answer) {
 	v := t.values[op.Key]
 	switch {

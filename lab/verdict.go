@@ -9,8 +9,10 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// Verdict is the result of checking a run. Package history checks what the clients saw, and the
-// simulator checks what the nodes did.
+// Verdict tells the reader whether a simulated cluster run was legal, which means that it violated
+// none of VegaDB's guarantees. It combines two checks. Package history checks the operations that
+// the clients saw against their consistency levels, which yields Promise, Start and History. The
+// simulator checks invariants inside the nodes, which yields Broken.
 type Verdict struct {
 	Legal   bool     `json:"legal"`
 	Promise string   `json:"promise,omitempty"` // the guarantee that was violated
@@ -53,7 +55,10 @@ func (t *narrator) judge(r *world.Result) Verdict {
 	return v
 }
 
-// measures maps each valid Order.Measure to the function that computes Story.Found.
+// measures holds the ways to summarize a run in one short string, such as "milk" or "1.2 s". The
+// description of a run selects one by name (Order.Measure), and the page shows the string as the
+// run's result (Story.Found). The functions read t.story.Answers, which lists the outcomes of all
+// client operations in order.
 var measures = map[string]func(t *narrator) string{
 	// The value that the last read returned.
 	"": func(t *narrator) string {

@@ -1,6 +1,9 @@
 //go:build integration || long
 
-// These tests check the course as a whole: its size, its imports and its pages.
+// These tests check the course as a whole: its size, its imports and its pages. In the course, a
+// student builds a small distributed store in numbered steps. Each step is a directory, such as
+// 01-protocol, whose README.md is the step's page. Steps 1 to 9 form part one, and the later steps
+// form part two.
 package learn
 
 import (

@@ -26,6 +26,10 @@ func main() {
 	}
 }
 
+// run builds the simulator binary and runs it once for each seed that the command line selects. A
+// seed determines every random choice in one simulated cluster. The failed result reports whether a
+// cluster violated a guarantee (exit code 1), while an error means that the simulator itself could
+// not run (exit code 2).
 func run(args []string) (failed bool, err error) {
 	o, err := parse(args)
 	if err != nil {

@@ -9,6 +9,11 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
+// This file contains the examples from docs/testing.md, so that they are compiled and run. They use
+// go-redis, as an application would. A test in test/guides fails if an example on that page does
+// not appear here verbatim.
+
+// Start runs an empty in-memory node until the test ends, so the first INCR must return 1.
 func TestCounter_StartsAtOne(t *testing.T) {
 	node := vegadbtest.Start(t)
 	rdb := redis.NewClient(&redis.Options{Addr: node.Addr()})
@@ -20,6 +25,8 @@ func TestCounter_StartsAtOne(t *testing.T) {
 	}
 }
 
+// The client connects to node 1 of a three-node cluster, and the test stops node 0. The remaining
+// two nodes are a majority, so they must still serve the earlier write.
 func TestOrder_SurvivesTheLossOfANode(t *testing.T) {
 	ctx := t.Context()
 	cluster := vegadbtest.StartCluster(t, 3)

@@ -8,6 +8,15 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 )
 
+// This file implements leader election on top of Lock: the leader is whichever process holds the
+// lock at the election's key. The lock expires after Options.TTL unless its holder renews it, so
+// another candidate takes over if the leader crashes.
+//
+// A leader that is paused for longer than the TTL may briefly act after it has been replaced. To
+// guard against that, it should send its term with every write, and the receiver should reject
+// terms lower than the highest that it has seen. A number that is used in this way is called a
+// fencing token.
+
 // Lead takes part in the leader election identified by key. It blocks until the caller is elected
 // and then calls work. The context passed to work is canceled when leadership is lost, and work
 // must then return. The term argument is a fencing token that increases with each new leader.

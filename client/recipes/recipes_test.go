@@ -18,6 +18,10 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// These tests run the lock, semaphore, election and rate limiter against a real node in the test
+// process. bubble.Test runs a test with a fake clock and a simulated network, so waiting takes no
+// real time. A lock's fencing token is a number that must increase each time the lock is acquired.
+
 // open starts a node and returns a client that is connected to it.
 func open(t testing.TB) *client.Client { return connect(t, vegadbtest.Start(t).Addr()) }
 

@@ -10,11 +10,16 @@ import (
 )
 
 // AcquireOneOf implements a counting semaphore. It blocks until it has acquired one of the n
-// permits of the semaphore identified by key, or until ctx is done. At most n callers hold a permit
-// at a time, subject to the caveat about paused holders in the package documentation.
+// permits of the semaphore identified by key, or until ctx is done. The caller returns the permit
+// with Lock.Release.
 //
-// Each permit is a separate lock with its own key, which Lock.Key returns. The fencing token
-// applies to that permit only.
+// Each permit is a separate lock with its own key, which Lock.Key returns. For example, the key
+// "jobs" with n = 3 uses the locks "{jobs}:0", "{jobs}:1" and "{jobs}:2".
+//
+// At most n callers hold a permit at a time. However, a holder that is paused for longer than o.TTL
+// loses its permit, and may keep working briefly before it notices. Lock.Token, which increases
+// with each new holder, lets a resource reject such late writes. Tokens are comparable only between
+// holders of the same permit.
 //
 // AcquireOneOf returns an error that matches [client.ErrInvalidArgument] if n is less than 1.
 func AcquireOneOf(ctx context.Context, db *client.Client, key string, n int, o Options) (*Lock, error) {
@@ -29,5 +34,6 @@ func AcquireOneOf(ctx context.Context, db *client.Client, key string, n int, o O
 	for i, permit := range rand.Perm(n) {
 		keys[i] = prefix + strconv.Itoa(permit)
 	}
+	// acquire tries each key in turn. If all are taken, it watches prefix until one is released.
 	return acquire(ctx, db, keys, prefix, o)
 }

@@ -1,5 +1,8 @@
-// Command vega-router is identical to cmd/router. It exists because `go install` names a binary
-// after its directory.
+// Command vega-router runs a proxy that stores no data and forwards clients' requests to a VegaDB
+// cluster. Run vega-router --help for usage.
+//
+// It is the same program as cmd/router; both only call routercmd.Main. This copy exists because `go
+// install` names a binary after its directory, and would otherwise install it as "router".
 package main
 
 import (

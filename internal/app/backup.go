@@ -10,8 +10,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/metadata"
 )
 
-// connectCluster opens a client to the node's own cluster. The client does not log in as a user; it
-// has a node's full permissions.
+// This file lets a node export the data of its whole cluster, as a backup for the web console or as
+// an RDB file for Redis tools. A node may hold only part of the data, so it reads the data by
+// connecting to the cluster as a client.
+
+// connectCluster opens a client to the node's own cluster, with name as its client name. The client
+// does not log in as a user. Its connections are made by dialNode, over the nodes' own
+// authenticated port, and so have full permissions.
 func (n *Node) connectCluster(ctx context.Context, name string) (*client.Client, error) {
 	return client.Open(ctx, client.Options{
 		Addresses:   []string{n.advertised()},

@@ -19,6 +19,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// This file connects the web console, the browser interface on a node's admin HTTP port, to the
+// node. Package console implements the pages, and obtains its data through the callbacks defined
+// here.
+
 // newConsole creates the web console that is served on the admin port.
 func (n *Node) newConsole() *console.Console {
 	o := console.Options{
@@ -41,6 +45,7 @@ func (n *Node) keyHistory(ctx context.Context, database int, key []byte) (any, e
 		return nil, err
 	}
 	defer db.Close()
+	// Package undo reconstructs a key's earlier states from the history that the cluster retains.
 	source, err := undo.OpenForKey(ctx, db)
 	if err != nil {
 		return nil, err

@@ -8,6 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
+// This file assembles what a node reports about itself: its readiness, and its statistics, which
+// are called "facts". It also derives two options for the write-ahead log from the settings.
+
 // State reports to the admin API whether the node is ready to serve data and, if it is not, why.
 func (n *Node) State() stats.State {
 	s := n.node.Progress()
@@ -72,9 +75,13 @@ func durability(fsync string) wal.SyncPolicy {
 	return wal.Always
 }
 
-// maxRecordBytes returns the size limit for a single atomic write to the log. The limit is about
-// half a segment, but always large enough for a maximum-size value plus its key and some overhead.
-// If necessary, the log enlarges its segments and its queue to fit such a record.
+// maxRecordBytes returns the size limit for a single atomic write to the write-ahead log, which is
+// stored in files called segments. The limit is about half a segment, but always large enough for a
+// maximum-size value plus its key and some overhead. If necessary, the log enlarges its segments
+// and its queue to fit such a record.
+//
+// For example, with 64 MiB segments the limit is 31 MiB if values are at most 1 MiB, and 65 MiB if
+// values can be 64 MiB.
 func maxRecordBytes(c *config.Server) int64 {
 	return max(min(c.LogSegmentBytes/2-segmentOverhead, wal.FormatRecordBytes), c.MaxValueBytes+recordOverhead)
 }

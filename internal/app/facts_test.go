@@ -9,8 +9,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// For any combination of segment size and maximum value size, the record size limit must leave
-// space for the largest value without exceeding what the log format can encode.
+// maxRecordBytes derives the size limit for one record in the write-ahead log from two settings:
+// the size of a log file (a segment) and the maximum size of a value. For any combination, the
+// limit must leave space for the largest value plus recordOverhead (1 MiB for its key and headers),
+// or that value could not be written. It must also stay within wal.FormatRecordBytes (1 GiB), the
+// most that the file format allows.
 func TestLogRecords_HoldTheLargestValueAndStayWithinTheFormat(t *testing.T) {
 	for _, tc := range []struct{ segment, value int64 }{
 		// The cases combine segments of 1 MiB to 4 GiB with values of 1 KiB to 512 MiB, including

@@ -18,6 +18,9 @@ import (
 )
 
 // This file opens the source from which a new node imports its initial data (see Config.Import).
+// Besides a single snapshot file, the source can be one of two kinds of directory. A backup holds a
+// cluster's data as of one moment. An archive is written continuously by a running cluster, and
+// holds base copies of the data together with the changes that followed them.
 
 // checkImport returns an error if Config.Import names a location that this binary cannot read.
 func (c *Config) checkImport() error {
@@ -70,7 +73,9 @@ func (c *Config) openImport(ctx context.Context) (src importer.Source, err error
 	}
 	return importer.Source{
 		Load: b.Load, Entries: b.Entries, Bytes: b.Bytes, Libraries: b.LibrarySources(),
-		// The offset keeps new entry versions above those that the source cluster has issued.
+		// Every key has a version number that clients use for conditional writes. The offset keeps
+		// new versions above those that the source cluster has issued, so that an old version
+		// cannot match by accident.
 		VersionOffset: b.NextVersionOffset(time.Now()),
 	}, nil
 }
@@ -89,6 +94,7 @@ func (c *Config) importArchive(ctx context.Context, dir backup.Folder) (src impo
 	if err != nil {
 		return src, err
 	}
+	// The plan selects the base copy and the changes that together produce the latest state.
 	plan, err := undo.FromArchive(r).Plan(ctx, undo.Latest())
 	if err != nil {
 		return src, fmt.Errorf("%w; vega-client undo --archive may be able to restore an earlier point in time", err)

@@ -26,6 +26,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
+// This file tests a node that has opened its ports but is still recovering its data from disk. Like
+// Redis, it must reply LOADING rather than serve incomplete data. It must do so for Redis commands,
+// for VegaDB's native binary protocol and for HTTP.
+//
+// Three helpers come from permissions_test.go. eachRequest(t, key, f) calls f with a minimal
+// request on key for every command. exchange pipelines commands and returns their replies as one
+// space-separated string, and flatten renders a single reply in the same way.
+
 // startingNode is a node that is paused in the middle of recovery, just before it reads its last
 // partition's snapshot. Calling release lets the recovery continue.
 type startingNode struct {

@@ -15,6 +15,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node"
 )
 
+// This file configures the peer port, on which the nodes of a cluster (peers) exchange Raft
+// messages and forwarded requests. Peers can authenticate each other with a shared secret file or
+// with mutual TLS.
+
 // PeerPortOffset is added to the client port to obtain the default peer port. For example, client
 // port 8342 gives 8344.
 const PeerPortOffset = 2
@@ -29,6 +33,8 @@ func (n *Node) clusterOptions() (*node.ClusterOptions, error) {
 	o := &node.ClusterOptions{
 		PeerAddr: c.PeerAddr, AdvertisePeer: c.AdvertisePeerAddr, Join: c.Seeds(), Zone: c.Zone,
 		Name: n.name, Capacity: uint32(c.Capacity), Replicas: c.Replicas, Version: version.Build(),
+		// The data layer calls these functions to obtain the settings that nodes compare, to serve
+		// a peer's forwarded client requests, and to reply to a peer's request for statistics.
 		Settings: n.commonSettings,
 		Requests: n.serveNode,
 		Report:   n.report,
@@ -37,6 +43,7 @@ func (n *Node) clusterOptions() (*node.ClusterOptions, error) {
 
 		RequestTimeout: c.ProxyTimeout,
 
+		// FirstUsers is the initial access control list, in case this node creates a new cluster.
 		FirstUsers:   n.users.FirstUsers(),
 		Users:        n.users,
 		UsersProblem: n.users.Problem,
@@ -48,6 +55,8 @@ func (n *Node) clusterOptions() (*node.ClusterOptions, error) {
 	if c.PeerAddr == config.PeerAuto {
 		o.PeerAddr = autoAddr("127.0.0.1", c.Addr, PeerPortOffset)
 	}
+	// Check that the port is free. An explicit address must be available, whereas the default falls
+	// back to a port that the operating system chooses.
 	if err := n.probe(o.PeerAddr); err != nil {
 		if c.PeerAddr != config.PeerAuto {
 			return nil, fmt.Errorf("cannot serve peers on --peer-addr %s: %w", o.PeerAddr, err)

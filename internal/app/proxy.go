@@ -12,18 +12,26 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
 )
 
+// Clients can send any request to any node, even if another node leads the partition (shard) that
+// owns the key. This file sets up both sides of the resulting forwarding: the proxy through which a
+// node sends such requests, and the handler that executes them on the other node.
+
 // maxProxyRequests is the maximum number of forwarded client requests that can be waiting for other
 // nodes.
 const maxProxyRequests = 1 << 16
 
 // newProxy creates the proxy through which this node forwards requests to other nodes. The proxy
-// connects lazily, when the first request needs to be forwarded.
+// connects lazily, when the first request needs to be forwarded. version reports the highest
+// cluster version that all nodes support, so that new features stay disabled during a rolling
+// upgrade.
 func (n *Node) newProxy(version *clusterversion.Gate) *proxy.Cluster {
 	return proxy.New(proxy.Options{
 		CurrentTimeout: func() time.Duration { return n.Settings().ProxyTimeout },
 		MaxRequests:    maxProxyRequests, Logger: n.logger, Removal: n.removal,
 		Version: version,
 		Open: func(ctx context.Context) (proxy.Client, error) {
+			// The proxy is an ordinary Go client. It starts from this node's own address and
+			// discovers the other nodes from there.
 			return proxy.Dial(ctx, client.Options{
 				Addresses: []string{n.advertised()}, Name: "proxy", Connections: 1, Timeout: n.cfg.ProxyTimeout,
 				MaxInFlight: 1 << 16, MaxInFlightBytes: 64 << 20, Dial: n.dialNode,

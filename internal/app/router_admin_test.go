@@ -20,7 +20,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
 )
 
-// This file tests the router's admin HTTP port: health checks, statistics and Prometheus metrics.
+// This file tests the router's admin HTTP port: health checks, statistics and Prometheus metrics. A
+// router is a proxy that stores no data and forwards each request to the partition (shard) that
+// owns its key.
+//
+// startRouter(t, f, changes...) starts a router, with optional changes to its settings, in front of
+// f, an in-memory fake cluster with 16 partitions. The fake's cluster ID is "fake". If f is nil,
+// the router's attempts to connect fail with "no cluster in this test". The hook f.before sees each
+// forwarded request first, and returns true if it has supplied the reply itself. On a connection
+// from dial, c.Want(reply, command) sends a command and checks its reply, where "+" marks a status
+// and "-" an error.
 
 // get sends a GET request to the router's admin server.
 func (r *testRouter) get(path string) (code int, body string) {

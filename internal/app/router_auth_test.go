@@ -31,8 +31,14 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// This file tests logins, permissions and TLS on a router. The router fetches its users from a real
-// node and enforces their permissions itself.
+// This file tests logins, permissions and TLS on a router, a proxy in front of a cluster. The
+// router fetches its users from a real node and enforces their permissions itself.
+//
+// startRealRouter starts a router for the given node addresses and waits until it is ready, while
+// launch starts one without waiting. Both accept functions that change the router's settings, in
+// which Front holds the settings for its own clients. On a connection from dial, c.Want(reply,
+// command) sends a command and checks its reply, where "+" marks a status and "-" an error. c.Next
+// returns the next reply as text, and c.WantClosed waits for the router to close the connection.
 
 // usersFile writes a users file and returns its path. User "default" may read all keys, "app" may
 // write keys that start with "app:", and "ops" may do everything. All three have the password

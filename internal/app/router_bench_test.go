@@ -14,7 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// instantCluster is a fake cluster that replies to every command immediately with the same value.
+// instantCluster is a fake cluster that replies to every forwarded command immediately with the
+// same value. It embeds fakeProxyClient, the tests' in-memory fake, for the rest of the interface
+// between a router and its cluster.
 type instantCluster struct{ fakeProxyClient }
 
 var instantReply = []byte("$5\r\nhello\r\n")
@@ -24,11 +26,14 @@ func (*instantCluster) Forward(_ context.Context, _ int, _ *wire.Request, reply 
 	return nil
 }
 
-// BenchmarkPipelinedGet measures the router's own overhead. It sends pipelines of 100 GETs for
-// different keys over one connection, to a cluster that replies immediately.
+// BenchmarkPipelinedGet measures the overhead of a router, the proxy that forwards clients'
+// commands to a cluster. It sends pipelines of 100 GETs for different keys over one connection, to
+// a cluster that replies immediately. One benchmark operation is one GET.
 func BenchmarkPipelinedGet(b *testing.B) {
 	const depth = 100
-	// ring.Even(64) divides the slots among 64 partitions.
+	// Start a router in front of the fake and open a Redis connection to it. ring.Even(64) divides
+	// the hash slots among 64 partitions (shards), so the pipeline's keys are spread over many of
+	// them.
 	c := startRouter(b, &instantCluster{fakeProxyClient{t: b, slots: ring.Even(64)}}).dial()
 	var pipeline bytes.Buffer
 	for i := range depth {

@@ -13,10 +13,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// This file tests how a router handles commands whose keys are in different partitions. Such a
-// write must go to the coordinator, which executes it atomically across partitions. The router
-// addresses the coordinator by setting the wire.CommandAcross flag. If the flag is needed but
-// missing, the fake cluster replies NEEDS_COORDINATOR and counts a redirect.
+// This file tests how a router, the proxy in front of a cluster, handles commands whose keys are in
+// different partitions (shards). Such a write must go to the coordinator, the part of the cluster
+// that executes writes atomically across partitions. The router addresses the coordinator by
+// setting the wire.CommandAcross flag.
+//
+// startRouter(t, f, changes...) starts a router, with optional changes to its settings, in front of
+// f, an in-memory fake cluster with 16 partitions. If the flag is needed but missing, the fake
+// replies NEEDS_COORDINATOR and increments f.redirects. It treats crossPartitionScript as a script
+// that accesses an undeclared key in another partition. On a connection from dial, c.Want(reply,
+// command) sends a command and checks its reply, where "+" marks a status and "-" an error.
 
 // The router forwards a multi-key command as a single request. Only a write that spans partitions
 // is addressed to the coordinator; reads and single-partition writes are not.
@@ -43,8 +49,9 @@ func TestMultiKeyCommands_OnlyCrossPartitionWritesUseCoordinator(t *testing.T) {
 	}
 }
 
-// The router's stale view has all keys in one partition. Its first attempt at the write is
-// redirected, and the retry goes to the coordinator.
+// When a partition is split in two, keys that used to be together can end up apart before the
+// router knows. Here staleSlots makes the router believe that there is a single partition. Its
+// first attempt at the write is therefore redirected, and the retry goes to the coordinator.
 func TestMultiKeyCommands_GoToTheCoordinatorIfASplitHasSeparatedTheirKeys(t *testing.T) {
 	f := newFakeProxyClient(t)
 	f.staleSlots = ring.Even(1)

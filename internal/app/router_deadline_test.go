@@ -13,14 +13,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// A node cannot tell when a router's client disconnects, so only a time limit can abort a script
-// that loops forever. The router must cap that limit at request-timeout, even if the client's
-// deadline is later.
+// A router is a proxy that forwards clients' requests to the nodes of a cluster. A node cannot tell
+// when a router's client disconnects, so only a time limit can abort a script that loops forever.
+// The router must cap that limit at its request-timeout setting, even if the client's deadline is
+// later. The client here uses VegaDB's native binary protocol, in which a request can carry a
+// deadline.
 func TestScript_NativeClientDeadlineIsCappedAtRequestTimeout(t *testing.T) {
 	const timeout = time.Minute
 	f := newFakeProxyClient(t)
 	timeLimit := make(chan time.Duration, 1)
-	// Capture the time limit that the router attaches to the forwarded script.
+	// f is a fake cluster, whose before hook receives each request that the router forwards.
+	// Capture the request's time limit, and return true to supply the reply in place of the fake.
 	f.before = func(_ context.Context, _ int, req *wire.Request, reply *wire.Response) (bool, error) {
 		if want := wire.FlagDeadline | wire.FlagTimeLimit; req.Flags&want != want {
 			t.Errorf("request flags = %#x, want FlagDeadline and FlagTimeLimit", req.Flags)
@@ -40,6 +43,7 @@ func TestScript_NativeClientDeadlineIsCappedAtRequestTimeout(t *testing.T) {
 	defer c.Close()
 	// Encode EVAL "return 1" 0 as a native request that expects a RESP2 reply.
 	body := appendCommand(nil, 2, [][]byte{[]byte("eval"), []byte("return 1"), []byte("0")})
+	// Forward sends the request exactly as given. The 0 is a partition number.
 	if err := rawclient.Of(c).Forward(ctx, 0, &wire.Request{Op: wire.OpCommand, Body: body},
 		new(wire.Response)); err != nil {
 		t.Fatal(err)

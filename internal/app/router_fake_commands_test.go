@@ -15,9 +15,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// This file implements the Redis commands of fakeProxyClient, the fake cluster in
-// router_fake_test.go. It supports only a few string commands. A bundle is a group of pipelined
-// commands that the router sends as a single VEGA EXEC request.
+// This file implements the Redis commands of fakeProxyClient, an in-memory fake cluster for testing
+// the router (the proxy in front of a cluster). The fake supports only a few string commands, which
+// it applies to the map f.data. It also fails the test if the router sends a command to the wrong
+// partition (shard); f.slots.Of returns the partition that owns a key.
+//
+// The router forwards Redis commands in the body of a COMMAND request of the native binary
+// protocol. A bundle is a group of pipelined commands that it sends as a single VEGA EXEC command.
+// For example, GET a and SET b 1 become:
+//
+//	VEGA EXEC 0 2 GET a 3 SET b 1
+//
+// The 0 is the number of watched keys, and each command is preceded by its number of words.
 
 // commandArgs decodes the body of a COMMAND request into its arguments and RESP version.
 func commandArgs(t testing.TB, req *wire.Request) (args []string, proto int) {
@@ -48,7 +57,8 @@ func (f *fakeProxyClient) command(partition int, req *wire.Request) []byte {
 	writes := slices.ContainsFunc(commands, func(args []string) bool { return !isRead(args) })
 	queries := strings.Fields("FT.SEARCH FT.AGGREGATE FT.HYBRID FT.TAGVALS FT.CURSOR FT.INFO")
 	isQuery := func(arg string) bool { return slices.Contains(queries, arg) }
-	// Search all the arguments, because a query is wrapped in VEGA AS.
+	// Search queries count as reads. Look at all the arguments, because the router wraps a query in
+	// VEGA AS, the command that runs another command on behalf of a user.
 	if len(commands) == 1 && slices.ContainsFunc(commands[0], isQuery) {
 		writes = false
 	}

@@ -11,14 +11,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// This file implements the native protocol operations of fakeProxyClient, the fake cluster in
-// router_fake_test.go.
+// This file implements the operations of VegaDB's native binary protocol for fakeProxyClient, an
+// in-memory fake cluster for testing the router (the proxy in front of a cluster). The fake keeps
+// the keys of all partitions (shards) in the map f.data. It fails the test if the router sends a
+// key to a partition other than its owner, which f.slots.Of returns.
 
 // native executes a native protocol operation against the fake's data. f.mu must be held.
 func (f *fakeProxyClient) native(partition int, req *wire.Request, reply *wire.Response) (err error) {
 	lim := wire.DefaultLimits()
-	// Derive the receipt's term and index from the partition, so that tests can tell which
-	// partition replied.
+	// A receipt is an optional part of a reply that reports the Raft term and log index of the
+	// request, and the guarantees with which it was executed. Derive the term and index from the
+	// partition, so that tests can tell which partition replied.
 	if req.Flags&wire.FlagReceipt != 0 {
 		reply.Flags |= wire.ReplyReceipt | wire.ReplyIndex
 		reply.Term = uint64(partition + 1)
@@ -176,9 +179,14 @@ func (f *fakeProxyClient) scan(partition int, req *wire.Request, lim *wire.Limit
 	return page, nil
 }
 
-// The high bits of a cursor, starting at bit cursorBits, identify the partition to scan next.
-// startedBit is set once the scan of that partition has started, and the position within it is
-// stored above the lowest spareBits bits. See SCAN in docs/protocol.md.
+// The fake's scan cursors use this layout (see SCAN in docs/protocol.md):
+//
+//	bits 48-63  the partition to scan next
+//	bit  34     set once the scan of that partition has started
+//	bits 9-33   the index of the next key among the partition's sorted keys
+//	bits 0-8    unused by the fake
+//
+// For example, the cursor for key 5 of partition 2 is 2<<48 | 1<<34 | 5<<9.
 const cursorBits, startedBit, spareBits = 48, 1 << 34, 9
 
 func startOf(partition int) uint64  { return uint64(partition) << cursorBits }

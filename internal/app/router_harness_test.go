@@ -24,6 +24,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file holds the shared harness for testing a router, the proxy that stores no data and
+// forwards clients' requests to a cluster. A typical test calls startRouter with a fake cluster,
+// opens a Redis connection with dial, and checks the replies.
+//
+// bubble.Network and bubble.Dial use a simulated network if the test runs in virtual time under
+// bubble.Test, and the real network otherwise.
+
 func TestMain(m *testing.M) {
 	// These tests mostly wait, so run at least eight in parallel however few cores there are.
 	suite.SetParallelism(8)
@@ -141,7 +148,10 @@ func (r *testRouter) connections() (n int64) {
 	return n
 }
 
-// orderedConn makes the order of requests and replies visible to the race detector. See ordering.
+// orderedConn prevents false reports from the race detector. The detector cannot see that the
+// router handles a request after the test writes it and before the test reads the reply, because it
+// does not track the router's raw system calls. Both this connection and the fake cluster therefore
+// increment the atomic counter "ordering", which creates the missing happens-before edges.
 type orderedConn struct{ net.Conn }
 
 func (c orderedConn) Write(p []byte) (int, error) {

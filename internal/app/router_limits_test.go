@@ -19,9 +19,25 @@ import (
 )
 
 // This file tests that a router bounds the memory and requests that a client can consume, and that
-// it shuts down gracefully. The router runs against a fake cluster, in which a blocker stalls
-// selected requests. A connection's request window is the number of requests that the router
-// forwards for it at a time.
+// it shuts down gracefully. A router is a proxy that stores no data and forwards each request to
+// the partition (shard) that owns its key. A connection's request window is the number of requests
+// that the router forwards for it at a time.
+//
+// The tests use these helpers:
+//   - startRouter(t, f, changes...) starts a router, with optional changes to its settings, in
+//     front of f, an in-memory fake cluster with 16 partitions. f.data holds its keys, and
+//     f.keyIn(p, i) returns the i-th test key in partition p.
+//   - A blocker b simulates a slow cluster. b.install(f, match) makes the fake hold every request
+//     with a matching command, b.wait waits until one more command is being held, and
+//     close(b.release) lets them all proceed.
+//   - On a connection from dial, c.Send and c.SendAll send commands without waiting, and c.Next
+//     returns the next reply as text, such as "OK", "(nil)" or "[a b]". c.Want(reply, command)
+//     sends a command and checks its reply.
+//   - bubble.Test runs a test with a fake clock and a simulated network, so waiting takes no real
+//     time.
+//
+// In the router's statistics, InFlight counts unfinished requests, and OutputBytes is the size of
+// the replies that have not been sent yet.
 
 // wantClosedFor waits until the router has closed its only connection for the given reason and has
 // released all of that connection's requests and replies.

@@ -18,8 +18,19 @@ import (
 )
 
 // This file tests the commands that a router handles itself instead of forwarding to a single
-// partition, and its behavior when the cluster is slow or unreachable. The router runs against a
-// fake cluster. c.Want(reply, command) sends a command and checks its reply.
+// partition, and its behavior when the cluster is slow or unreachable. A router is a proxy that
+// stores no data and forwards each request to the partition (shard) that owns its key.
+//
+// The tests use these helpers:
+//   - startRouter(t, f, changes...) starts a router, with optional changes to its settings, in
+//     front of f, an in-memory fake cluster with 16 partitions. If f is nil, the cluster is
+//     unreachable. f.data holds the fake's keys, and f.keyIn(p, i) returns the i-th test key in
+//     partition p.
+//   - On a connection from dial, c.Want(reply, command) sends a command and checks its reply, where
+//     "+" marks a status and "-" an error. c.Send and c.SendAll send commands without waiting, and
+//     c.Next returns the next reply as text, such as "OK", "(nil)" or "[a b]".
+//   - A blocker simulates a slow cluster. After install(f, match), the fake holds every request
+//     with a matching command until f.timeout expires.
 
 func TestRouter_HandlesKeylessCommandsLocally(t *testing.T) {
 	f := newFakeProxyClient(t)
@@ -155,7 +166,8 @@ func TestScan_ReturnsEachMatchingKeyOnce(t *testing.T) {
 	c.Want("-ERR syntax error", "SCAN 0 COUNT 0")
 	c.Want("-ERR value is not an integer or out of range", "SCAN 0 COUNT x")
 	c.Want("-ERR syntax error", "SCAN 0 MATCH")
-	// The partitions are numbered 0 to 15, so this cursor is past the end.
+	// startOf(p) is the cursor for the start of partition p. The partitions are numbered 0 to 15,
+	// so this cursor is past the end.
 	c.Want([]any{"0", []any{}}, fmt.Sprintf("SCAN %d", startOf(16)))
 	c.Want(1000, "DBSIZE")
 	c.Send("KEYS user:*")

@@ -19,8 +19,26 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
-// This file tests how a router serves VegaDB's native binary protocol. The tests exchange raw
-// frames with a router that runs against a fake cluster.
+// This file tests how a router serves VegaDB's native binary protocol, by exchanging raw frames
+// with it. A router is a proxy that stores no data and forwards each request to the partition
+// (shard) that owns its key. A native request can carry a session ID and a sequence number, which
+// let the cluster recognize a retried write. It can also ask for a receipt, which reports the Raft
+// term and log index at which it was executed.
+//
+// startRouter(t, f, changes...) starts a router, with optional changes to its settings, in front of
+// f, an in-memory fake cluster with 16 partitions. f.requests records the requests that it
+// executed, and f.keyIn(p, i) returns the i-th test key in partition p. The hook f.before sees each
+// forwarded request first, and returns true if it has supplied the reply itself. b.install(f,
+// match) makes the fake hold every request with a matching command, b.wait waits until one more
+// command is being held, and close(b.release) lets them all proceed.
+//
+// Request bodies are built with these functions, in which a flags value of 0 omits the optional
+// expiry and ifVersion:
+//
+//	wire.AppendPut(dst, flags, key, value, expiry, ifVersion)
+//	wire.AppendIncrement(dst, flags, key, delta, expiry)
+//	wire.AppendExpire(dst, key, expiry)
+//	wire.AppendScan(dst, cursor, limit, prefix)
 
 // nativeConn is a raw native protocol connection. It bypasses the client library, so that tests can
 // control and inspect individual frames.

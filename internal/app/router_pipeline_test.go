@@ -22,10 +22,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// This file tests the ordering of pipelined commands. A router forwards a connection's commands to
-// different partitions concurrently, but the replies must be the same as if the commands had run
-// one at a time. The tests use a shuffler or a blocker to control when the fake cluster executes
-// each request.
+// This file tests the ordering of pipelined commands in a router, the proxy in front of a cluster.
+// A router forwards a connection's commands to different partitions (shards) concurrently, but the
+// replies must be the same as if the commands had run one at a time.
+//
+// startRouter(t, f) starts a router in front of f, an in-memory fake cluster with 16 partitions.
+// The fake calls its before hook ahead of each request, and the shuffler and blocker below use that
+// hook to control when the request executes. It counts requests in f.attempts, records their peak
+// concurrency in f.maxRunning, and logs commands in f.executed. f.keyIn(p, i) returns the i-th test
+// key in partition p.
+//
+// On a connection from dial, c.Send and c.SendAll send commands without waiting, and c.Next returns
+// the next reply as text, such as "OK", "(nil)" or "[a b]". c.Receive returns it as raw RESP.
 
 // shuffler delays the requests that reach a fake cluster and releases them in random order.
 type shuffler struct {

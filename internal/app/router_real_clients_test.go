@@ -22,7 +22,10 @@ import (
 )
 
 // This file holds subtests of TestRouter_ServesARealCluster that use real client libraries, or many
-// clients at a time, through a router.
+// clients at a time. The argument r is a running router, a proxy that forwards requests to a real
+// cluster. The cluster is emptied before each subtest. r.dial opens a raw Redis connection to the
+// router, on which Next returns the next reply as text and Want(reply, command) checks a command's
+// reply.
 
 // testGoRedis checks that go-redis works through the router with both RESP2 and RESP3. Retries are
 // disabled because the test counts increments, and a slow machine could otherwise cause one to be
@@ -200,6 +203,8 @@ func exerciseGoClient(t *testing.T, c *client.Client) (out []string) {
 	record("scan", nil, found)
 	count, err := c.Count(ctx)
 	record("count", err, count)
+	// DoRaw sends a Redis command. Its last two arguments are the read-only flag and the RESP
+	// version.
 	reply, err := c.DoRaw(ctx, [][]byte{[]byte("STRLEN"), []byte("a")}, true, 2)
 	record("do", err, string(reply))
 	// The argument true declares the command read-only, which the server must reject for a SET.
@@ -221,6 +226,7 @@ func exerciseGoClient(t *testing.T, c *client.Client) (out []string) {
 // testManyClients runs eight pipelining clients across two routers. Each client must read its own
 // writes and see a shared counter increase, and no increment may be lost.
 func testManyClients(t *testing.T, routers []*testRouter) {
+	// Run 100 rounds normally, and 300 with the "long" build tag.
 	rounds := suite.Size(100, 300)
 	var wg sync.WaitGroup
 	for i := range 8 {

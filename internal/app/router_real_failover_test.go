@@ -15,9 +15,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
-// Writes must be executed exactly once while each node in turn is stopped and restarted. The router
-// retries a native client's writes in that client's session, and a RESP client's writes in a
-// session of its own.
+// Writes through a router, the proxy in front of a cluster, must be executed exactly once while
+// each of three real nodes in turn is stopped and restarted.
+//
+// A write whose node stops has to be retried, although it may already have been executed. Sessions
+// make this safe: each write carries a session ID and a sequence number, and the cluster returns
+// the stored reply if it sees that pair again. A client of VegaDB's native protocol supplies its
+// own session, and the router supplies one for a Redis (RESP) client, so the test runs workers of
+// both kinds.
+//
+// bubble.Test runs a test with a fake clock and a simulated network, so waiting takes no real time.
 func TestFailover_WritesAreExecutedOnceWhileNodesStopAndStart(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -52,6 +59,8 @@ func TestFailover_WritesAreExecutedOnceWhileNodesStopAndStart(t *testing.T) {
 					}
 				}
 			})
+			// The second worker uses a Redis connection, on which Next returns the next reply as
+			// text.
 			conn := r.dial()
 			conn.Timeout = 3 * time.Minute
 			wg.Go(func() {

@@ -13,6 +13,11 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file holds a differential test of the router, the proxy that forwards clients' commands to a
+// cluster. Clients must not be able to tell a router from a single node, so the test uses a
+// standalone node as the reference for every reply, including errors. TestRouter_ServesARealCluster
+// runs it against an empty cluster.
+
 // randomDataCommand returns a random data command, valid or invalid, whose reply does not depend on
 // the current time.
 func randomDataCommand(r *rand.Rand) []string {
@@ -71,8 +76,9 @@ func randomDataCommand(r *rand.Rand) []string {
 	return args
 }
 
-// testRepliesMatchNode sends the same random pipelines to the router and to a standalone node, and
-// checks that the replies are identical byte for byte.
+// testRepliesMatchNode sends the same random pipelines to the router r and to a standalone node,
+// and checks that the replies are identical byte for byte. proto is the RESP version, "2" or "3".
+// Receive returns the next reply as raw RESP, and Next returns it as readable text.
 func testRepliesMatchNode(t *testing.T, r *testRouter, proto string) {
 	node := vegadbtest.Start(t)
 	direct := resptest.Dial(t, node.Addr())
@@ -82,6 +88,7 @@ func testRepliesMatchNode(t *testing.T, r *testRouter, proto string) {
 		c.Next()
 	}
 	rnd := rand.New(rand.NewPCG(1, 2))
+	// Send 15 pipelines normally, and 60 with the "long" build tag.
 	for round := 0; round < suite.Size(15, 60) && !t.Failed(); round++ {
 		var commands [][]string
 		var pipeline []byte

@@ -11,7 +11,10 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// This file holds the subtests of TestRouter_ServesARealCluster that run Lua scripts.
+// This file holds the subtests of TestRouter_ServesARealCluster that run Lua scripts through a
+// router, a proxy that forwards requests to the nodes of a real cluster. The cluster is emptied
+// before each subtest. The argument c is a go-redis client with retries disabled, which is
+// connected to the router or, in one run of testPipelinedScripts, directly to a node.
 
 // testPipelinedScripts pipelines many scripts, mixed with failing scripts and plain commands. The
 // router may combine them into fewer requests, but that must not change the replies.
@@ -73,7 +76,8 @@ func testPipelinedScripts(t *testing.T, c redis.UniversalClient) {
 }
 
 // testScriptsUnknownToNodes pipelines calls to scripts that have been loaded on the router but not
-// yet on any node.
+// yet on any node. The client must not see NOSCRIPT, so the router has to supply the script's
+// source to a node that does not have it. Each of the 20 calls must still run exactly once.
 func testScriptsUnknownToNodes(t *testing.T, c redis.UniversalClient) {
 	defer c.Close()
 	ctx := t.Context()

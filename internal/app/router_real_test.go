@@ -19,6 +19,15 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests a router against real nodes. A router is a proxy that stores no data and forwards
+// each request to the partition (shard) that owns its key. The subtests that are not defined here
+// are in the other router_real_*_test.go files.
+//
+// On a connection from dial, c.Want(reply, command) sends a command and checks its reply, where "+"
+// marks a status and "-" an error. c.Send and c.SendAll send commands without waiting, and c.Next
+// returns the next reply as text, such as "OK", "(nil)" or "[a b]". r.eventually(description, cond)
+// polls until cond is true.
+
 // realCluster describes a cluster to test a router against. start starts the cluster and returns
 // its addresses.
 type realCluster struct {
@@ -34,6 +43,8 @@ func realClusters() []realCluster {
 	}
 }
 
+// startDevCluster starts three nodes in the test process. The cluster has 6 partitions, or 16 with
+// the "long" build tag.
 func startDevCluster(t *testing.T) *vegadb.DevCluster {
 	t.Helper()
 	return vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = suite.Size(6, 16) })
@@ -133,8 +144,9 @@ func testCursors(t *testing.T, routers []*testRouter) {
 	}
 }
 
-// testSessionReads checks that a connection reads its own writes at the session consistency level,
-// and that VEGA CONSISTENCY accepts every valid level and rejects invalid ones.
+// testSessionReads checks VEGA CONSISTENCY, the command that selects how fresh a connection's reads
+// must be. At the session level, reads may be stale but must include the connection's own writes.
+// The command must also accept every other valid level and reject invalid ones.
 func testSessionReads(t *testing.T, r *testRouter) {
 	c := r.dial()
 	c.Want("+OK", "SET k before")

@@ -11,6 +11,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// This file tests blocking commands such as BLPOP. The argument r is a running router, a proxy that
+// forwards requests to a real cluster. The cluster is emptied before each subtest.
+//
+// r.dial opens a Redis connection to the router. Send and SendAll send commands without waiting.
+// Next returns the next reply as text, in the form produced by resptest.Format: arrays are in
+// brackets and a null is "(nil)". Keys that share a hash tag, such as {w}, are in the same
+// partition (shard).
+
 // testBlockingCommands checks blocking commands through a router. Blocked clients must be woken by
 // other clients' pushes, and each element must be delivered exactly once. It is a subtest of
 // TestRouter_ServesARealCluster.

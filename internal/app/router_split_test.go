@@ -10,13 +10,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// The router must translate each failure status from the cluster into an error code that Redis
-// clients understand. Redirects in particular must not reach the client.
+// A router is a proxy that accepts Redis commands and forwards them to a cluster over VegaDB's
+// native binary protocol, whose replies carry a status. The router must translate each failure
+// status into an error code that Redis clients understand. Redirects in particular must not reach
+// the client, which is meant to talk only to the router.
 func TestMultiKeyCommands_ClusterFailuresMapToRedisErrors(t *testing.T) {
 	f := newFakeProxyClient(t)
 	var status wire.Status
 	var body string
 	var failure error
+	// f is a fake cluster. This hook intercepts every forwarded request and returns the current
+	// case's result instead of executing it.
 	f.before = func(_ context.Context, _ int, _ *wire.Request, reply *wire.Response) (bool, error) {
 		reply.Status = status
 		reply.Body = []byte(body)
@@ -47,6 +51,7 @@ func TestMultiKeyCommands_ClusterFailuresMapToRedisErrors(t *testing.T) {
 		{wire.Loading, "soon", nil, "-LOADING soon"},
 		{wire.UnknownOutcome, "", nil, "-ERR " + wire.UnknownOutcome.Description()},
 		{wire.SessionExpired, "old", nil, "-ERR old"},
+		// These two statuses mean that the request was routed with an outdated view of the cluster.
 		{wire.NotLeader, "elsewhere", nil, noLeaderErr},
 		{wire.WrongEpoch, "elsewhere", nil, noLeaderErr},
 		{wire.OK, "", context.DeadlineExceeded, "-ERR " + wire.Timeout.Description()},
@@ -56,6 +61,7 @@ func TestMultiKeyCommands_ClusterFailuresMapToRedisErrors(t *testing.T) {
 		status = tc.status
 		body = tc.body
 		failure = tc.err
+		// Send a GET for a key in partition (shard) 1, and check that its reply is tc.want.
 		c.Want(tc.want, "GET "+f.keyIn(1, 0))
 	}
 }

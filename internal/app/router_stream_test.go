@@ -19,10 +19,26 @@ import (
 )
 
 // This file tests the two ways in which a router speeds up a pipeline, and how they behave after
-// failures. With streaming, the router sends requests to a partition without waiting for earlier
-// replies. With bundling, it combines several short commands into one request. In both cases, each
-// write must be executed at most once and in order, and the executed writes must have no holes:
-// after a write fails with an uncertain outcome, later writes to its key must not run.
+// failures. A router is a proxy that stores no data and forwards each request to the partition
+// (shard) that owns its key. With streaming, the router sends requests to a partition without
+// waiting for earlier replies. With bundling, it combines several short commands into one request.
+// In both cases, each write must be executed at most once and in order, and the executed writes
+// must have no holes: after a write fails with an uncertain outcome, later writes to its key must
+// not run.
+//
+// The tests use these helpers:
+//   - startRouter(t, f, changes...) starts a router, with optional changes to its settings, in
+//     front of f, an in-memory fake cluster with 16 partitions. f.attempts counts the requests that
+//     it receives, and f.dropReply decides whether to lose a reply. The hook f.before sees each
+//     forwarded request first, and returns true if it has supplied the reply itself.
+//   - A blocker b simulates a slow cluster. After b.install(f, match), the fake holds matching
+//     requests until b.release is closed.
+//   - On a connection from dial, c.Want(reply, command) sends a command and checks its reply, where
+//     "+" marks a status and "-" an error. c.Send and c.SendAll send commands without waiting, and
+//     c.Next returns the next reply as text, such as "OK", "(nil)" or "[a b]".
+//
+// A connection's request window is the number of requests that the router forwards for it at a
+// time.
 
 // The router streams a connection's writes to a partition without waiting for earlier replies. Each
 // request names its predecessor, so that the node can execute them in order.
@@ -314,7 +330,8 @@ func TestPipeline_HasNoHolesBetweenScriptsAndWrites(t *testing.T) {
 	}
 }
 
-// The router may send single-partition scripts by way of the coordinator. They do not need it, so
+// The coordinator is the part of the cluster that executes requests that span partitions. The
+// router may also send single-partition scripts by way of the coordinator. They do not need it, so
 // if the coordinator is unavailable, they must fall back to their partitions' leaders instead of
 // failing.
 func TestStream_FailedDetourFallsBackToLeaders(t *testing.T) {
@@ -361,9 +378,11 @@ func TestStream_NewConnectionSendsShortWritesWithoutWaiting(t *testing.T) {
 	}
 }
 
-// A script's reply does not carry a log index, so only the leader is guaranteed to have the
-// script's writes. The next session read must therefore be linearizable. The fake replies to each
-// read with the consistency level that it was sent with.
+// A read at the session consistency level must see its connection's earlier writes. The router
+// ensures this by sending the highest Raft log index that the connection has seen, which the
+// replica must reach first. A script's reply does not carry a log index, so only the leader is
+// guaranteed to have the script's writes. The next session read must therefore be linearizable. The
+// fake replies to each read with the consistency level that it was sent with.
 func TestSessionRead_IncludesAnEarlierScriptOfItsConnection(t *testing.T) {
 	f := newFakeProxyClient(t)
 	f.before = func(_ context.Context, _ int, req *wire.Request, reply *wire.Response) (bool, error) {

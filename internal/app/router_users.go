@@ -15,12 +15,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// This file keeps a router's copy of the cluster's users (its ACL) up to date. A router
-// authenticates clients and checks their permissions itself, so it needs the same users as the
-// nodes. The users are distributed as a text document with a revision number.
+// This file keeps a router's copy of the cluster's users (its ACL) up to date. A router is a proxy
+// in front of the cluster. It authenticates clients and checks their permissions itself, so it
+// needs the same users as the nodes.
+//
+// The users are distributed as a text document with a revision number, which the router passes to
+// its auth.Users. Learn records a document only if its revision is newer. Follow puts the newest
+// recorded document, and every later one, into effect. Install puts a document into effect whatever
+// its revision, and Clear removes all users until the next Follow or Install.
 
-// introduce is the router's rawclient.Handshake. It runs on every new connection to a node and
-// fetches that node's latest users before any client request is sent on the connection. See
+// introduce runs on every new connection to a node, before any client request is sent on it. It
+// sends the router's ID and its current revision of the users, and records the node's latest users
+// and cluster version from the reply. It implements rawclient.Handshake; see
 // session.Shared.IntroduceRouter for the node's side.
 func (r *Router) introduce(send func(*wire.Request) ([]byte, error)) error {
 	poll := wire.RouterPoll{RouterID: r.id, UsersRevision: r.users.Newest().Revision}

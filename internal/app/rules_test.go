@@ -17,8 +17,20 @@ import (
 )
 
 // This file checks that fine-grained ACL rules are enforced on every interface, that is, on every
-// port and for every way of sending a command. See permissions_test.go for the securedCluster
-// fixture.
+// port and for every way of sending a command (directly, in MULTI, from a script, over the native
+// binary protocol, and so on).
+//
+// The helpers are in permissions_test.go:
+//   - startSecuredCluster starts two nodes and a router (a proxy), all of which require a login.
+//     The user "ops" is an administrator, and "app" is an ordinary user.
+//   - c.interfaces(user) maps the name of each interface to a function that sends a command as that
+//     user and returns the reply as text. exchange does the same for one connection.
+//   - eachRequest(t, name, f) calls f with a minimal request for every command, using name for its
+//     keys and channels.
+//   - denied reports whether a reply is a permission error, and unavailable whether it is an
+//     unrelated error, such as a command that the interface does not support.
+//
+// suite.Long is true in the slower, exhaustive run that the "long" build tag selects.
 
 // changeUsers runs an ACL command on the leader as user "ops", and waits until every port reports
 // the updated users.

@@ -25,6 +25,9 @@ const maxSlowReported = 128
 // is never nil.
 func (n *Node) ownSlowRequests() wire.SlowRequests {
 	own := wire.SlowRequests{Requests: []wire.SlowRequest{}}
+	// A node has two slow logs: one for its own clients' requests, and one for requests that other
+	// nodes forwarded to it. Notable prefers requests that probably caused a delay to those that
+	// only suffered from one.
 	for _, log := range []*metrics.CommandLog{&n.server.SlowLog.CommandLog, &n.server.SlowLog.Forwarded} {
 		for _, c := range log.Notable(maxSlowReported) {
 			own.Requests = append(own.Requests, c.SlowRequest)
@@ -66,9 +69,18 @@ func (n *Node) collectSlow(ctx context.Context) wire.SlowRequests {
 const joinWithinMs = 1000
 
 // joinForwarded merges the two slow log entries that a forwarded request produces. The node that
-// received the request records the client and the total duration, while the node that executed it
-// records the execution attempts. Entries that have no counterpart are left unchanged. requests
-// must be sorted newest first.
+// received the request records the client and the total duration. The node that executed it sets
+// Forwarded, and records how often the request ran (Attempts) and for how long (Running). For
+// example:
+//
+//	node  Forwarded  Seconds  Attempts  Running  RanAt
+//	A     false      0.50     0                         received from the client
+//	B     true       0.45     1         0.40            executed
+//	A     false      0.50     1         0.40     B      merged result
+//
+// The entries share no request ID, so each received entry is paired with the first unused entry
+// that is close enough in time and satisfies mayBeExecutionOf. Entries that have no counterpart are
+// left unchanged. requests must be sorted newest first.
 func joinForwarded(requests []wire.SlowRequest) []wire.SlowRequest {
 	// Once the executing node's entry has been merged, it is marked by setting RanAt, and is
 	// deleted at the end.

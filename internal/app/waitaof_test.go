@@ -19,6 +19,7 @@ import (
 // cluster. The test verifies this by restarting from a copy of the disk that contains only synced
 // data.
 func TestWaitAOF_SingleRaftNodeWriteSurvivesPowerFailure(t *testing.T) {
+	// start runs a node on the given in-memory disk and returns a Redis connection to it.
 	start := func(disk *vfs.Mem) *redis.Conn {
 		cfg := app.Config{Server: config.Default()}
 		cfg.DataDir = "data"
@@ -27,6 +28,7 @@ func TestWaitAOF_SingleRaftNodeWriteSurvivesPowerFailure(t *testing.T) {
 		cfg.Addr = "127.0.0.1:0"
 		cfg.AdminAddr = ""
 		cfg.RedisClusterAddr = "127.0.0.1:0"
+		// With a peer port, the node forms a cluster of one that other nodes could join.
 		cfg.PeerAddr = "127.0.0.1:0"
 		cfg.Machine = &node.Machine{FS: disk, Network: network.OS()}
 		n, err := app.Start(cfg)

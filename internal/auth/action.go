@@ -5,6 +5,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
+// This file checks permissions for requests that are not Redis commands, such as those of VegaDB's
+// native binary protocol or its HTTP API.
+//
+// A user has one or more selectors, each a set of commands with the keys, channels and databases
+// that they may access. Every check below passes a test to User.allows, which reports whether a
+// single selector satisfies all of it. For example, a user with the rules "+get ~shop:*" may
+// perform the action Get on the key shop:1, but not Set, and not Get on other keys. The key checks
+// also call selector.reserves, which protects an internal key that only administrators may access.
+
 // Action is an operation that a client performs without a Redis command, for example through the
 // native protocol. ACL rules only name commands, so each action requires the same permissions as an
 // equivalent command.

@@ -13,6 +13,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// These tests cover how a user's Redis ACL rules decide which commands, keys, channels and
+// databases the user may access. They build users with userWith (in rules_test.go), which parses
+// space-separated rules as ACL SETUSER would. types.Table is the table of all commands that the
+// server implements.
+
 // resolve splits a command line into arguments and looks up the command's specification.
 func resolve(t testing.TB, line string) (spec *command.Spec, args [][]byte) {
 	t.Helper()
@@ -215,6 +220,11 @@ func TestPatterns_LimitAUserToAPrefix(t *testing.T) {
 
 // Requests that are not Redis commands are authorized as actions, such as Get or Set, which require
 // the same permissions as the equivalent command. Every expression in the table must be true.
+//
+// The checks operate on stored keys, which carry a prefix that identifies their database, so in(1,
+// "r1") is the key r1 in database 1. The last argument of MayOnKey is a permission required in
+// addition to the action's own, or 0 for none. MayOnPrefix requires access to every key with the
+// prefix, and SeesKey reports whether the user may learn that a key exists.
 func TestActions_RequirePermissionsOfEquivalentCommands(t *testing.T) {
 	u := userWith(t, "+get +set +incrby %R~r* %W~w* ~g? db=0,1 (+del ~d*)")
 	in := func(db int, key string) []byte { return database.AppendKey(nil, db, []byte(key)) }
@@ -241,6 +251,10 @@ func TestActions_RequirePermissionsOfEquivalentCommands(t *testing.T) {
 
 // When a server forwards a request on behalf of a user, the request may do only what both the
 // sender and the user are allowed to do. The restriction must survive a second hop.
+//
+// The forward function simulates one hop. Delegation encodes the user's rules for the request,
+// Delegated decodes them on the receiving node, and Narrow intersects them with the permissions of
+// the sender's own login. Everybody is an unrestricted sender.
 func TestDelegation_IntersectsPermissionsAtEachHop(t *testing.T) {
 	node := newTestManager(t, vfs.NewMem(), nil)
 	forward := func(sender, u *User) *User {

@@ -32,7 +32,8 @@ func must(t testing.TB, err error) {
 }
 
 // The server starts with requirepass, and a client then clears the password. This must not open the
-// server to remote clients unless allow-no-auth is set.
+// server to remote clients unless allow-no-auth is set. A loopback client is admitted either way,
+// so WithoutPassword must return the default user for its address.
 func TestDefault_ClearedPasswordDoesNotAdmitRemoteClients(t *testing.T) {
 	local := netip.MustParseAddr("::ffff:127.0.0.1")
 	remote := netip.MustParseAddr("192.0.2.1")
@@ -51,6 +52,10 @@ func TestDefault_ClearedPasswordDoesNotAdmitRemoteClients(t *testing.T) {
 // Checking a login must cost one PBKDF2 derivation, however many passwords the user has. The rules
 // add "a" twice, add and then remove "b", add "c", and add "p" by its SHA-256 hash, which leaves
 // three passwords.
+//
+// A dialect is an ACL rule parser with a given hashing cost, and edit("u", nil, rules) builds a new
+// user named u. The cost method returns the PBKDF2 iterations needed to check a guess against all
+// of the user's passwords, so it must equal the iterations of a single hash.
 func TestPasswords_ShareOneDerivationPerUser(t *testing.T) {
 	d := dialect{commands: testTable, iterations: minIterations}
 	u, err := d.edit("u", nil, []string{">a", ">b", ">a", ">c", "<b", "#" + hashOfP})

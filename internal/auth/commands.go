@@ -7,7 +7,12 @@ import (
 )
 
 // This file precomputes, from the command table, the data that permission checks need: the commands
-// in each ACL category, and the access that each command requires to its keys.
+// in each ACL category, and the access that each command requires to its keys. The table has a
+// command.Spec for every command and subcommand, with a small numeric ID and Redis-style key
+// specifications.
+//
+// The checks are made against a selector, which is one of a user's sets of allowed commands and key
+// patterns.
 
 // KeyUse is a set of key permissions, corresponding to the %R~ and %W~ rules. It describes both
 // what a command requires and what a pattern grants. A command that only reveals metadata, such as
@@ -21,7 +26,9 @@ const (
 	readWrite = UseRead | UseWrite
 )
 
-// useOf returns the permissions required by a key specification's flags.
+// useOf returns the permissions required by a key specification's flags, as listed by Redis's
+// COMMAND INFO. For example, "RO access" requires UseRead, and "RW access update" requires both
+// permissions.
 func useOf(flags string) (use KeyUse) {
 	for flag := range strings.FieldsSeq(flags) {
 		switch flag {
@@ -110,7 +117,9 @@ func newCommandTable(table *command.Table) *commandTable {
 
 // allowsKeyOf reports whether the selector grants the permissions that a request needs on its i-th
 // key. It tries the precomputed worst case first, and examines the arguments only if that check
-// fails.
+// fails. For example, the worst case for SET is readWrite, because its GET option returns the old
+// value. A write-only pattern fails that check, but then passes the second one if the request has
+// no GET option.
 func (s *selector) allowsKeyOf(spec *command.Spec, args [][]byte, i int, key []byte) bool {
 	worstCase := s.table.uses[spec.ID][min(i, 1)]
 	if s.allowsKey(key, worstCase) {

@@ -6,8 +6,19 @@ import (
 )
 
 // This file determines the configured default user from two sources, the users file and the
-// requirepass setting. A set of users is "open" if its default user is enabled and needs no
-// password.
+// requirepass setting. "Configured" users are the ones that this node's own settings describe, as
+// opposed to the "stored" users that the cluster has committed and enforces. A set of users is
+// "open" if its default user is enabled and needs no password.
+//
+// The two sources combine as follows:
+//
+//	default user in the file       requirepass result
+//	disabled, or needs a password  any         as in the file
+//	enabled, with nopass           set         as in the file, but with that password
+//	enabled, with nopass           not set     as in the file
+//	missing                        set         full permissions, with that password
+//	missing                        not set     full permissions and no password, or disabled
+//	                                           if access was restricted before
 
 // requirePass tracks the requirepass setting, which sets the default user's password unless the
 // users file already does.

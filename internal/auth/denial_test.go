@@ -12,11 +12,16 @@ import (
 // are escaped and truncated. The table maps each expected message to the error that should produce
 // it.
 func TestDenial_HasRedisPrefixAndNamesUserCommandAndKey(t *testing.T) {
+	// userWith builds a user named "u" from ACL rules. This one may run every command except DEL,
+	// but only in database 0 and only on keys and channels that start with "a".
 	u := userWith(t, "+@all -del ~a* &a* db=0")
 	authorize := func(line string) error {
 		spec, args := resolve(t, line)
 		return u.Authorize(spec, args, 0)
 	}
+	// keyDenial is the common start of the errors about keys. An error shows only the first
+	// maxShownBytes of a key. DenyKey and Deny, used below, build the errors for requests in
+	// VegaDB's own (native) protocol, and database.Prefix(3) marks a key as belonging to database 3.
 	const keyDenial, long = "NOPERM No permissions to access a key (user u may not run ", maxShownBytes
 	for want, got := range map[string]error{
 		keyDenial + `'mget' on the key "b")`: authorize("MGET a b"),

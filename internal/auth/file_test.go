@@ -6,6 +6,11 @@ import (
 	"testing"
 )
 
+// These tests cover the parser for the users file, which has the format of a Redis ACL file: one
+// line per user, consisting of "user", the name and the rules. The rule ">x" adds the password x,
+// and "#x" adds a password by its hash. fastParser (in rules_test.go) returns a parser that uses a
+// cheap password hash.
+
 // hash returns the stored form of password, using the minimum number of iterations to keep tests
 // fast.
 func hash(t testing.TB, password string) string {

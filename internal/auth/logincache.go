@@ -6,10 +6,14 @@ import (
 	"sync"
 )
 
-// loginCache caches successful logins, so that all clients that use the same name and password
-// share one slow hash computation. It is keyed by Users.mac. An entry records only which stored
-// hash a password matched, not that the login is allowed, so entries never need to be invalidated
-// when the users change.
+// loginCache caches successful logins. Password hashing is deliberately slow, so all clients that
+// use the same name and password should share one computation.
+//
+// A login is identified by its "mac", an HMAC of the name and password (see Users.mac), so the
+// cache holds no passwords. An entry records only which stored hash (pwHash) the password matched,
+// not that the login is allowed. Entries therefore never need to be invalidated: once a password
+// has been changed, its hash is no longer among those passed to matches, and the entry has no
+// effect.
 type loginCache struct {
 	mu       sync.Mutex
 	verified map[[sha256.Size]byte]pwHash        // guarded by mu

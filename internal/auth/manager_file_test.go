@@ -14,11 +14,19 @@ import (
 // client's change. To tell a new edit from a stale file, each node keeps a record of the file that
 // it last saw.
 //
-// The fixture is in manager_helpers_test.go. In short, add starts a node with a users file, edit
-// rewrites that file, and setUser acts as a client. wantPasswords checks which of the passwords
-// "a", "b" and "c" a user can log in with, where "" means none. Most tests run twice through
-// withRestartAndReload, which applies the file once by restarting the node and once by reloading
-// it.
+// The fixture is in manager_helpers_test.go:
+//
+//   - r is a fake cluster, and r.add(file, requirepass) starts a node in it. inBubble runs a test
+//     once on a simulated clock. withRestartAndReload runs it twice, with an apply function that
+//     first restarts the node and then only reloads the file.
+//   - opsWith("a") is a users file in which the administrator ops has the password "a" and the
+//     default user is disabled.
+//   - edit rewrites a node's file, and setUser runs ACL SETUSER. Load, Save and Delete implement
+//     ACL LOAD, SAVE and DELUSER, and everybody is the unrestricted user who runs them.
+//   - wantPasswords checks which of the passwords "a", "b" and "c" a user can log in with on every
+//     node, where "" means none.
+//   - wantProblem checks a substring of the warning that a node reports to its operator, where ""
+//     means no warning.
 
 func TestFile_EditReachesAllNodesAndStaleFileDoesNotRevertIt(t *testing.T) {
 	withRestartAndReload(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {

@@ -15,6 +15,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// This file is the fixture for the tests of Manager, which keeps a node's ACL users in sync with
+// the rest of the cluster. The cluster stores all users as one document in ACL file format, and
+// each change creates a new numbered revision of it. The fixture runs real Managers, but replaces
+// Raft and the disk with in-memory fakes. For example:
+//
+//	inBubble(t, func(t *testing.T, r *fakeMeta) {
+//		n := r.add(opsWith("a"), "") // start a node on which ops has the password "a"
+//		n.edit(opsWith("b"))         // an operator edits the users file
+//		n.restart()                  // the node applies the edit
+//		r.wantPasswords("ops", "b")  // every node now accepts only "b"
+//	})
+
 // fakeMeta is a fake of the meta group, the Raft group that replicates cluster metadata, including
 // the users. It stores every revision of the users and delivers the revisions to its nodes in
 // order.
@@ -25,7 +37,9 @@ type fakeMeta struct {
 	nodes     []*testNode
 }
 
-// testNode simulates a node with its own users file and data directory. It implements Store.
+// testNode simulates a node with its own users file and data directory. It implements Store, the
+// interface through which a Manager reads and changes the replicated users. Setting isolated
+// simulates a network partition: the node stops receiving revisions and cannot reach a majority.
 type testNode struct {
 	*Manager
 	meta     *fakeMeta
@@ -42,7 +56,8 @@ type testNode struct {
 	isolated bool
 }
 
-// inBubble runs test in a synctest bubble with an empty fake meta group.
+// inBubble runs test with an empty fake meta group in a testing/synctest bubble, where time is
+// simulated and synctest.Wait blocks until every Manager is idle.
 func inBubble(t *testing.T, test func(*testing.T, *fakeMeta)) {
 	synctest.Test(t, func(t *testing.T) { test(t, &fakeMeta{t: t}) })
 }
@@ -174,8 +189,8 @@ func (r *fakeMeta) wantPasswords(name, passwords string) {
 	}
 }
 
-// wantProblem checks that Problem contains text. If text is empty, it checks that there is no
-// problem.
+// wantProblem checks that Problem, the Manager's report of anything that needs an operator's
+// attention, contains text. If text is empty, it checks that there is no problem.
 func (n *testNode) wantProblem(text string) {
 	n.meta.t.Helper()
 	synctest.Wait()

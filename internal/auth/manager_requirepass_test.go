@@ -12,9 +12,18 @@ import (
 // therefore applies requirepass only when the setting has been edited, and reports a problem if the
 // edit conflicts with a client's change.
 //
-// The fixture is in manager_helpers_test.go. The second argument of add is the node's requirepass.
-// wantPasswords lists which of the passwords "a", "b" and "c" must work, so "ab" means both "a" and
-// "b".
+// The fixture is in manager_helpers_test.go:
+//
+//   - inBubble supplies a fake cluster, r, on a simulated clock. r.add(usersFile, requirepass)
+//     starts a node in it.
+//   - Changes to n.settings take effect at n.restart. A node whose PeerAddr is config.PeerNone is
+//     standalone, and any other address makes it a cluster member.
+//   - setUser runs ACL SETUSER. Configure followed by RequirePass amounts to CONFIG SET
+//     requirepass, run by the unrestricted user everybody.
+//   - wantPasswords lists which of the passwords "a", "b" and "c" must work on every node, so "ab"
+//     means both "a" and "b".
+//   - wantProblem checks a substring of the warning that a node reports to its operator, where ""
+//     means no warning.
 
 func TestRequirePass_IsAppliedOnlyWhenEdited(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *fakeMeta) {
@@ -99,6 +108,8 @@ func TestRequirePass_CanBeReplacedDuringARotation(t *testing.T) {
 		inBubble(t, func(t *testing.T, r *fakeMeta) {
 			n := r.add("", "a")
 			n.settings.PeerAddr = peerAddr
+			// restart restarts the node with the given requirepass, and checks the warning and the
+			// passwords that work afterward.
 			restart := func(password, wantProblem, wantValid string) {
 				t.Helper()
 				n.settings.RequirePass = password

@@ -5,12 +5,22 @@ import (
 	"testing"
 )
 
-// These tests cover how a Manager behaves when its node starts, joins a cluster or falls behind. In
-// all of these cases the node's copy of the users may be out of date, and must not be trusted until
-// a majority has confirmed it.
+// These tests cover how a Manager, which maintains a node's copy of the cluster's ACL users,
+// behaves when its node starts, joins a cluster or falls behind. In all of these cases the copy may
+// be out of date, and must not be trusted until a majority has confirmed it.
 //
-// The fixture is in manager_helpers_test.go. wantPasswords lists which of the passwords "a", "b"
-// and "c" a user can log in with on every node, where "" means none.
+// The fixture is in manager_helpers_test.go:
+//
+//   - inBubble supplies a fake cluster, r, on a simulated clock. r.add(usersFile, requirepass)
+//     starts a node. The first node creates the cluster, and later nodes join it.
+//   - opsWith("a") is a users file in which the administrator ops has the password "a" and the
+//     default user is disabled.
+//   - setUser runs ACL SETUSER, and everybody is an unrestricted user. A node with isolated set
+//     misses all changes until reconnect is called.
+//   - wantPasswords lists which of the passwords "a", "b" and "c" a user can log in with on every
+//     node, where "" means none.
+//   - wantProblem checks a substring of the warning that a node reports to its operator, where ""
+//     means no warning.
 
 func TestStart_RejectsLoginsUntilAMajorityConfirmsTheUsers(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *fakeMeta) {
@@ -164,8 +174,9 @@ func TestOperator_LogsInWithoutAMajorityButOnlyFromTheSameMachine(t *testing.T) 
 }
 
 func TestDifferingUsers_NamesEachKindOfDifferenceOnce(t *testing.T) {
-	// Apart from "same", each user is named after the way in which it differs between the source
-	// and the standby.
+	// DifferingUsers compares the users of two clusters, here a source and the standby that
+	// replicates it. Apart from "same", each user is named after the way in which it differs
+	// between the two.
 	const same, source = "user same on #1 +get\n", "user gone on\nuser password on #1\nuser rights on +get\n"
 	const standby = "user extra on\nuser password on #2\nuser rights on +set\n"
 	if got, want := DifferingUsers(same+source, same+standby), "extra, gone, password, rights"; got != want {

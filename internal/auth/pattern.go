@@ -23,7 +23,13 @@ type pattern struct {
 
 // decodePattern converts the text of a pattern to a glob by decoding its escaped separators. If the
 // pattern consists only of literal bytes followed by one or more stars, isPrefix is true and prefix
-// holds those bytes.
+// holds those bytes. For example:
+//
+//	text      glob     isPrefix  prefix
+//	shop:*    shop:*   true      "shop:"
+//	a\x20b*   a\ b*    true      "a b"
+//	a*b       a*b      false
+//	shop      shop     false
 func decodePattern(text string) (glob, prefix []byte, isPrefix bool) {
 	isPrefix = true
 	stars := 0

@@ -9,10 +9,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// This file bounds how long a server can keep acting on outdated users. Servers tell each other
-// when each revision of the users was replaced, and a revision expires gracePeriod after that. A
-// server that discovers that it has been using an expired revision must cancel the work that it may
-// have authorized by mistake.
+// This file bounds how long a server (a node or a router) can keep acting on outdated users. Each
+// server checks its clients against its own copy of the cluster's ACL users, and every change to
+// the users creates a new, numbered revision. Servers tell each other when each revision was
+// replaced, and a revision expires gracePeriod after that. A server that discovers that it has been
+// using an expired revision must cancel the work that it may have authorized by mistake.
+//
+// For example, suppose that revision 8 withdraws a permission at time 0, so that revision 7 expires
+// at 4s. A server that learns of revision 8 at 1s simply switches to it. A server that was isolated
+// and learns of it at 10s is also told that revision 7 was replaced 10 seconds ago. It then cancels
+// the work that it accepted for other servers (see Epoch) and closes the affected user's
+// connections (see Revoked).
 
 const (
 	// gracePeriod is how long a server may keep using a revision after it has been replaced. After
@@ -60,6 +67,9 @@ func (r *revisions) expiredAt(revision uint64, t time.Time) bool {
 
 // addReplacement records that revision had been replaced by time at. It reports whether this was
 // new information.
+//
+// An entry also covers all earlier revisions. For example, adding "6 by 10:00" makes "5 by 10:01"
+// redundant, but not "5 by 09:59", which gives an earlier time for revision 5.
 func (r *revisions) addReplacement(revision uint64, at time.Time) bool {
 	if revision == 0 || revision >= r.newest {
 		return false

@@ -10,9 +10,15 @@ import (
 )
 
 // These tests cover how a server tracks numbered revisions of the cluster's users. A revision that
-// has been replaced stays valid for gracePeriod, so that the change has time to reach every server.
-// A change that arrives after that period is late, and the server must then revoke whatever it
-// allowed in the meantime on the basis of the outdated users.
+// has been replaced stays valid for gracePeriod (four seconds), so that the change has time to
+// reach every server. A change that arrives after that period is late, and the server must then
+// revoke whatever it allowed in the meantime on the basis of the outdated users.
+//
+// Users is the server's copy of the users. Learn passes it an update from the log or from a peer,
+// in which Document lists the users in Redis ACL file format and Replaced records how long ago
+// earlier revisions were replaced. Updates take effect only after Follow, which a server calls once
+// a majority has confirmed that its copy is current. Install sets the users directly and implies
+// Follow.
 
 // usersWithAnn returns Users at revision 1, with a single user, ann, whose password is "old".
 func usersWithAnn(t *testing.T) *Users {

@@ -12,8 +12,17 @@ import (
 // member, it lets an edit to its command line or redis.conf override a change that a client made,
 // because no other node can have applied the edit already.
 //
-// The fixture is in manager_helpers_test.go. wantPasswords lists which of the passwords "a", "b"
-// and "c" a user can log in with, so "" means none and "abc" means that any password works.
+// The fixture is in manager_helpers_test.go:
+//
+//   - inBubble supplies a fake cluster, r, on a simulated clock. r.add and r.standalone start a
+//     node with the given users file and requirepass.
+//   - Changes to n.settings take effect at n.restart. InlineUsers holds the "user" lines of
+//     redis.conf.
+//   - setUser runs ACL SETUSER, and RequirePass runs CONFIG SET requirepass as the unrestricted
+//     user everybody.
+//   - wantPasswords lists which of the passwords "a", "b" and "c" a user can log in with, so ""
+//     means none and "abc" means that any password works.
+//   - wantProblem("") checks that the node reports no warning to its operator.
 
 // standalone starts a node that has no peer port and therefore cannot be part of a larger cluster.
 func (r *fakeMeta) standalone(file, password string) *testNode {

@@ -11,6 +11,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
+// The cluster stores its ACL users as one text document, with a revision number that increases on
+// every change. This file holds the copy that a server (a node or a router) enforces.
+//
+// A server that has just started may hold an outdated document, so receiving users and enforcing
+// them are separate steps. Learn (in revisions.go) records the newest document that the server has
+// heard of. Nothing takes effect until Follow is called, after which each newer document is parsed
+// into a table and replaces the previous one.
+
 // Users is a server's in-memory copy of its cluster's users. Every login and every request is
 // checked against it. The users are held in an immutable table that is replaced atomically on each
 // change, so lookups do not lock. Users is safe for concurrent use.
@@ -180,7 +188,9 @@ func (s *Users) notify() {
 	}
 }
 
-// admitGuests allows clients to connect as guests until Follow or Clear is called. See User.Guest.
+// admitGuests allows clients to connect until Follow or Clear is called, as a provisional default
+// user without administrative commands. It is used while a node starts, if its cluster required no
+// passwords before. See User.Guest.
 func (s *Users) admitGuests() {
 	guest := dialect{commands: s.commands}.newDefault("-@admin")
 	guest.Guest = true

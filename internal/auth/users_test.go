@@ -15,6 +15,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// These tests cover password logins. Passwords are stored as PBKDF2 hashes, which are deliberately
+// slow to compute, so the server caches the outcome of recent logins. The tests observe that work
+// by wrapping derive, the function that computes a hash.
+//
+// Authenticate checks a name and password. Login also applies a Limiter, which gives each client
+// address a bucket of tokens: a failed login consumes one, and an address with none left is locked
+// out. Current returns the latest version of a logged-in user, or nil if the session has been
+// revoked. Among the helpers from other files, hash returns a password's stored form at the minimum
+// cost (minIterations), and everybody is an unrestricted user on whose behalf the tests make
+// changes.
+
 // newAliceAndBob returns a Manager with two users: alice (password "wonder"), who may run every
 // command, and bob (password "build"), who may only read and whose hash uses twice as many
 // iterations. It also returns the file system that holds the users file, and a counter of the

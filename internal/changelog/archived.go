@@ -4,15 +4,19 @@ package changelog
 // archiver copies snapshots and change log files to external storage, so that the cluster can later
 // be restored to a point in time. See package archive.
 
-// ArchivedSnapshot describes a snapshot in the archive. Its Holder field identifies the process
-// that uploaded it.
+// ArchivedSnapshot describes a snapshot of one partition in the archive. A restore loads the
+// snapshot and then replays the later changes. The embedded BaseSnapshot holds the snapshot's log
+// index and time, and its Holder field identifies the process that uploaded it.
 type ArchivedSnapshot struct {
 	BaseSnapshot
-	// Needs is the position that a restore from this snapshot must reach. Partitions are
-	// snapshotted independently, so a snapshot may contain one part of a cross-partition
-	// transaction whose other parts lie ahead in other partitions. The restored state is free of
-	// such partial transactions once it has reached both the Index and the Passed value of every
-	// cursor in Needs.
+	// Needs specifies how far each partition's log must be replayed before a restore from this
+	// snapshot is consistent.
+	//
+	// Partitions are snapshotted independently. If a transaction wrote to partitions 1 and 2, the
+	// snapshot of partition 1 may include it while the snapshot of partition 2 does not. Partition
+	// 2 must then be replayed past that transaction. Each cursor in Needs gives a log index (Index)
+	// and the ID of a cross-partition transaction (Passed), and the replay of its partition must
+	// reach both.
 	Needs Position
 	// Raft is set if the snapshot was written by a replica in a cluster. In that case, Needs does
 	// not cover transactions from the period when the cluster was still a single node.
@@ -25,7 +29,8 @@ type ArchivedSnapshot struct {
 
 // Process describes one run of a node, from startup to exit.
 type Process struct {
-	Timeline Timeline // timeline of the log entries that the process appends
+	// Timeline is the random ID that marks the log entries appended by this process.
+	Timeline Timeline
 	Addr     string
 	// Boots holds a random number that identifies this process, along with the number of the latest
 	// process of every other node that it has heard from. Two processes that have a number in

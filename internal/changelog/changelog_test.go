@@ -15,11 +15,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
+// The change log keeps one sequence of records per partition. A write to several partitions (a
+// batch) leaves one record, called a part, in each of them. A Merger reads pages of records from
+// all partitions and reassembles the parts into transactions, and Drain runs it to the end of the
+// logs. A Position holds one cursor (a log index) per partition.
+
 // modelCluster is a Source that serves randomly generated logs to the Merger under test. The Ops of
 // each record hold the sequence number of its write, so that a test can tell which records belong
 // together.
 type modelCluster struct {
-	records  [][]Record // indexed by partition
+	records [][]Record // indexed by partition
+	// last and passed hold each partition's latest log index and latest batch ID.
 	last     []uint64
 	passed   []BatchID
 	parts    []int // number of parts in each write
@@ -235,7 +241,9 @@ func TestTransaction_CommandsIncludeEachFlushOnceAndInOrder(t *testing.T) {
 	}
 }
 
-// samplePage has a record that belongs to a batch and a record that splits the partition.
+// samplePage covers the indexes (4, 9]. Its first record is part of a batch that spans partitions 0
+// and 3, and its second record moves the slots from 8192 upward to a new partition 4. The other
+// values are arbitrary, and are nonzero so that the round trip exercises their fields.
 var samplePage = Page{After: 4, Last: 9, Changed: 2, Passed: BatchID{2, 6},
 	Timelines: TimelineHistory{{1, 0}, {7, 2}}, Records: []Record{
 		{Index: 5, Time: 1766080012345, Ops: []byte("ops"), AllKeys: true,
@@ -287,8 +295,10 @@ func TestPosition_NamesEachTimelineOnce(t *testing.T) {
 	}
 }
 
-// The log is on timeline 1 from index 0, on timeline 7 from index 10 and on timeline 8 from index 20.
-// The second half of the test overflows the history, so that timelines 1 and 7 are discarded.
+// A timeline is the ID of the process that wrote a range of log entries, and lets a reader detect
+// that a log was rolled back. Here the log is on timeline 1 from index 0, on timeline 7 from index
+// 10 and on timeline 8 from index 20. The second half of the test overflows the history, so that
+// timelines 1 and 7 are discarded.
 func TestTimelineHistory_RejectsACursorAfterAFork(t *testing.T) {
 	l := TimelineHistory{{1, 0}, {7, 10}, {8, 20}}
 	// A cursor is invalid if the log had already left its timeline at that index, as with timeline

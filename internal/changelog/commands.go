@@ -5,8 +5,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/varint"
 )
 
-// A Command is one op of a record, expressed as a Redis command. Package redo performs the
-// conversion.
+// A Command is one committed change, expressed as the Redis command that would reproduce it. The
+// change log stores changes in an internal encoding, called ops. A reader such as the change feed
+// can request them in command form instead, in which case package redo converts each op to a
+// Command.
 type Command struct {
 	Database int      // database.All for FLUSHALL and SWAPDB
 	Time     int64    // execution time, in Unix milliseconds
@@ -28,8 +30,9 @@ func (c *Command) Append(dst []byte) []byte {
 	return dst
 }
 
-// DecodeCommands decodes the Record.Ops field of a page that was requested in command form. The
-// arguments of the returned commands alias ops. It returns ErrCorrupt if ops is malformed.
+// DecodeCommands decodes a sequence of commands written by Command.Append. This is the content of
+// Record.Ops when the reader has requested command form. The arguments of the returned commands
+// alias ops. It returns ErrCorrupt if ops is malformed.
 func DecodeCommands(ops []byte) (commands []Command, err error) {
 	d := newDecoder(ops)
 	for len(d.Unread) > 0 {
@@ -54,12 +57,16 @@ func DecodeCommands(ops []byte) (commands []Command, err error) {
 	return commands, nil
 }
 
-// Commands returns the commands of all parts of t as a single sequence. The pages must have been
-// requested in command form.
+// Commands returns the commands of t as a single sequence. A transaction has one part for each
+// partition that it wrote to, and the parts must have been requested in command form.
 //
-// Every part contains all of the transaction's flushes and swaps. Each of these appears in the
-// result only once, after the commands that precede it in any part. The remaining commands of
-// different parts touch different keys, so their relative order does not matter.
+// A flush or swap of databases affects every partition, so every part contains it. It appears in
+// the result only once, after the commands that precede it in any part. The remaining commands of
+// different parts touch different keys, so their relative order does not matter. For example:
+//
+//	part 0:  SET a, FLUSHALL, SET c
+//	part 1:  SET b, FLUSHALL, SET d
+//	result:  SET a, SET b, FLUSHALL, SET c, SET d
 func (t *Transaction) Commands() (all []Command, err error) {
 	if len(t.Parts) == 1 {
 		return DecodeCommands(t.Parts[0].Ops)

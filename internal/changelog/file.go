@@ -9,9 +9,16 @@ import (
 	"slices"
 )
 
-// This file reads and writes change log files. Each file stores consecutive pages of one partition,
-// as a header followed by one checksummed block per page. The package documentation describes the
-// layout.
+// This file reads and writes change log files, which store the committed changes of one partition.
+// A record holds the changes made by one log entry, and a Page holds the records for a contiguous
+// range of log indexes. A file consists of a header followed by one checksummed block per page.
+// Fixed-size integers are little-endian:
+//
+//	header   "VegaHist" | version u32 | partition u32
+//	block    page length u32 | CRC-32C of the page u32 | page
+//
+// An encoded page begins with the bounds of its index range, so a reader can skip to a given index
+// by reading only the first few bytes of each block.
 
 const (
 	fileMagic   = "VegaHist"

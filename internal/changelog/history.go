@@ -6,14 +6,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
 )
 
+// This file declares the interface through which tools such as undo, which restores keys to an
+// earlier state, read a cluster's change log over the network. The change log has one record for
+// each log entry that changed a partition, and is fetched in pages of consecutive records. The Go
+// client provides the implementation.
+
 // HistoryOptions configure a History. All fields are optional.
 type HistoryOptions struct {
-	Flags uint8 // Flags is a bitmask of request flags, such as wire.HistoryCommands and wire.HistoryConfirm.
+	// Flags is a bitmask of request flags. For example, wire.HistoryCommands requests the changes
+	// as Redis commands instead of in their internal encoding.
+	Flags uint8
 	// WaitMs is how long Read waits for the first record of a page. If it is zero, Read does not
 	// wait.
 	WaitMs int64
-	// Lazy allows Read to leave the ops of a large record out of memory and expose them through
-	// Record.Unread, which remains valid until the context passed to Read is done.
+	// Lazy allows Read to avoid loading a large record into memory. The record's changes are then
+	// streamed through Record.Unread, which remains valid until the context passed to Read is done.
 	Lazy bool
 	// Search allows nodes to omit records that do not match this text (see Search.Text). It
 	// requires the wire.HistoryUndo flag. Nodes running release 0.3.0 return all records, so the
@@ -28,11 +35,13 @@ type HistoryOptions struct {
 // retrying until the context is done.
 type History interface {
 	Source
-	// Ends returns the current end of every partition's log.
+	// Ends returns the current end of every partition's log. A Position holds one log index for
+	// each partition.
 	Ends(ctx context.Context) (Position, error)
 	// EndsAfter is like Ends, but returns an error if reading cannot resume at from.
 	EndsAfter(ctx context.Context, from Position) (Position, error)
-	// EndsOf returns the ends of the given partitions, including their splits.
+	// EndsOf returns the current end of each of the given partitions, along with the partitions
+	// that have been split off from it.
 	EndsOf(ctx context.Context, partitions []int) ([]End, error)
 	// FormatPosition and ParsePosition convert a position to and from its text form, which also
 	// identifies the cluster.

@@ -128,6 +128,11 @@ type Inventory struct {
 // milliseconds, from which every state is restorable, or zero if the change log goes back to the
 // creation of the cluster. The spans and stalls may come from several nodes.
 //
+// For example, suppose that a partition has the spans (0, 50], (60, 80] and (75, 99], with base
+// snapshots from times 100, 700 and 900. The last two overlap and form one chain, while the first
+// is separated from them by a gap. The partition is therefore restorable from time 700. The result
+// is the latest such time among all partitions.
+//
 // Partitions whose newest records are not preceded by a base snapshot are returned in missing and
 // do not affect since.
 func Reach(partitions int, spans []Span, stalls []Stall) (since int64, missing []int) {
@@ -140,11 +145,11 @@ func Reach(partitions int, spans []Span, stalls []Stall) (since int64, missing [
 			continue
 		}
 		s.Since = s.usableSince(stalls)
+		// The newest span starts the chain. An older span extends it only if the two touch or
+		// overlap.
 		c := chains[s.Partition]
 		if c == nil {
 			chains[s.Partition] = &s
-			// The newest span starts the chain. An older span extends it only if the two touch or
-			// overlap.
 		} else if s.Last >= c.After {
 			c.After = min(c.After, s.After)
 			if c.Since == NoBaseSnapshot || (s.Since != NoBaseSnapshot && s.Since < c.Since) {

@@ -5,10 +5,15 @@ import (
 	"testing"
 )
 
-// The fields of each span are Partition, After, Last, Since and SharedAt. Partition 0 can be
-// restored only from time 700, because a gap cuts off its oldest span. Partition 1 can be restored
-// from time 300. Partition 2 has no base snapshot after its gap, and partition 3 has no spans, so
-// both are missing.
+// Reach computes the earliest time to which a cluster can be restored, by loading a snapshot of
+// each partition and replaying its change log. A span is a range of log indexes that one node
+// stores, written here as {Partition, After, Last, Since, SharedAt}. It covers (After, Last], and
+// Since is the time of its oldest snapshot.
+//
+// Of the four partitions, partition 0 can be restored only from time 700, because a gap separates
+// its oldest span from the rest. Partition 1 can be restored from time 300, so the overall result
+// is 700. Partition 2 has no snapshot after its gap, and partition 3 has no spans, so both are
+// reported as missing.
 func TestReach_JoinsSpansFromSeveralNodesUpToAGap(t *testing.T) {
 	since, missing := Reach(4, []Span{
 		{0, 0, 50, 0, 0}, {0, 60, 80, 700, 0}, {0, 75, 99, 900, 0}, // a gap from 50 to 60
@@ -21,8 +26,9 @@ func TestReach_JoinsSpansFromSeveralNodesUpToAGap(t *testing.T) {
 }
 
 // A snapshot that may include one part of a cross-partition transaction (SharedAt is set) is usable
-// only after the other parts have committed. That takes UsualCommitMs, or lasts until the end of
-// any stall that was in progress when the snapshot was taken.
+// only after the other parts have committed. That normally takes at most UsualCommitMs. A longer
+// delay is reported as a Stall{From, To}, and if one was in progress when the snapshot was taken,
+// the snapshot is usable only from its end. Times are in milliseconds.
 func TestReach_WaitsForTheOtherPartsOfATransactionInABaseSnapshot(t *testing.T) {
 	shared := Span{Last: 9, Since: 10_000, SharedAt: 10_000}
 	for _, c := range []struct {

@@ -6,9 +6,14 @@ import (
 	"io"
 )
 
-// A record can be as large as an entire transaction, and a node that is at its memory limit cannot
-// afford to load it. The functions in this file therefore leave large ops in the underlying reader
-// and expose them through Record.Unread.
+// A change log record consists of a small head (its index, time and flags) followed by its ops, the
+// encoded changes. Records are grouped into pages, and a file stores each page as one checksummed
+// block.
+//
+// The ops can be as large as an entire transaction, and a node that is at its memory limit cannot
+// afford to load them. The functions in this file therefore decode only the head of a large record.
+// They leave Record.Ops empty and set Record.Unread to a reader from which the caller can stream
+// the ops.
 const (
 	// LargeOpsBytes is the size above which a record's ops are not read into memory.
 	LargeOpsBytes = 1 << 20
@@ -69,8 +74,12 @@ func DecodePageLazily(r io.ReaderAt, start, end int64) (Page, error) {
 	return p, nil
 }
 
-// window is a decoder that holds only part of its source in memory. The buffered bytes end at
-// offset next, and the input ends at offset end.
+// window is a decoder that holds only part of its source in memory. The embedded decoder consumes
+// the buffer w.Unread (not to be confused with Record.Unread), and sets w.Failed at the first
+// error. In terms of offsets in source:
+//
+//	... decoded ... | w.Unread | ... not read yet ... |
+//	           position()     next                   end
 type window struct {
 	decoder
 	source    io.ReaderAt

@@ -7,8 +7,10 @@ import (
 	"testing"
 )
 
-// The block mixes records below, at and above LargeOpsBytes. Only those above the limit may be left
-// unread, and the checksum must cover their bytes as well.
+// ReadBlockLazily avoids loading large change log records into memory. If a record's encoded
+// changes (Ops) exceed LargeOpsBytes, which is 1 MiB, it returns a reader for them in Record.Unread
+// instead. The block in this test mixes records below, at and above that limit. Only those above it
+// may be left unread, and the block's checksum must cover their bytes as well.
 func TestReadBlockLazily_LeavesLargeOpsUnreadAndDetectsCorruption(t *testing.T) {
 	sizes := []int{3, LargeOpsBytes + 1, 0, LargeOpsBytes, 600_000, 600_000, 3 * LargeOpsBytes}
 	var records []byte
@@ -16,6 +18,8 @@ func TestReadBlockLazily_LeavesLargeOpsUnreadAndDetectsCorruption(t *testing.T) 
 		r := Record{Index: uint64(i + 1), Ops: bytes.Repeat([]byte{byte(i)}, size)}
 		records = r.Append(records)
 	}
+	// A block is a checksummed head followed by the records. Last may be any index that is not
+	// below the last record's.
 	block := append(AppendBlockHead(nil, Page{Last: 9}, records), records...)
 	page, _, err := ReadBlockLazily(bytes.NewReader(block), 0, int64(len(block)))
 	if err != nil {

@@ -10,16 +10,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/varint"
 )
 
-// A Cursor marks the point in a partition's log just after the record at Index.
+// A Cursor marks how far a reader has consumed one partition's change log. It points just after the
+// record at log index Index.
 type Cursor struct {
 	Partition int
 	Index     uint64
-	// Passed is the ID of the last batch (cross-partition write) before the cursor. Batches with a
-	// higher ID come after it. It is needed only when a position can fall between the parts of a
-	// batch, as happens when each partition starts from its own snapshot. See
+	// Passed is the ID of the last batch (cross-partition write) before the cursor. Every partition
+	// commits batches in ID order, so batches with a higher ID come after it.
+	//
+	// A batch has one record in each of its partitions. If each partition starts from its own
+	// snapshot, some of those records may be behind their cursors and others ahead. Passed tells
+	// the reader not to wait for the ones that are behind. It is not needed otherwise. See
 	// statemachine.Group.Passed.
 	Passed BatchID
-	// Timeline is the timeline of the entry at Index. Zero matches any timeline.
+	// Timeline is the random ID of the process that wrote the entry at Index. It reveals whether
+	// the log has since been rolled back and the index reused for another write. Zero matches any
+	// timeline.
 	Timeline Timeline
 }
 
@@ -79,9 +85,13 @@ func (p Position) find(partition int) *Cursor {
 	return nil
 }
 
-// Check verifies that a reader can resume at p in a cluster whose partitions have the given ends: p
-// must have a cursor for every partition that existed at that point. It returns a *TimelineError if
-// the log of any partition has diverged from the one that p was taken from.
+// Check verifies that a reader can resume at p in a cluster whose partitions have the given ends.
+// It returns a *TimelineError if the log of any partition has diverged from the one that p was
+// taken from.
+//
+// p must have a cursor for every partition that existed at that point. For example, if partition 4
+// was split off from partition 0 at index 90, a position at 0:80 may omit partition 4, because the
+// reader will discover it on reaching the split. A position at 0:95 must include it.
 func (p Position) Check(ends []End) error {
 	later := map[int]bool{} // partitions created by a split after p
 	for _, end := range ends {
@@ -109,8 +119,8 @@ type End struct {
 	Cursor
 	// Children lists the partitions split off so far, each with the index of its split.
 	Children []Cursor
-	// Timelines is the partition's timeline history. Its last branch may start after Index, in
-	// which case the next entry will be the first on that branch.
+	// Timelines lists the timelines of the partition's log, each with the index at which it starts.
+	// The last one may start after Index, in which case the next entry will be the first on it.
 	Timelines TimelineHistory
 }
 

@@ -6,21 +6,27 @@ import (
 	"io"
 )
 
-// Search reads blocks on behalf of a reader that needs only a few of their records. It is much
-// faster than ReadBlock because it does not allocate memory for the records that it skips. It is
-// not safe for concurrent use.
+// Search scans a change log file for a reader that needs only a few of its records, such as the
+// changes to one key. A file is a sequence of blocks, each of which holds many records. A record's
+// ops are the encoded changes of one log entry.
 //
-// A record matches if it is an event (a flush or swap) or a split, or if its ops contain Text. The
-// first and last records of a block are always returned, so that the reader can tell which period
-// the block covers, but their ops are removed unless they match.
+// A record matches if its ops contain Text as a substring. It also matches if it is an event (a
+// flush or swap of databases), which can change a key without naming it, or a partition split,
+// which can move the key to another log. The first and last records of a block are always returned,
+// so that the reader can tell which period the block covers, but their ops are removed unless they
+// match.
+//
+// Search is much faster than ReadBlock because it does not allocate memory for the records that it
+// skips. It is not safe for concurrent use.
 type Search struct {
 	Text []byte // if empty, only events and splits match
 
 	block []byte // buffer that is reused for each block
 }
 
-// ReadBlock is like ReadBlockLazily, but omits the records that do not match. If s is nil, it
-// returns all records.
+// ReadBlock reads the block at offset in a file of the given size. It returns the selected records
+// and the offset of the next block. Like ReadBlockLazily, it exposes large ops through
+// Record.Unread instead of loading them. If s is nil, it returns all records.
 func (s *Search) ReadBlock(r io.ReaderAt, offset, size int64) (p Page, next int64, err error) {
 	if s == nil {
 		return ReadBlockLazily(r, offset, size)

@@ -7,13 +7,17 @@ import (
 	"testing"
 )
 
+// Search filters a block of change log records by a substring of their Ops, the encoded changes.
 // Each case encodes its records as one block, numbered from 1, and searches it for "key". Records
-// that contain the text, flushes and splits are returned with their ops. The first and last records
-// are always returned, but with empty ops unless they match.
+// that contain the text, flushes (AllKeys) and partition splits are returned with their ops. The
+// first and last records are always returned, so that a reader can tell which period the block
+// covers, but with empty ops unless they match.
 func TestSearch_ReturnsMatchesAndTheFirstAndLastRecords(t *testing.T) {
 	nonMatch := Record{Ops: []byte("other")}
 	flush := Record{Ops: []byte("f"), AllKeys: true}
-	large := strings.Repeat("x", 5*256<<10-1) // text appended to this straddles a chunk boundary
+	// Ops above 1 MiB are searched in chunks of 256 KiB. This value is one byte short of five
+	// chunks, so text appended to it straddles a chunk boundary.
+	large := strings.Repeat("x", 5*256<<10-1)
 	for _, c := range []struct {
 		records []Record
 		want    string // "index:size of ops" for each returned record

@@ -6,6 +6,13 @@ import (
 	"sync"
 )
 
+// This file contains the two loops that read a change log: Drain, which stops at its current end,
+// and Follow, which waits for new writes. Each partition has its own log, which a Source returns in
+// pages of consecutive records. A write that spans partitions has a record in each of them, so the
+// loops pass the pages to a Merger, which buffers one page per partition and assembles complete
+// transactions. Both loops alternate between fetching the pages that Merger.Wanted lists and
+// delivering the transactions that Merger.Next returns.
+
 // A Source provides the records of all partitions, either from a running cluster or from files.
 type Source interface {
 	// Read returns the page of the given partition that starts after the given index. If there are

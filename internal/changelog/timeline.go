@@ -11,10 +11,24 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/varint"
 )
 
-// A Timeline identifies a stretch of a log, as in PostgreSQL. After a log has been rolled back, its
-// indexes are reused for different writes, so an index alone does not identify an entry. If two
-// logs are on the same timeline at some index, however, they are identical up to that index. Zero
-// means that the timeline is unknown. See decision 0085.
+// A Timeline is a random ID for the log entries that one server process appends. A process writes
+// its ID to a partition's log when it becomes the leader.
+//
+// Timelines let a reader of the change log detect that the log was rolled back, for example because
+// the cluster was restarted from an older copy of its files. New writes then reuse old indexes, so
+// an index alone does not identify an entry. Adding the Raft term does not help, because the copy
+// reuses the same terms too. The restarted process does have a new ID, however:
+//
+//	index     1  2  3  4  5
+//	original  A  A  A  A  A
+//	restored  A  A  A  B  B
+//
+// A reader that stopped at index 3 on timeline A can resume in either log. A reader that stopped at
+// index 5 on timeline A is rejected by the restored log, where it would silently miss two writes.
+//
+// Each process appends to only one copy of a log, so two logs that are on the same timeline at some
+// index are identical up to that index. Zero means that the timeline is unknown. See
+// docs/decisions/0085.
 type Timeline uint32
 
 // FirstTimeline is the timeline on which every new cluster begins.
@@ -45,7 +59,9 @@ type Branch struct {
 // are shared and must not be modified.
 type TimelineHistory []Branch
 
-// maxBranches is the maximum length of a TimelineHistory. Each election adds two branches.
+// maxBranches is the maximum length of a TimelineHistory, and is enough for 512 elections. Each
+// election adds two branches. The first covers the empty entry that Raft appends at the start of a
+// term, before the new leader can write its ID. The second is the leader's own timeline.
 const maxBranches = 1024
 
 // With returns l extended by b, or l itself if it already ends on b's timeline. The oldest branches
@@ -74,14 +90,20 @@ func (l TimelineHistory) At(index uint64) Timeline {
 	return 0
 }
 
-// Between returns the branches that cover the indexes from after through last.
+// Between returns the branches that cover the index range [after, last]. The first of them may
+// begin before that range.
 func (l TimelineHistory) Between(after, last uint64) TimelineHistory {
 	return l[max(l.upTo(after)-1, 0):l.upTo(last)]
 }
 
-// Check verifies that the log contains everything that a reader has seen up to cursor c, and
-// returns a *TimelineError otherwise. The cursor's timeline may be more recent than the timeline at
-// its index. The check always succeeds if the cursor has no timeline or l is empty.
+// Check verifies that the log contains everything that a reader has seen, and returns a
+// *TimelineError otherwise. The cursor c holds the index at which the reader stopped and the
+// timeline that it last saw.
+//
+// The cursor is valid if the log is on that timeline at c.Index or at any later index. For example,
+// if timeline A starts at index 1 and B at index 4, a cursor at index 3 may name A or B, but a
+// cursor at index 5 must name B. The check always succeeds if the cursor has no timeline or l is
+// empty.
 func (l TimelineHistory) Check(c Cursor) error {
 	rest := l.Between(c.Index, math.MaxUint64)
 	if c.Timeline == 0 || len(l) == 0 ||
@@ -137,6 +159,8 @@ func (l TimelineHistory) Append(dst []byte) []byte {
 	return dst
 }
 
+// timelineHistory decodes a list of branches. Each is two varints, and so occupies at least two
+// bytes.
 func (d *decoder) timelineHistory() (l TimelineHistory) {
 	for range d.Count(2) {
 		l = append(l, Branch{Timeline(d.AtMost(math.MaxUint32)), d.Number()})

@@ -13,9 +13,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// These tests apply hand-built log entries to an in-memory table (see newMachine), and check the
-// results and the stored keys. Times are small numbers of milliseconds, and a key's version is the
-// index of the entry that last wrote it.
+// These tests apply hand-built log entries to an in-memory table of keys, and check the results and
+// the stored keys. An entry is a header (Begin) followed by ops, which are basic operations such as
+// put or delete. Each Append function encodes one op onto its first argument. The less obvious
+// signatures are AppendIncr(dst, key, delta, expiryIfCreated) and AppendExpire(dst, key, expiry,
+// flags).
+//
+// newMachine returns an empty table and an Applier, and theTable holds the definitions of all
+// commands. Times are small numbers of milliseconds, an expiry of 0 means that the key never
+// expires, and a key's version is the index of the entry that last wrote it.
 
 // findEntry returns a copy of the table entry for key, even if it has expired.
 func findEntry(t *store.Table, key string) (e store.Entry, ok bool) {
@@ -30,7 +36,8 @@ func findEntry(t *store.Table, key string) (e store.Entry, ok bool) {
 }
 
 // mustApply applies ops to table as a single entry with the given log index and timestamp, and
-// returns the outcome of each op.
+// returns the outcome of each op. In an outcome, n is the integer result and bytes is the string
+// result.
 func mustApply(t testing.TB, table *store.Table, index uint64, timestamp int64, ops ...[]byte) (results []modelResult) {
 	t.Helper()
 	entry := append(Begin(nil), bytes.Join(ops, nil)...)

@@ -7,10 +7,17 @@ import (
 )
 
 // Commit builds the log entry that commits scripts or transactions which the leader has executed
-// optimistically on copies of their keys; see docs/decisions/0033.
+// optimistically on copies of their keys; see docs/decisions/0033. The entry is a sequence of ops
+// (individual operations) in a fixed order:
 //
-// The entry's ops are executed only if none of the keys has changed since it was copied, and none
-// of the session writes has been executed before. Otherwise, every op reports VersionMismatch.
+//   - Check ops, which hold the version that each key had when it was copied. A key's version is
+//     the log index of its last write.
+//   - Once ops, which hold a client request's idempotency key (a Session) and its reply.
+//   - A time op, which makes the writes check expiry as of the time at which they first ran.
+//   - The writes themselves.
+//
+// The ops are executed only if none of the keys has changed since it was copied, and none of the
+// client requests has been executed before. Otherwise, every op reports VersionMismatch.
 //
 //	c := command.NewCommit(limit, clusterVersion)
 //	c.Check(key, version)      // for each key that was read or written

@@ -1,10 +1,15 @@
 package command
 
-// This file inspects an encoded log entry without applying it.
+// This file inspects an encoded log entry without applying it. An entry is the payload of one Raft
+// log record, and consists of a header and one or more ops. An op is either a primitive write, such
+// as a put, or a call that holds the arguments of a Redis command. The functions are methods of
+// Table, the command registry, because only a command's definition tells which of its arguments are
+// keys and whether it adds data.
 
 // EachKey calls fn for every key of every op in an entry, in order. For a shared entry, which
 // combines the entries of several requests, it visits the ops of all of them. The keys alias the
-// entry.
+// entry. If the entry is malformed, EachKey returns an error, possibly after it has visited some
+// keys.
 func (t *Table) EachKey(entry []byte, fn func(key []byte)) error {
 	for member := range Members(entry) {
 		if err := eachOp(t, member, func(o *op) { o.eachKey(fn) }); err != nil {
@@ -15,7 +20,8 @@ func (t *Table) EachKey(entry []byte, fn func(key []byte)) error {
 }
 
 // Grows reports whether an entry contains an op that may add data, such as a put, an append, an
-// increment or a command with FlagDenyOOM. The entry must be valid.
+// increment or a command with FlagDenyOOM (Redis's "denyoom" flag). When memory is short, callers
+// use it to reject such writes while still admitting deletions. The entry must be valid.
 func (t *Table) Grows(entry []byte) (grows bool) {
 	_ = eachOp(t, entry, func(o *op) { grows = grows || o.grows() })
 	return grows

@@ -8,6 +8,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// This file covers the code that finds the keys in an encoded log entry without executing it. An
+// entry is a header followed by ops, which are basic operations such as put or delete. Begin
+// encodes the header, each Append function adds one op, and SetCount records how many ops there
+// are. theTable holds the definitions of all commands.
+
 // BenchmarkPrefetch measures the effect of Applier.Prefetches, which loads an entry's keys into the
 // CPU cache before its ops are executed. It spreads a small and then a large number of keys over 64
 // tables. It then cycles through the tables, and overwrites eight keys of one table with each
@@ -59,7 +64,9 @@ func BenchmarkPrefetch(b *testing.B) {
 	}
 }
 
-// EachKey must skip the session in the header and ops without a key, such as the clock op.
+// EachKey must skip the parts of an entry that contain no key. Here, these are the client session
+// in the header, which identifies the write for retries, and the clock op, which only advances
+// time.
 func TestEachKey_VisitsKeysInOrder(t *testing.T) {
 	e := AppendPut(BeginSession(nil, Session{Seq: 1}), []byte("a"), []byte("1"), PutOp{ExpireAt: 5})
 	e = AppendDelete(e, []byte("b"), DeleteOp{})

@@ -13,9 +13,12 @@ import (
 // looks up the entry, because the write is rejected or its condition fails, leaves both the entry
 // and the event to the sweeper. See docs/decisions/0157.
 
-// expiryReporter wraps the Data and the observer of a single write. It tracks the expired entries
-// that the write looks up, and emits the "expired" event for each key before the write's own events
-// for that key.
+// expiryReporter wraps the Data (the key lookup) and the observer (the receiver of keyspace events)
+// of a single write. It tracks the expired entries that the write looks up, and emits the "expired"
+// event for each key before the write's own events for that key.
+//
+// For example, if k has expired but is still in the table, SET k v emits "expired" before "set".
+// DEL k finds no live key and has no event of its own, so end emits "expired" for it.
 type expiryReporter struct {
 	data     Data
 	observer ChangeObserver

@@ -6,9 +6,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 )
 
-// Fix identifies a change in the behavior of an existing write command. Its value is the cluster
-// version that introduced the change. Entries written under an earlier version keep the old
-// behavior, even if they are replayed years later.
+// Fix identifies a change in the behavior of an existing write command. Replicas and crash recovery
+// execute writes from the log, so a release that simply changed a command would compute different
+// data from the same log than its predecessor did.
+//
+// Each log entry therefore records the cluster version, which is the highest version that all nodes
+// supported when it was written. A Fix's value is the version that introduced the change, and a
+// command calls Call.Fixed to choose between the two behaviors. Entries written under an earlier
+// version keep the old behavior, even if they are replayed years later.
 type Fix clusterversion.Version
 
 // This is the complete list of fixes, and therefore of the legacy behaviors that existing logs may
@@ -63,6 +68,7 @@ func (c *Call) Enforces(fix Fix) bool {
 }
 
 // Fixed reports whether the fix applies to this call. Call it only at the point where the old and
-// new behaviors actually differ, because a true result makes the change log record entire values
-// instead of the command; see Effects.
+// new behaviors actually differ, because a true result has a cost. The change log, the on-disk
+// record of recent changes, is always replayed with version 1 behavior, so it must then record
+// entire values instead of the command; see Effects.
 func (c *Call) Fixed(fix Fix) bool { return c.uses(clusterversion.Version(fix)) }

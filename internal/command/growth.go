@@ -7,8 +7,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// This file estimates how much memory an entry will add before it is applied, so that a write can
-// be checked against the memory limit in advance.
+// This file estimates how much memory a log entry will add before it is applied, so that a write
+// can be checked against the memory limit in advance. An entry consists of ops, each of which is
+// either a primitive write, such as a put, or a call to a Redis command.
+//
+// Most writes add no more than their own length, and Estimator.Plain recognizes them cheaply.
+// Others add far more: SETRANGE k 100000000 x is a few bytes long, but creates a 100 MB string.
+// Such a command defines a Spec.Growth function, which computes lower and upper bounds from its
+// arguments and the sizes of the stored values. Estimator.Estimate sums those bounds over the
+// entry.
 
 // Growth is an estimate of how much data an entry will add. Sizes are in bytes.
 type Growth struct {
@@ -20,7 +27,8 @@ type Growth struct {
 	// Computed is an upper bound on the data added by commands that define Spec.Growth. For all
 	// other commands, the length of the entry serves as the bound.
 	Computed int64
-	// Offered indicates that the entry stores a value that is already in memory; see AppendTake.
+	// Offered indicates that the entry stores a value that is already in memory, such as a large
+	// collection that RENAME moves from another partition; see AppendTake.
 	Offered bool
 	// Overdraft is the highest Overdraft of any of the entry's ops.
 	Overdraft Overdraft

@@ -6,12 +6,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// This file supports Spec.Pushes and Spec.Keeps, which describe how a write affects clients that
-// are blocked on its keys, as in BLPOP. A write that might remove a newly pushed element has to
-// wait until those clients have had the chance to take it; see request.RecentPushes.
+// This file supports Spec.Pushes and Spec.Keeps, the parts of a command's definition that describe
+// how it affects clients that are blocked on its keys, as in BLPOP.
 //
-// A Keeps function returns the greatest length that a key can have without losing any element to
-// the write. If the key is no longer than that, the write does not need to wait.
+// Redis serves a blocked client before it executes the pusher's next command. In VegaDB, the
+// blocked client fetches its element with a separate request, so in RPUSH q x followed by DEL q,
+// the DEL has to wait until that has happened; see request.RecentPushes.
+//
+// A Keeps function avoids that wait when it is unnecessary. Given a write's arguments, it returns
+// the greatest length that a key can have without losing any element to the write. For example,
+// LTRIM q 0 9 keeps ten elements, so it need not wait if q holds ten or fewer. A result of 0 is
+// always safe.
 
 // PushKind identifies the kind of queue through which a write can pass work to another client; see
 // Spec.Pushes.
@@ -59,7 +64,8 @@ func KeepsNothing([][]byte) int64 { return 0 }
 
 // KeepsIfTTL returns a Spec.Keeps function for commands such as EXPIRE. If the requested time to
 // live is at least minTTL, the key will outlive the clients' wait for its elements, so the command
-// is treated as keeping all of them.
+// is treated as keeping all of them. minTTL is in the command's own unit: 1 for EXPIRE and 1000 for
+// PEXPIRE both mean one second.
 func KeepsIfTTL(minTTL int64) func(args [][]byte) int64 {
 	return func(args [][]byte) int64 {
 		if ttl, _ := resp.ParseInt(args[2]); ttl >= minTTL {

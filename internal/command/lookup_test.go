@@ -10,6 +10,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
+// This file tests Table.Lookup, which maps the first word of a request to the command's definition
+// (its Spec). theTable is the table of all commands, which TestMain sets up. property.Check runs a
+// function many times, with random inputs drawn by package rapid.
+
 func TestLookup_IsCaseInsensitive(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		want := rapid.SampledFrom(theTable.All()).Draw(t, "command")

@@ -13,6 +13,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
+// This file tests the binary encoding of log entries. An entry is a 16-byte header followed by ops,
+// which are basic operations such as put or delete. The header may be extended with a Session,
+// which identifies a client's write so that a retry can be recognized. Its cluster version tells a
+// node which features the entry may use. theTable holds the definitions of all commands, and
+// newMachine returns an empty table of keys.
+
 // The expected bytes follow the format described in the package comment. Entries are stored in this
 // format in logs on disk, so changing any of them requires a new cluster version.
 func TestEntry_EncodingMatchesTheFormat(t *testing.T) {
@@ -28,11 +34,13 @@ func TestEntry_EncodingMatchesTheFormat(t *testing.T) {
 		// order. A header consists of the cluster version, flags, value limit, op count and
 		// timestamp.
 		{"header", Begin(nil), "01 00 0000 01000000 0000000000000000"},
-		// The fields of a Session are ID, Seq, Acked and After (the predecessor's Seq). With a
-		// predecessor, Acked and After are encoded as distances from Seq: 7-2 = 5 and 7-6 = 1
-		// below.
+		// The fields of a Session are its ID, the write's sequence number (Seq), the last number
+		// that the client has acknowledged (Acked), and the number of a predecessor that must be
+		// applied first (After). With a predecessor, Acked and After are encoded as distances from
+		// Seq: 7-2 = 5 and 7-6 = 1 below.
 		{"session", BeginSession(nil, Session{[16]byte{1, 2, 15: 3}, 7, 5, 0}),
 			"01 01 0000 01000000 0000000000000000 01020000000000000000000000000003 0700000000000000 0500000000000000"},
+		// A once op carries a session and its reply inside the entry instead of in the header.
 		// Binaries that do not support predecessors reject the next two encodings, because they do
 		// not recognize the header's version byte or flag 2 of the once op.
 		{"session with a predecessor", BeginSession(nil, Session{[16]byte{1, 2, 15: 3}, 7, 2, 6}),
@@ -135,8 +143,9 @@ func TestEntry_SessionContainsItsCreationTime(t *testing.T) {
 	}
 }
 
-// The entry header stores the value limit with reduced precision. The stored limit must not exceed
-// the requested limit, and must be within 0.1% of it.
+// The value limit is the maximum size of a value that an entry may build by appending. The header
+// has only two bytes for it, so it is stored with reduced precision. The stored limit must not
+// exceed the requested limit, and must be within 0.1% of it.
 func TestValueLimit_IsRoundedDownSlightly(t *testing.T) {
 	entry := Begin(nil)
 	if got := valueLimit(entry); got != MaxValueBytes {

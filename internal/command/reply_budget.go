@@ -2,10 +2,14 @@ package command
 
 import "math/bits"
 
-// ReplyBudget limits the data that a Raft group retains on behalf of clients, such as the replies
-// that it stores for retries. It applies in addition to the group's fixed limits. The leader
-// computes it from its node's memory and stores it in the entry, so that all replicas make the same
-// decisions. The zero value imposes no limits.
+// ReplyBudget limits the data that a Raft group retains on behalf of clients. The group stores the
+// reply to each write of a client session, so that it can respond to a retry without executing the
+// write again. It also keeps a history of changes for clients that follow keys.
+//
+// The budget applies in addition to the group's fixed limits. That data is replicated state, so
+// replicas cannot each decide from their own free memory what to keep. Instead, the leader computes
+// the budget from its node's memory and stores it in the log entry. The zero value imposes no
+// limits.
 type ReplyBudget struct {
 	// Small limits the total size in bytes of the stored replies that are at most SmallReplyBytes
 	// long, and Large limits the total size of the longer ones. A new reply is admitted as long as
@@ -23,7 +27,14 @@ type ReplyBudget struct {
 const NoReplyBudget = -1
 
 // In an entry with the entryReplyBudget flag, the ReplyBudget is stored in the upper bits of the
-// timestamp field. This lets the leader add a budget to any entry without reallocating it.
+// header's 64-bit timestamp field. This lets the leader add a budget to any entry without
+// reallocating it.
+//
+//	bits 0-45   timestamp in Unix milliseconds
+//	bit  46     FewerSessions
+//	bit  47     NoMoreChanges
+//	bits 48-55  Small, encoded by packBudget
+//	bits 56-63  Large, encoded by packBudget
 const (
 	timestampBits    = 46 // enough until the year 4199
 	fewerSessionsBit = 1 << timestampBits
@@ -61,8 +72,9 @@ func ReplyBudgetOf(entry []byte) ReplyBudget {
 }
 
 // packBudget encodes a size in 8 bits, rounding up. The value represented is 8 plus the lower 3
-// bits, shifted left by the upper 5 bits. The encodings 0 and 1 are special, and mean no limit and
-// NoReplyBudget respectively.
+// bits, shifted left by the upper 5 bits. For example, 100 is encoded with the exponent 3 and the
+// lower bits 5, which represents (8+5) << 3 = 104. The encodings 0 and 1 are special, and mean no
+// limit and NoReplyBudget respectively.
 func packBudget(bytes int64) byte {
 	// 10 is the smallest size whose encoding is neither 0 nor 1, and 15 << 31 is the largest size
 	// that can be encoded.

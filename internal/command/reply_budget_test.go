@@ -2,10 +2,16 @@ package command
 
 import "testing"
 
-// A ReplyBudget is packed into the upper bits of an entry's timestamp field, with reduced
-// precision. SetReplyBudget may therefore round a size up by at most one eighth, and must preserve
-// the timestamp. Setting the timestamp again clears the budget. The sizes tested grow by about 3%
-// at a time, up to the largest encodable size, 30 GiB.
+// A ReplyBudget limits the memory that a Raft group spends on stored replies, which it keeps in
+// case clients retry. Small and Large are the byte limits for short and long replies, and
+// NoReplyBudget admits none. The leader records the budget in each log entry, so that all replicas
+// make the same decisions.
+//
+// The budget is packed into the upper bits of the entry's timestamp field, with reduced precision.
+// SetReplyBudget may therefore round a size up by at most one eighth, and must preserve the
+// timestamp. Setting the timestamp again clears the budget. The test uses an entry with a single
+// no-op (AppendClock). The sizes grow by about 3% at a time, up to the largest encodable size, 30
+// GiB.
 func TestReplyBudget_IsRoundedUpAndKeepsTheTimestamp(t *testing.T) {
 	const timestamp = 1_800_000_000_000
 	entry := AppendClock(Begin(nil))

@@ -6,16 +6,24 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// encodingShared is the first byte of a shared entry, which combines several requests in one log
-// record. Instead of ops, a shared entry contains members, each of which is the complete entry of
-// one request, prefixed with its length (see AppendBytes).
+// This file implements shared entries, which let several client requests travel through the Raft
+// log as one record. An ordinary entry is a header followed by the ops (individual operations) of
+// one request. A shared entry nests such entries, which are called its members:
 //
-// Package statemachine builds and applies shared entries. Apply treats them as invalid, as does
-// every function whose documentation does not mention members.
+//	header | length, entry of request 1 | length, entry of request 2 | ...
+
+// encodingShared is the first byte of a shared entry. An ordinary entry has its format version
+// there, which never has this value.
+//
+// Package statemachine builds shared entries and applies their members one by one. Applier.Apply
+// treats a shared entry as invalid, as does every function whose documentation does not mention
+// members.
 const encodingShared = 0x41
 
 // BeginShared appends the header of a shared entry to dst, which must be empty. The header copies
-// its log time and ReplyBudget from first, the entry's first member.
+// the leader's timestamp and the ReplyBudget (the memory allowance for stored replies) from first,
+// the entry's first member, and clears all other flags. The caller then adds each member with
+// AppendBytes.
 func BeginShared(dst, first []byte) []byte {
 	dst = append(dst, first[:HeaderBytes]...)
 	dst[0] = encodingShared
@@ -41,15 +49,20 @@ func Members(entry []byte) iter.Seq[[]byte] {
 	}
 }
 
-// LockMembers is like Lock for a shared entry: it validates every member, locks the stripes (the
-// table's lock shards) that any of them needs, and returns their mask. Unlike Lock, it implies
-// SetLocked(true), and leaves the evaluation of check ops to Apply.
+// LockMembers prepares to apply a shared entry. It validates every member, locks the stripes (the
+// table's lock shards) that any of them needs, and returns their mask, which the caller must later
+// pass to t.UnlockMask.
+//
+// Unlike Lock, it implies SetLocked(true), so Apply does not lock the stripes again for each
+// member. It also leaves the evaluation of check ops, which make a member conditional on key
+// versions, to Apply.
 func (a *Applier) LockMembers(t *store.Table, entry []byte) (mask uint64, err error) {
 	// Reset these so that ChangedAllKeys does not describe an earlier entry if no member ends up
 	// being applied.
 	a.flushed = 0
 	a.swapped = false
-	// a.stripes clears this again if any member has a check op or returns stored data.
+	// A plain member has no check op and returns no stored data, which lets Apply skip its own
+	// validation pass. a.stripes clears the flag again if any member does not qualify.
 	a.plain = true
 	for member := range Members(entry) {
 		var stripes uint64

@@ -15,17 +15,21 @@ import (
 //	VEGA STAGE key sum1 chunk2        sum1 is StagedSum(0, chunk1)
 //	VEGA INSTALL key sum2 0 REPLACE   makes the staged value visible as key
 //
-// The concatenated chunks encode the table entries that a copy-on-write view of the value returns
-// (see AppendStaged). Each entry is loaded as soon as all of its bytes have arrived, so staging
-// needs no more memory than the value itself, and installing a collection takes constant time.
+// The store can export a value as a sequence of records (store.Entry). The first record starts the
+// value, and each later one, whose Part is store.NextPart, adds to it. The client encodes these
+// records with AppendStaged and cuts the result into chunks at arbitrary positions. Each record is
+// loaded as soon as all of its bytes have arrived, so staging needs no more memory than the value
+// itself, and installing a collection takes constant time.
 //
-// The intermediate state is stored in two staging keys (see database.StagingKeys), so it survives
-// failovers, restarts and splits, and counts against the memory limit. One key holds the partial
-// value. The other, called the buffer, holds the checksum of all chunks so far, followed by the
-// bytes of any incomplete entry. A step that presents a different checksum fails, so a lost step, a
-// flush or a competing client cannot produce an incorrect value.
+// The intermediate state is stored in two internal keys, called staging keys (see
+// database.StagingKeys), so it survives failovers, restarts and partition splits, and counts
+// against the memory limit. One key holds the partial value. The other, called the buffer, holds
+// the checksum of all chunks so far, followed by the bytes of any incomplete record. A step that
+// presents a different checksum fails, so a lost step, a flush or a competing client cannot produce
+// an incorrect value.
 //
-// The change log records only the final step, as the complete value.
+// The change log, which is the node's record of recent changes, includes only the final step, as
+// the complete value.
 
 // StagingLifetime is how long a staged value is retained after its most recent chunk.
 const StagingLifetime = time.Minute
@@ -33,8 +37,8 @@ const StagingLifetime = time.Minute
 // sumBytes is the size of the checksum at the start of the buffer.
 const sumBytes = 8
 
-// AppendStaged appends the encoding of a table entry from a copy-on-write view to dst, in the
-// format that VEGA STAGE expects.
+// AppendStaged appends the encoding of one record of an exported value to dst, in the format that
+// VEGA STAGE expects.
 func AppendStaged(dst []byte, e *store.Entry) []byte {
 	return AppendBytes(append(dst, e.Kind, e.Part), e.Value)
 }

@@ -9,16 +9,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// This file tests the command table, which NewTable builds from a list of data types and their
+// command definitions (Specs). It also holds the fixtures that the package's other tests share.
+
 // theTable is the full command table, which TestMain provides through SetTestTable.
 var theTable *Table
 
-// Fingerprint is set to commandtest.Fingerprint by TestMain.
+// Fingerprint returns a checksum of the keys in t that have not expired at time now. TestMain sets
+// it to commandtest.Fingerprint.
 var Fingerprint func(t *store.Table, now int64) uint64
 
 // SetTestTable sets the command table that the tests in this package use. It is called by TestMain.
 func SetTestTable(t *Table) { theTable = t }
 
-// machine is a minimal state machine, consisting of a key table and an Applier.
+// machine is a minimal state machine: a table of keys, and the Applier that applies log entries to
+// it.
 type machine struct {
 	table   *store.Table
 	applier *Applier
@@ -30,8 +35,10 @@ func newMachine(t testing.TB) *machine {
 	return m
 }
 
-// completeType returns a valid blob type that has all required fields and a single command with the
-// given name.
+// completeType returns the definition of a made-up data type that NewTable accepts. It has all
+// required fields and a single read command with the given name. It borrows the Bloom filter's
+// Kind, which makes it a blob type: its value is one byte string rather than a collection of
+// elements.
 func completeType(commandName string) *Type {
 	read := &Spec{Name: commandName, Arity: 2, Flags: FlagReadOnly, KeyFlags: "RO", Do: func(*Call) {}}
 	return &Type{
@@ -59,6 +66,7 @@ func TestNewTable_RegistersATypesCommandsAndCategories(t *testing.T) {
 	}
 }
 
+// A Spec whose Like field names an earlier command inherits the fields that it leaves unset.
 func TestNewTable_LikeInheritsUnsetFields(t *testing.T) {
 	typ := completeType("t.size")
 	typ.Commands = append(typ.Commands, &Spec{Name: "t.sizes", Like: "t.size", Arity: -2})
@@ -105,9 +113,10 @@ func TestNewTable_RejectsAnInvalidType(t *testing.T) {
 	}
 }
 
-// The slices of key positions are shared between requests. Finding the keys of a script wrapped in
-// VEGA AS must therefore not shift the positions in place, or the next plain EVAL would report the
-// wrong key.
+// VEGA AS is an internal command that runs another command under the given ACL rules. Because the
+// slices of key positions are shared between requests, finding the keys of a script wrapped in VEGA
+// AS must not shift the positions in place. Otherwise, the next plain EVAL would report the wrong
+// key.
 func TestKeysOf_WrappedScriptDoesNotAffectLaterScripts(t *testing.T) {
 	// In the first request, "rules 1 k" is a list of one word, and the wrapped command starts at
 	// "eval". The second is padded with arguments so that a shifted position would still be in

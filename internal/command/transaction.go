@@ -8,7 +8,19 @@ import (
 )
 
 // This file provides the operations on log entries that cross-partition transactions need. Package
-// txn defines the transaction messages, and package statemachine applies them.
+// txn defines the two-phase commit messages, and package statemachine applies them.
+//
+// A transaction first runs on copies of its keys. Commit then builds a log entry for each
+// partition, which consists of these ops (individual operations), in order:
+//
+//	check ops   the version that each key must still have
+//	once ops    replies to store, in case the client retries
+//	time op     the time at which the transaction ran
+//	writes      the changes to make
+//
+// Two-phase commit cannot apply that entry in one step. It must evaluate the checks when the
+// partition votes, and apply the writes only after all partitions have voted yes. SplitCommit
+// separates the parts for that purpose.
 
 // AppendTransaction appends an op that carries an encoded txn.Message. It must be the only op in
 // its entry.

@@ -2,8 +2,13 @@ package command
 
 import "testing"
 
-// An entry is unconditional if its result is known before it is applied. This is true only for a
-// single put that has no conditions, no session and no ReturnOld flag.
+// A log entry is unconditional if its result is known before it is applied. This is true only for a
+// single put without a condition. The put must not return the old value, which depends on the data,
+// and must not belong to a client session, in which it could turn out to be a retry of an earlier
+// write.
+//
+// Each case builds an entry by encoding a header with Begin or BeginSession, and appending
+// operations to it.
 func TestUnconditional_IsTrueOnlyForAPlainPut(t *testing.T) {
 	key := []byte("k")
 	value := []byte("v")

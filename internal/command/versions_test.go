@@ -10,12 +10,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// This file tests the rules that keep rolling upgrades safe. The cluster version is a feature level
+// that is raised only when every node supports it, and each log entry records the version at which
+// it must run. An entry consists of ops, which are basic operations such as put, or calls of a
+// named command. A node must never log an op, command or option that an older replica could not
+// apply.
+
 // Every op and op flag added after release 0.1.0 must be listed in newerOps with the cluster
 // version that introduced it. Otherwise, it could be written to the log while older nodes are
 // unable to apply it.
 func TestOps_AddedAfterRelease010HaveAClusterVersion(t *testing.T) {
-	// originalFlags maps each op code to the flags that it supported in release 0.1.0. Never change
-	// this table.
+	// originalFlags maps each op code to the bit mask of the flags that it supported in release
+	// 0.1.0, whereas formats describes the current ops. Never change this table.
 	originalFlags := map[int]OpFlags{
 		1: 0x3f, 2: 0x54, 3: 0x20, 4: 0, 5: 0x1f, 6: 0x10, 7: 0, 8: 0x1f, 9: 0x20, 10: 0x04, 11: 0,
 		12: 0, 13: 0x20, 14: 0x03, 15: 0x01, 16: 0xff, 17: 0, 18: 0, 19: 0x20, 20: 0, 21: 0, 22: 0,
@@ -41,8 +47,8 @@ func TestOps_AddedAfterRelease010HaveAClusterVersion(t *testing.T) {
 	}
 }
 
-// newV4Table returns a command table in which a type, a command (T.MOVE) and a command option
-// (LOUD) were all introduced in cluster version 4.
+// newV4Table returns a command table in which a made-up data type, a command (T.MOVE) and a command
+// option (LOUD) were all introduced in cluster version 4.
 func newV4Table(t *testing.T) *Table {
 	// mark implements T.MARK key value [QUIET] [LOUD], where LOUD is the option that version 4
 	// added.
@@ -119,9 +125,10 @@ func TestCheckEntry_RejectsEntriesThatOlderNodesCannotApply(t *testing.T) {
 	}
 }
 
-// A command must behave as it did at the cluster version stored in its entry. If it uses a newer
-// feature, its effects must be recorded as basic ops that version 1 understands, rather than as a
-// call.
+// A command must behave as it did at the cluster version stored in its entry. While applying an
+// entry, the Applier can also record its effects, a list of ops that reproduce its changes. If the
+// command uses a newer feature, its effects must be basic ops that version 1 understands, rather
+// than a call of the command.
 func TestApply_RunsAnEntryAtItsOwnVersionAndRecordsEffectsOfVersion1(t *testing.T) {
 	a := NewApplier(newV4Table(t))
 	data := store.New(store.Options{})
@@ -171,8 +178,9 @@ func TestSetVersion_SurvivesASessionAndATransaction(t *testing.T) {
 	if s, _ := EntrySession(entry); VersionOf(entry) != 2 || s.After != 1 {
 		t.Errorf("after SetSession, version = %d and predecessor = %d, want 2 and 1", VersionOf(entry), s.After)
 	}
-	// Build a transaction's entry at version 2 and set the PackSortedSets flag. The writes that are
-	// split from it must keep both.
+	// Build a transaction's entry at version 2, with one no-op at time 1. PackSortedSets sets a
+	// header flag that selects a more compact layout for sorted sets. The writes that SplitCommit
+	// extracts from the entry must keep both the version and the flag.
 	commit := NewCommit(MaxValueBytes, clusterversion.V2)
 	commit.Execute(1, AppendClock(nil), 1)
 	PackSortedSets(commit.Entry(), clusterversion.V4)

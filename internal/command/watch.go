@@ -2,7 +2,12 @@ package command
 
 // This file encodes and recognizes the log entries that affect watches. A watch lets a client
 // follow the changes to a set of keys; it is unrelated to Redis's WATCH command. Watches are
-// started through the log, so that every replica records the same changes.
+// started through the Raft log, so that every replica records the same changes.
+//
+// An entry is a header of HeaderBytes bytes followed by ops (individual operations), each of which
+// begins with its code. Every entry in this file has exactly one op, which op.decodeSole decodes.
+// Log time is the leader's timestamp in the entries, which replicas use instead of their own
+// clocks.
 
 // Watch asks a Raft group to record the changes to a key, or to all keys with a given prefix.
 type Watch struct {
@@ -37,15 +42,16 @@ func decodeWatch(entry []byte) (w Watch, ok bool) {
 }
 
 // AppendForget appends an op that makes the group discard the copies of values that it retains for
-// clients, namely stored replies and watched changes, up to the log time upTo. The op changes no
+// clients, namely replies stored for retries and watched changes, up to the log time upTo.
+// BGREWRITEAOF uses it so that erased data does not survive in those copies. The op changes no
 // keys, and must be the only op in its entry.
 func AppendForget(dst []byte, upTo int64) []byte {
 	return appendExpiry(append(dst, opClock, byte(expiryFlag(upTo))), upTo)
 }
 
 // ForgetOf returns the time in an entry built with AppendForget, and reports whether the entry is
-// of that kind. Such an entry is a clock op that carries a time, which an ordinary clock op does
-// not.
+// of that kind. Such an entry reuses the clock op, which normally has no fields and only advances
+// log time, and stores upTo in its optional expiry field.
 func ForgetOf(entry []byte) (upTo int64, ok bool) {
 	if len(entry) <= HeaderBytes || entry[HeaderBytes] != opClock {
 		return 0, false

@@ -31,8 +31,8 @@ var (
 		"the session's start time is in the future; use the time from the server's hello")
 )
 
-// resetPlan discards the previous request's plan and loads the current slot table. It is the first
-// step of Admit.
+// resetPlan discards the previous request's plan, which records where and how a request will run,
+// and loads the current mapping from hash slots to partitions. It is the first step of Admit.
 func (c *conn) resetPlan() {
 	c.plan = plan{}
 	c.plan.Slot, c.plan.Slots = request.NoSlot, c.engine.Slots.Load()
@@ -72,9 +72,14 @@ func (c *conn) memoryError(r *request.Request) error {
 	return wire.NewError(wire.MemoryLimit, err.Text)
 }
 
-// checkSession validates the idempotency key of a native request. If the request names a
-// predecessor, which is an earlier write that must be applied first, checkSession verifies that the
-// reference is well-formed, but not that the predecessor has been applied.
+// checkSession validates the idempotency key of a request in the native (binary) protocol. The key
+// lets a partition recognize a retried write. It consists of a session ID and the write's sequence
+// number, Seq, and is accompanied by Acked, the last number whose reply the client has
+// acknowledged.
+//
+// The request may also name a predecessor, After, which is an earlier write that must be applied
+// first. checkSession verifies that the reference is well-formed, but not that the predecessor has
+// been applied.
 func (c *conn) checkSession(r *request.Request) error {
 	key := &r.Session
 	switch {
@@ -89,7 +94,7 @@ func (c *conn) checkSession(r *request.Request) error {
 		return nil
 	}
 	// Only a retryable write command may name a predecessor. It must also have a key, unless it
-	// runs as a job.
+	// asks to run as a job, that is, on copies of its keys like a script.
 	switch firstPartition, _ := r.Locate(c.plan.Slots); {
 	// firstPartition is negative if the request has no keys.
 	case !r.Retryable, firstPartition < 0 && !r.AsksForJob, len(r.Ops) > 0, !r.DeclaresWrite:

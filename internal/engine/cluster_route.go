@@ -13,9 +13,15 @@ import (
 )
 
 // This file routes a request in a cluster: it finds the partitions that hold the request's keys,
-// and decides whether this node may execute it. A request within one partition normally runs on
-// that partition's leader. A request that spans partitions must run as a job, which executes on
-// copies of the keys and then verifies that they have not changed.
+// and decides whether this node may execute it. A partition is a range of hash slots with its own
+// Raft group. A request that spans partitions must run as a job, which executes on copies of the
+// keys and then verifies that they have not changed. For example, if a and b are in different
+// partitions:
+//
+//	SET a 1      runs on the leader of a's partition
+//	GET a        may run on any replica, if its consistency level allows
+//	MGET a b     runs on any node, as a job that copies the keys and then confirms them
+//	RENAME a b   runs on the coordinator, as a job that ends with two-phase commit
 
 // route determines which partitions a request uses, and records in c.plan how it must be executed.
 // It returns an error if the request belongs on another node.
@@ -58,7 +64,8 @@ func (c *clusterConn) route(r *request.Request) error {
 	return e.Leadership.Leader(e.Partitions[0])
 }
 
-// canRunAsJob reports whether r can be executed as an optimistic job.
+// canRunAsJob reports whether r can be executed as a job. Transactions always can. A single command
+// can if it uses data, and is not a request to wait for a key or to watch one.
 func canRunAsJob(r *request.Request) bool {
 	if r.Form != request.Single {
 		return r.Form == request.Transaction || r.Form == request.AllOrNothing || r.Form == request.Queued
@@ -69,11 +76,13 @@ func canRunAsJob(r *request.Request) bool {
 	return usesData && !r.Awaits && !r.IsWatch()
 }
 
-// locate finds the single partition that a request uses, and checks that this node is its leader.
-// It returns request.ErrOnePartition if the request cannot be executed within one partition.
+// locate finds the single partition that a request uses, including the watched keys in r.Checks,
+// and checks that this node is its leader. It returns request.ErrOnePartition if the request cannot
+// be executed within one partition.
 //
 // Ordinary reads skip the leadership check, because a follower may serve them at a weak consistency
-// level. The read barrier makes that decision later.
+// level. That decision is made later by the read barrier, which checks that the local replica is
+// recent enough.
 func (c *clusterConn) locate(r *request.Request) error {
 	for i := range r.Checks {
 		if !c.addKey(r.Checks[i].Key) {

@@ -15,7 +15,14 @@ import (
 )
 
 // This file tests admission, the step in which the engine decides whether a request may start now
-// and chooses the strategy that executes it. The package documentation describes the strategies.
+// and chooses the strategy that executes it:
+//   - "read" runs against the tables.
+//   - "direct" appends the command to the log, and executes it when the entry is applied.
+//   - "job" and "script" run on copies of the keys, and commit if the keys have not changed.
+//   - "other" is for commands that concern the whole node.
+//
+// enginetest.Standalone opens a node without Raft, and enginetest.Replicated a cluster of one node.
+// Both have four partitions. bubble.Test and bubble.Run run a test with a fake clock.
 
 // fixture is an Engine with a single connection. In these tests, the hash tags {a} and {b} map to
 // different partitions.

@@ -13,11 +13,13 @@ import (
 const maxEstimatedKeys = 16
 
 // EstimateReply implements request.Engine. It estimates the size of the stored values that a write
-// such as LPOP will return, based on the average element size of each key in this node's replicas.
-// Scripts and keys without a local replica count as zero.
+// such as LPOP will return, before the write is executed, so that the connection can delay a
+// request whose reply would be large. For example, "LPOP key 10" on a list of 100 elements and 5000
+// bytes is estimated at 500 bytes. The sizes come from this node's replicas, so scripts and keys
+// without a local replica count as zero.
 //
 // The estimate deliberately errs on the low side. An overestimate would needlessly delay a small
-// request, whereas the session can detect an underestimate.
+// request, whereas the connection can detect an underestimate.
 func (e *Engine) EstimateReply(r *request.Request) (bytes int) {
 	lookups := 0
 	add := func(key []byte, count int) (more bool) {
@@ -25,6 +27,7 @@ func (e *Engine) EstimateReply(r *request.Request) (bytes int) {
 		lookups++
 		return lookups < maxEstimatedKeys
 	}
+	// Ops are the operations of the native binary protocol, and Commands are Redis commands.
 	for i := range r.Ops {
 		if op := &r.Ops[i]; op.ReturnsOld() && !add(op.Key, 1) {
 			return bytes
@@ -50,7 +53,8 @@ func (e *Engine) EstimateReply(r *request.Request) (bytes int) {
 // requestedCount returns the number of elements that a command requests. This is the argument after
 // COUNT if there is one, and otherwise the last argument, as in "LPOP key 10".
 func requestedCount(c *request.Command) int {
-	// A command that needs no limits, such as LPOP without a count, cannot ask for many elements.
+	// NeedsLimits is false for a request whose reply cannot be far larger than the request itself
+	// suggests, such as LPOP without a count.
 	if !c.Spec.NeedsLimits(c.Args) {
 		return 1
 	}

@@ -8,6 +8,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// This file tests Redis functions (FUNCTION and FCALL) on an in-process standalone node.
+// c.Want(reply, command...) runs a command and checks its reply. In an expected reply, a leading
+// "+" marks a status, a leading "-" an error, and a trailing "..." matches any suffix.
+// library(name, function, body) returns the source code of a library with a single function.
+
 // counters is a function library with three functions: "raise" increments a key, "read" is a
 // read-only GET, and "endless" writes a key and then loops forever.
 const counters = `#!lua name=counters

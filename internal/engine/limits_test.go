@@ -16,9 +16,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// This file tests the limits on a request's reply size, memory and work. The central rule is that a
-// request that exceeds a limit has no effect at all, even if it is a transaction or a script whose
-// earlier commands succeeded.
+// This file tests the limits on a request's reply size (output-limit), memory and work
+// (work-limit). The central rule is that a request that exceeds a limit has no effect at all, even
+// if it is a transaction or a script whose earlier commands succeeded.
+//
+// harness.New starts an in-process node, with eight partitions by default. c.Want(reply,
+// command...) runs a command and checks its reply, and exec wraps commands in MULTI and EXEC and
+// returns the reply to EXEC. ConnectNative uses VegaDB's binary protocol, in which each reply must
+// fit in one frame. harness.Command(0, 2, ...) wraps a Redis command for that protocol, with no
+// flags and a RESP2 reply.
 
 // logEntryCount returns the total number of log entries across all partitions.
 func logEntryCount(h *harness.Harness) (n uint64) {

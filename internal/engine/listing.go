@@ -7,10 +7,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// This file executes the commands that list or count keys across partitions. A cross-partition
-// transaction that is prepared but not yet finished may be visible in only some of its partitions,
-// so a listing first waits for such transactions. Work that has to wait or may take long is
-// returned as a task, which runs on its own goroutine; see other.go.
+// This file executes the commands that list or count keys across partitions, the shards of the key
+// space. A transaction that spans partitions uses two-phase commit: it is first prepared in each
+// partition, and then applied in each at a slightly different time. A listing could see it in only
+// some of them, so it first waits for all prepared transactions.
+//
+// Work that has to wait or may take long is returned as a task, a function that the caller runs on
+// its own goroutine; see other.go.
 
 // executeListing executes a command that lists or counts keys, such as KEYS, SCAN or DBSIZE. It
 // returns a nil task if the reply is already complete.
@@ -35,8 +38,8 @@ func (c *conn) list(r *request.Request, out *request.Reply) error {
 	cmd := &r.Commands[0]
 	// The second argument makes the listing fail if a partition has no known leader.
 	listing := e.NewListing(r.FromReplicas, true)
-	// The reply may reflect any write so far, so it must not be sent until the log is safe up to
-	// here.
+	// The reply may reflect any write so far. Setting Position holds it back until those writes are
+	// as durable as the fsync policy requires.
 	defer func() { out.Position = e.LatestPosition() }()
 	switch cmd.Spec.Tag {
 	case command.TagDBSize:

@@ -14,8 +14,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// This file tests the commands that list keys: KEYS, SCAN and RANDOMKEY. The tests fill the tables
-// with Preload, which bypasses the engine and the log.
+// This file tests the commands that list keys: KEYS, SCAN and RANDOMKEY. Each test starts an
+// in-process node, whose keys are divided by hash slot among partitions, each with its own table.
+// h.Preload(key, size) stores a string of that size directly in a table, bypassing the engine and
+// the log. c.Want(reply, command...) runs a command and checks its reply.
 
 func TestKeys_EmptyPatternMatchesTheEmptyKeyOnly(t *testing.T) {
 	c := harness.New(t, harness.Options{}).Connect()
@@ -52,8 +54,10 @@ func TestScan_ReturnsLongKeysInShortPages(t *testing.T) {
 	}
 }
 
-// After a split, the old partition's table temporarily retains copies of the keys that have moved.
-// Listings must not include them.
+// A split moves the upper range of a partition's hash slots to a new partition. The old partition's
+// table temporarily retains copies of the keys that have moved, and listings must not include them.
+// The test simulates a split by replacing only the slot mapping, so that the key "moves" stays in
+// the old table.
 func TestScan_ListingsOmitKeysMovedByASplit(t *testing.T) {
 	h, _ := harness.NewWithPeer(t, harness.Options{})
 	h.Preload("stays", 1)
@@ -61,6 +65,7 @@ func TestScan_ListingsOmitKeysMovedByASplit(t *testing.T) {
 	c := h.Connect()
 	before := h.Server.Slots.Load()
 	moved := ring.Slot([]byte("moves"))
+	// Split at the slot of "moves". The new partition gets the next unused number, before.Len().
 	after, err := before.Split(moved, before.Len())
 	if err != nil {
 		t.Fatal(err)

@@ -16,15 +16,18 @@ import (
 // This file contains TestMain and the helpers that the engine's black-box tests share. Those tests
 // use package harness, which runs a node and its client sessions inside the test process.
 
-// TestMain runs the tests and then verifies that they have not leaked any goroutines.
+// TestMain runs the tests and then verifies that they have not leaked any goroutines. The tests
+// spend most of their time waiting, so it runs more of them in parallel than there may be cores.
+// They also allocate heavily with a small heap, so it makes garbage collections less frequent.
 func TestMain(m *testing.M) {
 	suite.SetParallelism(8)
 	suite.ReduceGCFrequency()
 	goleak.VerifyTestMain(m)
 }
 
-// onPolicies runs test once for each fsync policy, and checks that no clients are still blocked
-// afterward.
+// onPolicies runs test on an in-memory node and on nodes with the fsync policies always and
+// everysec, because replies follow a different code path in each mode. It then checks that no
+// clients are still blocked.
 func onPolicies(t *testing.T, test func(t *testing.T, h *harness.Harness)) {
 	for name, o := range harness.Policies() {
 		t.Run(name, func(t *testing.T) {

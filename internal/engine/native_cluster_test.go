@@ -15,12 +15,17 @@ import (
 )
 
 // This file tests requests in the native protocol, VegaDB's binary alternative to RESP, on a
-// cluster node.
+// cluster node with eight partitions.
 //
-// The tests replace Raft with a fake, p. A write stays pending until the test calls p.Commit or
-// p.Fail. A read waits at its read barrier (the check that the local replica is up to date) until
-// the test calls p.Grant. TryRequest sends a request without waiting, Poll lets the connection make
-// progress, and Frames returns the replies so far.
+// The tests replace Raft with a fake, p, which initially leads every partition. A write stays
+// pending until the test calls p.Commit(n), which commits the n oldest writes, or p.Fail. A read
+// waits at its read barrier (the check that the local replica is up to date) until p.Grant(i, err)
+// completes the ith waiting barrier. TryRequest sends a request without waiting, Poll lets the
+// connection make progress, Frames returns the replies so far, and One asserts that there is
+// exactly one.
+//
+// h.KeyIn(n) returns a key in partition n, and h.Preload(key, size) stores a string directly in the
+// table. harness.Command(flags, respVersion, args...) wraps a Redis command in a native request.
 
 // Every kind of native read must wait for its read barrier. The test covers a barrier that
 // succeeds, one that fails, and one that completes after the request's deadline.

@@ -11,8 +11,13 @@ import (
 
 // This file tests the key-value operations of the native protocol, VegaDB's binary alternative to
 // RESP, on a standalone node. OnNativePolicies repeats a test in memory and with each of two fsync
-// policies. WantReply takes a label for failure messages, the reply, and the expected status and
-// body.
+// policies.
+//
+// c.Call(op, flags, body) sends one request and returns its reply. The wire.Append functions encode
+// the bodies, as in AppendPut(dst, flags, key, value, expiry, version), where the flags determine
+// whether expiry and version are used. A key's version grows with each write, which allows
+// compare-and-set. WantReply takes a label for failure messages, the reply, and the expected status
+// and body.
 
 func TestNative_PutsHonorTheirConditions(t *testing.T) {
 	harness.OnNativePolicies(t, func(t *testing.T, c *harness.Conn) {

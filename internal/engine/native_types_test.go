@@ -10,8 +10,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 )
 
-// The native protocol's GET, GETBATCH and SCAN return only string values. This file tests how they
-// treat a key of another type, whose internal encoding must never reach a client.
+// In the native protocol, VegaDB's binary alternative to RESP, GET, GETBATCH and SCAN return only
+// string values. This file tests how they treat a key of another type, whose internal encoding must
+// never reach a client. c.Call(op, flags, body) sends one request and returns its reply, and
+// h.Preload(key, size) stores a string of the given size.
 
 // putNonString stores a hash with version 7 directly in the table, bypassing the log. The bytes
 // "packed" take the place of its encoded contents.
@@ -68,8 +70,9 @@ func TestNative_ReadsRejectNonStringValues(t *testing.T) {
 	}
 }
 
-// A WRONG_TYPE error reveals something about a key, so a replica may return it only if the read
-// barrier succeeds.
+// A WRONG_TYPE error reveals something about a key, so a replica may return it only after a read
+// barrier has confirmed that the replica is up to date. p is a fake Raft on which the barrier stays
+// pending until p.Grant completes it, either successfully or with the given error.
 func TestNative_TypeErrorRequiresAReadBarrier(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.ConnectNative()

@@ -22,6 +22,8 @@ func TestKeyspaceEvents_MatchRedis(t *testing.T) {
 	// In "AKmn", K selects the keyspace channels, and A the standard event classes. m and n add the
 	// key-miss and new-key events, which A excludes.
 	c.Want("+OK", "CONFIG SET notify-keyspace-events AKmn")
+	// The subscriber listens on all channels, and takeMessages returns what it has received since
+	// the previous call.
 	subscriber := subscribeToAll(h)
 	for line := range strings.Lines(string(recorded)) {
 		request, want, ok := strings.Cut(line, " =>")

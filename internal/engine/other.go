@@ -19,8 +19,8 @@ import (
 // receives the error instead.
 type task func(later *request.Reply) error
 
-// executeOther executes a request with strategyOther. If the request cannot be completed
-// immediately, executeOther starts a task in the background and returns true.
+// executeOther executes a request that is not an ordinary read, write or script. If the request
+// cannot be completed immediately, executeOther starts a task in the background and returns true.
 func (c *conn) executeOther(r *request.Request, out *request.Reply) (pending bool) {
 	var background task // nil if the reply is already complete
 	switch {
@@ -62,8 +62,8 @@ func (s taskStep) Resume(*request.Reply, int64) (complete bool) {
 	return true
 }
 
-// executeQuery executes a query of the native protocol. It returns a nil task if the reply is
-// already complete.
+// executeQuery executes a query of the native protocol, VegaDB's binary alternative to RESP. It
+// returns a nil task if the reply is already complete.
 func (c *conn) executeQuery(r *request.Request, out *request.Reply) (task, error) {
 	e := c.engine
 	switch r.Query.Code {
@@ -87,10 +87,10 @@ func (c *conn) executeQuery(r *request.Request, out *request.Reply) (task, error
 	}), nil
 }
 
-// inEpoch wraps work in a task whose context is canceled when the current epoch of the user
-// configuration ends; see auth.Users.Epoch. Such work keeps retrying against other nodes, even if
-// this node does not lead any group, so it could otherwise outlive the permissions that authorized
-// it.
+// inEpoch wraps work in a task whose context is canceled if this node discovers that it has been
+// using an expired copy of the users and their permissions, which ends an epoch; see
+// auth.Users.Epoch. Such work keeps retrying against other nodes, even if this node does not lead
+// any Raft group, so it could otherwise outlive the permissions that authorized it.
 func (e *Engine) inEpoch(work func(context.Context, *request.Reply) error) task {
 	ctx, cancel := e.Users.InEpoch(e.Ctx)
 	return func(later *request.Reply) error {
@@ -144,6 +144,8 @@ func (e *Engine) swapDatabases(r *request.Request, out *request.Reply) (task, er
 }
 
 // idempotencyKeyOf returns a copy of the request's idempotency key, or nil if it does not have one.
+// The key is a session ID and a sequence number, by which a retry is recognized and not executed
+// again.
 func idempotencyKeyOf(r *request.Request) *command.Session {
 	if r.Retryable {
 		return new(r.Session)

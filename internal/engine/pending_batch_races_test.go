@@ -26,17 +26,24 @@ import (
 )
 
 // This file tests races between cross-partition transactions and other requests, in a real
-// three-node cluster.
+// three-node cluster. bubble.Test runs a test with a fake clock and a simulated network.
 //
 // Under two-phase commit, a transaction is first prepared, which locks its keys, and is applied
-// later. The lockedPartition fixture (pending_batch_test.go) lets a test pause between the two
-// phases; in its commands, "#" stands for the partition's hash tag. Other tests act as a job (a
-// request that runs on copies of its keys) by using a remote.View directly. A job can reserve keys
-// or whole partitions, which blocks other writes to them for a limited time.
+// later. The leader of partition 0 normally coordinates it. The lockedPartition fixture
+// (pending_batch_test.go) lets a test send the two phases to partition 1 itself, with participate,
+// and pause between them. Its send method starts commands on a new connection, with "#" standing
+// for the partition's hash tag.
+//
+// Other tests act as a job (a request that runs on copies of its keys) by using a remote.View,
+// through which a job copies keys from other nodes. A job can reserve keys or whole partitions,
+// which blocks other writes to them for a limited time. A job that lists keys, called a listing,
+// reserves whole partitions. In a LockRequest, Keys is indexed by partition number, and Slow lets
+// the job wait for other reservations and hold its own for reserve.Longest.
 
-// A cross-partition transaction is prepared, and could thus be acknowledged, while a read is
-// blocked on a lock stripe. The read must notice the transaction's key locks after it acquires the
-// stripe, and return the new value.
+// Each table is guarded by several mutexes, called lock stripes. In this test, a cross-partition
+// transaction is prepared, and could thus be acknowledged, while a read is blocked on a stripe. The
+// read must notice the transaction's key locks after it acquires the stripe, and return the new
+// value.
 //
 // The test uses the real clock, because a goroutine that is blocked on a stripe would stall a
 // simulated clock.
@@ -266,6 +273,7 @@ func TestListing_IsNotCommittedWithoutItsReservation(t *testing.T) {
 		defer view.End()
 		suite.Eventually(t, "the partition votes no", func() bool {
 			view.Begin()
+			// The argument true claims that the job has listed keys, and thus reserved partition 1.
 			err := view.Commit([]partition.Part{{Partition: n.PartitionSet().Partitions()[1]}}, true, nil)
 			if err == nil {
 				t.Fatal("Commit succeeded without the reservation, want ErrConflict")

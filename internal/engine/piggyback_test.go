@@ -19,8 +19,14 @@ import (
 // commit. Job queue workers pop from the same keys all the time, so their commands are run in the
 // lane as well (piggybacked) instead of going straight to the log as direct writes.
 //
-// See scripts_pipeline_test.go for the pipedLane fixture, which lets a test decide when entries
-// commit.
+// The pipedLane fixture, l, is a connection to a leader whose Raft commits the test controls:
+//   - eval sends a script, in which r is short for redis.call, without waiting for the reply.
+//   - awaitAppend(n) waits until n log entries are proposed but not committed.
+//   - sendFromOther(n, ...) sends a command from another client, which becomes the nth such entry.
+//   - finish commits everything and checks the replies.
+//
+// Numbered(n, ...) builds a request with the sequence number n. The bubble functions run a test
+// with a fake clock and a simulated network.
 
 // A queue worker's pops and acknowledgments are piggybacked on the lane of the scripts that use the
 // same keys. A script that runs while they are uncommitted must therefore not conflict with them,

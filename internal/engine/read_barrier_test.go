@@ -15,11 +15,14 @@ import (
 )
 
 // This file tests when reads may share a read barrier. A read barrier is the check that the local
-// replica has applied every acknowledged write. It can take a round trip to other nodes, so
-// pipelined reads share one whenever that is safe.
+// replica of a partition has applied every acknowledged write. It can take a round trip to other
+// nodes, so pipelined reads share one whenever that is safe.
 //
 // The tests replace Raft with a fake, p, which records each barrier request and keeps it pending
-// until the test calls p.Grant with the barrier's index among those still pending.
+// until the test calls p.Grant with the barrier's index among those still pending. TryRaw sends
+// input and Ready collects replies, and neither one waits. h.KeyIn(n) returns a key in partition n.
+// h.Preload(key, size) stores a string of zero bytes; a "ballast" larger than PrefetchBytes makes
+// the node enable CPU cache prefetching. Native reads use VegaDB's binary protocol instead of RESP.
 
 // wantReadBarriers checks that, since the last call, read barriers were requested for exactly the
 // given partitions, in that order.
@@ -157,6 +160,8 @@ func TestReadBarrier_DoesNotCoverReadsAfterASubscription(t *testing.T) {
 	wantReadBarriers(p, t, 0)
 }
 
+// The node samples requests to decide when to split a busy partition. A read that waits for its
+// barrier is attempted twice, but must be sampled only once.
 func TestReadBarrier_ReadThatWaitsCountsOnceForAutomaticSplits(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()
@@ -167,8 +172,10 @@ func TestReadBarrier_ReadThatWaitsCountsOnceForAutomaticSplits(t *testing.T) {
 	}
 }
 
-// A session read that another node has forwarded is upgraded to a lease read, because the client
-// may already have seen a write on a follower that the leader has not applied yet.
+// At the session consistency level, a read only has to reflect what its client has already seen. If
+// another node has forwarded such a read, it is upgraded to a lease read, which reflects all
+// committed writes, because the client may already have seen a write on a follower that the leader
+// has not applied yet.
 func TestReadBarrier_ForwardedSessionReadSeesAllCommittedWrites(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	h.Connect().Try("CONFIG SET read-consistency session")

@@ -16,13 +16,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// This file tests that a retried write is executed at most once. A native client tags each write
-// with an idempotency key, which consists of a session ID and a sequence number. The partition
-// stores the reply under that key until the client acknowledges it, and returns the stored reply to
-// any retry.
+// This file tests that a retried write is executed at most once. A client of the native (binary)
+// protocol tags each write with an idempotency key, which consists of a session ID and a sequence
+// number. The partition stores the reply under that key until the client acknowledges it, and
+// returns the stored reply to any retry.
 //
 // The first argument of nativeClient.do and of Numbered is the sequence number, so a call that
-// repeats a number is a retry.
+// repeats a number is a retry. harness.Command(0, 2, ...) builds a request without one, with no
+// flags and a RESP2 reply. ledKey returns a key in a partition that the node leads, and the bubble
+// functions run a test with a fake clock and a simulated network.
 
 // This test checks that a retry with the same idempotency key returns the original reply and does
 // not execute the write again. The steps share one cluster, but each uses its own client sessions.

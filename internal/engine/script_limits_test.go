@@ -16,6 +16,12 @@ import (
 
 // This file tests the limits on a script's running time and memory. Unlike in Redis, a script runs
 // on private copies of its keys, so it can be aborted at any point without leaving writes behind.
+//
+// Each test starts an in-process node. c.Want(reply, command...) runs a command and checks its
+// reply, in which a trailing "..." matches any suffix. SetTimeouts overrides two durations: how
+// long a script may keep other requests waiting, and how long it may reserve keys against other
+// writers. authtest.Reader("") returns the ACL rules of a user who may read all keys but write
+// none.
 
 // A script that calls KEYS blocks other writes while it runs. If it runs for too long, it is
 // aborted and its writes are discarded.

@@ -11,9 +11,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// In a cluster, scripts on the same key are queued in a lane, which runs and commits them in
-// batches. This path must not allocate for each script. The test is excluded from race builds, in
-// which sync.Pool randomly discards items.
+// In a cluster, scripts on the same key wait in a queue called a lane, which runs and commits them
+// in batches. This path must not allocate for each script. The test sends pipelines of 200 scripts
+// to an in-process node and checks the average. It is excluded from race builds, in which sync.Pool
+// randomly discards items.
 func TestLane_DoesNotAllocatePerScript(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	// p replaces Raft. Make it commit entries without the test's help.
@@ -25,7 +26,8 @@ func TestLane_DoesNotAllocatePerScript(t *testing.T) {
 	for range 5 {
 		c.Exchange(requests)
 	}
-	// Allow for the few allocations that each batch of jobs makes.
+	// Each batch makes a few allocations, so the average is not zero. A single allocation per
+	// script would raise it to at least 1.
 	if n := testing.AllocsPerRun(10, func() { c.Exchange(requests) }) / scripts; n > 0.9 {
 		t.Errorf("got %.1f allocations per script, want at most 0.9", n)
 	}

@@ -12,9 +12,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// This file tests scripts, mostly in a real three-node cluster and with a focus on retries. A
-// partition stores the reply to each request that carries a session ID and a sequence number. If
-// the same request arrives again, it must return that reply and have no further effect.
+// This file tests scripts, mostly in a real three-node cluster and with a focus on retries. In the
+// native (binary) protocol, a request may carry a session ID and a sequence number, under which the
+// partition stores its reply. If the same request arrives again, the partition must return that
+// reply and do nothing else.
+//
+// newCluster starts the three nodes in the test process, and bubble.Test gives them a fake clock
+// and a simulated network. Want, WantNext and resptest.Check compare replies with expected values,
+// in which a leading "-" marks an error and a trailing "..." matches any suffix.
 
 // ledKey returns a key in a partition that s leads, along with the number of that partition.
 func ledKey(t *testing.T, s *harness.Harness) (key string, partition int) {
@@ -72,6 +77,7 @@ func newNativeClient(h *harness.Harness) *nativeClient {
 // do sends a command with the given sequence number and returns the RESP reply. If the status is
 // not OK, it returns the status followed by the error message.
 func (c *nativeClient) do(sequence uint64, args ...string) string {
+	// The request has no command flags, and asks for a RESP2 reply.
 	req := harness.Command(0, 2, args...)
 
 	req.Flags = wire.FlagSession

@@ -12,10 +12,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// In a cluster, a script runs on private copies of its keys, but copies only the pages of a long
-// string that it actually uses. This test runs random scripts on such a string. It checks that the
-// replies are the same as on a single node, which runs most of the scripts directly on its tables,
-// without copying.
+// In a cluster, a script runs on private copies of its keys. For a long string, it copies only the
+// pages that it actually uses, and this file tests such partial copies. harness.NewWithPeer starts
+// a cluster node with a fake Raft, and AutoComplete makes the fake commit writes without the test's
+// help.
+
+// This test runs random scripts on a long string. It checks that the replies are the same as on a
+// single node, which runs most of the scripts directly on its tables, without copying.
 func TestEval_PartiallyCopiedStringsMatchASingleNode(t *testing.T) {
 	const length = 40_000
 	rng := rand.New(rand.NewPCG(1, 2))
@@ -23,8 +26,9 @@ func TestEval_PartiallyCopiedStringsMatchASingleNode(t *testing.T) {
 	p.AutoComplete(t, rand.New(rand.NewPCG(3, 4)))
 	leader := h.Connect()
 	model := harness.New(t, harness.Options{}).Connect()
-	// offset returns a random offset just past a page boundary. Some calls below add almost a whole
-	// page (506 bytes or 4070 bits), so that the access straddles the next boundary.
+	// offset returns a random offset just past a multiple of 512, which is a page boundary. Some
+	// calls below add almost 512 bytes (506 bytes or 4070 bits), so that the access straddles a
+	// later boundary.
 	offset := func() int { return rng.IntN(length+2000)/512*512 + rng.IntN(5) }
 	calls := []func() string{
 		func() string { return fmt.Sprintf("'GETBIT', k, %d", 8*offset()+rng.IntN(8)) },
@@ -87,8 +91,13 @@ func TestEval_InAClusterCopiesOnlyTheUsedPartsOfALongString(t *testing.T) {
 	}
 }
 
-// Each script must see the uncommitted changes that earlier scripts have made to a partially copied
-// string. See scripts_pipeline_test.go for the fixture.
+// Scripts that share keys run in a queue called a lane, which starts the next script before the
+// previous one has committed. Each script must see the uncommitted changes that earlier scripts
+// have made to a partially copied string.
+//
+// eval sends a script, in which r is short for redis.call. awaitAppend(n) waits until n log entries
+// are uncommitted, finish commits them all and checks the replies, and wantEntries checks the total
+// number of entries.
 func TestLane_BatchesInFlightShareAPartialCopy(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		l := newPipedLane(t)

@@ -6,9 +6,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// executeSearch returns the background task for a search query, or for a command that drops an
-// index together with its documents. The other FT.* commands change only index definitions. They
-// run like transactions, in package optimistic, and do not come here.
+// executeSearch returns a task, a function that the caller runs on a new goroutine to write the
+// reply, for a search query such as FT.SEARCH. It also handles commands such as FT.DROPINDEX DD,
+// which delete the indexed documents. For those, the search service only lists the documents' keys,
+// and DropWithDocuments deletes them and the index.
+//
+// The other FT.* commands change only index definitions. They run like transactions, in package
+// optimistic, and do not come here.
 func (c *conn) executeSearch(r *request.Request) task {
 	if r.Commands[0].DeletesDocuments() {
 		return c.connectJobs().DropWithDocuments(r, c.plan.Target, func(r *request.Request) ([][]byte, error) {

@@ -8,8 +8,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// This file tests commands that use keys beyond a single partition, or keys that do not appear in
-// their arguments: SORT with BY and GET patterns, RANDOMKEY, RENAME and COPY. Within a test, each
+// This file tests commands that use keys beyond a single partition (a shard of the key space), or
+// keys that do not appear in their arguments: SORT with BY and GET patterns, RANDOMKEY, RENAME and
+// COPY.
+//
+// p.Want(reply, command) adds a command and its expected reply to a pipeline. A leading "+" marks a
+// status, a leading "-" an error, and a trailing "..." matches any suffix. Within a test, each
 // pipeline uses a new connection but builds on the data left by the previous ones.
 
 // On a single node, partitions must be invisible to clients. Commands whose keys span partitions,
@@ -72,7 +76,9 @@ func TestSort_CommandsReachAllKeysOfANode(t *testing.T) {
 }
 
 // The hash tags in the patterns guarantee that all matching keys are in the same partition as the
-// sorted key, so SORT does not need the coordinator.
+// sorted key, so SORT does not need a cross-partition transaction. Here, p is a fake Raft: Try
+// sends three writes, p.Commit(3) commits them, and Ready returns their replies. After
+// AutoComplete, p commits without the test's help.
 func TestSort_InAClusterStaysInItsPartition(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()

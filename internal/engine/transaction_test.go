@@ -13,6 +13,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file tests transactions on an in-process standalone node. Want(reply, command...) runs a
+// command and checks its reply, in which a trailing "..." matches any suffix, and NilArray is the
+// reply to an aborted transaction. exec wraps commands in MULTI and EXEC and returns the reply to
+// EXEC. onPolicies repeats a test in memory and with two fsync policies.
+
 // VEGA EXEC and VEGA COMMIT send a whole transaction in one request. Their arguments are the number
 // of watched keys, each key with its expected version (0 for a missing key, "*" for any version),
 // and then each command preceded by its word count.
@@ -109,9 +114,10 @@ func sumOf(t *testing.T, numbers []string) (sum int) {
 	return sum
 }
 
-// A multi-key command locks all of its keys before it accesses any of them. The test holds the lock
-// stripe of the last key in lock order, and checks that the command holds the first key's stripe
-// while it waits.
+// A multi-key command locks all of its keys, in partition order, before it accesses any of them.
+// Each key is guarded by one of its table's mutexes, called a lock stripe. The test holds the
+// stripe of a key in the last partition, and checks that the waiting command already holds the
+// stripe of a key in the first.
 func TestMultiKeyCommands_AreAtomic(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	stripeOf := func(key string) *store.Stripe {

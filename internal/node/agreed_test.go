@@ -20,6 +20,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// These tests run clusters in one process, with a simulated clock and network (bubble.Test). In a
+// testCluster, version is the newest protocol version that its nodes support. add(wal.Always)
+// starts a node that syncs every write, and startPeers starts several. powerOff(i) cuts the power
+// to node i, and start(i) restarts it with the options in opts[i]. awaitConverged(n) waits until
+// the cluster has settled with n replicas per partition.
+//
+// The agreed version is stored in the meta group, the Raft group that holds the cluster's state,
+// and n.meta.View() is a node's copy of that state. A background controller raises the version.
+// This release supports the versions from clusterversion.Oldest to clusterversion.Newest.
+
 // nextVersion simulates the peer protocol of a later release.
 const nextVersion = clusterversion.Newest + 1
 
@@ -173,6 +183,8 @@ func TestAgreedVersion_StaysIfAnOlderNodeHasJoinedJustBeforeACrash(t *testing.T)
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()
+		// While it is enabled, the crasher appends to c.crashes the disks that power failures would
+		// leave behind.
 		c := &crasher{mem: disk, rng: rand.New(rand.NewSource(int64(suite.Seed(t)))), every: 1}
 		o := peerOptions(t, vfs.Inject(disk, c.hook), wal.Always)
 		o.Cluster.NewestVersion = clusterversion.Oldest

@@ -27,6 +27,11 @@ import (
 // When a node's log is out of disk space, the Raft loop queues its records in an in-memory backlog.
 // These tests check that nothing that depends on those records happens before they have been
 // written.
+//
+// They use a simulated clock and network (bubble.Test). startPeers(t, n, wal.Always) starts n nodes
+// on in-memory disks that sync every write, and awaitConverged(n) waits until each partition has n
+// replicas. Filler records belong to unknownGroup, a Raft group that does not exist, so their type
+// and index are arbitrary.
 
 // holdRecords fills the log of node i, so that the records of its Raft groups queue up in the
 // backlog until release is called. The disk is left with enough space for a snapshot, but not for
@@ -73,7 +78,8 @@ func TestBacklog_NoSnapshotIsPublishedWhileRecordsWaitForSpace(t *testing.T) {
 		c := startPeers(t, 2, wal.Always)
 		c.awaitConverged(2)
 		n, p, _ := c.follower(0)
-		// Prepare a snapshot to send to the follower n.
+		// Prepare a snapshot for n, a follower of partition 0, that is 1000 entries ahead of its
+		// replica p. i is the index of n in the cluster.
 		s := newTransfer(t, n, p, 1000)
 		i := 0
 		if c.nodes[1] == n {

@@ -17,6 +17,11 @@ import (
 // This file tests backups of a cluster. The coordinator, which is the leader of partition 0, starts
 // a backup and returns a token. Each partition's snapshot is then read from that partition's
 // leader.
+//
+// The tests use a simulated clock and network (package bubble). startPeers starts three nodes with
+// the given fsync policy, awaitConverged(3) waits until each partition has three replicas, and
+// c.leader(p) returns the leader of partition p. readAll downloads a snapshot file, entriesOf
+// parses it, and canonical formats keys and values as sorted text for comparison.
 
 // backUp backs up every partition from its current leader and returns all keys and values in the
 // backup.
@@ -96,6 +101,7 @@ func TestBackup_OnlyTheCoordinatorStartsABackup(t *testing.T) {
 				continue
 			}
 			suite.Eventually(t, "BeginAll on a follower returns NotLeaderError", func() bool {
+				// The token 0 means that there is no earlier backup to replace.
 				_, _, err := n.backups.BeginAll(t.Context(), 0)
 				var notLeader *partition.NotLeaderError
 				return errors.As(err, &notLeader)

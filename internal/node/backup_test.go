@@ -18,8 +18,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// This file tests backups of a single node. BeginAll starts a backup and returns a token, Read
-// returns part of one partition's snapshot file, and End closes that file.
+// This file tests backups of a single node. BeginAll starts a backup and returns a token. Its
+// argument is the token of an earlier backup to close, or 0. Read(ctx, token, partition, offset,
+// buf) returns part of one partition's snapshot file, or only its description if buf is nil. End
+// closes that file.
+//
+// The helpers are in harness_test.go. open(t, smallOptions(disk, policy)) starts a standalone node
+// with four partitions and the given fsync policy. put builds a write, and write submits it and
+// waits for the acknowledgment. fill applies a number of random writes to both the node and a map
+// of the expected data, and canonical formats such a map for comparison.
 
 // readAll returns the whole file of an open backup. It reads in chunks of an odd size, so that
 // reads are not aligned with the file's blocks.

@@ -15,6 +15,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// These tests check how nodes form a cluster, using a simulated clock and network (bubble.Test).
+// Open creates a node, Advertise sets the address that it publishes to clients, and Load founds or
+// joins the cluster. startPeers does all that for several nodes, and awaitConverged(3) waits until
+// each partition has three replicas. powerOff(i) cuts the power to node i, and start(i) restarts it
+// at the same address.
+
 // freeAddrs returns unused loopback addresses.
 func freeAddrs(t *testing.T, n int) []string {
 	t.Helper()

@@ -18,12 +18,24 @@ import (
 )
 
 // This file tests how a node that was down catches up with its peers, either from the leader's log
-// or from a snapshot. File system hooks block or slow down reads in order to hold a node in one
-// phase.
+// or from a snapshot. File system hooks, one for each node in c.hooks, block or slow down reads in
+// order to hold a node in one phase.
+//
+// The clusters run with a simulated clock and network (bubble.Test), and have these helpers:
+//
+//	awaitConverged(n)                wait until each partition has n replicas
+//	powerOff(i), start(i)            cut the power to node i; restart it
+//	putMany(want, prefix, n, value)  write n keys and record them in want
+//	awaitReplicated(want)            wait until every running replica holds want
+//	awaitReason(i, text)             wait until node i reports a problem containing text
+//	split(p, q)                      move half of partition p to a new partition q
 
 // missWrites starts a three-node cluster with one partition and makes node 2 fall behind. It stops
 // that node, writes more entries than the others cache in memory, and calls save on them
 // periodically to write snapshots. It returns the cluster and the data written.
+//
+// save determines how node 2 can catch up. Scheduler.Checkpoint retains the log for absent members,
+// whereas Scheduler.Write does not, so that the node needs a snapshot.
 func missWrites(t *testing.T, save func(*snapshots.Scheduler, context.Context) error) (*testCluster, map[string]string) {
 	c := &testCluster{t: t, partitions: 1}
 	for range 3 {
@@ -109,7 +121,8 @@ func TestCatchUp_NodeIsNotReadyWhileItLoadsASnapshot(t *testing.T) {
 	})
 }
 
-// A node whose startup takes longer than replace-after is still alive, so its replicas must not be
+// The replace-after setting is how long a node may be down before the cluster replaces its
+// replicas. A node whose startup takes longer than that is still alive, so its replicas must not be
 // moved to other nodes.
 func TestReplaceAfter_DoesNotReplaceANodeThatIsStillLoading(t *testing.T) {
 	t.Parallel()

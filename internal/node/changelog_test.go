@@ -14,6 +14,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// The change log is a history of committed writes that a node retains for Options.History. Undo
+// uses it to reconstruct earlier data, by replaying the changes on top of an older snapshot, called
+// the base. The recorder writes the change log, and describes it as spans, which are ranges of one
+// partition's log indexes.
+//
+// The tests use a simulated clock (bubble.Test) and in-memory disks without fsync (wal.Never). open
+// starts a standalone node. testCluster.add adds a node to a cluster, and awaitConverged(n) waits
+// until each partition has n replicas.
+
 // Undo needs a base snapshot and an unbroken change log from that snapshot onward. Here, freeing
 // disk space deletes a recorded change, which leaves a gap. The node must report undo as unusable,
 // and then promptly make it usable again by writing a new base snapshot.
@@ -36,8 +45,9 @@ func TestChangeLog_WritesANewBaseSnapshotAfterAGap(t *testing.T) {
 		r.FreeSpace(1 << 30)
 		r.Inventory()
 		st := n.status.Stats()
-		// Undo must be reported as unusable, and the only partition must be listed as missing even
-		// though it has recorded a change.
+		// Undo must be reported as unusable. Reach, given the partition count, lists the partitions
+		// whose newest changes have no base snapshot. It must list the only partition, even though
+		// that has recorded a change.
 		_, missing := changelog.Reach(1, r.Spans(), nil)
 		if st.Node.Unusable["undo"] != 1 || len(missing) != 1 || changelog.NewestSpans(r.Spans())[0].Last == 0 {
 			t.Errorf("Unusable = %v and Spans() = %v, want both to show the gap", st.Node.Unusable, r.Spans())

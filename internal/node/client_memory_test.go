@@ -23,11 +23,19 @@ import (
 // This file tests stored replies. A replica stores the reply to each write in a client session, so
 // that a retry returns the same reply instead of executing again. The replies count against a
 // memory budget until the client acknowledges them.
+//
+// Limiter.Clients.ChargeTo sets a node's budget. Writer.Submit writes an encoded log entry to a
+// partition, and its last argument, if not nil, receives the result. open starts a single node.
+// startPeers starts a cluster, here with a simulated clock (bubble.Test), and awaitConverged(3)
+// waits until each partition has three replicas.
 
+// returnOld makes a delete reply with the old value, as GETDEL does. The tests use it to produce
+// replies of a chosen size.
 var returnOld = command.DeleteOp{Flags: command.ReturnOld}
 
 // sessionAt returns the first request of a session that the given client opened at time now, in
-// Unix milliseconds.
+// Unix milliseconds. A session ID begins with its creation time, which determines when the session
+// expires.
 func sessionAt(now int64, client int) command.Session {
 	id := command.Session{Seq: 1}
 	binary.BigEndian.PutUint64(id.ID[:], uint64(now))

@@ -18,6 +18,11 @@ import (
 
 // This file tests key expiry when the wall clock jumps. Keys expire by log time, which is the
 // timestamp of a partition's latest log entry, and a background sweeper deletes them.
+//
+// Each test opens a standalone node on an in-memory disk, and restarts it by closing it and opening
+// the same disk again. policies lists the three fsync policies. put builds a write with an optional
+// expiry time in Unix milliseconds, write submits it and waits for the acknowledgment, and mustPut
+// does both for a key that never expires.
 
 // fakeClock provides a wall clock and a monotonic clock. A test can step the wall clock in either
 // direction, while the monotonic clock only moves forward.

@@ -18,6 +18,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// These tests run three nodes with a simulated clock and network (bubble.Test). startPeers starts
+// the nodes, awaitConverged(3) waits until each partition has a replica on all of them, and
+// c.start(i) restarts node i on its old disk. Besides one Raft group for each partition, a cluster
+// has a meta group, which stores its membership. Detached returns the reason why a node is out of
+// contact with its cluster, or "" if it is not.
+
 // Each node reports its own statistics. Summed over all nodes, they must match the actual state of
 // the cluster.
 func TestClusterStats_MatchTheStateOfTheCluster(t *testing.T) {
@@ -94,8 +100,8 @@ func TestClusterStats_IsolatedOrRemovedNodeIsDetached(t *testing.T) {
 		c.nodes[1] = nil
 		c.nodes[2] = nil
 		time.Sleep(2 * peers.SilentMs * time.Millisecond) // simulated time
-		// Sleep until exactly one minute after the last successful probe, because the message
-		// includes this duration.
+		// Sleep until exactly one minute after the last successful probe (the periodic check that
+		// the node can reach a leader), because the message includes this duration.
 		age, _ := survivor.gossip.SinceLastProbe()
 		time.Sleep(time.Minute - age)
 		if why := survivor.status.Detached(); !strings.Contains(why, "for 1m0s") {
@@ -125,8 +131,9 @@ func TestClusterStats_IsolatedOrRemovedNodeIsDetached(t *testing.T) {
 	})
 }
 
-// A drained node must know right after a restart that it has no replicas. If it behaved like a
-// standalone node, it would serve its empty tables as valid data.
+// Draining a node moves all its replicas to other nodes. A drained node must know right after a
+// restart that it has no replicas. If it behaved like a standalone node, it would serve its empty
+// tables as valid data.
 func TestClusterStats_NodeWithoutReplicasIsNotStandaloneAfterARestart(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -14,7 +14,12 @@ import (
 
 // This file tests partition.Set.Confirm, which confirms that a node's replicas have every write
 // that was acknowledged before the call. If its last argument is true, it also syncs the log,
-// regardless of the fsync policy.
+// regardless of the fsync policy. It returns one element for each confirmed partition among the
+// given hash slots. On a leader, that element also counts the followers that have the writes.
+//
+// Each test builds a cluster with one partition and a simulated clock and network (bubble.Test).
+// c.add starts a node with the given fsync policy, and awaitConverged(3) waits until all three
+// nodes have a replica.
 
 // Each node uses a different fsync policy. After Confirm, a power failure must not remove anything
 // from any node's log.
@@ -53,6 +58,8 @@ func TestConfirm_DoesNotCountAReplicaWithAHungDisk(t *testing.T) {
 			c.add(wal.Always)
 		}
 		c.awaitConverged(3)
+		// Choose a follower of partition 0. disk.set installs a hook that runs before each of its
+		// file operations.
 		follower, _, disk := c.follower(0)
 		release := make(chan struct{})
 		defer close(release)

@@ -22,6 +22,13 @@ import (
 
 // This file tests the conversion of a data directory between standalone mode and Raft mode, which
 // happens at startup when a peer address is added or removed (see convert.go).
+//
+// The nodes have four partitions, in-memory disks and a simulated clock (package bubble).
+// disk.CrashClone(nil) returns the disk as a power failure would leave it, with only the synced
+// data. A crasher with every set to 1 collects such an image before each disk modification.
+// contents and canonical format a node's data and a map of expected data as comparable text. In a
+// cluster from startPeers, powerOff(i) and start(i) stop and restart node i, and awaitConverged(n)
+// waits for n replicas of each partition.
 
 // modeOptions returns the options for a single node. If raft is true, the node has a peer address
 // and runs Raft groups. Otherwise it is standalone.
@@ -91,8 +98,10 @@ func TestConvert_SurvivesACrashAtAnyPointInEitherDirection(t *testing.T) {
 	})
 }
 
-// A change feed identifies a position by its index and timeline. Every entry that a process writes
-// must therefore be on that process's timeline, never on an earlier one.
+// A timeline is a random ID that a process chooses at startup. It distinguishes the process's log
+// entries from others with the same indexes, such as those lost when a directory is restored from a
+// copy. A change feed identifies a position by its index and timeline, so every entry that a
+// process writes must be on that process's timeline, never on an earlier one.
 func TestConvert_EntryIsOnTheTimelineOfItsProcess(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()
@@ -124,7 +133,8 @@ func TestConvert_PeersReceiveValuesSideloadedInStandaloneMode(t *testing.T) {
 		n := open(t, o)
 		c.hooks[0].set(failSideloadWrites)
 		// Build the list in partition 2 and move it to partition 1 while sideload files cannot be
-		// written.
+		// written. The argument true lets the move be logged before its file exists. lists returns
+		// the length and checksum of each list.
 		growList(t, n, 2, 0)
 		if err := moveList(t, n, 2, 1, true); err != nil {
 			t.Fatal(err)

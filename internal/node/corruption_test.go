@@ -24,6 +24,16 @@ import (
 // This file tests how a standalone node recovers from corrupt files and power failures. Each test
 // builds a data directory on an in-memory disk, corrupts a clone of it, and starts a node on the
 // clone. The node must either recover every acknowledged write or fail to start.
+//
+// The tests rely on these helpers:
+//
+//	smallOptions          four partitions, 32 KiB log segments, two snapshots retained
+//	disk.CrashClone(rng)  the disk after a power failure; nil keeps only synced data
+//	crasher               collects such clones before one in `every` disk modifications
+//	fill                  applies random writes to the node and to a map, the model
+//	contents, canonical   format the node's data and the model as comparable text
+//	checkRecovers         starts a node on a disk and compares its data with that text
+//	startupError          starts a node that must fail, and returns the error
 
 func newRand(t *testing.T) *rand.Rand {
 	seed := suite.Seed(t)

@@ -14,6 +14,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// These tests compare a standalone node with a model, which is a map of the expected keys and
+// values. randomMutation returns an atomic write, which m.model applies to the map and write
+// submits to the node. canonical and contents format the model and the node's data as comparable
+// text.
+//
+// The disk is in memory. Its CrashClone method returns the disk as a power failure would leave it:
+// synced data always survives, and the random source decides which unsynced changes do.
+
 // A crash is a disk image as a simulated power failure left it, together with the range of states
 // that recovery may produce from it.
 type crash struct {
@@ -58,6 +66,7 @@ func (c *crasher) hook(op vfs.Op) error {
 func TestPowerLoss_LosesNoAcknowledgedWrite(t *testing.T) {
 	for _, policy := range policies {
 		t.Run(policy.String(), func(t *testing.T) {
+			// Run one seed normally, and three with the "long" build tag.
 			for round := range suite.Size[uint64](1, 3) {
 				testPowerFailures(t, policy, suite.Seed(t)+round)
 			}

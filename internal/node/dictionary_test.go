@@ -13,6 +13,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
+// A node can compress values in memory with a dictionary, which it reads from
+// Options.DictionaryFile in the file system Options.SettingsFS. These tests restart a standalone
+// node on an in-memory disk with different dictionary files. open starts the node and loads its
+// data, and bubble.Test supplies a simulated clock.
+
 const dictionaryCopyPath = "data/DICTIONARY"
 
 // dictionaryOptions returns options whose settings file system contains two compression
@@ -37,10 +42,12 @@ func TestDictionary_FallsBackToItsCopy(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()
 		o, ids := dictionaryOptions(t, disk)
+		// corrupt returns a function that replaces a file with a few bytes that are not a valid
+		// dictionary.
 		corrupt := func(fs vfs.FS, path string) func() {
 			return func() { _ = vfs.ReplaceFile(fs, path, "VegaDict") }
 		}
-		// In each step, before damages a file, file is the configured dictionary, and problem is
+		// In each step, before corrupts a file, file is the configured dictionary, and problem is
 		// part of the expected warning. An empty field means none.
 		for i, step := range []struct {
 			before      func()
@@ -108,6 +115,8 @@ func TestDictionary_IsKeptIfTheDataDoesNotFitWithoutIt(t *testing.T) {
 		o.LogSegmentBytes = 1 << 20
 		o.DictionaryFile = "a"
 		n := open(t, o)
+		// Create a list at the key firstBacklog that holds backlogBytes (12 MiB) in elements of
+		// jobBytes each.
 		pushBacklog(firstBacklog, submitTo(t, n))
 		closeNode(t, n)
 

@@ -28,7 +28,14 @@ import (
 )
 
 // This file tests a standalone node on a disk that fails, fills up or stalls. A log position is
-// safe once the write at that position may be acknowledged under the node's fsync policy.
+// safe once the write at that position may be acknowledged under the node's fsync policy. The log
+// prepares spare segment files in the background, so some tests first wait for that to finish.
+//
+// The disk is in memory. SetLimit sets its capacity, and CrashClone(nil) returns a copy with only
+// the synced data. smallOptions configures 32 KiB log segments and a 64 KiB queue of unwritten
+// records, so that both fill quickly. fill applies random writes to the node and to a model, which
+// is a map of the expected data. contents and canonical format the two as comparable text, and
+// checkRecovers starts a node on a disk and compares its data with such a text.
 
 var policies = []wal.SyncPolicy{wal.Always, wal.EverySec, wal.Never}
 

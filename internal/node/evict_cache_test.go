@@ -19,6 +19,12 @@ import (
 
 // This file tests eviction when VegaDB is used as a cache. The tests write far more than the memory
 // limit, and check that writes keep succeeding and that the data size stays close to the limit.
+// Each key holds about 6 KB, so the cache is full after roughly 650 keys.
+//
+// Usage.Data is the size of the data, while Usage.Used also includes memory such as the old values
+// that a snapshot retains. A write that fails with wal.ErrBusy is to be retried, whereas
+// memory.ErrLimit is the out-of-memory error. Cluster tests run three nodes with a simulated clock
+// (bubble.Test), and each node has a replica of all four partitions.
 
 const cacheLimit = 4 << 20
 
@@ -195,8 +201,8 @@ func TestEviction_KeepsTheCacheFullInACluster(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c, cluster := clusterCache(t, "allkeys-lru", cacheLimit, cacheLimit, cacheLimit)
 		c.churn(c.all[0], "hset", "old", 800)
-		// Split partition 0 while the cache is full. The split must not cause extra evictions or
-		// make new keys look old.
+		// While the cache is full, move half of partition 0 to a new partition 4. The split must
+		// not cause extra evictions or make new keys look old.
 		cluster.split(0, 4)
 		cluster.awaitSplit(0, 4)
 		suite.Eventually(t, "the cache stays full", func() bool {

@@ -19,6 +19,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// When a node's data exceeds its memory limit, a background evictor deletes keys according to a
+// policy that is named as in Redis's maxmemory-policy. A write that has to wait fails with
+// wal.ErrBusy and is retried. Limiter.ShouldReject reports whether a write would instead be
+// rejected as out of memory.
+//
+// open starts a node, here without a disk, and suite.Eventually polls a condition until it holds.
+
 // putWithRetry writes a value and, like a client session, retries while the node is busy.
 func putWithRetry(t *testing.T, n *Node, key, value []byte) (err error) {
 	suite.Eventually(t, "the node is no longer busy", func() bool {
@@ -43,6 +50,8 @@ func TestEviction_FreesMemoryAndKeepsHotKeys(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	// read looks up a key directly in its table, which counts as an access, and reports whether the
+	// key exists.
 	read := func(key string) bool {
 		table := n.set.Partition([]byte(key)).Table
 		h := table.Hash([]byte(key))
@@ -102,6 +111,8 @@ func TestEviction_KeepsUpWithWrites(t *testing.T) {
 func TestEviction_IsNotTriggeredByADeadNode(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
+		// Start three nodes with a simulated clock, and wait until each has a replica of every
+		// partition.
 		c := startPeers(t, 3, wal.EverySec)
 		c.awaitConverged(3)
 		for i := range 100 {
@@ -111,7 +122,8 @@ func TestEviction_IsNotTriggeredByADeadNode(t *testing.T) {
 		for _, n := range c.nodes[:2] {
 			suite.Eventually(t, "the others notice that a node is dead", func() bool { return n.peers.Silent(c.ids[2]) })
 			// Fake a last message in which the dead node reports that it is over its memory limit.
-			// Then give the evictor a chance to react.
+			// MaxUint64 makes it newer than any real message. A leader normally evicts for a full
+			// follower, so give the evictor a chance to react.
 			n.peers.SetNewerFlags(c.ids[2], math.MaxUint64, peers.OverMemory)
 			n.set.Limiter.Evictor.SetEviction("allkeys-random")
 			n.set.Limiter.Evictor.Wake()

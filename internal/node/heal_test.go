@@ -22,9 +22,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// These tests cover healing: a node whose replica is corrupt starts anyway, quarantines the
-// replica, and receives a new one from its peers. The corrupt files are kept in the damaged/
-// directory.
+// These tests cover healing: a node whose replica of a partition is corrupt starts anyway,
+// quarantines the replica (keeps it on disk without running it), and receives a new one from its
+// peers. The corrupt files are kept in the damaged/ directory. Each partition is a Raft group. The
+// new replica joins that group with a higher replica ID, which is how the tests recognize it.
+//
+// startPeers(t, n, policy) starts n in-process nodes with in-memory disks and the given fsync
+// policy, and awaitConverged(r) waits until the cluster has settled with r replicas per partition.
+// bubble runs a test with a simulated clock and network, so sleeps take no real time. powerOff(i)
+// simulates a power failure on node i, which loses its unsynced writes, and start(i) restarts the
+// node. awaitReplicated waits until all running replicas hold the given keys and values. c.hooks[i]
+// intercepts the file operations of node i.
 
 // clusterWithData returns a three-node cluster and its contents. The logs have been truncated, so
 // part of the data exists only in snapshots.
@@ -76,7 +84,8 @@ func corruptGroup(t *testing.T, disk vfs.FS, group uint32) int {
 }
 
 // replicaOn returns the group's replica on node i, and reports whether the group's placement has
-// converged. It consults the first running node.
+// converged, that is, whether its actual replicas match the planned ones. It consults the first
+// running node.
 func (c *testCluster) replicaOn(i int, group uint64) (r meta.Replica, settled bool) {
 	for _, n := range c.nodes {
 		if n == nil {
@@ -245,6 +254,8 @@ func TestHeal_InterruptedHealingResumes(t *testing.T) {
 			return op.Kind == vfs.OpSyncDir && strings.HasSuffix(op.Name, "damaged")
 		},
 		"removing the low watermark": func(op vfs.Op) bool {
+			// The FLOORS file stores each group's low watermark, the index that recovery must
+			// reach. It is updated by renaming a new file over it.
 			return op.Kind == vfs.OpRename && strings.HasSuffix(op.To, "FLOORS")
 		},
 	} {

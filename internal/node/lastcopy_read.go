@@ -161,8 +161,12 @@ func (r *recovery) describePartition(p *partition.Partition, c *salvage.Copy) {
 func noPause() error { return nil }
 
 // completeSplits populates the partitions that were split off in p's log, unless they already have
-// data of their own. A fork is the view of the moved keys that replaying such a split leaves
-// behind. copies is indexed by partition number.
+// data of their own. copies is indexed by partition number.
+//
+// A split moves some of p's hash slots to a new partition, f.Into. Replaying it leaves behind a
+// fork, which is a view of the moved keys. Normally the child's first log record then fills the
+// child from that fork and marks it as Restored. If the node stopped before writing that record,
+// the fork is the only source of the child's data.
 func (r *recovery) completeSplits(p *partition.Partition, copies []*salvage.Copy) (err error) {
 	for _, f := range p.Recovered.Forks {
 		if f.Restored {
@@ -171,6 +175,8 @@ func (r *recovery) completeSplits(p *partition.Partition, copies []*salvage.Copy
 		if child := r.partitions[f.Into]; child.Group().State().Index == 0 {
 			child.SetGroup(f.Group)
 			err = errors.Join(err, f.Fill(child.Table, noPause))
+			// The child has no log of its own, so it inherits the parent's term and commit point.
+			// If the split itself was committed, so is everything that the child contains.
 			c := copies[f.Into]
 			c.Term = copies[p.Number].Term
 			c.Committed = copies[p.Number].Committed

@@ -18,8 +18,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
-// This file tests disaster recovery. Each test runs a cluster, copies the disks of some of its
-// nodes at various times, and checks the data that RecoverLastCopy salvages from those copies.
+// This file tests disaster recovery. RecoverLastCopy builds one new data directory from whatever
+// directories survive of a lost cluster, taking each key range from the newest readable replica.
+// Each test runs a cluster, copies the disks of some of its nodes at various times, and checks the
+// data that is salvaged from those copies.
+//
+// startPeers(t, n, policy) starts n in-process nodes with in-memory disks and the given fsync
+// policy, and awaitConverged(r) waits until the cluster has settled with r replicas per partition.
+// bubble runs a test with a simulated clock and network, so sleeps take no real time.
+// clusterWithData returns a converged three-node cluster and its contents, part of which exist only
+// in snapshots. putMany(want, prefix, n, value) writes n keys and records them in want.
+// reserveSplit(p) starts moving half of partition p's slots to a new partition, and returns that
+// partition's number.
 
 // A rescueDisk holds copies of several nodes' data directories, named a, b, c and so on, as input
 // for RecoverLastCopy.

@@ -92,6 +92,11 @@ func (w *lastCopyWriter) copyAll(ctx context.Context) error {
 
 // prepare fills a partition from the chosen replica with exactly the keys that belong to its slots.
 // It also commits or aborts the replica's prepared transaction, according to the plan.
+//
+// The surviving replicas may disagree about splits. For example, suppose that partition 0 has moved
+// the upper half of its hash slots to partition 1, but the only surviving data is a replica of
+// partition 0 from before the split. That replica is then chosen for both. Preparing partition 1
+// copies the upper half out of it, and preparing partition 0 afterward deletes those keys.
 func (w *lastCopyWriter) prepare(r *recovery, p *partition.Partition) error {
 	choice := w.plan.Partitions[p.Number]
 	// The chosen replica may belong to an ancestor of p that missed the split that created p. If
@@ -107,6 +112,8 @@ func (w *lastCopyWriter) prepare(r *recovery, p *partition.Partition) error {
 			return err
 		}
 	}
+	// If the replica's slot range differs from the plan's, narrow its replicated state as if it had
+	// applied the missing splits.
 	first, last := w.plan.Slots.Range(p.Number)
 	if splits := w.plan.Layout.SplitsOf(p.Number); !hasOwnCopy || !slices.Equal(splits, choice.Splits) {
 		g, err := from.Group().Narrowed(partition.GroupID(p.Number), last, splits)
@@ -119,6 +126,7 @@ func (w *lastCopyWriter) prepare(r *recovery, p *partition.Partition) error {
 	if from == p {
 		return p.Splits.DropMoved(p.Table, p.Group().Moved(), noPause)
 	}
+	// A fork is a view of the ancestor's keys from slot first onward, from which Fill copies.
 	f := from.Splits.NewFork(command.Split{At: first}, p.Group(), from.Table, r.set.Memory)
 	defer f.View.Close()
 	return f.Fill(p.Table, noPause)
@@ -153,9 +161,9 @@ func (w *lastCopyWriter) write(ctx context.Context, r *recovery, numbers []int, 
 	return files.WriteMeta(ctx)
 }
 
-// nextMetaState returns the meta state for the new cluster. Its only member takes the place of an
-// old node, and the settings, users and functions are carried over. It returns nil if no old state
-// survived.
+// nextMetaState returns the meta state, which describes the members and the placement of
+// partitions, for the new cluster. Its only member takes the place of an old node, and the
+// settings, users and functions are carried over. It returns nil if no old state survived.
 func (w *lastCopyWriter) nextMetaState(predecessor ring.NodeID) *meta.State {
 	old := w.plan.State()
 	if old == nil {

@@ -17,6 +17,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file tests the lifecycle of a node: Open prepares its directory, Load recovers the data from
+// snapshots (*.snap) and the log (*.wal), and Close stops the node at any stage.
+//
+// open(t, smallOptions(disk, policy)) starts a standalone node with four partitions, small log
+// segments and the given fsync policy. fill applies a number of random writes to both the node and
+// a model, a map of the expected contents. checkRecovers starts another node on a disk and compares
+// its contents with sorted key=value lines, which canonical produces from the model. A
+// switchableHook runs before each file operation, which lets a test block the node at a chosen
+// point.
+
 // This test closes a node while Load is reading snapshots, while it is reading the log, and when it
 // is almost done. Load must return an error, Close must wait for Load, and the directory must
 // remain usable.

@@ -14,6 +14,11 @@ import (
 
 // During a rolling change of max-value-bytes, one node allows larger writes than the others. The
 // others must still replicate these writes, and must be able to restart with them in their logs.
+//
+// The test runs three in-process nodes that each replicate every partition, with a simulated clock
+// and network (bubble). powerOff(i) simulates a power failure on node i, which loses its unsynced
+// writes, and start(i) restarts the node. awaitReplicated waits until all running replicas hold the
+// given keys and values.
 func TestLimits_NodesFollowALeaderThatAllowsLargerWrites(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

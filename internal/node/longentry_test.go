@@ -17,6 +17,14 @@ import (
 // This file tests log entries that take a long time to apply, such as the commit of a large script.
 // While one goroutine applies such an entry, another takes over the Raft loop, so that the other
 // partitions keep working.
+//
+// The Raft loop is the goroutine that drives all of a node's Raft groups, one per partition;
+// loop.Do queues a function on it, and DoAndWait also waits for that function. startPeers(t, n,
+// policy) starts n in-process nodes with in-memory disks and the given fsync policy, and
+// awaitConverged(r) waits until the cluster has settled with r replicas per partition. bubble runs
+// a test with a simulated clock and network, so sleeps take no real time. keyOf(p) returns a key in
+// partition p. An outcome is a callback whose done channel receives the result of one read or
+// write.
 
 // blockingWaiter simulates a long-running entry. It blocks while the entry is being applied, with
 // all of the entry's locks held, until release is closed.
@@ -42,8 +50,8 @@ func (c *testCluster) beginLongEntry(key string) (n *Node, w *blockingWaiter, re
 	release = sync.OnceFunc(func() { close(w.release) })
 	c.t.Cleanup(release)
 	entry := command.AppendPut(command.Begin(nil), []byte(key), []byte("long"), command.PutOp{})
-	// Limits make command.MayTakeLong report true for the entry, so the node treats it as
-	// long-running.
+	// Attach a set of limits, even an empty one, because command.MayTakeLong then reports true for
+	// the entry and the node treats it as long-running.
 	entry = command.AppendLimits(entry, command.Limits{})
 	suite.Eventually(c.t, "a long entry starts", func() bool {
 		n = c.leader(c.partitionOf(key))

@@ -13,8 +13,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// When a follower stops, the frames in flight to it are lost. The transport must report that to Raft. The leader
-// then probes the follower's log, instead of assuming that the entries have arrived.
+// When a follower stops, the frames (network messages) in flight to it are lost. The transport must
+// report that to Raft. The leader then probes the follower: it sends one append at a time until it
+// finds where their logs match, instead of assuming that the entries have arrived and streaming
+// more.
+//
+// The test runs with a simulated clock and network (bubble). It starts three in-process nodes,
+// waits until every partition has three replicas, and stops a node that does not lead partition 0.
 func TestLostFrames_LeaderProbesAStoppedFollower(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -41,6 +46,8 @@ func probedFollowers(nodes []*Node, group uint32) (count int) {
 	}
 	for _, n := range nodes {
 		if n != nil {
+			// Raft state may be read only on the node's Raft goroutine, where DoAndWait runs the
+			// function.
 			n.loop.DoAndWait(func() { n.loop.Host().Progress(group, countIfProbed) })
 		}
 	}

@@ -12,9 +12,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// The target placement assigns a node a replica ID that the node has already recorded as removed,
-// so the node ignores all messages for that ID. The cluster must time out the learner and assign a
-// new ID.
+// Every replica of a Raft group has an ID that is never reused, and a node ignores messages for IDs
+// that it has recorded as removed. A new replica starts as a learner, a non-voting member that is
+// promoted once it has caught up. In this test, a learner is assigned an ID that its node already
+// ignores, so it can never catch up. The cluster must time out the learner and assign a new ID.
+//
+// A group's placement lists the replicas that it should have (Target) and those that it has
+// (Actual). Placements are stored in the meta group, the Raft group that stores the cluster's
+// configuration. The test runs three in-process nodes with simulated time (bubble), and
+// awaitConverged(3) waits until every partition has settled on three replicas.
 func TestLearner_IsReplacedIfItsNodeHasDroppedItsID(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

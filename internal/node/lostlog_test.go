@@ -21,6 +21,17 @@ import (
 
 // This file tests startup after log files have been deleted. The FLOORS file in the data directory
 // records how far the log must reach, which lets a node detect the loss.
+//
+// The founder is the node that created the cluster. It began as the only voter of every Raft group,
+// so if it lost the records of later membership changes, it could elect itself and serve stale
+// data. The groups are the partitions and the meta group, the Raft group that stores the cluster's
+// configuration.
+//
+// open(t, smallOptions(disk, policy)) starts a standalone node with four partitions, small log
+// segments and the given fsync policy. startPeers(t, n, policy) starts n in-process nodes with
+// in-memory disks and the given fsync policy, and awaitConverged(r) waits until the cluster has
+// settled with r replicas per partition. bubble runs a test with a simulated clock and network, so
+// sleeps take no real time. CrashClone(nil) copies the synced contents of a disk.
 
 // A node whose log is missing must start neither as a new node nor from its snapshots alone,
 // because either would silently lose writes.
@@ -134,8 +145,9 @@ func TestLostLog_FounderThatHasLostRecordsDoesNotServeAlone(t *testing.T) {
 }
 
 // testLostRecords deletes each contiguous range of log segments, together with each set of other
-// files, and starts the founder on the result. If newLog is true, it also creates an empty log in
-// place of the deleted one.
+// files, and starts the founder on the result. Where the whole log is deleted, it also tries an
+// empty log in its place. rounds is the number of times that the founder writes snapshots
+// beforehand.
 func testLostRecords(t *testing.T, rounds int) {
 	intact, o := memberDisk(t, 0, rounds)
 	segments := files(t, intact, "log", ".wal")

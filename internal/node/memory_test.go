@@ -17,6 +17,10 @@ import (
 
 // A leader with free memory must reject writes that would put a follower far above its memory
 // limit, and accept them again once the follower has free memory.
+//
+// The test runs three in-process nodes that each replicate every partition, with a simulated clock
+// and network (bubble). Only node 1 has a memory limit. A follower cannot reject committed entries,
+// so it reports that it is full and relies on the leaders to stop writing.
 func TestMemoryLimit_LeaderRespectsTheLimitsOfItsFollowers(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -26,6 +30,8 @@ func TestMemoryLimit_LeaderRespectsTheLimitsOfItsFollowers(t *testing.T) {
 		c.nodes[1].set.Limiter.Usage.SetLimit(limit)
 		value := strings.Repeat("x", 4000)
 		var rejected, accepted []string
+		// submit proposes a log entry on the leader of key's partition, without retrying, and waits
+		// for the result.
 		submit := func(key string, entry []byte) error {
 			n := c.leader(c.partitionOf(key))
 			o := newOutcome()

@@ -29,6 +29,14 @@ import (
 // or evict keys on their behalf. This file tests that a follower that has stopped applying entries
 // cannot block the cluster with an outdated report, and that it does not run out of memory when it
 // returns.
+//
+// The tests use up memory with filler keys of fillerBytes each. startPeers(t, n, policy) starts n
+// in-process nodes with in-memory disks and the given fsync policy, and awaitConverged(r) waits
+// until the cluster has settled with r replicas per partition. bubble runs a test with a simulated
+// clock and network, so sleeps take no real time. powerOff(i) simulates a power failure on node i,
+// which loses its unsynced writes, and start(i) restarts the node. c.cache.try submits a write once
+// and returns its error, while c.cache.write retries until it succeeds. hangLog blocks the syncs of
+// a node's log until the function that it returns is called.
 
 const (
 	smallNode   = 2 // the only node with a memory limit
@@ -204,6 +212,8 @@ func TestReturningReplica_PausesUntilTheDataFits(t *testing.T) {
 				suite.Eventually(t, "the cluster is healthy", func() bool {
 					return status.Evaluate(c.nodes[0].status.ClusterStatus(t.Context())).Verdict == status.Healthy
 				})
+				// Compare the hashes of all replicas, to check that the small node has the same
+				// data as the others.
 				c.wantAllEqual(c.verify())
 			})
 		}

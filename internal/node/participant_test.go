@@ -22,8 +22,16 @@ import (
 )
 
 // These tests play the coordinator of two-phase commit and send its messages to the participating
-// partitions. They do not involve partition 0, so the real coordinator does not recover their
-// transactions.
+// partitions. Prepare makes a partition lock the transaction's keys and store its writes, and
+// Finish commits or aborts it. Each message carries an epoch, which identifies the coordinator, and
+// the tests always use 1. They do not prepare transactions on partition 0, so the real coordinator
+// does not recover their transactions.
+//
+// startPeers(t, n, policy) starts n in-process nodes with in-memory disks and the given fsync
+// policy, and awaitConverged(r) waits until the cluster has settled with r replicas per partition.
+// bubble runs a test with a simulated clock and network, so sleeps take no real time. powerOff(i)
+// simulates a power failure on node i, which loses its unsynced writes, and start(i) restarts the
+// node. awaitReplicated waits until all running replicas hold the given keys and values.
 
 func startParticipants(t *testing.T) *testCluster {
 	c := startPeers(t, 3, wal.Always)
@@ -175,8 +183,9 @@ func TestParticipant_FinishAndFenceNeedNeitherMemoryNorDiskSpace(t *testing.T) {
 	})
 }
 
-// RecoverLastCopy must resolve prepared transactions. It commits a transaction that is committed on
-// any participant or prepared on all of them, and discards the others.
+// RecoverLastCopy, which rebuilds a lost cluster from surviving data directories, must resolve
+// prepared transactions. It commits a transaction that is committed on any participant or prepared
+// on all of them, and discards the others.
 func TestParticipant_LastCopyResolvesPreparedTransactions(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

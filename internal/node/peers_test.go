@@ -34,6 +34,10 @@ import (
 // bubble with simulated time. Unlike vegadbtest, which imports this package, it exposes the
 // internals of each node. The slices are indexed by node number, and nodes[i] is nil while node i
 // is stopped.
+//
+// A cluster divides its keys among partitions, each of which is a Raft group. One more group, the
+// meta group, stores the cluster's configuration. bubble.Test and bubble.Run provide the simulated
+// time and network, and suite.Eventually polls a condition for up to a minute.
 type testCluster struct {
 	t     *testing.T
 	nodes []*Node
@@ -66,7 +70,8 @@ func peerOptions(t *testing.T, fs vfs.FS, policy wal.SyncPolicy, join ...string)
 	return o
 }
 
-// startPeers starts a cluster of n nodes, without waiting for it to converge.
+// startPeers starts a cluster of n nodes with the given fsync policy, without waiting for it to
+// converge. The cluster has four partitions and aims for three replicas of each.
 func startPeers(t *testing.T, n int, policy wal.SyncPolicy) *testCluster {
 	c := &testCluster{t: t}
 	for range n {
@@ -273,8 +278,8 @@ func (c *testCluster) get(key string) (value string) {
 	return value
 }
 
-// lookUp returns the value of key in p's local table, or "" if there is none. It does not pass a
-// read barrier.
+// lookUp returns the value of key in p's local table, or "" if there is none. It does not confirm
+// that the replica is up to date, so the value may be stale.
 func lookUp(p *partition.Partition, key string) string {
 	h := p.Table.Hash([]byte(key))
 	s := p.Table.Stripe(h)

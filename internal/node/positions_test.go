@@ -12,8 +12,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// A standalone node applies a write to its table before the write is durable in the log. This file
-// tests that snapshots and the expiry sweeper do not act on such a write too early.
+// A standalone node applies a write to its in-memory table before the write is durable in the log.
+// To hide that from clients, each write has a log position, and a reply waits until the position
+// that it depends on is safe, which here means synced. This file tests that snapshots and the
+// sweeper, which removes expired keys in the background, do not act on such a write too early.
+//
+// open(t, smallOptions(disk, policy)) starts a standalone node with four partitions, small log
+// segments and the given fsync policy. mustPut waits until its write is acknowledged, but submit
+// does not. checkRecovers starts another node on a disk and compares its contents with sorted
+// key=value lines. dependsOn returns the position that a read of a key would wait for.
 
 // hangLog blocks all syncs of the log until release is called.
 func (s *switchableHook) hangLog() (release func()) {
@@ -80,6 +87,7 @@ func TestPositions_SweeperSkipsEntriesThatAreNotDurable(t *testing.T) {
 	}
 	// Move past the expiry time. The entry must stay in the table, so that a read still waits for
 	// its write.
+	// The argument is one second, in nanoseconds.
 	clock.advance(1e9)
 	sweepAll(n)
 	if p.Table.Len() != 1 || n.set.Log.Safe(dependsOn(n, "key")) {

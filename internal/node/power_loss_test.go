@@ -17,8 +17,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// This file tests how a node detects, by means of datadir.PowerFile, that a power failure may have
-// cost it unsynced log entries (see power_loss.go).
+// This file tests how a node detects that a power failure may have cost it log entries. Unless the
+// fsync policy is "always", a node acknowledges entries before syncing them. A process crash does
+// not lose those entries, but a power failure can, and the node could then help elect a leader that
+// is missing acknowledged writes. datadir.PowerFile, a file in the data directory, lets the next
+// startup tell these cases apart (see power_loss.go).
+//
+// startPeers(t, n, policy) starts n in-process nodes with in-memory disks and the given fsync
+// policy, and awaitConverged(r) waits until the cluster has settled with r replicas per partition.
+// bubble runs a test with a simulated clock and network, so sleeps take no real time. powerOff(i)
+// simulates a power failure on node i, which loses its unsynced writes, and start(i) restarts the
+// node. keyOf(p) returns a key in partition p, and awaitReason(i, text) waits until node i reports
+// the cluster as unhealthy with a reason that contains text.
 
 // shutDown shuts node i down gracefully.
 func (c *testCluster) shutDown(i int) {

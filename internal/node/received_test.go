@@ -28,6 +28,12 @@ import (
 // This file tests how a follower receives and installs snapshots. The tests build a snapshot as a
 // leader would, pass it directly to the follower's receiver, and use file system hooks to force
 // races and errors. A snapshot is published when its file is renamed to its final name.
+//
+// startPeers(t, n, policy) starts n in-process nodes with in-memory disks and the given fsync
+// policy, and awaitConverged(r) waits until the cluster has settled with r replicas per partition.
+// bubble runs a test with a simulated clock and network, so sleeps take no real time. A node's Raft
+// loop is the goroutine that drives all of its Raft groups, and loop.Do runs a function on it.
+// Partition p is group p+1.
 
 // A snapshotTransfer is a snapshot as a leader would send it to a follower.
 type snapshotTransfer struct {
@@ -35,8 +41,10 @@ type snapshotTransfer struct {
 	index        uint64
 }
 
-// newTransfer builds a snapshot for the replica of p on n. It contains the replica's own replicated
-// state and is sent in a later term. Its index is the replica's index plus ahead.
+// newTransfer builds a snapshot for the replica of p on n. The snapshot has no keys, only a copy of
+// the replica's own replicated state, and is sent in a later term, as if by a new leader. Its index
+// is the replica's index plus ahead. For example, an ahead of 100 yields a snapshot that the
+// replica needs, and 0 yields a redundant one.
 func newTransfer(t *testing.T, n *Node, p *partition.Partition, ahead uint64) snapshotTransfer {
 	t.Helper()
 	var st raftgroup.Status

@@ -9,9 +9,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 )
 
-// This file contains the last steps of recovery, which turn the replayed groups into running Raft
-// replicas. Group 0 is the meta group, which stores the cluster's state, and group i+1 is partition
-// i.
+// This file contains the last steps of startup recovery, which turn the Raft groups whose logs have
+// been replayed into running replicas. Group 0 is the meta group, which stores the cluster's state,
+// and group i+1 is partition i.
+//
+// At this point, each partition has one of four statuses. It is a Raft replica, which must be
+// started; absent, if this node has no replica of it; standalone, if it does not use Raft; or
+// corrupt, in which case it stays untouched until its peers replace it. The node's mode is Raft if
+// it has a peer address and standalone otherwise.
 
 // describe summarizes the state of the node based on the data directory and the recovered groups.
 func (r *recovery) describe() *recoveredNode {
@@ -66,6 +71,7 @@ func (r *recovery) restoreGroups(ctx context.Context) error {
 // if this node no longer has a replica.
 func (r *recovery) setUpPartition(g *datadir.GroupRecovery, status replicaStatus) error {
 	p := r.partitions[g.Group()-1]
+	// g.Gone is the ID of the last replica that was removed from this node, or 0 if there is none.
 	r.lost.SetGone(g.Group(), g.Gone())
 	switch status {
 	case statusRaft:
@@ -87,6 +93,8 @@ func (r *recovery) quarantine(group int, cause error) error {
 	if r.remover == nil || !r.dir.HadPeers() || g.Corruption == nil {
 		return cause
 	}
+	// The replica can be set aside only if its Raft hard state (term and vote) has survived,
+	// because the node could otherwise vote twice.
 	hard, onlySnapshotLost := g.Corruption.OnlySnapshotLost()
 	if !onlySnapshotLost {
 		// Records are missing from the log, and they may include votes in other groups.

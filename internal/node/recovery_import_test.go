@@ -22,6 +22,11 @@ import (
 )
 
 // This file tests starting a new node with the data from a Redis RDB file (Options.Import).
+//
+// smallOptions configures a standalone node on the given disk, and peerOptions a node that can form
+// a cluster. contents returns a node's data as sorted key=value lines, and checkRecovers restarts a
+// node and compares its data with such lines. CrashClone copies an in-memory disk as a power
+// failure might leave it. bubble.Test runs a test with simulated time.
 
 // writeRDB writes a Redis RDB file with n keys of several types, a quarter of them expired, and
 // returns its path.
@@ -188,8 +193,8 @@ func TestImport_NeedsANewDirectoryAndACompleteFile(t *testing.T) {
 	closeNode(t, n)
 }
 
-// An import must not mark the node as having had peers. The partition numbers that only splits
-// create stay unused.
+// A node records that it has had peers so that it never again starts as a cluster of its own if its
+// log is lost. An import involves no other node, so it must not set that mark.
 func TestImport_DoesNotMarkTheNodeAsHavingPeers(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		o := peerOptions(t, vfs.NewMem(), wal.Always)

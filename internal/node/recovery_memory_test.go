@@ -24,9 +24,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// This file tests that recovery stays within the memory budget (see recoveryMemory). The tests
-// write large lists, and then restart the node with a budget that is too small to hold all of them
-// at the same time.
+// This file tests that recovery, which loads snapshots and replays the log at startup, stays within
+// the process's memory budget (see recoveryMemory). The tests write large lists, and then restart
+// the node with a budget that is too small to hold all of them at the same time.
+//
+// open(t, smallOptions(disk, policy)) starts a standalone node with four partitions, small log
+// segments and the given fsync policy. A testCluster is a set of in-process nodes, and
+// awaitConverged(3) waits until each partition has three replicas. powerOff(i) simulates a power
+// failure on node i, which loses its unsynced writes, and start(i) restarts the node. snapshotNow
+// saves all of a node's partitions, while files.Write saves one. bubble runs a test with simulated
+// time.
 
 // budgetWith returns a memory budget in which other consumers have used all but the given number of
 // bytes.
@@ -108,6 +115,8 @@ func TestRecovery_NeedsNoMoreMemoryThanTheRunningNode(t *testing.T) {
 		},
 	}
 	for name, history := range histories {
+		// If savesFirst is true, the first backlog is in a snapshot, so recovery loads it before
+		// replaying its deletion.
 		for _, savesFirst := range []bool{false, true} {
 			bubble.Run(t, fmt.Sprintf("%s, first saved %v", name, savesFirst), func(t *testing.T) {
 				c := &testCluster{t: t, partitions: 2}

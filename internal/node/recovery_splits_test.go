@@ -21,6 +21,16 @@ import (
 // various stages of a split, and restarts it with a memory budget that is too small for a second
 // copy of the moved keys. In the case names, a partition is saved once it has a snapshot. Keys with
 // the hash tag {b} stay in the parent.
+//
+// The cluster has three in-process nodes, runs with simulated time (bubble), and starts with
+// partition 0 alone, so the child is partition 1. The helpers are:
+//
+//   - reserveSplit(0) requests a split in the normal way, so that the nodes copy the keys in
+//     advance. split(0, 1) instead submits the split's log entry directly. awaitSplit waits until
+//     all nodes have finished.
+//   - failSnapshotsOf(p) sets each node's file system hook to fail the snapshots of partition p.
+//   - putMany(want, prefix, n, value) writes n keys and records them in want.
+//   - powerOff(i) simulates a power failure on node i.
 func TestSplit_StartupInAContainerNeverHoldsTheMovedKeysTwice(t *testing.T) {
 	// A quarter of the keys must add up to more than replayDrainBytes.
 	const keys = 6000

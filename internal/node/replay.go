@@ -14,9 +14,13 @@ import (
 // The data of a removed replica is never mixed with the data of a later replica of the same group,
 // because Reset is called before the later replica's first record is applied.
 
-// finishRecovery finishes the recovery of each group, and returns an error that lists all the
-// groups with missing entries. If the meta group is complete, the error for each incomplete
-// partition is passed to quarantine and replaced by its result.
+// finishRecovery finishes the recovery of each Raft group, and returns an error that lists all the
+// groups with missing entries. groups[0] is the meta group, which stores the cluster's state, and
+// the rest are the partitions.
+//
+// If the meta group is complete, the error for each incomplete partition is passed to quarantine
+// and replaced by its result. quarantine returns nil if it has set the replica aside for other
+// nodes to replace, which lets the node start without it.
 func finishRecovery(groups []*datadir.GroupRecovery, quarantine func(group int, cause error) error) error {
 	errs := make([]error, len(groups))
 	for i, g := range groups {

@@ -16,7 +16,10 @@ import (
 )
 
 // This file tests the consistency checks that follow log replay, using hand-built log records
-// instead of a running node. Group 0 is the meta group, and group 1 is partition 0.
+// instead of a running node. All of a node's Raft groups share one log. Group 0 is the meta group,
+// the Raft group that stores the cluster's configuration, and group 1 is partition 0. A replica
+// leaves evidence on disk in the form of a hard state record (its ID, term and vote), so a missing
+// record can reveal that part of the log was lost.
 
 var recoveredID = ring.NodeID{7}
 
@@ -41,7 +44,8 @@ func stateRecord(number uint32, id uint64) wal.Record {
 	return raftgroup.StateRecord(number, raftgroup.HardState{Replica: id, Term: 1})
 }
 
-// reportedView returns a meta state in which partition 0 has reported its configuration.
+// reportedView returns a cluster state in which partition 0 has reported a Raft configuration at
+// index 4. The cluster has ID 9, one member, one partition and a target of three replicas.
 func reportedView() *meta.State {
 	st := meta.Bootstrap(ring.NodeID{9}, meta.Member{NodeInfo: meta.NodeInfo{ID: recoveredID}}, 1, 3)
 	st.Placements[0].ActualIndex = 4
@@ -50,6 +54,11 @@ func reportedView() *meta.State {
 
 // Each case describes what a node finds on disk. CheckGroups must fail if that evidence shows that
 // Raft state has been lost. A GoneRecord records the removal of a replica.
+//
+// In a recoveredNode, Joined means that the node joined an existing cluster instead of founding
+// one, and HadPeers that its directory records having had other members. The resulting status
+// indicates whether the partition runs without Raft (statusStandalone), runs under Raft
+// (statusRaft), has no replica on this node (statusAbsent) or is quarantined (statusCorrupt).
 func TestReplay_DetectsMissingReplicaState(t *testing.T) {
 	const lost = "the log has no record of its replica of the meta group"
 	for _, c := range []struct {
@@ -130,8 +139,9 @@ func TestReplay_ResetsStateBeforeReplayingANewerReplica(t *testing.T) {
 	}
 }
 
-// A group is complete only if recovery reaches both its low watermark (mark) and the snapshot's
-// MustReach index.
+// A group is complete only if recovery reaches two indexes that the group is known to have reached
+// before: its low watermark (mark), which the data directory records, and the MustReach index that
+// loading its snapshots reports. Ending below either means that entries were lost.
 func TestReplay_MustReachTheHighestKnownIndex(t *testing.T) {
 	for _, c := range []struct {
 		loaded   snapshot.Loaded

@@ -21,6 +21,12 @@ import (
 // The log can be truncated only after snapshots have been written, so it must leave enough disk
 // space free for them. This file tests that a node on a small disk therefore recovers from a full
 // log without help.
+//
+// open(t, smallOptions(disk, policy)) starts a standalone node with four partitions, small log
+// segments and the given fsync policy. SetLimit sets the capacity of an in-memory disk. The tests
+// mirror each write in a model, a map of the expected contents, and checkRecovers restarts the node
+// and compares it with that model. suite.Size chooses between the sizes for normal and long test
+// runs.
 
 // smallDisk is a disk size that fits a dozen log segments. The tests write many times that amount,
 // and are configured so that the log's size never triggers a snapshot.

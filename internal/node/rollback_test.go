@@ -25,6 +25,14 @@ import (
 // volume snapshot. (Identifiers and messages call this "set back".) It has then lost votes and
 // entries that it acknowledged, so its peers must reject it. They detect the rollback by comparing
 // the node's startup history with what they have recorded about it.
+//
+// startPeers(t, n, policy) starts n in-process nodes with in-memory disks and the given fsync
+// policy, and awaitConverged(r) waits until the cluster has settled with r replicas per partition.
+// bubble runs a test with a simulated clock and network, so sleeps take no real time. powerOff(i)
+// simulates a power failure on node i, which loses its unsynced writes, and start(i) restarts the
+// node. To roll a node back, a test copies its disk with CrashClone and later puts the copy back
+// with setDisk. keyOf(p) returns a key in partition p, and contents returns a node's local data as
+// text.
 
 // setDisk replaces the disk of stopped node i.
 func (c *testCluster) setDisk(i int, disk *vfs.Mem) {

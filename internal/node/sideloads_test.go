@@ -27,6 +27,15 @@ import (
 // This file tests sideloading. When a large collection moves to another partition, it is stored in
 // a separate file instead of in the log entry. A value can also be lent, in which case the file is
 // written later and recovery copies the value from the source partition until then.
+//
+// For example, a RENAME from partition 0 to partition 1 logs a delete in partition 0, and in
+// partition 1 a "take" op that names the file by its number. The file must then exist for as long
+// as recovery may replay that op.
+//
+// open(t, smallOptions(disk, policy)) starts a standalone node with four partitions, small log
+// segments and the given fsync policy. A crasher copies the disk, as a power failure might leave
+// it, before about one in "every" file operations. With each copy it records the range of states,
+// from safe to submitted, that recovery may produce.
 
 // keyIn returns a key that belongs to the given partition.
 func keyIn(n *Node, partition int) []byte {

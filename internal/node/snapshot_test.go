@@ -21,6 +21,13 @@ import (
 // This file tests when snapshots are written and how they allow the log to be truncated. All
 // partitions share one log, so a segment can be deleted only when no partition needs it. A round is
 // one pass of the snapshot scheduler over the partitions.
+//
+// open(t, smallOptions(disk, policy)) starts a standalone node with four partitions, small log
+// segments and the given fsync policy. Each segment is one 32 KiB log file. snapshotNow runs a
+// round and waits for it. fill applies random writes to both the node and a model, a map of the
+// expected contents, and canonical formats the model for comparison with the node's contents.
+// FLOORS is the file that records how far the log must reach, which a round updates when it
+// truncates the log.
 
 // This test writes to every partition and then to only one. The log must stay bounded even though
 // the other partitions receive no new writes.

@@ -18,9 +18,13 @@ type resultHook struct {
 
 func (h resultHook) Result(int, *command.Result) { h.f() }
 
-// A script's commit can take a long time to apply. In the meantime its partitions are marked as
-// stalled, and Set.Tables must leave them out. Otherwise the evictor would block on them, and all
-// writes to a full cache would wait for the evictor.
+// A Lua script's writes are committed together, which can take a long time and keeps the affected
+// partitions locked. In the meantime these partitions are marked as stalled, and Set.Tables, which
+// lists the node's key tables for background work, must leave them out. Otherwise the evictor would
+// block on them, and all writes to a full cache would wait for the evictor.
+//
+// The test commits to two of the four partitions of an in-memory standalone node (one with an empty
+// Dir), and calls Tables from a callback in the middle of the commit.
 func TestSubmitAll_StallsAllPartitionsOfAScriptsCommit(t *testing.T) {
 	o := smallOptions(nil, wal.Always)
 	o.Dir = ""
@@ -31,8 +35,9 @@ func TestSubmitAll_StallsAllPartitionsOfAScriptsCommit(t *testing.T) {
 	// stays -1 if the callback never runs.
 	available := -1
 	sink := resultHook{f: func() { available = len(n.set.Tables()) }}
-	// Build a commit that spans two partitions. It writes no key: the check op produces the result
-	// that triggers the callback, and the clock op only involves the second partition.
+	// Build a commit with one part for each of two partitions. It writes no key. The first part
+	// checks the version of a missing key, only to produce a result that triggers the callback. The
+	// second part only advances its partition's clock.
 	parts := []partition.Part{
 		{Partition: all[0], Entry: command.AppendCheck(command.Begin(nil), []byte("absent"), 0), Sink: sink},
 		{Partition: all[1], Entry: command.AppendClock(command.Begin(nil))},

@@ -29,6 +29,13 @@ import (
 // This file tests clusters whose disks are full. The log rejects client writes while it still has
 // some space reserved for Raft's own records, such as votes, so that elections and reads continue
 // to work.
+//
+// startPeers(t, n, policy) starts n in-process nodes with in-memory disks and the given fsync
+// policy, and awaitConverged(r) waits until the cluster has settled with r replicas per partition.
+// bubble runs a test with a simulated clock and network, so sleeps take no real time. c.put retries
+// a write until it is acknowledged, and c.get performs a linearizable read. awaitReplicated waits
+// until all running replicas hold the given keys and values. A node's Raft loop is the goroutine
+// that drives all of its Raft groups, and loop.Do runs a function on it.
 
 // tryPut writes key on its partition's leader and returns the result. Like a client, it retries
 // while the leadership is moving or the node is busy. It also retries after an unknown outcome,

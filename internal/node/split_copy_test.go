@@ -28,6 +28,17 @@ import (
 // A split moves part of a parent partition's slots to a new child partition. Each node copies the
 // moved keys to the child, and deletes them from the parent afterward. This file tests crashes,
 // memory limits and backups during that process.
+//
+// Slots are hash slots, as in Redis Cluster. The child takes the upper part of the parent's range,
+// starting at the slot At. A split is first reserved in the meta group, the Raft group that stores
+// the cluster's configuration, which assigns the child's number. It takes effect when the parent
+// applies a split entry from its own log. c.split(parent, child) submits that entry directly, and
+// awaitSplit waits until every node runs the child and has deleted the moved keys from the parent.
+//
+// startPeers(t, n, policy) starts n in-process nodes with in-memory disks and the given fsync
+// policy, and awaitConverged(r) waits until the cluster has settled with r replicas per partition.
+// bubble runs a test with a simulated clock and network, so sleeps take no real time.
+// awaitReplicated waits until all running replicas hold the given keys and values.
 
 // reserveSplit proposes to the meta group that parent be split at the middle of its slot range, and
 // returns the number of the new partition.

@@ -23,9 +23,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// This file tests partition splits in a cluster. Normally the meta group first reserves the number
-// of the new partition, and the parent's leader then appends a split entry to its log. Most tests
-// here submit that entry directly.
+// This file tests partition splits in a cluster. A partition owns a range of hash slots, and a
+// split moves the slots from At upward to a new partition, Into. For example, splitting slots 0 to
+// 4095 at 2048 leaves 0 to 2047 in the parent. Partitions are numbered consecutively, so Into is
+// always the current number of partitions.
+//
+// Normally the meta group, the Raft group that stores the cluster's configuration, first reserves
+// the new number, and the parent's leader then appends a split entry to its log. Most tests here
+// submit that entry directly.
+//
+// startPeers(t, n, policy) starts n in-process nodes with in-memory disks and the given fsync
+// policy, and awaitConverged(r) waits until the cluster has settled with r replicas per partition.
+// bubble runs a test with a simulated clock and network, so sleeps take no real time. powerOff(i)
+// simulates a power failure on node i, which loses its unsynced writes, and start(i) restarts the
+// node. awaitReplicated waits until all running replicas hold the given keys and values.
 
 // split submits an entry that moves the upper half of the parent's slots to the new partition into.
 // It retries until the leader has applied the split.

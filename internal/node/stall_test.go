@@ -16,6 +16,12 @@ import (
 
 // A leader whose disk hangs still sends heartbeats, so no follower would start an election. The
 // node must give up its leaderships itself, and take them back when the disk recovers.
+//
+// The test runs three in-process nodes that each replicate every partition, with simulated time
+// (bubble). Under wal.Always, a write must be synced before it is acknowledged. c.put and c.get
+// retry on whichever node currently leads, and c.hooks intercepts each node's file operations. A
+// partition's preferred leader is the node that the cluster has assigned to lead it, and
+// leadsItsShare reports whether a node leads all partitions assigned to it.
 func TestStalledDisk_NodeGivesUpItsLeadershipsUntilTheDiskRecovers(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -21,6 +21,12 @@ import (
 // This file tests leadership transfers, both those that an operator requests and those that precede
 // a shutdown. Each partition has a preferred leader, to which the cluster normally moves its
 // leadership.
+//
+// startPeers(t, n, policy) starts n in-process nodes with in-memory disks and the given fsync
+// policy, and awaitConverged(r) waits until the cluster has settled with r replicas per partition.
+// bubble runs a test with a simulated clock and network, so sleeps take no real time. HandOver is
+// the step of a graceful shutdown that moves a node's leaderships away, and the Stopping flag
+// announces the shutdown to the node's peers.
 
 // transfer asks node via to transfer the partition's leadership to node to, and retries until the
 // request succeeds.

@@ -29,6 +29,15 @@ import (
 // This file tests the verifier, which checks that the replicas of each partition hold the same
 // data. In each round, the leader appends a checksum marker to the log, every replica hashes its
 // table at that marker, and the results are stored in the meta group.
+//
+// The meta group is the Raft group that stores the cluster's configuration. All replicas hash at
+// the same log index, so a different hash means different data.
+//
+// startPeers(t, n, policy) starts n in-process nodes with in-memory disks and the given fsync
+// policy, and awaitConverged(r) waits until the cluster has settled with r replicas per partition.
+// bubble runs a test with a simulated clock and network, so sleeps take no real time. powerOff(i)
+// simulates a power failure on node i, which loses its unsynced writes, and start(i) restarts the
+// node. lookUp reads a key directly from one replica's table.
 
 // administer executes an admin request on node 0 and returns the reply.
 func (c *testCluster) administer(r wire.AdminRequest) []byte {

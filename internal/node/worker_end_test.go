@@ -23,6 +23,12 @@ import (
 
 // When the Raft loop has failed and the process is about to exit, pending and new requests must
 // fail immediately instead of hanging.
+//
+// The Raft loop is the goroutine that drives all of a node's Raft groups, so nothing would ever
+// reply to a request that is queued after it has exited. The test starts two in-process nodes with
+// simulated time (bubble), makes the loop on partition 0's leader fail, and then tries each way of
+// submitting work: a write, reads at three consistency levels, a function to run on the loop, and a
+// change to the cluster's configuration.
 func TestWorker_RequestsFailImmediatelyAfterTheLoopHasExited(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -53,7 +59,8 @@ func TestWorker_RequestsFailImmediatelyAfterTheLoopHasExited(t *testing.T) {
 				return false
 			}
 		})
-		// Simulate a session that read the status before the failure.
+		// Restore a status that says that this node leads, so that the requests below behave like
+		// those of a client that passed the leadership check just before the failure.
 		p.Raft().SetStatus(&raftgroup.Status{Leads: true, Conf: raftgroup.Alone(n.dir.Node)})
 		done := make(chan string)
 		go func() {

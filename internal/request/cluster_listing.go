@@ -23,14 +23,21 @@ func ParseSlot(arg []byte) (uint16, *resp.Error) {
 	return uint16(n), nil
 }
 
-// ClusterScan holds the arguments of CLUSTERSCAN. Each call lists keys from a single partition.
+// ClusterScan holds the arguments of CLUSTERSCAN, the variant of SCAN that covers a whole cluster.
+// Each call lists keys from a single partition, which is a range of hash slots with its own Raft
+// group. A ring.Table maps slots to partitions.
 //
-// Cursors have the same format as in Valkey, 0-{TAG}-NUMBER, where NUMBER is a native protocol
-// cursor. TAG hashes to a slot in the cursor's partition, so a client can route the cursor to the
+// Cursors have the same format as in Valkey, 0-{TAG}-NUMBER. NUMBER is the server's own ("native")
+// cursor, which holds the partition above its low CursorBits bits and the position within the
+// partition below. TAG hashes to a slot in that partition, so a client can route the cursor to the
 // right node as if it were a key.
 //
-// Partitions are scanned in ascending order. A split only ever moves keys to a partition with a
-// higher number, so the scan cannot miss a key.
+// For example, a client sends cursor 0 to any node, and receives no keys and a cursor for the start
+// of partition 0. The following calls go to that partition's node. When the partition is exhausted,
+// the reply carries a new TAG that routes to partition 1, and so on until the cursor is 0 again.
+//
+// Partitions are scanned in ascending order. When a partition splits in two, keys only ever move to
+// a partition with a higher number, so the scan cannot miss a key.
 type ClusterScan struct {
 	Scan
 	// Begins is set if the cursor is 0. Any node can handle this request, and replies with no keys
@@ -126,8 +133,9 @@ func (s *ClusterScan) WriteReply(w *resp.Writer, keys *KeyList, next uint64, slo
 		keys.Write(w)
 		return
 	}
-	// A router may not know about a recent split yet, and so cannot name a slot in the new
-	// partition. In that case, scan the current partition again.
+	// A router (a proxy without data of its own) may not know about a recent split yet, and so
+	// cannot name a slot in the new partition. In that case, clear the position bits to scan the
+	// current partition again.
 	if changedPartition && partition >= slots.Len() {
 		next = s.Cursor >> CursorBits << CursorBits
 	} else if changedPartition {

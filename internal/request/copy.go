@@ -1,7 +1,9 @@
 package request
 
-// Copy is a Request that owns its memory. The bytes in an ordinary Request belong to the front end,
-// so a backend makes a Copy if it still needs the request after Execute returns.
+// Copy is a Request that owns its memory. The keys and arguments in an ordinary Request belong to
+// the front end (the code that parses the client's protocol), which reuses its buffers as soon as
+// Backend.Execute returns. A backend (the code that executes requests) therefore makes a Copy if it
+// has to finish a request later, for example a read that must wait.
 //
 // The zero value is ready to use, and a Copy can be reused. It contains pointers into itself, so it
 // must not be copied or moved after first use.
@@ -28,6 +30,9 @@ func (c *Copy) Set(r *Request) {
 	c.Bundled = r.Bundled
 	c.Options = r.Options
 	c.Caller = r.Caller
+	// A request consists of Redis commands, the key versions that a transaction requires (Checks),
+	// single-key operations of the native protocol (Ops), or another native operation such as SCAN
+	// (Query). Copy each part, and then move its byte slices into the arena.
 	c.Commands = append(c.Commands[:0], r.Commands...)
 	for i := range c.Commands {
 		c.Commands[i].Args = c.arena.CopyArgs(r.Commands[i].Args)

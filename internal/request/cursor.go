@@ -2,27 +2,39 @@ package request
 
 import "github.com/prakashpandey/vegadb/internal/base/clusterversion"
 
-// Scan cursors come in three formats: native, short and wide.
+// A scan cursor records where a SCAN continues. It has three parts:
+//   - The partition is the shard of the keyspace that is being scanned.
+//   - The offset is a position in that partition's hash table.
+//   - The tag is a fingerprint of the table that produced the offset. Every replica iterates in its
+//     own order, so if the scan continues on another node or after a restart, the tag does not
+//     match and the partition is scanned again from its start.
 //
-// The native protocol uses the layout below. Package dataset explains the tag and the offset, both
-// of which are 0 at the start of a partition.
+// Cursors come in three formats: native, short and wide. The server and its own binary protocol use
+// the native format, in which everything below the partition is 0 at the start of a partition:
 //
 //	63     48 47 35  34 33     0
 //	partition | tag | 1 | offset
 //
-// RESP clients often convert a cursor to a floating-point number and back. JavaScript preserves 53
-// bits, but Lua's tostring preserves only 14 decimal digits. RESP clients therefore receive a
-// short, 46-bit cursor that omits the low bits of the offset. It has 44 bits of content:
+// Redis (RESP) clients often convert a cursor to a floating-point number and back. JavaScript
+// preserves 53 bits, but Lua's tostring preserves only 14 decimal digits. RESP clients therefore
+// receive a short, 46-bit cursor that omits the low bits of the offset. Nothing is lost, because a
+// page of results always ends at an offset in which those bits are 0. A short cursor has 44 bits of
+// content:
 //
 //	                      43  42 30 29     26 25   18 17     0
 //	partitions 0 to 15    0 | tag | partition | offset
 //	other partitions      1 | tag | partition         | offset
 //
+// For example, partition 2 needs only 4 bits, which leaves 26 for the 34-bit offset. The low 8 bits
+// are omitted, so offset 0x300 is stored as 3. Partition 100 needs the 12-bit field, so 16 bits are
+// omitted.
+//
 // The other two bits distinguish a short cursor from a wide one: a 1 is inserted as bit 8, and a 0
-// as bit 34.
+// as bit 34. No wide cursor has this combination, because its partition/32 field is at most 127.
 //
 // The wide format is the older, 53-bit format for RESP clients. Nodes return wide cursors until the
-// cluster reaches version 4, and always accept them. See docs/decisions/0155.
+// cluster has been upgraded to version 4 (release 0.4.0), and always accept them. See
+// docs/decisions/0155.
 //
 //	                      52        48 47 35  34 33     9 8            0
 //	partitions 0 to 31    partition   | tag | 1 | offset                  as in the native protocol

@@ -17,9 +17,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// This file defines the boundary between a server and its engine, which executes requests against
-// the node's data. The server calls the engine through Engine, and the engine calls back through
-// Host.
+// This file defines the boundary between a server, which handles client connections and pub/sub,
+// and its engine, which executes requests against the node's data. The server calls the engine
+// through Engine. Scripts and transactions run inside the engine but can also use commands such as
+// INFO and PUBLISH, so the engine calls back through Host.
+//
+// A script or transaction publishes its messages only when it commits. They reach subscribers in
+// one of two ways. If the commit's log entries contain the messages, the engine calls
+// ExpectMessages and then AwaitMessages. Otherwise, it passes them to Publish.
 
 // Environment holds the dependencies that a server provides to its Engine. All fields are required.
 type Environment struct {
@@ -56,8 +61,8 @@ type Host interface {
 	// ownership of messages. token identifies the commit.
 	//
 	// The messages may reveal writes up to the given log position, so subscribers do not receive
-	// them until the log is safe up to that position. On a standalone node, Publish does not block
-	// and may be called while keys are locked.
+	// them until the log is as durable up to that position as the fsync setting requires. On a
+	// standalone node, Publish does not block and may be called while keys are locked.
 	Publish(ctx context.Context, token uint64, messages []Message, position uint64)
 	// ExpectMessages is called at the start of a commit whose log entries contain messages. It does
 	// not block.
@@ -85,8 +90,10 @@ type Message struct {
 }
 
 // Engine is the subset of *engine.Engine that a server uses. See package engine for the
-// documentation of its methods. Routers do not have an Engine.
+// documentation of its methods. A router, which is a server that only forwards requests and stores
+// no data, does not have an Engine.
 type Engine interface {
+	// Connect returns the backend that executes the requests of one client connection.
 	Connect(client Client) LocalBackend
 
 	// The server calls these methods to forward events from its node.

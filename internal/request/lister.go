@@ -36,8 +36,8 @@ const (
 	freePartitions = 64
 )
 
-// KeySource supplies the keys for a Lister. It may represent a node's tables, a script's workspace
-// or a whole cluster.
+// KeySource supplies the keys for a Lister. It may represent a node's tables, a running script's
+// private view of the data, or a whole cluster.
 type KeySource interface {
 	// Walk visits approximately limit entries that pass the filter, starting at cursor. It returns
 	// the next cursor, or 0 if it has reached the end.
@@ -50,11 +50,15 @@ type KeySource interface {
 	KeyCounts(db int) []int64
 }
 
-// Lister executes a single command that lists keys, such as KEYS, SCAN or RANDOMKEY.
+// Lister executes a single command that lists keys, such as KEYS, SCAN or RANDOMKEY. The keyspace
+// is divided into partitions, which it visits in order. Its position is a cursor that holds the
+// partition number above the low CursorBits bits, and an offset into that partition's hash table
+// below. All Redis databases share these tables, so a walk has to skip the entries of other
+// databases.
 //
-// It works in steps. Each step copies a few keys while their lock stripe is held, and matches them
-// against the pattern only after the lock has been released. A slow pattern match therefore does
-// not block other clients.
+// A Lister works in steps. Each step copies a few keys while their part of the table is locked, and
+// matches them against the pattern only after the lock has been released. A slow pattern match
+// therefore does not block other clients.
 type Lister struct {
 	Source         KeySource
 	Remote         bool // whether each Walk sends a request to another node
@@ -214,6 +218,11 @@ func (l *Lister) clusterScan(w *resp.Writer, args [][]byte) (err error) {
 // page adds one page of keys to l.list and returns the next cursor. The page ends after COUNT
 // entries, or earlier if it reaches a limit on its size or on the work done. If onePartition is
 // set, it also ends at a partition boundary.
+//
+// Work is limited by a budget of steps. For example, a local SCAN with COUNT 160 may take 11 steps
+// of up to 64 entries. A step that reaches the end of a partition does not use up the budget at
+// first (see freePartitions), so that a run of nearly empty partitions does not produce a series of
+// empty pages.
 func (l *Lister) page(onePartition bool) (next uint64, err error) {
 	next = l.Args.Cursor
 	count := l.Args.Count
@@ -317,8 +326,9 @@ func (l *Lister) randomCursor() (uint64, error) {
 			partition = i
 		}
 	}
-	// An offset is valid only together with the tag of the partition's table. Take one step to
-	// obtain a cursor that contains the tag.
+	// An offset is valid only together with the cursor's tag, which is a fingerprint of the
+	// partition's hash table. Take one step to obtain a cursor that contains the tag, and then
+	// replace its offset.
 	start := uint64(partition) << CursorBits
 	cursor := start
 	err := l.step(&cursor, 1, func([]byte) {})

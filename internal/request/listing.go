@@ -13,8 +13,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// This file parses the arguments and builds the replies of commands that list keys. Both backends
-// use it.
+// This file parses the arguments and builds the replies of commands that list keys, such as KEYS
+// and SCAN. It is used both for a node's own data and for listings that cover a cluster.
+//
+// A list of keys can be huge, so its memory is charged to a resp.Account, the budget from which a
+// connection takes memory (Take) and to which it returns it (Give).
 
 // ScanPageBytes is the size at which a scan page ends. It applies to native scans, and to SCAN
 // commands that are not long scans (see IsLongScan).
@@ -29,7 +32,7 @@ const (
 
 // Scan holds the arguments of SCAN.
 type Scan struct {
-	Cursor  uint64        // in native format
+	Cursor  uint64        // converted to the internal 64-bit format
 	Count   int           // at least 1
 	Pattern []byte        // nil matches all keys
 	Glob    *glob.Pattern // compiled form of Pattern
@@ -187,10 +190,10 @@ func (l *KeyList) Write(w *resp.Writer) {
 	w.Raw(l.encoded.Buf)
 }
 
-// ListedSlot is used to route an AboutAllKeys command to a single partition. It returns a slot in
-// the partition that holds every key the command could match. For example, KEYS {shop}:* can match
-// only keys in the slot of "shop". If the keys could be in several partitions, it returns
-// ErrOnePartition.
+// ListedSlot is used to route a command that covers all keys, such as KEYS or SCAN, to a single
+// partition (a range of hash slots). It returns a slot in the partition that holds every key the
+// command could match. For example, KEYS {shop}:* can match only keys in the slot of "shop". If the
+// keys could be in several partitions, it returns ErrOnePartition.
 func ListedSlot(slots *ring.Table, spec *command.Spec, args [][]byte) (uint16, error) {
 	var pattern []byte
 	switch spec.Tag {

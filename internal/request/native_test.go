@@ -8,16 +8,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// A front end decodes every frame into the same struct, so a field whose flag is not set may still
-// hold a value from an earlier frame.
+// SetFrame translates the header of a native (binary protocol) request, called a frame, into
+// Request.Options. Each optional header field has a flag that marks it as present. The server
+// decodes every frame into the same struct, so a field whose flag is not set may still hold a value
+// from an earlier frame, and must be ignored.
+//
+// The test uses a PUT with arbitrary but distinct values. Sequence and Acknowledged let the server
+// detect a retry, and After and AfterPartition identify an earlier request that must take effect
+// first.
 func TestSetFrame_IgnoresFieldsWithoutTheirFlag(t *testing.T) {
 	frame := wire.Request{
 		Op: wire.OpPut, DeadlineMs: 30, Consistency: wire.SessionReads, Acks: wire.AcksLeader,
 		Durability: wire.DurabilityAlways, Sequence: 7, Acknowledged: 5, After: 6, AfterPartition: 3,
 		Flags: wire.FlagDeadline | wire.FlagConsistency | wire.FlagDurability | wire.FlagSession | wire.FlagAfter,
 	}
-	// With the flags set, each field must reach Options. WantsIndex follows from SessionReads, and
-	// InStream from FlagAfter.
+	// With the flags set, each field must reach Options. Two options are derived: WantsIndex,
+	// because a client that uses SessionReads needs each reply's log index for its next read, and
+	// InStream, because a request with a predecessor is part of an ordered sequence.
 	var r Request
 	r.SetFrame(&frame)
 	want := Options{
@@ -32,13 +39,18 @@ func TestSetFrame_IgnoresFieldsWithoutTheirFlag(t *testing.T) {
 
 	// Clear the flags but leave the fields. Only the defaults for a native write may remain.
 	frame.Flags = 0
-	frame.OpFlags = wire.WriteIfPresent // the same bit as wire.CommandAwait
+	// This PUT flag uses the same bit as wire.CommandAwait, so SetFrame must not mistake it for
+	// that flag and set Options.Awaits.
+	frame.OpFlags = wire.WriteIfPresent
 	r.SetFrame(&frame)
 	if want := (Options{Native: true, DeclaresWrite: true}); r.Options != want || r.Level != wire.Linearizable {
 		t.Errorf("without flags: Options = %+v and Level = %d, want %+v and Linearizable", r.Options, r.Level, want)
 	}
 }
 
+// A Copy keeps a request after the connection has reused its read buffer, so it must not share the
+// scan's key prefix with the original. When the Copy is reused, it must not keep the old query
+// either.
 func TestCopy_OwnsThePrefixOfAScan(t *testing.T) {
 	input := []byte("shop:")
 	var c Copy
@@ -54,8 +66,9 @@ func TestCopy_OwnsThePrefixOfAScan(t *testing.T) {
 	}
 }
 
-// Routers from release 0.3.0 send these requests without the client's consistency level, so the
-// server must default to linearizable.
+// Routers (proxies without data of their own) from release 0.3.0 forward these requests without the
+// client's consistency level. The client may have asked for the strongest level, so the server must
+// default to linearizable.
 func TestSetFrame_DefaultsScriptsAndRouterScansToLinearizable(t *testing.T) {
 	// A script arrives as a COMMAND that is not declared read-only.
 	script := wire.Request{Op: wire.OpCommand}

@@ -10,8 +10,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// This file checks permissions for each kind of request. The access rules themselves are
-// implemented in package auth.
+// This file checks permissions for each kind of request. The access rules themselves are Redis
+// ACLs, which package auth implements.
+//
+// A Redis command is checked directly, using its entry in the command table (command.Spec). The
+// operations of VegaDB's native binary protocol have no ACL names of their own, so each is checked
+// as an equivalent action. For example, a native PUT requires the same permission as SET (see
+// ActionOf).
+//
+// A nil Caller.User means that no checks are needed. Keys are in stored form, which includes a
+// prefix for their database.
 
 // Check returns an error if the caller is not allowed to run a command, or if the command's
 // arguments are too large. Every command goes through either Check or CheckIn, whether it is sent
@@ -35,8 +43,8 @@ func (r *Request) Check(spec *command.Spec, args [][]byte, maxValue int64) error
 	return spec.Validate(args, maxValue)
 }
 
-// CheckAt is the variant of Check that backends use. It also rejects a command that requires a
-// newer cluster version.
+// CheckAt is like Check, but also rejects a command that the cluster cannot run until it has been
+// upgraded to a newer version. Backends, which execute requests, use this variant.
 func (r *Request) CheckAt(version *clusterversion.Gate, cmd *Command, maxValue int64) error {
 	if err := r.Check(cmd.Spec, cmd.Args, maxValue); err != nil {
 		return err
@@ -56,8 +64,8 @@ func (c *Caller) CheckIn(db int, spec *command.Spec, args [][]byte, maxValue int
 
 // writesToStandby reports whether a command is one of those used to copy changes into a standby,
 // which is a cluster that mirrors another cluster. These commands require administrator
-// permissions, because they bypass other checks. For example, the ops inside a VEGA REPLAY are not
-// authorized individually.
+// permissions, because they bypass other checks. For example, VEGA REPLAY applies a list of the
+// other cluster's writes without authorizing them individually.
 func writesToStandby(spec *command.Spec, args [][]byte) bool {
 	restoresFunctions := len(args) == 4 && spec.Tag == command.TagFunctionRestore
 	return spec.Tag == command.TagVegaReplay || (restoresFunctions && bytes.EqualFold(args[3], []byte("replay")))
@@ -140,8 +148,9 @@ func ScanShows(user *auth.User, flags uint8, key []byte, typed bool) bool {
 	return user.MayOnKey(auth.Get, key, 0)
 }
 
-// authorizeWatch returns an error unless user may read every key that a native WATCH or HISTORY
-// request could reveal.
+// authorizeWatch returns an error unless user may read every key that a native WATCH (which waits
+// for changes to a key or prefix) or HISTORY (which reads past changes) could reveal. Here, a nil
+// user is one that has been deleted.
 func authorizeWatch(user *auth.User, op wire.Op, key []byte, isPrefix bool) error {
 	switch {
 	case user == nil:

@@ -8,7 +8,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Reply is the result of a Request.
+// Reply is the result of a Request. It is filled in by the backend, which executes the request, and
+// sent by the connection, which speaks either RESP or VegaDB's native binary protocol.
+//
+// A reply is either complete when Backend.Execute returns, or deferred, for example until a write
+// has been committed. For a deferred reply, the backend obtains a Reply from Client.Defer, fills it
+// in later on any goroutine, and calls Done. The connection's goroutine then runs Step, if there is
+// one, and appends the reply to its output.
+//
+// Replies that have not been sent yet are charged to their connection, which means that their
+// memory counts against the server's buffer-limit setting.
 type Reply struct {
 	// W receives the RESP reply, including any errors returned by commands. For a native operation,
 	// it receives the frame body. The backend appends to W.Buf.
@@ -53,7 +62,7 @@ type Reply struct {
 	// Pooled is set if W.Buf came from package buffers and the backend keeps no reference to it.
 	// The session then returns the buffer to the pool once the reply is in the output.
 	Pooled bool
-	// Owner is set by Client.Defer.
+	// Owner is the object that Done notifies. It is set by Client.Defer.
 	Owner interface{ Deliver() }
 }
 
@@ -113,9 +122,10 @@ func (r *Reply) ChargeListing(client Client, isScan bool) {
 	r.Charge(client)
 }
 
-// MarkUnrecorded tells a native client that the partition did not store this reply under the
-// request's idempotency key. The reply then describes only this attempt, and another attempt may
-// have modified data. The protocol signals this by reusing the ReplyRetryAfter flag.
+// MarkUnrecorded tells a native client that this reply was not stored. Normally, the server stores
+// a write's reply under the client's idempotency key, so that every retry receives the same reply.
+// An unrecorded reply describes only this attempt, and another attempt may have modified data. The
+// protocol signals this by reusing the ReplyRetryAfter flag.
 func (r *Reply) MarkUnrecorded() { r.Head.Flags |= wire.ReplyRetryAfter }
 
 // BeginLimit limits the next reply written to w to the given number of bytes. The limit applies
@@ -163,7 +173,8 @@ func (w *Window) Widen() {
 }
 
 // Size returns the number of requests that may be pending. The result does not exceed limit, and is
-// small enough that the expected replies fit in budget bytes.
+// small enough that the expected replies fit in budget bytes. For example, after a 1 MiB reply, a
+// budget of 8 MiB allows at most 8 requests.
 func (w *Window) Size(limit int, budget int64) int {
 	limit = min(limit, w.Allowed)
 	if w.Largest > 0 {

@@ -11,15 +11,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
+// This file routes and authorizes the FT.* commands, which create and query search indexes as in
+// RediSearch. An index covers the keys that start with certain prefixes, and calls them documents.
+//
 // FT.* commands name an index instead of keys, so they need special routing. Any node can execute a
 // query. The other FT.* commands are routed as if they named the key that stores the selected
 // database's index definitions.
 //
-// A proxy cannot authorize these commands, because only the index definition determines which keys
-// they cover. It therefore forwards the user's permissions and the selected database along with the
-// command:
+// A proxy (a server that forwards a request to another node) cannot authorize these commands,
+// because only the index definition determines which keys they cover. It therefore wraps the
+// command in VEGA AS, an internal command that runs another one with a given user's permissions:
 //
 //	VEGA AS rules 3 shop 10.0.0.7:50112 "~shop:* +@search" SELECT 3 FT.SEARCH products *
+//
+// Here, "rules 3" announces three words: the user's name, the client's address and the user's ACL
+// rules. SELECT 3 names the database, and the client's command follows.
 
 // ErrSearchInMulti is returned for an FT.* command inside a transaction. It must not be modified.
 var ErrSearchInMulti = resp.Err(

@@ -12,13 +12,18 @@ import (
 // frame together with any reply.
 const maxUsedKeysBytes = 256 << 10
 
-// UsedKeys is a Tracker that collects the keys that a script or transaction reads and writes.
+// UsedKeys collects the keys that a script or transaction reads and writes. It implements Tracker,
+// the interface through which a running request reports each key that it uses.
 //
-// Client-side caching needs to know these keys, but a proxy that forwards the request cannot
-// determine them from its arguments. The proxy therefore sets wire.CommandUsedKeys, and the node
-// returns the keys as an additional RESP value after the reply:
+// Client-side caching (CLIENT TRACKING) needs these keys in order to send invalidations. A server
+// that forwards the request to another node cannot determine them from the arguments, because a
+// script may access keys that it did not declare. That server therefore sets wire.CommandUsedKeys,
+// and the executing node returns the keys as an additional RESP value after the reply:
 //
 //	[[read key ...] [written key, log index of the write ...]]
+//
+// For example, a script that reads a and then writes b in Raft log entry 17 produces [[a] [b 17]].
+// The forwarding server passes this value to ReportUsedKeys.
 type UsedKeys struct {
 	mu      sync.Mutex
 	read    map[string]struct{}

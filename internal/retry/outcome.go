@@ -30,12 +30,17 @@ func (o Outcome) Unanswered() bool {
 func (o Outcome) Lost() bool { return o == LostUnsent || o == LostSent || o == Stalled }
 
 // Request holds the properties of a request that determine whether it can be retried.
+//
+// A client can make a write safe to retry by tagging it with a session ID and a sequence number.
+// The server stores the result under that pair, and returns it instead of executing the write
+// again. The session usually belongs to the client itself, but a proxy that forwards a write uses
+// the session of the original sender.
 type Request struct {
 	Writes      bool // may change data or settings
 	Numbered    bool // has a session and sequence number, so the server can detect a retry
 	OwnsSession bool // the session belongs to this client, which may replace it
-	NoRedirect  bool // cannot be redirected to another node
-	Pinned      bool // cannot be moved to another connection
+	NoRedirect  bool // cannot go to another node, like a batch that spans partitions
+	Pinned      bool // cannot change connections, like the next page of a scan
 }
 
 // Idempotent reports whether the request is safe to retry even if it may already have been

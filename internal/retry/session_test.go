@@ -10,8 +10,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
+// A Session numbers a client's writes so that the server can recognize a retry. The client releases
+// a number once it no longer needs that write's result. The watermark (Acked) is the highest number
+// up to which all writes have been released, and tells the server which results it may discard. For
+// example, after writes 1, 2 and 4 are released, the watermark is 2, and releasing 3 moves it to 4.
+//
 // The test assigns and releases sequence numbers in random order, and checks that the watermark
-// always stays just below the oldest outstanding write.
+// always stays just below the oldest outstanding write. A session is full when Window numbers have
+// been assigned above the watermark.
 func TestSession_WatermarkStopsAtTheOldestOutstandingWrite(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		s := &Session{}
@@ -88,8 +94,9 @@ func TestSession_IDUsesTheServersClock(t *testing.T) {
 	}
 }
 
-// A session first stops accepting new writes, and later stops allowing retries. Both must happen
-// long before the server discards it.
+// A session stops accepting new writes at the age Ages.Use, and stops allowing retries at
+// Ages.Retry. Both must happen long before the server discards it after 10 minutes, because the two
+// clocks may differ.
 func TestSession_ExpiresWellBeforeTheServersLimit(t *testing.T) {
 	ages := DefaultAges()
 	created := time.Unix(5000, 0)
@@ -110,6 +117,10 @@ func TestSession_ExpiresWellBeforeTheServersLimit(t *testing.T) {
 	}
 }
 
+// When the server rejects a session as too old, NeedsResync decides whether the client should
+// reconnect to read the server's clock again. That helps only if the client considers the session
+// young, so that its estimate of the clock must be wrong, and if the last reading is older than
+// Ages.Resync.
 func TestSession_NeedsResyncOnlyWithAYoungSessionAndAnOldClockReading(t *testing.T) {
 	ages := DefaultAges()
 	created := time.Unix(5000, 0)

@@ -16,8 +16,20 @@ const (
 	MaxRenewals        = 2
 )
 
-// State is the retry state of one request. The zero value represents a request that has not been
-// attempted yet.
+// State is the client's retry state for one request. The zero value represents a request that has
+// not been attempted yet. After each attempt, the caller sets Outcome and Status, and calls
+// Retriable to find out whether to retry, Next to plan the retry, and Resend once it has chosen a
+// connection.
+//
+// The main concern is that a write must not take effect twice. To prevent this, the client tags
+// each write with a session ID and a sequence number (Request.Numbered), and the server returns the
+// stored result if it sees the same pair again. Sessions expire, so the client sometimes has to
+// move a write to a new one. That is safe only if no earlier attempt can have been executed.
+//
+// For example, suppose that the connection breaks after an increment was sent (LostSent). Retriable
+// sets MayHaveExecuted and allows a retry with the same number. If that retry fails with
+// SESSION_EXPIRED, Retriable returns false and Unknown returns true. Had the first attempt failed
+// before anything was sent (LostUnsent), the write would move to a new session instead.
 type State struct {
 	// Outcome and Status describe the latest attempt. The caller sets both.
 	Outcome Outcome
@@ -48,8 +60,10 @@ func (s *State) Unknown(r Request) bool {
 }
 
 // Retriable reports whether retrying the request is both safe and potentially useful. A retry is
-// safe if nothing was executed or if the request is idempotent. As a side effect, Retriable sets
-// MayHaveExecuted if the latest attempt may have been executed.
+// safe if nothing was executed or if the request is idempotent, meaning that it is a read or a
+// numbered write. A pinned request, such as the next page of a scan, cannot move to another
+// connection. As a side effect, Retriable sets MayHaveExecuted if the latest attempt may have been
+// executed.
 //
 // The argument open is false once the client has been closed and can no longer create connections.
 func (s *State) Retriable(r Request, open bool) bool {
@@ -163,7 +177,9 @@ const (
 // for the request, or nil.
 func (s *State) Resend(r Request, session *Session, hasSessions bool, ages Ages, now time.Time) Permission {
 	if mutant.On(mutant.RepeatAsNew) && s.MayHaveExecuted && session != nil {
-		return Renumber // injected bug: treat the write as never executed
+		// Builds that test the test suite can enable this deliberate bug, which treats the write as
+		// never executed. In other builds, mutant.On is always false.
+		return Renumber
 	}
 	switch {
 	// A forwarded write carries its owner's session, which prevents a second execution only on a

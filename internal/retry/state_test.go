@@ -9,7 +9,16 @@ import (
 	"pgregory.net/rapid"
 )
 
-// These are the kinds of request that the retry rules distinguish.
+// These tests cover State, which decides whether and when a client retries a request. State.Outcome
+// records how the latest attempt ended, and State.Status is the server's reply, if there was one. A
+// write is safe to repeat only if it is numbered, which means that it carries a session ID and a
+// sequence number by which the server recognizes a retry.
+//
+// In Retriable(r, open), open is false for a closed client. In Next(elsewhere, hint, random),
+// elsewhere is true if a redirect named another node, hint is a delay that the server requested,
+// and random selects the jitter, from half of the delay (0) to all of it (1<<64-1).
+//
+// The variables below are the kinds of request that the retry rules distinguish.
 var (
 	read           = Request{}
 	noSession      = Request{Writes: true}                                    // a write without a session

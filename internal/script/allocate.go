@@ -3,8 +3,17 @@ package script
 import lua "github.com/yuin/gopher-lua"
 
 // This file contains the helpers that native functions (Lua functions implemented in Go) use to
-// create Lua values. Each helper reports the size of its value to the meter, which enforces the
-// script's memory limit, and allocates from the machine's reusable arena where possible.
+// create Lua values. Their receiver L is the running Lua state. A native function pushes its
+// results onto L's stack and returns their count.
+//
+// Before it allocates, a helper calls L.reserve with the estimated size. This informs the meter,
+// which enforces the script's memory limit and raises a Lua error if it is exceeded. The estimates
+// use the sizes of the interpreter's (gopher-lua's) structures: slotBytes for an array element or
+// string header, tableBytes for an empty table, and entryBytes for a hash entry. A table keeps
+// integer keys below arrayLimit in its array part, and all other keys in its hash part.
+//
+// Where possible, values come from L.arena, a block of memory that is reused from one script to the
+// next.
 
 // pushNumber pushes f as the only result of a native function, and returns 1.
 func (L thread) pushNumber(f float64) int {
@@ -27,8 +36,9 @@ func (L thread) substring(part string) lua.LValue {
 	return L.arena.text(bytesOf(part))
 }
 
-// pushBuffer pushes b as a string and returns 1. The caller must have built b by starting with
-// arena.buffer and extending it with thread.grow.
+// pushBuffer pushes b as a string and returns 1. The caller must have built b by starting with the
+// scratch space arena.buffer and extending it with thread.grow, which reserves memory whenever it
+// reallocates.
 func (L thread) pushBuffer(b []byte) int {
 	L.reserve(min(len(b), len(L.arena.buffer))) // grow already reserved the rest
 	L.Push(L.arena.text(b))
@@ -77,15 +87,16 @@ func (L thread) addEntry(t *lua.LTable, key, v lua.LValue) {
 	}
 }
 
-// closure is like native, but for a function that captures Lua values. Passing those values as
-// upvalues lets the meter find and count them.
+// closure wraps f in a Lua function value, for a function that captures Lua values. The meter
+// measures a script by walking its Lua values and cannot see inside a Go closure, so the captured
+// values must also be passed as upvalues.
 func (vm *machine) closure(f function, upvalues ...lua.LValue) *lua.LFunction {
 	return vm.state.NewClosure(metered(f), upvalues...)
 }
 
-// metered adapts f to gopher-lua's calling convention. It also releases f's temporary reservations
-// when f returns, because by then every value that f created is either reachable from the script or
-// garbage.
+// metered adapts f to gopher-lua's calling convention. It also releases f's temporary reservations,
+// which accumulate in meter.building, when f returns. By then, every value that f created is either
+// reachable from the script or garbage.
 func metered(f function) lua.LGFunction {
 	return func(state *lua.LState) int {
 		m := state.Context().(*meter)

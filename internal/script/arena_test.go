@@ -10,6 +10,10 @@ import (
 // These tests cover the arena, which supplies the tables, strings and numbers that a script creates
 // and is reused by the next run to avoid allocations. A value must stay intact until its run ends,
 // and must never be visible to a later run.
+//
+// Consecutive runs on one Engine use the same arena. The helper load compiles a script, and
+// evaluate runs one and returns its raw RESP reply, so ":0\r\n" is the integer 0. echo is a fake
+// command handler that supports only ECHO and PING.
 
 // The first script fills every kind of arena table and sets metatables. The second script reuses
 // those tables and counts the leftover entries that it can see, which must be 0.

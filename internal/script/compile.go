@@ -41,8 +41,13 @@ type chunk struct {
 // nameMark is the prefix of every source name that is passed to the VM.
 const nameMark = "\x00script"
 
-// compile parses, rewrites, compiles and links source. The number identifies the chunk among those
-// loaded in one VM. The script itself is chunk 0.
+// compile turns source into a chunk in four steps. It parses the source with gopher-lua, the Lua
+// interpreter that this package builds on. It rewrites the syntax tree to avoid constructs that
+// gopher-lua evaluates differently from Lua 5.1, and compiles the tree to bytecode. Finally, it
+// links the bytecode, which replaces lookups of library functions such as redis.call with
+// constants.
+//
+// The number identifies the chunk among those loaded in one VM. The script itself is chunk 0.
 func compile(source, name string, number int, l linker) (c *chunk, err error) {
 	defer func() {
 		// gopher-lua's compiler panics when the source exceeds one of its limits. Recovering is
@@ -101,7 +106,9 @@ func compileCost(source string, limit int) int {
 		switch {
 		case err != nil, token.Type == parse.EOF:
 			return cost
-		case token.Type == parse.TFunction, token.Type == parse.TBreak: // see rewriter.loop
+		case token.Type == parse.TFunction, token.Type == parse.TBreak:
+			// The rewriter may add a dummy function to a loop that contains a break, so a break
+			// costs as much as a function.
 			cost += functionCost
 		case slices.Contains(blockTokens, token.Type):
 			cost += blockCost
@@ -112,8 +119,12 @@ func compileCost(source string, limit int) int {
 }
 
 // fixConstructors repairs the bytecode of table constructors. Each SETLIST instruction stores the
-// next block of 50 elements, and its C operand is the block number. gopher-lua emits the wrong
-// block number when a named field or a call follows a multiple of 50 elements, and for blocks above 511.
+// next block of 50 elements. Its operand A is the table's register, B is the number of elements,
+// and C is the block number. For example, a list of 120 elements needs blocks 1, 2 and 3.
+//
+// gopher-lua emits the wrong block number when a named field or a call follows a multiple of 50
+// elements, and for blocks above 511. fixConstructors therefore counts the blocks of each table
+// itself. It replaces a redundant instruction with filler, a no-op that the linker removes.
 func fixConstructors(p *lua.FunctionProto) {
 	// The C operand occupies 9 bits, starting at bit 9 of the instruction.
 	const maxC = 0x1ff

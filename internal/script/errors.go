@@ -8,9 +8,22 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// This file raises errors from native functions, and translates the errors of gopher-lua's VM into
-// the messages that Lua 5.1 would produce. Scripts can inspect these messages through pcall, so the
-// wording must match Redis.
+// This file raises errors from native functions (Lua functions implemented in Go), and translates
+// the errors of the interpreter, gopher-lua, into the messages that Lua 5.1 would produce. Scripts
+// can inspect these messages through pcall, so the wording must match Redis.
+//
+// Lua's messages name the offending variable, which requires knowing the instruction that failed.
+// gopher-lua reports only a source name and a line, so the compiler stores other information in
+// them: the name is nameMark followed by the number of a chunk (a compiled piece of source), and
+// the line is the index of an instruction in that chunk.
+//
+// For example, if t.x is nil, then t.x.y fails with gopher-lua's "attempt to index a non-table
+// ...". translateVMError locates the instruction, picks the operand (A, B or C) that holds the
+// indexed value, and calls describe to find out where that value came from. The result is
+// "user_script:1: attempt to index field 'x' (a nil value)".
+//
+// The receiver L is the running Lua state. Raising an error panics, so functions such as fail never
+// return.
 
 // site returns the chunk and the current instruction of the function at the given level of the call
 // stack. Level 0 is the running function and level 1 is its caller. If that function is native, ok

@@ -7,9 +7,14 @@ import (
 
 // This file implements string.format. Lua delegates formatting to C's sprintf, so the code
 // reproduces the behavior of sprintf instead of using package fmt.
+//
+// L is the running Lua state. Its check methods return the argument with the given number, counting
+// from 1, and fail and badArgument raise a Lua error and do not return. The result is built in a
+// reusable scratch buffer, and L.grow extends it while charging the memory to the script.
 
 // directive is a parsed conversion specification, such as %5.1f.
 type directive struct {
+	// These fields are the flags '-', '+', ' ', '#' and '0', in that order.
 	left, plus, blank, alt, zero bool
 	width, prec                  int // prec is -1 if no precision was given
 	verb                         byte

@@ -8,18 +8,22 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// An instance is the result of running the code of a function library (see Library) in one machine,
-// which is a reusable Lua state. It consists of the registered callbacks and everything that is
-// reachable from them. The machine caches the instance so that it does not have to run the whole
-// library again for every call.
+// An instance is the result of running the code of a function library (as passed to FUNCTION LOAD)
+// in one machine, which is a reusable Lua state. It consists of the registered callbacks and
+// everything that is reachable from them. The machine caches the instance so that it does not have
+// to run the whole library again for every call.
 //
 // Every call must nevertheless start from the same state, so the machine undoes a call's changes
 // afterward. Lua has only two kinds of mutable state:
-//
 //   - The library's local variables (upvalues) are reset to their initial values.
 //   - Tables are copy-on-write. A frozen table is an empty proxy whose metatable forwards reads to
-//     the real contents, as in machine.seal. On the first write the table is thawed, which turns it
-//     into an ordinary table with a copy of the contents.
+//     the real contents. On the first write the table is thawed, which turns it into an ordinary
+//     table with a copy of the contents.
+//
+// For example, suppose that a library declares "local seen = {}" and its function executes "seen.x
+// = 1". Because the proxy is empty, Lua calls its __newindex metamethod, assignFrozen, which thaws
+// the table and then assigns to it. After the call, undoChanges turns the table back into a proxy,
+// so the next call finds seen.x to be nil again.
 type instance struct {
 	callbacks map[string]*lua.LFunction
 	variables map[*lua.Upvalue]lua.LValue // initial values of the assignable upvalues
@@ -67,7 +71,9 @@ func (vm *machine) callback(s *Script) (*lua.LFunction, *lua.ApiError) {
 		cache.current = cache.freeze(registered.callbacks)
 		cache.byCode[s.chunk] = cache.current
 		cache.charge(s.instanceBytes)
-		// The cached instance alone must not cause the machine to be discarded as too large.
+		// A machine is discarded after its run if meter.grew is set, which means that it retained
+		// more than idleBytes. Measure again now that the instance is frozen, so that the cached
+		// instance alone does not cause this.
 		vm.meter.grew = vm.reachable(idleBytes) > idleBytes
 	}
 	return registered.callbacks[s.function], nil

@@ -10,9 +10,16 @@ import (
 )
 
 // jsonReader is the recursive descent parser behind cjson.decode. It converts JSON text directly to
-// Lua values, with one token of lookahead. On invalid input it raises a Lua error, which unwinds
-// the parser, so its methods do not return errors. The messages use the same token names as Lua
-// CJSON.
+// Lua values, with one token of lookahead. On invalid input it calls fail to raise a Lua error,
+// which unwinds the parser, so its methods do not return errors. The messages use the same token
+// names as Lua CJSON.
+//
+// The embedded jsonOptions are the script's cjson settings. The embedded thread is the running Lua
+// state, whose helpers (newTable, addEntry, substring, grow and so on) create values and charge
+// their memory to the script.
+//
+// The parser reads bytes with byteAt, which returns 0 past the end of the input. As in C, a zero
+// byte therefore ends the text.
 type jsonReader struct {
 	*jsonOptions
 	thread

@@ -12,6 +12,15 @@ import (
 // function baseX implements the Lua function x, as described in section 5.1 of the Lua 5.1
 // reference manual. It reads its arguments from the stack of L, pushes its results, and returns
 // their count.
+//
+// The check and opt methods of L return a required or optional argument, counting from 1. fail,
+// badArgument and raise throw a Lua error and do not return. protect calls a function and catches
+// its error. reserve, work and tick charge memory and CPU time to the script.
+//
+// Scripts must not modify globals or libraries, so they see those tables through read-only proxies,
+// which are empty tables whose metatable forwards reads. seal creates a proxy, and unwrap and
+// readTable return the table behind it. The tables of a function library use copy-on-write proxies,
+// which thaw and ensureWritable turn into ordinary tables.
 var baseFunctions = map[string]function{
 	"assert":         baseAssert,
 	"collectgarbage": baseCollectGarbage,

@@ -10,7 +10,10 @@ import (
 )
 
 // bitFunctions implements LuaJIT's bit library, which Redis exposes to scripts. All operations work
-// on 32-bit integers and return signed results.
+// on 32-bit integers and return signed results, so bit.bnot(0) is -1.
+//
+// Each function reads its arguments from the stack of the Lua state L, where they are numbered from
+// 1 to L.GetTop(). It pushes its result and returns the number of results.
 var bitFunctions = map[string]function{
 	"tobit":   func(L thread) int { return pushBits(L, L.bits(1)) },
 	"bnot":    func(L thread) int { return pushBits(L, ^L.bits(1)) },
@@ -26,8 +29,13 @@ var bitFunctions = map[string]function{
 	"tohex":   bitToHex,
 }
 
-// bits returns argument n rounded to an integer, modulo 2^32. Adding 1.5 · 2^52 shifts the integer
-// part into the low bits of the floating-point representation.
+// bits returns argument n rounded to an integer, modulo 2^32. It raises a Lua error if the argument
+// is not a number.
+//
+// Adding 3<<51, which is 1.5 · 2^52, produces a float64 between 2^52 and 2^53. In that range the
+// last bit of the mantissa is worth exactly 1, so the addition rounds the argument and leaves it in
+// the low bits. For example, -1 borrows from the constant and leaves 0xffffffff, its two's
+// complement.
 func (L thread) bits(n int) uint32 {
 	return uint32(math.Float64bits(L.checkNumber(n) + 3<<51))
 }

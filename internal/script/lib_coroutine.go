@@ -3,9 +3,12 @@ package script
 import lua "github.com/yuin/gopher-lua"
 
 // coroutineFunctions implements the coroutine library described in section 5.2 of the Lua 5.1
-// reference manual. Each coroutine is a gopher-lua thread (an LState) that shares the script's
-// meter, so the same limits apply to it. Much of this file works around differences between
-// gopher-lua's threads and Lua's.
+// reference manual. Each coroutine is a thread (an LState) of the interpreter, gopher-lua. It
+// shares the script's meter, which enforces the memory and CPU limits, so the same limits apply to
+// it. Much of this file works around differences between gopher-lua's threads and Lua's.
+//
+// Each function reads its arguments from the stack of L, pushes its results, and returns their
+// count. L.LState is the thread that is currently running, and L.state is the script's main thread.
 var coroutineFunctions = map[string]function{
 	"create": func(L thread) int { L.Push(L.newThread()); return 1 },
 	"resume": func(L thread) int {
@@ -50,6 +53,10 @@ var coroutineFunctions = map[string]function{
 // gopher-lua's Resume cannot return zero values, and substitutes a single nil. To work around this,
 // a coroutine always passes one extra value before its own. That value is the number of results
 // that the call to yield expects from the next resume, or lua.MultRet.
+//
+// For example, "local a, b = coroutine.yield('x')" yields 2 and 'x'. resume returns only 'x' to the
+// script, and saves the 2 on the coroutine's stack. The next resume pops it, and pads or truncates
+// its arguments to two values.
 func yield(L thread) int {
 	if L.LState == L.state || !L.mayYield() {
 		L.raiseText("attempt to yield across metamethod/C-call boundary")
@@ -161,6 +168,8 @@ func (L thread) resume(th *lua.LState, args []lua.LValue) ([]lua.LValue, lua.LVa
 		th.Pop(1)
 	}
 	nesting := L.nesting
+	// The coroutine may yield or fail in the middle of a Go function, so save the call depth
+	// (above) and the memory that running Go functions have reserved, and restore both afterward.
 	building := L.meter.building
 	L.nesting++
 	state, err, results := L.Resume(th, fn, args...)

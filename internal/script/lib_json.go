@@ -11,9 +11,19 @@ import (
 
 // This file implements the cjson library: its configuration functions and the encoder. The decoder
 // is in json_reader.go.
+//
+// Each Lua function reads its arguments from the stack of the Lua state L, pushes its results, and
+// returns their count. fail and badArgument raise a Lua error and do not return. tick, scan and
+// grow charge CPU time and memory to the script. seal wraps a table in a read-only proxy, and
+// unwrap returns the table behind a proxy.
 
 // jsonOptions holds the settings of one cjson module. They are reset to defaultJSON before every
 // run.
+//
+// The sparse fields determine when an array has too many holes, and whether it is then encoded as
+// an object or rejected (see arrayLength). The depth fields limit nesting, precision is the number
+// of significant digits, and the invalid fields control the handling of numbers that JSON does not
+// allow, such as NaN. keepBuffer can be set and read, but has no effect.
 type jsonOptions struct {
 	sparseConvert, keepBuffer    bool
 	markArrays                   bool // set machine.arrayMark as the metatable of decoded arrays

@@ -11,8 +11,22 @@ import (
 // (https://msgpack.org) except for the binary and extension types. As in Redis, tables nested more
 // than 16 levels deep are encoded as nil.
 //
-// Every encoded value starts with a type byte. The hexadecimal constants in this file are the type
-// bytes defined by the MessagePack specification.
+// Every encoded value starts with one of the following type bytes. In the "short" forms, the low
+// bits of the type byte hold the value or length.
+//
+//	00-7f  short integer, 0 to 127    ca, cb  float32, float64
+//	80-8f  short map                  cc-cf   unsigned integer of 1, 2, 4 or 8 bytes
+//	90-9f  short array                d0-d3   signed integer of 1, 2, 4 or 8 bytes
+//	a0-bf  short string               d9-db   string with a length of 1, 2 or 4 bytes
+//	c0     nil                        dc, dd  array with a length of 2 or 4 bytes
+//	c2, c3 false, true                de, df  map with a length of 2 or 4 bytes
+//	e0-ff  short integer, -32 to -1
+//
+// For example, {1, "a"} is encoded as 92 01 a1 61.
+//
+// Each function reads its arguments from the stack of the Lua state L, pushes its results, and
+// returns their count. fail raises a Lua error and does not return. tick and grow charge CPU time
+// and memory to the script.
 var msgpackFunctions = map[string]function{
 	"pack":   packMessage,
 	"unpack": func(L thread) int { return unpackMessage(L, 0, 0) },

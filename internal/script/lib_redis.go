@@ -11,6 +11,15 @@ import (
 )
 
 // redisFunctions implements the redis table, through which scripts call commands and build replies.
+//
+// Each function reads its arguments from the stack of the Lua state L, pushes its results, and
+// returns their count. The package does not execute commands itself. redis.call converts its
+// arguments to bytes, passes them to the server's callback L.input.Call, and converts the RESP
+// reply to a Lua value.
+//
+// As in Redis, an error is a table of the form {err = "CODE message"}. Raising it unwinds the Go
+// function, so raise and raiseTable do not return. reserve and work charge memory and CPU time to
+// the script, and raise an error if it has exceeded a limit or has been killed.
 var redisFunctions = map[string]function{
 	"acl_check_cmd":      redisAllowed,
 	"breakpoint":         func(L thread) int { L.Push(lua.LFalse); return 1 }, // no debugger support
@@ -146,8 +155,8 @@ func (L thread) command() (result lua.LValue, failed bool) {
 	if errText != "" {
 		return L.errorTable(errText), true
 	}
-	// Execute the command. Afterward, restore meter.building to release the memory reserved for its
-	// arguments.
+	// Execute the command. Afterward, restore meter.building, the total that running Go functions
+	// have reserved, to release the memory reserved for its arguments.
 	reply := L.input.Call(L.reply[:0], L.resp, args)
 	if cap(reply) <= maxRetainedBytes {
 		L.reply = reply

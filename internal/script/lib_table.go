@@ -8,12 +8,19 @@ import (
 )
 
 // tableFunctions implements the table library described in section 5.5 of the Lua 5.1 reference
-// manual, including the Lua 5.0 functions that 5.1 still provides.
+// manual, including the Lua 5.0 functions that 5.1 still provides. Each function reads its
+// arguments from the stack of the Lua state L, pushes its results, and returns their count.
 //
-// gopher-lua stores integer keys below arrayLimit in a table's array part, and all other keys in
-// its hash part. Several functions therefore have a fast path for lists that fit in the array part,
-// and a general path for longer ones. The calls to tick, scan and reserve charge work and memory to
-// the script (see meter).
+// The interpreter, gopher-lua, stores integer keys below arrayLimit in a table's array part, and
+// all other keys in its hash part. Several functions therefore have a fast path for lists that fit
+// in the array part, and a general path for longer ones. fieldsOf exposes both parts: array, the
+// maps strdict (string keys) and dict (other keys), and keys, which lists the maps' keys in
+// insertion order.
+//
+// An argument may be a read-only or copy-on-write proxy for another table. unwrap and readTable
+// return the table behind it, thaw makes the private copy, and ensureWritable also raises an error
+// if the table is read-only. The calls to tick, scan and reserve charge work and memory to the
+// script.
 var tableFunctions = map[string]function{
 	"concat":   tableConcat,
 	"foreach":  tableForeach,

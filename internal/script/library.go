@@ -16,8 +16,14 @@ import (
 //	#!lua name=counters
 //	redis.register_function('raise', function(keys, args) return redis.call('INCRBY', keys[1], args[1]) end)
 //
-// Every function call sees the library's variables and tables in the state in which the library's
-// top-level code left them. See instance for how this is implemented.
+// Loading a library runs its top-level code once to find out which functions it registers. Lua
+// closures belong to the machine (the pooled Lua state) that created them, so a Library keeps only
+// the compiled code and the functions' names and flags. When a machine first calls one of the
+// functions, it runs the top-level code again and caches the resulting closures, which are called
+// an instance of the library.
+//
+// Every function call sees the library's variables and tables in the state in which the top-level
+// code left them, because the machine undoes each call's changes to the instance.
 type Library struct {
 	Name      string
 	Functions []*Function // in registration order
@@ -194,7 +200,8 @@ func (vm *machine) pushFunction(s *Script, in *Input) *lua.ApiError {
 	return nil
 }
 
-// setGlobals redirects reads of global variables to the given table.
+// setGlobals redirects reads of global variables to the given table. Library code accesses globals
+// through vm.environment, a read-only proxy, so it is enough to change the proxy's target.
 func (vm *machine) setGlobals(globals *lua.LTable) {
 	vm.environment.Metatable.(*lua.LTable).RawSetString("__index", globals)
 	vm.sealed[vm.environment] = globals
@@ -259,7 +266,8 @@ func registerFunction(L thread, apiName string) int {
 	}
 	size := 2*entryBytes + 2*len(f.Name) + len(f.Description) // the name is also stored in lowercase
 	L.reserve(size)
-	// Copy the strings, because they must outlive the arena.
+	// Copy the strings, because their memory belongs to the machine's arena and is reused by the
+	// next run.
 	f.Name = strings.Clone(f.Name)
 	f.Description = strings.Clone(f.Description)
 	reg.bytes += size

@@ -16,6 +16,11 @@ import (
 // first runs the library's top-level code, which produces an instance of the library. The VM caches
 // the instance for later calls, but changes that one call makes to the library's variables and
 // tables must not be visible to the next call.
+//
+// The helper evaluate runs an EVAL script and returns its raw RESP reply, and echo is a fake
+// command handler that supports only ECHO and PING. resptest.Check compares a raw reply with an
+// expected value, in which a slice stands for an array, "+" starts a status, "-" starts an error,
+// and a trailing "..." matches any text.
 
 // loadFunction loads code as a library named "lib" and returns its first function.
 func loadFunction(t *testing.T, e *Engine, code string) *Function {
@@ -127,8 +132,9 @@ func TestLibrary_StateDoesNotLeakBetweenCalls(t *testing.T) {
 }
 
 // A library that fits in the VM's instance cache runs its top-level code only once, whereas a
-// larger library runs it for every call. Here, 300 entries (3 MB) fit and 500 entries (5 MB) do
-// not. LibrariesChanged empties the cache, so the second round must behave like the first.
+// larger library runs it for every call. By default, a VM may cache 4 MiB, so 300 entries (3 MB)
+// fit and 500 entries (5 MB) do not. LibrariesChanged empties the cache, so the second round must
+// behave like the first.
 func TestLibrary_RunsOnceIfItsInstanceCanBeCached(t *testing.T) {
 	e := New(Options{})
 	padding := strings.Repeat("x", 10_000)

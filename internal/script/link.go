@@ -6,18 +6,27 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// A linker rewrites bytecode so that references to library functions become constants, which avoids
-// table lookups at run time:
+// A linker rewrites the bytecode of the Lua interpreter, gopher-lua, so that references to library
+// functions become constants, which avoids table lookups at run time. This is safe because scripts
+// cannot modify the libraries. For example, the two instructions that load redis.call into register
+// r become one:
 //
 //	GETGLOBAL  r, "redis"     →  LOADK r, (the function redis.call)
 //	GETTABLEKS r, r, "call"
 //
-// Error messages are derived from the original bytecode. This works because every remaining
-// instruction keeps its original index as its line number (see chunk).
+// An instruction consists of an opcode and the operands A, B and C, which argA, argB and argC
+// extract. Some instructions combine B and C into Bx, a constant's index, or sBx, a jump offset.
+//
+// Error messages are derived from the original bytecode. This works because the compiler has
+// replaced each instruction's line number with its original index, which linking preserves (see
+// chunk).
 type linker struct {
+	// natives holds the Lua functions that are implemented in Go, by library and name. Global
+	// functions are in the library "".
 	natives natives
-	// helpersOnly restricts linking to the rewriter's helpers. It is set for the code of a function
-	// library, which sees a different set of globals while it is being loaded.
+	// helpersOnly restricts linking to the internal helper functions that the compiler substitutes
+	// for operators such as % and #. It is set for the code of a function library, which sees a
+	// different set of globals while it is being loaded.
 	helpersOnly bool
 }
 

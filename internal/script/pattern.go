@@ -7,9 +7,15 @@ import (
 )
 
 // A matcher matches a subject string against a Lua pattern, as defined in section 5.4.1 of the Lua
-// 5.1 reference manual. Like Lua's own matcher, it backtracks, so its running time can be
-// exponential in the length of the pattern. It therefore reports its steps to the meter, which can
-// abort it.
+// 5.1 reference manual. It interprets the pattern directly, one item at a time, and recurses
+// wherever there is a choice. For example, to match "a*ab" against "aaab", it first lets a* consume
+// all three a's. The rest of the pattern, "ab", then fails, so it gives back one a and tries again,
+// which succeeds.
+//
+// Because of this backtracking, the running time can be exponential in the length of the pattern.
+// The matcher therefore charges its steps to the script through the embedded Lua state's tick, work
+// and scan methods. If the script has been killed or has exceeded a limit, they raise a Lua error,
+// which unwinds the match, as fail does.
 //
 // In the methods below, s is an offset into the subject and p is an offset into the pattern.
 type matcher struct {

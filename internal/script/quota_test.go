@@ -7,16 +7,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// These tests cover Quota, which limits the number of steps and the time that one run may use. A
-// run that exceeds its quota is aborted with ErrQuota, and the script must not be able to catch the
-// abort. Canceling a quota also aborts the run, and leaves Quota.Steps at or below the constant
-// named canceled.
+// These tests cover Quota, which limits the number of steps (roughly, Lua instructions) and the
+// time that one run may use. A run that exceeds its quota is aborted with ErrQuota, and the script
+// must not be able to catch the abort. Canceling a quota also aborts the run, and leaves
+// Quota.Steps at or below the constant named canceled.
+//
+// The helper load compiles a script, and evaluate runs one and returns its raw RESP reply.
+// Input.Call is the callback that executes redis.call, and echo is a fake for it that supports only
+// ECHO and PING.
 
 // checkQuotaAbort runs source and checks that it fails with ErrQuota, writes no reply, and leaves
 // its Lua VM usable for the next script.
 func checkQuotaAbort(t *testing.T, e *Engine, source string, in Input) {
 	t.Helper()
-	// Find out which VM the run will use.
+	// Find out which VM the run will use, by borrowing one from the engine's pool (e.idle) and
+	// returning it.
 	vm := e.acquire()
 	e.release(vm)
 	w := resp.Writer{Proto: 2, Buf: []byte("before")}

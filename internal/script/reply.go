@@ -16,6 +16,12 @@ import (
 // This file converts between RESP and Lua values in both directions. replyReader converts the reply
 // to a redis.call into Lua values, and replyWriter converts the script's result into the reply for
 // the client.
+//
+// Both count what they create against the script's memory limit, through reserve or the meter's
+// tryReserve. Constants such as tableBytes are estimated sizes of the interpreter's structures.
+// Values are allocated from the arena, a block of memory that is reused from one script to the
+// next. A table that a script returns may be a read-only proxy, so the writer calls unwrap to reach
+// its contents.
 
 var errReply = errors.New("ERR malformed reply of a command")
 

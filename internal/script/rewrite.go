@@ -27,8 +27,17 @@ const (
 // level, so this limit must be much higher.
 const maxSyntaxDepth = 8000
 
-// A rewriter walks the syntax tree and replaces each operation that gopher-lua evaluates
-// differently from Lua 5.1 with a call to a helper.
+// A rewriter walks a script's syntax tree before it is compiled, and replaces each operation that
+// the interpreter, gopher-lua, evaluates differently from Lua 5.1 with a call to a helper written
+// in Go. For example,
+//
+//	return #t % 2 .. "x"
+//
+// is compiled as if it were the following, where the names in parentheses are global functions:
+//
+//	return (concat)((modulo)((length)(t), 2), "x")
+//
+// This file handles expressions. The methods for statements are in statements.go.
 type rewriter struct {
 	operands  int  // registers needed if the enclosing table constructors become calls
 	functions int  // number of functions that enclose the current node
@@ -219,8 +228,9 @@ func (r *rewriter) power(e *ast.ArithmeticOpExpr) ast.Expr {
 }
 
 // table replaces a short table constructor with a helper call, so that the table is allocated from
-// the arena. It does so only if the constructor consists entirely of list elements or entirely of
-// named fields.
+// the arena, a block of memory that is reused from one script to the next. It does so only if the
+// constructor consists entirely of list elements or entirely of named fields. For example, {a, b}
+// becomes (list)(a, b), and {x = 1} becomes (record)("x", 1).
 func (r *rewriter) table(e *ast.TableExpr) ast.Expr {
 	outer := r.operands
 	// A call needs one register for the helper, and up to two for each field's name and value.

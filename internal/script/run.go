@@ -12,6 +12,12 @@ import (
 // This file executes one script on a machine, which is a reusable Lua state. A run has four phases:
 // begin resets the machine, the script is called with its keys and arguments, its result or error
 // is written as a reply, and end cleans up for the next run.
+//
+// Throughout the run, the machine's meter enforces the memory limit and the optional quota, which
+// limits the number of instructions. When it aborts the script, it records the cause in
+// meter.stopped. Go code reserves memory with the meter before allocating it. meter.building is the
+// total reserved for values that Lua cannot reach yet, so it is reset to 0 once the keys and
+// arguments are in their tables.
 
 // run executes one script and writes its reply to w. It returns ErrQuota, without writing a reply,
 // if the quota ran out. Otherwise, it returns a *StopError if the script was aborted, or an
@@ -146,7 +152,9 @@ func (vm *machine) showLists(show bool) {
 	vm.globals.RawSetString("ARGV", args)
 }
 
-// mainFunction returns the function that executes a chunk.
+// mainFunction returns the function that executes a chunk (a compiled script). Code that might
+// assign to a global receives the read-only proxy vm.environment. Other code reads the globals
+// directly, which is faster.
 func (vm *machine) mainFunction(c *chunk) lua.LFunction {
 	if c.sealedGlobals {
 		return lua.LFunction{Proto: c.proto, Env: vm.environment}

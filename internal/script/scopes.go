@@ -7,11 +7,23 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 )
 
-// Error messages name local variables, so the scope of each variable must be known. gopher-lua
-// records where a scope begins, but records the wrong end for everything after a function's first
-// block. As a workaround, the rewriter brackets blocks with dummy variables that have the following
-// names. After compilation, endScopes uses these markers to correct the scopes, and the linker
-// removes their instructions.
+// Error messages name local variables, so the scope of each variable must be known. The compiler,
+// gopher-lua, lists a function's variables in DbgLocals, each with the range of instructions
+// (StartPc to EndPc) in which it is visible. It records where a scope begins, but records the wrong
+// end for everything after a function's first block.
+//
+// As a workaround, blocks are bracketed before compilation with dummy variables that have the
+// following names. For example, "if c then local x end" becomes:
+//
+//	do
+//		do local (begin) end
+//		if c then local x end
+//		do local (end) end
+//	end
+//
+// DbgLocals then lists (begin), x and (end) in that order, and the start of (end), which is
+// reliable, is where x goes out of scope. After compilation, endScopes uses the markers in this way
+// to correct the scopes, and the linker removes their instructions.
 const (
 	beginMark = "(begin)"
 	elseMark  = "(else)" // ends one block and begins the next
@@ -37,7 +49,8 @@ func markScope(s ast.Stmt) ast.Stmt {
 }
 
 // endScopes corrects the end of each local variable's scope in p, and replaces the markers'
-// instructions with filler.
+// instructions with filler, a no-op that the linker removes. It keeps a stack of the variables that
+// are in scope, and each end or else marker pops those declared since the start of its block.
 func endScopes(p *lua.FunctionProto) {
 	var locals, open []*lua.DbgLocalInfo
 	var begins []int // for each open block, the index of its first variable in open

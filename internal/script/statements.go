@@ -8,16 +8,22 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 )
 
-// This file works around statements that gopher-lua miscompiles. For example, a, b = b, a sets both
-// variables to the value of b. The rewriter replaces such statements with equivalent, simpler ones
-// that use temporary variables.
+// This file works around statements that the Lua interpreter, gopher-lua, miscompiles. For example,
+// a, b = b, a sets both variables to the value of b. The rewriter, which edits the syntax tree
+// before it is compiled, replaces such statements with equivalent, simpler ones that use temporary
+// variables:
+//
+//	do local t1, t2 = b, a; b = t2; a = t1 end
+//
+// The methods replace, exprs and bound (rewrite.go) rewrite the expressions within a statement.
 
 // temporaryPrefix is the prefix of every temporary variable's name. Error messages skip such
 // variables and name the source of their value instead.
 const temporaryPrefix = "(temporary "
 
 // stmts rewrites a list of statements in place. A statement that declares variables in a nested
-// block is wrapped in scope markers (see scopes.go).
+// block is bracketed with dummy variables, from which the true end of each variable's scope is
+// later recovered for error messages (see scopes.go).
 func (r *rewriter) stmts(list []ast.Stmt) {
 	defer func() { r.depth-- }()
 	if !r.enter() {
@@ -118,7 +124,8 @@ func (b *block) declare(n int, values ...ast.Expr) []ast.Expr {
 // scratch register.
 func rewriteAssignment(s *ast.AssignStmt) ast.Stmt {
 	if len(s.Lhs) == 1 && len(s.Rhs) == 1 {
-		// Without this, a call could overwrite the locals that follow the target.
+		// Clear the flag that parentheses set to truncate a call to one value. Otherwise, the call
+		// could overwrite the locals that follow the target.
 		setSingle(s.Rhs[0], false)
 		_, toName := s.Lhs[0].(*ast.IdentExpr)
 		// A single assignment needs a temporary only if it assigns an "and" or "or" expression to a
@@ -183,7 +190,8 @@ func (r *rewriter) loop(s ast.Stmt, body *[]ast.Stmt) ast.Stmt {
 	r.breaks = false
 	r.locals++
 	r.stmts(*body)
-	// gopher-lua computes the wrong target for a backward jump that lands on another jump.
+	// gopher-lua computes the wrong target for a backward jump that lands on another jump, so start
+	// the body with a dummy declaration.
 	*body = slices.Insert(*body, 0, mark(s, loopMark))
 	needed := r.breaks && r.closures > closures
 	r.breaks = outer

@@ -11,8 +11,13 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// A machine is a Lua state with Redis's libraries installed. It runs one script at a time and is
-// reset after each run.
+// A machine is a state of the Lua interpreter, gopher-lua, with Redis's libraries installed. It
+// runs one script at a time and is reset after each run, so that the engine can pool and reuse it.
+//
+// To keep runs isolated, scripts see the globals and libraries only through read-only proxies (see
+// seal). Three components support a run. The meter enforces its memory and CPU limits. The arena
+// supplies its strings, numbers and tables from memory that the next run reuses. The instances
+// cache the result of running each function library's top-level code.
 type machine struct {
 	state       *lua.LState
 	globals     *lua.LTable                 // the globals that scripts see
@@ -26,9 +31,9 @@ type machine struct {
 	listsShown  bool              // KEYS and ARGV are currently globals; see showLists
 	errorHook   func(*lua.LState) // calls onError
 	null        *lua.LUserData    // cjson.null
-	guard       *lua.LFunction    // see protect
-	enter       *lua.LFunction    // see newStarter
-	starter     *lua.LFunction    // see lib_coroutine.go
+	guard       *lua.LFunction    // the Go function through which protect calls
+	enter       *lua.LFunction    // installs errorHook in a new coroutine
+	starter     *lua.LFunction    // wraps the function of each new coroutine
 	meter       meter
 
 	stringMeta *lua.LTable // result of getmetatable("")
@@ -49,9 +54,11 @@ type machine struct {
 	json         jsonOptions
 	nesting      int    // depth of nested calls from Go into Lua
 	position     string // where the last error was raised
-	names        map[lua.LValue]int
-	threads      map[*lua.LState]*lua.LFunction // coroutines that have not started yet
-	broken       bool                           // panicked or grew too large; must not be reused
+	// names holds the numbers that tostring prints in place of addresses, to keep runs
+	// deterministic.
+	names   map[lua.LValue]int
+	threads map[*lua.LState]*lua.LFunction // coroutines that have not started yet
+	broken  bool                           // panicked or grew too large; must not be reused
 
 	// These buffers are reused by redis.call.
 	words [][]byte
@@ -151,8 +158,9 @@ func rejectChange(L thread) int {
 
 const readOnly = "Attempt to modify a readonly table"
 
-// unwrap returns the contents of a read-only proxy (see seal) or a frozen table (see instance). It
-// returns any other table unchanged.
+// unwrap returns the contents of a read-only proxy (see seal) or a frozen table, which is a
+// copy-on-write proxy for a table that belongs to a function library. It returns any other table
+// unchanged.
 func (vm *machine) unwrap(t *lua.LTable) *lua.LTable {
 	if t.Metatable == lua.LNil {
 		return t
@@ -166,7 +174,8 @@ func (vm *machine) unwrap(t *lua.LTable) *lua.LTable {
 	return t
 }
 
-// ensureWritable must be called before a native function modifies t. It thaws a frozen table. For a
+// ensureWritable must be called before a native function (a Lua function implemented in Go)
+// modifies t. It thaws a frozen table, which gives it a private copy of its contents. For a
 // read-only table, it raises the same error that Redis raises from a C function.
 func (L thread) ensureWritable(t *lua.LTable) {
 	L.thaw(t)

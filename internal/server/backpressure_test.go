@@ -17,13 +17,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// These tests check that a session bounds the memory it uses for a client, and that slow progress
-// is not mistaken for a stalled client. Most of them call the session directly, without a socket.
-// harness.NewWithPeer simulates a cluster node whose writes stay pending until the test calls
-// Commit.
+// These tests check that a session (the server-side state of one connection) bounds the memory it
+// uses for a client, and that slow progress is not mistaken for a stalled client.
+//
+// The tests drive the session directly, without a socket. Exchange sends raw input and waits for
+// the replies, whereas Try, TryRaw and Ready return only the replies that are already available.
+// Discard drops the pending output and returns its size. ConnectNative opens a connection that uses
+// VegaDB's binary protocol instead of RESP.
+//
+// harness.NewWithPeer replaces Raft with a fake, p, so that a write stays pending until the test
+// calls p.Commit. advanceAndReap advances the fake clock, enforces the timeouts, and returns the
+// reason why the connection was closed, or "" if it was not closed.
 
 // A few kilobytes of pipelined reads request about a gigabyte of output. The session must pause
-// when its output buffer fills up, and resume as the output is drained.
+// once it has buffered session.PauseOutput (1 MiB), and resume as the output is drained.
+// harness.Policies lists three configurations (in memory, fsync on every write, and fsync every
+// second), because replies follow a different code path in each.
 func TestBackpressure_SmallInputCannotCauseUnboundedOutput(t *testing.T) {
 	const size, gets = 512 << 10, 2000
 	for name, o := range harness.Policies() {

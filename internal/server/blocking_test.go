@@ -17,7 +17,16 @@ import (
 )
 
 // These tests cover the lifecycle of a client that is blocked in a command such as BLPOP, using
-// real sockets. h.AwaitBlocked(n) waits until the server has n blocked clients.
+// real sockets. They rely on the following helpers:
+//   - onDrivers runs a test once for each network driver, "loops" (event loops) and "streams"
+//     (goroutines per connection), and listen opens the TCP port of the server with that driver.
+//   - onServers runs a test against a listening server, for every combination of driver and
+//     persistence policy.
+//   - dialRESP connects a client. Its Want(reply, command) sends a command and checks the reply,
+//     Send only sends, and WantNext only checks the next replies. A trailing "..." matches any
+//     suffix.
+//   - h.AwaitBlocked(n) waits until the server has exactly n blocked clients.
+//   - stop shuts the server down gracefully and returns how long that took.
 
 // A blocked client is released by its timeout or by CLIENT UNBLOCK. A command that is pipelined
 // after BLPOP must wait for it, so the first timeout is still reported in RESP2 even though HELLO 3
@@ -81,6 +90,7 @@ func TestBLPop_EveryElementIsDeliveredOnce(t *testing.T) {
 	onServers(t, func(t *testing.T, h *harness.Harness) {
 		pops := []string{"BLPOP q1 q2 0", "BRPOP q2 q1 0", "BLMPOP 0 2 q2 q1 LEFT", "BLPOP q2 0.001"}
 		workers := 8
+		// Use 500 elements normally, and 2,000 with the "long" build tag.
 		jobs := suite.Size(500, 2000)
 		done := make(chan string, jobs)
 		for i := range workers {
@@ -157,7 +167,9 @@ func TestRetry_AppearsOnlyOnceInMonitor(t *testing.T) {
 	}
 }
 
-// busyEngine rejects a set number of requests, like a proxy whose queues are full.
+// busyEngine wraps the engine, which executes commands, and rejects a set number of requests, like
+// a proxy whose queues are full. The server retries such requests internally. Each connection
+// reaches the engine through its own backend, so the rejections are injected in busyBackend.
 type busyEngine struct {
 	request.Engine
 	rejections atomic.Int32

@@ -20,8 +20,17 @@ import (
 
 // These tests cover the buffer-limit setting, which bounds the total memory that the server holds
 // on behalf of its clients: partial commands, queued transactions, subscriptions, scripts and
-// unsent replies. Server.Buffers tracks that memory, and tests call Buffers.Add to simulate usage
-// by other clients.
+// unsent replies. Server.Buffers tracks that memory, which is said to be charged to it, and tests
+// call Buffers.Add to simulate usage by other clients.
+//
+// h.Connect returns a client that drives a session (the server-side state of one connection)
+// without a socket, and h.ConnectNative does the same for VegaDB's binary protocol. dial and
+// dialRESP use real sockets. onDrivers runs a test once for each network driver, "loops" (event
+// loops) and "streams" (goroutines per connection), and listen opens the TCP port of the server
+// with that driver.
+//
+// Want(reply, command) sends a command and checks its reply, in which a trailing "..." matches any
+// suffix. Exchange sends raw input and returns all output.
 
 const testBufferLimit = 8 << 20
 
@@ -76,6 +85,8 @@ func TestBufferLimit_RejectsAConnectionThatBuffersTooMuch(t *testing.T) {
 	}
 }
 
+// With the whole limit in use, a request that needs a lot of memory must fail with BUSY and have no
+// effect, while small requests must still succeed in both protocols.
 func TestBufferLimit_SmallRequestsWorkWhenItIsUsedUp(t *testing.T) {
 	h := harness.New(t, smallBuffers())
 	c := h.Connect()
@@ -138,6 +149,9 @@ func TestBufferLimit_EvictsTheConnectionThatHoldsTheMost(t *testing.T) {
 	}
 }
 
+// Client names, cached scripts and function libraries outlive the request that creates them, so
+// each must be bounded too. The 5 MB of scripts loaded here must leave at most an eighth of the
+// limit in the cache.
 func TestBufferLimit_BoundsNamesAndTheScriptCache(t *testing.T) {
 	h := harness.New(t, smallBuffers())
 	c := h.Connect()

@@ -13,7 +13,17 @@ import (
 )
 
 // These tests cover the commands that act on other connections: CLIENT KILL, CLIENT PAUSE and
-// MONITOR. c.Want(reply, command) sends a command and checks its reply.
+// MONITOR.
+//
+// harness.New runs a server in the test process, and Connect returns a client that drives a session
+// (the server-side state of one connection) directly, without a socket. Other tests use real
+// sockets. onDrivers runs a test once for each network driver, "loops" (event loops) and "streams"
+// (goroutines per connection), and listen opens the TCP port of the server with that driver.
+// dialRESP then connects a client, and pipeline sends several commands in one write on a new
+// connection.
+//
+// c.Want(reply, command) sends a command and checks its reply, in which a trailing "..." matches
+// any suffix. h.AwaitBlocked(n) waits until exactly n clients are blocked.
 
 // The expected error messages are taken from Redis 7.4.
 func TestClientControl_RepliesMatchRedis(t *testing.T) {
@@ -55,8 +65,9 @@ func TestClientKill_DisconnectsTheClient(t *testing.T) {
 }
 
 // MONITOR must omit AUTH, CONFIG, and commands that were queued in a transaction but never
-// executed. These connections have no network driver, so the test itself delivers the pending
-// output to the monitoring session.
+// executed. These connections have no network driver, so the test performs the driver's steps
+// itself: Complete hands the session the output that arrived on Delivered, Collect sends it, and
+// Take returns what was sent.
 func TestMonitor_ShowsCommandsFromOtherClients(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	monitor := h.Connect()
@@ -88,6 +99,8 @@ func TestMonitor_ShowsCommandsFromOtherClients(t *testing.T) {
 	}
 }
 
+// A write that is held by CLIENT PAUSE counts as a blocked client until CLIENT UNPAUSE releases it.
+// A graceful shutdown (stop) must not wait for the pause to end, and must fail the write instead.
 func TestClientPause_PausedClientsCountAsBlocked(t *testing.T) {
 	t.Parallel()
 	onDrivers(t, func(t *testing.T, driver string) {

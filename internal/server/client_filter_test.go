@@ -14,6 +14,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// These tests cover the filters of CLIENT LIST and CLIENT KILL, and the safety checks of SHUTDOWN.
+// harness.New runs a server in the test process, and Connect returns a client that drives a session
+// (the server-side state of one connection) directly, without a socket.
+//
+// The SHUTDOWN tests simulate a cluster member. NewWithPeer replaces Raft with a fake whose
+// topology the test sets, and withProxy adds the component that would forward requests to other
+// nodes. threeNodes(8) describes 8 partitions (Raft groups), each replicated on all three nodes.
+// The Shutdown callback only records that the server would have stopped.
+
 // The test opens three connections: "idle", "busy", and an unnamed one that runs CLIENT LIST. Each
 // expected value is either an error, or the names of the matching clients with a semicolon after
 // each. For example, "idle;;" means the idle client and the unnamed one.

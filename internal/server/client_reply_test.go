@@ -14,7 +14,11 @@ import (
 // as the confirmation of SUBSCRIBE.
 func TestClientReply_TurnsRepliesOffAndOn(t *testing.T) {
 	h := harness.New(t, harness.Options{})
-	// replies pipelines the commands on a new connection and returns all of its output.
+	// replies pipelines the commands on a new connection and returns all of its output. The
+	// arguments of resptest.Check that follow that output list every reply that the client must
+	// receive, in order, so a suppressed reply is simply missing from the list. For example, the
+	// first pipeline has seven commands, but only CLIENT REPLY ON and the final GET receive a
+	// reply.
 	replies := func(lines ...string) string { return h.Connect().Exchange(resptest.Inline(lines...)) }
 	resptest.Check(t, replies("CLIENT REPLY OFF", "SET k v", "GET k", "NOSUCH", "MSET a 1 b 2", "CLIENT REPLY ON",
 		"GET k"), "+OK", "v")

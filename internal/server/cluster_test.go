@@ -20,13 +20,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// These tests run one server as a member of a simulated cluster. harness.NewWithPeer returns a fake
-// that stands in for Raft. A write stays pending until the test calls Commit. A read waits for a
-// read barrier, which confirms that the replica is up to date, until the test calls Grant.
+// These tests run one server as a member of a simulated cluster, whose keys are divided among 8
+// partitions (Raft groups). harness.NewWithPeer returns a fake, p, that replaces Raft. A write
+// stays pending until the test calls p.Commit(n), which commits the n oldest writes. A read waits
+// for a read barrier, which confirms that the replica is up to date, until the test calls
+// p.Grant(i, err), which completes the i-th pending barrier or fails it with err. p.AutoComplete
+// does both in the background.
+//
+// The clients drive their sessions directly, without a socket. Try sends commands, and both Try and
+// Ready return only the replies that are already available. h.KeyIn(n) returns a key in partition
+// n.
 
-// This is the model-based pipeline test for a node with peers, where writes commit and read
-// barriers complete at random times. The replies must be the same as if the commands had been
-// executed one at a time.
+// This test generates random pipelines for a node on which writes commit and read barriers complete
+// at random times. The replies must equal those of the model in model_test.go, which executes the
+// commands one at a time on plain maps. drawCommand picks a random command, and drive feeds the
+// input to the session in random pieces.
 func TestCluster_PipelinesMatchSequentialExecution(t *testing.T) {
 	for _, ballast := range []int{0, harness.PrefetchBytes} { // the ballast enables prefetching for reads
 		t.Run(fmt.Sprint("ballast=", ballast), func(t *testing.T) { pipelinesWithPeers(t, ballast) })
@@ -188,6 +196,10 @@ func TestRedirections_MatchRedis(t *testing.T) {
 	}
 }
 
+// A connection's read level selects how fresh its reads must be. Linearizable and lease reads need
+// the partition's leader. A follower may serve a local read, which can be stale, or a bounded read,
+// which can be stale by at most the given number of milliseconds (Arg).
+//
 // This node leads partition 0, is a follower of partition 1, and has no replica of partition 2.
 // Each step lists a command, its reply, and the read barriers that it must request.
 func TestReadLevel_IsSetPerConnection(t *testing.T) {

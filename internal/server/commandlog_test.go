@@ -13,12 +13,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// These tests cover the diagnostic commands COMMANDLOG, SLOWLOG, HOTKEYS and INFO. A deferred
-// command is one whose reply is written later, such as a write that waits for the simulated cluster
-// to commit it.
+// These tests cover the diagnostic commands COMMANDLOG, SLOWLOG, HOTKEYS and INFO. harness.New runs
+// a server in the test process, and Connect returns a client that drives a session (the server-side
+// state of one connection) directly, without a socket. c.Want(reply, command) sends a command and
+// checks its reply. An expected reply is written as "+OK" for a status, "-ERR" and a message for an
+// error, a plain string for a bulk string, nil for a null and []any for an array. A trailing "..."
+// matches any suffix.
+//
+// A deferred command is one whose reply is written later, such as a write in a cluster.
+// harness.NewWithPeer replaces Raft with a fake, p, so that a write stays pending until the test
+// calls p.Commit. h.Preload(key, size) stores a string of that size directly, without running a
+// command.
 
-// logEntry returns the expected form of a SLOWLOG or COMMANDLOG entry. amount is in microseconds or
-// bytes, depending on the log.
+// logEntry returns the expected form of a SLOWLOG or COMMANDLOG entry: its ID, time, amount,
+// command, client address and client name. amount is in microseconds or bytes, depending on the
+// log. The time and the address are constant, because the harness uses a fake clock and gives every
+// client the same address.
 func logEntry(id, amount any, command ...any) []any {
 	return []any{id, harness.StartUnix, amount, command, "127.0.0.1:4000", ""}
 }

@@ -16,10 +16,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 )
 
-// This test runs the conformance cases from package types through real sessions, in both RESP2 and
-// RESP3, under every persistence policy. Each case is a list of commands with their expected
-// replies. The output has one line per command: the quoted RESP2 reply, followed by " | " and the
-// RESP3 reply if that differs. The "advance" directive moves the fake clock forward.
+// This test runs the conformance cases, which are data files in package types that list commands
+// with their expected replies. WalkConformance visits each file. The commands go through real
+// client sessions, in both RESP2 and RESP3. harness.Policies lists three configurations (in memory,
+// fsync on every write, and fsync every second), because replies follow a different code path in
+// each.
+//
+// The output has one line per command, which is the quoted RESP2 reply, followed by " | " and the
+// RESP3 reply if that differs. For example, GET on a missing key produces:
+//
+//	"$-1\r\n" | "_\r\n"
+//
+// The "advance" directive moves the fake clock forward, so that a case can test expiration.
 func TestConformance_SessionRepliesMatchRedis(t *testing.T) {
 	t.Parallel()
 	for name, o := range harness.Policies() {

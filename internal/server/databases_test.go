@@ -9,11 +9,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// This test uses a session that forwards its requests to another node, as a router does. The
-// database chosen with SELECT must apply to every forwarded request, even within a pipeline. The
-// five pipelines cover reads and writes, whole-database queries, scripts and transactions, MOVE,
-// and FLUSHDB.
+// A router is a server that stores no data and forwards requests to the nodes that do. The database
+// chosen with SELECT must apply to every forwarded request, even within a pipeline. The five
+// pipelines cover reads and writes, whole-database queries, scripts and transactions, MOVE, and
+// FLUSHDB.
+//
+// Pipelined sends all the commands that its function adds in a single write. Each p.Want gives the
+// expected reply, followed by the command.
 func TestDatabases_WorkInACluster(t *testing.T) {
+	// Start a router with default options in front of one in-process node. AttachProxy makes this
+	// connection forward its requests to that node.
 	c := newForwardingHarness(t, func(*server.Options) {}).Connect()
 	c.Session.AttachProxy()
 	c.Pipelined(func(p *resptest.Pipeline) {

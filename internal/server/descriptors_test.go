@@ -14,8 +14,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 )
 
-// If the process may open only 20 files, then only 10 are available for client connections,
-// regardless of the max-connections setting.
+// Each connection uses a file descriptor, so the process's limit on open files caps the number of
+// clients, regardless of the max-connections setting. DivideDescriptors reserves part of the limit
+// for other uses. The reserve is normally at least 64 descriptors but never more than half of the
+// limit, so a limit of 20 leaves 10 for clients.
 func TestMaxConnections_StaysWithinTheLimitOnOpenFiles(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	h.Server.Descriptors = netloop.DivideDescriptors(20)
@@ -27,12 +29,15 @@ func TestMaxConnections_StaysWithinTheLimitOnOpenFiles(t *testing.T) {
 	}
 }
 
-// With a small buffer-limit, the server cannot hold as many connections as max-connections allows.
-// It must warn about that only if the operator has changed the setting from its default.
+// Every connection counts toward buffer-limit, the memory budget for all clients. With a budget of
+// only 32 MiB, the server cannot hold as many connections as max-connections allows. It must warn
+// about that only if the operator has changed the setting from its default.
 func TestMaxConnections_DefaultCausesNoWarningWithLittleMemory(t *testing.T) {
 	c := config.Default()
 	c.BufferLimit = 32 << 20
 	for limit, want := range map[int]string{c.MaxConnections: "", 5000: "level=WARN"} {
+		// Build only the parts of the server's shared state that CheckConnections, the startup
+		// check, needs. An empty want means that nothing may be logged.
 		var log strings.Builder
 		var shared session.Shared
 		shared.Logger = slog.New(slog.NewTextHandler(&log, nil))

@@ -19,6 +19,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// These tests check that connections do not leak file descriptors or hold much memory. They run on
+// Linux only, because they inspect /proc and use raw sockets.
+//
+// harness.New runs a server in the test process with a fake clock. onDrivers runs a test once for
+// each network driver, "loops" (event loops) and "streams" (goroutines per connection), and listen
+// opens the TCP port of the server with that driver. dial opens a TCP connection to it, and stop
+// shuts it down gracefully. suite.Size(a, b) is a normally, and b with the "long" build tag.
+
 // openDescriptors returns the number of file descriptors that the process has open, and what each
 // one refers to.
 func openDescriptors(t *testing.T) (n int, targets []string) {

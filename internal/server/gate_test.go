@@ -18,10 +18,16 @@ import (
 // These tests cover the interaction between client replies and the write-ahead log. Under the
 // wal.Always policy, the reply to a write is held back until the write has been synced, and so are
 // the later replies on the same connection.
+//
+// harness.New runs a server in the test process. onDrivers runs a test once for each network
+// driver, "loops" (event loops) and "streams" (goroutines per connection), and listen opens the TCP
+// port of the server with that driver. dialRESP connects a client, whose Want(reply, command) sends
+// a command and checks the reply, and whose WantNext checks the next reply.
 
-// This test uses real sockets to check that other clients are served while an fsync hangs. Replies
-// that are waiting for the log count as output, so the server stops reading from a client that has
-// too many of them.
+// This test uses real sockets to check that other clients are served while an fsync hangs.
+// disk.Stall blocks every sync until release is called. Replies that are waiting for the log count
+// as output, so the server must pause the writer once it has about netloop.PauseOutput (1 MiB) of
+// them, instead of buffering all 20 MB.
 func TestDurability_ClientsAreServedWhileAnFsyncHangs(t *testing.T) {
 	const size, gets = 100 << 10, 200
 	onDrivers(t, func(t *testing.T, driver string) {
@@ -54,11 +60,15 @@ func TestDurability_ClientsAreServedWhileAnFsyncHangs(t *testing.T) {
 }
 
 // Large writes fill the log's queue. On a single node, the session must drain the queue and
-// continue instead of rejecting a write. This applies to both protocols.
+// continue instead of rejecting a write. The test uses VegaDB's native binary protocol, but the
+// rule applies to RESP too.
 func TestDurability_SingleNodeAcceptsWritesWhenLogQueueIsFull(t *testing.T) {
 	// Use large segments, because the next segment might not be ready in time.
 	h := harness.New(t, harness.Options{Dir: "data", FS: vfs.NewMem(), Policy: wal.EverySec, SegmentBytes: 64 << 20})
 	c := h.ConnectNative()
+	// The arguments of harness.Frame are the request ID, the operation, its flags and the body. The
+	// zeros passed to wire.AppendPut request a plain write, with no flags, no expiry and no version
+	// condition.
 	var requests string
 	for i := range 10 { // 7 MB in total, but the queue holds only 4 MiB
 		requests += string(harness.Frame(uint32(i+1), wire.OpPut, 0,

@@ -32,6 +32,13 @@ import (
 // rate limits, timeouts, and limits on connections and sizes. They use a fake clock and the default
 // timeouts, which are 5s for the handshake, 30s to send a complete command, and 30s to read a
 // reply.
+//
+// harness.New runs a server in the test process, and Connect returns a client that drives a session
+// (the server-side state of one connection) directly, without a socket. Session.Closing reports
+// whether the server has decided to close that connection. Want(reply, command) sends a command and
+// checks its reply, in which a trailing "..." matches any suffix. Exchange sends raw input and
+// returns all output. A connection that starts with a wire.ClientHello uses VegaDB's native binary
+// protocol instead of RESP.
 
 // testUsers writes a users file and returns a manager for it. The users are root (admin), viewer
 // (read-only), shop (may write keys that match shop:*) and default (may write any key). Each user's
@@ -109,6 +116,9 @@ func TestAuth_OnlyAuthenticationIsServedBeforeAuthentication(t *testing.T) {
 	h.Connect().Want("+OK", "QUIT")
 }
 
+// A client that has not logged in must not be able to make the server buffer much input or output.
+// Each input except the negative count exceeds one of the limits for such clients, so the server
+// must close the connection.
 func TestAuth_LimitsBeforeAuthenticationAreTight(t *testing.T) {
 	h := newAuthHarness(t, harness.Options{})
 	for name, input := range map[string]string{

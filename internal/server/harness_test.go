@@ -20,7 +20,10 @@ import (
 // This file contains helpers that are shared by the tests in this package. They build on package
 // harness, which runs a server in the test process with a fake clock.
 
-// beforeLoad attaches the server to a node that has not loaded its data yet, and returns that node.
+// beforeLoad puts the server in the state that it has during startup, when commands on keys receive
+// a LOADING error. It does so by attaching the server to a new node (the storage and replication
+// layer) that has not loaded its data yet. The test can end that state by calling Load on the
+// returned node.
 func beforeLoad(h *harness.Harness) *node.Node {
 	n, err := node.Open(node.Options{Commands: types.Table(), Partitions: 8, Machine: node.Machine{Clock: h.Clock.Now}})
 	if err != nil {
@@ -31,7 +34,8 @@ func beforeLoad(h *harness.Harness) *node.Node {
 	return n
 }
 
-// sendSplit sends data in randomly sized pieces and returns the combined output.
+// sendSplit sends data in randomly sized pieces, as TCP might deliver it, and returns the combined
+// output. After each piece, it waits for the replies to the commands that are complete.
 func sendSplit(c *harness.Conn, rng *rand.Rand, data string) string {
 	var out string
 	for len(data) > 0 {
@@ -42,8 +46,9 @@ func sendSplit(c *harness.Conn, rng *rand.Rand, data string) string {
 	return out
 }
 
-// fieldOf returns an unexported field of a backend. Tests use it to inspect counters directly,
-// because a leaking counter would not affect any reply until much later.
+// fieldOf returns an unexported field of a backend, the object that executes or forwards the
+// requests of one connection. Tests use it to inspect counters directly, because a leaking counter
+// would not affect any reply until much later.
 func fieldOf(b request.Backend, name string) reflect.Value {
 	return reflect.ValueOf(b).Elem().FieldByName(name)
 }

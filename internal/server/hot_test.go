@@ -12,6 +12,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// These tests cover the diagnostics that show operators the busiest keys and the slowest commands.
+// harness.New runs a server in the test process with a fake clock. Its clients have no socket, and
+// their Exchange method sends raw input and waits for the replies.
+
 // Server.HotKeys estimates the most frequently accessed keys by sampling commands. Sampling starts
 // with the first call, and stops when there has been no call for 30 seconds.
 func TestHotKeys_AreFoundAmongManyRareOnes(t *testing.T) {
@@ -48,6 +52,9 @@ func TestHotKeys_AreFoundAmongManyRareOnes(t *testing.T) {
 	}
 }
 
+// The slow log has a fixed capacity. recordSlow adds an entry with the given name and duration,
+// without running a command. Adding five entries too many must evict the oldest five, command0 to
+// command4.
 func TestSlowCommands_KeepsTheMostRecent(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	capacity := h.Server.Live.Current().SlowKept

@@ -14,6 +14,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// These tests cover the per-command latency statistics. harness.New runs a server in the test
+// process, listen(h, "loops") opens its TCP port using event loops, and dialRESP connects a client.
+// The client's Want(reply, command) sends a command and checks the reply, while Send and WantNext
+// perform those two steps separately.
+
 // commandLatency returns the total latency of a command, in seconds, and its number of calls.
 func commandLatency(h *harness.Harness, command string) (float64, uint64) {
 	for _, c := range h.Server.Stats().Commands {
@@ -56,8 +61,8 @@ func TestLatency_IncludesTheDiskWaitOfAWrite(t *testing.T) {
 	}
 }
 
-// The console runs its commands over an in-process connection (ServeUser). They must not affect the
-// statistics of application traffic.
+// The console, VegaDB's web interface for operators, runs its commands over an in-process
+// connection (ServeUser). They must not affect the statistics of application traffic.
 func TestLatency_ExcludesConsoleCommands(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	listen(h, "loops")

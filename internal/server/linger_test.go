@@ -25,6 +25,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// These tests check that a client receives its last replies when the server closes the connection,
+// whether because of an error or a shutdown.
+//
+// harness.New runs a server in the test process with a fake clock. onDrivers runs a test once for
+// each network driver, "loops" (event loops) and "streams" (goroutines per connection), and listen
+// opens the TCP port of the server with that driver. dial opens a raw TCP connection to it, and
+// stop shuts it down gracefully.
+
 // keepSending writes text repeatedly until the connection is closed.
 func keepSending(conn net.Conn, text string) {
 	for {

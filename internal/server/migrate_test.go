@@ -14,6 +14,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// These tests run MIGRATE between two servers in the test process. onDrivers runs a test once for
+// each network driver, "loops" (event loops) and "streams" (goroutines per connection), and listen
+// opens the TCP port of the server with that driver. pipeline sends several commands to a server in
+// one write. Each Want gives the expected reply, in which a trailing "..." matches any suffix,
+// followed by the command.
+
 // This test migrates keys from database 2 of one server to database 3 of another. It also checks
 // that TTLs are preserved, that an existing key is overwritten only with REPLACE, and that MIGRATE
 // is rejected inside a transaction.
@@ -74,6 +80,8 @@ func TestMigrate_DoesNotLoseConcurrentWrites(t *testing.T) {
 	hostPort := strings.Replace(to.Server.Addr().String(), ":", " ", 1)
 	mover := from.Connect()
 	reader := to.Connect()
+	// The outcome depends on timing, so repeat the race 5 times, or 30 times with the "long" build
+	// tag.
 	for round := range suite.Size(5, 30) {
 		key := fmt.Sprint("k", round)
 		mover.Do("SET " + key + " 0")

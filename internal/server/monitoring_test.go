@@ -21,9 +21,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// These tests cover the slow log and the monitoring commands, such as LATENCY and MEMORY. The
-// server times a batch of pipelined commands as a whole, so several tests simulate a slow command
-// by moving the batch's start time (Meter.Batch.Began) into the past.
+// These tests cover the slow log and the monitoring commands, such as LATENCY and MEMORY.
+// harness.New runs a server in the test process, and Connect returns a client that drives a session
+// (the server-side state of one connection) directly, without a socket. c.Want(reply, command)
+// sends a command and checks its reply. An expected reply is written as "+OK" for a status, "-ERR"
+// and a message for an error, a plain string for a bulk string, nil for a null and []any for an
+// array. A trailing "..." matches any suffix.
+//
+// The server times a batch of pipelined commands as a whole. Several tests simulate a slow command
+// by moving the batch's start time (Meter.Batch.Began) into the past, executing input with
+// FrontEnd.Consume, and calling EndBatch, which logs the batch if it was slow.
+//
+// logEntry(id, microseconds, command...) builds an expected SLOWLOG entry. harness.NewWithPeer
+// replaces Raft with a fake, p, so that a write stays pending until the test calls p.Commit.
 
 func TestSlowLog_RecordsCommandArguments(t *testing.T) {
 	h := harness.New(t, harness.Options{})

@@ -14,9 +14,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 )
 
-// These tests cover the BACKUP operation of the native protocol. A request with the BackupAll flag
-// starts a backup and returns a token. The client then downloads each partition's snapshot file in
-// pieces, until it receives an empty piece, and finally releases the file with BackupEnd.
+// These tests cover the BACKUP operation of VegaDB's native binary protocol. A request with the
+// BackupAll flag starts a backup and returns a token that identifies it. The client then downloads
+// the snapshot file of each partition (a shard of the keys) in pieces, until it receives an empty
+// piece, and finally releases the file with BackupEnd.
+//
+// harness.OnNativePolicies runs a test with a connection to a new in-process node, once for each
+// persistence policy. c.Call(op, flags, body) sends one request and returns the response.
+// harness.WantReply(t, description, response, status, body) checks the status, and also the body
+// unless the status is an error.
 
 // backup sends one BACKUP request and returns the response along with its decoded piece.
 func backup(c *harness.Conn, flags uint8, b wire.BackupBody) (wire.Response, wire.BackupPiece) {
@@ -58,6 +64,7 @@ func downloadPartition(c *harness.Conn, token uint64, partition int, maxPiece ui
 	if r.Status != wire.OK || len(piece.Data) != 0 {
 		t.Errorf("BackupEnd returned %v %q, want OK and no data", r.Status, r.Body)
 	}
+	// Read the downloaded bytes with the real snapshot loader, which needs them in a file.
 	fs := vfs.NewMem()
 	f, err := fs.Create("/copy")
 	if err != nil {
@@ -76,6 +83,8 @@ func downloadPartition(c *harness.Conn, token uint64, partition int, maxPiece ui
 	return entries
 }
 
+// The files of all partitions together must contain exactly the 300 keys that were written,
+// whatever the size of the pieces. Engine.Present iterates over the node's partitions.
 func TestNativeBackups_ContainAllAcknowledgedWrites(t *testing.T) {
 	harness.OnNativePolicies(t, func(t *testing.T, c *harness.Conn) {
 		want := map[string]string{}

@@ -11,6 +11,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 )
 
+// These tests cover routing, Redis commands and admin requests in VegaDB's native binary protocol.
+// Clients of that protocol route each request themselves, using the topology, which lists the
+// leader of each partition (a shard of the keys with its own Raft group).
+//
+// harness.NewWithPeer replaces Raft with a fake, p. It leads every partition unless the test says
+// otherwise, and holds each read until the test calls p.Grant. threeNodes(8) is a topology of three
+// nodes and 8 partitions, and h.KeyIn(n) is a key in partition n. RoundTrip and Call wait for the
+// response. TryRequest and Frames return only the responses that are ready, and One requires that
+// there is exactly one.
+
 // A native-protocol request for a partition that another node leads must be rejected with the
 // leader's address. If the client routed the request with an outdated topology, the reply must also
 // carry the current epoch, which is the topology's version number (7 in this test).
@@ -117,6 +127,8 @@ func TestNative_RunsRedisCommands(t *testing.T) {
 	})
 }
 
+// newAuthHarness starts a server on which the user viewer may only read. That user must be able to
+// run GET, with or without the CommandReads flag, but neither SET nor an admin request.
 func TestNative_CommandsEnforceUserPermissions(t *testing.T) {
 	h := newAuthHarness(t, harness.Options{})
 	c := h.Connect()

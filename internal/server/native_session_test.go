@@ -18,7 +18,16 @@ import (
 )
 
 // These tests cover sessions that use VegaDB's native binary protocol (package wire) instead of
-// RESP. harness.WantReply checks a response's status and body.
+// RESP. They rely on the following helpers:
+//   - harness.OnNativePolicies runs a test with a connection to a new node that has 8 partitions,
+//     once for each persistence policy in harness.Policies.
+//   - c.Call(op, flags, body) sends one request and returns the response. The zeros passed to
+//     wire.AppendPut request a plain write, with no flags, no expiry and no version condition.
+//   - harness.WantReply(t, description, response, status, body) checks the status, and also the
+//     body unless the status is an error.
+//   - newAuthHarness starts a server with the users root (an administrator), shop and viewer, whose
+//     passwords equal their names. rewriteUsers replaces all users with a single one.
+//   - beforeLoad puts the server in the state that it has before its data is loaded.
 
 func TestNative_HandlesServerOperations(t *testing.T) {
 	harness.OnNativePolicies(t, func(t *testing.T, c *harness.Conn) {
@@ -152,6 +161,8 @@ func TestNative_OperationsEnforceUserPermissions(t *testing.T) {
 	}
 }
 
+// The fake Raft layer p does not commit anything at first, so the 100 increments stay pending. The
+// session must start only MaxInFlight of them and then pause.
 func TestNative_InFlightIsLimited(t *testing.T) {
 	const limit, sent = 10, 100
 	h, p := harness.NewWithPeer(t, harness.Options{})

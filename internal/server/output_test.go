@@ -21,6 +21,12 @@ import (
 // buffers the replies until they exceed output-limit, which applies to one connection, or
 // buffer-limit, which applies to all connections together. The requests are padded with spaces so
 // that they, too, overflow the socket buffers.
+//
+// harness.New runs a server in the test process, and h.Preload(key, size) stores a zero-filled
+// string in it. onDrivers runs a test once for each network driver, "loops" (event loops) and
+// "streams" (goroutines per connection), and listen opens the TCP port of the server with that
+// driver. dial opens a raw TCP connection. Stats().OutputBytes is the total size of the unsent
+// replies.
 
 // Many clients write an entire pipeline before reading any replies. If the server stopped reading,
 // both sides would block on writes and deadlock.
@@ -44,6 +50,8 @@ func TestOutput_ClientMayWriteItsWholePipelineBeforeItReads(t *testing.T) {
 	})
 }
 
+// The client requests 80 MB of replies without reading, which exceeds either limit. When it finally
+// reads, it must receive some complete replies, then an error that names the limit, and then EOF.
 func TestOutput_PipelineOverTheLimitReceivesAnError(t *testing.T) {
 	t.Parallel()
 	const size, gets = 4 << 10, 20_000
@@ -87,6 +95,9 @@ func TestOutput_PipelineOverTheLimitReceivesAnError(t *testing.T) {
 	}
 }
 
+// A TLS client that does not read must be disconnected too, by output-limit in one case and by the
+// write timeout in the other. For the timeout, the test advances the fake clock and calls ReapAll,
+// which closes the connections whose deadlines have passed.
 func TestOutput_LimitsHoldOverTLS(t *testing.T) {
 	t.Parallel()
 	const size, gets = 32 << 10, 2000
@@ -98,7 +109,9 @@ func TestOutput_LimitsHoldOverTLS(t *testing.T) {
 		h.Preload("k", size)
 		listen(h, "loops")
 		conn := tls.Client(dial(h), &tls.Config{InsecureSkipVerify: true})
-		write(t, conn, strings.Repeat("GET k"+strings.Repeat(" ", 800)+"\r\n", gets)) // more than PauseInput
+		// Send more than the 1 MiB of input that the server reads from a paused connection
+		// (session.PauseInput).
+		write(t, conn, strings.Repeat("GET k"+strings.Repeat(" ", 800)+"\r\n", gets))
 		suite.Eventually(t, "the connection is closed for exceeding the limit", func() bool {
 			if reason == metrics.ClosedWriteTimeout && h.Server.Stats().OutputBytes > 0 {
 				h.Clock.Advance(100 * time.Millisecond)

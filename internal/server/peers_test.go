@@ -24,9 +24,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// This test runs a real three-node cluster in one process. Clients increment counters while the
-// leadership of the partitions moves between nodes. No increment may be lost or applied twice, and
-// every node must eventually serve the final value.
+// This test runs a real three-node cluster in one process. The keys are divided into partitions,
+// each of which is a Raft group with its own leader. Clients increment counters while those leaders
+// move between nodes. No increment may be lost or applied twice, and every node must eventually
+// serve the final value.
+//
+// bubble.Run runs each subtest with a simulated clock and network, so elections take almost no real
+// time. harness.Cluster starts the nodes and waits until they have formed a cluster.
 func TestClients_FollowARealClusterThatMovesItsLeaders(t *testing.T) {
 	t.Parallel()
 	for _, policy := range []wal.SyncPolicy{wal.Always, wal.EverySec} {
@@ -63,6 +67,8 @@ func TestClients_FollowARealClusterThatMovesItsLeaders(t *testing.T) {
 	}
 }
 
+// listenOnBothPorts opens a node's client port and its Redis Cluster port, which redirects clients
+// with MOVED, and returns their addresses.
 func listenOnBothPorts(h *harness.Harness) (client, redisCluster string) {
 	listen(h, "loops")
 	addr, err := h.Server.StartRedisCluster("127.0.0.1:0")
@@ -163,6 +169,7 @@ func moveLeaders(t *testing.T, h *harness.Harness) {
 	suite.Eventually(t, "the leaders move", func() bool { return sumOfTerms() >= before+len(topology.Partitions)/2 })
 }
 
+// dialNative connects to a node and completes the handshake of VegaDB's native binary protocol.
 func dialNative(t *testing.T, h *harness.Harness) (net.Conn, *bufio.Reader) {
 	conn := open(h)
 	hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1}
@@ -174,6 +181,11 @@ func dialNative(t *testing.T, h *harness.Harness) (net.Conn, *bufio.Reader) {
 
 // checkReadLevels reads a key from one node, first over the native protocol at each consistency
 // level and then over RESP with READONLY.
+//
+// A local read returns whatever the node has applied. A session read must reflect a given log
+// index, and a bounded read must not be older than a given age. Linearizable and lease reads need
+// the leader. Each request asks for a receipt, in which the node reports the level, Raft term and
+// log index of the read.
 func checkReadLevels(t *testing.T, h *harness.Harness, key, want string) {
 	conn, in := dialNative(t, h)
 	get := func(level wire.Consistency, arg uint64) wire.Response {

@@ -17,6 +17,14 @@ import (
 
 // Most of these tests check that a change to a user's permissions also applies to work that is
 // already in progress, such as subscriptions, blocked commands, open transactions and logins.
+//
+// newAuthHarness starts a server whose users include root (an administrator), viewer (read-only)
+// and shop (limited to keys that match shop:*). Each password equals the user's name. A [2]string
+// holds a name and that user's ACL rules, and authtest.Reader(prefix) and authtest.Writer(prefix)
+// return the rules for reading or writing keys with a prefix.
+//
+// The clients have no socket. Try sends a command without waiting for its reply, and Pushed waits
+// for the outstanding replies and returns them along with any push messages.
 
 // connectAs returns a RESP3 connection that is authenticated as one of the users from testUsers.
 func connectAs(h *harness.Harness, user string) *harness.Conn {
@@ -151,6 +159,9 @@ func TestWaitingCommands_CheckPermissionsWhenTheyRun(t *testing.T) {
 	}
 }
 
+// A watch is a native-protocol request that waits for changes to a key and returns them. It is
+// unrelated to the Redis command WATCH. The user loses access to k while the request is waiting, so
+// the next write must produce a permission error instead of revealing the value.
 func TestWatch_HidesChangesAfterPermissionIsRevoked(t *testing.T) {
 	h := newAuthHarness(t, harness.Options{})
 	c := connectNativeAs(h, "viewer")
@@ -197,6 +208,8 @@ func TestLogin_AppliesPermissionChangesMadeDuringThePasswordCheck(t *testing.T) 
 	}
 }
 
+// beforeLoad puts the server in the state that it has before its data is loaded. An administrator
+// can already log in, but must not be able to change settings yet.
 func TestAdministrators_WaitUntilTheStoredUsersAreLoaded(t *testing.T) {
 	h := newAuthHarness(t, harness.Options{})
 	beforeLoad(h)

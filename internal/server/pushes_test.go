@@ -18,8 +18,14 @@ import (
 )
 
 // These tests cover the memory limits on push messages, which the server sends without a request:
-// pub/sub messages, MONITOR output and client tracking invalidations. onDrivers runs a test with
-// both network drivers, "loops" (event loops) and "streams" (goroutines per connection).
+// pub/sub messages, MONITOR output and client tracking invalidations. Server.Buffers counts the
+// memory held for all clients, which the buffer-limit setting bounds.
+//
+// onDrivers runs a test once for each network driver, "loops" (event loops) and "streams"
+// (goroutines per connection), and listen opens the TCP port of the server with that driver.
+// dialRESP connects a client over TCP and runs any setup commands, whereas h.Connect returns a
+// client without a socket. Want(reply, command) sends a command and checks its reply, and WantNext
+// checks the next message. A trailing "..." matches any suffix.
 
 // A client that never reads must be disconnected once its unread push messages reach
 // MaxUnreadMessages. The limit has to hold for every kind of push, regardless of which queue or
@@ -87,6 +93,8 @@ func TestAbsentClient_IsDisconnectedAt32MiBOfUnreadMessages(t *testing.T) {
 	})
 }
 
+// The 32 MiB limit applies to the unread backlog, not to the total. A subscriber whose backlog
+// stays at 8 MiB must remain connected while 48 MiB are published.
 func TestSubscriber_ThatKeepsReadingReceivesMoreThan32MiB(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := harness.New(t, harness.Options{})
@@ -177,6 +185,8 @@ func withBufferLimit(t *testing.T, limit int64) *harness.Harness {
 	}})
 }
 
+// A client adds large subscriptions of each kind until one is rejected. They must count toward
+// buffer-limit, leave enough memory for another client to subscribe, and be released by RESET.
 func TestSubscriptions_AreLimitedInBytes(t *testing.T) {
 	const limit = 4 << 20
 	long := strings.Repeat("x", 100_000)
@@ -215,6 +225,9 @@ func TestSubscriptions_AreLimitedInBytes(t *testing.T) {
 	}
 }
 
+// With CLIENT TRACKING, the server records the keys that a client has read, so that it can send an
+// invalidation when one changes. When that table is full, it must send invalidations early instead
+// of silently forgetting keys.
 func TestTrackingTable_InvalidatesOtherKeysWhenFull(t *testing.T) {
 	const limit = 4 << 20
 	h := withBufferLimit(t, limit)

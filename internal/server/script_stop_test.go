@@ -13,6 +13,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// These tests check that the server aborts an endless script whose client is gone, or might be.
+//
+// harness.New runs a server in the test process. h.Engine.Running holds the scripts that are
+// executing. SetTimeouts shortens how long a script may keep other requests waiting, and its second
+// argument, 0, leaves an unrelated timeout at its default. onDrivers runs a test once for each
+// network driver, "loops" (event loops) and "streams" (goroutines per connection), and listen opens
+// the TCP port of the server with that driver.
+
 // endlessScript is an inline command that runs a script that never finishes.
 const endlessScript = `EVAL "while true do end" 0` + "\r\n"
 
@@ -47,8 +55,9 @@ func TestScript_IsAbortedWhenItsClientDisconnects(t *testing.T) {
 	}
 }
 
-// Once more than PauseInput is buffered, the server stops reading and cannot notice a disconnect.
-// An endless script must be aborted in that state too.
+// Once more than PauseInput (1 MiB) of input is buffered behind a running script, the server stops
+// reading and cannot notice a disconnect. An endless script must be aborted in that state too.
+// Exchange sends all three commands and waits for their replies.
 func TestScript_IsAbortedWhileInputIsPaused(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	h.Engine.SetTimeouts(10*time.Millisecond, 0)
@@ -59,6 +68,9 @@ func TestScript_IsAbortedWhileInputIsPaused(t *testing.T) {
 	}
 }
 
+// The same rule applies to VegaDB's native binary protocol. harness.Command(flags, respVersion,
+// args...) wraps a Redis command in a native request. TryRequest sends it without waiting for the
+// reply, and Server.Remove simulates the disconnect.
 func TestScript_IsAbortedWhenItsNativeConnectionIsClosed(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	c := h.ConnectNative()

@@ -9,6 +9,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// These tests cover how Lua scripts interact with connections and shutdown. harness.New runs a
+// server in the test process. onDrivers runs a test once for each network driver, "loops" (event
+// loops) and "streams" (goroutines per connection), and listen opens the TCP port of the server
+// with that driver. dialRESP connects a client and runs any setup commands. The client's
+// Want(reply, command) sends a command and checks the reply, and WantNext checks the next message.
+
 // A script publishes to a channel that its own caller is subscribed to. The caller must receive the
 // script's reply first and the message second. The test repeats the call because the order could
 // depend on timing.
@@ -35,6 +41,8 @@ func TestEval_IsAbortedOnShutdown(t *testing.T) {
 	stop(h, harness.Timeout)
 }
 
+// BenchmarkScript measures an EVAL that runs one INCR. The client has no socket, so the result
+// excludes network I/O.
 func BenchmarkScript(b *testing.B) {
 	c := harness.New(b, harness.Options{}).Connect()
 	eval := resptest.Command("EVAL", "return redis.call('INCR', KEYS[1])", "1", "k")

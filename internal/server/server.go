@@ -52,6 +52,7 @@ func New(o Options) *Server {
 	shared.DescribeClient = redis.DescribeClient
 	shared.NewRESP = s.redis.NewFrontEnd
 	shared.NewNative = s.native.NewFrontEnd
+	// Only a node has an engine, which executes commands on the local data.
 	if o.NewEngine != nil {
 		shared.Engine = o.NewEngine(request.Environment{
 			Host: engineHost{s.redis, shared.Hub}, Commands: shared.Commands, Live: shared.Live, Users: shared.Users,
@@ -251,10 +252,14 @@ func (h engineHost) Receivers(ctx context.Context, m *wire.Message) int64 {
 	return h.CountReceivers(ctx, m)
 }
 
-// Publish implements request.Host. Messages with a non-zero token are announced together on the
-// pub/sub bus under that token, so that AwaitMessages can wait for them. Otherwise, each message is
-// published individually: locally if the server has no proxy, and to the whole cluster if it has
-// one.
+// Publish implements request.Host. It sends the pub/sub messages of a commit whose log entries do
+// not contain them, such as messages published by a script. The messages may reveal writes up to
+// the given log position, so subscribers must not receive them before the log is safe up to there.
+//
+// A non-zero token identifies the commit. Its messages are announced together on the bus, which
+// carries pub/sub messages between nodes, so that AwaitMessages can wait for them. Otherwise, each
+// message is published individually: to the whole cluster if the server has a proxy (the component
+// that forwards requests to other nodes), and locally if it does not.
 func (h engineHost) Publish(ctx context.Context, token uint64, messages []request.Message, position uint64) {
 	var unlogged []wire.Message
 	for _, m := range messages {
@@ -271,10 +276,13 @@ func (h engineHost) Publish(ctx context.Context, token uint64, messages []reques
 	}
 }
 
-// ExpectMessages implements request.Host.
+// ExpectMessages implements request.Host. It tells the bus that the commit identified by token is
+// about to start and will publish messages, so that the bus can prepare their delivery
+// concurrently.
 func (h engineHost) ExpectMessages(token uint64) { h.Shared.Bus.Expect(token) }
 
-// AwaitMessages implements request.Host.
+// AwaitMessages implements request.Host. It arranges for done to be called with the result of
+// sending the messages that were published under token.
 func (h engineHost) AwaitMessages(token uint64, done func(error)) {
 	h.Shared.Bus.Await(token, func(_ int64, err error) { done(err) })
 }

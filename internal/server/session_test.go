@@ -18,8 +18,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// These tests call a session, the state of one client connection, directly instead of through a
-// socket. Most of them run once for each persistence policy in harness.Policies.
+// These tests call a session, the server-side state of one client connection, directly instead of
+// through a socket. Session.Input feeds it raw bytes, Poll runs it until it would block, and
+// Discard drops its output. Exchange sends input and waits for all replies, and Want(reply,
+// command) checks one reply. harness.Policies lists three configurations (in memory, fsync on every
+// write, and fsync every second), because replies follow a different code path in each.
+//
+// ConnectNative opens a session that uses VegaDB's binary protocol instead of RESP.
+// harness.NewWithPeer replaces Raft with a fake, p, that controls read barriers, which are the
+// checks that a replica is up to date before it serves a read. p.AutoGrant completes them
+// immediately, and p.Quiet stops the fake from recording them, which would allocate.
 
 func TestSession_RepliesAreInRequestOrder(t *testing.T) {
 	for name, o := range harness.Policies() {
@@ -46,6 +54,8 @@ func TestSession_RepliesAreInRequestOrder(t *testing.T) {
 	}
 }
 
+// TCP may split a pipeline anywhere. The output must be the same as for a single write, both when
+// the input is split in two at each possible byte and when it is split into random pieces.
 func TestSession_OutcomeDoesNotDependOnHowInputIsSplit(t *testing.T) {
 	script := "*3\r\n$3\r\nSET\r\n$1\r\na\r\n$5\r\nhello\r\nGET a\r\n*2\r\n$6\r\nSTRLEN\r\n$1\r\na\r\nSET \"b c\" 'd e'\r\nGET \"b c\"\r\nMSET p 1 q 2\r\nMGET p q\r\nDEL a p q\r\n"
 	for name, o := range harness.Policies() {
@@ -76,6 +86,7 @@ func TestSession_OutcomeDoesNotDependOnHowInputIsSplit(t *testing.T) {
 }
 
 func TestPipeline_HandlesVeryManyCommandsInOneWrite(t *testing.T) {
+	// The larger size is used with the "long" build tag.
 	n := suite.Size(50_000, 1_000_000)
 	for name, o := range harness.Policies() {
 		t.Run(name, func(t *testing.T) {
@@ -111,7 +122,9 @@ func hotRESP() [][]byte {
 }
 
 // hotNative returns the native requests that must not allocate: PUT, GET, and the Redis commands
-// GET and SET.
+// GET and SET. harness.Command(flags, respVersion, args...) wraps a Redis command in a native
+// request. The arguments of harness.Frame are the request ID, the operation, its flags and the
+// body.
 func hotNative() [][]byte {
 	read := harness.Command(wire.CommandReads, 2, "GET", "key:000000000001")
 	write := harness.Command(0, 2, "SET", "key:000000000001", "abcdefgh")

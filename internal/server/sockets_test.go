@@ -27,6 +27,11 @@ import (
 // This file contains the helpers that connect to a test server over real sockets, and the basic
 // tests that use them. The server has two network drivers, "loops" (event loops) and "streams"
 // (goroutines per connection), and most tests run with both.
+//
+// harness.New builds a single-node server, and h.Connect opens a session on it without a socket.
+// harness.Policies lists three configurations whose replies take different code paths: in-memory,
+// fsync always, and fsync every second. A client's Want method sends the command that follows its
+// first argument, and expects that first argument as the reply.
 
 // listen starts the harness's server with the named network driver, "loops" or "streams".
 func listen(h *harness.Harness, driver string) {
@@ -87,6 +92,8 @@ func write(t testing.TB, conn net.Conn, text string) {
 	}
 }
 
+// A client that pipelines 3000 commands and then closes only its sending side must still receive
+// every reply before the server closes the connection.
 func TestSockets_PeerThatHalfClosesGetsEveryReply(t *testing.T) {
 	const n = 3000
 	onDrivers(t, func(t *testing.T, driver string) {
@@ -244,7 +251,8 @@ func TestSockets_BothProtocolsShareOnePort(t *testing.T) {
 		respClient := dialRESP(h)
 		nativeConn := dial(h)
 		hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1}
-		// Write k over the native protocol, with request ID 1.
+		// Write k over the native protocol, VegaDB's binary alternative to RESP, with request ID 1.
+		// The zeros mean no flags, no expiry and no version condition.
 		put := harness.Frame(1, wire.OpPut, 0, wire.AppendPut(nil, 0, "k", "from native", 0, 0))
 		write(t, nativeConn, string(hello.Append(nil))+string(put))
 		replies := bufio.NewReader(nativeConn)
@@ -305,6 +313,7 @@ func readReply(t *testing.T, in *bufio.Reader) (reply wire.Response) {
 // what else the server is doing.
 func TestSockets_RequestsMayFollowAHelloWithAPassword(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
+		// This server requires a login. Its administrator is "root", with the password "root".
 		h := newAuthHarness(t, harness.Options{Dir: "data", FS: vfs.NewMem(), Policy: wal.Always})
 		listen(h, driver)
 		conn := dial(h)

@@ -25,6 +25,10 @@ import (
 // These tests cover graceful shutdown (Server.Stop), and connections that close with requests in
 // flight. Several use a disk whose fsync can be stalled, which keeps the replies to writes waiting
 // in the server, where they count toward OutputBytes.
+//
+// onDrivers runs a test once for each network driver (event loops, and goroutines per connection).
+// listen starts the harness's single-node server on a TCP port, dial connects to it, and stop calls
+// Server.Stop with a timeout and returns how long it took.
 
 // replyBytes returns the total size of the replies to a number of INCRs and GETs on one key. It
 // assumes that every GET returns as many digits as the final value has.
@@ -157,8 +161,10 @@ func TestStop_AbortsPendingRequestsWhenTheContextIsDone(t *testing.T) {
 }
 
 // A connection that closes while its reads are pending must not leave them counted as in flight.
-// This covers reads that are waiting for their read barrier, and reads that have passed it but are
-// waiting for output space.
+// This covers reads that are waiting for confirmation that the node is still the leader (a read
+// barrier), and reads that have been confirmed but are waiting for output space. The client forces
+// the latter by requesting a 512 KiB value 40 times and never reading. Both RESP and the native
+// binary protocol are tested.
 func TestStop_NoReadStaysInFlightWhenConnectionsGoAway(t *testing.T) {
 	const size, gets = 512 << 10, 40
 	onDrivers(t, func(t *testing.T, driver string) {
@@ -184,6 +190,7 @@ func TestStop_NoReadStaysInFlightWhenConnectionsGoAway(t *testing.T) {
 				})
 				grant := func() {
 					for reads, _ := p.Waiting(); reads > 0; reads-- { // one barrier per chunk of input
+						// Complete the oldest pending barrier without an error.
 						p.Grant(0, nil)
 					}
 				}

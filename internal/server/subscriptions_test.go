@@ -14,6 +14,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// These tests cover pub/sub on a single node. h.Connect opens a session without a socket, which the
+// test runs itself in place of a network driver. A message for a subscriber therefore stays queued
+// until the test next runs that session. Do sends a command and returns its reply, and WantNext
+// checks the next replies or messages without sending anything.
+
 // This test walks one subscriber through channel, pattern and shard subscriptions. The number in
 // each confirmation is the client's subscription count, and shard channels are counted separately.
 func TestSubscribe_RepliesAndMessagesMatchRedis(t *testing.T) {
@@ -73,7 +78,8 @@ func TestUnsubscribe_FollowsTheMessagesThatWereCounted(t *testing.T) {
 	pub := h.Connect()
 	sub.Do("SUBSCRIBE news")
 	pub.Want(1, "PUBLISH news late")
-	// The message is waiting for the session's goroutine, which executes UNSUBSCRIBE first.
+	// The message is queued but has not been written to the output when UNSUBSCRIBE arrives. Settle
+	// runs the session until no request is in flight, and Take returns its output.
 	sub.SendAll("UNSUBSCRIBE", "PING")
 	sub.Settle()
 	resptest.Check(t, sub.Take(), []any{"message", "news", "late"}, []any{"unsubscribe", "news", 0}, "+PONG")
@@ -123,6 +129,8 @@ func TestPublish_NoMessageShowsAWriteBeforeItIsDurable(t *testing.T) {
 	}
 }
 
+// Removing a user must disconnect its subscribers before they receive another message. The test
+// server starts with a user "shop", and each user's password is its name.
 func TestSubscribe_RemovedUserReceivesNoMessages(t *testing.T) {
 	h := newAuthHarness(t, harness.Options{})
 	sub := h.Connect()
@@ -143,6 +151,8 @@ func TestSubscribe_RemovedUserReceivesNoMessages(t *testing.T) {
 // is locked. This must not deadlock.
 func TestPublish_ClientMayFloodItself(t *testing.T) {
 	h := harness.New(t, harness.Options{})
+	// Use a real socket, served by the driver that runs goroutines per connection. RESP3 lets the
+	// subscriber publish.
 	listen(h, "streams")
 	c := dialRESP(h, "HELLO 3", "SUBSCRIBE news")
 	go c.Send("PUBLISH news", strings.Repeat("x", session.MaxUnreadMessages+1))

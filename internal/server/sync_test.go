@@ -14,9 +14,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// When all of its clients are writing, the event loop syncs the log inline. If the disk hangs
-// during such a sync, another goroutine must take over the loop so that other clients are still
-// served. The test repeats this to check that a takeover works more than once.
+// An event loop serves many connections from one goroutine. When all of its clients are writing, it
+// syncs the write-ahead log inline (SyncHere), which can be cheaper than waking the log's own
+// goroutine. If the disk hangs during such a sync, another goroutine must take over the loop so
+// that other clients are still served. The test repeats this to check that a takeover works more
+// than once.
+//
+// The test disk blocks every fsync between Stall and release. With the policy wal.Always, the reply
+// to a write waits for that fsync, and counts toward OutputBytes until it is sent.
 func TestEventLoop_ThatHangsInASyncIsTakenOver(t *testing.T) {
 	disk := harness.NewStallingDisk()
 	h := harness.New(t, harness.Options{Dir: "data", FS: disk.FS(), Policy: wal.Always})
@@ -25,6 +30,8 @@ func TestEventLoop_ThatHangsInASyncIsTakenOver(t *testing.T) {
 	o.Log = log
 	// Use a single event loop, so that the writer and the reader share it.
 	h.Server.SetDriver(netloop.New(o, 1))
+	// Start the server and connect two clients over TCP. A client's Want method takes the expected
+	// reply and then the command. Send and WantNext perform the two halves separately.
 	listen(h, "loops")
 	writer := dialRESP(h)
 	reader := dialRESP(h)

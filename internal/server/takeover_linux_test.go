@@ -21,8 +21,9 @@ import (
 // over the loop, and detaches the blocked session until its command finishes. The tests set
 // IOThreads to 1 so that all connections share one loop.
 
-// lockPartition simulates a long-running command by holding all lock stripes of the key's partition
-// until unlock is called.
+// lockPartition simulates a long-running command by holding all locks of the partition (the shard
+// of the keyspace) that contains key, until unlock is called. As in Redis Cluster, keys with the
+// hash tag {slow} belong to the same partition as the key "slow".
 func lockPartition(h *harness.Harness, key string) (unlock func()) {
 	table := h.Engine.Partition([]byte(key)).Table
 	table.LockAll()
@@ -41,6 +42,8 @@ func TestEventLoop_ServesOthersWhileCommandsWait(t *testing.T) {
 	if h.Engine.Partition([]byte("slow")) == h.Engine.Partition([]byte("fast")) {
 		t.Fatal("the keys \"slow\" and \"fast\" are in the same partition, want different partitions")
 	}
+	// dialRESP connects a client over TCP. Its SendAll method pipelines commands without waiting,
+	// and WantNext checks the next replies in order.
 	fast := dialRESP(h)
 	conns := make([]*resptest.Client, 10)
 	for i := range conns {

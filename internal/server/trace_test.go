@@ -38,6 +38,9 @@ func TestTracing_CommandsOfATracedClientBecomeSpans(t *testing.T) {
 	}
 	h := harness.New(t, harness.Options{Server: func(o *server.Options) { o.Traces = traces }})
 	listen(h, "loops")
+	// Send one pipeline over TCP. Want takes the expected reply and then the command, and a
+	// trailing "..." matches by prefix. A traceparent has the form
+	// version-traceID-parentSpanID-flags, where the flags 01 mean "sampled".
 	dialRESP(h).Pipelined(func(p *resptest.Pipeline) {
 		p.Want(nil, "GET before")
 		p.Want("+OK", "VEGA TRACE 00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01")

@@ -12,6 +12,11 @@ import (
 
 // This file tests the two ways in which clients are notified of changed keys: invalidation messages
 // for client-side caching (CLIENT TRACKING), and keyspace events.
+//
+// onServers runs a test against a single-node server for every combination of network driver and
+// fsync policy. dialRESP connects a client and runs any setup commands. A client's Want method
+// takes the expected reply and then the command to send, where a trailing "..." matches by prefix.
+// SendAll only sends, and WantNext only checks the next replies or push messages.
 
 // invalidation returns the RESP3 push message that invalidates key.
 func invalidation(key string) resptest.Push { return resptest.Push{"invalidate", []any{key}} }

@@ -13,9 +13,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// This test checks that MULTI, EXEC, DISCARD and WATCH behave as they do in Redis. Each p.Want call
-// takes the expected reply first and then the command. An expected string that ends in "..."
-// matches by prefix, and the key "none" normally does not exist.
+// This test checks that MULTI, EXEC, DISCARD and WATCH behave as they do in Redis. onServers runs
+// it for every combination of network driver and fsync policy, and each call to pipeline sends its
+// commands together on a new connection.
+//
+// Each p.Want call takes the expected reply first and then the command. An expected string that
+// ends in "..." matches by prefix, and the key "none" normally does not exist.
 func TestExec_MatchesRedis(t *testing.T) {
 	onServers(t, func(t *testing.T, h *harness.Harness) {
 		// Each part depends on the keys left behind by the earlier ones.
@@ -208,7 +211,8 @@ func TestExec_RechecksPermissionsAndLimitsSize(t *testing.T) {
 	c.Want("+OK", "AUTH shop shop")
 	c.Want("+OK", "MULTI")
 	c.Want("+QUEUED", "SET shop:1 v")
-	// Make the user read-only while its SET is queued.
+	// The user "shop" could write keys that start with "shop:". Make it read-only while its SET is
+	// queued.
 	rewriteUsers(h, "shop", authtest.Reader(""))
 	c.Want("-EXECABORT Transaction discarded because of: NOPERM...", "EXEC")
 	c.Want(nil, "GET shop:1")

@@ -11,9 +11,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// This file tests transactions whose partition changes its leader after WATCH. A fake cluster
-// layer, harness.Peer, moves the leadership and injects errors. In the commands, "@" is a
-// placeholder for the watched key.
+// This file tests transactions whose partition (a shard of the keyspace with its own Raft group)
+// changes its leader after WATCH. The tests run one server, in which a fake, harness.Peer, replaces
+// Raft so that they can move the leadership and inject errors.
+//
+// h.KeyIn(n) returns a key in partition n. c.Try and c.TryRaw send commands and return the raw RESP
+// replies that are ready, without waiting for the rest. In the commands, "@" is a placeholder for
+// the watched key.
 
 // If leadership moves after WATCH, EXEC must return nil as if a watched key had changed, so that
 // the client restarts the transaction from WATCH.

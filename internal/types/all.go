@@ -30,8 +30,10 @@ func all() []*command.Type {
 	}
 }
 
-// Table returns the table of all commands and types. The table is built once and is shared by all
-// callers.
+// Table returns the command table, the registry in which the server and the tools look up a
+// command's syntax, flags and implementation. It holds the commands of every data type, the
+// commands for keys of any type (package keys), and the remaining server commands (package
+// catalog). The table is built once and is shared by all callers.
 func Table() *command.Table { return table() }
 
 var table = sync.OnceValue(NewTable)

@@ -10,6 +10,9 @@ import (
 
 // For each collection type, the test grows one key from 1,000 to 10,000 elements. The increase in
 // the estimate from MEMORY USAGE must be within 15% of the increase in the store's actual size.
+//
+// commandtest.New returns an executor with an empty store (x.Data) that replies in RESP2. Its Line
+// method runs one command and returns the raw reply.
 func TestMemoryUsage_IsCloseToActualMemory(t *testing.T) {
 	for _, format := range []string{
 		"HSET k field:%010d 32-bytes-0123456789abcdefghijklm", "SADD k member:%09d",

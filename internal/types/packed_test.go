@@ -13,9 +13,13 @@ import (
 )
 
 // A small collection is packed into a single value, whereas a large one uses a separate data
-// structure. Cluster version 4 raised the size limit for packed sorted sets to 4 KiB, so a set with
-// one 2,000-byte member is packed from that version on and large before it. The test checks this
-// for every way of creating the key.
+// structure. All replicas must choose the same form, so the limit depends on the cluster version,
+// the feature level that is recorded in each log entry. Version 4 raised the size limit for packed
+// sorted sets to 4 KiB, so a set with one 2,000-byte member is packed from that version on and
+// large before it. The test checks this for every way of creating the key.
+//
+// The executor x acts as one replica that replies in RESP2. Line and Run execute a command at
+// x.Version, and Apply(nil) applies the log entry in x.Entry and discards the replies.
 func TestSortedSet_IsPackedUpTo4KiBSinceVersion4(t *testing.T) {
 	member := strings.Repeat("m", 2000)
 	for _, version := range []clusterversion.Version{clusterversion.V3, clusterversion.V4} {

@@ -14,6 +14,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// These tests run commands on an in-process executor, x. Line executes one command and returns its
+// raw RESP reply, which resptest.Strings flattens into a list. ApplyLimited executes several
+// commands as one log entry, with shared limits on reply bytes and work steps. x.Version is the
+// cluster version, the feature level that all nodes have agreed on.
+//
+// newFilledExecutor provides the keys "set" and "sorted", with 500 members of about 200 bytes each,
+// and "hash", with one field.
+
 // A scan whose COUNT would exceed the reply limit or the work limit must return a shorter page
 // instead of failing. It must also leave enough of the limit for the next command in the same log
 // entry (HLEN here), and the pages together must contain each member exactly once.

@@ -23,8 +23,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// This file checks that the work that commands report (see command.Limits) reflects the CPU time
-// that they really use. It runs each request in testdata/work.txt against very large values.
+// This file checks that the work that commands report reflects the CPU time that they really use.
+// Work is counted in abstract steps rather than measured, so that every replica agrees on which
+// commands exceed a limit (see command.Limits). A long read also calls a checkpoint periodically,
+// at which it can be interrupted.
+//
+// The test runs each request in testdata/work.txt against very large values. It uses a
+// commandtest.Executor, which executes commands on an in-memory store with a fake clock and returns
+// raw RESP2 replies.
 
 // largeValues returns an Executor that holds a large value of each type, along with the key names.
 // Each value is stored under its name with the prefix "original:", so that measure can give every

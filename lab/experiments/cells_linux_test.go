@@ -14,10 +14,10 @@ import (
 var seeds = flag.Int("seeds", 1, "number of consecutive seeds to run for each cell, starting with the "+
 	"cell's own seed")
 
-// Each experiment is a table in which every cell is one simulator run, with a prewritten finding
-// that explains the result to the reader. This test runs the cells, and checks that the finding and
-// the run's generated narration agree with the events of the run (see checkCell). Without the long
-// build tag, it runs only one cell per row.
+// An experiment is an interactive lesson in the form of a table. Every cell is one simulated
+// cluster run, with a prewritten finding that explains the result to the reader. This test runs the
+// cells, and checks that the finding and the run's generated narration agree with the events of the
+// run. Without the long build tag (suite.Long), it runs only one cell per row.
 //
 // Any change to VegaDB changes the run that a seed produces, so a finding must hold for every seed.
 // Try a new experiment with -tags long -seeds 50.
@@ -33,6 +33,10 @@ func TestCells_OutcomeMatchesFinding(t *testing.T) {
 					continue
 				}
 				t.Run(fmt.Sprintf("%d/%d,%d", e.Number, r, c), func(t *testing.T) {
+					// o is the simulator's input for this cell. runner.Run simulates it in a
+					// subprocess, and checkCell compares the result with the texts. For example, if
+					// the finding says that node 3 could not win the election, node 3 must never
+					// have been the leader.
 					o := e.Order(r, c)
 					for i := 0; i < *seeds && !t.Failed(); i++ {
 						checkCell(t, e, r, c, run{runner.Run(t, o), o})

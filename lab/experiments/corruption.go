@@ -7,8 +7,17 @@ import (
 )
 
 // corruption returns the experiment on checksums, in which one bit flips in a node's log. The rows
-// of its table turn checksum verification on and off, and the columns select the read level.
-// Findings holds the expected result and its explanation for each cell.
+// of its table turn checksum verification on and off, and the columns select whether any replica
+// may serve the read or the latest value is required. Findings holds the expected result and its
+// explanation for each cell.
+//
+// An experiment is an interactive lesson on a web page. The reader predicts the outcome of a
+// simulated cluster run, watches the run, and then explores a table of variations. Run holds the
+// settings that all cells of the table share, and Configure adjusts them for one cell.
+//
+// The scenario has one list of steps per client, and a list of faults. AtMs is a start time and
+// ForMs a duration, in simulated milliseconds. Words supplies the captions for each operation and
+// key. A run is legal if it violates none of VegaDB's guarantees.
 func corruption() *Experiment {
 	return &Experiment{
 		Number: 10, Slug: "10-damage", Topic: "Disk corruption and checksums",
@@ -36,7 +45,9 @@ func corruption() *Experiment {
 				"get list": {Mark: "look", Message: "list?", Sentence: "{who} wants to see the list."},
 			},
 			Scenario: &world.Scenario{
-				EndMs:  1800,
+				EndMs: 1800,
+				// The fault finds Text in the log of node 2 and flips the lowest bit of its last
+				// byte, which turns "12" into "13".
 				Faults: []world.ScheduledFault{{AtMs: 300, ForMs: 100, What: "flip", Node: "2", Text: "eggs: 12"}},
 			},
 		},

@@ -5,8 +5,18 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// notes returns the order that both election experiments share. Ana writes one note after another,
-// so any period in which the cluster cannot serve her shows up as a long wait.
+// This file defines two experiments on leader election. An experiment is an interactive lesson on a
+// web page. The reader predicts the outcome of a simulated cluster run, watches the run, and then
+// explores a table of variations. Run holds the settings that all cells of the table share, and
+// Configure adjusts them for one cell.
+//
+// The scenario has one list of steps per client, and a list of faults. AtMs is a start time and
+// ForMs a duration, in simulated milliseconds. Words supplies the captions for each operation and
+// key. A run is legal if it violates none of VegaDB's guarantees.
+
+// notes returns the simulator run that both election experiments share. Ana increments a counter
+// 170 times, at most once every 20 ms, so any period in which the cluster cannot serve her shows up
+// as a long wait. The result of the run is her longest wait.
 func notes() lab.Order {
 	return lab.Order{
 		Seed: 7, Nodes: 3, People: []string{"Ana"}, Key: "notes", Nothing: "0", Measure: "wait",

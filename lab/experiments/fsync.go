@@ -8,6 +8,14 @@ import (
 // fsync returns the experiment on durability, in which all nodes lose power after a write. The rows
 // of its table select the fsync policy, and the columns set when the power fails. Findings holds
 // the expected result and its explanation for each cell.
+//
+// An experiment is an interactive lesson on a web page. The reader predicts the outcome of a
+// simulated cluster run, watches the run, and then explores a table of variations. Run holds the
+// settings that all cells of the table share, and Configure adjusts them for one cell.
+//
+// The scenario has one list of steps per client, and a list of faults. AtMs is a start time and
+// ForMs a duration, in simulated milliseconds. Words supplies the captions for each operation and
+// key. A run is legal if it violates none of VegaDB's guarantees.
 func fsync() *Experiment {
 	return &Experiment{
 		Number: 3, Slug: "03-fsync", Topic: "Durability and fsync",

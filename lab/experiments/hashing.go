@@ -2,9 +2,15 @@ package experiments
 
 import "github.com/prakashpandey/vegadb/lab"
 
-// hashing returns the experiment on partition placement, which counts the partitions that move when
-// a node joins. The rows of its table select the placement rule, and the columns set the number of
-// nodes. Findings holds the expected result and its explanation for each cell.
+// hashing returns the experiment on partition placement, which counts the partitions (shards of the
+// key space) that move when a node joins. The rows of its table select the placement rule, and the
+// columns set the number of nodes. Findings holds the expected result and its explanation for each
+// cell.
+//
+// An experiment is an interactive lesson on a web page. The reader predicts an outcome, watches it
+// unfold, and then explores a table of variations. Run holds the settings that all cells of the
+// table share, and Configure adjusts them for one cell. This experiment only computes placements
+// and simulates no cluster, so no guarantee can be violated and every run counts as legal.
 func hashing() *Experiment {
 	return &Experiment{
 		Number: 11, Slug: "11-hashing", Topic: "Consistent hashing",

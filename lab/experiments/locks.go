@@ -8,6 +8,14 @@ import (
 // locks returns the experiment on fencing, in which a client's lock expires while the client is
 // suspended. The rows of its table select a plain or a conditional write, and the columns set the
 // lock's time to live. Findings holds the expected result and its explanation for each cell.
+//
+// An experiment is an interactive lesson on a web page. The reader predicts the outcome of a
+// simulated cluster run, watches the run, and then explores a table of variations. Run holds the
+// settings that all cells of the table share, and Configure adjusts them for one cell.
+//
+// The scenario has one list of steps per client, and a list of faults. AtMs is a start time and
+// ForMs a duration, in simulated milliseconds. Words supplies the captions for each operation and
+// key. A run is legal if it violates none of VegaDB's guarantees.
 func locks() *Experiment {
 	return &Experiment{
 		Number: 12, Slug: "12-locks", Topic: "Locks and fencing",
@@ -25,6 +33,8 @@ func locks() *Experiment {
 		Cols:     []string{"lock for 0.3 s", "lock for 3 s"},
 		Run: lab.Order{
 			Seed: 7, Nodes: 3, People: []string{"Ana", "Ben"}, Key: "page", Nothing: "empty", Brief: true,
+			// An aside only adds a caption. Ana's sleep is simulated by the gap between her steps
+			// at 60 ms and 700 ms.
 			Asides: []lab.Aside{
 				{
 					AtMs:  100,

@@ -6,8 +6,17 @@ import (
 )
 
 // membership returns the experiment on replacing a node. The rows of its table change the voters
-// without and with a joint configuration, and the columns select whether the network splits during
-// the change. Findings holds the expected result and its explanation for each cell.
+// without and with a joint configuration (Raft's intermediate state, in which both the old and the
+// new voters must agree), and the columns select whether the network splits during the change.
+// Findings holds the expected result and its explanation for each cell.
+//
+// An experiment is an interactive lesson on a web page. The reader predicts the outcome of a
+// simulated cluster run, watches the run, and then explores a table of variations. Run holds the
+// settings that all cells of the table share, and Configure adjusts them for one cell.
+//
+// The scenario has one list of steps per client, and a list of faults. AtMs is a start time and
+// ForMs a duration, in simulated milliseconds. Words supplies the captions for each operation and
+// key. A run is legal if it violates none of VegaDB's guarantees.
 func membership() *Experiment {
 	return &Experiment{
 		Number: 8, Slug: "08-membership", Topic: "Membership changes",
@@ -42,12 +51,15 @@ func membership() *Experiment {
 			}}},
 		},
 		Configure: func(o *lab.Order, row, col int) {
+			// Row 0 enables a deliberate bug that replaces the voters in a single step.
 			o.Bug = []string{"naive-swap", ""}[row]
 			o.Scenario.Faults = []world.ScheduledFault{
 				{AtMs: 100, What: "join", Node: "4"},
 				{AtMs: 1000, What: "remove", Node: "3"},
 				{AtMs: 1700, What: "power", Node: "1"},
 			}
+			// Separate nodes 2 and 3 from the others. Swap delays the split until a node first uses
+			// a new list of voters, so that it happens in the middle of the change.
 			if col == 0 {
 				o.Scenario.Faults = append(o.Scenario.Faults, world.ScheduledFault{
 					AtMs:  1000,

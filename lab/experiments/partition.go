@@ -9,6 +9,14 @@ import (
 // partition returns the experiment on reading from an isolated leader. The rows of its table select
 // how the leader confirms that it still leads, and the columns set the time of the read. Findings
 // holds the expected result and its explanation for each cell.
+//
+// An experiment is an interactive lesson on a web page. The reader predicts the outcome of a
+// simulated cluster run, watches the run, and then explores a table of variations. Run holds the
+// settings that all cells of the table share, and Configure adjusts them for one cell.
+//
+// The scenario has one list of steps per client, and a list of faults. AtMs is a start time and
+// ForMs a duration, in simulated milliseconds. Words supplies the captions for each operation and
+// key. A run is legal if it violates none of VegaDB's guarantees.
 func partition() *Experiment {
 	return &Experiment{
 		Number: 4, Slug: "04-partition", Topic: "Network partitions",

@@ -7,8 +7,17 @@ import (
 )
 
 // readLevels returns the experiment on reading from an isolated follower. The rows of its table
-// select the read level, and the columns select whether the reader is another client or the writer.
-// Findings holds the expected result and its explanation for each cell.
+// select the read level, which limits how stale a value may be, and the columns select whether the
+// reader is another client or the writer. Findings holds the expected result and its explanation
+// for each cell.
+//
+// An experiment is an interactive lesson on a web page. The reader predicts the outcome of a
+// simulated cluster run, watches the run, and then explores a table of variations. Run holds the
+// settings that all cells of the table share, and Configure adjusts them for one cell.
+//
+// The scenario has one list of steps per client, and a list of faults. AtMs is a start time and
+// ForMs a duration, in simulated milliseconds. Words supplies the captions for each operation and
+// key. A run is legal if it violates none of VegaDB's guarantees.
 func readLevels() *Experiment {
 	return &Experiment{
 		Number: 2, Slug: "02-read-levels", Topic: "Read consistency",
@@ -44,6 +53,9 @@ func readLevels() *Experiment {
 			home := world.Step{AtMs: 20, Do: "put", Key: "status", Value: "home"}
 			away := world.Step{AtMs: 200, Do: "put", Key: "status", Value: "away"}
 			early := world.Step{AtMs: 60, Do: "get", Key: "status"} // ensures that Ben has seen "home"
+			// This is the read under test, which tries the isolated node first. The levels
+			// correspond to the labels in Rows. AgeMs is the staleness limit, and applies only to
+			// the bounded level.
 			read := world.Step{AtMs: 400, Do: "get", Key: "status", Node: "2", AgeMs: 200,
 				Level: []history.Level{
 					history.Local, history.Bounded, history.Session, history.Lease, history.Linearizable,

@@ -9,13 +9,16 @@ import (
 	"github.com/prakashpandey/vegadb/lab"
 )
 
-// Recordings holds the first run of each experiment, keyed by Experiment.Slug.
+// Recordings holds a saved run for each experiment, keyed by Experiment.Slug. An experiment is an
+// interactive lesson that consists of several simulated cluster runs. Only the first is recorded,
+// which is the run whose outcome the reader is asked to predict.
 type Recordings map[string]Recording
 
-// Recording is a saved run, which the web page can play before the simulator has loaded.
+// Recording is a saved run, which the web page can play before the simulator has loaded. Order is
+// the simulator's input, and Story is the resulting diagram with its captions.
 type Recording struct {
 	Order *lab.Order `json:"order"`
-	Story *lab.Story `json:"story"` // without minor arrows and marks
+	Story *lab.Story `json:"story"` // without the details that are hidden by default
 }
 
 //go:embed recorded.json
@@ -34,14 +37,16 @@ func Recorded() (all Recordings) {
 //go:embed page.md.tmpl
 var pageTemplate string
 
-// Page renders the experiment's Markdown page for lab/lessons. The page narrates first, the story
-// of the experiment's first run.
+// Page renders the experiment as a Markdown page for lab/lessons. The argument is the story of the
+// experiment's first run, which the page retells. The page also includes background reading and
+// exercises (Paper), and refers to the next experiment.
 func (e *Experiment) Page(first *lab.Story) (string, error) {
 	t, err := template.New("page").Parse(pageTemplate)
 	if err != nil {
 		return "", err
 	}
 	next := ""
+	// Experiments are numbered from 1, so all[e.Number] is the next one.
 	if all := All(); e.Number < len(all) {
 		next = all[e.Number].Slug
 	}

@@ -8,6 +8,14 @@ import (
 // replication returns the experiment on majorities, in which the leader fails just after a write.
 // The rows of its table set how many followers received the write, and the columns select whether
 // the leader restarts. Findings holds the expected result and its explanation for each cell.
+//
+// An experiment is an interactive lesson on a web page. The reader predicts the outcome of a
+// simulated cluster run, watches the run, and then explores a table of variations. Run holds the
+// settings that all cells of the table share, and Configure adjusts them for one cell.
+//
+// The scenario has one list of steps per client, and a list of faults. AtMs is a start time and
+// ForMs a duration, in simulated milliseconds. Words supplies the captions for each operation and
+// key. A run is legal if it violates none of VegaDB's guarantees.
 func replication() *Experiment {
 	return &Experiment{
 		Number: 1, Slug: "01-replication", Topic: "Replication",
@@ -33,6 +41,7 @@ func replication() *Experiment {
 			}}},
 		},
 		Configure: func(o *lab.Order, row, col int) {
+			// The leader loses power 40 ms after Ana sends her note. Without ForMs, it stays down.
 			off := world.ScheduledFault{AtMs: 60, What: "power", Node: "1"}
 			if col == 1 {
 				off.ForMs = 2000

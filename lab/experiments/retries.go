@@ -8,6 +8,14 @@ import (
 // retries returns the experiment on idempotence, in which an increment times out. The rows of its
 // table select how the client retries, and the columns select whether the reply or the request is
 // lost. Findings holds the expected result and its explanation for each cell.
+//
+// An experiment is an interactive lesson on a web page. The reader predicts the outcome of a
+// simulated cluster run, watches the run, and then explores a table of variations. Run holds the
+// settings that all cells of the table share, and Configure adjusts them for one cell.
+//
+// The scenario has one list of steps per client, and a list of faults. AtMs is a start time and
+// ForMs a duration, in simulated milliseconds. Words supplies the captions for each operation and
+// key. A run is legal if it violates none of VegaDB's guarantees.
 func retries() *Experiment {
 	return &Experiment{
 		Number: 5, Slug: "05-retries", Topic: "Timeouts and retries",

@@ -10,6 +10,14 @@ import (
 // snapshots returns the experiment on recovery, which counts the log entries that a node replays
 // after a restart. The rows of its table set the number of writes, and the columns set their size.
 // Findings holds the expected result and its explanation for each cell.
+//
+// An experiment is an interactive lesson on a web page. The reader predicts the outcome of a
+// simulated cluster run, watches the run, and then explores a table of variations. Run holds the
+// settings that all cells of the table share, and Configure adjusts them for one cell.
+//
+// The scenario has one list of steps per client, and a list of faults. AtMs is a start time and
+// ForMs a duration, in simulated milliseconds. Words supplies the captions for each operation and
+// key. A run is legal if it violates none of VegaDB's guarantees.
 func snapshots() *Experiment {
 	return &Experiment{
 		Number: 9, Slug: "09-snapshots", Topic: "Snapshots and recovery",

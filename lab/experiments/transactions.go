@@ -8,6 +8,18 @@ import (
 // transactions returns the experiment on two-phase commit, in which the coordinator fails during a
 // transfer. The rows of its table select how the next coordinator recovers, and the columns select
 // which message is lost. Findings holds the expected result and its explanation for each cell.
+//
+// The protocol has three messages. PREPARE asks a partition to lock its account and vote, and
+// FINISH announces the outcome. With FENCE, a new coordinator shuts out its predecessor and asks
+// how far the transfer got.
+//
+// An experiment is an interactive lesson on a web page. The reader predicts the outcome of a
+// simulated cluster run, watches the run, and then explores a table of variations. Run holds the
+// settings that all cells of the table share, and Configure adjusts them for one cell.
+//
+// The scenario has one list of steps per client, and a list of faults. AtMs is a start time and
+// ForMs a duration, in simulated milliseconds. Words supplies the captions for each operation and
+// key. A run is legal if it violates none of VegaDB's guarantees.
 func transactions() *Experiment {
 	return &Experiment{
 		Number: 13, Slug: "13-transactions", Topic: "Two-phase commit",
@@ -47,6 +59,8 @@ func transactions() *Experiment {
 			},
 		},
 		Configure: func(o *lab.Order, row, col int) {
+			// Rows 1 and 2 enable deliberate bugs, in which the new coordinator always aborts or
+			// always commits.
 			o.Bug = []string{"", "successor-aborts", "successor-commits"}[row]
 			// In column 0, the link to node 3 stays up until the coordinator sends FINISH. In
 			// column 1, it is already broken when PREPARE is sent.

@@ -11,6 +11,11 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
+// This is the real entry point of the runner, which simulates one cluster run and prints it as a
+// story, the diagram and captions that the laboratory's web page displays. The faketime build tag
+// is set when package seeded builds the program with its deterministic Go runtime, which the
+// simulator (world.Run) requires.
+
 func main() {
 	// The last argument is the order, a JSON description of the run.
 	if err := run(os.Args[len(os.Args)-1]); err != nil {

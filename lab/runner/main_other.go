@@ -7,8 +7,10 @@ import (
 	"os"
 )
 
-// main only reports an error, because the simulator cannot run on the standard Go runtime. The real
-// main function is in main.go.
+// main is a stub that lets the package compile in an ordinary build. The real command, in main.go,
+// runs a cluster simulation, which requires the seeded runtime: a patched Go runtime in which
+// scheduling and time are deterministic. Builds that use that runtime set the faketime tag, and so
+// exclude this file.
 func main() {
 	fmt.Fprintln(os.Stderr, `this program requires the seeded runtime; use "go run ./lab/serve" to build it`)
 	os.Exit(2)

@@ -12,7 +12,17 @@ import (
 	"github.com/prakashpandey/vegadb/lab/experiments"
 )
 
-// entry describes an experiment in the list on the home page.
+// This file generates the website's data files for the experiments. An experiment is an interactive
+// lesson in the form of a table, in which every cell is one simulated cluster run. The first run is
+// recorded in advance, so that the page can play it while the simulator loads. The files are:
+//
+//	experiments.json    the list on the home page
+//	experiment-N.json   the texts and runs of experiment N
+//	recording-N.json    the recording of its first run
+//	source/             the repository files that it links to
+
+// entry describes an experiment in the list on the home page. Cells is the number of runs in its
+// table, and Sketch is a thumbnail of the first run's diagram.
 type entry struct {
 	Number int        `json:"number"`
 	Topic  string     `json:"topic"`
@@ -56,6 +66,7 @@ func copySources(dir string, e *experiments.Experiment) error {
 			names = append(names, name)
 		}
 	}
+	// Mutants are deliberate bugs that the exercises suggest trying. Each one is a patch file.
 	for _, name := range e.Paper().Mutants {
 		names = append(names, "sim/mutants/patches/"+name+".patch")
 	}

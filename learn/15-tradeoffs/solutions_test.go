@@ -11,11 +11,18 @@ import (
 	"github.com/prakashpandey/vegadb/learn/hang"
 )
 
+// TestMain runs the tests under a watchdog. If the student's code loops forever or deadlocks, the
+// watchdog prints where it is stuck and exits, instead of waiting for the test timeout.
 func TestMain(m *testing.M) { hang.Main(m) }
 
 // This test runs the workload on every store, and checks that each one shows the problems that
 // solution.md describes. It runs on a simulated clock, so it finishes quickly and does not depend
 // on the machine's load.
+//
+// In the workload, two clients, Ana and Ben, take turns adding to and reading a shared shopping
+// cart on a three-node cluster. Ana's node is isolated from request number cutAt until request
+// number healAt. A history holds one store's replies. runCourseStores returns the histories of the
+// stores built in the course, and runProduct returns one for each of VegaDB's read levels.
 func TestStores_HaveTheProblemsThatTheSolutionExplains(t *testing.T) {
 	histories, err := runCourseStores()
 	if err != nil {
@@ -89,6 +96,8 @@ func TestSolution_ShowsTheRealFiguresOfGossip(t *testing.T) {
 	}
 }
 
+// Students predict each store's problems in lines of the form "store: problems". The last column of
+// the results table must say whether each prediction was right.
 func TestTable_JudgesThePrediction(t *testing.T) {
 	prediction, err := parsePrediction("# a comment\na: refused\nb: lost, stale\nc: ?\n")
 	if err != nil {

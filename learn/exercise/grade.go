@@ -18,6 +18,12 @@ const maxReportLines = 12
 
 // grade runs this repository's tests on the student's code in dir. It grades the steps with the
 // given numbers, or all steps if there are none, and returns an error unless they all pass.
+//
+// A teacher runs it in the full repository, and dir is a student's handout: a copy of the
+// repository in which the student has filled in the exercises. Apart from the package being graded,
+// the tests use the teacher's reference solutions. grade therefore fails if those are missing,
+// either because this repository is itself a handout or because a step is in progress, with its
+// solution replaced by a stub.
 func grade(dir string, numbers []string, out io.Writer) error {
 	if isHandout() {
 		return fmt.Errorf("%w: run grade in the full repository", errHandout)

@@ -15,6 +15,11 @@ import (
 
 // A handout is the copy of the repository that a teacher gives to students. It must not contain
 // solutions, Git history or stray files. The tests in main_test.go check that each stub compiles.
+//
+// In both tests here, inCopy changes to a temporary copy of the course and returns the real
+// repository's root. mustRun runs the exercise command with the given arguments and returns its
+// output. For example, mustRun(t, "7") replaces the solution to step 7 with a stub, and mustRun(t,
+// "7", "solution") prints that solution.
 func TestHandout_HasNoSolutions(t *testing.T) {
 	inCopy(t)
 	// Plant files that must not be copied: Git data, a teacher's own file, a saved attempt and an

@@ -24,7 +24,11 @@ import (
 //go:embed hints
 var hints embed.FS
 
-// step adds this command's operations to a syllabus.Step.
+// step describes one exercise of the course: its Number, its Folder under learn, the File that the
+// student edits, and the Function to write, which is "" if the exercise is the whole file.
+//
+// The repository contains the solutions. Beginning an exercise saves File as solution.txt and
+// replaces the solution with a stub, and restoring the exercise reverses that.
 type step syllabus.Step
 
 var steps = allSteps()
@@ -47,6 +51,8 @@ var errUsage = errors.New(`usage: go run ./learn/exercise STEP [solution | resto
        go run ./learn/exercise handout DIR
        go run ./learn/exercise grade DIR [STEP...]`)
 
+// run executes the subcommand in args. A handout is a copy of the repository for students. It
+// contains only stubs, so there are no solutions to replace, print or restore in it.
 func run(args []string, out io.Writer) error {
 	if len(args) == 0 {
 		return errUsage

@@ -32,6 +32,9 @@ func inCopy(t *testing.T) (root string) {
 	return root
 }
 
+// mustRun runs the exercise command and returns its output. The first argument is a step of the
+// course. On its own, it replaces that step's solution with a stub for the student to fill in. A
+// second argument of "solution" prints the solution, and "restore" puts it back.
 func mustRun(t *testing.T, args ...string) string {
 	t.Helper()
 	var out strings.Builder

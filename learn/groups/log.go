@@ -10,13 +10,18 @@ const (
 	RuleAddress = "An operation must be sent to a group that exists, and only during Tick."
 )
 
-// log holds a group's durable log, together with the state machines that apply it.
+// log holds a group's durable log, together with the state machines that apply it. A group stands
+// for a whole Raft group, but is simulated as a single node, so an operation is committed as soon
+// as it is appended. The state machines are the student's code. leader applies each operation as it
+// arrives, and produces the real replies. After every operation, a fresh state machine replays the
+// whole log, which exposes any nondeterminism.
 type log[Op, Reply any] struct {
 	entries []entry[Op, Reply]
 	leader  Group[Op, Reply]
 
-	// spare is the state machine for the next replay. It is created in advance so that a
-	// constructor cannot hide the use of global variables by resetting them.
+	// spare is the state machine for the next replay. It is created before the next operation is
+	// applied. If it were created just before the replay, a constructor that resets global
+	// variables would hide the fact that the replicas share them.
 	spare Group[Op, Reply]
 }
 
@@ -48,7 +53,8 @@ func (c *Cluster[Op, Reply]) commit(group int, op Op) Reply {
 }
 
 // inspect checks a group after its latest operation. It verifies that the group has not modified
-// earlier operations or replies, and then passes a replayed copy of the group to the judge.
+// earlier operations or replies. It then passes a replayed copy of the group to the judge, which
+// checks the rules of the particular protocol and may modify the copy to do so.
 func (c *Cluster[Op, Reply]) inspect(group int) {
 	l := &c.logs[group]
 	latest := l.entries[len(l.entries)-1]

@@ -9,9 +9,12 @@ import (
 	"github.com/prakashpandey/vegadb/learn/simulator"
 )
 
-// Show presents the result of a step's demo program. It prints the events of the run and saves the
-// diagram under the given file name in the directory vega-data-learn. It returns an error if the
-// run broke a rule.
+// Show presents one simulated run for the demo programs of steps 18 and 19. It prints events, a
+// readable summary of the run, and saves a diagram of the run under the given file name in the
+// directory vega-data-learn.
+//
+// If the student's code violated the protocol, result.Rule holds the text of the broken rule. That
+// text then replaces title in the diagram, and Show returns it as an error.
 func Show(result *simulator.Result, events []string, file, title string) error {
 	const dir = "vega-data-learn"
 	for _, event := range events {

@@ -9,8 +9,12 @@ import (
 // Kind identifies the type of a message.
 type Kind int
 
-// The message kinds. Each comment names the step that introduces the kind and the fields that it
-// uses.
+// The message kinds. Each comment names the step of the course that introduces the kind and the
+// fields that it uses.
+//
+// VoteRequest and Append correspond to RequestVote and AppendEntries in the Raft paper, except that
+// heartbeats have a kind of their own. Before a leader serves a read, it sends Confirm to check
+// that a majority still accepts its term.
 const (
 	VoteRequest Kind = iota + 1 // step 11: LastIndex, LastTerm
 	VoteReply                   // step 11: OK
@@ -46,10 +50,14 @@ type Message struct {
 	// If OK is true, Index is the index up to which the follower's log matches the leader's.
 	// Otherwise, it can carry any hint that you choose.
 	Index int
+	// Round numbers a leader's Confirm messages, and is echoed in each reply. It lets the leader
+	// ignore confirmations that were sent before a read arrived.
 	Round int
 
 	Snapshot Snapshot
 
+	// Command is the client's write in a Forward. In a Result, it identifies the write that Reply
+	// belongs to.
 	Command Command
 	Reply   protocol.Reply
 }

@@ -31,9 +31,14 @@ type Config struct {
 	Voters Set // the initial configuration for Parts.Membership; defaults to all nodes
 }
 
-// Node combines the parts into a working member of a Raft cluster. It passes ticks, messages and
-// client requests to the parts. After each of these events, it saves any changed state, applies
-// newly committed entries, and sends the queued messages.
+// Node combines the parts into a working member of a Raft cluster. A part is one piece of the
+// algorithm, such as elections or log replication, that the student writes in one step of the
+// course. The parts share the embedded Core, which holds the term, the log and the commit index,
+// and they perform no I/O themselves. A part is nil until the student reaches its step, so only
+// election is always present.
+//
+// The node passes ticks, messages and client requests to the parts. After each of these events, it
+// saves any changed state, applies newly committed entries, and sends the queued messages.
 type Node struct {
 	Core
 	config Config

@@ -2,8 +2,14 @@ package raft
 
 import "github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
 
-// Parts holds the constructors for a node's parts, which are called every time the node starts. The
+// Parts holds the constructors for a node's parts, which are called every time the node starts. A
+// part is one piece of the Raft algorithm that the student writes in one step of the course. The
 // constructors for steps that you have not reached yet may be nil.
+//
+// The parts share a Core, which holds the node's Raft state (Term, Vote, Role, Leader, Log and
+// Commit) and queues its outgoing messages. The node calls a part's Tick method when a unit of time
+// has passed, and its Step method when a message arrives. "The table" below is the key-value state
+// machine to which committed writes are applied.
 type Parts struct {
 	Election    func(*Core) Election
 	Replication func(*Core) Replication

@@ -7,9 +7,15 @@ import (
 	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
 )
 
-// This file implements a node's client requests. A write is forwarded to the leader and retried
-// within a session, so that the Sessions part can execute it only once. A read waits on the leader
-// until the Reads part declares it safe.
+// This file implements a node's client requests. It relies on two parts, which are pieces of Raft
+// that the student writes.
+//
+// A write is forwarded to the leader and retried until its reply arrives, so it may be committed
+// more than once. Every attempt carries the same session ID (Command.Client) and sequence number
+// (Command.Seq), which lets the Sessions part execute only the first one on the key-value table.
+//
+// A read waits on the leader until the Reads part declares it safe, because a leader may have been
+// replaced without knowing it.
 
 const (
 	// RequestTicks is the timeout for a read or a write.

@@ -63,6 +63,10 @@ func (n *Node) filterIncoming(m Message) Message {
 // if it ends before the snapshot does. A real log would free the memory and subtract an offset from
 // every index. Using markers instead lets the code from steps 11 to 13 continue to use Log[i] for
 // the entry with index i.
+//
+// For example, a snapshot at index 3 turns a log with the terms [0 1 1 2 2] into [0 -1 -1 2 2].
+// Log[0] is always a placeholder. The snapshot's last entry keeps its term, because elections and
+// the next Append compare against it.
 func (n *Node) discardEntries() {
 	retained := n.retainedEntries()
 	n.Log = slices.Repeat([]Entry{{Term: Discarded}}, n.Snapshot.Index+1)

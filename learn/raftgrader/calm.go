@@ -37,6 +37,11 @@ func (c *cluster) all(condition func(*node) bool) bool {
 
 // checkCalm advances the checks of the calm period after each tick of a node. It stops the run once
 // they have all passed.
+//
+// c.Calm is the number of ticks since the faults ended. c.parts holds the pieces of Raft that the
+// student has written so far, and the checks skip the read if there is no Reads part yet, and the
+// write if there is no Replication part. c.Fail ends the run with a broken rule and an explanation
+// for the student.
 func (c *cluster) checkCalm(n *node) {
 	progress := &c.calm
 	if c.Calm() < drainTicks {
@@ -73,7 +78,9 @@ func (c *cluster) checkCalm(n *node) {
 }
 
 // Finish is called when a run reaches its time limit. It reports what the cluster failed to
-// accomplish, if anything.
+// accomplish, if anything. Three kinds of runs are judged differently: those whose scenario
+// supplies its own finish function, scripted runs, in which only the script starts elections, and
+// runs with membership changes, which may replace the leader.
 func (c *cluster) Finish() {
 	switch p := c.calm; {
 	case c.finish != nil:

@@ -6,6 +6,13 @@ import (
 	"github.com/prakashpandey/vegadb/learn/raft"
 )
 
+// This file checks the student's leader election. The grader keeps its own records, so that it need
+// not trust the node: c.leaders holds the winner of each term, n.votes the node's vote in each
+// term, and n.sent the messages that the node sent during the current call. c.Fail ends the
+// simulated run with a broken rule and an explanation for the student. c.parts.Membership is set
+// only in step 17 of the course, where the set of voters can change and a removed leader may step
+// down.
+
 // checkElection checks one event against the rules of step 11 (elections). An event is one call
 // into the student's node n: in is the message that it handled, or the zero Message for a tick or a
 // request, and n.seen is its state before the call.

@@ -12,6 +12,14 @@ import (
 // issues client writes, fault injects a fault (simulator.Cut separates the listed nodes from the
 // rest), and settle waits for a few rounds of messages. A learner is a new node that receives the
 // log but does not vote yet.
+//
+// For example, newScript(event(1, simulator.Crash, 3)).ask(1, changeTo(1, 2, 4)) crashes node 3 in
+// tick 1, elects node 1, and asks it to make nodes 1, 2 and 4 the voters. A distraction is a
+// message that the grader forges in another node's name.
+//
+// In a scripted scenario, only the script starts elections. A Fixed plan is not shrunk after a
+// failure, and a calm period is a final stretch without faults. The grader checks its rules
+// throughout every run, and a scenario's finish function replaces the checks at the end.
 
 // machines is the number of nodes in step 17. The first three are the initial voters.
 const machines = 5
@@ -31,7 +39,9 @@ func demonstrateChange(parts raft.Parts, seed uint64) *simulator.Result {
 }
 
 // twoOfThree checks that the code from steps 11 to 13 uses Core.Quorum. Only two nodes are running,
-// which is a majority of the three voters but not of all five nodes.
+// which is a majority of the three voters but not of all five nodes. If the write or the read
+// stalls, blameQuorum points the student to the step that counted wrongly: 12 for commits, or 13
+// for reads.
 func twoOfThree() scenario {
 	s := newScript(event(1, simulator.Crash, 3, 4, 5)).write(1, 1).settle().ask(1, read{}).settle().scripted(machines)
 	s.plans[0].Fixed = true

@@ -9,7 +9,12 @@ import (
 
 // This file checks the rules of step 12 (log replication). The checks run after each event, that
 // is, each call into the student's node n. The argument in is the message that the node handled, if
-// any, and n.seen is its state before the event.
+// any, n.seen is its state before the event, and n.sent holds the messages that it sent.
+//
+// The grader compares each node with two cluster-wide records: c.leaderLogs, the log of each term's
+// leader, and c.committed, every entry that any leader has committed. A "confirmation" is a
+// successful AppendReply. c.Fail ends the simulated run with a broken rule and an explanation for
+// the student.
 
 // maxEchoes is the number of empty Appends that a leader may send in response to confirmations
 // while it has nothing new to send (see checkEchoes). A correct leader needs far fewer to propagate
@@ -202,7 +207,10 @@ func (c *cluster) checkFollowerLog(n *node, in raft.Message) {
 }
 
 // checkLeaderCommit checks a leader that has just advanced its commit index, and records the newly
-// committed entries.
+// committed entries. A quorum must have confirmed the index, and the entry must be from the
+// leader's own term (figure 8 of the Raft paper). If the scenario sets showHarm, breaking the
+// second rule is only recorded, so that checkCompleteness can later show the student the entry
+// being lost.
 func (c *cluster) checkLeaderCommit(n *node) {
 	copies := n.supporters(func(r *peerReplies) bool { return r.matched >= n.Commit })
 	if !c.isQuorum(n, copies) {

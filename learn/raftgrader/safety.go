@@ -7,9 +7,13 @@ import (
 	"github.com/prakashpandey/vegadb/learn/raft"
 )
 
-// This file checks the rules of step 13: durable state, sessions and linearizable reads. The checks
-// run during or after an event, that is, a call into the student's node. n.seen is the node's state
-// before the event.
+// This file checks the rules of step 13: durable state, sessions (which execute a retried write
+// only once) and linearizable reads. The checks run during or after an event, that is, a call into
+// the student's node. c.observe runs one event, and n.seen is the node's state before it.
+//
+// n.Log is the node's complete log, in which the grader has filled in any entries that a snapshot
+// replaced, whereas n.Core.Log is the log that the student's code sees. c.Note annotates the run's
+// diagram, and c.Fail ends the run with a broken rule and an explanation for the student.
 
 func sameState(a, b raft.State) bool {
 	return a.Term == b.Term && a.Vote == b.Vote && slices.Equal(a.Log, b.Log)
@@ -131,6 +135,8 @@ func (c *cluster) read(n *node, finished func(error)) {
 		c.unservedReads--
 		// The current event may have appended a configuration that n.Log does not include yet.
 		n.Log = append(n.Log, n.Core.Log[len(n.Log):]...)
+		// A peer counts if it sent the node a message in the current term after the read arrived.
+		// lastSent and arrived are both positions in the cluster-wide sequence of events.
 		confirmed := n.supporters(func(r *peerReplies) bool { return r.lastSent > arrived })
 		if !c.isQuorum(n, confirmed) {
 			c.blameQuorum(n, 13, "served a read that only %v have confirmed", confirmed)

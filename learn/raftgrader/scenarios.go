@@ -8,6 +8,20 @@ import (
 	"github.com/prakashpandey/vegadb/learn/simulator"
 )
 
+// This file defines the simulated runs on which a student's Raft is graded. raft.Parts holds the
+// pieces that the student has written so far: elections (step 11 of the course), replication (12),
+// storage and reads (13), snapshots (16) and membership changes (17).
+//
+// A plan describes one run. Its Events happen during the first Ticks ticks, and are followed by up
+// to Calm ticks without faults. The simulator shrinks a failing plan to fewer events, unless the
+// plan is Fixed.
+//
+// Events are written as event(tick, fault, nodes...) and request(tick, node, content). For example,
+// request(1, 3, timeout{}) makes node 3 start an election in tick 1. A proposal is a command for
+// the leader's log, lateCopy{kind, from} redelivers the last such message from a node, and
+// emptyAppend delivers an Append without entries. simulator.Leader stands for whichever node leads
+// at the time.
+
 const (
 	// randomRuns is the number of random plans used for each of steps 11 to 13.
 	randomRuns = 150

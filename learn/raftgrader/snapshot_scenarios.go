@@ -9,7 +9,21 @@ import (
 	"github.com/prakashpandey/vegadb/learn/simulator"
 )
 
-// enoughWrites is the number of writes that forces every correct solution to take a snapshot.
+// This file defines the simulated runs that test a student's snapshot code. Each scenario steers a
+// cluster into one difficult situation, and the grader's usual checks then judge how the nodes
+// react. The fault simulator.Cut separates the listed nodes from the rest, and simulator.Heal
+// reconnects them. The scripts also send these requests to a node:
+//   - delayed{kind, age} delivers a message from the leader despite any partition. An Append
+//     carries the leader's last age entries, and an InstallSnapshot carries the snapshot that is
+//     age snapshots older than its latest one.
+//   - oneTick{} advances the node's clock, which lets it compact its log. In a scripted run, only
+//     leaders' clocks advance on their own.
+//   - timeout{} makes the node start an election.
+//   - lateCopy{kind, from} redelivers the last such message from the given node.
+//   - emptyAppend delivers an Append without entries, and probe makes the leader send one.
+
+// enoughWrites is the number of writes that forces every correct solution to take a snapshot,
+// because a log may retain at most raft.MaxApplied applied entries.
 const enoughWrites = raft.MaxApplied + 1
 
 // script builds the events of a plan in chronological order. Its methods add events at the current
@@ -61,7 +75,8 @@ func (s *script) plan(nodes int) simulator.Plan {
 	return simulator.Plan{Nodes: nodes, Ticks: s.now, Events: slices.Clone(s.events)}
 }
 
-// scripted returns a scenario in which only the script starts elections.
+// scripted returns a scenario for a cluster with the given number of nodes, in which only the
+// script starts elections.
 func (s *script) scripted(nodes int) scenario {
 	return scenario{plans: []simulator.Plan{s.plan(nodes)}, scripted: true}
 }
@@ -101,6 +116,8 @@ func retryAfterRestart() scenario {
 	s := newScript(event(1, simulator.Crash, 3)).write(2, 1).settle().write(1, enoughWrites).settle()
 	s.fault(simulator.Crash, 1).fault(simulator.Restart, 1).elect(1).ask(1, lateCopy{raft.Forward, 2}).settle()
 	result := s.scripted(3)
+	// Skip the direct check of the snapshot's sessions, so that the student sees the write being
+	// executed twice.
 	result.showHarm = true
 	return result
 }
@@ -109,8 +126,7 @@ func retryAfterRestart() scenario {
 // entries.
 func uncommittedTail() scenario {
 	s := newScript(event(1, simulator.Crash, 3)).write(1, enoughWrites).settle()
-	// delayed{kind, age} delivers a message from the leader despite any partition. An Append
-	// carries the leader's last age entries, so node 2 receives just the uncommitted one.
+	// Node 2 is isolated during the last write, and then receives just that uncommitted entry.
 	s.fault(simulator.Cut, 2).write(1, 1).ask(2, delayed{raft.Append, 1})
 	// Move node 2 to the next term, and give it one tick in which to compact.
 	return s.ask(2, distraction{kind: raft.VoteReply, from: 1, termsAhead: 1}).ask(2, oneTick{}).scripted(3)

@@ -1,7 +1,11 @@
 package simulator
 
-// A plan's events happen at fixed ticks. The methods in this file let a system inject a fault into
-// one particular message instead.
+// The simulator normally injects the faults of a Plan, which happen at fixed ticks of the virtual
+// clock. The methods in this file let the system under test aim a fault at one particular message
+// instead. For example, it can call Lose in place of Send to drop a commit message.
+//
+// Each message records as its cause the step that is executing (w.current), which is where the
+// diagram of the run starts the message's arrow.
 
 // SendLate is like Send, but the message arrives after exactly the given number of ticks, which
 // must be positive.
@@ -18,5 +22,5 @@ func (w *World) Lose(from, to int, message any) {
 func (w *World) InFlight() int { return w.inFlight }
 
 // Crash crashes node, which must be the node that is currently executing. The node stays down until
-// a Restart event or the start of the calm period.
+// a Restart event or the start of the calm period, the fault-free final part of a run.
 func (w *World) Crash(node int) { w.nodes[node].up = false }

@@ -5,8 +5,10 @@ import (
 	"strings"
 )
 
-// Namer is an optional interface for a [System] whose nodes have different roles. The diagrams of
-// such a system label the nodes by name, and omit nodes that are not involved in the run.
+// Namer is an optional interface for a simulated [System] whose nodes have different roles. The
+// diagram of a run normally shows every node as a vertical line, called a lane, labeled "node 1",
+// "node 2" and so on. With a Namer, it labels the lanes by name, and omits nodes that are not
+// involved in the run.
 type Namer interface {
 	Name(node int) string
 	Order() []int // returns all nodes, from left to right
@@ -30,8 +32,10 @@ func (r *Result) names(nodes []int) string {
 	return strings.Join(names, ", ")
 }
 
-// lanes returns the nodes to show in a diagram with the given rows, and the position of each node's
-// vertical line, starting at 1.
+// lanes returns the nodes to show in a diagram, and the position of each node's lane, starting at 1.
+// rows holds the indexes in r.trace of the steps that the diagram displays. A node is involved if
+// it executes one of those steps, sent the message that the step delivers, or is the destination of
+// a message that was sent in the step and lost.
 func (r *Result) lanes(rows []int) (nodes []int, lane map[int]int) {
 	involved := map[int]bool{}
 	for _, i := range rows {

@@ -1,4 +1,6 @@
-// Package syllabus lists the code that a student writes in each step.
+// Package syllabus lists the code that a student writes in each step of the course in the learn
+// directory. The exercise command uses the list to find a step's code, and package hang uses it to
+// recognize that code in the stack traces of a test that hangs.
 package syllabus
 
 // Step identifies the code that a student writes in one step of the course.
@@ -9,7 +11,8 @@ type Step struct {
 	Function string // the function that the student writes, or "" for the whole file
 }
 
-// Steps lists the steps that have an exercise, in course order.
+// Steps lists the steps that have an exercise, in course order. Step 15, a discussion of tradeoffs,
+// has none.
 var Steps = []Step{
 	{1, "01-protocol", "protocol/frame.go", "ReadFrame"},
 	{2, "02-table", "table/table.go", "Do"},

@@ -14,6 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
+// main simulates one cluster, prints the run's statistics (Figures) as JSON, and exits with status
+// 1 if a guarantee was violated. The sim command starts this binary once for each seed, after
+// building it with the deterministic Go runtime of package seeded, which sets the faketime tag.
 func main() {
 	// A run is short and uses little memory, so collect garbage less often.
 	debug.SetGCPercent(400)
@@ -21,6 +24,8 @@ func main() {
 	c.Bind(flag.CommandLine)
 	flag.Uint64Var(&c.Seed, "seed", 0, "seed that determines the run")
 	flag.Parse()
+	// A scale run holds a hundred nodes in this process by default, so it needs the normal
+	// collection rate and a memory limit.
 	if c.Scale {
 		debug.SetGCPercent(100)
 		// The process runs with a fixed environment, so the limit cannot be set through GOMEMLIMIT.

@@ -11,6 +11,9 @@ import "testing"
 // cluster of 100. A single cluster of 10 nodes would fit in the CPU caches, which would make it
 // look cheaper for a reason that does not apply to real nodes.
 func TestScale_IdleCostAmong100NodesIsAtMostTwiceThatAmong10(t *testing.T) {
+	// mustPass runs one seed with the given simulator flags and returns its statistics. Their Idle
+	// field holds the messages, bytes and CPU time per node and per second while there are no
+	// clients.
 	small := mustPass(t, 1, "-scale -nodes 10 -clusters 10")
 	large := mustPass(t, 1, "-scale -nodes 100")
 	t.Logf("10 nodes:\n%v\n100 nodes:\n%v", &small, &large)

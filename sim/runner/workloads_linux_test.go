@@ -8,8 +8,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// A workload whose requests all failed would pass its checks without testing anything. This test
-// enables the listed workloads and requires the event that each one counts when it succeeds.
+// A workload is a group of simulated clients together with a checker for their replies. A workload
+// whose requests all failed would pass its checks without testing anything. This test enables the
+// listed workloads and requires the event that each one counts when it succeeds.
+//
+// passUntil runs up to the given number of seeds (here 3) with the given simulator flags. Every
+// seed must pass, and each of the events that follow the flags must occur in at least one of them.
 func TestWorkloads_EveryWorkloadMakesProgress(t *testing.T) {
 	passUntil(t, 3, "-rate 10 -faults links,kill -features serial,transactions,scripts,queues,sorted,streams,pubsub,expiry,scans,watches,backups",
 		"transactions: ok", "scripts: ok", "queues: ok", "sorted: ok", "streams: ok", "pubsub: delivered", "expiry: found", "expiry: gone",
@@ -17,15 +21,17 @@ func TestWorkloads_EveryWorkloadMakesProgress(t *testing.T) {
 	)
 }
 
-// Frequent stalls keep scripts waiting while the only partition splits and their keys move. The
-// assertions are the simulator's own checks of the scripts workload.
+// Frequent disk stalls keep scripts waiting while the only partition splits and their keys move.
+// The assertions are the simulator's own checks of the scripts workload, which mustPass requires to
+// pass for 5 seeds (20 in a long test run).
 func TestWorkloads_ScriptsThatWaitDuringASplitFindTheirKeys(t *testing.T) {
 	mustPass(t, suite.Size(5, 20),
 		"-rate 5 -faults stalls -every-ms 300 -nodes 3 -partitions 1 -features splits,scripts")
 }
 
-// In the catch-up drill, a follower restarts after missing many writes. The seed chooses one
-// variant of the drill, and every variant must occur and pass within 40 seeds.
+// In the catch-up drill, a scripted fault in an otherwise healthy cluster, a follower restarts
+// after missing many writes. The seed chooses one variant of the drill, and every variant must
+// occur and pass within 40 seeds.
 func TestCatchUp_EveryCaseIsReached(t *testing.T) {
 	passUntil(t, 40, "-nodes 3 -faults none -features catch-up",
 		"catch-up from disk", "catch-up after a restart of all nodes", "catch-up with a leader crash",

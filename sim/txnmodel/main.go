@@ -9,6 +9,11 @@ import (
 	"strings"
 )
 
+// main checks a model of VegaDB's two-phase commit protocol. A scenario is a small set of client
+// requests. By default, main tries every order of events in each scenario and expects no violation.
+// A shortcut is a deliberately incorrect variant of the protocol (the value correct selects the
+// real one), for which the search must find a violation. A random walk tries one random order of
+// events in a random scenario.
 func main() {
 	only := flag.String("only", "", "run only the scenario or shortcut with this name")
 	showShortcuts := flag.Bool("shortcuts", false, "print a counterexample for each shortcut")

@@ -2,9 +2,14 @@ package main
 
 import "fmt"
 
-// This file defines the client requests that scenarios are made of. Each value is a list, and a
-// push appends the operation's own number, so a value shows which operations wrote it and in what
-// order.
+// This file defines the client requests for the model of cross-partition transactions. Keys are the
+// integers 0 to 3, named a to d, and a, b and c are in different partitions. Each value is a list,
+// and a push appends the operation's own number (t.self), so a value shows which operations wrote
+// it and in what order. For example, if operations 2 and 1 push to a key in that order, its value
+// is [21]. A missing key reads as 0.
+//
+// A script accesses the data through a tx, and its reply consists of the values that it read with
+// t.get.
 
 // kind classifies operations by the way in which the cluster executes them.
 type kind uint8
@@ -67,6 +72,8 @@ func expire(k int) op {
 	return op{fmt.Sprintf("%c expires", 'a'+k), expiry, k, 0, func(t *tx) { t.del(k) }}
 }
 
+// getThenPush returns a script that reads one key and appends to another. Two such scripts in
+// opposite directions expose write skew.
 func getThenPush(from, to int) op {
 	return op{fmt.Sprintf("{GET %c; PUSH %c}", 'a'+from, 'a'+to), job, from, one(from), func(t *tx) {
 		t.get(from)
@@ -74,6 +81,7 @@ func getThenPush(from, to int) op {
 	}}
 }
 
+// move returns a script that deletes the key from and appends its elements to the key to.
 func move(from, to int) op {
 	return op{fmt.Sprintf("{move %c to %c}", 'a'+from, 'a'+to), job, from, one(from), func(t *tx) {
 		l := t.get(from)
@@ -82,7 +90,9 @@ func move(from, to int) op {
 	}}
 }
 
-// choose returns a script with undeclared keys, so the partitions that it uses depend on the data.
+// choose returns a script that reads the key test, and appends to ifAbsent or otherwise depending
+// on whether test exists. It models undeclared keys, because the partitions that it uses depend on
+// the data.
 func choose(test, ifAbsent, otherwise int) op {
 	name := fmt.Sprintf("{if %c is absent PUSH %c else PUSH %c}", 'a'+test, 'a'+ifAbsent, 'a'+otherwise)
 	return op{name, job, test, one(test), func(t *tx) {

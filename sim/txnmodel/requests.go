@@ -1,12 +1,19 @@
 package main
 
-// This file models the requests that run without a coordinator: requests within one partition, and
-// cross-partition reads. Comparisons with m.shortcut enable deliberate protocol bugs (see
-// shortcuts.go).
+// This file models the requests that run without the coordinator of two-phase commit: requests
+// within one partition, and cross-partition reads. They must respect the locks of the partition's
+// pending batch, which is a group of transactions that is prepared but not yet committed or
+// aborted.
+//
+// The methods that return a bool are steps that the search tries in every order. They return false
+// if the step is not possible in state s. Operations and keys are identified by the indexes i and
+// k. A job is a script that clients may retry, so the partition records its execution in a session
+// and replies to a retry with the stored reply. Comparisons with m.shortcut enable deliberate
+// protocol bugs (see shortcuts.go).
 
 // local executes operation i entirely within its own partition. It returns false if the operation
-// needs a key from another partition or must wait for a lock. If lost is true, the client does not
-// receive the reply.
+// needs a key from another partition or must wait for a lock. coin is the outcome of the script's
+// random choice, if it makes one. If lost is true, the client does not receive the reply.
 func (m *model) local(s *state, i int, coin, lost bool) bool {
 	o := &m.ops[i]
 	p := s.owner(o.firstKey)
@@ -56,7 +63,9 @@ func (m *model) local(s *state, i int, coin, lost bool) bool {
 }
 
 // reader is the state of a cross-partition read, which has two steps. It first collects each key
-// from any replica, and then validates with each key's leader that the key has not changed.
+// from any replica, and then validates with each key's leader that the key has not changed and is
+// not locked for writing. Validation starts only after all keys have been collected, so all the
+// values were current at one moment between the two steps.
 type reader struct {
 	found [nKeys]cell
 	// since holds the index of the replica from which each key was collected.
@@ -64,7 +73,8 @@ type reader struct {
 	collected, validated set
 }
 
-// collect performs the first step of a cross-partition read for key k.
+// collect performs the first step of a cross-partition read for key k, using a replica that is lag
+// changes behind its leader.
 func (m *model) collect(s *state, i, k, lag int) bool {
 	r := &s.reader
 	p := s.owner(k)

@@ -2,8 +2,23 @@ package main
 
 import "math/rand/v2"
 
-// A scenario defines a set of requests, which clients may issue in any order, and the bounds of the
-// search.
+// A scenario is one input to the model checker for two-phase commit. It defines a set of requests,
+// which clients may issue in any order, and the bounds of the search. A job is a request that may
+// span partitions, and a batch is a group of jobs that a coordinator commits together.
+//
+// Every value is a list. The keys a, b and c are in three different partitions, and d shares a's
+// partition until a split moves it. The requests are:
+//
+//	push(k...)         appends to each key atomically
+//	get(k...)          reads keys in one partition
+//	getAcross(k...)    reads keys in several partitions, like MGET
+//	getThenPush(x, y)  reads x and appends to y
+//	move(x, y)         deletes x and appends its elements to y
+//	choose(x, y, z)    appends to y if x is absent, and to z otherwise
+//	either(x, p, q)    declares the key x, and runs p or q at random
+//	takeLock(x, y)     appends to x and y if x is absent
+//	expire(x)          expires x
+//	snapshot()         takes a backup of all partitions
 type scenario struct {
 	name    string
 	ops     []op
@@ -64,6 +79,8 @@ var scenarios = []scenario{
 // of every operation.
 var inA, inB, inD = values{a: 0xf}, values{b: 0xf}, values{d: 0xf}
 
+// randomScenario returns a scenario with seven requests: three jobs, one backup or cross-partition
+// read, and three operations within a partition.
 func randomScenario(r *rand.Rand) scenario {
 	sc := scenario{name: "random", initial: inB, batches: nBatches, lag: nPast, pairs: true, coin: true}
 	sc.epochs = 1 + r.IntN(nEpochs)

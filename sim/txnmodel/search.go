@@ -6,6 +6,11 @@ import (
 	"slices"
 )
 
+// This file explores the states of the two-phase commit model. m.events lists every possible step,
+// such as the delivery of one message, as a function that modifies a state and reports whether the
+// step was possible. A path is a list of indexes into m.events. m.check looks for a violation in a
+// state, and caches its verdict for each distinct history of client replies in m.verdicts.
+
 // result is the outcome of a search. If the search found a violation, path lists the events that
 // lead to it.
 type result struct {

@@ -1,7 +1,16 @@
 package main
 
-// A shortcut is a tempting but incorrect simplification of the protocol. The zero value selects the
-// correct protocol.
+// A shortcut is a tempting but incorrect simplification of the protocol for cross-partition
+// transactions. The model enables one at a time and must find a sequence of events in which it
+// fails, which shows that the omitted rule is necessary. The zero value selects the correct
+// protocol.
+//
+// In that protocol, a coordinator executes a batch of jobs (client requests) on copies of their
+// keys. PREPARE makes each partition validate the copies' versions, lock the keys and vote, and
+// FINISH delivers the outcome. A new coordinator logs a FENCE, which shuts out its predecessors and
+// reports the vote again. A session stores a job's reply, so that a retry is not executed twice.
+// MGET bypasses the coordinator: it first collects the values, and then checks with the leaders
+// that they are unchanged.
 type shortcut uint8
 
 const (

@@ -23,7 +23,8 @@ func (o *operator) set(key, value string) error {
 	return o.request(wire.AdminRequest{Op: wire.AdminSettings, Key: key, Value: value})
 }
 
-// allowSplits enables automatic splits and sets the size or load threshold to a random value.
+// allowSplits enables automatic splits and sets the size or load threshold to a random value. It
+// ignores errors, because it runs while faults are injected.
 func (o *operator) allowSplits(*machine) {
 	_ = o.set("auto-split", "on")
 	_ = o.set(pick(o.rng, []string{"split-bytes", "split-rate"}), pick(o.rng, []string{"0", "1", "10"}))
@@ -40,6 +41,9 @@ func (w *World) finishAutoSplits() bool {
 		!w.setAndWait("auto-split", "on") || !w.awaitConvergence() {
 		return false
 	}
+	// w.placed is the status that awaitConvergence saw once all replica moves and splits had
+	// finished. A cluster with more nodes than replicas per partition must split until it averages
+	// four replicas per node, unless the status lists splits that were prevented.
 	st := w.placed
 	prevented := len(st.Splits.Crossed)+len(st.Splits.NoMemory) > 0
 	nodes := status.New(st).Members() // excludes drained nodes

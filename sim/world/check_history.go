@@ -8,12 +8,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// boundedSlack is the tolerance on the maximum age of a bounded read. It allows for clocks that run
-// at different rates.
+// boundedSlack is the tolerance on the maximum age of a bounded read, which is a read that accepts
+// stale data up to an age that the client specifies. It allows for clocks that run at different
+// rates.
 const boundedSlack = 100 * time.Millisecond
 
-// checkHistory checks the recorded client operations against their consistency guarantees, and
-// fills in the run's final statistics.
+// checkHistory is the last step of a simulated run. It checks the history, which is the record of
+// the clients' calls and replies, against the guarantee of each operation's consistency level, such
+// as linearizability.
+//
+// It also completes the run's statistics (Figures). These are summed over many runs, so each run
+// contributes 1 to Seeds, and 1 to Failed if it failed. The history is mixed into the run's hash,
+// which tests compare to confirm that a seed always produces the same run.
 func (w *World) checkHistory() {
 	r := w.result
 	h := w.rec.History()

@@ -8,7 +8,9 @@ import (
 	"strings"
 )
 
-// A feature is an optional part of a run, such as a workload, a node setting or an operator action.
+// A feature is an optional part of a simulated run, such as a workload, a node setting or an
+// operator action. Each run draws its own subset from its seed, so that many runs together cover
+// many combinations.
 type feature struct {
 	name       string
 	oneIn      int    // the feature is selected with probability 1/oneIn
@@ -32,11 +34,15 @@ func hashOf(b []byte) uint64 {
 	return h.Sum64()
 }
 
-// drawFeatures selects features based on the seed, and returns them as a comma-separated list.
+// drawFeatures selects features based on the seed, and returns them as a comma-separated list, or
+// "none". Each feature is drawn from its own random stream, so adding a feature does not change the
+// draws for the others.
 func (c *Config) drawFeatures() string {
 	var drawn []string
 	for _, f := range features {
 		excluded := slices.ContainsFunc(drawn, func(name string) bool { return listed(f.excludedBy, name) })
+		// The "lasting" feature gives one node a persistent fault, such as a hung disk. Such runs
+		// use the fsync policies everysec and never more often.
 		isPolicy := f.name == featureEverySec || f.name == featureNever
 		if isPolicy && slices.Contains(drawn, featureLasting) {
 			f.oneIn = 3 // each fsync policy reacts differently to a hung disk

@@ -24,8 +24,10 @@ var kinds = []string{
 	kindCorruption, kindDescriptors,
 }
 
-// drawKinds selects the kinds of faults for a run. Each kind is included with probability 1/2, and
-// one run in twenty has no faults at all.
+// drawKinds selects the kinds of faults for a simulated run, and returns them as a comma-separated
+// list or "none". Each kind is included with probability 1/2, and one run in twenty has no faults
+// at all. Runs with featureRolling have none either, because they test graceful restarts in an
+// otherwise healthy cluster.
 func (c *Config) drawKinds(rng *rand.Rand) string {
 	var drawn []string
 	for _, kind := range kinds {
@@ -40,7 +42,8 @@ func (c *Config) drawKinds(rng *rand.Rand) string {
 }
 
 // tolerates reports whether the cluster is guaranteed to survive the given kind of fault with the
-// run's features.
+// run's features (its optional settings and workloads). The only combination that is outside the
+// fault model is corruption with a weak fsync policy.
 func (c *Config) tolerates(kind string) bool {
 	return kind != kindCorruption || !c.weakFsync()
 }

@@ -9,7 +9,8 @@ import (
 )
 
 // This file simulates commands that take a long time to apply. Computation does not consume
-// simulated time, so the replica sleeps instead, while holding its partition's lock.
+// simulated time, so the replica sleeps instead, while holding its partition's lock. The delay
+// comes from replicaChecker.duration, a hook that each replica calls before it applies a log entry.
 
 // slowEntries makes occasional entries take up to two election timeouts to apply, until the fault
 // phase ends. Each delay affects only one replica.
@@ -30,6 +31,10 @@ func (w *World) slowEntries() {
 
 // longCommand writes an entry that takes several seconds to apply on every replica. This must not
 // trigger an election or delay other partitions.
+//
+// It is a drill, which tests one specific fault in an otherwise healthy cluster. d.put writes to
+// the first partition, and the loop measures the latency of writes to the others while that write
+// is applied.
 func (d drill) longCommand() error {
 	const applyTime, maxLatency = 3 * time.Second, 250 * time.Millisecond
 	value := []byte("a long command")

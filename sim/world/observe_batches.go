@@ -11,8 +11,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// exchangeObserver adapts observer to the exchange.Observer interface. It records the two-phase
-// commit messages that coordinators exchange with other nodes.
+// exchangeObserver records the messages of two-phase commit as events, from which diagrams of a
+// simulated run are drawn. A coordinator commits a batch of transactions by sending PREPARE and
+// then FINISH to each partition, and a new coordinator sends FENCE to shut out its predecessors.
+// Package exchange carries these messages between nodes, and calls Sends and Receives for each one.
+//
+// Events identify a node by its number, called its place. o.places maps node IDs to places (0 if
+// unknown), and o.caller returns the node on which the calling goroutine runs.
 type exchangeObserver struct {
 	*observer
 	sent map[exchangeID]*Exchange // the most recent attempt to send each message
@@ -25,7 +30,8 @@ type exchangeID struct {
 	isReply  bool
 }
 
-// Sends implements exchange.Observer.
+// Sends implements exchange.Observer. It records an Exchange event for a request or a reply. A
+// reply is matched with its request by the call number, with the sender and receiver swapped.
 func (o exchangeObserver) Sends(to ring.NodeID, f exchange.Frame) {
 	n := o.caller()
 	if n == nil || o.places[to] == 0 {
@@ -52,6 +58,7 @@ func (o exchangeObserver) Sends(to ring.NodeID, f exchange.Frame) {
 	default:
 		return
 	}
+	// A scripted run (a scenario) may have a fault that starts just before the first FINISH.
 	if _, isFinish := e.Request.(*txn.Finish); isFinish && o.w.scenario != nil {
 		o.w.scenario.beforeFinish()
 	}
@@ -59,7 +66,8 @@ func (o exchangeObserver) Sends(to ring.NodeID, f exchange.Frame) {
 	o.add(n.place, e)
 }
 
-// Receives implements exchange.Observer.
+// Receives implements exchange.Observer. It fills in the arrival time of the event that Sends
+// recorded.
 func (o exchangeObserver) Receives(from ring.NodeID, f exchange.Frame) {
 	if n := o.caller(); n != nil {
 		if e := o.sent[exchangeID{o.places[from], n.place, f.Call, f.IsReply}]; e != nil && e.Arrived == 0 {

@@ -15,8 +15,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
 )
 
-// clientConn tracks a connection between a client and a node. The observer decodes the connection's
-// traffic into Request and Response events.
+// clientConn tracks a connection between a simulated client and a node. The observer taps the
+// simulated network and decodes the connection's traffic into Request and Response events, from
+// which diagrams of the run are drawn. The client and node fields hold the numbers that identify
+// the two ends in events.
 type clientConn struct {
 	client, node int
 	up, down     flow // client to node, and node to client
@@ -31,7 +33,9 @@ type openRequest struct {
 	flags uint8
 }
 
-// flow is one direction of a clientConn.
+// flow is one direction of a clientConn. The network carries arbitrary segments of a byte stream,
+// so a flow reassembles the frames as they are sent, and derives their arrival times by counting
+// bytes. For example, a frame that ends at offset 120 has arrived once arrived reaches 120.
 type flow struct {
 	partial          []byte // bytes sent that do not yet form a complete frame
 	foreign          bool   // whether the traffic is not the native protocol
@@ -87,6 +91,7 @@ func (o *observer) advance(f *flow, s simnet.Segment, decode func(frame []byte) 
 		return
 	}
 	for f.partial = append(f.partial, s.Data...); ; {
+		// Each direction starts with a handshake, which has its own format and produces no event.
 		hello := f.decoded == 0
 		frame, n, err := wire.ParseFrame(f.partial, math.MaxUint32)
 		if hello {
@@ -114,6 +119,8 @@ func (o *observer) request(conn *clientConn, frame []byte) *Message {
 	if req.Decode(frame) != nil {
 		return nil
 	}
+	// In a scripted run (a scenario), the only Redis commands are those that read or update its two
+	// bank accounts.
 	isAccountOp := req.Op == wire.OpCommand && o.w.scenario != nil
 	isSingleKeyOp := slices.Contains([]wire.Op{wire.OpGet, wire.OpPut, wire.OpDelete, wire.OpIncrement}, req.Op)
 	if !isAccountOp && !isSingleKeyOp {

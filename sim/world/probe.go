@@ -11,6 +11,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file lets the simulator address a particular partition, for example to test that each one
+// accepts writes after the faults have ended. Keys hash to slots, as in Redis Cluster, and a
+// partition owns the contiguous range from Slots[0] to Slots[1]. A split moves the upper part of
+// that range to a new partition.
+
 // keyIn returns a key in partition p that no workload uses. The key is in the lower half of the
 // slot range, so it stays in p after a split.
 func keyIn(p *wire.PartitionStatus) string {
@@ -18,6 +23,7 @@ func keyIn(p *wire.PartitionStatus) string {
 }
 
 // keyBetween returns a key with the given prefix whose slot is between first and last, inclusive.
+// It tries "prefix-0", "prefix-1" and so on until one hashes into the range.
 func keyBetween(prefix string, first, last int) string {
 	for i := 0; ; i++ {
 		key := fmt.Sprintf("%s-%d", prefix, i)
@@ -27,8 +33,8 @@ func keyBetween(prefix string, first, last int) string {
 	}
 }
 
-// writeEverywhere writes value to a key in each partition, retrying failed writes until ctx is
-// done.
+// writeEverywhere writes value to a key in each partition of the last stable cluster status
+// (w.placed). It retries failed writes about every 50 ms until ctx is done.
 func (w *World) writeEverywhere(ctx context.Context, db *client.Client, value []byte) error {
 	for _, p := range w.placed.Partitions {
 		for {

@@ -15,9 +15,14 @@ import (
 const rewoundKey = "rewound"
 
 // rewind rolls back all machines to earlier copies of their disks, as an operator might do with
-// volume snapshots. The logs then reuse the same indexes for different writes. A feed that is
-// positioned before the copies were taken must continue with exactly the new writes, and a feed
-// that has seen a lost write must fail with an error.
+// volume snapshots. The logs then reuse the same indexes for different writes. This tests the
+// change feed (client.Feed), which streams committed writes and can be resumed from a saved
+// position.
+//
+// For example, the disks are copied, a counter is incremented to 3, the disks are rolled back, and
+// the counter is incremented again, to 5. A feed that resumes from before the copy must deliver
+// exactly the new values 1 to 5. A feed that resumes after the lost value 3 must fail with
+// ErrOtherTimeline, because continuing would silently mix two different histories.
 func (w *World) rewind() {
 	// Skip runs with corruption faults, because a restart might discover corruption from earlier in
 	// the run.
@@ -43,6 +48,8 @@ func (w *World) rewind() {
 		w.fail("reading a feed before the rewind: %v", err)
 		return
 	}
+	// If the run has an archive (a continuous backup), wait until it contains the writes that are
+	// about to be lost, so that it has to detect the rollback too.
 	archived := w.workloads.archives != nil && w.workloads.archives.awaitUploads()
 
 	w.rewound = true

@@ -11,10 +11,16 @@ import (
 )
 
 // rollBackOneNode restarts the cluster after replacing one node's disk with an old copy that was
-// taken while the node was running. The status must identify that node. All other runs test for
-// false positives, because awaitConvergence fails if an intact node is rejected.
+// taken while the node was running, as if an operator had restored a volume snapshot. That node has
+// forgotten log entries and votes that the others rely on, so the cluster status must identify it.
+//
+// All other runs test for false positives, because their wait for a healthy cluster
+// (awaitConvergence) fails if an intact node is rejected.
 func (w *World) rollBackOneNode() {
 	all := w.present()
+	// The cluster is not repaired afterward, so no later phase may need it. That is the case after
+	// the rewind phase, which rolls back all disks, unless a standby cluster remains to be
+	// promoted.
 	isLastPhase := w.rewound && w.workloads.standby == nil
 	if !isLastPhase || len(all) < 3 || !w.awaitConvergence() {
 		return
@@ -22,6 +28,8 @@ func (w *World) rollBackOneNode() {
 	w.phase("set back")
 	u := w.newUser(featureRewind, 1)
 	m := pick(u.rng, all)
+	// Copy the disk's synced data, and then let the node restart and run on, so that the copy
+	// becomes outdated.
 	old := m.disk.mem.CrashClone(nil)
 	m.restart()
 	time.Sleep(10 * time.Second)

@@ -19,8 +19,11 @@ const (
 	routerAddress = routerHost + ":" + routerPort
 )
 
-// runRouter runs a vega-router on its own machine until ctx is done. If the run includes kill
-// faults, the router is periodically killed and restarted too.
+// runRouter runs a vega-router, the proxy that forwards Redis commands to the cluster's nodes, on
+// its own simulated machine until ctx is done. If the run includes kill faults, the router is
+// killed and restarted about every two seconds. Each iteration of the loop is one process: a
+// network endpoint and a group of goroutines (a seeded.Machine) that are stopped together to
+// simulate kill -9.
 func (w *World) runRouter(ctx context.Context, host string) {
 	rng := w.cfg.random("router")
 	for ctx.Err() == nil {
@@ -38,8 +41,8 @@ func (w *World) runRouter(ctx context.Context, host string) {
 			}
 		})
 		if w.has(kindKill) && sleepAbout(ctx, rng, 2000) {
-			// Workloads send their requests at multiples of beat. Kill the router just after that
-			// moment, while requests are in flight.
+			// Simulated clients all send their requests at multiples of the interval beat. Kill the
+			// router just after that moment, while requests are in flight.
 			time.Sleep(beat - time.Since(w.began)%beat + upTo(rng, 5*time.Millisecond))
 			w.countFault("router killed")
 		} else {

@@ -12,11 +12,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// This file supports scenarios (scripted runs) with two accounts in different partitions, which
-// demonstrate cross-partition transactions.
+// This file supports scenarios (scripted runs) with two bank accounts, which demonstrate
+// cross-partition transactions. Such a cluster has three partitions. The leader of partition 0
+// coordinates two-phase commit, and partitions 1 and 2 each store one account.
+//
+// Partitions are numbered from 0 and nodes from 1. s.until(ms) returns the time that remains until
+// ms milliseconds into the scenario, so negative arguments refer to the setup.
 
-// spreadLeaders makes node n+1 the leader of partition n. It gives up 300 ms before the scenario
-// starts.
+// spreadLeaders makes node n+1 the leader of partition n, so that the coordinator and the two
+// accounts are on different nodes. It gives up 300 ms before the scenario starts.
 func (s *scenarioRun) spreadLeaders() error {
 	for s.Partitions() > 1 && s.until(-300) > 0 && s.w.operator.set("leaders", "spread") != nil {
 		time.Sleep(100 * time.Millisecond)
@@ -43,7 +47,8 @@ func (s *scenarioRun) leads(node, partition int) bool {
 }
 
 // openAccounts writes the initial values of the accounts. It uses a transaction, so that the
-// coordinator has already fenced the partitions when the scenario starts.
+// coordinator has already fenced the partitions (announced itself to them, shutting out earlier
+// coordinators) when the scenario starts.
 func (s *scenarioRun) openAccounts(ctx context.Context) error {
 	var args []any
 	for _, account := range s.Accounts {
@@ -56,8 +61,9 @@ func (s *scenarioRun) openAccounts(ctx context.Context) error {
 	return err
 }
 
-// beforeFinish is called when a coordinator is about to send FINISH. It starts the faults that are
-// waiting for that moment.
+// beforeFinish is called when a coordinator is about to send FINISH, the message that commits or
+// aborts a transaction. It starts those faults in s.armed, the list of faults waiting for a
+// trigger, that wait for this moment.
 func (s *scenarioRun) beforeFinish() {
 	due := slices.DeleteFunc(slices.Clone(s.armed), func(f ScheduledFault) bool { return !f.Finish })
 	s.armed = slices.DeleteFunc(s.armed, func(f ScheduledFault) bool { return f.Finish })

@@ -15,7 +15,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// A scenarioClient executes the steps that a scenario specifies for one client.
+// A scenarioClient executes the steps of one client in a scenario, which is a simulated run that
+// follows a script of timed operations and faults. It sends each step through the real client
+// library, which may make several attempts. It reports each call and return to the observer, which
+// collects the events for a diagram, and to the history, which is checked for consistency after the
+// run. The observer decodes the network traffic, and in turn keeps attempt and reply up to date.
 type scenarioClient struct {
 	s        *scenarioRun
 	index    int

@@ -12,10 +12,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// searchRestart performs a rolling restart, in which each node is restarted as soon as the previous
-// one is ready, and then splits a partition and drains a node. Building an index is made to take
-// longer than the search timeout. Even so, every node that has loaded its data must serve every
-// search.
+// searchRestart checks that FT.SEARCH stays available while replicas move. A node builds its search
+// index by scanning its replicas, and this drill (a scripted test in an otherwise healthy cluster)
+// makes that take longer than the search timeout. It then performs a rolling restart, in which each
+// node is restarted as soon as the previous one is ready, splits a partition, and drains a node of
+// its replicas. Even so, every node that has loaded its data must serve every search.
 func (d drill) searchRestart() error {
 	admin := d.clientOf(d.leader, "owner of the index")
 	defer admin.redis.close()
@@ -81,6 +82,8 @@ func (d drill) checkSearches(ctx context.Context, m *machine) {
 		r := u.redis.do(request, "FT.SEARCH", "drilled", "*", "NOCONTENT")
 		cancel()
 		u.redis.close()
+		// r.Got is the reply as text: the number of matches, followed by the two keys.
+		// process.ready becomes false when a shutdown begins.
 		if process.ready && r.Got != "[2 drilled:1 drilled:2]" {
 			d.fail("during restarts and moves, a search on node %d returned %s%s", m.number, r.Got, r.Error)
 			return

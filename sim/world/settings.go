@@ -18,7 +18,9 @@ const (
 	retainedLog = 512 << 10 // amount of log retained for lagging replicas
 )
 
-// config returns the node's configuration. It uses small sizes, so that even a short run writes
+// config returns the configuration for the process l on this simulated machine. It connects the
+// node to the machine's simulated disk, network and clocks, and applies the features (optional
+// parts of a run) that the seed selected. It uses small sizes, so that even a short run writes
 // snapshots, truncates the log and sends snapshots to followers.
 func (m *machine) config(l *processRun) vegadb.Config {
 	cfg := &m.w.cfg
@@ -52,6 +54,8 @@ func (m *machine) config(l *processRun) vegadb.Config {
 		c.MemoryLimit = cacheLimit
 		c.Eviction = "volatile-lru"
 	}
+	// About two nodes in three compress values, so that replicas store the same data in different
+	// forms.
 	c.Compression = cfg.uses(featureCompression) && cfg.random(fmt.Sprint("compression ", m.number)).IntN(3) > 0
 	if cfg.uses(featureZones) {
 		c.Zone = m.zone()
@@ -86,7 +90,9 @@ func (m *machine) config(l *processRun) vegadb.Config {
 
 func (m *machine) zone() string { return fmt.Sprint("zone-", m.number%3) }
 
-// adjust sets the internal options that are not exposed as server settings.
+// adjust sets the internal options that are not exposed as server settings. It lowers their
+// thresholds so that a small cluster with little data exercises code that production reaches only
+// under load.
 func (m *machine) adjust(o *node.Options) {
 	if !m.w.restoring { // a restore sends large values in chunks sized for the default record limit
 		o.MaxRecordBytes = m.valueLimit() + 6<<10
@@ -105,6 +111,7 @@ func (m *machine) adjust(o *node.Options) {
 	o.Cluster.CatchUpBytes = 16 << 10
 	o.Cluster.RetainBytes = retainedLog
 	if m.w.cfg.uses(featureRelay) {
+		// Use the protocol for large clusters, which normally starts at 13 members.
 		o.Cluster.LargeFrom = 3
 	}
 	if m.w.cfg.Scale {
@@ -114,6 +121,9 @@ func (m *machine) adjust(o *node.Options) {
 	}
 }
 
+// valueLimit returns the size of the largest value that the node accepts from clients. With
+// featureLimits, it differs between nodes, to test that a follower accepts whatever its leader has
+// accepted.
 func (m *machine) valueLimit() int64 {
 	switch {
 	case m.w.cfg.uses(featureLarge):

@@ -11,9 +11,15 @@ import (
 	"github.com/prakashpandey/vegadb/sim/seeded"
 )
 
-// This file implements triggered faults, which the "traps" feature enables. A transaction batch
-// commits in about a millisecond, so faults at random times rarely hit one. A triggered fault
-// instead waits for a specific step of a batch, or of a split (splits.go).
+// This file implements triggered faults, which the simulator's "traps" feature enables. A batch of
+// cross-partition transactions commits in about a millisecond, so faults at random times rarely hit
+// one. A triggered fault instead waits for a specific step of a batch, or of a partition split
+// (splits.go).
+//
+// A batch uses two-phase commit: each partition votes by applying a PREPARE entry, and learns the
+// outcome from a FINISH entry. If the coordinator fails, its successor recovers the batch by
+// collecting the votes again with FENCE entries. For example, killing the coordinator at
+// stepSomeFinished leaves a batch finished in one partition and still locked in another.
 
 // A triggerStep is a point in the progress of a transaction batch or a split. Most steps are
 // reached when a replica applies an entry.
@@ -35,7 +41,8 @@ type triggeredFault struct {
 }
 
 // triggeredFaults lists the faults that can be triggered in addition to the ones in faults.go. The
-// first few prolong the step, so that clients have time to observe it.
+// first few prolong the step, so that clients have time to observe it. w.short and w.long return
+// random durations of up to 0.3 s and 3 s, and w.later calls a function after a delay.
 var triggeredFaults = []fault{
 	{kindLinks, "messages late", func(w *World, m *machine) {
 		end := w.changePath(m.address, w.other(m).address, simnet.Path{Latency: w.short()})
@@ -52,7 +59,8 @@ var triggeredFaults = []fault{
 	}},
 }
 
-// armTriggeredFaults periodically arms a random fault for a random step, until ctx is done.
+// armTriggeredFaults arms a random fault for a random step about every 400 ms, until ctx is done.
+// The new fault replaces any that is still armed for that step.
 func (w *World) armTriggeredFaults(ctx context.Context) {
 	excluded := func(f fault) bool { return !w.has(f.kind) || f.kind == kindCorruption }
 	usual := slices.DeleteFunc(slices.Clone(faults), excluded)

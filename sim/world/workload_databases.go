@@ -19,8 +19,9 @@ import (
 type databases struct {
 	w   *World
 	rec *history.Recorder
-	// unknown counts the writes whose outcome is unknown. Once it reaches maxDatabaseUnknown, the
-	// users only read.
+	// unknown counts the writes whose outcome is unknown. Each of them may take effect at any later
+	// time, which multiplies the orders that the checker must try, so once the count reaches
+	// maxDatabaseUnknown, the users only read.
 	unknown int
 }
 
@@ -80,8 +81,9 @@ func (l *databases) read(ctx context.Context, u *user) history.Reply {
 	return l.send(ctx, u, history.Get, "mget", append([]string{"mget"}, strings.Fields(databaseKeys)...)...)
 }
 
-// send executes a command in the workload's database, and records it in the history as a request
-// for databasesModel.
+// send executes the Redis command args in the workload's database. It records the command in the
+// history under the description request, which databasesModel interprets. kind is history.Get for a
+// read and history.Do for a write.
 func (l *databases) send(
 	ctx context.Context, u *user, kind history.Kind, request string, args ...string,
 ) history.Reply {
@@ -102,8 +104,13 @@ func (l *databases) check(ctx context.Context) {
 	l.w.checkObject(featureDatabases, l.rec.History(), databasesModel)
 }
 
-// databasesModel is the sequential model of the two databases. For each database, the state
-// contains the value shared by the MSET keys and the value of the key "extra".
+// databasesModel is the sequential model of the two databases, against which the recorded history
+// must be linearizable. It returns the reply that a correct server gives to request in the given
+// state, and the resulting state.
+//
+// For each database, the state contains the value shared by the MSET keys and the value of the key
+// "extra". For example, "7 x nil nil" means that a, b, c and d are 7 and "extra" exists in the
+// workload's database, and that the spare database is empty.
 func databasesModel(state, request string) (reply, next string) {
 	values := strings.Fields(cmp.Or(state, "nil nil nil nil"))
 	args := strings.Fields(request)

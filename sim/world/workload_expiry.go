@@ -36,6 +36,7 @@ func (s *skew) observe(wall time.Time) time.Time {
 	return wall
 }
 
+// run repeatedly creates an entry or checks one of the eight newest, until ctx is done.
 func (l *expiry) run(ctx context.Context) {
 	l.repeat(ctx, func(ctx context.Context) {
 		if len(l.entries) == 0 || l.rng.IntN(3) == 0 {
@@ -56,7 +57,10 @@ func (l *expiry) put(ctx context.Context) {
 }
 
 // checkEntry reads or conditionally writes e, and checks that its presence or absence is consistent
-// with its expiry time.
+// with its expiry time. The simulator knows the true time, and l.w.skew bounds the error of the
+// nodes' clocks. For example, if a clock has been up to 2 s ahead and none has been behind, the
+// entry may disappear up to 2 s early, but must not be found late. A violation fails the run,
+// whereas a returned error only means that the request failed.
 func (l *expiry) checkEntry(ctx context.Context, e *expiring, write bool) (err error) {
 	const rounding = 3 * time.Millisecond
 	began := time.Now()

@@ -13,9 +13,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// feed is a workload that detects torn transactions in the change log. It uses MSET to set keys in
-// all partitions to the same value, and checks that the keys always change together, both in the
-// replayed change log and in a client.Feed that starts in the middle of the run.
+// feed is a simulated workload that detects torn transactions in the change log, which is the
+// cluster's record of committed writes. Each partition logs its own part of a transaction, so a
+// reader must merge the parts correctly.
+//
+// The workload uses MSET to set four keys, one in each quarter of the slot range, to the same
+// unique value. It checks that the keys always change together in two readers: the replay workload,
+// which applies the whole change log to its own tables and calls compareKeys after each
+// transaction, and a client.Feed (the public API for the change log) that starts in the middle of
+// the run.
 type feed struct {
 	*user
 	keys   []string
@@ -33,6 +39,9 @@ func newFeed(r *replay) *feed {
 	return l
 }
 
+// run sends MSETs until ctx is done. The reader outlives ctx, and runs until check stops it.
+// readerEnded fails the run if the reader stops with an error that the injected faults cannot
+// explain.
 func (l *feed) run(ctx context.Context) {
 	reading, stop := context.WithCancel(context.Background())
 	l.stop = stop

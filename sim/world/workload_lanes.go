@@ -33,6 +33,10 @@ const (
 	laneGap   = 1 * time.Millisecond // maximum delay between two of those scripts
 )
 
+// run starts the three users (simulated clients). Each step of a user receives a visit, which
+// combines the user's connection with the current set of three keys, named v.key followed by 0, 1
+// or 2. v.value returns a new, higher number on each call, and v.write sends a command and records
+// it in the history.
 func (l lanes) run(ctx context.Context) {
 	for i, port := range []string{clusterPort, clientPort} {
 		l.start(ctx, l.w.newUser(l.name, i).useRedis(port), func(v visit) { v.sendScripts(i) })
@@ -83,9 +87,13 @@ func (v visit) sendScripts(connection int) {
 	}
 }
 
-// laneModel is the sequential model of the three keys. The state contains their values, followed by
-// the argument of each connection's most recent script. A connection's arguments always increase,
-// which lets the model detect reordering.
+// laneModel is the sequential model of the three keys, which the linearizability checker uses to
+// test candidate orders. It returns the reply that a correct server gives to request in the given
+// state, and the resulting state.
+//
+// The state contains the keys' values, followed by the argument of each connection's most recent
+// script. For example, "swap k1 7 0" turns "nil nil nil 0 0" into "nil 7 nil 7 0". A connection's
+// arguments always increase, which lets the model detect reordering.
 func laneModel(state, request string) (reply, next string) {
 	fields := strings.Fields(cmp.Or(state, "nil nil nil 0 0"))
 	args := strings.Fields(request)

@@ -15,9 +15,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// This file implements the queue workload, in which users push and pop list elements, sometimes
-// with blocking commands. No element may be lost or popped twice. Some elements are large, and the
+// This file implements the queue workload, in which simulated users push and pop list elements
+// while faults are injected, sometimes with blocking commands. No element may be lost or popped
+// twice. Some elements are large (largeMark stands for 5,000 bytes of filler), and the
 // replicaChecker verifies that a retried pop still returns them.
+//
+// A visit is one step of one user. Its read and write methods send a command, with @ replaced by
+// the list's key, and record it in a history that must be linearizable with respect to queueModel.
+// v.value returns a unique element.
 
 func readQueue(v visit) history.Reply { return v.read("lrange @ 0 -1") }
 
@@ -64,7 +69,9 @@ func (u *user) blockingPop(key string, wait time.Duration) history.Reply {
 	return reply
 }
 
-// queueModel is the sequential model of a list. The state contains the elements in order.
+// queueModel is the sequential model of a list. It returns the reply that a correct server gives to
+// request in the given state, and the resulting state. The state contains the elements in order, so
+// "rpop key" in the state "4 7" returns "7" and leaves "4". Both scripts behave like LPOP.
 func queueModel(state, request string) (reply, next string) {
 	list := strings.Fields(state)
 	args := strings.Fields(request)

@@ -13,10 +13,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 )
 
-// restorePoints is a workload that tests undo, which reconstructs the data as of an earlier time
-// from a snapshot (a base) and the change log. At the end of the run, it restores the data to
-// several points in time, and checks each restored state against the history of the serial workload
-// (the transaction workload).
+// restorePoints is a simulated workload that tests undo, which reconstructs the data as of an
+// earlier time from a snapshot (a base) and the log of later changes. At the end of the run, it
+// restores the data to several points in time, and checks each restored state against the recorded
+// history of the serial workload, which runs transactions.
 type restorePoints struct {
 	*user
 	applyLag     checker.ApplyLag
@@ -25,6 +25,9 @@ type restorePoints struct {
 
 const pointsPerRun = 3
 
+// run periodically measures how long acknowledged writes take to be applied. A transaction is
+// acknowledged before its partitions apply it, so a restore to time t may omit one that was
+// acknowledged shortly before t.
 func (l *restorePoints) run(ctx context.Context) {
 	for sleepAbout(ctx, l.rng, 300) {
 		l.applyLag.Observe(ctx, l.client, l.w.rec.Now)
@@ -33,7 +36,8 @@ func (l *restorePoints) run(ctx context.Context) {
 }
 
 // clockError returns the maximum difference between a timestamp in the change log and the true
-// time.
+// time. w.skew holds the largest errors seen on any node's clock, and is zero if all clocks were
+// accurate.
 func (w *World) clockError() time.Duration {
 	if w.skew == (skew{}) {
 		return 2 * time.Millisecond
@@ -58,7 +62,9 @@ func (l *restorePoints) check(ctx context.Context) {
 }
 
 // checkPoint restores the state at target and checks that it is a prefix of the transaction
-// history. It tolerates a gap in the change log if the run's faults can explain it.
+// history. The state must contain every write that is known to have been applied by target, and no
+// write that was sent after target, allowing for clockError on both sides. It tolerates a gap in
+// the change log if the run's faults can explain it.
 func (l *restorePoints) checkPoint(past *undo.Past, target time.Time) {
 	w := l.w
 	ctx, cancel := w.liveness()

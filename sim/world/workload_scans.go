@@ -9,19 +9,23 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 )
 
-// scans is a workload that scans all entries in small pages while the ledger workload is writing,
-// and checks each result against the ledger.
+// scans is a simulated workload that scans all entries in small pages while faults are injected.
+// The data comes from the ledger workload, which concurrently creates, deletes and increments keys,
+// and records when each write was acknowledged. A scan must return every entry that existed
+// throughout the scan, and no entry that was deleted before it started.
 type scans struct {
 	*user
 	ledger *ledger
 }
 
+// run scans about every 300 ms until ctx is done, with 2 to 31 entries per page.
 func (l *scans) run(ctx context.Context) {
 	for sleepAbout(ctx, l.rng, 300) {
 		_ = l.scan(ctx, 2+l.rng.IntN(30), l.upTo(10*time.Millisecond)) // may fail during faults
 	}
 }
 
+// check requires one scan to succeed after the faults have ended.
 func (l *scans) check(ctx context.Context) {
 	l.w.eventually(ctx, "a scan", func() error { return l.scan(ctx, 10, 0) })
 }
@@ -29,6 +33,8 @@ func (l *scans) check(ctx context.Context) {
 // scan performs and checks one scan. It pauses after each entry, so that faults can occur between
 // pages.
 func (l *scans) scan(ctx context.Context, pageSize int, pause time.Duration) error {
+	// Record what had been acknowledged before the scan. checkCopy fails the run if the result
+	// contradicts it.
 	since := l.ledger.mark()
 	got, err := scanAll(ctx, l.client, pageSize, pause)
 	if err == nil {

@@ -33,6 +33,8 @@ type documentPair struct {
 	acked, sent int // lower and upper bounds on the value
 }
 
+// A note is a document together with the times at which its creation was acknowledged and its
+// deletion was sent and acknowledged (the embedded item).
 type note struct {
 	item
 	key      string
@@ -56,6 +58,9 @@ func newSearches(w *World) *searches {
 	return l
 }
 
+// run starts six simulated users, each of which repeats one step until ctx is done. Three change
+// the pairs, the notes and the indexes, and three search. A reply's Got field holds its text, in
+// which an array is enclosed in brackets and an error starts with "!".
 func (l *searches) run(ctx context.Context) {
 	l.w.newUser(featureSearch, 0).start(ctx, l.increment)
 	l.w.newUser(featureSearch, 1).start(ctx, l.changeNotes)
@@ -201,6 +206,10 @@ func (l *searches) checkPairs(found map[string]int, from int, before [3]document
 	return nil
 }
 
+// checkNotes checks that a search found every note that existed throughout it, and no note that was
+// deleted or had expired before it started. since and started are the search's start on the
+// history's clock and in true time. The expiry checks allow for l.w.skew, the largest errors seen
+// on any node's clock.
 func (l *searches) checkNotes(found map[string]int, since time.Duration, started time.Time) error {
 	const rounding = 3 * time.Millisecond
 	for _, n := range l.notes {

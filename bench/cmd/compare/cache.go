@@ -16,8 +16,15 @@ import (
 )
 
 // cacheRows returns the benchmarks for cache workloads, which involve large values, expiry and
-// eviction. See the package comment for the terms row, side and round.
+// eviction.
+//
+// A row is a named group of tests that share a server setup. Each test runs on every side, which is
+// the set of running servers for one product (here VegaDB or Redis), and a round is one measurement
+// on one side. A target is the highest acceptable ratio of VegaDB's result to Redis's, so {cpu:
+// {ratio: 1.4}} allows 1.4 times the CPU time per request.
 func cacheRows() []row {
+	// set returns a step that sends a fixed number of SET requests, with values of size bytes, to
+	// the leader or a follower. cycle repeats its steps for the duration of a round.
 	set := func(size, connections, requests int, at port) step {
 		c := commands{text: setKey, keyspace: 20, size: size, connections: connections, pipeline: 1, port: at}
 		return step{c, requests}
@@ -44,7 +51,8 @@ func cacheRows() []row {
 		},
 	}
 	// Each cycle resets a HyperLogLog to a copy of "start", which has 2,000 elements, and then adds
-	// 10,000 random elements. See commands for the placeholders.
+	// 10,000 random elements. The fill command creates the data beforehand, and valkey-benchmark
+	// replaces __rand_int__ with a number below keyspace.
 	sketches := cycle(
 		step{commands{text: "COPY start sketch REPLACE", fill: "PFADD start __rand_int__",
 			keyspace: 2000, connections: 1, pipeline: 1}, 1},
@@ -67,6 +75,8 @@ func cacheRows() []row {
 				test{desc: policy + ": " + t.name, load: t.load, targets: targets{misses: {ratio: 1.03}}})
 		}
 	}
+	// mean returns the summary line of a row, which limits the geometric mean of its tests' CPU
+	// time to ratio times Redis's.
 	mean := func(work string, ratio float64) test {
 		return test{desc: work + ": geometric mean", targets: targets{cpu: {ratio: ratio}}}
 	}

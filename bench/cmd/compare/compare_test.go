@@ -14,6 +14,11 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// These tests check the benchmark tool itself. The tool compares several products, called sides:
+// VegaDB and its peers, such as Redis. A test's load is measured once per side in each of several
+// rounds, and a row is a named group of tests. A target is a limit on VegaDB's result, either
+// absolute or as a ratio to the best peer's.
+
 // The best peer depends on the metric: it is "high" for throughput and "low" for CPU time. It must
 // be listed first and be used for the verdict. In the last case, the metric has no target, so the
 // last two cells are empty.
@@ -130,6 +135,9 @@ func TestSweep_EveryCaseRunsWithoutAnError(t *testing.T) {
 	}
 }
 
+// The queue benchmark must notice a lost job. On a queueTarget, the first callers to connect are
+// producers, which add one job per call, and later callers are workers, which finish one job per
+// call. cfg.Count is the total number of calls.
 func TestQueue_DetectsALostJob(t *testing.T) {
 	q := &queueTarget{addr: vegadbtest.Start(t).Addr(), prefix: "q:"}
 	defer q.Close()

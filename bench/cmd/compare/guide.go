@@ -17,8 +17,13 @@ import (
 
 const guideFile = "/bench/guide.json"
 
-// guide holds the raw results from which the performance guide (docs/performance.md) and the table
-// in the README are generated. All of its results have the same origin.
+// guide holds the raw benchmark results from which the performance guide (docs/performance.md) and
+// the table in the README are generated. It is saved in guideFile, so that the pages can be
+// regenerated without measuring again.
+//
+// Results are grouped by row. A row is a named group of benchmarks that share a server setup, and
+// can be measured separately. To keep the rows comparable, all of them must have the same origin:
+// the same binary, machine and settings.
 type guide struct {
 	Origin origin
 	Date   string
@@ -29,12 +34,16 @@ type guide struct {
 // their origins are equal.
 type origin struct {
 	Version, SHA256 string // identify the vega-server binary
-	Peers, Machine  string
-	Rounds          int
-	Each            time.Duration
+	// Peers names the Redis and Valkey versions, and Machine describes the CPU.
+	Peers, Machine string
+	// Rounds is the number of measurements per server and test, and Each is the duration of one
+	// measurement.
+	Rounds int
+	Each   time.Duration
 }
 
-// figure holds the measurements of one metric in one test.
+// figure holds the measurements of one metric in one test, with one value per round for each
+// server. Work describes the test, as in "Three nodes: SET, 50 clients".
 type figure struct {
 	Work   string
 	Metric metric

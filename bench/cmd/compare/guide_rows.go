@@ -23,9 +23,16 @@ const (
 	inPipelines = ", 50 clients, 16 commands at a time"
 )
 
-// guideRows returns the rows that are shown in docs/performance.md. Write-heavy tests come last in
-// each row, so that the snapshots they trigger do not affect the other tests.
+// guideRows returns the benchmarks that are shown in docs/performance.md. Each row is a named group
+// of tests that share a server setup, and runs on VegaDB, Redis and Valkey. A test's load prepares
+// one product's servers (a side), and returns a function that takes one measurement (a round).
+//
+// Write-heavy tests come last in each row, so that the snapshots they trigger do not affect the
+// other tests.
 func guideRows() []row {
+	// request returns a load in which valkey-benchmark sends the command in text to the leader or a
+	// follower. The three helpers below it build tests with one client, 50 clients, and 50
+	// pipelining clients.
 	request := func(text string, at port, connections, pipeline int) load {
 		c := commands{text: text, keyspace: 100_000, connections: connections, pipeline: pipeline, port: at}
 		// Latency is reported only without pipelining, where it is the time of a single request.
@@ -81,7 +88,8 @@ func guideRows() []row {
 			pipelined(threeNodes+"pipelined SET", setKey),
 			{desc: threeNodes + "SET of 100 kB, 12 clients", load: largeValues.load},
 		}},
-		// The last two arguments are the number of replicas and the value size in bytes.
+		// The last two arguments are the number of replicas besides the leader, and the value size
+		// in bytes.
 		capacityRow("guide-fill-node-100", oneNode, 0, 100),
 		capacityRow("guide-fill-node-4000", oneNode, 0, 4000),
 		capacityRow("guide-fill-cluster-4000", threeNodes, 2, 4000),

@@ -22,8 +22,9 @@ import (
 //go:embed sweep.txt
 var sweepCases string
 
-// sweepRow returns the sweep, a row that runs many commands at several data sizes. Its purpose is
-// to find performance cliffs, where a command is much more expensive than in Redis.
+// sweepRow returns the sweep, a group of benchmarks (a row) that runs many commands at several data
+// sizes, on both VegaDB and Redis. Its purpose is to find performance cliffs, where a command is
+// much more expensive than in Redis.
 func sweepRow() row {
 	r := row{name: "sweep", onlyRedis: true, ranked: true}
 	text := regexp.MustCompile(`(?m)^#.*\n`).ReplaceAllString(sweepCases, "")
@@ -52,8 +53,9 @@ type sweepCase struct {
 	value    string
 }
 
-// load flushes the server, creates the case's data, and returns a function that measures one round.
-// Because there are hundreds of cases, rounds are short. With the default --each, a round ends once
+// load flushes the server s, creates the case's data, and returns a function that takes one
+// measurement (a round) of the server's CPU time per request. Because there are hundreds of cases,
+// a round is limited to 1/300 of the usual round time. With the default of 3 seconds, it ends once
 // the server has used 10 ms of CPU time.
 func (c sweepCase) load(ctx context.Context, b *bench, s *side) (_ round, err error) {
 	var size int

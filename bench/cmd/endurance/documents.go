@@ -20,8 +20,13 @@ const (
 	fillShare = 0.92 // fraction of the memory limit to fill
 )
 
-// documents is the workload that fills the nodes with indexed hashes, and then keeps updating and
-// searching them.
+// documents is the soak test's workload that fills the nodes with indexed hashes, and then keeps
+// updating and searching them while faults are injected. A document's title and body are derived
+// from its number and version, so the version is all that is needed to verify a read.
+//
+// The embedded run provides the Redis client and three helpers: repeat calls a function
+// periodically until the test's time is up, retry calls a function until it succeeds or five
+// minutes have passed, and check records a failure without stopping the test.
 type documents struct {
 	*run
 	// versions holds the last acknowledged version of each document. Each element is accessed only
@@ -62,6 +67,7 @@ func (d *documents) fill(ctx context.Context) error {
 	err := d.redis.Do(ctx, "FT.CREATE", "docs", "PREFIX", 1, "doc:",
 		"SCHEMA", "number", "NUMERIC", "SORTABLE", "title", "TEXT").Err()
 	for full := false; err == nil && !full; {
+		// After each batch, read the memory usage and the limit from one node's metrics.
 		var s sample
 		err = d.retry(ctx, "fill", func() (err error) {
 			pipe := d.redis.Pipeline()

@@ -13,6 +13,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
+// This file injects faults into the soak test's three-node cluster, and checks that the cluster
+// recovers. It uses three helpers from run.go: repeat calls a function periodically until the
+// test's time is up, retry calls a function until it succeeds or five minutes have passed, and
+// check records a failure without stopping the test.
+
 // sparedNode is the number of the last node, which is never restarted or drained, because doing so
 // would hide a resource leak.
 const sparedNode = nodes
@@ -30,15 +35,18 @@ func (r *run) injectFaults(ctx context.Context) {
 		clustertest.Kill(restartable, duration),
 		clustertest.Pause(clustertest.AnyNode, duration),
 		clustertest.Isolate(clustertest.AnyNode, duration),
+		// Move the leadership of a random partition to a random replica.
 		clustertest.Transfer(),
+		// Shut a node down gracefully, and restart it without any delay.
 		clustertest.Terminate(restartable, 0),
 		clustertest.StalledDisk(clustertest.AnyNode, duration),
+		// Break the link between two nodes, both of which can still reach the third.
 		clustertest.Triangle(clustertest.AnyNode, duration),
 		{Name: "drain", For: duration, Inject: drain},
 	}
 	r.repeat(ctx, r.faultEvery, func(i int) error {
-		// Consecutive seeds select consecutive faults. The nemesis injects the fault once and then
-		// heals it.
+		// Consecutive seeds select consecutive faults. A Nemesis is the fault injector. With a
+		// Count of 1, it injects the fault once and then heals it.
 		seed := r.seed + uint64(i)
 		next := faults[seed%uint64(len(faults))]
 		nemesis := clustertest.Nemesis{Seed: seed, Faults: []clustertest.Fault{next}, Count: 1}
@@ -70,8 +78,10 @@ func (r *run) awaitRecovery(ctx context.Context) error {
 	})
 }
 
-// compareReplicas runs the cluster's built-in replica verification, and restarts it if necessary
-// until every replica has been checked.
+// compareReplicas asks the cluster to verify that the replicas of each partition hold the same
+// data, and records a failure if they differ. Verification runs in the background in numbered
+// rounds, so compareReplicas starts a round and polls until every partition has reported it. If the
+// round missed a replica, it starts another.
 func (r *run) compareReplicas(ctx context.Context) error {
 	var started wire.AdminVerifyReply
 	return r.retry(ctx, "replica comparison", func() error {

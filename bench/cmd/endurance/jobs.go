@@ -11,8 +11,11 @@ import (
 	"github.com/hibiken/asynq"
 )
 
-// runJobs runs an asynq producer and worker until the run ends. It returns an error if a job was
-// accepted but never executed.
+// runJobs is the soak test's job queue workload. It runs a producer and a worker from asynq, a
+// Redis-based job queue library, against the cluster while faults are injected. The producer
+// records each job's ID before it enqueues the job, and the worker removes the ID when the job
+// runs. An ID that remains at the end therefore belongs to a lost job, and runJobs returns an
+// error.
 func (r *run) runJobs(ctx context.Context) error {
 	var waiting sync.Map // IDs of the jobs that have not run yet
 	worker := asynq.NewServerFromRedisClient(r.redis, asynq.Config{
@@ -37,6 +40,9 @@ func (r *run) runJobs(ctx context.Context) error {
 	defer worker.Shutdown()
 
 	queue := asynq.NewClientFromRedisClient(r.redis)
+	// Enqueue one job per interval until the test's time is up. r.retry repeats a failed call for
+	// up to five minutes, and the job ID keeps such a retry from enqueuing a second copy while the
+	// first is still queued.
 	r.repeat(ctx, r.interval(), func(i int) error {
 		id := strconv.Itoa(i)
 		waiting.Store(id, true)
@@ -50,6 +56,7 @@ func (r *run) runJobs(ctx context.Context) error {
 			return err
 		})
 	})
+	// The worker is still running, so give it time to finish the delayed jobs.
 	return r.retry(ctx, "waiting for the remaining jobs", func() error {
 		var ids []any
 		for id := range waiting.Range {

@@ -20,11 +20,15 @@ import (
 const (
 	// retryLimit is how long a failing call is retried. It must exceed the two minutes that asynq
 	// waits before retrying a job whose reply was lost.
-	retryLimit      = 5 * time.Minute
+	retryLimit = 5 * time.Minute
+	// printedFailures is the number of failures that are logged. Later ones are only counted.
 	printedFailures = 100
 )
 
-// run holds the state shared by the workloads and the fault injector.
+// run holds the state of one soak test, in which several workloads use a cluster while faults are
+// injected. The workloads and the fault injector share it. Errors are expected during a fault, so
+// they use retry for individual calls, repeat to pace themselves, and check to record the errors
+// that count as test failures.
 type run struct {
 	options
 	cluster *clustertest.Cluster
@@ -43,11 +47,12 @@ func (r *run) check(err error) {
 	}
 }
 
-// interval returns the time between consecutive steps of a workload.
+// interval returns the time between consecutive steps of a workload, as set by --rate.
 func (r *run) interval() time.Duration { return time.Second / time.Duration(r.rate) }
 
-// repeat calls step at most once per interval until the run's time is up, and records any errors as
-// failures. A step that is in progress at that time is allowed to finish.
+// repeat calls step at most once per interval until r.length (the --for flag) has elapsed since
+// r.began, and records any errors as failures. A step that is in progress at that time is allowed
+// to finish.
 func (r *run) repeat(ctx context.Context, interval time.Duration, step func(i int) error) {
 	// The first step runs after half an interval.
 	next := time.Now().Add(interval / 2)

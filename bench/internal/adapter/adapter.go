@@ -1,5 +1,12 @@
-// Package adapter turns a plain function into a workload.Target, so that package workload can send
-// its requests through any client library.
+// Package adapter lets the benchmarks' load generator, package workload, send its requests through
+// any client library.
+//
+// The generator expects two interfaces: a workload.Target, which represents the server, and a
+// workload.Conn for each calling goroutine, which executes that goroutine's requests (ops). This
+// package implements both on top of a single function:
+//
+//	target := adapter.Target{Do: sendOps, Release: closeClient}
+//	report, err := workload.Run(ctx, target, cfg)
 package adapter
 
 import (
@@ -8,7 +15,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/workload"
 )
 
-// Target is a workload.Target in which all callers share the same function.
+// Target is a workload.Target in which all callers share the function Do, which must therefore be
+// safe for concurrent use.
 type Target struct {
 	Do      Conn
 	Release func() // closes the underlying client

@@ -10,15 +10,28 @@ import (
 // Small is the maximum number of bytes that an Account can hold and still draw on the reserve.
 const Small = 64 << 10
 
-// Budget tracks the number of bytes in use for buffers and enforces a limit on them. The last
-// eighth of its capacity is a reserve for small accounts, so that large requests fail first when
-// memory runs short. A Budget is safe for concurrent use.
+// Budget tracks the number of bytes in use for buffers and enforces a limit on them. It only counts
+// bytes: a caller charges the budget before it allocates, and gives the bytes back afterward. A
+// Budget is safe for concurrent use.
+//
+// The last eighth of its capacity is a reserve for small accounts, so that large requests fail
+// first when memory runs short. For example, with a capacity of 8 MiB and an empty Pool, large
+// requests fail once 7 MiB are in use, while a connection that holds at most Small bytes is still
+// served from the last MiB.
+//
+// Three sizes govern a Budget:
+//
+//   - Limit is the configured maximum.
+//   - Capacity is the maximum that is actually enforced. Buffers share the process's memory with
+//     the stored data, so it falls below Limit as the data grows.
+//   - Base is the amount that buffers may use even if the stored data has to shrink to provide it.
 type Budget struct {
 	limit, base func() int64
-	process     *footprint.Budget // nil if only limit applies
+	process     *footprint.Budget // tracks all of the process's memory; nil if only limit applies
 	used        atomic.Int64
 
-	// Pool is the share of the budget used for long-lived client state.
+	// Pool is the share of the budget used for client state that outlives a request, such as
+	// connections and subscriptions.
 	Pool Pool
 }
 
@@ -137,7 +150,8 @@ func (a *Account) take(n int, useReserve bool) bool {
 	limit := a.budget.unreserved()
 	if useReserve || int64(n) <= Small-a.held.Load() {
 		// The capacity may have shrunk below the bytes already in use. Allow up to half of the
-		// process's headroom on top of it, so that small requests still succeed.
+		// process's headroom (the memory that stored data may not use) on top of it, so that small
+		// requests still succeed.
 		limit = min(a.budget.Limit(), a.budget.Capacity()+a.budget.process.Headroom()/2)
 	}
 	if a.closed || !a.budget.takeUpTo(int64(n), limit) {

@@ -16,8 +16,10 @@ type Pool struct {
 // Used returns the number of bytes charged to the pool.
 func (p *Pool) Used() int64 { return p.used.Load() }
 
-// Limit returns the pool's current limit in bytes. The limit shrinks as the data grows, and can
-// drop below Used.
+// Limit returns the pool's current limit in bytes. It is three quarters of the memory available to
+// clients, which is the smaller of the Budget's configured limit and the memory that the process
+// can spare for buffers. The limit therefore shrinks as the stored data grows, and can drop below
+// Used.
 func (p *Pool) Limit() int64 {
 	b := p.budget
 	return min(b.limit(), b.process.BufferCapacity(b.base())) / 4 * 3

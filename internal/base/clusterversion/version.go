@@ -2,6 +2,11 @@ package clusterversion
 
 // Version is a cluster version. It identifies the message formats and command behavior that all
 // nodes of a cluster must agree on. The peer protocol's handshake uses the same numbers.
+//
+// Each build supports the versions from Oldest to Newest, and a cluster runs at the highest version
+// that all of its members support. This makes rolling upgrades possible: while nodes are upgraded
+// from release 0.3.0 to 0.4.0, all of them keep using V3, and they switch to V4 only after the last
+// node has been upgraded.
 type Version = uint8
 
 // A new version is added for each release that changes a message or the behavior of a write.
@@ -18,6 +23,8 @@ const (
 	Oldest = V3
 	// Newest is the highest version that this build supports.
 	Newest = V4
-	// Released is the version of the latest release. Its meaning must never change.
+	// Released is the version of the latest published release. Its meaning must never change,
+	// because deployed nodes and their logs depend on it. It is lower than Newest while the next
+	// release is in development.
 	Released = V3
 )

@@ -5,6 +5,9 @@ import (
 	"testing"
 )
 
+// This fuzz test checks that every value survives compression and decompression, and that no value
+// shrinks by more than a factor of MaxRatio. That limit lets the server bound the memory needed to
+// decompress a value from its stored size.
 func FuzzCodec_DecodesWhatItEncodes(f *testing.F) {
 	for _, repeats := range []uint16{0, 1, 100, 60_000} {
 		f.Add([]byte("text"), repeats)

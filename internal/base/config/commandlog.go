@@ -1,5 +1,10 @@
 package config
 
+// This file defines the settings for SLOWLOG and for COMMANDLOG, its extension to large requests
+// and replies. Measuring every command has a cost, so by default the server measures a whole
+// pipeline of commands at once. That is precise enough for high thresholds. If a threshold is
+// lowered below the cutoffs defined here, the server measures each command instead.
+
 // DefaultSlowAfter is the default value of slowlog-log-slower-than, in microseconds. At or above
 // this threshold, the commands in a pipeline are timed as a group rather than individually.
 const DefaultSlowAfter = 100_000

@@ -7,6 +7,12 @@ import (
 	"github.com/spf13/pflag"
 )
 
+// These tests cover FitMemory, which scales the default limits to the memory available to the
+// process. Memory.Dedicated is true for a container's limit and false for a machine's physical
+// memory. FitMemory also takes each setting's origin (default, file, flag and so on), because it
+// may change only the defaults. BufferBase is the resulting memory guaranteed to client buffers,
+// and checkFront verifies that the client-facing limits are consistent with each other.
+
 // originsOf resolves a command line against table and returns the origin of each setting.
 func originsOf[T any](t *testing.T, table *Table[T], args ...string) Origins {
 	t.Helper()

@@ -6,6 +6,10 @@ import (
 	"testing"
 )
 
+// These tests feed untrusted TOML to the configuration loader. loadSettings(table, args, env,
+// readFile) resolves the settings as the server does at startup, and fakeFiles serves the input
+// from memory as the file "f". Both helpers are in load_test.go.
+
 // FuzzFile checks that no configuration file makes the parser panic, allocate more than a fixed
 // amount of memory, return a multi-line error, or produce settings that Validate rejects.
 func FuzzFile(f *testing.F) {

@@ -11,9 +11,17 @@ const (
 	minQueueBytes = 4 << 20  // minimum size of a queue for messages between nodes
 )
 
-// HeapBytes returns the maximum memory that the Go runtime may need with these settings. The log
-// queue is counted twice because the log fills one queue while it writes out the other. Each queue
-// always accepts at least one write, however large.
+// HeapBytes returns the maximum memory that the Go runtime may need with these settings. Stored
+// data lives outside the Go heap and is not included. The result is the sum of:
+//
+//   - The buffers for client requests and replies, plus a quarter as much for idle buffers that are
+//     pooled for reuse.
+//   - The queue of writes waiting for the disk. It is counted twice because the log fills one queue
+//     while it writes out the other, and each queue always accepts at least one write, however
+//     large.
+//   - The write buffer of the change log, which is the on-disk history of committed changes. Its
+//     size mirrors the value set in package node.
+//   - The heap of an idle process.
 func (c *Server) HeapBytes() int64 {
 	const maxBuffers = maxSize / 4 // keeps the sum from overflowing
 	buffers := min(c.BufferLimit, maxBuffers)
@@ -36,7 +44,9 @@ type Memory struct {
 //
 // Dedicated memory indicates how large the node is meant to be, so in that case FitMemory also
 // adjusts limits that are visible to clients. The data may then use 60% of 256 MiB, 70% of 512 MiB,
-// or 75% of 1 GiB or more, and somewhat less in a cluster.
+// or 75% of 1 GiB or more, and somewhat less in a cluster. For example, a standalone node in a 512
+// MiB container allows 359 MiB of data, 64 MiB of client buffers, a 4 MiB log queue, and values of
+// up to 16 MiB.
 //
 // A machine's physical memory does not express any such intent. Without dedicated memory, the data
 // may therefore grow as far as the process-wide budget allows (see package footprint), and the
@@ -76,7 +86,8 @@ func (r *Router) FitMemory(m Memory, from Origins) {
 
 // fitBuffersInto sizes the client buffers to fit in m, the part of the process's memory that is set
 // aside for them. If the memory is dedicated, it also lowers the default limits on the size of a
-// value and of a connection's replies.
+// value and of a connection's replies. The buffers hold up to requestCopies copies of a value while
+// it is being written, and the reply limit must fit the largest value plus its protocol overhead.
 func (c *Server) fitBuffersInto(m Memory, from Origins) {
 	if m.Dedicated {
 		lowerDefault(&c.MaxValueBytes, from["max-value-bytes"], m.Bytes/requestCopies)

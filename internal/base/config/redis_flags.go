@@ -11,7 +11,8 @@ import (
 )
 
 // addRedisFlags adds support for redis-server command lines. It makes each setting's Redis name an
-// alias for its flag, and adds --bind and --port, which set the two halves of addr.
+// alias for its flag, so that --maxmemory means --memory-limit. It also adds --bind and --port,
+// because VegaDB has a single host:port setting, addr, where Redis has two.
 func (t *Table[T]) addRedisFlags(flags *pflag.FlagSet) {
 	flags.String("bind", "", "Host part of addr, as in Redis")
 	flags.Uint16("port", 0, "Port part of addr, as in Redis")
@@ -25,7 +26,9 @@ func (t *Table[T]) addRedisFlags(flags *pflag.FlagSet) {
 	})
 }
 
-// applyBindAndPort updates addr from the --bind and --port flags, if either was given.
+// applyBindAndPort updates the addr setting in c from the --bind and --port flags, if either was
+// given, and records in from that the value came from a flag. Each flag replaces only its own half,
+// so --port 6379 turns 127.0.0.1:8342 into 127.0.0.1:6379.
 func (t *Table[T]) applyBindAndPort(flags *pflag.FlagSet, c *T, from Origins) error {
 	if !flags.Changed("bind") && !flags.Changed("port") {
 		return nil

@@ -5,6 +5,11 @@ import (
 	"testing"
 )
 
+// These tests cover compatibility with Redis's command-line flags and CONFIG parameters.
+// loadSettings(table, args, env, readFile), in load_test.go, resolves the settings as the server
+// does at startup. Live holds a running server's settings, and its Set method implements CONFIG
+// SET, while Parameters implements CONFIG GET.
+
 // A redis-server command line must work unchanged. The --bind and --port flags each replace one
 // half of addr.
 func TestLoad_AcceptsRedisFlags(t *testing.T) {

@@ -9,6 +9,12 @@ import (
 	"time"
 )
 
+// These tests cover the two printed forms of the settings: the --help text and the TOML file that
+// FileText produces. Help returns the ten most important settings separately from the others. To
+// read printed settings back, the tests use two helpers from load_test.go: loadSettings(table,
+// args, env, readFile) resolves the settings as the server does at startup, and fakeFiles serves
+// files from memory.
+
 var update = flag.Bool("update", false, "rewrite the golden files and docs/configuration.md")
 
 func TestHelp_MatchesGoldenFile(t *testing.T) {

@@ -17,6 +17,7 @@ const rewriteHeader = "# Added by CONFIG REWRITE\n"
 // which holds the values that the server would use without the file. The path is used only in error
 // messages.
 func (t *Table[T]) Rewrite(path string, data []byte, defaults T, c *T) ([]byte, error) {
+	// Load the file to find out which settings it currently yields.
 	old := defaults
 	names, err := t.ApplyFile(&old, path, data)
 	if err != nil {
@@ -26,7 +27,9 @@ func (t *Table[T]) Rewrite(path string, data []byte, defaults T, c *T) ([]byte, 
 	var out bytes.Buffer
 	written := 0 // bytes of data already copied to out
 	// Replace the values that changed in place. The TOML library's low-level parser reports the
-	// byte range of each value.
+	// byte range of each value, so everything between those ranges is copied unchanged. Each row
+	// defines one setting, and bind(c) accesses its value in c. A row is removed once it has been
+	// written, which leaves the settings that must be appended.
 	var p unstable.Parser
 	for p.Reset(data); p.NextExpression(); {
 		e := p.Expression()

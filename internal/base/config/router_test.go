@@ -7,6 +7,14 @@ import (
 	"testing"
 )
 
+// These tests cover the settings of vega-router, a proxy that forwards client requests to a
+// cluster. RouterTable has one row per setting, and each row includes a non-default Example value.
+// The client-facing settings are shared with the server and stored in Router.Front.
+//
+// Among the helpers from other files, loadSettings(table, args, env, readFile) resolves the
+// settings as the binary does at startup, fakeFiles serves files from memory, and golden compares
+// text with a checked-in file.
+
 func TestRouter_DefaultsNeedOnlyTheCluster(t *testing.T) {
 	r := DefaultRouter()
 	if err := r.Validate(); err == nil || !strings.Contains(err.Error(), "--cluster") {

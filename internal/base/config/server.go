@@ -160,7 +160,13 @@ func EvictionPolicies() []string {
 	}
 }
 
-// ReadLevels returns the valid values of Server.ReadConsistency, from strongest to weakest.
+// ReadLevels returns the valid values of Server.ReadConsistency, from strongest to weakest:
+//
+//   - linearizable sees every acknowledged write, because the leader checks with a majority.
+//   - lease gives the same guarantee without that round trip, but relies on clocks.
+//   - session sees every write that the same client has made or observed.
+//   - bounded sees every write that is older than ReadMaxAge.
+//   - local sees a replica's current data, however stale.
 func ReadLevels() []string { return []string{"linearizable", "lease", "session", "bounded", "local"} }
 
 // Default returns the settings of a server started without flags. It stores data durably, listens

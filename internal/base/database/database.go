@@ -30,8 +30,13 @@ func AppendKey(dst []byte, db int, key []byte) []byte {
 func Plain(key []byte) bool { return len(key) == 0 || key[0] != keyMarker[0] || !ambiguous(key) }
 
 // ambiguous reports whether a key in database 0 must be escaped. That is the case if, after any
-// leading "\x00db0" prefixes are removed, it looks like a staging key or a stored key of another
-// database.
+// leading "\x00db0" prefixes are removed, it looks like a staging key (see below) or a stored key
+// of another database.
+//
+// For example, "\x00db3a" looks like the key "a" in database 3, so it is stored as
+// "\x00db0\x00db3a". A client could use that string as a key too, so it is escaped in turn. In
+// contrast, "\x00db0a" is stored unchanged, because "a" is never escaped and nothing else is stored
+// that way.
 func ambiguous(key []byte) bool {
 	for {
 		switch digit := prefixOf(key); {
@@ -105,7 +110,8 @@ const (
 	numStagingDBs = 2 * Count
 )
 
-// StagingKeys returns the two staging keys of a stored key.
+// StagingKeys returns the two staging keys of a stored key. The first holds the value assembled so
+// far. The second buffers the bytes of an entry that has not arrived completely.
 func StagingKeys(stored []byte) (first, second []byte) {
 	db, key := Split(stored)
 	first = append(append([]byte(stagingMark), byte(db)), key...)

@@ -11,6 +11,10 @@ import (
 
 // Level indicates how scarce memory is. It is based on how much of the headroom is still free,
 // where the headroom is the part of the budget that stored data may not use.
+//
+// For example, a 256 MiB process has a budget of 237 MiB, so a data limit of 192 MiB leaves 45 MiB
+// of headroom. The level is then Low once the process uses more than 215 MiB, Short above 226 MiB,
+// and Exhausted above 237 MiB.
 type Level int
 
 // The levels, in order of increasing scarcity. The measures taken at one level also apply at the
@@ -113,7 +117,9 @@ func (b *Budget) CapDataLimit(setting int64) int64 {
 // half of the memory not reserved by clients.
 func (b *Budget) MinData() int64 { return max(b.Size()-b.reservedBuffers(), minSize/4) / 2 }
 
-// SetDataLimit recomputes the headroom for a new memory-limit setting.
+// SetDataLimit recomputes the headroom for a new memory-limit setting. The headroom is the part of
+// the budget above the limit, but at most a quarter of the budget. A limit of zero, meaning none,
+// selects that maximum.
 func (b *Budget) SetDataLimit(limit int64) {
 	if b != nil {
 		b.headroom.Store(min(b.size-min(limit, b.MaxData()), b.size/4))

@@ -5,8 +5,9 @@ import "testing"
 const mib = 1 << 20
 
 // The headroom is the part of the budget that data may not use. A 256 MiB process has a budget of
-// about 237 MiB, so a data limit of 192 MiB leaves 45 MiB of headroom. The table maps the size of
-// the data, in MiB, to the expected level.
+// about 237 MiB, so a data limit of 192 MiB leaves 45 MiB of headroom. The level is Low when less
+// than half of that is free (above 215 MiB), Short at less than a quarter (above 226 MiB), and
+// Exhausted above the budget. The table maps the size of the data, in MiB, to the expected level.
 func TestBudget_LevelFollowsTheFreeHeadroom(t *testing.T) {
 	for tables, want := range map[int64]Level{200: Ample, 220: Low, 230: Short, 240: Exhausted} {
 		b := NewBudget(256*mib, HostProcess{})
@@ -34,6 +35,9 @@ func TestMonitor_CountsReservationsOnceAndIgnoresGarbage(t *testing.T) {
 		// the footprint in MiB. In the second step, for example, 180 = 150 + 1.25*8 + 20.
 	}{{1, 8, 0, 160}, {1, 8, 20, 180}, {2, 28, 20, 185}, {3, 8, 0, 160}} {
 		buffers = step.buffers * mib
+		// update takes a memory sample, the size of the tables that store the data, and a cap on
+		// the Go heap. It recomputes the footprint, which Used reports, and returns Go's new soft
+		// memory limit.
 		limit := m.update(Sample{Runtime: 70 * mib, Live: step.live * mib, Cycles: step.cycles}, 150*mib, unlimited)
 		if m.Used() != step.want*mib || 150*mib+limit > m.Size() {
 			t.Errorf("%+v: Used() = %d MiB and the heap limit is %d MiB, want the expected footprint and a "+
@@ -49,7 +53,8 @@ func TestMonitor_CountsReservationsOnceAndIgnoresGarbage(t *testing.T) {
 }
 
 // Buffers may borrow the memory that the data is not using, but their capacity must shrink when the
-// data grows.
+// data grows. The base is the amount that they may use even at the data's expense. Borrowing beyond
+// it must stop before the level becomes Short, at which writes have to wait.
 func TestBufferCapacity_LendsOnlyMemoryUnusedByData(t *testing.T) {
 	const base = 64 * mib
 	m := monitor{Budget: NewBudget(512*mib, HostProcess{})}

@@ -16,7 +16,12 @@ const (
 
 // monitor periodically samples the process's memory. From each sample it updates the Budget's
 // estimate of the total memory in use (the footprint), and sets Go's soft memory limit so that the
-// heap fits beside the tables that store the data. It is used by a single goroutine.
+// heap fits beside the tables, which store the data outside the Go heap. It is used by a single
+// goroutine.
+//
+// Its thresholds are fractions of the headroom, which is the part of the budget that stored data
+// may not use. Memory is Short when less than a quarter of the headroom is free, and writes then
+// wait. Available returns the number of bytes left before that point.
 type monitor struct {
 	*Budget
 	cycles   uint64
@@ -79,6 +84,13 @@ func (m *monitor) nextInterval(growth int64) time.Duration {
 
 // update recomputes the footprint from a sample and the size of the tables when the sample was
 // taken. It returns the new soft memory limit for the Go runtime.
+//
+// The sample's live heap size (s.Live) dates from the last garbage collection, so it misses recent
+// allocations. The large consumers of heap, client buffers and search indexes, therefore report
+// their sizes as reservations, and update adds their growth since that collection. For example,
+// with 150 MiB of tables, a live heap of 8 MiB and 20 MiB of new buffers, the footprint is 150 +
+// 1.25*8 + 20 = 180 MiB, plus the runtime's overhead. After the next collection, the buffers are
+// part of s.Live and are not added again.
 func (m *monitor) update(s Sample, tables, heapLimit int64) int64 {
 	buffers := m.reservedBuffers()
 	indexes := m.indexes.Load()

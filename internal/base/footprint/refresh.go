@@ -6,9 +6,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
-// Refresh runs a garbage collection and then sleeps long enough for the monitor to take a new
-// sample, so that recently freed memory no longer counts toward the footprint. It is meant only for
-// very large requests. The caller must not hold any locks.
+// Refresh brings the budget's estimate of the memory in use up to date, so that recently freed
+// memory no longer counts against it. The estimate relies on the live heap size from the last
+// garbage collection, and is recomputed by a background goroutine. Refresh therefore runs a
+// collection, wakes that goroutine, and sleeps for two of its shortest sampling intervals to let it
+// finish.
+//
+// Because of this cost, Refresh is meant only for very large requests that do not fit at first. The
+// caller must not hold any locks. Refresh does nothing for a nil Budget, which is unlimited.
 func (b *Budget) Refresh() {
 	if b != nil {
 		b.process.Collect(false)

@@ -32,8 +32,13 @@ func (a *Area) Contains(lon, lat float64) (distance float64, ok bool) {
 type Range struct{ First, After uint64 }
 
 // Ranges returns up to nine geohash ranges that together cover the area. They also cover locations
-// outside it, so callers must filter the results with Contains. The ranges correspond to the cell
-// that contains the center and its neighbors, in the order in which Redis searches them.
+// outside it, so callers must filter the results with Contains.
+//
+// A geohash interleaves the bits of a location's column and row in a grid over the map. The grid
+// for a given step has 2^step columns and rows, and each of its cells is one contiguous range of
+// geohashes. Ranges picks a grid whose cells are at least about as large as the area, so that the
+// area fits in the 3x3 block of cells around its center. It returns the center's cell and the
+// neighbors that the area's bounding box reaches, in the order in which Redis searches them.
 func (a *Area) Ranges() []Range {
 	if a.Vertices != nil {
 		return a.polygonRanges()
@@ -70,7 +75,9 @@ func (a *Area) Ranges() []Range {
 }
 
 // step estimates the finest grid in which the center's cell and its neighbors cover the whole area.
-// The grid has 2^step columns and 2^step rows.
+// The grid has 2^step columns and 2^step rows. For example, a radius of 200 km yields step 6, whose
+// columns are 626 km wide at the equator. At step 7 they would be narrower than the area's 400 km
+// diameter.
 func (a *Area) step() uint8 {
 	const halfWidth = 20037726.37 // half the width of the Mercator map, in meters
 	radius := a.Radius

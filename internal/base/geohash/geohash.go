@@ -75,7 +75,9 @@ func (c cell) borders() (west, east, south, north float64) {
 	return at(c.column, MaxLon), at(c.column+1, MaxLon), at(c.row, MaxLat), at(c.row+1, MaxLat)
 }
 
-// first returns the lowest geohash in the cell.
+// first returns the lowest geohash in the cell. The interleaved bits of the column and row form a
+// prefix that all of the cell's geohashes share. For example, at step 2, column 0b10 and row 0b01
+// give the prefix 0b1001, and first pads it with zeros to 52 bits.
 func (c cell) first() uint64 {
 	return (spread(c.column)<<1 | spread(c.row)) << (2 * (maxStep - c.step))
 }

@@ -20,7 +20,12 @@ func Polygon(vertices []Point) Area {
 	return Area{Lon: atan2(y, x) / degree, Lat: atan2(z, equatorial) / degree, Vertices: vertices}
 }
 
-// atan2 is like math.Atan2, but returns identical results on every architecture.
+// atan2 is like math.Atan2, but returns identical results on every architecture, so that all
+// replicas compute the same center. For the same reason, this file wraps products in float64(),
+// which prevents fused multiply-add instructions.
+//
+// It finds the angle in the first quadrant from its squared sine, y²/(x²+y²), using arcsinRoot(v) =
+// arcsin(√v), and then reflects it according to the signs of x and y.
 func atan2(y, x float64) float64 {
 	xx := float64(x * x)
 	yy := float64(y * y)
@@ -52,6 +57,8 @@ func (a *Area) encloses(lon, lat float64) (inside bool) {
 	return inside
 }
 
+// polygonRanges returns ranges of geohashes that together cover the polygon. The grid for a given
+// step divides the map into 2^step columns and rows, and each of its cells is one contiguous range.
 // polygonRanges finds the finest grid in which the polygon's bounding box spans at most three
 // columns and three rows, and returns the ranges of those cells.
 func (a *Area) polygonRanges() (ranges []Range) {

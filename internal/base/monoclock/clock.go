@@ -142,6 +142,10 @@ func (l *Clock) read() (wall, mono int64) {
 
 // raise returns the clock's value at monotonic time mono, first adjusting c if necessary so that
 // the value is at least ms and no more than Tolerance ahead of the wall clock.
+//
+// For example, at wall time 10,000 and monotonic time 0, c becomes 20,000. If the wall clock is
+// then set back by 4 s, c stays unchanged. Two seconds later the clock reads (2,000 + 20,000) / 2 =
+// 11,000 while the wall clock reads 8,000, and after eight seconds both read 14,000.
 func (l *Clock) raise(ms, wall, mono int64) int64 {
 	// want is the value of c for which (mono + c) / 2 equals ms. Storing it moves the clock
 	// backward only if the clock was more than Tolerance ahead.

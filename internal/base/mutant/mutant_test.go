@@ -6,6 +6,10 @@ import (
 	"testing"
 )
 
+// A mutant is a deliberate bug, such as EarlyAck, that the simulator enables with Switch and that
+// production code checks for with On. Mutants are compiled in only with the mutants build tag, as
+// reported by Enabled. These tests run both with and without the tag.
+
 // guarded represents production code that runs only when a mutant is enabled.
 //
 //go:noinline

@@ -14,6 +14,10 @@ import (
 	"golang.org/x/net/nettest"
 )
 
+// These tests cover WithRawCalls, which wraps a TCP connection to read and write with raw system
+// calls that bypass the Go scheduler. The wrapper must be indistinguishable from an ordinary
+// net.Conn, including in its errors.
+
 // tcpPair returns both ends of a loopback TCP connection.
 func tcpPair() (a, b *net.TCPConn, err error) {
 	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})

@@ -2,5 +2,7 @@
 
 package scheduler
 
-// yieldThread does nothing outside Linux and in simulations.
+// yieldThread does nothing in this build, so Yield gives way only to other goroutines. On Linux it
+// also offers the CPU to other threads, except in simulations, which use the faketime build tag to
+// run on a fake clock.
 func yieldThread() {}

@@ -7,9 +7,10 @@ import (
 	"time"
 )
 
-// Raise must change the timer slack of threads started both before and after the call, unless the
-// slack already differs from the kernel's default. The race detector requires cgo, so running this
-// test with -race covers the cgo implementation of setInAllThreads.
+// Timer slack is the amount by which the kernel may delay a thread's wakeup. Raise must change it
+// from the default of 50 µs to 1 ms in threads started both before and after the call. Any other
+// initial value was chosen by the operator and must be preserved. The race detector requires cgo,
+// so running this test with -race covers the cgo implementation of setInAllThreads.
 func TestRaise_ChangesAllThreadsUnlessTheOperatorHasChosenASlack(t *testing.T) {
 	const chosen = 7 * time.Microsecond
 	for initial, want := range map[time.Duration]time.Duration{defaultSlack: raisedSlack, chosen: chosen} {

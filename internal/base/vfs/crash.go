@@ -7,6 +7,11 @@ import (
 	"math/rand"
 )
 
+// This file simulates power failures for Mem, the in-memory file system. Every file (memNode) and
+// directory (memDir) has a durable version, as of its last sync. Later writes are listed in
+// memNode.pending, and later creations, renames and removals in Mem.unsynced. A simulated crash
+// starts from the durable versions and applies a random subset of those changes.
+
 // sectorBytes is the size of an atomic disk write. After a power failure, a sector contains either
 // its old or its new data, never a mix of both.
 const sectorBytes = 512

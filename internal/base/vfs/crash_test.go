@@ -16,6 +16,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
+// These tests cover Mem, the in-memory file system that simulates power failures. A file is certain
+// to survive only if its contents and every directory above it have been synced. The helpers
+// deliberately sync nothing: newMemDirFS returns a Mem with one unsynced directory, and writeFile
+// creates an unsynced file. This is why most tests call SyncDir on both "/d" and "/".
+
 // forEachCrash simulates power failures on m and calls check with each resulting file system, known
 // as a crash clone. The first clone is the strictest, in which no unsynced change survives. It is
 // followed by n random ones.

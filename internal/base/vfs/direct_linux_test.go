@@ -8,8 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// BypassCache must set O_DIRECT exactly when the file system allows a file to be opened with that
-// flag.
+// BypassCache switches a file to direct I/O. It must set O_DIRECT exactly when the file system
+// allows a file to be opened with that flag. The createDirect helper creates a file with the given
+// content, here one block of zeros, and calls BypassCache on it.
 func TestDirectIO_IsUsedWhereSupported(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "file")
 	f := createDirect(t, OS(), name, make([]byte, BlockBytes))
@@ -27,6 +28,9 @@ func TestDirectIO_IsUsedWhereSupported(t *testing.T) {
 	}
 }
 
+// If the kernel rejects a direct write with EINVAL, the file must fall back to the page cache
+// without failing the write. The test provokes this by misaligning the file's internal staging
+// buffer, and then reads the file back with wantContent.
 func TestDirectIO_FallsBackToPageCacheWhenRejected(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "file")
 	want := make([]byte, BlockBytes)

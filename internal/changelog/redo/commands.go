@@ -11,6 +11,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// This file converts change log records to Redis commands. A record stores the outcome of a write
+// as a list of ops, each of which decodes to a command.Effect. For example, "SET k v NX EX 10" is
+// stored as a "put" op with an absolute expiry time, and converts to "SET k v PXAT time". A "store"
+// op writes a whole value of any type, and a "call" op holds a command such as SADD verbatim. Keys
+// in ops are prefixed with their database, and database.Split separates the two.
+
 // AsCommands replaces the ops (the encoded low-level changes) of every record in page with the
 // equivalent Redis commands, encoded for changelog.DecodeCommands. Changes to search index
 // definitions are omitted.
@@ -135,6 +141,7 @@ func Dump(commands *command.Table, e *command.Effect) ([]byte, error) {
 	// The op holds the value in the table's internal encoding, and Table.Dump needs a stored entry.
 	scratch := store.New(store.Options{Stripes: 1})
 	defer scratch.Close()
+	// Build a log entry that stores the value without an expiry, and apply it at log index 1.
 	entry := command.AppendStore(command.Begin(nil), e.Key, e.Kind, e.Value, 0)
 	if err := commands.Apply(scratch, 1, entry, nil); err != nil {
 		return nil, err

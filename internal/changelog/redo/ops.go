@@ -50,8 +50,13 @@ func AppendAccesses(dst []Access, spec *command.Spec, args [][]byte) []Access {
 	return dst
 }
 
-// An Op is one decoded op of a record. An op larger than 1 MiB is abridged: its keys are complete,
-// but its value and other arguments may be truncated or missing.
+// An Op is one decoded op of a record. The embedded Effect names its kind: "call" holds a Redis
+// command verbatim, "put" and "store" write a whole value, "time" sets the clock for the ops that
+// follow, and so on.
+//
+// An op larger than 1 MiB is abridged: its keys are complete, but its value and other arguments may
+// be truncated or missing. For example, an MSET of two 100 MiB values retains both keys but only
+// the beginning of each value.
 type Op struct {
 	command.Effect
 	// Accesses lists the keys of the op, including their database prefix. It is empty for "flush",
@@ -187,7 +192,8 @@ func (d *OpReader) readOp(source *io.SectionReader) error {
 }
 
 // abridge consumes the op at the start of window and returns the encoding of a shorter op with the
-// same keys.
+// same keys. An encoded op is a head followed by length-prefixed fields, which are the arguments of
+// a call or else a single value. abridge copies the head and truncates each field.
 func (d *OpReader) abridge(source *io.SectionReader, window []byte) ([]byte, error) {
 	const maxSingleKeyArgs = 1024 // enough to show the start of a command
 	head, count, isCall := command.CutOpHead(window)

@@ -8,8 +8,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// An Applier replays change log records onto a table, one at a time. It wraps the ops of each
-// record in a log entry and executes that entry with the same code that a replica uses.
+// An Applier rebuilds the state of a partition by replaying change log records onto its table (its
+// in-memory key-value store), one at a time. A record lists the changes that one log entry made, as
+// encoded ops such as "put this value". Log entries use the same encoding, so the Applier only has
+// to prepend an entry header and execute the result with the same code that a replica uses.
 type Applier struct {
 	applier *command.Applier
 	effect  command.Effect
@@ -29,12 +31,14 @@ func NewApplier(commands *command.Table) *Applier {
 // table may still contain expired keys. To find out whether a key has expired, compare its expiry
 // with the time of the last record.
 func (a *Applier) Apply(t *store.Table, r *changelog.Record) error {
-	// The entry moved the log time backward. Advance the clock to the previous time first, so that
-	// keys that had expired by then remain deleted.
+	// Keys expire by the timestamps in the log, and this record moved that time backward. Advance
+	// the table's clock to the previous time first, so that keys that had expired by then remain
+	// deleted.
 	if r.TimeBefore != 0 {
 		t.SetTime(r.TimeBefore)
 		t.SetTime(r.Time)
 	}
+	// The entry header needs the number of ops, which can be found only by decoding them.
 	count := 0
 	for ops := r.Ops; len(ops) > 0; count++ {
 		var err error
@@ -43,8 +47,10 @@ func (a *Applier) Apply(t *store.Table, r *changelog.Record) error {
 		}
 	}
 	entry := command.Begin(a.entry[:0])
-	// An entry may mix a flush or a swap with other ops only if it contains a "time" op, so add one
-	// unless the record has exactly one op.
+	// Begin writes the header for an entry with one op, so any other count has to be set
+	// explicitly. Such an entry also starts with a "time" op, which sets the time for the ops after
+	// it, because the entry format allows a flush or swap of databases to be mixed with other ops
+	// only if a "time" op is present.
 	if count != 1 {
 		entry = command.AppendTime(entry, r.Time)
 		command.SetCount(entry, 1+count)

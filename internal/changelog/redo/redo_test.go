@@ -18,6 +18,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// A change log record stores the outcome of a command as ops, which are low-level changes such as
+// "put this value". These tests produce records with a commandtest.Executor, which runs commands
+// against an in-memory table without a server. Its Data field is the table, Now is a fake clock and
+// Index is the current log index. In commandtest.New, types.Table() supplies the definitions of all
+// commands, and 2 selects RESP2 replies.
+
 // record executes a command line and returns the change log record that it produces.
 func record(x *commandtest.Executor, line string) *changelog.Record {
 	var e command.Effects
@@ -59,7 +65,9 @@ func TestEffects_AreCommandsWithoutConditions(t *testing.T) {
 		{"SORT s ALPHA STORE l", "0 RESTORE l 0 … ABSTTL REPLACE"},
 		{"SPOP s", "0 SREM s ?"},
 		{"XADD x MAXLEN 5 * f v", "0 XADD x MAXLEN 5 1700000000000-0 f v"},
-		// The change log is replayed at version 1, in which ~ ignores the size of entries.
+		// An approximate trim (~) depends on the size of the entries, but a replay ignores their
+		// size. Where large entries affect the result, the trim is therefore recorded as an exact
+		// one.
 		{"XADD y 1 f " + large, "0 XADD y 1-0 f " + large},
 		{"XADD y NOMKSTREAM MAXLEN ~ 1 LIMIT 5 2 f " + large, "0 XADD y maxlen 1 2-0 f " + large},
 		{"XADD y IDMP p i MINID ~ 3 * f " + large, "0 XADD y minid 1700000000000-0 IDMP p i * f " + large},

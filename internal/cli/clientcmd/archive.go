@@ -17,10 +17,12 @@ import (
 )
 
 // This file contains the archive support that the backup and change log commands share. An archive
-// is a directory or an S3 prefix to which a cluster continuously uploads its snapshots and change
-// log. To rebuild a past state, a command opens the change log as an undo.Past, computes an
-// undo.Plan for the target time, and writes the result to a temporary backup, which it can then
-// read like any other backup.
+// is a directory or an S3 prefix to which a cluster continuously uploads its snapshots and its
+// change log, the record of every committed write.
+//
+// To rebuild a past state, a command opens the change log as an undo.Past. It then computes an
+// undo.Plan, which specifies the snapshot to start from and how far to replay each partition.
+// Finally, it writes the result to a temporary backup, which it can read like any other backup.
 
 const archiveFlagHelp = "read the archive at `PLACE` instead of the nodes' disks"
 
@@ -39,6 +41,9 @@ func (a *app) openArchive(ctx context.Context, location string) (*archive.Reader
 	return r, err
 }
 
+// addTimelineFlag adds --timeline to cmd. An archive forks when two copies of a cluster upload
+// different writes for the same log indexes. Each of the resulting histories is called a timeline,
+// and the user has to choose one before the archive can be read.
 func (a *app) addTimelineFlag(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&a.timeline, "timeline", "", "read timeline `ID` of an archive that has forked")
 }

@@ -13,12 +13,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
+// An archive is a directory to which a cluster continuously copies its writes. It allows the data
+// to be restored as of an earlier time, even if the cluster itself has been lost.
+//
+// Helpers from other files: serve starts a standalone node and returns a client environment that is
+// connected to it. run executes vega-client in process, and want checks its exit code, standard
+// output and standard error. An expected text that starts with "~" matches any output that contains
+// the rest of it. exitCondition means that a precondition failed, and exitCheck that data is
+// corrupt. bubble.Test runs a test with a fake clock and a simulated network.
+
 // One node archives its writes, a function and a flush. Every command that reads archives is then
 // run against the result, mostly from a second, unrelated node. Finally, an archive file is
 // truncated, which both verify and restore must detect.
-//
-// The arguments of want are the exit code, standard output and standard error. A leading "~" means
-// that the output must contain the text rather than equal it.
 func TestArchive_SupportsHistoryUndoVerifyAndRestore(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		dataDir := t.TempDir()

@@ -9,7 +9,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/workload"
 )
 
-// reportText formats the results of a benchmark for display.
+// reportText formats the results of "vega-client bench" for display. A benchmark has up to three
+// phases: Load writes the initial records, Run sends the measured requests, and Verify reads every
+// record back to detect lost writes. A phase that did not run is nil. The report has one line for
+// each phase, followed by the latency table and the outcome of the verification. s colors the text
+// on a terminal.
 func reportText(r *workload.Report, s style) string {
 	var out strings.Builder
 	out.WriteString(describeSettings(&r.Settings))

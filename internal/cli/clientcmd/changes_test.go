@@ -11,8 +11,18 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 )
 
-// The test watches a single key, first from the present and then from an earlier version. In the
-// expected output, a leading "~" means "contains" (see harness_test.go).
+// The changes command prints writes as they happen. Given a key, it watches that key and prints
+// each new value. Without a key, it follows the change feed, which lists the commands of every
+// committed transaction. Each change has a position, which --from accepts in order to resume after
+// that change.
+//
+// Helpers from other files: serve starts a standalone node and returns a client environment that is
+// connected to it. run executes vega-client in process, and want checks its exit code, standard
+// output and standard error. An expected text that starts with "~" matches any output that contains
+// the rest of it.
+
+// The test watches a single key, first from the present and then from an earlier version. A key's
+// version is a number that increases with each write to it.
 func TestChanges_PrintsChanges(t *testing.T) {
 	w := serve(t)
 	// The node no longer has the changes since version 0. The next three commands have invalid
@@ -36,8 +46,9 @@ func TestChanges_PrintsChanges(t *testing.T) {
 		w.run(t, "set", "k", value)
 		return strings.TrimSpace(w.run(t, "vega", "version", "k").out)
 	}
-	// A watch that resumes at the first version must report only the second. The position ends with
-	// the timeline, which is 1 on a new node.
+	// A watch that resumes at the first version must report only the second. The position has the
+	// form VERSION@TIMELINE, where the timeline identifies the log history that the version belongs
+	// to. It is 1 on a new node.
 	first := set("c")
 	second := set("d")
 	w.run(t, "--json", "changes", "k", "--from", first, "--limit", "1").want(t, exitOK,

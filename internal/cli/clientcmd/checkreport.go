@@ -10,10 +10,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// checkText formats the result of the check command (see check.go) for display. It prints the
-// operation counts, followed by the verdict on the guarantee of the chosen consistency level
-// (r.Promised). For the weaker levels, it also reports whether the reads happened to be
-// linearizable (r.AsLinearizable).
+// checkText formats the result of "vega-client check", which records concurrent requests to a live
+// cluster and then searches for an order of them that explains every reply. The verdict is legal if
+// there is such an order, illegal if there is none, and unknown if the search reached its limits.
+//
+// The report lists the operation counts, followed by the verdict on the guarantee of the chosen
+// consistency level (r.Promised). For the weaker levels, it also reports whether the reads happened
+// to be linearizable (r.AsLinearizable).
 func checkText(f *checkFlags, r *checker.Result, s style) string {
 	var out strings.Builder
 	fmt.Fprintf(&out,

@@ -6,6 +6,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// clusterTokenCommand returns the "cluster token" command, which fetches the shared secret that a
+// node needs to join the cluster. It prints nothing but the secret, so that the output can be
+// redirected to a file. With --json, it prints the server's JSON reply unchanged.
 func (a *app) clusterTokenCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "token",

@@ -10,6 +10,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file implements "cluster verify", which detects replicas whose data has diverged, and
+// "cluster replace", which repairs one. Both send an administrative request that starts the work in
+// the background, and then use waitFor to poll the cluster's status (a view) until their callback
+// reports that the work is done.
+
 func (a *app) clusterVerifyCommand() *cobra.Command {
 	var within time.Duration
 	cmd := &cobra.Command{
@@ -38,8 +43,9 @@ found but some replica could not be checked, for example because its node is dow
 	return cmd
 }
 
-// verifyReplicas starts a verification round and waits for it. It returns the first status that
-// includes a result for every partition.
+// verifyReplicas starts a verification round, one numbered pass in which the replicas of every
+// partition compare their hashes. It returns the first status that includes a result for every
+// partition, and gives up after the duration within, unless that is zero.
 func (a *app) verifyReplicas(ctx context.Context, within time.Duration) (last *view, err error) {
 	var reply wire.AdminVerifyReply
 	_, err = a.admin(ctx, wire.AdminRequest{Op: wire.AdminVerify}, &reply)
@@ -135,6 +141,8 @@ leader with cluster transfer, and then replace the others one at a time with --f
 	return cmd
 }
 
+// replaceReplica asks the cluster to rebuild the replica named by the arguments PARTITION NODE.
+// With --wait, it returns once the new replica has caught up.
 func (a *app) replaceReplica(ctx context.Context, args []string, force bool, wait waitFlags) error {
 	before, number, n, err := a.findPartition(ctx, args)
 	if err != nil {

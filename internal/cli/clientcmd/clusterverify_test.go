@@ -11,6 +11,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 )
 
+// These tests cover "cluster verify", which hashes every replica of each partition and compares the
+// hashes.
+//
+// Helpers from other files: serveCluster(t, 3) starts the nodes node1 to node3 with six partitions,
+// and returns the cluster and a client environment that is connected to it. loadTestData writes
+// about 1,000 keys. newFakeAdminServer instead starts a fake that reports eight partitions on the
+// nodes db1 to db3, whose IDs are nodeA to nodeC. run executes vega-client in process, and want
+// checks its exit code, standard output and standard error. An expected text that starts with "~"
+// matches any output that contains the rest of it. bubble.Test runs a test with a fake clock and a
+// simulated network.
+
 // Verification succeeds on a healthy cluster, through a router, and after a replica has been
 // replaced. Once a node is down, it must report an incomplete result instead of success.
 func TestClusterVerify_SucceedsOnlyIfAllReplicasWereCompared(t *testing.T) {
@@ -48,8 +59,8 @@ func TestClusterVerify_SucceedsOnlyIfAllReplicasWereCompared(t *testing.T) {
 }
 
 // The fake server reports two kinds of divergence: in partition 3, one replica differs from the
-// majority, and in partition 4 there is no majority. In the expected output, a leading "~" means
-// "contains".
+// majority, and in partition 4 there is no majority. "cluster verify" must exit with exitCheck
+// (incorrect data), and "cluster status --check" with exitNotYet (the cluster is not healthy).
 func TestClusterVerify_DifferenceFailsTheCommandAndTheStatus(t *testing.T) {
 	f, w := newFakeAdminServer(t)
 	f.mu.Lock()

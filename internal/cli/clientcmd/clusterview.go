@@ -12,7 +12,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// view wraps a cluster status with methods that render it as text and tables.
+// view wraps a cluster status with methods that render it for the cluster status, nodes and
+// partitions commands.
+//
+// Tables are built from a list of columns and rows of cells, and are formatted by a layout, which
+// holds the terminal's width and color settings. A column written as {head: "keys"} is
+// right-aligned. flexible("zone", 4) is a left-aligned column that may be truncated to 4 characters
+// on a narrow terminal.
 type view struct{ *status.View }
 
 func newView(st *wire.ClusterStatus) *view { return &view{status.New(st)} }
@@ -287,7 +293,10 @@ func (v *view) movesTable(l layout) string {
 	return text
 }
 
-// transactionsText summarizes the cross-partition transactions, or returns "" if there are none.
+// transactionsText summarizes the transactions that span partitions, or returns "" if there are
+// none. Its table lists the commands and scripts most often involved. Each row shows their share of
+// such writes, their key patterns, and the same patterns with a hash tag that would keep the keys
+// in one partition.
 func (v *view) transactionsText(l layout) string {
 	lines := v.Transactions()
 	if len(lines) == 0 || len(v.Status.Partitions) == 1 {

@@ -9,6 +9,14 @@ import (
 	"github.com/prakashpandey/vegadb"
 )
 
+// A context is a named set of connection settings in the client's settings file, so that a user can
+// switch between clusters with one flag.
+//
+// Helpers from other files: serve starts a standalone node and returns a client environment that is
+// connected to it. selfSigned writes cert.pem and key.pem to a directory. run executes vega-client
+// in process, and want checks its exit code, standard output and standard error. An expected text
+// that starts with "~" matches any output that contains the rest of it.
+
 // Connection settings come from the selected context, unless an environment variable or a flag
 // overrides them. An invalid settings file is a usage error, while a missing one is an error only
 // if a context was requested.

@@ -16,6 +16,17 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// The dictionary command samples stored values and trains a compression dictionary on them. Servers
+// use the dictionary to compress small values that resemble each other, such as JSON documents with
+// the same fields.
+//
+// Helpers from other files: serveCluster(t, 3) starts the nodes node1 to node3 with six partitions,
+// and returns the cluster and a client environment that is connected to it. run executes
+// vega-client in process, and want checks its exit code, standard output and standard error. An
+// expected text that starts with "~" matches any output that contains the rest of it. exitCondition
+// means that a precondition failed, and exitCheck that data is corrupt. bubble.Test runs a test
+// with a fake clock and a simulated network.
+
 // The test trains a dictionary from each kind of source: a cluster, a router, a backup and a
 // snapshot file. It then starts a cluster with that dictionary, and checks the status after one
 // node has lost first the dictionary file and then its own copy.

@@ -67,8 +67,13 @@ func (a *app) openFeed(ctx context.Context, from, since string) (*client.Feed, e
 	return db.Feed(ctx)
 }
 
-// feedSince opens the change feed at a time in the past. If the change log does not go back that
-// far, it prints a warning and starts at the oldest available time.
+// feedSince opens the change feed at a time in the past. If the change log, the nodes' stored
+// record of past writes, does not go back that far, it prints a warning and starts at the oldest
+// available time.
+//
+// A feed starts at a log index in each partition, so the time has to be translated. feedSince
+// reuses the planning step of the undo command for this. The plan for restoring a given time
+// specifies how far each partition must be replayed, and the feed starts at exactly that point.
 func (a *app) feedSince(ctx context.Context, since string) (*client.Feed, error) {
 	at, err := pastTime("--since", since, a.Now())
 	if err != nil {
@@ -85,7 +90,8 @@ func (a *app) feedSince(ctx context.Context, since string) (*client.Feed, error)
 		a.warnf("the change log goes back only to %s; starting there", preciseTime(oldest))
 		target = undo.At(oldest)
 	}
-	// Keep the nodes from trimming the change log until the feed is open.
+	// Keep the nodes from trimming the change log until the feed is open. The final argument marks
+	// the operation as read-only.
 	release, err := a.retain(ctx, past, target, true)
 	if err != nil {
 		return nil, err

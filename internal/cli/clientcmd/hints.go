@@ -8,9 +8,18 @@ import (
 )
 
 // This file computes the inline hints that the shell shows while the user is typing a command. It
-// starts from the command's argument syntax (a tree of syntax.Arg values), consumes the words typed
-// so far, and prints the syntax that remains. Tab completion uses the same code to find the
-// keywords that may come next.
+// starts from the command's argument syntax, consumes the words typed so far, and prints the syntax
+// that remains. With a simplified syntax for SET:
+//
+//	typed        remaining
+//	SET          key value [NX|XX] [EX seconds]
+//	SET k v      [NX|XX] [EX seconds]
+//	SET k v EX   seconds [NX|XX]
+//
+// The syntax is a tree of syntax.Arg values, as in a COMMAND DOCS reply. An argument's Token is the
+// keyword that introduces it, such as EX. A OneOf holds alternatives, such as NX|XX, and a Block
+// holds a sequence, such as "field value". Tab completion uses the same code to find the keywords
+// that may come next.
 
 // hint returns the syntax of the arguments that may follow line, which the shell displays after the
 // cursor. For example, the hint for "SET k v EX " begins with "seconds".

@@ -23,9 +23,10 @@ type historyJob struct {
 	limit              int
 }
 
-// historyCommand returns the history command, which reads the change log of a cluster or an
-// archive. Without a key, it lists flushes and swaps (listHistory). With a key, it lists the
-// changes to that key or prints its past value (see keyhistory.go).
+// historyCommand returns the history command, which reads the change log, the stored record of all
+// recent writes. The log comes from the cluster's nodes or from an archive, a copy in external
+// storage. Without a key, the command lists flushes and swaps of databases (listHistory). With a
+// key, it lists the changes to that key or prints its past value (see keyhistory.go).
 func (a *app) historyCommand() *cobra.Command {
 	var job historyJob
 	cmd := &cobra.Command{
@@ -82,9 +83,13 @@ key in an archive, you must use --at.`,
 	return cmd
 }
 
-// restorableRange reports the earliest time to which the change log in past can restore the data,
-// and which partitions cannot be restored because they have no base snapshot.
+// restorableRange reports the earliest time to which the data can be restored. Restoring a
+// partition requires a base snapshot and an unbroken range of the change log after it, and past
+// lists the ranges (Spans) that are available. The result also names the partitions that have no
+// such snapshot.
 func restorableRange(past *undo.Past) *wire.ChangeLogStatus {
+	// Roots is the number of partitions that the cluster was created with. Splits may have added
+	// more.
 	partitions := max(len(past.Ends), past.Roots)
 	for _, span := range past.Spans {
 		partitions = max(partitions, span.Partition+1)

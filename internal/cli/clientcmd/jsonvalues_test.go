@@ -7,6 +7,14 @@ import (
 	"testing"
 )
 
+// This file tests how vega-client displays replies that contain JSON.
+//
+// Helpers from other files: serve starts a standalone node and returns a client environment that is
+// connected to it. Its terminal field makes the client behave as if its output were a terminal
+// rather than a pipe. run executes vega-client in process, and want checks its exit code, standard
+// output and standard error. An expected text that starts with "~" matches any output that contains
+// the rest of it.
+
 // JSON values are pretty-printed on a terminal, with control characters escaped. Invalid or deeply
 // nested JSON is printed as an ordinary quoted string, and raw output is never altered.
 func TestReplies_ShowJSONReadablyOnlyOnATerminal(t *testing.T) {

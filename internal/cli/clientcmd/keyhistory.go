@@ -14,7 +14,10 @@ import (
 )
 
 // This file implements "history KEY", which lists the changes to one key, and "history KEY --at
-// TIME", which rebuilds the key's past value from the change log.
+// TIME", which prints the key's past value. Both read the change log, the stored record of all
+// recent writes, which openPast opens on the cluster or in an archive (a copy in external storage).
+// A past value is rebuilt as for the undo command: a plan selects an earlier snapshot, and the log
+// is replayed on top of it up to the requested time. An event is a flush or a swap of databases.
 
 // Maximum number of bytes that the history command prints for each change.
 const (
@@ -123,7 +126,8 @@ func (a *app) printValueAt(ctx context.Context, job *historyJob, key undo.Key) e
 		return err
 	}
 	target := undo.At(at).Only(&key)
-	// Keep the nodes from trimming the change log while the value is being rebuilt.
+	// Keep the nodes from trimming the change log while the value is being rebuilt. The final
+	// argument marks the operation as read-only.
 	release, err := a.retain(ctx, past, target, true)
 	if err != nil {
 		return err

@@ -25,6 +25,20 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// Nodes keep their recent writes in a change log. The tests in this file cover the commands that
+// read it:
+//
+//   - "history KEY" lists the writes to a key, and with --at prints its value at an earlier time.
+//   - "changes" prints the writes in order, starting at a time (--since) or a log position
+//     (--from).
+//   - "undo" writes old values back. "--to TIME" selects the state at that time, and "--before
+//     last" the state before the last flush or database swap. By default undo restores only missing
+//     keys. --overwrite also replaces existing keys, and --exact additionally deletes keys that
+//     were created later.
+//
+// r.run executes one vega-client command, and the want method of its result checks the exit code,
+// standard output and standard error. A leading "~" in an expected text means "contains".
+
 // historyFixture is a server or cluster that records a change log and runs on a simulated clock.
 // The tests in this file use it to write keys and then inspect or revert those writes with the
 // history, changes and undo commands.
@@ -34,7 +48,9 @@ type historyFixture struct {
 	cluster *vegadb.DevCluster
 }
 
-// withHistory runs test against a new cluster that retains five minutes of history.
+// withHistory runs test against a new cluster with the given numbers of nodes and partitions, which
+// retains five minutes of history. The clock is fake, so time.Sleep advances it without a real
+// wait.
 func withHistory(t *testing.T, nodes, partitions int, test func(r historyFixture)) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, nodes, inprocess.StandaloneIfAlone(nodes), func(c *vegadb.Config) {

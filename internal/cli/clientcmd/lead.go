@@ -8,6 +8,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/lead"
 )
 
+// leadCommand returns the lead command, in which vega-client itself acts as a Redis primary and
+// relays VegaDB's data to Redis replicas. It is the reverse of the follow command. This function
+// validates the address and opens the listener, and package lead implements the replication
+// protocol.
 func (a *app) leadCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "lead HOST:PORT",

@@ -164,8 +164,9 @@ func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
 	if err != nil {
 		return err
 	}
-	// Announcing the load requires an administrator. For other users, the load proceeds as an
-	// ordinary series of writes.
+	// Record the load in the cluster's audit log. The 0 leaves key versions unchanged, whereas a
+	// restore would raise them. Only an administrator may make this request, so for other users the
+	// load proceeds without it.
 	if _, err := loader.Announce(ctx, db, "load "+name, 0); err != nil && !errors.Is(err, client.ErrPermission) {
 		return err
 	}

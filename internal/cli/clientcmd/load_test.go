@@ -18,8 +18,17 @@ import (
 	"github.com/prakashpandey/vegadb"
 )
 
-// snapshotOfN is an RDB file in which key n is 1, and incrN is the command INCR n as it appears in
-// an append-only file.
+// These tests check which files "vega-client load" and the server's --import flag accept. A file
+// that cannot be loaded completely must cause an error, never a silent loss of data.
+//
+// Helpers from other files: serve starts a standalone node and returns a client environment that is
+// connected to it. run executes vega-client in process, and want checks its exit code, standard
+// output and standard error. An expected text that starts with "~" matches any output that contains
+// the rest of it.
+
+// snapshotOfN is an RDB file (a Redis snapshot) in which key n is 1. Its 23 bytes are the header,
+// the string type 0x00, the length-prefixed key and value, the end marker 0xff and an 8-byte
+// checksum of zero. incrN is the command INCR n as it appears in an append-only file.
 const (
 	snapshotOfN = "REDIS0009\x00\x01n\x011\xff\x00\x00\x00\x00\x00\x00\x00\x00"
 	incrN       = "*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n"
@@ -46,8 +55,7 @@ func gzipped(t *testing.T, content string) string {
 func jsonLine(key, value string) string { return fmt.Sprintf(`{"key":%q,"value":%q}`+"\n", key, value) }
 
 // The file's contents take precedence over its name. The only trailing data that may follow an RDB
-// snapshot is the 40-character end mark that Redis appends during diskless replication. In the
-// expected output, a leading "~" means "contains".
+// snapshot is the 40-character end mark that Redis appends during diskless replication.
 func TestLoad_DetectsTheFormatByContentAndRejectsTrailingData(t *testing.T) {
 	w := serve(t)
 	dir := t.TempDir()

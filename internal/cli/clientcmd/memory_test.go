@@ -8,6 +8,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
+// This file tests "vega-client memory", which reports how much memory the keys under each prefix
+// use.
+//
+// Helpers from other files: serve starts a standalone node and returns a client environment that is
+// connected to it. run executes vega-client in process, and want checks its exit code, standard
+// output and standard error. An expected text that starts with "~" matches any output that contains
+// the rest of it. bubble.Test runs a test with a fake clock and a simulated network.
+
 // The memory command scans the keys and groups them by prefix, unless it is followed by a
 // subcommand, in which case it is sent to the server as the Redis command.
 func TestMemory_ScansUnlessItIsTheRedisCommand(t *testing.T) {

@@ -37,6 +37,9 @@ func (a *app) loadIndexes(ctx context.Context, db *client.Client, meta *metadata
 		a.noteEach("left out: %s, because --prefix renames the keys that it covers", names)
 		return nil
 	}
+	// Each database stores its index definitions under one reserved key. Present them as entries of
+	// a backup, so that package putback can merge them with the server's definitions as it does for
+	// a restore.
 	var indexes putback.Indexes
 	for number, value := range meta.Indexes {
 		indexes.Take(backup.Entry{Key: database.IndexKey(number), Value: value})

@@ -10,9 +10,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
+// Metadata here means function libraries and search index definitions. They are not stored as keys,
+// so a tool that copied only keys would lose them.
+//
+// Helpers from other files: serve starts a standalone node and returns a client environment that is
+// connected to it. Without arguments, the client executes the lines in the environment's stdin
+// field. run executes vega-client in process, and want checks its exit code, standard output and
+// standard error. An expected text that starts with "~" matches any output that contains the rest
+// of it. bubble.Test runs a test with a fake clock and a simulated network.
+
 // Every way of copying data (dump, load, backup, undo --into and --import) must either preserve
-// function libraries and search indexes or warn that it omits them. In the expected output, a
-// leading "~" means "contains".
+// function libraries and search indexes or warn that it omits them. "undo --before last --into DIR"
+// writes the data as it was before the last flush to a backup in DIR.
 func TestMetadata_EveryCopyKeepsItOrWarns(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

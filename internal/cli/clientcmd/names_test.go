@@ -16,6 +16,15 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// Operators refer to nodes by name, but names need not be unique. The cluster therefore adds the
+// client port ("pc:7012") or, if that is the same too, a prefix of the node ID ("db3/3f2a"). The
+// "voters" line of "cluster status" lists the voters of the Raft group that stores the cluster's
+// configuration, which here are all three nodes.
+//
+// Helpers from other files: run executes vega-client in process, and want checks its exit code,
+// standard output and standard error. An expected text that starts with "~" matches any output that
+// contains the rest of it. bubble.Test runs a test with a fake clock and a simulated network.
+
 // sharedLog is a log buffer that several nodes can write to concurrently.
 type sharedLog struct {
 	mu   sync.Mutex

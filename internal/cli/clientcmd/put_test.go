@@ -8,8 +8,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 )
 
-// The steps run in order against one server. Each gives either command-line arguments or a script
-// on standard input. In the expected output, a leading "~" means "contains".
+// PUT and DELETE are commands of vega-client itself, which has to handle them because Redis's
+// protocol, RESP, does not define them.
+//
+// Helpers from other files: inprocess.OneServer(t, 3) starts a three-node cluster and returns the
+// address of one node. A fakeEditor supplies the lines that a user would type into the shell. run
+// executes vega-client in process, and want checks its exit code, standard output and standard
+// error. An expected text that starts with "~" matches any output that contains the rest of it.
+// bubble.Test runs a test with a fake clock and a simulated network.
+
+// The steps run in order against the same cluster. Each gives either command-line arguments or a
+// script on standard input.
 func TestPutAndDelete_WorkAsArgumentsOnStandardInputAndInTheShell(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		w := testEnv{env: map[string]string{"VEGA_ADDR": inprocess.OneServer(t, 3)}}

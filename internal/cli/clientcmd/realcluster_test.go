@@ -17,6 +17,15 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// These tests run vega-client against real nodes rather than a fake server.
+//
+// Helpers from other files: serve starts a standalone node and returns a client environment that is
+// connected to it. loadTestData writes 1,002 lasting keys, and the key "dying", which expires after
+// 300 ms. checkServesAllData checks that one connection can reach keys in every partition. run
+// executes vega-client in process, and want checks its exit code, standard output and standard
+// error. An expected text that starts with "~" matches any output that contains the rest of it.
+// bubble.Test runs a test with a fake clock and a simulated network.
+
 // serveCluster starts an in-process cluster of n nodes and returns a testEnv that sends its
 // commands to them.
 func serveCluster(t testing.TB, n int) (*vegadb.DevCluster, testEnv) {
@@ -26,8 +35,7 @@ func serveCluster(t testing.TB, n int) (*vegadb.DevCluster, testEnv) {
 }
 
 // TestCommands_WorkOnARealCluster takes a cluster through its life cycle as an operator would:
-// backup, node failure, restore, growing, shrinking and changing settings. In the expected output,
-// a leading "~" means "contains".
+// backup, node failure, restore, growing, shrinking and changing settings.
 func TestCommands_WorkOnARealCluster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -12,6 +12,13 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests how vega-client chooses a node when --addr lists several.
+//
+// Helpers from other files: run executes vega-client in process, and want checks its exit code,
+// standard output and standard error. An expected text that starts with "~" matches any output that
+// contains the rest of it. exitBusy means that the request was rejected and is safe to retry.
+// bubble.Test runs a test with a fake clock and a simulated network.
+
 // Given several addresses, the client must prefer a node that is serving over one that is still
 // starting up. If there is no such node, it falls back to the starting node.
 func TestAddresses_StartingNodeIsSkipped(t *testing.T) {

@@ -12,6 +12,14 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests what clients see when they connect to a node that has left its cluster. The
+// cluster has four nodes, so that three remain after the removal.
+//
+// Helpers from other files: run executes vega-client in process, and want checks its exit code,
+// standard output and standard error. An expected text that starts with "~" matches any output that
+// contains the rest of it. exitBusy means that the request was rejected and is safe to retry.
+// bubble.Test runs a test with a fake clock and a simulated network.
+
 // A node that has been removed from its cluster must reject requests with an error that explains
 // why, even after a restart. A client that has other addresses must skip it.
 func TestRemovedNode_ReportsItsRemovalBeforeAndAfterARestart(t *testing.T) {

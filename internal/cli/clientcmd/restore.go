@@ -101,8 +101,9 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 		return rejected(err.Error(), "nothing was written")
 	}
 	subject := fmt.Sprintf("restore a backup of cluster %.8s", b.ClusterID)
-	// Announce tells the cluster about the restore and raises its key versions above those in the
-	// backup.
+	// Every key has a version that increases with each write, and applications use it as a fencing
+	// token. Announce records the restore in the audit log and raises the cluster's versions above
+	// those in the backup, so that a restored key's version never decreases.
 	_, err = loader.Announce(ctx, db, subject, b.NextVersionOffset(a.Now()))
 	if errors.Is(err, client.ErrPermission) {
 		a.warnf("only an administrator can raise the key versions, so fencing tokens may decrease")

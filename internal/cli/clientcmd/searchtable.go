@@ -12,8 +12,21 @@ import (
 const maxSearchColumns = 32
 
 // searchTable formats a RESP3 reply to FT.SEARCH, FT.AGGREGATE or FT.HYBRID as a table, with one
-// row per result and one column per field. It returns false if the reply is not suitable for a
-// table, for example because it contains a cursor or a warning.
+// row per result and one column per field. For example, the reply
+//
+//	{total_results: 2, results: [
+//	    {id: "a", extra_attributes: {name: "Ann"}},
+//	    {id: "b", extra_attributes: {city: "Oslo"}}]}
+//
+// becomes
+//
+//	id  name  city
+//	a   Ann
+//	b         Oslo
+//	(2 results)
+//
+// It returns false if the reply is not suitable for a table, for example because it contains a
+// cursor or a warning. A value's Kind is its RESP type byte: '%' for a map and ':' for an integer.
 func (l layout) searchTable(reply *resp.Value) (text string, ok bool) {
 	results := reply.Field("results").Elements
 	total := reply.Field("total_results")
@@ -42,7 +55,7 @@ func (l layout) searchTable(reply *resp.Value) (text string, ok bool) {
 			result = result.Field("extra_attributes")
 		}
 		// The elements alternate between field names and values. A name that has not been seen yet
-		// adds a column.
+		// adds a column, which may be truncated to 8 characters on a narrow terminal.
 		for pair := range slices.Chunk(result.Elements, 2) {
 			c := flexible(cellText(pair[0]), 8)
 			at := slices.Index(columns, c)

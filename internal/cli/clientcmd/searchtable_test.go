@@ -7,6 +7,13 @@ import (
 	"testing"
 )
 
+// This file tests how vega-client displays the replies of FT.SEARCH and FT.AGGREGATE.
+//
+// Helpers from other files: serve starts a standalone node and returns a client environment that is
+// connected to it. Its terminal field simulates a terminal that is 100 characters wide. run
+// executes vega-client in process, and want checks its exit code, standard output and standard
+// error. An expected text that starts with "~" matches any output that contains the rest of it.
+
 // Search results are printed as a table on a terminal, with control characters escaped and long
 // values truncated. In a pipe or with RESP2, the reply is printed as usual.
 func TestSearch_PrintsATableOnATerminal(t *testing.T) {

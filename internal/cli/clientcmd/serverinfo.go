@@ -10,6 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/version"
 )
 
+// versionCommand returns the version command. It prints the build, Go version and platform of this
+// binary, and does not contact a server.
 func (a *app) versionCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "version",
@@ -24,6 +26,8 @@ func (a *app) versionCommand() *cobra.Command {
 	}
 }
 
+// licensesCommand returns the licenses command, which prints the license texts that are embedded in
+// the binary.
 func (a *app) licensesCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "licenses",

@@ -13,6 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// slowCommand returns the slow command, the cluster-wide counterpart of Redis's SLOWLOG GET. A
+// single administrative request returns the slow requests of all nodes.
 func (a *app) slowCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "slow",
@@ -41,6 +43,8 @@ You must be an administrator.`,
 // slowText formats the slow requests as a table, followed by a line for each node that did not
 // respond.
 func slowText(l layout, all *wire.SlowRequests) string {
+	// Numeric columns are right-aligned. A flexible column may be truncated to the given width on a
+	// narrow terminal.
 	columns := []column{
 		leftAligned("time"), {head: "took"}, {head: "running"}, {head: "waiting"}, {head: "attempts"},
 		flexible("node", 5), flexible("command", 7), flexible("script", 8), flexible("keys", 12), flexible("client", 6),

@@ -20,14 +20,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo/putback"
 )
 
-// This file implements the undo command, which restores keys to an earlier state. A run has four
-// steps:
+// This file implements the undo command, which restores keys to an earlier state. It relies on the
+// change log, the stored record of all recent writes, which is opened as an undo.Past. A run has
+// four steps:
 //
 //  1. Resolve the flags to a target point in the change log (undotarget.go).
 //  2. Ask the nodes to retain the change log back to that point.
-//  3. Replay the log on top of a snapshot, and write the selected keys to a backup.
-//  4. Unless --into is set, write the keys from that backup to the running cluster, and print a
-//     summary (undoresult.go).
+//  3. Compute an undo.Plan, which selects a snapshot of each partition and the part of the log to
+//     replay on top of it. Replay it, and write the selected keys to a backup.
+//  4. Unless --into is set, write the keys from that backup to the running cluster (package
+//     putback), and print a summary (undoresult.go).
 
 // undoJob holds the flags and the state of one run of the undo command. An event, in this context,
 // is a flush or a swap of databases.
@@ -220,7 +222,9 @@ func (j *undoJob) mode() putback.Mode {
 	return putback.KeepPresent
 }
 
-// modifiesKeys reports whether the job modifies any of the keys counted in c.
+// modifiesKeys reports whether the job modifies any of the keys counted in c. Missing keys existed
+// only at the target time, Present keys existed then and still do, and Newer keys were created
+// later.
 func (j *undoJob) modifiesKeys(c putback.Counts) bool {
 	replaces := c.Present > 0 && j.mode() != putback.KeepPresent
 	deletes := c.Newer > 0 && j.mode() == putback.Exact

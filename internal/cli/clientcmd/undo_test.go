@@ -12,8 +12,16 @@ import (
 	"github.com/prakashpandey/vegadb"
 )
 
-// These tests run the undo command against a single durable node. The arguments of want are the
-// expected exit code, standard output and standard error, where a leading "~" means "contains".
+// These tests run the undo command against a single durable node. Undo reads the change log, in
+// which the node keeps its recent writes, and writes old values back. "--before last" selects the
+// state just before the last event, which is a flush or a database swap. By default, undo restores
+// only the keys that are missing now. --overwrite also replaces existing keys, and --exact
+// additionally deletes keys that were created later.
+//
+// Helpers from other files: serve starts a standalone node and returns a client environment that is
+// connected to it. run executes vega-client in process, and want checks its exit code, standard
+// output and standard error. An expected text that starts with "~" matches any output that contains
+// the rest of it.
 
 // The test undoes a FLUSHALL with each kind of selection and mode: a dry run, a prefix, --exact and
 // --into. It then deletes one partition's change log, which undo must report as a gap.

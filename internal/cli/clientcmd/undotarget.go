@@ -12,9 +12,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 )
 
-// This file translates the flags of the undo command (--to, --before, or --key alone) into the
-// point in the change log whose state is to be restored. Where a request is ambiguous or probably a
-// mistake, it is rejected with a hint, because a wrong guess would overwrite live data.
+// This file translates the flags of the undo command into an undo.Target, the point in the change
+// log whose state is to be restored. The change log, opened as an undo.Past, is the stored record
+// of all recent writes. An event is a flush or a swap of databases.
+//
+//	--to TIME       the state at that time
+//	--before ID     the state just before that event
+//	--before last   the state just before the latest event
+//	--before TIME   the state just before the change or event at that time
+//	--key alone     the state just before the last change to that key
+//
+// Where a request is ambiguous or probably a mistake, it is rejected with a hint, because a wrong
+// guess would overwrite live data.
 
 // errAlreadyReverted indicates that the last change that a client made to the key, stored in
 // undoJob.reverted, was already reverted by an earlier run.
@@ -142,6 +151,8 @@ func (a *app) beforeLastChange(ctx context.Context, job *undoJob, past *undo.Pas
 		return undo.Target{}, err
 	}
 	a.guardMemory(past)
+	// A write is a group of changes that were committed together. Skip recent flushes and swaps
+	// that did not affect the key, so that writes[0] is the last write that really changed it.
 	writes, err := past.FromLastChange(ctx, key, history.Writes())
 	if err != nil {
 		return undo.Target{}, explainMemory(err)
@@ -158,6 +169,8 @@ func (a *app) beforeLastChange(ctx context.Context, job *undoJob, past *undo.Pas
 		hint := "the gap may hide a later one: use --before with a time from vega-client history KEY"
 		return undo.Target{}, rejected("the change log has a gap after the last known change to the key", hint)
 	}
+	// An undo is itself a write. If the last write came from an earlier undo, reverting it would
+	// bring back the original mistake.
 	job.reverted, err = past.Reverted(ctx, key, writes)
 	if err != nil {
 		return undo.Target{}, explainMemory(err)

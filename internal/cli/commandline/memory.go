@@ -9,7 +9,7 @@ import (
 )
 
 // assumedMemory is the amount of physical memory, in bytes, that is assumed when the operating
-// system does not report it.
+// system does not report it. At 1 TiB, it effectively imposes no limit.
 const assumedMemory = 1 << 40
 
 // ProcessMemory returns the amount of memory available to this process. This is the machine's
@@ -38,8 +38,12 @@ func machineMemory(readFile func(string) ([]byte, error)) int64 {
 	return assumedMemory
 }
 
-// NewBudget returns a memory budget for a server or router that runs in its own process, as opposed
+// NewBudget returns a memory budget, which tracks the process's memory use against the m.Bytes that
+// are available to it. It is meant for a server or router that runs in its own process, as opposed
 // to being embedded in another program.
+//
+// The kernel counts socket buffers against a cgroup's limit, so if the process has its own limit,
+// the budget counts them too.
 func NewBudget(m config.Memory, readFile func(string) ([]byte, error)) *footprint.Budget {
 	budget := footprint.NewBudget(m.Bytes, footprint.OwnProcess())
 	if m.Dedicated { // otherwise the cgroup may be shared with other processes

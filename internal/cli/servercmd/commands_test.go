@@ -15,6 +15,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// These tests cover the subcommands that do not start a node (help, config, version and
+// hash-password), and check that the example files in the packaging directory are valid.
+//
+// newTestEnv(args...) returns a fake process environment with those arguments. Its files map
+// supplies configuration files, and out and err capture the output. Run executes vega-server in
+// that environment and returns its exit code. loadSettings(flags, environment, readFile) resolves
+// the settings as the server would at startup.
+
 var update = flag.Bool("update", false, "rewrite the golden files")
 
 func TestHelp_NamesCommandsExamplesAndEverySetting(t *testing.T) {

@@ -14,6 +14,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 )
 
+// These tests cover "vega-server check" and "vega-server repair", which examine the data directory
+// of a stopped server.
+//
+// newTestEnv(args...) returns a fake process environment with those arguments, an in-memory file
+// system (FS), and buffers that capture standard output (out) and standard error (err). Run
+// executes vega-server in that environment and returns its exit code. wantOneLine checks that
+// standard error is a single line that contains the given text.
+
 // newDataDir initializes an empty data directory named "d", as the first startup would.
 func newDataDir(t *testing.T, fs vfs.FS) {
 	t.Helper()

@@ -16,8 +16,10 @@ import (
 // its own settings have the same effect (see images.go). Lists of arguments and variables are
 // written as single strings, with "|" as the separator.
 
-// withVariables is like inImage, but also sets the given environment variables, which are separated
-// by "|".
+// withVariables returns a fake process environment that resembles VegaDB's container image, with
+// the given extra environment variables and server arguments. Its files map holds the files that
+// the server can read, and err captures standard error. Its launch method starts vega-server with a
+// fake node, stops it again and returns the exit code.
 func withVariables(variables, args string) *testEnv {
 	w := inImage(strings.TrimSuffix("--loglevel|nothing|"+args, "|"))
 	w.Environ = append(strings.Split(variables, "|"), imageDefaults...)

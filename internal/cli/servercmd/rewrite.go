@@ -10,10 +10,13 @@ import (
 
 // rewriter returns the function that implements CONFIG REWRITE by saving the current settings to
 // the configuration file. It returns nil if the server has no configuration file. start holds the
-// settings at startup, and from holds their origins.
+// settings at startup, and from records where each one came from, such as a flag, the file or the
+// default.
 //
-// Some settings are computed at startup if they were not set explicitly (see
-// config.Server.FitMemory). These are written to the file only if a client has changed them since.
+// Some limits are computed from the available memory at startup if they were not set explicitly
+// (see config.Server.FitMemory). These are written to the file only if a client has changed them
+// since. Otherwise, a limit that was computed for a 1 GiB container would become an explicit
+// setting, and would remain in force after a move to a larger container.
 func rewriter(file string, start config.Server, from config.Origins) func(*config.Server) error {
 	if file == "" {
 		return nil

@@ -9,8 +9,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 )
 
-// The configuration file is reached through a symbolic link. The rewrite must update the link's
-// target, preserve its comments and mode, and omit computed settings that no client has changed.
+// rewriter(file, startupSettings, origins) returns the function that implements CONFIG REWRITE by
+// saving the current settings to file. At startup, FitMemory derives some limits from the available
+// memory, here a 1 GiB container. Saving those limits would freeze them even if the container were
+// later resized.
+//
+// In this test, the configuration file is reached through a symbolic link. The rewrite must update
+// the link's target, preserve its comments and mode, and omit computed settings that no client has
+// changed.
 func TestConfigRewrite_ReplacesTheFileBehindALink(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "real.toml")

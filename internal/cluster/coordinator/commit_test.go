@@ -17,6 +17,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// These tests cover two-phase commit of a batch, which is a group of writes to several partitions.
+// The coordinator is the leader of partition 0, and its Raft term is called its epoch. It first
+// sends FENCE, which locks out earlier coordinators and reports any batch that they left pending.
+// For each batch, it then sends PREPARE to collect votes, and FINISH to commit or abort.
+//
+// A batch is committed once all of its partitions have logged a yes vote, even if the coordinator
+// never receives the votes. A missing vote is therefore not enough to report a failure.
+
 // fakeLeaders simulates the leaders of three partitions, whose replies are scripted by the test. It
 // implements Node.
 //

@@ -7,6 +7,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 )
 
+// These tests cover recovery in two-phase commit. A batch is a group of writes to several
+// partitions, and it is committed once every one of them has logged a yes vote. It stays pending in
+// a partition, with its keys locked, until a FINISH message commits or aborts it there. A new
+// coordinator sends FENCE to each partition, which locks out earlier coordinators and reports the
+// pending batch.
+//
+// start (in commit_test.go) runs a coordinator against three fake partition leaders. They reply yes
+// to every message, unless the replies map has an entry for the message's text, such as "fence 1"
+// or "finish PARTITION BATCH COMMIT". l.commit(1, 2) commits a batch on partitions 1 and 2, and
+// l.hasSent reports whether a message was sent.
+
 // A previous coordinator left batch id pending. Each case lists the participants' replies to the
 // new coordinator's FENCE, with nil for a reply that has not arrived. A reply shows the batch that
 // is pending in the partition (Pending) and the batches that it has committed (Shared).
@@ -49,6 +60,7 @@ func TestRun_UnlocksOnlyABatchWhoseConfirmedFinishWasLost(t *testing.T) {
 		l.replies["fence 1"] = pending
 		l.replies["fence 2"] = pending
 		l.mu.Unlock()
+		// The coordinator runs recovery only if partition 0 has seen a coordinator before.
 		l.seen.Store(true)
 		// Simulate an election in every partition, which makes the coordinator send FENCE again.
 		l.elections.Add(1)

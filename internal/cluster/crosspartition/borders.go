@@ -184,8 +184,11 @@ func (b *Borders) Window(now time.Duration, periods int) Window {
 // number of requests that fall entirely within the range (all), the number of those that use only
 // slots from at onward (upper), and the number that use slots on both sides of the border (across).
 //
-// Requests recorded before an earlier split may also have keys outside the range. They are
-// excluded, because they need the coordinator with or without the new border.
+// For example, suppose that four requests used the slots {100}, {5000}, {100, 5000} and {100,
+// 9000}. Within(0, 4096, 8191) then returns all = 3, upper = 1 and across = 1.
+//
+// Requests recorded before an earlier split may also have keys outside the range, like the fourth
+// one. They are excluded, because they need two-phase commit with or without the new border.
 func (w Window) Within(first, at, last uint16) (all, upper, across int64) {
 	if w.narrow == nil {
 		return 0, 0, 0

@@ -9,6 +9,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// A write whose keys are in several partitions needs two-phase commit. These tests cover the three
+// tools that deal with such writes: Policy decides whether to put all partition leaders on one node
+// to speed them up, Describe reduces their keys to patterns and suggests a Redis hash tag that
+// would keep the keys in one partition, and Meter finds the most frequent kinds of such writes.
+// Time is counted in periods of 10 seconds, so Minute is 6.
+
 // Each step reports the same numbers of cross-partition (across) and single-partition (within)
 // writes for several periods. Leaders must be brought together after 6 periods at 25% or more, and
 // spread out again after 60 periods below 5%.

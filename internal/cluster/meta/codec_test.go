@@ -12,6 +12,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
+// These tests cover the JSON encodings of State, the cluster metadata that every node replicates,
+// and of the commands that change it. State.Encode produces the snapshots of the meta group, the
+// Raft group that stores this metadata.
+//
+// The helpers are in harness_test.go. A machine applies commands to a State without Raft, and
+// boot(partitions, replicas) creates one whose only member is node 0. must applies a command that
+// has to succeed, and do applies one that may fail. target builds a command that sets the replicas
+// that a group should have, and converge reports that all groups have them. describe(n) and
+// member(n) describe test node n.
+
 // populated returns a machine whose state has a non-zero value in nearly every field. The
 // positional literals in this file are Replica{node, replica ID, role} and GroupReport{group, log
 // index, replicas}. Group 0 is the meta group, and group p+1 is partition p.
@@ -76,6 +86,7 @@ func TestCodec_EncodingOfAStateIsPinned(t *testing.T) {
 
 func TestCodec_CommandEncodingIsPinned(t *testing.T) {
 	const want = `{"v":1,"id":"00000000000000010000000000000000","type":"set-targets","args":{"groups":[{"group":1,"revision":2,"actual_index":3,"replicas":[{"node":"9e3779b97f4a7c150000000000000000","id":4,"role":"learner"}]}]}}`
+	// The arguments 1, 2 and 3 are the group, revision and actual_index in the JSON above.
 	got := mustEncode(new(machine).requestID(), &SetTargets{[]GroupTarget{{1, 2, 3, []Replica{{nodeID(0), 4, Learner}}}}})
 	if string(got) != want {
 		t.Fatalf("got  %s\nwant %s", got, want)

@@ -29,9 +29,14 @@ func (s *State) crossedMarks() *big.Int {
 	return new(big.Int)
 }
 
-// planCrossedMarks proposes an update to crossedSetting if the latest usage sets or clears any
-// mark. The share of crossing requests that clears a mark is half the share that sets it, so that
-// marks do not flap.
+// planCrossedMarks proposes an update to crossedSetting if the requests of the last minute set or
+// clear any mark. A request crosses if it has keys in both halves of the partition's slot range. A
+// mark is set when at least 40% of the requests cross (crossPartitionPercent), and cleared when
+// fewer than 20% do. The gap prevents marks from flapping.
+//
+// For example, out of 1,000 requests, 400 crossing requests set the mark, 199 clear it, and 300
+// leave it as it is. A partition with only 50 requests keeps its mark either way, because that is
+// too little evidence.
 func (p *planner) planCrossedMarks() {
 	before := p.s.crossedMarks()
 	marks := new(big.Int).Set(before)

@@ -11,7 +11,12 @@ import (
 )
 
 // This file contains the helpers that the package's tests use to apply commands to a State without
-// running Raft. Test nodes are identified by small numbers.
+// running Raft. State is the cluster's metadata, which in production is replicated by a Raft group
+// called the meta group. Test nodes are identified by small numbers.
+//
+// The state has a placement for each Raft group, where group 0 is the meta group and group p+1 is
+// partition p. A placement's Target lists the replicas that the group should have, and Actual lists
+// those that it last reported. The group has converged when the two agree.
 
 // tb is the subset of *testing.T and *rapid.T that the test helpers use.
 type tb interface {
@@ -95,7 +100,9 @@ func (m *machine) apply(t tb, command []byte) Result {
 	return r
 }
 
-// visiblePart encodes the part of the state whose changes must advance Epoch.
+// visiblePart encodes the part of the state whose changes must advance Epoch, the version of the
+// cluster topology. It omits bookkeeping: the log position and time, the results of recent
+// requests, and the progress of replica verification.
 func visiblePart(s *State) string {
 	c := *s
 	c.Index = 0
@@ -151,7 +158,9 @@ func (m *machine) converge(t tb) {
 	}
 }
 
-// target returns a command that sets one group's target, based on the group's current placement.
+// target returns a command that sets one group's target. The command quotes the placement's current
+// Revision and ActualIndex, so it is rejected as stale if the placement changes before it is
+// applied.
 func (m *machine) target(group uint64, replicas ...Replica) *SetTargets {
 	pl := m.Group(group)
 	return &SetTargets{[]GroupTarget{{group, pl.Revision, pl.ActualIndex, replicas}}}

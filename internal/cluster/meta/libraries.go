@@ -2,6 +2,11 @@ package meta
 
 import "slices"
 
+// This file stores Redis function libraries in the State that the meta group, a Raft group that
+// includes every node, replicates across the cluster. To change them, a node reads the current
+// list, edits a copy, and proposes the whole list in a SetLibraries command. Every node then calls
+// the command's apply method, which reports whether the state changed.
+
 // Libraries holds the function libraries loaded with FUNCTION LOAD. It is immutable: SetLibraries
 // replaces the whole value.
 type Libraries struct {
@@ -21,8 +26,9 @@ type Library struct {
 type SetLibraries struct {
 	Seen      uint64    `json:"seen"`      // expected revision; 0 if libraries have never been set
 	Libraries []Library `json:"libraries"` // sorted by name
-	// Replayed is true if the libraries were copied from the cluster that this one follows as a
-	// standby. A standby accepts only replayed libraries, and other clusters never accept them.
+	// Replayed is true if this cluster is a standby, a read-only copy that follows another cluster,
+	// and the libraries were copied from that cluster. A standby accepts only replayed libraries,
+	// and other clusters never accept them.
 	Replayed bool `json:"replayed,omitempty"`
 }
 

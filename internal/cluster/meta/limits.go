@@ -1,15 +1,17 @@
 package meta
 
-// These limits bound the contents of a State, which keeps a snapshot down to a few MiB. They are
-// enforced both when a command is applied and when a state is decoded.
+// These limits bound the contents of a State, the cluster configuration that is replicated to every
+// node, which keeps its snapshot down to a few MiB. They are enforced both when a command is
+// applied and when a state is decoded. Limits on text are in bytes.
 const (
-	MaxPartitions = 16384 // the number of slots
+	MaxPartitions = 16384 // one per hash slot
 	MaxReplicas   = 9     // per partition
 	MaxMembers    = 1000
 	// MaxScriptBytes is the size of the largest script that fits into a command.
 	MaxScriptBytes = 1 << 20
 
-	maxActual         = 64 // replicas per partition in a report, including learners
+	maxActual = 64 // replicas in a partition's Raft configuration, with learners
+	// A tombstone is the ID of a removed node, which is retained so that the node cannot rejoin.
 	maxTombstones     = 65536
 	maxSettings       = 256
 	maxSettingKey     = 64

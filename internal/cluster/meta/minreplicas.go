@@ -5,8 +5,14 @@ import (
 )
 
 // This file implements the min-replicas safeguard, which prevents a cluster from acknowledging a
-// write that is stored on only one disk. The rules count all configured voters, whether or not they
-// are up, because Raft itself blocks writes while too many voters are down. See
+// write that is stored on only one disk. A Raft group with a single voter is its own majority, so
+// Raft alone would allow such a write. A partition therefore rejects writes while it has fewer
+// voters than the minimum.
+//
+// The rules count all configured voters, whether or not they are up, because Raft itself blocks
+// writes while too many voters are down. In the code, s.Replicas is the desired number of replicas
+// per partition, Actual and Target are a group's current and planned configurations, and the
+// controller is Plan, which proposes changes to the cluster's state. See
 // docs/decisions/0103-min-replicas.md.
 
 const (

@@ -7,8 +7,14 @@ import (
 )
 
 // These tests cover min-replicas, the number of voters that a partition needs in order to accept
-// writes. They run the controller against simulated Raft groups (see sim_test.go). The last three
-// arguments of grow are the numbers of nodes, partitions and replicas.
+// writes, and the replacement of a member without losing a voter. They run the controller, which
+// places replicas on nodes, against simulated Raft groups (see sim_test.go).
+//
+// grow(t, random, nodes, partitions, replicas) returns a settled cluster, and newSim(t, random,
+// partitions, replicas) returns one with a single node. run(n) simulates n seconds, and
+// runToConvergence runs until no replica needs to move. must applies a command that has to succeed,
+// and mustReject one that has to fail with the given code. In s.groups, element 0 is the meta
+// group, which stores the cluster's metadata, and the rest are partitions.
 
 func (s *sim) wantMinReplicas(when string, want int) {
 	s.t.Helper()

@@ -6,12 +6,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// The meta group's leader restarts at a new address before anyone notices that it was gone. Its
-// update is rejected while its previous run is still marked as up, and as the leader it is the only
-// node that can mark that run as down. It must do so, and then succeed in updating its address.
+// A run is one lifetime of a node's process, and is identified by NodeInfo.Boot. A restarted node
+// announces its new run with UpdateMember, but may not change its address while its previous run is
+// still marked as up. Only the leader of the meta group, the Raft group that stores the membership,
+// marks nodes as down.
+//
+// In this test that leader itself restarts at a new address, before anyone notices that it was
+// gone. It must mark its own previous run as down, or its update would be rejected forever.
 func TestAddress_MetaLeaderCanRestartAtANewAddress(t *testing.T) {
 	oldRun := NodeInfo{ID: ring.NodeID{1}, Addr: "10.0.0.1:1", PeerAddr: "10.0.0.1:2", Boot: 1}
 	m := Member{NodeInfo: oldRun}
+	// Create a single-node cluster with ID 9, 2 partitions and a replica count of 3.
 	s := Bootstrap(ring.NodeID{9}, m, 2, 3)
 	newRun := oldRun
 	newRun.Addr = "10.0.0.7:1"
@@ -36,8 +41,10 @@ func TestAddress_MetaLeaderCanRestartAtANewAddress(t *testing.T) {
 		t.Fatalf("UpdateMember while the previous run is up = %v, want a conflict", r)
 	}
 	v := View{NowMs: timestamp, Alive: map[ring.NodeID]bool{}, MetaCaughtUp: map[uint64]bool{1: true}}
-	// The leader counts its own member entry as alive only if Is matches it. It does not match
-	// here, so Plan proposes MarkDown.
+	// The View is what the leader has observed, and Plan turns it into commands. The leader counts
+	// its own member entry as alive only if NodeInfo.Is matches, which requires the same ID and
+	// either the same Boot or the same peer address. Both have changed here, so Plan proposes
+	// MarkDown.
 	if member := s.Member(oldRun.ID); newRun.Is(member) {
 		v.Alive[member.ID] = true
 	}

@@ -10,10 +10,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// These tests run the controller, Plan, against simulated Raft groups (see sim_test.go). A test
-// builds a balanced cluster with grow, injects an event such as a join or a node failure, and then
-// advances the simulation with run or runToConvergence. The last three arguments of grow are the
-// numbers of nodes, partitions and replicas.
+// These tests run the controller, Plan, against simulated Raft groups (see sim_test.go). Plan sets
+// each group's Target, the replicas that it should have, with the preferred leader first. The group
+// moves toward it and reports its Actual replicas. Group 0 is the meta group, which stores the
+// cluster's metadata, and group p+1 is partition p.
+//
+// A test builds a balanced cluster with grow or growInOneZone, whose last three arguments are the
+// numbers of nodes, partitions and replicas. It injects an event, such as a join (joinNext), a
+// command that must succeed (must) or a node failure (s.up[id] = false), and then advances the
+// simulation with run or runToConvergence. s.created counts the replicas created since grow.
+// s.graceMs is how long a node may be down before it counts as dead and its replicas are replaced.
 
 // countByNode returns, for each node, the number of partitions for which it is the preferred leader
 // (leads) and the number of replicas that the targets assign to it (holds).

@@ -10,9 +10,17 @@ import (
 // These tests cover View.LeadersTogether, which places partition leaders on the node that leads
 // partition 0 and therefore coordinates cross-partition transactions. They run the controller
 // against simulated Raft groups (see sim_test.go).
+//
+// growInOneZone(t, nodes, partitions, replicas) returns a balanced cluster, and s.together sets the
+// option. runToConvergence runs the controller until it has nothing left to change. A placement's
+// Target lists the replicas that the controller has chosen for a partition, with the preferred
+// leader first.
 
 // checkTogether checks that every partition with a replica on the coordinator's node prefers the
 // same nodes as partition 0, in the same order. It returns the coordinator's node.
+//
+// For example, if partition 0 prefers the nodes A, B, C, then a partition on A, C and D must prefer
+// A, C, D. A partition without a replica on A may use any order.
 func (s *sim) checkTogether() (coordinator ring.NodeID) {
 	s.t.Helper()
 	// A target lists its replicas in order of leader preference, so order[0] is the coordinator.

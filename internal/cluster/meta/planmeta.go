@@ -9,6 +9,11 @@ import (
 // This file contains the part of the controller (see Plan) that chooses the voters of the meta
 // group, the Raft group that stores the cluster's configuration. Every node has a replica of that
 // group, but only a few of them vote.
+//
+// The controller only edits the group's Target, the configuration that it should have. The group's
+// leader carries out the change and reports the result as Actual. A node is alive if the leader has
+// heard from it recently, and dead if it has been down for so long that its replicas should be
+// replaced.
 
 // The meta group normally has three voters (fewVoters). In a cluster with at least five nodes it
 // has five (manyVoters), so that it survives the loss of two nodes, unless that would put a

@@ -12,6 +12,13 @@ import (
 // A partition's target is the list of replicas that it should have, and the partition is moving
 // while its actual replicas differ from that list. Each call computes the ideal placement, cancels
 // moves that have become obsolete, and starts the most urgent of the remaining moves.
+//
+// A step adds at most one replica and removes at most one. For example, a partition on nodes A, B
+// and C whose ideal nodes are A, D and E might first get the target A, D, C. Only after its Raft
+// group has reached that target does a later call set A, D, E.
+//
+// A node is alive if it has been heard from recently, and dead if it has been down for so long that
+// its replicas should be replaced. A node that has only just failed is neither.
 
 // urgency is the priority of a move, with lower values first. Repairs take precedence over
 // rebalancing.

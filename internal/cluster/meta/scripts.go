@@ -4,7 +4,10 @@ import (
 	"slices"
 )
 
-// Scripts holds the Lua scripts loaded with SCRIPT LOAD.
+// Scripts holds the Lua scripts loaded with SCRIPT LOAD. They are part of the State that is
+// replicated to every node, so that EVALSHA finds a script regardless of which node loaded it. Each
+// script is stored as a Library, whose Name is the script's SHA-1 digest and whose Code is its
+// source.
 type Scripts struct {
 	All     []Library // named by digest, oldest first; copied on write
 	Flushes uint64    // number of FlushScripts commands; lets a node detect a missed flush
@@ -20,9 +23,12 @@ func (s *Scripts) Find(digest string) *Library {
 	return nil
 }
 
-// AddScript stores a script, and evicts the oldest scripts if the total size then exceeds the
-// limit. The proposer is responsible for validating the code. The command reports no change, so
-// that State.Epoch does not advance, because the topology is unaffected.
+// AddScript is the replicated command that stores a script. It evicts the oldest scripts if the
+// total size then exceeds the limit. The proposer is responsible for validating the code.
+//
+// Its apply method always returns false, even though it modifies the state. That result determines
+// whether State.Epoch, the version of the cluster topology, advances, and scripts do not affect the
+// topology.
 type AddScript Library
 
 func (c *AddScript) apply(s *State) (bool, Result) {
@@ -30,7 +36,8 @@ func (c *AddScript) apply(s *State) (bool, Result) {
 		return false, Result{}
 	}
 	all := append(slices.Clone(s.Scripts.All), Library(*c))
-	// Keep the newest scripts that fit within the limit.
+	// Keep the newest scripts that fit within the limit. Each counts as at least minScriptBytes,
+	// which also bounds the number of scripts.
 	size := 0
 	for i, script := range slices.Backward(all) {
 		size += max(len(script.Name)+len(script.Code), minScriptBytes)

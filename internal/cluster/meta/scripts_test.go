@@ -7,9 +7,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// Only three scripts of the maximum size fit, because their names count toward the limit too. Tiny
-// scripts count as minScriptBytes each. Every script is added twice, to check that duplicates are
-// ignored.
+// These tests cover the Lua scripts that SCRIPT LOAD stores in State, the metadata that is
+// replicated to every node in the cluster.
+
+// The stored scripts may total 4 MiB, and adding more evicts the oldest. Only three scripts of the
+// maximum size, 1 MiB, fit, because their names count toward the limit too. Tiny scripts count as
+// minScriptBytes (1 KiB) each, so 4096 of them fit. Every script is added twice, to check that
+// duplicates are ignored.
 func TestAddScript_EvictsTheOldestScriptsAtTheLimit(t *testing.T) {
 	for _, c := range []struct{ bytes, added, kept int }{
 		{bytes: MaxScriptBytes, added: 5, kept: 3},
@@ -29,7 +33,11 @@ func TestAddScript_EvictsTheOldestScriptsAtTheLimit(t *testing.T) {
 	}
 }
 
+// Scripts must survive Encode and Decode, which write and read snapshots of the state. Adding or
+// flushing them must not advance Epoch, the version number that tracks changes such as those to
+// membership and placement.
 func TestScripts_SurviveASnapshotAndLeaveTheEpochAlone(t *testing.T) {
+	// Create a cluster with one node, one partition and one replica.
 	s := Bootstrap(ring.NodeID{1}, Member{NodeInfo: NodeInfo{ID: ring.NodeID{2}}}, 1, 1)
 	// The script is not valid UTF-8, and must survive the JSON encoding unchanged.
 	binary := "return '\xff'"

@@ -183,6 +183,9 @@ func (c *splitPolicy) spreadsData() bool { return c.nodes > c.replicas }
 
 // tooWide reports whether partitions of the given width would be too few to spread evenly over the
 // nodes. The result depends only on the width, so all such partitions are halved and remain equal.
+//
+// For example, 6 nodes should hold 24 replicas, which at 3 replicas per partition requires 8
+// partitions. Any partition with more than 16384/8 = 2048 slots is then too wide.
 func (c *splitPolicy) tooWide(width int) bool {
 	if !c.spreadsData() {
 		return false
@@ -240,6 +243,10 @@ func (u *Usage) obstacle() SplitObstacle {
 // it splits off the largest power-of-two number of slots that fits, so that successive splits
 // produce equal partitions. onlyForSize reports that the partition's size is the only reason for
 // the split.
+//
+// For example, suppose that slots 0 to 8191 hold 8 GiB, evenly distributed, and 3 GiB are free.
+// Moving 4096 slots would need 5 GiB including the margin, but moving 2048 needs only 2.5 GiB, so
+// the border is slot 6144.
 func (u *Usage) border(last uint16, width int, onlyForSize bool) (uint16, SplitObstacle) {
 	half := (width + 1) / 2
 	if width%minWidth == 0 && !onlyForSize {

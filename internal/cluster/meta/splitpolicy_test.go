@@ -10,6 +10,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// These tests cover the policy that decides when to split a partition, which owns a range of hash
+// slots, in two. The reasons to split are balance (too few partitions to use all nodes evenly),
+// size and load. An obstacle postpones the split, for example if memory is short or if many
+// requests would then span two partitions.
+//
+// The first test calls the policy directly. The others run it in a simulated cluster (see
+// sim_test.go). growInOneZone(t, nodes, partitions, replicas) creates the cluster, and s.grow(n)
+// adds nodes until there are n and waits for all splits and moves to finish.
+
 // spread returns the slots of 64 evenly distributed keys in a partition of the given width that
 // starts at slot 0.
 func spread(width int) (slots []uint16) {
@@ -92,6 +101,8 @@ func TestSplitPolicy_SplitsOnlyWhereItHelps(t *testing.T) {
 		{"hot for seconds", 5, eighth, 0, func(u *Usage) { u.Recent = busy }, SplitVerdict{}},
 		{"hot key", 5, eighth, 0, load(Requests{All: 6000, PerSecond: 100, Upper: 5900}), SplitVerdict{}},
 		{"all nodes are as hot", 5, eighth, 400, load(busy), SplitVerdict{}},
+		// The fields of Requests are All, PerSecond, Upper and CrossPartition, so half of the
+		// requests cross.
 		{"hot, and requests cross", 5, eighth, 0, load(Requests{6000, 100, 1500, 3000}),
 			SplitVerdict{ForLoad, RequestsCross, 0}},
 	} {
@@ -128,6 +139,7 @@ func TestSplitPolicy_RemembersCrossPartitionRequestsUntilOthersReplaceThem(t *te
 	// otherwise cause a split.
 	partitionsAfter(Requests{All: 200, CrossPartition: 150})
 	s.joinNext()
+	// None of these may clear the mark: no traffic, too few requests to judge, and 30% crossing.
 	for _, r := range []Requests{{}, {All: unmarkThreshold - 1}, {All: 2000, CrossPartition: 600}} {
 		if partitionsAfter(r) != 1 {
 			t.Fatalf("the marked partition was split after the requests %+v, want no split", r)
@@ -160,6 +172,9 @@ func TestSplitPolicy_EveryNodeOfAGrowingClusterLeadsAndHasItsShare(t *testing.T)
 	}
 }
 
+// A split copies the data that it moves, so a nearly full node can split off only freeSlots slots
+// at a time. Even so, after growing from three nodes to five, each node must hold close to its fair
+// share: three replicas of every slot, divided by five.
 func TestSplitPolicy_NearlyFullNodesSpreadTheirDataEvenly(t *testing.T) {
 	for _, freeSlots := range []int{ring.Slots / 3, ring.Slots / 6, ring.Slots / 11, ring.Slots / 20} {
 		s := growInOneZone(t, 3, 1, 3)
@@ -182,6 +197,8 @@ func TestSplitPolicy_NearlyFullNodesSpreadTheirDataEvenly(t *testing.T) {
 	}
 }
 
+// With PerNode set to 3, five nodes need 15 partitions, and no partition may be left much wider
+// than the rest.
 func TestSplitPolicy_PartitionsPerNodeAreReachedFromAnyNumber(t *testing.T) {
 	for _, initial := range []int{1, 12} {
 		s := newSim(t, seeded(1), initial, 2)

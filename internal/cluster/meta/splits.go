@@ -7,6 +7,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
+// This file records partition splits in the cluster's replicated state. Keys hash to 16,384 slots,
+// and each partition owns a range of them. For example, if the only partition owns slots 0 to
+// 16383, splitting it at 8192 leaves it with 0 to 8191 and creates partition 1 with 8192 to 16383.
+//
+// Each partition has a Placement, in which Target lists the replicas that its Raft group should
+// have, and Actual lists the replicas that its leader last reported. The placement has converged
+// when the two agree. A new partition's Actual is empty until its split completes.
+
 // SplitFrom records the origin of a partition that was created by a split. It took over the slots
 // of Partition from slot At onward.
 type SplitFrom struct {

@@ -7,6 +7,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
+// These tests cover partition splits. A partition owns a range of hash slots. Split{partition, at}
+// moves the slots from at upward to a new partition, which takes the next unused number and starts
+// on the same nodes.
+//
+// Each partition is a Raft group with a placement, in which Target lists the replicas that it
+// should have and Actual those that it last reported. The positional literals are
+// GroupReport{group, log index, replicas} and Replica{node, replica ID, role}. The helpers are in
+// harness_test.go: must applies a command that has to succeed, mustReject applies one that has to
+// fail with the given code, target builds a command that sets a group's Target, and converge
+// reports that all groups have reached theirs.
+
 // replicated returns a two-node cluster in which both nodes hold a replica of every partition.
 func replicated(t tb, partitions int) *machine {
 	m := boot(partitions, 2)

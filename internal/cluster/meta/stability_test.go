@@ -6,6 +6,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This test runs the controller, which assigns replicas and leaders to nodes, against simulated
+// Raft groups (see sim_test.go). s.run(n) simulates n seconds with one controller pass in each, and
+// runToConvergence fails the test unless all replicas reach their assigned nodes. suite.Size
+// selects its first argument in normal test runs and its second in long ones.
+
 // While the controller waits for a node that is down, it must not keep changing the state, even if
 // the placement is not ideal. A preferred leader that changed on every pass would keep the whole
 // cluster busy.
@@ -20,7 +25,8 @@ func TestController_IsStableWhileANodeIsDown(t *testing.T) {
 			s.run(20)
 			s.joinNext()
 			s.run(50)
-			// The controller has had time to react. Every further change would advance the epoch.
+			// The controller has had time to react to the failure and to the new node. Epoch is the
+			// version of the cluster topology, so any further change would advance it.
 			epoch := s.Epoch
 			s.run(50)
 			if s.Epoch != epoch {

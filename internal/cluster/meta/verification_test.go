@@ -6,6 +6,14 @@ import (
 	"testing"
 )
 
+// Verification compares a hash of the data on each of a partition's replicas, and stores the result
+// with a RecordHashes command. A replica whose hash differs from the majority's is divergent, and
+// ReplaceReplica rebuilds it from the leader. These tests cover both commands.
+//
+// A machine (see harness_test.go) applies commands to the cluster state without Raft. must expects
+// a command to succeed, and mustReject expects it to fail with the given code. A placement's Actual
+// field lists the partition's current replicas.
+
 // withReplicas returns a cluster with one partition that has count voters. Replica i is on node
 // i-1.
 func withReplicas(t *testing.T, count int) *machine {

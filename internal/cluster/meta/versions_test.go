@@ -14,6 +14,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 )
 
+// An op is a type of command in the replicated log of cluster metadata. newOps is the registry from
+// which ops are decoded by name. NewerOps maps each op that the oldest supported release does not
+// know to the cluster version that it requires. These tests keep both tables complete as ops are
+// added.
+
 // An older node halts on a command that it does not know, so every op added since release 0.3.0
 // must declare its required cluster version in NewerOps.
 func TestNewOps_OpsAddedAfterRelease030HaveAVersion(t *testing.T) {

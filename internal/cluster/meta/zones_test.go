@@ -7,10 +7,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// These tests check that the controller spreads each Raft group's voters across failure zones, even
-// in the intermediate steps of a move. They use the simulator in sim_test.go, which calls
-// checkZones after every configuration change. The last three arguments of grow are the numbers of
-// nodes, partitions and replicas.
+// These tests check that the controller, which assigns replicas to nodes, spreads each Raft group's
+// voters across failure zones, even in the intermediate steps of a move. Group 0 is the meta group,
+// which stores the cluster's metadata and has three voters (fewVoters) or five (manyVoters). The
+// other groups are partitions.
+//
+// The tests use the simulator in sim_test.go, which calls s.check after every configuration change.
+// grow(t, random, nodes, partitions, replicas) returns a settled cluster, and s.grow(n) extends it
+// to n nodes. New nodes are assigned to three zones in rotation, unless s.zone is set.
 
 // checkZones fails the test if the loss of a single zone would leave any group without a majority.
 func (s *sim) checkZones() {
@@ -19,7 +23,9 @@ func (s *sim) checkZones() {
 		voters := votersOf(group.config)
 		inZone := map[string]int{}
 		if g == 0 && len(voters) == fewVoters+1 {
-			continue // in transition between three and five voters
+			// The meta group passes through four voters on its way between three and five. With
+			// three zones, one zone must then hold half of them.
+			continue
 		}
 		for _, r := range voters {
 			zone := s.Member(r.Node).Zone

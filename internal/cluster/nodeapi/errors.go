@@ -6,6 +6,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file lists the errors that a node returns to the protocol servers in its process. Those
+// created with wire.NewError carry the status code that the client receives. A backup is open from
+// Backups.BeginAll, which returns the token that identifies it, until its download ends or it is
+// left idle.
+
 // ErrNotClustered is returned by a standalone node for requests that require a cluster.
 var ErrNotClustered = errors.New("this node has no peer address, so it is not part of a cluster")
 

@@ -3,6 +3,10 @@ package nodeapi
 import "context"
 
 // Sentinel decides which node in the cluster is presented to Redis Sentinel clients as the master.
+//
+// A Sentinel client asks for the address of a single master, sends its commands there, and asks
+// again after a failover. A VegaDB cluster has a Raft leader for each partition rather than one
+// master, so it designates one node to play that role for these clients.
 type Sentinel interface {
 	// View returns the cluster as Sentinel clients should see it. It returns nil if the node has
 	// never had any peers, in which case clients keep using the address that they already have.

@@ -6,9 +6,15 @@ import (
 	. "github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 )
 
-// admin changes the group's membership in simulations (see world), as the meta group would in a
-// real cluster. It tracks which replicas should exist on which nodes, and the membership that the
-// group's leader last reported.
+// admin changes the membership of a simulated Raft group (see world in world_test.go), as the
+// cluster's controller would in production. It tracks which replicas should exist on which nodes,
+// and the membership that the group's leader last reported.
+//
+// A new replica first joins as a learner, which receives the log but does not vote, and is promoted
+// once it has caught up. Only one change runs at a time: the next may start once poll has recorded
+// the result of the previous one. A removed replica is deleted only after the reported membership
+// excludes it, because until then a crash could restore the old membership, which may need its
+// vote.
 type admin struct {
 	w             *world
 	lastID        uint64         // highest replica ID assigned so far

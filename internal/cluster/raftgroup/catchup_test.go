@@ -12,6 +12,12 @@ import (
 
 // These tests cover the two ways in which a lagging follower catches up: from the leader's on-disk
 // log (catchup.go and logread.go), and by loading a snapshot (loading.go).
+//
+// The harness (see harness_test.go) runs one real replica, with ID 1, and the test plays the
+// others. newHarness(t, voters(n), nil) creates it in a group of n voters. receive delivers a
+// message, work lets the replica process its input, and takeSent returns the messages of one type
+// that it has sent. The arguments of newMessage are the type, the sender and the term. A probe is
+// an empty append with which the leader looks for the last entry that both logs share.
 
 // countingLog is a LogReader that counts the records that it visits.
 type countingLog struct {

@@ -6,6 +6,9 @@ import "go.etcd.io/raft/v3/raftpb"
 // index advances, Raft sends every follower a commit notice, which is an append that has no entries
 // and only carries the new index. Most notices can be skipped, because the next append carries the
 // index too.
+//
+// For example, suppose that entries 5 and 6 are in flight. When 5 commits, its notice is skipped,
+// because 6 should commit shortly. The notice for 6 is sent, and tells the follower about both.
 
 // commitNotices holds one commitNotice per follower.
 type commitNotices []commitNotice

@@ -23,6 +23,10 @@ type CorruptionCheck struct {
 
 // NewCorruptionCheck returns a CorruptionCheck for group. index is the highest index among the
 // group's corrupt snapshots, and mustReach has the same meaning as BaseSnapshot.MustReach.
+//
+// mustReach is thus an index that the group is known to have reached. The check replays the log
+// through a Recovery, the type that validates a group's records at startup, as if the snapshot were
+// readable. Any gap that remains must then be in the log.
 func NewCorruptionCheck(group uint32, index, mustReach uint64) *CorruptionCheck {
 	r := NewRecovery(group,
 		BaseSnapshot{Index: index, Raft: true, Source: "the corrupt snapshot", MustReach: mustReach})
@@ -41,6 +45,7 @@ func (d *CorruptionCheck) Add(rec *wal.Record) {
 	case IsEntry(rec.Type):
 		checked.Payload = nil // entries are checked but not applied
 		d.reached = max(d.reached, rec.Index)
+	// A reset record shows that a snapshot was received from the leader, and holds its index.
 	case rec.Type == RecordReset:
 		index, err := decodeNumber(rec)
 		d.reached = max(d.reached, index)
@@ -58,6 +63,10 @@ func (d *CorruptionCheck) Add(rec *wal.Record) {
 
 // OnlySnapshotLost returns the replica's hard state and reports whether the corrupt snapshot is the
 // only missing data. Call it after the last record has been added.
+//
+// The hard state is the replica's ID, term, vote and commit index. For example, suppose that the
+// corrupt snapshot is at index 20. A log with a hard state and entries 19 to 22 is intact. A log
+// that ends at entry 13 has lost its tail, and one whose entries start at 22 has lost entry 21.
 func (d *CorruptionCheck) OnlySnapshotLost() (HardState, bool) {
 	// The log is intact if every record was valid, it contains a hard state, and it reaches the
 	// snapshot's index.

@@ -12,6 +12,11 @@ import (
 // Each case lists the log's records. stateRec(replica, term, commit) is a hard state,
 // entryRecs(term, indexes...) is a sequence of entries, reset(index) records that a snapshot was
 // received, and gone(id) records that a replica was removed.
+//
+// A hard state is a replica's durable term, vote and commit index. one and join only assemble the
+// records into a slice. mustReach is an index that the group is known to have reached. The first
+// block of cases has an intact log. In the second, log records are missing or invalid too, so the
+// node may also have lost votes.
 func TestCorruptionCheck_OnlySnapshotIsLostIfTheLogIsIntact(t *testing.T) {
 	reset := func(index uint64) []wal.Record { return one(ResetRecord(1, index, 3)) }
 	gone := func(id uint64) []wal.Record { return one(GoneRecord(1, id)) }

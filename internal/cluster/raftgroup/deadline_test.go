@@ -12,6 +12,13 @@ import (
 // These tests check that requests fail instead of waiting forever when the disk hangs (see
 // deadline.go). They run a Loop one iteration at a time against a fakeEnv, whose records become
 // durable only when the test sets its durable field.
+//
+// A Loop is the event loop that runs a node's Raft groups, and the fakeEnv (see loop_test.go) is
+// its log, network and millisecond clock. newTestLoop(t, w, 1, options) creates a group with one
+// voter, and returns a state machine that records the applied indexes. A waiter records a request's
+// outcome, where ErrUnknown means that a write may or may not take effect. Under wal.Always the
+// loop syncs in the background, whereas under wal.EverySec it blocks in Flush. It calls Prepare to
+// reserve log space before it accepts a write.
 
 // A write whose fsync hangs must fail with ErrUnknown after RequestTimeout. When the fsync finally
 // completes, the entry is applied, but its waiter must not be notified again.

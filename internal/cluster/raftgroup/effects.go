@@ -10,6 +10,9 @@ import (
 // Effects describes the I/O that a Host needs its caller to perform, much like Ready in etcd/raft,
 // but for all groups together. Work fills it in. The caller performs the actions and then calls
 // Reset.
+//
+// A Host runs all of a node's Raft groups, but performs no I/O itself, so that tests can drive it
+// deterministically. Host.Work is the method that processes its pending events.
 type Effects struct {
 	// Records must be appended to the log in order. Batch is the number to pass to Persisted once
 	// they are durable, or zero if there are no records. Sync is set if the records require an

@@ -6,6 +6,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
+// This test drives a Loop, the event loop that runs a node's Raft groups, one iteration at a time
+// against a fakeEnv (see loop_test.go). The fake stands in for the log, which has only "free" bytes
+// left when limited is set. It is also the DiskMonitor, which the loop consults about a write that
+// does not fit, and which responds with rejectWith. newTestLoop(t, w, 1, options) creates a group
+// with one voter, and iterateUntilLeader runs the loop until that voter is elected.
+
 // A leader with 256 KiB of free log space receives a 512 KiB write, which it must reject. If the
 // DiskMonitor returns wal.ErrBusy, another node has space for the write, so this node must mark
 // itself as full in order to give up leadership. If it returns wal.ErrNoSpace, no other node could

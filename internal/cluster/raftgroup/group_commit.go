@@ -1,7 +1,8 @@
 package raftgroup
 
-// This file implements group commit. Under load, proposals are held in the inbox until the current
-// fsync completes, instead of being processed on every iteration.
+// This file implements group commit. Proposals (writes to be replicated) wait in an inbox, which
+// the node's Raft event loop normally empties on every iteration. Under load, they are instead held
+// there until the current fsync completes.
 
 // groupCommit decides whether new proposals should wait for the local log's current fsync to
 // complete.
@@ -20,7 +21,9 @@ type groupCommit struct {
 }
 
 // perSyncDecay controls how quickly perSync decays. Each fsync removes 1/perSyncDecay of its excess
-// over the latest count.
+// over the latest count. For example, after a peak of 80, two fsyncs without proposals lower it to
+// 70 and then 61. A brief lull therefore does not turn group commit off, while a single busy fsync
+// turns it on.
 const perSyncDecay = 8
 
 // shouldDelay reports whether proposals should stay in the inbox. syncing indicates that an fsync

@@ -13,6 +13,13 @@ import (
 // its timeline history. A timeline is an ID for a stretch of the log, and the history lists the
 // index at which each timeline starts. Two logs conflict if the same index is on different
 // timelines.
+//
+// The harness (see harness_test.go) runs one real replica, with ID 1, and the test plays the
+// others. newHarness(t, voters(n), nil) creates it in a group of n voters. receive delivers a
+// message, work lets the replica process its input, and takeSent returns the messages of one type
+// that it has sent. The arguments of newMessage are the type, the sender and the term.
+// receiveAppend takes the sender, its term, the preceding index and term, the commit index, and the
+// term of each entry.
 
 // fixedHistory is a History that is backed by a constant list of timelines.
 type fixedHistory changelog.TimelineHistory

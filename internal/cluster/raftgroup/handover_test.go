@@ -11,6 +11,14 @@ import (
 // These tests cover the requests that are in flight when a leader loses leadership. After a
 // deliberate transfer, the next leader is about to appear, so the requests wait for it. Otherwise
 // reads fail immediately.
+//
+// The harness (see harness_test.go) runs one real replica, with ID 1, and the test plays the
+// others. newHarness(t, voters(n), nil) creates it in a group of n voters. receive delivers a
+// message, work lets the replica process its input, and takeSent returns the messages of one type
+// that it has sent. The arguments of newMessage are the type, the sender and the term. becomeLeader
+// wins an election, and ack makes replica 2 acknowledge the whole log. runTicks advances the clock
+// by a number of milliseconds, with 50 to a tick. A fakeWaiter records the outcome of a read or a
+// write.
 
 // deposedLeader returns a former leader that has just voted for replica 2, with one read and one
 // write in flight. If transfer is set, the leader itself started the leadership transfer.

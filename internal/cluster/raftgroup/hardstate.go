@@ -6,6 +6,12 @@ import "github.com/prakashpandey/vegadb/internal/storage/wal"
 // them store a hard state, which is a replica's term, vote and commit index. The shared write-ahead
 // log must always contain a hard state for every replica, so one is written when the replica starts
 // and again before the log is truncated.
+//
+// All of a node's Raft groups share that log, and truncation removes its oldest records. An idle
+// group may not have written a hard state since then, and would otherwise lose its only record of
+// how it voted. Records normally come from Host.Work, which collects the pending output of all
+// groups. replica.written is the last hard state that a replica emitted, and replica.recorded is
+// set once Work has emitted its first.
 
 // StateRecords returns a record of every group's hard state. The caller must append these records
 // before it truncates the front of the log, so that the hard states are not lost.
@@ -32,6 +38,10 @@ func (h *Host) StateRecords() []wal.Record {
 // restarted replica. These are its hard state, preceded by a RecordFork if the replica was just
 // split off from a parent group, and followed by a RecordReset if its log conflicts with its
 // snapshot.
+//
+// A RecordFork names the parent group and the log index of the split, from which recovery rebuilds
+// the replica's initial data. A RecordReset tells recovery that the snapshot replaces all earlier
+// entries.
 func (r *replica) firstRecords(recs []wal.Record) []wal.Record {
 	if parent := r.host.replicas[r.c.Parent]; r.c.Parent != 0 {
 		// Record the parent's commit index first, so that recovery applies the split before it
@@ -51,7 +61,9 @@ func (r *replica) firstRecords(recs []wal.Record) []wal.Record {
 // Record appends records that originate from the node itself rather than from Raft. It appends
 // either all of them or, returning wal.ErrNoSpace, none. It must be called on the loop goroutine.
 func (w *logWriter) Record(recs ...wal.Record) error {
-	if len(w.backlog) > 0 { // records must not overtake the backlog
+	// The backlog holds records that did not fit on a full disk. New records must not overtake
+	// them.
+	if len(w.backlog) > 0 {
 		return wal.ErrNoSpace
 	}
 	_, _, err := w.append(recs)

@@ -2,6 +2,14 @@ package raftgroup
 
 import "testing"
 
+// These tests cover the hard state, which is a replica's durable term, vote and commit index. A
+// Host runs Raft groups without performing I/O, and its Work method returns the records to append
+// to the write-ahead log.
+//
+// The second test uses a harness (see harness_test.go), which runs replica 1, starting from a
+// snapshot at index 1 in term 1. b.work calls Work and collects the records in b.records. voters(1)
+// is a group with one voter.
+
 // A group that starts from a snapshot is in the snapshot's term, even if its hard state has a lower
 // one. If the log is truncated before the replica's first Work, the hard state is recorded twice,
 // and neither record may have the lower term.

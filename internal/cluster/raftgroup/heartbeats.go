@@ -51,6 +51,10 @@ func (h *Host) batchTicks() int {
 
 // skipsHeartbeat reports whether the plain heartbeat m should be dropped. Raft produces a heartbeat
 // every HeartbeatTicks, but only the last one before each batch is needed.
+//
+// For example, with HeartbeatTicks set to 2 and the reduced rate, batches are sent on ticks 4, 8
+// and so on. Of the heartbeats that a group produces on ticks 1 and 3, the first is dropped and the
+// second is sent on tick 4.
 func (r *replica) skipsHeartbeat(m *raftpb.Message) bool {
 	h := r.host
 	b := &h.heartbeats

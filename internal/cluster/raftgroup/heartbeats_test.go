@@ -11,6 +11,13 @@ import (
 // These tests cover heartbeat coalescing (see heartbeats.go), which sends the heartbeats and
 // heartbeat responses of all groups together. In the harness, a tick is 50 ms and a batch is sent
 // every second tick, or every fourth tick with SetFewerHeartbeats.
+//
+// The harness (see harness_test.go) runs one real replica, with ID 1, and the test plays the
+// others. newHarness(t, voters(n), nil) creates it in a group of n voters. receive delivers a
+// message, work lets the replica process its input, and takeSent returns the messages of one type
+// that it has sent. The arguments of newMessage are the type, the sender and the term. ackFrom
+// makes the given replicas acknowledge the whole log. A plain heartbeat is one that does not also
+// confirm a linearizable read.
 
 // A node's own heartbeats and its responses to other leaders are sent on the same ticks, and none
 // are dropped.

@@ -22,6 +22,11 @@ var (
 // checks the safety invariants throughout, and the group must make progress once the faults stop.
 //
 // Every failure reports its seed S, which can be rerun alone with -seed S -seeds 1.
+//
+// The run takes place in a world (see world_test.go), a set of simulated nodes, disks and links.
+// Its witness issues the reads and writes and observes every applied entry, and its admin changes
+// the membership. An incrementer is a client that retries increments of its own counter and checks
+// that each counts exactly once. quiesce heals all faults and runs until the replicas agree.
 func TestGroup_KeepsItsPromisesInRandomHistories(t *testing.T) {
 	var sum witness
 	changes := 0

@@ -10,6 +10,14 @@ import (
 // These tests cover a leader whose heartbeats succeed but whose entries never commit (see
 // impeded.go). It must step down after impededMs. Its node is then "impeded" for a while, and
 // campaigns only if the group stays without a leader for leaderlessMs.
+//
+// That period is called the pause. It lasts firstPauseMs (10 s) and doubles after each further
+// failure. impededMs and leaderlessMs are both 3 s.
+//
+// The harness (see harness_test.go) runs replica 1 of three voters, and the test plays the others.
+// becomeLeader wins an election, and ack makes replica 2 acknowledge the whole log. runTicks
+// advances the clock by a number of milliseconds, with 50 to a tick. b.out holds the messages that
+// the replica has sent, so a pre-vote there shows that it is campaigning.
 
 // runHeartbeatsOnly advances the clock while replica 2 responds to heartbeats but to nothing else,
 // as if the network dropped large packets.

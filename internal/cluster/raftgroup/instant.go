@@ -8,6 +8,10 @@ import (
 // Instant is a reading of a node's monotonic and wall clocks, in milliseconds. Both are needed to
 // prove that an event was recent, because the monotonic clock stops while the machine is suspended
 // and the wall clock can jump backward.
+//
+// Leader leases rely on this. If a machine is suspended for a minute, its monotonic clock alone
+// would show a 200 ms lease as still valid, although another leader may have been elected. The wall
+// clock reveals the missing minute.
 type Instant struct{ Monotonic, Wall int64 }
 
 // SharedInstant holds the time of an event. One goroutine writes it, and any goroutine may read it.

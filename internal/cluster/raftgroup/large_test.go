@@ -12,6 +12,12 @@ import (
 
 // These tests cover the handling of large entries, which must be neither copied nor retransmitted
 // needlessly (see large.go).
+//
+// The harness (see harness_test.go) runs one real replica, with ID 1, and the test plays the
+// others. newHarness(t, voters(n), nil) creates it in a group of n voters. receive delivers a
+// message, work lets the replica process its input, and b.out collects the messages that it sends.
+// The arguments of newMessage are the type, the sender and the term. becomeLeader wins an election,
+// and ack makes replica 2 acknowledge the whole log.
 
 // While Raft probes a follower, it resends the append after every heartbeat response. A large
 // append must be sent only once, unless the connection is lost.

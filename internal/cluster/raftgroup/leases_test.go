@@ -12,6 +12,11 @@ import (
 // for the shorter leaseMs, during which it serves reads without another round. The harness runs
 // replica 1 in either role, and the test plays the other replicas. The arguments of newMessage are
 // the type, the sender and the term.
+//
+// A read round is the exchange in which a leader asks its followers to confirm that it still leads.
+// newLeader returns an established leader, read starts a read, takeRounds returns the round
+// requests that were sent, and confirm delivers a follower's confirmation of one of them. promiseMs
+// is 250 and leaseMs is 200.
 
 // advanceClock advances the clock by ms milliseconds without ticking.
 func (b *harness) advanceClock(ms int64) {

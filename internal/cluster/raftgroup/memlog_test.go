@@ -10,7 +10,16 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// The in-memory log must stay bounded even if one follower never acknowledges anything.
+// These tests cover memLog, the part of a group's Raft log that is kept in memory. The first two
+// use a harness (see harness_test.go), which runs replica 1 of three voters while the test plays
+// the others. ack and ackFrom acknowledge the whole log from replica 2 or from the given replicas,
+// and ackUpTo(id, index) acknowledges a prefix. runTicks takes milliseconds, and each 50 ms tick
+// may compact the log. The harness retains 4 KiB of applied entries (KeepBytes), and up to 64 KiB
+// more for lagging followers (CatchUpBytes).
+
+// The in-memory log must stay bounded even if one follower, replica 3, never acknowledges anything.
+// The test writes 200 KB, about three times CatchUpBytes. The limit allows some slack for KeepBytes
+// and the newest entries.
 func TestMemoryLog_IsBounded(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
 	b.becomeLeader()

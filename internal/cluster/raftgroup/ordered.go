@@ -4,6 +4,11 @@ package raftgroup
 // the next batch in a pipeline of scripts. The second entry must never be committed without the
 // first. Raft guarantees this as long as both entries are appended by the same leader in the same
 // term, so OrderedWaiter lets a proposal require a specific term.
+//
+// For example, entry A is appended in term 3, and its waiter (the callback that receives a
+// proposal's outcome) learns that term through Appended. The client then proposes B with OnlyInTerm
+// returning 3. If leadership has changed in between, A may have been overwritten, so B is rejected
+// rather than appended without it.
 
 // OrderedWaiter is a Waiter for an entry that depends on an earlier entry, or on which a later
 // entry depends.

@@ -7,6 +7,13 @@ import (
 // These tests simulate power failures under a weak fsync policy, where a replica can lose entries
 // that it has already acknowledged (see power_loss.go). They run in a simulated world, whose
 // witness fails the test if an acknowledged write is lost.
+//
+// The world (see world_test.go) is a set of nodes with simulated disks and links, and its witness
+// observes every write and applied entry. run advances it by a number of milliseconds, until runs
+// it until a condition holds, and quiesce heals all faults and fails the test unless the replicas
+// then agree. at(i) returns node i, counting from 1. After a power failure a replica is
+// "recovering": it supports no candidate until it has caught up, or has heard from the voters in
+// Status.Awaited where their logs end.
 
 // skipStaleVoters makes a recovering replica stop waiting for its voters if it has missed a
 // membership change, as package replicas does.

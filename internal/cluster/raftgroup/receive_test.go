@@ -13,6 +13,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// The Raft library panics on a message that contradicts its state, so the Host, which runs a node's
+// Raft groups, screens messages first. These tests check that bad messages are dropped or stop the
+// host with an error. ErrAmnesia means that the replica has lost entries that it acknowledged.
+//
+// The harness (see harness_test.go) runs one real replica, with ID 1, and the test plays the
+// others. newHarness(t, voters(n), nil) creates it in a group of n voters. receive delivers a
+// message, work lets the replica process its input, and takeSent returns the messages of one type
+// that it has sent. becomeLeader wins an election, and ack makes replica 2 acknowledge the whole
+// log.
+
 // faultyPeer generates random messages such as a buggy peer, or a peer that has lost its state,
 // might send. It favors values at or just beyond the boundaries of the receiver's state.
 type faultyPeer struct{ *rand.Rand }
@@ -175,6 +185,7 @@ func TestReceive_InvalidSnapshotIsRejected(t *testing.T) {
 		b := newHarness(t, voters(3), nil)
 		from, term, conf := validArgs(b)
 		corrupt(&from, &term, conf)
+		// The snapshot is addressed to replica 1, and ends at index 50 in term 1.
 		accepted := b.h.SnapshotArrived(nodeID(2), testGroup, 1, from, term, 50, 1, conf)
 		b.work()
 		if accepted != (name == "") || (b.install != nil) != accepted {

@@ -7,10 +7,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// BenchmarkReplicate measures the CPU cost of consensus. Three hosts each lead a third of the
-// groups, each caller waits for one write before it issues the next, and the disks and the network
-// have a latency of one step. One operation is one write, including the work on all three hosts but
-// excluding the state machine.
+// BenchmarkReplicate measures the CPU cost of consensus. A Host runs one node's replicas of many
+// Raft groups. It performs no I/O itself, but returns the log records to sync and the messages to
+// send as Effects, so the benchmark can simulate the disks and the network with a latency of one
+// step (see benchCluster.step).
+//
+// Three hosts each lead a third of the groups, and each caller waits for one write before it issues
+// the next. One operation is one write, including the work on all three hosts but excluding the
+// state machine.
 func BenchmarkReplicate(b *testing.B) {
 	for _, callers := range []int{64, 1024} {
 		b.Run(fmt.Sprintf("callers=%d", callers), func(b *testing.B) {
@@ -49,6 +53,8 @@ type benchCluster struct {
 	messages int
 }
 
+// benchNode is one host with its simulated disk and network. Frames that are sent to it during a
+// step collect in nextInbox, which becomes the inbox of the next step.
 type benchNode struct {
 	host             *Host
 	fx               Effects
@@ -153,6 +159,7 @@ func (c *benchCluster) step(b *testing.B) {
 		n.batch = n.fx.Batch
 		for to, frame := range n.fx.Out {
 			if len(frame) > 0 {
+				// The first byte of a test node's ID is its index.
 				peer := c.nodes[to[0]]
 				peer.nextInbox = append(peer.nextInbox, benchFrame{nodeID(i), append([]byte(nil), frame...)})
 			}

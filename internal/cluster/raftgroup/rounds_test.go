@@ -11,9 +11,21 @@ import (
 )
 
 // These tests cover read rounds (see rounds.go), in which a leader asks the other voters to confirm
-// its leadership before it serves a linearizable read. The harness runs replica 1, and the test
-// plays the others. It collects the leader's requests with takeRounds and responds to them with
-// confirm.
+// its leadership before it serves a linearizable read. One round serves all groups that the node
+// leads: a request holds one roundEntry per group, and the response returns the entries that the
+// voter confirms.
+//
+// The harness b runs replica 1 on a real Host (b.h), and the test plays the other replicas. Replica
+// i is on node i. A test collects the leader's requests with takeRounds and responds to them with
+// confirm. The other helpers are:
+//
+//	voters(n)                     a configuration with voters 1 to n
+//	b.r                           the internal state of replica 1
+//	b.work()                      lets the host process its pending input
+//	b.ack(), b.ackFrom(ids...)    replica 2, or the given replicas, acknowledge the whole log
+//	b.runTicks(ms)                advances time in 50 ms ticks; an election timeout is 12 ticks
+//	b.advanceClock(ms)            advances time without ticking
+//	newMessage(type, from, term)  a Raft message to pass to b.receive
 
 // sentRound is a round request or response that was sent to a node.
 type sentRound struct {
@@ -357,6 +369,8 @@ func TestReadRound_IsSharedByAllGroupsAndReads(t *testing.T) {
 	}
 }
 
+// A leader of three needs only one confirmation, so it saves messages by asking only the voter that
+// responded first. After a tick, it asks all voters again.
 func TestReadRound_PrefersTheFastestVotersWhileTheyRespond(t *testing.T) {
 	b := newLeader(t, voters(3))
 	b.read()
@@ -431,6 +445,9 @@ func TestReadRound_ReadIsRetriedUntilItTimesOut(t *testing.T) {
 	}
 }
 
+// On a fast network, reads wait for the round in progress and then share the next one. On a slow
+// network that wait would be costly, so rounds overlap, limited by maxRoundsPerMs and maxRounds. A
+// response must still never confirm a read that arrived after its round was sent.
 func TestReadRound_OverlapsOnlyOnASlowNetwork(t *testing.T) {
 	// start returns a leader whose last round took rttMs.
 	start := func(rttMs int64) *harness {

@@ -11,6 +11,11 @@ import (
 // contents. On the leader, it emits a SendSnapshot request, and the caller reports the result with
 // SnapshotSent. On the follower, the caller stores the file and calls SnapshotArrived. The Host
 // then emits an Install request, and the caller loads the file and calls Installed.
+//
+// A Host runs all of a node's Raft groups without performing I/O. It emits requests from Host.Work,
+// which processes the replicas flagged by markDirty. A replica's incoming field holds the
+// membership from a received snapshot, and installing is set while that snapshot loads. A snapshot
+// is not accepted while another is pending or while entries are being applied.
 
 // SnapshotSent tells the host that a SendSnapshot request has finished. ok indicates whether it
 // succeeded.

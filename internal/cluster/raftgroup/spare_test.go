@@ -8,9 +8,16 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// These tests cover the delayed appends to the spare, which is the follower that a group of three
-// does not need for its commit quorum (see spare.go). The harness runs the leader as replica 1.
-// Replica 2 acknowledges first, so replica 3 is the spare.
+// A group of three commits with the leader and one follower. The other follower, the spare, is sent
+// at most one frame (a batch of messages) per SpareDelayMs, so that it syncs its log once for
+// several commits. The spare is whichever follower was not the first to acknowledge the latest
+// entry. These tests check when its appends are delayed and when they must not be.
+//
+// The harness b runs the leader as replica 1, and the test plays the followers. b.ackFrom makes the
+// given replicas acknowledge the whole log, in that order, b.work lets the leader process its
+// input, and b.takeSent removes and returns the messages that it has sent. Replica 2 acknowledges
+// first, so replica 3 is the spare. For example, expectEntries("immediately", 3, 0) expects three
+// entries for replica 2 and none for the spare.
 
 const testSpareDelayMs = 5
 

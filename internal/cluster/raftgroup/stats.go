@@ -12,6 +12,12 @@ import (
 // This file computes a node's Raft statistics. Event counters accumulate in Host.counters as the
 // events occur. Gauges, such as the number of leaders or pending reads, are summed over all groups
 // when Stats is called.
+//
+// A Host runs all of the node's Raft groups, and h.order lists its replica of each. A pending
+// proposal is in one of three lists: queue (not yet accepted by Raft), stepped (accepted, but
+// without a log index) or pending (in the log, but not yet applied). A pending read is waiting to
+// join a round of leadership confirmation, for that round to complete, or for its index to be
+// applied.
 
 // countRole updates the election counters for a change of role. If the role changed several times
 // between two calls, only the net change is counted.

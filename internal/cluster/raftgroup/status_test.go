@@ -6,15 +6,21 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// peers.Gossip calls Status between Receive and Work, when Raft may already have seen a later term.
-// Status must not combine that term with the old leader role.
+// A host handles a message in two steps: Receive passes it to Raft, and Work later acts on the
+// resulting state changes. A node may call Status in between, to tell its peers which groups it
+// leads. If Status combined Raft's new term with the old role, a deposed leader would claim to lead
+// its successor's term.
+//
+// The harness runs replica 1 of three, and the test plays the other two.
 func TestStatus_NeverReportsLeadershipInAnotherLeadersTerm(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
-	// Let one second pass, and then make replica 1 the leader of three voters.
+	// Let one second pass, elect replica 1, and have replica 2 acknowledge its log.
 	b.runTicks(1000)
 	term := b.becomeLeader()
 	b.ack()
-	b.receive(newMessage(raftpb.MsgHeartbeat, 2, term+1)) // replica 2 is now the leader
+	// Deliver a heartbeat from replica 2 in the next term, which deposes replica 1. receive does
+	// not call Work.
+	b.receive(newMessage(raftpb.MsgHeartbeat, 2, term+1))
 	// Work has deliberately not run since the heartbeat. Status may report either the old
 	// leadership in the old term or no leadership at all.
 	if s := b.status(); s.Leads && s.Term != term {

@@ -8,6 +8,14 @@ import (
 // Terms stores the terms of a range of consecutive log entries, using run-length encoding. The term
 // changes only with an election, so a few runs can describe gigabytes of log. The zero value is an
 // empty range.
+//
+// For example, a log whose entries 10 to 14 have the terms 2, 2, 2, 5, 5 is stored as
+//
+//	runs: {index 10, term 2}, {index 13, term 5}
+//	last: 14
+//
+// A leader keeps a Terms for the entries that are only on disk, so that it can find where a lagging
+// follower's log matches its own without reading them.
 type Terms struct {
 	runs []termRun // in ascending order
 	last uint64    // index of the last entry
@@ -72,6 +80,10 @@ func (t *Terms) dropBefore(index uint64) {
 
 // extend prepends an entry to an open range. It does nothing unless the entry immediately precedes
 // the range.
+//
+// Every Raft append names the term of the preceding entry, so the first entry of a truncated log
+// cannot be sent until that term is known. The leader learns it from a follower that has applied
+// the preceding entry.
 func (t *Terms) extend(index, term uint64) {
 	if t.open && index > 0 && index+1 == t.first() && term <= t.runs[0].term {
 		t.runs = slices.Insert(t.runs, 0, termRun{index, term})
@@ -82,6 +94,9 @@ func (t *Terms) extend(index, term uint64) {
 // lastMatch returns the highest index at which this log could match another log whose entry at
 // index has the given term. Terms never decrease along a log, so no local entry with a later term
 // can match. The result may be lower than the start of the range.
+//
+// With the runs in the example for Terms, lastMatch(14, 2) is 12, because entries 13 and 14 are
+// from term 5.
 func (t *Terms) lastMatch(index, term uint64) uint64 {
 	for _, run := range t.runs {
 		if run.term > term {

@@ -22,9 +22,18 @@ import (
 
 var update = flag.Bool("update", false, "regenerate the expected output in testdata/traces")
 
-// TestTraces_AreTrue runs the data-driven tests in testdata/traces. Each file contains commands for
-// a small cluster, together with their expected output. The README.md in that directory describes
-// the format. Run with -update to regenerate the output.
+// TestTraces_AreTrue runs the data-driven tests in testdata/traces. Each file, called a trace,
+// walks a small Raft cluster through a scenario such as an election. It lists commands, each
+// followed by its expected output. For example, this command delivers the messages in flight from
+// node 2 to node 1, and shows how node 1 reacts:
+//
+//	deliver 2->1
+//	----
+//	2->1  pre-vote: yes
+//	      1 is a candidate in term 2, and votes for itself
+//
+// The README.md in that directory describes all commands. Run with -update to regenerate the
+// output.
 func TestTraces_AreTrue(t *testing.T) {
 	if *update {
 		if err := flag.Set("rewrite", "true"); err != nil {
@@ -102,11 +111,13 @@ func (tr *trace) run(d *datadriven.TestData) string {
 		tr.drop(func(l *envelope) bool { return l.from == from.id && l.to == to.id })
 	case "stabilize":
 		tr.stabilize()
+	// Isolate the listed nodes from the network, or reconnect them.
 	case "cut", "join":
 		for i := range d.CmdArgs {
 			tr.node(arg(i)).isolated = d.Cmd == "cut"
 		}
 		tr.drop(tr.unreachable)
+	// Stop or resume the syncing of a node's disk.
 	case "stall", "resume":
 		n := tr.node(arg(0))
 		n.stalled = d.Cmd == "stall"

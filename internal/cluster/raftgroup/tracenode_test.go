@@ -16,9 +16,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// traceNode is one node in a trace, a scripted scenario from testdata/traces (see trace_test.go).
-// It drives a Host and prints what the host does, so that the output can be compared with the trace
-// file.
+// traceNode is one node in a trace, a scripted Raft scenario from testdata/traces (see
+// trace_test.go). It drives a Host and prints what the host does, so that the output can be
+// compared with the trace file.
+//
+// A Host runs a node's Raft replicas but performs no I/O. Each call to Host.Work instead returns
+// Effects: log records to sync, messages to send and snapshots to install. traceNode simulates the
+// disk and the network that carry them out. The embedded trace holds what all nodes share, namely
+// the clock, the messages in flight and the output.
 type traceNode struct {
 	*trace
 	id       int
@@ -31,7 +36,9 @@ type traceNode struct {
 	lines    []string // buffered output lines
 }
 
-// tracePartition is the Machine for a node's replica of one partition.
+// tracePartition is the state machine (Machine) of a node's replica of one partition. It applies
+// committed entries to a real key-value table. A snapshot of that state is held in memory as an
+// image.
 type tracePartition struct {
 	machine // embedded for its snapshot support
 	n       *traceNode
@@ -61,12 +68,15 @@ func (l *envelope) isVoteRequest() bool {
 	return l.m != nil && (l.m.GetType() == raftpb.MsgVote || l.m.GetType() == raftpb.MsgPreVote)
 }
 
-// host returns the node's Host and marks the node as the one that is currently running.
+// host returns the node's Host and marks the node as the one that is currently running, so that
+// trace.Read gives Raft this node's fixed election timeout.
 func (n *traceNode) host() *Host {
 	n.current = n
 	return n.h
 }
 
+// add starts a replica with the replicated state g and the keys in t. If campaign is set, the
+// replica starts an election without waiting for a timeout.
 func (n *traceNode) add(g *statemachine.Group, t *store.Table, hard HardState, campaign bool) {
 	p := &tracePartition{machine: machine{group: g, table: t}, n: n}
 	n.parts[g.ID()] = p
@@ -162,6 +172,8 @@ func (n *traceNode) receive(l *envelope) {
 	n.host().Receive(nodeID(l.from), &Message{Group: l.group, Raft: l.m, Round: l.round})
 }
 
+// install replaces a replica's state and keys with the snapshot that it has received, and reports
+// the completion to the host.
 func (n *traceNode) install(in Install) {
 	p := n.parts[in.Group]
 	img := p.arrived

@@ -7,9 +7,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 )
 
-// This file handles the two cases in which a replica leaves its group before a replacement has been
-// added: the replica is corrupt, or an administrator has asked to replace it. Both checks are
-// called from nextStep in mover.go.
+// When a replica moves, its replacement normally joins the Raft group first. This file handles the
+// two cases in which the old replica leaves first: it is corrupt, or an administrator has asked to
+// replace it.
+//
+// Both checks run on the group's leader, as part of choosing the next membership change (see
+// nextStep). The driver holds the inputs of that decision: st is the leader's Raft status, v
+// supplies what is known about the other nodes, and progress tracks each replica. A replica is
+// active if the leader has heard from it within an election timeout.
 
 // corruptReplica returns the ID of a replica that its node has reported as corrupt, provided that
 // the group can operate without it. It returns 0 if there is no such replica.
@@ -22,6 +27,8 @@ import (
 // If a majority of the voters are corrupt or unavailable, the group has no leader and no replica is
 // removed.
 func (d *driver) corruptReplica() (id uint64) {
+	// The rule applies only to partitions, and not to the meta group, which stores the cluster's
+	// metadata.
 	if d.v.Corrupt == nil || d.st.Group == metaGroup {
 		return 0
 	}
@@ -42,8 +49,9 @@ func (d *driver) corruptReplica() (id uint64) {
 	return id
 }
 
-// mayReplace reports whether the replica named by meta.ReplaceReplica can be removed now. Unlike a
-// corrupt replica, it still votes, so it is removed only while all other voters are available.
+// mayReplace reports whether the replica that an administrator has asked to replace
+// (meta.ReplaceReplica) can be removed now. Unlike a corrupt replica, it still votes, so it is
+// removed only while all other voters are active and none of them is loading a snapshot.
 func (d *driver) mayReplace(id uint64) bool {
 	voters := d.st.Conf.Voters
 	return slices.Contains(voters, id) && len(voters) > 1 && d.votersAreActive(id) && !d.voterIsLoading(id)

@@ -7,6 +7,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 )
 
+// A replica moves to a new node by joining its Raft group as a learner, which receives the log but
+// does not vote until it has caught up. This file lets the group's leader detect a learner that
+// will never catch up and would therefore stall the move forever. The moves are planned by the meta
+// group, the Raft group that stores the cluster's metadata.
+
 // defaultLearnerTimeout is the default for Mover.LearnerTimeout. It is usually long enough for a
 // restarted node to load its data. Removing a learner too early means that its data has to be sent
 // again.
@@ -26,6 +31,9 @@ const defaultLearnerTimeout = 15 * time.Second
 func (d *driver) lostLearner() uint64 {
 	var inactive uint64
 	for _, r := range d.st.Conf.Replicas() {
+		// A replica is active if it has responded to the leader within an election timeout. A
+		// candidate is a learner that is inactive although the target still lists it and other
+		// messages from its node are arriving (Heard).
 		inactiveLearner := r.Role == raftgroup.Learner && !d.progress[r.ID].Active
 		if d.st.Group != metaGroup && inactiveLearner && find(d.pl.Target, r.ID) != nil && d.v.Heard(r.Node) {
 			inactive = r.ID

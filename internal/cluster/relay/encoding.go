@@ -7,8 +7,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// This file encodes and decodes the two relay messages: the Report that a node sends to the relay,
-// and the Update that the relay sends back. The package comment shows their layout.
+// In a large cluster, nodes exchange their state through a single node, the relay. This file
+// encodes and decodes the two messages: the Report in which a node sends its own state to the
+// relay, and the Update in which the relay sends back the states that have changed. Integers are
+// little-endian.
+//
+//	report  source u64 | version u64 | state
+//	update  source u64 | from u64 | to u64 | count u32 | IDs of silent nodes | entries
+//	entry   node ID | boot u64 | length u32 | state
+//
+// The source identifies the relay's table of states. A report names the table version that its
+// sender has reached, and an update carries the changes between two versions. Silent nodes have
+// stopped reporting, and boot identifies a node's process, so that a restart can be detected.
 
 var le = binary.LittleEndian
 

@@ -5,6 +5,16 @@ import "slices"
 // This file implements the last phase of Place, which evens out the load after every partition has
 // been given its replicas. A node's share is the fractional number of replicas (or preferred
 // leaderships) that it would hold in a perfectly fair placement; see share.go.
+//
+// Nodes and partitions are identified by index, and pl.sets[p] lists the nodes that hold partition
+// p, with the preferred leader first. A node's account compares its count with its share. With a
+// share of 4.5, for example, the account is over at 6 or more and under at 3 or fewer. It can
+// accept an item (belowCeiling) at 4 or fewer, and give one up (spare) at 5 or more.
+//
+// A direct move is not always allowed. Suppose that node A is over and only node C can accept a
+// replica, but that moving any of A's replicas to C would put too many of that partition's replicas
+// in C's failure zone. A can still move one replica to B, while B moves a replica of another
+// partition to C. The balancer searches for such paths.
 
 // balance moves replicas until every node's replica count is between the floor and the ceiling of
 // its share.

@@ -2,8 +2,12 @@ package ring
 
 import "testing"
 
-// The test splits the last slot of partition 1 off into a new partition 4. Keeps must return false
-// for those two partitions, since their slots have changed, and true for all others.
+// Keeps tells a reader whether a partition owns the same hash slots in two versions of the slot
+// table. If it does not, the key may have moved during the read, and the value may be stale.
+//
+// The test divides the slots evenly among partitions 0 to 3, and then splits the last slot of
+// partition 1 off into a new partition 4. Keeps must return false for those two partitions and true
+// for all others.
 func TestSlot_ReadIsRejectedIfThePartitionHasSplit(t *testing.T) {
 	before := Even(4)
 	_, last := before.Range(1)

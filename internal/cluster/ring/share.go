@@ -39,9 +39,14 @@ type quota struct {
 // add up to total. The lo values must sum to at most total, and the hi values to at least total.
 //
 // Each round divides the remaining total among the claims that are still free, and compares the sum
-// of the amounts above hi with the sum of the amounts below lo. The claims on the side with the
-// larger sum can be proven to stay at their limit, so they are fixed there. There is therefore at
-// most one round per claim.
+// of the amounts above hi with the sum of the amounts below lo. If the first sum is larger,
+// clamping would leave part of the total unassigned, so λ can only grow and the claims above hi can
+// be fixed at that limit. In the opposite case λ can only shrink, and the claims below lo are
+// fixed. There is therefore at most one round per claim.
+//
+// For example, take a total of 12, the weights 1, 1 and 4, and hi = 6 for all claims. The first
+// round yields 2, 2 and 8, and fixes the last claim at 6. The second divides the remaining 6 into 3
+// and 3.
 func divide(total uint64, claims []quota) {
 	free := make([]*quota, len(claims))
 	for i := range claims {

@@ -1,8 +1,12 @@
 package ring
 
-// SlotSet is a coarse set of slots in which each bit represents 256 consecutive slots, so it may
-// include more slots than were added to it. Unlike a set of partitions, it keeps its meaning after
-// a split.
+// SlotSet summarizes a set of hash slots in a single word. A proxy uses it, for example, to record
+// which slots a client has written to. Each of the 64 bits represents 256 consecutive slots out of
+// 16384, so the set may include more slots than were added to it: slots 300 to 600 set bits 1 and
+// 2, which cover slots 256 to 767.
+//
+// A set of partition numbers would become outdated when a split moves slots to a new partition. A
+// SlotSet does not, because a key's slot never changes.
 type SlotSet uint64
 
 const (

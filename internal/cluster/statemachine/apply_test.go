@@ -7,13 +7,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// counter is a test group in which a single session increments keys.
+// counter is a test fixture in which one client increments keys in a partition. The client numbers
+// its writes within a session, and the group stores each result under that sequence number in order
+// to recognize a retry.
+//
+// The embedded groupWithTable pairs a Group with its key-value table. Its apply method applies an
+// entry at the next log index, with a timestamp of 1,000,000 ms plus that index, and passes the
+// results to a callback.
 type counter struct{ *groupWithTable }
 
 // incr applies an increment of key with the given sequence number, and returns its result.
 func (c counter) incr(key string, seq uint64) (r command.Result, err error) {
 	// A session ID starts with its creation time, here 1,000,000 ms to match the fixture's clock.
 	id := command.Session{ID: [16]byte{0, 0, 0, 0, 0, 15, 0x42, 0x40}, Seq: seq}
+	// Add 1 to the key, and set no expiration time (0).
 	entry := command.AppendIncr(command.BeginSession(nil, id), []byte(key), 1, 0)
 	err = c.apply(entry, command.SinkFunc(func(_ int, result *command.Result) { r = *result }))
 	return r, err
@@ -34,6 +41,9 @@ func TestApply_RetryGetsTheStoredResultAndChangesNothing(t *testing.T) {
 	}
 }
 
+// A write can reach the log after a split has moved its key to another partition. It must then be
+// rejected without creating a key or a session, so that the client can safely resend it to the new
+// owner.
 func TestApply_RejectedWriteOnlyConsumesItsIndex(t *testing.T) {
 	c := counter{newGroupWithTable(t)}
 	// Move slots 1 and up, which include the slot of "likes", to the new partition 5.

@@ -16,12 +16,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// This file encodes and decodes the state that a snapshot stores in addition to the keys and
-// values. All replicas must produce the same bytes for the same state, so maps are written in
-// sorted order.
+// This file encodes and decodes the state that a partition's snapshot stores in addition to the
+// keys and values:
+//
+//   - The Raft configuration.
+//   - The client sessions. Each holds the outcomes (stored results) of its unacknowledged writes,
+//     so that a retry is not executed twice.
+//   - The watches on keys and prefixes, with the changes recorded for them.
+//   - The slots that splits have moved to other partitions.
+//   - A summary of the log for clients that read it as a stream of changes.
+//   - The partition's state as a participant in two-phase commit.
+//
+// All replicas must produce the same bytes for the same state, so maps are written in sorted order.
+// Times are log times, meaning that they come from the timestamps of log entries rather than from a
+// local clock.
 
-// stateFormat is the first byte of a group's encoded state: version 1, with the high bit set.
-// Builds that predate timelines did not set that bit, so the states that they wrote are rejected.
+// stateFormat is the first byte of a group's encoded state: version 1, with the high bit set. Older
+// builds wrote a different layout without that bit, so their states are rejected.
 const stateFormat = 0x81
 
 var errState = errors.New("not a group's state")
@@ -143,9 +154,10 @@ func (d *decoder) watches() *watches {
 		}
 		all[i] = w
 	}
-	// Rebuild the queue in the order in which watches.record filled it. A stable sort is
-	// sufficient, because the watches that share a change are already in the order in which
-	// watchIndex.each visits them.
+	// The queue lists the changes of all watches from oldest to newest, and decides which change is
+	// evicted next, so it must be identical on all replicas. Rebuild it by sorting by log position.
+	// A stable sort is sufficient, because watches that share a change were encoded in the order in
+	// which they received it.
 	slices.SortStableFunc(queue, func(a, b queued) int {
 		return cmp.Or(cmp.Compare(a.at.Index, b.at.Index), cmp.Compare(a.at.Seen, b.at.Seen))
 	})
@@ -230,6 +242,7 @@ func (d *decoder) sessions() *Sessions {
 
 func (d *decoder) outcome() outcome {
 	o := outcome{seq: d.Number(), at: d.Signed()}
+	// A result has seven fields of at least one byte each.
 	for range d.Count(7) {
 		r := result{status: wire.Status(d.AtMost(math.MaxUint16))}
 		r.kind = command.ResultKind(d.Byte())

@@ -28,7 +28,9 @@ func checkAllocs(t *testing.T, limit int, fn func()) {
 // allocSlack is an allowance for unrelated allocations by the runtime and the fuzzer.
 const allocSlack = 256 << 10
 
-// sampleState returns an encoded state that has a configuration, sessions, watches and splits.
+// sampleState returns an encoded groupState, which is the part of a partition's snapshot other than
+// its keys. It has a Raft configuration, client sessions (which store the results of writes for
+// retries), watches and splits.
 func sampleState() []byte {
 	// Use a joint configuration with a learner, so that every field is encoded.
 	c := voters(4)
@@ -43,6 +45,8 @@ func sampleState() []byte {
 	// makes it unique.
 	for i := range byte(3) {
 		id := command.Session{ID: [16]byte{0, 0, 1, 0x99, 0, 0, 0, 0, i}, Seq: 1}
+		// Record a write of one op at the session's creation time, with no callback for its
+		// results. end completes the record.
 		record, execute := s.begin(id, id.CreatedAt(), 1, nil)
 		if execute && record != nil {
 			s.end()
@@ -51,8 +55,8 @@ func sampleState() []byte {
 	g := NewGroup(types.Table(), 1, State{})
 	tab := store.New(store.Options{Stripes: 1, Memory: store.NewMemory(0)})
 	defer tab.Close()
-	// Watch the key k and the empty prefix until log time 9, and write k so that both record a
-	// change.
+	// Watch the key k and the empty prefix (the second argument selects a prefix watch) until time
+	// 9, and write k so that both record a change.
 	for i, entry := range [][]byte{
 		watchEntry("k", false, 9), watchEntry("", true, 9), command.AppendPut(command.Begin(nil),
 			[]byte("k"), []byte("v"), command.PutOp{}),
@@ -61,6 +65,8 @@ func sampleState() []byte {
 			panic(err)
 		}
 	}
+	// The partition has split twice: slots from 12000 upward moved to partition 7, and then those
+	// from 9000 upward to partition 8. It now owns only slots below 9000.
 	state := groupState{conf: c, sessions: s, watches: g.watches,
 		movedSlots: movedSlots{9000, []command.Split{{At: 12000, Into: 7}, {At: 9000, Into: 8}}}}
 	return state.append(nil)
@@ -77,6 +83,9 @@ func FuzzState(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var s groupState
 		var err error
+		// A few input bytes can decode to a much larger struct, so allow a generous 256 bytes per
+		// input byte. What matters is that memory is proportional to the input's length, and not to
+		// a count that the input claims.
 		checkAllocs(t, allocSlack+256*len(b), func() { s, err = decodeState(b) })
 		if err != nil {
 			if !errors.Is(err, errState) {

@@ -7,9 +7,17 @@ import (
 )
 
 // This file removes lingering copies of deleted values. Besides the table, two parts of a group
-// hold copies of values: the replies stored for client retries (sessions.go) and the recorded
-// changes of watched keys (watches.go). Those copies end up in snapshots even after the keys have
-// been deleted. An entry built with command.AppendForget discards the old copies on all replicas.
+// hold copies of values, which end up in snapshots even after the keys have been deleted:
+//
+//   - A client session retains the reply to each unacknowledged write, called its outcome, in case
+//     the client retries. The reply to GETDEL, for example, contains the deleted value. The bytes
+//     of the reply are in outcome.extra.
+//   - A watch retains the recent changes to its keys, including old and new values. watches.queue
+//     has one element per change, oldest first, which points to the watch that holds it.
+//
+// An entry built with command.AppendForget discards the old copies on all replicas. Ages are
+// measured in log time, the replicated clock that the timestamps of log entries drive, so every
+// replica discards the same copies.
 
 // OldestCopy returns the log time of the oldest value copy that the group holds, or math.MaxInt64
 // if it holds none.

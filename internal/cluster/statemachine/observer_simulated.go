@@ -8,22 +8,28 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Observer is notified of every entry that any group in a simulation applies. See sim/world.
+// Observer lets a simulation test (see sim/world), which runs a whole cluster in one process under
+// the faketime build tag, inspect every log entry that any replica applies. Other builds use the
+// stubs in observer.go.
 type Observer interface {
-	// Applies is called before a group applies an entry to t. It returns a sink that receives the
-	// entry's results and must forward them to sink, unless sink is nil.
+	// Applies is called before the replica g applies an entry to its key-value table t. sink is the
+	// callback that receives the entry's results, and may be nil. Applies returns the callback to
+	// use instead, which lets the observer see the results. That callback must forward them to
+	// sink, unless sink is nil.
 	Applies(g *Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink) command.Sink
 	// Advances is called whenever a group marks an entry as applied, including entries that carry
 	// no data. conf is the group's new configuration, or nil if it has not changed.
 	Advances(g *Group, index, term uint64, conf *raftgroup.Configuration)
 }
 
+// simulated enables the calls to applies and advances in Group.Apply and Group.Advance.
 const simulated = true
 
 // SimObserver, if not nil, observes all groups. It exists only in simulation builds, and must be
 // set before the first node starts.
 var SimObserver Observer
 
+// applies and advances forward to SimObserver, if it is set.
 func applies(g *Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink) command.Sink {
 	if SimObserver == nil {
 		return sink

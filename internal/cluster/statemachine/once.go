@@ -6,10 +6,16 @@ import (
 )
 
 // This file deduplicates entries that combine writes from several client sessions (see
-// command.AppendOnce). Those writes are scripts and transactions that the leader executed in
-// sequence before it wrote the entry. If one of them turns out to be a retry, the ones after it
-// computed their results from the wrong state, so no part of the entry is executed. The leader then
-// looks up the retry's stored result with OutcomeAt and writes a new entry that omits it.
+// command.AppendOnce). A write is identified by a command.Session, which holds a session ID and a
+// sequence number. The group stores each write's result, its outcome, until the client acknowledges
+// it, so that a retry receives that result instead of being executed again.
+//
+// The combined writes are scripts and transactions that the leader executed in sequence before it
+// wrote the entry. If one of them turns out to be a retry, the ones after it computed their results
+// from the wrong state, so no part of the entry is executed. For example, if script A increments n
+// and script B then reads n, but A had already been executed, B has seen one increment too many.
+// The leader then looks up the retry's stored result with OutcomeAt and writes a new entry that
+// omits it.
 //
 // A write may name a predecessor (command.Session.After), which is an earlier write in its session
 // that must have been executed first.
@@ -33,8 +39,9 @@ func (s *Sessions) lookup(id command.Session, timestamp int64) (r command.Result
 		return expired, false
 	}
 	ses := s.byID[id.ID]
-	// An unknown session is new only if it was created after every evicted session. Otherwise it
-	// may have been evicted along with this write's result.
+	// lowWatermark is the latest creation time of any evicted session. An unknown session is new
+	// only if it was created after that. Otherwise it may have been evicted along with this write's
+	// result.
 	isNew = created > s.lowWatermark
 	if ses != nil {
 		if at, known := ses.search(id.Seq); known {
@@ -81,6 +88,7 @@ func checkedByLock(entry []byte) bool {
 	if command.HasOnce(entry) {
 		return true
 	}
+	// SWAPDB and the flush commands name no keys, and apply to every partition.
 	_, _, swaps := command.Swaps(entry)
 	_, flushes := command.Flushes(entry)
 	return (swaps || flushes) && command.HasSessions(entry)

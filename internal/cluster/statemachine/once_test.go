@@ -10,13 +10,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// Each entry in this test combines the writes of two scripts. An entry that mixes a new write with
-// a retry must not be executed, and must not record the new write.
+// The leader runs scripts before it logs them, and may combine the writes of several scripts in one
+// entry. For each script, command.AppendOnce adds its reply and its ID (a client session and a
+// sequence number). The group stores the reply under that ID, where OutcomeAt finds it if the
+// client retries.
+//
+// Each entry in this test combines two scripts. An entry that mixes a new write with a retry must
+// not be executed, and must not record the new write.
 func TestSession_EntryContainingARetryIsNotExecuted(t *testing.T) {
 	table := store.New(store.Options{})
 	defer table.Close()
 	g := NewGroup(types.Table(), 1, State{})
 	const now = 1_800_000_000_000
+	// write returns the ID of write seq. All writes share one session, whose ID starts with its
+	// creation time.
 	write := func(seq uint64) command.Session {
 		id := command.Session{Seq: seq}
 		binary.BigEndian.PutUint64(id.ID[:], now)

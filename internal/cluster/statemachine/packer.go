@@ -11,16 +11,25 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// EntryPacker implements raftgroup.Packer, which prepares a leader's proposals for the log. It
-// keeps their timestamps from decreasing, starts the leader's timeline, and combines small writes
-// into shared entries (see shared.go). It must be used only from the Raft loop.
+// EntryPacker implements raftgroup.Packer, which prepares a leader's proposals for the log. It has
+// three tasks:
+//
+//   - It keeps their timestamps from decreasing. The latest timestamp is the log time, the clock by
+//     which all replicas expire keys.
+//   - It builds a new leader's first entry, which records the leader's timeline (see
+//     PackerConfig.Timeline).
+//   - It combines small writes into one shared entry, of which they become the members, so that
+//     Raft's per-entry cost is paid only once (see shared.go).
+//
+// It must be used only from the goroutine that runs Raft.
 type EntryPacker struct {
 	config  PackerConfig
 	applier *command.Applier // used to extract the keys of proposals
 	logTime int64            // of the latest entry that is in the log or about to be appended
 }
 
-// PackerConfig configures an EntryPacker. The meta group needs only the first two fields.
+// PackerConfig configures an EntryPacker. The meta group, which stores the cluster's metadata
+// rather than keys, needs only the first two fields.
 type PackerConfig struct {
 	// LogTime returns the log time of the applied state, in Unix milliseconds. It is called each
 	// time the state has been loaded.
@@ -83,8 +92,9 @@ func (k *EntryPacker) FirstEntry() []byte {
 }
 
 // Classify tells package raftgroup, which treats entries as opaque bytes, which of a partition's
-// entries need special handling. Those are splits and the two-phase commit messages Prepare, Finish
-// and Fence (see package txn). It implements raftgroup.Options.Classify.
+// entries need special handling. Those are splits and the two-phase commit messages (see package
+// txn): Prepare locks a transaction's keys, Finish releases them, and Fence announces a new
+// coordinator. It implements raftgroup.Options.Classify.
 func Classify(entry []byte) raftgroup.Traits {
 	_, splits := command.SplitOf(entry)
 	message, isMessage := command.TransactionOf(entry)
@@ -93,8 +103,8 @@ func Classify(entry []byte) raftgroup.Traits {
 		// Locks also block reads, so a Finish or Fence must not wait for disk space. There can be
 		// only a few of them, because no new transaction is prepared while the disk is full.
 		Essential: isMessage && !txn.IsPrepare(message),
-		// The coordinator reads the keys for its next transaction from its local replica, which may
-		// be a follower.
+		// Urgent entries are sent to all followers without delay. The coordinator reads the keys
+		// for its next transaction from its local replica, which may be a follower.
 		Urgent: isMessage,
 		// A split must survive a crash because the meta group records it. A Fence must survive
 		// because partition 0 would otherwise not start transaction recovery.

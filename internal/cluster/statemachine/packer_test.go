@@ -11,8 +11,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// A follower learns of a log time that is ahead of its own clock, and then becomes leader. It must
-// raise the timestamps of its own proposals to that time.
+// The log time is the latest timestamp in a group's log, and all replicas expire keys by it. In
+// this test, a follower learns of a log time that is ahead of its own clock, and then becomes
+// leader. Its packer, which prepares proposals for the log, must raise their timestamps to that
+// time.
+//
+// newGated runs replica 1 of three with a real Group and packer, and the test plays the other
+// replicas. work lets the replica process its input, lead wins it an election, and ack makes
+// replica 2 acknowledge its log.
 func TestPacker_NewLeaderDoesNotMoveTheLogTimeBack(t *testing.T) {
 	const ahead = 1 << 40
 	for name, learn := range map[string]func(g *gatedReplica){
@@ -29,8 +35,9 @@ func TestPacker_NewLeaderDoesNotMoveTheLogTimeBack(t *testing.T) {
 			g.work()
 		},
 		"from a snapshot": func(g *gatedReplica) {
-			// Replica 2 sends a snapshot at index 50 and term 2. Replacing the group simulates
-			// loading it.
+			// Replica 2 sends a snapshot at index 50 and term 2. The numbers are the receiver, the
+			// sender, the sender's term, and the snapshot's index and term. Replacing the group
+			// simulates loading it.
 			g.host.SnapshotArrived(nodeID(2), testGroup, 1, 2, 2, 50, 2, voters(3))
 			g.work()
 			g.group = NewGroup(types.Table(), 1, State{Term: 2, Index: 50, Timestamp: ahead})
@@ -58,8 +65,10 @@ func TestPacker_NewLeaderDoesNotMoveTheLogTimeBack(t *testing.T) {
 func TestClassify_GivesTraitsOnlyToSplitsAndMessages(t *testing.T) {
 	g := newGated(t)
 	// Urgent entries are replicated to all followers without delay, Essential entries are accepted
-	// even if the disk is full, and Durable entries must survive a crash. See gatedReplica for the
-	// syntax of the lines.
+	// even if the disk is full, and Durable entries must survive a crash.
+	//
+	// g.entry builds an entry from a line of text. "set:a:1" is SET a 1, "1.1" is a transaction ID
+	// (the coordinator's epoch and a counter), and "fence 2" announces a new coordinator with epoch 2.
 	for line, want := range map[string]raftgroup.Traits{
 		"set:a:1":             {},
 		"prepare 1.1 set:a:1": {Urgent: true},

@@ -12,10 +12,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// This file encodes a group's two-phase commit state (see participant.go) for snapshots, so that a
-// replica restored from one still holds the prepared transaction and its locks.
+// This file encodes a group's two-phase commit state for snapshots, so that a replica restored from
+// one still holds the prepared transaction and its locks. That state has three parts:
+//
+//   - high is the highest transaction ID that the group has seen, and lets it reject late messages.
+//     An ID consists of the coordinator's epoch and a counter.
+//   - shared maps each other partition to the last committed transaction in which both took part.
+//     Recovery uses it to find outcomes.
+//   - prepared is the transaction, if any, that the group has voted to commit but not yet finished.
+//     It holds the locked keys, the writes to apply on commit, and the replies to store for client
+//     retries.
 
-// These flags describe the prepared transaction in an encoded participant.
+// These flags describe the prepared transaction in an encoded participant: whether there is one,
+// whether it locks every key in the partition against writers, and whether it blocks all readers
+// too.
 const (
 	flagPrepared   = 1
 	flagAllKeys    = 2
@@ -28,8 +38,9 @@ const (
 //	high | shared: partition, ID | flags u8 (0 if no transaction is prepared, which ends the encoding) |
 //	ID | participants | keys: key, written u8 | writes | replies | log time varint
 //
-// A snapshot's own timestamp is the table's time, which is frozen while a transaction is prepared.
-// The group's log time is therefore stored with the transaction.
+// logTime is the group's replicated clock. A snapshot's own timestamp normally equals it, but
+// stands still while a transaction is prepared, so that no locked key expires. The log time is
+// therefore stored with the transaction.
 func (s *participant) append(dst []byte, logTime int64) []byte {
 	dst = binary.AppendUvarint(appendID(dst, s.high), uint64(len(s.shared)))
 	for _, partition := range slices.Sorted(maps.Keys(s.shared)) {

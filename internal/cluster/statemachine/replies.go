@@ -11,16 +11,24 @@ import (
 )
 
 // This file limits the memory used by the replies that a group stores for retries (see
-// docs/decisions/0048). A reply may hold the only copy of a popped element, so a write whose reply
-// would not fit is rejected without being executed.
+// docs/decisions/0048). Each client has a session, in which it numbers its writes. The session
+// holds an outcome, which contains the reply, for every write that the client has not acknowledged
+// yet. A reply may hold the only copy of a popped element, so a write whose reply would not fit is
+// rejected with Busy, without being executed.
 //
 // Replies are divided into size classes, each with a budget per session and per group. A reply is
 // normally freed when its client acknowledges it. If a budget is exhausted, reclaim also evicts
 // replies, but only those older than ProtectedMs, so that a client has time to retry.
 //
-// The rules depend only on the log, so that all replicas make the same decisions. For the same
-// reason, changing any constant in this file requires a new version of the peer protocol. Node-wide
-// limits are carried in each entry (see command.ReplyBudget).
+// For example, with a 4 MiB budget for large replies, each session may use 1 MiB. A client that
+// pops a 2 MiB element is still served, because the last reply may overshoot the budget. Until it
+// acknowledges that reply, its later writes with large replies are rejected, while those with small
+// replies succeed.
+//
+// The rules depend only on the log, so that all replicas make the same decisions. Times are
+// therefore log times, which come from the timestamps of entries, and node-wide limits are carried
+// in each entry (see command.ReplyBudget). For the same reason, changing any constant in this file
+// requires a new version of the peer protocol.
 
 // sizeClass groups replies by size. Each class has its own budget, so that large replies cannot
 // crowd out small ones.

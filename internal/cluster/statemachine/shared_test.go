@@ -17,7 +17,18 @@ import (
 )
 
 // These tests cover shared entries, in which the leader packs several writes (the members) into one
-// log entry. See shared.go for the rules, and gatedReplica for the syntax of the writes.
+// log entry to save Raft's per-entry cost. A key's version is the index of the entry that wrote it,
+// so members from different clients must not use the same key.
+//
+// The fixture, gatedReplica, runs replica 1 of three with a real Group. lead elects it, work lets
+// it process its input, and ack makes a follower acknowledge its log. Writes are given as text:
+//
+//	set:a:1              SET a 1
+//	incr:a @x            INCR a, sent on the ordered stream (connection) x
+//	incr:a session=3     write 3 of a client session; a repeated number is a retry
+//	incr:a session=3>2   the same, but executed only if its predecessor, write 2, was
+//
+// Tests that need no leader call Group.Apply(table, index, term, entry, callback) directly.
 
 // newSharingLeader returns a leader that packs its writes into shared entries.
 func newSharingLeader(t *testing.T) *gatedReplica {

@@ -11,10 +11,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// This file applies splits. A split is a log entry that transfers a partition's slots, from slot At
-// upward, to the new partition Into. Applying it creates the new partition's Group, which the
-// caller collects with Fork. From then on, this group rejects writes to the moved keys with
-// ErrMoved.
+// This file applies splits. A partition owns a contiguous range of hash slots, and a split is a log
+// entry that transfers the slots from At upward to the new partition Into. For example, if a
+// partition owns slots 0 to 8191, the split {At: 4096, Into: 5} leaves it with 0 to 4095 and gives
+// 4096 to 8191 to partition 5.
+//
+// Applying the entry creates the new partition's Group, which the caller collects with Fork. A
+// group's ID is its partition number plus one. From then on, this group rejects writes to the moved
+// keys with ErrMoved. The split is also recorded in logSummary, so that clients that follow the
+// partition's changes learn of the new partition.
 
 // movedSlots describes the slots that splits have moved to other groups. A split always takes the
 // upper end of a partition, so all slots from end onward belong to other groups. There is no need

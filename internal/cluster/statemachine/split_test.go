@@ -30,6 +30,8 @@ func newGroupWithTable(t *testing.T) *groupWithTable {
 	return d
 }
 
+// apply applies entry at the next log index, in term 3, and passes its results to sink, which may
+// be nil.
 func (d *groupWithTable) apply(entry []byte, sink command.Sink) error {
 	d.index++
 	command.SetTimestamp(entry, 1_000_000+int64(d.index))
@@ -40,6 +42,7 @@ func put(key string) []byte {
 	return command.AppendPut(command.Begin(nil), []byte(key), []byte("v"), command.PutOp{})
 }
 
+// split returns an entry that moves the slots from at upward to the new partition into.
 func split(at uint16, into int) []byte {
 	return command.AppendSplit(command.Begin(nil), command.Split{At: at, Into: into})
 }
@@ -152,6 +155,8 @@ func TestSplit_InvalidSplitHasNoEffect(t *testing.T) {
 	}
 }
 
+// A group stores the result of each write under the client's session ID and sequence number. The
+// new group must inherit those results, because a retry of a write to a moved key is sent there.
 func TestSplit_NewGroupDeduplicatesRetries(t *testing.T) {
 	d := newGroupWithTable(t)
 	// A session ID starts with its creation time, here 1,000,000 ms to match the fixture's clock.
@@ -179,6 +184,9 @@ func TestSplit_NewGroupDeduplicatesRetries(t *testing.T) {
 	}
 }
 
+// Keys with a watched prefix can end up in either partition. The parent must report the split as a
+// change, and the new group must continue the watch from the next index. The arguments of Changes
+// are the key, whether it is a prefix, the starting position and a limit in bytes.
 func TestSplit_PrefixWatchContinuesInBothPartitions(t *testing.T) {
 	d := newGroupWithTable(t)
 	entry := split(max(low, high), 5)

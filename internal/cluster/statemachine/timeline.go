@@ -7,13 +7,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
-// This file maintains a summary of the group's change log: its timeline history, its splits, and
-// the index of its last change. The summary lets a change log reader resume without consulting the
-// log files.
+// This file maintains a summary of the group's change log, which is its Raft log as seen by clients
+// that follow the changes to its keys. The summary holds the timeline history, the splits, and the
+// index of the last change, and lets such a reader resume without consulting the log files.
 //
-// A timeline identifies the process that wrote a range of entries. Readers need it because log
-// indexes are reused when a cluster is restarted from an older copy of its files, so an index alone
-// does not identify an entry. See the package comment and docs/decisions/0085.
+// An index alone does not identify an entry. If a reader has reached index 100 and the cluster is
+// restarted from a copy of its files that ends at 80, new writes reuse the indexes 81 to 100. The
+// Raft term does not help, because the restored cluster may reuse terms too. A reader's position
+// therefore also names a timeline, the random ID of the leader process that wrote the entry. The
+// history is a list of branches, each of which records the index at which a timeline began:
+//
+//	before the restart   A from 1
+//	after the restart    A from 1, then the new leader's timelines from 81
+//
+// Timeline A now ends at index 80, so the position (A, 100) is rejected instead of silently
+// skipping 20 writes. See docs/decisions/0085.
 
 // newLogSummary returns the summary for a group whose entries up to and including index are
 // unknown.

@@ -6,8 +6,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// WriteWaiter is notified of the outcome of a proposed write. It receives the results of the
-// write's ops before Done is called.
+// WriteWaiter is notified of the outcome of a write that has been proposed to Raft. A write
+// consists of one or more ops (operations such as a put). When its log entry is applied, the waiter
+// receives one call to Result per op, followed by Done. If the write is rejected or its outcome is
+// unknown, it receives Failed instead of Done.
 type WriteWaiter interface {
 	raftgroup.Waiter
 	command.Sink
@@ -22,8 +24,10 @@ type EarlyWaiter interface {
 	AckedByLeader()
 }
 
-// AckEarly implements raftgroup.Proposal.Early for an unconditional put, whose result is known
-// before it is applied. w must be an EarlyWaiter.
+// AckEarly completes a write without waiting for a quorum, which trades durability for latency. It
+// implements raftgroup.Proposal.Early for an unconditional put, whose result is known before it is
+// applied: the put succeeds, and the key's new version is the entry's log index. w must be an
+// EarlyWaiter.
 func AckEarly(w raftgroup.Waiter, index uint64) {
 	early := w.(EarlyWaiter)
 	early.AckedByLeader()
@@ -31,15 +35,17 @@ func AckEarly(w raftgroup.Waiter, index uint64) {
 	early.Done()
 }
 
-// StreamWaiter is a WriteWaiter whose entry belongs to an ordered stream, and must not overtake
-// earlier entries in that stream.
+// StreamWaiter is a WriteWaiter whose entry belongs to an ordered stream, such as the commands
+// pipelined on one connection. If the leader delays an entry because a transaction has locked its
+// key, later entries in the same stream must not overtake it.
 type StreamWaiter interface {
 	WriteWaiter
 	// Stream returns a comparable value that identifies the stream, such as the client's
 	// connection. It returns nil if the entry has no ordering requirement.
 	Stream() any
-	// MayShare reports whether the entry may be a member of a shared entry (see shared.go), and
-	// whether it may share a key's version with other writes in its pipeline. An entry can be a
-	// member only if all of its ops name their keys.
+	// MayShare reports whether the leader may pack the write into one log entry with other writes
+	// (see shared.go), which requires that all of its ops name their keys. Packed writes have the
+	// same log index and therefore give their keys the same version. The second result reports
+	// whether that is acceptable when another write from the same client uses the same key.
 	MayShare() (entry, version bool)
 }

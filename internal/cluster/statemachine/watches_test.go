@@ -18,7 +18,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// watchReplica is a test replica, consisting of a group and its table.
+// watchReplica is a test replica, consisting of a group and its key-value table.
+//
+// A watch makes the group record the changes to a key or prefix, so that a client can fetch them
+// from any replica with Changes(key, isPrefix, from, maxBytes). A position such as from consists of
+// a log index and a count of changes within that entry. Times are log times, which come from the
+// timestamps of the applied entries.
 type watchReplica struct {
 	g   *Group
 	tab *store.Table
@@ -31,8 +36,9 @@ func (w *watchReplica) apply(t rapid.TB, index uint64, entry []byte) {
 	}
 }
 
-// sweep removes expired keys in the same way as the node's sweeper. It returns the expired keys
-// that it skipped because they are watched.
+// sweep removes expired keys in the same way as the node's background sweeper. It skips and returns
+// the watched ones. All replicas must see those expire at the same index, so the leader deletes
+// them with a log entry instead.
 func (w *watchReplica) sweep() [][]byte {
 	limit := store.SweepLimit{Version: math.MaxUint64, Time: w.g.State().Timestamp, Keep: w.g.Watched()}
 	return w.tab.SweepUntil(limit, w.g.State().Timestamp, 1000).Kept
@@ -125,6 +131,8 @@ func TestWatch_AllReplicasRecordTheSameChanges(t *testing.T) {
 			now += rapid.Int64Range(0, 20).Draw(t, "passes")
 			switch rapid.IntRange(0, 12).Draw(t, "event") {
 			case 0: // the leader deletes the expired watched keys
+				// IfVersion with version 0 requires the key to be absent, which an expired key is,
+				// so the deletion cannot remove a live key.
 				if kept := replicas[0].sweep(); len(kept) > 0 {
 					entry := command.Begin(nil)
 					for _, key := range kept {

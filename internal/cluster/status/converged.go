@@ -8,9 +8,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file determines from a status report whether the cluster has finished rebalancing.
+
 // Converged returns nil if the cluster has no further changes planned, meaning that all replicas
-// are in place and every partition is led by its preferred leader, the first node in its Target.
-// Otherwise it returns an error that describes one of the outstanding changes.
+// are in place and every partition is led by its preferred leader. Otherwise it returns an error
+// that describes one of the outstanding changes.
+//
+// Each partition of the key space is a Raft group. Its Replicas field lists the nodes that host it
+// now, and its Target field lists the nodes that should host it, with the preferred leader first.
 func Converged(st *wire.ClusterStatus) error {
 	if err := ReplicasPlaced(st); err != nil {
 		return err
@@ -27,8 +32,12 @@ func Converged(st *wire.ClusterStatus) error {
 	return nil
 }
 
-// ReplicasPlaced is like [Converged], but ignores partition leaders. It returns nil if no move or
-// split is running or planned, and every partition has all of its voters on active nodes.
+// ReplicasPlaced is like [Converged], but ignores partition leaders. It returns nil if no move (of
+// a replica to another node) or split (of a partition in two) is running or planned, and every
+// partition has all of its voters on active nodes, which are neither down, draining nor removed.
+//
+// It also requires a leader in the meta group, the Raft group that stores the membership and
+// replica placement, and that no node reports a problem with its user accounts.
 func ReplicasPlaced(st *wire.ClusterStatus) error {
 	if st.Meta.Leader == "" {
 		return errors.New("the meta group has no leader")

@@ -92,11 +92,17 @@ func (h *Health) note(format string, args ...any) {
 	h.Notes = append(h.Notes, fmt.Sprintf(format, args...))
 }
 
-// Evaluate determines the health of a cluster from its status.
+// Evaluate determines the health of a cluster from its status. It examines the nodes, the
+// partitions of the key space (each of which is a Raft group), and the meta group, the Raft group
+// that stores the membership and settings.
+//
+// Each check method adds reasons, problems or notes, and the verdict is that of the worst reason.
+// The note methods add only notes.
 func Evaluate(st *wire.ClusterStatus) Health {
 	var h Health
 	v := New(st)
 	h.Fragile = min(st.Replicas, v.Members()) < safeVoters
+	// Forming is nonzero while a new cluster is still waiting for its initial voters.
 	if st.Forming > 0 {
 		h.addReason(Unavailable, "%s", wire.FormingText(st.Forming))
 	}
@@ -161,7 +167,9 @@ func (h *Health) addWriteRejections(node string, causes map[string]string) {
 	}
 }
 
-// checkRecoveryFeatures reports problems that make undo, the archive or the standby unusable.
+// checkRecoveryFeatures reports problems that make a recovery feature unusable. Undo restores keys
+// to an earlier time, the archive is a continuously updated copy of the data outside the cluster,
+// and a standby is a read-only cluster that follows another one.
 func (h *Health) checkRecoveryFeatures(st *wire.ClusterStatus) {
 	add := func(feature, problem string) {
 		if problem != "" {
@@ -185,6 +193,8 @@ func (h *Health) checkRecoveryFeatures(st *wire.ClusterStatus) {
 func (h *Health) checkPartitions(v *View) {
 	var leaderless, minority, belowMinimum, underReplicated, behind []int
 	for _, p := range v.Status.Partitions {
+		// c counts the partition's voters: live ones are intact and on a running node, current ones
+		// are also up to date, and desired is how many there should be.
 		c := v.replicas(&p)
 		switch {
 		case c.live < c.majority:

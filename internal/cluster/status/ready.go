@@ -7,6 +7,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file implements the readiness check that an orchestrator, such as Kubernetes, uses to pace a
+// rolling restart. It examines every partition, each of which is a Raft group, as well as the meta
+// group, the Raft group that stores the cluster's membership.
+//
+// In a partition's status, Voters lists the nodes that vote now, and Target lists the nodes that
+// should host a replica. A move transfers a replica to another node in order to bring the two into
+// agreement.
+
 // WhyNotReady explains why the node that produced the status is not ready yet, or returns "" if the
 // node holds all the replicas that it should. An orchestrator stops the next node as soon as this
 // one is ready, so readiness means that this node can cover for another one.
@@ -20,10 +28,12 @@ import (
 // power failure, because it cannot help such a partition.
 func (v *View) WhyNotReady(joined bool) string {
 	st := v.Status
+	// Forming is nonzero while a new cluster is still waiting for its initial voters.
 	if st.Forming > 0 {
 		return wire.FormingText(st.Forming)
 	}
 	self := v.Node(st.Node)
+	// A node that is unknown, draining or removed has no replicas to wait for.
 	if self == nil || !MayHold(self) {
 		return ""
 	}
@@ -37,6 +47,8 @@ func (v *View) WhyNotReady(joined bool) string {
 		candidates = slices.Clone(st.Meta.Voters)
 	}
 	for _, p := range st.Partitions {
+		// A voter is awaited if the partition cannot elect a leader without seeing its log, because
+		// the other replicas may have lost the latest writes in a power failure.
 		isAwaited := func(voter string) bool { return v.Down(voter) && v.needsLogOf(&p, voter) }
 		if c := v.replicas(&p); c.live < c.majority || slices.ContainsFunc(p.Voters, isAwaited) {
 			continue

@@ -7,8 +7,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// checkVerification reports replicas whose data has diverged, and replicas that the last
-// consistency check could not compare.
+// This file reports the results of the cluster's consistency check. In that check, all replicas of
+// a partition hash their data at the same Raft log index, so the hashes must be equal. A
+// partition's Verification field lists the nodes whose hash disagreed with the majority (Differing)
+// and those that did not report a hash (Unchecked).
+
+// checkVerification marks the cluster as degraded if any replica has diverged. A replica that could
+// not be compared is not known to be wrong, so it results only in an informational note.
 func (h *Health) checkVerification(v *View) {
 	var incomplete []int
 	for _, p := range v.Status.Partitions {
@@ -35,6 +40,7 @@ func (v *View) ReplicaDifference(p *wire.PartitionStatus) string {
 	switch {
 	case len(names) == 0:
 		return ""
+	// Any of the listed replicas could be the correct one, so don't recommend one for replacement.
 	case p.Verification.NoMajority:
 		return fmt.Sprintf("the replicas of partition %d differ, and no majority agrees (%s): "+
 			"see vega-client cluster replace --help", p.Number, list)

@@ -9,6 +9,11 @@ import (
 )
 
 // View wraps a cluster status with an index of its nodes by ID, and provides queries on it.
+//
+// The status lists the nodes and the partitions of the key space. Each partition is a Raft group,
+// whose Replicas are its current members (voters and learners), and whose Target lists the nodes
+// that should host it once all moves have finished. The queries combine the two lists: whether a
+// replica is usable, for example, depends on the state of its node.
 type View struct {
 	Status *wire.ClusterStatus
 	nodes  map[string]*wire.NodeStatus
@@ -45,7 +50,8 @@ func (v *View) Down(node string) bool {
 }
 
 // Corrupt reports whether a node's replica of a partition is unusable, either because it is corrupt
-// and awaiting replacement or because it has halted.
+// and awaiting replacement or because it has halted after finding that its log contradicts the
+// leader's.
 func (v *View) Corrupt(partition int, node string) bool {
 	n := v.nodes[node]
 	return n != nil && (slices.Contains(n.Corrupt, partition) || slices.Contains(n.Halted, partition))
@@ -89,7 +95,7 @@ type replicaCounts struct {
 // replicas counts the voters of a partition by state. Learners are ignored.
 func (v *View) replicas(p *wire.PartitionStatus) replicaCounts {
 	// A target changes by one replica at a time, so also take the final number of replicas into
-	// account.
+	// account. That is the configured number, or the number of eligible nodes if there are fewer.
 	c := replicaCounts{desired: max(len(p.Target), min(v.Status.Replicas, v.Members()))}
 	for _, r := range p.Replicas {
 		if r.Role == wire.ReplicaLearner {
@@ -134,7 +140,9 @@ func (v *View) isCurrent(p *wire.PartitionStatus, r *wire.ReplicaStatus) bool {
 		return false // a leader running release 0.3.0 does not report this
 	}
 	if n := v.nodes[r.Node]; n != nil && slices.Contains(n.Recovering, p.Number) {
-		return false // its leader may still count entries that it has lost
+		// The replica is recovering from a power failure, so its leader may still count entries
+		// that it has lost.
+		return false
 	}
 	// Match is the last log index known to be on the replica. State is the leader's Raft progress
 	// state for it, in which "replicate" means that entries are being streamed. A replica with no
@@ -150,7 +158,9 @@ func (v *View) hasTooFewVoters(voters []string, desired int) bool {
 }
 
 // PartitionState returns a short description of a partition's state, along with the corresponding
-// verdict. If several descriptions apply, it returns the most serious one.
+// verdict. If several descriptions apply, it returns the most serious one. For example, a partition
+// with three voters is "2 of 3 replicas" (Degraded) if one follower is down, and "no majority: 1 of
+// 3" (Unavailable) if both are.
 func (v *View) PartitionState(p *wire.PartitionStatus) (string, Verdict) {
 	c := v.replicas(p)
 	switch {
@@ -158,6 +168,7 @@ func (v *View) PartitionState(p *wire.PartitionStatus) (string, Verdict) {
 		return fmt.Sprintf("no majority: %d of %d", c.live, c.voters), Unavailable
 	case p.Leader == "" || v.Down(p.Leader):
 		return "no leader", Unavailable
+	// Forming is nonzero while a new cluster is still waiting for its initial voters.
 	case v.Status.Forming > 0 || c.voters < v.Status.MinReplicas:
 		return "too few replicas for writes", Unavailable
 	case slices.ContainsFunc(v.Status.Nodes, func(n wire.NodeStatus) bool {
@@ -205,7 +216,7 @@ func (v *View) replicaVerdict(c replicaCounts) Verdict {
 	return Healthy
 }
 
-// Slots formats the slot range of a partition.
+// Slots formats the range of hash slots that a partition owns, such as "0–8191".
 func Slots(p *wire.PartitionStatus) string { return fmt.Sprintf("%d–%d", p.Slots[0], p.Slots[1]) }
 
 // HasReplica reports whether a node holds a replica of a partition.

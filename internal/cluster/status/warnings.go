@@ -9,6 +9,12 @@ import (
 
 // Warnings returns the consequences that an administrator should be told about before request r is
 // executed, one sentence per warning.
+//
+// It covers the requests that move replicas between nodes: draining a node (moving all of its
+// replicas elsewhere), removing a node, and rebalancing. A forced removal (r.Force) does not wait
+// for the node's replicas to move, so it can cost a partition its Raft majority. For example,
+// removing one of three nodes, with three replicas configured, yields "without it the cluster has 2
+// nodes: each partition will have 2 replicas instead of 3".
 func (v *View) Warnings(r *wire.AdminRequest) (warnings []string) {
 	warn := func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }
 	nodeLeaves := r.Op == wire.AdminDrain || r.Op == wire.AdminRemove
@@ -19,6 +25,8 @@ func (v *View) Warnings(r *wire.AdminRequest) (warnings []string) {
 		}
 	}
 	if n := v.Node(r.Node); nodeLeaves && n != nil {
+		// Members counts the nodes that are eligible to hold replicas. It already excludes n if n
+		// is draining or removed, which is when MayHold returns false.
 		remaining := v.Members()
 		if MayHold(n) {
 			remaining--
@@ -28,7 +36,8 @@ func (v *View) Warnings(r *wire.AdminRequest) (warnings []string) {
 				CountOf(remaining, "node"), CountOf(remaining, "replica"), v.Status.Replicas)
 		}
 	}
-	// Pausing placement does not delay a forced removal.
+	// An administrator can pause placement, which suspends all replica moves. This does not delay a
+	// forced removal.
 	movesReplicas := nodeLeaves || r.Op == wire.AdminRebalance
 	if v.Status.Paused && movesReplicas && !r.Force {
 		warn("placement is paused: nothing will move until you run vega-client cluster resume")
@@ -41,6 +50,8 @@ func (v *View) Warnings(r *wire.AdminRequest) (warnings []string) {
 func (v *View) lostWith(node string) []int {
 	var lost []int
 	for _, p := range v.Status.Partitions {
+		// c.live is the number of intact voters on running nodes, and c.majority is the quorum
+		// size.
 		c := v.replicas(&p)
 		// A node that is down has already been excluded from the live count.
 		if slices.Contains(votersOf(&p), node) && !v.Down(node) {

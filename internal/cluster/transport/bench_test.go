@@ -8,6 +8,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
+// This file measures the cost of sending frames (one-way messages) from node a to node z.
+// startNode(t, book, n) starts a real transport for node n on a loopback port, and registers it in
+// an address book that the nodes share. z.frames installs the function that z calls for each
+// incoming frame.
+
 // BenchmarkSend measures the path of a frame from Send to the receiver's Handler over the loopback
 // interface.
 func BenchmarkSend(b *testing.B) {
@@ -28,7 +33,8 @@ func BenchmarkSend(b *testing.B) {
 			b.SetBytes(int64(size))
 			b.ReportAllocs()
 			for b.Loop() {
-				// Spin until at most 8 MiB is in flight and the frame has been queued.
+				// Spin until at most 8 MiB is in flight and the frame has been queued. Send drops
+				// frames instead of blocking, so the benchmark has to apply its own backpressure.
 				for sent-(received.Load()-before) > int64(8<<20/size) || !a.Send(z.id, frame) {
 				}
 				sent++
@@ -37,6 +43,8 @@ func BenchmarkSend(b *testing.B) {
 	}
 }
 
+// Once a connection is open, both sides reuse their buffers, so a frame must not cause an
+// allocation. Each send waits for its frame to arrive, which keeps the queue from growing.
 func TestSend_DoesNotAllocateInSteadyState(t *testing.T) {
 	b := newAddrBook()
 	a := startNode(t, b, 1)

@@ -18,10 +18,14 @@ import (
 )
 
 // These tests exchange frames (one-way, best-effort messages) between real transports over the
-// loopback interface. By convention, a is the sending node and z is the receiving node. Each node
-// records its Handler calls as strings: "1 up 2" means that node 1 connected with boot ID 2, "1:
-// text" is a frame from it, and "1 down" is its disconnection. Node "ee" is a raw connection driven
-// by the test. See harness_test.go.
+// loopback interface. startNode(t, b, n, options...) starts node n and registers it in the address
+// book b. By convention, a is the sending node and z is the receiving node.
+//
+// Each node records its Handler calls as strings: "1 up 2" means that node 1 connected with boot ID
+// 2 (which identifies its process), "1: text" is a frame from it, and "1 down" is its
+// disconnection. z.waitFor(t, event, n) waits until an event has occurred n times, and z.frames
+// replaces the recording of frames with a callback. sendUntilReceived resends a frame until it has
+// been recorded. Node "ee" is a raw connection driven by the test.
 
 func TestFrames_ArriveIntactAndInOrder(t *testing.T) {
 	b := newAddrBook()

@@ -7,6 +7,12 @@ import (
 
 // Limits bounds the memory that a node uses for its peers and the time that it waits for them. A
 // zero field selects the default value.
+//
+// The limits cover three kinds of traffic. A frame is a one-way message, such as a Raft message,
+// which waits in a per-peer queue and is dropped if the queue is full. A call is a request followed
+// by a reply, and a snapshot is a stream of any length. A non-member is a node that has not joined
+// the cluster yet, and may only make calls. Every connection begins with a handshake, in which the
+// nodes identify themselves with hello messages.
 type Limits struct {
 	FrameBytes         int // maximum frame size; default 65 MiB
 	QueueBytes         int // maximum data queued or in flight per connected peer; default 64 MiB

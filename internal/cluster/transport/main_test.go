@@ -8,9 +8,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// TestMain fails the run if any test leaks a goroutine.
+// TestMain runs the package's tests, and fails the run if any goroutine is left afterward. This
+// checks the guarantee that Transport.Close waits for all of the transport's goroutines to exit.
 func TestMain(m *testing.M) {
-	// Let parallel tests overlap even on a machine with few CPUs.
+	// Allow at least 8 parallel tests at a time. The default is the number of CPUs, which is too
+	// low for tests that spend most of their time waiting for network timeouts.
 	suite.SetParallelism(8)
 	goleak.VerifyTestMain(m)
 }

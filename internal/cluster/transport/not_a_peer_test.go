@@ -10,6 +10,11 @@ import (
 	"time"
 )
 
+// This file tests the diagnosis that an operator gets after configuring the wrong address for a
+// peer. A node's peer port is the port on which it accepts other nodes. If a server does not
+// respond to the handshake, the dialer sends a blank line to provoke a response, and guesses the
+// protocol from its first five bytes.
+
 // startFakeServer starts a server that calls respond for each connection, and returns its address.
 // The server stops when the test ends.
 func startFakeServer(t *testing.T, respond func(c net.Conn)) (addr string) {
@@ -53,6 +58,9 @@ func readUntilBlankLine(c net.Conn) {
 // produce that error.
 func TestDial_RecognizesServersThatAreNotPeerPorts(t *testing.T) {
 	t.Parallel()
+	// Start a real transport as node 1. Its handshake timeout is short because several cases have
+	// to wait for it. The calls below never get past the handshake, so their kind (1) and body
+	// (nil) are irrelevant.
 	a := startNode(t, newAddrBook(), 1, func(o *Options) { o.Limits.Handshake = 300 * time.Millisecond })
 	for name, test := range map[string]struct {
 		respond func(c net.Conn)

@@ -138,8 +138,10 @@ func (p *peer) discard(q *queue) bool {
 	return frames > 0
 }
 
-// discardEndedEpoch empties the queue if it may hold frames from an epoch that has ended; see
-// Options.Epoch.
+// discardEndedEpoch empties the queue if it may hold frames from an epoch that has ended. An epoch
+// is a context supplied by Options.Epoch, which the layer above cancels to withdraw the frames that
+// it has queued so far. A node does so when it discovers that it has been working with an expired
+// set of users.
 func (p *peer) discardEndedEpoch() {
 	if p.epoch == nil || p.epoch.Err() == nil {
 		return
@@ -209,9 +211,10 @@ func (p *peer) stream(ctx context.Context, c *conn, q *queue) error {
 	return cmp.Or(writeErr, readErr)
 }
 
-// write sends the greeting, followed by the frames in q as they are added, and a keepalive whenever
-// the connection has been quiet for too long. It returns nil when stop is closed, and errUnused
-// when the main connection is no longer needed.
+// write sends the greeting (an optional first frame supplied by Options.Greeting), followed by the
+// frames in q as they are added, and a keepalive whenever the connection has been quiet for too
+// long. It returns nil when stop is closed, and errUnused when the main connection has had no
+// frames to send for Limits.Unused.
 func (p *peer) write(c *conn, q *queue, stop <-chan struct{}) error {
 	var greeting []byte // an empty greeting is sent as a keepalive
 	if p.t.options.Greeting != nil {

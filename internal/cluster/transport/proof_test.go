@@ -17,8 +17,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// These tests cover authentication with the shared cluster secret (see proof.go). By convention,
-// node a dials and node z listens.
+// These tests cover authentication with the shared cluster secret. Both sides of a connection send
+// a random nonce, and then follow each handshake message, request and reply with a tag: an HMAC
+// keyed by the secret and both nonces (see proof.go).
+//
+// startNode(t, b, n, options...) starts a real transport for node n on a loopback port, and
+// registers it in the address book b. By convention, node a dials and node z listens. z.calls and
+// z.snapshots install z's handlers for requests and snapshot streams, and z.all returns the
+// connections and frames (one-way messages) that z has seen. The 1 passed to Call and CallNode is
+// an arbitrary request kind.
 
 // withSecret configures a secret in which every byte is fill. If fill is 0, the node has no secret.
 func withSecret(fill byte) func(*Options) {

@@ -9,8 +9,14 @@ import (
 )
 
 // This file implements the receiving side of a peer's main connection, which carries its ordinary
-// frames (see urgent.go for the other kind). A boot ID identifies one run of the peer's process,
-// which allows a replaced process to be told apart from its successor.
+// frames: one-way messages such as Raft appends. (Urgent frames, such as heartbeats, have a second
+// connection; see urgent.go.) The Handler is the layer above the transport. It is told when the
+// connection opens (PeerUp) and closes (PeerDown), and receives the frames in between.
+//
+// Two processes can present the same node ID, after a restart or if a data directory was copied.
+// Each process therefore sends a random boot ID in its hello, the first handshake message. When the
+// first frame from a new boot ID arrives, confirmBoot marks the previous process as stale, and its
+// connections are rejected from then on.
 
 // errReplaced closes the connection of a process that a newer process has replaced. If the old
 // process dials again, it is rejected with DuplicateID.
@@ -60,7 +66,9 @@ func (c *conn) receiveAll(loop func(c *conn, boot uint64) error, boot uint64) (e
 	return err
 }
 
-// checkGreeting validates the first frame of a connection; see Options.Greeting.
+// checkGreeting passes the greeting, which is the first frame of a connection, to
+// Options.CheckGreeting. Nodes use it to detect a peer that was rolled back to an old copy of its
+// data directory. An empty frame means that the peer has no greeting.
 func (p *peer) checkGreeting(boot uint64, frame []byte) error {
 	switch {
 	case len(frame) == 0 || p.t.options.CheckGreeting == nil:

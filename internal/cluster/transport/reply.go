@@ -6,6 +6,13 @@ import (
 	"io"
 )
 
+// This file implements the reply that ends a call (a single request to another node) or a snapshot
+// transfer. Each of those has a connection to itself, so a reply needs no request ID.
+//
+// Data is sent in frames, which are length-prefixed, checksummed messages. While the receiver's
+// Handler is working, it sends empty frames as keepalives, so that the waiting side can tell a slow
+// node from a dead one.
+
 // The reply to a call or snapshot is a single frame, which may be preceded by any number of
 // keepalives. It holds a u8 status, followed by either the body or the error text.
 const (
@@ -15,7 +22,9 @@ const (
 	maxErrorText = 4 << 10
 )
 
-// sendReply sends the Handler's result: body if err is nil, and otherwise the text of err.
+// sendReply sends the Handler's result: body if err is nil, and otherwise the text of err,
+// truncated to maxErrorText bytes. If a cluster secret is configured, c.proof.tag appends an HMAC,
+// which awaitReply verifies and strips with c.proof.open.
 func (c *conn) sendReply(body []byte, err error) error {
 	status := []byte{replyOK}
 	if err != nil {
@@ -26,7 +35,9 @@ func (c *conn) sendReply(body []byte, err error) error {
 	return c.send(appendFrame(nil, status, body, c.proof.tag(status, body)))
 }
 
-// awaitReply reads the reply, skipping any keepalives before it. The caller owns the returned body.
+// awaitReply reads the reply, skipping any keepalives before it. from is the remote node's
+// handshake response, and serves only to name that node in errors. The caller owns the returned
+// body.
 func (c *conn) awaitReply(from helloReply) ([]byte, error) {
 	// In addition to the body, the frame holds a status byte and possibly an authentication tag.
 	frames := c.frames(c.t.limits.CallBytes+1+tagBytes, c.t.limits.Idle)

@@ -8,6 +8,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
+// This file reports the state of this node's links to other nodes. Messages travel as frames, and
+// each direction has its own connection: this node dials a peer to send its queued frames, and the
+// peer dials this node to send its own.
+
 // Stats returns the statistics for every peer, sorted by node ID. Frame counts exclude keepalives,
 // and byte counts include frame headers.
 func (t *Transport) Stats() []stats.Peer {
@@ -33,6 +37,9 @@ func (t *Transport) CannotConnect(node ring.NodeID) bool {
 	return p.lastErr != ""
 }
 
+// stats returns p's counters and connection state. Connected and LastError describe the outgoing
+// connection, and Incoming reports whether the peer has one open to this node. Dropped counts the
+// outgoing frames that were discarded, for example because the queue was full.
 func (p *peer) stats() stats.Peer {
 	s := stats.Peer{
 		ID: p.node.String(), QueueBytes: p.queue.size(), Dropped: p.dropped.Load(),

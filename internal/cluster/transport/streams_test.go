@@ -19,6 +19,15 @@ import (
 // These tests cover the two kinds of traffic that use a connection of their own: calls (a request
 // and its reply) and snapshots (a stream of any length). By convention, node a sends and node z
 // receives.
+//
+// startNode(t, b, n, options...) starts a real transport for node n on a loopback port, and
+// registers it in the address book b. z.calls, z.snapshots and z.frames install z's handler for
+// each kind of message. The methods under test take these arguments:
+//
+//	CallNode(ctx, nodeID, kind, body)   // Call takes an address; kind is opaque
+//	SendSnapshot(ctx, nodeID, header, size, body, pace)
+//
+// size is -1 if it is unknown, and pace is an optional callback for rate limiting.
 
 func TestCall_ReturnsTheRemoteHandlersReplyOrError(t *testing.T) {
 	b := newAddrBook()

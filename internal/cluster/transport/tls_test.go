@@ -25,6 +25,12 @@ import (
 
 // These tests run the transport over mutual TLS, in which each side must present a certificate
 // signed by the cluster's CA.
+//
+// startNode(t, b, n, options...) starts a real transport for node n on a loopback port, and
+// registers it in the address book b. sendUntilReceived resends a one-way message until it arrives.
+// CallNode opens a new connection for every request, so the tests use it to force a fresh TLS
+// handshake; its arguments 1 and nil are an arbitrary request kind and an empty body. z.calls and
+// z.snapshots install node z's handlers, and pattern is an endless reader.
 
 // authority is a certificate authority for tests.
 type authority struct {

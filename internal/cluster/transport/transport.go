@@ -15,9 +15,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// Handler processes the messages that a Transport receives. Its methods may be called concurrently
-// from several goroutines, but the Frame, PeerUp and PeerDown calls for a given peer are made in
-// order. The methods must not call Transport.Close, which waits for them to return.
+// Handler processes the messages that a Transport receives. There are three kinds: a frame is a
+// one-way, best-effort message such as a Raft message, a snapshot is a stream of any length, and a
+// call is a request that expects a reply.
+//
+// Its methods may be called concurrently from several goroutines, but the Frame, PeerUp and
+// PeerDown calls for a given peer are made in order. The methods must not call Transport.Close,
+// which waits for them to return.
 type Handler interface {
 	// Frame processes one frame, which is valid only for the duration of the call. No further
 	// frames are read from the same connection until Frame returns.
@@ -102,8 +106,10 @@ type Options struct {
 	// Introduce, if not nil, is called at both ends of every connection between two members, as the
 	// last step of the handshake. If it returns an error, the connection is closed.
 	Introduce func(Introduction) error
-	// Epoch, if not nil, returns a context that represents the current epoch. Once that context is
-	// done, the frames that were waiting for a connection are discarded instead of being sent.
+	// Epoch, if not nil, returns a context that represents the current epoch, a period during which
+	// queued frames remain valid. Once that context is done, the frames that were waiting for a
+	// connection are discarded instead of being sent. A node ends its epoch when it discovers that
+	// it has been working with an expired set of users.
 	Epoch func() context.Context
 	// Greeting, if not nil, returns the first frame to send on every connection that carries
 	// frames. The receiver passes that frame to CheckGreeting before passing it to the Handler, and

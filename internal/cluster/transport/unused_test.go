@@ -10,6 +10,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// These tests check that a node holds connections to a peer only while it has frames (one-way
+// messages) to send. It normally has two: the main connection, and one for urgent frames such as
+// heartbeats.
+//
+// startNode(t, b, n, options...) starts a real transport for node n on a loopback port, and
+// registers it in the address book b. Node a sends and node z receives. z.waitFor(t, event, n)
+// waits until z has recorded an event n times, and z.accepted counts its open incoming connections.
+// The transport calls Options.Lost when queued frames may have been lost.
+
 // shortUnusedTimeout makes a node close its connections to a peer after 5 ms without a frame.
 func shortUnusedTimeout(l *Limits) { l.Keepalive, l.Unused = time.Millisecond, 5*time.Millisecond }
 
@@ -54,6 +63,7 @@ func TestUnused_DeadPeerIsDialedOnlyWhenAFrameIsQueued(t *testing.T) {
 		// redialing has stopped.
 		return s.Dropped == 1 && time.Since(*lastAttempt.Load()) > 5*a.limits.PauseMax
 	})
+	// Restart node 2 as a new process, which has a different boot ID.
 	z = startNode(t, b, 2, withBoot(2))
 	suite.Eventually(t, "a frame to arrive", func() bool {
 		a.Send(z.id, []byte("again"))

@@ -11,10 +11,16 @@ import (
 
 // Urgent frames, such as Raft heartbeats, use a separate connection. They must arrive even while
 // the main connection is blocked.
+//
+// Nodes a and z are real transports on the loopback interface, with IDs 1 and 2, that find each
+// other through the address book b. z.frames installs z's handler for incoming frames, z.add
+// records an event, and z.waitFor(t, event, 1) waits until that event has been recorded once.
 func TestUrgentFrames_DoNotWaitBehindOthers(t *testing.T) {
 	b := newAddrBook()
 	a := startNode(t, b, 1)
 	z := startNode(t, b, 2)
+	// The urgent connection is dialed only after the main one is up. Until then, SendUrgent would
+	// fall back to the main connection.
 	sendUntilReceived(t, a, z, "first")
 	suite.Eventually(t, "a connection for urgent frames", func() bool { return a.knownPeer(z.id).urgent.isOpen() })
 	unblock := make(chan struct{})
@@ -40,6 +46,7 @@ func TestUrgentFrames_DoNotWaitBehindOthers(t *testing.T) {
 	<-stuck
 	a.Send(z.id, large)
 	a.Send(z.id, []byte("behind"))
+	// The two parts are concatenated into a single frame.
 	a.SendUrgent(z.id, []byte("heart"), []byte("beat"))
 	z.waitFor(t, "heartbeat", 1)
 	if z.count("behind") > 0 {
@@ -49,6 +56,7 @@ func TestUrgentFrames_DoNotWaitBehindOthers(t *testing.T) {
 	z.waitFor(t, "behind", 1)
 }
 
+// isOpen reports whether q accepts frames. An urgent queue does so only while its connection is up.
 func (q *queue) isOpen() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()

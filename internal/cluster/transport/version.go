@@ -7,7 +7,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// newest returns the highest protocol version that this node offers.
+// This file determines the range of peer protocol versions that a node offers in a handshake. Two
+// nodes use the highest version that is in both of their ranges, which lets different releases
+// communicate during a rolling upgrade.
+//
+// A build supports the versions from clusterversion.Oldest to clusterversion.Newest. Once every
+// member supports a version, the cluster records it as the agreed version and may use it in its
+// Raft logs. For example, a node that supports versions 3 and 4 talks to an older peer in version
+// 3, but rejects that peer after the cluster has agreed on version 4.
+
+// newest returns the highest protocol version that this node offers. Tests override it with
+// Options.NewestVersion to simulate another release.
 func (t *Transport) newest() uint8 { return cmp.Or(t.options.NewestVersion, clusterversion.Newest) }
 
 // oldest returns the lowest protocol version that this node accepts. It is never below the

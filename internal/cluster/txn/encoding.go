@@ -8,8 +8,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// This file encodes and decodes the two-phase commit messages (Prepare, Finish and Fence) and their
-// replies. The package comment describes the format.
+// This file encodes and decodes the messages that a two-phase commit coordinator sends to a
+// partition, and their replies. Prepare requests a vote on a batch of transactions, Finish commits
+// or aborts the batch, and Fence makes the partition reject earlier coordinators.
+//
+// All numbers are uvarints. An ID is the coordinator's epoch followed by a counter, and a list is
+// its length followed by its elements:
+//
+//	Prepare  1 | ID | Participants | LastSlot | AllKeys (0 or 1) | AfterIndex | Body (the rest)
+//	Finish   2 | Epoch | ID | Commit (0 or 1)
+//	Fence    3 | Epoch
+//	Reply    Verdict | Index | Before (ID) | Pending (ID) | Participants | Shared (IDs)
+//
+// For example, Finish{Epoch: 4, ID: ID{3, 2}, Commit: true} is encoded as the bytes 2 4 3 2 1.
 
 // The first byte of an encoded message identifies its kind.
 const (
@@ -121,8 +132,8 @@ func readID(r *exchange.Reader) ID { return ID{r.Number(), r.Number()} }
 
 func readPartitions(r *exchange.Reader) (partitions []int) {
 	for range r.Count() {
-		// Every partition owns at least one slot, so the number of slots also bounds partition
-		// numbers.
+		// Every partition owns at least one of the ring.Slots hash slots, so that number also
+		// bounds partition numbers.
 		partitions = append(partitions, int(r.AtMost(ring.Slots-1)))
 	}
 	return partitions

@@ -3,7 +3,16 @@ package catalog
 import "github.com/prakashpandey/vegadb/internal/command"
 
 // aclCommands returns the definition of the ACL command, whose subcommands inspect and manage users
-// and their permissions. See command.Spec for the meaning of the fields.
+// and their permissions. The definitions are only metadata; the server implements the subcommands.
+// Besides the documentation that COMMAND DOCS reports, they use these fields:
+//   - Scope is what the subcommand applies to: the connection, one node or the whole cluster.
+//   - Role is how it is handled after MULTI. RoleFrontEnd runs it after the rest of the
+//     transaction, and RoleRejected does not allow it in a transaction.
+//   - Access classifies it for the audit log and read-only consoles. AccessRead is harmless,
+//     AccessInspect reveals administrative information, and the default is AccessAdmin.
+//   - Like names an earlier subcommand from which unset fields, except Access and Tag, are copied.
+//
+// Subcommands inherit Scope and Role from ACL unless they set their own.
 func aclCommands() []*command.Spec {
 	const admin = command.FlagAdmin
 	const perUser = "O(N), where N is the number of users"
@@ -60,8 +69,8 @@ func aclCommands() []*command.Spec {
 				Summary: "Returns a random password.",
 			},
 			{
-				// RoleRejected means that the subcommand is not allowed in a transaction, and
-				// NeedsNode that routers reject it.
+				// NeedsNode means that a router, which forwards requests but stores no data,
+				// rejects the subcommand.
 				Name: "load", Like: "users",
 				Role: command.RoleRejected, Traits: command.NeedsNode,
 				Summary: "Replaces all users with those defined in the users file.",

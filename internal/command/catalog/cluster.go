@@ -3,8 +3,14 @@ package catalog
 import "github.com/prakashpandey/vegadb/internal/command"
 
 // clusterCommands returns the commands that Redis Cluster clients use to discover the topology and
-// route their requests. In the specs, Like inherits unset fields from an earlier command, and
-// RoleRejected means that a command is not allowed in a transaction.
+// route their requests. The definitions are only metadata; the commands are implemented elsewhere.
+// Besides the documentation that COMMAND DOCS reports, they use these fields:
+//   - Scope is what the command applies to: the connection, one node or the whole cluster.
+//   - Role is how it is handled after MULTI. RoleFrontEnd runs it after the rest of the
+//     transaction, and RoleRejected does not allow it in a transaction.
+//   - Access classifies it for the audit log and read-only consoles.
+//   - Tag is a constant by which other packages recognize the command.
+//   - Like names an earlier command from which unset fields, except Access and Tag, are copied.
 func clusterCommands() []*command.Spec {
 
 	specs := []*command.Spec{
@@ -46,7 +52,8 @@ func clusterCommands() []*command.Spec {
 	return command.InGroup("cluster", specs)
 }
 
-// clusterSubcommands returns the subcommands of CLUSTER.
+// clusterSubcommands returns the subcommands of CLUSTER, which inherit its Scope and Role by
+// default. In their summaries, a partition is a range of hash slots that one Raft group replicates.
 func clusterSubcommands() []*command.Spec {
 	return []*command.Spec{
 		{

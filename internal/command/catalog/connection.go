@@ -7,8 +7,15 @@ import "github.com/prakashpandey/vegadb/internal/command"
 const beforeLogin = notInScripts | command.FlagFast | command.FlagNoAuth | command.FlagAllowBusy
 
 // connectionCommands returns the commands that set up, inspect and close connections, along with
-// COMMAND. In the specs, Like inherits unset fields from an earlier command, and RoleRejected means
-// that a command is not allowed in a transaction.
+// COMMAND. The definitions are only metadata; the commands are implemented elsewhere. Besides the
+// documentation that COMMAND DOCS reports, they use these fields:
+//   - Scope is what the command applies to: the connection, one node or the whole cluster.
+//   - Role is how it is handled after MULTI: executed immediately (RoleControl), queued
+//     (RoleAnywhere), run after the rest of the transaction (RoleFrontEnd), or not allowed
+//     (RoleRejected).
+//   - Access classifies it for the audit log and read-only consoles.
+//   - Tag is a constant by which other packages recognize the command.
+//   - Like names an earlier command from which unset fields, except Access and Tag, are copied.
 func connectionCommands() []*command.Spec {
 	specs := []*command.Spec{
 		{
@@ -95,6 +102,7 @@ func clientFilters() (syntax string) {
 	return syntax + "[SKIPME skipme:(YES | NO)] [MAXAGE seconds:integer] [IDLE seconds:integer]"
 }
 
+// clientSubcommands returns the subcommands of CLIENT, which inherit its Scope and Role by default.
 func clientSubcommands() []*command.Spec {
 	return []*command.Spec{
 		{

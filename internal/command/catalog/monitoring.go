@@ -12,7 +12,17 @@ const (
 )
 
 // monitoringCommands returns the commands that administrators and monitoring tools use to observe
-// the server, along with WAIT and WAITAOF.
+// the server, along with WAIT and WAITAOF. The definitions are only metadata; the commands are
+// implemented elsewhere. Besides the documentation that COMMAND DOCS reports, they use these
+// fields:
+//   - Scope is what the command applies to. ScopeNode means the node that the client is connected
+//     to.
+//   - Role is how it is handled after MULTI: queued (RoleAnywhere and RoleOnData), run after the
+//     rest of the transaction (RoleFrontEnd), or not allowed (RoleRejected).
+//   - Access classifies it for the audit log and read-only consoles. AccessInspect marks a command
+//     that changes nothing but reveals administrative information.
+//
+// Subcommands inherit the Scope, Role and SubFlags of their parent.
 func monitoringCommands() []*command.Spec {
 	const admin = forAdmins | command.AlwaysServed
 	specs := []*command.Spec{

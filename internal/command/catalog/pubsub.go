@@ -2,8 +2,16 @@ package catalog
 
 import "github.com/prakashpandey/vegadb/internal/command"
 
-// pubsubCommands returns the publish/subscribe commands. Channels are not keys, so these commands
-// locate their channel arguments with Spec.FindChannels.
+// pubsubCommands returns the publish/subscribe commands. The definitions are only metadata; the
+// commands are implemented elsewhere. Besides the documentation that COMMAND DOCS reports, they use
+// these fields:
+//   - FindChannels selects the arguments that are channels, since channels are not keys.
+//     ArgsFrom(n) selects all arguments from index n onward.
+//   - Scope is what the command applies to: the connection or the whole cluster.
+//   - Role is how it is handled after MULTI. RoleOnData runs it in transaction order, and
+//     RoleFrontEnd after the rest of the transaction.
+//   - Access classifies it for the audit log and read-only consoles.
+//   - Like names an earlier command from which unset fields, except Access and Tag, are copied.
 func pubsubCommands() []*command.Spec {
 	const flags = command.FlagPubSub | notInScripts
 	const publishFlags = command.FlagPubSub | immediate

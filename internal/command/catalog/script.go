@@ -5,9 +5,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// scriptCommands returns the commands that run and manage Lua scripts and functions. The specs
-// cover only the keys that a script declares. Package server additionally checks the keys of each
-// command that the script calls.
+// scriptCommands returns the commands that run and manage Lua scripts and functions. The
+// definitions are only metadata; the commands are implemented elsewhere. Besides the documentation
+// that COMMAND DOCS reports, they use these fields:
+//   - KeySpecs and FindKeys locate the keys that a script declares, whose count is argument 2.
+//     Package server additionally checks the keys of each command that the script calls.
+//   - KindEngine marks a command that package engine carries out in several steps.
+//   - Role is how the command is handled after MULTI: run in transaction order (RoleOnData), run
+//     after the rest of the transaction (RoleFrontEnd), or not allowed (RoleRejected).
+//   - Access classifies it for the audit log and read-only consoles.
+//   - Like names an earlier command from which unset fields, except Access and Tag, are copied.
+//   - In Categories, a leading "-" removes an ACL category that the flags would imply.
 func scriptCommands() []*command.Spec {
 	const flags = command.FlagNoScript | command.FlagStale | command.FlagSkipMonitor | command.FlagNoMandatoryKeys
 	reads := []command.KeySpec{command.KeysCounted(2, "RO access")}

@@ -3,7 +3,14 @@ package catalog
 import "github.com/prakashpandey/vegadb/internal/command"
 
 // sentinelCommands returns the SENTINEL command, which lets Redis Sentinel clients discover the
-// server.
+// server. There are no separate Sentinel processes: each node replies to these subcommands itself,
+// and presents one node as the master and the others as its replicas.
+//
+// The definitions are only metadata; the subcommands are implemented elsewhere. Scope is whether a
+// reply describes one node or the whole cluster, and RoleFrontEnd means that, after MULTI, the
+// command runs after the rest of the transaction. Access classifies a subcommand for the audit log
+// and read-only consoles. Like copies the other unset fields from an earlier subcommand. NeedsNode
+// means that a router, which stores no data, rejects the subcommand.
 func sentinelCommands() []*command.Spec {
 	const perNode = "O(N), where N is the number of nodes"
 	return []*command.Spec{{

@@ -2,9 +2,17 @@ package catalog
 
 import "github.com/prakashpandey/vegadb/internal/command"
 
-// serverCommands returns the commands that administer the server or operate on whole databases. In
-// the specs, RoleRejected means that a command is not allowed in a transaction, and NeedsNode that
-// routers reject it.
+// serverCommands returns the commands that administer the server or operate on whole databases. The
+// definitions are only metadata; the commands are implemented elsewhere. Besides the documentation
+// that COMMAND DOCS reports, they use these fields:
+//   - Scope is what the command applies to: the connection, one node or the whole cluster.
+//   - Role is how it is handled after MULTI: queued (RoleOnData and RoleAnywhere), run after the
+//     rest of the transaction (RoleFrontEnd), or not allowed (RoleRejected).
+//   - Access classifies it for the audit log and read-only consoles.
+//   - The trait NeedsNode means that a router, which forwards requests but stores no data, rejects
+//     it.
+//   - Tag is a constant by which other packages recognize the command.
+//   - Like names an earlier command from which unset fields, except Access and Tag, are copied.
 func serverCommands() []*command.Spec {
 	everyKey := "O(N), where N is the number of keys in the database"
 	specs := []*command.Spec{

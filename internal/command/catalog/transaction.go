@@ -2,7 +2,15 @@ package catalog
 
 import "github.com/prakashpandey/vegadb/internal/command"
 
-// transactionCommands returns MULTI, EXEC and the other commands that control a transaction.
+// transactionCommands returns MULTI, EXEC and the other commands that control a transaction. The
+// definitions are only metadata; the commands are implemented elsewhere, and recognized by their
+// Tag.
+//
+// RoleControl means that a command is executed immediately after MULTI instead of being queued,
+// whereas UNWATCH is queued like any other command. EndsTransaction marks the commands that release
+// the queue. Access classifies a command for the audit log and read-only consoles: AccessRead
+// changes nothing outside the connection, and AccessRun runs other commands, each of which is
+// checked separately.
 func transactionCommands() []*command.Spec {
 	const flags = notInScripts | command.FlagFast | command.FlagAllowBusy
 	specs := []*command.Spec{
@@ -27,6 +35,8 @@ func transactionCommands() []*command.Spec {
 			Summary: "Discards the transaction without executing it.",
 		},
 		{
+			// WATCH looks at its keys, so it is not served while data is loading. A LastKey of -1
+			// means that every argument is a key.
 			Name: "watch", Flags: flags &^ command.FlagLoading,
 			LastKey: -1, KeyFlags: "RO",
 			Since: "2.2.0", Complexity: "O(N), where N is the number of keys", Syntax: "key...",

@@ -9,12 +9,20 @@ import (
 )
 
 // A Handover delays a connection's writes if they would take an element away from a blocked client.
-// For example, if a client sends RPUSH followed by DEL, a client blocked in BLPOP must receive the
-// element before the DEL runs, as it would in Redis. See request.RecentPushes.
+// For example:
+//
+//	client A: BLPOP q 0   blocks
+//	client B: RPUSH q x   wakes A
+//	client B: DEL q       is delayed until A has popped x
+//
+// Redis serves A as part of the push, before B's next command. Here the push only wakes A, which
+// then fetches the element with a separate write, so the DEL could otherwise get there first. The
+// Handover records the keys to which its connection has recently pushed (request.RecentPushes), and
+// delays only the commands that could remove elements from those keys.
 //
 // A write waits only for clients that were woken before the write was first delayed, and for at
-// most request.MaxHandover for each of them. This ensures that neither a stuck consumer nor a busy
-// key can starve it.
+// most request.MaxHandover (200 ms) for each of them. This ensures that neither a stuck consumer
+// nor a busy key can starve it.
 type Handover struct {
 	waiters *Waiters
 	client  request.Client
@@ -65,8 +73,8 @@ func (h *Handover) Check(r *request.Request, pending bool) error {
 // woken client is still fetching its element.
 func (h *Handover) checkKeys(keys [][]byte, pending bool) error {
 	now := time.Now()
-	// A native client is not obliged to retry a delayed request, so since may be left over from an
-	// earlier write.
+	// A client of VegaDB's own binary protocol (a native client) is not obliged to retry a delayed
+	// request, so since may be left over from an earlier write.
 	abandoned := now.Sub(h.since) > 2*request.MaxHandover
 	if !h.waiting || abandoned {
 		h.since = now
@@ -89,9 +97,10 @@ func (h *Handover) Trim() {
 	h.waiting = false
 }
 
-// checkForwarded is the equivalent of Handover.Check for a request that a proxy has marked with
-// AwaitsHandover. A marked read is a placeholder for a write that another node will execute, so all
-// of its keys are checked.
+// checkForwarded is the equivalent of Handover.Check for a request that arrives through a proxy.
+// The proxy tracks each of its clients' pushes itself, and sets AwaitsHandover on a request that
+// could remove a pushed element. A marked read is a placeholder for a write that another node will
+// execute, so all of its keys are checked.
 func (all *Waiters) checkForwarded(r *request.Request) (err error) {
 	if r.DeclaresReads {
 		for key := range r.Keys() {
@@ -114,8 +123,8 @@ func (all *Waiters) checkForwardedKey(r *request.Request, key []byte) error {
 	case !awaited:
 	case r.IsBundle():
 		return errAwaitedBundle
-	// The push may not have been applied yet, because it may be r's predecessor or part of a
-	// prepared transaction.
+	// The push may not have been applied yet. It may be the request that r must follow
+	// (Session.After), or part of a two-phase commit that still has the key locked.
 	case r.Session.After != 0, locks != nil && locks.Writes(key):
 		return request.ErrPushPending
 	case fetching:

@@ -9,8 +9,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// NameOf returns a short, human-readable name for a request, such as "GET" or "transaction". A
-// script is identified by the first digits of its SHA-1 digest.
+// NameOf returns a short, human-readable name for a request, for use in statistics. A script is
+// identified by the first digits of its SHA-1 digest, so that EVAL and EVALSHA of the same script
+// have the same name:
+//
+//	get k                    GET
+//	MULTI ... EXEC           transaction
+//	FCALL checkout 0         function checkout
+//	EVALSHA e0e1f9fabf... 0  script e0e1f9fa
 func NameOf(r *request.Request) string {
 	const digits = 8
 	if r.Form != request.Single || len(r.Commands) == 0 {

@@ -9,14 +9,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// A Receipt describes how a native request was executed. Clients request this information with
-// Options.WantsReceipt, WantsIndex and WantsTiming.
+// A Receipt describes how a request was executed. It exists only in VegaDB's own binary protocol
+// (the native protocol), whose replies have a header with optional fields. A client selects the
+// fields with three request options:
+//
+//   - WantsReceipt reports the guarantees that applied: the consistency level, whether a quorum or
+//     only the leader acknowledged the write, and the fsync policy.
+//   - WantsIndex reports the partition's Raft term and the index of its last applied entry.
+//   - WantsTiming reports how long the request spent executing and waiting.
+//
+// The code that executes a request fills in a Receipt, and AddReceipt copies it to the header.
 type Receipt struct {
 	Partition  *partition.Partition // nil if the request used several
 	Level      wire.Consistency
 	LeaderOnly bool          // only the leader acknowledged the write
 	Start      time.Time     // when execution began
-	Waited     time.Duration // time spent waiting for a read barrier, the disk or a quorum
+	Waited     time.Duration // time spent waiting for the leader, the disk or a quorum
 }
 
 // TimingStart returns the current time if the client requested timing information, and the zero
@@ -38,6 +46,8 @@ func (d *Dataset) AddReceipt(o *request.Options, out *request.Reply, r Receipt) 
 		return
 	}
 	head := &out.Head
+	// A key's version is the log index of its last write plus an offset. The offset is 0 until the
+	// cluster takes over another cluster's data, and then keeps versions from decreasing.
 	offset := d.Versions.VersionOffset()
 	head.Version = offset.Version(head.Version)
 	if out.Err != nil {
@@ -69,8 +79,8 @@ func (d *Dataset) AddReceipt(o *request.Options, out *request.Reply, r Receipt) 
 	if p := r.Partition; p != nil {
 		head.Term = d.Set.Reader.Term(p)
 		head.Index = max(offset.Version(d.Set.Reader.Applied(p)), head.Version)
-		// Hold the reply until that index is durable. Otherwise a power failure could cause the
-		// index to be reused for a different write.
+		// Hold the reply until the log is durable up to the partition's latest write. Otherwise a
+		// power failure could cause the reported index to be reused for a different write.
 		out.Position = max(out.Position, p.Latest())
 	}
 }

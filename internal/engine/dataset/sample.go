@@ -7,8 +7,12 @@ import (
 )
 
 // A Sample selects some of one goroutine's requests and reports their keys to the statistics that
-// drive automatic partition splits. These statistics show which keys are used together, so that a
-// split can avoid separating them.
+// drive automatic partition splits.
+//
+// A partition owns a range of hash slots, and a split cuts that range in two. A request whose keys
+// end up on both sides of the cut then needs a costly two-phase commit. To avoid this, each sampled
+// request reports its span, the range from the lowest to the highest slot of its keys. For example,
+// a script that uses slots 100 and 900 counts against any cut between those slots.
 //
 // For each request, call Begin, then Use for each key that it accesses, and then End. The zero
 // value is ready to use.
@@ -38,8 +42,9 @@ func (s *Sample) End(d *Dataset, r *request.Request) {
 	if !s.chosen {
 		return
 	}
-	// A MultiOp or a bundle groups independent operations in one request, so a split is free to
-	// separate their keys. Report only the first key.
+	// A MultiOp (a batch of native operations) or a bundle (commands that a proxy has combined)
+	// groups independent operations in one request, so a split is free to separate their keys.
+	// Report only the first key.
 	bundled := r.IsBundle()
 	keys := 0
 	for key := range r.Keys() {
@@ -48,6 +53,8 @@ func (s *Sample) End(d *Dataset, r *request.Request) {
 		}
 		keys++
 	}
+	// The weight is the number of requests that r counts as. It is 1 unless r has dozens of keys,
+	// except that each key of a bundle counts as a request of its own.
 	weight := crosspartition.Weight(keys)
 	if bundled {
 		weight = keys

@@ -7,12 +7,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// AddSeed attaches a random seed to the last op of an entry if the op's command makes random
-// choices, so that all replicas make the same choices. The op begins at entry[start]. The entry's
-// cluster version must already be set.
+// AddSeed makes a command such as SPOP deterministic. Every replica executes the command from the
+// same log entry, and all of them must remove the same members. The node that builds the entry
+// therefore draws a random seed and stores it with the command.
+//
+// An entry is a header followed by encoded commands, called ops. The op for spec must be the last
+// one, and begins at entry[start]. AddSeed returns the extended entry, or the original if the
+// command makes no random choices.
+//
+// The header must already contain the cluster version, which determines the formats that all nodes
+// understand. Entries before version 4 cannot carry a seed, so the replicas derive one from the
+// request instead.
 func AddSeed(entry []byte, start int, spec *command.Spec) []byte {
 	if !spec.UsesRandom || command.VersionOf(entry) < clusterversion.V4 {
 		return entry
 	}
+	// Set the lowest bit, because a seed of 0 means that the op has no seed.
 	return command.AppendSeed(entry, start, rand.Uint64()|1)
 }

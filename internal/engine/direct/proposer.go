@@ -6,8 +6,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// A Proposer executes one client's writes in a cluster. It proposes their entries to Raft, and
-// completes each reply once the entries have been applied.
+// A Proposer executes one client's writes in a cluster. It encodes a request as one log entry for
+// each partition (shard of the keyspace) that it uses, and proposes each entry to that partition's
+// Raft group. The commands run only when their entry has been committed and is applied, so the
+// reply is deferred until then.
+//
+// A connection calls Write for each request in its client's pipeline, and then calls Flush once.
 type Proposer struct {
 	sender
 	unflushed bool // a write has been proposed since the last Flush
@@ -20,9 +24,13 @@ func NewProposer(
 	return Proposer{sender: sender{data, queues, client, finished}}
 }
 
-// Write executes a request, following the contract of request.Backend.Execute. Only a WRITEBATCH
-// may have keys in more than one partition.
+// Write starts a request whose keys are located by route. If it returns true, the reply will be
+// delivered to the client later. If it returns false, nothing was proposed, and out already holds
+// the reply or error. Only a WRITEBATCH, the native protocol's batch of independent writes, may
+// have keys in more than one partition.
 func (s *Proposer) Write(r *request.Request, route *dataset.Route, out *request.Reply) (pending bool) {
+	// w holds the request's state until its reply is complete. encode stores the entries in
+	// w.parts.
 	w := writePool.Get().(*write)
 	w.begin(&s.sender, r, route, out)
 	err := w.encode(r)
@@ -33,6 +41,8 @@ func (s *Proposer) Write(r *request.Request, route *dataset.Route, out *request.
 		w.end(out, err)
 		return false
 	}
+	// If r is a blocking pop, its place in the log is now fixed, so the next client that is blocked
+	// on the key can be woken without overtaking it.
 	w.waiter = dataset.RecordAttempt(w.queues, r)
 	s.unflushed = true
 	// Drop the extra count that propose added to w.outstanding.
@@ -47,7 +57,9 @@ func (w *write) propose(now int64) error {
 	parts := w.parts
 	w.deferReply()
 	w.concurrent = len(parts) > 1
-	// The extra count keeps the reply from completing until Write has finished with w.
+	// outstanding counts the unfinished entries, and the reply is released when partDone brings it
+	// to 0. Raft may apply an entry at any moment, so an extra count keeps the reply from
+	// completing until Write has finished with w.
 	w.outstanding.Store(int32(len(parts)) + 1)
 	for i := range parts {
 		_, err := w.data.Commit(&dataset.Submission{Now: now, Parts: parts[i : i+1]})

@@ -8,9 +8,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// This file encodes the results of native writes, such as PUT and WRITEBATCH, as reply bodies.
-// Statuses up to wire.VersionMismatch are normal outcomes, such as success or a failed condition.
-// Higher statuses are errors, whose body is a message.
+// This file encodes the results of native writes as reply bodies. These are the requests of
+// VegaDB's own binary protocol, such as PUT, DELETE and INCREMENT. A request is either a single
+// operation (op) or a WRITEBATCH of many (request.MultiOp), and each op has an item that records
+// its result.
+//
+// A result consists of a status, the key's version and a body. Statuses up to wire.VersionMismatch
+// are normal outcomes, such as success or a failed condition, and their body is empty unless the op
+// returns a counter or an old value. Higher statuses are errors, whose body is a message.
+//
+// The ops of a WRITEBATCH can finish in any order, because they may belong to different partitions.
+// Their bodies are collected in w.replies, and each item records the range [from, to) that holds
+// its body.
 
 // recordOpResult handles the result of a native op. The reply to a single op is written directly to
 // the output, whereas the results of a WRITEBATCH are buffered until writeBatch.
@@ -38,8 +47,9 @@ func (w *write) recordOpResult(it *item, r *command.Result) {
 	}
 }
 
-// restoreStatus converts the result of a RESTORE command to the status of the PUT that it
-// implements.
+// restoreStatus converts the result of a RESTORE command to the status of a PUT. A PUT whose value
+// is in the format of DUMP is executed as a RESTORE, which produces a RESP reply rather than a
+// status: "+OK" on success, "-BUSYKEY" if the key exists, or another error.
 func restoreStatus(r *command.Result) wire.Status {
 	switch {
 	case r.Kind != command.ResultReply || r.Status != wire.OK || bytes.HasPrefix(r.Bytes, []byte("+")):

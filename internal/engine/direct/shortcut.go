@@ -8,10 +8,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// SHORTCUT: This file is a fast path for the most common kind of write, a RESP command with one
-// key. The general path, Writer.Write, supports any number of commands, keys and partitions, which
-// costs such a command about 20% more instructions. WriteOneKey avoids that overhead and produces
-// the same result.
+// SHORTCUT: This file is a fast path for the most common kind of write, a RESP command with one key
+// on a standalone node. The general path, Writer.Write, supports any number of commands, keys and
+// partitions, which costs such a command about 20% more instructions. WriteOneKey avoids that
+// overhead and produces the same result.
+//
+// A write is executed by encoding it as a log entry, which is a fixed-size header followed by the
+// command, and committing that entry. The commit appends the entry to the log, applies it to the
+// data, and passes the result to a callback, the sink. The entry, its partition and the sink
+// together form a partition.Part.
 
 // shortcut holds the buffers that WriteOneKey reuses from one call to the next.
 type shortcut struct {
@@ -24,7 +29,8 @@ type shortcut struct {
 }
 
 // WriteOneKey is like Write, but handles only a RESP command with a single key, from a client that
-// does not use client-side caching. It never defers the reply.
+// does not use client-side caching. The reply is always complete when it returns, but must not be
+// sent until the log has been written up to out.Position.
 func (writer *Writer) WriteOneKey(r *request.Request, route *dataset.Route, out *request.Reply) {
 	cmd := &r.Commands[0]
 	data := writer.data
@@ -45,6 +51,9 @@ func (writer *Writer) WriteOneKey(r *request.Request, route *dataset.Route, out 
 		return
 	}
 	command.SetVersion(entry, data.ClusterVersion.Current())
+	// A command with a Do function runs, and formats its reply, when the entry is applied. The
+	// entry must therefore carry the client's RESP version, a seed for any random choices, and any
+	// resource limits.
 	if spec.Do != nil {
 		command.SetProto(entry, out.W.Proto)
 		entry = dataset.AddSeed(entry, command.HeaderBytes, spec)
@@ -56,6 +65,8 @@ func (writer *Writer) WriteOneKey(r *request.Request, route *dataset.Route, out 
 	s.sink.oneKeySpec = spec
 	s.sink.out = out.W
 
+	// Find the key's partition. The hint caches it if the key has already been hashed for
+	// prefetching.
 	number := int(cmd.Hint.Partition)
 	if !cmd.Hint.Valid {
 		number = route.Slots.Of(cmd.Args[1])

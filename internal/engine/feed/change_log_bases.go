@@ -9,14 +9,25 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// This file implements the variants of the HISTORY request that a restore or an undo needs in
-// addition to plain change log records: listing the files that this node has (its inventory),
-// reading a base snapshot (the state to which later records are applied), and searching for
-// flushes, swaps or a particular key.
+// The change log is the on-disk history of a partition's writes, with one record per log entry, and
+// clients read it with the HISTORY request. This file implements the variants of that request that
+// are needed to go back in time, either to restore a cluster or to undo writes to some keys.
+//
+// A past state is rebuilt by loading a base snapshot and replaying the records that follow it. In
+// addition to plain records, a client can therefore request:
+//
+//   - the inventory, which lists the snapshots and records that this node has;
+//   - a base snapshot, which is sent one piece at a time;
+//   - a search, which returns only the records that contain flushes, database swaps or a particular
+//     key.
+//
+// The variants reuse the After, WaitMs and Offset fields of the request with different meanings, as
+// described below.
 
 const (
-	// A search request reads at most maxSearchPages pages, and stops early once it has found
-	// maxFoundBytes of ops.
+	// The change log is read in pages of consecutive records. A search request reads at most
+	// maxSearchPages further pages after the first, and stops early once it has found maxFoundBytes
+	// of encoded writes (ops).
 	maxSearchPages = 64
 	maxFoundBytes  = 256 << 10
 )
@@ -26,8 +37,9 @@ const (
 var errNoBase = wire.NewError(wire.Compacted, "this node does not have the requested base snapshot")
 
 // inventory returns this node's changelog.Inventory as JSON. For an undo request, it first begins
-// or ends a retention hold, which keeps the history that the undo needs from being deleted. Such a
-// request reuses the After, WaitMs and Offset fields to describe the hold.
+// or ends a retention hold, which keeps the history that the undo needs from being deleted. In such
+// a request, After is the time that must remain restorable, WaitMs holds the wire.Hold flags, and
+// Offset is a tag that distinguishes holds with the same time.
 func (h *changeLogReader) inventory() ([]byte, error) {
 	if h.flags&wire.HistoryUndo != 0 {
 		hold := changelog.RetentionHold{Time: int64(h.After), ReadOnly: h.WaitMs&wire.HoldReadOnly != 0, Tag: h.Offset}
@@ -40,8 +52,8 @@ func (h *changeLogReader) inventory() ([]byte, error) {
 	return json.Marshal(all)
 }
 
-// basePiece returns the piece of a base snapshot that starts at the requested offset. The request
-// identifies the snapshot by its index in After and its holder in WaitMs.
+// basePiece returns the piece of a base snapshot that starts at the requested offset. After is the
+// snapshot's log index, and WaitMs identifies the node that stores the file.
 func (h *changeLogReader) basePiece() (wire.HistoryPiece, error) {
 	at := changelog.Cursor{Partition: h.partition.Number, Index: h.After}
 	base := changelog.BaseSnapshot{Cursor: at, Holder: h.WaitMs}
@@ -70,13 +82,15 @@ func (h *changeLogReader) continueSearch(page *changelog.Page) {
 		}
 		page.Last = next.Last
 		page.Records = append(page.Records, next.Records...)
-		// The timeline history does not cover the appended pages, so the client must request it
+		// The timeline history, with which a client verifies that the records continue the log that
+		// it has read so far, does not cover the appended pages. The client must request it
 		// separately.
 		page.Timelines = nil
 	}
 }
 
-// isFull reports whether a search has found enough records to fill one reply.
+// isFull reports whether a search has found enough records to fill one reply. A record that was too
+// large to load (Unread) fills a reply on its own.
 func isFull(page *changelog.Page) bool {
 	size := 0
 	for i := range page.Records {

@@ -35,7 +35,13 @@ type Run struct {
 	Duration time.Duration
 }
 
-// Libraries caches the compiled form of the libraries in a Store. It is safe for concurrent use.
+// Libraries caches the compiled form of the Lua libraries that clients have added with FUNCTION
+// LOAD. It is safe for concurrent use.
+//
+// The Store holds only the source code, as one list for the whole cluster, and any node may change
+// that list. Every lookup therefore fetches the current list first. If it differs from the list
+// that was last compiled, load builds a new librarySet and reuses the libraries whose code is
+// unchanged. Modifications use compare-and-swap on the entire list; see change.
 type Libraries struct {
 	opts    Options
 	mu      sync.Mutex
@@ -149,11 +155,12 @@ func (f *Libraries) Find(ctx context.Context, name []byte) (*script.Script, erro
 }
 
 // A libraryRequest combines the libraries with the state of one request that reads or modifies
-// them.
+// them. If the client may retry the request, Call.Session holds a key that is the same in every
+// attempt, so that the modification is made only once.
 type libraryRequest struct {
 	*Libraries
 	Call
-	isReplay bool // a standby is copying its source cluster's libraries
+	isReplay bool // a read-only mirror cluster is copying its source's libraries
 	isImport bool // --import is loading libraries before the cluster has formed
 }
 

@@ -13,11 +13,16 @@ import (
 // private copies of its keys, and a bulk job is one that processes a lot of stored data, such as a
 // script that requeues 200,000 failed tasks of a work queue. Often no other request can shrink that
 // data, so a fixed time limit would block the queue forever. Instead, a job's time allowance grows
-// with the amount of data that it processes. See docs/decisions/0128.
+// with the amount of data that it processes. For example, 20 MB of data earns 20 seconds, up to the
+// bulk-timeout setting. See docs/decisions/0128.
 //
-// A bulk job reserves its keys, which delays other writes to them, after its first conflict. Unlike
+// Jobs wait in queues called lanes, and run in batches (jobBatch). A slow job leaves its lane and
+// continues alone in its batch, as b.taken[0]. Only such a job can become a bulk job.
+//
+// If another client changes a job's keys before the commit (a conflict), the job must run again.
+// After its first conflict, a bulk job reserves its keys, which delays other writes to them. Unlike
 // other jobs, it never escalates to reserving whole partitions, because it could not finish within
-// reserve.Brief.
+// the short time for which a partition may keep other writes waiting (reserve.Brief).
 //
 // The second half of the file reserves memory for the large log entries that such jobs produce.
 
@@ -32,7 +37,8 @@ const (
 	// maxBulkConflicts replaces maxConflicts for bulk jobs, because each of their attempts may
 	// delay other writes for seconds.
 	maxBulkConflicts = 10
-	// maxRefreshes is the initial value of bufferBudget.refreshes for a job that has left its lane.
+	// maxRefreshes is how often a job that has left its lane may wait for a garbage collection
+	// instead of failing for lack of memory; see bufferBudget.refreshes.
 	maxRefreshes = 4
 
 	// largeCommitBytes is the entry size above which memory is reserved before the commit.
@@ -57,7 +63,9 @@ func (b *jobBatch) extraTime() time.Duration {
 	}
 	m := &b.ws.memory
 	if b.ws.job == j {
-		// Measure the work by the memory that the job uses, but cap it at a multiple of its input.
+		// Measure the work by the memory that the job holds plus the replies that its script has
+		// received. Cap it at a multiple of the input (the copied keys and the request), so that a
+		// script cannot earn time by generating data.
 		input := b.copied + int64(j.request.Size())
 		work := min(int64(m.bytes)+min(int64(m.received), input), luaExpansion*input)
 		j.timeAllowance = max(j.timeAllowance, time.Duration(work)*timePerByte)

@@ -13,9 +13,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// A partitionCommitter commits jobs that use a single partition of a cluster. The jobs run on
-// private copies of their keys, and each batch of jobs is proposed to the partition's Raft group as
-// one entry.
+// A partitionCommitter commits jobs that use a single partition of a cluster. A job is a script or
+// transaction that runs on private copies of its keys. Jobs wait in a queue called a lane, and run
+// in batches. Each batch is proposed to the partition's Raft group as one entry, which checks that
+// the keys still have the versions that were copied and then applies the writes. If a check fails
+// (a conflict), the batch makes another attempt.
+//
+// jobBatch.runAttempts drives each attempt by calling beginAttempt, then beginJob and endJob around
+// each job, then commit, and after a conflict resolveConflict. The embedded batch holds the jobs
+// taken from the lane (taken), those that ran in this attempt (jobs), and the workspace that counts
+// their writes (ws). A job's sessionPartition is the partition that stores its reply, so that a
+// client's retry is not executed again.
 //
 // A batch is "in flight" while Raft has not committed its entry yet. Where possible, the next batch
 // is pipelined: it runs on top of the in-flight writes instead of waiting for them.
@@ -102,7 +110,10 @@ func (c *partitionCommitter) commit(again bool) error {
 }
 
 // mayBeInFlight reports whether this batch can be pipelined, so that the lane runs its next batch
-// before this one's outcome is known.
+// before this one's outcome is known. Only the ordinary case qualifies. The cases below exclude, in
+// order, a batch that follows a failure or has no entry, a batch that is slow or involved in a
+// reservation, a batch whose Pub/Sub messages are not in its entry, and a batch that has claimed or
+// uses a lot of memory. Jobs that have already conflicted are excluded too.
 func (c *partitionCommitter) mayBeInFlight() bool {
 	switch {
 	case c.pipeline.failed, !c.needsEntry():
@@ -139,7 +150,8 @@ func (c *partitionCommitter) confirmReads() error {
 }
 
 // confirmCopies verifies that the used keys still have the versions that were copied, at a point in
-// time at which this node leads their partition.
+// time at which this node leads their partition. The grant is the evidence of that leadership, and
+// comes from a quorum or a lease, depending on level.
 func (c *partitionCommitter) confirmCopies(level wire.Consistency) (err error) {
 	var grant partition.ReadGrant
 	if c.partition != nil && (len(c.used) > 0 || c.ws.mustConfirm) {
@@ -155,7 +167,8 @@ func (c *partitionCommitter) confirmCopies(level wire.Consistency) (err error) {
 	return c.runner.Leadership.EndRead(c.partition, grant)
 }
 
-// resolveConflict implements committer.
+// resolveConflict implements committer. After repeated conflicts, it reserves the jobs' keys or
+// their partition, which delays other writers so that the next attempt can succeed.
 func (c *partitionCommitter) resolveConflict(conflict error) error {
 	return c.reserveAfter(conflict, c.partition)
 }

@@ -6,16 +6,24 @@ import (
 )
 
 // A standaloneCommitter commits jobs (scripts and transactions that have run on private copies of
-// their keys) on a standalone node. It writes one log entry for each partition that the jobs used,
-// and the node applies these entries immediately and atomically. If another client has changed one
-// of the keys, the commit fails with a conflict and the jobs run again.
+// their keys) on a standalone node. It writes one log entry for each partition (shard of the
+// keyspace) that the jobs used, and the node applies these entries immediately and atomically. If
+// another client has changed one of the keys, the commit fails with a conflict and the jobs run
+// again.
+//
+// Jobs run and commit in batches. For each attempt, jobBatch.runAttempts calls beginJob and endJob
+// around every job, then commit, and after a conflict resolveConflict. The embedded batch holds the
+// jobs, the keys that they copied (used), and the workspace that counts their writes (ws).
 type standaloneCommitter struct{ standaloneSource }
 
-// hasFixedPartition implements committer. On a standalone node, all jobs without declared keys
-// belong to partition 0.
+// hasFixedPartition implements committer. It reports whether a client's retry of the job is certain
+// to reach the partition that stores the job's reply. That is always true on a standalone node,
+// where all jobs without declared keys belong to partition 0.
 func (c *standaloneCommitter) hasFixedPartition(*job) bool { return true }
 
-// beginJob implements committer.
+// beginJob implements committer. If a read-only job has reserved its keys against other writers,
+// beginJob copies them all now and releases the reservation, so that the writers need not wait
+// while the job runs.
 func (c *standaloneCommitter) beginJob(j *job) error {
 	return c.takeSnapshotForReader(j, c.confirmCopies)
 }
@@ -23,8 +31,10 @@ func (c *standaloneCommitter) beginJob(j *job) error {
 // endJob implements committer.
 func (c *standaloneCommitter) endJob(_ *job, err error) error { return err }
 
-// commit implements committer. It writes log entries only if the jobs have changed something or
-// their replies must be stored for retries. If again is set, it only requests another attempt.
+// commit implements committer. It writes log entries only if the jobs have changed something, have
+// flushed a database, or need their replies stored for retries. If again is set, the copies are
+// unusable, and commit only requests another attempt. It does the same after failing any jobs whose
+// replies there is no memory to store.
 func (c *standaloneCommitter) commit(again bool) error {
 	if again || c.rejectOverReplyBudget() {
 		return errRunAgain
@@ -33,7 +43,9 @@ func (c *standaloneCommitter) commit(again bool) error {
 	return c.commitJobs(needsEntry, c.writeEntries, c.confirmReads)
 }
 
-// writeEntries logs and applies the jobs' entries.
+// writeEntries logs and applies the jobs' entries. The versions are checked first, so that a
+// conflict writes nothing to the log. Sideloads are large collections that are stored in separate
+// files instead of in the entries.
 func (c *standaloneCommitter) writeEntries() error {
 	var always []*partition.Partition
 	if c.marksFlush() {
@@ -47,8 +59,9 @@ func (c *standaloneCommitter) writeEntries() error {
 // confirmReads validates jobs that do not need a log entry.
 func (c *standaloneCommitter) confirmReads() error { return c.confirmWithoutEntry(c.confirmCopies) }
 
-// confirmCopies verifies that the copies form a consistent snapshot. The copy of a single key is
-// trivially consistent.
+// confirmCopies verifies that the copies form a consistent snapshot, by comparing their versions
+// with the originals. The copy of a single key is trivially consistent, unless a job also listed
+// keys with a command such as KEYS.
 func (c *standaloneCommitter) confirmCopies() error {
 	if len(c.used) <= 1 && !c.listed {
 		return nil
@@ -56,7 +69,8 @@ func (c *standaloneCommitter) confirmCopies() error {
 	return c.compareVersions()
 }
 
-// resolveConflict implements committer.
+// resolveConflict implements committer. After repeated conflicts, it reserves the jobs' keys and
+// eventually all partitions, which delays other writers so that the next attempt can succeed.
 func (c *standaloneCommitter) resolveConflict(conflict error) error {
 	// Use a smaller batch, which gives other clients less time to interfere.
 	c.maxJobs = (len(c.jobs) + 1) / 2

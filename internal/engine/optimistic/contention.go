@@ -7,15 +7,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 )
 
-// This file reserves heavily contended keys in advance. A reservation delays other writes to a key.
-// Normally, a batch of jobs requests one only after it has repeatedly had to rerun because its keys
-// changed.
+// This file reserves heavily contended keys in advance. Scripts run as jobs, on private copies of
+// their keys, and must rerun if another write changes those keys before they commit. Jobs on the
+// same keys avoid this by waiting in one queue, a lane, from which they run in batches. Against
+// other writers, a batch can request a reservation, which delays writes to its keys. Normally, it
+// does so only after it has repeatedly had to rerun.
 //
 // That is too late for keys used by cross-partition pops, such as a BLMOVE without hash tags. These
-// pops run on the transaction coordinator, so they cannot be queued in the same lane as the scripts
-// on their keys. Busy workers keep the keys reserved or locked almost all of the time, and every
-// script on those keys would fail until it obtained a reservation of its own. A batch therefore
-// reserves these keys before its first attempt, just as the coordinator does.
+// pops run on the two-phase commit coordinator, so they cannot be queued in the same lane as the
+// scripts on their keys. Busy workers keep the keys reserved or locked almost all of the time, and
+// every script on those keys would fail until it obtained a reservation of its own. A batch
+// therefore reserves these keys before its first attempt, just as the coordinator does.
+//
+// A key counts as contended for one second (see isRecent) after recordLocked has marked it. The
+// time of the mark is stored in a table indexed by key hash (piggybacks.history), and also in the
+// lane, so that a lane without contended keys can skip the lookups.
 
 // recordLocked is called when the running job finds a key locked by a cross-partition transaction.
 // The key is marked as contended if the job has already had to rerun, and stays contended for as
@@ -51,9 +57,9 @@ func (s *partitionSource) contendedKeys() map[string]bool {
 }
 
 // reserveContendedKeys reserves the given keys for the batch, and reports whether the batch may run
-// now. It blocks the lane for at most slowAfter. If the reservation has not been granted by then
-// and the first job needs one of the keys, that job continues to wait on its own and the result is
-// false. Otherwise the batch runs without the reservation.
+// now. It blocks the lane for at most slowAfter (20 ms). If the reservation has not been granted by
+// then and the first job needs one of the keys, that job continues to wait on its own and the
+// result is false. Otherwise the batch runs without the reservation.
 func (s *partitionSource) reserveContendedKeys(names map[string]bool) (mayRun bool) {
 	first := s.taken[0]
 	s.keys = &reserve.Keys{Names: names, Partition: first.partition}

@@ -9,10 +9,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// A job is a script or transaction in progress. Its reply is definitive if it is valid for every
-// attempt that the client has made, so that a retry cannot produce a different result. Each case
-// applies a sequence of events to a job, and then checks the job's outcome and whether its reply is
-// definitive.
+// A job is a script or transaction in progress. A client that loses its connection sends the
+// request again, so one request may have several attempts. A reply is definitive if it is valid for
+// all of them. For a write, that requires the reply to be stored in the log, where a retry finds
+// it, unless the job succeeded without needing a log entry.
+//
+// Each case applies a sequence of events to a job, and then checks whether its reply is definitive
+// and which of these outcomes it has:
+//
+//	outcomeOpen          no failure, and no reply had to be stored
+//	outcomeStored        the reply is stored, so every retry receives it
+//	outcomeNotStored     nothing was written, and the log could not store the reply
+//	outcomeErrorToStore  the job failed, and its error has not been stored yet
+//	outcomeFailed        the reply is an error that is not stored
+//	outcomeRejected      the job has no reply of its own; the client receives job.err
 func TestOutcome_ReportsWhetherTheReplyIsDefinitive(t *testing.T) {
 	// These are the possible events. commit ends the job's commit with the given outcome, and fail
 	// aborts the job. failWithStorableError aborts it with an error that should be stored for retries. retry
@@ -38,8 +48,9 @@ func TestOutcome_ReportsWhetherTheReplyIsDefinitive(t *testing.T) {
 		"log rejects the reply": {steps{commit(outcomeNotStored)}, outcomeNotStored, false},
 		// This error is not stored, even though the job's batch commits, so a retry could succeed.
 		"error in a committed batch": {steps{fail(resp.Err("no")), commit(outcomeStored)}, outcomeFailed, false},
-		"killed":                     {steps{fail(errReplyWritten)}, outcomeFailed, false},
-		"stored error":               {steps{failWithStorableError, commit(outcomeStored)}, outcomeStored, true},
+		// errReplyWritten aborts a job that has already written its own error reply.
+		"killed":       {steps{fail(errReplyWritten)}, outcomeFailed, false},
+		"stored error": {steps{failWithStorableError, commit(outcomeStored)}, outcomeStored, true},
 		"log rejects the error": {steps{failWithStorableError, commit(outcomeNotStored)},
 			outcomeErrorToStore, false},
 		"needs the coordinator": {steps{fail(request.ErrNeedsCoordinator)}, outcomeRejected, false},
@@ -49,6 +60,7 @@ func TestOutcome_ReportsWhetherTheReplyIsDefinitive(t *testing.T) {
 		"retry":            {steps{retry, commit(outcomeNotStored)}, outcomeStored, true},
 		"retry that fails": {steps{retry, fail(errReplyWritten)}, outcomeStored, true},
 	} {
+		// The session is the request's idempotency key, without which no reply would be stored.
 		j := &job{w: &resp.Writer{Proto: 2}, session: &command.Session{Seq: 1}}
 		for _, step := range c.steps {
 			step(j)

@@ -28,7 +28,10 @@ import (
 var errMayHaveRun = resp.Err(
 	"an earlier attempt may have run the script in another partition; declare at least one of the script's keys")
 
-// keylessState holds the per-attempt state that is needed to enforce these rules.
+// keylessState holds the per-attempt state that is needed to enforce these rules. In the functions
+// below, j.session is the job's idempotency key (nil if the client never retries), j.slot is
+// request.NoSlot if the job declares no keys, and j.sessionPartition is nil until such a job has
+// used its first key.
 type keylessState struct {
 	seeds          uint64 // number of scripts that have been given a seed
 	firstKeyVaries bool

@@ -9,9 +9,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// This file connects package migrate to the engine. MIGRATE alternates between network I/O and
-// short atomic steps that read or delete keys. Each step runs as a job: it works on private copies
-// of the keys, and is repeated if they change before it commits.
+// This file connects package migrate, which implements the MIGRATE command, to the engine. MIGRATE
+// dumps keys, restores them on another server, and then deletes them here. The dump and the
+// deletion are short atomic steps, and no locks are held during the network I/O in between.
+//
+// Each step runs as a job, in the same way as a script: it waits in a queue called a lane, works on
+// private copies of the keys, and is repeated if they change before it commits. The job for the
+// whole request never runs. It serves only as a template that gives each step its connection,
+// partition and lane.
 
 // Migrate validates the arguments of MIGRATE and returns a function that executes it. The function
 // blocks, because it runs each step of the migration as a job and waits for it.
@@ -21,6 +26,7 @@ func (c *Conn) Migrate(r *request.Request, target Target) (run func(*request.Rep
 	retryable := template.session != nil
 	// The user has been authorized for the keys, but may not have permission to run DUMP and DEL.
 	template.request.User = nil
+	// position is how far the write-ahead log must have been written before the reply may be sent.
 	var position uint64
 	m, err := migrate.New(template.request.Commands[0], e.Network, func(step func(migrate.Keys) error) error {
 		j := template.newStep()
@@ -45,7 +51,8 @@ func (c *Conn) Migrate(r *request.Request, target Target) (run func(*request.Rep
 	}, nil
 }
 
-// newStep returns a job for one step of j's request. The new job has no idempotency key.
+// newStep returns a job for one step of j's request. The new job has no idempotency key, the ID
+// under which a reply is stored so that a client's retry is not executed again.
 func (j *job) newStep() *job {
 	step := &job{conn: j.conn, partition: j.partition, slot: j.slot, slots: j.slots, lane: j.lane}
 	step.scope = j.scope
@@ -70,6 +77,7 @@ func (e *Runner) runStep(j *job, step func(migrate.Keys) error) error {
 		return stepErr
 	}
 	e.await(j)
+	// A job without an idempotency key keeps the outcome "open" if it succeeds.
 	if j.outcome == outcomeOpen {
 		return nil
 	}

@@ -7,9 +7,13 @@ import (
 
 // This file ensures that a job, such as a script or a transaction, takes effect only once, even if
 // its client retries it. A client that has lost a reply resends the request with the same
-// idempotency key (a command.Session). A job's commit stores the reply under that key, and fails if
-// the partition already has a reply for the key. The functions in this file then complete the job
-// with the stored reply.
+// idempotency key (a command.Session). A job's commit stores the reply under that key in a
+// partition (a shard of the keyspace), and fails if the partition already has a reply for the key.
+// The functions in this file then complete the job with the stored reply.
+//
+// For example, a script increments a counter to 5, but the reply is lost. The retry runs on a
+// private copy of the counter and computes 6. Its commit fails because the key already has a reply,
+// so the copy is discarded and the client receives the stored 5.
 //
 // A request may also name a predecessor, an earlier request that must take effect first. A proxy
 // uses this to keep the requests that it forwards for one client, called a stream, in order.
@@ -34,7 +38,8 @@ func (e *Runner) replyFrom(p *partition.Partition, j *job, earlier []*job) (foun
 		return false
 	}
 	j.replyWith(&r)
-	// On a standalone node, the original attempt may not be durable yet.
+	// On a standalone node, the original attempt may not be durable yet, so hold back the reply
+	// until the log has been written up to the partition's latest write.
 	j.position = max(j.position, p.Latest())
 	return true
 }
@@ -50,9 +55,12 @@ func (e *Runner) awaitSession(p *partition.Partition, id command.Session) error 
 }
 
 // mayStoreError reports whether j's error can be stored as the result of all attempts of its
-// request. That is never the case for a bundle, a group of independent commands that a proxy sends
-// as one transaction. Its stream must stay stopped until the proxy has resent the commands
-// individually.
+// request. Storing it keeps a delayed attempt from writing after the client has received the error.
+// This works only if every attempt goes to the same partition, and is unnecessary for a read-only
+// job.
+//
+// The error of a bundle, a group of independent commands that a proxy sends as one transaction, is
+// never stored. Its stream must stay stopped until the proxy has resent the commands individually.
 func (b *jobBatch) mayStoreError(j *job) bool {
 	return j.session != nil && !j.readOnly && !j.request.IsBundle() && b.committer.hasFixedPartition(j)
 }

@@ -8,18 +8,26 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// localSource implements the methods that standaloneSource and partitionSource have in common. Both
-// supply a job (a script or transaction) with copies of keys from this node's tables, and their
-// committers write to this node's log (commit_local.go).
+// localSource supplies a job (a script or transaction) with private copies of keys from this node's
+// tables. It implements the methods that standaloneSource and partitionSource have in common. The
+// embedded jobBatch is the group of jobs that run and commit together, and ws is the workspace that
+// executes their commands.
 //
-// Most of these methods serve commands that list keys, such as KEYS, SCAN and DBSIZE. Version
-// checks cannot detect that a key was added to such a list, so the job reserves whole partitions
-// instead, which delays other writes to them for a limited time.
+// Most of these methods serve commands that list keys, such as KEYS, SCAN and DBSIZE. A job
+// normally detects concurrent writes by checking at commit time that the keys that it copied are
+// unchanged. That cannot detect a new key: if a script runs KEYS user:* and another client then
+// creates user:7, there is no copy to check. The job therefore reserves whole partitions (shards of
+// the keyspace), which delays other writes to them for a limited time. beginListing stores that
+// reservation in s.partitions, and the keyScanner methods then read the partitions that it covers.
 type localSource struct{ *jobBatch }
 
-// executeUndeclared implements source. RANDOMKEY normally needs no reservation, because it may
-// return any key that other clients can see. After a flush, however, it must not see the flushed
-// keys, and the job holds a reservation anyway.
+// executeUndeclared implements source. It executes a command that accesses keys other than its
+// arguments.
+//
+// RANDOMKEY normally needs no reservation, because it may return any key that other clients can
+// see, so it reads the partitions that this node leads directly. After a job has flushed a
+// database, however, RANDOMKEY must not see the flushed keys, and the job holds a reservation
+// anyway.
 func (s *localSource) executeUndeclared(w *resp.Writer, cmd request.Command) error {
 	if cmd.Spec.Tag != command.TagRandomKey || s.flushed != 0 {
 		return s.copySet.executeUndeclared(w, cmd)
@@ -46,17 +54,20 @@ func (s *localSource) listingExpired() bool { return s.partitions.Expired() }
 // partitions.
 func (s *localSource) mayDelayWrites() bool { return s.partitions.Wanted() }
 
-// KeyCounts implements keyScanner.
+// KeyCounts implements keyScanner. It returns the number of keys that database db has in each
+// partition, counting only the partitions that this node leads.
 func (s *localSource) KeyCounts(db int) []int64 {
 	return s.runner.NewListing(false, false).KeyCounts(db)
 }
 
-// scan implements keyScanner.
+// scan implements keyScanner. It visits about limit stored keys in the reserved partitions,
+// starting at cursor, and returns the next cursor.
 func (s *localSource) scan(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) (next uint64) {
 	return s.runner.Scan(only, cursor, limit, s.partitions.Covers, visit)
 }
 
-// count implements keyScanner.
+// count implements keyScanner. It returns the number of keys that the job's selected database has
+// in the reserved partitions.
 func (s *localSource) count() int64 { return s.runner.CountKeys(s.ws.Database, s.partitions.Covers) }
 
 // ShowKind implements keyScanner. It does nothing, because this source always copies complete

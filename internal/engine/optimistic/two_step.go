@@ -13,11 +13,16 @@ import (
 // partitions. Cross-partition jobs normally queue on a single node, the coordinator, and a
 // read-only job could do so too, with the same result. With the TwoStep scope, it runs on the node
 // that received it instead, so it puts no load on the coordinator, does not wait for the
-// coordinator's commits, and does not block writers. In the first step, the job runs on copies of
-// the keys. In the second step, it confirms that the copies formed a consistent snapshot. Package
-// remote explains both steps.
+// coordinator's commits, and does not block writers.
 //
-// If keys in several partitions keep changing, the job fails with request.ErrNeedsCoordinator. The
+// In the first step, the job runs on copies of the keys. In the second step, it confirms that the
+// keys still have the versions that were copied. For example, a job copies a at version 5 from one
+// partition and b at version 9 from another. If both versions are still current after the last copy
+// was made, then both values existed together at that moment, and the job has read a consistent
+// snapshot. Otherwise it runs again. Package remote explains both steps in detail.
+//
+// If keys in several partitions keep changing, the job fails with request.ErrNeedsCoordinator,
+// which tells its sender to resend it to the coordinator (the leader of partition 0). The
 // coordinator first tries the two steps again, because it usually leads the partitions involved and
 // can avoid the round trip during which the keys could change. Only if that also fails does the job
 // take the general path, which can reserve its keys to hold off writers.
@@ -31,7 +36,9 @@ const (
 	maxPromisingAttempts = 6
 )
 
-// levelOf returns the consistency level for a TwoStep job.
+// levelOf returns the consistency level for a TwoStep job. At wire.Local, which permits stale
+// reads, the second step is skipped. That level is not available to a job that blocks or has
+// watched keys.
 func (e *Runner) levelOf(r *request.Request) wire.Consistency {
 	level := r.Level
 	if level == wire.ConsistencyDefault {
@@ -40,7 +47,8 @@ func (e *Runner) levelOf(r *request.Request) wire.Consistency {
 	if level == wire.Local && !r.Blocks() && len(r.Checks) == 0 {
 		return wire.Local
 	}
-	// Only a read barrier makes a read atomic, so the intermediate levels are upgraded to use one.
+	// Only a read barrier (a check with the partition's leader that the data is current) makes a
+	// read atomic, so the intermediate levels are upgraded to use one.
 	return e.LeaderLevel(r)
 }
 

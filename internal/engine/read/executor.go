@@ -18,11 +18,13 @@ import (
 // (the independently locked sections of a table) that contain the keys, runs the commands, and
 // unlocks the stripes.
 //
-// The locks must be held only briefly. If a read does too much work or builds too large a reply,
-// the executor discards the partial reply and sets stopped. The caller then restarts the request as
-// a long read, which runs without locks (see long.go).
+// The locks must be held only briefly. A command counts its work in steps, and calls the executor
+// back at a checkpoint after command.CheckpointSteps of them. If a read reaches a checkpoint or
+// builds too large a reply, the executor discards the partial reply and sets stopped. The caller
+// then restarts the request as a long read, which pins the current values of its keys and runs
+// without locks (see long.go).
 //
-// executor implements command.Data and command.Checkpoint.
+// executor implements command.Data, through which commands look up keys, and command.Checkpoint.
 type executor struct {
 	service *Service
 	account request.Client
@@ -86,6 +88,11 @@ func (x *executor) begin(r *request.Request, slots *ring.Table, pending *pending
 
 // run executes a request against the tables. It returns the partition that contains the keys, or
 // nil if they span several partitions.
+//
+// The first three forms are GET, GETBATCH and SCAN in the native (binary) protocol, which do their
+// own locking. Any other request is a Redis command or a transaction, whose r.Checks list the keys
+// that it watches. In a cluster, such a request does not run while an unfinished cross-partition
+// transaction is writing one of its keys (see blockedByLock).
 func (x *executor) run(r *request.Request, partition *partition.Partition) *partition.Partition {
 	switch r.Form {
 	case request.SingleOp:
@@ -195,6 +202,8 @@ func (x *executor) runSingle(r *request.Request) {
 
 func (x *executor) runCommand(r *request.Request, cmd *request.Command) {
 	spec := cmd.Spec
+	// The seed is for commands that choose at random, such as SRANDMEMBER. GET, which is marked
+	// ShortRead, skips the cost of generating it.
 	var seed uint64
 	if !spec.ShortRead {
 		seed = rand.Uint64() | 1

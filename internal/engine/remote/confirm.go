@@ -197,8 +197,20 @@ func (v *View) Continue(earlier *Confirmation) {
 
 // IsConsistent reports whether the values that a job read for keys all existed at a single point in
 // time after the job arrived. earlier is either nil or the Confirmation of the job's previous
-// attempt, which must have been passed to View.Continue. See "Busy keys" in the package comment for
-// the reasoning.
+// attempt, which must have been passed to View.Continue.
+//
+// This is clearly true if no key has changed. However, a key that is written constantly (a busy
+// key) would fail every check, so a second attempt may succeed in spite of it. In this example, the
+// numbers are versions:
+//
+//	         first attempt        second attempt
+//	         read   barrier 1     read   barrier 2
+//	key a    1      changed       2      changed
+//	key b    7      unchanged     7      unchanged
+//
+// Key a was at version 2 at some point between barrier 1 and the second read, and b was at version
+// 7 throughout that interval. The two values therefore existed together. The argument fails if two
+// partitions have busy keys, because their values may have been current at different times.
 func (c *Confirmation) IsConsistent(keys []string, earlier *Confirmation) bool {
 	if !slices.ContainsFunc(keys, func(key string) bool { return c.stale[key] }) {
 		return true

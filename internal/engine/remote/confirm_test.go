@@ -25,9 +25,14 @@ func (idleLeader) BeginRead(*partition.Partition, wire.Consistency, uint64, part
 	return partition.ReadGrant{}, nil
 }
 
-// The partition split just before a script reserved it. Its log index has therefore not changed
-// since the reservation, but a coordinator that is unaware of the split has listed only half of the
-// keys. The check must detect this from the slot range.
+// A script that lists keys reserves every partition that its node (the coordinator) knows of.
+// Afterward, it sends each leader a check, which must report whether the partition has changed
+// since the log index of the reservation.
+//
+// Here, the partition split just before it was reserved. Its log index has therefore not changed,
+// but a coordinator that is unaware of the split has listed only half of the keys. The check must
+// detect this from the partition's last hash slot. ring.Even(n) is the table that divides the slots
+// evenly among n partitions.
 func TestConfirm_RejectsAListingFromBeforeASplit(t *testing.T) {
 	var slots atomic.Pointer[ring.Table]
 	slots.Store(ring.Even(2))
@@ -75,7 +80,7 @@ func TestConfirmation_AcceptsBusyKeysOnlyIfConsistent(t *testing.T) {
 		return c
 	}
 	// These functions return the Read of a key at a version, where 0 means that the key was absent.
-	// The second argument of a is its expiry time, or 0 for none.
+	// The fields are the key, its partition, its version and its expiry time, which is 0 for none.
 	a := func(version uint64, expireAt int64) Read { return Read{"a", 0, version, expireAt} }
 	b := func(version uint64) Read { return Read{"b", 0, version, 0} }
 	x := func(version uint64) Read { return Read{"x", 1, version, 0} }

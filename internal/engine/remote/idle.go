@@ -10,6 +10,10 @@ import (
 // This file lets a script or transaction query and reset the idle times of keys in other
 // partitions. A key's idle time is the time since its last access, as reported by OBJECT IDLETIME.
 // It is tracked by the partition's leader, so every access is sent there.
+//
+// The sender is a View, through which one attempt to run the script reaches the cluster, and the
+// receiver is the leader's Service. A request holds a flag that asks for a read barrier, followed
+// by (key, touch) pairs. The reply holds the idle seconds of each key, in the same order.
 
 // KeyAccess is a query for the idle time of one key. If Touch is set, the access also resets the
 // idle time. Seconds receives the result. See partition.IdleTimes.Access.

@@ -13,9 +13,18 @@ import (
 )
 
 // This file implements two queries that a job (a script or transaction) sends to other partitions.
-// LookUp checks whether the job has already been executed, using the idempotency key
-// (command.Session) that its client sends with every attempt. ResolveAbsenceTokens checks whether a
-// watched key that did not exist has been written since the WATCH.
+// In each, a View method sends the request on the job's behalf, and a Service method handles it on
+// the partition's leader.
+//
+// LookUp checks whether the job has already been executed. A client sends the same idempotency key
+// (command.Session, a session ID and a sequence number) with every retry, and the partition stores
+// the reply under that key. If an unfinished cross-partition transaction carries the same key, the
+// lookup waits for it, because it may be the earlier attempt.
+//
+// ResolveAbsenceTokens checks whether a watched key that did not exist has been written since the
+// WATCH. Such a key has no version to compare, and it could have been created and deleted again.
+// The leader therefore gives WATCH an absence token in place of a version, and revokes it when the
+// key is written.
 
 // Lookup is a query to a partition about a job's idempotency key, used to detect that the job is a
 // retry of a request that has already been executed.

@@ -7,10 +7,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 )
 
-// A job that lists keys first reserves the partition on its leader, which reports its current log
-// index. A local replica that is behind that index may be missing keys. Version checks cannot
-// detect a key that is missing from a listing, so catchUp must reject such a replica, even if the
-// shared low watermark has been lowered in the meantime.
+// A script that lists keys, as KEYS does, first reserves the partition, which makes its leader hold
+// off other writes and report its current log index. The script then reads through a View, which
+// prefers this node's replica if catchUp finds it recent enough.
+//
+// A replica that is behind the reservation's index may be missing keys, and the version checks at
+// commit time cannot detect a key that is missing from a listing. catchUp must therefore reject
+// such a replica. It cannot rely only on the low watermark, the minimum index that all Views
+// require of the replica, because a late reply from the leader can lower that value.
 func TestView_DoesNotReadAReplicaThatIsBehindItsReservation(t *testing.T) {
 	client := &Client{replicas: make([]replica, 1)}
 	client.replicas[0].laggingUntil.Store(math.MaxInt64) // do not wait for the replica

@@ -24,6 +24,14 @@ import (
 // A new index must fit below the memory limit. If it does not, it is freed, and staysFailed starts
 // another build once conditions have improved. An index that has been complete is called
 // established. It may exceed the limit, up to a ceiling, and is never freed for lack of memory.
+//
+// Indexing is asynchronous and proceeds in small steps. The keys of changed documents wait in the
+// index's backlog, and a document that does not fit is postponed until memory is available.
+//
+// Three sizes are involved. The limit (memory-limit) applies to the node's data, including its
+// indexes. The slack, 1/32 of the limit, is the size up to which an index counts as small. The
+// budget is the memory available to the whole process, and memory.Ceiling is 5/4 of the limit if
+// the budget allows that.
 
 // build holds the fields of a localIndex that determine whether the index can serve searches and
 // how much memory it may use.
@@ -211,7 +219,9 @@ func (x *localIndex) progress() float64 {
 	return 1 - unscanned/max(present, 1)
 }
 
-// ceiling returns the total size of the node's data at which the index must stop growing.
+// ceiling returns the total size of the node's data at which the index must stop growing. For
+// example, with a limit of 320 MiB and an ample budget, an established index stops at 400 MiB. A
+// large new index stops at 310 MiB, which leaves the slack free for writes.
 func (x *localIndex) ceiling() int64 {
 	usage := x.data.Memory
 	indexBytes := x.bytes()

@@ -44,11 +44,18 @@ var errTimeout = resp.Err("Timeout limit was reached: narrow the query, or raise
 
 // search holds the state of one search command on the node that is serving its client. The command
 // is executed as a series of attempts, called rounds. Each round assigns the partitions to nodes,
-// sends each node a subquery, and merges the results.
+// sends each node a subquery, and merges the results. The subquery's action selects what the nodes
+// return, such as result rows, term statistics, or the summary for FT.INFO.
 //
 // A round is repeated if a partition is unavailable, if a node's index is still being built, or if
 // there is a conflict, which means that the results might include only part of a cross-partition
 // transaction.
+//
+// To detect conflicts, a round starts by recording a committed log index (a position) for each
+// partition. A node reports a conflict if such a transaction has changed one of its documents at a
+// later index, because another partition may not have applied its part yet. After repeated
+// conflicts, the search briefly pauses the coordinator, the node that runs all cross-partition
+// transactions.
 type search struct {
 	*Service
 	subquery // excludes the fields that are set per round

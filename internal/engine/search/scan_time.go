@@ -4,6 +4,8 @@ package search
 
 import "time"
 
-// prolongScan always returns false. It has an effect only in simulation builds (see
-// scan_time_simulated.go).
+// prolongScan reports whether the table scan that builds a search index should start over even
+// though it has finished. In a normal build, it never should. Simulation builds, in which a scan
+// takes no simulated time, replace this function so that searches can encounter an unfinished index
+// (see scan_time_simulated.go).
 func prolongScan(time.Time) bool { return false }

@@ -32,6 +32,10 @@ func (x *localIndex) trackChild(parent *replica, number int) {
 // following the partition, inherit takes over that tracker and the expiry deadlines that the parent
 // recorded for the moved keys. Otherwise the result has no tracker, and the partition must be
 // scanned.
+//
+// For example, suppose that doc:1 is written, and then moves to the child before it has been
+// reindexed. Only the parent's tracker knows of that write. inherit therefore empties the tracker
+// (store.Cut) into the backlog of keys to reindex, and doc:1 is then read from its new partition.
 func (x *localIndex) inherit(p *partition.Partition) *replica {
 	for _, parent := range x.replicas {
 		child := parent.child.Load()
@@ -41,6 +45,8 @@ func (x *localIndex) inherit(p *partition.Partition) *replica {
 		parent.child.Store(nil)
 		x.backlog = append(x.backlog, store.Cut(false, parent.tracker)...) // some of these keys have moved
 		x.pinned = false
+		// The grant lets the index detect later that the child's table has been replaced. If the
+		// child is unreadable or the parent's tracker has missed changes, fall back to a scan.
 		grant, err := x.data.Leadership.BeginRead(p, wire.Local, 0, nil)
 		if err != nil || !x.follows(parent) {
 			child.stop()
@@ -48,6 +54,8 @@ func (x *localIndex) inherit(p *partition.Partition) *replica {
 		}
 		child.grant = grant
 		child.now = parent.now
+		// The mark is the latest log index at which a cross-partition transaction may have changed
+		// a document. If the tracker has not seen one, assume the latest possible index.
 		child.mark.CompareAndSwap(0, p.Raft().Visible())
 		child.isScanned.Store(true)
 		for key, at := range parent.deadlines.byKey {

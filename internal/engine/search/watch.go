@@ -12,6 +12,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// This file keeps a node's search indexes in line with the index definitions. FT.CREATE only stores
+// a definition, in a replicated key, and each node builds its own index from it in memory. The
+// watch goroutine repeatedly calls reconcile, which starts and frees indexes to match.
+//
+// An index is established once it has been complete, and restored if its definition predates the
+// node's restart. When an index is replaced, for example by FT.ALTER, the old one is retained as a
+// fallback that serves searches until the new one is established.
+
 // A node rereads the index definitions at these intervals, and also whenever they change in its own
 // replica. Searches do not rely on this, because each search reads the definitions itself.
 const (

@@ -20,7 +20,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// startMetaGroup runs a single-member meta group and returns that member's replica and network.
+// startMetaGroup runs a meta group, the Raft group in which this package stores function libraries,
+// users and the version offset. The group has a single member, whose replica and network are
+// returned.
 func startMetaGroup(t *testing.T) (*metagroup.Replica, *peers.Network) {
 	loop := raftgroup.NewLoop(raftgroup.Options{})
 	self := ring.NodeID{1}
@@ -41,6 +43,9 @@ func TestLibraries_SetNeedsTheCurrentRevisionAndRecordsItsWrite(t *testing.T) {
 			"in memory":         {Standby: new(standby.State)},
 		} {
 			ctx := t.Context()
+			// A session identifies one client write. Set's arguments after ctx are the session, the
+			// libraries that the caller last saw, the new libraries and the replayed flag. SetBy
+			// reports whether the session's write has been applied.
 			session := &command.Session{Seq: 1}
 			first := []meta.Library{{Name: "first", Code: []byte("1")}}
 			second := []meta.Library{{Name: "second", Code: []byte("2")}}
@@ -91,6 +96,8 @@ func TestUsers_SwapNeedsTheCurrentRevisionAndPublishesTheResult(t *testing.T) {
 	})
 }
 
+// The version offset is added to log indexes to form the key versions that clients see. Lowering it
+// could reuse a version, so it must only grow.
 func TestVersions_OffsetNeverDecreasesAndIsStoredInTheMetaGroup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, network := startMetaGroup(t)

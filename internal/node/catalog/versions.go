@@ -17,9 +17,16 @@ import (
 var errVersionOffset = wire.NewError(wire.InvalidArgument, "the version offset would bring key versions "+
 	"too close to 2^53")
 
-// Versions tracks the version offset. The version of a key that clients see is the index of the log
-// entry that wrote it plus this offset. A restore raises the offset, so that no key is given a
-// version that it had before. Versions is safe for concurrent use.
+// Versions tracks the version offset. Every key has a version, which clients use for conditional
+// writes. It is the index of the log entry that wrote the key plus this cluster-wide offset.
+//
+// A restore raises the offset, so that no key is given a version that it had before. For example, a
+// client may hold version 500 of a key when the data is restored into a new cluster, whose log
+// indexes start over. Without an offset, entry 500 could give that version to a different value,
+// and the client's stale conditional write would succeed.
+//
+// The offset is stored in the meta group, the Raft group that stores the cluster's configuration.
+// Versions is safe for concurrent use.
 type Versions struct {
 	Meta *metagroup.Replica
 	// Network is nil if the node has no meta group. The offset is then stored only in memory.
@@ -60,8 +67,11 @@ func (v *Versions) Raise(ctx context.Context, offset uint64) error {
 // has already written the audit log entry.
 func (v *Versions) Restore(ctx context.Context, r *wire.AdminRequest) ([]byte, error) {
 	if current := v.offset.Load(); r.VersionOffset > current {
-		// Raise the offset by at least VersionMargin. After a smaller step, the position of a
-		// running watch would refer to an earlier entry, and the watch would deliver changes twice.
+		// Raise the offset by at least VersionMargin, a gap that separates the new versions from
+		// those already issued. A watch (a client's subscription to key changes) resumes from a
+		// version, which is converted to a log index by subtracting the offset. After a smaller
+		// step, that version would refer to an earlier entry, and the watch would deliver changes
+		// twice.
 		if err := v.Raise(ctx, max(r.VersionOffset, current+wire.VersionMargin)); err != nil {
 			return nil, err
 		}

@@ -16,6 +16,16 @@ import (
 // highest index that the group is known to have reached, for example from its low watermark in the
 // FLOORS file. checkContinuity reports the groups that fall short, and plans their repair where
 // that is safe.
+//
+// For example, suppose that a group has a snapshot at index 100 and is known to have reached 150:
+//
+//   - A log with entries 101 to 160 is complete.
+//   - A log with entries 120 to 160 has a gap. The repair reverts the group to its snapshot
+//     (reportGap).
+//   - A log with entries 101 to 140 is behind. The repair accepts 140 as the newest state
+//     (reportBehind).
+//
+// Neither repair is offered for a Raft replica that other nodes may rely on (reportLost).
 func (in *inspection) checkContinuity() error {
 	// mustLower is set if a repair accepts a state below a group's low watermark. FLOORS must then
 	// be lowered too, or the next startup would report the same loss.

@@ -14,6 +14,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file checks that a node's data directory survives a power failure at any moment. The
+// directory holds one write-ahead log that all groups (here, partitions) share, snapshots of each
+// group, and a file named FLOORS. That file stores each group's low watermark, the index up to
+// which its log may have been truncated and which recovery must therefore reach.
+//
+// The tests run on an in-memory disk (newMem). Its CrashClone method returns the files as a power
+// failure would leave them. A fixture is an open directory and its log, testWant(3, 1) selects
+// three partitions and random seed 1, and recoverIndexes starts up like a node and returns the
+// index that each group reaches. Check is the offline checker for a directory.
+
 // powerFailures simulates a power failure before every change to the disk. For each one it records
 // the disk image that would survive, along with the indexes that had been acknowledged by then.
 type powerFailures struct {
@@ -122,6 +132,7 @@ func (p *powerFailures) snapshotRound(w *fixture, group uint32, last map[uint32]
 func TestCrash_PowerFailureNeverLosesAcknowledgedEntries(t *testing.T) {
 	for _, policy := range []wal.SyncPolicy{wal.Always, wal.EverySec, wal.Never} {
 		t.Run(policy.String(), func(t *testing.T) {
+			// Try one seed normally, and three with the "long" build tag.
 			for seed := range suite.Size[int64](1, 3) {
 				p := &powerFailures{disk: newMem(t), acked: map[uint32]uint64{}}
 				p.run(t, policy, seed)

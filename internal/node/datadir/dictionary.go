@@ -8,6 +8,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
+// Values can be compressed with a shared dictionary of common byte sequences. If one is configured,
+// the data directory keeps a copy of it in the DICTIONARY file, which this file reads, replaces and
+// removes.
+
 const dictionaryFile = "DICTIONARY"
 
 // DictionaryPath returns the path of the directory's copy of the compression dictionary. The file

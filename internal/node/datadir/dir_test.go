@@ -14,11 +14,25 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
+// This file tests Open and the two checksummed text files in a node's data directory. VEGA, the
+// manifest, holds the node's permanent identity. FLOORS holds the low watermarks: for each group (a
+// partition or the cluster's configuration), the index up to which its log may have been truncated.
+//
+// The tests use these helpers:
+//   - newMem returns an in-memory disk. Its CrashClone method returns the files as a power failure
+//     would leave them, and CrashClone(nil) loses all unsynced data.
+//   - open opens testDir, which is /srv/vega, with the options from testWant(partitions, seed). A
+//     partition count of 0 leaves the count unspecified, and the seed determines the IDs of a new
+//     directory.
+//   - beginLog creates an empty log. Without a log, Open would reject a directory that has a FLOORS
+//     file.
+//   - readTree and assertUnchanged verify that a failed call did not modify any file.
+//   - sealText appends a valid checksum to the contents of a text file.
+
 func TestDirectory_NewDirectoryGetsAPermanentIdentity(t *testing.T) {
 	fs := newMem(t)
 	d := open(t, fs, testWant(16, 1))
-	// The arguments of testWant are the partition count (0 if unspecified) and the seed for the
-	// random IDs. Its clock is fixed at the time below.
+	// The clock in testWant is fixed at the time below.
 	if !d.Manifest.Created.Equal(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)) || d.Partitions != 16 || !d.Created ||
 		d.Node == (ID{}) || d.Cluster == (ID{}) || d.Node == d.Cluster {
 		t.Errorf("manifest of a new directory = %+v, want the test's creation time, 16 partitions, and "+

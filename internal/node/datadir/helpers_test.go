@@ -22,6 +22,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
+// This file contains the helpers with which the tests build a node's data directory on an in-memory
+// disk, corrupt it, and recover from it as a starting node would.
+//
+// A directory stores several groups, each with its own sequence of log indexes. Group 0 is the meta
+// group, which holds the cluster's configuration, and every partition is one further group. The
+// groups have separate snapshots but share one write-ahead log. A group's low watermark is the
+// index up to which its log may have been truncated, so recovery must reach at least that index.
+
 const testDir = "/srv/vega"
 
 func check(t testing.TB, err error) {
@@ -155,6 +163,8 @@ func (w *fixture) publish(group uint32, index uint64) string {
 }
 
 const (
+	// A log segment holds only about 15 records, so a few dozen appends create several segments for
+	// a test to truncate or corrupt.
 	recordBytes  = 1 << 10
 	segmentBytes = 16 << 10
 )

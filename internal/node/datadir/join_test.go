@@ -10,6 +10,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
+// This file tests how a data directory records that its node belongs to a cluster. Such a node's
+// log contains its Raft votes, so Open must not mistake a directory that lost its log for a new
+// one. Two files provide the evidence. VEGA, the manifest, holds the cluster ID and the join time.
+// FLOORS exists once the log is in use, and holds the "has had peers" marker and each group's low
+// watermark, the index up to which its log may have been truncated.
+//
+// newMem returns an in-memory disk, and open opens testDir on it. testWant(16, 1) returns the
+// options for 16 partitions (0 means unspecified) and random seed 1. beginLog creates an empty log,
+// and readTree and assertUnchanged verify that no file was modified.
+
 func TestJoin_DirectoryRecordsTheClusterThatItJoins(t *testing.T) {
 	fs := newMem(t)
 	w := testWant(16, 1)
@@ -141,6 +151,8 @@ func TestJoin_DirectoryThatLostItsLogIsRejectedAndLeftUnchanged(t *testing.T) {
 func TestJoin_PowerFailureDuringFirstStartupIsNotMistakenForALostLog(t *testing.T) {
 	for _, join := range []bool{false, true} {
 		disk := newMem(t)
+		// Before each write, p.hook adds to p.failures an image of the disk as a power failure
+		// would leave it.
 		p := &powerFailures{disk: disk, acked: map[uint32]uint64{}}
 		fs := vfs.Inject(disk, p.hook)
 		w := testWant(3, 1)

@@ -17,6 +17,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
+// This file tests Check and Repair, the offline tools for a data directory, on nodes that use Raft.
+// Repair may discard the log of a node that is alone, but not the log of a node with peers, because
+// they rely on its votes and acknowledgements. Check's verdict is OK, Repairable (corrupt, but no
+// data is lost) or Damaged (writes are lost, or the directory cannot be opened).
+//
+// A directory stores several groups in one shared log. Group 0, the meta group, holds the cluster's
+// configuration, and the others are partitions. A standalone group is one that does not use Raft.
+// The FLOORS file stores each group's low watermark, an index that recovery must reach.
+//
+// A fixture w is an open directory on an in-memory disk. w.append(1, 21, 25) logs entries 21
+// through 25 of standalone group 1, and w.publish(1, 20) writes its snapshot at index 20. flipBit
+// corrupts a file, and flipRecord corrupts the log entry with a given index. recoverGroups(fs, 4)
+// and recoverIndexes(fs, 4) start up like a node with four partitions.
+
 // record appends recs as one log batch and syncs the log.
 func (w *fixture) record(recs ...wal.Record) {
 	w.t.Helper()
@@ -104,7 +118,8 @@ func buildRaft(t testing.TB, fs vfs.FS) {
 }
 
 // raftStates returns the group states that Check must report for the directory that buildRaft
-// creates.
+// creates. Last is the index of the last entry, Reached is the index that the snapshot and the log
+// recover together, and MustReach is the index that the group is known to have reached before.
 func raftStates() []GroupState {
 	return []GroupState{
 		{Group: 0, Kind: Raft, Replica: 1, Term: 1, Commit: 5, Applied: 5, Last: 6, Snapshot: 1, Reached: 5, MustReach: 1},
@@ -150,6 +165,7 @@ func TestCheck_ReportsTheStateOfEachRaftGroup(t *testing.T) {
 
 func TestCheck_ReportOfAStandaloneNodeListsNoGroups(t *testing.T) {
 	fs := newMem(t)
+	// buildIntact writes two standalone groups, the first of which ends at index 45.
 	buildIntact(t, fs)
 	r, err := Check(fs, testDir)
 	check(t, err)

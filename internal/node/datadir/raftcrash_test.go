@@ -14,6 +14,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file checks that a replica's Raft state (its term, vote, commit index and log) survives a
+// power failure at any moment. A random workload writes to a data directory on an in-memory disk
+// through a fixture, which is an open directory and its log. Before every change to the disk,
+// powerFailures.hook saves an image of what a power failure would leave behind. The test then
+// checks each image with Check, the offline checker, and starts up from it with recoverGroups.
+//
+// All groups (partitions) share one log. On the fixture, queue appends records without syncing, and
+// snapshotAt and snapshotOf write a snapshot for a group, index and term. entries(group, term,
+// first, last) builds a range of log entries. A low watermark is the index up to which a group's
+// log may be truncated.
+
 // raftWorkload takes one group through a random sequence of log writes, snapshots and truncations.
 // After each step, it records the state that recovery would have to find.
 type raftWorkload struct {
@@ -206,6 +217,8 @@ func (l *raftWorkload) install() {
 // for a group that is added to a node that has joined a cluster (odd seeds). Recovery must find the
 // term, vote, commit index and entries as they were at some point at or after the last sync.
 func TestCrash_PowerFailureNeverLosesSyncedRaftState(t *testing.T) {
+	// Try two seeds normally, and ten with the "long" build tag. The directory has three
+	// partitions, and group 2 is the one under test.
 	for seed := range suite.Size[int64](2, 10) {
 		p := &powerFailures{disk: newMem(t), acked: map[uint32]uint64{}}
 		fs := vfs.Inject(p.disk, p.hook)

@@ -8,23 +8,28 @@ import (
 )
 
 // OpenCopy opens a data directory as a read-only source of data, and prevents any server from
-// starting on it until Close is called.
+// starting on it until Close is called. Disaster recovery uses it to read the surviving directories
+// of a lost cluster, which may be the last copies of the data.
 //
 // It also returns a file system through which the caller can run the normal recovery code without
 // changing the directory. That file system ignores renames, and rejects all other modifications
-// with an error for which IsReadOnly returns true. The log's recovery stops with that error after
-// it has read the last record.
+// with an error for which IsReadOnly returns true. Opening the write-ahead log writes only after it
+// has read the last record, so that error marks the end of the replay.
 func OpenCopy(fs vfs.FS, path string) (*Dir, vfs.FS, error) {
 	lock, err := lockIfExists(fs, path)
 	if err != nil {
 		return nil, nil, err
 	}
 	d := &Dir{fs: readOnly(fs), path: path, lock: lock}
+	// Read the manifest, which holds the node's identity. An empty Want accepts any cluster and any
+	// number of partitions.
 	exists, err := d.validate(Want{})
 	if err == nil && !exists {
 		err = fmt.Errorf("data directory %s contains no data", path)
 	}
 	if err == nil {
+		// Load the index that each Raft group is known to have reached, and the list of replicas
+		// that have permanently stopped applying entries.
 		err = errors.Join(d.readWatermarks(), d.readHalted())
 	}
 	if err != nil {

@@ -9,6 +9,10 @@ import (
 // GroupRecovery replays the log records of one group (a partition or the meta group) on top of its
 // snapshot. Both node startup and Check use it, so they reach the same conclusions. The caller must
 // set Apply and Reset, pass each of the group's records to Add in order, and then call Finish.
+//
+// A snapshot and a log can each be valid and still be missing writes. For example, if the snapshot
+// at index 200 is corrupt, recovery falls back to the one at 100, and is complete only if the log
+// supplies every entry from 101 to at least 200. MustReach holds that bound.
 type GroupRecovery struct {
 	*raftgroup.Recovery
 	// MustReach is the highest index that the group is known to have reached.
@@ -42,8 +46,8 @@ func RecoverGroup(l *snapshot.Loaded, lowWatermark uint64, alone bool) *GroupRec
 func (g *GroupRecovery) Add(rec *wal.Record) error { return g.AddWith(rec, nil) }
 
 // AddWith is like Add, but for a single node's entry that needs data from outside the log, such as
-// a sideloaded value. It calls fetch just before it applies the entry. If fetch fails, the entry is
-// treated as a gap in the group's log.
+// a large collection that is stored in a separate file. It calls fetch just before it applies the
+// entry. If fetch fails, the entry is treated as a gap in the group's log.
 func (g *GroupRecovery) AddWith(rec *wal.Record, fetch func() error) error {
 	if g.Corruption != nil {
 		g.Corruption.Add(rec)

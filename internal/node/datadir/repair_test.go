@@ -12,6 +12,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
+// This file tests Check and Repair, the offline tools for a data directory, against a table of
+// corrupt directories. Check's verdict is OK, Repairable (corrupt, but no data is lost) or Damaged
+// (writes are lost, or the directory cannot be opened). Repair must make the directory usable
+// without deleting anything. It must leave the log alone if the node has peers, because they rely
+// on the Raft votes in it.
+//
+// A group is a partition. Groups have separate snapshots but share one log. A group's low watermark
+// is the index up to which its log may have been truncated, so recovery must reach it.
+//
+// A fixture w is an open directory on an in-memory disk. w.append(1, 21, 40) logs entries 21
+// through 40 of group 1, w.publish(1, 40) writes its snapshot at index 40, and w.truncate sets low
+// watermarks and truncates the log. recoverIndexes(fs, 4) starts up like a node with four
+// partitions, and returns the index that each group reaches.
+
 // buildIntact creates the intact directory from which the corruption cases start. Two of its four
 // groups contain data. Group 1 has snapshots at indexes 20 and 40, and its log starts before index
 // 20 and ends at index 45. Group 2 has a snapshot at index 30, and its log ends at index 33.

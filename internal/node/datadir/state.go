@@ -10,7 +10,8 @@ import (
 // checksummed text file, which contains a single line of JSON.
 
 const (
-	// StartsFile is the name of the file in which peers.Starts stores the startup history.
+	// StartsFile stores the history of the node's startups (see peers.Starts), from which its peers
+	// can detect that the directory was replaced with an older copy.
 	StartsFile = "STARTS"
 	// JoiningFile contains the value "true" from a joining node's first startup until it has
 	// received its replicas.
@@ -52,7 +53,9 @@ func (d *Dir) readHalted() error {
 }
 
 // Halted returns the Raft groups whose replicas on this node have halted, meaning that they have
-// permanently stopped applying entries. The caller must not modify the returned slice.
+// permanently stopped applying entries. A replica halts when its leader contradicts entries that it
+// has already committed, because it may then hold the only copy of those writes. The caller must
+// not modify the returned slice.
 func (d *Dir) Halted() []uint32 {
 	groups, _ := d.halted.Load().([]uint32)
 	return groups

@@ -10,6 +10,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
+// This file manages two files in the data directory that concern authentication. USERS identifies
+// the server's users file (its list of ACL users) as it was last loaded, so that a later startup
+// can tell whether it has been edited. OPERATOR holds the password of the user "node-operator",
+// which is regenerated at every startup and lets anyone who can read the directory log in.
+
 const (
 	usersFile    = "USERS"
 	usersFormat  = "vegadb-users"

@@ -22,6 +22,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
+// This file builds nodes at each stage of startup for the membership tests: a new node that is
+// searching for its cluster among its seeds, the addresses in --join (startSearch), a node with a
+// data directory (listen), and a cluster member (foundCluster, startPair).
+//
+// The nodes use an in-memory disk, and package bubble provides their network, which is simulated
+// inside bubble.Test. They do not store any keys. Their only Raft group is the meta group, whose
+// state (the meta state) is the cluster's configuration, including its list of members.
+
 var discard = slog.New(slog.DiscardHandler)
 
 // freeAddrs returns n unused loopback addresses.

@@ -9,7 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 )
 
-// Config holds the dependencies of a Member.
+// Config holds the dependencies of a Member. The embedded peers.Local provides the node's shared
+// components. These include Meta, its replica of the cluster's configuration; Loop, the goroutine
+// that drives all of its Raft groups; and Gossip, which sends the node's status to its peers.
 type Config struct {
 	peers.Local
 
@@ -58,10 +60,15 @@ func (m *Member) Run(ctx context.Context, eachSecond func()) {
 			return
 		case <-m.Clock.Next(joinPause):
 		}
-		// LastContact is called for its side effect of updating contactAt.
+		// Keep contactAt current, although the result is not needed here. If contact with the
+		// cluster is lost, look for peers at the --join addresses. Also resume accepting writes
+		// once another cluster has stopped looking for one of its members at this node's address (a
+		// claim; see claim.go).
 		m.LastContact()
 		m.rediscoverPeers(ctx)
 		m.expireClaim()
+		// Record on disk that the cluster has other members, so that a log that later loses its
+		// tail is not mistaken for the log of a node that was always alone.
 		if !recorded && round%25 == 0 {
 			recorded = m.recordPeersJoined(ctx)
 		}
@@ -78,6 +85,8 @@ func (m *Member) Run(ctx context.Context, eachSecond func()) {
 			skip--
 			continue
 		}
+		// If the cluster's record of this node is out of date, for example after a restart or an
+		// address change, announce the current description.
 		d := m.Network.Describe()
 		stored := m.Meta.View().Member(d.ID)
 		upToDate := stored != nil && stored.NodeInfo == d

@@ -12,6 +12,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
+// This file tests how nodes form a cluster. Every node is started with a list of peer addresses,
+// called seeds. The first seed creates the cluster, but only once all other seeds have confirmed
+// that they are new and have the same list. Otherwise two clusters could be created.
+//
+// bubble.Test runs a test with a fake clock and a simulated network. The helpers create nodes at
+// different stages of startup:
+//   - startSearch(t, addr, seeds) starts a new node that is still looking for its cluster.
+//   - listen(t, addr, cluster, seeds...) starts a node that has a data directory but does not have
+//     the cluster's state yet. A zero cluster ID gives it a cluster ID of its own.
+//   - foundCluster makes such a node the only member of a new cluster, and askToJoin sends its join
+//     request.
+//   - startPair returns a cluster's founder and a second node that the founder has admitted.
+
 // This test puts the second of two seeds (the addresses in --join) through several states, and
 // checks that the first seed would create a cluster only when the second is a new node with the
 // same list.

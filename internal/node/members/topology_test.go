@@ -15,6 +15,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// This file tests TopologyCache, which describes the cluster's nodes and partition leaders to
+// clients, and Controller, which marks unresponsive members as down.
+//
+// bubble.Test runs a test with a fake clock and a simulated network. startPair returns the two
+// members of a cluster: its founder, which leads the Raft group that stores the member list, and a
+// node that has joined. listen creates an unrelated node with a new data directory.
+
 // newPartitions returns a set with a single standalone partition.
 func newPartitions(t *testing.T) *partition.Set {
 	set := partition.NewSet(partition.Config{
@@ -64,6 +71,8 @@ type noUsage struct{}
 func (noUsage) Take(*meta.State) map[int]*meta.Usage { return nil }
 func (noUsage) Wake()                                {}
 
+// A controller that has just become the leader may not have heard from every running member yet, so
+// it must wait for newLeaderGrace before it treats silence as a failure.
 func TestController_MarksASilentMemberAsDownOnlyAfterItsOwnGracePeriod(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		m, joiner := startPair(t)

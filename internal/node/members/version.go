@@ -7,16 +7,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 )
 
-// RaiseVersion returns the meta group command that raises the cluster version, or nil if the
-// version cannot be raised now. The cluster version determines which formats and features the nodes
-// may use, and can be raised only once every member supports the new one.
+// RaiseVersion returns the command that raises the cluster version, or nil if the version cannot be
+// raised now. The caller proposes it to the meta group, the Raft group that stores the cluster's
+// configuration. The cluster version determines which formats and features the nodes may use, and
+// can be raised only once every member supports the new one.
 //
 // When several nodes create a cluster together, some of them may run an older release and would be
-// unable to join once the version is raised. For a short time after startup, the version is
-// therefore left unchanged if the cluster has fewer members than --join lists addresses.
+// unable to join once the version is raised. For the first minute after startup (joinTimeout), the
+// version is therefore left unchanged if the cluster has fewer members than --join lists addresses
+// (m.Seeds).
 func (m *Member) RaiseVersion() meta.Op {
 	if !m.Meta.Current() {
-		// An entry that is not applied yet may admit a member with an older version.
+		// This node has not caught up with the meta group since it started. An entry that is not
+		// applied yet may admit a member with an older version.
 		return nil
 	}
 	view := m.Meta.View()
@@ -29,13 +32,15 @@ func (m *Member) RaiseVersion() meta.Op {
 
 // RaiseVersionIfAlone raises the cluster version if this node is the only member. The node calls it
 // before it becomes ready, so that even the first request runs at the new version. If it fails, the
-// controller raises the version later.
+// Controller, which periodically calls RaiseVersion on the meta group's leader, raises the version
+// later.
 func (m *Member) RaiseVersionIfAlone(ctx context.Context) error {
 	view := m.Meta.View()
 	if len(view.Members) > 1 || m.Network.RaiseVersion(view) == nil {
 		return nil
 	}
-	if err := m.checkLogSpace(); err != nil { // the proposal would just time out
+	// If the disk is full, the proposal would just time out.
+	if err := m.checkLogSpace(); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)

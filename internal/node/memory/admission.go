@@ -25,6 +25,16 @@ type Group interface {
 // is applied. Without reservations, a pipelining client could propose any number of writes before
 // the first one shows up in the size of the data.
 //
+// The limit is soft, and the data may exceed it by 1/32, which is called the slack. For example,
+// with 1,000 MiB of data and a limit of 1,024 MiB, a new write waits while more than 56 MiB is
+// reserved.
+//
+// An estimate is a command.Growth. Adds reports whether the write can add data, Least is the growth
+// that is known in advance, and Computed is an upper bound for results that the commands will
+// compute. Offered marks a write whose value is already in memory. Overdraft marks one that, as in
+// Redis, may exceed the limit as long as the process budget (the memory of the container or
+// machine) allows it.
+//
 // A leader calls AdmitProposal and Reserve for each proposal, and Applied for each applied entry.
 // Except for HasReservations, all methods must be called with the lock that orders the partition's
 // writes held.
@@ -87,8 +97,8 @@ func (a *Admission) estimate(table *store.Table, entry []byte, pending int64) co
 	return a.estimator.Estimate(table, entry, pending)
 }
 
-// smallEntry is the size up to which a plain entry (see command.Estimator.Plain) is estimated
-// without reading the table.
+// smallEntry is the size up to which a plain entry, a single operation that adds no more data than
+// its own length, is estimated without reading the table.
 const smallEntry = 16 << 10
 
 // AdmitProposal decides whether entry may be proposed to the partition's Raft group, taking into
@@ -142,6 +152,8 @@ func (a *Admission) AdmitProposal(table *store.Table, entry []byte) (r Reservati
 		proposedByAll *= int64(max(len(a.group.Replicas()), 1))
 	}
 	switch {
+	// Wait if memory is about to be freed by table maintenance, by the removal of expired or
+	// flushed keys, or by eviction.
 	case l.Usage.UnderPressure(), l.awaitsExpiry(), l.awaitsPurge(g.Least), farOver(l.Usage) && l.Evictor.CanEvict():
 		return r, l.waitReason()
 	case l.awaitsIndexes(proposedByAll):

@@ -85,6 +85,12 @@ func (b *Backlog) Set(estimate int64) {
 
 // awaitsIndexes reports whether writes that add data must wait for the search indexes to catch up.
 // proposed is the size of the writes that have been admitted but not yet applied.
+//
+// Writes wait if the expected growth of the indexes exceeds the free memory plus half of the slack,
+// the 1/32 by which the data may overshoot the limit. For example, 1,000 MiB of data under a limit
+// of 1,024 MiB leaves at most 24 + 16 = 40 MiB. If the key-value tables have grown by 2 MiB since
+// an estimate became outdated, the indexes may need 32 times that, or 64 MiB, so writes wait until
+// Set supplies a better estimate.
 func (l *Limiter) awaitsIndexes(proposed int64) bool {
 	needed := l.backlogs.estimated.Load()
 	if oldest := l.backlogs.oldest.Load(); oldest != nil {
@@ -97,8 +103,9 @@ func (l *Limiter) awaitsIndexes(proposed int64) bool {
 	if needed == 0 || limit < MinLimit {
 		return false
 	}
-	// Indexes live on the Go heap, where their garbage also counts against the process budget, so
-	// only a third of the budget's free memory is available to them.
+	// Indexes live on the Go heap, where their garbage also counts against the process budget (the
+	// memory of the container or machine), so only a third of the budget's free memory is available
+	// to them.
 	free := min(limit-l.Usage.Data(), l.Usage.Budget().Available()/3)
 	// Allow half of the slack, so that a small backlog does not delay writes on a node that is at
 	// its limit.

@@ -14,8 +14,14 @@ import (
 )
 
 // These tests cover the process budget, the bound on the memory of the whole process, as opposed to
-// the memory limit for the data. They simulate a shortage by charging bytes to the budget with
-// AddTables, and end it by passing a negative amount.
+// the memory limit for the data. They simulate a shortage by charging bytes to a 90 MiB budget with
+// AddTables, and end it by passing a negative amount. The budget includes a reserve called
+// headroom, and counts as short (Available is negative) once less than a quarter of the headroom is
+// free.
+//
+// newFakeNode(t, limit) returns a Limiter with a real table that leads one partition with one
+// follower. Its fill method adds keys until the data reaches a given size, and followerReports
+// delivers the follower's memory flags. Admit returns wal.ErrBusy for a write that must wait.
 
 // This test makes the process budget run short while the data is below its limit. Writes must wait
 // at first. The limit is then lowered, so that the node either evicts keys or becomes full, and it
@@ -83,12 +89,15 @@ func TestFollowerAdmission_RejectsNewWritesIfTheDataHasExhaustedTheBudget(t *tes
 	}
 }
 
-// This test covers the writes that may exceed the memory limit (see overdraft.go). It shrinks a
-// full node's budget past each overdraft threshold in turn. Every command must be stopped at the
-// expected threshold, both on the node itself and on a leader that has received its flags.
+// As in Redis, some writes that add a little data are allowed above the memory limit, which we call
+// an overdraft. They are stopped at one of two thresholds instead: ordinary ones when an eighth of
+// the headroom is free, and those that a stream consumer needs for recovery when none is free. This
+// test shrinks a full node's budget past each threshold in turn. Every command must be stopped at
+// the expected threshold, both on the node itself and on a leader that has received its flags.
 func TestAdmission_BudgetLimitsTheWritesThatIgnoreTheMemoryLimit(t *testing.T) {
 	// Each value is the number of thresholds that must be crossed before the command is stopped. 3
-	// means never.
+	// means never, and applies to commands that cannot add data. For example, RENAME adds data only
+	// if the new name is longer, and EXPIRE with 0 deletes the key.
 	for line, rejectedAt := range map[string]int{
 		"XREADGROUP GROUP g c STREAMS s >": 1, "EXPIRE key0 10": 1, "HEXPIRE h 10 FIELDS 1 f": 1, "RENAME a longer": 1,
 		"XREADGROUP GROUP g c STREAMS s 0": 2, "XAUTOCLAIM s g c 0 0": 2,

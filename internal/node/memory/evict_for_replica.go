@@ -38,8 +38,11 @@ func (l *Limiter) EvictsFor(bytes int64) bool {
 	if !l.Follower.Limited() || !l.Evictor.enabled() {
 		return false
 	}
-	// Leave half of the space between the limit and the ceiling free for the entries that follow
-	// the snapshot.
+	// The ceiling, at most 5/4 of the limit, is the size beyond which a follower stops accepting
+	// data. Leave half of the space between the limit and the ceiling free for the entries that
+	// follow the replica's snapshot. With a limit of 1,024 MiB and a ceiling of 1,280 MiB, for
+	// example, the target is 1,152 MiB, so a full node that is offered a 200 MiB replica has a
+	// shortfall of 72 MiB.
 	limit := l.Usage.Limit()
 	shortfall := l.Usage.Data() + bytes - (limit+Ceiling(l.Usage))/2
 	if shortfall <= 0 {
@@ -47,6 +50,8 @@ func (l *Limiter) EvictsFor(bytes int64) bool {
 		return false
 	}
 	now := time.Now()
+	// The request lapses after pauseAfterRejection (3 s) unless another call renews it. While it is
+	// active, Limiter.Flags reports the shortage to the leaders.
 	next := evictionRequest{shortfall, now.Add(evictionTimeout), now.Add(pauseAfterRejection)}
 	// If the shortfall has not decreased, keep the old deadline for giving up.
 	if last := l.forReplica.request.Load(); last != nil && now.Before(last.expiresAt) && shortfall >= last.shortfall {

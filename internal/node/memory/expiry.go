@@ -38,17 +38,18 @@ func inFuture(at *time.Time) bool { return at != nil && time.Now().Before(*at) }
 // pending reports whether the data exceeds the limit and expired keys may be the cause.
 func (x *Expiry) pending() bool { return x.usage.Over() && x.due() }
 
-// due reports whether a sweep might free memory, and if so wakes the sweeper. It returns false if
-// the data exceeds Ceiling, because writes then no longer wait for the sweeper.
+// due reports whether a sweep, a pass that deletes expired keys, might free memory, and if so wakes
+// the sweeper. It returns false if the data exceeds Ceiling (at most 5/4 of the limit), because
+// writes then no longer wait for the sweeper.
 func (x *Expiry) due() bool {
 	limit := x.usage.Limit()
-	// Flushed keys stop counting as data immediately, but the hash table's segments do not shrink
-	// until those keys are purged.
+	// Keys that FLUSHDB or FLUSHALL has removed stop counting as data immediately, but the hash
+	// table's segments do not shrink until those keys are purged in the background.
 	if limit >= MinLimit && x.usage.AwaitsPurge() {
 		return true
 	}
-	// A sweep cannot help without a usable limit, or on a standby, which deletes only the keys that
-	// its source deletes.
+	// A sweep cannot help without a usable limit, or on a standby cluster, which mirrors another
+	// cluster and deletes only the keys that its source deletes.
 	if limit < MinLimit || x.usage.Data() > Ceiling(x.usage) || x.partitions.IsStandby() {
 		return false
 	}
@@ -64,15 +65,17 @@ func (x *Expiry) due() bool {
 }
 
 // peerFlagsMayBeStale reports whether a follower might be reporting full memory only because it has
-// not yet deleted expired or flushed keys.
+// not yet deleted expired or flushed keys. Nodes broadcast their memory state as flags, and a
+// leader normally rejects writes or evicts live keys for a follower that is full. While this method
+// returns true, the leader waits for a newer report instead.
 func (x *Expiry) peerFlagsMayBeStale() bool {
 	x.recordFlushes()
 	return x.pending() || inFuture(x.convergesAt.Load())
 }
 
-// recordFlushes gives the followers time to report their memory state after a large flush. Small
-// flushes are ignored, because a steady series of them would delay eviction on behalf of followers
-// forever.
+// recordFlushes gives the followers time (flagsDelay) to report their memory state after a flush of
+// more than 1/32 of the limit. Smaller flushes are ignored, because a steady series of them would
+// delay eviction on behalf of followers forever.
 func (x *Expiry) recordFlushes() {
 	if x.usage.TakeFlushedBytes() > Slack(x.usage.Limit()) {
 		x.convergesAt.Store(new(time.Now().Add(flagsDelay)))

@@ -20,6 +20,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// This file tests how a node enforces its memory limit. The limit is soft. Writes start to wait
+// once the data exceeds it by 1/32 (the slack), and a large write may reach 5/4 of it (the
+// ceiling). A write that must wait fails with wal.ErrBusy, and one that is rejected fails with
+// ErrLimit.
+//
+// A follower cannot reject a committed write, so it reports flags to its leader instead:
+// peers.Pressure to delay writes, peers.OverMemory to have the leader evict keys or reject writes,
+// and peers.RepliesFull when it cannot store more large replies for retried requests.
+
 const testLimit = 4 << 20
 
 var follower = raftgroup.Replica{ID: 2, Node: ring.NodeID{2}, Role: raftgroup.Voter}
@@ -100,6 +109,8 @@ func (n *fakeNode) followerReports(flags uint16) {
 	n.peers.SetNewerFlags(follower.Node, 0, flags)
 }
 
+// putEntry returns a log entry that stores a value of the given size. Its timestamp also identifies
+// the entry's memory reservation.
 func putEntry(timestamp int64, valueBytes int) []byte {
 	entry := command.AppendPut(command.Begin(nil), []byte("k"), make([]byte, valueBytes), command.PutOp{})
 	command.SetTimestamp(entry, timestamp)

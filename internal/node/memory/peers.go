@@ -9,12 +9,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Leaders enforce the memory limit on behalf of their followers, so each node broadcasts the state
-// of its memory as a set of flags (see Limiter.Flags).
+// Leaders enforce the memory limit on behalf of their followers, because a follower cannot reject a
+// committed write. Each node therefore broadcasts the state of its memory as a set of flags (see
+// Limiter.Flags).
 //
 // A node that is above its limit asks its leaders to evict a certain amount, called a step. It
 // encodes the size of the step as an exponent n in bits 4 to 7 of its flags. The step is the
 // fraction 2^n/stepsPerData of the data that the node shares with the leader.
+//
+// For example, a node with 1,280 MiB of data and a limit of 1,024 MiB has an excess of 20% of its
+// data. It requests a quarter of that, which is about 6/128. Rounding down to a power of two gives
+// 4/128, so it reports n = 2, and each leader evicts 1/32 of the shared data.
 const (
 	stepsPerData = 128
 	largestStep  = 5 // the n that requests a quarter of the data
@@ -47,7 +52,9 @@ func (l *Limiter) Flags() (flags uint16) {
 	if l.forReplica.active() {
 		flags |= peers.OverMemory
 	}
-	// Report the overdraft thresholds that were crossed (see overdraft.go) in place of a step.
+	// Some writes, such as XREADGROUP, may exceed the limit until the whole process runs short of
+	// memory. They are stopped at one of two thresholds (see overdraft.go). If eviction cannot
+	// help, report how many of these have been crossed in place of a step.
 	if thresholds := l.overdrawn(nil); thresholds > 0 && l.over() && !l.Evictor.CanEvict() {
 		return flags | peers.OverMemory | uint16(largestStep+thresholds)<<peers.StepShift
 	}

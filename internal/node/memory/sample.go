@@ -126,16 +126,22 @@ func (p *evictionPolicy) rank(c *store.Candidate, index uint64, now int64) float
 	case p.order == "ttl":
 		return float64(c.ExpireAt)
 	}
-	// LRU and LFU evict the oldest generation first, where a key's age is the number of generations
-	// since it was last used. Within a generation, the key that was written earliest goes first.
-	// After a restart, that is the only order that is known.
+	// LRU and LFU evict the oldest generation first. Generations are the coarse clock with which
+	// the store tracks accesses, and a key's age is the number of generations since it was last
+	// used. Within a generation, the key that was written earliest goes first. After a restart,
+	// that is the only order that is known.
+	//
+	// A key's version is the log index of its last write, so written is below 1 and only breaks
+	// ties. For example, at index 999, a key of age 3 and version 250 ranks -2.75, and is evicted
+	// before a key of age 2 and version 100, which ranks -1.9.
 	written := float64(c.Version) / float64(max(index, c.Version)+1)
 	return written - float64(c.Age)
 }
 
 // choose returns the lowest-ranked candidates in the partitions that this node leads. need is the
 // shortage in bytes, and limit is the memory limit. The other leaders see the same shortage, so
-// choose covers only this node's share of it.
+// choose covers only this node's share of it. For example, a node that leads a third of its data
+// evicts 1 MiB of a 3 MiB shortage, and the other leaders' deletions free the rest.
 //
 // choose may return nothing in order to let leaders with better candidates go first. idle is the
 // number of consecutive rounds in which it has done so without the shortage being resolved. Once

@@ -18,6 +18,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
+// This file tests a replica of the meta group, the Raft group that stores the cluster's
+// configuration. The group has a single voter and an in-memory log. Commit proposes a command and
+// waits until it is applied, and View returns an immutable copy of the resulting state. Most tests
+// use meta.Pause and meta.Resume as their commands, because the effect is easy to observe in
+// View().Paused.
+
 // initialState returns the state of a new cluster (ID 9) with a single member (ID 1), one partition
 // and a replication factor of 3.
 func initialState() *meta.State {
@@ -67,6 +73,9 @@ func TestProposeAs_RetriedCommandTakesEffectOnce(t *testing.T) {
 	})
 }
 
+// Sync is a linearizable read that brings the replica up to date, and Current reports whether one
+// has succeeded since startup. Once the Raft loop has stopped, reads and proposals must fail rather
+// than hang.
 func TestSync_MakesTheReplicaCurrentUnlessTheLoopHasStopped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, stop := startReplica(t)

@@ -16,7 +16,9 @@ import (
 // the leader, the write's Waiter receives the results during that call. The loop then calls the
 // waiter's Done method, which acknowledges the write and allows the reply to be sent.
 
-// machine adapts a partition to the raftgroup.Machine interface.
+// machine adapts a partition to the raftgroup.Machine interface. onSplit is called after an entry
+// has split the partition, that is, moved part of its key range to a new partition, which child
+// describes.
 type machine struct {
 	p       *Partition
 	onSplit func(parent *Partition, child *fork.Fork)
@@ -34,15 +36,18 @@ func (m *machine) Apply(index, term uint64, entry []byte, w raftgroup.Waiter) er
 		p.raft.Lap() // start timing the first command
 	}
 	f, err := p.apply(index, term, entry, sink)
-	// At a checksum marker, every replica takes a view of its data, so that the replicas can be
-	// compared.
+	// A checksum marker is an entry that asks all replicas to compare their data. Each replica
+	// takes a copy-on-write view here, so that they all hash the same state.
 	if err == nil && command.IsVerify(entry) {
 		p.set.AtMarker(p.backupView())
 	}
 	timestamp := p.group.Timestamp()
+	// Recount the memory that the state machine holds for clients, such as replies stored for
+	// retries.
 	p.Clients.Update(p.group.Kept())
 	p.mu.Unlock()
 	p.raft.EndApply(statemachine.LogTime(timestamp))
+	// The write now counts as data, so release the memory that was reserved when it was proposed.
 	p.releaseReservations(func() { p.admission.Applied(entry) })
 	if f != nil {
 		m.onSplit(p, f)
@@ -58,7 +63,8 @@ func (m *machine) Apply(index, term uint64, entry []byte, w raftgroup.Waiter) er
 	return err
 }
 
-// logTime returns the log time of the last applied entry.
+// logTime returns the log time, the replicated clock that entry timestamps advance, as of the last
+// applied entry.
 func (m *machine) logTime() int64 {
 	m.p.mu.Lock()
 	defer m.p.mu.Unlock()
@@ -93,13 +99,15 @@ func (m *machine) ClientError(err error) error {
 // apply applies an entry to p. If the entry splits p, f describes the new partition, and otherwise
 // it is nil. The caller must hold p.mu or have exclusive access to p.
 //
-// The entry passes through three layers. recorder.Track.Apply records its effects in the change
-// log, statemachine.Group.Apply advances the log time and detects retries, and
-// command.Applier.Apply modifies the table.
+// The entry passes through three layers. recorder.Track.Apply records its effects in the change log
+// (the history that serves the change feed and undo), statemachine.Group.Apply advances the log
+// time and detects retries, and command.Applier.Apply modifies the table.
 func (p *Partition) apply(index, term uint64, entry []byte, sink command.Sink) (f *fork.Fork, err error) {
 	err = p.applyAndRecord(index, term, entry, sink)
 	f = p.Splits.AfterApply(p.group, p.Table, p.set.Memory, entry)
-	// Pass the entry's side effects on to the rest of the node.
+	// Pass the entry's side effects on to the rest of the node. An announcement is a pub/sub
+	// message in the entry. After a split, the view from which the new partition is copied may
+	// spill to a temporary file.
 	if announcement := p.group.TakeAnnouncement(); announcement != nil && p.set.announcer != nil {
 		err = cmp.Or(err, p.set.announcer.Applied(p.Number, index, announcement))
 	}
@@ -109,8 +117,9 @@ func (p *Partition) apply(index, term uint64, entry []byte, sink command.Sink) (
 	if f != nil && p.set.NewSpill != nil {
 		f.View.SpillTo(p.set.NewSpill(p.position()))
 	}
-	// If the entry finished a backup's barrier transaction, the leader takes the view for that
-	// backup.
+	// A backup fixes its point in time with a barrier, an empty transaction across the partitions.
+	// If this entry finished such a transaction, the leader takes the view for that backup. Any
+	// transaction message may also have changed the locked keys, so publish them to readers.
 	if _, ok := command.TransactionOf(entry); ok {
 		if id := p.group.Barrier(); !id.IsZero() && p.raft.Leads() && !p.replacing {
 			p.set.AtBarrier(id, p.backupView())

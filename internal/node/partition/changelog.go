@@ -11,7 +11,12 @@ import (
 // This file connects a partition to its change log, the history of its changes that serves the
 // change feed, undo and restores. A position in that history consists of a log index and a
 // timeline. A new timeline begins whenever log indexes might be reused for different writes, for
-// example after a standalone node restarts.
+// example after a standalone node (one that does not use Raft) restarts.
+//
+// Suppose that a reader has seen index 105 in timeline A, and a power failure then loses all
+// entries after 100. The restarted node writes different entries from index 101 on, in timeline B.
+// The timeline history, which lists the index at which each timeline begins, shows that position
+// (A, 105) is no longer part of the log.
 
 // ErrNoChangeLog is returned by a node that does not record a change log. Callers must not modify
 // it.
@@ -20,7 +25,8 @@ var ErrNoChangeLog = wire.NewError(wire.Unsupported,
 
 // Track returns the partition's change log, or nil if the node does not record one.
 func (p *Partition) Track() *recorder.Track {
-	// After DiscardReplayed, the results of entries are wrong and must not be recorded.
+	// If recovery has discarded the tables (see DiscardReplayed), later entries run against missing
+	// data, so their results must not be recorded.
 	if p.set.discarded.Load() {
 		return nil
 	}
@@ -33,7 +39,8 @@ func (p *Partition) Track() *recorder.Track {
 }
 
 // applyAndRecord calls statemachine.Group.Apply and records the entry's effects in the change log.
-// The caller must hold p.mu or have exclusive access to p.
+// If the entry is part of an atomic write to several standalone partitions, p.joined lists the
+// parts of that write. The caller must hold p.mu or have exclusive access to p.
 func (p *Partition) applyAndRecord(index, term uint64, entry []byte, sink command.Sink) error {
 	e := &recorder.Entry{Index: index, Term: term, Payload: entry, Joined: p.joined}
 	p.joined = nil
@@ -86,9 +93,13 @@ func (p *Partition) timelines() changelog.TimelineHistory {
 	return p.group.Timelines().With(changelog.Branch{Timeline: p.set.Timeline, From: p.group.Last() + 1})
 }
 
-// ReadChangeLog is like recorder.Track.Read, but fills in what the replica knows from its own state
-// when change log files are missing. As a result, it reports a gap only if an actual change is
-// missing. The page includes the timeline history, unless it ends beyond the replica's last entry.
+// ReadChangeLog returns a page of the changes that follow the log index after. It is like
+// recorder.Track.Read, but fills in what the replica knows from its own state when change log files
+// are missing. As a result, it reports a gap only if an actual change is missing. For example, if
+// the replica has applied index 60 but its last change was at index 40, a read after index 50
+// returns an empty page that ends at 60, even without any files.
+//
+// The page includes the timeline history, unless it ends beyond the replica's last entry.
 func (p *Partition) ReadChangeLog(
 	after uint64, search *changelog.Search,
 ) (page changelog.Page, atEnd bool, err error) {
@@ -102,9 +113,9 @@ func (p *Partition) ReadChangeLog(
 	g := p.group
 	applied := g.State().Index
 	if err != nil {
-		// The files cannot supply the records. That is harmless if none of the entries in question
-		// changed anything, so return an empty page in that case.
-		// Changed is the index of the last entry that changed anything.
+		// The files cannot supply the records. Changed is the index of the last entry that changed
+		// anything. If the reader has already passed it, nothing is missing, so return an empty
+		// page.
 		if g.Changed() > after || applied <= after {
 			return page, false, err
 		}
@@ -114,7 +125,8 @@ func (p *Partition) ReadChangeLog(
 	if page.Last >= applied && len(page.Records) == 0 {
 		page.Passed = changelog.BatchID(g.Passed())
 	}
-	// The replica's state retains the records of its splits. Supply them if their files are gone.
+	// A split moves some of the keys to a new partition, and its record leads the reader to that
+	// partition. The replica's state retains these records, so supply them if their files are gone.
 	for _, split := range g.SplitRecords() {
 		inPage := after < split.Index && split.Index <= page.Last
 		fileGone := len(page.Records) == 0 || split.Index < page.Records[0].Index

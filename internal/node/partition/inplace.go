@@ -18,8 +18,9 @@ import (
 // LockStandalone locks a standalone partition against all other writes, and returns the index of
 // its next log entry.
 //
-// It fails, and the caller must use Submit instead, if the lock is busy and wait is false, if
-// admitsInPlace returns false, or if Submit would have to write an internal entry first.
+// It fails, and the caller must use Submit instead, if the lock is busy and wait is false, if the
+// write might be rejected or delayed (for example under memory pressure; see admitsInPlace), or if
+// Submit would have to write an internal entry first, which would use up the returned index.
 func (w *Writer) LockStandalone(p *Partition, now int64, wait bool) (index uint64, ok bool) {
 	switch {
 	case p.Mode() != ModeStandalone:
@@ -29,8 +30,9 @@ func (w *Writer) LockStandalone(p *Partition, now int64, wait bool) (index uint6
 	case !p.mu.TryLock():
 		return 0, false
 	}
-	// An internal entry is needed if the log time is ahead of the clock and must be moved back, or
-	// if this is the first write since a restart.
+	// An internal entry is needed if the log time, the timestamp of the partition's last entry, is
+	// ahead of the clock and must be moved back. The first write after a restart also needs one, to
+	// start a timeline, which distinguishes new entries from lost ones that had the same indexes.
 	if !(standaloneWriter{w.set}).admitsInPlace(p) || p.group.LogTime().Ahead(now) || p.needsTimeline() {
 		p.mu.Unlock()
 		return 0, false
@@ -56,17 +58,19 @@ func (p *Partition) MayStoreReply(session command.Session, bytes int, now int64)
 	return isNew && p.group.CanStoreReply(session, bytes, budget)
 }
 
-// SubmitApplied is like SubmitAll, but for entries whose ops the caller has already executed. The
-// caller must have called LockStandalone for each part. If SubmitApplied returns an error, none of
-// the entries was logged, and the caller must undo the ops.
+// SubmitApplied is like SubmitAll, which atomically logs and applies one entry (a Part) per
+// partition, but for entries whose operations the caller has already executed. It returns the
+// write's position in the log. The caller must have called LockStandalone for each part. If
+// SubmitApplied returns an error, none of the entries was logged, and the caller must undo the
+// operations.
 func (w *Writer) SubmitApplied(now int64, parts []Part) (pos uint64, err error) {
 	for i := range parts {
 		if err := w.set.admitWriter(&parts[i], nil); err != nil {
 			return 0, err
 		}
 	}
-	// admitWriter was given no writes, so it skipped the standby check. false means that the write
-	// is not replayed from a primary.
+	// A standby cluster accepts only the writes that it replays from its primary. admitWriter was
+	// given no writes, so it skipped that check. false means that this write is not such a replay.
 	if err := w.set.Standby.Admit(false); err != nil {
 		return 0, err
 	}

@@ -14,8 +14,10 @@ import (
 // and the log at startup. Recovery has exclusive access to the partitions until it publishes them
 // with Set.SetReady. Of these methods, only Replay acquires locks.
 
-// RecoveredSplits describes the splits that recovery has found in the log. They resume once the
-// Raft groups are running.
+// RecoveredSplits describes the splits that recovery has found in the log. A split is a log entry
+// that moves part of a parent partition's key range to a new child partition. Until the child has a
+// snapshot of its own, it can be rebuilt only by replaying the parent's log. The splits resume once
+// the Raft groups are running.
 type RecoveredSplits struct {
 	Forks []*fork.Fork // the child partitions that Replay has created
 	// Parent is set if this partition was rebuilt from its parent's log and does not have a
@@ -33,7 +35,9 @@ func (p *Partition) SetGroup(g *statemachine.Group) { p.group = g }
 // several partitions.
 func (p *Partition) SetJoined(parts []changelog.Member) { p.joined = parts }
 
-// Reset empties the partition. The partition must be open, and no other goroutine may be using it.
+// Reset empties the partition, which discards its keys, its unfinished splits, its state machine
+// and any locks held by a transaction. The partition must have its own table (see Open), and no
+// other goroutine may be using it.
 func (p *Partition) Reset() {
 	for _, f := range p.Recovered.Forks {
 		f.View.Close()
@@ -56,6 +60,9 @@ func (p *Partition) Replay(e raftgroup.Entry) error {
 	return err
 }
 
+// replay applies one entry, which is either a write (RecordEntry), a Raft membership change
+// (RecordConf), or an entry that only advances the index. A write that the state machine rejects is
+// not an error here, because it was rejected in the same way when it was first applied.
 func (p *Partition) replay(e raftgroup.Entry) (err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

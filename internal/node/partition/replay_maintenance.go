@@ -13,8 +13,10 @@ import (
 // retain every key that has expired and every collection that has been deleted since the last
 // snapshot.
 type replayMaintenance struct {
-	mu    sync.Mutex   // acquired before any partition's lock
-	dueAt atomic.Int64 // value of store.Memory.Taken at which to run next
+	mu sync.Mutex // acquired before any partition's lock
+	// dueAt is the value of store.Memory.Taken, which grows as the tables allocate memory, at which
+	// maintenance runs next.
+	dueAt atomic.Int64
 }
 
 // runIfDue sweeps and compacts all partitions each time the tables have grown by 1/32. The other
@@ -32,7 +34,9 @@ func (u *replayMaintenance) runIfDue(s *Set) {
 	}
 	// Remove expired keys first, and then compact the tables to release their memory.
 	var tables []*store.Table
-	for _, p := range s.all { // Present does not include the children of splits yet
+	// Use s.all rather than Present, which does not yet include the partitions that replayed splits
+	// have created.
+	for _, p := range s.all {
 		if p.sweepReplayed() {
 			tables = append(tables, p.Table)
 		}
@@ -74,8 +78,10 @@ func (s *Set) DiscardReplayed() {
 }
 
 // sweepReplayed removes the keys that the sweeper would be allowed to remove at this point in the
-// log, which are the unwatched keys that have expired as of the log time. It reports whether the
-// partition is open.
+// log. Expiry is judged by the log time, the timestamp of the last replayed entry, because a key
+// that has expired by the wall clock may still have been live when later entries were written. Keys
+// that a client is watching for changes are retained. sweepReplayed reports whether the partition
+// is open, that is, has a table of its own.
 func (p *Partition) sweepReplayed() (open bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

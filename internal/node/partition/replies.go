@@ -8,8 +8,14 @@ import (
 )
 
 // A partition stores the replies to a session's writes, so that a retried write returns its
-// original reply instead of being executed twice. This file exposes those replies to callers that
-// execute a write before they submit it, such as scripts. See command.AppendOnce.
+// original reply instead of being executed twice. A command.Session identifies one write by the
+// client's session ID and a sequence number, and command.AppendOnce adds it to the write's log
+// entry.
+//
+// The state machine normally detects a retry when it applies the entry. That is too late for
+// callers that execute a write before they submit it, such as scripts, so this file lets them check
+// in advance. Outcome reports whether the write has already run, and CanStoreReply reports whether
+// there is enough memory to store its reply.
 
 // Outcome looks up a session's write that was submitted with command.AppendOnce. It returns the
 // stored result if p has already executed the write, or a result with status SessionExpired if p
@@ -53,8 +59,8 @@ func (p *Partition) OutcomeAt(session command.Session, now int64) (r command.Res
 	return r, isNew
 }
 
-// nextTimestamp returns the timestamp for an entry that is written at time now. On a standby, it is
-// earlier than now. p.mu must be held.
+// nextTimestamp returns the timestamp for an entry that is written at time now. On a standby
+// cluster, which replays the writes of another cluster, it is earlier than now. p.mu must be held.
 func (p *Partition) nextTimestamp(now int64) int64 {
 	return p.set.Standby.Timestamp(p.group.LogTime(), now)
 }

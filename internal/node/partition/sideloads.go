@@ -16,7 +16,9 @@ import (
 // See package sideload.
 //
 // If the value is a copy of an existing key, an earlier log entry can "lend" that key's value under
-// the same number, which lets recovery find it before the file exists.
+// the same number, which lets recovery find it before the file exists. For example, copying a large
+// set from key a to key b under number 7 logs two small entries: "lend a as 7" in a's partition
+// (from), and then "take 7 as b" in b's partition (to).
 type Sideload struct {
 	sideload.Value
 	to, from *Partition
@@ -43,8 +45,10 @@ func (s *Sideload) CopyOf(from *Partition, key []byte) {
 	s.source = key
 }
 
-// SubmitAtomic is like SubmitAll, but for a write that may refer to sideloaded values. If loads is
-// not empty, it may block on disk I/O, and the node must be standalone.
+// SubmitAtomic is like SubmitAll, which atomically writes one entry (a Part) to each of several
+// partitions, but the entries may refer to the sideloaded values in loads. It returns the write's
+// position in the log. If loads is not empty, it may block on disk I/O, and the node must be
+// standalone, that is, not use Raft.
 func (w *Writer) SubmitAtomic(ctx context.Context, parts []Part, loads []*Sideload) (pos uint64, err error) {
 	var values []*sideload.Value
 	for _, s := range loads {

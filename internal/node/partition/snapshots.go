@@ -15,6 +15,10 @@ import (
 
 // This file provides what snapshots and backups need from a partition: a consistent view of its
 // state, and a way to replace that state with a snapshot from the leader.
+//
+// Splits complicate both. A split moves part of a partition's key range to a new partition. The
+// moved keys remain in the parent's table until they have been copied, and the new partition can be
+// recovered only from the parent's log until it has a snapshot of its own.
 
 // NoSnapshot is passed to Capture for a view that will not be stored as one of this node's
 // snapshots.
@@ -34,6 +38,8 @@ func (p *Partition) Capture(newest uint64) (snapshot.Meta, *store.TableView) {
 		return m, nil
 	}
 	if newest != NoSnapshot {
+		// Start a new file in the change log, the partition's history of changes, so that no file
+		// contains records from both before and after the snapshot.
 		p.Track().Cut()
 	}
 	// While a new replica is still at the index of the split that created it, its first Raft hard
@@ -170,8 +176,9 @@ func (p *Partition) backupView() *BackupView {
 	}
 }
 
-// BackupViews returns views of all partitions of a standalone node as of a single point in time, by
-// briefly locking them all. Raft groups must use a barrier instead (see Config.AtBarrier).
+// BackupViews returns views of all partitions of a standalone node (one that does not use Raft) as
+// of a single point in time, by briefly locking them all. Raft groups must instead agree on that
+// point with a barrier, an empty transaction across the partitions (see Config.AtBarrier).
 func (s *Set) BackupViews() (views []*BackupView) {
 	all := s.Present()
 	for _, p := range all {

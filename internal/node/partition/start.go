@@ -9,9 +9,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/split/fork"
 )
 
-// StartRaft turns p, with its current state, into a replica of a Raft group. It uses the Hard,
-// Entries, OnDisk, Diverged, Parent and Campaign fields of start. onSplit is called after each
-// entry that splits p. StartRaft must be called on the Raft loop, or before the loop starts.
+// StartRaft turns p, with its current state, into a replica of a Raft group, and adds it to the
+// Raft loop, the goroutine that drives all groups on the node. It must be called on that loop, or
+// before the loop starts.
+//
+// The caller sets the Hard, Entries, OnDisk, Diverged, Parent and Campaign fields of start, which
+// include the recovered term and vote and the entries that have not been applied yet. StartRaft
+// fills in the rest from p. onSplit is called after each entry that moves part of p's key range to
+// a new partition.
 func (p *Partition) StartRaft(start raftgroup.RaftConfig, onSplit func(*Partition, *fork.Fork)) error {
 	p.mu.Lock()
 	st := p.group.State()
@@ -19,6 +24,8 @@ func (p *Partition) StartRaft(start raftgroup.RaftConfig, onSplit func(*Partitio
 	logTime := statemachine.LogTime(p.group.Timestamp())
 	p.prepared.update(p.group)
 	p.mu.Unlock()
+	// Publish the state that requests read without locking before switching the mode, so that it is
+	// valid as soon as they see ModeRaft. The log time is the timestamp of the last applied entry.
 	p.raft.Start(st.Index, conf, logTime)
 	p.raft.shared.Now = p.set.Now
 	p.SetMode(ModeRaft)
@@ -31,7 +38,7 @@ func (p *Partition) StartRaft(start raftgroup.RaftConfig, onSplit func(*Partitio
 	start.Reads = &p.raft.shared
 	start.Batches = true
 	start.History = &history{p, p.Timelines()}
-	// The gate holds back writes that conflict with a prepared transaction's locks, and the packer
+	// The gate holds back writes to keys that a two-phase commit has locked, and the packer
 	// combines several writes into one log entry.
 	start.Gate = statemachine.NewGate(p.set.Commands, &p.prepared.PublishedLocks)
 	start.Packer = statemachine.NewPacker(statemachine.PackerConfig{
@@ -49,8 +56,13 @@ func (p *Partition) StartRaft(start raftgroup.RaftConfig, onSplit func(*Partitio
 }
 
 // history implements raftgroup.History for a partition, which lets Raft detect that two replicas
-// have applied different entries at the same indexes. It caches the partition's timeline history,
-// because reading it requires p.mu, which a long-running entry may be holding.
+// have applied different entries at the same indexes. A timeline identifies the run of a process
+// that wrote a range of entries, and the timeline history lists the index at which each one begins.
+// Summary encodes this replica's history, and Contradicts compares it with another replica's
+// summary.
+//
+// The history is cached until Refresh is called, because reading it requires p.mu, which a
+// long-running entry may be holding.
 type history struct {
 	p         *Partition
 	timelines changelog.TimelineHistory

@@ -16,7 +16,13 @@ import (
 
 // This file tests the Writer, which decides whether to accept a write and then submits it. A
 // standalone partition applies the write immediately and appends it to the log, whereas a
-// replicated partition proposes it to its Raft group. newSet creates two standalone partitions.
+// replicated partition proposes it to its Raft group.
+//
+// newSet creates two standalone partitions, s.all[0] and s.all[1], on a node named self. Its only
+// peer, other, has the address other:6379. Submit writes to one partition, and SubmitAll writes
+// atomically to several, with one Part for each. A Waiter receives the outcome, and the returned
+// position is the point up to which the log must be persisted before the client may be sent a
+// reply.
 
 // outcome is a Waiter that records the last result of a write.
 type outcome struct {
@@ -51,6 +57,10 @@ func fakeRaftReplica(s *Set, leads bool) {
 	s.all[0].raft.SetStatus(&raftgroup.Status{Term: 2, Leads: leads, Conf: raftgroup.Alone(self)})
 }
 
+// Each case puts the node in a state in which it must reject a write without leaving any trace of
+// it. An address is claimed when another cluster expects one of its members there, a standby
+// accepts only the writes that it replays from another cluster, and a write lock reserves a
+// partition for a single writer.
 func TestAdmit_RejectedWriteIsNeitherAppliedNorProposed(t *testing.T) {
 	for _, c := range []struct {
 		name    string
@@ -82,8 +92,9 @@ func TestAdmit_RejectedWriteIsNeitherAppliedNorProposed(t *testing.T) {
 	}
 }
 
-// The node's state changes while a caller holds the partition through LockStandalone. Every method
-// that submits a write must then fail, including SubmitApplied, which that caller uses.
+// LockStandalone lets a caller modify a table first and log the change afterward with
+// SubmitApplied. Here the node's state changes between these two calls. Every method that submits a
+// write must then fail, including SubmitApplied.
 func TestAdmit_RejectsOnEveryStandaloneWritePath(t *testing.T) {
 	parts := func(s *Set) []Part {
 		return []Part{{Partition: s.all[0], Entry: incr("a"), Sink: newOutcome()}}

@@ -8,7 +8,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 )
 
-// newGossip returns the Gossip of a node that has no meta state and is not listening.
+// newGossip returns a Gossip, the component that exchanges status flags such as DiskFull with other
+// nodes. Its node has no member list and is not listening, so tests deliver messages by calling
+// receive directly. Gossip records what it learns in g.states, which identifies each process of a
+// peer by a boot ID.
 func newGossip() *Gossip {
 	yes := func() bool { return true }
 	network := NewNetwork(meta.NodeInfo{}, metagroup.New(nil, nil, nil), NewStates(), yes, yes)
@@ -21,7 +24,8 @@ func newGossip() *Gossip {
 func TestRelay_OlderFrameDoesNotReplaceNewerFlags(t *testing.T) {
 	g := newGossip()
 	peer := ring.NodeID{7}
-	// frame builds the body of a leaders frame with no address and no groups.
+	// frame builds the body of a status message: 16 bits of flags, a sequence number, and an empty
+	// address. receive returns false if it ignores the message.
 	frame := func(flags byte, sequence uint64) []byte {
 		return append(le.AppendUint64([]byte{flags, 0}, sequence), 0)
 	}
@@ -44,8 +48,10 @@ func TestRelay_OlderFrameDoesNotReplaceNewerFlags(t *testing.T) {
 	}
 }
 
-// This node hears from the peer "near" directly, and from the peer "far" only through the relay.
-// The relay's list of silent members must affect only the latter.
+// In a large cluster, one node, the relay, collects the status of all members and tells the others
+// which members have fallen silent. This node hears from the peer "near" directly (Connected), and
+// from the peer "far" only through the relay (relayed). Both have boot ID 1. The relay's list of
+// silent members must affect only far.
 func TestRelay_PeerIsSilentOnlyIfNeitherTheRelayNorThisNodeHearsIt(t *testing.T) {
 	s := NewStates()
 	far := ring.NodeID{1}

@@ -19,7 +19,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// testNode is a minimal node that consists of a Network, a Gossip and an initially empty Raft loop.
+// testNode is a minimal node that consists of a Network, which carries messages between nodes, a
+// Gossip, which broadcasts the node's status flags and the Raft groups it leads, and an initially
+// empty Raft loop. The node handles calls only while ready is set.
+//
+// Tests that start nodes run in bubble.Test, which provides a fake clock and a simulated network.
 type testNode struct {
 	*Gossip
 	ready atomic.Bool

@@ -8,14 +8,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// A probe verifies that this node can reach a working leader. It starts on this node's Raft loop,
-// travels to the leader of some group, passes a read barrier there, and is then acknowledged. It
-// therefore fails if either node's loop is stuck, if the network is down in either direction, or if
-// the leader has lost its majority. See docs/decisions/0123.
+// A probe verifies that this node can reach a working leader of some Raft group. Group 0 is the
+// meta group, which holds the cluster's metadata, and every other group is a partition of the data.
+//
+// A probe starts on this node's Raft loop, the goroutine that drives all of its groups, and travels
+// to the leader in a one-way message (a frame). The leader treats it like a linearizable read: it
+// acknowledges the probe only after a majority has confirmed that it still leads. A probe therefore
+// fails if either node's loop is stuck, if the network is down in either direction, or if the
+// leader has lost its majority. See docs/decisions/0123.
 //
 // FrameProbe and its reply, FrameProbeAck, have the same body:
 //
 //	group u32 | prober's boot ID u64 | prober's States.NowMs when the probe started u64
+//
+// The boot ID is a random ID of the prober's process. Because the reply echoes the start time, the
+// prober does not need to track outstanding probes.
 const (
 	probeBytes = 20
 	// When the last successful probe is probeIntervalMs old, the node sends a single new probe.

@@ -20,9 +20,14 @@ import (
 //
 // Each node keeps a history with one mark for every time it has started. The counter in the newest
 // mark increases as the log grows, so that a copy taken from a running node also becomes
-// recognizably old. The node sends its history as the first frame on every connection, and again
-// after every change. Each peer stores the newest mark it has seen, and rejects a process whose
-// history does not include that mark.
+// recognizably old. The node sends its history as the first frame (one-way message) on every
+// connection, and again after every change. Each peer stores the newest mark it has seen, and
+// rejects a process whose history does not include that mark.
+//
+// For example, write a mark as process:counter, and suppose that a peer last saw B:7. It accepts
+// the history [A:3 B:9 C:1], which results from more writes and a restart. It rejects [A:3 B:4
+// C:1], which comes from a copy taken while B was running, and [A:3 C:1], which comes from a copy
+// taken before B started.
 //
 // A node that was not rolled back is never rejected, because it only sends a history that is
 // already durable on its own disk. If a node has to discard its history, because the history is

@@ -19,10 +19,14 @@ import (
 // only when every member supports the new one. Until then, the methods here keep newer kinds of
 // messages from being sent to older nodes.
 
-// RaiseVersion returns a meta group command that raises the cluster version to the highest version
-// that all members support, or nil if the version cannot be raised. A member that this node has not
-// heard from since startup has an unknown version. It is assumed to support clusterversion.Oldest,
-// because this node already uses that version with it.
+// RaiseVersion returns a command for the meta group, the Raft group that stores the member list and
+// the cluster version. The command raises the cluster version to the highest version that all
+// members in view support. RaiseVersion returns nil if the version cannot be raised. For example,
+// with members that support versions 4, 4 and 3, the cluster stays at 3 until the last member is
+// upgraded.
+//
+// A member that this node has not heard from since startup has an unknown version. It is assumed to
+// support clusterversion.Oldest, because this node already uses that version with it.
 func (n *Network) RaiseVersion(view *meta.State) meta.Op {
 	common := n.NewestVersion
 	for i := range view.Members {
@@ -94,8 +98,8 @@ func (n *Network) CallNode(ctx context.Context, to ring.NodeID, kind uint8, body
 	return n.Transport.CallNode(ctx, to, kind, body)
 }
 
-// Send is like transport.Transport.Send, but returns false if the frame kind is too new for the
-// peer.
+// Send sends a frame, a one-way message whose first byte is its kind. It is like
+// transport.Transport.Send, but returns false if that kind is too new for the peer.
 func (n *Network) Send(to ring.NodeID, frame []byte) bool {
 	return n.Supports(to, newerFrames[frame[0]]) && n.Transport.Send(to, frame)
 }

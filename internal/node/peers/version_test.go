@@ -12,8 +12,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 )
 
-// The test parses kinds.go and checks that every kind added after release 0.3.0 is assigned a
-// cluster version, which keeps it from being sent to nodes that do not understand it.
+// Every message between nodes has a numeric kind, declared in kinds.go as a Frame constant (for a
+// one-way message) or a Call constant (for a request). During a rolling upgrade, a new kind must
+// not be sent to an old node, so the tables newerFrames and newerCalls map each new kind to the
+// protocol version that introduced it.
+//
+// The test parses kinds.go and checks that those tables list every kind added after release 0.3.0,
+// whose protocol version is clusterversion.Oldest.
 func TestKinds_AddedAfterRelease030HaveVersion(t *testing.T) {
 	file, err := parser.ParseFile(token.NewFileSet(), "kinds.go", nil, 0)
 	if err != nil {

@@ -170,8 +170,9 @@ func (r *Recorder) Inventory() changelog.Inventory {
 	return inv
 }
 
-// Spans returns the index ranges that can be restored. The result is cached, so Spans never waits
-// for the disk, but may be up to a second old. r may be nil.
+// Spans returns the spans of all partitions. A span is a gapless range of recorded log indexes,
+// (After, Last], together with the earliest time, Since, that it can restore. The result is cached,
+// so Spans never waits for the disk, but may be up to a second old. r may be nil.
 func (r *Recorder) Spans() []changelog.Span {
 	if r == nil {
 		return nil
@@ -181,8 +182,12 @@ func (r *Recorder) Spans() []changelog.Span {
 	return r.spans
 }
 
-// findSpans computes the gapless index ranges of every partition, determines from the base
-// snapshots how far back in time each range can restore, and caches the result for Spans.
+// findSpans computes the spans of every partition, and caches the result for Spans.
+//
+// For example, suppose that a partition has records for (0, 40] and (55, 90], and base snapshots at
+// indexes 10, 30 and 50. The first span can restore back to the time of snapshot 10. The second has
+// no base snapshot, so it cannot restore anything. Snapshot 50 lies in the gap and forms the empty
+// span (50, 50], which restores only the state in that snapshot.
 func (r *Recorder) findSpans() (spans []changelog.Span) {
 	for _, t := range r.allTracks() {
 		t.mu.Lock()
@@ -216,6 +221,8 @@ func (r *Recorder) findSpans() (spans []changelog.Span) {
 			continue
 		}
 		spans[pos].Since = b.Time
+		// A nonzero Passed means that the snapshot may already include cross-partition
+		// transactions.
 		if b.Passed != (changelog.BatchID{}) {
 			spans[pos].SharedAt = b.Time
 		}

@@ -14,9 +14,14 @@ import (
 )
 
 // This file tests how long the recorder retains base snapshots, from which a restore starts, and
-// the records that follow them. The tests use the rig from recorder_test.go, which has a manual
-// clock and a retention period of one hour by default. Every write is one log entry, so a
-// snapshot's index is the number of writes that precede it.
+// the records that follow them. A snapshot is retired when the node no longer needs it and leaves
+// it to the recorder.
+//
+// The tests use the rig from recorder_test.go: a Recorder for one partition, with a manual clock
+// (g.now, in milliseconds) and a default retention period of one hour. g.put(n, value) makes n
+// writes. Every write is one log entry, so a snapshot's index is the number of writes that precede
+// it. g.trim deletes old files, and g.expect(Range{30, 50}) checks that exactly the writes 31 to 50
+// remain recorded.
 
 const snapshotDir = "/data/snapshots"
 

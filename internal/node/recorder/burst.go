@@ -26,10 +26,10 @@ type transactionKey struct {
 	first changelog.Member // used on a standalone node, where transactions have no IDs
 }
 
-// chargeLarge reserves size bytes of buffer space for a large record, like charge, and reports
-// whether the record fits. It first raises the exemption to the size of the record or, if the
-// record is part of the cross-partition transaction batch, to the total size of that transaction's
-// large records.
+// chargeLarge reserves size bytes of buffer space for a large record, and reports whether the
+// record fits. It first raises the exemption to the size of the record. If the record is part of a
+// cross-partition transaction, which batch then identifies, the exemption is instead raised to the
+// total size of that transaction's large records.
 func (t *Track) chargeLarge(batch changelog.Batch, size int64) bool {
 	b := &t.r.burst
 	bytes := size
@@ -58,6 +58,10 @@ func (r *Recorder) releaseLarge() {
 
 // hasSpace reports whether the buffers may grow by the given number of bytes. They may if they are
 // still below the limit, or if the excess would remain within the exemption.
+//
+// For example, with a 128 MiB limit, a 200 MiB record fits in empty buffers and sets the exemption
+// to 200 MiB. The excess is then 72 MiB, which leaves the usual 128 MiB for further writes. A
+// second 200 MiB record does not fit until the first has been written.
 func (r *Recorder) hasSpace(bytes int64) bool {
 	excess := r.buffered.Load() - r.BufferBytes
 	return excess < 0 || excess+bytes < r.burst.largest.Load()

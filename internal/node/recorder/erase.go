@@ -9,8 +9,12 @@ import (
 )
 
 // Erase permanently removes deleted values from the change log, which normally retains them for
-// undo. It deletes every record file and retired base snapshot (see bases.go) that may contain a
-// value that was deleted at or before the log time upTo, even if undo still needs the file. Before
+// undo. The change log consists of record files, which describe writes, and base snapshots, from
+// which a restore starts. A base snapshot is retired once the node no longer needs it for recovery
+// and has moved it to the change log.
+//
+// Erase deletes every record file and retired base snapshot that may contain a value that was
+// deleted at or before upTo, a log entry timestamp, even if undo still needs the file. Before
 // calling it, the node must have written new snapshots and retired the old ones. r may be nil.
 func (r *Recorder) Erase(upTo int64) (err error) {
 	if r == nil {
@@ -29,8 +33,9 @@ func (r *Recorder) Erase(upTo int64) (err error) {
 		// An older base snapshot is safe to keep only if nothing changed between the snapshot and
 		// upTo.
 		clean := b.Time > upTo || b.Index >= cleanFrom[b.Partition]
-		// Even a clean snapshot may hold a copy of a deleted value in a stored reply or watched
-		// change. oldestCopy is the time of the oldest of these.
+		// Even a clean snapshot may hold a copy of a deleted value, in a reply that is stored for
+		// client retries or in a change that is stored for watching clients. oldestCopy is the time
+		// of the oldest of these.
 		if b.retired && (!clean || b.oldestCopy <= upTo) {
 			err = errors.Join(err, r.removeBase(b))
 		}
@@ -41,9 +46,13 @@ func (r *Recorder) Erase(upTo int64) (err error) {
 	return errors.Join(err, r.setHolds(slices.DeleteFunc(r.Holds(), unrestorable)))
 }
 
-// erase deletes the track's files that are unreadable or whose first record is not later than the
-// log time upTo. It returns an index, cleanFrom, for which the remaining files prove that nothing
+// erase deletes the partition's record files that are unreadable or whose first record is not later
+// than upTo. It returns an index, cleanFrom, for which the remaining files prove that nothing
 // changed between that index and upTo. If there is no such index, it returns math.MaxUint64.
+//
+// For example, suppose that two files cover the indexes (0, 10] and (10, 20], and that upTo falls
+// between writes 10 and 11. The first file is deleted. The second shows that the first write after
+// index 10 came after upTo, so cleanFrom is 10, and a snapshot at index 10 may be kept.
 func (t *Track) erase(upTo int64) (cleanFrom uint64, err error) {
 	t.io.Lock()
 	defer t.io.Unlock()

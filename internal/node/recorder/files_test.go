@@ -13,8 +13,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// largeHash creates a hash with the given number of fields and returns it as a detached value,
-// which the caller must close.
+// This file tests how the change log, the history of writes that is kept for undo, stores very
+// large collections.
+//
+// The tests use the rig from recorder_test.go, which holds one partition's keys (g.table) and its
+// change log (g.track). g.put(n, value) makes n ordinary writes, and g.expect(Range{0, 2}) checks
+// that exactly the log entries 1 and 2 are recorded.
+
+// largeHash creates a hash with the given number of 100-byte fields. It returns the hash as a
+// detached value, a handle that keeps the contents alive independently of the key. The caller must
+// close it.
 func (g *rig) largeHash(name string, fields int) *store.DetachedValue {
 	hash := g.table.Hash([]byte(name))
 	stripe := g.table.Stripe(hash)

@@ -10,16 +10,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
-// This file decides which change log files to delete.
+// This file decides which files to delete from the change log, the history of writes that is kept
+// for undo and point-in-time restore.
 //
 // A restore needs a base snapshot and every record between that snapshot and the target time. A
-// file is therefore needed for targets up to the time of its partition's next base snapshot. Files
-// are deleted in order of that time, under these conditions:
+// file is therefore needed for targets up to the time of its partition's next base snapshot. For
+// example, with snapshots at 10:00 and 11:00, the first snapshot and all records between the two
+// are needed for targets up to 11:00, so they expire together. Files are deleted in order of that
+// time, under these conditions:
 //
 //	file is needed for targets up to                  file is deleted
 //	more than Options.Keep ago                        always
 //	more than a minute ago                            when usage exceeds Options.DiskPercent
 //	a later time, or the partition's newest snapshot  only when usage exceeds Capacity
+//
+// Only retired base snapshots are candidates, meaning those that the node no longer needs for its
+// own recovery.
 //
 // A running undo protects its target time with a retention hold (see holds.go), which moves both
 // age thresholds back to that time. The files that are needed to restore exactly that time are

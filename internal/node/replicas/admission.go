@@ -12,6 +12,11 @@ import (
 // calls AdmitEntries for every append from a leader, and the leader later resends any entries that
 // were not admitted. An entry consumes table memory only when it is applied, so its estimated size
 // is reserved until then.
+//
+// Committed and uncommitted entries are treated differently. A committed entry reaches a follower
+// that is catching up, and is admitted only if its data fits. An uncommitted entry is normally
+// admitted regardless of its size, because if a majority rejected it, it would block all later
+// entries, including the deletions that could free memory.
 
 // reservation is memory that is set aside for entries of one group that have been admitted but not
 // yet applied.
@@ -22,8 +27,9 @@ type reservation struct {
 
 // AdmitEntries implements raftgroup.Environment.AdmitEntries. It returns how many of the entries
 // that a leader has sent fit in this follower's memory, following the rules of
-// memory.FollowerAdmission. commit is the commit index that the leader sent with the entries.
-// Memory for the admitted writes is reserved until they are applied.
+// memory.FollowerAdmission. commit is the commit index that the leader sent with the entries, and
+// delayed indicates that the append arrived late, so that commit may be stale. Memory for the
+// admitted writes is reserved until they are applied.
 func (s *Supervisor) AdmitEntries(group uint32, entries []*raftpb.Entry, commit uint64, delayed bool) int {
 	admission := s.Partitions.Limiter.Follower
 	if !admission.Limited() {
@@ -40,7 +46,8 @@ func (s *Supervisor) AdmitEntries(group uint32, entries []*raftpb.Entry, commit 
 	catchingUp := entries[0].GetIndex() <= commit
 	applyLags := st.Applied < st.Commit
 	withinBudget := s.Partitions.Memory.Budget().Available() >= 0
-	// A follower that is up to date and within its budget needs no per-entry checks.
+	// A follower that is up to date and within its process's memory budget needs no per-entry
+	// checks. Outdated means that some replica on this node cannot keep up with its leader.
 	if !catchingUp && !applyLags && !admission.Outdated() && withinBudget {
 		return len(entries)
 	}
@@ -69,8 +76,9 @@ func (s *Supervisor) AdmitEntries(group uint32, entries []*raftpb.Entry, commit 
 		if err != nil {
 			return i
 		}
-		// A computed result is usually no larger than its inputs. The factor of 2 allows for the
-		// table's overhead.
+		// Computed is a worst-case bound for commands such as ZUNIONSTORE, which allows a result to
+		// be StoreFactor times as large as its inputs. A result is usually no larger than its
+		// inputs, so divide that factor out. The factor of 2 allows for the table's overhead.
 		estimate := 2 * max(int64(len(e.Data)), growth.Least, growth.Computed/command.StoreFactor)
 		s.reserve(group, reservation{estimate, e.GetIndex()})
 	}
@@ -97,10 +105,14 @@ func (s *Supervisor) reserve(group uint32, r reservation) {
 	last.upTo = r.upTo
 }
 
-// estimate returns how much the writes in a log entry would grow a partition. If the partition is
-// busy applying a long entry, its table cannot be consulted. In that case sized is false and only
-// sum.Adds is valid.
+// estimate returns how much the writes in a log entry would grow a partition. sum.Adds reports
+// whether they may add any data, sum.Least is the growth in bytes that is known in advance, and
+// sum.Computed bounds the size of computed results.
+//
+// If the partition is busy applying a long entry, its table cannot be consulted. In that case sized
+// is false and only sum.Adds is valid.
 func (s *Supervisor) estimate(p *partition.Partition, entry []byte) (sum command.Growth, sized bool) {
+	// In a cross-partition transaction, only the Prepare message carries writes.
 	if encoded, ok := command.TransactionOf(entry); ok {
 		message, _ := txn.Decode(encoded) // any error is reported when the entry is applied
 		prepare, ok := message.(*txn.Prepare)

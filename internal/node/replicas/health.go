@@ -5,10 +5,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 )
 
-// The health of this node's disk, memory and network determines whether it should lead groups and
-// accept more data. The functions in this file report changes in that health to the peers.
+// The health of this node's disk, memory and network determines whether it should lead Raft groups
+// and accept more data. The functions in this file report changes in that health by setting status
+// flags, which s.Gossip broadcasts to the peers. While a flag such as DiskFull, DiskStalled,
+// OutOfMemory or Impeded is set, the node declines leadership. The Supervisor's next periodic pass
+// over the groups then transfers the groups that it leads to other nodes.
 
-// reportMemory notifies the peers and wakes the evictor if this node's memory flags have changed.
+// reportMemory notifies the peers and wakes the key evictor if the flags that describe this node's
+// memory pressure have changed.
 func (s *Supervisor) reportMemory() {
 	limiter := s.Partitions.Limiter
 	if s.Gossip.SetFlags(peers.MemoryFlags, limiter.Flags()) {
@@ -16,9 +20,13 @@ func (s *Supervisor) reportMemory() {
 	}
 }
 
-// checkProgress determines which nodes' status reports must be treated as stale. This applies to
-// followers whose replication is stuck, and to this node if it has stopped making progress. It also
-// sets the OutOfMemory flag while this node's replicas are paused waiting for memory.
+// checkProgress determines which nodes' memory reports must be disregarded. A node that has stopped
+// applying entries also misses deletions, so its memory use no longer reflects the cluster's data.
+// This applies to followers whose replication is stuck (SetLags), and to this node if it has
+// stopped making progress (SetOutdated).
+//
+// checkProgress also sets the OutOfMemory flag while this node's replicas are paused, which means
+// that they have recently rejected an entry or snapshot for lack of memory.
 func (s *Supervisor) checkProgress() {
 	host := s.Loop.Host()
 	s.Peers.SetLags(host.Lags())

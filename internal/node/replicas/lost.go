@@ -10,9 +10,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Lost tracks the replicas on this node that are no longer running: corrupt replicas that are
-// waiting to be replaced (see remover.go), and removed replicas, whose IDs must never be reused. It
-// is safe for concurrent use.
+// Lost tracks the Raft replicas on this node that are no longer running. A corrupt replica is
+// quarantined: its files are left untouched until its group has replaced it (see remover.go). A
+// removed replica is remembered by its ID, which must never be reused, because a new replica with
+// that ID would have forgotten the old one's votes. A group assigns replica IDs in increasing
+// order, so it is enough to remember the highest removed ID.
+//
+// Lost is safe for concurrent use.
 type Lost struct {
 	mu      sync.Mutex
 	corrupt map[uint32]*corruptReplica // by group; guarded by mu
@@ -28,8 +32,8 @@ func NewLost() *Lost {
 	return &Lost{corrupt: make(map[uint32]*corruptReplica), gone: make(map[uint32]uint64)}
 }
 
-// Corrupt returns the last hard state of the group's corrupt replica. If there is no such replica,
-// the Replica field of the result is 0.
+// Corrupt returns the last hard state (the persisted replica ID, term, vote and commit index) of
+// the group's corrupt replica. If there is no such replica, the Replica field of the result is 0.
 func (l *Lost) Corrupt(group uint32) (hard raftgroup.HardState) {
 	if corrupt := l.corruptIn(group); corrupt != nil {
 		hard = corrupt.hard
@@ -83,9 +87,13 @@ func (l *Lost) SetGone(group uint32, id uint64) {
 	l.gone[group] = max(l.gone[group], id)
 }
 
-// Records returns the log records for corrupt and removed replicas that must be appended again to
-// survive log truncation. isRunning reports whether the node is running a replica of a group. A
-// running replica writes its own records, so no removal record is needed for its group.
+// Records returns the write-ahead log records that must be appended again before the log is
+// truncated, so that a restart still finds them: a state record with the hard state of each corrupt
+// replica, and a "gone" record with the ID of each removed one.
+//
+// A state record for a newer replica supersedes the group's gone record. isRunning reports whether
+// the node is running a replica of a group. A running replica writes its own state records, so no
+// gone record is needed for its group.
 func (l *Lost) Records(isRunning func(group uint32) bool) (recs []wal.Record) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

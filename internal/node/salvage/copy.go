@@ -28,7 +28,8 @@ type Directory struct {
 }
 
 // Copy describes one group's replica in a Directory, as it is after applying every entry in its
-// log.
+// log. Committed is the last entry that it knows to be committed, and Last is the end of its log.
+// Halted is set if the replica stopped because its committed entries contradicted its leader's.
 type Copy struct {
 	Dir             *Directory
 	Partition       int
@@ -46,7 +47,14 @@ type Copy struct {
 	Shared       map[int]txn.ID
 }
 
-// Point is a position in a log, together with the history that led to it.
+// Point is a position in a log, together with the history that led to it. Term and Index alone
+// cannot identify an entry here, because a node that was rolled back to an old data directory can
+// reuse both for different writes.
+//
+// A partition's Lineage therefore divides its log into stretches called timelines, and each new
+// leader starts a new timeline. Two logs that are on the same timeline at some index are identical
+// up to that index. For the meta group, which holds the cluster's metadata, the states themselves
+// are compared.
 type Point struct {
 	Term, Index uint64
 	Lineage     changelog.TimelineHistory // set for a partition
@@ -83,6 +91,11 @@ func (c *Copy) overrules(other *Copy) bool {
 }
 
 // contradicts reports whether c overrules entries of other that may also have been committed.
+//
+// For example, suppose that c is in term 4 and has committed an entry of term 2 at index 2. If
+// other ends with an uncommitted entry of term 3 at that index, it is merely overruled: a later
+// leader replaced that entry. If other has committed its entry, the two copies contradict each
+// other.
 func (c *Copy) contradicts(other *Copy) bool {
 	if differ, _ := diverge(c.Committed, other.Committed); differ {
 		return true

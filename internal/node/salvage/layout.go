@@ -9,15 +9,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// Layout records, for each partition, the split that created it. The entries for the cluster's
-// initial partitions are nil.
+// Layout records, for each partition, the split that created it. A split of partition P at slot At
+// leaves the lower slots with P, and moves slot At and all of P's higher slots to a new partition.
+// The entries for the cluster's initial partitions are nil. For example:
+//
+//	Layout{nil, {Partition: 0, At: 8000}, {Partition: 1, At: 12000}}
+//
+// Here partition 0 began with all slots and now owns those below 8000, partition 1 owns 8000 to
+// 11999, and partition 2 owns the rest.
 //
 // When a cluster is salvaged from its surviving data directories, each directory may know of only
 // some of the splits. The Layout combines them to determine which slots belong to which partition.
 type Layout []*meta.SplitFrom
 
 // layoutOf merges the splits that are recorded in all directories. founding is the cluster's
-// initial number of partitions.
+// initial number of partitions. A directory has two sources: the splits that its partition replicas
+// have applied, and the placements in its copy of the cluster's metadata (the meta state), which
+// also lists splits that are only planned.
 func layoutOf(founding int, dirs []*Directory) (Layout, error) {
 	l := make(Layout, ring.MaxPartitionsFor(founding))
 	count := founding
@@ -81,8 +89,10 @@ func (l Layout) SplitsOf(partition int) (splits []command.Split) {
 	return splits
 }
 
-// covers reports whether c contains the slots of a partition, either as a replica of that partition
-// or as a replica of an ancestor that has not applied the split.
+// covers reports whether the surviving replica c contains the slots of a partition, either as a
+// replica of that partition or as a replica of an ancestor that has not applied the split. In the
+// example for Layout, a replica of partition 0 that has applied no splits covers all three
+// partitions. Once it has applied the split at 8000, it covers only partition 0.
 func (l Layout) covers(c *Copy, partition int) bool {
 	// Walk up the partition's ancestors. If c has applied a split on the way, it has given these
 	// slots away.

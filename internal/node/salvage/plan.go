@@ -27,9 +27,15 @@ type Plan struct {
 // committed entries.
 var ErrContradiction = errors.New("committed writes contradict each other")
 
-// Choose builds a Plan from the directories of one cluster, which was created with founding
-// partitions. If directories contradict each other, the one whose path appears first in prefer
-// wins.
+// Choose builds a Plan from the surviving data directories of one cluster. founding is the
+// cluster's initial number of partitions.
+//
+// For each partition, and for the meta group, which holds the cluster's metadata, Choose discards
+// the copies whose logs disagree with another copy's committed entries, and selects the newest of
+// the rest. If two directories have committed different entries, the one whose path appears first
+// in prefer wins. If neither appears, Choose fails with ErrContradiction. Finally, Choose decides
+// the outcome of each cross-partition transaction that a selected copy has prepared but not
+// finished (Copy.Pending).
 func Choose(founding int, dirs []*Directory, prefer []string) (*Plan, error) {
 	layout, err := layoutOf(founding, dirs)
 	if err != nil {
@@ -99,7 +105,8 @@ func (p *Plan) mayCommit(id txn.ID, participants []int, copies []*Copy) bool {
 }
 
 // Torn returns, in ascending order, the partitions that are known to be missing their part of a
-// committed cross-partition transaction.
+// committed cross-partition transaction. For example, if partition 0 committed a transaction with
+// partition 1, but the chosen copy of partition 1 predates that transaction, the result is [1].
 func (p *Plan) Torn() []int {
 	torn := map[int]bool{}
 	for _, c := range p.Partitions {

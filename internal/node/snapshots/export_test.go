@@ -6,13 +6,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 )
 
-// OpenForBackup may reuse an existing snapshot file, but only if that file is at the partition's
-// current log index. Each put advances the index by one.
+// A backup needs a snapshot of a partition at its current log index. OpenForBackup may reuse an
+// existing snapshot file, but only if that file is at exactly that index. Otherwise it must write a
+// temporary one.
+//
+// startedStore returns a snapshot Store for empty partitions on an in-memory file system. put
+// writes a key to partition 0, which is Raft group 1, and so advances its index by one. check fails
+// the test on an error.
 func TestStore_BackupIncludesAllWritesBeforeItStarted(t *testing.T) {
 	s := startedStore(t)
 	p := s.Partitions.OfGroup(1)
 	checkBackup := func(index uint64) {
 		t.Helper()
+		// Capture returns the partition's current index in m, and a point-in-time view of its keys.
+		// NoSnapshot forces a capture even if nothing has changed.
 		m, view := p.Capture(partition.NoSnapshot)
 		defer view.Close()
 		file, info, err := s.OpenForBackup(t.Context(), m, view)

@@ -24,13 +24,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// This file holds the fixtures for the package's tests. They build a minimal single node without
+// Raft or a network: two partitions, a write-ahead log, and the Store that manages their snapshot
+// files. A typical test calls startedStore, makes writes with put, takes a snapshot, and inspects
+// the result with indexesOnDisk.
+
 // newSet returns a set of two standalone partitions that are ready to accept writes.
 func newSet(t *testing.T, memory *store.Memory) *partition.Set {
 	set := partition.NewSet(partition.Config{
 		Commands: types.Table(), Memory: memory, Standby: new(standby.State),
 		Clock:    &monoclock.Clock{Wall: time.Now, Start: time.Now()},
 		Founding: 2, MaxPartitions: 2, Policy: wal.Always,
-		// There are three groups: the meta group and the two partitions.
+		// There are three groups: group 0 for the cluster's metadata, and one for each of the two
+		// partitions.
 		Leaders: peers.NewLeaders(ring.NodeID{1}, 3), Peers: peers.NewStates(), Own: new(peers.Own),
 		View:  func() *meta.State { return nil },
 		Fatal: func(doing string, err error) { t.Errorf("fatal error: cannot %s: %v", doing, err) },
@@ -55,7 +61,8 @@ func check(t *testing.T, err error) {
 }
 
 // newStore returns a Store for two empty partitions, together with its options and its log. All
-// files are on an in-memory file system.
+// files are on an in-memory file system. The Store keeps two snapshots per partition, and the log's
+// segments are only 32 KiB, so that a few writes give truncation something to delete.
 func newStore(t *testing.T) (*Store, StoreOptions, *wal.Log) {
 	o := StoreOptions{
 		FS: vfs.NewMem(), Memory: store.NewMemory(0), Sideloaded: sideload.New(), Keep: 2, Clock: time.Now,
@@ -75,7 +82,8 @@ func newStore(t *testing.T) (*Store, StoreOptions, *wal.Log) {
 	return NewStore(o), o, log
 }
 
-// startedStore returns a new Store on which Begin has already been called.
+// startedStore returns a new Store that is ready to write snapshots, as after a recovery that found
+// an empty log. It has no change log.
 func startedStore(t *testing.T) *Store {
 	s, _, log := newStore(t)
 	s.Begin(log, nil, 0)

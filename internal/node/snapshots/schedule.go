@@ -136,6 +136,10 @@ func (s *Scheduler) changeLogNeedsSnapshots(now time.Time) bool {
 // stepBytes returns the step, which is the amount of log growth after which the change log needs
 // another round. space is the disk space shared by the log and the change log, and roundSize is the
 // number of bytes that a round writes. On a large disk, LogHasGrown triggers a round sooner.
+//
+// For example, if a round writes 1 GB, the step is 2 GB with 32 GB of space (space/16), 1 GB with
+// 10 GB of space (one round), and 0.5 GB with 4 GB of space (a sixth of what remains after the next
+// round).
 func stepBytes(space, roundSize int64) int64 {
 	// A step smaller than a round would fill the change log with snapshots, so prefer a step of
 	// that size. However, the log and the change log must each fit three steps, in addition to the

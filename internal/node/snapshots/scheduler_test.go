@@ -14,6 +14,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 )
 
+// These tests use helpers from harness_test.go. startedStore returns a Store, which manages the
+// snapshot files, with an empty log on an in-memory file system. put writes a key to partition 0 as
+// one log entry, and indexesOnDisk lists the log indexes of that partition's snapshots, newest
+// first.
+
 // run starts a Scheduler that stops when the test finishes.
 func run(t *testing.T, files *Store) *Scheduler {
 	s := NewScheduler(files, SchedulerOptions{})
@@ -39,7 +44,8 @@ func TestScheduler_TruncatesTheLogUpToTheOldestKeptSnapshot(t *testing.T) {
 		t.Error("the log was truncated with only one snapshot on disk, want no truncation until there are two")
 	}
 	check(t, s.Write(t.Context()))
-	// The low watermark of partition 0 (group 1) is the index of its older snapshot.
+	// The low watermark, the index up to which the log is no longer needed, must be at the older
+	// snapshot of partition 0 (Raft group 1).
 	if got := files.Dir.LowWatermarks()[1]; got != 100 || files.log.FirstSegment() == first {
 		t.Errorf("after two rounds: low watermark = %d, first segment = %d; want 100 and a segment after %d",
 			got, files.log.FirstSegment(), first)
@@ -104,8 +110,9 @@ func TestScheduler_CancelAndCloseFailTheQueuedRequests(t *testing.T) {
 	}
 }
 
-// recordStates needs the Raft loop. If the loop has exited, it must return ErrClosed instead of
-// blocking.
+// Before a truncation, recordStates asks the Raft loop, the goroutine that drives all groups, to
+// append their hard states to the log again. If the loop has exited, recordStates must return
+// ErrClosed instead of blocking.
 func TestLocalGroups_DoNotWaitForAStoppedLoop(t *testing.T) {
 	files := startedStore(t)
 	loop := raftgroup.NewLoop(raftgroup.Options{})

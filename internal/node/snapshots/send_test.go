@@ -15,6 +15,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
+// These tests use helpers from harness_test.go. startedStore returns one node's snapshot Store,
+// with empty partitions on an in-memory file system. put writes a key and value to partition 0 as
+// one log entry, and indexesOnDisk lists that partition's snapshot files.
+
 // fakeTransport records the last snapshot that was sent.
 type fakeTransport struct{ header, file []byte }
 
@@ -40,8 +44,8 @@ func TestSender_SnapshotReplacesReceiversTable(t *testing.T) {
 	put(t, from.Partitions, "b", "2")
 	put(t, to.Partitions, "old", "3")
 	sender := NewSender(from, SenderOptions{Transport: wire, Context: t.Context()})
-	// Request a snapshot of partition 0 (group 1) at index 2 or later. No file exists, so the
-	// sender writes a temporary one.
+	// Request a snapshot of partition 0 (group 1) at index First or later, on behalf of replica 3,
+	// the leader in term 4, for replica 2. No file exists, so the sender writes a temporary one.
 	check(t, sender.send(raftgroup.SendSnapshot{Group: 1, To: 2, From: 3, Term: 4, First: 2}))
 	// The header consists of Group, To, From and Term in little-endian order.
 	if want := "01000000" + "0200000000000000" + "0300000000000000" + "0400000000000000"; fmt.Sprintf("%x", wire.header) != want {
@@ -71,7 +75,8 @@ func TestSender_SnapshotReplacesReceiversTable(t *testing.T) {
 	}
 }
 
-// A valid header is exactly 28 bytes long.
+// A valid header is exactly 28 bytes long: a 4-byte group, and 8 bytes for each of the two replica
+// IDs and the term.
 func TestReceiver_RejectsHeaderOfWrongSize(t *testing.T) {
 	for _, size := range []int{0, 27, 29} {
 		if err := new(Receiver).Receive(t.Context(), ring.NodeID{}, make([]byte, size), 0, nil); err == nil {

@@ -66,8 +66,11 @@ func (g *logGrowth) addSideloaded(bytes int64) { g.sideloaded.Add(bytes) }
 //
 // The reservation covers StoreOptions.Keep snapshots of every partition, because the log cannot be
 // truncated until all of them exist. It includes an extra eighth of a round, because each new
-// snapshot is written before the oldest one is removed. The log may call ReservedBytesAt before
-// Begin.
+// snapshot is written before the oldest one is removed. For example, if Keep is 2 and a round takes
+// 8 GB, the reservation is about 17 GB before the first round, 9 GB after it, and 1 GB from then
+// on.
+//
+// The log may call ReservedBytesAt before Begin.
 func (s *Store) ReservedBytesAt(recordBytes int64) int64 {
 	const minBytes = 64 << 10
 	round := s.roundBytes(recordBytes)

@@ -6,9 +6,13 @@ import (
 	"testing"
 )
 
+// These tests use helpers from harness_test.go. startedStore returns a Store that keeps two
+// snapshots per partition on an in-memory file system. put writes a key to partition 0, which is
+// Raft group 1, and indexesOnDisk lists the log indexes of that partition's snapshot files, newest
+// first.
+
 // The test makes three writes, at log indexes 1 to 3, and requests a snapshot twice after each.
-// Only the first request may write a file, and only the two newest files must remain. The writes go
-// to partition 0, which is Raft group 1.
+// Only the first request may write a file, and only the two newest files must remain.
 func TestStore_WritesOnlyAfterAChangeAndKeepsTheNewest(t *testing.T) {
 	s := startedStore(t)
 	for range 3 {

@@ -20,8 +20,9 @@ import (
 // responding node.
 
 // awaitPeers waits until this node leads the parent and no other replica is still copying, and then
-// sets c.allReady. Replicas that do not respond or are stuck are ignored, so that they cannot delay
-// the split.
+// sets c.allReady, which allows the split to be proposed. c is this node's own early copy, and
+// c.Into is the child's partition number. Replicas that do not respond or are stuck are ignored, so
+// that they cannot delay the split.
 func (s *Splitter) awaitPeers(ctx context.Context, c *earlyCopy) {
 	request := binary.AppendUvarint(nil, uint64(c.Into))
 	copying := func(r raftgroup.Replica) bool {
@@ -53,12 +54,17 @@ func (s *Splitter) handleReady(_ context.Context, body []byte) ([]byte, error) {
 	}
 	ready := false
 	s.Loop.DoAndWait(func() {
+		// A copy that no longer owns the child has been abandoned, or was used by the split. If
+		// there is no copy yet, consult the child's placement in the cluster's metadata (partition
+		// n is Raft group n+1): the leader must wait only if the split is still pending and this
+		// node is going to make a copy.
 		if c := s.copies[int(child)]; c != nil {
 			ready = c.ready.Load() || !c.ownsChild
 		} else if pl := s.View().Group(child + 1); pl != nil {
 			ready = !pl.AwaitsSplit() || !s.mayCopy(s.all[pl.From.Partition], int(child))
 		}
 	})
+	// Outdated means that some of this node's replicas cannot keep up with their leaders.
 	if ready || s.Partitions.Limiter.Follower.Outdated() {
 		return []byte{1}, nil
 	}

@@ -18,9 +18,13 @@ import (
 // A split copies the keys that are moving from an existing partition, the parent, to a new one, the
 // child (see earlycopy.go). Until the parent has deleted these keys, the node stores them twice.
 //
-// The node reserves that memory in advance: the data plus the copies for all splits must stay below
-// the memory limit's ceiling (see memory.Ceiling). All nodes grant reservations in order of the
-// child's partition number, so two splits cannot deadlock by waiting for each other's memory.
+// The node reserves that memory in advance, and two bounds apply. The ceiling is at most 25% above
+// the configured memory limit, and the data plus the copies for all splits should stay below it.
+// The budget is the memory that the process can actually use, such as the size of its container.
+// For example, a node with a 4 GB limit and 4 GB of data can reserve at most 1 GB for copies.
+//
+// All nodes grant reservations in order of the child's partition number, so two splits cannot
+// deadlock by waiting for each other's memory.
 
 const (
 	// entryOverhead is the approximate number of bytes that a table uses per entry in addition to
@@ -64,8 +68,10 @@ func (s *Splitter) reserve(ctx context.Context, c *earlyCopy) bool {
 	var huge int64 // the part of need that is in huge collections
 	var measuredAt time.Time
 	budget := s.Partitions.Limiter.Usage.Budget()
-	// The copy may exceed the ceiling if the process has enough memory for it, and either the split
-	// is urgent or only huge collections cause the excess.
+	// The copy may exceed the ceiling if the budget has enough memory for it, and either the split
+	// is urgent (see blocksRepair) or only huge collections cause the excess. A huge collection is
+	// one that makes up at least 1/64 of the table. It cannot be divided, so it could otherwise
+	// block every split.
 	mayExceedLimit := func() bool { return need <= budget.Available() && (s.blocksRepair(c) || s.fits(need-huge)) }
 	for warned := false; !s.fits(need) && !mayExceedLimit(); {
 		if time.Since(measuredAt) >= measureEvery {

@@ -7,8 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 )
 
-// standbyState returns the State of a standby cluster whose follower has not reported any progress
-// yet.
+// standbyState returns the State of a standby, a read-only cluster into which a follower process
+// replays the writes of a source cluster. The follower has not reported any progress yet.
 func standbyState() *State {
 	s := new(State)
 	s.Update(&meta.State{Settings: []meta.Setting{{Key: meta.SettingStandby, Value: "on"}}})
@@ -31,8 +31,11 @@ func TestState_AdmitsOnlyWritesAllowedByRole(t *testing.T) {
 	}
 }
 
-// A standby may delete expired keys only up to marginMs before the time that its follower has
-// reported as fully replayed. Here that time is 100 seconds ago, which also exceeds maxLag.
+// A standby must not delete an expired key while a write that extends its lifetime may still be in
+// transit. ExpiryTime, the time up to which it may delete keys, therefore stays marginMs behind the
+// time that the follower has reported as fully replayed. Here that time, complete, is 100 seconds
+// before now (both are in milliseconds). That exceeds the 10-second maxLag, so Status must report a
+// problem.
 func TestState_KeysExpireOnlyBehindTheFollower(t *testing.T) {
 	const now, complete = 1_000_000, 900_000
 	s := standbyState()

@@ -52,8 +52,12 @@ func (c *Collector) MemberNames() (self string, others map[string]string) {
 	return self, others
 }
 
-// addMembers adds the cluster's members to s, and counts the partitions that are missing a leader
-// or replicas. The leaders are taken from t, the topology that this node reports to its clients.
+// addMembers adds the cluster's members to the statistics s, using only this node's knowledge:
+// o.view is the cluster's replicated metadata, and o.peers records when each peer was last heard
+// from. The leaders are taken from t, the topology that this node reports to its clients.
+//
+// It also counts the unhealthy partitions. With three replicas, for example, a partition with two
+// live voters is degraded, and a partition with one is both degraded and without a majority.
 func (o observer) addMembers(s *stats.Cluster, t *wire.Topology) {
 	assigned := assignmentsOf(o.view)
 	up := map[ring.NodeID]bool{}

@@ -16,9 +16,12 @@ import (
 // of recent writes, which undo uses to restore earlier values. The archive is a copy of the change
 // log outside the cluster. A standby is a second cluster that replays the writes of the first.
 
-// changeLogStatus returns how far back the combined change logs of all nodes reach, and the
-// retention holds that currently keep old records from being deleted. It returns nil if no node has
-// a change log.
+// changeLogStatus returns how far back the combined change logs of all nodes reach. It returns nil
+// if no node has a change log. all holds the report of each node that responded, which lists:
+//   - Spans: gapless ranges of records. A span can be restored only if it has a base snapshot to
+//     apply the records to.
+//   - Retention holds: requests by a running undo to keep old records from being deleted.
+//   - Stalls: periods during which a cross-partition transaction waited unusually long to commit.
 func changeLogStatus(partitions int, all reports) *wire.ChangeLogStatus {
 	var spans []changelog.Span
 	var holds []changelog.RetentionHold
@@ -31,6 +34,8 @@ func changeLogStatus(partitions int, all reports) *wire.ChangeLogStatus {
 	if len(spans) == 0 {
 		return nil
 	}
+	// since is the earliest restorable time, and withoutBase lists the partitions that cannot be
+	// restored because they have no base snapshot.
 	since, withoutBase := changelog.Reach(partitions, spans, stalls)
 	s := &wire.ChangeLogStatus{SinceMs: since, WithoutBase: withoutBase}
 	for _, h := range holds {

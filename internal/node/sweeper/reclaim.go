@@ -11,8 +11,10 @@ import (
 // rejects a write, it waits for reclaim to delete any keys that have already expired.
 //
 // The node tracks a lower bound on the expiry times of its keys (EarliestExpiry), which tells it
-// whether a search is worthwhile. A full sweep resets and recomputes that bound. A sweep that skips
-// keys must therefore lower the bound again with NoteExpiry; passing 1 means that something may
+// whether a search is worthwhile: if the bound is in the future, no key has expired. NoteExpiry(t)
+// lowers the bound to t. A full sweep resets the bound and recomputes it from the keys that it
+// visits. A sweep that skips keys must therefore lower the bound again. Times are in Unix
+// milliseconds, so NoteExpiry(1) records a time in the distant past, meaning that something may
 // already have expired.
 
 const (
@@ -34,8 +36,9 @@ func (s *Sweeper) reclaim() (ok bool) {
 		if usage.EarliestExpiry() >= start {
 			return !usage.Over()
 		}
-		// The remaining keys can be deleted only when log time (the latest timestamp in the
-		// partition's log) passes their expiry time, so wait for the entry that Sweep has proposed.
+		// Expired keys remain. So that all replicas agree, a key may be deleted only when log time
+		// (the latest timestamp in the partition's Raft log) passes its expiry time. Sweep has
+		// proposed a no-op entry to advance log time, so wait for that entry to commit.
 		time.Sleep(reclaimPause)
 	}
 	// Some keys were not visited, so assume that they may have expired.
@@ -62,14 +65,18 @@ func (s *Sweeper) sweepAll(deadline time.Time) (complete bool) {
 		}
 		p := unfinished[0]
 		unfinished = unfinished[1:]
+		// A stalled partition is applying a long-running log entry, and reading its table could
+		// block.
 		if p.Stalled() {
 			usage.NoteExpiry(1) // the partition may contain expired keys
 			continue
 		}
 		s.Sweep(p, began)
 		s.sweepFields(p)
-		// The first pass started in the middle of the table, so full coverage requires reaching the
-		// end twice.
+		// Sweep and sweepFields each examine a few entries, continuing from where they last
+		// stopped, and count a lap whenever they reach the end of the table. The first lap started
+		// in the middle of the table, so full coverage requires two. Until then, the partition
+		// returns to the queue.
 		if state := &s.states[p.Number]; min(state.keyLaps, state.fieldLaps) < 2 {
 			unfinished = append(unfinished, p)
 		}

@@ -20,6 +20,11 @@ import (
 
 // fixture is a Sweeper for one standalone in-memory partition, with a clock that the test advances.
 // The sweeper's goroutine does not run, so tests trigger sweeps with sweepAfter or round.
+//
+// In production, the sweeper runs one round every sweepEvery. A round first examines a few keys in
+// each partition (sweepEach), and then spends the rest of its time budget on the partitions that
+// have more work (catchUp). The tests observe p.Table.Len, the number of stored keys including
+// expired ones, and p.State().Index, the index of the last applied log entry.
 type fixture struct {
 	*Sweeper
 	t   *testing.T
@@ -158,13 +163,15 @@ func TestSweeper_FreesMemoryOfDeletedHashesInOneRound(t *testing.T) {
 		}
 	}
 	b.round()
+	// Held is the memory that the table occupies, and Dirty is free pages that are still resident.
 	if s := b.p.Table.Stats(); s.Held+s.Dirty > full/2 {
 		t.Errorf("resident bytes = %d with a fifth of the hashes left, want at most half of %d", s.Held+s.Dirty, full)
 	}
 }
 
-// An expired key that a client is watching is normally deleted with a log entry. While a prepared
-// transaction locks the key, the log must stay at index 2, the transaction's PREPARE.
+// An expired key that a client is watching is normally deleted with a log entry, by removeWatched.
+// It must not be written while a two-phase commit holds a lock on it. The log must therefore stay
+// at index 2, the transaction's PREPARE, which locks all keys.
 func TestSweeper_DoesNotWriteAKeyThatATransactionHasLocked(t *testing.T) {
 	b := newFixture(t)
 	b.putExpiring()
@@ -180,8 +187,10 @@ func TestSweeper_DoesNotWriteAKeyThatATransactionHasLocked(t *testing.T) {
 	}
 }
 
-// In a cluster with 900 partitions, the sweep list must contain a partition only while its replica
-// is on this node and for lingerRounds rounds afterward.
+// The sweep list holds the partitions that the sweeper visits in every round. In a cluster with 900
+// partitions, it must contain a partition only while its replica is on this node and for
+// lingerRounds rounds afterward, during which the table frees its memory. A partition's mode is
+// ModeAbsent if the node has no replica of it. Partition 517 is an arbitrary choice.
 func TestSweeper_VisitsOnlyLocalAndRecentlyRemovedReplicas(t *testing.T) {
 	set := partition.NewSet(partition.Config{Memory: store.NewMemory(0), Founding: 1, MaxPartitions: 900})
 	set.Partitions()[0].SetMode(partition.ModeAbsent)

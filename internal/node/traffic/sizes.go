@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	// quantiles is the length of meta.Usage.Slots.
+	// quantiles is the number of equal shares into which a measurement divides a partition's bytes.
+	// It is the length of meta.Usage.Slots.
 	quantiles = 256
 	// maxMeasurementAge is how long a measurement remains valid if its table's size barely changes.
 	maxMeasurementAge = 10 * time.Minute
@@ -54,9 +55,10 @@ func (s *slotSizes) run(ctx context.Context) {
 	}
 }
 
-// fill sets u.Slots and u.Shared, and corrects u.Bytes to exclude keys that a split has moved away.
-// It starts a new measurement if the previous one is outdated. If ctx is done before the result is
-// ready, u is left unchanged.
+// fill adds the size distribution of slots first through last to u, the partition's report to the
+// split planner. It sets u.Slots and u.Shared (see scan), and corrects u.Bytes to exclude keys that
+// an earlier split has moved away but that are still in the table. It starts a new measurement if
+// the previous one is outdated. If ctx is done before the result is ready, u is left unchanged.
 func (s *slotSizes) fill(ctx context.Context, u *meta.Usage, table *store.Table, first, last uint16) {
 	stored, _ := s.latest.Load(first)
 	m, _ := stored.(*measurement)
@@ -101,9 +103,13 @@ func (m *measurement) outdated(tableSize int64) bool {
 }
 
 // scan adds up the size of each slot and converts the sizes to quantiles. Each element of m.slots
-// is a slot number that represents an equal share of the bytes, so a slot with half of the data
-// fills half of the elements. m.shared lists the elements that represent huge collections (see
-// fork.IsHuge), which the two halves of a split share in memory.
+// is a slot number that represents an equal share of the bytes. For example, if quantiles were 4,
+// and slots 10, 20 and 30 held 100, 200 and 100 bytes, m.slots would be [10 20 20 30]. The number
+// of elements on either side of a proposed boundary then estimates the sizes of the two partitions.
+//
+// m.shared lists the elements that represent huge collections, those that take up at least 1/64 of
+// the table (see fork.IsHuge). A split normally does not copy them, because the old and the new
+// partition share them in memory.
 func (m *measurement) scan(ctx context.Context) {
 	defer close(m.done)
 	sizes := make([]int64, ring.Slots)

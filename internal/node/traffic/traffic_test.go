@@ -11,11 +11,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// These tests cover the measurements from which a cluster decides to split a partition, a Raft
+// group that owns a range of hash slots. first and second are the IDs of the two test nodes.
 var first, second = ring.NodeID{1}, ring.NodeID{2}
 
 // twoNodes returns the meta state of a two-node cluster with one partition that is replicated on
 // both nodes.
 func twoNodes() *meta.State {
+	// The arguments are the cluster ID, the first member, the partition count and the replica
+	// count.
 	view := meta.Bootstrap(ring.NodeID{9}, meta.Member{NodeInfo: meta.NodeInfo{ID: first}}, 1, 2)
 	view.Members = append(view.Members, meta.Member{NodeInfo: meta.NodeInfo{ID: second}})
 	view.Placements[0].Actual = []meta.Replica{{Node: first, ID: 1}, {Node: second, ID: 2}}
@@ -51,9 +55,10 @@ func TestMergeUsage_NeedsTheLeaderAndAllReplicas(t *testing.T) {
 	}
 }
 
-// The table has keys in all slots, but only the lower half is measured, as if a split had moved the
-// upper half away. Once a 1 MiB value is added, its slot must account for almost all of the
-// quantiles.
+// slotSizes describes where a partition's bytes are as a sorted list of slot numbers (Usage.Slots),
+// in which each of the quantiles elements stands for an equal share of the bytes. The table has
+// keys in all slots, but only the lower half is measured, as if a split had moved the upper half
+// away. Once a 1 MiB value is added, its slot must account for almost all of the elements.
 func TestSlotSizes_FindsHugeKeyAndExcludesMovedKeys(t *testing.T) {
 	table := store.New(store.Options{})
 	defer table.Close()
@@ -84,8 +89,10 @@ func TestSlotSizes_FindsHugeKeyAndExcludesMovedKeys(t *testing.T) {
 }
 
 func TestMergeTransactions_ListsPendingOnceOldestFirst(t *testing.T) {
-	// Two nodes report the transaction "old", and a third node did not respond (nil). The merged
-	// entry takes the greater age, 9 ms, which sorts it before "new".
+	// Each node reports its pending cross-partition transactions, and in Locked the partitions in
+	// which they hold locks. Two nodes report the transaction "old", and a third node did not
+	// respond (nil). The merged entry combines the partitions and takes the greater age, 9 ms,
+	// which sorts it before "new".
 	s := MergeTransactions(twoNodes(), []*wire.TransactionStatus{
 		{Pending: []wire.PendingStatus{{ID: "new", AgeMs: 5, Locked: []int{2}}, {ID: "old", AgeMs: 4, Locked: []int{3}}}},
 		nil,

@@ -18,12 +18,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// A TransactionMeter counts the cross-partition writes on this node. Such writes are committed in
-// transaction batches, each of which contains one or more client requests.
+// A TransactionMeter counts the cross-partition writes on this node, that is, writes whose keys
+// belong to several Raft groups. One node, the coordinator, commits such writes by two-phase commit
+// in transaction batches, each of which contains one or more client requests.
 //
 // The counts appear in the statistics and the cluster status. They also drive the "leaders auto"
-// setting, which moves all partition leaders to one node while cross-partition writes are frequent
-// (see Run).
+// setting (see Run). Placing all partition leaders on the coordinator's node makes cross-partition
+// writes faster, whereas spreading them balances the load, so the setting keeps them together only
+// while such writes are frequent.
 type TransactionMeter struct {
 	Config
 	batches func() coordinator.Stats
@@ -70,8 +72,10 @@ func (m *TransactionMeter) totals() stats.TransactionCounts {
 // lastPeriod returns the combined counts for the last complete period and the current one.
 func (m *TransactionMeter) lastPeriod() stats.TransactionCounts { return m.meter.Recent(m.totals(), 1) }
 
-// Report returns this node's contribution to the cluster's transaction status. Only leaders report
-// pending transactions, because an isolated follower would keep reporting them forever.
+// Report returns this node's contribution to the cluster's transaction status: the counts for the
+// last minute, the most frequent cross-partition requests, and the pending transactions, which hold
+// locks while they wait for the decision to commit or abort. Only leaders report pending
+// transactions, because an isolated follower would keep reporting them forever.
 func (m *TransactionMeter) Report() *wire.TransactionStatus {
 	s := &wire.TransactionStatus{
 		Recent:         m.meter.Recent(m.totals(), crosspartition.Minute),
@@ -141,9 +145,12 @@ func MergeTransactions(view *meta.State, reports []*wire.TransactionStatus) *wir
 	return s
 }
 
-// Run advances the meter's periods until ctx is canceled. On the leader of the meta group, it also
-// decides whether "leaders auto" should keep the partition leaders together. The decision is stored
-// in the meta group, so a change of leader resets only the policy's timers.
+// Run closes a counting period every crosspartition.Period until ctx is canceled. On the leader of
+// the meta group, the Raft group that stores the cluster's settings, it also sums the counts of all
+// nodes and decides whether "leaders auto" should keep the partition leaders together. They are
+// brought together once at least 25% of writes have crossed partitions for a minute, and spread out
+// again after ten minutes below 5%. The decision is stored in the meta group, so a change of leader
+// resets only the policy's timers.
 func (m *TransactionMeter) Run(ctx context.Context, logger *slog.Logger) {
 	var policy crosspartition.Policy
 	for range timeutil.Ticks(ctx.Done(), crosspartition.Period) {

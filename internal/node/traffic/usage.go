@@ -11,10 +11,13 @@ import (
 )
 
 // A UsageReport holds one node's measurements of its free memory and of its partitions' size and
-// load. It is the response to peers.CallUsage. The reports of all nodes are merged to decide which
-// partitions to split.
+// load. A partition is a Raft group that owns a contiguous range of hash slots, and a split divides
+// that range in two. The node that plans splits requests a report from every node
+// (peers.CallUsage), and merges the reports to decide which partitions to split.
 type UsageReport struct {
-	FreeBytes  int64            `json:"room"` // see meta.Usage
+	// FreeBytes is how much data the node can copy for a split within its memory limit. SpareBytes
+	// is what remains of the whole process's memory budget, regardless of that limit.
+	FreeBytes  int64            `json:"room"`
 	SpareBytes int64            `json:"spare,omitempty"`
 	Partitions []partitionUsage `json:"partitions"`
 }
@@ -60,6 +63,7 @@ func mergeUsage(view *meta.State, reports map[ring.NodeID]*UsageReport) map[int]
 	}
 	usage := map[int]*meta.Usage{}
 	for p := range sums {
+		// view is the cluster's metadata, and Actual lists the partition's current replicas.
 		replicas := view.Placements[p].Actual
 		if !leaderReported[p] ||
 			slices.ContainsFunc(replicas, func(r meta.Replica) bool { return reports[r.Node] == nil }) {
@@ -76,7 +80,9 @@ func mergeUsage(view *meta.State, reports map[ring.NodeID]*UsageReport) map[int]
 	return usage
 }
 
-// SplitStatus summarizes the splits that are due and the splits that are blocked.
+// SplitStatus summarizes the splits that are due and the splits that are blocked, for the cluster
+// status. A split is blocked if too many requests would have keys on both sides of the new boundary
+// (Crossed), or if a replica's node does not have the memory to copy the keys (NoMemory).
 func SplitStatus(view *meta.State, reports map[ring.NodeID]*UsageReport) wire.SplitStatus {
 	rules := metagroup.SplitRules(view)
 	s := wire.SplitStatus{Auto: rules.Auto}

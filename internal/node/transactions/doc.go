@@ -1,21 +1,28 @@
 // Package transactions commits writes that span several partitions of a cluster, including changes
-// to whole databases. The protocol is two-phase commit on top of Raft, and is described in
-// docs/transactions.md. The unit of commit is a transaction batch, which has one part for each
-// partition involved. In this package, "batch" always means a transaction batch.
+// to whole databases. Each partition is a separate Raft group, so such writes need two-phase commit
+// on top of Raft (see docs/transactions.md). The unit of commit is a transaction batch, which holds
+// one or more client requests and has one part for each partition involved. In this package,
+// "batch" always means a transaction batch.
 //
-// The protocol itself is implemented in packages coordinator and exchange. A [Manager] connects
-// them to one node's partitions and network:
+// The leader of partition 0 is the coordinator. It sends each part to its partition's leader, which
+// logs the part, locks its keys and votes. The batch commits only if every partition votes yes.
+//
+// Package coordinator implements the protocol, and package exchange carries its requests and
+// replies between nodes. A [Manager] connects them to one node's partitions and network:
 //
 //	Manager.Commit ─▶ coordinator ─▶ exchange ─▶ network ─▶ Manager.handle ─▶ partition.Writer.Participate
 //	(the leader of partition 0)                             (the leader of each partition)
 //
-// The engine builds the batches for scripts and transactions, and passes them to [Manager.Commit].
-// As the Manager's [LeaderService], the engine also serves the remaining requests of package
-// exchange. The Manager itself builds only the batches that lock all partitions (see
-// all_partitions.go), which are used for flushes, database swaps and backup barriers.
+// The engine, the layer that executes commands, builds the batches for scripts and transactions and
+// passes them to [Manager.Commit]. As the Manager's [LeaderService], it also serves the requests
+// that precede a commit: fetching keys, and reserving them so that other writes cannot interfere.
+// The Manager itself builds only the batches that lock all partitions (see all_partitions.go).
+// These are used for flushes, database swaps and backup barriers. A barrier is an empty batch that
+// marks a consistent backup position in every partition's log.
 //
-// A [Keyspace] executes FLUSHALL, FLUSHDB and SWAPDB. On a standalone node it does not need a
-// Manager, and Cluster may be nil:
+// A [Keyspace] executes FLUSHALL, FLUSHDB and SWAPDB. In this example, set holds the node's
+// partitions and manager is its Manager, which may be nil on a standalone node. The last argument
+// of Flush is the client's optional session, by which retries are recognized:
 //
 //	keyspace := &transactions.Keyspace{Partitions: set, Cluster: manager, Rand: rand.Reader}
 //	err := keyspace.Flush(ctx, database.All, nil)
@@ -25,8 +32,8 @@
 //   - A batch takes effect in all of its partitions or in none.
 //   - A flush or swap takes effect only once, even though this package retries it if the
 //     coordinator fails.
-//   - A partition's leader rejects a batch whose timestamp differs too much from its own clock (see
-//     Manager.checkClock).
+//   - A partition's leader rejects a batch whose timestamp differs too much from its own clock,
+//     because the keys would get wrong expiry times (see Manager.checkClock).
 //
 // # Goroutines and locks
 //

@@ -12,9 +12,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// A Keyspace flushes and swaps whole databases, on a standalone node or in a cluster. Each change
-// takes effect atomically across all partitions. The methods return once the change is as durable
-// as the fsync policy requires.
+// A Keyspace flushes and swaps whole databases (FLUSHALL, FLUSHDB and SWAPDB), on a standalone node
+// or in a cluster. A database's keys are spread over all partitions, the shards of the keyspace,
+// and each change takes effect atomically across them. In a cluster this takes a two-phase commit,
+// which is delegated to Cluster. The methods return once the change is as durable as the fsync
+// policy requires.
+//
+// Neither operation is safe to execute twice, so a request may carry a session: a client ID and a
+// sequence number. Partition 0 records the session with the change, and rejects a later change with
+// the same session.
 type Keyspace struct {
 	Partitions *partition.Set
 	Cluster    *Manager  // nil if the node cannot have peers

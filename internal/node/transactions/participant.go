@@ -11,10 +11,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// This file implements the participant's side of two-phase commit. The coordinator sends each
-// partition's leader its part of a transaction batch. The leader proposes the coordinator's
-// messages to its Raft group, and replies once they have been applied. A function that takes an
-// exchange.ReplyFunc does not call it if the function returns an error.
+// This file implements the participant's side of two-phase commit. A transaction batch is a group
+// of writes that spans several partitions, each of which is a Raft group. The coordinator sends
+// each partition's leader a PREPARE message with its part of the batch, collects the votes, and
+// then sends the outcome. The leader proposes each message to its Raft group (Writer.Participate),
+// and replies once the message has been applied.
+//
+// A PREPARE starts with a head, which holds the batch's timestamp (Now) and the ID of its
+// reservation (Owner). A reservation is a lock that a transaction takes on a partition's leader
+// before it reads. Owner is Unreserved if the batch has none, and Urgent for a flush, swap or
+// backup barrier.
+//
+// A function that takes an exchange.ReplyFunc does not call it if the function returns an error.
 
 // finishOrFence proposes a message other than PREPARE: either a batch's outcome, or a fence, with
 // which a new coordinator makes the partition reject the messages of its predecessors.
@@ -34,7 +42,9 @@ func (m *Manager) finishOrFence(p *partition.Partition, body []byte, reply excha
 // the first copy serves as the reply to all of them.
 func (m *Manager) prepare(p *partition.Partition, body []byte, reply exchange.ReplyFunc) error {
 	head, encoded := coordinator.CutPrepareHead(body)
-	if len(encoded) == 0 { // only the head was sent; see announceIfLarge
+	// The coordinator sends the head of a large batch ahead of the rest. Record its arrival time,
+	// so that checkClock does not mistake a slow transfer for clock skew.
+	if len(encoded) == 0 {
 		m.prepares.announce(p.Number, head, m.Partitions.Now())
 		return nil
 	}
@@ -60,7 +70,8 @@ func (m *Manager) prepare(p *partition.Partition, body []byte, reply exchange.Re
 }
 
 // admit calls propose if the batch passes the clock check and does not conflict with a reservation.
-// A reservation is a lock that a transaction takes on a partition's leader before it reads.
+// The LeaderService tracks the reservations, and passes propose the write lock that the batch has
+// reserved, if any.
 func (m *Manager) admit(
 	p *partition.Partition, head coordinator.PrepareHead, propose func(*partition.WriteLock) error,
 ) error {

@@ -28,6 +28,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// These tests cover the Manager, which connects a node to the two-phase commit of writes that span
+// several partitions (Raft groups). The coordinator sends each partition's leader a PREPARE with
+// its part of a transaction batch. Manager.handle receives such requests, and passes them to a
+// LeaderService, which in production is the command engine. self is the ID of the node under test,
+// and other is another node.
 var self, other = ring.NodeID{1}, ring.NodeID{2}
 
 // newManager returns a Manager with two standalone in-memory partitions. Its clock is frozen, and
@@ -35,6 +40,7 @@ var self, other = ring.NodeID{1}, ring.NodeID{2}
 func newManager(t *testing.T) *Manager {
 	start := time.Now()
 	loop := raftgroup.NewLoop(raftgroup.Options{})
+	// Track the leaders of five Raft groups: the metadata group and up to four partitions.
 	leaders := peers.NewLeaders(self, 5)
 	states := peers.NewStates()
 	replica := metagroup.New(loop, rand.Reader, start.UnixMilli)
@@ -99,8 +105,9 @@ func TestManager_PassesOnlyRequestsForItsPartitionsToTheService(t *testing.T) {
 	}
 }
 
-// The leader of partition 0 is the transaction coordinator. The service must be told of each new
-// leader, and the epoch must equal the Raft term only while this node leads.
+// The leader of partition 0 is the transaction coordinator, and its epoch identifies its tenure.
+// The service must be told of each new leader. The epoch must equal the Raft term while this node
+// leads, and be 0 otherwise.
 func TestManager_FollowsTheLeaderOfPartition0(t *testing.T) {
 	m := newManager(t)
 	service := new(recordingService)
@@ -119,9 +126,11 @@ func TestManager_FollowsTheLeaderOfPartition0(t *testing.T) {
 	}
 }
 
-// A leader compares a transaction batch's timestamp with its own clock. The allowed skew depends on
-// the batch's owner: it is small without a reservation, monoclock.Tolerance with one (here the
-// arbitrary owner 77), and unlimited for an urgent batch such as a flush.
+// A leader compares a transaction batch's timestamp with its own clock, because a wrong timestamp
+// would give keys wrong expiry times. The allowed skew depends on the batch's owner, the ID of the
+// reservation (a lock taken before reading) that it holds. The limit is unreservedSkewMs without a
+// reservation, and the larger monoclock.Tolerance with one (here the arbitrary owner 77). There is
+// no limit for an urgent batch such as a flush, which does not depend on the time.
 func TestManager_RejectsBatchFromSkewedClock(t *testing.T) {
 	const reserved, slack = 77, 5000 // slack allows for the test's run time on a busy machine
 	m := newManager(t)

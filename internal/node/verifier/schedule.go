@@ -10,10 +10,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 )
 
-// This file decides when to compare replicas. A round compares every partition once, and starts
-// after an upgrade or when verify-interval has elapsed. Between rounds, a partition is compared
-// again if a replica was skipped or a divergent replica was removed. The decisions depend only on
-// the meta group's state and the time, so a new coordinator continues the same schedule.
+// This file decides when to compare the replicas of each partition (a shard with its own Raft
+// group). In a comparison, every replica hashes its data at the same log index. A replica is
+// skipped if it provides no hash, and divergent (a "suspect" in the code) if its hash is in the
+// minority.
+//
+// A round compares every partition once, and starts after an upgrade or when the time set by
+// verify-interval has elapsed. Between rounds, a partition is compared again if a replica was
+// skipped or a divergent replica was removed.
+//
+// The decisions depend only on the time and on view, the cluster-wide state that the meta group
+// replicates with Raft, so another node can take over and continue the same schedule.
+// view.VerifyRound is the number of the current round. view.Placements holds each partition's
+// replicas (Actual) and the result of its last comparison (Verification).
 
 // A comparison that skipped a replica is retried with a backoff between these limits. The first
 // retry comes early, because the round that follows an upgrade often finds the last node still
@@ -87,6 +96,7 @@ func nextPartition(view *meta.State, now int64) (next int, ok bool) {
 func comparisonDue(view *meta.State, pl *meta.Placement, now int64) bool {
 	v := &pl.Verification
 	switch {
+	// A partition that a split has yet to create has no replicas to compare.
 	case pl.AwaitsSplit():
 		return false
 	case v.Round < view.VerifyRound:
@@ -98,6 +108,7 @@ func comparisonDue(view *meta.State, pl *meta.Placement, now int64) bool {
 		// A divergent replica has been removed, and its replacement may have been copied from the
 		// wrong data.
 		return true
+	// No replica was skipped, so there is nothing to retry.
 	case v.Complete():
 		return false
 	}
@@ -106,7 +117,9 @@ func comparisonDue(view *meta.State, pl *meta.Placement, now int64) bool {
 		m := view.Member(r.Node)
 		return m == nil || !m.Up()
 	})
-	// Waiting for as long as the round has lasted so far doubles the backoff with each retry.
+	// Waiting for as long as the round has lasted so far doubles the backoff with each retry,
+	// without a counter. If a replica is skipped at the start of a round, the retries come after 30
+	// s, 1 min, 2 min, 4 min and 8 min, and then every maxBackoff.
 	backoff := min(max(elapsed(view.VerifyStartedMs, v.TimeMs), minBackoff), maxBackoff)
 	return scheduled && !anyDown && elapsed(v.TimeMs, now) >= backoff
 }

@@ -9,16 +9,24 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 )
 
+// These tests cover the schedule on which a cluster checks that each partition's replicas hold the
+// same data. A round compares every partition once. roundDue decides whether to start a round, and
+// nextPartition picks the partition to compare. Both depend only on the cluster's metadata
+// (meta.State) and the time, in Unix milliseconds.
 const (
 	start = int64(1_900_000_000_000)
 	day   = int64(24 * time.Hour / time.Millisecond)
 )
 
 // verifiedCluster returns the meta state of a cluster with two nodes and three partitions, whose
-// replicas were all found equal at the time start.
+// replicas were all found equal in round 5, at the time start. That round verified cluster version
+// 2 (Settings[0]) with the software build "old", as recorded in Settings[1]. A change to the
+// version or a build counts as an upgrade.
 func verifiedCluster() *meta.State {
 	a := ring.NodeID{1}
 	b := ring.NodeID{2}
+	// The arguments are the cluster ID, the first member, the partition count and the replica
+	// count.
 	view := meta.Bootstrap(ring.NodeID{9}, meta.Member{NodeInfo: meta.NodeInfo{ID: a, Version: "old"}}, 3, 2)
 	view.Members = append(view.Members, meta.Member{NodeInfo: meta.NodeInfo{ID: b, Version: "old"}, JoinedMs: start})
 	view.Settings = []meta.Setting{

@@ -62,7 +62,9 @@ const (
 	ones      = 0x0101010101010101 // 1 in each byte of a word
 )
 
-// word packs up to 8 elements in little-endian order. mask selects the bytes that are literals.
+// word packs up to 8 elements in little-endian order. mask selects the bytes that are literals, so
+// 8 bytes of text x match if x&mask == bytes. For example, "a?c" has bytes 0x630061 and mask
+// 0xff00ff.
 type word struct{ bytes, mask uint64 }
 
 // placedWord is a word at a byte offset within its part.
@@ -102,6 +104,9 @@ func (s *byteSet) has(c byte) bool { return s[c>>6]>>(c&63)&1 != 0 }
 // Compile parses a pattern. It returns an error if the pattern is too complex to match in linear
 // time. The result does not retain the pattern slice.
 func Compile(pattern []byte) (*Pattern, *resp.Error) {
+	// For example, "app:*:v?:*.json" has the first part "app:", the middle part ":v?:" and the last
+	// part ".json". The loop below handles the parts after the first. searched counts the elements
+	// in middle parts that need a table of masks.
 	first, rest := parsePart(pattern)
 	p := beginWith(first, len(rest) > 0)
 	for searched := 0; len(rest) > 0; {

@@ -7,9 +7,17 @@ import (
 )
 
 // This file matches a text against a compiled Pattern. A pattern is split at its stars into parts,
-// whose elements each match one byte. Begins checks the length and the first part's literals, eight
-// bytes at a time. MatchRest then checks the last part at the end of the text, and searches for the
-// middle parts from left to right without backtracking.
+// whose elements (a literal, ? or a [...] set) each match one byte. For example,
+// "app:*:cache:*.json" has the first part "app:", the middle part ":cache:" and the last part
+// ".json".
+//
+// Begins checks the length and the first part's literals. MatchRest then checks the last part at
+// the end of the text, and searches for the middle parts from left to right. It never backtracks,
+// because the earliest match of a part leaves the most text for the later parts.
+//
+// Literals are compared eight bytes at a time. The pattern stores each such word as two integers,
+// bytes and mask, and a little-endian word x of the text matches if x&mask == bytes. The mask is
+// zero wherever the pattern has no literal.
 
 // Match reports whether all of s matches the pattern. A nil Pattern matches everything.
 //
@@ -63,7 +71,7 @@ func (p *Pattern) MatchRest(s []byte) bool {
 		return p.matchLaterParts(s[p.first.size:])
 	}
 	// Fast path: every remaining part is a literal of at most 8 bytes, so it can be compared as a
-	// single word.
+	// single word. p.tail is the word for the last part, and p.short holds the middle parts.
 	lastAt := len(s) - wordBytes
 	var last uint64 // the last 8 bytes of s, with the low bytes zero if s is shorter
 	if lastAt >= 0 {
@@ -93,9 +101,11 @@ func (p *Pattern) MatchRest(s []byte) bool {
 			if next&m.mask == m.bytes {
 				break
 			}
-			// Skip to the next occurrence of the part's first byte. The XOR turns each occurrence
-			// into a zero byte, and the OR excludes the current position. The next line finds the
-			// lowest zero byte.
+			// Skip to the next occurrence of the part's first byte, which m.firsts holds in all
+			// eight positions. The XOR turns each occurrence into a zero byte, and the OR excludes
+			// the current position. The next line finds the lowest zero byte: ones has a 1 in every
+			// byte, and subtracting it sets the high bit of a zero byte. If there is no such byte,
+			// at advances by 8.
 			diff := next ^ m.firsts | 0xff
 			at += bits.TrailingZeros64((diff-ones)&^diff&(0x80*ones)) / 8
 		}
@@ -141,8 +151,10 @@ func (p *part) matchesSets(s []byte, at int) bool {
 // find returns the offset in s just past the part's first match, or -1 if there is none.
 //
 // For parts that contain ? or sets, it uses the Shift-And algorithm (Baeza-Yates and Gonnet, A New
-// Approach to Text Searching, 1992). Bit i of state is set when the last i+1 bytes match the first
-// i+1 elements.
+// Approach to Text Searching, 1992). Bit i of p.masks[c] is set if element i matches the byte c,
+// and bit i of state is set when the last i+1 bytes match the first i+1 elements. For the part
+// "a?c" and the text "abc", state is 001, 010 and then 100 in binary, which completes the match. A
+// part with more than 64 elements spreads state over several words.
 func (p *part) find(s []byte) int {
 	if p.masks == nil {
 		if i := bytes.Index(s, p.text); i >= 0 {

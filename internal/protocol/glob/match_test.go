@@ -8,7 +8,8 @@ import (
 )
 
 // randomMatch returns a random pattern and a text that matches it, unless the pattern contains an
-// empty set.
+// empty set. The pattern has one to four parts separated by stars. Each part has up to 31 elements,
+// so that both parts that fit in one 8-byte word and longer ones occur.
 func randomMatch(random *rand.Rand) (pattern, s []byte) {
 	const letters = "ab:\x00\x01\x80\xff"
 	letter := func() byte { return letters[random.IntN(len(letters))] }
@@ -38,8 +39,10 @@ func randomMatch(random *rand.Rand) (pattern, s []byte) {
 	return pattern, s
 }
 
-// matchDP is a reference matcher like matchRecursive, but uses dynamic programming to avoid
-// exponential time. ends[i] records whether the elements processed so far match s[:i].
+// matchDP is a reference matcher that uses dynamic programming, because plain recursion would take
+// exponential time on long patterns. ends[i] records whether the elements processed so far match
+// s[:i]. The helper matchOne returns the length of the pattern's first element (a literal, ? or
+// set), and whether that element matches the given byte.
 func matchDP(pattern, s []byte) bool {
 	ends := make([]bool, len(s)+1)
 	ends[0] = true

@@ -6,6 +6,12 @@ import (
 	"testing"
 )
 
+// add counts a key of the given name and size in t, with ":" as the separator.
+//
+// A Tally sums memory usage by key prefix, using one fixed-size table for each depth. The key
+// "user:7:name" counts toward "user:" at depth 0 and "user:7:" at depth 1. When a table overflows,
+// light prefixes are displaced, and its counts become lower bounds (Prefix.AtLeast). A Tally also
+// lists the MaxBiggest (100) biggest keys. Append encodes a Tally, and Merge adds an encoded one.
 func add(t *Tally, name string, bytes int64) {
 	t.AddKey(&Request{Separators: ":"}, Key{Name: []byte(name), NameBytes: len(name), Bytes: bytes})
 }

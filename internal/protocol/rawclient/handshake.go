@@ -15,7 +15,10 @@ type Handshake func(ask func(*wire.Request) ([]byte, error)) error
 
 type handshakeKey struct{}
 
-// WithHandshake returns a context that makes client.Open create a client that uses h.
+// WithHandshake returns a context that makes client.Open create a client that uses h. The hook
+// travels in a context because its type is internal and cannot appear in the public client's
+// options. For example, a router (a proxy in front of the cluster) uses it to fetch a node's users
+// on every new connection, so that it never forwards requests under outdated permissions.
 func WithHandshake(ctx context.Context, h Handshake) context.Context {
 	return context.WithValue(ctx, handshakeKey{}, h)
 }

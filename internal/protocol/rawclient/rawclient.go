@@ -7,8 +7,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// API is the module-internal interface of a client.Client. It is safe for concurrent use. The
-// methods are documented in detail in forward.go and publish.go in package client.
+// API is the module-internal interface of a client.Client. Proxies use it to forward their own
+// clients' requests as raw frames of VegaDB's binary protocol, reusing the client's routing,
+// connections and retries. Its parameters have internal types, so the public client cannot export
+// these methods. Instead, it embeds a Handle, and callers obtain the API with Of:
+//
+//	err := rawclient.Of(db).Forward(ctx, partition, &request, &reply)
+//
+// A partition is one shard of the keyspace, identified by its number. An API is safe for concurrent
+// use. The methods are documented in detail in forward.go and publish.go in package client.
 type API interface {
 	// Forward sends a request to the node that serves a partition, retrying until a node responds.
 	Forward(ctx context.Context, partition int, req *wire.Request, reply *wire.Response) error
@@ -55,7 +62,8 @@ type Holder interface{ raw() API }
 func Of(h Holder) API { return h.raw() }
 
 // An Extension lets an attempt made by Forward run past the context's deadline while it is queued
-// behind a bulk job, as attempts made by Send do. No new attempt starts after the deadline.
+// behind a bulk job (see API.BulkWait), as attempts made by Send do. Extra is the additional time
+// allowed. No new attempt starts after the deadline.
 type Extension struct {
 	Context context.Context // cancels an extended attempt
 	Extra   time.Duration
@@ -78,8 +86,9 @@ func ExtensionOf(ctx context.Context) (e Extension, ok bool) {
 type backpressureKey struct{}
 
 // WithBackpressure returns a context that makes Forward call wait before retrying a write whose
-// reply was too large for the partition's reply budget. wait should block while the caller has no
-// memory for a large reply, and return false to prevent further attempts.
+// reply was too large for the partition's reply budget, the memory in which a partition stores
+// replies in case they are needed for a retry. wait should block while the caller has no memory for
+// a large reply, and return false to prevent further attempts.
 func WithBackpressure(ctx context.Context, wait func(context.Context) bool) context.Context {
 	return context.WithValue(ctx, backpressureKey{}, wait)
 }

@@ -5,9 +5,11 @@ import (
 	"strings"
 )
 
-// These are the defaults that Redis's Bloom module uses for new filters. Neither a snapshot nor the
-// replication stream reveals whether a server is configured with different values. In VegaDB they
-// are fixed.
+// These are the defaults that Redis's Bloom module uses for a filter that is created implicitly,
+// for example by BF.ADD: the false positive rate, the initial number of items, and the factor by
+// which a full filter grows. In VegaDB they are fixed. Neither a snapshot nor the replication
+// stream reveals whether a Redis server is configured with different values, so the migration tools
+// check its settings with IsBloomDefault.
 const (
 	BloomErrorRate = 0.01
 	BloomCapacity  = 100
@@ -17,6 +19,8 @@ const (
 // IsBloomDefault reports whether a setting of the Bloom module, or an argument on its loadmodule
 // line, has its default value. known is false if name does not refer to one of the defaults above.
 func IsBloomDefault(name, value string) (isDefault, known bool) {
+	// The names that start with "bf-" are Redis 8 settings. The others are the loadmodule arguments
+	// of earlier releases.
 	defaultValue, known := map[string]float64{
 		"bf-error-rate": BloomErrorRate, "error_rate": BloomErrorRate,
 		"bf-initial-size": BloomCapacity, "initial_size": BloomCapacity,

@@ -6,7 +6,8 @@ import (
 )
 
 // A Series is a sequence of known length whose items do not all have to be in memory at the same
-// time.
+// time. Redis's RDB snapshot format stores a count before the items, so an iterator alone would not
+// suffice.
 type Series[T any] struct {
 	Len int
 	All iter.Seq[T]
@@ -20,8 +21,10 @@ func (s Series[T]) orSlice(items []T) Series[T] {
 	return s
 }
 
-// encoder encodes one value. It either accumulates the whole encoding in buf, or streams it to a
-// file in pieces.
+// encoder encodes one value in the RDB format. For a DUMP payload, it accumulates the type code and
+// the value in buf. For a snapshot file, it writes the type code, the key and the value, and
+// flushes buf in pieces so that a large value is never buffered whole. The caller starts with begin
+// and, for a file, ends with flush.
 type encoder struct {
 	buf  []byte
 	file *Writer // if nil, buf accumulates the whole encoding
@@ -31,7 +34,9 @@ type encoder struct {
 // flushBytes is the buffer size at which an encoder flushes to the file.
 const flushBytes = 64 << 10
 
-// begin encodes the value's type code, followed by the key if the output is a file.
+// begin encodes the type code, the byte that identifies the value's type and encoding, followed by
+// the key if the output is a file. It also records the highest format version that the file's
+// values need, which determines the oldest Redis release that can load it.
 func (e *encoder) begin(code uint8) {
 	e.buf = append(e.buf, code)
 	if e.file != nil {

@@ -49,10 +49,14 @@ func withChecksum(start string) string {
 	return string(le.AppendUint64(file, checksum(0, file)))
 }
 
-// dialects lists files whose interpretation depends on the server and format version in their
-// signature. A case named "243 of Redis" tests record type 243 in a file with a Redis signature.
-// want is a prefix of the result of describe, in which "0/z" shows that the Reader got as far as
-// the final key.
+// dialects lists Redis snapshot (RDB) files whose interpretation depends on the server and format
+// version in their signature. Each record starts with a byte that gives its type, and a string is
+// preceded by its length. For example, "\x00\x01z\x01v" is a string value (type 0) with the key "z"
+// and the value "v", and "\xff" ends the file.
+//
+// A case named "243 of Redis" tests record type 243 (\xf3) in a file with a Redis signature. want
+// is a prefix of the result of describe, in which "0/z" shows that the Reader got as far as the
+// final key.
 var dialects = []struct{ name, file, want string }{
 	// A file is a 9-byte signature followed by records, so the first record is "at byte 9". Here,
 	// \x07 is the type code of a module value, and \x01m is the key "m" with its length.

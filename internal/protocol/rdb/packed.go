@@ -19,7 +19,10 @@ var le = binary.LittleEndian
 //	           entry: length | field | length | padding size u8 | value | padding
 //	           length: u8 below 254, or 254 followed by u32
 
-// integers decodes an intset. The result is valid until the next call to integers or packed.
+// integers decodes an intset into decimal strings. The result is valid until the next call to
+// integers or packed. Like the other decoders in this file, it reports corrupt input by recording
+// an error with d.fail, and calls d.mayRead to enforce the caller's limit on the number of
+// elements.
 func (d *decoder) integers(b []byte) (members [][]byte) {
 	if len(b) < 8 {
 		d.fail(errBad)
@@ -41,7 +44,13 @@ func (d *decoder) integers(b []byte) (members [][]byte) {
 	return members
 }
 
-// packed decodes a listpack. The result is valid until the next call to packed or integers.
+// packed decodes a listpack. For example, the listpack with the entries "a" and 5 is, in
+// hexadecimal:
+//
+//	0c 00 00 00  02 00  81 61 02  05 01  ff
+//	total bytes  count  "a"       5      terminator
+//
+// The result is valid until the next call to packed or integers, because both reuse d.parts.
 func (d *decoder) packed(b []byte) (parts [][]byte) {
 	parts = d.parts[:0]
 	for l := d.listpack(b); !l.done(); {

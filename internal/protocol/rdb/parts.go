@@ -2,10 +2,19 @@ package rdb
 
 import "strings"
 
-// This file lets a Reader return a large collection in parts, so that the collection never has to
-// be in memory all at once. Each part is encoded as a smaller value of the same type. The Reader
-// finds the boundaries between items using the type's shape, a pattern that describes its encoding
-// (see shapes).
+// This file lets a Reader return a large collection from a Redis snapshot (RDB) file in parts, so
+// that the collection never has to be in memory all at once. Each part is encoded as a smaller
+// value of the same type. For example, a hash with five fields might be returned as follows, where
+// the number is the item count:
+//
+//	in the file   type key 5 f1 v1 f2 v2 f3 v3 f4 v4 f5 v5
+//	part 1        type 3 f1 v1 f2 v2 f3 v3
+//	part 2        type 2 f4 v4 f5 v5
+//
+// The Reader finds the boundaries between items using the type's shape, a pattern that describes
+// its encoding (see shapes). In a shape, t is a string, l is a length, 8 is eight bytes, and
+// parentheses are a count followed by that many items. A hash has the shape "(tt)". decoder.skip
+// advances past data of a given shape.
 
 // partState tracks a Reader's progress through a value that it returns in parts. See
 // Reader.PartBytes.
@@ -40,8 +49,10 @@ func (r *Reader) firstPart(code uint8, head []byte, item, tail string) bool {
 // discarded from the buffer.
 func (r *Reader) nextPart() bool {
 	p := &r.parts
+	// r.d.b is the unread tail of r.buf, so the part starts at the current read position.
 	r.begin = len(r.buf) - len(r.d.b)
-	// Compressed strings count toward PartBytes at their decompressed size.
+	// Compressed strings count toward PartBytes at their decompressed size. r.at is the offset in
+	// the file, and r.d.saved is the number of bytes that decompression would add.
 	end := r.at() + r.d.saved + int64(r.PartBytes)
 	var items uint64
 	for ; items < p.left && r.at()+r.d.saved < end && r.d.err == nil; items++ {

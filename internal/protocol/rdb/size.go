@@ -1,11 +1,15 @@
 package rdb
 
-// ExpandedSize returns the length that a DUMP payload would have without compression. It does not
-// allocate or verify the payload. For a corrupt payload, only the readable part is expanded.
+// ExpandedSize returns the length that a payload of Redis's DUMP command would have if none of its
+// strings were compressed. It does not allocate or verify the payload. For a corrupt payload, only
+// the readable part is expanded.
 func ExpandedSize(payload []byte) int64 {
 	if len(payload) < 1+trailerBytes {
 		return int64(len(payload))
 	}
+	// A payload is a one-byte type code, the value, and a trailer with the version and checksum.
+	// skip walks over the value using the layout for its type (shapeOf), and adds up in d.saved the
+	// bytes that compression has saved in each string.
 	d := decoder{b: payload[1 : len(payload)-trailerBytes]}
 	d.skip(shapeOf(payload[0]))
 	return int64(len(payload)) + d.saved

@@ -91,10 +91,15 @@ const (
 	entrySameFields = 2
 )
 
-// stream decodes a stream: its entries, in blocks that are each keyed by their first ID, followed
-// by its counters and its consumer groups. Later type codes add fields. codeStream2 adds most of
-// the counters, codeStream3 each consumer's active time, codeStream4 the producers, and codeStream5
-// the released entries.
+// stream decodes a stream from Redis's RDB format: its entries, in blocks that are each keyed by
+// their first ID, followed by its counters and its consumer groups. code is the type code that
+// precedes the value, and later codes add fields. codeStream2 adds most of the counters,
+// codeStream3 each consumer's active time, codeStream4 the producers, and codeStream5 the released
+// entries.
+//
+// Ranging over d.items reads a count and loops that many times. d.length reads a variable-length
+// integer, and d.text reads a string. Errors are recorded in d.err, after which every read returns
+// a zero value.
 func (d *decoder) stream(code uint8) *Stream {
 	s := d.spare
 	if s == nil {
@@ -144,9 +149,15 @@ func (d *decoder) rawID(b []byte) (id StreamID) {
 
 func (d *decoder) id() StreamID { return StreamID{d.length(), d.length()} }
 
-// streamBlock decodes the stream entries in one listpack. The listpack starts with a header that
-// holds the number of live entries, the number of deleted entries, and the field names that most
-// entries share. Entry IDs are stored as differences from first.
+// streamBlock decodes the stream entries in one listpack, Redis's compact encoding for a sequence
+// of strings and integers. The listpack starts with a header that holds the number of live entries,
+// the number of deleted entries, and the field names that most entries share. Entry IDs are stored
+// as differences from first. For example, the entries 5-0 {f: a} and 7-0 {g: b} are stored as these
+// elements:
+//
+//	2 0 1 f 0         2 live, 0 deleted, 1 shared name, the name, end of header
+//	2 0 0 a 4         entrySameFields, ID +0 +0, the value, 4 elements
+//	0 2 0 1 g b 6     no flags, ID +2 +0, 1 field, its name and value, 6 elements
 func (d *decoder) streamBlock(s *Stream, first StreamID, b []byte) {
 	l := d.listpack(b)
 	// Deleted entries are still stored, so both kinds have to be read.

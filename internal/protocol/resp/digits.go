@@ -17,6 +17,12 @@ const maxDigits = 17
 // 2010) in order to produce the same output as Redis. Grisu2's digits always identify v, but for
 // about one number in a thousand they are not the shortest such digits, so package strconv would
 // print something different.
+//
+// Any decimal number between the midpoints to v's two neighbors parses back to v. Grisu2 multiplies
+// those two bounds by a power of ten, so that they become 64-bit fixed-point numbers. It then emits
+// the digits of the upper bound from left to right, and stops as soon as dropping the remaining
+// digits leaves a number within the bounds. With the bounds 1.2496 and 1.2504, for instance, it
+// would pass over 1 and 1.2, and stop at 1.25.
 func digitsOf(v float64) (digits [maxDigits]byte, n, exp int) {
 	// Split v into its significand and binary exponent, restoring the implicit leading bit unless v
 	// is subnormal.
@@ -66,6 +72,7 @@ func (g *grisu) generate(high uint64) (exp int) {
 	whole := uint32(high >> g.point)
 	rest := high & (one - 1)
 	exp = 9
+	// Emit the integer part, which fits in 32 bits and so has at most ten digits.
 	for unit := uint32(1e9); unit > 0; unit /= 10 {
 		g.add(uint64(whole / unit))
 		whole %= unit
@@ -75,6 +82,8 @@ func (g *grisu) generate(high uint64) (exp int) {
 		}
 		exp--
 	}
+	// Emit the fraction. Multiplying by ten moves its next digit into the integer part, and the two
+	// distances are scaled with it.
 	for ; ; exp-- {
 		rest *= 10
 		g.delta *= 10

@@ -24,6 +24,8 @@ func TestDoubles_AreFormattedLikeRedis(t *testing.T) {
 	}
 }
 
+// Every float64 other than NaN, which ParseDouble rejects, must parse back from its formatted text
+// unchanged. property.Check runs the function on 100 generated bit patterns.
 func TestDoubles_RoundTrip(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		v := math.Float64frombits(rapid.Uint64().Draw(t, "bits"))

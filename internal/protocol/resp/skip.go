@@ -4,16 +4,18 @@ import "math"
 
 // A Skipper discards one command without buffering it, so that a server can reject a command of any
 // size and continue to use the connection. The zero value expects the start of an array of bulk
-// strings.
+// strings, such as "*2\r\n$3\r\nGET\r\n$1\r\nk\r\n". It parses only the headers ("*2", "$3" and
+// "$1"), and counts off the bytes in between.
 type Skipper struct {
 	started bool
 	args    int64 // number of arguments whose header has not arrived yet
 	bytes   int64 // bytes left in the current argument, including its CR LF
 }
 
-// NewSkipper returns a Skipper for a command that Parser.Next rejected with an error for which
-// NeedsLogin is true. n is the size that Next returned. If it is positive, the command is inline,
-// and the Skipper discards exactly n bytes.
+// NewSkipper returns a Skipper for a command that Parser.Next rejected because it exceeds the
+// limits for a client that has not authenticated (see NeedsLogin). n is the size that Next
+// returned. If it is positive, the command is inline (a plain line of text), and the Skipper
+// discards exactly n bytes.
 func NewSkipper(n int) *Skipper { return &Skipper{started: n > 0, bytes: int64(n)} }
 
 // Skip returns the number of bytes at the start of buf that belong to the command, and whether the
@@ -30,7 +32,8 @@ func (s *Skipper) Skip(buf []byte) (n int, done bool, err error) {
 		if n == len(buf) {
 			return n, false, nil
 		}
-		// buf[n] starts a header: "*count" for the command, or "$length" for an argument.
+		// buf[n] starts a header: "*count" for the command, or "$length" for an argument. next is
+		// the offset after the header's CR LF, or 0 if the header is still incomplete.
 		line, next, ok := headerLine(buf, n+1)
 		if ok && next == 0 {
 			return n, false, nil

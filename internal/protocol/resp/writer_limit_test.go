@@ -6,6 +6,10 @@ import (
 )
 
 // writeSample writes a reply of roughly values kilobytes.
+//
+// The tests in this file write such a reply between BeginLimit and EndLimit. Once a reply exceeds
+// its Limit, the Writer only counts the remaining bytes instead of storing them. EndLimit returns
+// the reply's full size and whether it is complete, and discards it if it is not.
 func writeSample(w *Writer, values int) {
 	w.Array(values)
 	for i := range values {
@@ -50,6 +54,8 @@ func TestLimit_KeepsAReplyThatFitsExactly(t *testing.T) {
 				t.Errorf("RESP%d, limit %d: EndLimit() = %d, %v with %d bytes buffered, want %d, %v with %d",
 					proto, limit, size, complete, len(w.Buf), len(unlimited.Buf), limit == size, len(want))
 			}
+			// The margin of 100 bytes covers the earlier reply and the Writer's reserve for
+			// headers.
 			if largest > limit+100 {
 				t.Errorf("RESP%d, limit %d: the buffer grew to %d bytes, want at most 100 above the limit",
 					proto, limit, largest)

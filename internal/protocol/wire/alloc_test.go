@@ -2,8 +2,14 @@ package wire
 
 import "testing"
 
-// This file checks that encoding and decoding common messages does not allocate, and benchmarks the
-// same code paths.
+// This file checks that encoding and decoding common messages of the native (binary) protocol does
+// not allocate, and benchmarks the same code paths.
+//
+// All encoders append to a buffer that the caller supplies. Lengths and counts precede the data
+// that they describe, so a Begin function or AppendHeader leaves space for them, and the matching
+// Finish function fills them in later. The second argument of a Finish function is the offset at
+// which its frame or body starts, and the third, if any, is the number of items. AppendSized
+// appends a length-prefixed string. The decoders return slices of their input instead of copies.
 
 // hotPath encodes and decodes the most common messages: GET, PUT and COMMAND requests, and value,
 // error, redirect and batch replies. It returns a checksum of the decoded fields, or -1 if decoding
@@ -133,6 +139,8 @@ func BenchmarkGetRequest(b *testing.B) {
 	}
 }
 
+// BenchmarkGetReply encodes and decodes a reply to request 1 that carries version 42 and a 64-byte
+// value.
 func BenchmarkGetReply(b *testing.B) {
 	b.ReportAllocs()
 	lim := DefaultLimits()
@@ -148,6 +156,8 @@ func BenchmarkGetReply(b *testing.B) {
 	}
 }
 
+// BenchmarkPutRequest encodes and decodes a plain PUT. The zero arguments mean that it has no
+// flags, no expiry and no required version.
 func BenchmarkPutRequest(b *testing.B) {
 	b.ReportAllocs()
 	lim := DefaultLimits()

@@ -7,9 +7,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 )
 
-// FuzzDecodeCount checks that any COUNT body that decodes successfully re-encodes to the same
-// bytes. With the CountListed flag, a body consists of a list of partitions, optionally followed by
-// one byte that selects a database. Without that byte, it counts the keys in all databases.
+// COUNT is the native protocol's request for the number of keys. With the CountListed flag, it
+// counts only the keys in certain partitions (the shards of the keyspace). Its body is then a list
+// of partition numbers, optionally followed by one byte that selects a Redis database. Without that
+// byte, all databases are counted, which DecodeCount reports as database.All.
+//
+// FuzzDecodeCount checks that any such body that decodes successfully re-encodes to the same bytes,
+// which shows that the decoder neither ignores nor invents data.
 func FuzzDecodeCount(f *testing.F) {
 	// Seed two valid bodies: partitions 0 and 300 in all databases, and partition 5 in database 3.
 	f.Add(AppendCountList(nil, []int{0, 300}))

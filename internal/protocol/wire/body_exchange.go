@@ -11,6 +11,20 @@ import (
 // request pushes the sender's own records, or pulls the records of other streams that it has not
 // seen yet. Package server/bus describes the protocol.
 //
+// For example, when a client of server A publishes a message, A pushes it to every node as, say,
+// record 8 of its stream. The publisher receives its reply once the record is complete, that is,
+// acknowledged by a majority of the nodes and by every node that is keeping up. A router that has
+// delivered only record 7 sends a pull with that position in Have, and receives record 8. If A had
+// delivered record 3 of server B before it sent the message, record 8 lists that position in After,
+// so that every receiver delivers the two in the same order.
+//
+// Messages from scripts and transactions are first committed to the Raft log of a partition (one
+// shard of the data). Any replica may then send them, so such records also carry their log
+// position, by which receivers discard duplicates.
+//
+// Every server also broadcasts changes to its subscriptions. Each node keeps a table of them for
+// each server, which it uses to count subscribers and to filter pulls.
+//
 // Every number is encoded as a uvarint, and every string or list is prefixed with its length.
 
 // Subscription kinds. The kind of a Message is either KindChannel or KindSharded.

@@ -1,14 +1,16 @@
 package wire
 
 // HistoryBody is the body of a HISTORY request, which reads a page of committed changes from a
-// partition's change log, the record of past writes that undo and the change feed use. It is
-// encoded as follows:
+// partition's change log. A partition is one Raft-replicated shard of the data, and its change log
+// is a record of its past writes, ordered by Raft log index. Clients read it to follow changes as
+// they happen, or to undo writes by reconstructing earlier data. The body is encoded as follows,
+// with byte offsets on the left:
 //
-//	 0  u32 partition
-//	 4  u32 how long to wait for the first change, in ms
-//	 8  u64 log index after which the changes begin
-//	16  u64 offset within the page, if the page is larger than a frame
-//	24  bytes to search for (optional, only with HistoryUndo; see changelog.Search)
+//	 0  u32 Partition
+//	 4  u32 WaitMs: how long to wait for the first change
+//	 8  u64 After: log index after which the changes begin
+//	16  u64 Offset: position within the page, if the page is larger than a frame
+//	24  Search: bytes to search for (optional, only with the HistoryUndo flag; see changelog.Search)
 //
 // Release 0.3.0 does not support searching, and rejects such a request with ErrTrailing.
 type HistoryBody struct {
@@ -41,8 +43,10 @@ func (b *HistoryBody) Decode(body []byte) error {
 // HistoryPiece is the body of a HISTORY reply. It is encoded as the 16-byte cluster ID and a u64
 // total size, followed by the data from the requested offset.
 //
-// When concatenated, the pieces form a page or an end position in the encoding of package
-// changelog. A page needs more than one piece only if it consists of a single large record.
+// When concatenated, the pieces form a page of changes or, for a request with the HistoryEnd flag,
+// the partition's newest position. Package changelog defines both encodings. A page needs more than
+// one piece only if it consists of a single large record. The client then repeats the request with
+// a higher Offset until it has received Size bytes.
 type HistoryPiece struct {
 	Cluster [16]byte
 	Size    uint64 // total size of all pieces

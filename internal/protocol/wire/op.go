@@ -5,8 +5,13 @@ import (
 	"strconv"
 )
 
-// Op identifies the operation that a request performs. The values are part of the protocol and must
-// not change.
+// Op identifies the operation that a request performs in the native protocol, VegaDB's binary
+// alternative to RESP. Each request also carries one byte of operation flags, whose meaning depends
+// on the operation and which are defined below. The values are part of the protocol and must not
+// change.
+//
+// In this file, a partition is one Raft-replicated shard of the keyspace, and a proxy or router is
+// a server that forwards its clients' commands to the nodes that hold the data.
 type Op uint8
 
 // The operations. Codes 1 to 31 are reads, codes 32 to 63 are writes, and codes from 64 up are
@@ -187,8 +192,8 @@ const (
 	// CommandRetry indicates that an earlier attempt with the same sequence number may have been
 	// executed. It applies to commands that declare no keys.
 	CommandRetry uint8 = 1 << 4
-	// CommandAcross asks the coordinator to execute the command, regardless of which partitions its
-	// keys belong to. See NeedsCoordinator.
+	// CommandAcross asks the coordinator, the node that commits writes that span partitions, to
+	// execute the command regardless of which partitions its keys belong to. See NeedsCoordinator.
 	CommandAcross uint8 = 1 << 5
 	// CommandScriptCalls asks the server to append the commands that scripts called to the reply
 	// (see request.MonitorLines). Proxies set it.
@@ -210,7 +215,9 @@ const (
 	PublishEverywhere uint8 = 1 << 2
 )
 
-// Operation flags for HISTORY.
+// Operation flags for HISTORY, which reads a page from a partition's change log, its record of past
+// writes. Undo reconstructs earlier data from a base snapshot and the records that follow it. After
+// and WaitMs are fields of HistoryBody.
 const (
 	HistoryCommands uint8 = 1 << 0 // return Redis commands instead of ops
 	// HistoryConfirm requires the leader to handle the request, and to report the time up to which
@@ -263,11 +270,14 @@ type Consistency uint8
 
 const (
 	ConsistencyDefault Consistency = 0 // use the connection's or the server's setting
-	Linearizable       Consistency = 1
-	Lease              Consistency = 2
-	SessionReads       Consistency = 3 // the argument is the lowest log index that the reply must reflect
-	Bounded            Consistency = 4 // the argument is the maximum staleness in ms
-	Local              Consistency = 5
+	// A Linearizable read reflects every write that was acknowledged before it started, which the
+	// leader confirms with a majority. A Lease read provides the same guarantee without that round
+	// trip, provided that the lease's assumptions about clocks hold.
+	Linearizable Consistency = 1
+	Lease        Consistency = 2
+	SessionReads Consistency = 3 // the argument is the lowest log index that the reply must reflect
+	Bounded      Consistency = 4 // the argument is the maximum staleness in ms
+	Local        Consistency = 5
 )
 
 // AtFollower is an argument for the Linearizable level that allows a follower to serve the read.

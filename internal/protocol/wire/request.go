@@ -3,7 +3,13 @@ package wire
 import "math/bits"
 
 // Flags indicates which optional fields are present in a request header, and which ones the client
-// wants in the reply. The comment on each flag gives the encoding of its fields.
+// wants in the reply. The comment on each flag gives the encoding of its fields, and Request
+// describes their meaning.
+//
+// A receipt (FlagReceipt) reports the consistency and durability that the server actually provided.
+// Proxies set FlagHandover so that a request does not overtake a client that is blocked in a
+// command such as BLPOP: the server replies Busy while such a client is fetching an element from
+// one of the request's keys.
 type Flags uint16
 
 const (

@@ -6,7 +6,12 @@ const RouterName = "vega-router"
 
 // RouterPoll is the JSON body of a ROUTER request. Nodes cannot open connections to routers, so
 // each router keeps one such request open on every node as a long poll. The node replies with a
-// RouterCall.
+// RouterCall when it has something for the router, or when the poll times out. For example, to run
+// CLIENT KILL on a router, a node replies with the command and an ID, and the router returns the ID
+// and the result in its next poll.
+//
+// The polls also distribute the cluster's ACL users, which a router needs to authenticate its
+// clients. The users form a single document, whose revision increases with every change.
 type RouterPoll struct {
 	// Router identifies the router process, and changes when it restarts. If Router is empty, the
 	// request is not a long poll and the node replies immediately. There are two such cases. If

@@ -1,6 +1,8 @@
 package wire
 
-// SlowRequests is the reply to AdminSlow.
+// SlowRequests is the JSON reply to the administrative operation AdminSlow. It combines the slow
+// logs of a cluster's nodes, which, like Redis's SLOWLOG, list recent requests that took unusually
+// long.
 type SlowRequests struct {
 	Requests []SlowRequest `json:"requests"` // newest first
 	// Missing maps the name of each node whose slow log is not included to the reason.

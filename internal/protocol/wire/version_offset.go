@@ -2,13 +2,16 @@ package wire
 
 import "time"
 
-// VersionOffset is the number that a cluster adds to a log index before exposing it to clients as a
-// key version or a watch position. Logs, tables and files store only the plain indexes.
+// VersionOffset is the number that a cluster adds to a Raft log index before exposing it to clients
+// as a key version or a watch position. A key's version is the index of the entry that last wrote
+// it, plus the offset. Logs, tables and files store only the plain indexes.
 //
 // The offset is 0 until the cluster takes over another cluster's data, through a restore or the
-// promotion of a standby. The two clusters' log indexes are unrelated, so the new cluster chooses
-// an offset that is high enough for every version to keep increasing. Versions therefore remain
-// valid fencing tokens. See decision 0086.
+// promotion of a standby (a cluster that replicates another). The two clusters' log indexes are
+// unrelated, so the new cluster chooses an offset that is high enough for every version to keep
+// increasing. For example, without an offset, a key at version 5000 that is restored by log entry
+// 12 would drop to version 12. With an offset, versions remain valid fencing tokens, by which a
+// service can reject the outdated holder of a lock. See decision 0086.
 type VersionOffset uint64
 
 const (

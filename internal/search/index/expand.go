@@ -63,6 +63,10 @@ func (s *search) termsOf(n *query.Node) []uint32 {
 // similar returns the terms whose Levenshtein distance from word is at most edits. It walks the
 // dictionary in sorted order. Whenever a term's prefix is already too distant from the word, it
 // seeks to the next prefix that could still match, so it visits only a small fraction of the terms.
+//
+// For example, take the word "fox" with one edit. The term "bad" fails at its second letter,
+// because "b" has used the only edit. After "b", only "f" (as in "bfox") or "o" (as in "box") can
+// follow, so the walk seeks directly to "bf".
 func (s *search) similar(d *dictionary, word string, edits int) (terms []uint32) {
 	letters := []rune(word)
 	letterStrings := strings.Split(word, "")

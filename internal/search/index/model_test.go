@@ -21,6 +21,11 @@ import (
 // instead evaluates every clause directly against the text of every document. Documents and queries
 // are generated from a small vocabulary of similar words, so that patterns, fuzzy words and phrases
 // match often.
+//
+// Several helpers come from index_test.go. A hash is a document that maps field names to values,
+// newIndex builds an index from FT.CREATE arguments, scoresOf returns the score of each matching
+// key, and checkKeys checks which keys match. The arguments of Index.Set are the key, its hash
+// slot, the document and the available memory.
 
 const modelSchema = "SCHEMA t TEXT u TEXT WEIGHT 3 g TAG INDEXMISSING n NUMERIC p GEO"
 

@@ -10,6 +10,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/query"
 )
 
+// This file scores the matches of a query. The index maps each term (a word or a tag) to posting
+// lists, which are sets of document IDs. A term has one list per field for its first occurrence,
+// and further lists that stand for 1, 2, 4 or more additional occurrences. Its frequency in a
+// document is therefore the sum over the lists that contain the document. Short lists share one
+// slice (term.short), and long lists are bitmaps (term.long).
+//
+// The loops call Work to count their cost toward the search's budget, and stop when it returns
+// false.
+
 // These are the BM25 parameters (Robertson and Zaragoza, "The Probabilistic Relevance Framework",
 // section 3.4).
 const (

@@ -9,10 +9,15 @@ import (
 )
 
 // A document's sequence lists the IDs of its terms (words and tags) in order. The index uses it to
-// verify phrase matches, and to find the postings to remove when the document changes.
+// verify phrase matches, and to find the postings to remove when the document changes. A posting is
+// a document's entry in a posting list, the set of documents that contain a term in a field.
 //
 // The terms of each value are preceded by a field marker, which is marker plus the field's number.
-// All term IDs are less than marker, and fields appear in ascending order.
+// All term IDs are less than marker, and fields appear in ascending order. For example, if "red" is
+// term 3 and "fox" is term 5, a document with "red fox" in field 0 and "fox" in field 1 has this
+// sequence:
+//
+//	marker+0, 3, 5, marker+1, 5
 const marker = 1<<32 - schema.MaxFields
 
 // appendEncoded appends sequence to dst as varints. Subtracting marker wraps around, which maps the
@@ -87,8 +92,10 @@ func (x *Index) changePostings(
 	doc uint32, field int, values []uint32, change func(*postings, listID, uint32),
 ) (calls int) {
 	x.countTerms(values, func(id uint32, count int) {
-		// Bit n is set if doc belongs to the level n list. Level 0 records the first occurrence,
-		// and the higher levels hold count-1 in binary; see listID.
+		// A term has several lists per field, called levels, which together record its count. Level
+		// 0 records the first occurrence, and the higher levels hold count-1 in binary. Bit n of
+		// levels is set if doc belongs to the level n list. For example, a count of 6 yields
+		// 0b1011, or levels 0, 1 and 3.
 		levels := (count-1)<<1 | 1
 		for level := 0; levels>>level != 0; level++ {
 			if levels>>level&1 != 0 {

@@ -8,8 +8,13 @@ import (
 
 // An expression is the compiled form of an APPLY or FILTER expression in FT.AGGREGATE, such as
 // "@price * 2". The parser compiles each operator and function call to a closure that calls the
-// closures of its operands. An expression computes a value for the current row, e.row, and reports
-// errors through e.Failf.
+// closures of its operands. The result is a value, which is a number, a string, a list, null or
+// absent. Booleans are the numbers 1 and 0 (see truthOf).
+//
+// The execution e is the state of the running command. An expression computes its value for the
+// current row, e.row, and reports errors through e.Failf. It also counts its cost toward the
+// command's budgets, with e.Hold for bytes of memory and e.Work for CPU work. Both return false
+// once the command has failed.
 type expression func(e *execution) value
 
 func constant(v value) expression { return func(*execution) value { return v } }
@@ -62,7 +67,8 @@ func binaryOp(operator string, left, right expression) expression {
 	}
 	// The remaining operators are comparisons. truth holds the result for the cases in which the
 	// left operand is less than, equal to and greater than the right one. Each character of the
-	// operator enables one case, with "!=" treated as "<>".
+	// operator enables one case, with "!=" treated as "<>". For example, "<=" yields {true, true,
+	// false}.
 	var truth [3]bool
 	for _, symbol := range strings.ReplaceAll(operator, "!=", "<>") {
 		truth[strings.IndexRune("<=>", symbol)] = true

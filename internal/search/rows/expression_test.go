@@ -7,6 +7,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
+// These tests evaluate expressions by running FT.AGGREGATE on a simulated cluster. fruit(t, n)
+// spreads five sample documents over n nodes, and execute runs a command on all of them and merges
+// the results. describe formats the RESP reply as text with arrays in square brackets, such as "[1
+// [result 5]]", and fails the test if the reply is malformed.
+
 // expressions maps each APPLY expression to its expected value, or to a prefix of the expected
 // error. The expressions are evaluated for a document whose name is "apple" and whose price is
 // 1.50. Booleans are 1 and 0, and null is "nil".
@@ -100,6 +105,8 @@ func TestParse_LimitsAllExpressionsTogether(t *testing.T) {
 	}
 }
 
+// FuzzExpression checks that any expression yields either an error or a well-formed reply. The
+// limits on memory and work keep expensive inputs short.
 func FuzzExpression(f *testing.F) {
 	for source := range expressions {
 		f.Add(source[:min(len(source), 300)])

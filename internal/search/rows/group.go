@@ -8,6 +8,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
+// This file plans and executes GROUPBY. FT.AGGREGATE runs as a pipeline of stages over rows, each
+// of which has one value per column. The parser builds the stages, and an execution runs them. In
+// an execution e, e.row is the current row, and e.Hold and e.Work count memory and work toward the
+// command's budgets. They return false once the command has failed.
+
 // grouping is the plan for a GROUPBY step of FT.AGGREGATE. Each reducer is split into one or more
 // folds, which accumulate the rows of a group, and a formula that computes the final result in the
 // next stage of the pipeline. For example, AVG folds a sum and a count, and its formula divides the
@@ -268,7 +273,8 @@ func (t *groupTable) add(e *execution) { t.expand(e, 0, t.key[:0]) }
 
 // expand adds the current row to every group that it belongs to. A row whose property is a list
 // belongs to one group per element, so expand recurses over the properties and visits every
-// combination. key is the encoding of the values chosen for the first n properties.
+// combination. For example, a row with the properties [a b] and x belongs to the groups (a, x) and
+// (b, x). key is the encoding of the values chosen for the first n properties.
 func (t *groupTable) expand(e *execution, n int, key []byte) {
 	if n == len(t.keys) {
 		t.key = key

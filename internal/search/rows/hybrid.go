@@ -203,6 +203,10 @@ func (f *fusion) columnOf(name string) int {
 
 // planFusion plans the two searches, followed by a first stage that sorts the fused rows by their
 // combined score.
+//
+// A row holds one value per column. addColumn adds a column and returns its index, and use marks it
+// as an input of the current stage. A stage sorts the rows and keeps a range of them, and
+// endStage(offset, limit) completes it. Only visible columns appear in the reply.
 func (p *parser) planFusion() {
 	f := p.fusion
 	if len(p.Query.Distances) > 0 {
@@ -284,6 +288,10 @@ func (r *Request) sides() (parts []*Request) {
 
 // fuse takes the rows from all nodes, ranks them separately for each side, and combines the two
 // rankings. It returns one row for each document that is among the best on either side.
+//
+// For example, with reciprocal rank fusion and the default constant of 60, a document that ranks
+// first in the text search and third in the vector search scores 1/61 + 1/63. A document that only
+// one search found receives only that search's contribution.
 func (e *execution) fuse(rows []row) (fused []row) {
 	f := e.fusion
 	for _, r := range rows {

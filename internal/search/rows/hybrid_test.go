@@ -5,6 +5,14 @@ import (
 	"testing"
 )
 
+// These tests run FT.HYBRID on a simulated cluster, in which each node is an index over some of the
+// documents. c.do runs a command, written without the "FT." prefix and the index name, and returns
+// the merged reply as text with arrays in square brackets.
+//
+// randomCluster(t, nodes, documents) generates the same documents for any number of nodes. They
+// have a TEXT field t and a TAG field g that hold the words w0 to w7, a NUMERIC field n, and a
+// two-dimensional vector v. c.add takes a key followed by field names and values.
+
 // origin defines the parameter $q as the FLOAT32 vector (0, 0).
 const origin = ` PARAMS 2 q "\x00\x00\x00\x00\x00\x00\x00\x00"`
 

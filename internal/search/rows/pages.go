@@ -11,11 +11,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
-// This file implements FT.AGGREGATE WITHCURSOR, which returns its rows one page at a time. The
-// query runs only once, but only the rows on the first page are fully loaded. FirstPage returns the
-// other rows in a compact saved form, which holds just their keys, scores and distances. For each
-// later page, the caller runs the request returned by Reloading to read that page's documents, and
-// NextPage recomputes the rows from them.
+// This file implements FT.AGGREGATE WITHCURSOR, which returns its rows one page at a time. A row
+// has one value per column. Every node runs the first stage of the compiled command (a Request) on
+// its own documents, and the client's node merges their rows.
+//
+// The query runs only once, but only the rows on the first page are fully loaded. FirstPage returns
+// the other rows in a compact saved form, which holds just their keys, scores and distances. For
+// each later page, the caller runs the request returned by Reloading to read that page's documents,
+// and NextPage recomputes the rows from them. For example, with 2,500 matches and COUNT 1000,
+// FirstPage returns 1,000 complete rows and 1,500 saved ones, which supply two more pages.
 //
 // Rows that represent groups cannot be recomputed, so they are saved in full. Request.complete is 0
 // in that case. Otherwise, it is the index of a column that marks the fully loaded rows.
@@ -53,9 +57,11 @@ func (p *parser) parseCursor() {
 	}
 }
 
-// planPages sets up the request to load rows one page at a time. It marks the columns that every
-// row needs for merging, so that Run can omit the other values. Those are read from the documents
-// when their page is requested.
+// planPages sets up the request to load rows one page at a time. It marks as merged the columns
+// that every row must carry to the client's node: the sort keys, and the scores and distances
+// (fromQuery), which cannot be read from a document. Those columns are also marked as early, which
+// means that they are read for every match. Run omits the other values, which are read from the
+// documents when their page is requested.
 func (p *parser) planPages() {
 	for _, key := range p.stages[0].order.keys {
 		p.columns[key.column].merged = true

@@ -10,6 +10,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
+// This file parses the arguments of the search commands into a Request, which is a plan that
+// consists of columns and stages. Each matching document becomes a row with one value per column. A
+// stage evaluates formulas (APPLY and FILTER) on each row, and then either groups the rows or sorts
+// them and keeps a range.
+//
+// The parser type is declared in plan.go. p.open is the stage under construction, and
+// p.endStage(offset, limit) completes it and opens the next. For example, "FILTER @n>0 SORTBY 1 @n
+// LIMIT 0 5 APPLY @n*2 AS d" yields one stage that filters, sorts and keeps five rows, and a second
+// that computes d.
+//
+// The parser reads arguments with the methods of schema.Arguments, such as Next, Accept and Int.
+// They record the first error in p.Err instead of returning it.
+
 const (
 	defaultScorer = "BM25STD"
 	scorers       = "BM25STD BM25STD.NORM BM25STD.TANH BM25 TFIDF TFIDF.DOCNORM DISMAX DOCSCORE HAMMING"

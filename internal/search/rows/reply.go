@@ -9,6 +9,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/index"
 )
 
+// This file writes the replies to search commands. A Request is a compiled command. Each node runs
+// it on its own documents and returns a Result that holds rows, one per document or group. A row
+// has one value per column, and fields such as r.score and r.sortKey are column indexes. A column
+// is visible if it appears in the reply under its name.
+//
+// For example, FT.SEARCH with WITHSCORES and one match produces:
+//
+//	RESP2  [1, key, score, [field, value]]
+//	RESP3  {results: [{id: key, score: score, extra_attributes: {field: value}, values: []}], ...}
+
 // Reply merges the results from all nodes, runs the rest of the pipeline and writes the reply to w.
 // If it returns an error, nothing has been written. elapsed is the time that the command has taken
 // so far, which FT.HYBRID includes in its reply.

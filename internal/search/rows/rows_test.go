@@ -13,6 +13,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/index"
 )
 
+// These tests run search commands on a simulated cluster (see helpers_test.go), in which each node
+// is an index over some of the documents. newCluster takes the number of nodes and the FT.CREATE
+// arguments, and c.add takes a key followed by field names and values. c.do runs a command on every
+// node and returns the merged reply as text, or the error message.
+//
+// The cluster also counts the documents that the last command loaded (c.loads) and the memory that
+// it used (c.charged). Setting c.maxBytes or c.maxWork makes a command fail once it exceeds that
+// budget.
+
 // fruit returns a cluster with five documents. The last document is missing most fields.
 func fruit(t testing.TB, nodes int) *cluster {
 	c := newCluster(t, nodes, "SCHEMA name TEXT colour TAG SORTABLE price NUMERIC")

@@ -6,9 +6,18 @@ import (
 	"strings"
 )
 
+// This file sorts the result rows of a search and selects the first few for a LIMIT. A row
+// represents a document or a group, and consists of a key and one value per column.
+//
+// An execution is the state of the running command. e.row is the row being processed, whose storage
+// is reused for the next one. Retained rows count toward the command's memory budget: e.Hold adds
+// to e.Used and returns false if the budget is exceeded.
+
 const maxSortKeys = 8 // as in Redis
 
-// order defines a total order on rows. It compares the sort columns first and breaks ties by key.
+// order defines a total order on rows. It compares the sort columns first, and breaks ties by the
+// row's key, so that the result does not depend on which node a row came from. reversesTies selects
+// descending key order, which is used with DESC.
 type order struct {
 	keys         []sortKey
 	reversesTies bool
@@ -48,6 +57,10 @@ func (o *order) compareColumns(a, b []value) int {
 // topRows selects the first needed rows in a given order without sorting all rows. It collects up
 // to twice as many rows as needed and then discards the worse half. After that, most rows can be
 // rejected by a single comparison with the worst row that was kept.
+//
+// For example, to find the 2 smallest of 5, 9, 1, 7, 8 and 3, it collects the first four and prunes
+// them to 1 and 5. It then rejects 8 by comparing it with 5, and adds 3. The final prune leaves 1
+// and 3.
 type topRows struct {
 	order  *order
 	needed int

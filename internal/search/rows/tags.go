@@ -8,6 +8,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
+// This file implements FT.TAGVALS on top of the row pipeline that all search commands share. A
+// command is compiled into a Request. Each node runs the Request on its own documents and returns
+// rows, and the client's node merges them, sorts them by key and writes the reply.
+//
+// For example, if one node has the tags {blue, red} and another has {green, red}, the merged rows
+// are blue, green, red, red, and the reply is blue, green, red.
+
 // planTagValues returns the Request for FT.TAGVALS, which lists the distinct values of the TAG
 // field f. A nil f means that the field does not exist. The request produces one row per tag, with
 // the tag as the row's key, so that the usual merge step sorts the tags from all nodes.
@@ -18,6 +25,8 @@ func planTagValues(f *schema.Field) (*Request, error) {
 	case f.Kind != schema.Tag:
 		return nil, resp.Err("Not a tag field")
 	}
+	// The plan is the smallest possible. It has only column 0, which every plan reserves as an
+	// empty placeholder, and one stage that keeps all rows.
 	return &Request{command: TagValues, tags: f, columns: make([]column, 1), stages: []*stage{{limit: unlimited}}}, nil
 }
 

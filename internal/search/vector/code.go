@@ -4,6 +4,8 @@ import "math"
 
 // A code is a quantized vector with one byte per component. The original vector is approximately
 // scale × bytes. For the Cosine metric, the code represents the unit vector in the same direction.
+// For example, under L2 the vector (12.7, 3.14) has the scale 0.1 and the bytes (127, 31), which
+// represent (12.7, 3.1) with an error of 0.04.
 //
 // Codes are small and fast to compare, but give only approximate distances. Each code therefore
 // records its rounding error, which lets a search compute a lower bound on the true distance and

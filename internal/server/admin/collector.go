@@ -76,8 +76,14 @@ func (s Scrape) describe(name, help string, labels []string) *prometheus.Desc {
 	return prometheus.NewDesc(s.prefix+name, s.help[name], nil, values)
 }
 
-// Fields reports every metric that is defined by the struct tags in v. Package stats describes the
-// tag format.
+// Fields reports every metric that is defined by the struct tags in v. The metric tag holds the
+// name and any labels, and the help tag holds the description. For example:
+//
+//	Written uint64           `metric:"snapshots_total result=ok"` // snapshots_total{result="ok"}
+//	Open    map[string]int64 `metric:"connections protocol"`      // connections{protocol="<map key>"}
+//	ID      string           `label:"peer"`                       // adds peer="<ID>" to later fields
+//
+// Nested structs, pointers and slices are traversed.
 func (s Scrape) Fields(v any) { s.walk(reflect.ValueOf(v), "", "", nil) }
 
 // walk recursively reports the metrics in v. name and help come from the tags of the field that
@@ -185,8 +191,9 @@ func reportCluster(s Scrape, c *stats.Cluster) {
 	isMetaLeader := slices.ContainsFunc(c.Members, func(m stats.Member) bool { return m.Self && m.ID == c.MetaLeader })
 	s.Gauge("cluster_meta_leader", "1 if this node is the leader of the meta group, otherwise 0.",
 		BoolValue(isMetaLeader))
-	// A lease read is a hit if the leader's lease was valid, and otherwise needs a ReadIndex round.
-	// The min below keeps the unsigned difference from wrapping around.
+	// A read at the consistency level "lease" is a hit if the leader's lease was valid. Otherwise
+	// the leader must first confirm its leadership with a majority (a Raft ReadIndex round). The
+	// min below keeps the unsigned difference from wrapping around.
 	leaseReads := c.Reads.ByLevel["lease"]
 	hits := c.Reads.LeaseHits
 	s.Counter("lease_reads_total", "Reads at consistency level lease, by whether they needed a ReadIndex round.",

@@ -12,6 +12,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
+// These tests use fixtures from fake_test.go. busyNode returns fixed statistics for a node in a
+// three-node cluster, and options configures a handler to serve them without authentication. get
+// sends a GET request to a handler, and its last two arguments are the user name and password,
+// which are empty here.
+
 func TestMetrics_FollowPrometheusConventions(t *testing.T) {
 	problems, err := testutil.CollectAndLint(NodeMetrics(busyNode()))
 	if err != nil {

@@ -13,7 +13,9 @@ import (
 
 var update = flag.Bool("update", false, "regenerate docs/metrics.md")
 
-// The documentation, alert rules and dashboards must refer only to metrics that exist.
+// The documentation, alert rules and dashboards must refer only to metrics that exist. The list of
+// existing metrics comes from an unauthenticated scrape of busyNode, a fake cluster node with fixed
+// statistics.
 func TestMetrics_ReferencedInDocsAndDashboardsExist(t *testing.T) {
 	metrics := get(t, newHandler(options(busyNode())), "/metrics", "", "").Body.String()
 	// The backup metrics are not served by the node. They are exported through node_exporter.

@@ -13,6 +13,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
+// These tests use fixtures from fake_test.go. busyNode returns fixed statistics for a node in a
+// three-node cluster, and options configures a handler to serve them without authentication. get(t,
+// h, path, user, password, header...) sends a GET request, without credentials if user is empty.
+// threeUsers defines "rea" (read-only), "wes" (read-write) and "ann" (administrator), whose
+// passwords are their names.
+
 func TestReadyz_Returns503WithProgressUntilReady(t *testing.T) {
 	for _, tc := range []struct {
 		state stats.State
@@ -127,8 +133,8 @@ func TestHandler_RejectsUnknownPathsAndMethods(t *testing.T) {
 	}
 }
 
-// Each case maps a user name to the expected status code. The user "rea" is read-only, "wes" may
-// also write, and "ann" is an administrator (see threeUsers).
+// Each case maps a user name to the expected status code. Any user may read statistics, but
+// profiles require an administrator because they expose memory contents.
 func TestHandler_RequiresAuthenticationExceptForHealthChecks(t *testing.T) {
 	o := options(busyNode())
 	o.Users = threeUsers(t)

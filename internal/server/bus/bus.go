@@ -100,6 +100,8 @@ type Bus struct {
 	start  sync.Once
 	wakeup chan struct{}
 
+	// inbox holds newly applied log entries that carry messages, and tables holds the other
+	// servers' subscriptions. Each has its own lock.
 	inbox  inbox
 	tables tables
 	// hasRouterSubs is set while some router has subscriptions, and for a while afterward. A
@@ -121,9 +123,10 @@ type Bus struct {
 	// have missed a message or stops listening. Subscriptions are confirmed only while the server
 	// is open.
 	open bool
-	// firstEntries holds, for each partition, the first Record.Entry that had not been applied when
-	// the server became open. Earlier messages predate its subscribers and are discarded. The nodes
-	// may send such messages again if all of them have restarted.
+	// firstEntries holds, for each partition, the position of the first Raft log entry that had not
+	// been applied when the server became open. Messages from earlier entries predate its
+	// subscribers and are discarded. The nodes may send such messages again if all of them have
+	// restarted.
 	firstEntries vector
 	// syncedAt is the last time at which the server is known to have been in sync. Every record
 	// that was complete before then has been delivered here.
@@ -132,6 +135,10 @@ type Bus struct {
 	// process pause ended.
 	syncWantedAt, resumedAt time.Duration
 
+	// history tracks the delivered records, outbox the records from this server that are not
+	// complete yet, and peers the state of the other nodes. own holds this server's subscriptions,
+	// and queues holds the undelivered messages that scripts and transactions stored in log
+	// entries.
 	history history
 	outbox  outbox
 	peers   peers

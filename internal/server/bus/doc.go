@@ -1,5 +1,6 @@
-// Package bus carries pub/sub messages across a cluster. Every node and every router runs one Bus,
-// and this package refers to both as servers.
+// Package bus carries pub/sub messages across a cluster. Every node and every router (a proxy
+// process that serves clients but stores no data) runs one Bus, and this package refers to both as
+// servers.
 //
 // If a publisher receives a successful reply, every server delivers its message exactly once and in
 // causal order. A server that cannot uphold this guarantee disconnects its subscribers, so that
@@ -11,8 +12,10 @@
 // The unit of transfer is a record (wire.Record), which usually holds one message. Each server
 // numbers the records that it sends, and this sequence is called a stream. A record lists the
 // records from other streams that its sender had already delivered, and a receiver delays the
-// record until it has delivered them too. This is causal broadcast with vector clocks (Birman,
-// Schiper and Stephenson, "Lightweight Causal and Atomic Group Multicast", 1991).
+// record until it has delivered them too. For example, if server B delivers record 7 from server A
+// and then publishes, no server delivers B's message before A's record 7. This is causal broadcast
+// with vector clocks (Birman, Schiper and Stephenson, "Lightweight Causal and Atomic Group
+// Multicast", 1991).
 //
 //	PUBLISH ─────────────────────┐            ┌─ push ─▶ every node ─▶ subscribers
 //	log entry of a script ─▶ queue ─▶ outbox ─┤              │
@@ -38,15 +41,16 @@
 //
 // Every complete record is stored on a majority of the nodes. A server is therefore in sync once it
 // has delivered everything reported by a set of nodes large enough to intersect every majority. A
-// server that has not been in sync for lossTimeout may have missed a message. It disconnects its
-// subscribers and then skips ahead.
+// server that has not been in sync for lossTimeout (4 seconds) may have missed a message. It
+// disconnects its subscribers and then skips ahead.
 //
 // # Messages from scripts and transactions
 //
-// Messages published by a script or transaction are stored in the log entry of its commit, so they
-// survive a failover and are ordered like the writes. Every replica queues them when it applies the
-// entry (logged.go). The leader sends them immediately, and the other replicas send them only if
-// they have not arrived after a delay. Receivers use the log index to discard duplicates.
+// Messages published by a script or transaction are stored in the Raft log entry of its commit, so
+// they survive a failover and are ordered like the writes. Every replica queues them when it
+// applies the entry (logged.go). The leader sends them immediately, and the other replicas send
+// them only if they have not arrived after a delay. Receivers use the log index to discard
+// duplicates.
 //
 // # Subscriptions
 //
@@ -58,15 +62,16 @@
 //
 // # Time
 //
-// Timeouts are measured in running time, a clock that advances by at most maxTick while the process
-// is paused. A process that resumes therefore gets a chance to catch up before its timeouts expire.
-// After a pause longer than maxPause it assumes that it has lost messages instead, because the
-// other servers stop reporting idle streams.
+// Timeouts are measured in running time, a clock that advances by at most maxTick (250 ms) while
+// the process is paused. A process that resumes therefore gets a chance to catch up before its
+// timeouts expire. After a pause longer than maxPause (20 seconds) it assumes that it has lost
+// messages instead, because the other servers stop reporting idle streams.
 //
 // # Goroutines and locks
 //
-// A single goroutine, started on first use, calls step whenever something has changed. Each request
-// to another node runs in its own goroutine. Bus.mu guards all state except the inbox and the
-// tables, which have separate locks so that the Raft loop and scripts never wait for a delivery.
-// Options.Deliver and all callbacks are called with Bus.mu held.
+// A single goroutine, started on first use, performs all pending work (Bus.step) whenever something
+// has changed. Each request to another node runs in its own goroutine. Bus.mu guards all state
+// except the inbox of newly applied log entries and the subscription tables, which have separate
+// locks so that the Raft loop and scripts never wait for a delivery. Options.Deliver and all
+// callbacks are called with Bus.mu held.
 package bus

@@ -8,10 +8,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// This file implements the receiving side of the bus. A server delivers each record (a numbered
-// group of messages from one sender's stream) after the records that it depends on. Nodes also
-// retain recent records, so that routers and lagging nodes can pull the ones that they missed. See
-// the package documentation for the protocol.
+// This file implements the receiving side of the pub/sub bus. Each server (a node, or a router that
+// proxies for clients) sends its messages in numbered records, which form its stream. A
+// wire.Position is a stream ID and a sequence number, written A:7 here. A server delivers a record
+// only after its dependencies. For example, B:3 with After = [A:7] waits for both B:2 and A:7.
+//
+// Nodes also retain recent records, so that routers and lagging nodes can pull the ones that they
+// missed. Requests and replies are both a wire.Exchange, whose Have field lists the last record
+// that its sender has delivered from each stream. A pull with Have = [A:5] thus returns A:6 onward,
+// or reports a gap if A:6 has been evicted.
+//
+// Messages from scripts and transactions are stored in Raft log entries, so several replicas may
+// send them. To identify duplicates, such a record carries its partition and log position in
+// Record.Entry, and an ID derived from its commit in Record.Mark.
 
 const (
 	// historyAge is how long a node retains a record for servers that have fallen behind.
@@ -254,7 +263,9 @@ func (b *Bus) skipTo(status *wire.Exchange) {
 	}
 	h.entries.merge(status.Entries...)
 	h.skippedAt = b.now
-	b.tables.drop(func(*table) bool { return true }) // the skipped records may have changed the tables
+	// Discard the copies of other servers' subscriptions, which the skipped records may have
+	// changed.
+	b.tables.drop(func(*table) bool { return true })
 }
 
 // expire discards old records, streams and tables.

@@ -10,16 +10,32 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// This file handles messages that are published by scripts and transactions and stored in log
-// entries. Each replica splits an entry's messages into chunks and queues them per partition until
-// they have been delivered.
+// This file handles pub/sub messages that are published by scripts and transactions and stored in
+// Raft log entries. Each replica splits an entry's messages into chunks and queues them per
+// partition until they have been delivered. The partition's leader sends each chunk as a record,
+// the bus's unit of broadcast, by adding it to its outbox. Followers do so only if the leader
+// stalls.
+//
+// Before it sends a chunk, a node completes a fence: an empty record whose acknowledgments reveal
+// what a majority has delivered. This orders the chunk after any message that the same client
+// published earlier through another server.
 //
 // A cross-partition commit stores its messages in the log entry of every partition involved, and
 // they must be delivered after the earlier messages of all those partitions. When such a commit
 // reaches the front of a partition's queue, the sender therefore first sends only a mark, an empty
 // record that signals that this partition is ready. The messages are sent once the marks of all
-// partitions have arrived. This cannot deadlock, because a partition takes part in only one
+// partitions have arrived. For example, suppose that commit X spans two partitions:
+//
+//	partition 0: X, c
+//	partition 1: a, X
+//
+// Partition 0 sends its mark and waits. Partition 1 sends a, its own mark, and then X. Only then
+// does partition 0 send c. This cannot deadlock, because a partition takes part in only one
 // cross-partition commit at a time, so these commits appear in the same order in every log.
+//
+// A mark is identified by the number in Record.Mark, which is derived from the commit's token, a
+// random ID. The records that carry the messages have such numbers too, so that they are delivered
+// only once.
 
 const (
 	// takeoverTime is how long a follower waits for the leader to send the messages before it sends

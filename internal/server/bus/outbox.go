@@ -7,6 +7,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file sends pub/sub messages to the cluster's nodes. A server (a node, or a router that
+// proxies for clients) wraps each message in a record and numbers it within its own sequence of
+// records, called a stream. A wire.Position is a stream ID and a sequence number. To preserve
+// causal order, a record lists in its After field the positions in other streams that receivers
+// must deliver first.
+//
+// A record goes through four steps: add appends it to the outbox, push (in peers.go) sends it to
+// each node, acknowledge records the replies, and complete removes it and notifies its publisher.
+// For example, with three nodes, a record normally waits for all three. If one is silent for
+// lagTimeout, it is marked as lagging, and the other two suffice until it has caught up.
+//
+// Times of type time.Duration are readings of b.now, a clock that mostly ignores process pauses.
+
 // lagTimeout is how long publishers wait for a node that is not making progress before it is marked
 // as lagging.
 const lagTimeout = 800 * time.Millisecond
@@ -31,7 +44,9 @@ type outbox struct {
 
 	records []*outgoing
 	bytes   int
-	marks   map[uint64]*outgoing
+	// marks indexes the records by Record.Mark, the ID with which a script or transaction waits for
+	// its messages to be delivered.
+	marks map[uint64]*outgoing
 	// self tracks the delivery of the records to this node itself.
 	self progress
 	// isolated is set when the outbox fails, and is cleared once a majority responds again.
@@ -171,7 +186,8 @@ func (b *Bus) publish(m wire.Message, flags uint64, done Done) {
 		done(0, ErrIsolated)
 		return
 	}
-	b.sendTable() // so that a just-canceled subscription is not counted
+	// Send pending subscription changes first, so that a just-canceled subscription is not counted.
+	b.sendTable()
 	r := b.add(wire.Record{Flags: flags, Messages: []wire.Message{m}})
 	r.done = append(r.done, done)
 }

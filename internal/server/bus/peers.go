@@ -8,11 +8,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// This file contains the requests that a server sends to the nodes. A push sends records from the
-// outbox. A heartbeat asks a node how far it has delivered each stream. A pull fetches records that
-// this server has missed, and is also how a router receives all of its messages. From the replies,
-// checkSync decides whether the server is in sync, meaning that it has not missed any confirmed
-// message. See the package documentation for the protocol.
+// This file contains the requests that a server (a node, or a router that proxies for clients)
+// sends to the nodes. Pub/sub messages travel in records, and each sender numbers its records in a
+// sequence called a stream. A record is complete once a majority of the nodes, including all that
+// are not lagging, has acknowledged it.
+//
+// There are three kinds of request. A push sends this server's incomplete records, which wait in
+// its outbox. A heartbeat asks a node how far it has delivered each stream (Exchange.Have). A pull
+// fetches records that this server has missed, and is also how a router receives all of its
+// messages.
+//
+// From the replies, checkSync decides whether the server is in sync, meaning that it has not missed
+// any complete record. For example, with five nodes, every complete record is on at least three, so
+// any three nodes together hold all of them. If the server has delivered everything that three
+// nodes reported in reply to requests sent at time t or later, it was in sync at t.
+//
+// A server is listening while it has, or recently had, subscribers. It becomes open (b.open), and
+// may confirm subscriptions, once it has been in sync since it started listening.
 
 const (
 	// heartbeatInterval is the time between status requests to a node, and between calls to

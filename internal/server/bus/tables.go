@@ -10,9 +10,18 @@ import (
 )
 
 // This file replicates subscription counts, so that any node can tell a publisher how many
-// subscribers a message reaches without querying the network. Each server broadcasts the changes to
-// its own subscriptions (ownTable), and each node maintains a copy for every other server (tables).
-// If a node misses a change, the server resends its whole table.
+// subscribers a message reaches without querying the network. Each server (a node, or a router that
+// proxies for clients) broadcasts the changes to its own subscriptions (ownTable), and each node
+// maintains a copy for every other server (tables).
+//
+// Changes travel in records, like messages do. A record waits in the sender's outbox until enough
+// nodes have acknowledged it, at which point it is complete. Record.Table numbers a server's
+// subscription records consecutively. For example, a node at version 4 that receives version 6 has
+// missed a change, so it ignores the record and reports the table as missing. The server then
+// resends its whole table, in a series of records from RecordTableBegins to RecordTableEnds.
+//
+// A server is open (b.open) once it has caught up with the cluster's messages, and can therefore
+// guarantee that a new subscriber will not silently miss one.
 
 // topicBytes is the approximate memory used by a topic in a table, excluding its name.
 const topicBytes = 96

@@ -7,6 +7,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
+// This file serves the console's views of slow requests and hot keys. For hot keys, the node that
+// receives the HTTP request asks every node for a Report (see reports in report.go). Each node
+// fills in its own with addActivity, and the first node then removes the keys that the user may not
+// read and truncates each list to maxHotKeys.
+
 // maxHotKeys is the maximum number of hot keys that a reply lists per node.
 const maxHotKeys = 25
 

@@ -15,6 +15,8 @@ const maxScans = 2
 // as lines of JSON, each holding the cumulative report so far. The browser cancels the scan by
 // closing the connection.
 func (c *Console) memory(w http.ResponseWriter, r *http.Request) {
+	// Prefix restricts the scan to keys that start with it. The report groups keys by prefix, and
+	// each character in Separators ends a prefix, as ":" does in "user:1".
 	var body struct{ Prefix, Separators string }
 	if !c.mayRead(w) || !readJSON(w, r, &body, maxRequestBytes) {
 		return
@@ -24,6 +26,8 @@ func (c *Console) memory(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	select {
+	// scanning is a semaphore with capacity maxScans. Reject the request rather than wait for a
+	// slot.
 	case c.scanning <- struct{}{}:
 		defer func() { <-c.scanning }()
 	default:
@@ -32,6 +36,8 @@ func (c *Console) memory(w http.ResponseWriter, r *http.Request) {
 	}
 	w.Header().Set("Content-Type", "application/x-ndjson")
 	send := func(report any) error {
+		// streamingWriter extends the write deadline on every write, so that a long scan does not
+		// time out.
 		if err := json.NewEncoder(streamingWriter{w}).Encode(report); err != nil {
 			return err
 		}
@@ -39,6 +45,8 @@ func (c *Console) memory(w http.ResponseWriter, r *http.Request) {
 	}
 	scan := keystats.Request{Prefix: []byte(body.Prefix), Separators: body.Separators}
 	if err := c.opts.ScanMemory(r.Context(), userOf(r), scan, send); err != nil {
-		_ = send(map[string]string{"problem": err.Error()}) // the browser may have disconnected
+		// The HTTP status may already have been sent, so report the error as the last line. A
+		// failure to send it is ignored, because the browser may have disconnected.
+		_ = send(map[string]string{"problem": err.Error()})
 	}
 }

@@ -37,13 +37,15 @@ type Node interface {
 	ChangeLog() *changes.Log
 }
 
-// Leadership is the subset of partition.Reader that this package uses.
+// Leadership reports whether the node is the Raft leader of a partition (a shard of the keyspace),
+// and whether it holds a replica of it. It is implemented by partition.Reader.
 type Leadership interface {
 	Leads(p *partition.Partition) bool
 	HasReplica(p *partition.Partition) bool
 }
 
-// TopologySource is the subset of members.TopologyCache that this package uses.
+// TopologySource provides the cluster's topology, which lists the nodes and each partition's
+// leader, and reports changes to it. It is implemented by members.TopologyCache.
 type TopologySource interface {
 	Topology() (t *wire.Topology, version uint64)
 	OnTopology(f func())
@@ -82,6 +84,8 @@ type slotState interface {
 	SetAnnouncer(a nodeapi.Announcer)
 }
 
+// Isolated reports whether the node has not found a leader for any partition since it loaded its
+// data.
 func (s state) Isolated() bool { return s.Gossip().Isolated() }
 
 // limits combines the node's memory components into the Memory field of nodeapi.Local.
@@ -103,8 +107,9 @@ func (p *partitions) HasReplica(partition int) bool { return p.leadership.HasRep
 
 func (p *partitions) AppliedIndex(partition int) uint64 { return p.all[partition].AppliedIndex() }
 
-// LogPosition returns the log position that must be safe before a reply may reveal the given
-// version.
+// LogPosition returns the position in the node's write-ahead log that must be safe, meaning as
+// durable as the fsync policy requires, before a reply may reveal a key with the given version.
+// Waiting for it keeps clients from reading a write that has not met that policy yet.
 func (p *partitions) LogPosition(partition int, version uint64) uint64 {
 	return p.all[partition].Found(version)
 }

@@ -23,7 +23,8 @@ func ProtocolOf(first byte) Protocol {
 
 func (p Protocol) String() string { return [...]string{"unknown", "resp", "native"}[p] }
 
-// CloseReason describes why a connection was closed.
+// CloseReason describes why a connection was closed. The server counts closed connections by
+// reason, and exports the counts as a metric.
 type CloseReason uint8
 
 const (
@@ -34,13 +35,18 @@ const (
 	ClosedTooManyFromAddress
 	ClosedShutdown
 	ClosedProtocolError
+	// The client sent an HTTP request to the RESP port.
 	ClosedHTTP
-	ClosedInputLimit // servers only; a router stops reading instead
+	ClosedInputLimit // unread input exceeded its limit; a router stops reading instead
+	// The connection's own unsent output exceeded its limit.
 	ClosedOutputLimit
+	// The memory that all connections share (buffer-limit) ran out.
 	ClosedBufferLimit
 	ClosedIdle
 	ClosedHandshakeTimeout
+	// A command was not fully received in time.
 	ClosedFrameTimeout
+	// The client did not read its replies in time.
 	ClosedWriteTimeout
 	ClosedKilled         // CLIENT KILL
 	ClosedFailedSync     // the file for SYNC could not be completed

@@ -11,6 +11,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
+// This file handles the operational requests of the native binary protocol: ADMIN (cluster
+// administration), ROUTER, STATS and SNAPSHOT. s is the state of one connection. A handler replies
+// immediately with s.writeReply, returns an error for its caller to send, or calls s.async, which
+// runs a function on a new goroutine and later sends its w.Buf as the reply.
+
 // serveAdmin handles an ADMIN request. Admin operations can be slow, so it runs in the background
 // and does not block other requests on the connection.
 func serveAdmin(s *frontEnd, req *wire.Request) error {
@@ -23,7 +28,8 @@ func serveAdmin(s *frontEnd, req *wire.Request) error {
 	if user == nil {
 		return request.ErrUserRemoved
 	}
-	// The reply may contain key names, which are removed unless the user may list all keys.
+	// The reply may contain key names, which are removed unless the user may list all keys (the
+	// empty prefix).
 	maySeeKeys := user.MayOnPrefix(auth.Scan, nil)
 	s.async(func(ctx context.Context, w *resp.Writer) (err error) {
 		w.Buf, err = s.shared.Admin(ctx, user, body)
@@ -38,9 +44,10 @@ func serveAdmin(s *frontEnd, req *wire.Request) error {
 	return nil
 }
 
-// servedByProxy reports whether req is one of the ADMIN operations that are also available through
-// a proxy. These let a client restore and verify data, read the results in the cluster status, and
-// list slow requests.
+// servedByProxy reports whether req is one of the ADMIN operations that are also available on a
+// proxied connection, such as one to a router, which presents the cluster as a single server. These
+// let a client restore and verify data, read the results in the cluster status, and list slow
+// requests.
 func servedByProxy(req *wire.Request) bool {
 	var r wire.AdminRequest
 	if req.Op != wire.OpAdmin || r.Decode(req.Body) != nil {
@@ -49,8 +56,9 @@ func servedByProxy(req *wire.Request) bool {
 	return r.Op == wire.AdminRestore || r.Op == wire.AdminVerify || r.Op == wire.AdminStatus || r.Op == wire.AdminSlow
 }
 
-// serveRouter handles a ROUTER request, a long poll with which a router waits for broadcast
-// commands.
+// serveRouter handles a ROUTER request. A router, which is a proxy process that stores no data,
+// sends it as a long poll to receive the commands that must run on every server, such as SCRIPT
+// KILL.
 func serveRouter(s *frontEnd, req *wire.Request) error {
 	var poll wire.RouterPoll
 	if err := json.Unmarshal(req.Body, &poll); err != nil {

@@ -11,6 +11,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
+// This file serves BACKUP requests, with which a client copies the cluster's data one partition
+// (shard) at a time. The request's flags select the step:
+//
+//	BackupAll   fix one point in time for all partitions, and return a token that identifies the backup
+//	(none)      read a piece of one partition's file, starting at body.Offset
+//	BackupKeep  keep that file open for another minute without reading from it
+//	BackupEnd   release the file
+
 const (
 	// maxBackupPiece is the maximum number of file bytes in one BACKUP reply.
 	maxBackupPiece = 1 << 20
@@ -34,7 +42,9 @@ func serveBackup(s *frontEnd, req *wire.Request) error {
 	if err := body.Decode(req.OpFlags, req.Body); err != nil {
 		return err
 	}
-	// A number just past the last known partition may be the result of a recent split.
+	// Splitting a partition creates a new one with the next number, so a number just past the last
+	// known partition may be valid. That is possible only in a cluster, which is what HasProxy
+	// checks.
 	switch excess := int(body.Partition) - s.shared.PartitionCount(); {
 	case excess >= 0 && excess < 2 && s.shared.HasProxy():
 		return errPartitionUnknown
@@ -92,9 +102,11 @@ func (s *Service) backUp(ctx context.Context, w *resp.Writer, body *wire.BackupB
 	case flags&wire.BackupKeep != 0:
 		err = s.Local.Backups.Keep(ctx, body.Token, int(body.Partition))
 	default:
+		// This is BackupAll. A nonzero body.Token names an abandoned backup, which BeginAll closes.
 		var partitions int
 		piece.Token, partitions, err = s.Local.Backups.BeginAll(ctx, body.Token)
-		// This reply reuses Size for the partition count and Index for the version offset.
+		// This reply reuses Size for the partition count, and Index for the version offset, which
+		// nodes add to a log index to form a key's version.
 		piece.Size = uint64(partitions)
 		piece.Index = uint64(s.Local.State.VersionOffset())
 	}

@@ -12,6 +12,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
+// This file is the request loop of a native protocol connection. After the handshake, the input is
+// a sequence of frames, each holding one request. Consume splits the input into frames,
+// executeFrame checks each request and records its statistics, and serveOp calls the handler for
+// its operation. A handler either writes its reply immediately or defers it, in which case the
+// request counts toward conn.Queue.Open until it finishes.
+//
+// A connection is proxied (UsesProxy) if its client sees the cluster as a single server, and this
+// process forwards its requests to the right nodes. A router is a process that does only that, and
+// stores no data.
+
 // Consume executes the complete frames at the start of data and returns the number of bytes
 // consumed. It stops early if the session is paused or closing.
 func (s *frontEnd) Consume(data []byte) int {
@@ -70,6 +80,7 @@ func (s *frontEnd) executeFrame(frame []byte) (executed bool) {
 		}
 	}
 	conn.EndWaitForUnpause()
+	// Save the request ID and the other details that are needed to build the reply.
 	s.id = s.identify(req)
 	s.calls = &conn.Meter.Traffic.Native[req.Op]
 	pending := conn.Queue.Open
@@ -239,6 +250,7 @@ func (s *frontEnd) runPrefetched(data []byte) (consumed int) {
 		if s.conn.Paused || s.conn.Closing || s.MustWait() || s.conn.PauseIfOutputFull() {
 			break
 		}
+		// Make the result of this key's prefetch available to the handler.
 		s.conn.Hint = group.ops[i].Hint
 		if !s.executeFrame(frames[i]) {
 			break

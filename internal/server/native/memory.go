@@ -5,6 +5,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
+// This file limits the memory used by native requests in progress. All connections draw on one
+// server-wide budget, and a request is rejected before it executes if its estimated cost does not
+// fit. Part of the budget is a reserve, which is normally available only to connections that hold
+// little memory.
+
 // requestCost estimates the memory, in bytes, that a native request uses while it is in progress.
 // It adds the overhead per argument or item to session.RequestCost.
 func (s *frontEnd) requestCost(req *wire.Request) int {

@@ -16,6 +16,8 @@ func (s *frontEnd) isPaused(req *wire.Request) bool {
 		return false
 	}
 	switch req.Op {
+	// These operations only read. all is true for CLIENT PAUSE ALL, and false for CLIENT PAUSE
+	// WRITE.
 	case wire.OpGet, wire.OpGetBatch, wire.OpScan, wire.OpCount:
 		return all
 	case wire.OpCommand:
@@ -26,7 +28,8 @@ func (s *frontEnd) isPaused(req *wire.Request) bool {
 		if err != nil || cmd.Spec.Has(command.NeverPaused) {
 			return false
 		}
-		// An envelope wraps other commands, so the request itself tells whether it writes.
+		// An envelope is a command that wraps other commands. Its own spec cannot tell whether they
+		// write, so use the request's flags instead.
 		return all || cmd.Spec.MayWrite() || (cmd.Spec.Has(command.Envelope) && req.Writes())
 	}
 	return req.Writes() && req.Op != wire.OpAdmin

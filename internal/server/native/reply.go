@@ -11,6 +11,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
+// This file encodes replies in the native binary protocol. A reply is a frame that consists of a
+// header and a body. Replies may be sent in any order, so the header carries the request's ID. Its
+// size varies with the result, so a handler writes the body first and finishFrame then inserts the
+// header in front of it.
+//
+// A COMMAND request wraps a Redis command, and its reply body is that command's RESP reply. A write
+// may carry an idempotency key, under which its partition stores the reply until the client
+// acknowledges it, so that a retry returns the stored reply instead of executing again.
+
 // frameID holds the details of a request that are needed to build its reply. It is saved with a
 // deferred reply, because the request itself is gone by then.
 type frameID struct {
@@ -19,8 +28,8 @@ type frameID struct {
 	// command is set for a COMMAND request, reads if that command is read-only, and retryable if
 	// the request carries an idempotency key.
 	command, reads, retryable bool
-	// isHistory is set for a HISTORY request. The client tries several nodes until it finds one
-	// that holds the data, so a miss is not counted as a failure.
+	// isHistory is set for a HISTORY request, which reads past changes. The client tries several
+	// nodes until it finds one that holds the data, so a miss is not counted as a failure.
 	isHistory bool
 	// withPartitions is set if the reply must include the partition count (wire.ReplyPartitions).
 	withPartitions bool

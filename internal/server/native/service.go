@@ -20,20 +20,27 @@ type Broadcaster interface {
 	// Broadcast executes a command on all nodes and routers if toAll is set, and otherwise only on
 	// this node.
 	Broadcast(ctx context.Context, w *resp.Writer, user *auth.User, spec *command.Spec, args [][]byte, toAll bool)
-	// ServeRouterPoll handles a ROUTER request received on conn. It blocks while it waits for a
-	// command to send to that router.
+	// ServeRouterPoll handles a ROUTER request received on conn. A router, which is a proxy process
+	// that stores no data, sends this long poll in order to receive broadcasts. The call blocks
+	// while it waits for a command to send to that router.
 	ServeRouterPoll(ctx context.Context, conn *session.Session, poll *wire.RouterPoll) ([]byte, error)
 }
 
-// Service holds the state that all of a server's native connections share, in addition to
-// session.Shared. It is safe for concurrent use.
+// Service is the server's entry point to the native binary protocol. It creates a front end, which
+// parses and executes requests, for each native connection. It also watches the topology (the
+// cluster's nodes and each partition's leader), so that RunPusher can send changes to clients. The
+// embedded session.Shared holds the state that is common to all protocols.
+//
+// A Service is safe for concurrent use.
 type Service struct {
 	*session.Shared
 
 	broadcaster Broadcaster
 	onTopology  func()
 
-	epoch           atomic.Uint64 // epoch of the last topology seen by RunPusher
+	// epoch is the version number of the last topology seen by RunPusher. It is compared with the
+	// epoch in a request to detect a client whose topology is outdated.
+	epoch           atomic.Uint64
 	topologyChanged chan struct{} // signaled when the topology may have changed
 }
 

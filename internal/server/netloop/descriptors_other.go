@@ -2,5 +2,7 @@
 
 package netloop
 
-// DescriptorLimit returns 0, because this platform does not have a limit on open files.
+// DescriptorLimit returns the number of files that the process may open, from which
+// DivideDescriptors derives the maximum number of client connections. This platform does not have
+// Unix's RLIMIT_NOFILE, so the result is always 0, which means no limit.
 func DescriptorLimit() int { return 0 }

@@ -4,8 +4,9 @@ package netloop
 
 import "golang.org/x/sys/unix"
 
-// DescriptorLimit returns the number of files that the process may open, or 0 if the limit is
-// unknown.
+// DescriptorLimit returns the number of files that the process may open (the soft RLIMIT_NOFILE),
+// or 0 if the limit is unknown. DivideDescriptors uses the result to limit the number of client
+// connections, so that clients cannot take the descriptors that the log and snapshots need.
 func DescriptorLimit() int {
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {

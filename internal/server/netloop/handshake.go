@@ -7,6 +7,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/network"
 )
 
+// This file contains the helpers with which the server tells TLS clients from plaintext clients. A
+// port on which TLS is optional checks the client's first byte. A port that requires TLS recognizes
+// a plaintext client by the failed handshake, and explains the problem before it disconnects.
+
 // tlsRequired is sent in plaintext to a client that connects to a TLS port without using TLS. The
 // client's protocol is unknown, so the message is a RESP error, which is also readable by humans.
 // The Go client and vega-client match the beginning of this text.

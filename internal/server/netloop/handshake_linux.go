@@ -10,12 +10,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// handshake is a TLS handshake in progress. It runs on a separate goroutine, which keeps the
-// expensive signature off the event loop. That goroutine owns the tls.Conn and tlsLayer.received
-// until the handshake completes.
+// handshake is a TLS handshake in progress on a connection that is served by an epoll event loop.
+// It runs on a separate goroutine, which keeps the expensive signature off the loop.
 //
-// The loop still performs all I/O, so no other goroutine touches the descriptor. It reads from the
-// socket only while the handshake goroutine is waiting for input.
+// The loop still performs all I/O, so no other goroutine touches the descriptor. The tls.Conn reads
+// from and writes to a tlsLayer, an in-memory net.Conn, which calls await and send below. These use
+// conn.post, which runs a function on the loop's goroutine:
+//
+//	handshake goroutine      event loop
+//	await ─────────────────▶ sets needsInput and reads from the socket
+//	      ◀───────────────── feed passes on the bytes that were read
+//	send ──────────────────▶ appends to tlsLayer.sealed, the records to write
+//	Handshake returns ─────▶ finishHandshake
+//
+// Each step on the loop calls conn.touch, which schedules continueHandshake for the end of the
+// loop's iteration. The handshake goroutine owns the tls.Conn and tlsLayer.received until the
+// handshake completes.
 type handshake struct {
 	conn       *conn
 	input      chan []byte // capacity 1; closed when the connection is closed

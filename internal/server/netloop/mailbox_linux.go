@@ -2,9 +2,15 @@ package netloop
 
 import "golang.org/x/sys/unix"
 
-// Other goroutines communicate with an event loop through its mailbox, which consists of
-// loop.delivered and loop.posted. They append to it while holding loop.mu, and then wake the loop
-// through an eventfd.
+// This file implements the mailbox of an event loop. A loop is one goroutine that serves many
+// connections with epoll, and only that goroutine may touch their sessions (their protocol state).
+// Other goroutines therefore leave work in the mailbox, which consists of two lists:
+//
+//   - loop.delivered holds the results of requests that were executed on other goroutines.
+//   - loop.posted holds functions that must run on the loop, such as timer callbacks.
+//
+// A sender appends to a list while holding loop.mu. It then writes to the eventfd loop.wakeup,
+// which is registered with epoll, so that the loop wakes up and calls readMail.
 
 // delivery is a result in the mailbox, addressed to the session of one connection.
 type delivery struct {
@@ -53,8 +59,9 @@ func (l *loop) readMail() (stop bool) {
 	l.awake = false
 	stop = l.stopping
 	l.mu.Unlock()
-	// Consecutive results for one connection are passed in a single call. The remaining work is
-	// recorded first, in case the call is so slow that another goroutine takes over the loop.
+	// Consecutive results for one connection are passed in a single call. That call can execute a
+	// slow command, in which case a new goroutine takes over the loop (see takeover_linux.go). The
+	// remaining mail is recorded in l.unfinished first, so that the new goroutine can process it.
 	l.unfinished.posted = posted
 	for rest := delivered; len(rest) > 0; {
 		c := rest[0].to

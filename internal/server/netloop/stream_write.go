@@ -9,9 +9,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
-// This file implements the writer goroutine of a streamConn. Each time it is woken, it collects the
-// replies that are ready while holding the connection's lock, and then writes them to the socket
-// without the lock, so that a slow client does not block the reader.
+// This file implements the writer goroutine of a streamConn, a client connection that is served by
+// a reader and a writer goroutine. The reader passes input to the session (l.ses), which executes
+// the commands and produces replies. Each time the writer is woken, it collects the replies that
+// are ready while holding the connection's lock, and then writes them to the socket without the
+// lock, so that a slow client does not block the reader.
+//
+// On its way to the client, a reply can wait in three places:
+//
+//   - In the session, until the write-ahead log has made its write safe (State.Held).
+//   - In the backlog l.unsent, if it became ready while the writer was busy.
+//   - In the write that is in progress (l.sending).
+//
+// When their total reaches the connection's allowance, a limit on unread output, the session pauses
+// until the client catches up.
 
 // write is the writer goroutine. It sends the session's output, and closes the connection when
 // there is none left.
@@ -78,6 +89,7 @@ func (l *streamConn) nextOutput(spare []byte, readerGone bool) (out []byte, last
 		l.ses.Lend(spare[:0])
 		l.allowance = outputAllowance{received: l.allowance.received}
 	}
+	// Move any further replies that are ready from the session to the backlog.
 	st := l.stash()
 	if out == nil {
 		out = l.unsent.next()
@@ -88,9 +100,11 @@ func (l *streamConn) nextOutput(spare []byte, readerGone bool) (out []byte, last
 	// Output of up to budget.Small bytes is too small to be checked against the limits.
 	l.ses.Unsent(Unsent{Bytes: unread, Blocked: l.sending, Enforce: unread > budget.Small})
 	st = l.ses.State() // exceeding a limit may have closed the session
+	// Abrupt means that the session is closing and its remaining replies must be discarded.
 	if st.Is(Abrupt) {
 		return nil, true
 	}
+	// A Streaming session returns its output piece by piece, and has more to send.
 	hasNextPiece := st.Is(Streaming) && !l.awaitingLog.Load()
 	if l.unsent.len() > 0 || hasNextPiece || (st.Is(CanResume) && !l.exceedsAllowance(st.Held)) {
 		timeutil.Signal(l.wakeWriter) // more output is ready, or the session can now resume

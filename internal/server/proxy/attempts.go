@@ -15,13 +15,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// This file implements the state machine that takes a partitionRequest through its attempts. An
-// attempt is one transmission of the request to a node. The package documentation defines the other
-// terms used here (queue, stream, bundle, turn and coordinator).
+// This file implements the state machine that takes a partitionRequest, a client's request on its
+// way to the leader of a partition, through its attempts. An attempt is one transmission of the
+// request to a node.
 //
 // The connection's goroutine starts the first attempt and does not wait for the reply. That attempt
-// almost always succeeds. If it fails, a worker passes the request to the Go client, which retries
-// it until request-timeout expires.
+// almost always succeeds. If it fails, a worker goroutine passes the request to the Go client (the
+// project's client library), which retries it until request-timeout expires. A write carries an
+// idempotency key, under which the partition stores its reply, so that a retry does not execute it
+// twice.
 //
 //	unsent ──▶ sent ──▶ replied ───▶ finished
 //	            ▲         │  │          ▲
@@ -29,6 +31,21 @@ import (
 //
 // Three kinds of retry do not need a worker, and follow the arrow back to sent: resending a stream,
 // redirecting a request to the coordinator, and resending a script with its source after NOSCRIPT.
+//
+// The code uses these terms:
+//
+//   - A queue holds the requests of one connection that must take effect in order.
+//   - A stream is a run of requests in a queue that are in flight together. Each names its
+//     predecessor, and the node rejects it unless the predecessor has been executed.
+//   - A bundle is a run of commands that is sent as one request. Its members are the commands after
+//     the first.
+//   - A serial connection uses a single queue for all partitions.
+//   - A request gets its turn when the replies to all earlier requests are in the output buffer. A
+//     request with a large reply waits for its turn, which bounds the memory used by replies.
+//   - The coordinator is the node that executes cross-partition writes.
+//   - A handover is the delivery of a pushed element to a blocked client, which a later DEL must
+//     wait for.
+//   - A bulk job is a script or transaction that processes a large amount of data.
 
 // phase is the state of a partitionRequest.
 type phase uint8

@@ -9,9 +9,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// dividedBatch is a native GETBATCH or WRITEBATCH that has been divided into one sub-batch per
-// partition. Every sub-batch can reuse the client's session, because each partition tracks sessions
-// independently.
+// dividedBatch is a GETBATCH or WRITEBATCH, a multi-key request in VegaDB's native binary protocol,
+// that has been divided into one sub-batch per partition. The sub-batches are sent to their
+// partitions' leaders concurrently, and the results are merged back into request order.
+//
+// For example, if keys a and c are in partition 1 and b is in partition 2, GETBATCH a b c becomes
+// the sub-batch [a c] with itemIndexes [0 2] and the sub-batch [b] with itemIndexes [1].
+//
+// Every sub-batch can reuse the client's session, the ID by which a partition recognizes a retried
+// write, because each partition tracks sessions independently.
 type dividedBatch struct {
 	reads      bool
 	results    []wire.ItemResult // in request order
@@ -48,6 +54,7 @@ func (c *ConnBackend) forwardBatch(r *request.Request, slots *ring.Table, out *r
 		return true
 	}
 	c.cluster.stats.divided.Add(1)
+	// f.parts[i] carries sub-batch i. Once every part has a reply or an error, f calls b.complete.
 	f := c.newForwardedFrame(r.Frame, len(b.subBatches))
 	for i, s := range b.subBatches {
 		wire.FinishBatch(s.body, 0, len(s.itemIndexes))

@@ -8,11 +8,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// This file extends the timeouts of requests that are delayed by a bulk job, which is a script or
-// transaction that processes a large amount of data (docs/decisions/0128). As in Redis, the
-// requests behind it should wait for it rather than fail. The Go client extends the timeout of an
-// attempt that is in flight, and the code in this file keeps retrying rejected attempts beyond
-// request-timeout.
+// This file extends the timeouts of forwarded requests that are delayed by a bulk job, which is a
+// script or transaction that processes a large amount of data (docs/decisions/0128). As in Redis,
+// the requests behind it should wait for it rather than fail.
+//
+// A request can be delayed in two ways. If it is waiting at the leader, the Go client (the library
+// through which the proxy reaches the nodes) extends its timeout. If the leader rejects it, for
+// example because the job has reserved one of its keys (request.ErrKeyReserved), the code in this
+// file keeps retrying it. Each new try gets another request-timeout, until the original deadline
+// has been exceeded by more than extraWait.
 
 // bulkWait returns how much time a request may currently take in addition to request-timeout. It
 // returns 0 if no bulk job is known to be running.
@@ -43,8 +47,9 @@ func (p *partitionRequest) extraWait() time.Duration {
 	return c.bulkWait()
 }
 
-// sendBehindBulkJobs calls send, and keeps calling it with a new deadline as long as the request
-// times out because of a bulk job.
+// sendBehindBulkJobs calls send, which forwards the request and blocks until it has a result or the
+// deadline has passed. It keeps calling send with a new deadline as long as the request times out
+// because of a bulk job.
 func (p *partitionRequest) sendBehindBulkJobs() {
 	f := p.parent
 	timeout := f.conn.cluster.RequestTimeout()
@@ -57,8 +62,8 @@ func (p *partitionRequest) sendBehindBulkJobs() {
 		p.keyReserved = p.rejectedWith(request.ErrKeyReserved)
 		status := statusOf(&p.reply, p.err)
 		rejected := status == wire.Busy || status == wire.Unavailable || status == wire.Timeout
-		// An unknown outcome can be retried only if the write carries the proxy's own idempotency
-		// key.
+		// A write with an unknown outcome can be retried only if it carries the proxy's own
+		// idempotency key, by which the partition recognizes a write that it has already executed.
 		retryable := rejected || (p.mayHaveExecuted && status == wire.UnknownOutcome)
 		// A failure with more than half of the timeout left was not caused by the deadline.
 		outOfTime := time.Until(deadline) < timeout/2

@@ -13,12 +13,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// This file combines consecutive commands into bundles.
+// This file combines consecutive pipelined commands into bundles, which the proxy forwards to a
+// leader as one request.
 //
-// Executing a short command is cheap compared to the overhead of forwarding it, which includes the
-// frame, a read barrier or Raft proposal, and the stored reply. To amortize that overhead,
-// consecutive commands in the same queue are sent as one forwardedRequest. It contains a single
-// transaction, which also preserves their order:
+// Executing a short command is cheap compared to the overhead of forwarding it. A read needs a read
+// barrier, the check that the replica is up to date. A write needs a Raft proposal, and the
+// partition stores its reply in case it is retried. To amortize that overhead, consecutive commands
+// in the same queue (a connection has one per partition) are sent as one forwardedRequest. It
+// contains a single transaction, which also preserves their order. Each command is preceded by its
+// argument count:
 //
 //	LPUSH q a; GET b   ─▶   VEGA EXEC 0 3 LPUSH q a 2 GET b
 //
@@ -27,9 +30,10 @@ import (
 // retried, the reads therefore return their original results, and cannot observe a write that comes
 // later in the bundle.
 //
-// In a partition's queue, only short reads and short writes can share a log entry. On a serial
-// connection (serial.go), a bundle runs as a job instead. It can then contain any commands for any
-// partitions, as well as read-only scripts and transactions.
+// In a partition's queue, only short reads and short writes, whose cost and reply are small, can
+// share a log entry. A serial connection (serial.go) uses one queue for all partitions, and its
+// bundles run as jobs, which a node executes on copies of the keys and then commits. Such a bundle
+// can contain any commands for any partitions, as well as read-only scripts and transactions.
 //
 // A bundle accepts more commands until it is sent. That happens at the end of the current input
 // (see Flush), or later if it has to wait for its predecessor. If the leader rejects the bundle,
@@ -113,7 +117,10 @@ func (in *arrival) reads() int {
 	return readCost(&in.Commands[0])
 }
 
-// accepts reports whether in can be added to the bundle f, which must be at the tail of its queue.
+// accepts reports whether the newly arrived request in can be added to the bundle f, which must be
+// at the tail of its queue. It estimates the size of each reply as c.window.Largest, the size of
+// the connection's largest recent reply. f.streamable and in.streams are set if the bundle and the
+// request, respectively, need a log entry.
 func (f *forwardedRequest) accepts(in *arrival) bool {
 	c := f.conn
 	if !f.open || f.parts[0].phase != unsent || f.level != levelOf(in.Request) || f.serial != in.serial {

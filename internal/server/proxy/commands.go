@@ -12,11 +12,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/script"
 )
 
-// This file turns the commands of a RESP client into forwardedRequests. It classifies each request,
-// encodes it as a native COMMAND frame, and adds it to one of the connection's queues. A script or
-// transaction, called a program here, needs extra care: it carries the user's permissions, and the
-// receiving node may not have the script's source. The package documentation defines queue, scope,
-// stream, bundle and job.
+// This file turns the commands of a RESP client into forwardedRequests, which the proxy sends to
+// the partition leaders. It classifies each request, encodes it as a COMMAND frame of the native
+// protocol, and adds it to one of the connection's queues. A script or transaction, called a
+// program here, needs extra care: it carries the user's permissions, and the receiving node may not
+// have the script's source.
+//
+// The code uses these terms:
+//
+//   - A queue holds requests that must take effect in order. A request's scope selects its queue,
+//     and is either a partition number or a negative constant such as allPartitions. A serial
+//     connection uses allPartitions for its single-partition commands too.
+//   - A bundle is a run of consecutive commands that is sent as one request.
+//   - A stream is a run of requests in a queue that are in flight together. Each names its
+//     predecessor, so that the node can preserve their order.
+//   - A job is a request that a node executes on copies of its keys before committing it.
+//   - The window is the limit on a connection's pending requests. Widening it admits one more.
 
 // forwardCommands queues a RESP client's request for forwarding. The request joins an open bundle
 // if possible. Otherwise it becomes a new forwardedRequest at the tail of its scope's queue.

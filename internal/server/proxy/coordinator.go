@@ -6,22 +6,25 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// This file decides when a request is sent to the coordinator, the node that executes
-// cross-partition writes.
+// This file decides when the proxy sends a request to the coordinator. The coordinator is the
+// leader of partition 0, and executes all cross-partition writes.
 //
 // A request whose keys span partitions is still a single partitionRequest. It belongs to the
-// partition of its first key, which stores its session, but it may be executed by a different node:
+// partition of its first key, which stores the result for retries, but it may be executed by a
+// different node. With a and b in different partitions:
 //
 //	MSET a 1 b 2      runs on the coordinator (wire.CommandAcross)
 //	MGET a b          runs on this node or, for a router, on the leader of a
 //	EVAL script 1 a   runs on the leader of a. If the script accesses b, the reply is
 //	                  NEEDS_COORDINATOR, and the next attempt goes to the coordinator
 //
-// All requests in a stream must go to the same node, so a pipeline has to wait for a commit
-// whenever its destination changes. A series of transactions on random keys would wait at almost
-// every step. If the destination changes often, the proxy therefore sends the whole stream via the
-// coordinator, including the requests that involve only one partition, and the coordinator commits
-// them together. If such a request fails there, it is retried at its own leader.
+// Pipelined writes are sent as a stream, which means that each is sent without waiting for the
+// reply to the previous one, and the receiving node enforces their order. All requests in a stream
+// must therefore go to the same node, and a pipeline has to wait for a commit whenever its
+// destination changes. A series of transactions on random keys would wait at almost every step. If
+// the destination changes often, the proxy sends the whole stream via the coordinator, including
+// the requests that involve only one partition, and the coordinator commits them together. If such
+// a request fails there, it is retried at its own leader.
 
 // goesToCoordinator reports whether the request is currently addressed to the coordinator.
 func (p *partitionRequest) goesToCoordinator() bool {
@@ -114,10 +117,13 @@ func (f *forwardedRequest) changesDestinationOften() bool {
 }
 
 // mayGoViaCoordinator reports whether the coordinator may execute a request that does not require
-// it. The coordinator runs every request as a job, so a request that already has an idempotency key
-// qualifies only if its earlier attempts were jobs too (see chooseJobOrDirect).
+// it. The coordinator runs every request as a job, on copies of its keys, and a job's result is
+// stored in a different format than an ordinary write's. A request that already has an idempotency
+// key (p.key) therefore qualifies only if its earlier attempts were jobs too (see
+// chooseJobOrDirect).
 func (p *partitionRequest) mayGoViaCoordinator() bool {
-	// A coordinator from an older release would ignore wire.FlagHandover.
+	// A marked request must wait until blocked clients have received their elements (see
+	// handover.go). A coordinator from an older release would ignore the mark, wire.FlagHandover.
 	if len(p.parent.marked) > 0 && !p.parent.conn.mixedJobsEnabled() {
 		return false
 	}

@@ -17,7 +17,9 @@ import (
 )
 
 // This file implements the commands that apply to the whole keyspace, such as DBSIZE, FLUSHALL and
-// SCAN. Each of them runs on a worker, after the connection's earlier writes have completed
+// SCAN. The keys are spread over many partitions, so the proxy cannot forward such a command to a
+// single leader. Instead, it queries the leaders itself and combines their replies. That blocks, so
+// each command runs on a worker goroutine, after the connection's earlier writes have completed
 // (order.go).
 
 // forwardKeyspace executes a keyspace-wide command for a RESP client.
@@ -33,6 +35,8 @@ func (c *ConnBackend) forwardKeyspace(r *request.Request, to route, slots *ring.
 		c.forwardCommands(r, to, slots)
 	case command.TagDBSize:
 		c.inBackground(r, c.cluster.RequestTimeout(), func(ctx context.Context, w *resp.Writer) error {
+			// Smaller consistency levels are stronger, so min selects at least wire.Lease, at which
+			// the leaders do the counting.
 			n, err := c.cluster.connected().Count(ctx, caller.Database, min(caller.Level, wire.Lease))
 			w.Int(n)
 			return err
@@ -75,7 +79,7 @@ type background struct {
 	reply   *request.Reply
 	forRESP bool
 	isScan  bool
-	atRisk  [][]byte      // see awaitHandover
+	atRisk  [][]byte      // keys whose blocked clients must be served first
 	timeout time.Duration // 0 means no timeout
 	work    func(ctx context.Context, w *resp.Writer) error
 }
@@ -117,7 +121,8 @@ func (b *background) Run() {
 }
 
 // Resume implements request.Step. It runs on the connection's goroutine after Run has finished. If
-// the result was discarded, it schedules the work to run again on its turn.
+// the result was discarded, it schedules the work to run again on its turn, which comes when all
+// earlier replies are in the output buffer. The size of the reply is not limited then.
 func (b *background) Resume(*request.Reply, int64) (complete bool) {
 	if b.discarded {
 		b.conn.awaitTurn(b.reply, func() {
@@ -133,7 +138,9 @@ func (b *background) Resume(*request.Reply, int64) (complete bool) {
 	return true
 }
 
-// clusterKeys implements request.KeySource for the keys of the whole cluster.
+// clusterKeys implements request.KeySource for the keys of the whole cluster. A request.Lister
+// contains the logic of KEYS, SCAN and RANDOMKEY, and calls Walk to fetch each page of keys. A
+// cursor encodes both a partition and a position within it.
 type clusterKeys struct {
 	ctx     context.Context
 	cluster *Cluster

@@ -12,8 +12,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// This file lets a router detect that it is isolated from a healthy cluster. The router pings every
-// partition leader periodically, and tracks which of them have been unreachable and for how long.
+// This file lets a router, a proxy process that forwards requests but stores no data, detect that
+// it is isolated from a healthy cluster. The router pings every partition leader periodically, and
+// tracks which of them have been unreachable and for how long. UnreachableLeader reports the loss
+// of a single leader, and SinceLastProbe the loss of all of them. In the latter case, the router
+// disconnects clients so that they look for another server.
 
 // unreachableAfter is how long pings to a leader must fail before the router concludes that the
 // problem is on its own side. If the leader had failed, the cluster would have replaced it or

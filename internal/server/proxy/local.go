@@ -12,11 +12,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// This file executes attempts on this node's own engine.
+// This file executes forwarded requests on this node's own engine, the component that runs commands
+// against the local replicas.
 //
-// If this node leads the partition, an attempt is a function call instead of a network request. The
-// engine receives exactly the request that a remote node would, including the idempotency key and
-// the predecessor, so a later attempt can safely go to any other node.
+// The proxy normally sends a request over the network to the leader of its partition, and each
+// transmission is called an attempt. If this node is that leader, an attempt is a function call
+// instead. The engine receives exactly the request that a remote node would, including the
+// idempotency key that identifies a retried write and the reference to the pipelined write that
+// must precede it. If leadership moves, a later attempt can therefore safely go to any other node.
+//
+// An attempt takes three steps. executeLocally submits the request. When the reply is ready, post
+// passes it to the connection's goroutine. There, resumeLocally converts it into a network
+// response, so that the rest of the proxy handles local and remote attempts in the same way.
 //
 // The first attempt of a plain read also goes to the local engine if this node is a follower. If
 // the follower is lagging, the engine rejects the read, and the next attempt goes to the leader
@@ -66,7 +73,7 @@ func (p *partitionRequest) isForThisNode() bool {
 	case node == nil:
 		return false
 	case p.goesToCoordinator():
-		// The coordinator is the leader of partition 0.
+		// Cross-partition writes are executed by the coordinator, which is the leader of partition 0.
 		return node.Leads(0)
 	case p.parent.crossPartition && len(p.parent.parts) == 1:
 		// This is a cross-partition read, which any member of the cluster can execute.
@@ -128,6 +135,8 @@ func (e *localEngine) execute(p *partitionRequest) (pending bool) {
 		r.Level = wire.Linearizable
 		r.LevelArg = wire.AtFollower
 	}
+	// An envelope is an internal command, such as VEGA EXEC, that wraps the client's original
+	// commands.
 	if err == nil && cmd.Spec.Has(command.Envelope) {
 		err = r.Unwrap(c.proxy.Commands, c.proxy.Users)
 	}

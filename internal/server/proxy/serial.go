@@ -10,23 +10,27 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// This file decides when a connection becomes serial.
+// This file decides when a connection becomes serial, which means that the proxy forwards all of
+// its commands through a single queue.
 //
-// Per-partition queues are cheap and independent, but some sequences of commands force them to
-// wait: a long read between writes, a push after a write to another partition, or a command next to
-// a script. A pipeline that keeps alternating between such commands would need a round trip for
-// each of them.
+// Normally, a connection has one queue per partition, which keeps the pipelined commands for that
+// partition in order. These queues are cheap and independent, but some sequences of commands force
+// them to wait: a long read between writes, a push (such as LPUSH) after a write to another
+// partition, or a command next to a script. A pipeline that keeps alternating between such commands
+// would need a round trip for each of them.
 //
 // To avoid this, a connection becomes serial once it has to wait for its own requests, or once it
 // sends a request that may use any partition. From then on, all of its commands go into the
 // cross-partition queue, until they stop alternating. Switching requires one wait for the
-// per-partition queues to drain. After that, no further waits are necessary, because a job (see
-// package engine/optimistic) can execute any mix of commands:
+// per-partition queues to drain. After that, no further waits are necessary, because the commands
+// are sent as jobs. A node executes a job on copies of its keys and then commits it (see package
+// engine/optimistic), so a job can contain any mix of commands:
 //
-//   - While a write is pending, all requests form a single stream of jobs, including the reads
+//   - While a write is pending, all requests, including the reads, form a single stream. They are
+//     in flight together, and each names its predecessor so that the node can preserve their order
 //     (stream.go).
-//   - Otherwise, the waiting reads form a single bundle, which does not need a log entry
-//     (bundle.go).
+//   - Otherwise, the waiting reads are combined into one request, called a bundle, which does not
+//     need a log entry (bundle.go).
 //
 // In the following example, the second HSET would have to wait behind an HGETALL that is itself
 // waiting, so the connection becomes serial at that point. Brackets denote bundles.

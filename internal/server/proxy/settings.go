@@ -8,8 +8,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// StoreSetting changes a cluster setting. It does nothing if there is only one node, because that
-// node may be a standalone server.
+// This file contains the administrative requests that a node or router sends to its cluster. CONFIG
+// SET uses them to store a cluster-wide setting, and commands that must reach every node, such as
+// CLIENT LIST, use them to find and contact the nodes.
+
+// StoreSetting changes a setting that is stored in the cluster, so that it also reaches nodes that
+// restart or join later. It connects to the cluster if necessary. It does nothing if there is only
+// one node, because that node may be a standalone server.
 func (c *Cluster) StoreSetting(ctx context.Context, key, value string) error {
 	c.Connect()
 	if view := c.awaitView(ctx); view != nil && view.Nodes == 1 {

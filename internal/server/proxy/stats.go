@@ -6,7 +6,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Stats holds counters for the requests that were forwarded to the cluster.
+// Stats holds counters for the requests that this process has forwarded to the partition leaders.
+// Total counts all of them. Divided counts the batch requests that had to be split into one request
+// per partition. Failed counts the errors, keyed by the name of their protocol status.
+//
+// The struct tags give each counter's JSON name, metric name and help text.
 type Stats struct {
 	Total   uint64 `json:"total" metric:"forwards_total" help:"Requests sent to the cluster."`
 	Divided uint64 `json:"cut_total" metric:"commands_cut_total" help:"Requests divided by partition."`

@@ -5,22 +5,29 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// This file implements streams, which let a connection have many ordered writes in flight.
+// This file implements streams, which let the proxy have many of a connection's pipelined writes in
+// flight without reordering them. They are unrelated to the Redis data type.
 //
-// A write, script or transaction is sent without waiting for the reply to the previous one in its
-// queue. Instead, it carries that predecessor's sequence number. The partition or coordinator
-// executes it only if the predecessor has been executed, and otherwise rejects it with BUSY. A lost
-// request can therefore cause rejections, but never reordering. For example, during a failover:
+// Requests that must stay in order wait in a queue. Each write has an idempotency key, a session ID
+// and a sequence number, under which the partition stores its reply. A write, script or transaction
+// is sent without waiting for the reply to the previous one in its queue. Instead, it carries that
+// predecessor's sequence number. The receiver, which is the partition's leader or the coordinator
+// of cross-partition writes, executes it only if the predecessor has been executed, and otherwise
+// rejects it with BUSY. A lost request can therefore cause rejections, but never reordering. For
+// example, during a failover:
 //
 //	RPUSH q a   sequence 7            ─▶ lost with the old leader
 //	RPUSH q b   sequence 8, after 7   ─▶ rejected by the new leader
 //	RPUSH q a   sequence 7            ─▶ executed, or its stored reply is returned
 //	RPUSH q b   sequence 9            ─▶ executed
 //
+// The first write keeps its number, because it may have been executed. The second gets a new one,
+// because the rejection proves that it was not.
+//
 // Recovery follows the go-back-N scheme. Only the first request in a stream is ever retried by a
-// worker. The others are resent either behind a new attempt of their predecessor, or when they
-// reach the head of the queue. The first request never waits for the ones behind it, so a stream
-// always drains from the front.
+// worker goroutine. The others are resent either behind a new attempt (transmission) of their
+// predecessor, or when they reach the head of the queue. The first request never waits for the ones
+// behind it, so a stream always drains from the front.
 
 // streamLink is embedded in forwardedRequest. It holds the request's position in its queue
 // (order.go) and in its stream.
@@ -78,7 +85,7 @@ func (f *forwardedRequest) sendBehindPredecessor() bool {
 	if !f.continuesStream() || f.skipped || prev.depth >= c.maxDepth || c.closed() {
 		return false
 	}
-	if !prev.firstRejected.IsZero() { // the predecessor is waiting for a handover
+	if !prev.firstRejected.IsZero() { // the predecessor is waiting for a blocked client
 		return false
 	}
 	prevPart := &prev.parts[0]
@@ -114,9 +121,10 @@ func (f *forwardedRequest) sendBehindPredecessor() bool {
 }
 
 // chooseJobOrDirect makes a streamed request run as a job if other requests in its stream do. A
-// direct write would reach the log ahead of the jobs that precede it, and would be rejected.
-// Running as a job also stores the reply of a read, which the node needs in order to verify that
-// the next request's predecessor was executed.
+// job, such as a script, is executed on copies of its keys before it is committed, whereas a direct
+// write is appended to the log immediately. A direct write would therefore reach the log ahead of
+// the jobs that precede it, and would be rejected. Running as a job also stores the reply of a
+// read, which the node needs in order to verify that the next request's predecessor was executed.
 //
 // Jobs and direct writes store their results in different formats, so all attempts that share an
 // idempotency key must use the same form.

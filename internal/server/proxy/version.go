@@ -10,12 +10,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// followVersion tracks the cluster version in a router during a rolling upgrade. This lets the
-// router reject commands that the cluster does not support yet, with an error that names the nodes
-// to upgrade. A leader running an old release could not produce that error.
+// followVersion tracks the cluster version in a router (a proxy process that stores no data) during
+// a rolling upgrade. The cluster version is the highest version that all nodes support.
+// followVersion publishes it in c.version as a gate, against which each command is checked. This
+// lets the router reject commands that the cluster does not support yet, with an error that names
+// the nodes to upgrade. A leader running an old release could not produce that error.
 //
-// It polls the cluster's status until the upgrade is complete. If the router's user is not
-// permitted to read the status, it gives up and leaves it to the leaders to reject such commands.
+// It polls the cluster's status until the upgrade is complete, and then stores a nil gate, which
+// allows every command. If the router's user is not permitted to read the status, it gives up and
+// leaves it to the leaders to reject such commands.
 func (c *Cluster) followVersion(cluster *client.Client) {
 	statusRequest := (&wire.AdminRequest{Op: wire.AdminStatus}).Append(nil)
 	for {

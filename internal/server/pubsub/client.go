@@ -29,14 +29,18 @@ type Connection interface {
 	Wrote(bytes int, after uint64)
 }
 
-// A Client holds one connection's subscriptions and tracking state, along with the messages and
-// invalidations that are queued for it. Unless documented otherwise, its methods may be called only
-// from the connection's goroutine.
+// A Client holds one connection's Pub/Sub subscriptions and CLIENT TRACKING state, along with the
+// messages and cache invalidations that are queued for it. Unless documented otherwise, its methods
+// may be called only from the connection's goroutine.
+//
+// Any goroutine can queue a message. The connection's goroutine first schedules it, which fixes its
+// position among the replies, and writes it later when the socket is ready. messages[:scheduled]
+// are the messages that have a position but have not been written yet.
 type Client struct {
 	hub  *Hub
 	conn Connection
-	// proxied is set if the client is connected to the client port or to a router, and therefore
-	// sees the whole cluster.
+	// proxied is set if the client sees the whole cluster as one server, as it does on a node's
+	// client port or on a router. It must then also hear about changes to keys on other nodes.
 	proxied   bool
 	usesRelay bool
 

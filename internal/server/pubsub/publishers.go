@@ -11,9 +11,18 @@ import (
 // tracks at most twice as many, which uses about 5 MiB.
 const recentPublishers = 32768
 
-// Publishers preserves the order of each publisher's messages in the native protocol, even if they
-// arrive on different connections or from different nodes. It does so by dropping any message that
-// has been overtaken by a later one from the same publisher. It is safe for concurrent use.
+// Publishers preserves the order of each Pub/Sub publisher's messages when they are forwarded in
+// the native protocol, even if they arrive on different connections or from different nodes. It is
+// safe for concurrent use.
+//
+// Each message carries a wire.Publisher, which consists of the sender's random ID and two counters.
+// Request increases with each of the sender's requests, and Generation increases whenever the
+// sending process gives up on a message. Messages are ordered by Request and then by Generation,
+// and a message that has been overtaken by a later one is dropped.
+//
+// For example, suppose that request 5 is delayed in the network until it times out, and the sender
+// continues with request 6. If 5 arrives after 6, it is dropped. Pub/Sub may lose a message, but
+// must not deliver it out of order.
 type Publishers struct {
 	mu sync.Mutex
 	// recent and older map IDs to publishers. When recent is full, it replaces older, which evicts
@@ -39,6 +48,7 @@ func (ps *Publishers) InOrder(req *wire.Request, send func()) {
 	p := ps.find(from.ID)
 	p.sending.RLock()
 	defer p.sending.RUnlock()
+	// A read lock cannot be upgraded, so release it while advance takes the write lock.
 	if p.isBehind(from) {
 		p.sending.RUnlock()
 		p.advance(from)

@@ -26,9 +26,17 @@ const (
 	connectEvery = 5 * time.Millisecond
 )
 
-// A relay fetches the key change events of all partitions by long-polling the feeds of their
-// leaders (see feed.go). It delivers them to this process's clients as keyspace events and cache
-// invalidations. It runs only while it has users, which are clients that track keys or subscribe to
+// A relay brings key changes on other nodes to this process's clients, as keyspace events and as
+// invalidations for client-side caching.
+//
+// The leader of each partition records its recent changes in a feed, a bounded in-memory buffer
+// (see feed.go). The relay long-polls every feed, passing the position at which the previous reply
+// ended. A position is valid only on the node that issued it, and only until the buffer overflows.
+// If it is out of range, the leader replies with an event that means "any key may have changed",
+// and the relay invalidates all cached keys in hub.proxied, the table of keys that its clients have
+// read. A client may therefore receive a needless invalidation, but never misses one.
+//
+// The relay runs only while it has users, which are clients that track keys or subscribe to
 // keyspace events. It has one supervisor goroutine and one goroutine per partition.
 type relay struct {
 	hub  *Hub

@@ -8,6 +8,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
+// This file manages one client's Pub/Sub subscriptions and accounts for their memory. Each
+// subscription is recorded in up to three places: in the client, in the hub that delivers messages
+// within this process, and on the bus, which tells other servers to forward matching messages here.
+
 const (
 	// maxSubscriptionBytes limits the memory used by one client's subscriptions. It is enough for
 	// about 100,000 short names.
@@ -71,7 +75,9 @@ func (c *Client) Subscribe(kind Kind, name []byte) error {
 	subs := &c.subscriptions
 	size := subscriptionBytes(kind, name)
 	switch _, known := subs.names[kind][string(name)]; {
-	// A hub without a node is a router, which receives ordinary messages only through the bus.
+	// A hub without a node belongs to a router, a proxy process that stores no data. It receives
+	// ordinary messages only through the bus, which requires that all nodes run release 0.4.0 or
+	// later.
 	case c.hub.node == nil && !c.hub.usesBus() && !reachesRouter(kind, name):
 		return errRouter
 	case known:
@@ -99,7 +105,8 @@ func (c *Client) Subscribe(kind Kind, name []byte) error {
 }
 
 // reachesRouter reports whether a router receives all messages for the subscription even without
-// the bus. This is true of invalidations and keyspace events, which arrive through the relay.
+// the bus. This is true of cache invalidations and keyspace events, because the router's relay
+// fetches key changes by polling the partition leaders.
 func reachesRouter(kind Kind, name []byte) bool {
 	return kind != Sharded && (string(name) == invalidationChannel || hasEventPrefix(name))
 }

@@ -10,6 +10,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
+// This file implements ACL LOG, the list of recent permission denials, in the same format as Redis.
+// Each entry describes what was denied, whether it happened inside a transaction, and which client
+// sent the command.
+
 // recordDenial adds an entry to the ACL LOG if err is a permission denial.
 func recordDenial(s *frontEnd, err error, spec *command.Spec) {
 	denial, ok := errors.AsType[*auth.Denial](err)
@@ -20,8 +24,9 @@ func recordDenial(s *frontEnd, err error, spec *command.Spec) {
 	if s.transaction.open {
 		context = session.InTransaction
 	}
-	// The entry includes the client's CLIENT LIST line, which must show the denied command. IDs are
-	// stored plus one, so that zero means no command.
+	// The entry includes the client's CLIENT LIST line, which must show the denied command. Record
+	// the command, and have publishActivity copy it to the state from which that line is built. IDs
+	// are stored plus one, so that zero means no command.
 	s.lastCommand = spec.ID + 1
 	s.publishActivity()
 	s.conn.Login.NoteDenial(denial, context)
@@ -54,6 +59,8 @@ func handleACLLog(s *frontEnd, cmd call) {
 			"context", r.Context,
 			"object", r.Object,
 			"username", r.User,
+			// Pairs writes alternating names and values, and calls a function value to let it write
+			// itself. The times are in Unix milliseconds.
 			"age-seconds", func() { s.out.Double(float64(max(s.conn.Now-r.Latest, 0)) / 1000) },
 			"client-info", r.Client,
 			"entry-id", r.ID,

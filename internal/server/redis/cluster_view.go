@@ -15,6 +15,13 @@ import (
 
 // A clusterView presents the cluster to one client in the terms of Redis Cluster. Its methods write
 // the replies to the CLUSTER subcommands.
+//
+// In VegaDB, each partition (a range of slots) has its own leader, so a node can lead some
+// partitions and follow in others. Redis clients expect every node to be either a master or a
+// replica. shardsOf therefore presents a node that leads any partitions as the master of one shard,
+// which contains all the slots that it leads. A node that leads none is a replica of the first
+// shard whose data it holds in full, or else a master without slots. Nodes are identified by their
+// index in Topology.Nodes.
 type clusterView struct {
 	Topology *wire.Topology
 	Self     string // ID of the node that is replying
@@ -23,7 +30,7 @@ type clusterView struct {
 	TLSOptional bool
 }
 
-// redisNodeID pads a node ID to the 40 hexadecimal digits that Redis Cluster uses.
+// redisNodeID pads a node ID of 32 hexadecimal digits to the 40 that Redis Cluster uses.
 func redisNodeID(id string) string { return id + "00000000" }
 
 // indexOf returns the index of the node whose redisNodeID is redisID, or -1 if there is none.

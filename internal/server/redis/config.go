@@ -9,6 +9,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
+// This file implements CONFIG GET, CONFIG SET and CONFIG REWRITE. Each node has its own settings,
+// and the commands behave according to where the client is connected:
+//
+//   - On a node's Redis Cluster port, they apply to that node only, as in Redis Cluster.
+//   - On a node's ordinary client port, the cluster looks like one server, so changes go to all
+//     nodes.
+//   - A router, which forwards requests but has no node of its own, fetches the nodes' settings
+//     from them and sends changes to them.
+
 // handleConfigGet executes CONFIG GET. A node replies with its own settings. A router also queries
 // the nodes if the patterns match any of their settings (see config_cluster.go).
 func handleConfigGet(s *frontEnd, cmd call) {
@@ -40,6 +49,8 @@ func handleConfigSet(s *frontEnd, cmd call) {
 		setRequirePass(s, cmd.spec, pairs)
 		return
 	default:
+		// TimesEach reports whether commands are timed individually, which a low slow log threshold
+		// requires. This command may be the one that lowers the threshold, so time it here.
 		wasTimed := s.conn.Meter.TimesEach()
 		began := time.Now()
 		err = s.service.acceptSettings(pairs)

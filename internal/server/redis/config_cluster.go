@@ -9,8 +9,14 @@ import (
 )
 
 // This file implements CONFIG SET and CONFIG GET as broadcast commands, which are sent to all nodes
-// because each node has its own settings (see broadcast.go). It covers both the process that starts
-// the broadcast and the processes that receive it.
+// because each node has its own settings (see broadcast.go). setEverywhere and getWithNodes run in
+// the process that the client is connected to, and setHere and getHere run in each node that
+// receives the broadcast. The former can be a router, a proxy process without a node (HasNode is
+// false), whose own settings are fixed at startup.
+//
+// notify-keyspace-events is special. It is also stored in the cluster's shared state, so that it
+// reaches nodes that restart or join later. Each node records the stored value that it saw last in
+// Service.clusterEvents, and applies the stored value only when it differs from that.
 
 var (
 	errRouterSettings = resp.Errf(

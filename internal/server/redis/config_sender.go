@@ -33,7 +33,8 @@ type settingsSender struct {
 	sending longlock.Mutex // held while a change is being sent
 }
 
-// Send applies the changes on all nodes. It skips the settings for which config.IsTuning is true.
+// Send applies the changes on all nodes. It skips Redis's tuning parameters, which are accepted for
+// compatibility but have no effect.
 func (x *settingsSender) Send(ctx context.Context, pairs []config.Pair) *resp.Error {
 	x.sending.Lock()
 	defer x.sending.Unlock()
@@ -115,8 +116,11 @@ func (x *settingsSender) setUntilEqual(ctx context.Context, args [][]byte, pairs
 	return errContended
 }
 
-// execute sends a CONFIG SET to the nodes.
+// execute sends a CONFIG SET to the nodes. The flags in to determine which nodes must confirm it.
+// With evenIfDown, all of them must, including those that are down. With bestEffort, nodes that do
+// not reply are ignored.
 func (x *settingsSender) execute(ctx context.Context, args [][]byte, to reach) *resp.Error {
+	// The 2 requests replies in RESP2, and nodesOnly excludes routers.
 	replies, err := x.service.sendToAll(ctx, 2, args, to|nodesOnly)
 	if len(replies) == 0 {
 		return x.sendError(err)

@@ -5,8 +5,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
+// This file implements the commands for Redis's numbered databases: SELECT, MOVE and SWAPDB. All
+// databases share one keyspace, in which a key's database is encoded in a prefix of the stored key.
+// SELECT therefore changes only the state of the connection, and MOVE is a rename to a key with
+// another prefix.
+//
+// As in Redis Cluster, a client on the Redis Cluster port (s.conn.RedisCluster) can use only
+// database 0.
+
 // handleMove reports why a MOVE cannot be executed. Valid MOVE commands never get here, because
-// dispatch rewrites them as renames.
+// dispatch rewrites them as renames. Repeating the rewrite yields the error that made it fail.
 func handleMove(s *frontEnd, cmd call) {
 	if s.conn.RedisCluster {
 		s.out.Errf("MOVE is not allowed in cluster mode")
@@ -16,8 +24,8 @@ func handleMove(s *frontEnd, cmd call) {
 	s.out.Error(invalid)
 }
 
-// handleSwap executes SWAPDB on the backend. Like MOVE, it is rejected on the Redis Cluster port,
-// which has only database 0.
+// handleSwap passes SWAPDB to the backend, which executes the commands that access data. Like MOVE,
+// it is rejected on the Redis Cluster port, which has only database 0.
 func handleSwap(s *frontEnd, cmd call) {
 	if s.conn.RedisCluster {
 		s.out.Errf("SWAPDB is not allowed in cluster mode")
@@ -51,6 +59,8 @@ func parseSelect(s *frontEnd, args [][]byte) (db int, err *resp.Error) {
 func (s *frontEnd) selectDatabase(db int) {
 	if s.Database != db {
 		s.Database = db
+		// The connection reuses one Request for consecutive commands, and it still names the old
+		// database.
 		s.conn.RequestReusable = false
 		s.publishInfo()
 	}

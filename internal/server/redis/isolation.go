@@ -15,14 +15,20 @@ import (
 )
 
 // A typical Redis client looks for another server only when its connection breaks. A node or router
-// that is isolated from its cluster therefore closes the connections that it cannot serve. See
-// docs/decisions/0123.
+// that is isolated from its cluster therefore closes the connections that it cannot serve. It
+// considers itself isolated once its probes, periodic checks that it can reach a working leader,
+// have failed for nodeapi.IsolatedAfter (five seconds). See docs/decisions/0123.
 //
 // This needs care, because after a disconnect, clients resend their unanswered commands or even
 // their whole pipeline. The server replaces an error reply with a disconnect only if no command in
-// the pipeline can have taken effect. Otherwise, it replies to every command before it closes the
-// connection. The server cannot see where a client's pipeline ends, so it treats all commands that
-// arrive before the connection is idle again as one pipeline.
+// the pipeline can have taken effect, and frontEnd.effects counts the commands that may have.
+// Otherwise, it replies to every command before it closes the connection. For example, if GET a
+// fails because of the outage, the connection is closed without a reply. If the pipeline was INCR
+// n; GET a and the INCR succeeded, both replies are sent first, or the client might increment n
+// twice.
+//
+// The server cannot see where a client's pipeline ends, so it treats all commands that arrive
+// before the connection is idle again as one pipeline.
 
 // disconnectAfter is how long the server must have been without a working leader before a failed
 // command closes its connection. It is shorter than nodeapi.IsolatedAfter because the first

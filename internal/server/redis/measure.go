@@ -11,11 +11,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
-// This file measures commands for SLOWLOG, COMMANDLOG and HOTKEYS. Normally the session times whole
-// batches of commands, and only commands of at least config.LargeBytes are examined here. When the
-// thresholds are low, or while HOTKEYS is collecting, every command is measured individually.
+// This file measures commands for SLOWLOG, COMMANDLOG and HOTKEYS. Reading the clock for every
+// command is expensive, so the connection normally times each batch of pipelined commands as a
+// whole, and only commands of at least config.LargeBytes are examined here. When the thresholds are
+// low, or while HOTKEYS is collecting, every command is measured individually.
+//
+// A command either writes its reply immediately, or is deferred or postponed. A deferred command
+// has started, and a session.PendingReply holds its place in the reply queue until the result
+// arrives. A postponed command could not start and will be executed again later.
 
-// serveMeasured calls serve and records the command's duration and sizes.
+// serveMeasured executes a command with frontEnd.serve, and records its duration and the sizes of
+// its request and reply.
 func serveMeasured(s *frontEnd, spec *command.Spec, args [][]byte) {
 	timed := s.conn.Meter.TimesEach()
 	use := keyUse(s, spec, args)

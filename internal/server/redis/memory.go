@@ -5,15 +5,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
-// cost returns the memory used by the transaction, including the copies that EXEC will make.
+// This file charges RESP commands to the memory budget that all connections share (the buffer-limit
+// setting). A command is charged before it runs, for every copy of its arguments that it will make.
+// That amount is conn.Memory.Request: twice the size of the request, plus an overhead for each
+// argument.
+
+// cost returns the memory used by the transaction. The arguments count three times: once in the
+// queue, and twice for the copies that EXEC will make.
 func (t *transaction) cost() int { return 3*t.bytes + len(t.queue)*session.ItemBytes }
 
-// reserveForCommand charges the connection's memory account for a command that it does not already
-// cover. It returns true if the command may proceed.
+// reserveForCommand raises the connection's charge when the existing charge is too small for a
+// command. It returns true if the command may proceed.
 //
-// If memory is short while earlier commands are pending, the command is postponed, because
-// completing them frees memory. If none are pending, it is rejected with an error, which also fails
-// or discards any open transaction. In both cases, reserveForCommand returns false.
+// If memory is short while earlier commands are awaiting their replies, the command is postponed
+// (set aside and retried later), because completing them frees memory. If there are none, it is
+// rejected with an error, which also fails or discards any open transaction. In both cases,
+// reserveForCommand returns false.
 func (s *frontEnd) reserveForCommand(spec *command.Spec, args [][]byte) bool {
 	memory := &s.conn.Memory
 	if s.hasPending() && s.shared.LowOnBuffers() {
@@ -27,9 +34,11 @@ func (s *frontEnd) reserveForCommand(spec *command.Spec, args [][]byte) bool {
 	}
 	extra := 0
 	switch {
-	case queued || spec.Tag == command.TagWatch: // transaction.cost will exceed RequestCost
+	case queued || spec.Tag == command.TagWatch:
+		// The transaction retains the arguments, so they count three times instead of twice.
 		extra = memory.Request / 2
-	case spec.Wait != nil: // block charges the request twice
+	case spec.Wait != nil:
+		// A blocking command, such as BLPOP, is charged twice while it waits.
 		extra = memory.Request
 	}
 	err := memory.Charge(extra)

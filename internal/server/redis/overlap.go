@@ -6,13 +6,25 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
-// A handler normally runs only after all earlier requests have completed. In a cluster, that wait
-// adds a network round trip. This file lets the commands that applications commonly mix into their
-// pipelines, such as PING, SELECT, MULTI and PUBLISH, skip the wait when it is safe to do so.
+// This file decides when a pipelined command may start before the earlier ones have their replies.
+//
+// Data commands such as GET and SET go to a backend. In a cluster, that is the proxy, which
+// forwards them to other nodes and keeps them in order. Most other commands are executed by a
+// handler in this package, which normally waits until all earlier requests have completed. That
+// wait costs a network round trip. In the pipeline
+//
+//	SET a 1
+//	PING
+//	SET b 2
+//
+// the second SET would not be forwarded until the first had been acknowledged. Commands that
+// applications commonly mix into pipelines, such as PING, SELECT, MULTI and PUBLISH, therefore skip
+// the wait when it is safe to do so. Their replies are still sent in request order.
 
 // mayOverlap reports whether the command's handler may run while earlier requests are still
 // pending. A Pub/Sub command stays pending until the bus, which carries messages and subscriptions
-// between servers, has acknowledged it.
+// between servers, has acknowledged it. s.awaitingBus counts such commands, and s.lastOnBus is the
+// latest of them. queue.Open counts all pending requests.
 func (s *frontEnd) mayOverlap(spec *command.Spec, args [][]byte) bool {
 	t := &s.transaction
 	queue := &s.conn.Queue
@@ -32,8 +44,11 @@ func (s *frontEnd) mayOverlap(spec *command.Spec, args [][]byte) bool {
 		return queue.QueuedBytes < session.PauseOutput
 	case spec.Has(command.Publishes):
 		return s.serializesMessage()
+	// The proxy itself executes these commands, in order with the earlier requests.
 	case proxy.ReadsWholeCluster(spec):
 		return s.conn.UsesProxy()
+	// MULTI only opens a queue. A SCRIPT LOAD or SCRIPT EXISTS for scripts that the cluster is
+	// already known to have does not depend on earlier requests either.
 	case !t.open:
 		return spec.Tag == command.TagMulti || s.repeatsScriptLookup(s.service.lookupKey(spec, args))
 	}
@@ -46,8 +61,8 @@ func (s *frontEnd) mayOverlap(spec *command.Spec, args [][]byte) bool {
 // bus keeps in order.
 func (s *frontEnd) onlyAwaitsBus() bool {
 	for w := s.lastOnBus.Next; w != nil; w = w.Next {
-		// An InOrder read has not run yet even if it is marked Done, because it runs only at the
-		// front of the queue.
+		// An InOrder read is executed only when it reaches the front of the reply queue, so it has
+		// not run yet even if it is marked Done.
 		if (!w.Done || w.Reply.InOrder) && !isScriptLookup(noteOf(w).spec) {
 			return false
 		}
@@ -85,7 +100,9 @@ func (s *frontEnd) serveAhead(cmd call) {
 	} else {
 		out := s.out
 		s.out = &w.Buf
-		s.conn.RequestReusable = false // the handler may change state that the Request has copied
+		// The handler may change connection state, such as the selected database, that is cached in
+		// conn.Request.
+		s.conn.RequestReusable = false
 		s.service.handlers[cmd.spec.ID](s, cmd)
 		s.out = out
 		w.Muted = s.conn.Muted // CLIENT REPLY ON unmutes its own reply

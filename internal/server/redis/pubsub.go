@@ -23,8 +23,18 @@ import (
 // This file implements the Pub/Sub commands on top of package pubsub, which holds the subscriptions
 // and message queues of this process. In a cluster, messages and subscription changes also travel
 // to the other servers over the bus (package bus), and a command's reply stays pending until the
-// bus has acknowledged it. Most of the special cases here keep messages in order with replies and
-// with each other.
+// bus has acknowledged it. A server is either a node, which stores data, or a router, which only
+// forwards requests. Both use a component called the proxy to forward data commands.
+//
+// Most of the special cases here preserve the order that a single Redis server would produce:
+//
+//   - A subscription is confirmed only when all nodes know about it, and before its first message.
+//   - Messages that have already arrived are written before the confirmation of UNSUBSCRIBE.
+//   - In the pipeline "SET k v, PUBLISH c m", the message does not overtake the write.
+//   - A client receives the reply to its script before the messages that the script published.
+//
+// A command that cannot meet these rules yet calls retrySoon, which pauses the connection and
+// executes the command again later.
 
 // subscribed reports whether the client has any subscriptions.
 func (s *frontEnd) subscribed() bool { return s.conn.Status.Subscribed.Load() }
@@ -64,7 +74,9 @@ func subscribeHandler(kind pubsub.Kind) handler {
 				client.Confirm(w, cmd.spec.Name, kind, name)
 			}
 		})
-		s.conn.State.Input++ // later reads must see any write whose message the client missed
+		// Later reads must see any write whose message the client missed. Advancing this counter
+		// makes them check again that the replica is up to date.
+		s.conn.State.Input++
 	}
 }
 
@@ -193,7 +205,8 @@ func publishHandler(kind pubsub.Kind) handler {
 		}
 		m = m.Clone()
 		// The client's last script or transaction may have published messages from another node,
-		// and this message must not overtake them.
+		// and this message must not overtake them. It then needs a fence: PublishAndWait orders it
+		// after every message that has been acknowledged on any server.
 		needsFence := s.ranProgram
 		s.ranProgram = false
 		if shared.UsesBus() && !needsFence {

@@ -10,10 +10,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
 )
 
-// scriptLookups caches the results of cluster-wide script lookups, so that a pipeline does not wait
-// for the same lookup repeatedly. It holds two kinds of entries: FindScript searches that failed,
-// and SCRIPT LOAD or SCRIPT EXISTS commands that found all of their scripts. It is safe for
-// concurrent use.
+// scriptLookups caches the results of cluster-wide script lookups. A script may be known only to
+// another server, so looking up its digest can take a network round trip, and a pipeline would
+// otherwise wait for the same lookup repeatedly. The cache holds two kinds of entries:
+//
+//   - Searches that failed. If a pipeline contains 100 EVALSHA commands for an unknown script,
+//     Service.FindScript searches once and reuses the result for all commands that had arrived by
+//     then.
+//   - SCRIPT LOAD or SCRIPT EXISTS commands that found all of their scripts. When a client repeats
+//     such a command, the rest of its pipeline need not wait for it. See repeatsScriptLookup.
+//
+// It is safe for concurrent use.
 type scriptLookups struct {
 	// flushes counts SCRIPT FLUSH commands. Unlike Shared.ScriptFlushes, it also counts them when
 	// there is no cluster.
@@ -75,8 +82,9 @@ func (s *frontEnd) repeatsScriptLookup(key string) bool {
 	if s.shared.NowMs()-s.service.lookups.timeOf(key) > lookupLifetimeMs {
 		return false
 	}
-	// This command will stay pending, so end the proxy's current run of reads. Otherwise, each read
-	// between two such commands would wait for a separate read barrier.
+	// This command will stay pending, so tell the proxy, which forwards the connection's commands
+	// to other nodes, to end its current sequence of reads. Otherwise, each read between two such
+	// commands would wait for its own read barrier, the check that a replica is up to date.
 	forwarder.InterruptReads()
 	return true
 }

@@ -9,9 +9,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
 
-// PublishSentinelEvents publishes Redis Sentinel events, such as +switch-master, when the node that
-// is presented as the master changes, or when another node goes down or comes back (see
-// sentinel.go). It runs until the server stops.
+// PublishSentinelEvents publishes Redis Sentinel events until the server stops.
+//
+// A cluster has no single master, because any node accepts any command. For clients that discover
+// their server through Sentinel, it presents one node as the master and the others as replicas. A
+// snapshot of those roles, and of which nodes are down, is called a view. The events are derived by
+// comparing each view with the last one published, s.announced: +switch-master when another node
+// becomes the master, +slave for a new replica, and +sdown or -sdown when a node goes down or comes
+// back.
 func (s *Service) PublishSentinelEvents() {
 	ticker := time.NewTicker(time.Second) // Changed does not fire when a node goes silent
 	defer ticker.Stop()
@@ -26,9 +31,10 @@ func (s *Service) PublishSentinelEvents() {
 	}
 }
 
-// refreshSentinelView returns nodeapi.Sentinel.View, after publishing any changes since the
-// previous call. Because every view goes through this function, a client that was given a master's
-// address is always notified when that node is replaced, even if it was the master only briefly.
+// refreshSentinelView returns the current view, after publishing any changes since the previous
+// call. It returns nil outside of a cluster. Because every view goes through this function, a
+// client that was given a master's address is always notified when that node is replaced, even if
+// it was the master only briefly.
 func (s *Service) refreshSentinelView() *nodeapi.SentinelView {
 	if s.Sentinel == nil {
 		return nil
@@ -36,6 +42,8 @@ func (s *Service) refreshSentinelView() *nodeapi.SentinelView {
 	s.announcedMu.Lock()
 	defer s.announcedMu.Unlock()
 	view := s.Sentinel.View()
+	// A node that cannot reach the rest of the cluster may have a stale view, so it publishes
+	// nothing.
 	if view == nil || s.isIsolated() {
 		return view
 	}
@@ -89,7 +97,7 @@ func (s *Service) publishChanges(name string, prev, next *nodeapi.SentinelView) 
 }
 
 // publishEvent publishes an event to the subscribers on both the regular ports and the discovery
-// port.
+// port, which is the listener that acts as a Sentinel and requires no password.
 func (s *Service) publishEvent(channel, format string, args ...any) {
 	message := fmt.Appendf(nil, format, args...)
 	s.Hub.Publish(pubsub.Channel, []byte(channel), message, 0)

@@ -8,6 +8,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
+// This file implements SAVE, BGSAVE and BGREWRITEAOF, and provides the values for LASTSAVE, TIME
+// and the uptime. The server has no RDB or AOF files. It persists data in a write-ahead log and in
+// snapshots, so all three commands write snapshots of the local node.
+
 // lastSaveUnix returns the Unix time at which the last snapshot completed, or the server's start
 // time if there has been none.
 func (s *Service) lastSaveUnix() int64 {
@@ -17,8 +21,9 @@ func (s *Service) lastSaveUnix() int64 {
 	return s.Counters.StartedAt.Unix()
 }
 
-// handleSave executes SAVE. The snapshot is written in the background, so only this connection
-// waits for it. If it fails, the error replaces the OK.
+// handleSave executes SAVE. Unlike in Redis, only this connection waits, because s.async runs the
+// function on another goroutine. If the function returns an error, the error replaces the OK that
+// it has already written.
 func handleSave(s *frontEnd, cmd call) {
 	s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) error {
 		w.OK()

@@ -16,28 +16,41 @@ import (
 
 // A Service holds the state that all of a server's RESP connections share, in addition to the
 // protocol-independent session.Shared. It is safe for concurrent use.
+//
+// Most of it is dispatch tables for the commands that do not access keys. A handler executes a
+// command for a particular connection, such as CLIENT SETNAME. A stateless function executes a
+// command that needs no connection, such as PING, and can therefore also be called from a script. A
+// broadcast is a command that is sent to every server in the cluster, such as CLIENT KILL.
 type Service struct {
 	*session.Shared
 
 	handlers   []handler // indexed by Spec.ID
 	stateless  []statelessFunc
 	broadcasts map[string]*broadcastCommand
-	routers    routerRegistry
-	lookups    scriptLookups
-	Hooks      commandHooks
-	hotKeys    hotkeys.Profiler
+	// routers tracks the data-less forwarding processes that poll this node for broadcasts.
+	routers routerRegistry
+	// lookups caches the results of searching the cluster for a script.
+	lookups scriptLookups
+	// Hooks tracks the features that observe every command, such as MONITOR and HOTKEYS.
+	Hooks   commandHooks
+	hotKeys hotkeys.Profiler
 
 	requirePassMu longlock.Mutex // held while requirepass and the stored password are updated together
 
 	sender settingsSender
 
-	eventsMu      sync.Mutex
-	clusterEvents string // the cluster's eventsSetting as last seen by this node; guarded by eventsMu
+	eventsMu sync.Mutex
+	// clusterEvents is the cluster's keyspace notification setting, as last seen by this node. It
+	// is guarded by eventsMu.
+	clusterEvents string
 
-	discoveryHandlers map[uint16]handler // keyed by Spec.ID
+	// discoveryHandlers serves the port that acts as a Redis Sentinel. It is keyed by Spec.ID.
+	discoveryHandlers map[uint16]handler
 
 	announcedMu sync.Mutex
-	announced   nodeapi.SentinelView // the view last published to subscribers; guarded by announcedMu
+	// announced is the master and replicas last reported in Sentinel events. It is guarded by
+	// announcedMu.
+	announced nodeapi.SentinelView
 }
 
 // NewService returns the RESP service for a server. It panics if a command in the command table has
@@ -52,7 +65,8 @@ func NewService(shared *session.Shared) *Service {
 	return s
 }
 
-// NewFrontEnd returns the front end for a new session.
+// NewFrontEnd returns the front end for a new connection, which parses its RESP commands and
+// encodes the replies.
 func (s *Service) NewFrontEnd(conn *session.Session) session.FrontEnd {
 	front := &frontEnd{conn: conn, out: &conn.Out, shared: s.Shared, service: s}
 	front.publisher.ID = rand.Uint64()

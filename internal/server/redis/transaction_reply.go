@@ -8,9 +8,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
-// This file builds the reply to EXEC. The backend executes only the queued commands that access
-// data. Once it has replied, the front end executes the others, such as PING and CLIENT SETNAME,
-// and interleaves the two sets of replies in the order in which the commands were queued.
+// This file builds the reply to EXEC. The queued commands that access data are executed atomically
+// by the backend, which is the local engine or a proxy to other nodes. Once it has replied, the
+// front end (the connection's RESP handler) executes the others, and interleaves the two sets of
+// replies in the order in which the commands were queued. For example:
+//
+//	queued command     inFrontEnd   reply
+//	SET k 1            false        OK, the backend's first
+//	CLIENT GETNAME     true         written by the front end
+//	INCR k             false        2, the backend's second
+//
+// The backend's array of two replies is removed from the output and replaced with an array of
+// three.
 
 // finishExec turns the backend's reply, which begins at offset start in the output, into the reply
 // to EXEC. inFrontEnd marks the commands that the front end must execute, and is nil if there are
@@ -26,6 +35,8 @@ func finishExec(s *frontEnd, t *transaction, inFrontEnd []bool, start int) {
 	if inFrontEnd == nil {
 		return
 	}
+	// If the transaction uses the connection's state, later commands were held back by conn.Barrier
+	// and may now continue. Otherwise, they may already have run.
 	if t.stateful {
 		s.conn.Barrier = false
 	} else {
@@ -80,7 +91,8 @@ func (e *execReply) proceed(start int) {
 }
 
 // await suspends the EXEC reply until w is done, and then resumes with proceed. This is needed for
-// asynchronous commands, such as CLIENT LIST in a cluster.
+// asynchronous commands, such as CLIENT LIST in a cluster. During the wait, conn.Barrier holds back
+// the connection's later commands, and a nonzero s.programs holds back its Pub/Sub messages.
 func (e *execReply) await(w *session.PendingReply, start int) {
 	s := e.s
 	e.prefix = append(e.prefix, s.out.Buf[start:]...)

@@ -10,8 +10,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/otlp"
 )
 
-// This file implements the VEGA subcommands that the front end handles itself: CONSISTENCY, INFO
-// and TRACE.
+// This file implements three subcommands of VEGA, the command that holds VegaDB's extensions to
+// Redis. They concern only the connection: CONSISTENCY chooses how fresh its reads must be, INFO
+// describes the server, and TRACE attaches its commands to a distributed trace.
+//
+// The consistency levels range from "linearizable", where a read sees every write that was
+// acknowledged before it began, to "local", where it sees whatever the replica currently holds. In
+// between, "lease" relies on the leader's lease instead of contacting a majority, "session"
+// includes the connection's own writes, and "bounded" accepts data up to a given age.
 
 // handleVegaConsistency executes VEGA CONSISTENCY, which sets the consistency level of the
 // connection's reads. Without an argument, it returns the current level.
@@ -31,7 +37,7 @@ func handleVegaConsistency(s *frontEnd, cmd call) {
 
 // readLevel returns the consistency level in effect for the connection's reads. If the client has
 // not chosen one, a connection that is served locally uses the server's default, or "local" if it
-// reads from replicas. A proxied connection reports "default".
+// has sent READONLY. A connection whose requests are forwarded to other nodes reports "default".
 func (s *frontEnd) readLevel() readLevel {
 	level := s.reads
 	if level.Level == wire.ConsistencyDefault && !s.conn.UsesProxy() {

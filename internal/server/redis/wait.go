@@ -18,10 +18,13 @@ import (
 // This file implements WAIT and WAITAOF, which work by asking all nodes whether they have the
 // connection's writes.
 //
-// To keep writes cheap, a write only sets a bit for its slots (request.ClientState.Written). When
-// asked, each node catches up with the leaders of those slots, syncs its log if the command is
-// WAITAOF, and confirms the slots that it holds (partition.Set.Confirm). Because no log index is
-// recorded, the scheme is unaffected by a failover or a split after the write. See decision 0105.
+// Redis compares replication offsets, but here the hash slots are divided among partitions, each of
+// which is a Raft group with its own log. To keep writes cheap, a write only marks its slots in a
+// bit mask (request.ClientState.Written). When asked, each node catches up with the leaders of
+// those slots, syncs its log if the command is WAITAOF, and confirms the slots that it holds
+// (partition.Set.Confirm). It then has every write acknowledged so far, including this
+// connection's. Because no log index is recorded, the scheme is unaffected by a failover or a
+// partition split after the write. See decision 0105.
 
 var (
 	errTimeout         = resp.Err("timeout is not an integer or out of range")
@@ -93,8 +96,10 @@ type copyWait struct {
 	sync    bool          // count only copies that are on disk
 	slots   ring.SlotSet
 
-	got    copies        // the highest counts so far
-	events atomic.Uint32 // the events (see blocking.go) that interrupted the wait
+	got copies // the highest counts so far
+	// events is a bit set of what interrupted the wait: CLIENT UNBLOCK, a shutdown, the loss of
+	// contact with the cluster, or the client hanging up.
+	events atomic.Uint32
 	cancel context.CancelFunc
 }
 
@@ -111,7 +116,9 @@ func (w *copyWait) interruptedBy(event uint32) bool {
 // the connection has no recorded writes, it waits for all slots.
 func (s *frontEnd) awaitCopies(cmd call, w *copyWait) {
 	w.slots = cmp.Or(s.conn.State.Written, ring.AllSlots)
-	if s.conn.RedisCluster { // its writes bypass the proxy, so they are not recorded
+	// Only forwarded writes are recorded, and a client on the Redis Cluster port writes directly to
+	// this node.
+	if s.conn.RedisCluster {
 		w.slots = ring.AllSlots
 	}
 	ctx, cancel := context.WithTimeout(s.shared.Ctx, cmp.Or(w.timeout, maxWaitTimeout))
@@ -178,6 +185,11 @@ func (s *Service) queryAllNodes(ctx context.Context, body []byte) [][]byte {
 
 // countCopies counts the confirmed copies of each slot in the replies to wire.AdminConfirm, and
 // returns the minimum over the given slots.
+//
+// Each confirmation covers a range of slots. Its Leader field is 1 if the node leads them, and
+// Replicas is the number of followers that the node knows to hold the writes. For example, if three
+// nodes confirm one slot and only two confirm another, the slots have two replicas and one, so WAIT
+// reports one.
 func countCopies(replies [][]byte, slots ring.SlotSet) copies {
 	var bySlot [ring.Slots]struct{ nodes, leader, replicas uint8 }
 	for _, reply := range replies {

@@ -9,6 +9,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file executes administrative requests, such as draining a node, splitting a partition or
+// replacing the ACL users. Most are passed to the local node. Two are handled here because they
+// depend on who is asking: listing slow requests, and listing or replacing users. The users are
+// exchanged as a document, which is the text form of all accounts and their rules.
+
 // Admin executes an encoded wire.AdminRequest and returns the reply as JSON. A router, which has no
 // node of its own, forwards the request to the cluster. The caller must have checked that user is
 // permitted to perform the operation.
@@ -27,7 +32,9 @@ func (s *Shared) Admin(ctx context.Context, user *auth.User, body []byte) ([]byt
 	if !s.HasNode() {
 		return s.Cluster.Admin(ctx, r)
 	}
-	if !s.Local.Ready() { // the console calls Admin without a session
+	// Connections reject requests while the node is loading its data, but the console calls Admin
+	// without a connection.
+	if !s.Local.Ready() {
 		return nil, ErrNativeLoading
 	}
 	if r.Op != wire.AdminUsers {
@@ -78,9 +85,15 @@ func (s *Shared) SlowRequests(ctx context.Context, user *auth.User) (all wire.Sl
 	return all, nil
 }
 
-// adminUsers executes the wire.AdminUsers operation, which lists or replaces the cluster's users.
+// adminUsers executes the wire.AdminUsers operation, which has three forms:
+//
+//   - If r.Document is set, it replaces the cluster's users.
+//   - If r.Seen is set, it is a fingerprint of the caller's copy, and the reply contains the
+//     document if that copy is out of date.
+//   - Without r.Seen, the reply lists each user and its rules.
+//
 // The reply reflects the current users even if this node was lagging behind. Routers rely on this
-// guarantee.
+// guarantee, because they check their clients' permissions against their own copy.
 func adminUsers(
 	ctx context.Context, users *auth.Manager, caller *auth.User, r *wire.AdminRequest,
 ) (reply wire.AdminUsersReply, err error) {
@@ -97,8 +110,6 @@ func adminUsers(
 	}
 	document, revision := users.Document()
 	reply.Revision = revision
-	// The caller sent the fingerprint of its copy of the users. Return the document only if that
-	// copy is out of date.
 	if r.Seen != "" {
 		if r.Seen != wire.UsersMark(document) {
 			reply.Document = document

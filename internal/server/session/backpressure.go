@@ -14,7 +14,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/netloop"
 )
 
-// This file applies backpressure when replies use too much buffer memory.
+// This file applies backpressure when replies use too much buffer memory. The requests and unsent
+// replies of all connections share one budget, Shared.Buffers, whose size is the buffer-limit
+// setting. Its RequestCapacity is the part that is not taken by long-lived state such as
+// subscriptions.
 //
 // The reply to a write such as LPOP may be the only remaining copy of the data. For that reason,
 // the server never responds to a memory shortage by dropping the reply to a write, or by closing a
@@ -24,9 +27,10 @@ import (
 //	a write that returns data    waits if the estimated size of its reply does not fit
 //	any other request            does not wait
 //
-// Requests with small replies (up to request.PromptReplyBytes) do not wait, with one exception.
-// Reply sizes cannot be estimated for scripts, or for any request on a router. While such replies
-// have overdrawn the budget, every write that returns data waits.
+// Requests with small replies (up to request.PromptReplyBytes, or 16 KiB) do not wait, with one
+// exception. Reply sizes cannot be estimated for scripts, or for any request on a router, which
+// stores no data and only forwards requests. While such replies have overdrawn the budget, every
+// write that returns data waits.
 //
 // Waiting requests proceed once clients read their replies, or once the clients that stopped
 // reading have been disconnected. See docs/decisions/0168.
@@ -183,9 +187,11 @@ func (s *Session) admitWrite(r *request.Request) (estimate int, ok bool) {
 }
 
 // tooManyInFlight reports whether a write with a reply of the given size must wait for earlier
-// writes with large replies to complete. A partition stores only a limited volume of replies per
-// proxy (docs/decisions/0048) and rejects writes beyond it. Rejected writes would spend their
-// timeouts on retries, so they wait here instead, where the timeout is not running.
+// writes with large replies to complete. The proxy, which forwards writes to other nodes, may have
+// to retry one, so the partition that executed it stores the reply. A partition stores only a
+// limited volume of replies per proxy (docs/decisions/0048) and rejects writes beyond it. Rejected
+// writes would spend their timeouts on retries, so they wait here instead, where the timeout is not
+// running.
 func (s *Shared) tooManyInFlight(bytes, promised int) bool {
 	inFlight := s.reserved.Load() + int64(promised)
 	if bytes <= request.PromptReplyBytes || inFlight == 0 {
@@ -220,6 +226,7 @@ func (s *Session) delayForBuffers(isWrite bool) error {
 	if d.since == 0 {
 		d.since = s.Now
 	}
+	// unordered is false for RESP connections, and true for the native binary protocol.
 	if !s.unordered && (s.hasLeft() || s.Now-d.since >= request.MaxBufferWait.Milliseconds()) {
 		d.since = 0
 		s.Shared.BufferRejections.Add(1)

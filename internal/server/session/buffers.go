@@ -9,10 +9,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
-// This file decides which connection or script must give up its memory when the buffer budget (the
-// buffer-limit setting) is exhausted. The accounting itself is done elsewhere: in memory.go for
-// connections, in backpressure.go for replies, and in the engine for scripts. See
-// docs/decisions/0168.
+// This file decides which connection or script must give up its memory when the buffer budget is
+// exhausted. The budget, Shared.Buffers, covers all requests, replies and running scripts, and each
+// connection charges it through its own account. Evicting a connection closes it, and evicting a
+// script aborts it. The budget has several sizes:
+//
+//	Limit             the buffer-limit setting
+//	Base              the memory set aside for buffers, which stored data may not use
+//	Capacity          Limit, reduced to what the process can currently spare
+//	RequestCapacity   Capacity minus long-lived state, such as subscriptions
+//
+// The accounting itself is done in memory.go for connections, in backpressure.go for replies, and
+// in the engine for scripts. See docs/decisions/0168.
 
 // LowOnBuffers reports whether more than half of buffer-limit is in use. In that state, the server
 // applies backpressure to pipelines, which preserves the other half for large requests that cannot
@@ -60,8 +68,9 @@ func (s *Shared) bufferErrors() (full, tooSmall error) {
 }
 
 // TakeBuffers charges n bytes to account. If the budget is exhausted, it evicts a connection or
-// script that holds more than twice as much as account would. Without eviction, a single client
-// could monopolize the budget.
+// script that holds more than twice as much as account would. For example, a connection that needs
+// 1 MiB in total can evict one that holds 3 MiB, but not one that holds 2 MiB. Without eviction, a
+// single client could monopolize the budget.
 func (s *Shared) TakeBuffers(account *budget.Account, n int) error {
 	if s.wouldBeLow(n) {
 		buffers.Trim(0)
@@ -75,7 +84,7 @@ func (s *Shared) TakeBuffers(account *budget.Account, n int) error {
 	full, tooSmall := s.bufferErrors()
 	switch {
 	case freed && account.TakeReserve(n):
-		// Borrow from the reserve until the evicted memory has been freed.
+		// The victim frees its memory asynchronously. Until then, borrow from the budget's reserve.
 		return nil
 	case account.Take(n): // an earlier eviction completed during the scan
 		return nil

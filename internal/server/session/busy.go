@@ -1,10 +1,13 @@
 package session
 
-// Busy tracks whether a client's commands should be rejected with the BUSY error because a script
-// has been running for too long.
+// Busy tracks whether a client's commands should be rejected with the BUSY error. As in Redis, that
+// happens while a script has been running for longer than busy-reply-threshold. Each connection has
+// its own Busy, and updates it before every batch of input. In a cluster, the script may be running
+// on another node, so the information can be slightly out of date.
 type Busy struct {
-	On        bool  // a script has exceeded busy-reply-threshold
-	notBefore int64 // in Unix milliseconds; see NoteEndOfScript
+	On bool // a script has exceeded busy-reply-threshold
+	// notBefore is the Unix time in milliseconds until which On stays false. See NoteEndOfScript.
+	notBefore int64
 }
 
 // update recomputes b.On. overdue reports whether a script is currently running past the threshold.

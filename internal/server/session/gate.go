@@ -7,16 +7,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
 
-// Gate withholds a session's replies until the write-ahead log is safe up to the position that they
-// depend on. With the fsync setting "always", safe means durable (see node.Safe). A write changes
-// the data as soon as it arrives, so neither its own reply nor the reply to a read that observed it
-// may be sent before then.
+// Gate withholds a connection's replies until the writes that they reveal can no longer be lost. A
+// write changes the data as soon as it arrives, but is synced to the write-ahead log later. A log
+// position is called safe once it meets the fsync setting, which for "always" means that it is on
+// disk.
 //
-// RESP replies stay in order, so each one also waits for all earlier replies. Native replies are
-// unordered, so those without a dependency are sent immediately.
+// For example, suppose that SET k v is logged at position 100, and another client then runs GET k.
+// Both replies depend on position 100, and neither is sent until it is safe. Otherwise, a client
+// could see a value that disappears in a crash.
 //
-// The gate also records where Pub/Sub messages belong among the replies, until the socket is ready
-// to accept them. See Session.StreamMessages.
+// RESP replies stay in order, so each one also waits for all earlier replies. Replies in the native
+// protocol, VegaDB's binary protocol, carry a request ID, so those without a dependency are sent
+// immediately.
+//
+// The driver, which owns the socket, collects the output by calling NextOutput. The gate also
+// records where Pub/Sub messages belong among the replies, until the socket is ready to accept
+// them. See Session.StreamMessages.
 type Gate struct {
 	// Until is the log position that the output in Session.Out depends on. It never decreases.
 	Until uint64
@@ -78,8 +84,8 @@ func (s *Session) EndUnorderedReply(start int, until uint64) (waits bool) {
 // until it returns nil.
 func (s *Session) NextOutput() []byte { return s.nextOutput(true) }
 
-// nextOutput is like NextOutput, but it normally encodes Pub/Sub messages only if drained is true.
-// See netloop.Session.Output.
+// nextOutput is like NextOutput, but it normally encodes Pub/Sub messages only if drained is true,
+// which means that the socket has accepted all earlier output.
 func (s *Session) nextOutput(drained bool) []byte {
 	out := s.takeSafe(drained)
 	if s.Gate.messages > 0 && out == nil && cap(s.Out.Buf) > KeepBufferBytes {

@@ -14,9 +14,11 @@ var (
 	ErrNativeLoading = wire.NewError(wire.Loading, "the node is loading its data")
 )
 
-// loadingBackend is every session's backend until recovery has published the tables. It rejects all
-// requests, so that even commands that are allowed during recovery, such as WATCH and EXEC, cannot
-// reach the engine.
+// loadingBackend takes the place of the engine, which executes a connection's data commands, while
+// the node is loading its data from disk at startup. Clients can already connect during that time.
+// Every request must pass the backend's Admit method before it is executed, and this one rejects
+// them all with LOADING. Even commands that are allowed during loading, such as WATCH and EXEC,
+// therefore cannot reach the incomplete data.
 type loadingBackend struct {
 	request.Backend // nil; the other methods are called only for admitted requests
 	shared          *Shared

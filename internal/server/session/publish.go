@@ -14,7 +14,11 @@ import (
 
 // This file routes published messages to their subscribers. The hub (package pubsub) delivers a
 // message to the clients of this process, and the bus (package bus) carries it between the servers
-// of a cluster.
+// of a cluster. A server is a node, which stores data, or a router, which only forwards requests.
+// HasNode is false on a router, and HasProxy is false on a standalone node.
+//
+// Nodes of release 0.3.0 do not support the bus. During a rolling upgrade, it therefore stays
+// disabled until the cluster version, the feature level that all nodes support, has reached V4.
 
 // ClusterVersion returns the cluster version that all nodes support, to the best of this process's
 // knowledge.
@@ -95,8 +99,10 @@ func (s *Shared) disconnectSubscribers() {
 	}
 }
 
-// PublishHere delivers a message on a standalone node and returns the number of receivers.
-// Subscribers receive the message once the log is safe up to position.
+// PublishHere delivers a message on a standalone node and returns the number of receivers. position
+// is the end of the publisher's earlier writes in the write-ahead log. Subscribers receive the
+// message only once that position is safe (synced as the fsync setting requires), so that a message
+// never announces a write that could still be lost.
 func (s *Shared) PublishHere(m wire.Message, position uint64) int {
 	return s.Hub.Publish(pubsub.Kind(m.Kind), m.Channel, m.Payload, position) + s.Bus.Record(m, position)
 }

@@ -11,6 +11,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/otlp"
 )
 
+// This file handles replies that become ready at different times. RESP requires replies in request
+// order. If a client pipelines A, B and C, and B finishes first, then B's reply waits in the
+// ReplyQueue until A is done, and Drain moves both to the output. The native protocol, VegaDB's
+// binary protocol, tags each reply with a request ID and sends it as soon as it is ready
+// (Session.unordered). The backend executes the requests, the front end parses and encodes them,
+// and the driver owns the socket and calls into the session from one goroutine at a time.
+
 // PendingReply represents a request whose reply cannot be written yet, either because the backend
 // deferred it or because it is running on another goroutine. When the reply is ready, the driver
 // returns the PendingReply to the session, and emit moves the reply to the output.
@@ -224,7 +231,8 @@ func (s *Session) receive(w *PendingReply) {
 	s.MarkDone(w)
 }
 
-// MarkDone marks a pending reply as done. The caller must call Drain afterward.
+// MarkDone marks a pending reply as done, and emits or queues it as its protocol and size require.
+// The caller must call Drain afterward.
 func (s *Session) MarkDone(w *PendingReply) {
 	w.Done = true
 	s.checkEstimate(w.estimate, len(w.Buf.Buf))

@@ -6,17 +6,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// This file routes the requests that arrive on the Redis Cluster port.
+// This file routes the requests that arrive on the Redis Cluster port, the listener on which the
+// server behaves like a Redis Cluster node. The hash slots are divided among partitions, each of
+// which is a Raft group, and a partition's leader acts as the master of its slots. A request goes
+// to one of two backends. The engine executes requests for the partitions that this node leads, and
+// replies MOVED for the others. The proxy forwards requests to the right leader instead.
 //
 // On this port, all keys in a request must hash to the same slot. The rule applies even on a single
-// node, so that an application that works there keeps working after a split. The engine executes
-// requests for the partitions that this node leads, and replies MOVED for the others.
+// node, so that an application that works there keeps working after its partitions are split.
 //
-// Transactions are the exception and go through the proxy, because some clients lose writes when
-// they receive MOVED inside MULTI. WATCH and subsequent commands on the watched partitions also use
-// the proxy, because a client that follows MOVED would leave its WATCH behind. Finally, as long as
-// any node does not have a Redis Cluster port, all requests go through the proxy (see
-// RedisTopology).
+// Most requests go to the engine. Transactions go through the proxy, because some clients lose
+// writes when they receive MOVED inside MULTI. WATCH and subsequent commands on the watched
+// partitions also use the proxy, because a client that follows MOVED would leave its WATCH behind.
+// Finally, as long as any node does not have a Redis Cluster port for MOVED to point to, all
+// requests go through the proxy (see RedisTopology).
 //
 // The backend is chosen before a request is executed. The engine never passes a request back. See
 // docs/decisions/0089.
@@ -41,8 +44,9 @@ func (s *Session) Admit(r *request.Request, nearWatchedKeys bool) error {
 	forwards := s.Shared.HasProxy() && (inTransaction || (!s.canRedirect() && !r.FirstSpec().Has(command.NeedsNode)))
 	s.useProxy(forwards)
 	if forwards {
-		// Neither backend knows what the connection has observed through the other, so a
-		// session-level read must be upgraded to a linearizable one.
+		// A read at the session level must be at least as recent as everything that the connection
+		// has already seen. Neither backend knows what it has seen through the other, so such a
+		// read is upgraded to a linearizable one.
 		s.Engine.RecordForwarded()
 		if r.Level == wire.SessionReads {
 			r.Level = wire.Linearizable
@@ -81,7 +85,8 @@ type ledKeys struct {
 	engine request.LocalBackend
 }
 
-// Read implements request.Tracker.
+// Read records that the client has read key. If another node leads the key's partition, it also
+// calls UsedUnknown, which invalidates the client's whole cache.
 func (t ledKeys) Read(key []byte) {
 	t.Tracker.Read(key)
 	if !t.engine.Leads(t.engine.Slots().Of(key)) {

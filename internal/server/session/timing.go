@@ -37,7 +37,12 @@ type Meter struct {
 }
 
 // slowPipeline describes the session's most recent slow log entry, so that requests that were
-// pipelined behind the slow request can be merged into the same entry.
+// pipelined behind the slow request can be merged into the same entry. For example, if 100 GETs
+// wait behind one slow script, all 101 requests are slow, and separate entries would push the
+// script out of the log.
+//
+// A request.Runs records how many times a request was executed and for how long. The rest of its
+// duration was spent waiting.
 type slowPipeline struct {
 	id           int64
 	began, ended time.Time // start and end of the entry's first request
@@ -54,7 +59,8 @@ func (m *Meter) continuesPipeline(c *metrics.LoggedCommand, runs request.Runs) b
 	if p == nil || logsEverything || !c.Began.Before(p.ended) {
 		return false
 	}
-	// The native protocol multiplexes independent callers, so only requests that arrived together count.
+	// The native binary protocol (unordered) multiplexes independent callers on one connection, so
+	// only requests that arrived together count.
 	if m.session.unordered && c.Began.Sub(p.began).Abs() > sameArrivalWindow {
 		return false
 	}
@@ -74,7 +80,8 @@ func (m *Meter) BeginBatch() {
 	m.Subject.Reset()
 }
 
-// EndBatch finishes the current batch of commands and adds it to the counters.
+// EndBatch finishes the current batch of commands and adds it to the counters. The batch holds one
+// metrics.Run for each distinct command, with its numbers of calls and errors.
 func (m *Meter) EndBatch() {
 	var perCall time.Duration
 	if runs := m.Batch.Runs(); len(runs) > 0 {
@@ -241,7 +248,8 @@ type lateCalls struct {
 }
 
 // deferCounting moves the calls whose replies must wait for the log out of the current batch, so
-// that they are counted when the replies are sent. RESP replies stay in order, so a single waiting
+// that they are counted when the replies are sent. s.Gate holds such replies back until Safe
+// reports that the log is synced up to Gate.Until. RESP replies stay in order, so a single waiting
 // reply delays the entire batch.
 func (m *Meter) deferCounting(runs []metrics.Run, perCall, took time.Duration) {
 	s := m.session

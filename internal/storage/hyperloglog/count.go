@@ -6,9 +6,14 @@ import (
 	"slices"
 )
 
-// This file merges HyperLogLogs and estimates their cardinality. Merging takes the maximum of each
-// register, and the estimate is computed from a histogram of the register values. See doc.go for
-// the dense and sparse encodings.
+// This file merges HyperLogLogs and estimates their cardinality. A HyperLogLog has 16384 registers.
+// Each element hashes to one register and to a rank, which is k with probability 2^-k, and the
+// register stores the highest rank seen. High ranks therefore indicate many distinct elements.
+// Merging takes the maximum of each register, and the estimate is computed from a histogram of the
+// ranks.
+//
+// After its header, a dense value packs the registers into 6 bits each. A sparse value is a list of
+// runs, each of which stands for n consecutive registers with the same rank.
 
 // ranks holds all the registers of a value, unpacked to one byte each.
 type ranks [registers]uint8
@@ -43,7 +48,9 @@ func (all *ranks) raise(v []byte) error {
 			src = src&low6 | src>>6&low6<<8
 			cur := binary.LittleEndian.Uint64(all[i:])
 			// Compare all eight bytes at once. A byte's high bit survives the subtraction if cur >=
-			// src, and the next line turns each such bit into a mask.
+			// src, and the next line turns each such bit into a mask. For example, if cur is 5 and
+			// src is 3, then 0x85-3 is 0x82, so the mask is 0x7f and cur is kept. If src is 7, the
+			// result is 0x7e, so the mask is 0 and src is taken.
 			atLeast := ((cur | highBits) - src) & highBits
 			keep := atLeast - atLeast>>7
 			binary.LittleEndian.PutUint64(all[i:], cur&keep|src&^keep)
@@ -182,8 +189,13 @@ func (h *histogram) count(v []byte) error {
 	return nil
 }
 
-// estimate implements algorithm 6 from Ertl's paper. The explicit float64 conversions prevent fused
-// multiply-add operations, which would produce different results on different processors.
+// estimate implements algorithm 6 from Otmar Ertl, "New cardinality estimation algorithms for
+// HyperLogLog sketches" (2017). The estimate is m²/(2 ln 2) divided by z, the sum of 2^-rank over
+// all m registers. The loop computes that sum by repeated halving, and sigma and tau replace the
+// terms for the lowest and highest ranks.
+//
+// The explicit float64 conversions prevent fused multiply-add operations, which would produce
+// different results on different processors.
 func (h *histogram) estimate() uint64 {
 	const m = registers
 	z := m * tau(float64(m-h[rankBits+1])/m)

@@ -2,12 +2,17 @@ package hyperloglog
 
 import "slices"
 
-// A run is a sequence of n consecutive registers with the same rank. The sparse encoding stores a
-// value as a list of runs, each in one of these forms:
+// A run is a sequence of n consecutive registers with the same rank. A HyperLogLog has 16384
+// registers, each of which stores a small number, the highest rank among the elements that hashed
+// to it. In a small set, most registers are 0, so the sparse encoding saves space over the dense
+// one (6 bits per register) by storing a list of runs, each in one of these forms:
 //
 //	00nnnnnn            n+1 registers are 0
 //	01nnnnnn nnnnnnnn   n+1 registers are 0
 //	1vvvvvnn            n+1 registers are v+1
+//
+// For example, an empty value is one run of 16384 zeros, encoded as 7f ff. Setting register 2 to
+// rank 3 splits it into 01 (two zeros), 88 (one register of rank 3) and 7f fc (16381 zeros).
 type run struct {
 	at, size int // offset and length of the run's encoding
 	n        int

@@ -2,7 +2,13 @@ package snapshot
 
 import "github.com/prakashpandey/vegadb/internal/base/vfs"
 
-// Candidates lists the snapshots from which a replication group can be loaded at startup.
+// Candidates lists the snapshots from which a Raft group's replica can be loaded at startup. The
+// node loads one of them and then replays the log records that follow it.
+//
+// If a snapshot is corrupt, it is renamed to *.bad and an older one is used. Its name still records
+// how far the group had progressed. For example, with a valid snapshot at log index 500 and a *.bad
+// file at 900, Files contains only the first, and MustReach is 900: the log has to supply records
+// 501 to 900.
 type Candidates struct {
 	Group uint32
 	// Files lists the snapshots in the order in which to try them, newest first. Their headers and
@@ -24,7 +30,8 @@ func (c *Candidates) newestBytes() int64 {
 	return c.Files[0].Bytes
 }
 
-// Choose returns the candidates for each of the given groups, in the same order.
+// Choose lists the snapshot directory dir and returns the candidates for each of the given groups,
+// in the same order. A group without any snapshots has no Files.
 func Choose(fs vfs.FS, dir string, groups []uint32) ([]Candidates, error) {
 	infos, err := List(fs, dir)
 	if err != nil {

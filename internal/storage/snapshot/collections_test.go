@@ -17,6 +17,7 @@ func collection(t *store.Table, key string, kind uint8, fn func(c *store.Collect
 	s.Lock()
 	defer s.Unlock()
 	var c store.Collection
+	// The last argument preserves any elements that are already stored at key.
 	c.Open(s, h, []byte(key), kind, true)
 	fn(&c)
 	c.Close(store.Meta{Version: 9, ExpireAt: 5_000_000})
@@ -66,6 +67,8 @@ func TestCollections_SurviveRoundTrip(t *testing.T) {
 	view := table.NewView()
 	defer view.Close()
 	fs := newMem(t)
+	// Write the view, a point-in-time image of the table, to an in-memory file system as the
+	// snapshot of Raft group 1 at log index 10.
 	info := write(t, fs, testMeta(1, 10), view)
 	if info.Entries != 10 || info.MaxKind != store.KindStream {
 		t.Errorf("Write reported %d entries with largest kind %d, want 10 entries and KindStream",

@@ -15,9 +15,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// This file checks that corrupt snapshot files are rejected. Most tests alter a valid file and rely
-// on the checksums to detect the change. The last one forges files with valid checksums, to
-// exercise the reader's structural checks.
+// This file checks that corrupt snapshot files are rejected. A file consists of a header,
+// checksummed blocks and a footer. The first blocks hold the Raft group's state (its data other
+// than keys), and the others hold entries (keys and values). An entry that is larger than a block
+// is split into pieces.
+//
+// Most tests alter a valid file and rely on the checksums to detect the change. The last one forges
+// files with valid checksums, to exercise the reader's structural checks.
+//
+// Valid files are created on an in-memory file system (newMem) by write(t, fs, meta, entries).
+// testMeta(g, i) describes the snapshot of group g at log index i, and pathOf(g, i) is its path.
+// withState(meta, n) adds n bytes of state, and numbered(n) supplies n small entries.
 
 // blocksOf splits a snapshot file into its blocks.
 func blocksOf(file []byte) [][]byte {

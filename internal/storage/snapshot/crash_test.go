@@ -15,6 +15,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// This file checks that a power failure or a disk error never leaves a partial snapshot under its
+// final name. The tests use an in-memory file system (newMem). Its CrashClone method returns the
+// files that survive a power failure: only synced data if the argument is nil, and otherwise a
+// random part of the unsynced data as well. vfs.Inject calls a hook before each disk operation.
+
 // crashSeeds is the number of random power failure outcomes that are tried at each crash point, in
 // addition to the one that loses all unsynced data.
 const crashSeeds = 12
@@ -77,7 +82,9 @@ func loadNewest(t *testing.T, fs vfs.FS) (Loaded, []store.Entry) {
 // A power failure at any point during Write must leave one complete snapshot. It must be the new
 // one if Write has already returned.
 func TestCrash_LeavesTheOldSnapshotOrTheNew(t *testing.T) {
-	// The new snapshot spans several blocks.
+	// Here and below, testMeta(g, i) describes the snapshot of Raft group g at log index i, and
+	// withState(m, n) adds n bytes of group state to it. numbered(n) supplies n small entries, and
+	// incompressible(n, size, seed) supplies n entries with random values of the given size.
 	old := numbered(50)
 	next := incompressible(300, 1000, 9)
 	oldMeta := withState(testMeta(1, 50), 30)
@@ -118,6 +125,8 @@ func TestCrash_WhileRewritingASnapshotLeavesOneCopy(t *testing.T) {
 		})
 }
 
+// Group 1 has snapshots at indexes 60 to 63, and Prune is told to keep one. The newest must be
+// loadable wherever the power fails.
 func TestCrash_WhilePruningLeavesTheNewest(t *testing.T) {
 	crashEverywhere(t,
 		func(fs vfs.FS) {
@@ -134,6 +143,9 @@ func TestCrash_WhilePruningLeavesTheNewest(t *testing.T) {
 		})
 }
 
+// LoadAll sets a corrupt snapshot aside by renaming it to *.bad. The file must survive a power
+// failure, because its name is the evidence of how far the group's log had advanced, which LoadAll
+// reports as MustReach.
 func TestCrash_WhileABadFileIsSetAsideLosesNothing(t *testing.T) {
 	crashEverywhere(t,
 		func(fs vfs.FS) {

@@ -18,9 +18,9 @@ import (
 // length and for gatheredBytes.
 const fuzzAllocBytes = 6 << 20
 
-// gatheredBytes returns the decoded size of the blocks in file that the reader assembles in memory,
-// which are the state and the large entries. Growing the buffers for them allocates several times
-// this amount.
+// gatheredBytes returns the decoded size of the blocks in file that the reader assembles in memory.
+// These hold the Raft group's state (its data other than keys) and the entries that are too large
+// for one block. Growing the buffers for them allocates several times this amount.
 func gatheredBytes(file []byte) uint64 {
 	sum := uint64(0)
 	for rest := file[min(headerBytes, len(file)):]; len(rest) >= blockHeaderBytes; {
@@ -42,17 +42,23 @@ func gatheredBytes(file []byte) uint64 {
 // first corrects the checksums so that the fuzzer can reach the code behind them.
 func FuzzFile(f *testing.F) {
 	fs := newMem(f)
+	// The first seeds are valid snapshots of group 1 at log index 40. They contain no entries, 1
+	// and 30 small entries, and 3 entries with random 500-byte values.
 	for i, src := range []*sliceSource{{}, numbered(1), numbered(30), incompressible(3, 500, 1)} {
 		info := write(f, fs, testMeta(1, 40), src)
 		f.Add(readFile(f, fs, info.Path), i%2 == 0)
 	}
+	// These seeds have 10 bytes of state and several blocks of state, each with and without
+	// entries.
 	for _, m := range []Meta{withState(testMeta(1, 40), 10), withState(testMeta(0, 40), 300_000)} {
 		f.Add(readFile(f, fs, write(f, fs, m, numbered(2)).Path), true)
 		f.Add(readFile(f, fs, write(f, fs, m, nil).Path), true)
 	}
 	zeros := bytes.Repeat([]byte{0}, MaxBlockBytes) // compresses to almost nothing
 	packed := blockHeader{kind: kindState, codec: codecS2, decoded: MaxBlockBytes}
-	// A tiny file whose state decompresses to 3 MiB.
+	// forge and forgeState build a file with valid checksums from block headers and block bodies.
+	// The first argument of forgeState is the declared length of the state. This tiny file has a
+	// state that decompresses to 3 MiB.
 	f.Add(forgeState(3<<20, []blockHeader{packed, packed, packed}, [][]byte{s2.Encode(nil, zeros), s2.Encode(nil, zeros), s2.Encode(nil, zeros)}, nil), true)
 	entry := append(appendPrefix(nil, 40, &store.Entry{Key: []byte("k"), Value: []byte("v")}), "kv"...)
 	f.Add(forge([]blockHeader{{kind: kindEntries, codec: codecS2, decoded: uint32(len(entry)), entries: 1}}, [][]byte{s2.Encode(nil, entry)}, nil), true)
@@ -81,6 +87,9 @@ func FuzzFile(f *testing.F) {
 			}), nil
 		})
 		runtime.ReadMemStats(&after)
+		// A forged length field must not cause a huge allocation, so the limit depends only on the
+		// data that is really present. The factors 8 and 6 are margins for buffers that grow
+		// repeatedly.
 		if got, limit := after.TotalAlloc-before.TotalAlloc,
 			uint64(fuzzAllocBytes+8*len(file))+6*gatheredBytes(file); got > limit {
 			t.Errorf("reading a %d-byte file allocated %d bytes, want at most %d", len(file), got, limit)

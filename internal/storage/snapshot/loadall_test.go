@@ -19,7 +19,17 @@ import (
 
 // This file tests loading snapshots at startup and managing the snapshot directory. When a file is
 // unusable, LoadAll must fall back to an older one and still report, in MustReach, the highest log
-// index that the group is known to have reached.
+// index that the Raft group is known to have reached.
+//
+// The tests use these shared helpers:
+//   - newMem returns an in-memory file system, and write stores a snapshot in it.
+//   - testMeta(g, i) describes the snapshot of group g at log index i, with cluster ID {7} and 64
+//     partitions. pathOf(g, i) is its path, and withState(m, n) adds n bytes of group state.
+//   - numbered(n) supplies n small entries, and incompressible(n, size, seed) supplies n entries
+//     with random values of the given size.
+//   - assertNames checks that the directory contains exactly the listed files.
+//   - crashEverywhere(t, setup, work, inspect) simulates a power failure at each step of work, and
+//     passes the surviving files to inspect.
 
 // fakeTables stands in for the groups' tables. It records the calls to Open and counts the entries
 // received by each group's most recently opened Sink.

@@ -8,13 +8,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// helpers is a pool of goroutines that call the Sink for one file. Storing an entry takes about ten
-// times as long as reading it, so a single reader can keep several helpers busy.
+// helpers is a pool of goroutines that speed up loading one snapshot file. A single goroutine, the
+// reader, decodes the file block by block, and the helpers pass the decoded entries (keys and
+// values) to the Sink, the callback that stores them in a table. Storing an entry takes about ten
+// times as long as reading it, so one reader can keep several helpers busy.
 //
 // The reader obtains an empty block with take, decodes entries into it and submits it with give. A
 // helper receives the block from the full channel, delivers its entries and returns it to the free
-// channel. The reader calls the Sink itself when all helpers are busy, and for the parts of large
-// collections, which must be delivered in order.
+// channel.
+//
+// The reader calls the Sink itself in two cases: when all helpers are busy, and for a large
+// collection, such as a long list. The file stores such a collection as several consecutive
+// entries, called parts, which must be delivered in order.
 type helpers struct {
 	sink     Sink
 	full     chan *decodedBlock

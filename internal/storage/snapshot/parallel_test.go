@@ -10,21 +10,25 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// TestLoadAll_SeveralWorkersShareOneFile loads one file with concurrent calls to the Sink. It
-// checks that strings and large collections arrive intact, and that an error from the Sink is
-// returned.
+// TestLoadAll_SeveralWorkersShareOneFile loads one snapshot file with concurrent calls to the Sink,
+// the callback that receives its entries. A large collection is stored as several parts that must
+// be delivered in order, even though other entries may be delivered in any order. The test checks
+// that strings and large collections arrive intact, and that an error from the Sink is returned.
 func TestLoadAll_SeveralWorkersShareOneFile(t *testing.T) {
 	const keys = 20_000
 	table := store.New(store.Options{})
 	restored := store.New(store.Options{})
 	defer table.Close()
 	defer restored.Close()
-	// Store one large collection of each kind, and strings whose value equals their key.
+	// Store a hash, a set, a sorted set, a list and a stream with 8000 elements each, under keys
+	// such as "large hash". Then add strings whose value equals their key.
 	fill(table, "large ", 8000)
 	for i := range keys {
 		key := fmt.Appendf(nil, "key %d", i)
 		check(t, table.Load(&store.Entry{Key: key, Value: key, Version: 1}))
 	}
+	// Write a point-in-time view of the table to an in-memory file system, as the snapshot of Raft
+	// group 1 at log index 10.
 	view := table.NewView()
 	defer view.Close()
 	fs := newMem(t)
@@ -48,6 +52,7 @@ func TestLoadAll_SeveralWorkersShareOneFile(t *testing.T) {
 			}
 		})
 	}
+	// Open each collection in both tables and compare the serialized elements.
 	for name, kind := range collectionKinds {
 		var want, got []byte
 		collection(table, "large "+name, kind, func(c *store.Collection) { want = c.AppendTo(nil) })

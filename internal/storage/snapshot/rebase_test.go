@@ -8,10 +8,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// This file tests Rebase, a repair operation that copies a snapshot's data into a new snapshot at a
+// later log index. In these tests, testMeta(g, i) describes the snapshot of Raft group g at index
+// i, write stores a snapshot on an in-memory file system, and collect loads one back.
+
 // Rebase copies a snapshot at log index 700 to index 900 and a new term. The group's state and all
 // entries, including an expiry time and a kind, must be unchanged.
 func TestRebase_MovesTheSameStateToALaterIndex(t *testing.T) {
 	fs := newMem(t)
+	// The source has 700 small entries and 200,000 bytes of state, which is the group's replicated
+	// data other than its keys.
 	src := numbered(700)
 	// Set the two optional fields. The expiry time is after testMeta's timestamp, so the entry is
 	// not omitted.
@@ -32,6 +38,8 @@ func TestRebase_MovesTheSameStateToALaterIndex(t *testing.T) {
 	}
 }
 
+// An empty path means that there is no snapshot to copy, so the result has the requested index and
+// no entries.
 func TestRebase_EmptyPathWritesEmptySnapshot(t *testing.T) {
 	fs := newMem(t)
 	info, err := Rebase(context.Background(), fs, testDir, "", testMeta(1, 900))
@@ -46,10 +54,12 @@ func TestRebase_EmptyPathWritesEmptySnapshot(t *testing.T) {
 // to write the new file.
 func TestRebase_CorruptSourcePublishesNothing(t *testing.T) {
 	fs := newMem(t)
+	// 700 random values of 1000 bytes fill several blocks. flipBit corrupts the middle of the file.
 	from := write(t, fs, testMeta(1, 700), incompressible(700, 1000, 1))
 	flipBit(t, fs, from.Path)
 	if _, err := Rebase(context.Background(), fs, testDir, from.Path, testMeta(1, 900)); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("Rebase() = %v, want ErrCorrupt", err)
 	}
+	// The directory must contain only the source, with no new or temporary file.
 	assertNames(t, fs, FileName(1, 700))
 }

@@ -19,7 +19,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-// sizes lists lengths near the boundaries of varints, blocks and pieces.
+// This file tests Write, mostly by loading its output again. write stores a snapshot on an
+// in-memory file system (newMem), and collect loads its entries. testMeta(g, i) describes the
+// snapshot of Raft group g at log index i, with the timestamp 1,000,000, and withState(m, n) adds n
+// bytes of group state. numbered(n) supplies n small entries with versions 1 to n. newSlab(n,
+// random) supplies n fixed-size entries without allocating as they are read, so it does not distort
+// allocation counts.
+
+// sizes lists lengths at which the encoding changes. A varint grows by a byte at 128 and at 16384,
+// the writer starts a new block at blockTargetBytes, and an entry that exceeds MaxBlockBytes is
+// split across blocks.
 var sizes = []int{0, 1, 16, 127, 128, 300, 16383, 16384, blockTargetBytes - 10, blockTargetBytes, MaxBlockBytes - 40, MaxBlockBytes}
 
 // drawEntry generates a random entry for a snapshot at the given index. Its key and value are
@@ -94,6 +103,8 @@ func TestRoundTrip_PreservesEntriesAndState(t *testing.T) {
 	})
 }
 
+// This test uses real tables. It writes a view (a point-in-time image) of one table and loads the
+// file into another.
 func TestRoundTrip_RestoresTableFromView(t *testing.T) {
 	const n = 20_000
 	table := store.New(store.Options{})

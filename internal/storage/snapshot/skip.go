@@ -6,7 +6,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// LargeFilter decides whether an entry that is larger than a block should be read into memory.
+// LargeFilter decides whether a large entry should be read into memory. An entry is one key and its
+// value, and it is large if it does not fit in one block of the snapshot file (MaxBlockBytes, or 1
+// MiB). Such an entry is split into pieces, one per block, which the reader normally reassembles in
+// a buffer of the entry's full size.
+//
 // e.Value is not set, and valueBytes is its length. Returning an error aborts the load.
 type LargeFilter func(e *store.Entry, valueBytes int64) (wanted bool, err error)
 
@@ -28,6 +32,8 @@ func LoadFiltered(f File, filter LargeFilter, open func(Meta) (Sink, error)) (Me
 // over the remaining pieces.
 func (r *fileReader) skipPiece(bh blockHeader, body []byte) (skipped bool, err error) {
 	if bh.kind == kindFirst && r.filter != nil {
+		// The prefix precedes the key, and holds the key and value lengths and the entry's
+		// metadata.
 		var p prefix
 		if decodePrefix(body, r.h.Index, &p) != nil || p.klen > uint64(len(body)-p.size) {
 			return false, nil // the caller reports the error
@@ -37,6 +43,8 @@ func (r *fileReader) skipPiece(bh blockHeader, body []byte) (skipped bool, err e
 		if keep || err != nil {
 			return false, err
 		}
+		// Count the skipped entry too, because the reader finally compares its count with the total
+		// in the file's footer.
 		r.count(&e)
 		r.bytesToSkip = p.entryLen()
 	}

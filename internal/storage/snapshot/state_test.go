@@ -12,8 +12,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// This file tests Meta.State, the opaque replicated data (such as the group's members) that a
-// snapshot stores in addition to its keys and values.
+// This file tests Meta.State, the opaque replicated data (such as a Raft group's members) that a
+// snapshot stores in addition to its entries, which are the keys and values.
+//
+// In these tests, write stores a snapshot on an in-memory file system. testMeta(g, i) describes the
+// snapshot of group g at log index i, withState(m, n) adds n bytes of state to it, and numbered(n)
+// supplies n entries. assertNames checks that the directory contains exactly the listed files.
 
 // The test fakes an oversized state in the header, to avoid allocating 2 GiB. It then checks that a
 // large but legal state survives a round trip.
@@ -74,7 +78,9 @@ func TestState_MetaGroupWorksLikeAnyOther(t *testing.T) {
 	if got := JoinIndex(infos, 0, 2); got != 10 {
 		t.Errorf("JoinIndex() = %d, want 10", got)
 	}
-	// Corrupt the newest snapshot. Open must see only the state from index 10.
+	// Corrupt the newest snapshot. Open, the callback that receives a snapshot's state before its
+	// entries, must see only the state from index 10. MustReach, the index up to which the log must
+	// then be replayed, must still be 20.
 	flipBit(t, fs, pathOf(0, 20))
 	var states []int
 	loaded, err := LoadAll(context.Background(), fs, testDir, []uint32{0, 1}, LoadOptions{Open: func(m Meta) (Sink, error) {
@@ -97,6 +103,7 @@ func TestState_CorruptStateIsDetectedBeforeOpen(t *testing.T) {
 	// Flip a bit in the middle of the 100-byte state, which is the body of the first block.
 	b[headerBytes+blockHeaderBytes+50] ^= 1
 	writeFileBytes(t, fs, info.Path, b)
+	// ts records each call to Open. It must never be called with the corrupt state.
 	var ts fakeTables
 	loaded, err := LoadAll(context.Background(), vfs.FS(fs), testDir, []uint32{1}, LoadOptions{Open: ts.open})
 	check(t, err)

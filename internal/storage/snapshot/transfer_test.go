@@ -20,8 +20,20 @@ import (
 )
 
 // This file tests sending a snapshot from one node to another. Receive must either publish an
-// exact, durable copy of the file or leave nothing behind, even if the stream is corrupt, the disk
-// fails or the power is lost.
+// exact, durable copy of the file (by renaming it to its final name) or leave nothing behind, even
+// if the stream is corrupt, the disk fails or the power is lost.
+//
+// The tests use these shared helpers:
+//   - newMem returns an in-memory file system, and write stores a snapshot in it. CrashClone(nil)
+//     returns what would survive a power failure.
+//   - testMeta(g, i) describes the snapshot of Raft group g at log index i. withState(m, n) adds n
+//     bytes of state, which is the group's data other than its keys.
+//   - numbered(n) supplies n small entries, and incompressible(n, size, seed) supplies n entries
+//     with random values of the given size.
+//   - validFiles returns small snapshot files with and without state and entries.
+//   - assertNames checks that the directory contains exactly the listed files.
+//   - crashEverywhere(t, setup, work, inspect) simulates a power failure at each step of work, and
+//     passes the surviving files to inspect.
 
 // send calls OpenForSend and returns the file's contents and metadata.
 func send(t testing.TB, fs vfs.FS, path string) ([]byte, Meta) {
@@ -161,6 +173,8 @@ func TestTransfer_OpenForSendRejectsCorruptOrMissingFile(t *testing.T) {
 	intact, err := openCopy()
 	check(t, err)
 	check(t, intact.Close())
+	// Flip a bit in the header, the state and the footer, which are the parts that OpenForSend
+	// verifies.
 	for _, at := range []int64{20, headerBytes + blockHeaderBytes + 7, info.Bytes - 10} {
 		b[at] ^= 1
 		f, err := openCopy()
@@ -500,6 +514,9 @@ func FuzzReceive(f *testing.F) {
 		info, err := Receive(context.Background(), fs, testDir, bytes.NewReader(file), int64(len(file))+extraBytes, nil,
 			ReceiveOptions{})
 		runtime.ReadMemStats(&after)
+		// A forged length must not cause a huge allocation. The limit is a fixed allowance plus
+		// margins that are proportional to the input and to the decompressed data that the reader
+		// has to assemble in memory (gatheredBytes).
 		if got, limit := after.TotalAlloc-before.TotalAlloc,
 			uint64(fuzzAllocBytes+16*len(file))+6*gatheredBytes(file); got > limit {
 			t.Errorf("receiving %d bytes allocated %d bytes, want at most %d", len(file), got, limit)

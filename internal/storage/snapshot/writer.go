@@ -11,8 +11,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// fileWriter encodes entries in the snapshot format, as a header, blocks and a footer. Naming and
-// publishing the file is left to the caller.
+// fileWriter encodes a snapshot file, which consists of a header, checksummed blocks and a footer.
+// Naming and publishing the file is left to the caller.
+//
+// The first blocks hold the Raft group's state, which is its replicated data other than keys, such
+// as its members. The remaining blocks hold entries, each of which is a key and its value. Entries
+// accumulate in raw until the next one would exceed blockTargetBytes, and flush then compresses and
+// writes the block. An entry that exceeds MaxBlockBytes is split into pieces, one per block. A
+// large collection arrives already divided into several consecutive entries, called parts.
 type fileWriter struct {
 	ctx    context.Context
 	f      output
@@ -71,7 +77,8 @@ func (w *fileWriter) addState(state []byte) error {
 
 // add writes one entry.
 func (w *fileWriter) add(e *store.Entry) error {
-	// A version is encoded as its distance below the index, so a later version cannot be stored.
+	// An entry's version is the log index of its last write. It is encoded as its distance below
+	// the snapshot's index, so a later version cannot be stored.
 	if e.Version > w.h.Index {
 		return fmt.Errorf("an entry has version %d, beyond the snapshot's index %d", e.Version, w.h.Index)
 	}
@@ -99,7 +106,7 @@ func (w *fileWriter) add(e *store.Entry) error {
 }
 
 // addLarge writes an entry that is larger than a block as a series of pieces. The entry's prefix
-// must already be in raw.
+// (the flags, lengths and metadata that precede the key) must already be in raw.
 func (w *fileWriter) addLarge(e *store.Entry) error {
 	kind := uint8(kindFirst)
 	for _, part := range [2][]byte{e.Key, e.Value} {
@@ -166,7 +173,9 @@ func (w *fileWriter) compress(body []byte) []byte {
 // the final sync nor the log's concurrent syncs have much data to flush.
 func (w *fileWriter) write(b []byte) error {
 	pacer := w.pacer
-	// Ignore the rate limit while the snapshot's memory use is delaying client writes.
+	// Until the snapshot is complete, the table must retain the old values of keys that clients
+	// overwrite. If those use so much memory that client writes are being delayed, ignore the rate
+	// limit to finish sooner.
 	if w.memory.ViewLevel() >= footprint.Short {
 		pacer = nil
 	}

@@ -7,6 +7,15 @@ import (
 	"testing"
 )
 
+// These tests cover concurrent access to large collections, which are B+trees with
+// reference-counted nodes. A snapshot or a copy shares the original's nodes, and a writer must copy
+// a shared node before it modifies the node.
+//
+// smallNodes lowers the node size limits, so that the trees are deep. openLocked(table, "z", fn)
+// calls fn with the sorted set at key "z", under its lock. Sweep(0, n) does about n units of
+// background work, such as freeing unused nodes. mustCheck and checkTree verify the internal
+// invariants of a table and a tree.
+
 // This test overwrites all fields of two large hashes in order, in several passes called turns,
 // while other goroutines read views (point-in-time images of the table) taken in the middle of a
 // turn. Each view must show the new values up to that field and the old values after it. The table

@@ -3,9 +3,9 @@ package store
 import "testing"
 
 // A blob (a string or a Bloom filter) holds arbitrary bytes, so no method may try to decode it as a
-// collection. This test stores bytes that are not a valid collection, and checks that the methods
-// for collections treat the value as empty and leave it intact. It also checks that Load rejects a
-// blob that arrives in parts, which only large collections do.
+// collection, such as a hash or a list. For each blob type (kind), this test stores bytes that are
+// not a valid collection, and checks that the methods for collections treat the value as empty and
+// leave it intact.
 func TestBlob_IsNeverReadAsACollection(t *testing.T) {
 	key := []byte("k")
 	value := []byte("any bytes that are no packed collection")
@@ -18,6 +18,8 @@ func TestBlob_IsNeverReadAsACollection(t *testing.T) {
 		if err := table.Load(&Entry{Key: key, Value: value, Kind: kind}); err != nil {
 			t.Fatalf("kind %d: Load failed: %v", kind, err)
 		}
+		// Load inserts an entry from a snapshot. Snapshots divide only large collections into
+		// parts, so a blob that claims to be the first of several parts must be rejected.
 		if table.Load(&Entry{Key: key, Kind: kind, Part: FirstPart}) == nil {
 			t.Errorf("kind %d: Load of a FirstPart succeeded, want an error for a blob", kind)
 		}
@@ -29,6 +31,8 @@ func TestBlob_IsNeverReadAsACollection(t *testing.T) {
 		var e Entry
 		var c Collection
 		s.Find(h, key, &e)
+		// View opens the entry as a read-only collection, which must be empty. Exceeds(0, 0) would
+		// be true for a large collection with more than 0 elements or 0 bytes.
 		c.View(&e)
 		if c.Len() != 0 || e.Exceeds(0, 0) || string(e.AppendValue(nil)) != string(value) {
 			t.Errorf("kind %d: Len() = %d, Exceeds(0, 0) = %v, value = %q; want 0, false, %q",

@@ -10,8 +10,14 @@ import (
 // views to hurry, spill to disk or give up, because an open view (a point-in-time image of a table)
 // retains the old contents of every entry that is overwritten before the view has returned it.
 //
-// The thresholds in this file are fractions of the budget's headroom (see
-// footprint.Budget.Headroom), so they scale with the size of the budget.
+// Memory tracks three sizes. Data is what the current keys need, Used also includes what views and
+// deleted values still occupy, and Resident also includes free space that has not been returned to
+// the operating system.
+//
+// The thresholds in this file are fractions of the budget's headroom, which is the amount of memory
+// that the data must leave free. The budget's level is normally Ample. It is Low when less than
+// half of the headroom is free, Short below a quarter, and Exhausted once the budget has been
+// exceeded.
 
 // Within attaches m to the process's memory budget and returns m. It must be called before any
 // table uses m.
@@ -95,8 +101,9 @@ func (m *Memory) viewsShouldSpill() bool {
 }
 
 // viewsLag reports whether writes should wait for the readers of views to catch up, even though the
-// budget is not short yet. The early warning is needed because each write saves an entire bucket
-// range for the views, so in-flight writes can use many times their own size.
+// budget is not short yet. The early warning is needed because a write saves not just its own entry
+// for the views, but all entries that hash to the same bucket. In-flight writes can therefore use
+// many times their own size.
 func (m *Memory) viewsLag() bool {
 	saved := m.saved.Load()
 	return saved > 0 && saved > m.budget.Headroom()/4 && m.budget.Available() < m.budget.Headroom()/2

@@ -13,8 +13,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-// checksumTime is the log time used in these tests. Keys and fields with a later expiry time are
-// live.
+// These tests cover Checksum, which nodes use to verify that their replicas of a partition hold the
+// same data. It reads a view (a point-in-time image of a table), and must depend on everything that
+// clients can see and on nothing else.
+//
+// A key's kind is its data type. A blob is a string or a Bloom filter. Every other kind is a
+// collection, which is packed into a single value while it is small, and becomes a B+tree when it
+// grows. property.Check runs a function many times with random inputs drawn from rapid.
+
+// checksumTime is the time at which these tests compute checksums. Keys and fields with a later
+// expiry time are live.
 const checksumTime = 1000
 
 // logicalKey describes a key as clients see it, independent of how it is stored.
@@ -28,7 +36,7 @@ type logicalKey struct {
 type logicalElement struct {
 	key, value string
 	expireAt   int64 // expiry time of a hash field
-	side       bool  // whether it belongs to a stream's Side
+	side       bool  // whether it is stream metadata rather than a stream entry
 }
 
 // drawKey generates a random key of the given kind. The element counts cover both the packed form
@@ -313,8 +321,9 @@ func TestChecksum_PausesWithinLargeValuesWithoutLocks(t *testing.T) {
 	}
 }
 
-// A checksum computation is abandoned when NearPressure returns true. That must happen before its
-// view grows large enough to block writes.
+// An open view retains the old values of overwritten keys, and writes are blocked once too much
+// memory is retained (holdsTooMuchGarbage). NearPressure is the early warning at which a checksum
+// computation gives up and closes its view, so it must return true before that point.
 func TestNearPressure_WarnsBeforeAViewBlocksWrites(t *testing.T) {
 	const limit = 32 << 20
 	mem := NewMemory(limit)

@@ -11,6 +11,12 @@ import (
 // entry, and a large one is stored in B+trees. A write that makes a packed value too large calls
 // grow to convert it, and then continues with the code for trees.
 //
+// c.main is the tree of elements. c.members is a second tree, which indexes a sorted set by member
+// or a hash's expiring fields by time. A write to a tree has three steps. First, find or seek
+// positions the cursor c.p. Next, takeTrees preserves the old contents for any snapshot in
+// progress. Finally, the element is inserted, replaced or removed at c.p. Elements may be
+// compressed: c.stored converts an element to its form in the tree, and c.plain converts it back.
+//
 // A stream stores its consumer groups and other metadata, called its Side, in the same collection
 // as its entries. The methods use resolve, owner and indexRange to address only one of the two
 // parts. For all other kinds, these helpers refer to the whole collection (see stream.go).

@@ -11,6 +11,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file tests Collection, which implements hashes, sets, sorted sets, lists and streams,
+// against sliceModel, a plain slice of elements with the same operations.
+//
+// A collection has two forms: it is packed into a single value while it is small, and becomes a
+// B+tree when it is large. A stream also has a side, a second ordered map for metadata such as
+// consumer groups. A view is a point-in-time image of the table, which is read in steps while
+// writes continue.
+//
+// Every change follows the same pattern as a command. It locks the key's stripe, calls Open(stripe,
+// hash, key, kind, exists), modifies the elements, and calls Close to store the result. Runs with
+// an odd seed enable compression. suite.Size(a, b) is a by default, and b under the "long" build
+// tag.
+
 // smallNodes lowers the node size limits for the duration of a test, so that a few elements produce
 // deep trees.
 func smallNodes(t testing.TB) {

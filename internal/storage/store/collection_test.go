@@ -5,6 +5,12 @@ import (
 	"testing"
 )
 
+// These tests use a Collection in the same way as a command does. They lock the stripe (the part of
+// the table) that the key hashes to, and call Open, whose last argument tells whether the key
+// already exists. Close stores the changes under the given version, whereas Discard abandons the
+// collection. From(0) iterates over all elements in order, and Cut(i, j) removes the elements at
+// indexes [i, j).
+
 // A sorted set must still hold its members after it is closed and reopened, ordered by score and
 // then by name. Removing the last member must delete the key, as in Redis.
 func TestCollection_KeepsItsElements(t *testing.T) {

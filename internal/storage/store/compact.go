@@ -11,7 +11,14 @@ import (
 // compaction tracks the progress of one compaction pass over a table. Deleting entries leaves holes
 // in spans (runs of pages that hold blocks of one size), and a span's pages cannot be released
 // while any of its blocks is in use. A pass therefore moves entries and tree nodes out of sparse
-// spans, and then returns the free pages to the operating system.
+// spans, and then returns the free pages to the operating system. Spans are allocated from 1 MiB
+// mappings called chunks. The phases are:
+//   - mergeSegments joins nearly empty segments, which are the pages of the hash table.
+//   - moveEntries empties the sparse spans in each lock stripe's heap, one chunk at a time.
+//   - markNodeSpans selects the sparse spans in the node heap, which holds the B+tree nodes of
+//     large collections.
+//   - moveTrees walks those collections and moves their nodes out of the selected spans.
+//   - trimNodes releases the node heap's free pages.
 //
 // A pass proceeds in short steps, and several passes may be in progress at once. Sweep continuously
 // runs a slow pass, CompactStep runs one when enough memory can be reclaimed, and Compact runs one
@@ -76,7 +83,8 @@ func (c *compaction) inStripe(t *Table, fn func(s *Stripe, end uint64)) (more bo
 }
 
 // mergeSegments merges underfull segments that could not be merged when their entries were deleted,
-// because a view was open at the time.
+// because a view (a point-in-time image of the table, such as a snapshot reads) was open at the
+// time.
 func (c *compaction) mergeSegments(s *Stripe, end uint64) {
 	if !s.shard.shrunk || len(s.views) > 0 {
 		c.cell = end
@@ -210,8 +218,9 @@ func (s *shard) move(ref uint32, class uint8) {
 	*s.slotOf(ref) = to
 }
 
-// slotOf returns the bucket slot that contains ref. It searches the entry's own bucket, the next
-// bucket and the stash.
+// slotOf returns the hash table slot that contains ref, the 32-bit address of an entry's block. It
+// searches the bucket that the key hashes to, and then the two places that a full bucket overflows
+// into: the next bucket and the segment's spare buckets, called the stash.
 func (s *shard) slotOf(ref uint32) *uint32 {
 	cell := cellOf(s.hashOf(ref))
 	g, at, _ := s.segmentAt(cell)

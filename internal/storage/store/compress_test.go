@@ -8,6 +8,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/compression"
 )
 
+// These tests cover transparent compression of values, which is enabled through the Memory, the
+// object that accounts for a table's memory. Stats.Data is the size of the keys as stored, so it
+// shows whether they are currently compressed. Sweep is the table's periodic maintenance step. The
+// first three functions are helpers for other tests in the package.
+
 // memoryWith returns a Memory without a limit, with compression enabled or disabled.
 func memoryWith(compresses bool) *Memory {
 	if compresses {
@@ -22,7 +27,9 @@ func withAndWithoutCompression(t *testing.T, test func(*testing.T, *Memory)) {
 	t.Run("compressed", func(t *testing.T) { test(t, memoryWith(true)) })
 }
 
-// measureSaved independently computes the result of block.saved by decompressing the value.
+// measureSaved returns how many bytes compression saves for the entry stored in b. The consistency
+// checker compares this with the table's own count, so measureSaved derives it independently, by
+// decompressing the value. A large collection compresses each element separately.
 func (s *shard) measureSaved(b block) (saved int64) {
 	var e Entry
 	s.entry(b, &e)
@@ -66,6 +73,8 @@ func TestCompression_EditedStringsAreCompressedAgain(t *testing.T) {
 	if n := table.mem.Decompressions(); n != keys {
 		t.Errorf("Decompressions() = %d, want one for each of the %d strings", n, keys)
 	}
+	// Edited strings stay uncompressed only up to a budget, which is minEditedBytes for a table
+	// this small.
 	if got := table.Stats().Data; got > want+2*minEditedBytes {
 		t.Errorf("Data = %d after editing the strings, want about %d", got, want)
 	}
@@ -80,8 +89,9 @@ func TestCompression_EditedStringsAreCompressedAgain(t *testing.T) {
 	}
 }
 
-// Pinning a compressed value must copy only its compressed bytes, and the copy must remain readable
-// after the key is overwritten.
+// Pin gives a reader a stable copy of a value, to use after it has released the lock. For a
+// compressed value, Pin must copy only the compressed bytes, which here are less than a tenth of
+// the original. Load decompresses the copy, and must work even after the key is overwritten.
 func TestCompression_PinnedValueOutlivesItsEntry(t *testing.T) {
 	table := New(Options{Memory: memoryWith(true)})
 	defer table.Close()

@@ -1,11 +1,18 @@
 package store
 
-// A table's compaction debt is the free memory that it holds, minus the amount that the previous
-// compaction pass was unable to release, such as the free space in the last span of each size
-// class. By this definition, a table that is not being modified has no debt, and is not compacted
-// over and over.
+// This file decides when to compact a table. The table allocates entries from spans, which are runs
+// of pages divided into blocks of one size. Deletions leave free blocks scattered over the spans. A
+// compaction pass moves the remaining entries into fewer spans and returns the emptied pages to the
+// operating system.
+//
+// Some free memory can never be released, such as the free blocks in the last span of each size. A
+// table's compaction debt is therefore its free memory minus the amount that the previous pass was
+// unable to release. By this definition, a table that is not being modified has no debt, and is not
+// compacted over and over.
 //
 // CompactStep starts a pass when the debt exceeds both minDebt and a fraction of the bytes in use.
+// For example, if a table uses 160 MiB and the last pass left 2 MiB free, the next pass starts once
+// more than 2 + 160/16 = 12 MiB is free.
 const (
 	debtShare = 16 // a pass starts when the debt exceeds 1/16 of the bytes in use
 	// growingDebtShare replaces debtShare while the table is growing. A growing table is likely to
@@ -31,9 +38,10 @@ type debt struct {
 	used    int64     // bytes in use at the last call to due
 }
 
-// CompactStep performs up to about a millisecond of work if the table has garbage or enough
-// compaction debt, and reports whether more work remains. The caller controls how often it runs.
-// When there is no debt, a call only sums the stripes' counters.
+// CompactStep performs up to about a millisecond of work if the table has garbage (deleted data
+// that has not been freed yet) or enough compaction debt, and reports whether more work remains.
+// The caller controls how often it runs. When there is no debt, a call only sums the stripes'
+// counters.
 func (t *Table) CompactStep() (more bool) {
 	t.sweepMu.Lock()
 	defer t.sweepMu.Unlock()
@@ -72,7 +80,9 @@ func (d *debt) due(used int64, free freeBytes) bool {
 	return free.total()-d.stuck.total() > max(threshold, minDebt)
 }
 
-// occupancy returns the used and free memory, summed over all of the table's heaps.
+// occupancy returns the used and free memory, summed over all of the table's allocators. Each lock
+// stripe has a heap for its entries, and one shared node heap holds the B+tree nodes of large
+// collections.
 func (t *Table) occupancy() (used int64, free freeBytes) {
 	add := func(h *heap) {
 		unfilled := h.spanned - h.filled
@@ -82,8 +92,9 @@ func (t *Table) occupancy() (used int64, free freeBytes) {
 	}
 	t.eachShard(func(d *shard) {
 		add(&d.heap)
-		// Include the trees that must move out of other tables' node heaps (see far.go), because
-		// only this table can move them. Most stripes refer to the same heaps, so divide to avoid
+		// A collection that was copied from another table keeps its nodes in that table's node heap
+		// (see far.go). Count the spans that are being emptied there, because only this table can
+		// move its own nodes out of them. Most stripes refer to the same heaps, so divide to avoid
 		// counting them repeatedly.
 		free.inSpans += d.leavingFarBytes() / int64(len(t.stripes))
 	})

@@ -5,10 +5,18 @@ import (
 	"testing"
 )
 
-// These tests cover CompactStep, which compacts a table once it holds too much free memory (its
-// compaction debt; see debt.go). Each test fragments a table by deleting four out of five keys. It
-// then checks that CompactStep releases the memory that it can, and that it eventually stops asking
-// for more work.
+// These tests cover CompactStep, which does one step of moving a table's entries together, so that
+// free pages can be returned to the operating system. It starts a pass once the table holds too
+// much free memory (its compaction debt; see debt.go), and returns true while there is more work to
+// do.
+//
+// Each test fragments a table by deleting four out of five keys. It then checks that CompactStep
+// releases the memory that it can, and that it eventually stops asking for more work.
+//
+// A key's kind is its data type. Strings and Bloom filters (blobs) are stored with their keys,
+// whereas large collections are B+trees whose nodes are allocated from the table's node heap.
+// putList(table, key, n) stores a list of n 1000-byte elements, and mustCheck verifies the table's
+// invariants.
 
 // compactUntilIdle runs CompactStep to completion a few times, as the sweeper would. It fails the
 // test if there is still work to do after that.
@@ -63,7 +71,8 @@ func checksumOfTable(table *Table) uint64 {
 	return sum
 }
 
-// wantCompact checks that the table's resident memory is not much larger than the memory in use.
+// wantCompact checks that the table's resident memory (Held plus Dirty) is not much larger than the
+// memory in use (Bytes). minDebt, 256 KiB, is too little free memory to trigger compaction.
 func wantCompact(t *testing.T, table *Table) {
 	t.Helper()
 	mustCheck(t, table)
@@ -125,8 +134,9 @@ func TestCompactStep_MovesTreesThatASplitHasLeftInTheParent(t *testing.T) {
 	wantCompact(t, parent)
 }
 
-// Pinned collections share their nodes, which compaction cannot move. CompactStep must give up
-// instead of retrying forever, and Compact must succeed once the pins are released.
+// Pinning a collection preserves it for a reader by sharing its nodes, and compaction cannot move
+// shared nodes. CompactStep must give up instead of retrying forever, and a full Compact must
+// succeed once the pins are released.
 func TestCompactStep_BecomesIdleWhenSharedNodesCannotMove(t *testing.T) {
 	table, _ := newTable(t, Options{})
 	fillWithKind(table, KindHash)

@@ -6,6 +6,14 @@ import (
 	"testing"
 )
 
+// Large collections are B+trees with reference-counted nodes, so a copy in another table shares the
+// nodes instead of duplicating them. This file checks that shared nodes live exactly as long as
+// they are needed.
+//
+// openLocked(table, key, fn) calls fn with the collection at key, and copyLocked(to, from, key)
+// copies a key between tables. Sweep(0, 100) does a small amount of background work, which includes
+// freeing unused nodes. nodes.lent counts the users of a table's nodes in other tables.
+
 // A large collection that is copied from table a to table b continues to use tree nodes in a's
 // memory. The copy must survive clearing a, a view (point-in-time image) of b must survive clearing
 // b, and all memory must be freed in the end. Clear frees memory lazily, so the test sweeps both

@@ -9,12 +9,16 @@ import (
 )
 
 // AppendTo appends an encoding of the collection to dst, in the format that Load reads. The
-// encoding is the same whether the collection is packed or stored in trees.
+// encoding does not depend on how the collection is stored in memory, which is as one packed byte
+// string if it is small and as B+trees if it is large.
 //
 // The encoding starts with the number of elements. Each element follows as its score, key and
 // value, omitting those that its kind does not have. Keys and values are prefixed with their
-// lengths. A stream is followed by the encoding of its consumer groups and other metadata (see
-// Side), and a hash is followed by the name and expiry time of each field that expires.
+// lengths. For example, the hash {"a": "xy"} is encoded as the bytes 1, 1, 'a', 2, 'x', 'y'.
+//
+// A stream is followed by the encoding of its Side, a nested collection that holds its consumer
+// groups and other metadata. A hash is followed by the name and expiry time of each field that
+// expires.
 func (c *Collection) AppendTo(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(c.Len()))
 	for _, e := range c.From(0) {
@@ -45,7 +49,7 @@ func (c *Collection) AppendTo(dst []byte) []byte {
 }
 
 // AppendValue appends the value of an entry returned by Find to dst. A collection is encoded in the
-// format that Collection.Load reads, and a blob is appended unchanged.
+// format that Collection.Load reads, and a blob (a string or a Bloom filter) is appended unchanged.
 func (e *Entry) AppendValue(dst []byte) []byte {
 	if IsBlob(e.Kind) {
 		e.Load()
@@ -66,6 +70,8 @@ var errCorruptCollection = errors.New("store: corrupt collection encoding")
 // AppendTo. If Load returns an error, the collection may contain some of the new elements.
 func (c *Collection) Load(b []byte) error {
 	if c.large {
+		// Release the old trees. They may have been shared with another table, so switch back to
+		// this table's node allocator.
 		c.takeTrees()
 		c.drop()
 		c.setNodes(c.stripe.shard.nodes)

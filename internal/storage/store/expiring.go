@@ -2,14 +2,19 @@ package store
 
 import "encoding/binary"
 
-// Individual hash fields can expire. The element for such a field is prefixed with the marker byte
-// 254 and its expiry time, so fields that do not expire have no overhead:
+// Individual hash fields can expire (see HEXPIRE). The element for such a field is prefixed with
+// the marker byte 254 and its expiry time. Other elements begin with a length byte, which is never
+// 254, so fields that do not expire have no overhead:
 //
 //	254 │ expires at u64, unix ms │ field length, field, value
 //
-// In a large hash, the expiring fields are also indexed by time in the second tree,
-// Collection.members, whose elements have the same format as a sorted set's. Expired fields remain
-// in the hash until RemoveExpired is called, and until then the caller must treat them as absent.
+// A small hash is a single byte string, c.packed, which is searched linearly. A large hash keeps
+// its fields in the B+tree c.main, and indexes the expiring ones in a second tree, c.members. Each
+// element of that tree is an 8-byte big-endian time followed by the field name, so the fields that
+// expire first sort first. c.q is the cursor into c.members.
+//
+// Expired fields remain in the hash until RemoveExpired is called, and until then the caller must
+// treat them as absent.
 const (
 	expiryMarker    = 254
 	expiryHeaderLen = 9 // size of the marker and the time, in bytes

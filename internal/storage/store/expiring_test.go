@@ -5,8 +5,17 @@ import (
 	"testing"
 )
 
-// The expiry times of hash fields must survive a round trip through AppendTo and Load, and Set must
-// clear them.
+// These tests cover hash fields that have their own expiry times, as set by HEXPIRE. A small hash
+// is packed into a single value and a large one is a B+tree, and both forms must support them.
+//
+// Expired fields stay in the table until a command removes them, so ExpiredFields searches for the
+// hashes that need such a command. The table consists of segments (pages of hash buckets), which
+// split and merge as the number of keys changes. Each segment records the earliest field expiry
+// time in it, so that the search can skip the segment.
+
+// The expiry times of hash fields must survive encoding with AppendTo and decoding with Load, and
+// Set must clear them. Hash a is the original and b is the decoded copy. Both are opened as empty
+// hashes and discarded, so neither is stored in the table.
 func TestFieldExpiry_IsEncoded(t *testing.T) {
 	table := New(Options{})
 	defer table.Close()
@@ -69,9 +78,12 @@ func BenchmarkRemoveExpired(b *testing.B) {
 // or merged.
 func TestExpiredFields_SkipsOtherKeysAcrossSplitsAndMerges(t *testing.T) {
 	table, _ := newTable(t, Options{})
+	// Swap databases 0 and 1 first, so that keys are stored differently from how callers name them.
 	table.LockAll()
 	table.SwapLocked(0, 1, 1)
 	table.UnlockAll()
+	// Create two hashes, each with one field that expires at time 100. The 2000-byte value is too
+	// large to be packed. openLocked treats a key that starts with "h" as a hash.
 	for name, size := range map[string]int{"h packed": 1, "h tree": 2000} {
 		openLocked(table, name, func(c *Collection) {
 			c.Set([]byte("field"), make([]byte, size))
@@ -82,6 +94,8 @@ func TestExpiredFields_SkipsOtherKeysAcrossSplitsAndMerges(t *testing.T) {
 		t.Helper()
 		hashes := 0
 		calls := 1
+		// Each call examines about 256 entries or segments, and returns true at the end of the
+		// table.
 		for !table.ExpiredFields(now, 256, func([]byte, int) { hashes++ }) {
 			calls++
 		}

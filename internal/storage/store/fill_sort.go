@@ -15,8 +15,10 @@ type sortItem struct {
 	i   int
 }
 
-// sortElements sorts n elements into order o, where at(i) returns element i. If two of them are
-// equal in that order, it returns nil and false.
+// sortElements sorts n elements into order o, the ordering that the collection's tree uses, where
+// at(i) returns element i. Ties between the 64-bit keys are broken by comparing the elements' names
+// bytewise. If two elements are still equal, it returns nil and false, and the caller inserts the
+// elements one by one instead.
 func sortElements(o order, n int, at func(i int) Element) (items []sortItem, distinct bool) {
 	items = make([]sortItem, n)
 	for i := range items {
@@ -47,6 +49,10 @@ func sortElements(o order, n int, at func(i int) Element) (items []sortItem, dis
 // bucketSort returns the items sorted by compare, which must use sortItem.key as its primary
 // criterion. The keys are usually hashes and therefore uniformly distributed, so most buckets
 // receive at most one item and few comparisons are needed.
+//
+// For example, the keys 70, 10 and 12 span a range of 60, which is divided into four buckets of
+// width 16, starting at 10. The key 70 is alone in the last bucket. Only 10 and 12, which share the
+// first, have to be compared.
 func bucketSort(items []sortItem, compare func(a, b sortItem) int) []sortItem {
 	if slices.IsSortedFunc(items, compare) {
 		return items

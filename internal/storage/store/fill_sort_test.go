@@ -11,9 +11,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-// bucketSort must agree with the standard library. The generated keys mix uniform values, many
-// duplicates and the maximum uint64, and ties are broken in reverse input order so that they must
-// actually be sorted.
+// bucketSort orders the elements of a collection before they are bulk-loaded into a tree. Each
+// sortItem holds a 64-bit sort key, usually a hash, and the element's index i in the input.
+// bucketSort distributes the items into buckets by key, and uses compare only to order items within
+// a bucket.
+//
+// This test checks on random inputs that the result agrees with the standard library's sort. The
+// keys mix uniform values (the typical case), values from 0 to 3 (which crowd into one bucket) and
+// the maximum uint64 (the upper boundary). Ties are broken in reverse input order, so that equal
+// keys must actually be sorted.
 func TestBucketSort_MatchesStandardSort(t *testing.T) {
 	compare := func(a, b sortItem) int { return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(b.i, a.i)) }
 	property.Check(t, func(t *rapid.T) {

@@ -10,6 +10,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// These tests check that bulk-loading a collection gives the same result as adding its elements one
+// at a time. That includes the form: a small collection is packed into a single value, and a large
+// one is a B+tree.
+//
+// smallNodes lowers the size limits so that a few elements produce a deep tree. testMember(i)
+// generates awkward sorted set members, with long common prefixes and colliding hashes.
+// checkMembers verifies a sorted set's index by member, and table.check verifies the table's
+// invariants. suite.Size(a, b) is a by default, and b under the "long" build tag.
+
 // Fill is the bulk-loading fast path for collections. For random elements, including duplicate and
 // unsorted ones, it must produce the same contents and the same form (packed or tree) as calling
 // Add for each element.

@@ -7,8 +7,12 @@ import (
 )
 
 // These tests cover FLUSHDB. ClearDatabaseLocked only hides a database's keys, and they are purged
-// (freed) later; see flush.go. Stats.Data therefore drops immediately, while Stats.Bytes, the
-// memory actually allocated, catches up after the purge.
+// (freed) later, one segment (page of hash buckets) at a time; see flush.go. Stats.Data, the size
+// of the visible keys, therefore drops immediately. Stats.Bytes, the memory actually allocated,
+// catches up after the purge, which FreeGarbage runs to completion.
+//
+// putList(table, key, n) stores a list of n 1000-byte elements in database 0, and mustCheck
+// verifies the table's invariants.
 
 // fillDatabase writes n keys to database db, numbered consecutively starting at first.
 func fillDatabase(table *Table, db, first, n int) {
@@ -38,7 +42,9 @@ func TestClearDatabase_LowersDataImmediatelyAndFreesMemoryLater(t *testing.T) {
 			"Data and no list", before, got)
 	}
 
-	// The purge must not copy the surviving keys into a view that was opened after the flush.
+	// A view is a point-in-time image of the table, into which writers copy entries before changing
+	// them. mem.saved counts those bytes. The purge must not copy the surviving keys into a view
+	// that was opened after the flush.
 	view := table.NewView()
 	defer view.Close()
 	if !mem.AwaitsPurge() {
@@ -66,8 +72,9 @@ func TestClearDatabase_RepeatedFlushesUseBoundedMemoryWithoutSweep(t *testing.T)
 	}
 }
 
-// A write under an undo log triggers the purge of a flushed list. Rolling back the write must
-// neither bring the list back nor leak its nodes.
+// An Undo saves a key's state so that a write can be rolled back. Here the write triggers the purge
+// of a flushed list with the same key. Rolling back the write must neither bring the list back nor
+// leak its memory.
 func TestUndo_DoesNotRestoreThePurgedValueOfAKey(t *testing.T) {
 	table, _ := newTable(t, Options{})
 	fillDatabase(table, 1, 0, 100)

@@ -8,6 +8,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// A collection has one of two forms: it is packed into a single value while it is small, and
+// becomes a B+tree when it is large. These tests check that replicas agree on the form and on the
+// order of elements, which clients can observe, and that scans survive a change of form.
+//
+// The first letter of a key gives its type: h for a hash, s for a set, z for a sorted set and l for
+// a list. The first four modelNames are h0, h1, s0 and z0. smallNodes lowers the size limits so
+// that a few elements produce a tree, and testMember generates awkward sorted set members. A view
+// is a point-in-time image of a table, from which snapshots are written.
+
 // TestCollection_ReplicasHaveTheSameOrder applies the same changes to two tables. The second table
 // has open views and is periodically reloaded from one, so its nodes are laid out differently. Each
 // collection must nevertheless have the same form (packed or tree) and element order in both
@@ -130,6 +139,8 @@ func TestCollection_ScanReturnsEveryRemainingElement(t *testing.T) {
 				openLocked(tab, name, func(c *Collection) {
 					from, n := cursor, 0
 					cursor = 0
+					// ByHash yields the elements in hash order, starting at from. Each element's
+					// position, at, can serve as a cursor, as in HSCAN.
 					for at, e := range c.ByHash(from) {
 						// Read pages of seven elements. Continue past that while the position
 						// equals the page's cursor, or the scan would make no progress.

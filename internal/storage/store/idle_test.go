@@ -11,10 +11,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-// Idle times are measured with a coarse clock that a background goroutine advances. This test
-// simulates pauses of that goroutine before and after each time that it reads the real clock, and
-// starts just before the coarse clock wraps around. Since must never report more time than has
-// really elapsed.
+// A key's idle time (OBJECT IDLETIME) is measured with a coarse 32-bit clock that a background
+// goroutine advances by calling AdvanceAccessTime. A key is stamped with the current reading,
+// AccessTime, and Since converts a stamp into the time elapsed.
+//
+// This test simulates pauses of that goroutine before and after each time that it reads the real
+// clock, and starts just before the coarse clock wraps around. Since must never report more time
+// than has really elapsed.
 func TestAccessTime_NeverOverestimatesDespitePauses(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		m := NewMemory(0)
@@ -58,8 +61,9 @@ func TestIdleTime_SurvivesGrowthAndCompaction(t *testing.T) {
 		}
 	}
 	each(keys, func(s *Stripe, h uint64, key []byte, _ bool) { s.Put(h, key, key, Meta{}) })
-	// Advance the clock by a minute. Then access every key except the idle ones, and triple the
-	// number of keys so that the table grows.
+	// Advance the coarse clock by a minute. Then access every key except the idle ones, and triple
+	// the number of keys so that the table grows. Access reports whether the key exists, and resets
+	// its idle time only if the last argument is true.
 	table.mem.accessTime.Add(uint32(time.Minute / accessTick))
 	each(3*keys, func(s *Stripe, h uint64, key []byte, idle bool) {
 		if !s.Access(h, key, new(Entry), !idle) {

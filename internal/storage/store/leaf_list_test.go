@@ -7,14 +7,18 @@ import (
 	"testing"
 )
 
-// The leaves of a large list encode an element differently once it reaches longElement bytes (see
-// leaf_list.go). This test applies random edits with lengths around that boundary, and compares the
-// list with a slice. TestCollections_BehaveLikeSlices does not cover this case, because its leaves
-// are too small to hold a long element together with others.
+// A large list is a B+tree whose leaves hold the elements. A leaf encodes an element differently
+// once it reaches longElement (255) bytes; see leaf_list.go. This test applies random edits with
+// lengths around that boundary, and compares the list with a slice.
+// TestCollections_BehaveLikeSlices does not cover this case, because its leaves are too small to
+// hold a long element together with others.
 func TestList_ShortAndLongElementsShareLeaves(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
+	// x is a table with a single list. x.do opens the list, calls a function and stores the result.
 	x := newBenchCollection(KindList)
 	defer x.table.Close()
+	// One element in twelve has one of these lengths. The last does not fit in 16 bits, and needs a
+	// leaf of its own.
 	lengths := []int{0, 1, 16, 253, longElement - 1, longElement, longElement + 1, 257, 700, 1<<16 + 5}
 	element := func() []byte {
 		n := rng.IntN(20)

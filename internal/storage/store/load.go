@@ -7,9 +7,11 @@ import (
 	"slices"
 )
 
-// Load stores an entry that was returned by a TableView of this or another table, which is how a
-// table is restored from a snapshot. A view returns a large collection as several entries, called
-// parts, and these must be loaded in order. Load returns an error if the value is malformed.
+// Load stores an entry that was returned by a TableView (a point-in-time iterator) of this or
+// another table, which is how a table is restored from a snapshot. A view returns a string or a
+// small collection as one entry, whose Part is Whole. It returns a large collection as a FirstPart
+// entry followed by NextPart entries, and these must be loaded in order. Load returns an error if
+// the value is malformed.
 func (t *Table) Load(e *Entry) error {
 	s, h := t.LockKey(e.Key)
 	defer s.Unlock()
@@ -22,10 +24,11 @@ const LoadBatchSize = 2048
 // LoadAll is like Load for several entries. If it returns an error, any subset of them may have
 // been stored.
 //
-// LoadAll groups the entries by stripe and stores one group at a time, so that it scales when
-// several goroutines load the same table. If each goroutine switched stripes for every entry, the
-// stripes' locks and counters would constantly bounce between CPU caches, and two goroutines would
-// be no faster than one.
+// A table is divided by hash into up to 64 stripes, each with its own lock. LoadAll groups the
+// entries by stripe and stores one group at a time, so that it scales when several goroutines load
+// the same table. If each goroutine switched stripes for every entry, the stripes' locks and
+// counters would constantly bounce between CPU caches, and two goroutines would be no faster than
+// one.
 func (t *Table) LoadAll(entries []Entry) error {
 	var lists stripeLists
 	for batch := range slices.Chunk(entries, LoadBatchSize) {
@@ -104,10 +107,14 @@ func (s *Stripe) loadList(l *stripeLists, first int16, entries []Entry) error {
 // Load is like Table.Load for a caller that has locked the stripe. h is the hash of the entry's
 // key.
 func (s *Stripe) Load(h uint64, e *Entry) error {
+	// While this is set, the hash table splits its pages slightly later, so that the loaded table
+	// is no larger than the original (see shouldSplit).
 	s.shard.loading = true
 	defer func() { s.shard.loading = false }()
 	m := Meta{Version: e.Version, ExpireAt: e.ExpireAt, Kind: e.Kind}
 	if e.Part == Whole {
+		// Strings and Bloom filters (blobs) are opaque, but a small collection has a packed
+		// encoding that must be validated.
 		if !IsBlob(e.Kind) && !packed(e.Value).valid(e.Kind) {
 			return fmt.Errorf("store: the value of key %.100q is corrupt", e.Key)
 		}
@@ -129,6 +136,7 @@ func (s *Stripe) Load(h uint64, e *Entry) error {
 		c.setNodes(cmp.Or(s.table.loadNodes, s.shard.nodes))
 		c.grow()
 	}
+	// Take the B+trees from the entry, append the part's elements, and store the new roots.
 	c.takeTrees()
 	err := c.appendPart(e.Value)
 	c.store(m)

@@ -5,10 +5,16 @@ import (
 	"testing"
 )
 
-// FuzzLoad checks that corrupt input cannot crash the store. Each input must either be rejected or
-// result in a usable collection. The part argument selects the decoder: values up to NextPart go to
-// Table.Load as Entry.Part, and higher values, such as 9 in the seeds, go to Collection.Load.
+// FuzzLoad checks that a corrupt encoding of a collection cannot crash the store. Each input must
+// either be rejected or result in a usable collection.
+//
+// An input consists of the collection's type (kind), a part and the encoded value. Table.Load reads
+// entries from a snapshot, in which a collection is either Whole or divided into a FirstPart and
+// several NextParts. Any higher part value, such as 9 in the seeds, sends the input to the other
+// decoder, Collection.Load, which reads the output of AppendTo.
 func FuzzLoad(f *testing.F) {
+	// Seed the corpus with valid encodings for both decoders. modelNames has keys for hashes, sets,
+	// sorted sets, lists and streams, and a view yields their entries as a snapshot would.
 	tab := New(Options{})
 	for _, name := range modelNames {
 		// Build a valid collection for the seed corpus: random seed 1, 30 changes and no deletions.
@@ -25,7 +31,8 @@ func FuzzLoad(f *testing.F) {
 		openLocked(tab, name, func(c *Collection) { f.Add(c.kind, uint8(9), c.AppendTo(nil)) })
 	}
 	tab.Close()
-	// Add seeds that contain a duplicate member.
+	// Add invalid seeds in which a sorted set contains the same member twice, once as a part and
+	// once as a whole value in the packed encoding of small collections.
 	for _, member := range [][]byte{[]byte("short"), bytes.Repeat([]byte("long"), 20)} {
 		// A sorted set element is an 8-byte score followed by the member.
 		element := func(score byte) []byte { return append([]byte{7: score}, member...) }

@@ -5,6 +5,15 @@ import (
 	"testing"
 )
 
+// These tests cover Memory, which accounts for the memory of tables and enforces the limit. It has
+// three measures. Data is the size of the current keys, and Over reports whether it exceeds the
+// limit. Used is the memory actually in use, which includes old values that are retained for a view
+// (a point-in-time image of a table). Resident also includes free memory that has not been returned
+// to the operating system.
+//
+// withKey calls a function with the key's lock held. maintain runs Memory.Maintain if it is due,
+// which releases free memory.
+
 // putList stores a list with the given number of 1000-byte elements.
 func putList(t *Table, name string, elements int) {
 	withKey(t, name, func(s *Stripe, h uint64, key []byte) {
@@ -81,8 +90,9 @@ func TestUnderPressure_WhileViewsOrDeletedTreesUseTooMuch(t *testing.T) {
 	}
 }
 
-// Each round leaves a tenth of its values behind, scattered across spans of a size class that later
-// rounds do not use. Without compaction, those spans could never be reused.
+// The allocator divides runs of pages, called spans, into blocks of a single size. Each round of
+// this test leaves a tenth of its values behind, scattered across spans of a size that later rounds
+// do not use. Without compaction, those spans could never be reused.
 func TestMaintain_KeepsFragmentedMemoryBelowTwiceTheLimit(t *testing.T) {
 	const limit = 16 << 20
 	mem := NewMemory(limit)

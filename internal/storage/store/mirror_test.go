@@ -7,6 +7,15 @@ import (
 	"testing"
 )
 
+// These tests cover Mirror, which copies selected keys to another table while they are still being
+// written, as a partition split requires. Scan copies the next few existing keys, CopyChanged
+// copies keys again that have changed in the meantime, and Complete copies the last changes and
+// ends the mirror.
+//
+// The tests use the index of each write as both its version and the current time, so that Sweep
+// removes keys as they expire. SwapLocked(a, b, version) implements SWAPDB, and memoryWith(true)
+// enables compression.
+
 // mirrored returns a description of each entry in t that is selected by evenKey, indexed by key.
 func mirrored(t *Table) map[string]string {
 	all := map[string]string{}
@@ -61,8 +70,7 @@ func changeAtRandom(t *Table, rng *rand.Rand, index uint64) {
 	}
 }
 
-// A Mirror copies keys to another table while they are being written, as in a partition split. This
-// test mirrors half of the keys while the source is written and swept. After Complete, the
+// This test mirrors half of the keys while the source is written and swept. After Complete, the
 // destination must equal those keys, and must not be affected by later changes to the source.
 func TestMirror_CopiesEveryChangeMadeBeforeComplete(t *testing.T) {
 	for seed := range uint64(3) {

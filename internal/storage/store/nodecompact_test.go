@@ -14,6 +14,8 @@ import (
 func TestSparseNodes_AreReclaimed(t *testing.T) {
 	tab := New(Options{})
 	defer tab.Close()
+	// Build a hash, a set and a sorted set with n elements each (more under the "long" build tag).
+	// openLocked opens the collection at a key, and takes its type from the key's first letter.
 	n := suite.Size(60_000, 300_000)
 	names := []string{"h", "s", "z"}
 	key := func(i int) []byte { return fmt.Appendf(nil, "element %d", i) }
@@ -39,19 +41,24 @@ func TestSparseNodes_AreReclaimed(t *testing.T) {
 			}
 		})
 	}
-	// Each call to Sweep does only a small amount of compaction, so many calls are needed.
+	// Sweep, the table's periodic maintenance step, does only a small amount of compaction per
+	// call, so many calls are needed.
 	for range 1500 {
 		tab.Sweep(0, 100)
 	}
 	mustCheck(t, tab)
 	after := tab.Stats()
-	const slack = 512 << 10 // allows for one partly empty span per class
+	// The allocator keeps separate runs of pages for each block size, and one run per size may
+	// remain partly empty.
+	const slack = 512 << 10
 	if after.Held > after.Bytes+after.Bytes/8+slack {
 		t.Errorf("Held = %d KiB (was %d KiB) with %d KiB in use, want it to be close to the amount in use",
 			after.Held>>10, before.Held>>10, after.Bytes>>10)
 	}
 	for _, name := range names {
 		openLocked(tab, name, func(c *Collection) {
+			// Compaction has moved nodes. The B+tree must still be valid and contain exactly the
+			// survivors.
 			checkTree(t, &c.main)
 			for i := range n {
 				if _, ok := c.Get(key(i)); ok != (i*7919%n < n/10) {

@@ -9,9 +9,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// These tests cover overlays, which are copy-on-write copies of long strings (see overlay.go). Pin
-// and PutShared create one. It shares the original's memory, and copies only the pages that either
-// side modifies.
+// These tests cover overlays, which are copy-on-write copies of a blob (a string or a Bloom filter)
+// that is longer than longBlob, 32 KiB; see overlay.go. An overlay shares the original's memory,
+// and copies only the pages that either side modifies. Pin creates an overlay for a reader that
+// continues without a lock, and PutShared stores one in another table.
+//
+// withKey calls a function with the key's lock held, and changeBlob applies one random write to a
+// string, so equal seeds produce equal writes. heapSource makes a table allocate from the Go heap,
+// where the race detector can monitor it.
 
 // readBlob reads a whole blob, choosing at random among Load, Parts and Read.
 func readBlob(rng *rand.Rand, e Entry) (value []byte) {

@@ -5,9 +5,12 @@ import (
 	"testing"
 )
 
-// Pin gives a reader a stable copy of a value. That copy must survive a write, Clear and Close, and
-// Release must free its memory. The sizes cover both sides of longBlob, above which the value must
-// be shared with the table rather than copied.
+// Pin gives a reader a stable copy of a value, which it can use without holding the table's locks.
+// That copy must survive a write, Clear and Close, and Release must free its memory.
+//
+// A short value is simply copied. A value longer than longBlob (32 KiB) must instead share the
+// table's memory, copy-on-write, so Pinned.Copied, the number of bytes that Pin copied, has to stay
+// small. The sizes cover both sides of that limit.
 func TestPinned_KeepsItsValueAndThenFreesIt(t *testing.T) {
 	key := []byte("k")
 	for _, size := range []int{10, longBlob, longBlob + 1, 1 << 20} {
@@ -20,6 +23,7 @@ func TestPinned_KeepsItsValueAndThenFreesIt(t *testing.T) {
 		s.Lock()
 		s.Put(h, key, value, Meta{})
 		s.Find(h, key, &e)
+		// The nil argument means that no callback has to approve large copies.
 		pinned := s.Pin(&e, nil)
 		// Modify the value and then destroy the table. The pinned copy must be unaffected.
 		s.WriteAt(h, key, 0, []byte("new"), Meta{})

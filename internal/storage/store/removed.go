@@ -2,12 +2,18 @@ package store
 
 import "math"
 
-// A replica may find that a key is absent and then ask the leader whether the key has existed at
-// any point since that read. The entries alone cannot answer that question, because the key may
-// have been written and then removed again. Each stripe therefore tracks the highest version among
-// the entries that it has removed. A version is the index of the log entry that last wrote the key,
-// so if this bound is no higher than the index at which the replica read, no newer entry has been
-// removed.
+// This file supports checking that a key that was read as absent has not been written since. An
+// existing key is easy to check, because it carries a version, which is the index of the log entry
+// that last wrote it. An absent key has no version, and it may have been created and removed again
+// in the meantime.
+//
+// Instead of keeping a tombstone for each removed key, each lock stripe (a section of the table)
+// tracks the highest version among the entries that it has removed. For example, suppose that a
+// replica finds key k absent at log index 100, and later asks the leader to confirm the read:
+//   - If k is still absent and its stripe's bound is at most 100, no entry written after the read
+//     has been removed. Therefore k has been absent throughout.
+//   - If the bound is 105, the removed entry may have been k, so the read must be treated as stale.
+//     This is conservative, because it may have been another key in the stripe.
 
 // removedUnknown is the value of shard.removed after an operation that changes keys wholesale, such
 // as a flush, a swap or loading a snapshot.
@@ -20,7 +26,8 @@ func (s *Stripe) HighestRemoved() (version uint64, known bool) {
 }
 
 // BoundRemovals sets the bound that HighestRemoved returns for every stripe that does not have one.
-// index must be the index of the last log entry that was applied to the table.
+// index must be the index of the last log entry that was applied to the table. That is a valid
+// bound, because no entry can have had a higher version.
 func (t *Table) BoundRemovals(index uint64) {
 	t.LockAll()
 	defer t.UnlockAll()

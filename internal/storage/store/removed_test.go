@@ -2,14 +2,20 @@ package store
 
 import "testing"
 
-// HighestRemoved is an upper bound on the versions of a stripe's deleted keys. It is unknown for a
-// new table and after a swap or a flush, until BoundRemovals sets it. A deletion raises it, whereas
-// a write does not, and BoundRemovals does not change a bound that is already known.
+// Every key has a version, which is lost when the key is deleted. Each lock stripe of a table
+// therefore keeps HighestRemoved, an upper bound on the versions of all keys that have been removed
+// from it. A key that is absent now cannot have existed with a higher version.
+//
+// The bound is unknown for a new table, and after a database swap or a flush, until the owner
+// supplies one with BoundRemovals. A deletion raises it, whereas a write does not, and
+// BoundRemovals does not change a bound that is already known.
 func TestHighestRemoved_CoversEveryKeyThatHasExisted(t *testing.T) {
 	table := New(Options{Stripes: 1})
 	defer table.Close()
 	key := []byte("k")
 	s := table.Stripe(0)
+	// expect checks the bound and whether it is known. The table has one stripe, so s covers all
+	// keys.
 	expect := func(after string, want uint64, wantKnown bool) {
 		t.Helper()
 		if got, known := s.HighestRemoved(); known != wantKnown || (known && got != want) {

@@ -94,7 +94,7 @@ func (t *Table) ScanToMultiple(f *Filter, cursor, unit uint64, fn func(e *Entry)
 }
 
 // unexpired wraps fn so that it is called only for entries that have not expired according to log
-// time.
+// time, the clock that the replicated log carries so that all replicas agree on expiry.
 func (t *Table) unexpired(fn func(e *Entry)) func(e *Entry) {
 	now := t.time.Load()
 	return func(e *Entry) {
@@ -107,6 +107,12 @@ func (t *Table) unexpired(fn func(e *Entry)) func(e *Entry) {
 // scanSegment scans the segment that contains cell, starting at that cell, and returns the cell at
 // which to resume. It stops at the end of the segment, when the budget is exhausted, or just before
 // the cell until.
+//
+// A segment is one page of the hash table. It covers an interval of cells, which it divides in
+// order into bucket ranges, one per bucket. The entries within a range are unordered, so the budget
+// is checked only between ranges. All databases share the segments, and each segment's header has a
+// bit mask of the databases that may have keys in it. Keys that FLUSHDB has removed stay in the
+// segment until they are freed, so the scan must skip these flushed keys.
 func (s *shard) scanSegment(f *Filter, cell, until uint64, budget *scanBudget, e *Entry, fn func(e *Entry)) uint64 {
 	// Skip the whole stripe, or the segment, if it has no entry that passes the filter.
 	filtered := f.Database != database.All

@@ -9,12 +9,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// mapSource allocates anonymous private mappings from the kernel. Their pages use no physical
-// memory until they are written, and the garbage collector neither scans nor counts them.
+// mapSource implements source, the supplier of the raw memory in which tables store their entries.
+// It allocates anonymous private mappings from the kernel. Their pages use no physical memory until
+// they are written, and the garbage collector neither scans nor counts them.
 type mapSource struct{}
 
+// defaultSource returns the source that tables use unless a test supplies another.
 func defaultSource() source { return mapSource{} }
 
+// alloc maps n zeroed bytes. It panics on failure, because the write that needs the memory is
+// already in the log and can no longer be rejected.
 func (mapSource) alloc(n uintptr) unsafe.Pointer {
 	p, err := unix.MmapPtr(-1, 0, nil, n, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
 	if err != nil {
@@ -22,6 +26,7 @@ func (mapSource) alloc(n uintptr) unsafe.Pointer {
 			"store: out of memory: cannot map %d bytes: %v; set a memory limit below the machine's "+
 				"available memory", n, err))
 	}
+	// Disable huge pages, which would make 2 MiB resident after a write of only a few bytes.
 	adviseSmallPages(p, n)
 	return p
 }
@@ -35,4 +40,6 @@ func (s mapSource) free(p unsafe.Pointer, n uintptr) {
 	}
 }
 
+// discard releases the physical memory behind some pages but keeps them mapped. It reports whether
+// it succeeded, which is possible only on Linux.
 func (mapSource) discard(p unsafe.Pointer, n uintptr) bool { return adviseUnneeded(p, n) }

@@ -32,7 +32,10 @@ func (i *TableView) Spills() bool { return i.spills.Load() }
 func (b entryBuffer) bytes() []byte { return unsafe.Slice((*byte)(b.p), b.len) }
 
 // spillLast writes the last buffer in the queue to the view's Spill, if there is one and memory is
-// low. The buffer's memory is reused as the spare buffer. The stripe must be locked.
+// low. A view has one queue per lock stripe, held by a stripeView. spillLast is called just before
+// a new buffer is added to the queue, and it leaves the old buffer's memory in v.spare to be reused
+// for the new one. The spilled buffer keeps its place in the queue, with a nil pointer and its
+// position in the file. The stripe must be locked.
 func (v *stripeView) spillLast() {
 	spill := v.view.spill.Load()
 	if spill == nil || len(v.queue) == 0 || !v.shard.mem.viewsShouldSpill() {

@@ -9,11 +9,16 @@ import (
 	"testing"
 )
 
-// These tests cover how a large sorted set avoids storing long members twice. Its by-member index
-// holds only a stub for such a member, consisting of its hash, its score and a prefix called the
-// locator. Long locators share a reference-counted prefix. See stub.go for details. The hard cases
-// are hash collisions and members with long common prefixes, so the tests construct those
-// deliberately.
+// These tests cover how a large sorted set avoids storing long members twice. The set consists of
+// two B+trees: the main tree is ordered by score, and the members tree is ordered by the member's
+// hash. For a long member, the members tree holds only a stub, consisting of the hash, the score
+// and a locator, a prefix of the member that helps to find it in the main tree. Long locators share
+// a reference-counted prefix, which is stored in the members tree under a number. Neither stubs nor
+// shared prefixes have a key, so both are called keyless elements. See stub.go for details.
+//
+// The hard cases are hash collisions and members with long common prefixes, so the tests construct
+// those deliberately. A small set is packed into a single value and has no stubs. openLocked(table,
+// "z", fn) calls fn with the sorted set at key "z".
 
 // colliding returns a 32-byte prefix that resets elementHash to a state that does not depend on id.
 // Appending the same non-empty suffix to any two such prefixes produces a hash collision.
@@ -124,6 +129,8 @@ func FuzzSortedSet(f *testing.F) {
 	})
 }
 
+// Each member has about 304 bytes, so storing it in both trees would take more than 600. The limit
+// of 420 allows for one copy plus overhead, whatever scores and prefixes the members share.
 func TestSortedSet_StoresLongMembersOnce(t *testing.T) {
 	const count = 2000
 	long := strings.Repeat("x", 300)
@@ -181,6 +188,8 @@ func TestSortedSet_SurvivesCollisionsOfAllKinds(t *testing.T) {
 	})
 }
 
+// A packed sorted set is limited to 1 KiB, or to 4 KiB with PackLargerSortedSets, which is enough
+// for 20 or 81 members of 50 bytes.
 func TestSortedSet_StaysPackedUpToItsLimit(t *testing.T) {
 	for larger, want := range map[bool]int{false: 20, true: 81} { // each member uses 50 bytes
 		table := New(Options{Stripes: 1})

@@ -10,9 +10,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// These tests cover Tracker, which records the keys that change in a table. Cut returns the keys
-// recorded since the previous cut. If the cut pins, Read continues to return each value as of that
-// cut despite later writes. A tracker that may have missed a change reports that it is broken.
+// These tests cover Tracker, which records the keys that change in a table, so that derived data
+// such as a search index can be kept up to date. Cut(pin, tracker) returns the keys recorded since
+// the previous call, and that moment is called the cut. If pin is true, Read continues to return
+// each value as of the cut despite later writes. A tracker that may have missed a change reports
+// that it is broken. Writers find the trackers for a key in a trie of their prefixes, to which one
+// tracker adds at most maxTrieNodes nodes.
+//
+// The first test uses collectionModel, whose step method applies a random change both to a table
+// and to m.want, a map of the expected contents. Its hashes are named h0 and h1, and its sorted
+// sets z0 and z1.
 
 func wantAll([]byte) bool { return true }
 

@@ -2,11 +2,14 @@ package store
 
 import "github.com/prakashpandey/vegadb/internal/base/prefetch"
 
-// The functions in this file allocate and release the nodes of a B+tree, and keep tree.bytes, its
-// total size, up to date. Nodes are reference counted and may be shared with a copy of the
-// collection or with a view. A tree counts every node that is reachable from its root, even a
-// shared one, because it would need all of them if it were loaded from a snapshot (see
-// Memory.Data).
+// The functions in this file allocate and release the nodes of the B+tree that holds a large
+// collection, and keep tree.bytes, its total size, up to date. A node is identified by a ref, which
+// is a 32-bit address in the table's node allocator (nodeHeap).
+//
+// Nodes are reference counted and may be shared with a copy of the collection or with a snapshot in
+// progress. A tree counts every node that is reachable from its root, even a shared one, because it
+// would need all of them if it were loaded from a snapshot (see Memory.Data). For example, after
+// COPY of a 10 MB hash, both trees report 10 MB although the nodes exist only once.
 //
 // All changes go through t.log, which records them so that they can be undone. A nil log applies
 // them directly.

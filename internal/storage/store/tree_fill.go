@@ -3,10 +3,16 @@ package store
 // filler builds a B+tree bottom-up from elements that are supplied in order. It produces full nodes
 // and copies each element into a node only once. Call add for each element, which emits leaves as
 // they fill up, and then call end to build the levels above them.
+//
+// For example, with at most 256 children per node, 600 leaves are divided among three parents of
+// 200 children each, and a root is then placed above those three.
 type filler struct {
 	*tree
 	row []child // the nodes of the level under construction
-	// The contents of the leaf under construction.
+	// These fields buffer the leaf under construction. data holds the concatenated elements, and
+	// starts holds their offsets. tags holds one byte per element: the low byte of its sort number,
+	// which speeds up lookups in trees that are sorted by hash, or its length in a list. The leaves
+	// of a list (order byPosition) omit the starts, since the lengths imply them.
 	data   []byte
 	starts []int
 	tags   []uint8

@@ -7,6 +7,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/prefetch"
 )
 
+// This file speeds up commands that look up many elements of one large collection, such as HMGET.
+// Hashes, sets and the member index of sorted sets are B+trees that are ordered by the hash of each
+// element. Hashes are uniformly distributed, so an element's position in a node can be estimated
+// before the node's contents are in the CPU cache. For example, a hash that is a quarter of the way
+// through a node's range is probably near child 50 of 200. Prefetching is only a hint, so a wrong
+// estimate costs time but does not affect results.
+
 // PrefetchBatch is the maximum number of elements that one call to PrefetchElements handles.
 const PrefetchBatch = 16
 
@@ -42,7 +49,8 @@ func (t *Table) PrefetchElements(h uint64, key []byte, elements [][]byte) {
 }
 
 // Prefetch is like PrefetchElements for the arguments of a command. It treats every step'th
-// argument as an element, up to a maximum of PrefetchBatch elements.
+// argument as an element, up to a maximum of PrefetchBatch elements. For example, step is 2 for
+// alternating fields and values.
 func (c *Collection) Prefetch(args [][]byte, step int) {
 	if c.large && len(args) > 2*step {
 		c.main.nodes.prefetchElements(c.roots(), c.main.order, args, step)

@@ -13,11 +13,15 @@ func TestPrefetch_FindsTheRightLeavesWithoutAllocating(t *testing.T) {
 	tab := New(Options{})
 	defer tab.Close()
 	elements := [][]byte{[]byte("7"), []byte("31000"), []byte("absent"), {}}
+	// Build a sorted set at key "z" that is large enough for prefetching to apply.
 	openLocked(tab, "z", func(c *Collection) {
 		for i := range 2 * minPrefetchElements {
 			c.SetScore(fmt.Append(nil, i), float64(i))
 		}
 		for _, e := range elements {
+			// c.members is the tree that orders members by hash. A descent is the state of the
+			// simplified search. It starts at the root with the whole hash range, and each call to
+			// down moves it one level closer to the leaves, which are at level 0.
 			d := descent{current: tab.nodes.node(c.members.root), hash: elementHash(e), hi: ^uint64(0)}
 			for d.current.level() > 0 {
 				d.down(tab.nodes)

@@ -5,9 +5,16 @@ import (
 	"testing"
 )
 
-// checkTree verifies the invariants of a B+tree, as listed on the tree type: element counts are
-// exact, elements and separator keys are in order, and nodes are neither empty nor too large. The
-// collection tests call it after modifying a tree.
+// checkTree verifies the invariants of the B+tree that stores a large collection: element counts
+// are exact, elements and separator keys are in order, and nodes are neither empty nor too large.
+// The collection tests call it after modifying a tree.
+//
+// The tree's order maps each element to a 64-bit sort number, such as a hash of its name or its
+// encoded score. Lists, which are ordered byPosition, have no sort order to check. For each child,
+// an inner node stores a ref (the child's address in the node allocator, where 0 means none), the
+// number of elements below it, and a separator key. The separator must lie between the last sort
+// number of the previous child and the first of this one. Leaves are at level 0, and nodes are
+// reference counted because copies share them.
 func checkTree(t testing.TB, tr *tree) {
 	t.Helper()
 	if tr.root == 0 {

@@ -9,6 +9,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// These tests cover Undo, which makes writes reversible. Save records a key's state before it is
+// written. Restore then rolls back all saved keys, whereas Keep accepts the changes. Short values
+// are saved by copying them. For a large collection, Undo saves only the tree nodes that change,
+// and for a blob (a string or a Bloom filter) longer than longBlob, 32 KiB, only the pages that
+// change.
+//
+// The first test uses collectionModel, which holds a table and its expected contents, m.want.
+// m.step applies a random operation to both and occasionally compares them. m.changeOnce(c, p)
+// applies one random change to both a collection c and its slice-based model p, and m.end makes a
+// final comparison and checks for leaks.
+
 // TestUndo_RestoresCollections interleaves the random collection model, including its open views,
 // with changes that are made under an Undo and then either kept or rolled back. At the end, no
 // nodes or memory may have leaked.
@@ -177,6 +188,9 @@ func TestUndo_KeepsOnlyTheOverwrittenPagesOfALongBlob(t *testing.T) {
 			s.Put(h, key, make([]byte, 1<<20), m)
 			var u Undo
 			saved := u.Save(s, h, key)
+			// Change one byte of the 1 MiB value. The arguments of Edit are the minimum length and
+			// an estimate of the bytes to be overwritten. pageMemory is the cost of saving one
+			// page.
 			s.Edit(h, key, 0, PageBytes, m).Write(5000, []byte{1})
 			if !saved || u.Bytes() != len(key)+pageMemory {
 				t.Errorf("kind %d: Save() = %v, Bytes() = %d, want true and %d (the key and one page)",

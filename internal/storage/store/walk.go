@@ -4,6 +4,10 @@ import "iter"
 
 // walk is a cursor into a large collection. It caches the path to the most recently accessed
 // element, so that nearby elements can be reached without descending the tree again.
+//
+// A small collection is a single byte string, c.packed, which can be indexed directly. A large one
+// is stored in the B+tree c.main, whose inner nodes count the elements below them so that it can
+// seek to an index.
 type walk struct {
 	p       path
 	index   int
@@ -47,8 +51,9 @@ func (c *Collection) walkTo(index int, w *walk, decompress bool) (e []byte) {
 	return e
 }
 
-// listElem returns the list element at w.p. If follows is true, the element directly follows the
-// one returned last, so its offset does not have to be recomputed.
+// listElem returns the list element at w.p. A list leaf stores its elements' lengths instead of
+// their offsets, so finding an element normally requires summing lengths. If follows is true, the
+// element directly follows the one returned last, and its offset is already known.
 func (w *walk) listElem(leaf node, follows bool) (e []byte) {
 	if !follows {
 		w.next = leaf.listStart(w.p.pos)
@@ -62,6 +67,8 @@ func (w *walk) listElem(leaf node, follows bool) (e []byte) {
 // sets have an arbitrary but deterministic order.
 func (c *Collection) At(i int) Element {
 	o := c.owner()
+	// A stream's entries and its metadata share one underlying collection. owner returns that
+	// collection, and indexRange locates c's elements in it. For other kinds, o is c and from is 0.
 	from, _ := c.indexRange()
 	return decodeElement(o.kind, o.raw(from+i, &o.walk))
 }
@@ -85,10 +92,12 @@ func (c *Collection) each(i, step int) iter.Seq2[int, Element] {
 	}
 }
 
-// ByHash returns an iterator over the elements of a hash, set or sorted set whose hashes are at
-// least from. It yields each element with a position, which can be passed to a later call to resume
-// the iteration no matter how the collection has changed in between. Positions never decrease. A
-// packed collection is not ordered by hash, so all of its elements are reported at position from.
+// ByHash returns an iterator over the elements of a hash, set or sorted set, for commands such as
+// HSCAN. It visits the elements whose names have a 64-bit hash of at least from, and yields each
+// one with a position, which is normally that hash. The position can be passed to a later call to
+// resume the iteration no matter how the collection has changed in between. Positions never
+// decrease. A packed collection is not ordered by hash, so all of its elements are reported at
+// position from.
 //
 // The collection must not be modified during the iteration.
 func (c *Collection) ByHash(from uint64) iter.Seq2[uint64, Element] {

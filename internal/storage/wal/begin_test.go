@@ -7,7 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// Begin creates an empty log whose first segment is too small for most records. The new log must
+// Begin creates an empty log, which a repair needs after it has moved all of a corrupt log's
+// segments (files) aside. The new log's first segment is too small for most records. The log must
 // survive a power failure (simulated by CrashClone), a second Begin must not overwrite it, and it
 // must accept records of any size by adding larger segments.
 func TestBegin_NewLogAcceptsRecordsOfAnySize(t *testing.T) {
@@ -34,6 +35,7 @@ func TestBegin_NewLogAcceptsRecordsOfAnySize(t *testing.T) {
 	// The first segment has only 4 KiB for records. Appending the 32 KiB record returns ErrBusy
 	// until a larger segment is ready, hence the retries.
 	for i, size := range []int{10, 32 << 10, 100, 20 << 10} {
+		// Build a record for Raft group 1, with index i+1 and a payload of size bytes.
 		r := rec(1, uint64(i+1), size)
 		retry(t, func() error {
 			_, err := l.Append(r)
@@ -42,6 +44,7 @@ func TestBegin_NewLogAcceptsRecordsOfAnySize(t *testing.T) {
 		want = append(want, *r)
 	}
 	mustClose(t, l)
+	// mustOpen returns the records that recovery replays, which must be exactly those appended.
 	l, got := mustOpen(t, o)
 	defer mustClose(t, l)
 	wantRecords(t, got, want)

@@ -9,6 +9,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
+// These benchmarks run on the real disk. Append only queues a record and returns its position.
+// Under sync policy Never, Flush(pos) writes the queue without an fsync. Under policy Always, Kick
+// wakes the log's goroutine, which writes and syncs the queue and then calls OnDurable with the
+// position that it has reached.
+
 // openBench opens a log that is closed when the benchmark ends. Unless o.FS is set, the log is in a
 // temporary directory on the real disk.
 func openBench(b *testing.B, o Options) *Log {

@@ -11,9 +11,19 @@ import (
 )
 
 // These tests check that recovery tells a torn write (one that a crash interrupted), which it must
-// discard, from corruption of durable data, which it must report. Most of them build a log in
-// memory with buildLog, locate its batches with extents, and overwrite some bytes with patch.
-// CrashClone(nil) provides a fresh copy of the disk for each case.
+// discard, from corruption of durable data, which it must report. The log consists of files called
+// segments, which hold checksummed batches of records. Each batch also names the newest batch that
+// was durable when it was written. An invalid batch is corrupt if a later batch confirms in this
+// way that it was durable, and is otherwise taken to be torn.
+//
+// The tests use these helpers:
+//   - simpleBatches(n, size) returns n batches with payloads of about size bytes. Segments have 16
+//     KiB, so simpleBatches(60, 900) fills several.
+//   - buildLog writes batches to an in-memory disk without closing the log, so nothing confirms the
+//     last batch.
+//   - extents returns the file and byte range of each batch, and patch overwrites bytes in a file.
+//   - rec(group, index, size) builds a record, and dumpDir returns the contents of all files.
+//   - CrashClone(nil) copies the synced contents of the disk, which gives each case a fresh log.
 
 // tryOpen opens a log that may be corrupt and returns the replayed records. If Open succeeds, it
 // closes the log again.

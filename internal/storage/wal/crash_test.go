@@ -15,6 +15,11 @@ import (
 // an in-memory disk and records every Append in the model. Before each disk modification, it clones
 // the disk as a power failure would leave it, recovers the clone, and compares the replayed records
 // with the model.
+//
+// Several Raft groups share the log, and rec(group, index, size) builds a record for one of them. A
+// group's low watermark is the index up to which a snapshot covers its records, so that truncation
+// may remove them. smallOptions limits the log's files (segments) to 16 KiB, so that even a short
+// run creates and removes files.
 
 // A model records the Append calls made on a log, in order, so that the test can work out what must
 // survive a crash.

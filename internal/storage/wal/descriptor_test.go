@@ -66,6 +66,10 @@ func TestDescriptors_ZeroingDoesNotHideWriteBackErrors(t *testing.T) {
 	o.SegmentBytes = 1 << 20 // large enough for zeroing ahead
 	fatal := make(chan error, 1)
 	o.OnFatal = func(err error) { fatal <- err }
+	// vfs.Inject calls the function below before every disk operation. Zeros are written in pieces
+	// of zeroChunkBytes, and no record has been appended yet, so a write at or past that offset
+	// comes from the prepare goroutine. It writes the zeros because syncing an overwritten block is
+	// faster than syncing a new one.
 	var injected sync.WaitGroup
 	armed := atomic.Bool{}
 	injected.Add(1)
@@ -87,6 +91,7 @@ func TestDescriptors_ZeroingDoesNotHideWriteBackErrors(t *testing.T) {
 	// stopped, in which case Append fails.
 	injected.Wait()
 	var acknowledged atomic.Bool
+	// Append a 100-byte record (group 1, index 1). Kick then starts the write and the sync.
 	pos, err := l.Append(rec(1, 1, 100))
 	if err == nil {
 		l.NotifyDurable(pos, func() { acknowledged.Store(true) })

@@ -12,7 +12,11 @@ import (
 
 // Running out of file descriptors does not mean that the disk has failed. The log must keep using
 // the space it has, reject appends once that is full, and accept them again when files can be
-// opened.
+// opened. It must not call OnFatal, which tells the process to exit.
+//
+// The test runs under every sync policy, on an in-memory disk on which opening or creating a
+// segment (log file) can be made to fail with EMFILE. smallOptions limits segments to 16 KiB, so
+// the 1000-byte records from rec(group, index, size) soon need a new one.
 func TestDescriptors_TooManyOpenFilesIsNotFatal(t *testing.T) {
 	for _, p := range policies {
 		t.Run(p.String(), func(t *testing.T) {

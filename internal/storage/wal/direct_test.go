@@ -10,6 +10,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
+// These tests cover direct I/O, which the log enables for a segment (log file) by calling
+// BypassCache. They run on an in-memory disk with the 16 KiB segments of smallOptions. rec(group,
+// index, size) builds a record, and retry repeats an Append that is rejected because the next
+// segment is not ready yet.
+
 // cacheCountingFS counts cached and direct writes to segments separately.
 type cacheCountingFS struct {
 	vfs.FS
@@ -73,7 +78,9 @@ func TestDirectIO_SyncTimeIncludesTheWrite(t *testing.T) {
 			return nil
 		})
 		l, _ := mustOpen(t, smallOptions(fs, Always))
-		time.Sleep(time.Second) // wait for zeroing to finish
+		// Wait on synctest's fake clock until the log has finished writing zeros to the unused part
+		// of the segment, so that those writes cannot delay the record.
+		time.Sleep(time.Second)
 		retry(t, func() error { _, err := l.Append(rec(1, 1, 10)); return err })
 		mustSync(t, l)
 		if took := l.SyncTime(); took != writeDelay {

@@ -17,6 +17,14 @@ import (
 // These tests check how the log behaves when the disk fails, fills up or stalls. They run on an
 // in-memory file system: vfs.Inject intercepts its operations to fail or block them, SetLimit caps
 // its size, and CrashClone returns what a power failure would leave behind.
+//
+// The log writes records in checksummed batches to files called segments, which a background
+// goroutine (prepare) allocates in advance. The sync policies Always, EverySec and Never correspond
+// to Redis's appendfsync settings.
+//
+// smallOptions limits segments to 16 KiB, and rec(group, index, size) builds a record. mustOpen and
+// tryOpen return the records that recovery replays. extents returns the file and byte range of each
+// batch, and patch overwrites bytes in a file.
 
 // A single EIO from fsync must stop the log permanently.
 func TestDisk_FailedFsyncIsFatalAndNothingIsAcknowledgedAfterIt(t *testing.T) {

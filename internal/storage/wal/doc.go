@@ -10,6 +10,9 @@
 //   - A batch is a run of records that is written and checksummed as a unit.
 //   - A segment is one log file. Space is allocated and reclaimed in whole segments.
 //   - A group's low watermark is the index up to which a snapshot covers the group's records.
+//   - The sync policy determines when the log calls fsync, like appendfsync in Redis: before every
+//     reply ([Always]), once per second ([EverySec]), or only on request and when a segment is full
+//     ([Never]).
 //
 // # Usage
 //

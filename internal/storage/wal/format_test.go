@@ -10,6 +10,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
+// These tests cover the encoding of a segment, which is one file of the log. A segment has a header
+// followed by batches. A batch is a run of records and a commit record, which holds the batch's
+// number, the number of the newest batch known to be durable, and two checksums. The checksums are
+// seeded with the file offset and the segment's identity, which consists of its number and a random
+// salt.
+
 func TestFormat_RecordsReadBackAsWritten(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		var buf []byte
@@ -98,6 +104,8 @@ func TestFormat_HeadersReadBackAsWritten(t *testing.T) {
 // This test pins the on-disk encoding. Any change that breaks it requires a new format version.
 func TestFormat_LayoutStaysTheSame(t *testing.T) {
 	id := newIdentity(1, 2)
+	// Encode one record as batch 7, directly after the header of segment 1 (salt 2), with batch 6
+	// as the newest durable batch.
 	b := appendCommit(appendRecord(nil, &Record{Group: 3, Type: 4, Term: 5, Index: 6, Payload: []byte("abc")}), id, headerBytes, 7, 6)
 	want := []byte{
 		3, 0, 0, 0, 3, 0, 0, 0, // length, group

@@ -8,11 +8,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// FuzzSegment runs recovery on a segment with a valid header and an arbitrary body. Recovery must
-// not panic, and corrupt length fields must not cause large allocations. If seal is set, the body
-// ends with a valid commit record, so that the fuzzer also reaches the code that runs after
-// checksum verification.
+// FuzzSegment runs recovery (walkLog) on a segment, one file of the log, with a valid header and an
+// arbitrary body. Recovery must not panic, and corrupt length fields must not cause large
+// allocations.
+//
+// A valid body is a series of batches, each consisting of records and a commit record with their
+// checksum. Random bytes almost never pass that checksum. If seal is set, the test therefore
+// appends a valid commit record, so that the fuzzer also reaches the code that runs after
+// verification.
 func FuzzSegment(f *testing.F) {
+	// Build a valid in-memory log of six batches with payloads of about 60 bytes. extents returns
+	// the file and byte range of each batch.
 	m := buildLog(f, simpleBatches(6, 60))
 	// Each batch of a valid log yields two seeds: the segment's body up to the end of that batch,
 	// and the batch's records without their commit record.
@@ -26,6 +32,8 @@ func FuzzSegment(f *testing.F) {
 		if len(body) > 1<<20 {
 			return
 		}
+		// Checksums are seeded with the segment's number, 1, and a salt, for which any value will
+		// do.
 		id := newIdentity(1, 99)
 		if seal {
 			// Round the body down to a multiple of the record alignment, and seal it as batch 1.

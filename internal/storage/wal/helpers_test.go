@@ -13,6 +13,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
+// This file contains helpers for building, inspecting and corrupting logs, usually on an in-memory
+// disk (vfs.Mem). A log consists of files called segments, which hold batches: runs of records that
+// are written and checksummed as a unit. Each record belongs to a group, typically a partition's
+// Raft group, and has an index within that group.
+
 const testDir = "/data/wal"
 
 // smallOptions returns options under which a few records fill a segment.

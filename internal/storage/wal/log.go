@@ -11,6 +11,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
+// This file opens and closes the log, and lets callers wait for durability. The log is a series of
+// files called segments, to which records are written in numbered, checksummed batches. The sync
+// policy determines when they are synced: as soon as possible (Always), once per second (EverySec),
+// or only on request and when a segment is full (Never).
+
 // A Log is an open write-ahead log. All of its methods are safe for concurrent use.
 //
 // A record passes through three stages. Append adds it to a batch in an in-memory queue, the batch

@@ -11,6 +11,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
+// These tests cover how the log manages space on a nearly full disk. A background goroutine
+// (prepare) allocates the log's files, called segments, in advance, and retries at intervals of
+// spaceRetry while the disk is full. synctest.Wait lets that goroutine finish its work.
+//
+// The disk is in memory, and disk.SetLimit(disk.Used()) makes it full. smallOptions limits segments
+// to 16 KiB, rec(group, index, size) builds a record, and Kick starts writing the appended records.
+
 // The reserve (Options.ReserveBytes) is log space set aside for records that must be written even
 // on a full disk, such as Raft votes. This test fills a log on a full disk. Append must be rejected
 // once only the reserve is left, AppendReserved must be able to use all of the reserve, and Append
@@ -23,6 +30,8 @@ func TestReserve_OnlyAppendReservedMayUseTheReserve(t *testing.T) {
 		o.ReserveBytes = reserve
 		l, _ := mustOpen(t, o)
 		synctest.Wait()
+		// FreeBytes returns the space left for Append, the space left in the reserve, and whether
+		// the disk is known to be too full for another segment.
 		if _, _, limited := l.FreeBytes(); limited {
 			t.Fatal("FreeBytes() reported limited on an empty disk")
 		}

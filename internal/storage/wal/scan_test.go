@@ -7,6 +7,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
+// This file tests reading old records back from an open log, as a leader does for a lagging
+// replica. Several Raft groups share the log. Locate(group, index) looks up a position at or
+// shortly before a record in a sparse index, and Scan reads forward from there.
+//
+// Truncate removes the oldest segments (log files) once each group's low watermark, the index
+// covered by its snapshot, has passed them. Retain(position, maxBytes) protects the log from that
+// position onward, up to a size limit. rec(group, index, size) builds a record.
+
 // find returns the record of group 1 with the given index, and the number of records that the scan
 // visited before it.
 func find(l *Log, index uint64) (found Record, skipped int, err error) {

@@ -33,8 +33,13 @@ func TestStats_HistogramPutsDurationsInTheirBuckets(t *testing.T) {
 	}
 }
 
-// One Append of two records stays in the queue until Sync, which writes the records as a single
-// batch (adding one commit record) and calls fsync once.
+// One Append of two records stays in the queue until Sync, because policy Never does not sync in
+// the background. Sync writes the records as a single batch, which ends in one commit record of
+// commitBytes, and calls fsync once. Positions count Append calls rather than records, so the
+// durable position goes from 0 to 1.
+//
+// rec(group, index, size) builds a record. smallOptions allocates log files of 16 KiB, all of which
+// counts toward DiskBytes, whereas LiveBytes counts only the file's header and the bytes written.
 func TestStats_CountAppendsWritesAndSyncs(t *testing.T) {
 	l, _ := mustOpen(t, smallOptions(vfs.NewMem(), Never))
 	mustAppend(t, l, rec(1, 1, 100), rec(1, 2, 4))

@@ -11,9 +11,10 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	// The namespace test runs this binary as a helper process, in which case this call never
-	// returns.
+	// The network namespace test re-executes this binary as an echo server or client, selected by
+	// an environment variable. In that case, this call never returns.
 	runHelperIfRequested()
+	// Main runs the tests and then deletes the server binaries that were built for them.
 	os.Exit(Main(m))
 }
 
@@ -22,6 +23,8 @@ func TestMain(m *testing.M) {
 // if the recorded operations are inconsistent. The one-minute duration is only an upper limit.
 func TestTorment_FindsNoViolationInAHealthyNode(t *testing.T) {
 	t.Parallel()
+	// The zero Options start one standalone server process. Each fault below lasts about 50 ms,
+	// after which the server is restarted or resumed.
 	c := Start(t, Options{})
 	n := Nemesis{Seed: 1, Count: 2, Faults: []Fault{Kill(AnyNode, 50*time.Millisecond), Pause(AnyNode, 50*time.Millisecond)}}
 	c.Torment(t, history.Workload{Seed: 1, Pause: time.Millisecond}, time.Minute, n)

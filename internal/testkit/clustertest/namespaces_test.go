@@ -53,6 +53,9 @@ func runHelperIfRequested() {
 func TestNamespaces_DropPacketsInOneDirection(t *testing.T) {
 	t.Parallel()
 	requireFeature(t, "network namespaces", canUseNamespaces())
+	// ns manages a Linux bridge in the test's own namespace. ns.prepare attaches a new namespace
+	// for a numbered node, ns.host returns that node's IP address, and ns.enter returns the command
+	// prefix that runs a program inside it.
 	ns, err := newNamespaces()
 	if err != nil {
 		t.Fatal(err)

@@ -13,6 +13,10 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 )
 
+// This file connects the Go client library to a test cluster of real server processes. It also
+// provides a dial function that breaks connections at random, with which tests check how clients
+// handle lost replies.
+
 // Client returns a client for the cluster. It is closed when the test finishes.
 func (c *Cluster) Client(t testing.TB) *client.Client {
 	t.Helper()
@@ -40,7 +44,9 @@ func (c *Cluster) Addrs() (addresses []string) {
 	return addresses
 }
 
-// ClientOptions returns the options for a client of the cluster.
+// ClientOptions returns the options for a client of the cluster. Unless Options.Sessions is set, it
+// turns off client sessions, the mechanism that lets a server recognize a retried write. A write
+// whose reply is lost then has an unknown outcome.
 func (c *Cluster) ClientOptions() client.Options {
 	// Use a short dial timeout, because tests often try to connect to dead nodes.
 	return client.Options{Addresses: c.Addrs(), DialTimeout: 2 * time.Second, NoSessions: !c.options.Sessions}

@@ -37,7 +37,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// Standalone opens a standalone node with four partitions and returns its dataset.
+// Standalone opens a standalone node with four partitions and returns its dataset, the object
+// through which the engine's subpackages access the node's keys and submit writes.
 func Standalone(t testing.TB) *dataset.Dataset { return open(t, "") }
 
 // Replicated opens a single-node cluster and returns its dataset. The node is the only voter in the
@@ -99,8 +100,8 @@ func Write(t testing.TB, data *dataset.Dataset, line string) {
 	}
 }
 
-// Lookup reads a key's string value and version directly from the table. The version is 0 if the
-// key does not exist.
+// Lookup reads a key's string value and version directly from the partition's in-memory table,
+// holding the lock stripe that guards the key. The version is 0 if the key does not exist.
 func Lookup(data *dataset.Dataset, key string) (value string, version uint64) {
 	var e store.Entry
 	loc := data.Locate(data.Slots.Load(), []byte(key))
@@ -149,7 +150,8 @@ func (c *Client) Request(lines ...string) *request.Request {
 	return r
 }
 
-// Route computes the route for a request in the same way as the engine.
+// Route computes a request's route in the same way as the engine. The route holds the table that
+// maps hash slots to partitions and, in a cluster, the partition that owns the request's keys.
 func (c *Client) Route(r *request.Request) *dataset.Route {
 	route := &dataset.Route{Slots: c.data.Slots.Load(), Slot: request.NoSlot}
 	if c.data.Clustered && len(r.Commands) > 0 {
@@ -161,8 +163,9 @@ func (c *Client) Route(r *request.Request) *dataset.Route {
 // NewReply returns an empty RESP2 reply.
 func NewReply() *request.Reply { return &request.Reply{W: &resp.Writer{Proto: 2}} }
 
-// Next waits for the next deferred reply, runs any remaining steps as a connection's goroutine
-// would, and returns the completed reply.
+// Next waits for the next deferred reply and returns it once it is complete. A delivered reply may
+// carry a Step, which is follow-up work that the connection's goroutine would normally run. Next
+// runs it, and waits for another delivery if the step does not complete the reply.
 func (c *Client) Next() *request.Reply {
 	for {
 		select {

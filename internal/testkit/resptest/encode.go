@@ -7,7 +7,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// Command encodes a command as an array, as client libraries do.
+// This file encodes commands and replies in RESP, the Redis protocol, so that tests can build raw
+// input and expected output.
+
+// Command encodes a command as an array of bulk strings, as client libraries do. If the first
+// argument is a string, it is split into words as redis-cli would split it. A []string contributes
+// each of its elements, and any other argument becomes exactly one word. For example, Command("SET
+// k", "a b") encodes the three words "SET", "k" and "a b".
 func Command(command ...any) string {
 	var words []string
 	for i, arg := range command {
@@ -38,7 +44,8 @@ func Commands(lines ...string) string {
 	return all.String()
 }
 
-// Inline encodes each line as an inline command.
+// Inline encodes each line as an inline command, the plain-text form of a request that ends in
+// CRLF.
 func Inline(lines ...string) string { return strings.Join(lines, "\r\n") + "\r\n" }
 
 // Bulk encodes a bulk string.
@@ -63,6 +70,7 @@ func encode(command []any) string {
 	return Command(command...)
 }
 
+// splitLine splits line at spaces, honoring quotes. It panics if the quotes are unbalanced.
 func splitLine(line string) (words []string) {
 	split, ok := resp.SplitWords([]byte(line))
 	if !ok {

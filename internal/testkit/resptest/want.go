@@ -11,6 +11,16 @@ import (
 	"testing"
 )
 
+// This file contains the assertions on replies. An expected reply is written as a Go value: 3 for
+// an integer, "text" for a bulk string, "+OK" for a simple string, "-ERR..." for an error with that
+// prefix, nil for a null, and []any for an array. For example:
+//
+//	c.Want("+OK", "SET k v")
+//	c.Want([]any{"v", nil}, "MGET k absent")
+//
+// Some methods instead compare the "words" of a reply, which are its strings and numbers joined by
+// spaces. The words of the MGET reply above are "v nil".
+
 // Check fails the test immediately unless the concatenated replies match want (see [Match]).
 func Check(t testing.TB, replies string, want ...any) {
 	t.Helper()

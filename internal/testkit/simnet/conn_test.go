@@ -14,8 +14,8 @@ const (
 	clientIP = "10.0.0.2"
 )
 
-// connect dials from the client machine to the server machine and returns both ends of the
-// connection.
+// connect starts a simulated process on each of the two machines, dials from the client to the
+// server, and returns both ends of the connection.
 func connect(t testing.TB, n *Network) (server, caller net.Conn) {
 	t.Helper()
 	l, err := n.Start(serverIP).Listen(serverIP+":0", net.KeepAliveConfig{})
@@ -33,8 +33,12 @@ func connect(t testing.TB, n *Network) (server, caller net.Conn) {
 	return server, caller
 }
 
+// Simulated connections must be interchangeable with real ones. nettest.TestConn checks the
+// net.Conn contract, including deadlines, Close and concurrent use, on a new pair of connections
+// for each of its subtests.
 func TestConnections_SatisfyTheNetConnContract(t *testing.T) {
 	nettest.TestConn(t, func() (server, caller net.Conn, stop func(), err error) {
+		// Create a simulated network with the random seed 1.
 		n := New(1)
 		server, caller = connect(t, n)
 		return server, caller, func() { server.Close(); caller.Close(); n.Close() }, nil

@@ -2,7 +2,10 @@ package testports
 
 import "testing"
 
-// Ports that Take has returned must stay reserved even while nothing listens on them.
+// Ports that Take has returned must stay reserved even while nothing listens on them, so that a
+// test can stop a server and restart it on the same ports. Take reserves them in blocks of
+// blockSize (10) by binding a UDP socket to each block's first port. claim(block, 1) tries to
+// reserve one block in the same way, as a competing test process would, and must fail.
 func TestTake_KeepsPortsWithoutAListenerUntilTheTestEnds(t *testing.T) {
 	var first int
 	t.Run("owner", func(t *testing.T) {

@@ -12,8 +12,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 )
 
-// CheckUndo flushes the cluster, restores the state just before the flush, and checks that state
-// against the history. It then calls CheckPoints.
+// This file tests point-in-time restore against a finished workload. A Traffic holds the history of
+// the transactions that ran between w.Began and w.Ended. An undo.Past gives access to the cluster's
+// earlier states, and checker.Restored rebuilds the state at a chosen point. That state is correct
+// if it results from a prefix of the history that ends close enough to the chosen time.
+
+// CheckUndo checks that an accidental FLUSHALL can be undone. It flushes the cluster and rebuilds
+// the state just before the flush, which must contain every write that the workload had
+// acknowledged. It then calls CheckPoints to check the given number of earlier points in time.
 func (w *Traffic) CheckUndo(db *client.Client, points int) {
 	t := w.t
 	ctx := w.t.Context()
@@ -61,8 +67,9 @@ func (w *Traffic) CheckPoints(past *undo.Past, points int) {
 		if err != nil {
 			w.t.Fatalf("traffic: check the state restored at %v: %v", at.Sub(w.Began), err)
 		}
-		// For the log message below, record how lenient the check was and whether this state is
-		// new.
+		// Collect statistics for the log message below. A write is applied slightly after it is
+		// acknowledged, so the check requires only the writes acknowledged before AppliedBy(at).
+		// The margin is the length of the remaining window, in which writes may be missing.
 		margins = append(margins, max(at.Sub(w.AppliedBy(at)), 0).Round(time.Millisecond))
 		if !slices.ContainsFunc(states, func(s checker.State) bool { return maps.EqualFunc(s, state, slices.Equal) }) {
 			states = append(states, state)

@@ -36,8 +36,12 @@ const (
 )
 
 // Traffic is a background workload in which several concurrent callers run transactions against a
-// cluster and record their history. Once it has stopped, a test can check a restored state against
-// that history. Its methods must be called from the test's goroutine.
+// cluster and record their history. The transactions transfer amounts between bank accounts and
+// append unique numbers to lists, so the contents of a list reveal which writes took effect and in
+// what order.
+//
+// Once the workload has stopped, a test can check a restored state against the history. The methods
+// must be called from the test's goroutine.
 type Traffic struct {
 	Began, Ended time.Time // Ended is set by Halt
 
@@ -150,8 +154,9 @@ func (w *Traffic) CheckAt(s checker.State, target time.Time) error {
 }
 
 // AppliedBy returns the cutoff for a restore to target: the restored state must contain every write
-// acknowledged before the returned time. In the absence of faults, the cutoff is about 100 ms
-// before target.
+// acknowledged before the returned time. The cutoff precedes target because a transaction is
+// acknowledged before its partitions apply it. That delay is about 100 ms without faults, but can
+// be seconds during an election, so it is measured rather than fixed.
 func (w *Traffic) AppliedBy(target time.Time) time.Time {
 	return w.Began.Add(w.applyLag.By(target.Sub(w.Began) - ClockError))
 }

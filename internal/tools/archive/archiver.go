@@ -17,8 +17,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
-// Node is the Archiver's view of the node whose change log it uploads. The methods are documented
-// in package node.
+// Node is the Archiver's view of the node whose change log it uploads. The change log is the
+// sequence of committed writes to each partition. The methods are documented in package node.
 type Node interface {
 	Now() int64
 	Ago(age time.Duration) int64
@@ -98,12 +98,15 @@ type Archiver struct {
 	location string // guarded by mu; where the jobs upload to
 	// jobs is keyed by partition number or by one of the job IDs below. It is nil until Start, and
 	// is guarded by mu.
-	jobs     map[int]job
+	jobs map[int]job
+	// heads holds the last archived log position of each partition.
 	heads    map[int]head // guarded by mu; sent in the next report
 	warnedAt int64        // guarded by mu; in Unix ms
 }
 
 // IDs of the node-wide jobs. They are negative so that they cannot collide with partition numbers.
+// jobOpen opens the location, jobNode uploads the report and the other objects that belong to no
+// partition, jobSurvey compares the reports of all nodes, and jobTrim deletes expired objects.
 const (
 	jobOpen = -1 - iota
 	jobNode
@@ -111,12 +114,15 @@ const (
 	jobTrim
 )
 
-// job holds the status of one background goroutine.
+// job holds the status of one background goroutine. The archive's lag is the age of the oldest
+// since value among the jobs.
 type job struct {
 	// since is the time, in Unix milliseconds, before which the job has uploaded everything. It is
 	// zero if the job does not contribute to the archive's lag.
-	since    int64
-	complete bool  // see wire.ArchiveStatus.Complete
+	since int64
+	// complete reports whether the job has uploaded everything that a restore of the latest state
+	// needs from it.
+	complete bool
 	err      error // result of the most recent pass
 	// problem, if not empty, explains why the archive is unusable regardless of its lag.
 	problem string

@@ -14,6 +14,11 @@ import (
 //
 // A base snapshot consists of two objects: the data file, which is uploaded first, and a
 // descriptor, which makes it visible to readers.
+//
+// The decisions depend on two log indexes that the partition's uploader maintains: the archive
+// contains every record in the range (u.from, u.cursor]. For example, if that range is (500, 900],
+// a base snapshot at index 600 can restore any state from 600 to 900. A snapshot at 400 cannot,
+// because records 401 to 500 may be missing.
 
 const (
 	// maxBaseAge is the age at which a base snapshot is replaced if the partition has newer
@@ -35,6 +40,8 @@ const (
 // baseUploads tracks a partition's base snapshots. Each snapshot is uploaded on its own goroutine
 // so that it does not hold up the records.
 type baseUploads struct {
+	// newest identifies the latest published base snapshot. Its time, newest.at, is zero if there
+	// is none.
 	newest  baseName
 	weight  int64           // weight of later records at the last check
 	result  chan baseResult // nil if no upload is running
@@ -57,8 +64,9 @@ func (u *uploader) needsBase() bool {
 }
 
 // isChildWithoutBase reports whether the partition was created by a split and does not have a base
-// snapshot yet. Until it does, the base snapshots that its parent took after the split are
-// unusable, and they may be the only ones that the parent has.
+// snapshot yet. (Such partitions are numbered from marker.Partitions, the initial partition count.)
+// Until it has one, the base snapshots that its parent took after the split are unusable, because
+// they no longer contain the child's keys, and they may be the only ones that the parent has.
 func (u *uploader) isChildWithoutBase() bool {
 	return u.bases.newest.at == 0 && u.partition >= u.marker.Partitions
 }

@@ -69,6 +69,8 @@ func (o racingFolder) Put(name string, write func(io.Writer) error) error {
 	return o.Folder.Put(name, write)
 }
 
+// A cluster claims a folder as its archive by writing a marker object with its ID, and then listing
+// the folder to look for competing markers. If two clusters race, only one marker may remain.
 func TestClaim_ConcurrentClaimsLeaveOneOwner(t *testing.T) {
 	dir := backup.Local(vfs.NewMem(), "/archive")
 	markerOf := func(digit string) marker {
@@ -107,7 +109,9 @@ func TestReader_DeduplicatesOverlappingUploads(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Read partition 0 from the beginning, and record the index of each record as one digit.
+	// Read partition 0 from the beginning (the position with a single zero cursor), and record the
+	// index of each record as one digit. Drain passes each record to the callback as a transaction
+	// with one part.
 	var got []byte
 	err = changelog.Drain(t.Context(), r, changelog.NewMerger(changelog.Position{{}}), func(t *changelog.Transaction) error {
 		got = append(got, '0'+byte(t.Parts[0].Index))
@@ -118,7 +122,11 @@ func TestReader_DeduplicatesOverlappingUploads(t *testing.T) {
 	}
 }
 
-// A partition has old base snapshots at indexes 5 and 9. The one at 5 must be kept until a restore
+// A restore starts from a base snapshot, and retention keeps each partition's newest usable one
+// among those that are older than the retention period (trimState.old). dropUnusable removes
+// unusable snapshots from the end of that list.
+//
+// Partition 0 has old base snapshots at indexes 5 and 9. The one at 5 must be kept until a restore
 // can start from the one at 9, which depends on the state of other partitions.
 func TestRetention_KeepsABaseUntilTheNextOneIsUsable(t *testing.T) {
 	// base returns a base snapshot at index. children lists the partitions that were split off from

@@ -10,6 +10,10 @@ import (
 	"github.com/klauspost/compress/s2"
 )
 
+// This file uploads change log records that are too large to buffer, by streaming them from disk to
+// the archive. Archive objects are compressed with S2, an extension of Snappy. An S2 block is the
+// uncompressed length as a uvarint, followed by the compressed data.
+
 // putLarge uploads an object whose last record is too large to hold in memory, and sets o.bytes.
 // The content consists of prefix, which is already encoded in memory, followed by unread, which is
 // the part of the record that is still on disk. It is stored in the same format as by store.put: an

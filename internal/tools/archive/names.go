@@ -7,9 +7,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
-// This file formats and parses object names, whose layout is shown in the package comment. The
-// names carry enough metadata that a listing alone shows which records and snapshots the archive
-// holds. A parser accepts a name only if formatting the result reproduces it exactly.
+// This file formats and parses the names of the objects in an archive. Each partition has a
+// directory that holds base snapshots, from which a restore starts, and the change log records that
+// are replayed on top of them:
+//
+//	p00003/INDEX-ORIGIN.snap                               a snapshot's data
+//	p00003/INDEX-ORIGIN-TIME-BYTES.base                    its descriptor
+//	p00003/START/AFTER-LAST-COMPLETE-BYTES-ORIGIN.records  a range of records
+//
+// The names carry enough metadata that a listing alone shows which records and snapshots the
+// archive holds. Indexes are zero-padded so that names sort in log order. A parser accepts a name
+// only if formatting the result reproduces it exactly, which is why the errors from Sscanf are
+// ignored.
 
 const (
 	functionsDir = "functions"
@@ -50,6 +59,10 @@ func parseChapter(name string) (c chapter, ok bool) {
 
 // origin is the part of a record or snapshot object's name that identifies where the data came
 // from. It ensures that two processes never write the same object.
+//
+// A timeline is the ID of one branch of a log's history. It distinguishes different writes that
+// have the same index, as happens after a rollback. Each server process chooses a timeline at
+// startup, which also serves as the ID of that process.
 type origin struct {
 	timeline changelog.Timeline // timeline of the object's last index
 	process  changelog.Timeline // the process that uploaded the object
@@ -66,7 +79,7 @@ type object struct {
 	complete int64
 	bytes    int64
 	origin
-	events bool // contains a flush or a swap
+	events bool // contains a flush or a database swap
 }
 
 func (o object) String() string {
@@ -113,7 +126,7 @@ func parseSnapshotName(name string) (s snapshotName, ok bool) {
 // no base snapshot.
 type baseName struct {
 	file  snapshotName
-	at    int64 // Base.At
+	at    int64 // earliest time it can restore, in Unix ms
 	bytes int64 // size of the snapshot file
 }
 
@@ -131,8 +144,10 @@ type Base changelog.ArchivedSnapshot
 
 func (b *Base) name() baseName { return baseName{snapshotOf(b.BaseSnapshot), b.At, b.Bytes} }
 
-// Reaches reports whether the cursor c is at or past need. Needs come from Base.Needs, which lists
-// how far other partitions must be restored for the transactions in a base snapshot to be complete.
+// Reaches reports whether the log position c is at or past need, both in its index and in the last
+// cross-partition write that it has passed. Partitions are snapshotted independently, so a base
+// snapshot may contain only one part of such a write. Base.Needs lists the positions that the other
+// partitions must reach for the write to be complete.
 func Reaches(c, need changelog.Cursor) bool {
 	return c.Index >= need.Index && c.Passed.Compare(need.Passed) >= 0
 }

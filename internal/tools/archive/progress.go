@@ -19,7 +19,8 @@ import (
 // A head records how much of one partition's log has been archived.
 type head struct {
 	Index uint64
-	// Lineage maps each index of the log to its timeline.
+	// Lineage maps each index of the log to its timeline. It is a list of branches, each of which
+	// holds a timeline and the index (From) at which the log switched to it.
 	Lineage changelog.TimelineHistory
 	// Complete is a time in Unix milliseconds. Every write that was acknowledged before that time
 	// has an index of at most Index.
@@ -35,6 +36,10 @@ func (h head) has(index uint64, timeline changelog.Timeline) bool {
 
 // forkFrom returns the last index that the two logs have in common, and reports whether they
 // diverge after it. They do not diverge if one log simply extends the other.
+//
+// For example, suppose that both logs start on timeline A and reach index 20, but only one of them
+// switches to timeline B at index 11. They then hold different writes from 11 on, and forkFrom
+// returns 10, true. If the log that stayed on A had ended at index 10, there would be no fork.
 func (h head) forkFrom(other head) (index uint64, forked bool) {
 	index = min(h.Index, other.Index)
 	// Two histories can start to differ only where one of them begins a new branch, so check each
@@ -58,9 +63,10 @@ type report struct {
 	Heads         map[int]head // for the partitions that it leads or has led
 	Functions     string       // path of the last function libraries uploaded
 	VersionOffset wire.VersionOffset
-	// Rivals lists the processes that archived writes unknown to this process while it was running.
-	// Without this list, the writes of a cloned cluster would look like a continuation of the
-	// original's log if the original is idle.
+	// Rivals lists the processes that archived writes unknown to this process while it was running,
+	// each identified by the timeline that it chose at startup. Suppose that a copy of the cluster
+	// is started and receives writes while the original is idle. The copy's logs extend the
+	// original's, so without this list they would look like a continuation rather than a fork.
 	Rivals []changelog.Timeline
 	// Abandoned is set by Choose on the reports of rejected timelines. A process that is still
 	// running clears it with its next upload.

@@ -14,6 +14,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
+// This file reads an archive for a restore. For each partition, the archive holds base snapshots,
+// from which a restore starts, and objects with the change log records in an index range (after,
+// last]. Each server process also uploads a progress report, which holds a head for each partition:
+// the last archived index, and the timeline (branch of history) to which each index belongs.
+//
+// A root partition is one that the cluster was created with, as opposed to a child that was split
+// off later. The roots are numbered from 0 to Roots-1.
+
 // readAheadBytes limits the read-ahead for each partition, in compressed bytes.
 const readAheadBytes = 256 << 10
 
@@ -38,7 +46,8 @@ type track struct {
 	objects []object // sorted by range; no range contains another
 	bases   []Base   // sorted by index
 	end     uint64
-	// complete is the equivalent of head.Complete for the records up to end.
+	// complete is a time, in Unix milliseconds, before which every acknowledged write has an index
+	// of at most end.
 	complete int64
 	// lost is set if the partition should have been archived by now, but has neither records nor a
 	// base snapshot.
@@ -142,7 +151,9 @@ func (r *Reader) readTrack(ctx context.Context, partition int) (*track, error) {
 		case problems[i] != nil:
 			r.problems = append(r.problems, problems[i])
 		case bases[i].Raft && !h.Single && r.timeline.endsOnSingleNode():
-			// This snapshot may contain part of a transaction whose other parts were lost.
+			// This snapshot was taken in a cluster, but the archive of some other partition ends
+			// earlier, when the node was still standalone. The snapshot may therefore contain part
+			// of a transaction whose other parts were lost.
 		default:
 			t.bases = append(t.bases, bases[i])
 		}
@@ -227,7 +238,7 @@ func (r *Reader) isMissing(partition int) bool {
 }
 
 // readRequests loads the flush requests that the nodes uploaded into r.Requests, without
-// duplicates.
+// duplicates. They record which user issued each flush.
 func (r *Reader) readRequests() error {
 	names, err := r.folder(requestsDir).List()
 	if err != nil {
@@ -265,8 +276,9 @@ func (r *Reader) find(partition int, after uint64) ([]object, error) {
 	return rest, nil
 }
 
-// Read implements changelog.Source. If an object is corrupt or has been deleted, the error matches
-// backup.ErrCorrupt.
+// Read returns the next page of the partition's records, starting with index after+1. The page is
+// empty at the end of the archive. If an object is corrupt or has been deleted, the error matches
+// backup.ErrCorrupt. Read implements changelog.Source.
 func (r *Reader) Read(ctx context.Context, partition int, after uint64) (changelog.Page, error) {
 	rest, err := r.find(partition, after)
 	if len(rest) == 0 {

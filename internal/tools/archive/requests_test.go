@@ -19,11 +19,14 @@ import (
 )
 
 // idleNode is a fake Node that leads a single partition whose log has stopped growing at index end.
+// bases counts the snapshots that the archiver has requested from it. Its process and node IDs are
+// arbitrary.
 type idleNode struct {
 	end   uint64
 	bases atomic.Int64
 }
 
+// firstHistory describes a log that has never branched, so every index is on the initial timeline.
 var firstHistory = changelog.TimelineHistory{{Timeline: changelog.FirstTimeline}}
 
 func (*idleNode) Now() int64                        { return time.Now().UnixMilli() }
@@ -101,9 +104,12 @@ func (f countingFile) ReadAt(p []byte, offset int64) (int, error) {
 	return f.File.ReadAt(p, offset)
 }
 
-// The cost of the periodic check for lost objects must not grow with the age of the archive. The
-// test builds an archive with 1,000 chapters (directories of record objects), which corresponds to
-// ten days at one write per second, and varies the number of chapters after the newest base
+// Once per checkEvery, the archiver verifies that the newest base snapshot (the starting point of a
+// restore) and all later records still exist. The number of storage requests for this check must
+// not grow with the age of the archive.
+//
+// The test builds an archive with 1,000 chapters (directories of record objects), which corresponds
+// to ten days at one write per second, and varies the number of chapters after the newest base
 // snapshot.
 func TestCheck_NeedsFewRequestsInAnOldArchive(t *testing.T) {
 	const chapters = 1000
@@ -111,9 +117,10 @@ func TestCheck_NeedsFewRequestsInAnOldArchive(t *testing.T) {
 	// number of requests per check, and newBases is the number of base snapshots that must be
 	// uploaded.
 	for _, c := range []struct{ afterBase, requests, newBases int64 }{
-		// Each check interval has a fixed cost of ten requests: five for reports, one for the
-		// marker, one for the functions, and three for the survey. Checking the base snapshot adds
-		// two, and each chapter after it adds one listing.
+		// Each five-second check interval has a fixed cost of ten requests: five uploads of the
+		// progress report, one check each for the ownership marker and the function libraries, and
+		// three to list and read the reports. Checking the base snapshot's two objects adds two,
+		// and each chapter after it adds one listing.
 		{afterBase: 1, requests: 10 + 2 + 1},
 		{afterBase: maxChapters - 1, requests: 10 + 2 + maxChapters - 1},
 		// Reaching maxChapters triggers a new base snapshot, which brings the cost back down to one

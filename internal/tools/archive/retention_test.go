@@ -14,7 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
-// clockedNode is an idleNode that uses the real node clock and retains objects for one hour.
+// clockedNode is a fake node with one idle partition (see idleNode) that retains archived objects
+// for one hour. It uses the production clock, which combines a wall clock and elapsed time, so that
+// the test can shift the wall clock alone.
 type clockedNode struct {
 	*idleNode
 	clock *monoclock.Clock
@@ -42,7 +44,10 @@ func TestRetention_IgnoresWallClockJumps(t *testing.T) {
 		if err := a.Claim(t.Context(), "/archive"); err != nil {
 			t.Fatal(err)
 		}
-		// Create two base snapshots. The first should be deleted when the second is one hour old.
+		// Create two base snapshots (the starting points for a restore) at log indexes 1 and 2, as
+		// if an earlier process with ID 2 had uploaded them. Each consists of a JSON descriptor,
+		// whose path is saved in paths, and an empty data file. Once the second is an hour old, it
+		// can restore the whole retention period, so the first should be deleted.
 		var paths []string
 		for index := range uint64(2) {
 			base := Base{At: node.Now()}

@@ -19,15 +19,17 @@ type surveyor struct {
 	// healthyAt is the time of the last survey that found no problem, or of the first survey if
 	// none has succeeded yet.
 	healthyAt time.Time
-	// sums holds, for each partition, the sum of head.Complete over all reports in that survey. It
-	// is nil until a survey succeeds.
+	// sums holds one number for each partition, as of that survey. Every report states the time up
+	// to which it has archived the partition (head.Complete), and the number is the sum of those
+	// times, so it changes whenever any node makes progress. sums is nil until a survey succeeds.
 	sums  map[int]int64
 	times map[changelog.Timeline]int64 // report times seen in that survey
 }
 
-// ownTimeline reads all reports. It returns the group of processes that this process belongs to
-// (see timelines.go), and the full timeline that ends with that group. Both are empty until the
-// process has uploaded its first report.
+// ownTimeline reads all reports and sorts them into groups of processes that ran together as one
+// cluster. own is this process's group. all is that group plus the earlier groups whose logs it
+// continues, and all.others lists the remaining groups, so it is non-nil only if there is a fork.
+// Both are empty until the process has uploaded its first report.
 func (s *session) ownTimeline() (own, all *timeline, reports []*report, err error) {
 	reports, _, err = s.readReports(s.ctx)
 	groups := currentGroups(reports)
@@ -90,10 +92,12 @@ func (s *surveyor) runOnce() (done bool, err error) {
 	return false, s.removeOutdated(reports)
 }
 
-// reportFork publishes a fork in the archive status, and lists the other timelines as rivals in
-// this node's next report.
+// reportFork publishes a fork in the archive status. It also names the other timelines as rivals in
+// this node's next report, so that readers do not mistake them for a continuation of this cluster's
+// history.
 func (s *surveyor) reportFork(own *timeline) error {
 	// An isolated node is missing writes from its own cluster, which it could mistake for a fork.
+	// Continue only if its replica of partition 0 is confirmed to be up to date.
 	if _, confirmed, err := s.changeLogEnd(0); !confirmed {
 		return err
 	}

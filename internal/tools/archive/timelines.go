@@ -17,13 +17,21 @@ import (
 // two different histories are uploaded to one archive, for example because someone started a copy
 // of the data directories.
 //
-// Each server process uploads a report that holds a head for each of its partitions: the last
-// archived index and the log's timeline history. Those histories are per partition, but a restore
-// needs a single timeline for the whole cluster. The reports are therefore first sorted into
-// groups. A group consists of the processes that ran together, from one full startup of the cluster
-// until the next time that all nodes were down. A later group continues an earlier one if its logs
-// include everything that the earlier group archived. If no group continues all of the others, the
-// archive has a fork.
+// Each server process chooses a timeline ID at startup, and the log entries that it appends belong
+// to that timeline. Two logs that have the same timeline at some index are identical up to that
+// index. Each process also uploads a report that holds a head for each of its partitions: the last
+// archived index, and the timeline of each index (the Lineage).
+//
+// Those histories are per partition, but a restore needs a single timeline for the whole cluster.
+// The reports are therefore first sorted into groups. A group consists of the processes that ran
+// together, from one full startup of the cluster until the next time that all nodes were down. A
+// later group continues an earlier one if its logs include everything that the earlier group
+// archived. If no group continues all of the others, the archive has a fork.
+//
+// For example, group A archives a partition up to index 100 and shuts down. Group B restarts from
+// the same data and writes 101 to 150, so B continues A. Group C then starts from a copy of A's
+// data and writes its own 101 to 120. C also continues A, but neither B nor C continues the other,
+// so the user must choose between them.
 
 // ErrFork is returned if an archive contains several timelines and none has been chosen.
 var ErrFork = errors.New("has forked")
@@ -40,8 +48,9 @@ type timeline struct {
 }
 
 // groupReports partitions reports into groups, newest first. A report joins a group if it shares a
-// boot number with one of the members (see changelog.Process) and its logs do not diverge from the
-// group's.
+// boot number with one of the members and its logs do not diverge from the group's. Each process
+// picks a random boot number and also reports the numbers of the peers that it has heard from, so a
+// shared number shows that two processes ran in the same cluster.
 func groupReports(reports []*report) (groups []*timeline) {
 	reports = slices.SortedFunc(slices.Values(reports), func(a, b *report) int { return cmp.Compare(b.Time, a.Time) })
 	for len(reports) > 0 {

@@ -13,6 +13,10 @@ import (
 // restore starts from a base snapshot and replays the records after it, so each partition keeps its
 // newest usable base snapshot from before the horizon. Everything that precedes that snapshot is
 // deleted.
+//
+// For example, with base snapshots from Monday, Wednesday and Friday and a horizon of Thursday,
+// Wednesday's snapshot is needed to restore Thursday's state. Only Monday's snapshot and the
+// records up to Wednesday's are deleted.
 
 // trimState holds the objects of one partition while trim decides which of them have expired.
 type trimState struct {
@@ -21,9 +25,12 @@ type trimState struct {
 	newest changelog.Cursor // position of the newest base of any age
 }
 
-// trim deletes the objects that are not needed to restore timeline t to any time from horizon on.
-// The horizon is in Unix milliseconds. It is safe for several nodes to run trim concurrently, and
-// for trim to be interrupted at any point.
+// trim deletes the objects that are not needed to restore t, the cluster's own branch of history,
+// to any time from horizon on. The horizon is in Unix milliseconds. trim also deletes the expired
+// progress reports of branches that were abandoned after a fork.
+//
+// It is safe for several nodes to run trim concurrently, and for trim to be interrupted at any
+// point.
 func (s store) trim(ctx context.Context, t *timeline, reports []*report, horizon int64) error {
 	for _, r := range reports {
 		if r.Abandoned && r.Time < horizon {
@@ -90,10 +97,14 @@ func (s store) loadTrimState(partition int, own head, horizon int64, a *trimStat
 }
 
 // dropUnusable shortens each partition's list of old base snapshots until the last one is certain
-// to be a valid starting point for a restore. A snapshot is not valid if one of its child
-// partitions has no old base snapshot, or if the archive might be missing the other parts of a
-// transaction that it includes. Removing one snapshot can invalidate its parent's, so the loop runs
-// until nothing changes.
+// to be a valid starting point for a restore. A snapshot is not valid in two cases:
+//
+//   - A partition that was split off before the snapshot (see Base.Children) has no old base
+//     snapshot. The child's keys can then only be rebuilt from an earlier snapshot of its parent.
+//   - The snapshot includes part of a cross-partition transaction, and the archive might be missing
+//     the other parts. Base.Needs lists the positions that the other partitions must have reached.
+//
+// Removing one snapshot can invalidate its parent's, so the loop runs until nothing changes.
 func dropUnusable(all []trimState) {
 	missingBase := func(child int) bool { return child >= len(all) || len(all[child].old) == 0 }
 	unmet := func(need changelog.Cursor) bool {
@@ -147,8 +158,8 @@ func (s store) trimBefore(ctx context.Context, keep *Base, stored listing) error
 		if err := forEach(ctx, len(objects), func(i int) error { return s.remove(objects[i].path(partition)) }); err != nil {
 			return err
 		}
-		// Remove a chapter that is now empty, unless it is the last one, which may still be
-		// receiving uploads.
+		// Remove a chapter (a directory of record objects) that is now empty, unless it is the last
+		// one, which may still be receiving uploads.
 		if len(objects) == listed && i < len(stored.chapters)-1 {
 			// This may fail if an interrupted upload left a temporary file behind.
 			_ = s.chapter(partition, c).Delete()

@@ -28,10 +28,15 @@ const (
 
 // An uploader archives the change log of one partition. It is used by a single goroutine.
 //
-// About once a second, runOnce uploads the new records as objects, which are grouped into
-// directories called chapters. The uploader also maintains the partition's newest restore point,
-// which consists of a base snapshot and all later records. It periodically checks that these
-// objects still exist, and uploads a new base snapshot if records have been lost.
+// About once a second, runOnce uploads the new records as objects, each of which covers an index
+// range (after, last]. The objects are grouped into directories called chapters. The uploader also
+// maintains the partition's newest restore point, which consists of a base snapshot and all later
+// records. It periodically checks that these objects still exist, and uploads a new base snapshot
+// if records have been lost.
+//
+// After a rollback, or if the cluster was cloned, the archive can hold different records for the
+// same index. Each object's name therefore includes its timeline, the ID of a branch of the log's
+// history, and the uploader ignores objects that are not on its own node's timeline.
 type uploader struct {
 	*session
 	partition int
@@ -42,7 +47,9 @@ type uploader struct {
 	// the partition has no records before that range.
 	from, cursor      uint64
 	startsAtBeginning bool
-	complete          int64 // the head.Complete value for cursor
+	// complete is a time, in Unix milliseconds, before which every acknowledged write has an index
+	// of at most cursor.
+	complete int64
 	// chapters lists the chapters of the newest restore point. New objects are added to the last
 	// one.
 	chapters  []chapter
@@ -60,7 +67,8 @@ func (u *uploader) runOnce() (done bool, err error) {
 	leads := u.leads(u.partition)
 	single := !u.node.Clustered()
 	end, confirmed, err := u.changeLogEnd(u.partition)
-	// Only a confirmed leader can determine where to resume.
+	// Only a confirmed leader can determine where to resume. confirmed means that end is known to
+	// include every write that was acknowledged before the call.
 	mayUpload := u.resumed || (leads && confirmed)
 	if err != nil || !mayUpload {
 		return !leads, err
@@ -175,8 +183,9 @@ func (u *uploader) resume() error {
 }
 
 // contiguousFrom returns the lowest index from such that objects cover every record in (from,
-// last], and reports whether that range starts at the beginning of the partition. The objects must
-// have been passed through removeRedundant.
+// last], and reports whether that range starts at the beginning of the partition. For example, for
+// the objects (0, 4], (6, 8] and (7, 9] and last = 9, it returns 6, because records 5 and 6 are
+// missing. The objects must have been passed through removeRedundant.
 func contiguousFrom(objects []object, last uint64) (from uint64, startsAtBeginning bool) {
 	from = last
 	for _, o := range slices.Backward(objects) {
@@ -270,8 +279,9 @@ func (u *uploader) beginArchive() error {
 		if err == nil && !old {
 			start.start = span.After
 		}
-		// A root partition starts at index 0, whereas a child starts at the index of the split that
-		// created it.
+		// A root partition (one that the cluster was created with) starts at index 0, whereas a
+		// child starts at the index of the split that created it. Since is zero if the span reaches
+		// back to the partition's creation.
 		spanStartsPartition := span.Since == 0 && (span.After == 0) == root
 		start.startsAtBeginning = start.start == span.After && spanStartsPartition
 	}
@@ -392,8 +402,9 @@ func (u *uploader) collect(o *object, b *buffers) (unread *io.SectionReader, atE
 			return nil, false, err
 		}
 		// End the object early in two cases. After a read error, the next object will hit the same
-		// error and report it. And a page that sets Passed must start a new object, because Passed
-		// applies only before an object's first record.
+		// error and report it. And a page that sets Passed, the ID of the last cross-partition
+		// write before its first record, must start a new object, because an object stores that ID
+		// only once, in its header.
 		passes := page.Passed != changelog.BatchID{}
 		if err != nil || (passes && len(b.page) > 0) {
 			atEnd = false

@@ -18,13 +18,21 @@ import (
 // that no base snapshot and contiguous run of records covers, while Verify also downloads every
 // object and checks its content.
 
-// span extends changelog.Span with its end time, in Unix milliseconds.
+// A span is a range of log indexes (After, Last] for which the archive has every record of a
+// partition. It can restore any time from Since, the time of its oldest base snapshot, to until.
+// Both are in Unix milliseconds. Since is changelog.NoBaseSnapshot if the range has no snapshot to
+// start from.
 type span struct {
 	changelog.Span
 	until int64
 }
 
-// spans merges the track's objects and base snapshots into contiguous ranges, oldest first.
+// spans merges the record objects and base snapshots of one partition (its track) into contiguous
+// ranges, oldest first.
+//
+// For example, the objects (10, 20], (20, 30] and (40, 50] form the spans (10, 30] and (40, 50].
+// With base snapshots at 10 and 45, Gaps reports the period between index 30 and the second
+// snapshot as impossible to restore.
 func (t *track) spans(partition int) (joined []span) {
 	var all []span
 	for _, o := range t.objects {
@@ -143,6 +151,8 @@ func (r *Reader) Verify(ctx context.Context, progress func(backup.Progress)) (pr
 func (r *Reader) checkChildren(page *changelog.Page, asOf int64) error {
 	for _, record := range page.Records {
 		overdue := asOf-record.Time > failureGrace.Milliseconds()
+		// Split.At is the first hash slot that moved to the new partition Split.Into. It is zero if
+		// the record is not a split.
 		if child := record.Split.Into; record.Split.At != 0 && overdue && r.isMissing(child) {
 			return fmt.Errorf("partition %d was created by a split, but all of its objects are missing: %w",
 				child, backup.ErrCorrupt)

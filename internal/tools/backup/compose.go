@@ -14,7 +14,9 @@ import (
 )
 
 // A Composer writes a backup from entries supplied by the caller rather than read from a running
-// cluster.
+// cluster. The result has the same layout as any other backup: one snapshot file for each
+// partition, and a manifest that lists the files with their checksums. The manifest is written
+// last, so an unfinished backup is never mistaken for a complete one.
 type Composer struct{ t *taker }
 
 // Compose starts a backup that represents the given cluster at the point in time moment. The folder
@@ -23,6 +25,8 @@ type Composer struct{ t *taker }
 // If dir is already in use, the error matches ErrComplete, ErrIncomplete or ErrNotEmpty.
 func Compose(dir Folder, clusterID string, partitions int, moment time.Time, o Options) (*Composer, error) {
 	o.Resume = false
+	// Reuse the folder and manifest handling of a regular backup. There is no cluster to download
+	// from, so the client is nil.
 	t := newTaker(nil, dir, o)
 	if _, err := t.checkFolder(); err != nil {
 		return nil, err
@@ -60,7 +64,8 @@ func (c *Composer) Add(ctx context.Context, partition int, index uint64, entries
 }
 
 // Finish completes the backup by writing its manifest. The functions argument is a FUNCTION DUMP
-// payload, or nil if there are no libraries.
+// payload, or nil if there are no libraries. offset is the number that the original cluster added
+// to log indexes to form key versions, which a restore needs in order to keep versions increasing.
 func (c *Composer) Finish(functions []byte, offset wire.VersionOffset) (*Manifest, error) {
 	c.t.m.Functions = functions
 	c.t.m.VersionOffset = offset

@@ -8,6 +8,10 @@ import (
 // A joiner reassembles the entries of a snapshot. A snapshot stores a large collection as several
 // consecutive parts, so the joiner loads the parts into a scratch table and emits the collection as
 // a single entry. Other entries are emitted unchanged.
+//
+// An entry's Part field is Whole, FirstPart or NextPart. The last part is not marked, so a
+// collection is known to be complete only when the next key starts. The caller must therefore call
+// flush after the final entry.
 type joiner struct {
 	path string
 	emit func(e *store.Entry) error // e is valid only during the call
@@ -45,6 +49,7 @@ func (j *joiner) flush() error {
 		return nil
 	}
 	j.assembling = false
+	// s is the locked section (stripe) of the table that holds the key, and h is the key's hash.
 	s, h := j.table.LockKey(j.key)
 	var e store.Entry
 	s.Find(h, j.key, &e)

@@ -37,8 +37,10 @@ type File struct {
 	Partition int    `json:"partition"`
 	Name      string `json:"name"`
 	// Index is the position in the partition's log up to which the file includes all changes.
-	Index    uint64             `json:"index"`
-	Timeline changelog.Timeline `json:"timeline,omitempty"` // timeline of Index
+	Index uint64 `json:"index"`
+	// Timeline identifies the branch of the log's history that Index refers to. It is needed
+	// because indexes are reused after a log has been rolled back.
+	Timeline changelog.Timeline `json:"timeline,omitempty"`
 	Entries  uint64             `json:"entries"`
 	// Hidden is the number of Entries that are search index definitions. It is set when the file is
 	// verified.
@@ -63,8 +65,9 @@ type Manifest struct {
 	Completed  time.Time `json:"completed,omitzero"`
 	// Moment is the point in time that all files reflect.
 	Moment time.Time `json:"moment,omitzero"`
-	// Position is the change feed position from which to continue after Moment. It is empty for a
-	// backup written by Compose.
+	// Position is the point in the change feed (the stream of the cluster's writes) from which a
+	// consumer can read the writes that follow the backup. It is empty for a backup written by
+	// Compose.
 	Position string `json:"position,omitempty"`
 	// Token identifies the snapshots that the nodes are holding for this backup. It is set only
 	// while the backup is incomplete.
@@ -195,7 +198,10 @@ func (m *Manifest) setPosition() {
 }
 
 // NextVersionOffset returns the version offset that a cluster should use if it restores this backup
-// at the time now.
+// at the time now. A key's version is a log index plus the offset, and the new cluster's indexes
+// are unrelated to the old one's. To keep versions increasing, the new offset exceeds the backup's
+// highest version by a margin that grows with the backup's age, since the old cluster may have
+// continued to write.
 func (m *Manifest) NextVersionOffset(now time.Time) wire.VersionOffset {
 	var index uint64
 	for i := range m.Files {

@@ -15,6 +15,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file downloads one partition's snapshot for a backup. The partition's leader holds the
+// snapshot under a token that identifies the backup. The client requests it piece by piece, sending
+// the token and a byte offset each time. A request without flags reads a piece, and a request with
+// wire.BackupEnd tells the leader to release the snapshot.
+
 const (
 	// beginTimeout limits the request for the first piece, during which the node writes the
 	// partition's snapshot to disk.

@@ -17,7 +17,9 @@ import (
 var ErrInterrupted = errors.New("a leader changed during the transfer: try again")
 
 // Scan calls fn for every entry in a consistent snapshot of the cluster, without storing a backup.
-// The returned manifest contains the snapshot's change feed position and the function libraries.
+// Each partition's leader holds a snapshot of the same point in time, and Scan streams them one
+// after another. The returned manifest contains the function libraries, and the position in the
+// change feed (the stream of the cluster's writes) at which the writes after the snapshot begin.
 //
 // Scan returns any error from fn or from the cluster. If a leader changes after entries have been
 // delivered, it returns ErrInterrupted.
@@ -76,6 +78,8 @@ func (t *taker) scan(ctx context.Context, partition int, read readFile) (*File, 
 	if err != nil {
 		return nil, err
 	}
+	// The first piece has arrived, so the leader has announced the file's size, log index and entry
+	// count. read checks the file's header against them.
 	f := r.announced()
 	if err := read(ctx, in, f); err != nil {
 		return nil, err

@@ -30,6 +30,8 @@ type appliedMark struct{ ackedBefore, appliedBy time.Duration }
 func (s *ApplyLag) Observe(ctx context.Context, db *client.Client, now func() time.Duration) {
 	before := now()
 	source := changelog.OpenHistory(db, changelog.HistoryOptions{})
+	// Ends returns the end of each partition's change log, a position that follows every write
+	// acknowledged before the call. Only the time at which it returns matters here.
 	if _, err := source.Ends(ctx); err != nil {
 		return
 	}

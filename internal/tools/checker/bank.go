@@ -7,9 +7,14 @@ import (
 	"strconv"
 )
 
-// This file implements the bank workload, which checks that transactions are atomic. Callers
-// transfer random amounts between accounts that start at zero, and audit later verifies that a copy
-// of the data contains each transfer either completely or not at all.
+// This file implements the bank workload, which checks that transactions are atomic. Concurrent
+// clients (Callers) transfer random amounts between accounts that start at zero. Later, audit
+// verifies that a State, which is a copy of all keys such as a restored backup, contains each
+// transfer either completely or not at all.
+//
+// For example, suppose that the only transfer moves 5 from account 0 to account 1 and appends 17 to
+// a list. If the copy of that list contains 17, the balances must be -5 and 5. Otherwise, both must
+// be zero.
 
 const accounts = 12
 
@@ -21,7 +26,9 @@ type transfer struct {
 	list, value      string
 }
 
-// transferForm sends a single list append together with a random transfer.
+// transferForm plugs transfers into the workload as a form, which is a way of sending a transaction
+// (see forms.go). Its fields make the workload plan exactly one step, an append to a list, which
+// sendTransfer then combines with a random transfer.
 var transferForm = &form{
 	name: "transfer", minSteps: 1, maxSteps: 1, only: listKey, writeOnly: true, send: (*Caller).sendTransfer,
 }

@@ -41,7 +41,8 @@ func (w *Transactions) RedisCaller(rng *rand.Rand, dial func(context.Context) (n
 	return w.add(&Caller{rng: rng, redis: &redisConn{dial: dial}})
 }
 
-// add registers c with the workload, and creates the text keys that belong to it.
+// add registers c with the workload, and creates its text keys. These are strings such as "3,8,9"
+// that only c writes, so that it can simulate an append with SET.
 func (w *Transactions) add(c *Caller) *Caller {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -64,8 +65,9 @@ func (c *Caller) Close() {
 // Step sends one random request and returns its outcome. The context must have a deadline.
 func (c *Caller) Step(ctx context.Context) history.Outcome {
 	var err error
-	// With all options enabled, 5% of the requests create an expiring key, 25% use the token (see
-	// token.go), 20% are bank transfers, and the rest are list-append transactions.
+	// With all options enabled, 5% of the requests create an expiring key, 20% are bank transfers,
+	// and 50% are list-append transactions. The other 25% move or look up the token, a single value
+	// that travels between keys and must always be found exactly once (see token.go).
 	switch n := c.rng.IntN(20); {
 	case n == 0 && c.w.opts.Expiry:
 		err = c.startTimer(ctx)
@@ -139,6 +141,8 @@ func (c *Caller) run(ctx context.Context, f *form, steps []step) error {
 			steps[i].setReply(replies[i])
 		}
 	}
+	// This form is a script that performs only one of its two appends, so each append needs its own
+	// outcome.
 	if f.name == branchForm {
 		c.recordBranches(t, steps)
 	} else {
@@ -147,8 +151,10 @@ func (c *Caller) run(ctx context.Context, f *form, steps []step) error {
 	return err
 }
 
-// startTimer creates a key that expires shortly afterward. The history models the expiration as a
-// transaction with an unknown outcome, which may take effect at any later time.
+// startTimer creates a key that expires shortly afterward. The checker understands only appends and
+// reads, so the key is modeled as an empty list to which its expiration appends one value. That
+// append is recorded as a transaction with an unknown outcome, because it may take effect at any
+// later time.
 func (c *Caller) startTimer(ctx context.Context) error {
 	w := c.w
 	w.mu.Lock()

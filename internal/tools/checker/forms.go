@@ -35,6 +35,10 @@ const (
 var singleCommand = &form{name: "single command", minSteps: 1, maxSteps: 1, send: (*Caller).sendSingle}
 
 // forms lists the forms that a caller chooses from at random. It must not be modified.
+//
+// Every key models a list of unique numbers. A listKey is a real Redis list. A textKey is a string
+// such as "3,8,9", to which a caller appends by writing the whole new string, which lets MSET and
+// MGET take part in the same check.
 var forms = []*form{
 	singleCommand, singleCommand, singleCommand,
 	{name: "MSET", minSteps: 2, maxSteps: 4, only: textKey, writeOnly: true, send: (*Caller).sendMSet},
@@ -74,8 +78,8 @@ func keysOf(steps []step) (keys []string) {
 
 var errWatched = errors.New("a watched key has changed")
 
-// sendExec sends the steps between MULTI and EXEC. The Go client has no equivalent, so a native
-// caller sends a script instead.
+// sendExec sends the steps between MULTI and EXEC. A caller that uses VegaDB's Go client (c.db)
+// instead of a Redis connection (c.redis) has no equivalent, so it sends a script instead.
 func (c *Caller) sendExec(ctx context.Context, steps []step) ([]any, error) {
 	if c.db != nil {
 		return sendScript("EVAL", true)(c, ctx, steps)

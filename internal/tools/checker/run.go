@@ -22,8 +22,9 @@ type Options struct {
 	Workload history.Workload
 	For      time.Duration // how long to run; if zero, until ctx is done
 	Keep     bool          // do not delete the keys afterward
-	// Dial, if set, enables the Transactions workload. It must return a Redis protocol connection
-	// through which all keys are reachable, such as a connection to the client port.
+	// Dial, if set, enables a second workload of multi-key requests (see Transactions), which runs
+	// alongside the single-key Workload. It must return a Redis protocol connection through which
+	// all keys are reachable, such as a connection to the client port.
 	Dial func(context.Context) (net.Conn, error)
 
 	// OnTick, if set, is called about once per second while the workload runs. OnPhase is called when a new
@@ -205,8 +206,10 @@ func (r *Result) work(ctx context.Context, c *client.Client, rec *history.Record
 	r.Silence = count.longestGap(rec.Now())
 }
 
-// check checks the history against the read level that was used and, if that level is weaker, also
-// against linearizability.
+// check verifies the history against the guarantees of the consistency level that its reads
+// requested. This decides whether the cluster is correct. If that level allows stale reads, check
+// also tests the same replies for linearizability. A correct cluster may fail the second test,
+// which only shows what the weaker level gives up.
 func (r *Result) check(o Options) {
 	bounds := history.Options{Slack: clockSlack}
 	r.Promised = history.Check(r.History, bounds)

@@ -36,7 +36,8 @@ func StateOf(ctx context.Context, b *backup.Backup) (State, error) {
 	return s, nil
 }
 
-// Restored returns the state that vega-client undo would produce for target.
+// Restored returns the state that a point-in-time restore (vega-client undo) would produce for the
+// moment target. It writes the restored data to an in-memory backup and reads it back.
 func Restored(ctx context.Context, past *undo.Past, target undo.Target) (State, error) {
 	plan, err := past.Plan(ctx, target)
 	if err != nil {
@@ -91,7 +92,11 @@ func (w *Transactions) AddSnapshot(name string, since time.Duration, s State) {
 
 // CheckPrefix verifies that s is the result of a prefix of some serial order of the writes. The
 // prefix must include every write acknowledged before since, and must exclude every write sent
-// after until.
+// after until. For example, if one transaction appended 1 to list a and 2 to list b, then s may
+// hold both values or, if the time bounds allow it, neither, but never just one.
+//
+// It checks each part of the workload in turn: the lists, the tokens (values that move between keys
+// and must be found exactly once), and the bank balances.
 //
 // Call it after all callers have stopped. The check is strongest after Caller.ReadAll, which
 // reveals the final order of the writes.
@@ -111,7 +116,9 @@ func (w *Transactions) CheckPrefix(s State, since, until time.Duration) error {
 	return w.audit(s)
 }
 
-// readOfAll represents a state as a transaction that reads every key. The caller must hold mu.
+// readOfAll represents a state as a transaction that ran between the two given times and read every
+// key, except for those that expire (timer keys). The ordinary transaction checker can then judge
+// it. The caller must hold mu.
 func (w *Transactions) readOfAll(name string, s State, since, until time.Duration) listappend.Txn {
 	t := listappend.Txn{Form: name, Call: int64(since), Return: int64(until), Outcome: history.OK}
 	for _, key := range slices.Sorted(maps.Keys(w.keys)) {

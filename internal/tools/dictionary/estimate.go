@@ -11,10 +11,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// This file estimates how much memory compression would save. It loads the sampled entries of each
-// group of keys into a real table, measures the table, and scales the result up to the group's full
-// size. A quarter of each group is held out from training, so that the dictionary is evaluated on
-// values that it has not seen.
+// This file estimates how much memory compression would save. Keys are grouped by type and prefix.
+// The sampled entries of each group are loaded into a store.Table, the structure that holds a
+// server's data, and its measured size is scaled up to the whole group. A quarter of each group is
+// held out from training, so that the dictionary is evaluated on values that it has not seen.
+//
+// For example, suppose that a group holds 100 MB and that its sample compresses to 0.6 bytes of
+// memory per byte of data. The estimate is then 60 MB. If the dictionary halves the compressed size
+// of the held-out entries, the estimate with the dictionary is 30 MB.
 
 // A Report is the result of training.
 type Report struct {
@@ -136,6 +140,8 @@ func (g *stratum) estimate(trained *compression.Codec) (e Estimate, err error) {
 		var previousKey []byte
 		for _, sampled := range entries {
 			entry := *sampled
+			// A large collection is stored as one FirstPart entry followed by NextPart entries,
+			// each of which is sampled independently.
 			if entry.Part == store.NextPart && !bytes.Equal(entry.Key, previousKey) {
 				entry.Part = store.FirstPart // the earlier parts were not sampled
 			}

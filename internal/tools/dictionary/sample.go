@@ -25,12 +25,14 @@ const (
 	maxEntryBytes = compression.MaxValueBytes + 64<<10
 )
 
-// A Sample is a uniform random sample of entries, along with exact totals for all entries seen. It
-// is the input for training a compression dictionary.
+// A Sample is a uniform random sample of snapshot entries, along with exact totals for all entries
+// seen. It is the input for training a compression dictionary. An entry holds either a whole value
+// (store.Whole) or one part of a large collection (store.FirstPart, followed by store.NextPart).
 //
-// Each entry draws a random number and is kept if that number is below the sampling probability.
-// Whenever the sample exceeds its size limit, the probability is lowered and the entries that no
-// longer qualify are discarded.
+// Each entry draws a random number and is kept if that number is below the sampling probability,
+// which starts at 1. Whenever the sample exceeds its size limit, the probability is lowered by a
+// tenth and the entries that no longer qualify are discarded. The sample stays uniform because
+// early and late entries are all held to the same final threshold.
 //
 // A Sample is deterministic: the same entries in the same order produce the same sample. It is not
 // safe for concurrent use.
@@ -87,6 +89,7 @@ func (s *Sample) reset() {
 // add counts a snapshot entry and may add a copy of it to the sample. The parts of a collection
 // must be added consecutively.
 func (s *Sample) add(e *store.Entry) {
+	// Skip the hidden keys that hold search index definitions rather than user data.
 	if database.IsIndexKey(e.Key) {
 		return
 	}
@@ -123,7 +126,7 @@ func (s *Sample) add(e *store.Entry) {
 }
 
 // groupOf returns the group that e belongs to, creating it if necessary. A key's prefix extends
-// through its first separator.
+// through its first separator, so the prefix of "user:42:cart" is "user:".
 func (s *Sample) groupOf(e *store.Entry) groupName {
 	// Strip the database number from the stored key.
 	_, key := database.Split(e.Key)
@@ -158,6 +161,7 @@ func appendValues(values [][]byte, e *store.Entry) ([][]byte, error) {
 		return values, nil
 	}
 	_, err := store.EachInPart(e.Kind, e.Value, func(element store.Element, side bool) bool {
+		// side is true for a stream's metadata, as opposed to its entries.
 		if !side {
 			add(element.Value)
 		}

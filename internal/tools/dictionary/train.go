@@ -163,6 +163,11 @@ func (t *trainer) isShared(r run) bool {
 
 // split divides a run that is not shared at the end of its longest shared prefix. Both halves are
 // shorter than the original run.
+//
+// For example, suppose that many values contain "margaret.hamilton" and many others contain
+// ".hamilton@example.org", but only one contains the full address. Every gram of the address is
+// frequent, so it becomes a candidate, but it is not shared. split cuts it into "margaret.hamilton"
+// and "@example.org", which are then scored separately.
 func (t *trainer) split(r run) []run {
 	// Find the largest n for which the first n bytes are shared. Prefixes shorter than a gram count
 	// as shared, so that the first half is never empty.

@@ -1,7 +1,11 @@
 // Package follow migrates a running Redis or Valkey server to VegaDB with minimal downtime. It
 // connects to that server, called the source or the old server, as a replica. It copies a snapshot
 // into VegaDB and then replays every write in the original order, until [Switch] performs the
-// switch-over.
+// switch-over, which makes the source reject writes so that clients can move to VegaDB.
+//
+// A [Follower] replicates one server. A [Migration] runs a Follower for each shard, which is a
+// standalone source or one primary of a source cluster. In this example, old and vega hold the
+// addresses of the source and of VegaDB, and db is a Go client for VegaDB:
 //
 //	shards, err := follow.Shards(ctx, old)
 //	m := follow.Migration{Options: follow.Options{Source: old, Target: vega, Client: db, Load: …, Logf: log}}
@@ -13,6 +17,10 @@
 //	       ──commands──▶ spool ──▶ apply  ──▶ VegaDB     one pipeline, in order
 //	                                 ▲           │ replies
 //	                                 └─ repairs ◀┘ errors, lost replies, keys that may have expired
+//
+// The spool is a buffer that overflows to disk, because the source disconnects a replica that reads
+// too slowly. An offset is a byte position in the replication stream. The Follower periodically
+// saves its offset in a VegaDB key, called the saved state, so that it can resume after a restart.
 //
 // Package redis implements the replication protocol. The commands in the replication stream can
 // almost always be forwarded unchanged: transactions remain transactions, expiration times are
@@ -27,15 +35,15 @@
 //
 // # Invariants
 //
-//   - Once everything up to an offset has been applied and no repairs are pending, VegaDB holds the
-//     same data that the source held at that offset, apart from omissions.
-//   - Nothing is missing before the offset in the saved state (see state.go). When a new Follower
-//     resumes from that offset, it repairs keys instead of replaying the commands that its
-//     predecessor may already have executed.
-//   - A transaction on the source is applied atomically in VegaDB.
 //   - A key that VegaDB cannot store, or a keyless command that it cannot replay, is recorded as an
 //     [Omission]. The saved state lists or counts all omissions up to its offset, and they make
 //     [Switch] fail unless it is forced.
+//   - Once everything up to an offset has been applied and no repairs are pending, VegaDB holds the
+//     same data that the source held at that offset, apart from omissions.
+//   - Nothing else is missing before the offset in the saved state (see state.go). When a new
+//     Follower resumes from that offset, it repairs keys instead of replaying the commands that its
+//     predecessor may already have executed.
+//   - A transaction on the source is applied atomically in VegaDB.
 //
 // # Goroutines
 //

@@ -10,8 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// errExpired marks a command as failed because VegaDB may have expired its key too early, which
-// triggers a repair.
+// errExpired marks a replayed command as failed because VegaDB may have expired its key too early.
+// This triggers a repair, in which the key is fetched again from the source, the Redis server being
+// migrated.
 var errExpired = errors.New("the key may have expired before the command arrived")
 
 // expiries tracks when each key will expire in VegaDB, so that the Follower can detect commands
@@ -84,6 +85,10 @@ func earliest(a, b int64) int64 {
 
 // observe updates the tracked times for a command. It returns the deadline by which VegaDB must
 // execute the command for its result to be correct, or 0 if there is no deadline.
+//
+// For example, if key a expires at time 1000, then "PEXPIREAT a 2000" has the deadline 1000, and a
+// following "INCR a" has the deadline 2000. "SET a 1" has no deadline, because it does not depend
+// on the old value.
 func (e *expiries) observe(r *request, keys []databaseKey) (deadline int64) {
 	if len(keys) == 0 {
 		return 0

@@ -11,13 +11,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
-// A Migration copies a Redis deployment, the source, into VegaDB and keeps it up to date. It runs
-// one Follower for a standalone source, or one for each primary of a source cluster.
+// A Migration copies a Redis deployment, the source, into VegaDB and keeps it up to date until the
+// switch-over, when clients move to VegaDB (see Switch). It runs one Follower, which acts as a
+// Redis replica and replays the writes in VegaDB, for each shard. A shard is a standalone source or
+// one primary of a source cluster.
 //
 // When a slot moves, the old owner replicates deletions and the new owner replicates writes, and
-// the two streams cannot be ordered relative to each other. The Migration therefore stops all
-// Followers, waits for the cluster to settle, and starts new ones. Any Follower whose slots have
-// changed copies its data again. A failover is handled in the same way.
+// the two streams cannot be ordered relative to each other. A late deletion could erase a key that
+// the new owner has already written. The Migration therefore stops all Followers with errMoved,
+// waits for the cluster to settle, and starts new ones. Any Follower whose slots have changed
+// copies its data again. A failover is handled in the same way.
 type Migration struct {
 	Options // Slots is ignored
 

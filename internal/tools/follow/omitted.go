@@ -38,8 +38,10 @@ func omissionf(format string, args ...any) Omission {
 // omissionFormat is the format of an omission's line in the saved state.
 const omissionFormat = "%d %q %.200q"
 
-// omissions tracks everything that a Follower could not copy. It is saved as part of the state, so
-// that the switch-over and the next Follower can see it.
+// omissions tracks everything that a Follower, which replicates the source into VegaDB, could not
+// copy. The list is saved in a VegaDB key along with the Follower's progress (the saved state).
+// This lets a restarted Follower recover it, and lets the final switch-over to VegaDB abort if data
+// is missing.
 type omissions struct {
 	keys map[databaseKey]string // maps each key to the reason
 	// others holds the descriptions of omissions that are not keys.
@@ -67,6 +69,7 @@ func (o *omissions) flush(db int) {
 	o.text = ""
 }
 
+// swap exchanges the omitted keys of databases a and b, to mirror a SWAPDB.
 func (o *omissions) swap(a, b int) {
 	swapped := make(map[databaseKey]string, len(o.keys))
 	for p, reason := range o.keys {

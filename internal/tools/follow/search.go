@@ -6,9 +6,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 )
 
-// This file handles the commands that modify search indexes. Index definitions are not copied from
-// the source's snapshot, so later changes to them are not replayed either. Instead, each index is
-// recorded as an Omission, which the switch-over reports to the user.
+// This file handles the commands that modify search indexes on the source, the Redis server being
+// migrated. Index definitions are not copied from the source's snapshot, so later changes to them
+// are not replayed either. Instead, each index is recorded as an Omission, a piece of data that is
+// missing from VegaDB. Omissions are reported to the user before clients are switched over to
+// VegaDB.
 
 // indexChange returns "create", "alter", "alias" or "drop" if the command modifies a search index,
 // and "" otherwise. The source replicates these commands under internal names such as
@@ -29,9 +31,9 @@ func (r *request) indexChange() string {
 	return ""
 }
 
-// trackIndex updates the omissions for a command that modifies a search index. Dropping an index
-// along with its documents needs no special handling, because the source replicates a DEL for each
-// document.
+// trackIndex records an omission when an index is created, and removes it when the index is
+// dropped. The omission is keyed by the index's description. Dropping an index along with its
+// documents needs no special handling, because the source replicates a DEL for each document.
 func (f *Follower) trackIndex(r *request) {
 	switch index := rdb.DescribeIndex(r.args[1]); r.indexChange() {
 	case "create":

@@ -7,8 +7,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// simplify rewrites a replicated command so that VegaDB reproduces its effect instead of evaluating
-// its conditions again.
+// simplify rewrites a command from the replication stream of the Redis server being migrated (the
+// source), before it is replayed in VegaDB. The source has already decided the command's effect,
+// but VegaDB receives it as an ordinary client request, and would evaluate its conditions again or
+// reject syntax that is valid only for replicas. For example:
+//
+//	SET k new IFEQ old     becomes  SET k new
+//	FUNCTION LOAD code     becomes  FUNCTION LOAD REPLACE code
 func (r *request) simplify() {
 	switch {
 	case r.is("set"):
@@ -20,6 +25,7 @@ func (r *request) simplify() {
 	}
 }
 
+// replace sets both the command's arguments and the encoded form that is sent to VegaDB.
 func (r *request) replace(args ...[]byte) {
 	r.args = args
 	r.raw = resp.AppendCommand(nil, args)
@@ -43,13 +49,17 @@ func (r *request) dropCondition() {
 	}
 }
 
-// adaptStreamOptions rewrites XADD and XTRIM for replay. It removes LIMIT, adds FORCE to commands
-// that use IDMP, and sets r.inexact.
+// adaptStreamOptions rewrites XADD and XTRIM for replay. It handles three cases:
 //
-// Servers replicate "MAXLEN ~ 5 LIMIT 10" as "MAXLEN = 7 LIMIT 10". Replicas ignore the limit in
-// that form, but it is an error when sent by a client. Redis 8.8 also replicates an XADD that IDMP
-// recognized as a duplicate. That is the only case in which the ID is still *, and the command is
-// replaced with a PING.
+//   - Servers replicate "MAXLEN ~ 5 LIMIT 10" as "MAXLEN = 7 LIMIT 10", where 7 is the resulting
+//     length. Replicas ignore the limit in that form, but it is an error when sent by a client, so
+//     LIMIT is removed.
+//   - IDMP and IDMPAUTO make XADD idempotent. The replicated command carries the entry ID that the
+//     source chose, which VegaDB accepts together with these options only if FORCE is added. Redis
+//     8.8 also replicates an XADD that it skipped as a duplicate. That is the only case in which
+//     the ID is still *, and the command is replaced with a PING.
+//   - For MINID combined with ACKED or DELREF, Redis 8.8 may replicate the wrong ID. Setting
+//     r.inexact causes the key to be copied from the source instead of replaying the command.
 func (r *request) adaptStreamOptions() {
 	var byID, references, idempotent bool
 	for i := 2; i < len(r.args); i++ {

@@ -10,8 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
-// A Follower saves its progress in a key in VegaDB itself, so that the saved state is always
-// consistent with the data stored there. For example:
+// A Follower replays the replication stream of a Redis server, the source, in VegaDB. It saves its
+// progress in a key in VegaDB itself, so that the saved state is always consistent with the data
+// stored there. For example:
 //
 //	vegadb:follow:old:6379      8371b4fb1155b71f4a04d3e1bc3e18c4a990aeeb 1234567 0
 //	                            0 "visitors" "the value is too large"
@@ -19,8 +20,11 @@ import (
 // The first line holds the source's replication ID, the offset after which a new Follower should
 // resume, and the database selected at that offset. The database must be saved because the stream
 // mentions it only when it changes. For a cluster primary, the line also has a checksum of its
-// slots. Each remaining line is an Omission. A switch-over overwrites the state, which signals the
-// Follower to stop.
+// slots. Each remaining line is an Omission, which describes data that could not be copied.
+//
+// The switch-over, which ends the migration and runs separately from the Follower, overwrites the
+// state with "switched". The Follower updates the key with SET IFEQ, a compare-and-swap, so its
+// next update fails and it stops.
 
 // stateEvery is the minimum interval between writes of the state.
 const stateEvery = 100 * time.Millisecond
@@ -210,7 +214,9 @@ func (f *Follower) saveState() error {
 	return nil
 }
 
-// allKeysRepaired reports whether no key needs a repair or is waiting for the reply to one.
+// allKeysRepaired reports whether no key needs a repair or is waiting for the reply to one. A
+// repair copies a key from the source again after one of its commands failed. Pending repairs are
+// not saved, so saving a later offset would leave their keys wrong after a restart.
 func (f *Follower) allKeysRepaired() bool {
 	return f.repairs.idle() && !f.target.repairing() && !f.target.hasFailed()
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
-// The phases of a Follower.
+// These are the phases of a Follower, which acts as a replica of a Redis server (the source) and
+// writes the data that it receives to VegaDB.
 const (
 	Connecting int32 = iota
 	Copying          // loading the snapshot
@@ -40,7 +41,10 @@ func (f *Follower) Status() Status {
 
 // Watch measures the replication lag for Status until ctx is canceled. It periodically samples the
 // source's replication offset, and takes the lag to be the age of the oldest sample that VegaDB has
-// not reached. Call it on its own goroutine, concurrently with Run.
+// not reached. For example, if the source was at offsets 100, 200 and 300 at times 0, 200 ms and
+// 400 ms, and VegaDB has applied 150 by the last of these, the lag is 200 ms.
+//
+// Call it on its own goroutine, concurrently with Run.
 func (f *Follower) Watch(ctx context.Context) {
 	type sample struct {
 		offset int64

@@ -22,6 +22,8 @@ func (s *switchOver) countKeys() error {
 		s.Missing = append(s.Missing, omissionf("VegaDB has evicted %s keys since it started: raise memory-limit", n))
 	}
 	var persistent [database.Count]int64
+	// s.Fences holds a connection to each source primary. Their writes are paused at this point, so
+	// the counts can be added up.
 	for _, primary := range s.Fences {
 		info, err := primary.conn.Do("INFO", "keyspace")
 		if err != nil {
@@ -75,7 +77,8 @@ func persistentKeys(line string) (n int64) {
 	return max(n, 0)
 }
 
-// size returns the number of keys in a VegaDB database, excluding the Followers' state keys.
+// size returns the number of user keys in a VegaDB database. The migration saves its progress in
+// one key per source shard in database 0, and those keys are excluded.
 func (s *switchOver) size(db int) (int64, error) {
 	s.vega.Send("SELECT", strconv.Itoa(db))
 	s.vega.Send("DBSIZE")

@@ -40,8 +40,15 @@ func (o Options) withDefaults() Options {
 // usually fails on every key, so further problems add little information.
 const maxProblems = 8
 
-// Check verifies that h satisfies the store's consistency guarantees. It checks each key
-// independently and combines the results into one report.
+// Check verifies that h, a record of concurrent operations and their replies, satisfies the store's
+// consistency guarantees, which reports call promises. It checks each key independently, because a
+// history is linearizable exactly if the history of every key is.
+//
+// For each key, Check searches for an order of the operations that respects real time and explains
+// every reply. The search can take exponential time, so it stops at the limits in o. The verdict is
+// Illegal if any key has a problem, Undecided if there is no problem but a search reached a limit,
+// and Legal otherwise. A history that is not linearizable is shrunk to the few operations that
+// demonstrate the problem.
 func Check(h History, o Options) Report {
 	o = o.withDefaults()
 	keys := h.ByKey()
@@ -104,7 +111,9 @@ func checkKeys(keys map[string]History, o Options) []keyResult {
 	return out
 }
 
-// checkKey runs both the linearizability search and the invariant checks on the history of one key.
+// checkKey runs the linearizability search on the history of one key, starting from a key with no
+// entry. It also runs the checks that work without a search (brokenPromises), such as that every
+// value read was written and that versions never decrease.
 func checkKey(key string, h History, o Options) keyResult {
 	result := keyResult{key: key, verdict: search(h, State{}, o)}
 	result.problems = brokenPromises(key, h, o)

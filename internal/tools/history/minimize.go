@@ -11,6 +11,14 @@ import (
 // o.MinimizeTime, so that a person can see what went wrong. It returns the initial state of the
 // shrunken history and the history itself. Every shrinking step turns a legal history into a legal
 // one, so an illegal result proves that the original history is illegal too.
+//
+// For example, these operations run one after another, and the last read is stale. Each write
+// receives a version, which increases with every write to the key.
+//
+//	original           put a, get a, put b, get b, get a, put c
+//	truncate           put a, get a, put b, get b, get a
+//	dropReads          put a, put b, get a
+//	foldOldestWrites   put b, get a (the key initially holds a)
 func minimize(h History, o Options) (State, History) {
 	m := &minimizer{limits: o, deadline: time.Now().Add(o.MinimizeTime)}
 	m.h = h.ByCall()

@@ -12,6 +12,11 @@ import (
 // This file checks the consistency guarantees, called promises, that can be verified directly from
 // the versions and timestamps in one key's history. These checks need no linearizability search, so
 // they work even if the search gives up, and they also cover reads at weaker consistency levels.
+//
+// A version is a number that the store assigns to each write, and that increases with every write
+// to a key. An operation runs from its Call time to its Return time. Its outcome is OK
+// (acknowledged), Failed (certainly not executed), or Unknown (it may take effect at any later
+// time, or never).
 
 // These are the names under which the consistency guarantees appear in reports.
 const (

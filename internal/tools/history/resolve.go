@@ -5,10 +5,13 @@ import (
 	"slices"
 )
 
-// This file reduces the cost of the linearizability search. A write whose outcome is unknown may
-// take effect at any later time, so each one multiplies the number of orders to try. If a client
-// read the write's value, however, the write must have taken effect by then, and it can be treated
-// as an ordinary successful write.
+// This file reduces the cost of the linearizability search, which tries the possible orders of one
+// key's operations. A write whose outcome is unknown may take effect at any later time, so each one
+// multiplies the number of orders to try. If a client read the write's value, however, the write
+// must have taken effect by then, and it can be treated as an ordinary successful write.
+//
+// For example, if "put a" is called at time 1 and times out, and a read returns a at time 5, the
+// put is treated as having succeeded between times 1 and 5.
 
 // unseenValue replaces the value of any put that no client read. The model has no need to tell such
 // puts apart, so giving them the same value makes them interchangeable.
@@ -122,8 +125,10 @@ func commonDelta(h History) (delta int64, hasIncrements bool) {
 	return delta, hasIncrements
 }
 
-// assignRanks assigns ranks to the uncertain events that are interchangeable (see event.rank). The
-// events must be sorted by call time.
+// assignRanks numbers the writes with an unknown outcome that are interchangeable: all deletes, all
+// increments by delta, and all puts whose value was never read. It makes no difference which write
+// of such a group takes effect first, so the search applies them only in rank order. For n writes,
+// this leaves n+1 cases instead of 2ⁿ. The events must be sorted by call time.
 func assignRanks(events []event, delta int64, hasIncrements bool) {
 	var puts, deletes, increments int
 	next := func(n *int) int { *n++; return *n - 1 }

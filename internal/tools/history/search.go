@@ -13,9 +13,14 @@ const (
 	Undecided Verdict = "unknown" // the search reached a limit before it could decide
 )
 
-// search checks whether the history of one key is linearizable from the given initial state. It
-// first searches without the unknown writes that no client observed, and adds them only if that
-// does not prove the history legal (see events).
+// search checks whether the history of one key is linearizable from the given initial state, that
+// is, whether some order of its operations respects real time and explains every reply.
+//
+// A put whose reply was lost may take effect at any later time, which makes it expensive to search.
+// The first pass therefore leaves out any such put whose value no client read. If the rest is
+// legal, so is the whole history, because those puts can be ordered last. Otherwise a second pass
+// includes them, since one might explain, for example, why a delete found an entry. The function
+// events selects the operations for each pass.
 func search(h History, start State, o Options) Verdict {
 	seen := events(h, start, false)
 	verdict := searchEvents(seen, start, o)
@@ -62,7 +67,9 @@ func (o Options) stepsFor(n int) int {
 	return min(o.Steps, o.Memory/(n/8+stateBytes))
 }
 
-// model returns the porcupine model of a single key.
+// model returns the porcupine model of a single key. Its state is the key's value and version. The
+// function step (see model.go) applies one operation, and reports whether it could have received
+// its recorded reply in that state.
 func model(start State) porcupine.Model {
 	return porcupine.Model{
 		Init: func() any { return start },

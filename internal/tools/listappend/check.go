@@ -169,7 +169,15 @@ func (l *list) follows(op *Op, pos int) bool {
 	return !seen || opPos > pos
 }
 
-// addEdges adds the dependencies implied by one key to g.
+// addEdges adds the dependencies implied by one key to g. An edge from A to B means that A must
+// precede B in any serial order.
+//
+// For example, suppose that the key's order is [1 2], that T1 appended 1, that T2 appended 2, and
+// that R read [1]. The edges are:
+//
+//	T1 → T2   write-write: 2 directly follows 1
+//	T1 → R    write-read:  R's list ends with 1
+//	R  → T2   read-write:  R did not see 2
 func (c *checker) addEdges(g *graph, l *list) {
 	// Committed values that no read returned must come after all the values in l.order.
 	var unseen []int

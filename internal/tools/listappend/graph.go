@@ -8,8 +8,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// An edgeKind is the reason why one transaction must precede another. The package documentation
-// defines the four kinds.
+// An edgeKind is the reason why one transaction must precede another in any serial order.
+// Transactions append unique values to lists and read whole lists, so an edge from A to B arises in
+// one of four ways:
+//
+//	writeWrite  B appended the value that follows a value appended by A
+//	writeRead   a list that B read ends with a value appended by A
+//	readWrite   a list that A read is missing a value appended by B
+//	realTime    A received its reply before B was sent
 type edgeKind uint8
 
 const (
@@ -77,6 +83,8 @@ func (g *graph) add(e edge) {
 func (g *graph) candidates() (remaining []int) {
 	// To keep the number of edges linear, real time is modeled as a chain of extra nodes. Node n+i
 	// represents the instant just before transaction i was called, and has edges to i and to n+i+1.
+	// For example, if transaction 0 returned before transaction 2 was called, the single edge from
+	// 0 to n+2 leads along the chain to transactions 2, 3 and so on.
 	n := len(g.edges)
 	eachSuccessor := func(node int, visit func(int)) {
 		switch {

@@ -16,6 +16,11 @@ import (
 // transactions observed. For example, if a client appends to list A and then to list B, the state
 // may contain only the second append.
 func CheckPrefix(txns []Txn, state Txn) []Problem {
+	// The state is checked like any other transaction, in a graph where an edge from A to B means
+	// that A must precede B. A cycle proves that no serial order exists. For example, if T appended
+	// to two lists and the state contains only one of the values, T must both precede and follow
+	// the state.
+	//
 	// Add the state to the history under a reserved client number, so that it can be found again
 	// after the history has been sorted.
 	const stateClient = -1
@@ -27,7 +32,9 @@ func CheckPrefix(txns []Txn, state Txn) []Problem {
 	}
 	stateIndex := slices.IndexFunc(c.txns, func(t Txn) bool { return t.Client == stateClient })
 	g := newGraph(c.txns, c.committed)
-	// Remove all real-time edges except those that start or end at the state.
+	// Remove all real-time edges except those that start or end at the state. Transaction i
+	// implicitly precedes every transaction from index g.later[i] on, so moving that index past the
+	// end removes its real-time edges.
 	for i := range c.txns {
 		if i == stateIndex {
 			continue

@@ -11,10 +11,15 @@ import (
 
 // Announce notifies the cluster that data is about to be restored. The cluster records the
 // description, such as "undo --exact", in its audit log, and raises its version offset to at least
-// offset (see wire.VersionOffset). Announce returns the cluster's resulting offset. If description
-// is empty and offset is 0, it only reads the current offset.
+// offset.
 //
-// The user must be an administrator. Transient errors are retried as directed by Retry.
+// A key's version is the Raft log index of its last write plus the version offset. Restored data
+// may come from a cluster whose log indexes were much higher, so without an offset, clients could
+// see versions go backward.
+//
+// Announce returns the cluster's resulting offset. If description is empty and offset is 0, it only
+// reads the current offset. The user must be an administrator. Transient errors are retried for
+// about 30 seconds (see Retry).
 func Announce(
 	ctx context.Context, db *client.Client, description string, offset wire.VersionOffset,
 ) (wire.VersionOffset, error) {

@@ -7,9 +7,10 @@ import (
 	"testing"
 )
 
-// TestEntries_ReturnsBloomFiltersAsPayloads checks that a Bloom filter can be dumped. It has no
-// readable JSON form, so it must be exported as a DUMP payload under its RedisBloom type name,
-// "MBbloom--".
+// TestEntries_ReturnsBloomFiltersAsPayloads checks that a Bloom filter can be dumped from a real
+// node, which openNode starts. Entries scans all keys and returns the filter as a DUMP payload.
+// typedJSON, which prepares a payload for a JSONL file, must then report the RedisBloom type name
+// "MBbloom--" and no readable JSON form, so that the payload itself is written to the file.
 func TestEntries_ReturnsBloomFiltersAsPayloads(t *testing.T) {
 	db := openNode(t)
 	// Create a Bloom filter k with two items. The last two arguments mark the command as a write

@@ -7,8 +7,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 )
 
-// A JSON document must survive conversion to JSONL and back unchanged. Decoding and re-encoding the
-// first one would reorder its fields, round 2^53+1, and turn 1.0 into 1.
+// A JSON document must survive export to the JSONL file format and import from it unchanged.
+// typedJSON converts a DUMP payload to the type name and text that appear in the file, and
+// typedPayload converts them back. Decoding and re-encoding the first document would reorder its
+// fields, round 2^53+1, and turn 1.0 into 1.
 func TestTypedJSON_PreservesDocuments(t *testing.T) {
 	for _, text := range []string{`{"b":9007199254740993,"a":[1.0]}`, `null`, `"text"`} {
 		v := rdb.JSON([]byte(text))

@@ -20,7 +20,9 @@ const (
 	pieceBytes    = 256 << 10
 )
 
-// Entries is like Client.Scan with WithAllTypes, except that it reads large collections in pieces.
+// Entries iterates over all keys in db and their values. Strings are returned as they are, and
+// other types (Typed) as DUMP payloads. It is like Client.Scan with WithAllTypes, except that it
+// reads large collections in pieces.
 //
 // A collection that is read in pieces is not a point-in-time snapshot. As with HSCAN, a hash, set
 // or sorted set includes every element that existed throughout the read. A list is reread if it
@@ -47,6 +49,8 @@ func Entries(ctx context.Context, db *client.Client, options ...client.Option) i
 // readInPieces reads a large value with several commands and returns it as a DUMP payload. It
 // returns nil if the key does not exist.
 func readInPieces(ctx context.Context, db *client.Client, key string) (payload []byte, err error) {
+	// k runs commands against the key. It records the first error in k.err and returns empty
+	// replies from then on, so the error is checked only once, at the end.
 	k := &remoteKey{ctx: ctx, db: db, key: []byte(key)}
 	var v rdb.Value
 	switch kind := k.read("TYPE"); string(kind.Bulk) {
@@ -167,7 +171,8 @@ func (k *remoteKey) list() (all []rdb.Element) {
 	return nil
 }
 
-// version returns the key's version, or 0 if the key does not exist.
+// version returns the key's version, a number that increases with every write to it, or 0 if the
+// key does not exist.
 func (k *remoteKey) version() uint64 {
 	var r client.Receipt
 	// TTL is called only for its receipt, which reports the version without transferring the value.

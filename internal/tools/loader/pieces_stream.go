@@ -11,9 +11,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// This file reads a stream that is too large for a single DUMP. It reconstructs the stream from the
-// replies to XINFO, XRANGE and XPENDING, while other clients may still be modifying it. Errors are
-// recorded in remoteKey.err rather than returned.
+// This file reads a Redis stream that is too large for a single DUMP. It reconstructs the stream
+// from the replies to XINFO, XRANGE and XPENDING, while other clients may still be modifying it.
+//
+// A remoteKey runs commands against one key: k.read(command, args...) inserts the key after the
+// command name, and k.do(true, args) sends a complete read-only command. Both record the first
+// error in k.err instead of returning it, and k.ignore clears an expected error.
 
 // stream reads a stream in pieces. It returns nil if the key does not exist.
 //
@@ -120,10 +123,12 @@ func (k *remoteKey) entries(last rdb.StreamID) (all []rdb.StreamEntry) {
 // pending entry as reported by XINFO STREAM FULL.
 //
 // A dump needs each entry's delivery time, but XPENDING returns only idle times. To convert them,
-// each page starts at an entry whose delivery time is already known: that entry's delivery time
-// plus its idle time is the server's current time. If the entry has since been acknowledged or
-// released, the most recent known server time is used instead. Released entries are listed in ID
-// order.
+// each page starts at an anchor, an entry whose delivery time is already known. For example, if the
+// anchor was delivered at time 1000 and has been idle for 500 ms, the server's time is 1500, and an
+// entry on the same page that has been idle for 200 ms was delivered at 1300.
+//
+// If the anchor has since been acknowledged or released (returned to the group with XNACK), the
+// most recent known server time is used instead. Released entries are listed in ID order.
 func (k *remoteKey) readPending(g *rdb.Group, first resp.Value, last rdb.StreamID) {
 	const released = -1 // idle time reported for an entry after XNACK
 	// first is the array [ID, consumer, delivery time, delivery count].

@@ -34,6 +34,9 @@ func TestRDB_SnapshotForRedisHasEachKeyOnce(t *testing.T) {
 	}
 }
 
+// VegaDB encodes the database number at the start of a stored key (see database.AppendKey). When a
+// load adds a prefix such as "old:" to every key, the prefix must go after that number, or the key
+// would end up in the wrong database.
 func TestRDB_PrefixLeavesAKeyInItsDatabase(t *testing.T) {
 	var b recordBatch
 	b.add("old:", Record{Key: database.AppendKey(nil, 3, []byte("a"))})

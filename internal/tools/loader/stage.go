@@ -17,8 +17,15 @@ import (
 )
 
 // This file writes values that are too large for a single request. Such a value is staged: it is
-// uploaded in chunks with VEGA STAGE, during which it is invisible to other clients, and is then
-// made the key's value in one step with VEGA INSTALL.
+// uploaded in chunks, during which it is invisible to other clients, and is then made the key's
+// value in one step. For a value of two chunks, the commands are:
+//
+//	VEGA STAGE   key 0    chunk1
+//	VEGA STAGE   key sum1 chunk2
+//	VEGA INSTALL key sum2 expireAt REPLACE
+//
+// Each command carries the running checksum of all earlier chunks, which ties it to this upload. A
+// real checksum is never 0, so 0 marks the first chunk.
 
 // chunkBytes is the amount of data sent in each VEGA STAGE command. A chunk of this size fits
 // within a node's lowest possible limits, even with the longest key.
@@ -96,6 +103,8 @@ func storeStaged(ctx context.Context, db *client.Client, r *Record, ifAbsent boo
 		return resp.ServerError(err.Error())
 	}
 	k := &remoteKey{ctx: ctx, db: db, key: r.Key}
+	// k sends commands for this key and retains the first error in k.err. The first argument of
+	// k.do specifies whether the command is read-only.
 	unsent := len(r.Value) // an estimate
 	sum, err := Stage(r.Key, v, func(args [][]byte) error {
 		k.do(false, args)

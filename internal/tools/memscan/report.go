@@ -99,7 +99,10 @@ func (s *Scan) Report(top int) *Report {
 	return r
 }
 
-// prefixTree returns one tree of prefixes for each database. It builds the trees bottom-up.
+// prefixTree arranges the flat per-prefix totals in t into one tree for each database. For example,
+// with the separator ":", the key "user:eu:1" counts toward "user:eu:" (depth 1), whose parent is
+// "user:" (depth 0), whose parent is the database. The deepest prefixes are built first, so that
+// each prefix finds its children complete.
 func (s *Scan) prefixTree(t *keystats.Tally, top int) []Prefix {
 	type parent struct {
 		database int

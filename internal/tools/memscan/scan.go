@@ -101,8 +101,9 @@ func (s *Scan) fetch(ctx context.Context, partition int) error {
 	if err != nil {
 		return err
 	}
-	// If the page comes from a different table, as it does after a leader change or a split, the
-	// scan of this partition has started over.
+	// A cursor is valid only for one table, which identifies a replica and its slot range. If the
+	// table has changed, as it does after a leader change or a split, the server has started this
+	// partition over. Discard the earlier pages, so that no key is counted twice.
 	if s.request.Cursor != 0 && page.Table != s.request.Table {
 		s.restarts++
 		if s.restarts > maxRestarts {

@@ -10,9 +10,13 @@ import (
 var errBloomDefaults = errors.New("BF.ADD would create different Bloom filters in VegaDB: use BF.RESERVE " +
 	"in your applications, and reset that setting to its default")
 
-// checkBloomDefaults returns an error if the server overrides the defaults that BF.ADD uses to
-// create a filter. A replica receives only the command, so it would create a different filter. A
-// server that hides these settings, as hosted services do, passes the check.
+// checkBloomDefaults verifies that a Redis server's Bloom filters can be replicated to VegaDB.
+// BF.ADD creates a missing filter with the server's default error rate, capacity and expansion
+// factor, which are configurable in Redis but fixed in VegaDB (0.01, 100 and 2). A replica receives
+// only the command, so if the server overrides a default, VegaDB would create a different filter,
+// and checkBloomDefaults returns an error.
+//
+// A server that hides these settings, as hosted services do, passes the check.
 func (c *Conn) checkBloomDefaults() error {
 	settings, err := c.Do("CONFIG", "GET", "bf-*")
 	// A permanent error means that CONFIG is disabled or not permitted, which is treated as having

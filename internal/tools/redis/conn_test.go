@@ -2,6 +2,9 @@ package redis
 
 import "testing"
 
+// SendBytes must not allocate, because the benchmark tool calls it for every request. It only
+// appends the RESP encoding to the buffer c.out, so the test can use an unconnected Conn. The
+// warm-up call that AllocsPerRun makes grows the buffer, which the measured calls reuse.
 func TestSendBytes_EncodesACommandWithoutAllocating(t *testing.T) {
 	var c Conn
 	key := []byte("key")

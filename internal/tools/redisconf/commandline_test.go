@@ -24,8 +24,12 @@ func TestDirectives_AllOfRedisAndValkeyAreKnown(t *testing.T) {
 	}
 }
 
-// TestDirectives_ConvertedOnesGetASpecificVerdict checks that every directive listed in converted
-// is really handled by the conversion. Each one is tested as the fourth line of a file, after three
+// TestDirectives_ConvertedOnesGetASpecificVerdict checks that every directive in converted, the
+// list of Redis directives that the converter claims to handle, gets a reason other than the
+// generic one for an unknown directive.
+//
+// The convert helper takes a configuration in which semicolons separate the lines, followed by the
+// name and contents of an extra file. Each directive is tested as the fourth line, after three
 // lines that enable TLS. The empty file "1" serves as the target of include and aclfile.
 func TestDirectives_ConvertedOnesGetASpecificVerdict(t *testing.T) {
 	const tls = "tls-port 1;tls-cert-file c;tls-key-file k;"

@@ -8,10 +8,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 )
 
-// This file converts Redis's network directives. Redis can listen on several addresses, and on both
-// a plaintext and a TLS port, whereas VegaDB has a single client address. Where the two cannot be
-// matched, the conversion chooses the more restrictive option, usually loopback only. The verdict
-// set on each line tells the user what happened.
+// This file converts the network directives of a redis.conf to VegaDB settings. Redis can listen on
+// several addresses, and on both a plaintext and a TLS port, whereas VegaDB has a single client
+// address. Where the two cannot be matched, the conversion chooses the more restrictive option,
+// usually loopback only.
+//
+// Each directive is a Line, whose verdict tells the user what happened: it was converted (Taken),
+// serves no purpose in VegaDB (NotNeeded), or cannot be honored (NotPossible). Lookups return a nil
+// Line for an absent directive, and setVerdict then does nothing.
+//
+// If c.serving is true, the settings are for a server that is starting up with Redis's
+// configuration, and NotPossible makes the startup fail. Otherwise they are for a generated
+// configuration file.
 
 const alwaysTCP = "VegaDB always has a TCP port: bind it to loopback, or protect it with a password"
 

@@ -11,7 +11,13 @@ import (
 
 // This file converts Redis's access control directives to the text of an ACL file (Result.Users).
 // VegaDB cannot rename commands, so each rename-command directive becomes a rule that denies the
-// command to every user. A directive that cannot be converted must never result in broader access.
+// command to every user. For example, rename-command FLUSHALL "" adds -flushall to each user's
+// rules. A directive that cannot be converted must never result in broader access.
+//
+// Each directive is a Line, whose verdict tells the user whether it was converted (Taken), is
+// unnecessary (NotNeeded), or cannot be honored (NotPossible). If c.serving is true, the settings
+// are for a server that is starting up with Redis's configuration. Otherwise they are for a
+// generated configuration file, and the ACL file is written separately.
 
 // convertUsers converts the user, aclfile, requirepass and rename-command directives. It reports
 // whether the default user can log in without a password.

@@ -12,6 +12,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 )
 
+// A standby cluster receives its data by replaying the change log, the record of the source
+// cluster's writes. Lua function libraries (FUNCTION LOAD) are not in that log, so the Follower,
+// which runs the replication, polls both clusters and copies the libraries when they differ.
+
 // pollInterval is how often the Follower compares the function libraries and the users of the
 // source and the standby. They must be polled because they are not in the change log.
 const pollInterval = 500 * time.Millisecond
@@ -45,8 +49,9 @@ func missingLibraries(ctx context.Context, source, target *client.Client) (dump 
 	return want.dump, nil
 }
 
-// copyFunctions copies the function libraries to the standby. It also copies the version offset,
-// which is not in the change log either.
+// copyFunctions copies the function libraries to the standby. It also copies the version offset, a
+// cluster-wide number from which key versions are derived, because that is not in the change log
+// either.
 func (f *Follower) copyFunctions(ctx context.Context) error {
 	if err := copyVersionOffset(ctx, f.Source, f.Target); err != nil {
 		return fmt.Errorf("copy the version offset: %w", err)

@@ -13,21 +13,25 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// The Follower writes to the standby in groups: batches of ops that are applied atomically by one
-// VEGA REPLAY command. A value that is too large for a group is first staged, that is, uploaded
-// invisibly in chunks (see loader.Stage). Its group then contains only the op that installs it.
+// The Follower replicates a source cluster to a standby cluster. It writes to the standby in
+// groups: batches of ops (encoded writes) that are applied atomically by one VEGA REPLAY command. A
+// value that is too large for a group is first staged, that is, uploaded invisibly in chunks (see
+// loader.Stage). Its group then contains only the op that installs it under its key.
 //
 // VEGA REPLAY does not report the results of individual ops, so the install must never fail. Two
-// things ensure this. First, each chunk is committed as its own group, so the compare-and-set in
-// target.commit prevents another Follower from interleaving its chunks. Second, the staged value
-// cannot expire, because the standby's log time stays behind the timestamp of the chunks.
+// things ensure this. First, each chunk is committed as its own group, and a group applies only if
+// no other group has been committed since the writer's previous one. Another Follower therefore
+// cannot interleave its chunks. Second, the staged value cannot expire. Expiry follows the
+// standby's log time, a clock that is driven by its log, and that clock stays behind the timestamp
+// of the chunks.
 
 // stage uploads the value in a DUMP payload and appends the op that installs it to ops. The caller
 // must commit the returned ops before calling stage again.
 //
 // now is a time, in Unix milliseconds, that the standby's log time will not pass before the
-// install. divisible is passed on to commit, because committing the earlier ops separately may free
-// the memory that the value needs.
+// install. divisible reports whether the caller can retry with a smaller group. If so, stage fails
+// instead of waiting when the standby is out of memory, because committing the earlier ops
+// separately may free the memory that the value needs.
 func (t *target) stage(
 	ctx context.Context, ops, key, payload []byte, expireAt, now int64, divisible bool,
 ) ([]byte, error) {
@@ -41,8 +45,9 @@ func (t *target) stage(
 	return command.AppendCall(ops, loader.InstallCommand(key, sum, expireAt, false)), err
 }
 
-// addPart appends the ops of one part of a transaction to the current group. It reports whether the
-// part was a single large value that had to be staged, as happens after a restore at the source.
+// addPart appends one part of a source transaction, that is, its writes to one partition, to the
+// current group. It reports whether the part was a single large value that had to be staged, as
+// happens after a restore at the source.
 func (s *stream) addPart(ctx context.Context, r *changelog.Record) (staged bool, err error) {
 	s.ops = command.AppendTime(s.ops, r.Time)
 	var e command.Effect

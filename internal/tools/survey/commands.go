@@ -10,6 +10,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// This file checks whether the commands of an existing Redis server will work after a migration to
+// VegaDB. Each finding goes into one section of the report: reportMissing for what will not work,
+// reportDiffers for what needs attention, and reportWorks for the rest.
+
 // commandDifferences describes the commands that VegaDB supports, but with a difference that some
 // applications will notice. Each text completes a sentence that starts with the command's name. See
 // docs/redis-compatibility.md for details.
@@ -27,7 +31,9 @@ var commandDifferences = map[string]string{
 }
 
 // checkRenamed reports commands that the migration depends on and that rename-command has renamed
-// or disabled.
+// or disabled. A migration has two steps: "vega-client follow" replicates from the Redis server,
+// and the switch-over then moves the writes to VegaDB. COMMAND INFO returns null for a name that
+// the server does not know.
 func (s *survey) checkRenamed() error {
 	if s.info["vegadb_version"] != "" {
 		return nil // VegaDB does not rename commands, and is followed without PSYNC

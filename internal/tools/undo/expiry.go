@@ -8,15 +8,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// A replay rebuilds an earlier state in memory by applying the ops in the change log. This file
-// reduces its memory usage, by skipping keys that will have expired by the time the state is used.
+// A replay rebuilds an earlier state in memory by applying the ops (single writes) in the change
+// log to a snapshot. This file reduces its memory usage, by skipping keys that will have expired by
+// the time the state is used.
 //
 // An expiry is final if it passes before the state is used and no later op reads the key, as
 // PERSIST or another EXPIRE would. The replay treats a final expiry as a deletion and skips the
-// key's earlier writes, unless another key may have been derived from them. Conditions such as NX
-// can be ignored, because the log contains only the ops that took effect.
+// key's earlier writes, unless another key may have been derived from them. For example, after "SET
+// a x" and "EXPIRE a 1", a state that is used an hour later does not need x. With "COPY a b"
+// between the two, it does. Conditions such as NX can be ignored, because the log contains only the
+// ops that took effect.
 //
-// Final expiries are found during the backward analysis of the log in needs.go.
+// Final expiries are found before the replay, by an analysis that reads the log backward
+// (needs.go). It therefore meets each expiry after it has seen all the later reads, which it
+// collects in the Bloom filter writer.read. A second filter, writer.sources, holds the keys that
+// multi-key ops read.
 
 const (
 	// maxExpiryBytes limits the memory that one replay uses to track final expiries. Beyond this
@@ -39,8 +45,8 @@ func (p opPosition) compare(other opPosition) int {
 // finalExpiry identifies the op that set a key's final expiry.
 type finalExpiry struct {
 	opPosition
-	// laterSwaps is the number of swaps after the op. It is also the index in needs.swaps of the
-	// last swap before the op.
+	// laterSwaps is the number of SWAPDB ops after the op. Since needs.swaps lists the swaps newest
+	// first, it is also the index there of the last swap before the op.
 	laterSwaps int
 }
 

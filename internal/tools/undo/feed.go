@@ -15,9 +15,13 @@ import (
 // feedWaitMs is how long each feed request waits for the next record.
 const feedWaitMs = 5000
 
-// Feed returns the change feed, starting just after the plan's state. Unlike client.Client.Feed, it
-// converts records to commands locally, because a node at its memory limit may be unable to convert
-// a large command.
+// Feed returns the change feed, the stream of the cluster's writes, starting just after the earlier
+// state that the plan restores. The feed therefore lists the writes that the state does not
+// include.
+//
+// The change log stores writes in a binary form (ops), which the nodes normally convert to Redis
+// commands. Unlike client.Client.Feed, this feed converts them locally, because a node at its
+// memory limit may be unable to convert a large command.
 func (p *Plan) Feed() (*client.Feed, error) {
 	cluster, ok := p.past.Source.(*liveSource)
 	if !ok {
@@ -31,8 +35,9 @@ func (p *Plan) Feed() (*client.Feed, error) {
 	return rawclient.Of(cluster.db).(feedFactory).FeedOf(commandSource{source}, after), nil
 }
 
-// feedFactory describes an internal method of the client that rawclient.API cannot declare. See
-// changelog.OpenHistory.
+// feedFactory describes the client's internal method that builds a Feed from a change log reader
+// and a start position. rawclient.API, through which internal packages reach the client, cannot
+// declare this method, so Feed uses a type assertion.
 type feedFactory interface {
 	FeedOf(changelog.History, changelog.Position) *client.Feed
 }

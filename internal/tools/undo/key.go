@@ -13,9 +13,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// This file implements the fast path for restoring or inspecting a single key. Instead of reading
-// the change log of every partition, it traces the key's slot through the partition splits, and
-// reads only the log ranges (spans) in which the key could have changed.
+// This file implements the fast path for restoring or inspecting a single key. A key's earlier
+// value is rebuilt by replaying the change log on top of an older snapshot, called a base snapshot.
+// Instead of reading the log of every partition, the fast path traces the key's hash slot through
+// the partition splits, and reads only the log ranges (spans) in which the key could have changed.
+//
+// A split moves a partition's upper slots to a new partition, whose log continues from the parent's
+// index. For example, if partition 0 split at index 50 and the key moved to partition 4, whose log
+// now ends at 80, the spans are (0, 50] of partition 0 and (50, 80] of partition 4.
 
 // Key identifies a key in a specific database.
 type Key struct {
@@ -128,7 +133,10 @@ func (p *Past) fromNewestBase(spans []changelog.Span, target Target) (changelog.
 }
 
 // eachRecord calls visit for each record in span, reading one page at a time. It stops at the first
-// error, and treats a gap as an error. The log must be on the given timeline at the start of the
+// error, and treats a gap as an error.
+//
+// A timeline identifies one version of a log's history, so that records that reuse the indexes of
+// lost writes are not mistaken for them. The log must be on the given timeline at the start of the
 // span, unless timeline is 0.
 func eachRecord(
 	ctx context.Context, source changelog.Source, span changelog.Span, timeline changelog.Timeline,
@@ -157,8 +165,10 @@ func eachRecord(
 	return nil
 }
 
-// canPlanKey reports whether planKey can handle the target. For a target time on a standby, all
-// partitions are needed (see checkStandby).
+// canPlanKey reports whether planKey can handle the target. For a target time on a standby (a
+// cluster that replicates another), all partitions are needed. A standby's log times lag behind its
+// source's, and checkStandby needs the stored replication state to detect writes from after the
+// target.
 func (r *liveSource) canPlanKey(ctx context.Context, target Target) bool {
 	if target.key == nil || target.event != 0 {
 		return false

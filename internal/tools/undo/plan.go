@@ -12,16 +12,24 @@ import (
 )
 
 // This file plans the restoration of an earlier state. A plan consists of a base snapshot for each
-// partition, and a cut: the position in each partition's log up to which records are replayed. The
-// cut must include every cross-partition transaction either entirely or not at all.
+// partition, on top of which its change log is replayed, and a cut: the position in each
+// partition's log up to which records are replayed. The cut must include every cross-partition
+// transaction either entirely or not at all. Such transactions are committed in batches, which have
+// one record (a part) in the log of each member partition. A partition has "passed" a batch once it
+// has applied its part.
 //
 // Planning starts with the newest snapshots that precede the target, and merges the partitions'
 // logs to find the cut. Since snapshots are taken at different times, one of them may turn out to
 // be "late", meaning that it already contains part of a transaction after the cut. Planning then
 // starts over with an older snapshot of that partition.
+//
+// For example, let the target be second 20, and let partition 0 apply its part of a batch at second
+// 19 and partition 1 at second 21. The cut must exclude the whole batch. A snapshot of partition 0
+// from second 20 does not exceed the target, but it contains half of the batch and is therefore
+// late.
 
-// A Target identifies the state to restore: the state at a given time, just before an event, or
-// just before a change to one key.
+// A Target identifies the state to restore: the state at a given time, just before an event (a
+// flush or a database swap), or just before a change to one key.
 type Target struct {
 	time  int64           // in Unix milliseconds
 	event uint64          // Event.ID, or 0 if the target is not an event

@@ -26,9 +26,16 @@ const (
 	loadCopies = 4
 )
 
-// A replay rebuilds one partition's earlier state in a private table, by loading a base snapshot
-// and applying the change log records up to the plan's cut. To save memory, it handles only the
-// live keys, which are those that can affect the result (see needs.go).
+// A replay rebuilds one partition's earlier state in a private table. It loads an older snapshot
+// (the base snapshot) and applies the change log records up to the plan's cut, the log position of
+// the state to restore. A record holds the ops, or single writes, that were committed together.
+//
+// To save memory, a replay handles only the live keys, which are those that can affect the result.
+// For example, if only the key b is requested and the log contains RENAME a b, then a is live
+// before that op. An earlier backward pass over the log (needs.go) has stored in needs the live
+// keys and the pages of records that must be read. It has also found the "final" expiries: those
+// that pass before the result is used and that no later op can cancel, which makes the key's
+// earlier writes irrelevant.
 type replay struct {
 	*writer
 	needs      *needs
@@ -137,6 +144,8 @@ func (r *replay) run(ctx context.Context, partition int) error {
 			if err := r.applyRecord(&page, record); err != nil {
 				return fmt.Errorf("partition %d: %w", partition, err)
 			}
+			// Split.At is the first slot that a split moves to a new partition, or 0 if the record
+			// is not a split.
 			if record.Split.At == 0 {
 				return nil
 			}
@@ -170,6 +179,7 @@ func (r *replay) freeMemory(earliest int64) {
 // applyRecord applies the ops in a record that write a potentially live key.
 func (r *replay) applyRecord(page *neededPage, record *changelog.Record) error {
 	part := changelog.Record{Index: record.Index, Time: record.Time, TimeBefore: record.TimeBefore}
+	// TimeBefore is set if the clock went backward at this record.
 	if record.TimeBefore != 0 {
 		r.now = record.Time // Apply rolls back the table's time
 	}

@@ -99,10 +99,14 @@ func (p *Past) MarkReverted(ctx context.Context, key Key, w Write) error {
 // Reverted checks whether the newest write was made by an undo. If so, it returns the write that
 // was reverted, and otherwise nil. writes must be a nonempty result of FromLastChange.
 //
+// For example, after SET k 1 and SET k 2, an undo writes SET k 1 again. Reverted recognizes this
+// third write and returns the second.
+//
 // Records do not identify their author, so MarkReverted leaves a receipt on the nodes. The receipt
-// is the tag of a retention hold (see Past.Retain), because holds survive restarts and failovers. A
-// write counts as an undo if there is a receipt for the key's previous change, and the write
-// replaced the key with its value from before that change.
+// is the tag of a retention hold, a request that the nodes keep the change log for a given time
+// (see Past.Retain), because holds survive restarts and failovers. A write counts as an undo if
+// there is a receipt for the key's previous change, and the write replaced the key with its value
+// from before that change.
 func (p *Past) Reverted(ctx context.Context, key Key, writes []Write) (Write, error) {
 	last, older := writes[0], writes[1:]
 	i := slices.IndexFunc(older, func(w Write) bool {

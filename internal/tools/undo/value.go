@@ -20,8 +20,10 @@ type Value struct {
 	Groups   resp.Value    // a stream's consumer groups, as in XINFO STREAM FULL
 }
 
-// Value returns the value of key in the plan's state. Keys and fields that had expired by the
-// target time are treated as missing. protocol is the RESP version to use for the reply.
+// Value returns the value of key in the plan's state, which is the cluster's data at an earlier
+// point called the target. It rebuilds the key locally and runs an ordinary read command against
+// it, so the result looks like a server's reply. Keys and fields that had expired by the target
+// time are treated as missing. protocol is the RESP version to use for the reply.
 func (p *Plan) Value(ctx context.Context, key Key, protocol int) (v Value, err error) {
 	// A reply and its text take roughly this multiple of the value's size in memory.
 	const replyCopies = 8
@@ -35,8 +37,9 @@ func (p *Plan) Value(ctx context.Context, key Key, protocol int) (v Value, err e
 	return v, err
 }
 
-// withKey rebuilds a single key in a temporary table, by replaying the change log, and passes it to
-// fn. Expiration is evaluated as of now, in Unix milliseconds.
+// withKey rebuilds a single key in a temporary table, by replaying the change log on top of the
+// plan's snapshots (p.bases), and passes it to fn. If a snapshot is unreadable, it starts over with
+// another. Expiration is evaluated as of now, in Unix milliseconds.
 func (p *Plan) withKey(ctx context.Context, key Key, now int64, fn func(lockedKey) error) error {
 	return p.withReadableBases(ctx, func() error {
 		table := store.New(store.Options{Stripes: 1})
@@ -53,7 +56,9 @@ func (p *Plan) withKey(ctx context.Context, key Key, now int64, fn func(lockedKe
 	})
 }
 
-// lockedKey implements command.Data for a single key as of the time now, in Unix milliseconds.
+// lockedKey implements command.Data, the interface through which commands look up keys, for a
+// single key whose stripe (a separately locked part of the table) is already locked. The key is
+// seen as of the time now, in Unix milliseconds.
 type lockedKey struct {
 	stripe *store.Stripe
 	hash   uint64

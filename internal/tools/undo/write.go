@@ -19,6 +19,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// This file turns a Plan into a backup of the cluster's earlier state. For each partition, the plan
+// names an older snapshot (the base snapshot) and the log position up to which the change log is
+// replayed on top of it (the cut). Write replays one partition at a time in memory and adds its
+// selected keys to the backup.
+
 // A Selection specifies which keys to restore. An empty Prefixes or Databases list matches
 // everything.
 type Selection struct {
@@ -204,9 +209,10 @@ func (w *writer) emit(ctx context.Context, partition int, table *store.Table, be
 	return cmp.Or(errMemory, err)
 }
 
-// checkStandby returns an error if the state comes from a standby and contains writes that the
-// source made after the target. This can happen because a standby's log time lags behind its
-// source's.
+// checkStandby returns an error if the state comes from a standby (a cluster that replicates
+// another, its source) and contains writes that the source made after the target. This can happen
+// because the times in a standby's log lag behind its source's. A standby stores under StandbyKey
+// the source time up to which it has all writes, so that time must not be after the target.
 func (w *writer) checkStandby(table *store.Table) error {
 	key := []byte(changelog.StandbyKey)
 	stripe, hash := table.LockKey(key)

@@ -5,6 +5,11 @@ import (
 	"math/rand/v2"
 )
 
+// This file decides which record each benchmark request accesses. The skewed distributions first
+// draw a popularity rank with drawZipf, where rank 0 is the most likely, and then map the rank to a
+// record. Zipfian uses a fixed pseudorandom permutation, so that the popular records are not
+// neighbors. Latest counts back from the newest record.
+
 // Distribution determines how the record for each request is chosen.
 type Distribution string
 
@@ -38,7 +43,9 @@ func newChooser(d Distribution, rng *rand.Rand, loaded int64) *chooser {
 	return &chooser{kind: d, rng: rng, loaded: loaded, scatter: newPermutation(loaded)}
 }
 
-// next returns a record number in [0, n). n must be at least 1 and must not decrease between calls.
+// next returns a record number in [0, n), where n is the number of records that exist now,
+// including those inserted during the run. n must be at least 1 and must not decrease between
+// calls.
 func (c *chooser) next(n int64) int64 {
 	switch c.kind {
 	case Zipfian:

@@ -7,11 +7,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// This file implements BF.SCANDUMP, which exports a filter as a sequence of (iterator, chunk)
-// pairs, and BF.LOADCHUNK, which imports those pairs. The first chunk holds the header and the
-// layer descriptors, and its iterator is 1. The remaining chunks hold the bit arrays of all layers,
-// in order. The iterator of such a chunk is 1 plus the number of bit array bytes up to the end of
-// the chunk.
+// This file implements BF.SCANDUMP, which exports a Bloom filter as a sequence of (iterator, chunk)
+// pairs, and BF.LOADCHUNK, which imports those pairs. A filter is stored as one byte string (a
+// blob) that holds a header and one or more layers. Each layer is a fixed-capacity Bloom filter,
+// made of a descriptor with its parameters and a bit array.
+//
+// The first chunk holds the header and the layer descriptors, and its iterator is 1. The remaining
+// chunks hold the bit arrays of all layers, in order. The iterator of such a chunk is 1 plus the
+// number of bit array bytes up to the end of the chunk. For example, a filter with bit arrays of 64
+// and 128 bytes is exported as three chunks with the iterators 1, 65 and 193.
 
 // maxChunkBytes is the size of the largest chunk that BF.SCANDUMP returns.
 const maxChunkBytes = 1 << 20

@@ -7,8 +7,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// This test runs the cases in testdata/conformance and compares each reply with the one recorded
-// from a real Redis server.
+// TestConformance_RepliesMatchRedis checks that the Bloom filter commands (BF.*) behave as they do
+// in Redis. The files in testdata/conformance hold sequences of commands along with the replies
+// recorded from a real Redis server. commandtest.Conformance executes them in both RESP2 and RESP3,
+// and compares each reply with the recorded one. It is given the table of all commands, so that the
+// cases can also use commands of other types.
 func TestConformance_RepliesMatchRedis(t *testing.T) {
 	commandtest.Conformance(t, types.Table())
 }

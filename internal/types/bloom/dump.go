@@ -8,6 +8,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// This file converts Bloom filters to and from Redis's serialization format, for DUMP and RESTORE.
+// A filter consists of layers, each of which is a fixed-capacity Bloom filter. VegaDB stores it as
+// one byte string (a blob): a header, followed by each layer's descriptor (its parameters) and bit
+// array.
+
 // formatVersion is the supported version of Redis's serialization format. Redis stores a filter as
 // a module value that consists of the following items:
 //

@@ -9,6 +9,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
+// This file implements the read-only Bloom filter commands. A filter consists of one or more
+// layers, each a fixed-capacity Bloom filter, which BF.INFO calls "filters". It is stored as one
+// byte string (a blob) and read in place. Each handler finds its arguments in c.Args, with the key
+// at index 1, and writes its reply to c.W.
+
 // open returns the filter stored at the command's key. If the key does not exist or holds another
 // type, open replies with an error and returns false.
 func open(c *command.Call) (f filter, ok bool) {

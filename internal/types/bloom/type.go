@@ -13,7 +13,12 @@ const (
 	typeName = "MBbloom--" // the type name that Redis uses
 )
 
-// Type returns the definition of the Bloom filter type, including its commands.
+// Type returns the definition of the Bloom filter type, through which the server finds its commands
+// and its DUMP format. A filter consists of layers, each a fixed-capacity Bloom filter, and gains a
+// new layer when it is full.
+//
+// EventClass is the letter in notify-keyspace-events, where 'd' is Redis's class for module types.
+// Preview names the commands that the web console uses to display a value.
 func Type() *command.Type {
 	return &command.Type{
 		Kind:       kind,
@@ -37,6 +42,10 @@ const (
 	perItems = "O(N*K), where N is the number of items and K is the number of hashes in all layers"
 )
 
+// writes returns the specs of the commands that modify filters. Do executes a command. A short
+// request can allocate a large layer, so Growth estimates in advance how many bytes it will add.
+// The cost also depends on the filter rather than on the request, so Unbounded subjects every
+// request to the limits on work and memory.
 func writes() []*command.Spec {
 	specs := []*command.Spec{
 		{
@@ -80,6 +89,7 @@ func writes() []*command.Spec {
 	return specs
 }
 
+// reads returns the specs of the read-only commands.
 func reads() []*command.Spec {
 	const perLayer = "O(N), where N is the number of layers"
 	specs := []*command.Spec{

@@ -7,10 +7,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
 )
 
-// This file implements the commands that create filters and add items. Adding items can append
-// layers to a filter, and a command that exceeds a limit must leave the filter untouched. Each
-// command therefore first computes a plan of the layers that it may need, checks that plan against
-// its limits, and only then adds the items.
+// This file implements the commands that create Bloom filters and add items. A filter is a sequence
+// of layers, each a fixed-capacity Bloom filter, stored in one byte string (a blob). Items go into
+// the last layer, and a new layer is appended when that one is full.
+//
+// A command that exceeds a limit must leave the filter untouched. Each command therefore first
+// computes a plan of the layers that it may need, checks that plan against its limits, and only
+// then adds the items. For example, adding 250 new items to an empty filter with capacity 100 and
+// expansion 2 plans one more layer, for 200 items. The checks are c.MayGrow for memory and
+// c.MayWork for CPU time, and both fail the command when they return false.
 
 // probesPerStep is the number of bit probes that count as one step toward Limits.Work.
 const probesPerStep = 8

@@ -10,6 +10,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// These tests check the keyspace notifications that hash commands emit. They use a
+// commandtest.Executor, x, which runs commands on an in-memory store: x.Line executes one command,
+// and x.Now is a fake clock in milliseconds. WantEvents runs each command in its map on a fresh
+// executor, after calling prepare, and compares the names of the emitted events with the map's
+// value.
+
 // Each case runs one command on a hash in which field a has no expiry and field b has one. The name
 // n stands for a missing field or key. The expected value lists the keyspace events in order, as
 // recorded from Redis 8.8.

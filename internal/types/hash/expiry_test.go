@@ -10,6 +10,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// These tests check the expiry of individual hash fields. They use a commandtest.Executor, x, which
+// runs commands on an in-memory store. x.Line executes one command and returns its raw RESP2 reply,
+// x.Now is a fake clock in milliseconds, and x.Apply applies the log entry in x.Entry as a replica
+// would.
+
 // A write removes only a limited number of expired fields. The test creates more than that number
 // (f0, f1 and so on) along with four fields that never expire, and checks that the leftover expired
 // fields are invisible to every command. Each expected value is a prefix of the raw RESP reply.

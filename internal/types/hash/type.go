@@ -9,7 +9,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
 )
 
-// Type returns the definition of the hash type, including its commands.
+// Type returns the definition of the hash type, through which the server finds its commands and
+// handles its values generically.
+//
+// EventClass is the type's letter in notify-keyspace-events, and StoreEvent is the event emitted
+// when a whole hash arrives from another partition. Format, Dump, DumpParts and RestoreCollection
+// convert to and from Redis's RDB format. ElementBytes estimates a field's memory for MEMORY USAGE,
+// as its name and value plus a fixed overhead. Preview tells the web console how to obtain and
+// label a hash's size.
 func Type() *command.Type {
 	return &command.Type{
 		Kind:       store.KindHash,

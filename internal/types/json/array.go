@@ -2,10 +2,17 @@ package json
 
 import "bytes"
 
-// This file reads and edits JSON arrays. A small array is inline, which means that its body is the
-// sequence of its encoded elements. A long array keeps its elements in a tree of pages, each stored
-// as a separate record, and its body lists the top-level pages (see pages.go). In this file,
-// "items" is a sequence of either elements or page references.
+// This file reads and edits JSON arrays. A document is stored as a set of small records, and each
+// encoded value consists of a head (its type tag and length) and a body. A small array is inline,
+// which means that its body is the sequence of its encoded elements. A long array keeps its
+// elements in a tree of pages, each stored as a separate record, and its body lists the top-level
+// pages (see pages.go). A page reference holds a record ID and the number of elements below it, so
+// with pages of 45 and 30 elements, element 50 is element 5 of the second page.
+//
+// In this file, "items" is a sequence of either elements or page references. The helpers span, cut,
+// skip and count step through such a sequence, and d.scan and d.work charge the effort to the
+// command's work limit. Edits build a new array value and buffer their record writes. d.discard
+// accounts for a removed value and deletes its records.
 
 // resolveIndex converts an index, which counts from the end if negative, to an absolute index. ok
 // is false if v is not an array or the index is out of range.

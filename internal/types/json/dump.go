@@ -11,6 +11,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
 )
 
+// This file converts JSON documents to and from Redis's serialization format, for DUMP and RESTORE.
+// VegaDB stores a document as a collection of records: a root record, plus separate records for
+// large strings, arrays and objects. Within a record, a value is encoded as a type tag, a length
+// and a body.
+
 // Redis serializes a document as a module value, whose items depend on the format version:
 //
 //	2   the JSON text, then a number, then two names of a search index if that number is nonzero
@@ -32,7 +37,9 @@ func dump(e *store.Entry) rdb.Value {
 	return rdb.JSON(p.text)
 }
 
-// decode converts a document from Redis's serialization format into records.
+// decode converts a document from Redis's serialization format into records. It adds the parsed
+// value to an empty document, which splits it into records (adopt), and returns the buffered writes
+// instead of storing them.
 func decode(v *rdb.Value) ([]rdb.Element, error) {
 	root, err := parseModule(v.Module)
 	if err != nil {

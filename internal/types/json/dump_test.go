@@ -11,6 +11,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// These tests check that DUMP and RESTORE exchange JSON documents in the format of Redis's JSON
+// module, ReJSON-RL.
+//
+// The helpers are in json_test.go. newDatabase returns an empty in-memory store. db.want(reply,
+// args...) runs a command and requires the given raw RESP reply, and db.wantDocument(key, text)
+// requires the key to hold the given JSON text. shapes returns generators for several kinds of
+// documents, such as arrays of objects and long strings, and s.document(n) generates one of about n
+// bytes.
+
 // payload returns a DUMP payload for a JSON document in the given version of Redis's format. In
 // versions 2 and 3, data is JSON text, and in version 4 it is CBOR. Any further items follow the
 // data.

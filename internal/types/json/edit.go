@@ -6,10 +6,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// This file implements atomic edits of a document. An edit descends along a path, replaces the
-// value at its end, and rebuilds each parent on the way back up. Along the way it maintains the
-// document's size (see adopt and discard) and moves values that have outgrown their record into
-// records of their own (see fit). All writes are buffered until the edit is known to succeed.
+// This file implements atomic edits of a JSON document. A document is stored as records: a root
+// record, plus separate records for each "long" string, array or object, whose body exceeds
+// inlineBytes (2 KiB). The parent of a long value holds only a reference to it.
+//
+// An edit descends along a path, replaces the value at its end, and rebuilds each parent on the way
+// back up. For example, setting $.a[0] builds a new array a, then a new root object that contains
+// it. Along the way the edit maintains the document's size (see adopt and discard) and moves values
+// that have outgrown their record into records of their own (see fit). d.write only buffers a
+// write, and d.flush stores the writes once the edit is known to succeed.
 
 // dumpOverhead is the number of bytes that rdb.ModuleValue.Bytes adds to the length of the JSON
 // text. RESTORE applies max-value-bytes to the sum, so edits must do the same.

@@ -10,6 +10,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
+// These tests fuzz the three kinds of untrusted input to the JSON commands: JSON text, paths, and
+// the CBOR data in RESTORE payloads.
+//
+// The helpers are in json_test.go. db.do runs a command on an in-memory store and returns the raw
+// RESP reply, db.want also requires a given reply, and db.wantDocument requires a key to hold a
+// given JSON text. A large document is split into several stored records, and it is consistent if
+// its recorded size is accurate and all of its records are reachable, which db.checkRecords
+// verifies. shapes()[i].document(n) generates about n bytes of JSON: an array of objects for i = 0,
+// a flat object for 1, and an object of objects for 3.
+
 // textOf returns the JSON text of the document at key, after checking that the text round-trips
 // through JSON.SET.
 func (db *database) textOf(key string) string {
@@ -94,6 +104,8 @@ func FuzzPath(f *testing.F) {
 }
 
 // FuzzRestoreCBOR checks that any CBOR payload that RESTORE accepts yields a consistent document.
+// The seeds are the valid hex-encoded examples in dump_test.go. payload(4, data) wraps data as a
+// DUMP payload in version 4 of Redis's JSON format, which is the version that uses CBOR.
 func FuzzRestoreCBOR(f *testing.F) {
 	for digits := range cborCases {
 		f.Add(fromHex(digits))

@@ -21,8 +21,11 @@ import (
 const ok = "+OK\r\n"
 
 // database runs commands against an in-memory store, without a server, and returns their replies as
-// raw RESP2. The tests in this file use it for what the conformance cases cannot cover: memory use,
-// resource limits, large documents and behavior that depends on the cluster version.
+// raw RESP2. The tests in this file use it for what the comparisons with recorded Redis replies
+// cannot cover: memory use, resource limits, large documents and versioned behavior.
+//
+// A write records the cluster version under which it was logged, and keeps that version's behavior
+// when it is replayed. Tests set db.Version to check both the old and the new behavior.
 type database struct {
 	*commandtest.Executor
 	t testing.TB
@@ -47,7 +50,9 @@ func (db *database) want(reply string, args ...string) {
 	}
 }
 
-// doLimited applies a command with the given limits and returns its reply.
+// doLimited applies a command with the given limits and returns its reply. Work limits the steps
+// that the command takes, such as visits to values. Reply, Growth and Scratch limit the bytes of
+// its reply, of the data that it adds, and of its temporary memory. A zero field means no limit.
 func (db *database) doLimited(l command.Limits, line string) string {
 	var replies []string
 	db.ApplyLimited(l, &replies, line)
@@ -63,7 +68,9 @@ func (db *database) visit(key string, f func(e *store.Entry)) {
 	}
 }
 
-// checkRecords fails the test if the records that store the document at key are inconsistent.
+// checkRecords fails the test if the document at key has an inaccurate stored size or a leaked
+// record. A document is stored as one record, plus further records for each value that exceeds 2
+// KiB.
 func (db *database) checkRecords(key string) {
 	db.t.Helper()
 	var err error
@@ -190,8 +197,9 @@ func TestEdit_SingleValueIsCheapInALargeDocument(t *testing.T) {
 	}
 }
 
-// The string lengths cross the thresholds at which a container's head becomes wider, and at which a
-// value moves into records of its own.
+// A stored array or object starts with a variable-width head that encodes its length, so resizing a
+// nested string must update every enclosing head. The string lengths cross the thresholds at which
+// a head becomes wider, and the 2 KiB at which a value moves into records of its own.
 func TestSet_ReplacingAScalarKeepsEnclosingContainersIntact(t *testing.T) {
 	db := newDatabase(t)
 	document := func(v string) string { return `{"a":1,"b":[2,{"c":` + v + `,"d":3},4],"e":"f"}` }

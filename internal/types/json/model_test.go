@@ -43,8 +43,12 @@ func (n *node) String() string {
 }
 
 // model applies random edits both to a stored document and to a simple tree of nodes, so that
-// TestEdits_MatchTheModel can compare the two. The values vary widely in size, so that strings,
-// arrays and objects move between the inline form and the long form, which spans several records.
+// TestEdits_MatchTheModel can compare the two. db is an in-memory store, and db.want(reply,
+// args...) runs a command on it and requires the given raw RESP reply.
+//
+// The store keeps a value of up to 2 KiB inline, inside its parent. A larger value is called long,
+// and moves into separate records. The generated values vary widely in size, so that strings,
+// arrays and objects keep moving between the two forms.
 type model struct {
 	*rand.Rand
 	db        *database
@@ -185,6 +189,9 @@ func (m *model) removeMember(n *node, path string, i int) {
 	}
 }
 
+// The test applies the same random edits to the stored document at key "k" and to the model. After
+// every tenth edit, wantDocument checks that both have the same JSON text and that the store has
+// leaked no records. suite.Long selects the longer run of the test suite.
 func TestEdits_MatchTheModel(t *testing.T) {
 	seeds := 3
 	changes := 100

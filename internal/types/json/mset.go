@@ -9,15 +9,23 @@ import (
 const tripleArgs = 3
 
 // targets holds the locations that one JSON.MSET triple writes to, and the condition that each
-// location must still meet when it is written.
+// location must still meet when it is written. A location is a concrete path without wildcards: a
+// list of steps, each a member name or an array index.
 type targets struct {
 	locations []location
 	cond      precondition // ifAbsent for a new member, otherwise ifPresent
 }
 
-// doMSet implements JSON.MSET. Like Redis, it resolves all paths before it writes anything. A path
-// therefore does not match values added by earlier triples, and a location is skipped if an earlier
-// triple has removed it.
+// doMSet implements JSON.MSET key path value [key path value ...]. Like Redis, it resolves all
+// paths before it writes anything. A path therefore does not match values added by earlier triples,
+// and a location is skipped if an earlier triple has removed it.
+//
+// For example, suppose that k holds {"a":{"b":1}}. In JSON.MSET k $.a {} k $.a.b 2, the second path
+// resolves to the existing member b. The first triple removes that member, so the second is
+// skipped.
+//
+// A method of x that fails records the error, which then replaces the reply, so errors need no
+// handling here.
 func doMSet(x *execution) {
 	if (len(x.args)-1)%tripleArgs != 0 {
 		x.failArity()

@@ -7,9 +7,14 @@ import (
 	"slices"
 )
 
-// This file reads and edits JSON objects, which have two representations. An inline object stores
-// alternating names and values in its body. Once that body would exceed inlineBytes, the object
-// becomes a long object, which stores each member in a separate record.
+// This file reads and edits JSON objects, which have two representations. Every encoded value
+// consists of a head (a type tag and a length) and a body. An inline object stores alternating
+// names and values in its body. Once that body would exceed inlineBytes (2 KiB), the object becomes
+// a long object, which stores each member in a separate record, keyed by the object's ID and the
+// member's name. One member can then be read or changed without touching the others.
+//
+// span returns the offsets of a value's body, and cut splits the first value off a sequence.
+// d.work, d.scan and d.borrow charge CPU time and temporary memory to the command's limits.
 
 // longObject is the decoded reference to a long object. The records of its members are sorted by
 // name, so each one starts with a sequence number that preserves the order of the members. members

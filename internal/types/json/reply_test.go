@@ -9,6 +9,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// A short JSON read can ask for a huge reply, for example with a long INDENT string. These tests
+// check that the server enforces its reply size limit, the output-limit setting, before it
+// allocates such a reply.
+//
+// newDatabase returns an empty in-memory store, and db.want(ok, args...) runs a command on it and
+// requires the reply OK. resptest.Bulk encodes a string as a RESP bulk reply.
+
 // read executes a read command with the given reply limit. It returns the reply and the number of
 // bytes allocated.
 func (db *database) read(limit int64, args ...string) (reply string, allocated uint64) {

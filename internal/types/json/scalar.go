@@ -7,8 +7,14 @@ import (
 )
 
 // replaceScalar is a fast path for the most common write, which replaces a number, string, boolean
-// or null in the root record with another scalar. It copies the record once and patches the lengths
-// of the enclosing containers, whereas edit makes a copy for each step of the path.
+// or null with another scalar. It applies if the value, which steps locates, is in the root record.
+// That record holds all of a small document, encoded as nested values that each consist of a head
+// (a type tag and a length) and a body.
+//
+// For example, setting $.a[0] to 100 in {"a":[1]} makes the element two bytes longer, so the
+// lengths in the heads of the array and the object must each grow by two. replaceScalar copies the
+// record once and patches those lengths, whereas the general method, edit, makes a copy for each
+// step of the path.
 //
 // It returns false, without changing anything, if the fast path does not apply or the command has
 // failed.

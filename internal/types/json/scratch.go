@@ -2,15 +2,18 @@ package json
 
 import "encoding/binary"
 
-// scratch is an arena allocator for the temporary values that a command builds. It charges all
-// allocations to the command's budget.
+// scratch is an arena allocator for the temporary values that a JSON command builds while it edits
+// a document. It carves small buffers out of a larger chunk and frees them all together, which
+// avoids a heap allocation for each one. It charges all allocations to the command's budget, which
+// fails the command if it uses too much temporary memory.
 type scratch struct {
 	budget  *budget
 	arena   []byte // the chunk that alloc is currently using
 	pending int    // bytes charged since the last reset
 }
 
-// reset frees everything that alloc has returned.
+// reset frees everything that alloc has returned. It retains the current chunk for reuse, unless
+// the chunk is larger than maxRetainedBytes.
 func (s *scratch) reset() {
 	s.arena = reuse(s.arena)
 	s.budget.release(s.pending)
@@ -41,13 +44,16 @@ func (s *scratch) concat(a, b, c []byte) []byte {
 	return append(append(append(s.alloc(len(a)+len(b)+len(c)), a...), b...), c...)
 }
 
-// build returns a value in scratch memory whose body is the concatenation of a, b and c.
+// build returns an encoded JSON value in scratch memory. The value consists of a head, which holds
+// the type tag t and the body's length, and a body, which is the concatenation of a, b and c. Three
+// parts let an edit join the bytes before a change, the new bytes, and the bytes after it.
 func (s *scratch) build(t tag, a, b, c []byte) value {
 	n := len(a) + len(b) + len(c)
 	return append(append(append(appendHead(s.alloc(maxHeadBytes+n), t, n), a...), b...), c...)
 }
 
-// buildNumbers returns a value whose body consists of the given numbers, encoded as uvarints.
+// buildNumbers returns a value whose body consists of the given numbers, encoded as uvarints. Such
+// a value refers to data that is stored in other records, for example by an ID and a count.
 func (s *scratch) buildNumbers(t tag, numbers ...uint64) value {
 	body := make([]byte, 0, 3*binary.MaxVarintLen64)
 	for _, n := range numbers {

@@ -1,8 +1,13 @@
 package json
 
-// selection evaluates JSONPaths against a document. It visits matches in the order specified by RFC 9535.
-// Each method stops and returns false as soon as its callback returns false or the command has
-// failed.
+// selection evaluates JSONPaths against a document. A parsed path consists of leading steps, each a
+// single member name or array index, followed by segments, which may select many values. For
+// example, $.a[0]..b has the steps a and 0 and the descending segment ..b. A segment's selectors
+// (names, indexes, slices, wildcards or filters) choose among a container's children.
+//
+// Matches are visited in the order specified by RFC 9535. Each method stops and returns false as
+// soon as its callback returns false or the command has failed, for example because doc.work found
+// that it exceeded its work limit.
 type selection struct {
 	doc *document
 	// trail holds the steps from the end of path.steps to the value currently being visited.

@@ -2,8 +2,15 @@ package json
 
 import "encoding/binary"
 
-// value is an encoded JSON value. It consists of a head, which holds the tag and the body's length,
-// followed by the body. The package comment describes the format.
+// value is an encoded JSON value. It consists of a head followed by a body. The head's first byte
+// holds the tag in its top three bits and the body's length in the other five, so a reader can skip
+// a value without scanning it. For example, [1,true] is encoded as:
+//
+//	array, 7 | literal, 1 | "1" | literal, 4 | "true"
+//
+// A document is stored as a set of records. A string, array or object that is too large to be
+// stored inside its parent is called long. Its contents move into records of their own, and its
+// body only refers to them.
 type value []byte
 
 // tag identifies how a value's body is encoded.

@@ -15,9 +15,17 @@ func Commands() command.Family {
 	}
 }
 
-// keyCommands returns the specs of the general key commands. A spec that sets Like inherits its
-// unset fields from the named command, and a spec with neither Do nor Encode is executed by the
-// server or the engine. See command.Spec for the meaning of each field.
+// keyCommands returns the specs of the general key commands. A spec holds the metadata that COMMAND
+// reports, and tells the server how to execute the command:
+//   - Do is a handler that runs directly on the data.
+//   - Encode instead translates a write into a compact operation for the replicated log.
+//   - A command with neither is implemented elsewhere in the server, which recognizes it by its
+//     Tag. Role determines how it is handled between MULTI and EXEC.
+//   - Merge allows a multi-key request to be split by key, and says how to combine the replies.
+//   - Like names a command from which all unset fields are inherited.
+//
+// KeyFlags uses the notation of Redis's key specifications, in which RO, RW, OW and RM mean that
+// the key is read, modified, overwritten or removed.
 func keyCommands() []*command.Spec {
 	const perKey = "O(N) where N is the number of keys"
 	specs := []*command.Spec{

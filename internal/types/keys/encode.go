@@ -37,6 +37,8 @@ func encodeExpiry(unit parse.ExpiryUnit) func([]byte, [][]byte, int64) ([]byte, 
 	}
 }
 
+// encodePersist is the Spec.Encode function of PERSIST. It appends an operation that removes the
+// key's expiry. The final 0 means that no option flags are set.
 func encodePersist(dst []byte, args [][]byte, _ int64) ([]byte, error) {
 	return command.AppendPersist(dst, args[1], 0), nil
 }

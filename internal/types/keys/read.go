@@ -2,6 +2,11 @@ package keys
 
 import "github.com/prakashpandey/vegadb/internal/command"
 
+// This file implements the commands that inspect a key without reading its value: TTL and its
+// variants, EXISTS, TOUCH and TYPE. Each handler receives a command.Call, which holds the request
+// in c.Args (starting with the command's name) and the reply writer in c.W. c.Peek returns a key's
+// metadata, or nil if the key does not exist.
+
 // Replies of TTL and similar commands when the key has no expiry or does not exist.
 const (
 	replyNoExpiry = -1

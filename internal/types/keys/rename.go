@@ -11,6 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
+// renameCommands returns the specs of RENAME, RENAMENX and COPY. In each spec, KeyFlags and Event
+// (the keyspace notification) apply to the source key, and OtherKeyFlags and OtherEvent apply to
+// the destination.
 func renameCommands() []*command.Spec {
 	return []*command.Spec{
 		{
@@ -75,7 +78,9 @@ func renameKey(c *command.Call) bool {
 		c.W.Error(command.ErrNoKey)
 		return false
 	}
-	if store.IsBlob(e.Kind) { // moving a blob copies its bytes
+	// A blob is a value stored as plain bytes, such as a string. Moving it copies those bytes,
+	// which counts toward the request's work limit.
+	if store.IsBlob(e.Kind) {
 		c.AddWork(command.StepsOf(int(e.Bytes())))
 	}
 	if !bytes.Equal(from, to) {
@@ -85,8 +90,9 @@ func renameKey(c *command.Call) bool {
 }
 
 // copyDatabase returns the database that the DB option of a COPY request selects. ok is false if
-// the request has no such option or is invalid. When the option is present, the destination in the
-// arguments is the key as it is stored in that database.
+// the request has no such option or is invalid. Stored keys encode their database, and by the time
+// doCopy runs, the destination argument has already been converted to its stored form in the
+// selected database.
 func copyDatabase(args [][]byte) (db int, ok bool) {
 	o, err := parseCopy(args)
 	return int(o.db), err == nil && o.db >= 0
@@ -167,8 +173,10 @@ func copyDatabases(args [][]byte) (numbers [][]byte) {
 	return numbers
 }
 
-// renameOverdraft is the Spec.Overdraft function of RENAME, which needs more memory only if the new
-// name is longer than the old one.
+// renameOverdraft is the Spec.Overdraft function of RENAME. As in Redis, RENAME is allowed even
+// when the memory limit has been reached. If the new name is longer, however, the command adds data
+// beyond that limit, which is called an overdraft, and it can be rejected when the process itself
+// runs short of memory.
 func renameOverdraft(args [][]byte) command.Overdraft {
 	if len(args[2]) > len(args[1]) {
 		return command.OrdinaryOverdraft

@@ -11,6 +11,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
+// This file implements the commands that push, pop and move elements at the ends of a list. Each
+// handler receives a command.Call, which holds the request in c.Args (starting with the command's
+// name) and the reply writer in c.W. openList opens the first key, treating a missing key as an
+// empty list, and openExisting instead calls its callback to reply for a missing key. Both return
+// nil if a reply has already been written.
+
 // listEnd identifies one end of a list. Commands that come in a left and a right variant, such as
 // LPUSH and RPUSH, are implemented once, as methods of listEnd.
 type listEnd bool
@@ -46,7 +52,8 @@ func (end listEnd) positions(list *store.Collection, n int) (from, to int) {
 }
 
 // pop removes n elements from this end of the list and writes them to the reply, starting with the
-// outermost. The list must contain at least n elements.
+// outermost. The list must contain at least n elements. If they would exceed the reply size limit,
+// the command is rejected and nothing is removed, so that no element is lost.
 func (end listEnd) pop(c *command.Call, list *store.Collection, n int) {
 	from, to := end.positions(list, n)
 	if !collection.MayReplyRange(c, list, from, to) {
@@ -150,7 +157,8 @@ func moveElement(c *command.Call, from, to listEnd) {
 	src.Cut(i, end)
 	to.push(dst, value)
 	orderMoveEvents(c, from, to)
-	// Record the move in the change log as a separate step for each key: a pop and a push.
+	// The change log is the node's record of recent changes, from which the change feed reads.
+	// Record the move there as two single-key commands, a pop and a push.
 	c.RecordRemoval(from.popCommand(), source, 1)
 	c.RecordStep(to.pushCommand(), destination, value)
 	c.W.Bulk(value)

@@ -51,6 +51,9 @@ func parseMoveOptions(args [][]byte) (opts moveOptions, err *resp.Error) {
 
 // moveMany executes LMOVEM and BLMOVEM. The reply lists the moved elements in the order in which
 // they appear in the destination.
+//
+// For example, if src is [a b c] and dst is [x], then LMOVEM src dst LEFT LEFT COUNT 2 BULK leaves
+// dst as [a b x]. With OBO instead of BULK, a is pushed first and b after it, which gives [b a x].
 func moveMany(c *command.Call, options [][]byte) {
 	from, fromErr := parseListEnd(c.Args[3])
 	to, toErr := parseListEnd(c.Args[4])
@@ -92,7 +95,8 @@ func moveMany(c *command.Call, options [][]byte) {
 		to.push(destination, value)
 	}
 	orderMoveEvents(c, from, to)
-	// Record the move in the change log as a separate step for each key: a pop and a push.
+	// The change log is the node's record of recent changes, from which the change feed reads.
+	// Record the move there as two single-key commands, a pop and a push.
 	if c.RecordsSteps() {
 		c.RecordRemoval(from.popCommand(), c.Args[1], int64(n))
 		c.RecordCommand(c.Args[2], append([][]byte{[]byte(to.pushCommand()), c.Args[2]}, values...))

@@ -9,7 +9,15 @@ import (
 	"slices"
 )
 
-// Type returns the definition of the list data type, including its commands.
+// Type returns the descriptor that registers the list data type with the server. Besides listing
+// the commands, it tells the type-independent code how to handle a value:
+//   - Encoding produces the reply to OBJECT ENCODING.
+//   - Format and the Dump and Restore functions convert the value to and from Redis's RDB format.
+//   - EventClass is the type's letter in notify-keyspace-events, and StoreEvent is the notification
+//     sent when a whole value arrives from another partition (shard).
+//   - ElementBytes estimates the size of one element for MEMORY USAGE, as its data plus a small
+//     overhead.
+//   - Preview tells the web console which command returns the value's size.
 func Type() *command.Type {
 	return &command.Type{
 		Kind:       store.KindList,

@@ -79,7 +79,8 @@ func (end listEnd) doBlockingPop(c *command.Call) {
 }
 
 // readyToMove is the Wait.Ready function of BLMOVE and BRPOPLPUSH, which wait only for their source
-// list. waited is true if the request has already been waiting.
+// list. waited is true if the request has already been waiting. In the result, N is the number of
+// elements available, and Args holds the request to run, or nil if it must keep waiting.
 func readyToMove(c *command.Call, waited bool) command.Found {
 	return collection.FirstReady(c, c.Args[1:2], store.KindList, waited)
 }

@@ -12,6 +12,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// The tests run commands on a commandtest.Executor, an in-memory store without a server. The
+// argument 2 of commandtest.New selects RESP2, and Line runs one command and returns its raw reply.
+// x.Now is the store's clock, which moves only when a test changes it.
+
 // members returns the elements of an array or set reply in sorted order.
 func members(reply string) (words []string) {
 	words = resptest.Strings(reply)

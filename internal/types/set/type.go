@@ -9,7 +9,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
 )
 
-// Type returns the definition of the set data type, including its commands.
+// Type returns the descriptor that registers the set data type with the server. Besides listing the
+// commands, it tells the type-independent code how to handle a value:
+//   - Encoding produces the reply to OBJECT ENCODING.
+//   - Format and the Dump and Restore functions convert the value to and from Redis's RDB format.
+//   - EventClass is the type's letter in notify-keyspace-events, and StoreEvent is the notification
+//     sent when a whole value arrives from another partition (shard).
+//   - ElementBytes estimates the size of one element for MEMORY USAGE, as its data plus a small
+//     overhead.
+//   - Preview tells the web console which command returns the value's size.
 func Type() *command.Type {
 	return &command.Type{
 		Kind:       store.KindSet,
@@ -32,7 +40,9 @@ func Type() *command.Type {
 	}
 }
 
-// encoding returns the encoding that Redis would use for the set, for OBJECT ENCODING.
+// encoding returns the reply to OBJECT ENCODING. VegaDB does not use Redis's encodings, so it
+// reports the one that Redis would choose: "intset" for a small set of integers, "listpack" for any
+// other small set, and otherwise "hashtable".
 func encoding(e *store.Entry) string {
 	if collection.IsIntSet(collection.View(e)) {
 		return "intset"

@@ -76,8 +76,9 @@ func doXAdd(c *command.Call) {
 		}
 	}
 	id, err := requested.resolve(s.last, c.Now)
-	// The entry is not added yet, so allow for it making one more node of entries eligible for
-	// trimming.
+	// mayTrim checks the work limit before anything changes. Approximate trimming removes entries
+	// in blocks of entriesPerNode, and the entry that is about to be added may make one more block
+	// removable, so allow for that many extra entries.
 	if c.ReplyIfError(err) || !s.mayTrim(c, &t, entriesPerNode) {
 		return
 	}
@@ -94,8 +95,10 @@ func doXAdd(c *command.Call) {
 	writeStreamID(c.W, id)
 }
 
-// recordXAdd records an XADD in the change log, with the ID that was assigned to the entry. If
-// exact is not nil, it replaces the request's trimming options; see stream.trim.
+// recordXAdd records an XADD in the change log, the node's record of recent changes, in a form that
+// has the same effect when it is replayed. For example, XADD s * f v is recorded as XADD s
+// 1700000000000-0 f v. If exact is not nil, it holds exact trimming options, such as MAXLEN 10,
+// that replace the approximate ones in the request.
 func recordXAdd(c *command.Call, idmp *idempotence, exact [][]byte, id streamID, fields [][]byte) {
 	idPos := len(c.Args) - len(fields) - 1 // position of the ID
 	options := c.Args[2:idPos]

@@ -35,9 +35,14 @@ func dumpParts(elements store.Elements) (v rdb.Value, release func()) {
 		}
 	}
 
-	// The encoder alternates between sidePending and sideOwned records, so each kind needs its own
-	// cursor. A cursor can only move forward, so groups and consumers must be encoded in the order
-	// in which their records are stored, which is by number.
+	// Each pending (delivered but unacknowledged) entry has two records. A sidePending record,
+	// keyed by group and ID, holds its delivery state, and a sideOwned record, keyed by group,
+	// consumer and ID, assigns it to its consumer. The RDB format lists a group's pending entries
+	// and then those of each of its consumers, so the encoder alternates between the two kinds, and
+	// each needs its own cursor.
+	//
+	// A cursor can only move forward, so groups and consumers must be encoded in the order in which
+	// their records are stored, which is by the number that identifies them in keys.
 	nextPending, stopPending := iter.Pull2(elements)
 	nextOwned, stopOwned := iter.Pull2(elements)
 	slices.SortFunc(out.Groups, func(a, b rdb.Group) int {
@@ -85,10 +90,14 @@ func readOutline(outline *store.Collection, elements store.Elements) (counts map
 		case sidePending:
 			counts[string(e.Key[:len(e.Key)-idBytes])]++
 			p := decodePending(streamID{}, e.Value)
-			keep = p.consumer == noConsumer || p.deliveries == math.MaxInt64 // see rdb.Group.UsesRelease
+			// Keep the entries that show signs of XNACK, which releases an entry from its consumer
+			// and, with FATAL, sets the maximum delivery count. rdb.Group.UsesRelease needs to see
+			// them.
+			keep = p.consumer == noConsumer || p.deliveries == math.MaxInt64
 		case sideOwned:
 			counts[string(e.Key[:len(e.Key)-idBytes])]++
 			keep = false
+		// These records are only indexes over other records, and are not serialized.
 		case sideDelivered, sideRequest, sideExpiring:
 			keep = false
 		}

@@ -85,6 +85,10 @@ func cutOrdered(b []byte) (n uint64, rest []byte) {
 
 // appendEntry appends the encoded value of an entry to dst, which must be empty. fields holds
 // alternating names and values.
+//
+// For example, if a stream's first entry has the field a with the value 7, the shape 03 01 01 'a'
+// is added at offset 0. The entry's value is then just 01 0f, which stands for shape offset 0
+// (2×0+1) and the integer 7 (2×7+1).
 func (f *entryFormat) appendEntry(dst []byte, fields [][]byte) []byte {
 	at, ok := f.shapeOf(dst, fields)
 	if !ok {

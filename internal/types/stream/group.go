@@ -6,11 +6,22 @@ import (
 )
 
 // group is a decoded consumer group, which distributes a stream's entries among its consumers and
-// tracks each delivered entry until it is acknowledged.
+// tracks each delivered entry until it is acknowledged. Changes to a group's fields are not stored
+// until save is called.
 //
 // Groups, consumers and pending entries are stored as records in the stream's side collection, a
-// second ordered collection next to the entries. See stream.go for the layout. Changes to a group's
-// fields are not stored until save is called.
+// second ordered collection next to the entries. A key starts with a byte that gives the kind of
+// record, and refers to groups and consumers by 4-byte numbers:
+//
+//	sideGroup      name                   the group's state
+//	sideConsumer   group, name            the consumer's state
+//	sideName       group [, consumer]     the name that belongs to a number
+//	sidePending    group, ID              a pending entry
+//	sideOwned      group, consumer, ID    index of pending entries by consumer
+//	sideDelivered  group, time, ID        index of pending entries by delivery time
+//
+// Related records are thus adjacent, and span returns the positions of all records with a given key
+// prefix.
 type group struct {
 	*stream
 	name   []byte
@@ -299,8 +310,13 @@ func (s *stream) hasGapAfter(id streamID) bool {
 }
 
 // entriesUpTo returns the number of entries that have ever been added to the stream up to and
-// including id, or unknownRead if it cannot be determined, for example because of deletions. first
-// must be s.first().
+// including id, or unknownRead if it cannot be determined. first must be s.first(), the ID of the
+// oldest remaining entry.
+//
+// Entries do not store their ordinal, so it has to be derived from the total ever added (s.added)
+// and the current length. For example, if 10 entries were added and 6 remain after trimming, the
+// oldest remaining entry is the 5th. This reasoning fails if XDEL may have left a gap, which is
+// detected from the highest deleted ID (s.deleted).
 func (s *stream) entriesUpTo(id, first streamID) int64 {
 	length := int64(s.Len())
 	switch {

@@ -12,6 +12,14 @@ import (
 // This file implements the commands that work on a consumer group's pending entries, which have
 // been delivered to a consumer but not yet acknowledged. XACK acknowledges them, XPENDING lists
 // them, and XCLAIM and XAUTOCLAIM transfer them to another consumer.
+//
+// Pending entries are stored in ID order in g.side, an ordered collection next to the stream's
+// entries. g.positions returns the range of positions for a range of IDs, and g.pendingAt reads one
+// position. An entry can stay pending after it has been deleted from the stream, in which case
+// g.has reports false.
+//
+// Where the length of a reply is not known in advance, collection.ReplyCounted first writes the
+// elements and then inserts the header in front of them.
 
 func doXAck(c *command.Call) {
 	s := openStream(c, c.Args[1])

@@ -7,7 +7,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
 )
 
-// Type returns the definition of the stream data type, including its commands.
+// Type returns the descriptor that registers the stream data type with the server. Besides listing
+// the commands, it tells the type-independent code how to handle a value:
+//   - Encoding produces the reply to OBJECT ENCODING.
+//   - Format and the Dump and Restore functions convert the value to and from Redis's RDB format.
+//   - EventClass is the type's letter in notify-keyspace-events, and StoreEvent is the notification
+//     sent when a whole value arrives from another partition (shard).
+//   - ElementBytes estimates the size of one element for MEMORY USAGE, as its data plus a small
+//     overhead.
+//   - Preview tells the web console which command returns the value's size.
 func Type() *command.Type {
 	return &command.Type{
 		Kind:       store.KindStream,
@@ -31,6 +39,7 @@ func Type() *command.Type {
 	}
 }
 
+// dump converts the stream stored in e, including its consumer groups, to its RDB representation.
 func dump(e *store.Entry) rdb.Value {
 	return rdb.Value{Type: rdb.StreamType, Stream: streamOf(collection.View(e)).dump()}
 }
@@ -40,7 +49,9 @@ func dump(e *store.Entry) rdb.Value {
 func restore(to *store.Collection, v *rdb.Value, now int64, scratch *store.StreamElements) {
 	s := streamOf(to)
 	s.restore(v.Stream, scratch)
-	if v.Stream.Producers != nil { // the payload uses a format from Redis 8.6 or later
+	// Only payloads from Redis 8.6 or later can carry the state of idempotent XADD requests and of
+	// entries released by XNACK, which restoreRecent loads.
+	if v.Stream.Producers != nil {
 		s.restoreRecent(v.Stream, now)
 	}
 }

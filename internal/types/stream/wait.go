@@ -21,9 +21,10 @@ var (
 	}
 )
 
-// competingConsumers implements Wait.Consumers. The result includes the CLAIM argument as well as
-// the group, because a request with a lower minimum idle time may be able to claim entries when
-// another request cannot.
+// competingConsumers implements Wait.Consumers. It returns a label that is the same for blocked
+// requests that compete for the same entries. The label includes the CLAIM argument as well as the
+// group, because a request with a lower minimum idle time may be able to claim entries when another
+// request cannot.
 func competingConsumers(args [][]byte) string {
 	r := streamRead{minIdle: -1}
 	_ = r.parse(args) // an invalid request never waits
@@ -42,8 +43,12 @@ func blockTimeout(args [][]byte) (limit time.Duration, waits bool, err *resp.Err
 }
 
 // readyStreams implements Wait.Ready for XREAD and XREADGROUP. waited is true if the request has
-// already been waiting. If the result has Args, the server runs the command with them, and
-// otherwise the request keeps waiting; see command.Found.
+// already been waiting.
+//
+// If the result has Args, the server runs the command with them. Key is then the stream that has
+// data, and N is the number of waiting requests that can be served. Otherwise the request keeps
+// waiting, with IDs as the positions to read from and At as the time at which to check again, if
+// they are set.
 func readyStreams(c *command.Call, waited bool) command.Found {
 	var r streamRead
 	if r.parse(c.Args) != nil {

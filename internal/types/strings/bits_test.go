@@ -11,6 +11,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// The tests run commands on a commandtest.Executor, an in-memory store without a server. The
+// argument 2 of commandtest.New selects RESP2, and Line runs one command and returns its raw reply.
+
+// set stores a binary value, which Line cannot do because it splits its input at spaces.
 func set(x *commandtest.Executor, key string, value []byte) {
 	x.Run([][]byte{[]byte("SET"), []byte(key), value})
 }

@@ -19,6 +19,8 @@ func TestEvents_StringCommandsMatchRedis(t *testing.T) {
 		x.Line("SET n 5 EX 1000")
 		x.Line("SADD e a")
 	}
+	// WantEvents runs each command on a fresh store that prepare has filled. The map gives the
+	// expected event names, separated by spaces, and an empty string means that there must be none.
 	commandtest.WantEvents(t, types.Table(), prepare, map[string]string{
 		"MSETEX 1 x v EX 100":     "new expire set",
 		"MSETEX 2 x v s v EX 100": "new expire set overwritten expire set",

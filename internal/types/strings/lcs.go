@@ -102,9 +102,12 @@ func (o *lcsOptions) write(w *resp.Writer, ranges []lcsRange, length int) {
 }
 
 // lcsTable is the result of the standard dynamic programming algorithm (Wagner and Fischer, 1974).
-// To save memory, it does not store the LCS length for every pair of prefixes of a and b.
-// Backtracking needs only one bit per pair, which tells it whether to shorten a or b when their
-// last bytes differ.
+// Let L(i, j) be the LCS length of a[:i] and b[:j]. If the last bytes of the two prefixes match,
+// L(i, j) is L(i-1, j-1) + 1. Otherwise it is the larger of L(i-1, j) and L(i, j-1).
+//
+// To save memory, the table does not store L. Backtracking needs only one bit per pair of prefixes,
+// in shortenA, which is set if the last bytes differ and dropping a byte from a gives the longer
+// subsequence.
 type lcsTable struct {
 	a, b     []byte
 	length   int
@@ -142,7 +145,8 @@ func newLCSTable(a, b []byte) *lcsTable {
 type lcsRange struct{ a, b, n int }
 
 // ranges returns the contiguous runs that make up the longest common subsequence, from last to
-// first.
+// first. For "ohmytext" and "mynewtext", they are {a: 4, b: 5, n: 4} for "text" and {a: 2, b: 0, n:
+// 2} for "my".
 func (t *lcsTable) ranges() (all []lcsRange) {
 	open := false // whether the latest range can still be extended
 	for i, j := len(t.a), len(t.b); i > 0 && j > 0; {

@@ -9,6 +9,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// These tests check how much memory GET uses. They store a key in a commandtest.Executor, an
+// in-memory store that replies in RESP2, and then invoke command.Call.Read directly, as a
+// connection does, so that they can set the call's limits and reuse it. Read requires the data to
+// be locked, and writes the raw reply to x.W.Buf.
+
 // account is a fake for the memory budget from which large reply buffers are reserved. It has a
 // fixed number of bytes available.
 type account struct{ remaining int }

@@ -6,8 +6,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
-// moreStringCommands returns the specs of the less common string commands. Unlike most writes in
-// commands.go, these have no dedicated op in the log, and are executed by their Do functions.
+// moreStringCommands returns the specs of the less common string commands. A spec holds the
+// metadata that COMMAND reports and the handler, Do. The most frequent writes, such as SET, have
+// their own compact encoding in the replicated log (see commands.go), whereas for these, every
+// replica runs the handler.
+//
+// Each handler receives a command.Call, which holds the request in c.Args (starting with the
+// command's name) and the reply writer in c.W. c.Put stores a value with an absolute expiry time,
+// or 0 for none, and the Notify methods publish keyspace events. A method such as MayReply or
+// MayExtend checks a resource limit, and returns false if the command has been rejected.
 func moreStringCommands() []*command.Spec {
 	const perKey = "O(N) where N is the number of keys"
 	return []*command.Spec{
@@ -64,7 +71,9 @@ func moreStringCommands() []*command.Spec {
 }
 
 // setRangeExceedsRedis is the Spec.ExceedsRedis function of SETRANGE. It reports whether the
-// resulting string would be too long for Redis too.
+// resulting string would be too long for Redis too. The distinction matters because exceeding only
+// VegaDB's lower size limit aborts a transaction, whereas an error that Redis would also return
+// does not.
 func setRangeExceedsRedis(args [][]byte) bool {
 	offset, _ := resp.ParseInt(args[2])
 	return offset > redisStringBytes-int64(len(args[3]))

@@ -9,7 +9,12 @@ import (
 )
 
 // memberCommands returns the specs of the commands that look up, remove, sample or scan the members
-// of a sorted set.
+// of a sorted set. A spec holds the metadata that COMMAND reports and the handler, Do. A spec that
+// sets Like inherits its unset fields from the named command. Element is a prefetching hint that
+// gives the position of the member argument.
+//
+// Each handler receives a command.Call, which holds the request in c.Args (starting with the
+// command's name) and the reply writer in c.W.
 func memberCommands() []*command.Spec {
 	const logarithmic = "O(log N) where N is the size of the sorted set"
 	return []*command.Spec{
@@ -185,5 +190,6 @@ func doZRandMember(c *command.Call) {
 	collection.Random(c, store.KindSorted, "withscores", func(e store.Element) { c.W.Double(e.Score) })
 }
 
-// openSorted opens the sorted set named by the command's first argument; see Call.Open.
+// openSorted opens the sorted set named by the command's first argument. A missing key is opened as
+// an empty set. If the key holds another type, openSorted replies with an error and returns nil.
 func openSorted(c *command.Call) *store.Collection { return c.Open(c.Args[1], store.KindSorted) }

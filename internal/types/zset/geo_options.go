@@ -11,9 +11,19 @@ import (
 )
 
 // This file parses the arguments of the geospatial search commands into a geoSearch (see
-// geo_search.go). There are two syntaxes. The older GEORADIUS commands take a center and a radius
-// at fixed positions. GEOSEARCH and GEOSEARCHSTORE describe the area with options, such as
-// FROMMEMBER and BYBOX, in any order.
+// geo_search.go). There are two syntaxes:
+//
+//	GEORADIUS key 15 37 200 km ASC
+//	GEOSEARCH key FROMLONLAT 15 37 BYRADIUS 200 km ASC
+//
+// The older GEORADIUS commands take a center and a radius at fixed positions. GEOSEARCH and
+// GEOSEARCHSTORE describe the area with options, in any order.
+//
+// Before parsing starts, four fields of the geoSearch describe the command. areaInOptions is true
+// for the second syntax, byMember is true if a member's name replaces the coordinates in the first,
+// stores is true if the command can store its result, and optionsArg is the position of the first
+// option. The parser fills in g.area, with all lengths in meters. Throughout, z is the sorted set
+// being searched, whose scores encode coordinates as geohashes.
 
 var (
 	errGeoMember = resp.Err("could not decode requested zset member")

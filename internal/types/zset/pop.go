@@ -8,8 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
-// popCommands returns the specs of the non-blocking pop commands. The blocking variants are in
-// wait.go.
+// popCommands returns the specs of the non-blocking pop commands. A spec holds the metadata that
+// COMMAND reports and the handler, Do. A spec that sets Like inherits its unset fields from the
+// named command. The blocking variants are in wait.go.
 func popCommands() []*command.Spec {
 	const complexity = "O(M log N) where M is the number of members returned and N is the size of the sorted set"
 	return []*command.Spec{
@@ -61,7 +62,9 @@ func parseSortedEnd(word []byte) (end sortedEnd, err *resp.Error) {
 }
 
 // pop removes up to count members from this end of z and writes them as an array, starting with the
-// outermost.
+// outermost. form determines whether members and scores alternate in one flat array or form nested
+// pairs. If the members would exceed the reply size limit, the command is rejected and nothing is
+// removed, so that no member is lost.
 func (end sortedEnd) pop(c *command.Call, z *store.Collection, count int64, form scoreForm) {
 	n := int(min(count, int64(z.Len())))
 	from := 0
@@ -97,6 +100,8 @@ func (end sortedEnd) doPop(c *command.Call) {
 func doZMPop(c *command.Call) {
 	collection.MultiPop(c, store.KindSorted, parseSortedEnd, func(k []byte, z *store.Collection, end sortedEnd, n int) {
 		end.pop(c, z, int64(n), pairedScores)
+		// The change log is the node's record of recent changes, from which the change feed reads.
+		// Record the pop there as a ZPOPMIN or ZPOPMAX of the one key that changed.
 		c.RecordRemoval(end.popCommand(), k, int64(n))
 	})
 }

@@ -8,7 +8,16 @@ import (
 	"slices"
 )
 
-// Type returns the definition of the sorted set data type, including the geospatial commands.
+// Type returns the descriptor that registers the sorted set data type, including the geospatial
+// commands, with the server. Besides listing the commands, it tells the type-independent code how
+// to handle a value:
+//   - Encoding produces the reply to OBJECT ENCODING.
+//   - Format and the Dump and Restore functions convert the value to and from Redis's RDB format.
+//   - EventClass is the type's letter in notify-keyspace-events, and StoreEvent is the notification
+//     sent when a whole value arrives from another partition (shard).
+//   - ElementBytes estimates the size of one element for MEMORY USAGE, as its data plus a small
+//     overhead.
+//   - Preview tells the web console which command returns the value's size.
 func Type() *command.Type {
 	return &command.Type{
 		Kind:       store.KindSorted,
@@ -33,6 +42,8 @@ func Type() *command.Type {
 	}
 }
 
+// encoding returns the encoding that Redis would choose for the sorted set, which is "listpack" if
+// it is small and "skiplist" otherwise.
 func encoding(e *store.Entry) string {
 	return collection.Encoding(e, collection.ListpackElements, "skiplist")
 }

@@ -48,8 +48,9 @@ func blockingCommands() []*command.Spec {
 	}
 }
 
-// doBlockingPop executes BZPOPMIN and BZPOPMAX. It does not block, and replies with null if all of
-// the sorted sets are empty.
+// doBlockingPop executes BZPOPMIN and BZPOPMAX. The receiver selects the lowest or the highest
+// score, and the reply holds the key, the member and its score. It does not block. If all of the
+// sorted sets are empty, FirstNonEmpty replies with null.
 func (end sortedEnd) doBlockingPop(c *command.Call) {
 	key, z := collection.FirstNonEmpty(c, c.Args[1:len(c.Args)-1], store.KindSorted)
 	if z == nil {
@@ -59,6 +60,8 @@ func (end sortedEnd) doBlockingPop(c *command.Call) {
 	if end == highest {
 		i = z.Len() - 1
 	}
+	// Check the reply size limit before removing the member, so that it cannot be lost in a reply
+	// that is too large to send.
 	if !collection.MayReplyRange(c, z, i, i+1) {
 		return
 	}
@@ -68,5 +71,7 @@ func (end sortedEnd) doBlockingPop(c *command.Call) {
 	c.W.Bulk(e.Key)
 	c.W.Double(e.Score)
 	z.Cut(i, i+1)
+	// The change log is the node's record of recent changes, from which the change feed reads.
+	// Record the pop there as a non-blocking ZPOPMIN or ZPOPMAX of the one key that changed.
 	c.RecordRemoval(end.popCommand(), key, 1)
 }

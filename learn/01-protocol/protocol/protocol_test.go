@@ -15,6 +15,7 @@ import (
 // These tests grade ReadFrame, the exercise of step 1, so their failure messages include advice for
 // the student. In the inputs, each frame is a four-byte big-endian length followed by the payload.
 
+// TestMain enables hang detection, in case the student's code loops or blocks forever.
 func TestMain(m *testing.M) { hang.Main(m) }
 
 func TestReadFrame_FindsTheBoundariesHoweverTheBytesArrive(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 // These tests grade Table.Do, the exercise of step 2, so their failure messages include advice for
 // the student.
 
+// TestMain enables hang detection, in case the student's code loops or blocks forever.
 func TestMain(m *testing.M) { hang.Main(m) }
 
 // do executes a request, and checks that the lock was released. A leaked lock would block the next

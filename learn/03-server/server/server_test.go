@@ -19,6 +19,7 @@ import (
 // These tests grade serveConn, the exercise of step 3, so their failure messages include advice for
 // the student.
 
+// TestMain enables hang detection, in case the student's code loops or blocks forever.
 func TestMain(m *testing.M) { hang.Main(m) }
 
 var (

@@ -15,7 +15,12 @@ import (
 
 // These tests grade Client.Do, the exercise of step 4, so their failure messages include advice for
 // the student.
+//
+// Do sends one request to a server over a reused TCP connection, and must report failures
+// accurately. It returns Invalid for a malformed request, Refused if it could not connect and so
+// sent nothing, and Unknown if the server may have executed the request.
 
+// TestMain enables hang detection, in case the student's code loops or blocks forever.
 func TestMain(m *testing.M) { hang.Main(m) }
 
 // echo is a server that replies with the request's key. For the key "slow", it first waits until

@@ -18,8 +18,11 @@ import (
 // for the student. They run on an in-memory file system, on which CrashClone simulates a power
 // failure and vfs.Inject intercepts disk operations.
 
+// TestMain enables hang detection, in case the student's code loops or blocks forever.
 func TestMain(m *testing.M) { hang.Main(m) }
 
+// open opens the store in the directory "data" on fs. It starts from an empty table and index 0, so
+// the whole log is replayed.
 func open(t *testing.T, fs vfs.FS) *Store {
 	t.Helper()
 	s, err := Open(fs, "data", table.New(), 0)

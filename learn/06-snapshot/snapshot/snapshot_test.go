@@ -21,6 +21,7 @@ import (
 // for the student. They run on an in-memory file system, on which CrashClone simulates a power
 // failure and vfs.Inject intercepts disk operations.
 
+// TestMain enables hang detection, in case the student's code loops or blocks forever.
 func TestMain(m *testing.M) {
 	log.SetOutput(io.Discard)
 	hang.Main(m)

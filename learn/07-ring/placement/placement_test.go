@@ -7,8 +7,14 @@ import (
 	"github.com/prakashpandey/vegadb/learn/hang"
 )
 
+// These tests grade Map.Nodes, the exercise of step 7, so their failure messages include advice for
+// the student. Nodes implements consistent hashing. Each node has points on a ring of hash values,
+// and a partition is stored on the first distinct nodes that follow its own position clockwise.
+
+// TestMain enables hang detection, in case the student's code loops or blocks forever.
 func TestMain(m *testing.M) { hang.Main(m) }
 
+// mustPlace places 1,000 partitions on nodes, with the given number of replicas per partition.
 func mustPlace(t *testing.T, replicas int, nodes ...string) *Map {
 	t.Helper()
 	m, err := New(nodes, 1000, replicas)

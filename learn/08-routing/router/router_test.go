@@ -15,7 +15,13 @@ import (
 
 // These tests grade Router.Do, the exercise of step 8, so their failure messages include advice for
 // the student.
+//
+// Do tries the nodes that store a key in turn, until one of them executes the request (OK or
+// NotFound). Refused means that the request was not executed, so it is always safe to retry.
+// Unknown means that it may have been executed, so only a Get may be retried. The router remembers
+// which node to try first for the next request.
 
+// TestMain enables hang detection, in case the student's code loops or blocks forever.
 func TestMain(m *testing.M) { hang.Main(m) }
 
 type storeFunc func(protocol.Request) protocol.Reply

@@ -17,7 +17,13 @@ import (
 
 // These tests grade replica.Do, the exercise of step 9, so their failure messages include advice
 // for the student. Each test runs a Raft group of three replicas on a simulated clock.
+//
+// A replica consists of a key-value table and a Raft member. Do must pass writes to member.Propose
+// and guard reads with member.Read. When it cannot serve a request, it returns Refused if the
+// request certainly had no effect, and Unknown if a write may still be committed.
 
+// TestMain runs the tests under a watchdog. If the student's code loops forever or deadlocks, the
+// watchdog prints where it is stuck and exits, instead of waiting for the test timeout.
 func TestMain(m *testing.M) { hang.Main(m) }
 
 // testReplica is a replica with a simulated disk and a network connection that the test can cut.

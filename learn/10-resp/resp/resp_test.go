@@ -20,6 +20,8 @@ import (
 // These tests grade codec.go, the exercise of step 10, so their failure messages include advice for
 // the student.
 
+// TestMain runs the tests under a watchdog. If the student's code loops forever or deadlocks, the
+// watchdog prints where it is stuck and exits, instead of waiting for the test timeout.
 func TestMain(m *testing.M) { hang.Main(m) }
 
 // command returns the RESP encoding of a command.

@@ -13,11 +13,20 @@ import (
 	"github.com/prakashpandey/vegadb/learn/simulator"
 )
 
-// This file grades replica.go, the exercise of step 14. It runs the student's nodes in the
-// simulator under random plans, which are schedules of client requests and faults. After every
-// event, the grader compares the node's values with the writes that have reached that node, and
-// reports the first rule that is broken.
+// This file grades replica.go, the exercise of step 14. The exercise is a leaderless store whose
+// nodes gossip: on every tick, each node sends its whole state to a peer, which merges it and
+// replies with its own. The store has three kinds of values:
+//   - Set and Last keep the write with the highest timestamp.
+//   - Put and Get keep all concurrent versions. Get also returns a version vector, which counts the
+//     known writes from each node. A Put that passes this vector replaces exactly those writes.
+//   - Add and Count implement a counter.
+//
+// The grader runs the student's nodes in the simulator under random plans, which are schedules of
+// client requests and faults. After every event, it compares the node's values with the writes that
+// have reached that node, and reports the first rule that is broken.
 
+// TestMain runs the tests under a watchdog. If the student's code loops forever or deadlocks, the
+// watchdog prints where it is stuck and exits, instead of waiting for the test timeout.
 func TestMain(m *testing.M) { hang.Main(m) }
 
 const (

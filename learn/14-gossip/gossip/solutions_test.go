@@ -14,6 +14,15 @@ import (
 // This file tests the grader in grader_test.go. The grader must accept a correct solution that
 // differs from the reference solution, and must name the right rule for each bug that is injected
 // into it.
+//
+// The exercise is a leaderless store, graded in four parts: (1) exchanging state with peers, (2)
+// last-write-wins values, (3) concurrent versions of a key, also called siblings, and (4) counters.
+// parts[i].find simulates the given implementation under random faults, and returns the first
+// broken rule or nil.
+//
+// In part 3, a version is identified by the Node that accepted it and its Number among that node's
+// writes to the key. Its Seen vector lists what the writer had read: a version with Seen[2] = 3
+// replaces node 2's first three writes.
 
 // mistakes lists the bugs that can be switched on in the alternative solution below. For each one,
 // the grader must report the rule that it breaks.

@@ -18,6 +18,17 @@ import (
 // This file tests the grader itself, using an alternative solution into which one bug at a time can
 // be injected. The grader must accept the correct version, and must name the right rule for each
 // bug.
+//
+// A solution has three components. A group is the state machine of a Raft group. It serves Get and
+// Append for its shards, and replies WrongGroup for the others. A mover transfers a shard by
+// sending Freeze to the source (which stops serving the shard and returns its data), Install to the
+// destination, and Drop to the source. It records the move and the shards' owners in the register,
+// a shared compare-and-swap variable. A client retries each request until the owner executes it. To
+// recognize those retries, a shard stores a session for each client: the sequence number and result
+// of its latest Append.
+//
+// A plan is a schedule of requests and faults. simulator.Find runs a list of plans, and returns the
+// first run that breaks a rule, or nil.
 
 // mistakes maps each bug that can be switched on in the alternative solution to the rule that the
 // grader must report for it.
@@ -95,6 +106,7 @@ func plansFor(rule string) []simulator.Plan {
 	// A rule's text starts with its number. Rules 1 to 9 are for groups, 10 to 15 for movers, and
 	// 16 to 18 for clients. The rules from package groups have no number and yield 0.
 	number, _ := strconv.Atoi(strings.Split(rule, ".")[0])
+	// The argument 5 is the number of random plans that each part adds to its scripted ones.
 	parts := [][]simulator.Plan{groupPlans(5), moverPlans(5), clientPlans(5)}
 	first := 0
 	switch {
@@ -107,6 +119,8 @@ func plansFor(rule string) []simulator.Plan {
 	return slices.Concat(parts[suite.Size(first, 0):]...)
 }
 
+// The alternative solution without any bug must pass. Each part of grading includes 5 random runs,
+// or 300 in the long test suite.
 func TestGrade_AcceptsADifferentDesign(t *testing.T) {
 	if result := Grade(bug("").solution(), suite.Size(5, 300)); result != nil {
 		t.Errorf("the grader rejected a correct solution: %s\n%s\n%s", result.Rule, result.Detail, result.Story(40))

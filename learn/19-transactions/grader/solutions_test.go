@@ -18,6 +18,16 @@ import (
 
 // This file tests the grader itself, using a second solution into which one bug at a time can be
 // injected. The grader must accept the correct version, and must name the right rule for each bug.
+//
+// A solution implements two-phase commit across groups, each of which stores some of the keys. A
+// coordinator first sends Read for each key's value and version. Prepare then asks each
+// participating group to validate those versions, lock the keys and vote. Decide stores the outcome
+// at the first participant, where the first proposal wins, and Finish makes each group apply or
+// discard the writes and unlock. If locks are held for too long, a recovery proposes to abort, and
+// finishes the transaction with whichever outcome was stored.
+//
+// A plan is a schedule of requests and faults. simulator.Find runs a list of plans, and returns the
+// first run that breaks a rule, or nil.
 
 // mistakes maps each bug that can be injected into the second solution to the rule that the grader
 // must report.
@@ -96,6 +106,7 @@ func plansFor(mistake bug, rule string) []simulator.Plan {
 	// A rule's text starts with its number. Rules 1 to 10 are for groups, and the rest are for
 	// coordinators and recovery.
 	number, _ := strconv.Atoi(strings.Split(rule, ".")[0])
+	// The argument 5 is the number of random plans that each part adds to its scripted ones.
 	parts := [][]simulator.Plan{groupPlans(5), coordinatorPlans(5), recoveryPlans(5)}
 	first := 0
 	switch {
@@ -110,6 +121,8 @@ func plansFor(mistake bug, rule string) []simulator.Plan {
 	return slices.Concat(parts[suite.Size(first, 0):]...)
 }
 
+// The second solution without any bug must pass. Each part of grading includes 5 random runs, or
+// 300 in the long test suite.
 func TestGrade_AcceptsADifferentDesign(t *testing.T) {
 	if result := Grade(bug("").solution(), suite.Size(5, 300)); result != nil {
 		t.Errorf("the grader rejected a correct solution: %s\n%s\n%s", result.Rule, result.Detail, result.Story(40))
@@ -140,8 +153,10 @@ func TestPage_HasAMistakeForEachRule(t *testing.T) {
 // The other rules catch every mistake before it can affect the history, so this test disables them
 // to exercise the serializability check.
 func TestHistory_RevealsMistakesWithoutTheOtherRules(t *testing.T) {
-	// This plan invites write skew. T1 writes b and reads a, while T2 writes a and reads b. They
-	// must not both commit without one seeing the other's write.
+	// This plan invites write skew. In tick 1, the client Ana starts T1, which writes b and reads
+	// a, while Ben starts T2, which writes a and reads b. They must not both commit without one
+	// seeing the other's write. Nodes is the highest node number in the run, so the recovery node
+	// takes part too.
 	skew := simulator.Plan{Nodes: Recovery, Ticks: 40, Calm: calm, Events: []simulator.Event{
 		groups.At(1, Ana, listRequest(1, "b", "a")),
 		groups.At(1, Ben, listRequest(2, "a", "b")),
@@ -218,7 +233,9 @@ func (b bug) solution() Solution {
 	}
 }
 
-// sharingGroup is the group of the second solution.
+// sharingGroup is the group of the second solution. Instead of a lock table, it keeps the Prepare
+// of every prepared transaction in pending, keyed by transaction ID, and searches those for
+// conflicts. The clock and old fields exist only for injected bugs.
 type sharingGroup struct {
 	bug       bug
 	clock     *int

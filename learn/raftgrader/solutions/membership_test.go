@@ -24,7 +24,14 @@ type membership struct {
 	began   bool // whether this leader began the current change
 }
 
-// phase is a configuration, together with the index and term of its log entry.
+// phase is a configuration, together with the index and term of its log entry. A change from the
+// voters A to the voters B passes through three phases:
+//   - With Voters A and Next B, the nodes that are only in B are learners, which receive the log
+//     but do not vote.
+//   - Once they have caught up, Joint is set, and every decision needs a majority of both A and B.
+//   - Finally, Voters is B and Next is empty.
+//
+// The sets are bit masks, so a|b is a union and a&^b is a difference.
 type phase struct {
 	raft.Configuration
 	index, term int
@@ -136,6 +143,8 @@ func (m *membership) MayCampaign() bool {
 	return p.index > m.Commit && m.phaseAt(p.index-1).voters().Has(m.ID)
 }
 
+// Lead is called when the node becomes the leader. It proposes an empty command, because a
+// configuration from an earlier term can be committed only together with an entry from this term.
 func (m *membership) Lead() {
 	if m.matched == nil || m.is != "keeps confirmations from its last term" {
 		m.matched = map[int]int{}
@@ -190,6 +199,8 @@ func (m *membership) Change(voters raft.Set) error {
 	return nil
 }
 
+// Advance is called on the leader in every tick. Once the current phase is committed, it proposes
+// the next one, or steps down if the leader is no longer a voter.
 func (m *membership) Advance() {
 	p := m.current()
 	isCommitted := p.index <= m.Commit

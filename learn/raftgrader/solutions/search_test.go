@@ -12,6 +12,13 @@ import (
 	grader "github.com/prakashpandey/vegadb/learn/raftgrader"
 )
 
+// These tests check that the Raft grader never rejects a correct solution. A solution is a
+// raft.Parts, with one constructor for each piece that students write: elections, replication,
+// storage and reads in steps 11 to 13 of the course, snapshots in step 16, and membership changes
+// in step 17. This package contains a second solution besides the course's reference one. A variant
+// names a version of it, and variant.parts(step) returns its pieces up to that step. grader.Grade
+// simulates them under faults, and returns the first broken rule or nil.
+
 // The rules for steps 11 to 13 of the course leave some design choices open. The graders for steps
 // 16 and 17 must accept each of those choices too. Each variant below is a correct solution that
 // makes one such choice.

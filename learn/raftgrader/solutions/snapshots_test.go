@@ -47,6 +47,8 @@ func (v variant) newSnapshots() func(*raft.Core) raft.Snapshots {
 	}
 }
 
+// Apply executes a committed write unless it is a retry. The saved replies, which make retries
+// recognizable, are called the sessions, and must be part of every snapshot.
 func (s *snapshots) Apply(command raft.Command, execute func() protocol.Reply) protocol.Reply {
 	key := writeID{command.Client, command.Seq}
 	if _, seen := s.replies[key]; !seen || s.is == "has no sessions" {
@@ -87,6 +89,9 @@ func (s *snapshots) Restore(sessions string) {
 	maps.Copy(s.replies, restored)
 }
 
+// Compact is called on every tick with the last applied index and a function that encodes the state
+// machine. If it returns true, the node adopts the snapshot and discards the entries that it
+// covers. At most raft.MaxApplied applied entries may remain in the log.
 func (s *snapshots) Compact(applied int, table func() string) (raft.Snapshot, bool) {
 	// A prepared snapshot is useless if it is not ahead of the current one, or would leave too many
 	// applied entries in the log.
@@ -127,6 +132,8 @@ func (s *snapshots) Compact(applied int, table func() string) (raft.Snapshot, bo
 	return snapshot, true
 }
 
+// Outgoing filters every message that the node sends. It replaces an Append that needs discarded
+// entries with the snapshot.
 func (s *snapshots) Outgoing(m raft.Message) raft.Message {
 	isDiscarded := m.PrevIndex < s.Snapshot.Index
 	switch s.is {
@@ -145,6 +152,8 @@ func (s *snapshots) Outgoing(m raft.Message) raft.Message {
 	return m
 }
 
+// Incoming filters every received message before the log replication code sees it. Returning the
+// zero Message drops the message.
 func (s *snapshots) Incoming(m raft.Message) raft.Message {
 	isCurrent := m.Term == s.Term || s.is == "installs a snapshot from a deposed leader"
 	switch {

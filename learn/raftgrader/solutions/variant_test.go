@@ -63,6 +63,10 @@ func broadcast(core *raft.Core, m raft.Message) {
 	}
 }
 
+// election implements leader election (step 11). Like the other parts, it embeds the node's shared
+// Raft state, and the node calls its Tick method once per unit of time and its Step method for
+// every message. usesQuorum makes it call Core.Quorum, which knows about membership changes,
+// instead of counting a majority of all nodes.
 type election struct {
 	*raft.Core
 	is               variant
@@ -270,6 +274,9 @@ func (e *election) upToDate(m raft.Message) bool {
 	return slices.Compare([]int{m.LastTerm, m.LastIndex}, []int{term, index}) >= 0
 }
 
+// replication implements log replication (step 12). next and match are indexed by node ID, and
+// correspond to nextIndex and matchIndex in the Raft paper. The node calls Lead when it has won an
+// election.
 type replication struct {
 	*raft.Core
 	is          variant
@@ -439,6 +446,8 @@ func (r *replication) accept(m raft.Message) bool {
 	return true
 }
 
+// storage decides what the node writes to disk (step 13). Changes returns a record, and whether it
+// must be saved. Every record holds the complete state, so Recover needs only the last one.
 type storage struct {
 	is   variant
 	last raft.Record
@@ -477,7 +486,9 @@ func (s *storage) Changes(state raft.State) (raft.Record, bool) {
 	return record, newTerm || newVote || newLog || s.is == "saves after every step"
 }
 
-// reads implements raft.Reads. It uses each read's ID as the round number.
+// reads decides when a leader may serve a read (step 13). Start broadcasts a Confirm message with
+// the read's ID as its round number. Ready returns that ID once a majority has replied and the
+// leader has committed an entry from its own term.
 type reads struct {
 	*raft.Core
 	is         variant
@@ -551,7 +562,8 @@ func (r *reads) Ready() (ids []int) {
 	return ids
 }
 
-// sessions implements raft.Sessions by retaining every reply forever.
+// sessions executes each retried write only once, by retaining every reply forever, keyed by client
+// and sequence number.
 type sessions struct {
 	is      variant
 	replies map[uint64]map[int]protocol.Reply

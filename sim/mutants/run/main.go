@@ -37,8 +37,9 @@ func main() {
 	}
 }
 
-// run checks the named mutants, or all mutants if names is empty. It returns the number that were
-// not caught.
+// run checks the named mutants, or all mutants if names is empty. A mutant is a known bug in the
+// form of a patch, together with the name of a test. It is caught if that test passes without the
+// patch and fails with it. run returns the number that were not caught.
 func run(o options, names []string) (missed int, err error) {
 	chosen, err := choose(names)
 	if err != nil {
@@ -60,6 +61,8 @@ func run(o options, names []string) (missed int, err error) {
 	return missed, nil
 }
 
+// choose loads the named mutants from the module in the current directory, or all of them if names
+// is empty.
 func choose(names []string) (chosen []*mutants.Mutant, err error) {
 	all, err := mutants.Load(".")
 	if err != nil || len(names) == 0 {
@@ -75,8 +78,9 @@ func choose(names []string) (chosen []*mutants.Mutant, err error) {
 	return chosen, nil
 }
 
-// try runs a mutant's test and, if the options request it, searches for the bug with the simulator.
-// It prints the results.
+// try runs a mutant's test, and returns an error if the test does not catch the bug. If the options
+// request it, try also runs the simulator with the patch on seeds 1 to o.seeds, and prints the
+// first seed that fails. It is not an error if no seed finds the bug.
 func try(o options, t *trials, m *mutants.Mutant) error {
 	if o.verbose {
 		fmt.Println(m.Text)

@@ -4,8 +4,10 @@ package main
 
 import "testing"
 
-// Each of these mutants reintroduces a bug that VegaDB once had. The simulator must find each one
-// within 200 seeds.
+// This test checks that the simulator can still find bugs that VegaDB once had. Each name is a
+// mutant: a patch in sim/mutants/patches that reintroduces one such bug. trials.search builds the
+// simulator with the patch, tries seeds 1 to 200, and returns the first failing run, after
+// confirming that the same seed passes without the patch.
 func TestSimulator_FindsReintroducedRealBugs(t *testing.T) {
 	t.Chdir(root)
 	chosen, err := choose([]string{

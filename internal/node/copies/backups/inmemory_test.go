@@ -12,6 +12,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// This file tests backups on a node without a disk, which must build each backup file in memory. A
+// budget is the total memory that the process may use, and the tests simulate memory pressure by
+// charging bytes to it with AddTables. The helper begin starts a backup and returns its token, read
+// reads the first byte of partition 0's file, and check fails the test on an error.
+
 // fullCache returns a Manager for a node that has no disk and no free memory in its budget. The
 // returned function overwrites all 4 MB of the node's values.
 func fullCache(t *testing.T) (m *Manager, overwrite func()) {

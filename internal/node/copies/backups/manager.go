@@ -53,6 +53,12 @@ type ManagerOptions struct {
 // BeginAll opens a copy-on-write view of every partition at a single point in time, and returns a
 // token that identifies the backup. The client then downloads one snapshot file per partition with
 // Read, and releases each file with End.
+//
+// A standalone node opens all views itself. In a cluster, BeginAll commits a barrier instead, a
+// two-phase transaction that writes nothing. Its first phase locks every partition. Its second
+// phase appends a Finish entry to each partition's log, and each leader opens its view when it
+// applies that entry (see AtBarrier). Every other transaction is therefore in either all views or
+// none.
 type Manager struct {
 	ManagerOptions
 	open     openBackups

@@ -16,6 +16,10 @@ import (
 // ArchiveSource supplies the data that the archiver uploads from this node to external storage: a
 // snapshot of each partition, and the change log records that follow it. It implements the methods
 // of archive.Node that concern the change log. It may be used only on a node with a disk.
+//
+// The change log is the node's recent history of the changes to each partition. A restore loads a
+// snapshot and then applies the records after it, up to a chosen point. A partition is standalone
+// if it runs without Raft, as on a single node.
 type ArchiveSource struct{ *Log }
 
 // ArchiveSettings returns the values of the cluster settings "archive" and "archive-keep". location
@@ -98,11 +102,14 @@ func (a *ArchiveSource) OpenNewest(
 	}, f, err
 }
 
-// requiredPosition returns the position that a restore from this snapshot must reach in the other
-// partitions, so that it includes every cross-partition transaction in which the snapshot took
-// part. In a cluster, each group tracks its last transaction with every other partition. A
-// standalone node applies all parts of a transaction together, so the current indexes of its
-// partitions are sufficient.
+// requiredPosition returns the position that a restore from the snapshot m must reach in the other
+// partitions, so that no cross-partition transaction is restored only in part. g is the partition's
+// replicated state, decoded from m. For example, if a snapshot of partition 0 contains transaction
+// T, which also wrote to partition 1, then partition 1 must be restored at least up to T.
+//
+// In a cluster, each partition tracks its last transaction with every other partition, and the
+// position names those transactions. A standalone node applies all parts of a transaction together,
+// so the current indexes of its partitions are sufficient.
 func (a *ArchiveSource) requiredPosition(m snapshot.Meta, g *statemachine.Group) (needs changelog.Position) {
 	// Shared maps each other partition to the last transaction that it had in common with this one.
 	for _, other := range slices.Sorted(maps.Keys(g.Shared())) {

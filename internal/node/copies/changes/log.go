@@ -70,8 +70,9 @@ func (l *Log) Open() error {
 			if err != nil {
 				return base, 0, err
 			}
-			// OldestCopy is the log time of the oldest stored reply or watched change in the
-			// snapshot. Either can contain a value that has since been deleted.
+			// Besides its keys, a snapshot stores replies for retried requests and recent changes
+			// for watches. Either can contain a copy of a value that has since been deleted.
+			// OldestCopy is the log time (the timestamp of the log entry) of the oldest such copy.
 			return base, g.OldestCopy(), nil
 		},
 		Removed: func(number int) bool {
@@ -94,9 +95,9 @@ func (l *Log) Open() error {
 // EndRecovery must be called with the write-ahead log once it has been replayed. isRaft reports
 // whether recovery found a Raft replica of a group.
 //
-// For a standalone partition, EndRecovery discards the records of entries that are no longer in the
-// log, for example after a repair. The records of a Raft replica may stay ahead of its log, because
-// they describe committed entries.
+// For a standalone partition, which runs without Raft, EndRecovery discards the change records of
+// entries that are no longer in the write-ahead log, for example after a repair. The records of a
+// Raft replica may stay ahead of its log, because they describe committed entries.
 func (l *Log) EndRecovery(log *wal.Log, isRaft func(group uint32) bool) (err error) {
 	l.wal = log
 	r := l.Recorder()
@@ -181,10 +182,10 @@ func (l *Log) TooOld(logTime int64) bool {
 	return logTime < l.Partitions.Now()-max(l.Keep, time.Minute).Milliseconds()
 }
 
-// Watched returns the changes to a watched key or prefix in p after the position from, up to about
-// maxBytes. It returns false if this replica does not have all changes since that position, or if
-// they are too old. The changes may not be durable yet (see Partition.Latest). A watch is started
-// by a log entry built with command.AppendWatch.
+// Watched serves a watch, a client's subscription to the changes of a key or prefix. It returns the
+// changes in p after the position from, up to about maxBytes. It returns false if this replica does
+// not have all changes since that position, or if they are too old. The changes may not be durable
+// yet (see Partition.Latest). A watch is started by a log entry built with command.AppendWatch.
 func (l *Log) Watched(
 	p *partition.Partition, key string, prefix bool, from wire.WatchPosition, maxBytes int,
 ) (c statemachine.Changes, ok bool) {

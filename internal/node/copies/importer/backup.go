@@ -23,7 +23,8 @@ type Source struct {
 	Entries   uint64 // estimated number of entries
 	Bytes     int64
 	Libraries [][]byte // source code of the function libraries
-	// VersionOffset places the new cluster's key versions above the old cluster's.
+	// VersionOffset is added to log indexes to form the key versions that clients see. It places
+	// the new cluster's versions above the old cluster's, so that none is reused.
 	VersionOffset wire.VersionOffset
 }
 
@@ -31,7 +32,9 @@ type Source struct {
 // backup may be partitioned differently from the tables.
 func (i *importRun) readBackup(ctx context.Context, src *Source) (keys int, err error) {
 	i.Progress(0, src.Bytes)
-	// The manifest has not been verified yet, so cap its entry count at the size in bytes.
+	// Create the tables with space for the expected number of keys. That number comes from the
+	// backup's manifest, which has not been verified yet, so cap it at the size in bytes to avoid a
+	// huge allocation.
 	i.presize(min(src.Entries, uint64(src.Bytes)))
 	var done atomic.Int64
 	err = src.Load(ctx, i.Workers, i.backupSink, func(bytes int64) { i.Progress(done.Add(bytes), src.Bytes) })
@@ -77,8 +80,8 @@ func (i *importRun) checkMemory() error {
 			"compression, use the same compression settings", i.Memory.Limit())
 	}
 	for p, t := range i.tables {
-		// Occupancy locks the whole table, one lock stripe at a time, so call it only when the
-		// table could be nearly full.
+		// Occupancy measures how full the table is. It must acquire each of the table's locks in
+		// turn, so call it only when the node uses enough memory for the table to be nearly full.
 		if i.Memory.Used() > t.Capacity()/4 && t.Occupancy() >= store.FullOccupancy {
 			return fmt.Errorf("the data exceeds the capacity of partition %d (%d GiB); import it with more --partitions",
 				p, t.Capacity()>>30)

@@ -35,12 +35,16 @@ func newSet(t *testing.T, memory *store.Memory) *partition.Set {
 	return set
 }
 
-// TestSwitch_ConfirmsTheRoleOnlyWhenTheSettingHasArrived asks a node twice to confirm that it is a
-// standby. The first call times out because the setting never arrives. During the second call the
-// setting is applied, and the reply must echo the reported progress (77).
+// TestSwitch_ConfirmsTheRoleOnlyWhenTheSettingHasArrived asks a node twice to confirm that its
+// cluster is a standby, a read-only copy of another cluster. The role is a replicated setting,
+// which can reach the node later than the request does. The first call times out because the
+// setting never arrives. During the second call the setting is applied, and the reply must echo the
+// reported progress.
 func TestSwitch_ConfirmsTheRoleOnlyWhenTheSettingHasArrived(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := Switch{State: new(standby.State), Partitions: newSet(t, store.NewMemory(0))}
+		// "await" is the value of the standby setting to wait for. "complete" is the replication
+		// progress in milliseconds, here an arbitrary number.
 		call := []byte(`{"await":"on","complete":77}`)
 		if _, err := peers.HandleJSON(s.Handle)(t.Context(), call); err == nil {
 			t.Error("Handle succeeded before the standby setting was applied, want an error")

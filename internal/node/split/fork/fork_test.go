@@ -14,6 +14,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// These tests split a partition, the parent, at ring.Slots/2, so that the keys in the upper half of
+// the hash slots move to a new partition, the child. A store.Table holds a partition's keys, and a
+// statemachine.Group applies log entries to it, as in g.Apply(table, index, term, entry, nil).
+// After the split's log entry, Parent.AfterApply returns a Fork, which describes the child.
+//
+// Keys reach the child either through a Mirror, which copies them before the split, or through
+// Fork.Fill, which moves them afterward. Parent.DropMoved then deletes any that remain in the
+// parent.
+
 // After the split, the test tries to delete every key through the parent, which must accept the
 // deletion only for the keys it still owns. Fill must then deliver exactly the moved keys to the
 // child, with their original versions.

@@ -53,7 +53,9 @@ type Peer struct {
 	arrived  chan struct{} // signals new reads or writes; capacity 1
 }
 
-// A ReadBarrier records the arguments of a call to BeginRead.
+// A ReadBarrier records the arguments of a call to BeginRead. Arg depends on the level: it is the
+// lowest acceptable log index for a session read, and the maximum staleness in milliseconds for a
+// bounded read.
 type ReadBarrier struct {
 	Partition int
 	Level     wire.Consistency
@@ -92,7 +94,8 @@ func (p *Peer) Proposed() int {
 }
 
 // A pendingWrite is a submitted write that has not been committed or failed yet. It has one part
-// for each partition that it modifies.
+// for each partition that it modifies. A part holds the encoded log entry and a Sink, the callback
+// that receives the result.
 type pendingWrite struct {
 	parts []partition.Part
 	now   int64
@@ -148,8 +151,12 @@ func (p *Peer) HasReplica(q *partition.Partition) bool {
 	return !p.NoReplica[q.Number]
 }
 
-// BeginRead starts a read at the given consistency level. If the read needs a barrier, it waits
-// until the test calls Grant, unless AutoGrant is set.
+// BeginRead starts a read at the given consistency level. From strongest to weakest, the levels are
+// Linearizable, Lease, SessionReads, Bounded and Local, and weaker levels have higher values.
+//
+// A read that needs a barrier returns a grant with Wait set, and w is notified when the test calls
+// Grant (or immediately, if AutoGrant is set). Any other successful read returns a grant with
+// Recheck set, which tells the engine to read the value now and call EndRead before it replies.
 func (p *Peer) BeginRead(
 	q *partition.Partition, level wire.Consistency, arg uint64, w partition.ReadWaiter,
 ) (partition.ReadGrant, error) {
@@ -223,7 +230,8 @@ func (p *Peer) SubmitAtomic(_ context.Context, parts []partition.Part, _ []*part
 	return p.SubmitAll(p.Now(), parts)
 }
 
-// Commit commits the n oldest pending writes.
+// Commit commits the n oldest pending writes, by applying them to the underlying standalone node
+// and notifying their result callbacks.
 func (p *Peer) Commit(n int) {
 	for range n {
 		p.mu.Lock()

@@ -23,6 +23,17 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests continuous archiving, in which a cluster uploads snapshots and its change log to
+// object storage, against SeaweedFS, a real S3-compatible server. It uses these helpers from the
+// other test files:
+//
+//   - newWorld starts SeaweedFS behind an HTTP proxy at w.proxy. w.data records the keys that the
+//     test writes.
+//   - w.breakRequests makes the proxy interrupt the requests that a function selects, and
+//     w.breaks.Store(nil) ends the interruptions.
+//   - useStore sets the AWS environment variables. The valid secret key is "secret".
+//   - expectError checks that an error contains the given text.
+
 const archivePlace = "s3://backups/archive"
 
 func (w *world) connect(t *testing.T, addrs ...string) {
@@ -34,6 +45,8 @@ func (w *world) connect(t *testing.T, addrs ...string) {
 	w.db = db
 }
 
+// setArchive tells the cluster to archive to archivePlace. It fails if the cluster cannot claim
+// that location.
 func (w *world) setArchive(t *testing.T) error {
 	request := wire.AdminRequest{Op: wire.AdminSettings, Key: "archive", Value: archivePlace}
 	_, err := w.db.Admin(t.Context(), request.Append(nil))
@@ -79,6 +92,8 @@ func upToDate(s *wire.ArchiveStatus, waited time.Duration) bool {
 	return s.Complete && s.Error == "" && s.LagMs+50 < waited.Milliseconds()
 }
 
+// archiveProblems reads the whole archive and returns an error for any gap or any corrupt or
+// missing object.
 func (w *world) archiveProblems(t *testing.T) error {
 	r, err := archive.Open(t.Context(), w.folder(t, "archive"), "")
 	if err != nil {

@@ -79,6 +79,8 @@ func (c cutReply) Write(p []byte) (int, error) {
 	panic(http.ErrAbortHandler)
 }
 
+// newWorld starts SeaweedFS and the proxy, sets the AWS environment variables so that Open uses the
+// proxy, and creates the bucket "backups".
 func newWorld(t *testing.T) *world {
 	w := &world{data: map[string]string{}}
 	target := startSeaweed(t)
@@ -120,6 +122,8 @@ func (w *world) folder(t *testing.T, prefix string) backup.Folder {
 	return dir
 }
 
+// breakRequests makes the proxy interrupt every request for which breaks returns true, until the
+// test ends.
 func (w *world) breakRequests(t *testing.T, breaks func(*http.Request) bool) {
 	w.breaks.Store(&breaks)
 	t.Cleanup(func() { w.breaks.Store(nil) })
@@ -171,11 +175,14 @@ func expectError(t *testing.T, err error, text string) {
 }
 
 // The test takes and reads backups through a real S3-compatible server, with and without injected
-// network failures. The subtests share one node and one bucket, but use different prefixes.
+// network failures. The subtests share one node and one bucket, but use different prefixes. The
+// node has two partitions, so each backup consists of a manifest and two snapshot files.
 func TestFolder_KeepsBackupsInSeaweedFS(t *testing.T) {
 	w := newWorld(t)
 	w.connect(t, vegadbtest.Start(t, func(c *vegadb.Config) { c.Partitions = 2 }).Addr())
-	w.write(t, 160, 256<<10) // each file needs a two-part upload
+	// Write 160 random values of 256 KiB, and record them in w.data. Each partition's file is then
+	// about 20 MiB, which needs a multipart upload with two parts of at most 16 MiB.
+	w.write(t, 160, 256<<10)
 
 	t.Run("a backup contains all data and is not overwritten", func(t *testing.T) {
 		dir := w.folder(t, "whole")

@@ -29,7 +29,9 @@ func (x *Indexes) Take(e backup.Entry) bool {
 	return isDefinitions
 }
 
-// Put restores the collected indexes. The mode applies to each index in the same way as to a key.
+// Put restores the collected indexes to the cluster. If an index exists both in the backup and in
+// the cluster, KeepPresent keeps the cluster's definition and Overwrite restores the backup's.
+// Exact also removes the database's indexes that are not in the backup.
 func (x Indexes) Put(ctx context.Context, db *client.Client, mode Mode) error {
 	for _, e := range x {
 		if err := putIndexes(ctx, db, e, mode); err != nil {

@@ -6,8 +6,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// Each call to sample chooses two of five numbers, so every number should appear in two fifths of
-// the draws. The test allows a deviation of 10%.
+// The sample function chooses distinct random indexes, for commands such as SRANDMEMBER with a
+// positive count. It uses the command.Call only as a source of random numbers.
+//
+// Each call here chooses two of five numbers and passes them to the callback, so every number
+// should appear in two fifths of the draws. The test allows a deviation of 10%.
 func TestSample_EveryNumberIsEquallyLikely(t *testing.T) {
 	const draws, size = 20_000, 5
 	c := new(command.Call)

@@ -6,8 +6,13 @@ import (
 )
 
 // This file supports the blocking commands, such as BLPOP and BZMPOP. Each has a command.Wait,
-// whose Ready function checks whether one of the command's keys has elements to pop. If one does,
-// Ready returns the command's arguments rewritten to name only that key.
+// which tells the server how long the request may block (Limit) and whether it can run now (Ready).
+// Ready checks, without changing anything, whether one of the command's keys has elements to pop.
+// If one does, it returns a command.Found whose Args are the request rewritten to name only that
+// key, and the server executes that request. For example, "BLPOP a b 5" becomes "BLPOP b 5" if only
+// b exists. Otherwise Args is nil.
+//
+// The kind parameters give the type of value to wait for, such as a list or a sorted set.
 
 // WaitNumbered returns the Wait for a blocking command whose arguments start with a timeout and a
 // key count, such as BLMPOP.

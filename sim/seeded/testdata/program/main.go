@@ -1,5 +1,7 @@
-// Command program runs the task named by its first argument. Without the seeded runtime, the output
-// of these tasks would differ from run to run.
+// Command program is the test subject for package seeded, which builds Go programs with a
+// deterministic runtime. It runs the task named by its first argument. Most tasks print something
+// that normally differs from run to run, such as the order of goroutines or the time, and the tests
+// check that the same seed always produces the same output.
 package main
 
 import (

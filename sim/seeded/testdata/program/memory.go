@@ -11,7 +11,11 @@ import (
 )
 
 // memory prints values that depend on memory addresses and on the timing of garbage collections.
+// With an ordinary Go runtime they differ on every run. With the deterministic runtime of package
+// seeded, the tests require identical output for the same seed.
 func memory() {
+	// Print the iteration order of a map whose keys are addresses, both of mapped pages and of heap
+	// objects.
 	keys := map[unsafe.Pointer]int{}
 	for i := range 20 {
 		page, err := syscall.Mmap(-1, 0, 4096, syscall.PROT_READ, syscall.MAP_ANON|syscall.MAP_PRIVATE)
@@ -26,6 +30,8 @@ func memory() {
 	}
 	fmt.Println()
 
+	// Allocate up to 1 MiB per iteration to trigger collections. The output shows when each
+	// finalizer ("f") and cleanup ("c") runs, and when the pool is empty ("new").
 	pool := sync.Pool{New: func() any { fmt.Print("new "); return new([100]byte) }}
 	for i := range 200 {
 		p := new([16]byte)
