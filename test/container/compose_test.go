@@ -16,6 +16,10 @@ import (
 
 // This file tests the compose files that VegaDB ships, one for a single node and one for a
 // three-node cluster, by running them as a user would.
+//
+// A check lists a shell command to run in a container, its expected exit code, and a substring of
+// its expected output. container.client("") returns a go-redis client without a password, wantValue
+// checks the result of GET, and must fails the test on an error.
 
 // project is a compose file from the packaging directory, run by the real docker-compose through
 // podman's API.

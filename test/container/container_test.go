@@ -13,6 +13,12 @@ import (
 
 // This file checks that the VegaDB image can replace the Redis or Valkey image: it must accept the
 // same users, arguments and health checks. The helpers that run containers are in podman_test.go.
+//
+// run(t, options, command...) starts the image with the given "podman run" options and container
+// command, and directory(t, uid) creates a host directory owned by uid. On a container, wantUser
+// checks the UID of the server process, and wantFailure expects exit code 1 and the given phrases
+// in the log. startFile.check verifies that a server is healthy, requires the given password, and
+// keeps a write across a restart.
 
 // However the container is started, the server must not run as root. It runs as the owner of its
 // data directory, or as the image's default user (UID 999) if root owns the directory. In the

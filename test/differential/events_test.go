@@ -18,10 +18,18 @@ import (
 
 // This file compares keyspace notifications. It runs generated command sequences on VegaDB and on a
 // real Redis server, and checks that each command emits the same events on both.
+//
+// readGrammar loads a grammar of Redis commands, and g.sequence(seed, section) generates a
+// reproducible list of random commands from it. The flags -seed, -sequences and -section set
+// firstSeed, sequences and only. A comparison, created by compareWith, pairs a VegaDB server with a
+// new Redis server. Its examine method runs a sequence on both, and reports the shortest sequence
+// that reproduces any difference. When its listeners are set, it looks for differences with
+// compareEvents.
 
-// asJob is a script that executes the command in ARGV. Its call to RANDOMKEY prevents it from
-// running in place (directly on the store), so the server uses its general execution path and runs
-// the script as a job.
+// asJob is a script that executes the command in ARGV. The server runs simple scripts in place,
+// directly on the stored data. The call to RANDOMKEY rules that out, so this script runs as a job:
+// it works on copies of the data, and its writes are committed afterwards. Both paths must emit the
+// same events.
 const asJob = "redis.call('RANDOMKEY') return redis.pcall(unpack(ARGV))"
 
 // fillLarge is a script that stores a value of each type that is large enough to be represented as

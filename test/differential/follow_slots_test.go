@@ -20,6 +20,15 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests live migration from a Redis Cluster. A follow.Migration runs one Follower for
+// each primary (shard), which connects as a replica and copies the primary's data and later writes
+// into VegaDB. follow.Switch finishes the migration: it pauses writes on the primaries, waits for
+// VegaDB to catch up, and then makes them reject writes. When a slot moves, Redis deletes its keys
+// on one primary and creates them on another, and VegaDB must not lose them.
+//
+// eachServer runs a subtest for each Redis or Valkey binary in $MIGRATE_SERVERS, passing its path
+// as program. deployments["cluster"] starts three primaries that divide the slots evenly.
+
 // slotMove moves a slot that contains one key between Redis Cluster nodes. It returns an error if
 // the server does not support this method of migration.
 type slotMove func(ctx context.Context, from, to *goredis.Client, slot int64, key string) error
@@ -116,6 +125,7 @@ func followMovingSlots(t *testing.T, program string) {
 		if _, err := follow.Switch(ctx, current, target, follow.SwitchOptions{Pause: time.Second}); err != nil {
 			continue
 		}
+		// A sample size of 0 compares all keys. The last argument is a progress callback.
 		r, err := follow.Compare(ctx, current, target, 0, func(int64) {})
 		if err != nil || len(r.Differences) > 0 || r.Keys != 6 {
 			t.Errorf("Compare = %+v, %v; want 6 keys without differences", r, err)

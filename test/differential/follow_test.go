@@ -23,6 +23,12 @@ import (
 
 // This file tests live migration from Redis or Valkey. A follow.Follower connects to the old server
 // as a replica, copies its data into VegaDB, and then applies its replication stream.
+//
+// eachServer runs a subtest for each Redis or Valkey binary in $MIGRATE_SERVERS, passing its path
+// as program. readGrammar loads a grammar of Redis commands, and g.sequence(seed, section)
+// generates a reproducible list of random commands from it. The flags -seed, -sequences and
+// -section set firstSeed, sequences and only. serversAgree filters out commands on which Redis and
+// Valkey versions disagree, and compareAll fails the test unless two servers hold the same data.
 
 // servers returns the server binaries listed in MIGRATE_SERVERS, separated by colons. If the
 // variable is not set, the migration tests have nothing to run.

@@ -19,6 +19,12 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// eachServer runs a subtest for each Redis or Valkey binary in $MIGRATE_SERVERS, passing its path
+// as program. readGrammar loads a grammar of Redis commands, and g.sequence(seed, section)
+// generates a reproducible list of random commands from it. The flags -seed, -sequences and
+// -section set firstSeed, sequences and only. compareAll fails the test unless two servers hold the
+// same data. It rechecks a key that differs, which allows for replication lag.
+
 // TestLead_RealReplicasFollowVegaDB tests package lead, which serves VegaDB's data over the Redis
 // replication protocol. It makes a real Redis or Valkey server a replica of VegaDB with REPLICAOF,
 // runs generated commands on VegaDB, and compares the data on both servers.

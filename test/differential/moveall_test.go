@@ -20,6 +20,11 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// eachServer runs a subtest for each Redis or Valkey binary in $MIGRATE_SERVERS, passing its path
+// as program. dumpFor dumps VegaDB's data into a new directory in that program's snapshot format,
+// startOld starts the program on a directory, and compareAll checks that two servers hold the same
+// data and returns the number of keys.
+
 var (
 	moveKeys = flag.Int("keys", 20_000, "number of keys to move from each old server to VegaDB and back")
 	moveFrom = flag.String("from", "", "address of a running server whose data is moved instead of "+

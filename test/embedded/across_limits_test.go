@@ -28,6 +28,10 @@ import (
 // This file tests cross-partition requests under difficult conditions: large values, a partition
 // without a leader, slow scripts and exhausted memory. One node, the coordinator, executes all such
 // requests. In these tests it has to fetch most of the data from other nodes.
+//
+// bubble.Test runs a test on a simulated clock and network. A hash tag is the part of a key in
+// braces, which determines its partition. The tests use tags to place keys: c.tag(0)+"k" is stored
+// on the coordinator, and c.tag(1)+"k" on the next node.
 
 // sharded is a cluster with one replica per partition, so the coordinator of cross-partition
 // requests holds only a few of the partitions itself.

@@ -25,8 +25,12 @@ import (
 // that it returns a consistent snapshot, and count the network round trips that it and concurrent
 // writes need.
 //
-// They use the zones fixture, a three-node cluster with a router on a simulated network. In
-// commands, $a and $b are keys in partition 0, $x is in partition 1, and $y is in partition 2.
+// A zonedCluster is three nodes and a router (a server that only forwards requests) on a simulated
+// network, where any two servers are one roundTrip apart. z.servers lists the leader of partition
+// 0, another node, and the router. z.measure returns the number of round trips that a command takes
+// at a server. z.repeat sends a command in the background until it is stopped, and then reports its
+// slowest run. In commands, $a and $b are keys in partition 0, $x is in partition 1, and $y is in
+// partition 2.
 
 // inEachPlacement runs test in three configurations: with all leaders on one node, with leaders
 // spread across the nodes, and with two replicas per partition, so that no node holds every

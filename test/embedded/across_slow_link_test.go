@@ -15,6 +15,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
 )
 
+// onMachines provides three machines on a simulated network and clock. m.adjust edits each node's
+// configuration before it starts, m.form starts the nodes and waits for the cluster to settle, and
+// addrOf(i) is the address of node i.
+
 // runCounter is a log destination that counts the lines containing "script ran".
 type runCounter struct{ atomic.Int64 }
 

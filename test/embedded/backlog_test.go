@@ -22,6 +22,15 @@ import (
 // request timeout.
 //
 // To make a script slow, the tests use a slowKey, whose read blocks until the test releases it.
+//
+// The server blocks on reading key.name until key.release is closed. key.whileRead waits for such a
+// read, runs a function, and then releases it. requestTimeout is the ordinary timeout of five
+// seconds, and awaitReply waits for a reply for longer than that. countingScript reads KEYS[1] and
+// returns an incremented counter, which is 1 for a new key.
+//
+// bubble.Test runs a test on a simulated clock and network. c.Want(reply, command) sends a command
+// and checks its reply. In the expected reply, "+" marks a status, "-" an error, and a trailing
+// "..." a prefix. The hash tags {a} and {b} select different partitions when there are two.
 
 // Log records on these servers are limited to 3 MiB, and the commits in this test are larger. They
 // must succeed until the test lowers the buffer limits on a follower, and must then fail without

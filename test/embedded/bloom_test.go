@@ -13,7 +13,11 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// exchange is a command and its expected reply.
+// bubble.Test runs a test on a simulated clock and network. startThreeNodes(t, n) starts three
+// nodes whose keys are divided into n partitions, each replicated by its own Raft group.
+
+// exchange is a command and its expected reply: an int for an integer, a []any for an array, or a
+// string that starts with "+" for a status or "-" for an error.
 type exchange struct {
 	command string
 	want    any

@@ -21,6 +21,16 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests that client-side caching (CLIENT TRACKING) survives faults in a cluster. The
+// server tells a client to discard a cached key with a RESP3 push message. Client.Words sends a
+// command, returns its reply as text, and appends any push messages that arrived first to
+// Client.Pushes, in the form "invalidate KEY".
+//
+// bubble.Test runs a test on a simulated clock and network. dialRESP3 connects and runs any setup
+// commands that follow the address. A router is a separate server that stores no data and forwards
+// requests to the nodes. "VEGA CONSISTENCY local" lets a connection read from a replica without
+// contacting the leader.
+
 // cache is a client with a client-side cache. It rereads a key only after the server has
 // invalidated it.
 type cache struct {

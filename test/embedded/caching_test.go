@@ -19,6 +19,15 @@ import (
 // This file tests client-side caching (CLIENT TRACKING), in which the server sends an invalidation
 // message when a key that a client has read changes. Replies and messages are compared as
 // space-separated words, and "invalidate nil" is the message that invalidates all keys.
+//
+// dialRESP3 connects and runs any setup commands that follow the address. c.WantWords(reply,
+// command) checks a command's reply, and sets aside in c.Pushes any messages that arrive before it.
+// c.WantMessages checks the next messages, and c.Until waits for one message and returns those
+// before it.
+//
+// bubble.Test runs a test on a simulated clock and network. startUnreplicated starts two nodes that
+// each hold the only replica of two partitions, so each must forward requests for the other half of
+// the keys. A router is a separate server that stores no data and forwards requests to the nodes.
 
 // cachingCase is a client-side caching test. It connects a tracking client to addr, while writer
 // changes keys through another port.

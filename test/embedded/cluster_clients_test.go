@@ -22,6 +22,11 @@ import (
 
 // This file checks that go-redis's cluster client works with VegaDB's Redis Cluster ports, which
 // present partition leaders as masters and redirect misrouted commands with MOVED.
+//
+// bubble.Test runs a test on a simulated clock and network. startThreeNodes(t, n) starts three
+// nodes whose keys are divided into n partitions, each replicated by its own Raft group.
+// keepLeadersSpread distributes the leaders across the nodes and waits until they have moved.
+// Node.Facts returns a node's statistics.
 
 // moveLeaders transfers each partition's leadership to the node that choose returns for its current
 // leader. Nodes are identified by their index in the cluster status.

@@ -16,6 +16,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// A read's consistency level determines how a node makes sure that its data is fresh. A
+// linearizable read confirms leadership with a quorum, and a lease read skips that round while the
+// leader's lease is valid (a lease hit). A session read must see the client's own writes, a bounded
+// read may be stale up to a limit, and a local read uses the replica as it is.
+//
+// Each partition of the keys is a Raft group, and one more group, the meta group, replicates the
+// cluster's metadata. bubble.Test runs a test on a simulated clock and network. startDevCluster(t,
+// 3) starts three nodes in this process.
+
 // The test reads at every consistency level, and then checks that the nodes' statistics reflect
 // this activity, both in Node.Facts (the statistics API) and in INFO.
 func TestFacts_ReflectClientActivityInACluster(t *testing.T) {

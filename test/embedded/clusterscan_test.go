@@ -15,6 +15,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// bubble.Test runs a test on a simulated clock and network. startThreeNodes(t, n) starts three
+// nodes whose keys are divided into n partitions, each replicated by its own Raft group. Each node
+// has two ports: the client port (Addr) serves all keys like a single Redis server, and the Redis
+// Cluster port redirects with MOVED if another node leads the key's partition. A split divides a
+// partition's slots between two partitions, and awaitPartitions waits until the cluster has the
+// given number of them.
+
 // clusterScan runs CLUSTERSCAN to completion and returns the keys found. It calls between after
 // each page.
 func clusterScan(t *testing.T, c redis.UniversalClient, between func(page int), options ...any) map[string]bool {

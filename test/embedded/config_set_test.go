@@ -16,10 +16,14 @@ import (
 )
 
 // This file tests server-wide commands and states in a cluster, chiefly CONFIG SET. A node's client
-// port and a router present the cluster as a single Redis server, so a setting that is changed
-// there must reach every node. A Redis Cluster port changes only its own node.
+// port (Addr) and a router (a server that only forwards requests) present the cluster as a single
+// Redis server, so a setting that is changed there must reach every node. A node's second port, the
+// Redis Cluster port, changes only that node.
 //
-// The helper soon retries a function until it returns the expected text.
+// bubble.Test runs a test on a simulated clock and network. dialRESP3 connects and runs any setup
+// commands that follow the address. c.Words sends a command and returns its reply as
+// space-separated words, and c.WantWords(reply, command) also checks it. soon(t, want, f) retries f
+// until it returns want.
 
 func TestConfigSet_ReachesAllNodesOrReportsHowMany(t *testing.T) {
 	t.Parallel()
@@ -100,6 +104,8 @@ func TestConfigSet_PropagatesRequirePassToAllNodes(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		nodes := vegadbtest.StartCluster(t, 2, func(c *vegadb.Config) { c.ACLPasswordHash = config.HashSHA256 }).Nodes()
 		for _, addr := range []string{nodes[0].RedisClusterAddr(), nodes[0].Addr()} {
+			// Send the command over VegaDB's native protocol instead of RESP. The 1 is the
+			// request's sequence number.
 			got := newRetrier(t, addr).send(1, "CONFIG", "SET", "requirepass", "native")
 			if !strings.Contains(got, "can only be set by a Redis client") {
 				t.Errorf("CONFIG SET requirepass from a native client = %s, want an error", got)

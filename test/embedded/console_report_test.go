@@ -34,6 +34,11 @@ import (
 // errors and the slow log. Most tests check that a report shows each user only what that user may
 // see. See startConsole for the users: "ann" is an administrator, "wes" may write, "rea" may read,
 // and "shop" may read only the keys shop:*.
+//
+// A browser is an HTTP client for one node's console, logged in as "ann" unless b.as selects
+// another user. b.want(status, method, path, body) sends a request, checks the status code, and
+// returns the response body. b.run executes a Redis command through the console. The second
+// argument of startConsole determines whether the console allows writes.
 
 // pollUntil polls path until the decoded JSON response satisfies done, and returns that response.
 func pollUntil[T any](b *browser, path string, done func(reply T) bool) T {

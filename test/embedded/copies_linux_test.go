@@ -23,6 +23,16 @@ import (
 // This file checks that a small change to a large value, such as pushing one element onto a long
 // list, never copies the whole value. It applies the same commands to a 1 kB and a 1 MB value of
 // every data type, and compares the number of bytes that the process allocates and writes.
+//
+// Each command is sent in several ways, because the server executes them differently. A simple
+// script runs in place, directly on the stored data, whereas other scripts work on copies and
+// commit their changes afterwards. Requests that span partitions are executed by one node, the
+// coordinator, which may have to fetch the data from other nodes.
+//
+// bubble.Run runs a subtest on a simulated clock and network. startSharded starts a cluster with
+// one replica per partition, in which tag(0) is a hash tag stored on the coordinator and tag(1) is
+// one stored elsewhere. slow.during sends commands, blocks them while they read the key slow.name,
+// and runs a function in the meantime.
 
 // smallChanges has one row for each command group of each data type. Commands are separated by
 // semicolons. In them, $k stands for the key and $n for a number that differs on each call.

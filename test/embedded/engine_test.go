@@ -25,6 +25,11 @@ import (
 // is run again if another client changes its keys. After a conflict it reserves those keys, so it
 // must finish even under constant writes, and it must not delay requests on other keys. The last
 // tests cover the wait queues of blocking commands.
+//
+// Reserving a key makes other writers wait for it. startThreeNodes(t, n) starts three nodes whose
+// keys are divided into n partitions, each replicated by its own Raft group. The script tests use
+// the real clock, because a busy loop would stop a simulated one. Tests wrapped in bubble.Test use
+// a simulated clock and network.
 
 // longTimeoutClient returns a client with a one-minute read timeout and no retries.
 func longTimeoutClient(t *testing.T, addr string) *redis.Client {
@@ -175,8 +180,9 @@ func TestEval_ShortScriptOvertakesAnyNumberOfSlowOnes(t *testing.T) {
 		conn := resptest.Dial(t, addr) // closing it aborts the script
 		conn.Send("EVAL", "while true do end", 1, fmt.Sprint("slow:", i))
 	}
-	// Each running script needs a workspace. If the slow scripts occupied all of them, the short
-	// script would have to wait five seconds until one is aborted.
+	// Each running script occupies a workspace, the server's private working state for one
+	// execution. If the slow scripts occupied all of them, the short script would have to wait five
+	// seconds until one is aborted.
 	for began := time.Now(); time.Since(began) < 300*time.Millisecond; {
 		sent := time.Now()
 		err := c.Eval(t.Context(), "return redis.call('INCR', KEYS[1])", []string{"other"}).Err()

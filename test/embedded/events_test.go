@@ -16,6 +16,16 @@ import (
 // This file tests Pub/Sub and keyspace notifications, mostly in a cluster. A node's client port and
 // a router must behave like a single Redis server: they count the subscribers on all nodes and
 // deliver the events of all partitions. Replies are compared as space-separated words.
+//
+// A router is a separate server that stores no data and forwards requests to the nodes. A node's
+// Redis Cluster port is used to query or subscribe at that node alone. startUnreplicated starts two
+// nodes that each hold the only replica of two partitions, so each must forward requests for the
+// other half of the keys.
+//
+// bubble.Test runs a test on a simulated clock and network. bubble.Step runs a named step within
+// it. dialRESP3 connects and runs any setup commands that follow the address. c.WantWords(reply,
+// command) checks a command's reply, c.WantMessages checks the next messages, and c.Until waits for
+// a message. soon(t, want, f) retries f until it returns want.
 
 func TestPubSub_ClientPortAndRouterCoverTheCluster(t *testing.T) {
 	t.Parallel()

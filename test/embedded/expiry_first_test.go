@@ -14,6 +14,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// The tests run on a simulated clock and network (package bubble), so their timing is exact.
+// inprocess.OneServer(t, n) starts n nodes and returns an address that behaves like a single Redis
+// server. fillMemory stores 4 MiB, limitMemory sets maxmemory to 90% of that, and shortReply
+// reduces an error reply to its code.
+
 // A node at its memory limit must reclaim expired keys before it rejects a write or evicts a live
 // key, even if the background sweeper has not found them yet. To make the expired keys hard to
 // find, they are in a different partition and database from the new writes, and are outnumbered by

@@ -22,6 +22,11 @@ import (
 // expiration and FLUSHDB. An expired key must emit exactly one "expired" event, whether a command
 // or the background sweeper finds it. A flush must take effect immediately and emit no events for
 // its keys.
+//
+// bubble.Test runs a test on a simulated clock and network. resptest.Dial runs any setup commands
+// that follow the address. c.Want(reply, command) sends a command and checks its reply. WantWords
+// compares the reply as space-separated words. A router is a separate server that stores no data
+// and forwards requests to the nodes.
 
 // onEachTopology runs test on a standalone node and on a three-node cluster, each with one and with
 // four partitions. addrs holds the address of every node, followed by the address of a router.
@@ -74,7 +79,9 @@ func TestKeyspaceEvents_AKeyExpiresExactlyOnceWhicheverCommandFindsIt(t *testing
 		"SORT {k}list BY {k}w* STORE KEY":                   " sortstore",
 		"MULTI; DEL KEY; SADD KEY v; EXEC":                  " sadd",
 		fmt.Sprintf(script, "redis.call('SET',KEYS[1], 1)"): " set",
-		// The first attempt of this script is rolled back, and it then runs as a job.
+		// The server first tries to run a script directly on the stored data. RANDOMKEY makes it
+		// roll back that attempt and run the script again on copies, which must not emit the event
+		// twice.
 		fmt.Sprintf(script, "redis.call('SET',KEYS[1], 1) redis.call('RANDOMKEY')"):     " set",
 		fmt.Sprintf(script, "redis.call('RANDOMKEY') return redis.call('DEL',KEYS[1])"): "",
 	}
@@ -164,7 +171,8 @@ func TestKeyspaceEvents_AKeyExpiresExactlyOnceDuringASplit(t *testing.T) {
 		if _, err := admin.Admin(t.Context(), []byte(`{"op":"split","partition":0}`)); err != nil {
 			t.Fatal(err)
 		}
-		// Writes advance log time, so keys keep expiring throughout the split.
+		// A partition's replicas expire keys by the timestamps in its Raft log. These writes
+		// advance that time, so keys keep expiring throughout the split.
 		for range 200 {
 			c.Want("+OK", "MSET a v b v c v d v")
 			time.Sleep(5 * time.Millisecond)

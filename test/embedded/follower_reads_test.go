@@ -23,6 +23,11 @@ import (
 // This file tests follower reads. A node that is a follower for a key's partition can serve a read
 // from its own replica, after confirming with the leader that the replica is up to date. The result
 // must be the same as if the leader had served it.
+//
+// bubble.Test runs a test on a simulated clock and network. startThreeNodes(t, n) starts three
+// nodes whose keys are divided into n partitions, each replicated by its own Raft group.
+// c.Want(reply, command) sends a command and checks its reply. A node's Redis Cluster port replies
+// MOVED for keys that it does not lead, which is how the tests find a follower.
 
 // readsAtFollowers returns the total number of reads that the nodes have served as followers.
 func readsAtFollowers(nodes ...*vegadb.Node) (n uint64) {
@@ -163,6 +168,9 @@ func TestFollowerRead_IsForwardedIfTheLeaderMustSeeIt(t *testing.T) {
 	})
 }
 
+// A follower read relies on the follower and the leader together forming a majority, which proves
+// that the leader is still current. Two of five voters are not a majority, so every read must be
+// forwarded to the leader.
 func TestFollowerRead_IsForwardedAmongFiveVoters(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -23,6 +23,12 @@ import (
 // This file tests how a cluster grows. It starts with one partition, and splits partitions
 // automatically once it has more nodes than replicas. Before a split, the nodes observe requests
 // for a while, and do not split a partition if too many requests would then span both halves.
+//
+// A partition is a range of hash slots that one Raft group replicates, and a split divides it in
+// two. Requests that span partitions are more expensive, which is why a split is not always
+// worthwhile. bubble.Test runs a test on a simulated clock and network. dialRESP3 connects and runs
+// any setup commands that follow the address. c.WantWords(reply, command) sends a command and
+// checks its reply, flattened into space-separated words.
 
 // growing is a cluster that chooses its number of partitions automatically, which is the default.
 type growing struct {

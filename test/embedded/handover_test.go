@@ -22,10 +22,17 @@ import (
 // blocked consumer. A push must not overtake the producer's earlier writes, and a blocked client
 // must receive its element before the producer's next command can remove it.
 //
-// The tests run against several kinds of port (see startPort).
+// startPort(t, kind, key) starts the servers and returns an address. The kind "many partitions" is
+// a single node with 12 partitions. The other kinds use three nodes: "own client port" is the node
+// that leads the partition of key, and "other client port" is a node that has to forward requests
+// to it. "router" is a server that only forwards requests, and "Redis Cluster port" is the leader's
+// port for cluster clients. everyPort returns a similar selection of addresses, by name.
+//
+// The tests run on a simulated clock and network (package bubble). c.Want(reply, command) sends a
+// command and checks its reply. keyInPartition(prefix, p) returns a key in partition p of 12.
 
-// observeCalls returns a command table that calls observe before a replica or a job executes any of
-// the named commands.
+// observeCalls returns a command table that calls observe whenever a server is about to execute one
+// of the named commands. The option withCommands installs the table on a test's nodes.
 func observeCalls(observe func(name string, args [][]byte), names ...string) *command.Table {
 	table := types.NewTable()
 	for _, name := range names {
@@ -183,6 +190,8 @@ func TestPipeline_RunsUpToABlockingCommandAfterItsClientHasClosed(t *testing.T) 
 	})
 }
 
+// A BLPOP on 5000 keys must be divided into smaller attempts, but must still check the keys in
+// order. keys.absent lists 5000 nonexistent keys that share the hash tag keys.tag.
 func TestBLPop_WithVeryManyKeysRunsAsSeveralShortWrites(t *testing.T) {
 	t.Parallel()
 	keys := newManyKeys(5000, "{many}")

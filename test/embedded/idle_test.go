@@ -21,6 +21,12 @@ import (
 // This file tests OBJECT IDLETIME, which reports how long ago a key was last accessed. Every access
 // must reset the idle time, whichever execution path the command takes and whichever node serves
 // it. In a cluster, idle times are tracked only while the "idle-time" setting is on.
+//
+// bubble.Test runs a test on a simulated clock and network. c.Want(reply, command) sends a command
+// and checks its reply. withPool starts three nodes with three partitions, and two routers (servers
+// that only forward requests). p.dialAll connects to each of them, nodes first, and runs the given
+// setup commands. keepLeadersSpread distributes the leaders across the nodes. VEGA CONSISTENCY
+// selects how fresh a connection's reads must be, and thus which replicas may serve them.
 
 const (
 	// idlePause is the simulated time after which an unused key has an idle time of at least 2

@@ -20,6 +20,10 @@ import (
 // This file tests the cost of idle queue workers, which repeatedly send blocking commands such as
 // BLPOP or XREADGROUP and find nothing. Such polls must write nothing to the log, yet they must
 // still notice every change, and a new entry must wake only the workers that receive it.
+//
+// All tests run on a simulated clock and network. c.Want(reply, command) sends a command and checks
+// its reply. WantNext checks the reply to a command that was sent earlier. keyInPartition(prefix,
+// p) returns a key in partition p of 12. A router is a server that only forwards requests.
 
 // queueServer is a single node or a cluster. addrs lists the nodes' addresses, followed by the
 // address of a router.
@@ -139,6 +143,8 @@ func TestBlockingPop_IdleWorkerSeesChangesBetweenPolls(t *testing.T) {
 	})
 }
 
+// Twelve consumers wait in each of the groups g and h, along with twelve plain readers. A new entry
+// must reach all readers, but only the first consumer of each group.
 func TestXAdd_WakesOnlyTheConsumersThatGetItsEntries(t *testing.T) {
 	onQueueServers(t, func(t *testing.T, s *queueServer) {
 		producer := dialRESP3(t, s.addrs[0], "XGROUP CREATE s g $ MKSTREAM", "XGROUP CREATE s h $")
@@ -193,6 +199,8 @@ func TestXAdd_WakesOnlyTheConsumersThatGetItsEntries(t *testing.T) {
 func TestXInfo_NeverShowsAPollingConsumerAsIdle(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		m.form()
+		// m.form has started three nodes, numbered 0 to 2. leaderOfB returns the one that leads the
+		// partition of the key b, and m.kill crashes a node.
 		leader := m.leaderOfB()
 		survivor := (leader + 1) % 3
 		worker := resptest.Dial(t, addrOf(survivor), "XGROUP CREATE b g $ MKSTREAM")

@@ -23,6 +23,16 @@ import (
 // Such a server must report that it is not ready, and an isolated one must also disconnect its
 // clients so that they fail over. The healthy servers must stay ready. The tests use the machines
 // fixture, which has a simulated network and clock.
+//
+// m.form starts three nodes with two partitions, which hold the keys b and a respectively. m.adjust
+// edits each node's configuration before it starts. m.kill(i) crashes node i, and m.launch(i)
+// restarts it with its data. hostOf(i) and addrOf(i) locate node i, and routerAddr locates the
+// router, a server that only forwards requests. A simnet.Path describes one direction of a link:
+// Cut drops all packets, and workingLink restores it.
+//
+// c.Want(reply, command) sends a command and checks its reply. In the expected reply, "+" marks a
+// status, "-" an error, and a trailing "..." a prefix. resptest.Lost reports that a connection
+// broke or timed out instead of delivering a reply.
 
 // leaderOfB returns the index of the node that leads the first partition, which contains the key b.
 func (m *machines) leaderOfB() int {
@@ -267,6 +277,9 @@ func TestReady_OtherServersStayReadyWhenOneIsUnreachable(t *testing.T) {
 	})
 }
 
+// The meta group is the Raft group that replicates the cluster's metadata. When it loses its
+// majority, a running node stays ready as long as it can serve a partition. A node that restarts in
+// that state must not become ready.
 func TestReady_OneWorkingPartitionIsEnoughWithoutTheMetaGroup(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		m.adjust = func(_ int, c *vegadb.Config) { c.Replicas = 1 }

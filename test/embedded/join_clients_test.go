@@ -17,6 +17,11 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// bubble.Test runs a test on a simulated clock and network. onDisk(dir, join) gives a node a data
+// directory and the peer address of a node to join, or none if join is empty.
+// suite.EventuallySucceeds retries a function until it returns nil. In INFO, blocked_clients counts
+// blocked connections, and total_blocking_keys counts the keys that they wait for.
+
 // A client blocks in BLPOP on a node that is running alone. A second node then joins, so that the
 // two form a cluster. The client must remain blocked through this change, and a later push must
 // wake it.

@@ -21,6 +21,11 @@ import (
 
 // This file tests that large JSON documents, which are stored as several records, stay correct
 // across restarts, imports and replication.
+//
+// bubble.Test runs a test on a simulated clock and network. startThreeNodes(t, n) starts three
+// nodes whose keys are divided into n partitions, each replicated by its own Raft group.
+// wantReplies runs a list of exchanges, each a command and its expected reply: an int for an
+// integer, a []any for an array, or a string that starts with "+" for a status or "-" for an error.
 
 // largeJSON returns a quoted document with a number n, an array l of 3000 elements (zeros and a
 // final 1), an object o with the members m0 to m499, each holding its own number, and a string s of

@@ -25,6 +25,13 @@ import (
 // client retries it. A retry is recognized by its session and sequence number, but only in the
 // partition where the first attempt ran. For such a script, that partition is not known until the
 // script accesses its first key.
+//
+// For example, EVAL "return redis.call('INCR', ARGV[1])" 0 k runs in the partition of k. A retry
+// must end up in that partition too, and must receive the stored reply instead of incrementing k
+// again. The flag wire.CommandRetry marks a request as a possible retry.
+//
+// bubble.Test runs a test on a simulated clock and network. bubble.Step runs a named step within
+// it. A router is a separate server that stores no data and forwards requests to the nodes.
 
 // retrier sends commands without declared keys, using sequence numbers chosen by the test. Reusing
 // a sequence number imitates a client that retries after losing a reply.
@@ -68,6 +75,9 @@ func (r *retrier) send(sequence int, args ...string) string {
 // keylessIncrements returns requests that increment keys with the given prefix without declaring
 // them. Besides plain EVAL, it uses the wrappers in which a proxy forwards a script: VEGA AS (on
 // behalf of a user) and VEGA EXEC (in a transaction).
+//
+// In VEGA AS, "rules 3" announces three values: the user's name, the client's address and the ACL
+// rules. In VEGA EXEC, "0 4" means no watched keys, followed by a command of four words.
 func keylessIncrements(prefix string) (requests [][]string) {
 	const incr = "return redis.call('INCR', ARGV[1])"
 	const random = "return redis.call('INCR', ARGV[1] .. math.random(1e9))"

@@ -24,6 +24,11 @@ import (
 // This file tests node.RecoverLastCopy, the last resort after a cluster has permanently lost its
 // majority. It builds a new cluster from the data directories of the surviving nodes, which it must
 // leave unchanged.
+//
+// bubble.Test runs a test on a simulated clock and network. onDisk(dir, "") starts a node on the
+// data directory dir without joining another cluster. c.Want(reply, command) sends a command and
+// checks its reply. In the expected reply, "+" marks a status, "-" an error, and a trailing "..." a
+// prefix.
 
 // contents returns the contents of every file under dir, keyed by path.
 func contents(t *testing.T, dir string) map[string]string {
@@ -140,6 +145,9 @@ func recoverLastCopy(t *testing.T, to string, from ...string) (*node.LastCopy, e
 
 // One node is stopped before the users, settings and functions change. Recovery from both a stale
 // and a current directory must use the newer metadata.
+//
+// withUsersCluster starts three nodes on which the administrator "ops" has the password "old", and
+// c.stop stops nodes by index. oneLibrary defines a function f that returns 1.
 func TestLastCopy_HasTheNewestUsersSettingsAndFunctions(t *testing.T) {
 	withUsersCluster(t, initialUsers, func(t *testing.T, c usersCluster) {
 		stale := c.Nodes()[2].Settings().DataDir

@@ -15,6 +15,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// A lease is a period during which a Raft leader can assume that no other leader has been elected.
+// The command VEGA CONSISTENCY sets a connection's read consistency: lease, linearizable (always
+// confirm with a quorum), or local (read the replica as it is). Node.Facts returns the counters
+// that show how reads were served.
+//
+// onMachines provides three machines on a simulated network and clock. m.adjust edits each node's
+// configuration before it starts, m.form starts the nodes and waits for the cluster to settle, and
+// addrOf(i) is the address of node i. m.kill(i) crashes node i, and m.launch(i) restarts it with
+// its data. m.leaderOfB returns the index of the first partition's leader, and m.startRouter starts
+// a forwarding server at routerAddr. createIndex is an FT.CREATE command for the search index idx.
+
 // A leader that holds a lease can serve reads without first confirming its leadership with a
 // quorum. By default every kind of read must use the lease, whichever server the client connects
 // to. The exceptions are writes, transactions after WATCH, and reads for which the client or the

@@ -11,6 +11,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// onMachines provides three machines on a simulated network and clock. m.adjust edits each node's
+// configuration before it starts, m.form starts the nodes and waits for the cluster to settle, and
+// addrOf(i) is the address of node i. m.kill(i) crashes node i, and m.launch(i) restarts it with
+// its data. m.startRouter starts a router, a server that only forwards requests, at routerAddr.
+//
+// resptest.Dial runs any setup commands that follow the address. c.SendAll sends a pipeline, and
+// c.WantNext checks its replies in order, where a trailing "..." matches a prefix. "VEGA
+// CONSISTENCY local" makes a node read its own replica instead of asking the leader.
+
 // If a command in a transaction exceeds the limit on value size or on reply size, the whole
 // transaction must be aborted. The test sends such transactions through every node and a router,
 // and then checks that no replica has applied any part of them, not even one that has restarted and

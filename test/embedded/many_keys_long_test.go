@@ -20,6 +20,13 @@ import (
 // This file checks that a request with 100,000 keys does not stall other clients. It sends such a
 // request for every command that accepts many keys (see many_keys_test.go), while a second client
 // measures how long its own writes wait.
+//
+// newManyKeys generates the key names, keys.request encodes a command's request for all of them,
+// and commandsWithManyKeys lists the commands to test. A command.Spec describes one command, and
+// its Wait field is set if the command can block. startPort(t, kind, key) starts the servers and
+// returns an address. The kind "many partitions" is a single node with 12 partitions. The other
+// kinds use three nodes: "own client port" is the node that leads the partition of key, and "other
+// client port" is a node that has to forward requests to it.
 
 const keysPerRequest = 100_000
 

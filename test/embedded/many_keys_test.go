@@ -24,6 +24,14 @@ import (
 // stripes), so such a command could hold most of them and stall all writers. Instead, a blocking
 // command locks its keys in small groups, and a long read releases its locks periodically while
 // still returning an atomic result.
+//
+// startPort(t, kind, key) starts the servers and returns an address. The kind "many partitions" is
+// a single node with 12 partitions. The other kinds use three nodes: "own client port" is the node
+// that leads the partition of key, and "other client port" is a node that has to forward requests
+// to it. bubble.Run runs a subtest on a simulated clock and network. keyInPartition(prefix, p)
+// returns a key in partition p of 12. key.whileRead waits until the server is blocked in a read of
+// a key from newSlowKey, runs a function, and then releases the read. otherWrites returns a
+// function that writes to keys in every lock stripe and checks that it is not delayed.
 
 // manyKeys holds the keys from which a test builds large requests.
 type manyKeys struct {
@@ -205,9 +213,9 @@ func TestManyKeys_AreLockedInGroupsByBlockingCommands(t *testing.T) {
 	}
 }
 
-// A read with many keys must let other writes proceed, even if each key reports no work. If a read
-// fails to release its lock stripes, this test hangs, as TestSlowRequest_DelaysNoWriteToOtherKeys
-// does.
+// A read normally becomes slow, and starts releasing its lock stripes, because of the work that it
+// reports for each value. Here each key reports no work, so the number of keys alone must have that
+// effect. If the read keeps its locks, the other writes block and the test hangs.
 func TestManyKeys_MakeAReadSlowEvenIfItCountsNoWork(t *testing.T) {
 	t.Parallel()
 	a := "{" + keyInPartition("a", 1) + "}"

@@ -17,6 +17,11 @@ import (
 
 // This file checks that a server above its memory limit accepts and rejects the same requests as
 // Redis does. In a cluster, the limit applies as soon as any replica is full.
+//
+// Each node has two ports: the client port (Addr) serves all keys like a single Redis server, and
+// the Redis Cluster port redirects with MOVED if another node leads the key's partition.
+// bubble.Test runs a test on a simulated clock and network. bubble.Step runs a named step within
+// it. soon(t, want, f) retries f until it returns want.
 
 // atTheLimit lists requests together with the last reply that Redis 8.8 returns for each when it is
 // above maxmemory. Replies are RESP on one line, and an error is reduced to its code.

@@ -11,6 +11,11 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// bubble.Test runs a test on a simulated clock and network. startThreeNodes(t, n) starts three
+// nodes whose keys are divided into n partitions, each replicated by its own Raft group.
+// c.Want(reply, command) sends a command and checks its reply. A node's client port (Addr) serves
+// the keys of all partitions, like a single Redis server.
+
 // MIGRATE on a cluster's client port must move keys to database 1 of another server and delete them
 // locally. The test covers both the KEYS form and the single-key form, which returns NOKEY once the
 // key is gone.

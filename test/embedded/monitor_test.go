@@ -14,6 +14,12 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// bubble.Test runs a test on a simulated clock and network. startUnreplicated starts two nodes that
+// each hold the only replica of two partitions, so each must forward requests for the other half of
+// the keys. A router is a separate server that stores no data and forwards requests to the nodes.
+// dialRESP3 connects and runs any setup commands that follow the address. c.SendAll sends a
+// pipeline, and c.Until("end") reads replies up to the reply "end".
+
 // monitorNoise matches the parts of a MONITOR line that the test ignores: the timestamp, the
 // client's address, the quotes and the line ending.
 var monitorNoise = regexp.MustCompile(`^\+\d+\.\d{6} | 127\.0\.0\.1:\d+|"|\r\n`)
@@ -89,6 +95,8 @@ func TestMonitor_ShowsTheCommandsOfScriptsOnceAndInOrderWhereverTheyRun(t *testi
 			}
 
 			got = monitorOutput(t, addr, `EVAL "for i = 1, 9 do redis.call('ECHO', string.rep('x', 300000)) end" 0`)
+			// The server limits how much MONITOR output one script produces. Nine calls of 300 kB
+			// each exceed the limit, so the output must end with a notice that the rest is omitted.
 			if len(got) != 5 || !strings.HasSuffix(got[4], "the rest is left out)") {
 				t.Errorf("MONITOR printed %d lines for a script above the limit, want 5, the "+
 					"last one truncated", len(got))

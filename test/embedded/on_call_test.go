@@ -28,6 +28,13 @@ import (
 // log must explain why writes are rejected, and the list of slow requests must show each request
 // once. The tests run on three simulated machines (see machines), on which the nodes 0, 1 and 2 are
 // named db1, db2 and db3.
+//
+// m.form starts the nodes and waits for the cluster to settle. m.kill(i) crashes node i, and
+// m.launch(i) restarts it with its data. m.want(address, command, prefix) sends a command whose
+// arguments are separated by "|", and checks the start of its reply. m.setLink changes the latency
+// between two hosts. status.Evaluate summarizes the cluster's health as an operator sees it. A
+// cluster can be healthy, meaning that its replicas work, and still report a problem such as
+// rejected writes.
 
 // logToFile sends the first node's log to a file, and returns a function that counts the
 // occurrences of a string in that file. It also installs adjust, which modifies the configuration

@@ -19,6 +19,15 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// VegaDB divides its keys into partitions and spreads them over nodes, but a node's client port
+// (Addr) hides this by forwarding requests. This file checks the commands for which that is
+// hardest, because they act on the whole database or server: KEYS, SCAN, DBSIZE, FLUSHDB, PUBSUB
+// and SCRIPT KILL.
+//
+// bubble.Test runs a test on a simulated clock and network. bubble.Step runs a named step within
+// it. startThreeNodes(t, n) starts three nodes whose keys are divided into n partitions, each
+// replicated by its own Raft group.
+
 // A single node with many partitions must behave like one Redis server, and so must the client port
 // of every node in a cluster with one partition.
 func TestClientPort_IsLikeOneRedisServer(t *testing.T) {

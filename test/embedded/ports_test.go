@@ -32,6 +32,18 @@ import (
 // Redis server and forwards requests to other nodes as needed. The Redis Cluster port
 // (RedisClusterAddr) follows the rules of Redis Cluster: it redirects clients with MOVED and
 // rejects requests that span hash slots.
+//
+// bubble.Test runs a test on a simulated clock and network. startThreeNodes(t, n) starts three
+// nodes whose keys are divided into n partitions, each replicated by its own Raft group. dialRESP3
+// connects and runs any setup commands that follow the address. c.WantWords(reply, command) sends a
+// command and checks its reply, flattened into space-separated words. wantErrorText(t, label, text,
+// phrases...) checks that text contains every phrase. onDisk(dir, join) gives a node a data
+// directory and a peer to join, and startError returns the error of a node that must fail to start.
+//
+// Two other fixtures appear. onMachines provides three simulated machines: m.form starts a node on
+// each, at addrOf(i), and m.startRouter adds a forwarding server at routerAddr. startGrowing(t, 1,
+// time.Hour) starts one node, to which g.addNode adds others. The hour is how long the nodes would
+// observe traffic before splitting a partition on their own.
 
 const crossSlot = "CROSSSLOT Keys in request don't hash to the same slot"
 

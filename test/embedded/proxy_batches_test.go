@@ -30,6 +30,18 @@ import (
 // reply, so that many of them can share one commit. Requests that span partitions are committed in
 // batches by a coordinator. Sharing a commit must not change the order or the result of any
 // request.
+//
+// The coordinator is the node that executes all cross-partition requests. bubble.Test runs a test
+// on a simulated clock and network. startThreeNodes(t, n) starts three nodes whose keys are divided
+// into n partitions, each replicated by its own Raft group. spreadPartitions is 12. dialRESP3
+// connects and runs any setup commands that follow the address. c.WantWords(reply, command) sends a
+// command and checks its reply, flattened into space-separated words. soon(t, want, f) retries f
+// until it returns want.
+//
+// Some tests act as a proxy themselves, and build wire.Request values in VegaDB's native protocol.
+// A session ID, which starts with its creation time, and a sequence number identify a request so
+// that a retry is recognized. The 2 in wire.AppendCommand is the RESP version of the reply.
+// rawclient sends such a request to a given partition.
 
 // expectPipeline sends all commands in a single write and checks the replies. steps alternates
 // between a command and the first words of its expected reply.

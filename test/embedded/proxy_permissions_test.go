@@ -19,6 +19,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// Each node has two ports. The client port (Addr) serves all keys like a single Redis server, and
+// the Redis Cluster port follows the rules of Redis Cluster. VEGA AS and VEGA EXEC are the wrappers
+// in which nodes forward commands: the first runs a command under the ACL rules that it carries,
+// and the second runs commands as a transaction. A client must not gain permissions by sending them
+// itself.
+//
+// c.Want(reply, command) sends a command and checks its reply. In the expected reply, "+" marks a
+// status, "-" an error, and a trailing "..." a prefix. writeCertificate creates a self-signed
+// certificate and returns its files and a pool that trusts it.
+
 // Requests to the client port may be executed by other nodes, which trust the node that forwards
 // them. The forwarding node must therefore enforce authentication, permissions and TLS on both of
 // its ports.

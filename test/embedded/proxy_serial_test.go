@@ -22,6 +22,15 @@ import (
 // This file tests pipelines that mix different kinds of commands. The results must be the same as
 // if the commands ran one at a time, but the proxy (the part of a node or router that forwards
 // requests) must not wait for a round trip between them.
+//
+// The tests run on a simulated clock and network (package bubble). startThreeNodes(t, n) starts
+// three nodes whose keys are divided into n partitions, each replicated by its own Raft group.
+// spreadPartitions is 12. dialRESP3 connects and runs any setup commands that follow the address.
+// wantSuccess sends a pipeline and rejects any error reply, and expectPipeline takes commands that
+// alternate with their expected replies. The second result of countCommits is the number of log
+// entries in all partitions. suite.Size(quick, long) selects a value according to whether the long
+// test suite is running. oneScript is the script "return 1", oneDigest is its SHA-1, and
+// createIndex creates the search index idx over the keys doc:*.
 
 // These are the kinds of requests that the test pipelines alternate between. Semicolons separate
 // the commands of one kind, and "#" stands for a number, which varies the partition.

@@ -27,6 +27,13 @@ import (
 // partitions are split. The proxy (the part of a node or router that forwards requests) sends a
 // connection's requests as a stream, without waiting for each reply, so many requests are in flight
 // when their destination changes.
+//
+// bubble.Test runs a test on a simulated clock and network. startThreeNodes(t, n) starts three
+// nodes whose keys are divided into n partitions, each replicated by its own Raft group.
+// admin.Admin sends an operator's request: "transfer" moves a partition's leadership to a node, and
+// "split" divides a partition in two. awaitPartitions waits until the cluster has the given number
+// of partitions. longTimeoutClient returns a go-redis client that never retries, so that it cannot
+// hide a failure.
 
 // Each node is the leader for a while, so the pipelines sent to its client port alternate between
 // local execution and forwarding.

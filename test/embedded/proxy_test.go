@@ -23,7 +23,12 @@ func startThreeNodes(t *testing.T, partitions int, options ...func(*vegadb.Confi
 }
 
 // Every node's client port must serve all keys, whichever node leads their partition, and must
-// continue to do so after a node stops.
+// continue to do so after a node stops. The client port is the address that ordinary Redis clients
+// use. A node forwards each request that arrives there to the leader of the key's partition (a
+// shard with its own Raft group).
+//
+// bubble.Test runs the cluster on a simulated clock and network. c.Want(reply, command) sends the
+// command and checks its reply.
 func TestClientPort_EveryNodeServesTheWholeCluster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

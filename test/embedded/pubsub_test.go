@@ -26,6 +26,17 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests Pub/Sub across the servers of a cluster. A node has a client port (Addr) and a
+// port for Redis Cluster clients (RedisClusterAddr). A router is a separate proxy that stores no
+// data.
+//
+// Two fixtures run a cluster on a simulated clock and network. withPool starts three nodes and two
+// routers, which p.addrs lists in that order and p.dialAll connects to. onMachines provides three
+// nodes, started by m.form, whose network links the test can cut.
+//
+// Want and WantWords take the expected reply first and the command second. WantWords, WantMessages
+// and Until compare replies as space-separated words, such as "message news x".
+
 // A message must reach the subscribers on every node, regardless of the node and port through which
 // it is published.
 func TestPublish_MessagesReachSubscribersOfAllNodes(t *testing.T) {
@@ -171,6 +182,8 @@ func TestSubscribe_ChecksChannelPermissionsAtNodesAndRouters(t *testing.T) {
 	})
 }
 
+// No subscriber may miss a message while leadership is transferred, a partition (a shard of the
+// keys) is split in two, or the nodes are restarted one at a time.
 func TestSubscriber_MissesNothingDuringGracefulEvents(t *testing.T) {
 	withPool(t, func(p *pool) {
 		t := p.t

@@ -18,6 +18,10 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file holds two helpers that the package's tests share: one opens a connection that can
+// receive RESP3 push messages, such as Pub/Sub messages and cache invalidations, and the other
+// starts a cluster in which each key is stored on only one node.
+
 // dialRESP3 opens a RESP3 connection and sends the setup commands, each of which must return "OK".
 func dialRESP3(t *testing.T, addr string, setup ...string) *resptest.Client {
 	t.Helper()
@@ -46,6 +50,9 @@ func startUnreplicated(t *testing.T) *vegadb.DevCluster {
 		if err == nil {
 			err = json.Unmarshal(reply, &status)
 		}
+		// Leads and Replicas count the partitions (shards of the keys) that a node leads and
+		// stores. The first node starts with all four, and the cluster moves two to the new node in
+		// the background.
 		unsettled := func(n wire.NodeStatus) bool { return n.Leads != 2 || n.Replicas != 2 }
 		if err != nil || len(status.Nodes) != 2 || slices.ContainsFunc(status.Nodes, unsettled) {
 			return fmt.Errorf("%+v: %v", status.Nodes, err)

@@ -21,6 +21,12 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests what reads cost in a cluster: log entries, round trips to other nodes, and buffer
+// memory. Each partition (a shard of the keys) is a Raft group with its own log.
+//
+// bubble.Test runs a test on a simulated clock and network. Want(reply, command...) sends a command
+// and checks its reply, and node.Facts returns a node's statistics.
+
 // A read-only user reads through transactions and scripts, which in general may write. These
 // requests must not be appended to the Raft log. The test tolerates a few entries, because a leader
 // change also adds some.
@@ -107,6 +113,8 @@ func TestReads_InAPipelineShareAReadRoundAndAreEachCounted(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		const partitions, keys = 6, 200
+		// withoutProbes turns off the nodes' background checks that a leader is reachable, so that
+		// only the test's requests are measured.
 		cluster := startThreeNodes(t, partitions, withoutProbes(t),
 			func(c *vegadb.Config) { c.ReadConsistency = "linearizable" })
 		count := func() (reads, rounds uint64) {

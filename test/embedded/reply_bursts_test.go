@@ -24,6 +24,10 @@ import (
 // This file tests bursts, in which many clients receive large replies at the same time and the
 // replies do not all fit in the server's buffers. The server must neither lose a reply nor delay
 // small requests. A "job" here is an item of an application's work queue.
+//
+// useSmallBuffers sets buffer-limit, the buffer memory of all connections together, to 8 MiB. A
+// router is a proxy in front of the cluster. bubble.Run and bubble.Test use a simulated clock and
+// network, and Want(reply, command...) sends a command and checks its reply.
 
 // The replies to one burst add up to three times buffer-limit.
 const (
@@ -53,6 +57,8 @@ func onEveryRoute(t *testing.T, test func(t *testing.T, addr string)) {
 	})
 }
 
+// All workers remove a large job at the same time and delay reading the reply. If the server
+// discarded a reply for lack of buffer space after removing the job, that job would be lost.
 func TestBursts_EveryRemovedJobReachesAWorker(t *testing.T) {
 	t.Parallel()
 	// Each kind consists of a command that stores a job under a key, and the commands that remove

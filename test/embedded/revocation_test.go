@@ -25,6 +25,12 @@ import (
 // This file tests that revoking a user's access takes effect on every node and router within
 // revocationTime, even on a server that has a hung disk or a broken network. A server that does not
 // confirm the change must be named in the reply to the administrator.
+//
+// A router is a proxy in front of the cluster, which checks permissions against its own copy of the
+// users. The tests run on the machines fixture: three nodes on a simulated clock and network, with
+// the indexes 0 to 2 and the names db1 to db3. form starts them, and addrOf(i) and hostOf(i) locate
+// node i. A simnet.Path describes one direction of a link: Cut drops all its traffic, and
+// workingLink restores it. Want(reply, command) sends a command and checks its reply.
 
 // revocationTime is the time within which docs/acl.md guarantees that a revocation takes effect.
 const revocationTime = 5 * time.Second
@@ -42,6 +48,7 @@ type revocationFixture struct {
 
 const faultyNode = 2
 
+// withRevocations starts the cluster, creates the four users with full permissions, and runs test.
 func withRevocations(t *testing.T, test func(*testing.T, *revocationFixture)) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		r := &revocationFixture{machines: m}
@@ -64,6 +71,7 @@ func withRevocations(t *testing.T, test func(*testing.T, *revocationFixture)) {
 	})
 }
 
+// logIn connects to addr as the named user and runs the setup commands, which must succeed.
 func (r *revocationFixture) logIn(addr, name string, setup ...string) *resptest.Client {
 	r.t.Helper()
 	return resptest.Dial(r.t, addr, append([]string{"AUTH " + name + " old"}, setup...)...)

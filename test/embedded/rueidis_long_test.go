@@ -19,6 +19,9 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// rueidis is a third-party Redis client that pipelines automatically and caches values. It must
+// work against a single node with each durability setting (forEachPolicy), and through a router,
+// the proxy that makes a cluster look like one server.
 func TestRueidis_WorksUnmodified(t *testing.T) {
 	forEachPolicy(t, func(t *testing.T, node *vegadb.Node) { exerciseRueidis(t, node.Addr(), true) })
 	// Repeat through a router, first in front of a standalone node and then in front of a cluster.
@@ -101,6 +104,10 @@ func testCache(t *testing.T, addr string) {
 	}
 }
 
+// rueidis acts as a Redis Cluster client and is given the address of only one of three nodes, which
+// share eight partitions. testFindsTheLeaders uses the two callbacks to write and read keys, and
+// checks the routing before and after every partition changes leaders. Scanning each node must then
+// find all of those keys.
 func TestRueidis_FindsTheLeadersAndScansEveryKey(t *testing.T) {
 	ctx := t.Context()
 	cluster := startThreeNodes(t, 8)

@@ -31,6 +31,11 @@ import (
 // scope, which states whether it applies to one connection, one node or the whole cluster. Behind a
 // load balancer, a client cannot choose its server, so a command with cluster scope must have the
 // same effect at every node and router.
+//
+// A node stores data, and a router is a proxy in front of the nodes. The tests run on a simulated
+// clock and network. dialRESP3(t, addr, commands...) connects and runs commands that must return
+// OK. Words sends a command and returns its reply as space-separated words, and WantWords(want,
+// command) checks that text.
 
 // pool is a cluster of three nodes and two routers. It represents the servers behind a load
 // balancer.

@@ -27,7 +27,11 @@ import (
 )
 
 // This file tests that a search returns a complete and current result, however the documents are
-// distributed over partitions and nodes, or else fails.
+// distributed over partitions and nodes, or else fails. A partition is a shard of the keys with its
+// own Raft group, and a split divides one in two.
+//
+// The tests in a bubble run on a simulated clock and network. startThreeNodes(t, n) starts a
+// cluster with n partitions, and Facts returns a node's statistics.
 
 // searcher sends commands over RESP2 and formats their replies as text.
 type searcher struct {
@@ -35,6 +39,7 @@ type searcher struct {
 	*redis.Client
 }
 
+// newSearcher connects to addr and selects the database with the number db.
 func newSearcher(t *testing.T, addr string, db int) searcher {
 	return searcher{t, openRedis(t, &redis.Options{Addr: addr, DB: db, Protocol: 2, ReadTimeout: time.Minute})}
 }
@@ -53,6 +58,8 @@ func (s searcher) do(format string, values ...any) string {
 	return fmt.Sprint(reply)
 }
 
+// expect sends a command like do, and fails the test unless the reply is want. A search with LIMIT
+// 0 0 returns only the number of matches, such as "[12]".
 func (s searcher) expect(want, format string, values ...any) {
 	s.t.Helper()
 	if got := s.do(format, values...); got != want {

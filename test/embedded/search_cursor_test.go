@@ -17,7 +17,17 @@ import (
 )
 
 // This file tests the cursors of FT.AGGREGATE, which return a result one page at a time. A cursor
-// is stored on one node, but a client may read it through any node or router.
+// is stored on one node, but a client may read it through any node or router. A router is a proxy
+// in front of the cluster.
+//
+// The tests use these helpers from other files, and run on a simulated clock:
+//
+//   - expectAll takes alternating commands and expected replies. A reply that starts with "~" only
+//     has to be a substring of the actual one.
+//   - withPool starts three nodes and two routers, and p.dialAll connects to each in that order.
+//   - atNodeAndRouter runs a test twice, with addr as a standalone node and then as a router. Its
+//     last argument is always the address of a node.
+//   - logInAsApp connects as the user "app".
 
 const (
 	exportItems = "FT.AGGREGATE items * LOAD 1 @body SORTBY 1 @n MAX 100 WITHCURSOR COUNT 2"

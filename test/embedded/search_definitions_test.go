@@ -24,6 +24,11 @@ import (
 // This file tests index definitions, which are the schemas that FT.CREATE stores. Each database
 // keeps its definitions under the reserved key database.IndexKeyName, which must be hidden and
 // protected from ordinary clients.
+//
+// createIndex is the command that creates the index "idx" over the numeric field n of the hashes
+// doc:*. withPool starts three nodes and two routers (proxies in front of the nodes) on a simulated
+// clock, and p.addrs lists them in that order. dialRESP3 connects and runs setup commands that must
+// return OK. Replies are compared as space-separated words.
 
 // atNodeAndRouter runs test against a standalone node and against a cluster's router. addr is the
 // server under test, and node is always the address of a node.

@@ -22,6 +22,12 @@ import (
 // This file tests search indexes that do not fit within the memory limit. Such an index stops
 // growing and is incomplete. A search that depends on it must fail with an OOM error rather than
 // return a partial result.
+//
+// A searcher is a connection whose method expect(want, format, args...) sends a command and
+// compares the reply, printed as text, with want. createNumbers creates the index "numbers" over
+// the fields n (numeric) and t (text) of the hashes doc:*. countNumbers counts its documents, so
+// "[30]" means 30 matches. The tests run on a simulated clock (bubble.Test), and Facts returns a
+// node's statistics.
 
 const searchMemoryLimit = 8 << 20
 

@@ -23,6 +23,12 @@ import (
 // "master" is simply the node that Sentinel clients are directed to, and need not be a Raft leader.
 // Nodes reply to Sentinel commands on the client port, and on an optional discovery port
 // (sentinel-addr) that gives no access to data.
+//
+// onMachines provides three nodes, numbered 0 to 2, on a simulated clock and network. Node i runs
+// on hostOf(i), and addrOf(i) is its client port, 8342. m.setLinksOf(host, outgoing, incoming)
+// breaks or restores a node's links, and m.leaderOfB returns the Raft leader for the key "b".
+// Want(reply, command) sends a command and checks its reply. wantErrorText(t, label, text,
+// phrases...) checks that text, which need not be an error, contains every phrase.
 
 const getMasterCommand = "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster"
 

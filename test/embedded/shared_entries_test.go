@@ -19,7 +19,13 @@ import (
 
 // This file tests shared entries: Raft log entries that hold several pipelined writes, so that the
 // cost of replication is paid once. Each write must still have its own reply, version and watch
-// event.
+// event. A key's version is the log index of its last write, and a watch is the Go client's stream
+// of changes to a key.
+//
+// Every test starts three nodes with a single partition, so all writes go to one Raft log, and runs
+// on a simulated clock and network (bubble.Test). WantWords(want, command) sends a command and
+// compares its reply as text, and WantMessages checks further replies without sending anything. The
+// native protocol is VegaDB's binary alternative to RESP (package wire).
 
 // A pipeline of pipelineDepth writes must produce at most maxEntries log entries. It can need more
 // than one if the proxy's window is still small, or if the pipeline arrives in pieces.

@@ -29,6 +29,15 @@ import (
 
 // This file tests that a slow request does not delay requests for other keys. Rather than build
 // huge values, the tests use a slowKey, whose reads block for as long as the test wants.
+//
+// A command normally runs under a lock stripe, a mutex that its key shares with many other keys. A
+// command that reports a lot of work must release that mutex and continue as a "long read", or it
+// would block all those keys. Keys are sharded into partitions, and as in Redis Cluster, a hash tag
+// such as {a} keeps keys in the same one.
+//
+// bubble.Test and bubble.Run use a simulated clock. WantWords(want, command) compares a reply as
+// space-separated words. reserve.Brief (200 ms) is how long a slow request may keep a whole
+// partition reserved once a write is waiting.
 
 // slowKey is a key whose reads are artificially slow. A command that reads it reports a large
 // amount of work, and then blocks until the test releases it. This is a realistic model, because
@@ -384,6 +393,9 @@ func testSlowListing(t *testing.T, slow, other *resptest.Client, a, b string) {
 func TestSlowRequest_AtAnotherNodeDoesNotStopTheCoordinator(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
+		// Start two nodes that each store different partitions. The coordinator is the node that
+		// commits transactions across partitions, and c.tag returns a hash tag for the keys of one
+		// node.
 		c := startSharded(t, 2, withSlowKeys(t))
 		addr := c.Nodes()[c.coordinator].Addr()
 		slow := dialRESP3(t, addr)

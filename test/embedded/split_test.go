@@ -22,6 +22,15 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests splitting a partition under load. A partition is a range of hash slots with its
+// own Raft group, and a split moves part of that range to a new partition. Each client increments
+// keys that no other client writes, so it knows what every reply must be, and immediately detects a
+// lost, duplicated or stale result.
+//
+// The "native" clients use VegaDB's own protocol, "cluster" is a Redis Cluster client, and "proxy"
+// is a plain Redis client whose node forwards its requests. bubble.Test provides a simulated clock
+// and network.
+
 // counter increments and reads keys through one kind of client.
 type counter struct {
 	add  func(ctx context.Context, key string) (int64, error)
@@ -156,7 +165,8 @@ func TestSplit_ClientsNoticeNothingWhenPartitionsSplit(t *testing.T) {
 			})
 		}
 
-		// The cluster starts with four partitions, and each split adds one.
+		// The cluster starts with four partitions, and each split adds one. suite.Size selects two
+		// splits, or four with the build tag "long".
 		for p := range suite.Size(2, 4) {
 			awaitIterations(t, &done)
 			if reply, err := admin.Admin(t.Context(), fmt.Appendf(nil, `{"op":"split","partition":%d}`, p)); err != nil {

@@ -15,6 +15,12 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests SWAPDB across restarts and in a cluster, where each numbered database is spread
+// over all partitions (shards with their own Raft groups).
+//
+// bubble.Test runs a test on a simulated clock and network. startThreeNodes(t, n) starts a cluster
+// with n partitions, and c.Want(reply, command) sends a command and checks its reply.
+
 // The node is started three times. The first round swaps the databases, the second recovers them
 // from the log, and the third from a snapshot.
 func TestSwapDB_SurvivesRestarts(t *testing.T) {

@@ -29,6 +29,11 @@ import (
 // This file tests request timeouts and lost or delayed messages. A pipeline that is making progress
 // must not time out, a retried pop must not lose its element, and published messages must not be
 // reordered. All times in this file are simulated.
+//
+// A slowKey (see newSlowKey) is a key whose reads block until its release channel is signaled or
+// closed, on nodes started with withSlowKeys. A router is a proxy that forwards requests to the
+// nodes and retries them when a reply is lost. WantWords(want, command) checks a reply as
+// space-separated words, and WantMessages checks the next messages in the same form.
 
 // requestTimeout is the default value of proxy-timeout, request-timeout and the Go client's
 // timeout.
@@ -114,6 +119,8 @@ func TestGoClient_CallsMayWaitLongerThanTheTimeoutBehindEarlierCalls(t *testing.
 				var calls sync.WaitGroup
 				for range 40 {
 					calls.Go(func() {
+						// The last two arguments mark the command as read-only or not, and select
+						// RESP2.
 						if reply, err := db.DoRaw(t.Context(), args, !isScript, 2); err != nil || reply[0] != ':' {
 							t.Errorf("%s at %s: got %q and error %v, want a number", args[0], name, reply, err)
 						}
@@ -136,7 +143,8 @@ func TestPipeline_StuckRequestTimesOutWhileLaterOnesComplete(t *testing.T) {
 		stuck := newSlowKey("{a}")
 		defer close(stuck.release)
 
-		// The stuck transaction is sent in a stream, after a request that completes normally.
+		// The router pipelines these requests to the node, so the stuck transaction follows a
+		// request that completes normally.
 		c.SendAll(`EVAL "return 1" 1 {a}first`, "MULTI", "INCR {a}n", "LRANGE "+stuck.name+" 0 -1", "EXEC")
 		began := time.Now()
 		// Skip the replies to EVAL, MULTI and the two queued commands.

@@ -18,6 +18,12 @@ import (
 // This file tests the rules for which commands may run in a transaction, in a script, on a
 // subscribed connection, or during CLIENT PAUSE. The behavior must match the flags that COMMAND
 // INFO reports, on every kind of server.
+//
+// The tests run on a simulated clock, and a router is a proxy in front of a cluster.
+// resptest.Dial(t, addr, commands...) connects and runs setup commands. c.Want(reply, command...)
+// checks a reply, where a trailing "..." matches any suffix and resptest.Any matches anything but
+// an error. oneScript is the script "return 1", oneDigest is its SHA-1 digest, and oneLibrary is a
+// small function library.
 
 // withEachKindOfServer runs test against a standalone node, a cluster node, and a router.
 func withEachKindOfServer(t *testing.T, test func(t *testing.T, addr string)) {
@@ -60,6 +66,7 @@ func eachCommandInfo(t *testing.T, check func(c *resptest.Client, spec *command.
 
 func TestCommandInfo_NoMultiMarksExactlyTheCommandsThatMultiRejects(t *testing.T) {
 	eachCommandInfo(t, func(c *resptest.Client, spec *command.Spec, flags []string) {
+		// Skip commands such as EXEC and DISCARD, which are not queued.
 		if spec.Role == command.RoleControl {
 			return
 		}
@@ -140,6 +147,9 @@ func TestExec_InfoCountsTheKeysOfTheCluster(t *testing.T) {
 	})
 }
 
+// CONFIG SET applies to every node. One of three nodes stops before EXEC, so the reply must report
+// that the change reached only two. initialUsers defines the administrator "ops" with the password
+// "old".
 func TestExec_ConfigSetNamesANodeThatItHasMissed(t *testing.T) {
 	withUsersCluster(t, initialUsers, func(t *testing.T, cluster usersCluster) {
 		c := resptest.Dial(t, cluster.Nodes()[0].Addr(), "AUTH ops old", "MULTI", "CONFIG SET maxmemory 1gb")

@@ -19,6 +19,14 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests transactions and scripts on a three-node cluster, whose keys are sharded into
+// partitions, each with its own Raft leader. A Redis Cluster client (RedisClusterAddrs, labeled
+// "data") finds the leader itself. A plain client (Addr, labeled "proxy") connects to one node,
+// which forwards its requests.
+//
+// bubble.Test runs a test on a simulated clock and network. WantWords(want, command) sends a
+// command and compares its reply as space-separated words.
+
 // Clients use WATCH to read a counter and write the next value, unless another client changed it
 // first. On a three-node cluster, each successful transaction must be counted exactly once.
 func TestWatch_GuardsTransactionsInACluster(t *testing.T) {

@@ -15,6 +15,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// The test follows a socket file through its life cycle: a node replaces the file left by a crash,
+// protects it from a second node, serves clients on it, and removes it at shutdown.
 func TestUnixSocket_ReplacesAStaleFileAndServesClients(t *testing.T) {
 	t.Parallel()
 	// A socket path is limited to about 100 bytes, which t.TempDir can exceed.
@@ -38,10 +40,12 @@ func TestUnixSocket_ReplacesAStaleFileAndServesClients(t *testing.T) {
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o660 {
 		t.Fatalf("Stat of the socket = %v, %v; want the mode 0660", info, err)
 	}
-	// A socket on which a node is listening must not be replaced.
+	// A socket on which a node is listening must not be replaced. startError returns the error of a
+	// node that fails to start, and wantErrorText checks that it contains the last two arguments.
 	wantErrorText(t, "a second node", startError(t, withSocket), "--unix-socket", "in use")
 
 	c := openRedis(t, &redis.Options{Network: "unix", Addr: path})
+	// Check common commands, a pipeline and a scan over the socket.
 	exerciseGoRedis(t, c)
 	// The flag U marks a client that is connected through a Unix socket.
 	if line, err := c.Do(t.Context(), "CLIENT", "INFO").Text(); err != nil || !strings.Contains(line, " flags=U ") {

@@ -19,9 +19,13 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// This file tests a rolling upgrade. The cluster version rises only when all nodes support it, and
-// a change in a command's behavior must apply only to the log entries written after that point,
-// even when the log is replayed.
+// This file tests a rolling upgrade. The cluster version is a number that determines how nodes
+// execute Raft log entries, and it rises only when all nodes support the new value. A change in a
+// command's behavior, called a fix, must apply only to the entries written after that point.
+// Otherwise a node that replays its log would compute different data than it did the first time.
+//
+// The example is command.FixBitOffsets, which changes how a huge bit offset is handled in a
+// transaction. bubble.Test runs the cluster on a simulated clock and network.
 
 // startMixedCluster starts three nodes, of which node1 claims to support only the oldest cluster
 // version. upgrade restarts node1 without this restriction, and waits until all nodes use the

@@ -21,7 +21,12 @@ import (
 
 // This file tests WAIT and WAITAOF. WAIT returns the number of followers that have all of the
 // connection's writes. WAITAOF returns two counts, for the local server and for the followers, of
-// the copies that are on disk. If the writes span several partitions, the lowest count applies.
+// the copies that are on disk. If the writes span several partitions, the lowest count applies. A
+// partition is a shard of the keys with its own Raft group, normally a leader and two followers.
+//
+// bubble.Test runs a test on a simulated clock and network, and startThreeNodes(t, n) starts a
+// cluster with n partitions. The growing fixture is used only to send admin requests and fetch the
+// cluster status.
 
 // expectCounts sends WAIT or WAITAOF and checks the counts in its reply. It returns how long the
 // reply took.
@@ -90,6 +95,7 @@ func TestWait_IgnoresPartitionsWithoutWritesOfTheConnection(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 4)
 		g := &growing{t, cluster, inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})}
 		st := g.status()
+		// slots maps each key to one of the four partitions.
 		slots := ring.Even(4)
 		stopped := cluster.Nodes()[3].Facts().Node.NodeID
 		addr := cluster.Addrs()[0]
@@ -118,6 +124,8 @@ func TestWait_IgnoresPartitionsWithoutWritesOfTheConnection(t *testing.T) {
 	})
 }
 
+// A split moves the key to a new partition after it was written. WAITAOF must count all copies of
+// that write both during and after the split.
 func TestWait_FollowsASplitAfterTheWrite(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -23,6 +23,12 @@ import (
 // This file tests the archive, a continuous backup that a cluster writes to outside storage. A
 // state restored from it must be a prefix of the history: it contains all writes up to some point
 // and none after it.
+//
+// The nodes are real server processes. The workload, from package traffic, runs transactions and
+// records them as that history. load.Await(n) waits for n more successful requests.
+// load.Check(state, since, until) requires a prefix that includes everything acknowledged before
+// since and nothing sent after until. The flag -lasting sets how long faults are injected, and
+// -seed replays a run.
 
 // awaitArchive waits until the archive contains every write made before the call, and returns the
 // time of the call.

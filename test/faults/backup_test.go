@@ -33,6 +33,8 @@ func TestRestore_BuiltClientRestoresIntoAForeignClusterOnlyWhenAsked(t *testing.
 	t.Parallel()
 	source := clustertest.Start(t, clustertest.Options{Nodes: 3})
 	target := clustertest.Start(t, clustertest.Options{Partitions: 4})
+	// Write 200 keys of about 100 bytes each. checkValues reads them back from the target at the
+	// end.
 	values := fill(waitCtx(t), t, source.Client(t), 200, 100)
 	dir := filepath.Join(t.TempDir(), "backup")
 	if code, output := vegaClient(t, source, "backup", dir); code != 0 {
@@ -43,7 +45,9 @@ func TestRestore_BuiltClientRestoresIntoAForeignClusterOnlyWhenAsked(t *testing.
 		t.Errorf("restore into another cluster: exit code %d, want a failure that mentions "+
 			"--into-other-cluster; output: %s", code, output)
 	}
-	// Corrupt the backup's largest data file, and then remove it.
+	// Corrupt the backup's largest data file, and then remove it. readFiles keeps an in-memory copy
+	// of the directory, with replaces one file in that copy, and write puts it on disk. corrupted
+	// flips one bit.
 	intact := readFiles(t, dir)
 	var largest string
 	for name, text := range intact {

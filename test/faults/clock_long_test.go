@@ -14,18 +14,28 @@ import (
 )
 
 // The clocks of leaders jump forward and backward while leaders are also being killed. Reads at
-// every consistency level must keep their guarantees. See scenario for how the history is checked.
+// every consistency level (allLevels) must keep their guarantees.
+//
+// scenario.run starts the servers and records the requests and replies of concurrent clients while
+// the faults are injected. It fails the test unless that history is consistent: each key must be
+// linearizable, no acknowledged write may be lost, and weaker reads must meet their own guarantees.
 func TestClock_ClusterStaysConsistentWhenClocksJump(t *testing.T) {
 	t.Parallel()
 	options := threeNodes
+	// Use a server build whose clock the test can shift.
 	options.Faulty = true
 	scenario{
 		options: options, workload: history.Workload{Levels: allLevels},
 		faults: []clustertest.Fault{
+			// The arguments are the victim, how long its clock is wrong, and the offset. AnyLeader
+			// leads a random shard of the data, and MetaLeader leads the Raft group that stores the
+			// membership.
 			clustertest.ClockSkew(clustertest.AnyLeader, 500*time.Millisecond, time.Hour),
 			clustertest.ClockSkew(clustertest.AnyLeader, 500*time.Millisecond, -time.Hour),
 			clustertest.ClockSkew(clustertest.MetaLeader, 500*time.Millisecond, 10*time.Minute),
 		},
+		// Independently, kill leaders and restart them after 100 ms. Each of the two lists injects
+		// count faults, with a pause of interval between them.
 		concurrent: []clustertest.Fault{clustertest.Kill(clustertest.AnyLeader, 100*time.Millisecond)},
 		count:      3, interval: 300 * time.Millisecond,
 	}.run(t)
@@ -46,6 +56,7 @@ func TestClock_WritesAreNormalOnceAWrongClockIsCorrected(t *testing.T) {
 				}
 			}
 		}
+		// Order tells the running server to add ClockMs to its clock.
 		c.Node(1).Order(faultfs.Orders{ClockMs: (365 * 24 * time.Hour).Milliseconds()})
 		write("ahead")
 		// Empty orders clear the fault, which corrects the clock.

@@ -38,6 +38,9 @@ func awaitExpiry(t *testing.T, cl *client.Client, key string) time.Duration {
 // key is named after its lifetime.
 func TestClock_ExpiryFollowsLogTimeWhenTheClockJumps(t *testing.T) {
 	t.Parallel()
+	// Start one server process, in a build that supports fault injection. n.Order then sets the
+	// offset of its clock from the real time (ClockMs), replacing any earlier offset. c.Event only
+	// adds a line to the failure report.
 	c := clustertest.Start(t, clustertest.Options{Faulty: true})
 	n := c.Node(1)
 	cl := c.Client(t)

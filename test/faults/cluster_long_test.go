@@ -10,10 +10,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// Each test in this file runs clients against a cluster while faults are injected, and then checks
-// the recorded history for consistency (see scenario). Package clustertest describes the individual
-// faults.
+// Each test in this file injects faults into a cluster of real server processes, three unless
+// stated otherwise.
+//
+// scenario.run starts the servers and records the requests and replies of concurrent clients while
+// the faults are injected. It fails the test unless that history is consistent: each key must be
+// linearizable, no acknowledged write may be lost, and weaker reads must meet their own guarantees.
+// allLevels mixes reads of all consistency levels. count faults are drawn at random from faults,
+// with a pause of interval between them, while the concurrent faults are injected in parallel. The
+// returned report counts the requests that failed or have an unknown outcome.
+//
+// A fault's arguments are its victim and how long it lasts. AnyLeader is the Raft leader of a
+// random partition (a shard of the keys), and MetaLeader leads the Raft group that stores the
+// membership.
 
+// Isolate disconnects a node from all peers, and Triangle from only one. Flap alternates between
+// isolating and reconnecting it every 300 ms. Lossy resets connections and delays traffic by up to
+// 100 ms.
 func TestCluster_StaysConsistentUnderNetworkFaults(t *testing.T) {
 	t.Parallel()
 	scenario{
@@ -31,6 +44,7 @@ func TestCluster_StaysConsistentUnderNetworkFaults(t *testing.T) {
 	}.run(t)
 }
 
+// Pause suspends a leader with SIGSTOP, and Stutter suspends and resumes it every 40 ms.
 func TestCluster_StaysConsistentWhenNodesPause(t *testing.T) {
 	t.Parallel()
 	scenario{
@@ -67,6 +81,7 @@ func TestSession_RetriedWritesTakeEffectOnce(t *testing.T) {
 	}
 }
 
+// Transfer moves the leadership of a random partition to a random replica.
 func TestCluster_LeadershipMovedUnderLoadLosesNothing(t *testing.T) {
 	t.Parallel()
 	scenario{
@@ -91,6 +106,7 @@ func TestRollingRestart_FailsNoRequestsUnderLoad(t *testing.T) {
 	}
 }
 
+// Replacement starts a new node, moves an old node's replicas away, and removes the old node.
 func TestCluster_NodesReplacedUnderLoadAndKillsLoseNothing(t *testing.T) {
 	t.Parallel()
 	scenario{
@@ -108,6 +124,7 @@ func TestCluster_FiveNodesStayConsistentUnderNetworkSplitsAndReplacement(t *test
 		options:  clustertest.Options{Nodes: 5, Network: clustertest.Proxied},
 		workload: history.Workload{Levels: allLevels},
 		faults: []clustertest.Fault{
+			// Split divides the network into two random halves, one of which has a majority.
 			clustertest.Split(2 * time.Second),
 			clustertest.Isolate(clustertest.MetaLeader, 2*time.Second),
 			clustertest.Triangle(clustertest.AnyLeader, 2*time.Second),

@@ -18,8 +18,14 @@ var threeNodes = clustertest.Options{Nodes: 3, Network: clustertest.Proxied}
 // more often.
 var allLevels = []history.Level{history.Linearizable, history.Linearizable, history.Lease, history.Session, history.Bounded, history.Local}
 
-// Nodes are killed or shut down, and restarted after the given time, while clients read and write.
-// The recorded history must be consistent (see scenario).
+// Nodes are killed (SIGKILL) or terminated (shut down gracefully), and restarted after the given
+// time. The victim is a random node, the Raft leader of a random shard of the keys (AnyLeader), or
+// the leader of the Raft group that stores the membership (MetaLeader). Three faults are drawn at
+// random from the list.
+//
+// scenario.run starts the servers and records the requests and replies of concurrent clients while
+// the faults are injected. It fails the test unless that history is consistent: each key must be
+// linearizable, no acknowledged write may be lost, and weaker reads must meet their own guarantees.
 func TestCluster_StaysConsistentWhenNodesAreKilled(t *testing.T) {
 	t.Parallel()
 	scenario{

@@ -24,6 +24,14 @@ import (
 
 // This file tests how a server handles a corrupt log. The tests kill the server, edit a copy of its
 // data directory in memory (see files), write it back, and start the server again.
+//
+// The write-ahead log consists of segment files. A segment has a 4 KiB header, then log batches
+// (records written together and closed by a checksummed commit record), and then zeros. A crash can
+// tear only the end of the log, which is safe to discard because it was never acknowledged.
+// Corruption before that point may affect acknowledged writes, so the server must not start.
+//
+// A clustertest.Node is a real server process. Start waits until it is ready, whereas Launch does
+// not.
 
 // seededRand returns the test's source of random choices and logs its seed.
 func seededRand(t *testing.T) *rand.Rand {

@@ -12,8 +12,14 @@ import (
 )
 
 // This file tests recovery from a crash at a precise point. A faultfs.Rule makes the server kill
-// itself at a chosen file system operation, after letting Skip matching operations pass. See
-// crasher for the workload of the first two tests.
+// itself just before a file system operation that matches Kinds and Path, or just after it if After
+// is set. It first lets Skip matching operations pass. Order installs such rules on a node, and
+// CutPower discards unsynced data: all of it if its argument is nil, and otherwise a random part.
+//
+// The first two tests use a crasher. Its run method resets the data directory, runs a fixed script
+// of writes and snapshots under the given rules, and returns whether the server was killed and, if
+// not, how many file operations it performed. checkRecovery restarts the server and checks that no
+// acknowledged write was lost.
 
 // The server is killed just before a chosen file system operation, and must recover every
 // acknowledged write. The test tries a random sample of these crash points, or all of them with
@@ -62,6 +68,7 @@ func TestCrash_BetweenSnapshotAndTruncationLeavesNoGap(t *testing.T) {
 		{Kinds: []vfs.Kind{vfs.OpRename}, Path: "snapshots/*.snap"},
 		{Kinds: []vfs.Kind{vfs.OpRename}, Path: "snapshots/*.snap", After: true, Skip: 1}, // before the directory is synced
 		{Kinds: []vfs.Kind{vfs.OpSyncDir}, Path: "snapshots", After: true, Skip: 1},
+		// The file FLOORS records the low watermark, below which the log may be removed.
 		{Kinds: []vfs.Kind{vfs.OpRename}, Path: "FLOORS", Skip: 1},
 		{Kinds: []vfs.Kind{vfs.OpRename}, Path: "FLOORS", Skip: 1, After: true},
 		{Kinds: []vfs.Kind{vfs.OpRemove}, Path: "log/*.wal"},
@@ -156,6 +163,7 @@ func TestCrash_ClusterSurvivesAnFsyncFailureOnItsLeader(t *testing.T) {
 	c := clustertest.Start(t, options)
 	cl := c.Client(t)
 	leader := putAndFindLeader(t, c, cl, "k")
+	// Write 50 keys of about 100 bytes, which the leader must still have after its restart.
 	all := fill(waitCtx(t), t, cl, 50, 100)
 	c.Event("injecting an fsync failure on %s", leader)
 	if err := leader.Order(failNextFsync); err != nil {

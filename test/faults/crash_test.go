@@ -16,6 +16,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/faultfs"
 )
 
+// This file holds the crasher fixture, which the crash-point tests in crash_long_test.go use, and
+// tests a failed fsync.
+//
+// The node is a real server process, built with a file system that injects faults (Options.Faulty).
+// Order replaces its fault rules, so empty orders clear them. A faultfs.Rule selects file
+// operations by kind and path, and makes them fail or kills the process. CutPower simulates a power
+// loss by discarding data that was not synced.
+
 // smallFiles configures small log segments, so that a few writes are enough to create new segments
 // and remove old ones.
 var smallFiles = clustertest.Options{Faulty: true, Args: []string{
@@ -194,6 +202,7 @@ func TestCrash_ServerExitsAfterOneFailedFsync(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Faulty: true})
 	n := c.Node(1)
+	// Write 50 keys of about 100 bytes, which must survive.
 	all := fill(waitCtx(t), t, c.Client(t), 50, 100)
 	if err := n.Order(failNextFsync); err != nil {
 		t.Fatal(err)

@@ -12,8 +12,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// This file tests nodes whose disk fills up or stalls, so that disk operations block. The tests
-// that use scenario check the clients' recorded history for consistency.
+// This file tests nodes whose disk fills up, or stalls so that writes and fsyncs block. DiskBytes
+// gives each server process its own small disk.
+//
+// scenario.run starts the servers and records the requests and replies of concurrent clients while
+// the faults are injected. It fails the test unless that history is consistent: each key must be
+// linearizable, no acknowledged write may be lost, and weaker reads must meet their own guarantees.
+// It injects count faults, each of which names its victim and duration. AnyLeader is the Raft
+// leader of a random shard of the keys. Mix gives the relative frequency of each operation, and
+// allLevels mixes reads of all consistency levels.
 
 func TestDisk_NodeStaysConsistentWithAFullOrStalledDisk(t *testing.T) {
 	t.Parallel()
@@ -37,6 +44,7 @@ func TestStalledDisk_OnLeaderCausesNoOutageOrStaleReads(t *testing.T) {
 	options.DiskBytes = diskBytes
 	c := clustertest.Start(t, options)
 	cl := c.Client(t)
+	// Set k to "before", and find the node that leads its shard.
 	leader := putAndFindLeader(t, c, cl, "k")
 	c.Event("stalling the disk of %s", leader)
 	if err := leader.FreezeDisk(waitLimit); err != nil {
@@ -47,6 +55,8 @@ func TestStalledDisk_OnLeaderCausesNoOutageOrStaleReads(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 	defer cancel()
 	for ctx.Err() == nil {
+		// Both levels promise the latest acknowledged write. A read may fail, but must not be
+		// stale.
 		for _, level := range []wire.Consistency{wire.Linearizable, wire.Lease} {
 			if r, err := leader.Get(ctx, "k", level); err == nil && r.Status == wire.OK && string(r.Body) != "after" {
 				t.Fatalf(`stale read at consistency level %d: got %q, want "after"`, level, r.Body)

@@ -16,6 +16,9 @@ import (
 // diskBytes is the size of a test disk. It holds the log segments and little else.
 const diskBytes = 48 << 20
 
+// A single server process runs on its own small disk, whose free space FillDisk uses up. Writes
+// must then fail with ErrNoSpace while acknowledged values remain readable. After FreeDisk releases
+// the space, writes must succeed again without a restart.
 func TestFullDisk_NodeRejectsWritesServesReadsAndRecovers(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{DiskBytes: diskBytes})
@@ -71,6 +74,7 @@ func TestStalledDisk_NodeServesReadsButAcknowledgesNoWrites(t *testing.T) {
 	if _, err := cl.Put(ctx, "other", []byte("value")); err != nil {
 		t.Fatal(err)
 	}
+	// Block all disk writes until ThawDisk is called, or at most for the tests' general timeout.
 	if err := c.Node(1).FreezeDisk(waitLimit); err != nil {
 		t.Fatal(err)
 	}

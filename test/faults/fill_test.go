@@ -15,6 +15,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
+// This file holds two helpers that prepare a cluster's data before a test injects a fault. fill
+// grows the log and returns the values that must survive the fault, and snapshotAll moves that data
+// into snapshot files.
+
 // fill writes n keys, with values of about size bytes, from concurrent writers. It returns the keys
 // and values that were acknowledged. A failed write fails the test, unless its outcome is unknown
 // or ctx is done.
@@ -26,11 +30,15 @@ func fill(ctx context.Context, t *testing.T, cl *client.Client, n, size int) map
 	for w := range writers {
 		written[w] = make(map[string]string)
 		wg.Go(func() {
+			// Writer w handles every eighth key and records it in its own map, so no lock is
+			// needed.
 			for i := w; i < n; i += writers {
 				key := fmt.Sprint("fill-", i)
 				value := fmt.Sprintf("%d-%s", i, strings.Repeat("x", size))
 				if _, err := cl.Put(ctx, key, []byte(value)); err == nil {
 					written[w][key] = value
+					// A write whose reply was lost may or may not have been applied, so it is left out
+					// of the result.
 				} else if ctx.Err() == nil && !errors.Is(err, client.ErrUnknownOutcome) {
 					t.Errorf("Put failed: %v", err)
 				}
@@ -54,6 +62,8 @@ func snapshotAll(t *testing.T, c *clustertest.Cluster) {
 		if !n.Running() {
 			continue
 		}
+		// Ask sends the request to this node only. SnapshotWait delays the reply until the
+		// snapshots are complete.
 		if r, err := n.Ask(waitCtx(t), wire.Request{Op: wire.OpSnapshot, OpFlags: wire.SnapshotWait}); err != nil ||
 			r.Status != wire.OK {
 			t.Fatalf("%s: snapshot request = %s %s, %v; want OK", n, r.Status, r.Body, err)

@@ -14,6 +14,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
+// This file tests a cluster of three server processes, each on its own 48 MiB disk (diskBytes).
+// FillDisk uses up a disk's free space, and FreeDisk releases it. With one full disk, the other two
+// nodes still form a Raft majority, so writes can continue.
+//
+// mustPut retries a write until it succeeds and returns the time taken. c.Event only adds a line to
+// the failure report.
+
 // The test fills the leader's disk, then fills every disk, restarts a node, and finally frees the
 // space. Reads must work throughout, and writes may fail only while all disks are full.
 func TestFullDisks_StopOnlyWritesInACluster(t *testing.T) {
@@ -67,8 +74,8 @@ func TestFullDisks_StopOnlyWritesInACluster(t *testing.T) {
 	err := error(nil)
 	// Write until a Put fails, but give up after twice the capacity of a disk.
 	for last := i + 2*diskBytes/(32<<10); err == nil && i < last; i++ {
-		// Refill the disks before every write, because a node deletes history to free space for its
-		// log.
+		// Refill the disks before every write, because a node frees space for its log by deleting
+		// the old changes that it retains as history.
 		for _, n := range c.Nodes() {
 			if err := n.FillDisk(); err != nil {
 				t.Fatal(err)

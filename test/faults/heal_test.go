@@ -72,7 +72,14 @@ func corruptSnapshots(
 }
 
 // One node after another loses all snapshots of some of its partitions while clients read and
-// write.
+// write. A partition is a shard of the keys with its own Raft group, so the other two nodes still
+// have its data. The node must move the corrupt files to the directory "damaged" and rebuild its
+// replicas.
+//
+// scenario.run starts the servers and records the requests and replies of concurrent clients while
+// the faults are injected. It fails the test unless that history is consistent: each key must be
+// linearizable, no acknowledged write may be lost, and weaker reads must meet their own guarantees.
+// It injects the fault three times, and keeps the node down for 100 ms each time.
 func TestHeal_CorruptSnapshotsAreRebuiltFromOtherNodes(t *testing.T) {
 	t.Parallel()
 	c, _ := scenario{

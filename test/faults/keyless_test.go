@@ -14,6 +14,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// This file tests retries of commands that name no key, such as FLUSHALL, and therefore affect all
+// partitions (shards with their own Raft groups) or all nodes. The nodes are real server processes,
+// and a router is a proxy in front of them that retries after a failover.
+//
+// Node.Ask sends one request in VegaDB's binary protocol (package wire) and never retries. A
+// request may carry a session ID and a sequence number, by which the cluster recognizes a retry of
+// a write that it has already applied.
+
 // Commands without keys are in flight through a router when the leader of partition 0 is killed.
 // They must succeed after the failover.
 func TestFailover_OnlyDelaysCommandsWithoutKeys(t *testing.T) {
@@ -114,6 +122,7 @@ func TestBroadcast_RetryRunsOnlyIfHarmless(t *testing.T) {
 		{resp.Args("client", "kill", "type", "pubsub"), wire.Unsupported},
 	} {
 		retry := wire.Request{Op: wire.OpCommand, OpFlags: wire.CommandToAll | wire.CommandRetry}
+		// The 2 selects RESP2 for the reply.
 		retry.Body = wire.AppendCommand(nil, 2, test.args)
 		if reply, err := node.Ask(waitCtx(t), retry); err != nil || reply.Status != test.want {
 			t.Errorf("retrying %s returned %s, %v; want %s", test.args, reply.Status, err, test.want)

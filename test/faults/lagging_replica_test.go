@@ -16,6 +16,11 @@ import (
 
 // This file tests a replica that has fallen so far behind that the leader no longer has the log
 // entries it needs. It must catch up by installing snapshots.
+//
+// The nodes are real server processes. fill(ctx, t, client, n, size) writes n keys of about size
+// bytes and returns the acknowledged values. snapshotAll makes every running node take snapshots,
+// which lets it truncate its log. Launch starts a node without waiting until it is ready. A local
+// read is served from the node's own replica, so it shows whether that node has caught up.
 
 // awaitValues waits until local reads on n return all of the given values.
 func awaitValues(t *testing.T, n *clustertest.Node, want map[string]string) {

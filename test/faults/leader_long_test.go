@@ -12,6 +12,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
+// This file tests Raft leadership under pauses and network failures. The cluster consists of three
+// server processes whose links can be blocked, and each partition (a shard of the keys) has its own
+// leader.
+//
+// putAndFindLeader sets a key to "before" and returns its leader. mustPut retries a write until it
+// succeeds and returns the time taken. A node's Get method reads from that node only, and both
+// Linearizable and Lease reads promise the latest acknowledged write.
+
 // Reads queue up on a paused leader while the other nodes elect a new one and accept a write. When
 // the old leader resumes, it must not serve the old value to any read that was issued after that
 // write.
@@ -51,6 +59,8 @@ func TestLeader_ServesNoStaleReadsAfterAPause(t *testing.T) {
 	awaitValue(t, leader, "k", "after")
 }
 
+// One node is repeatedly disconnected and reconnected. checkNoDisruption compares the Raft terms
+// before and after, and fails if this causes elections in the partitions that the other nodes lead.
 func TestLeader_IsolatedOrFlappingNodeDoesNotDisruptOtherLeaders(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, threeNodes)

@@ -14,6 +14,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
+// This file tests an isolated Raft leader, and holds helpers that the other leadership tests share.
+// The cluster (threeNodes) consists of three server processes whose links can be blocked, and each
+// partition (a shard of the keys) has its own leader.
+//
+// A client.Client finds the current leader and retries. A Node's Get and Put methods contact only
+// that node, which lets a test question a deposed leader. A local read returns whatever the node's
+// own replica holds.
+
 // putAndFindLeader sets key to "before" and returns the leader of its partition.
 func putAndFindLeader(t *testing.T, c *clustertest.Cluster, cl *client.Client, key string) *clustertest.Node {
 	t.Helper()

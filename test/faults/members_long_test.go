@@ -10,6 +10,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
+// This file tests nodes that return to a cluster of real server processes after losing their data
+// or their membership. Wipe deletes a node's data directory, Drain moves its replicas to other
+// nodes, and Remove ends its membership. Removal must be forced if the node is dead or still has
+// replicas.
+//
+// mustPut retries a write until it succeeds, and awaitValue waits until a node's own replica has a
+// value.
+
 // A node that has lost its data directory no longer remembers its Raft votes, so reusing its ID
 // could let it vote twice. It must join as a new member and then receive the data again.
 func TestMembers_WipedNodeRejoinsOnlyWithANewID(t *testing.T) {
@@ -64,6 +72,8 @@ func TestMembers_RemovedNodeThatReturnsCausesNoElections(t *testing.T) {
 		}
 	}
 	n.Kill()
+	// checkNoDisruption runs the function and compares the Raft terms before and after. It makes up
+	// to five attempts, because a busy machine can also cause an election.
 	checkNoDisruption(t, c, n, func() {
 		n.Kill() // still running from the previous attempt, if any
 		if err := n.Launch(); err != nil {

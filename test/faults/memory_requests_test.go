@@ -15,6 +15,11 @@ import (
 // This file generates the requests that memory_test.go sends. Each request is small but could make
 // the server allocate a lot of memory, either by referring to one large element many times or by
 // passing a large count or offset.
+//
+// For example, if a key holds a 500 KB string, an MGET that names it 600 times is only a few
+// kilobytes long but asks for a 300 MB reply. The requests are derived from each command's declared
+// syntax, so new commands are covered automatically. All keys share the hash tag {m}, which keeps
+// them in one slot.
 
 const (
 	elementBytes = 500_000
@@ -51,7 +56,9 @@ func fillKey(key string) [][]string {
 }
 
 // A requestBuilder generates one of the requests that a command's syntax allows, by walking the
-// syntax tree of its arguments.
+// syntax tree of its arguments. Optional arguments and alternatives are numbered from 1 in the
+// order visited. For "CMD key [A] [B]", option 0 yields "CMD key", 1 yields "CMD key A", 2 yields
+// "CMD key B", and -1 yields "CMD key A B".
 type requestBuilder struct {
 	key    string
 	number string // used for counts, offsets and lengths

@@ -27,9 +27,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// These tests check that a server's resident memory stays below the formula in docs/sizing.md. With
-// -lasting they try more requests, including inside transactions and scripts. To do that, run "make
-// test-cluster RUN=Memory_ TIME=1s".
+// These tests check that no request can push a server's resident memory above the bound that
+// docs/sizing.md gives operators. That bound, called "the formula" below, is twice memory-limit,
+// plus the heap that the other settings allow, plus an allowance for the program itself. The peak
+// is read from the kernel's VmHWM counter for the server process.
+//
+// The requests come from memory_requests_test.go. fillKey stores element, a 500 KB string, under a
+// key, and amplifyingRequests builds small requests that refer to it many times or pass huge
+// counts.
+//
+// With -lasting the tests try more requests, including inside transactions and scripts. To do that,
+// run "make test-cluster RUN=Memory_ TIME=1s".
 
 // smallMemory holds the server flags that keep the formula's limit low.
 var smallMemory = []string{
@@ -249,9 +257,9 @@ func checkManyClients(t *testing.T, m *measuredServer) {
 		m.run([]string{"SET", key + strconv.Itoa(i), ""})
 	}
 	repeatCommand := func(n int, words ...string) [][]string { return slices.Repeat([][]string{words}, n) }
-	// Each entry of loads below lists the requests that every connection sends.
 	repeatWord := func(n int, word string) []string { return slices.Repeat([]string{word}, n) }
 	const script = "local t = {} for i = 1, 40 do t[i] = ('x'):rep(1e5) end return t"
+	// Each entry lists the requests that every connection sends.
 	loads := map[string][][]string{
 		"unread replies":    repeatCommand(40, get...),
 		"large replies":     repeatCommand(2, append([]string{"HMGET", "{m}hash"}, repeatWord(14, "a")...)...),

@@ -64,12 +64,17 @@ func TestFormat_ServerRejectsFilesFromANewerVersion(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{})
 	n := c.Node(1)
+	// Write keys of about 100 bytes, take one round of snapshots, and write again, so that the
+	// directory has every kind of file.
 	all := snapshotRounds(t, c, 1, 100)
 	n.Kill()
+	// Keep an in-memory copy of the directory. Each case replaces one file in that copy (with) and
+	// puts the result on disk (write). newest lists the latest snapshot files.
 	intact := readFiles(t, n.DataDir)
 	snap := intact.newest()[0]
 	// Each case gives a file, its new contents, and part of the expected error. If file is empty,
-	// text is appended to the log as a record instead.
+	// text is appended to the log as a record instead. The manifest, VEGA, identifies the data
+	// directory, and FLOORS records how far the log has been truncated.
 	for what, tc := range map[string]struct {
 		file, text, wantErr string
 	}{
@@ -89,8 +94,8 @@ func TestFormat_ServerRejectsFilesFromANewerVersion(t *testing.T) {
 		} else {
 			intact.write(t, n.DataDir)
 			appendRecord(t, n, tc.text)
-			// The first startup writes a mark at the end of the log that it opened. Let that happen
-			// before checking that the files stay unchanged.
+			// The first startup appends to the log when it opens it, before it reaches the unknown
+			// entry. Let that happen before checking that the files stay unchanged.
 			if err := n.Launch(); err != nil {
 				t.Fatal(err)
 			}

@@ -10,9 +10,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// These tests run clients against a single node while it is killed, shut down or paused, and then
-// check the recorded history for consistency (see scenario).
+// These tests inject faults into a single server process.
+//
+// scenario.run starts the servers and records the requests and replies of concurrent clients while
+// the faults are injected. It fails the test unless that history is consistent: each key must be
+// linearizable, no acknowledged write may be lost, and weaker reads must meet their own guarantees.
+// It injects count faults drawn at random from the list, with a pause of interval between them.
 
+// The node is killed with SIGKILL or shut down gracefully, and restarted 50 ms later.
 func TestNode_StaysConsistentWhenKilledUnderLoad(t *testing.T) {
 	t.Parallel()
 	scenario{
@@ -24,6 +29,8 @@ func TestNode_StaysConsistentWhenKilledUnderLoad(t *testing.T) {
 	}.run(t)
 }
 
+// The node is suspended with SIGSTOP for 300 ms (Pause), or suspended and resumed every 20 ms for
+// 500 ms (Stutter). The clients read at every consistency level.
 func TestNode_StaysConsistentWhenPausedUnderLoad(t *testing.T) {
 	t.Parallel()
 	scenario{

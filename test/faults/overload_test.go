@@ -48,6 +48,7 @@ func checkOverload(t *testing.T, nodes int) {
 	c := clustertest.Start(t, clustertest.Options{Nodes: nodes, Standalone: nodes == 1, Partitions: 1, Faulty: true,
 		Args: []string{"--max-value-bytes", "32KiB", "--log-queue-bytes", "1MiB", "--max-pipeline-bytes", "4MiB"}})
 	for _, n := range c.Nodes() {
+		// Order installs fault rules in the running server. Empty orders remove them again below.
 		n.Order(slowDisk)
 	}
 	leader := c.Node(1)
@@ -63,6 +64,9 @@ func checkOverload(t *testing.T, nodes int) {
 	for i := range conns {
 		floods.Go(func() {
 			key := func(j int) string { return fmt.Sprintf("flood-%d-%d", i, j) }
+			// Flood pipelines the writes on one connection, without retries or throttling. The
+			// first function builds request j, and the second receives its reply. The status Busy
+			// means that the write was rejected because of overload.
 			err := leader.Flood(waitCtx(t), writes, func(j int) wire.Request {
 				return wire.Request{Op: wire.OpPut, Body: wire.AppendPut(nil, 0, key(j), value, 0, 0)}
 			}, func(j int, r wire.Response) {

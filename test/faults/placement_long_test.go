@@ -15,6 +15,9 @@ import (
 // This file tests the "leaders" setting, which controls where partition leaders are placed.
 // "spread" distributes them over the nodes, "together" moves them to the coordinator (the leader of
 // partition 0, which commits cross-partition writes), and "auto" chooses according to the workload.
+//
+// A partition is a shard of the keys with its own Raft group. Spreading the leaders balances the
+// load, whereas keeping them together saves network round trips for writes that span partitions.
 
 func setLeaders(t *testing.T, c *clustertest.Cluster, value string) error {
 	t.Helper()
@@ -106,6 +109,9 @@ func TestLeaders_AutoColocateWhileWritesCross(t *testing.T) {
 	t.Parallel()
 	// Use four nodes, because a three-node cluster keeps its leaders together in any case.
 	c := clustertest.Start(t, clustertest.Options{Nodes: 4})
+	// countUp runs the script in a loop through a router (a proxy) until stop is called, with "@"
+	// replaced by k.name. The leaders start out spread over all four nodes, and this load must
+	// bring them together.
 	k := redisCounter(t, startRouter(t, c).Addr(), 0, crossPartitionScript, false)
 	if c.PartitionOf(k.name+":a") == c.PartitionOf(k.name+":b") {
 		t.Fatal("both keys are in the same partition, but the test needs different ones")

@@ -10,11 +10,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// A leader, or all nodes together, lose power and with it the data that was not synced. No
-// acknowledged write may be lost. See scenario for how the history is checked.
+// The Raft leader of a random shard, or all three nodes together, lose power and with it data that
+// was not synced. They restart after the given time. Three such faults are injected, 300 ms apart.
+//
+// scenario.run starts the servers and records the requests and replies of concurrent clients while
+// the faults are injected. It fails the test unless that history is consistent: each key must be
+// linearizable, no acknowledged write may be lost, and weaker reads must meet their own guarantees.
+// allLevels mixes reads of all consistency levels.
 func TestPowerLoss_ClusterStaysConsistent(t *testing.T) {
 	t.Parallel()
 	options := threeNodes
+	// Use a server build that tracks which data has been synced, so that the rest can be discarded.
 	options.Faulty = true
 	scenario{
 		options: options, workload: history.Workload{Levels: allLevels},

@@ -19,6 +19,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// This file tests routers. A router is a proxy that stores no data: it forwards each request to the
+// Raft leader for its key, and retries if that node fails. A retry must not apply a write twice,
+// which the tests detect with counters.
+//
+// The nodes are real server processes. The flag -lasting extends the test beyond its three kills,
+// and waitLimit is the package's general timeout.
+
 // startRouter starts an in-process router in front of c and waits until it is ready.
 func startRouter(t *testing.T, c *clustertest.Cluster) *app.Router {
 	t.Helper()

@@ -10,11 +10,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// Whole frames between nodes are duplicated or reordered, which TCP itself never does. Leadership
-// changes at the same time, so some of the frames arrive from an earlier term.
+// Whole frames (protocol messages) between three nodes are duplicated or reordered, which TCP
+// itself never does. At the same time, leadership is transferred and leaders are isolated or
+// killed, so some of the frames arrive from an earlier Raft term.
+//
+// scenario.run starts the servers and records the requests and replies of concurrent clients while
+// the faults are injected. It fails the test unless that history is consistent: each key must be
+// linearizable, no acknowledged write may be lost, and weaker reads must meet their own guarantees.
+// It injects four faults from the list, 200 ms apart, while Shuffled stays in effect throughout.
+// Mix gives the relative frequency of each operation, and allLevels mixes reads of all consistency
+// levels.
 func TestShuffle_ClusterToleratesDuplicatedAndReorderedFrames(t *testing.T) {
 	t.Parallel()
 	options := threeNodes
+	// Sessions let the clients retry writes safely, so no operation should fail.
 	options.Sessions = true
 	c, r := scenario{
 		options: options,

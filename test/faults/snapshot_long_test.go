@@ -15,11 +15,17 @@ import (
 // One node's files are corrupted while it is down: first its newest snapshot of a partition, then
 // the middle of its log. The node must either recover the same data as the others or exit with an
 // error that names the file. The other nodes must keep serving throughout.
+//
+// readFiles copies a data directory into memory, with replaces one file in that copy, and write
+// puts it back on disk. mustPut retries a write until the cluster accepts it, and awaitValues waits
+// until the node's own replicas hold the given values.
 func TestSnapshot_ClusterSurvivesACorruptNode(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, threeNodes)
 	cl := c.Client(t)
 	n := c.Node(3)
+	// Write values of about 500 bytes and take two rounds of snapshots, so that each partition (a
+	// shard of the keys) has an older snapshot to fall back on.
 	values := snapshotRounds(t, c, 2, 500)
 	n.Kill()
 	original := readFiles(t, n.DataDir)

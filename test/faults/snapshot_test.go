@@ -12,6 +12,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
+// This file tests how a single server process recovers from corrupt snapshots. Each partition (a
+// shard of the keys) has its own snapshot files, and the server retains the previous snapshot and
+// the log after it as a fallback.
+//
+// readFiles copies a data directory into memory as a files map, with replaces one file in that
+// copy, and write puts it back on disk. fill(ctx, t, client, n, size) writes n keys of about size
+// bytes. checkStartupFails requires the server to exit with an error that contains the given
+// phrases.
+
 // snapshotRounds performs the given number of rounds of writes, each followed by a snapshot of
 // every partition, and then one more round that exists only in the log. It returns the final
 // values.

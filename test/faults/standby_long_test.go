@@ -31,6 +31,11 @@ import (
 // This file tests a standby, a second cluster that copies a source cluster asynchronously. "The
 // follower" here is the "vega-client follow" process that does the copying, not a Raft follower.
 // The standby may lag, but must always show a prefix of the source's history.
+//
+// That history is recorded by the workload (package traffic). work.Check(state, since, until)
+// verifies that state results from whole transactions in some serial order, including all that were
+// acknowledged before since and none that were sent after until. killAndSplit kills nodes and
+// splits partitions (shards of the keys) for a few seconds, or for the time given by -lasting.
 
 // sites holds a source cluster under load and its standby.
 type sites struct {

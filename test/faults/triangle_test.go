@@ -86,6 +86,8 @@ func TestTriangle_ServiceInAPartialTriangleIsMeasured(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, threeNodes)
 	cl := c.Client(t)
+	// The cluster has eight partitions by default. Each is a shard of the keys with its own Raft
+	// leader, so one key per partition reveals an outage of any of them.
 	keys := keyPerPartition(c, 8)
 	duration := 600 * time.Millisecond
 	if *lasting > 0 {

@@ -17,6 +17,11 @@ import (
 
 // This file tests undo, which restores the data to an earlier point in time. Each restored state
 // must be a prefix of the history: it contains all writes up to some point and none after it.
+//
+// That history is recorded by a workload of transactions (package traffic), whose Await(n) waits
+// for n more successful requests. A clustertest.Nemesis injects faults drawn at random from its
+// list, Count times or until it is canceled. A split divides a partition, a shard of the keys with
+// its own Raft group, in two.
 
 // killAndSplit concurrently kills nodes, splits partitions and triggers snapshots. It runs for
 // -lasting, or a few seconds by default, and in any case until at least one kill and one split have

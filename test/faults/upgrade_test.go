@@ -29,6 +29,12 @@ import (
 // This file tests rolling upgrades from the release given by -older to the current build. The
 // cluster version rises only after all nodes have been upgraded. Until then, no write may behave in
 // a way that an old node could not replay.
+//
+// The cluster version is a number that determines how nodes execute log entries. The nodes are real
+// server processes, and a router is a proxy in front of them. scenario.run and Torment run clients
+// while a nemesis, a goroutine that injects faults, disrupts the cluster. They then check the
+// recorded requests and replies for lost writes and stale reads. A clustertest.Heal is the function
+// that ends a fault, and serves here as one step of an upgrade.
 
 // This test uses the same clients and history checker as "vega-client check".
 func TestRollingUpgrade_FailsNoRequestsUnderLoad(t *testing.T) {

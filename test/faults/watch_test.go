@@ -18,6 +18,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file tests watches, the Go client's streams of changes to a key or a key prefix, against
+// three server processes. A watcher's Position identifies the last change that it delivered, so
+// that a new watch can resume after it.
+//
+// A clustertest.Nemesis injects Count faults drawn at random from its list. A fault's Inject
+// function starts the fault and returns the function that ends it, which is called after the time
+// For.
+
 // killAll returns a fault that kills all nodes at the same time and then restarts them.
 func killAll() clustertest.Fault {
 	return clustertest.Fault{Name: "kill all nodes", For: 200 * time.Millisecond,
@@ -54,6 +62,7 @@ func saveAll(cl *client.Client) clustertest.Fault {
 func TestWatcher_MissesNothingWhileNodesAreKilled(t *testing.T) {
 	t.Parallel()
 	options := threeNodes
+	// Sessions let the client retry an increment after a failover without applying it twice.
 	options.Sessions = true
 	c := clustertest.Start(t, options)
 	cl := c.Client(t)

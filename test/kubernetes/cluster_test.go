@@ -16,6 +16,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// The test in this file runs the manifests in packaging/kubernetes without Kubernetes. A pod is
+// simulated by a process with the manifest's arguments in its own network namespace, and a network
+// connects the pods and provides their DNS names. A pod's start method assigns it a new IP address,
+// stop sends SIGTERM, and exec runs a command as "kubectl exec" would. m.set is the StatefulSet,
+// and m.backup is the backup CronJob.
+
 func TestMain(m *testing.M) { os.Exit(clustertest.Main(m)) }
 
 // waitLimit is the timeout for each wait. It is reached only if the test fails.

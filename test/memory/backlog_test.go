@@ -17,8 +17,12 @@ redis.call('ZREMRANGEBYRANK', KEYS[1], 0, #due - 1)
 for first = 1, #due, 100 do redis.call('RPUSH', KEYS[2], unpack(due, first, first + 99)) end
 return due`
 
-// checkBacklogMove checks that one script can move a backlog of 20,000 jobs of 1,500 bytes each in
-// a 512 MiB container. With 60,000 jobs, the script must fail with a limit error and write nothing.
+// checkBacklogMove checks that one script can move a backlog of 20,000 jobs of 1,500 bytes each (30
+// MB) in a 512 MiB container. With 60,000 jobs (90 MB), the script must fail with a limit error and
+// write nothing.
+//
+// It runs on a single node and on three nodes, each a real process in a cgroup that enforces the
+// 512 MiB. c.Want(want, command...) sends a command and checks its reply.
 func checkBacklogMove(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		t.Run(fmt.Sprint(nodes), func(t *testing.T) {

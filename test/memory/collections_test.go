@@ -16,7 +16,13 @@ import (
 
 // This file contains the scenarios that free a lot of memory on a full node: shrinking huge
 // collections, and deleting or expiring many keys. The freed blocks are scattered, so the node must
-// compact its data before it can return them to the system. See row for the fixture.
+// compact its data before it can return them to the system.
+//
+// The scenarios are methods of row, a set of real servers that each run in a cgroup limited to
+// r.cgroupBytes. r.startWriters(ctx, t, n, false)() writes n bytes or stops when the nodes are
+// full, and r.settle waits until all nodes have caught up. w.expand(template, key, element) builds
+// a command from a template (see hugeType). c.Want(want, command...) sends a command and checks its
+// reply.
 
 // A hugeType describes how to build a very large collection of one type. In its command templates,
 // K stands for the key, N for an element's number, and V for the element's value.

@@ -21,6 +21,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/testports"
 )
 
+// The functions in this file are methods of row, a set of real servers that each run in a cgroup
+// limited to r.cgroupBytes. They use these helpers:
+//   - r.startWriters(ctx, t, n, false)() writes n bytes, or stops when the nodes are full.
+//   - r.replace(t, n) writes n bytes, deleting old keys to free memory. "defer r.load(t)()" does
+//     the same in the background until the event ends.
+//   - r.settle waits until all nodes are ready and have caught up.
+//   - A writer w lists the numbers of its stored keys in w.acknowledged. w.remove deletes a batch
+//     of them, and w.expand builds a command by replacing K with a key's name.
+
 // An event is something that makes full nodes need more memory, such as a snapshot or a split.
 // row.run fills the nodes to their limit and then runs the events one after another. An event
 // passes if no process exceeds its cgroup's limit and the nodes accept writes again afterward.

@@ -20,6 +20,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// The test in this file builds on row, a set of real servers that each run in a memory-limited
+// cgroup. A row's writers each store keys of one data type: add writes a batch of about 512 KiB,
+// remove deletes a batch, and verify reads back every acknowledged key. r.settle waits until all
+// nodes are ready and have caught up.
+
 var (
 	largeSize = flag.Int("container", 4608, "size of each cgroup in the large test, in `MiB`")
 	largeFill = flag.Int("fill", 95, "`percentage` of the memory limit that the large test fills")

@@ -16,6 +16,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// This file contains the scenarios in which a job queue fills the nodes. They are methods of row, a
+// set of real servers that each run in a cgroup limited to r.cgroupBytes, and they fail if a server
+// is killed for exceeding that limit. r.nearlyFull reports whether the data has reached 95% of
+// maxmemory, and r.settle waits until all nodes have caught up. c.Want(want, command...) sends a
+// command and checks its reply.
+
 // A queue is a list of numbered jobs. It checks that every job that left the list was delivered to
 // exactly one client, unless the test closed that client's connection.
 type queue struct {

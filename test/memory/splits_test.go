@@ -16,6 +16,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
+// A split moves half of a partition's keys to a new partition with its own Raft group. Each replica
+// copies those keys, so a split needs extra memory on nodes that are already full.
+//
+// The events are methods of row, three real servers that each run in a cgroup limited to
+// r.cgroupBytes. An event passes if no server is killed for exceeding that limit. r.splitOnce
+// splits partition 0, and r.settle waits until all nodes have caught up. A writer adds keys until
+// it has written a given number of bytes, and its remove method deletes a batch of them.
+
 // splitEvents disrupt a follower while a partition of a full cache is being split. Each event runs
 // on new servers, because only the first split moves half of all the data.
 var splitEvents = []event{

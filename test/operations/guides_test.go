@@ -9,6 +9,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/markdown"
 )
 
+// The tests in this package run the shell commands printed in the operations guides against one
+// simulated cluster, so that the guides cannot go out of date. This file selects the pages and
+// fixes the order in which their sections run.
+
 // guides lists the pages in docs whose commands are tested.
 var guides = []string{
 	"install.md", "sizing.md", "security.md", "deploy.md", "monitoring.md", "backups.md",
@@ -59,10 +63,14 @@ func readGuides(t *testing.T) []markdown.Block {
 	return blocks
 }
 
+// hasCommands reports whether a fenced code block contains commands to run. An "sh" block holds
+// only commands, while a "console" block also shows their output.
 func hasCommands(b markdown.Block) bool {
 	return b.Language == "sh" || b.Language == "console"
 }
 
+// A section that is missing from order would silently run first, before the cluster exists. The
+// test catches such sections, as well as entries in order whose section was renamed or removed.
 func TestOrder_ListsExactlyTheSectionsWithCommands(t *testing.T) {
 	var headings []string
 	for _, b := range readGuides(t) {

@@ -14,6 +14,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
+// A player runs the commands from the operations guides on simulated machines, each of which is a
+// directory on this host. p.w.root(operator) is the directory of the operator's machine, and p.run
+// runs a shell command there. p.w.subnets maps the IP addresses in the guides to the simulated
+// ones, and OPS_ADDRESS is a loopback address chosen for this test run.
+
 // scrape checks the monitoring guide. It starts a real Prometheus with the configuration that the
 // guide's commands have prepared, changing only the targets' subnet and the scrape interval.
 // Prometheus must collect metrics from all three nodes, and the user that it logs in as must not be

@@ -23,6 +23,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
+// A player runs the commands from the operations guides on simulated machines. p.sh(machine,
+// script) runs a shell script that must succeed, and p.find(heading, language) returns a code block
+// from a guide.
+//
+// The cluster consists of db1 to db3 at 10.0.0.1 to 10.0.0.3. The standby, a read-only copy of the
+// cluster for disaster recovery, is a single node at 10.1.0.2. Backups are restored into another
+// single node at 10.1.0.1.
+
 var older = flag.String("older", "", "path to a checkout of the previous release, with its three binaries built")
 
 // The test starts a cluster of the previous release and follows docs/upgrade.md while clients write

@@ -17,6 +17,8 @@ import (
 func TestRelease_ServerContainsNoFaultInjection(t *testing.T) {
 	t.Parallel()
 	for _, server := range []struct {
+		// path is a freshly built server binary, and fails is set if the binary was built with
+		// fault injection.
 		path  string
 		fails bool
 	}{

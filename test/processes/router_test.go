@@ -18,8 +18,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// The vega-router binary must become ready, serve commands, survive a reload on SIGHUP, and shut
-// down gracefully on SIGTERM.
+// The vega-router binary is a proxy that forwards clients' commands to a cluster. It must become
+// ready, serve commands, survive a reload on SIGHUP, and shut down gracefully on SIGTERM.
+//
+// The cluster here is one in-memory server process, which the helper start launches on free ports.
+// c.Want(want, command...) sends a command and checks its reply.
 func TestRouter_RunsAsAProcess(t *testing.T) {
 	t.Parallel()
 	path := clustertest.Router(t)
@@ -94,6 +97,7 @@ func addresses(t *testing.T, stdout io.Reader) (data, admin string) {
 	return data, admin
 }
 
+// ready reports whether the readiness endpoint under the admin URL returns 200 OK.
 func ready(t *testing.T, admin string) bool {
 	t.Helper()
 	client := http.Client{Timeout: waitLimit}

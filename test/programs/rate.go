@@ -10,6 +10,10 @@ import (
 	"time"
 )
 
+// This file implements --rate, which measures the throughput of a job queue library (asynq, BullMQ
+// or Sidekiq). A queue consists of two child processes that use the library: a producer that
+// enqueues jobs and a worker that runs them. The options o hold the command-line flags.
+
 // printRate prints how many jobs per second the named queue enqueues and runs on the server at
 // o.addr. The jobs and cluster-jobs benchmarks in bench/ use it.
 func printRate(ctx context.Context, o options) error {

@@ -11,9 +11,14 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// The test runs the commands of the conformance files on a single partition and on a cluster with
-// 12 partitions, in each way of sending them (plain, inside MULTI, and so on). Only the replies are
-// compared, because events from different partitions are not ordered.
+// Partitioning must be invisible to clients. The test runs the same commands on a node with a
+// single partition and on a cluster with 12, and compares the replies. It does not compare keyspace
+// events, because events from different partitions are not ordered.
+//
+// The commands (steps) come from the conformance files, which are scripts of Redis commands that
+// may also advance the clock. They are sent in five ways: as plain commands, inside MULTI, inside
+// MULTI together with a script, from Lua, and over VegaDB's native protocol. Both servers use a
+// clock that is stopped at the same time, so that their TTLs agree.
 func TestCommands_ReplyTheSameWithTwelvePartitions(t *testing.T) {
 	steps := readSteps(t)
 	now := time.Now().Truncate(time.Second).Round(0)
@@ -36,7 +41,9 @@ func startPartitioned(t *testing.T, now time.Time) server {
 	return s
 }
 
-// replies is like run, but records only the replies.
+// replies sends the steps to s in the given way and returns one outcome per step, which contains
+// only the reply. It flushes the server at the start of each conformance file. A step without
+// arguments advances the clock.
 func replies(t *testing.T, w way, s server, steps []step) []outcome {
 	conn := resptest.Dial(t, s.addr)
 	send := sender(t, w, s, conn)

@@ -22,8 +22,22 @@ import (
 
 // These tests check what can be restored from an incomplete or corrupt archive. The archive is the
 // continuous backup: for each partition, it holds base snapshots and the log records that follow
-// them. See archiveEnv for the fixture, whose key "a" is in partition 1 and whose key "b" is in
-// partition 0.
+// them. Each node also uploads progress reports, which state how far the archive is complete.
+//
+// The fixture w (an archiveEnv) holds an in-memory object store and a client. Its nodes have two
+// partitions, with key "a" in partition 1 and key "b" in partition 0:
+//   - w.set changes a cluster setting. Setting "archive" starts the uploads, and w.awaitUploads
+//     waits until they include all earlier writes.
+//   - w.write(v) sets both keys to v in one transaction, and returns a time just after the write.
+//   - w.expect(target, v) restores the archive to a point in time and checks that both keys equal
+//     v. w.valuesAt returns the two values instead, as in "[v] [v]".
+//   - w.failPaths(s) fails the requests whose path contains s, until w.heal is called. Partition 1
+//     is stored under "p00001", and w.files(1, suffix) lists its objects.
+//   - w.problems verifies the archive, and w.latest returns the plan for restoring the newest
+//     state.
+//
+// bubble.Test runs a test on a simulated clock and network, so sleeps and timeouts take no real
+// time. must(v, err) returns v and panics on an error; must(0, err) checks a lone error.
 
 // A base snapshot of partition 1 contains its half of a transaction, but the other half never
 // reaches the archive. A restore must not use that base, or it would apply only part of the

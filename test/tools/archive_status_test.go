@@ -21,7 +21,21 @@ import (
 
 // These tests check that the cluster status reports the archive (the continuous backup in an object
 // store) as healthy only if it can really be restored. Restoring a partition requires its base, a
-// snapshot from which the uploaded log records continue. See archiveEnv for the fixture.
+// snapshot from which the uploaded log records continue.
+//
+// The fixture w (an archiveEnv) holds an in-memory object store and a client. Its nodes have two
+// partitions, with key "a" in partition 1 and key "b" in partition 0:
+//   - w.set changes a cluster setting. Setting "archive" starts the uploads, and w.awaitUploads
+//     waits until they include all earlier writes.
+//   - w.write(v) sets both keys to v in one transaction, and returns a time just after the write.
+//   - w.expect(target, v) restores the archive to a point in time and checks that both keys equal
+//     v. w.valuesAt returns the two values instead, as in "[v] [v]".
+//   - w.failPaths(s) fails the requests whose path contains s, until w.heal is called. Partition 1
+//     is stored under "p00001", and w.files(1, suffix) lists its objects.
+//   - w.awaitError and w.awaitProblem wait until the status field of that name contains a text.
+//
+// bubble.Test runs a test on a simulated clock and network, so sleeps and timeouts take no real
+// time.
 
 func TestStatus_WaitsForTheBaseOfAPartitionThatWasJustSplitOff(t *testing.T) {
 	t.Parallel()

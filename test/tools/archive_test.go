@@ -30,7 +30,23 @@ import (
 // These tests cover the archive, the continuous backup that nodes upload to an object store. For
 // each partition it holds base snapshots and the log records that follow them, so that any point in
 // time can be restored. A gap is a range of records that is missing. The archive forks into two
-// timelines when nodes with diverging histories upload to it. See archiveEnv for the fixture.
+// timelines when nodes with diverging histories upload to it. Records are uploaded from the change
+// log, a node's on-disk history of recent writes.
+//
+// The fixture w (an archiveEnv) holds an in-memory object store and a client. Its nodes have two
+// partitions, with key "a" in partition 1 and key "b" in partition 0:
+//   - w.set changes a cluster setting. Setting "archive" starts the uploads, and w.awaitUploads
+//     waits until they include all earlier writes.
+//   - w.write(v) sets both keys to v in one transaction, and returns a time just after the write.
+//   - w.expect(target, v) restores the archive to a point in time and checks that both keys equal
+//     v. w.valuesAt returns the two values instead, as in "[v] [v]".
+//   - w.failPaths(s) fails the requests whose path contains s, until w.heal is called. Partition 1
+//     is stored under "p00001", and w.files(1, suffix) lists its objects.
+//   - w.problems verifies the archive, and w.latest returns the plan for restoring the newest
+//     state.
+//
+// bubble.Test runs a test on a simulated clock and network, so sleeps and timeouts take no real
+// time. must(v, err) returns v and panics on an error; must(0, err) checks a lone error.
 
 const archivedLibrary = "#!lua name=lib\nredis.register_function('hello', function() return 'world' end)"
 

@@ -19,6 +19,10 @@ import (
 
 // Keys and values are as large as a node accepts, and the collections are larger than a log record.
 // All of them must survive a backup and restore.
+//
+// The test writes six keys, one of each basic Redis type, to a node with one partition. It backs
+// them up to an in-memory file system and restores them into a node with two partitions. The helper
+// serve starts such a node and returns a client, and open opens and verifies a backup.
 func TestRestore_AcceptsMaximumSizeKeysAndValues(t *testing.T) {
 	t.Parallel()
 	const maxValue = 256 << 10

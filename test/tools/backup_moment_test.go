@@ -18,6 +18,14 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// These tests check that a backup is consistent across partitions, the shards of the key space,
+// although each partition is saved in its own file. serve(t, n) starts a node with n partitions and
+// returns a client. contents(t, open(...)) verifies a backup and returns its keys and values. The
+// manifest's Moment is the point in time that the backup captured.
+//
+// bubble.Test runs a test on a simulated clock and network, so sleeps and timeouts take no real
+// time.
+
 // execute runs a command and reports an error reply as a test failure. It may be called from any
 // goroutine.
 func execute(t *testing.T, db *client.Client, args ...string) {

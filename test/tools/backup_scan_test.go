@@ -25,6 +25,11 @@ import (
 
 // These tests cover the ways to copy a whole database: backup.Scan, the SYNC command that
 // "redis-cli --rdb" uses to download an RDB file, and importing an RDB file or a backup at startup.
+//
+// serve(t, n) starts a node with n partitions (shards of the key space) and returns a client.
+// fill(t, db, n) stores n strings. withHook wraps a client so that a function runs before each
+// request for a piece of a snapshot. If the function returns true, its reply or error replaces the
+// server's.
 
 const library = "#!lua name=lib\nredis.register_function('f', function() return 7 end)"
 

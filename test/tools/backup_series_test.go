@@ -21,6 +21,11 @@ import (
 // A series is a directory of backups that are named after their start times. backup.TakeNext adds a
 // backup to a series and then removes all but the newest ones. Its fourth argument is the number of
 // backups to keep.
+//
+// serve(t, n) starts a node with n partitions (shards of the key space) and returns a client.
+// fill(t, db, n) stores n keys, and open fails the test unless a backup is intact. withHook wraps a
+// client so that a function runs before each request for a piece of a snapshot. If the function
+// returns true, its reply or error replaces the server's.
 
 // daily returns options whose clock is fixed at 04:00 on the given day of January 2030.
 func daily(day int) backup.Options {
@@ -177,6 +182,7 @@ func TestSeries_PowerLossKeepsACompleteBackup(t *testing.T) {
 	var clones []*vfs.Mem
 	fs := vfs.Inject(disk, func(op vfs.Op) error {
 		if op.Kind.Changes() {
+			// Record the disk as a power loss would leave it, without any unsynced changes.
 			clones = append(clones, disk.CrashClone(nil))
 		}
 		return nil

@@ -17,6 +17,15 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// A backup downloads a snapshot of each partition (a shard of the key space) in pieces. withHook
+// wraps a client so that a function runs before each request for a piece; body.Offset is the
+// piece's position in the snapshot.
+//
+// fill(t, db, n) stores n keys and returns them, and split(t, db, p) splits partition p. open opens
+// and verifies a backup, contents returns its keys and values, and checkEntries compares them with
+// the expected ones. bubble.Test runs a test on a simulated clock and network, so sleeps and
+// timeouts take no real time.
+
 // A split moves half of a partition's keys to a new partition. The test takes one backup after a
 // split and another while a split happens. Both must contain every key.
 func TestBackup_IsCompleteAfterOrDuringASplit(t *testing.T) {

@@ -17,6 +17,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
+// backup.Stream downloads a snapshot of each partition in pieces and writes the backup as one tar
+// archive. withHook wraps a client so that a function runs before each request for a piece of a
+// snapshot. If the function returns true, its reply or error replaces the server's.
+//
+// serve(t, n) starts a node with n partitions (shards of the key space) and returns a client.
+// fill(t, db, n) stores n keys and returns them. open opens and verifies a backup, contents returns
+// its keys and values, and checkEntries compares them with the expected ones.
+
 // extract unpacks a tar archive into dir.
 func extract(t *testing.T, archive io.Reader, fs vfs.FS, dir string) error {
 	t.Helper()

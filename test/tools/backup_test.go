@@ -26,7 +26,14 @@ import (
 
 // These tests cover backup.Take, which downloads a snapshot of each partition in pieces and writes
 // one file per partition plus the manifest BACKUP.json. Most tests back up a real node to an
-// in-memory file system, and use withHook to intercept the requests for pieces.
+// in-memory file system, using these helpers:
+//   - serve(t, n) starts a node with n partitions (shards of the key space) and returns a client.
+//   - fill(t, db, n) stores n keys and returns them.
+//   - open opens and verifies a backup, contents returns its keys and values, and checkEntries
+//     compares them with the expected ones.
+//   - withHook wraps a client so that a function runs before each request for a piece of a
+//     snapshot. If the function returns true, its reply or error replaces the server's.
+//   - CrashClone copies the file system as a power loss would leave it.
 
 func TestBackup_ContainsAllEntries(t *testing.T) {
 	for name, options := range map[string][]func(*vegadb.Config){

@@ -19,6 +19,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
+// These tests check how backups handle data types. A backup consists of one snapshot file per
+// partition and a manifest, BACKUP.json, that lists each file's size and checksum. When a backup is
+// read, a string is returned as is, and any other type is returned as a DUMP payload with Typed
+// set.
+//
+// serve(t, n) starts a node with n partitions (shards of the key space) and returns a client.
+// fill(t, db, n) stores n strings, and open opens and verifies a backup.
+
 // entries is a snapshot.Source that yields a fixed list of entries.
 type entries []store.Entry
 

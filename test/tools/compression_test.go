@@ -22,6 +22,14 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// These tests cover the compression of values in a node's memory. Keys that contain the hash tag
+// {k} are all in the same partition. A node's Facts method returns its current statistics.
+//
+// start(t, nodes, partitions) starts a cluster, and split(t, db, p) splits partition p.
+// c.Want(want, command...) sends a command and checks its reply. must(v, err) returns v and panics
+// on an error; must(0, err) checks a lone error. bubble.Test runs a test on a simulated clock and
+// network, so sleeps and timeouts take no real time.
+
 const compressedLimit = 4 << 20
 
 // enableCompression is a node option that turns on in-memory compression of values and sets a small

@@ -24,10 +24,14 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// These tests check that deleted data can be erased for good. A deleted value remains in the log,
-// in snapshots and in the change log, which retains past writes for the duration of the History
-// setting. Once that time has passed, the value must be unreadable, and BGREWRITEAOF must remove it
-// from disk.
+// These tests check that deleted data can be erased permanently. A deleted value remains in the
+// log, in snapshots and in the change log, which retains past writes for the duration of the
+// History setting. Three features read the change log: watches of a key, the change feed (a stream
+// of all writes), and undo, which restores a past state. Once the History period has passed, none
+// of them may return the value, and BGREWRITEAOF must remove it from disk.
+//
+// bubble.Test runs a test on a simulated clock and network, so sleeps and timeouts take no real
+// time. must(v, err) returns v and panics on an error; must(0, err) checks a lone error.
 
 // secret contains no repeated sequences, so it appears verbatim even in a compressed snapshot.
 const secret = "q7Zp-please-erase-K3xw9"

@@ -15,6 +15,7 @@ import (
 // at least as large as the data set, it must compare every key. Otherwise it draws keys at random
 // and must not count a key twice.
 func TestCompare_SampleCountsEachKeyOnceAndCoversASmallDataSet(t *testing.T) {
+	// Two VegaDB nodes with identical keys play the source and the target of the migration.
 	const keys = 200
 	var servers [2]redis.Server
 	for i := range servers {
@@ -32,7 +33,10 @@ func TestCompare_SampleCountsEachKeyOnceAndCoversASmallDataSet(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// A random sample of 199 out of 200 keys contains about 126 distinct keys.
+	// Each case lists the sample size and the bounds for the number of keys compared. The first two
+	// samples cover the data set. The third is drawn with replacement, and 199 draws from 200 keys
+	// yield about 200 * (1 - 1/e) = 126 distinct keys. A count above 180 would mean that repeated
+	// keys were counted.
 	for _, c := range []struct{ sample, least, most int }{{10_000, keys, keys}, {keys, keys, keys}, {keys - 1, 20, 180}} {
 		r, err := follow.Compare(t.Context(), []follow.Shard{{Server: servers[0]}}, servers[1],
 			c.sample, func(int64) {})

@@ -15,8 +15,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/survey"
 )
 
-// These tests cover errors during a live migration, in which a follow.Follower replicates a Redis
-// server into VegaDB. The source is a fake Redis that returns canned replies.
+// These tests cover errors during a live migration, in which a follow.Follower acts as a Redis
+// replica and copies a Redis server into VegaDB.
+//
+// The source, old, is a fake Redis: old.setReply(command, reply) makes it return the raw RESP reply
+// whenever it receives that command. startVega starts the target node, and encode turns each line
+// of words into a RESP array.
 
 // followUntilRetry runs a Follower until it either fails or announces a retry. It returns the error
 // or message, and whether it was a retry.

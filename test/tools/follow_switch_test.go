@@ -17,9 +17,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/follow"
 )
 
-// These tests cover the end of a live migration from Redis. follow.Switch fences the source (makes
-// it reject writes, by raising min-replicas-to-write), waits for the follower to catch up, and
-// fails if any data is missing from VegaDB. The source is a fakeRedis.
+// These tests cover the end of a live migration from Redis, during which a follower has acted as a
+// Redis replica and copied the data into VegaDB. follow.Switch fences the source (makes it reject
+// writes, by raising min-replicas-to-write), waits for the follower to catch up, and fails if any
+// data is missing from VegaDB.
+//
+// The source, old, is a fake Redis whose replication ID is "history". The migration m is a VegaDB
+// node that follows it:
+//   - old.write executes commands and replicates them. old.writeAs(executed, logged...) executes
+//     one list of commands but replicates another, and old.setReply installs a canned reply.
+//   - m.switchOver(force) calls follow.Switch. m.stop and m.follow stop and restart the follower.
+//   - m.expectMissing checks that the switchover fails and reports the given items. m.expectEqual
+//     checks that it succeeds and that both servers hold the same data.
+//   - m.expect takes pairs of a command for VegaDB and its expected reply.
 
 var oversizedValue = strings.Repeat("x", 2000)
 

@@ -22,6 +22,13 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file checks that the current build can read the files that earlier releases wrote.
+//
+// The fixture w (an archiveEnv) holds a client and an archive, the continuous backup that nodes
+// upload. w.start(dir) starts a node on a data directory, w.do returns a command's raw RESP reply,
+// and w.write(v) sets the keys "a" and "b" to v. must(v, err) returns v and panics on an error;
+// must(0, err) checks a lone error.
+
 // releasedFiles is a directory with one zip file per release, which every later build must be able
 // to read (see "Formats" in docs/architecture.md). Each zip file contains the data directories of a
 // single node and of a cluster, a backup, and an archive. Never re-record the file of a published

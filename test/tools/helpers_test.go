@@ -12,6 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// must returns v, or panics if err is not nil. For a call that returns only an error, tests write
+// must(0, err).
 func must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
@@ -19,12 +21,14 @@ func must[T any](v T, err error) T {
 	return v
 }
 
+// connect returns a client for the nodes at addrs, with a one-minute request timeout.
 func connect(t testing.TB, addrs ...string) *client.Client {
 	t.Helper()
 	return inprocess.Open(t, client.Options{Addresses: addrs, Timeout: time.Minute})
 }
 
-// split splits a partition and waits until the client's topology includes the new one.
+// split divides a partition (a shard of the key space) in two, and waits until the client's
+// topology, its map of the cluster, includes the new partition.
 func split(t testing.TB, db *client.Client, partition int) {
 	t.Helper()
 	before := len(must(db.Topology(t.Context())).Partitions)

@@ -114,6 +114,9 @@ func TestLead_VegaDBFollowsAnother(t *testing.T) {
 	})
 }
 
+// The test plays a Redis replica on a raw connection. The replica recognizes the end of the
+// snapshot by a mark, so lead.Serve must send nothing more until the replica has acknowledged the
+// snapshot. Package bubble provides a simulated clock and network.
 func TestLead_NothingFollowsTheSnapshotUntilTheReplicaAcknowledgesIt(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		node := redis.Server{Dialer: bubble.Dialer(t), Address: vegadbtest.Start(t).Addr()}
@@ -186,6 +189,8 @@ func TestLead_NothingFollowsTheSnapshotUntilTheReplicaAcknowledgesIt(t *testing.
 	})
 }
 
+// A user who may read only some keys cannot supply a complete copy, so Serve must fail when a
+// replica connects.
 func TestLead_FailsWithoutPermissionToReadAllKeys(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		node := redis.Server{Dialer: bubble.Dialer(t), Address: vegadbtest.Start(t).Addr()}

@@ -22,7 +22,14 @@ import (
 )
 
 // These tests cover package memscan, which scans all keys page by page and reports how memory is
-// divided among databases, types and key prefixes.
+// divided among databases, types and key prefixes. A scan visits the partitions in the order of
+// their hash slots, so splitting a partition or losing its leader must not make it skip or repeat
+// keys.
+//
+// split(t, db, p) splits partition p in two, and a router is a proxy in front of the cluster.
+// c.Want(want, command...) sends a command and checks its reply. must(v, err) returns v and panics
+// on an error; must(0, err) checks a lone error. bubble.Test runs a test on a simulated clock and
+// network, so sleeps and timeouts take no real time.
 
 const scannedKeys = 3000
 

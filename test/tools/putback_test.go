@@ -32,7 +32,20 @@ import (
 
 // These tests cover writing saved data back into a running cluster, with putback.Put (for backups
 // and undo) and package loader. A value that is too large for one request is staged: it is sent in
-// chunks to hidden staging keys and then installed atomically.
+// chunks to hidden staging keys and then installed atomically. Put counts a key as missing if it
+// was in the backup but not in the cluster, and as gone if it disappeared again before Put
+// finished.
+//
+// The tests use these helpers:
+//   - start(t, nodes, partitions) starts a cluster and returns it with a client, and startNode(t,
+//     partitions) starts a single node that can be restarted.
+//   - run(t, db, words(...)) executes commands that must succeed and returns the last reply.
+//   - startFollower keeps a standby, a read-only copy of a cluster, up to date. Its awaitEqual
+//     method waits until both hold the same data.
+//   - loader.StoreIn(db, ifAbsent) returns a function that writes records to db.
+//   - must(v, err) returns v and panics on an error; must(0, err) checks a lone error.
+//   - bubble.Test runs a test on a simulated clock and network, so sleeps and timeouts take no real
+//     time.
 
 const smallestValueLimit = 16 << 10
 

@@ -24,8 +24,15 @@ import (
 )
 
 // These tests check how the tools treat search index definitions. The definitions are stored under
-// a hidden key. They must travel with the data through backups, archives, standbys and undo, but
-// must never appear as an ordinary key.
+// a hidden key. They must travel with the data through backups, archives (continuous backups),
+// standbys (read-only copies of a cluster) and undo (restoring a past state), but must never appear
+// as an ordinary key.
+//
+// start(t, nodes, partitions) starts a cluster and returns it with a client, and startNode(t,
+// partitions) starts a single node that can be restarted. run(t, db, words(...)) executes commands
+// that must succeed and returns the last reply. must(v, err) returns v and panics on an error;
+// must(0, err) checks a lone error. bubble.Test runs a test on a simulated clock and network, so
+// sleeps and timeouts take no real time.
 
 func createIndex(name string) []any { return words("FT.CREATE", name, "SCHEMA", "n", "NUMERIC") }
 
@@ -87,6 +94,8 @@ func TestIndexes_AreRestoredByUndoingAFlush(t *testing.T) {
 			fs := vfs.NewMem()
 			plan := must(past.Plan(t.Context(), must(past.Events(t.Context()))[0].Before()))
 			must(plan.Write(t.Context(), backup.Local(fs, "/b"), undo.Selection{}, backup.Options{}))
+			// KeepPresent adds only what is missing. Overwrite also resets what exists to its old
+			// definition, and Exact additionally removes what the restored state does not contain.
 			for mode, want := range []string{
 				putback.KeepPresent: "[recreated new lost]",
 				putback.Overwrite:   "[lost recreated new]",
@@ -146,6 +155,10 @@ func TestIndexes_DoNotAppearAsKeysInTheFeedOrADump(t *testing.T) {
 	})
 }
 
+// A live migration from Redis does not carry over search indexes, so the final switchover must fail
+// and name each index until it is dropped. old is a fake Redis, and writeAs(nil, ...) puts commands
+// in its replication stream without executing them. expectMissing checks that the switchover fails,
+// and expectEqual that it succeeds.
 func TestSwitch_NamesEachSearchIndexUntilItIsDropped(t *testing.T) {
 	t.Parallel()
 	old := startFakeRedis(t)

@@ -27,8 +27,19 @@ import (
 )
 
 // A standby is a read-only cluster that mirrors a source cluster. Its standby.Follower makes an
-// initial copy and then replays the source's change log, applying the changes in groups. In these
-// tests, "follower" always means that process, not a Raft follower.
+// initial copy and then replays the source's change log (the on-disk history of recent writes),
+// applying the changes in groups. In these tests, "follower" always means that process, not a Raft
+// follower. Its Replace option allows it to overwrite the data on the target.
+//
+// The tests use these helpers:
+//   - start(t, nodes, partitions) starts a cluster and returns it with a client, and startNode(t,
+//     partitions) starts a single node that can be restarted.
+//   - run(t, db, words(...)) executes commands that must succeed and returns the last reply.
+//   - startFollower runs a Follower in the background. Its await method waits until the standby has
+//     all earlier writes, awaitEqual also compares the two clusters, and result waits for the
+//     Follower to exit.
+//   - bubble.Test runs a test on a simulated clock and network, so sleeps and timeouts take no real
+//     time.
 
 // writesOf returns the write commands in a conformance file. It gives their keys a prefix that
 // changes every few cases, so that a single comparison at the end sees the results of all cases.

@@ -25,7 +25,19 @@ import (
 // A standby is a read-only cluster that a standby.Follower keeps in sync with a source cluster.
 // These tests cover how a standby behaves toward clients, and the two ways to make it writable:
 // Switch, a planned switchover that loses no writes, and Promote, which is used after the source is
-// lost.
+// lost. The last argument of Switch is the longest that it may pause writes, and the last argument
+// of Promote forces the promotion of an unfinished copy.
+//
+// The tests use these helpers:
+//   - start(t, nodes, partitions) starts a cluster and returns it with a client, and startNode(t,
+//     partitions) starts a single node that can be restarted. startSite is like start, but lets a
+//     test modify the data directories during a restart.
+//   - run(t, db, words(...)) executes commands that must succeed and returns the last reply.
+//   - startFollower runs a Follower in the background. Its await method waits until the standby has
+//     all earlier writes, awaitEqual also compares the two clusters, and result waits for the
+//     Follower to exit.
+//   - bubble.Test runs a test on a simulated clock and network, so sleeps and timeouts take no real
+//     time.
 
 const standbyLibrary = `#!lua name=lib
 redis.register_function('put', function(keys) return redis.call('SET', keys[1], 1) end)

@@ -14,6 +14,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/standby"
 )
 
+// startNode(t, 1) starts a node with one partition, which can be restarted with new settings.
+// startFollower starts the process that copies the source's writes to the standby, and its await
+// method waits until the standby has caught up. standby.Promote makes the standby writable.
+// bubble.Test runs a test on a simulated clock and network, so sleeps and timeouts take no real
+// time.
+
 // A standby cluster mirrors its source's data but not its ACL users, so applications might be
 // unable to log in after a failover. The standby's status must name the users that differ, remember
 // them across a restart without a follower, and report them on promotion.

@@ -36,12 +36,14 @@ func TestSurvey_DescribesVegaDB(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		// The survey counts the keys of all databases, but samples only the largest one. That is
+		// database 0, with a string and a hash.
 		if r.Keys != 3 || r.Sampled != 2 || len(r.Types) != 2 || len(r.Missing) != 0 {
 			t.Errorf("survey = %+v, want 3 keys, 2 of them sampled, 2 types and nothing missing", r)
 		}
-		// The estimate is 1.5 times the size of the two sampled keys, which is a little over 64
-		// KiB.
-		// The bounds are 96 KiB and 256 KiB.
+		// Needed is the memory that the sampled keys use (a little over 64 KiB), scaled by the
+		// ratio of all keys to sampled keys (3/2). It must therefore be at least 96 KiB. The upper
+		// bound of 256 KiB allows for overhead.
 		if r.Needed < 3<<15 || r.Needed > 1<<18 {
 			t.Errorf("Needed = %d, want between 96 KiB and 256 KiB", r.Needed)
 		}

@@ -24,10 +24,17 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// These tests cover resuming a change feed or a watch from a saved position. A position includes a
+// These tests cover resuming a change feed (a stream of all writes) or a watch (a stream of one
+// key's changes) from a saved position. A position holds a log index for each partition and a
 // timeline, which identifies one history of the log. When data directories are restored from an
-// older copy, a new timeline begins, and positions in the lost part of the old one must be
-// rejected.
+// older copy, the same indexes are reused for different writes. A new timeline therefore begins,
+// and positions in the lost part of the old one must be rejected.
+//
+// Feeds and watches read the change log, which is stored in the "history" subdirectory of a data
+// directory. start(t, nodes, partitions) starts a cluster and returns it with a client, and
+// startNode(t, partitions) starts a single node that can be restarted. run(t, db, words(...))
+// executes commands that must succeed and returns the last reply. bubble.Test runs a test on a
+// simulated clock and network, so sleeps and timeouts take no real time.
 
 // A site is a single node or a cluster whose data directories a test can modify between restarts.
 type site struct {

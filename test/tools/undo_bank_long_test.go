@@ -10,6 +10,15 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// Undo rebuilds the state of the database at a past time from a snapshot and the writes recorded
+// after it. A transfer may span partitions, which are rebuilt separately, so undo must include or
+// exclude both halves together.
+//
+// startTraffic starts the clients and records their requests, and CheckUndo checks each restored
+// state against that record. split(t, db, p) splits partition p in two. must(v, err) returns v and
+// panics on an error; must(0, err) checks a lone error. bubble.Test runs a test on a simulated
+// clock and network, so sleeps and timeouts take no real time.
+
 // Clients transfer money between accounts in transactions while the cluster restarts nodes, splits
 // partitions and adds a node. Undo then restores many past points in time, and none of them may
 // contain half of a transfer. Package test/faults has a similar test that kills nodes but does not

@@ -14,9 +14,15 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// These tests run a workload that transfers money between accounts in transactions (see package
-// traffic). CheckUndo then restores the database to several past points in time, none of which may
-// contain half of a transfer.
+// These tests cover undo, which rebuilds the state of the database at a past time from a snapshot
+// and the writes recorded after it. They run a workload that transfers money between accounts in
+// transactions, and take snapshots along the way. The accounts may be in different partitions, yet
+// no restored state may contain half of a transfer.
+//
+// work.Await(n) waits for n more successful requests. work.CheckUndo(db, n) flushes the database,
+// and then restores and checks the state before the flush and at n random times. split(t, db, p)
+// splits partition p in two, and must(0, err) panics on an error. bubble.Test runs a test on a
+// simulated clock and network, so sleeps and timeouts take no real time.
 
 // onDisk returns a node option that selects a temporary data directory and the given number of
 // partitions.

@@ -20,9 +20,15 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// These tests cover package undo, which rebuilds a past state from a base snapshot and the change
-// log records that follow it. An event is a destructive command, such as FLUSHALL, that undo lists
-// as a restore point. A gap is a range of records that is missing from the change log.
+// These tests cover package undo, which rebuilds a past state from a base snapshot and the records
+// that follow it in the change log, each node's on-disk history of recent writes. An event is a
+// destructive command, such as FLUSHALL, that undo lists as a restore point. A gap is a range of
+// records that is missing from the change log.
+//
+// undo.Open returns a Past, which lists the bases that the nodes hold. checker.Restored restores it
+// to a target time and returns a map from each key to its contents. must(v, err) returns v and
+// panics on an error; must(0, err) checks a lone error. bubble.Test runs a test on a simulated
+// clock and network, so sleeps and timeouts take no real time.
 
 // corruptingSource is an undo.Source that flips a bit in every base snapshot held by one node. It
 // reports a gap for all records before the oldest base, so that a restore has to use a base.

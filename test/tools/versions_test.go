@@ -22,9 +22,18 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// Applications use key versions as fencing tokens for locks, so versions must keep increasing when
-// data moves to another cluster by a switchover, a promotion or an import. The new cluster ensures
-// this by adding an offset, which loader.Announce raises, to the versions that it reports.
+// Every write gives its key a higher version. Applications use these versions as fencing tokens for
+// locks, so versions must keep increasing when data moves to another cluster: by an import, or when
+// a standby (a read-only copy that a Follower keeps up to date) takes over through a planned Switch
+// or an emergency Promote.
+//
+// The new cluster ensures this by adding an offset to the versions that it reports.
+// loader.Announce(ctx, db, description, n) raises that offset to at least n and returns it.
+//
+// start(t, nodes, partitions) starts a cluster and returns it with a client, and startNode(t,
+// partitions) starts a single node that can be restarted. must(v, err) returns v and panics on an
+// error; must(0, err) checks a lone error. bubble.Test runs a test on a simulated clock and
+// network, so sleeps and timeouts take no real time.
 
 // A tokenChecker checks that a lock's fencing tokens keep increasing.
 type tokenChecker struct {

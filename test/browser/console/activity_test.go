@@ -12,6 +12,11 @@ import (
 	"github.com/prakashpandey/vegadb/test/browser"
 )
 
+// These tests use the web console in a real browser. startNode starts a real node with its web
+// console enabled, and pageURL(n, name) is the URL of one of the console's pages. The empty name
+// selects the overview. Page.Wait is the assertion: it fails the test unless a JavaScript
+// expression becomes true in time. c.Words sends a Redis command to the node.
+
 // A memory limit of one byte makes the node reject writes. The web console's status headline must
 // report this and suggest a remedy, and must recover when the limit is removed.
 func TestConsole_HeadlineReportsRejectedWrites(t *testing.T) {

@@ -7,6 +7,12 @@ import (
 	"github.com/prakashpandey/vegadb/test/browser"
 )
 
+// startNode starts a real node with its web console enabled, and pageURL(n, name) is the URL of one
+// of the console's pages. The page "keys/0/cart" shows the key cart in database 0. runScript and
+// send run a Lua script and a command on the node, and clickButton(p, selector, label) clicks a
+// button inside the selected element. Page.Wait is the assertion: it fails the test unless a
+// JavaScript expression becomes true in time.
+
 // The console's key browser can list the commands that changed a key, newest first. The test opens
 // the history of an existing hash, in which HTML must appear as plain text and a long value must be
 // truncated. It then opens the history of a key that FLUSHALL has deleted.

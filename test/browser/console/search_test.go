@@ -6,6 +6,11 @@ import (
 	"github.com/prakashpandey/vegadb/test/browser"
 )
 
+// startNode starts a real node with its web console enabled, and pageURL(n, name) is the URL of one
+// of the console's pages. runScript and send run a Lua script and a command on the node, and
+// clickButton(p, selector, label) clicks a button inside the selected element. Page.Wait is the
+// assertion: it fails the test unless a JavaScript expression becomes true in time.
+
 // The test opens the web console's search page in a browser, creates an index over 25 hashes, and
 // waits for the page to list it as fully built. It then pages through the results of a query, in
 // which HTML must appear as plain text, and finally submits a malformed query.
@@ -16,6 +21,8 @@ func TestConsole_ListsIndexesAndSearchesThem(t *testing.T) {
 	p.Wait(`document.querySelector('.indexes')?.textContent.includes('has no index')`)
 
 	send(t, n.Addr(), "FT.CREATE", "pets", "PREFIX", "1", "pet:", "SCHEMA", "name", "TEXT", "age", "NUMERIC")
+	// The index's row must show its name, key prefix and schema, its 25 documents, and 100%
+	// progress.
 	p.Wait("/pets\\s+HASH pet:\\*\\s+@name TEXT, @age " +
 		"NUMERIC\\s+25\\s+0\\s.*100%/s.test(document.querySelector('.indexes').innerText)")
 
