@@ -13,18 +13,18 @@ import "math/bits"
 type ReplyBudget struct {
 	// Small limits the total size in bytes of the stored replies that are at most SmallReplyBytes
 	// long, and Large limits the total size of the longer ones. A new reply is admitted as long as
-	// the total is below the limit. Zero means no limit; see also NoReplyBudget.
+	// the total is below the limit. Zero means no limit; see also BudgetExhausted.
 	Small, Large int64
-	// FewerSessions allows the group to discard old results and idle sessions.
+	// FewerSessions allows the group to discard old stored replies and idle sessions.
 	FewerSessions bool
 	// NoMoreChanges stops the change history that the group keeps for watched keys from growing:
 	// each new change replaces the oldest ones.
 	NoMoreChanges bool
 }
 
-// NoReplyBudget is a special value for ReplyBudget.Small and ReplyBudget.Large that admits no new
+// BudgetExhausted is a special value for ReplyBudget.Small and ReplyBudget.Large that admits no new
 // replies, and allows the group to discard old ones.
-const NoReplyBudget = -1
+const BudgetExhausted = -1
 
 // In an entry with the entryReplyBudget flag, the ReplyBudget is stored in the upper bits of the
 // header's 64-bit timestamp field. This lets the leader add a budget to any entry without
@@ -74,7 +74,7 @@ func ReplyBudgetOf(entry []byte) ReplyBudget {
 // packBudget encodes a size in 8 bits, rounding up. The value represented is 8 plus the lower 3
 // bits, shifted left by the upper 5 bits. For example, 100 is encoded with the exponent 3 and the
 // lower bits 5, which represents (8+5) << 3 = 104. The encodings 0 and 1 are special, and mean no
-// limit and NoReplyBudget respectively.
+// limit and BudgetExhausted respectively.
 func packBudget(bytes int64) byte {
 	// 10 is the smallest size whose encoding is neither 0 nor 1, and 15 << 31 is the largest size
 	// that can be encoded.
@@ -96,7 +96,7 @@ func unpackBudget(packed byte) int64 {
 	case 0:
 		return 0
 	case 1:
-		return NoReplyBudget
+		return BudgetExhausted
 	}
 	return int64(8+packed&7) << (packed >> 3)
 }

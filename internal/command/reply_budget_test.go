@@ -4,7 +4,7 @@ import "testing"
 
 // A ReplyBudget limits the memory that a Raft group spends on stored replies, which it keeps in
 // case clients retry. Small and Large are the byte limits for short and long replies, and
-// NoReplyBudget admits none. The leader records the budget in each log entry, so that all replicas
+// BudgetExhausted admits none. The leader records the budget in each log entry, so that all replicas
 // make the same decisions.
 //
 // The budget is packed into the upper bits of the entry's timestamp field, with reduced precision.
@@ -18,9 +18,9 @@ func TestReplyBudget_IsRoundedUpAndKeepsTheTimestamp(t *testing.T) {
 	SetTimestamp(entry, timestamp)
 	for size := int64(10); size < 30<<30; size += 1 + size/37 {
 		// The remainders by 2 and 3 cycle the two flags through all four combinations.
-		SetReplyBudget(entry, ReplyBudget{Small: size, Large: NoReplyBudget, FewerSessions: size%2 == 0, NoMoreChanges: size%3 == 0})
+		SetReplyBudget(entry, ReplyBudget{Small: size, Large: BudgetExhausted, FewerSessions: size%2 == 0, NoMoreChanges: size%3 == 0})
 		got := ReplyBudgetOf(entry)
-		want := ReplyBudget{Small: got.Small, Large: NoReplyBudget, FewerSessions: size%2 == 0, NoMoreChanges: size%3 == 0}
+		want := ReplyBudget{Small: got.Small, Large: BudgetExhausted, FewerSessions: size%2 == 0, NoMoreChanges: size%3 == 0}
 		if got != want || got.Small < size || got.Small > size+size/8 || Timestamp(entry) != timestamp {
 			t.Fatalf("size %d: got budget %+v and timestamp %d, want the size rounded up and timestamp %d",
 				size, got, Timestamp(entry), int64(timestamp))

@@ -20,8 +20,10 @@ func TestAlignedClock_FiresAtMultiplesOfThePeriod(t *testing.T) {
 			{49900 * time.Microsecond, 100 * time.Millisecond, 300900 * time.Microsecond},
 		} {
 			time.Sleep(c.busy)
-			if <-p.Next(c.period); p() != c.want {
-				t.Errorf("Next fired at %v, want %v", p(), c.want)
+			start := p()
+			<-p.Next(c.period)
+			if got := p(); got != c.want {
+				t.Fatalf("Next(%v), called at %v, fired at %v, want %v", c.period, start, got, c.want)
 			}
 		}
 	})

@@ -99,13 +99,13 @@ func (r *replyBudget) limits(class sizeClass) (perSession, total int64) {
 }
 
 // nodeLimit returns the node-wide limit, in bytes, that the current entry sets for a size class.
-// The result may be command.NoReplyBudget.
+// The result may be command.BudgetExhausted.
 func (r *replyBudget) nodeLimit(class sizeClass) int64 {
 	limit := r.node.Large
 	if class == smallReply {
 		limit = r.node.Small
 	}
-	// Zero means that the entry sets no limit, whereas NoReplyBudget leaves no space at all.
+	// Zero means that the entry sets no limit, whereas BudgetExhausted leaves no space at all.
 	return cmp.Or(limit, math.MaxInt64)
 }
 
@@ -286,7 +286,7 @@ func (s *Sessions) reclaim(entry []byte, timestamp int64) {
 	var full [sizeClasses]bool
 	for class := smallReply; class < sizeClasses; class++ {
 		_, total := s.limits(class)
-		full[class] = s.stored[class] >= total || (s.stored[class] > 0 && s.nodeLimit(class) == command.NoReplyBudget)
+		full[class] = s.stored[class] >= total || (s.stored[class] > 0 && s.nodeLimit(class) == command.BudgetExhausted)
 	}
 	tooMany := s.outcomes >= maxOutcomesTotal*3/4
 	needed := full[smallReply] || full[largeReply] || tooMany
@@ -316,7 +316,7 @@ func (s *Sessions) reclaim(entry []byte, timestamp int64) {
 // need to evict any.
 func (s *Sessions) admitsLarge() bool {
 	_, total := s.limits(largeReply)
-	return s.node.Large != command.NoReplyBudget && s.stored[largeReply]-s.largestShare(nil, 0) < total
+	return s.node.Large != command.BudgetExhausted && s.stored[largeReply]-s.largestShare(nil, 0) < total
 }
 
 // unprotected reports whether the reply may be evicted at the given log time.

@@ -309,7 +309,7 @@ func TestSessions_RespectTheNodeBudget(t *testing.T) {
 		t.Error("a reply was evicted although the node still grants a budget")
 	}
 	// Without any budget, large replies are evicted, but only ProtectedMs after the election.
-	r.nodeBudget.Large = command.NoReplyBudget
+	r.nodeBudget.Large = command.BudgetExhausted
 	r.term = 2
 	r.checkStatus("large reply without a budget", r.pop(2, 1, 0, 5000), wire.Busy)
 	if !r.stored(1, 1) || !r.groups[0].CanStoreReply(writeOf(1, 2, 1), mebibyte, r.nodeBudget) {
@@ -320,7 +320,7 @@ func TestSessions_RespectTheNodeBudget(t *testing.T) {
 	if kept := r.groups[1].Kept(); kept[KeptLarge] != 0 || !r.stored(2, 2) {
 		t.Errorf("Kept() = %v, want the large reply evicted and the small one retained", kept)
 	}
-	r.nodeBudget.Small = command.NoReplyBudget
+	r.nodeBudget.Small = command.BudgetExhausted
 	r.checkStatus("small reply without a budget", r.pop(3, 1, 0, 4000), wire.Busy)
 	r.checkStatus("tiny reply without a budget", r.pop(3, 1, 0, 10), wire.OK)
 }

@@ -159,7 +159,7 @@ func (a *ClientAccount) Budget(session command.Session) command.ReplyBudget {
 	return a.budget(session)
 }
 
-// budget is like Budget, but does not record the acknowledgement. A limit of command.NoReplyBudget
+// budget is like Budget, but does not record the acknowledgement. A limit of command.BudgetExhausted
 // means that the replica must not accumulate more replies of that size.
 func (a *ClientAccount) budget(session command.Session) (r command.ReplyBudget) {
 	b := a.node.buffers.Load()
@@ -168,7 +168,7 @@ func (a *ClientAccount) budget(session command.Session) (r command.ReplyBudget) 
 	}
 	limit := b.Base()
 	r = command.ReplyBudget{
-		Small: command.NoReplyBudget, Large: command.NoReplyBudget,
+		Small: command.BudgetExhausted, Large: command.BudgetExhausted,
 		FewerSessions: a.aboveShare(statemachine.KeptSessions, limit),
 		NoMoreChanges: a.aboveShare(statemachine.KeptChanges, limit),
 	}
@@ -217,6 +217,6 @@ func (a *ClientAccount) SetBudget(entry []byte) {
 // it discard any replies or sessions that are old enough.
 func (a *ClientAccount) MustReclaim() bool {
 	r := a.budget(command.Session{})
-	largeFull := r.Large == command.NoReplyBudget && a.Retains(statemachine.KeptLarge)
-	return largeFull || r.Small == command.NoReplyBudget || r.FewerSessions
+	largeFull := r.Large == command.BudgetExhausted && a.Retains(statemachine.KeptLarge)
+	return largeFull || r.Small == command.BudgetExhausted || r.FewerSessions
 }

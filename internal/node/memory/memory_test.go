@@ -374,7 +374,7 @@ func TestClientBudget_AdmitsNoLargeReplyIfAnyReplicaIsFull(t *testing.T) {
 		// Empty the account again, and let the follower be the one that is full.
 		a.Update(statemachine.Kept{})
 		n.followerReports(peers.RepliesFull)
-		if buffers.Used() != 0 || a.Budget(oldest).Large != command.NoReplyBudget {
+		if buffers.Used() != 0 || a.Budget(oldest).Large != command.BudgetExhausted {
 			t.Errorf("full follower: %d bytes charged, budget %+v; want 0 and no budget for large replies",
 				buffers.Used(), a.Budget(oldest))
 		}

@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// Error messages can contain keys and values, so both their number and their length are limited.
+// An error message can quote a key or a value, so there is no bound on how long or how varied the
+// messages are. These limits keep the memory that is used for them bounded.
 const (
 	errorTextsPerCommand = 4
 	maxErrorTextBytes    = 200

@@ -29,8 +29,8 @@ const (
 	fromSplit = 1
 )
 
-// feeds holds this node's feeds, one for each partition. A feed records events only while some
-// relay is polling it.
+// feeds holds this node's feeds, one for each partition. A feed stops recording events when no
+// relay has polled it for feedLifetime.
 type feeds struct {
 	node    Node
 	buffers *budget.Budget
