@@ -22,8 +22,20 @@ import (
 // A new coordinator first sends FENCE, which shuts out its predecessor and asks how far the
 // transfer has progressed in each partition.
 //
+// The coordinator commits transactions in groups called batches (see package txn), which give this
+// file its name. The stories describe each batch as a single transfer.
+//
 // onExchange draws these messages, and onParticipated describes their effects. These stories omit
 // Raft, except for elections in partition 0.
+//
+// Captions are added with stepAt(offset, tone, code, format, args...), or with step if the offset
+// is zero. The offset is in microseconds from the current time, and orders events that happen at
+// the same simulator time. The tone selects the caption's color: "good" for success, "bad" for
+// failure, "odd" (amber) for an unusual event, or "" for a neutral one. The code argument names the
+// VegaDB function responsible for the event.
+//
+// Labels on a node's line in the diagram are added with markAt(offset, node, kind, text, minor).
+// The kind selects the label's style, and a minor label is hidden by default.
 
 // account is the state of an account, as seen by the leader of its partition.
 type account struct {
@@ -34,7 +46,9 @@ type account struct {
 	progress string // how far the transfer has progressed in this partition
 }
 
-// The stages of a transfer in one partition. These strings also label the replies to FENCE.
+// The stages of a transfer in one partition. These strings also label the replies to FENCE. "never
+// seen" means that the transfer is neither prepared nor applied in the partition, either because
+// its PREPARE has not taken effect there or because it was aborted.
 const (
 	transferUnseen   = "never seen"
 	transferPrepared = "prepared"
@@ -129,8 +143,7 @@ func (t *narrator) narrateRequest(coordinator *nodeView, request txn.Message) {
 		}
 	case *txn.Finish:
 		if m.Commit && !isRecovery(m) && t.firstTime("commit", m.ID) {
-			// The first argument of markAt and stepAt is an offset in microseconds. A negative
-			// offset places the decision before the FINISH that announces it.
+			// The negative offset places the decision before the FINISH that announces it.
 			t.markAt(-.3, coordinator.number, "voted", "committed", false)
 			t.stepAt(-.3, "good", code,
 				"Both partitions have voted yes, so the transfer is **committed**. Node %d sends **FINISH** to both.",

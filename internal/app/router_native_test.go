@@ -28,9 +28,11 @@ import (
 // startRouter(t, f, changes...) starts a router, with optional changes to its settings, in front of
 // f, an in-memory fake cluster with 16 partitions. f.requests records the requests that it
 // executed, and f.keyIn(p, i) returns the i-th test key in partition p. The hook f.before sees each
-// forwarded request first, and returns true if it has supplied the reply itself. b.install(f,
-// match) makes the fake hold every request with a matching command, b.wait waits until one more
-// command is being held, and close(b.release) lets them all proceed.
+// forwarded request first, and returns true if it has supplied the reply itself.
+//
+// To simulate a slow cluster, a test creates a blocker with b := newBlocker(). b.install(f, match)
+// makes the fake hold every request with a matching command, b.wait waits until one more command is
+// being held, and close(b.release) lets them all proceed.
 //
 // Request bodies are built with these functions, in which a flags value of 0 omits the optional
 // expiry and ifVersion:
@@ -82,6 +84,11 @@ func (c *nativeConn) fill() {
 	c.buf = append(c.buf, buf[:n]...)
 }
 
+// send writes the requests without waiting for their replies.
+//
+// send, reply and the fake cluster all increment the atomic counter "ordering" to prevent false
+// reports from the race detector. The detector does not track the router's raw system calls, so it
+// cannot otherwise see that the fake handles a request after send and before reply returns.
 func (c *nativeConn) send(requests ...wire.Request) {
 	ordering.Add(1)
 	c.t.Helper()
@@ -240,8 +247,9 @@ func TestNative_RepliesToEveryOperation(t *testing.T) {
 		{wire.Request{Op: wire.Op(200)}, wire.Unsupported, wire.ErrUnknownOp.Text},
 		// DeadlineMs is 0, so the deadline has already passed.
 		{wire.Request{Op: wire.OpPing, Flags: wire.FlagDeadline}, wire.Timeout, "the deadline had passed before the request was executed"},
-		// A cursor past the last partition yields an empty final page, whose 12-byte header is all
-		// zeros.
+		// startOf(p) is the scan cursor for the start of partition p. The fake's partitions are
+		// numbered 0 to 15, so startOf(16) is past the last one. Such a cursor yields an empty
+		// final page, whose 12-byte header is all zeros.
 		{wire.Request{Op: wire.OpScan, Body: wire.AppendScan(nil, startOf(16), 5, "")}, wire.OK, string(make([]byte, 12))},
 		{wire.Request{Op: wire.OpFlush}, wire.OK, ""},
 		{wire.Request{Op: wire.OpCount}, wire.OK, string(wire.AppendInt(nil, 0))},

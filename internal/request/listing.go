@@ -19,8 +19,9 @@ import (
 // A list of keys can be huge, so its memory is charged to a resp.Account, the budget from which a
 // connection takes memory (Take) and to which it returns it (Give).
 
-// ScanPageBytes is the size at which a scan page ends. It applies to native scans, and to SCAN
-// commands that are not long scans (see IsLongScan).
+// ScanPageBytes is the size at which a scan page ends. It applies to scans in the native protocol,
+// and to SCAN commands with a COUNT of at most maxShortScanCount. A SCAN with a larger COUNT is
+// called a long scan, and its page may exceed this size (see IsLongScan).
 const ScanPageBytes = 1 << 20
 
 const (
@@ -55,8 +56,8 @@ func ParseScan(args [][]byte) (s Scan, err *resp.Error) {
 	return s, err
 }
 
-// IsScan reports whether r is a SCAN or CLUSTERSCAN command. These commands limit their own memory
-// use by ending a page early.
+// IsScan reports whether r is a single SCAN or CLUSTERSCAN command, with any COUNT. Unlike KEYS,
+// these commands return a cursor, so they can end a page early if memory is short.
 func (r *Request) IsScan() bool {
 	if r.Form != Single {
 		return false
@@ -154,9 +155,9 @@ func (l *KeyList) Charge(account resp.Account, extra int, limit int64) error {
 	return nil
 }
 
-// RemoveDuplicates removes duplicate keys from the list. A walk can visit a key twice after a split
-// or a leader change, which is acceptable for SCAN but not for KEYS. RemoveDuplicates fails if the
-// account cannot provide the memory needed for sorting.
+// RemoveDuplicates removes duplicate keys from the list. An iteration over the keyspace can visit a
+// key twice after a partition split or a leader change, which is acceptable for SCAN but not for
+// KEYS. RemoveDuplicates fails if the account cannot provide the memory needed for sorting.
 func (l *KeyList) RemoveDuplicates(account resp.Account) error {
 	// Sorting needs one slice header per key.
 	const sliceBytes = 24

@@ -1,7 +1,16 @@
-// Command runner performs one simulated run for the laboratory (see package lab). Its argument is a
-// lab.Order in JSON, which describes the run. It prints the resulting lab.Story, also in JSON.
+// Command runner simulates a VegaDB cluster for the laboratory, a web page that shows how the
+// cluster behaves as an annotated diagram (see package lab). The nodes run VegaDB's real code in a
+// single process, with a simulated network, disks and clock, while simulated clients send requests.
 //
-// The command must be built with the seeded Go runtime, which makes runs reproducible, and with the
-// "mutants" build tag, because some experiments enable a known bug. Package site builds it for
-// browsers, and package labtest builds it for tests.
+// The command's argument is a lab.Order in JSON, which specifies the seed, the number of nodes and
+// the scenario to run. It performs one run and prints a lab.Story, also in JSON, which contains the
+// run's events with their captions and a verdict on the results that the clients saw:
+//
+//	runner '{"seed":7,"nodes":3}' > story.json
+//
+// An ordinary "go build" produces only a stub that prints an error. The real command must be built
+// by package seeded, whose patched Go runtime makes scheduling and time deterministic. It also
+// needs the "mutants" build tag, because some experiments enable a known bug. To use it, run "go
+// run ./lab/serve", which has package site compile it to WebAssembly and then serves the page.
+// Package labtest builds a native binary for tests.
 package main

@@ -24,6 +24,12 @@ type Result struct {
 
 // Find runs the plans in order until one fails, and returns that failure after shrinking it. It
 // returns nil if all runs pass.
+//
+// The search and the shrinking call run with tracing set to false. Only the final plan is repeated
+// with Run, which records the trace that the diagram is drawn from. If that run does not break the
+// same rule, the code under test is not deterministic, and Find returns the original failure
+// without a trace. Report still writes failure.html in that case, with the rule and its description
+// but no steps in the diagram.
 func Find(plans []Plan, build Build) *Result {
 	for _, plan := range plans {
 		failure := run(plan, build, false)
@@ -64,6 +70,8 @@ func shrink(failure *Result, build Build) Plan {
 		best.Events = slices.DeleteFunc(slices.Clone(plan.Events), func(e Event) bool { return e.At > result.end })
 		return true
 	}
+	// A fixed plan must not be shrunk, because it illustrates a specific scenario or its checks
+	// depend on all of its events.
 	if best.Fixed {
 		return best
 	}
@@ -90,7 +98,8 @@ func shrink(failure *Result, build Build) Plan {
 }
 
 // pauseBefore returns the number of ticks between event i and the previous event. If i is past the
-// last event, it returns the number of ticks from the last event to the calm period.
+// last event, it returns the number of ticks from the last event to the calm period. That is the
+// final part of a run, after plan.Ticks, in which all nodes are up and the network is reliable.
 func pauseBefore(plan Plan, i int) int {
 	from := 0
 	to := plan.Ticks

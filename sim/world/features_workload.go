@@ -1,6 +1,13 @@
 package world
 
-// These features add workloads; see workload.go.
+// These features add workloads, which are simulated clients that exercise one part of the server
+// and are started in workload.go. Two of the names are project terms:
+//
+// "lanes" pipelines scripts to exercise the server's lanes. A lane is a queue of scripts or
+// transactions that use the same keys and are committed in batches.
+//
+// "traps" injects faults at specific steps of a cross-partition commit or a partition split,
+// because faults at random times rarely hit those steps.
 const (
 	featureTransactions = "transactions"
 	featureScripts      = "scripts"
@@ -32,9 +39,16 @@ const (
 	featureCompression  = "compression" // writes long strings, which a random subset of the nodes compresses
 )
 
-// workloadFeatures lists what clients can do in addition to reading and writing single keys. On
-// average, a run has 1.5 of these workloads. Each row holds the name, the n for which one run in n
-// has the feature, and the earlier features that exclude it.
+// workloadFeatures lists what clients can do in addition to reading and writing single keys. Each
+// run draws its features from its seed, in the order of this table, and usually combines several.
+// The columns are the feature's name, a number n that selects it with probability 1/n, and the
+// earlier features (from this table or clusterFeatures) that exclude it. For example, "watches" is
+// selected in one of every six runs that have not selected "databases".
+//
+// The table does not express prerequisites. "across", "undo" and "archive" can be selected in any
+// run, but take effect only together with "serial", the workload that checks transactions over
+// several keys. An n of 1 therefore means that "across" and "undo" accompany every "serial" run.
+// Similarly, "traps" takes effect only in a run that injects faults.
 var workloadFeatures = []feature{
 	{featureTransactions, 6, ""},
 	{featureScripts, 7, ""},

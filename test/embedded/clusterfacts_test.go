@@ -25,8 +25,9 @@ import (
 // cluster's metadata. bubble.Test runs a test on a simulated clock and network. startDevCluster(t,
 // 3) starts three nodes in this process.
 
-// The test reads at every consistency level, and then checks that the nodes' statistics reflect
-// this activity, both in Node.Facts (the statistics API) and in INFO.
+// The test reads at every consistency level, and then checks that Node.Facts (the statistics API)
+// reflects this activity. It also checks that the first node's INFO describes a healthy cluster,
+// but does not look for the reads in INFO.
 func TestFacts_ReflectClientActivityInACluster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -74,8 +75,11 @@ func TestFacts_ReflectClientActivityInACluster(t *testing.T) {
 // transfer.
 func missingInInfo(info string) string {
 	for _, want := range []string{
+		// No node has failed, so this node must see three live members, a connection to each of the
+		// other two, and a leader for every partition.
 		"cluster_nodes:3", "cluster_nodes_down:0", "peers_connected:2", "partitions_without_leader:0",
-		// raft_laggards may have any value, but cluster_detached must be empty.
+		// raft_laggards counts the replicas that are catching up, and only has to be present.
+		// cluster_detached is the reason why clients should avoid the node, so it must be empty.
 		"raft_laggards:", "cluster_detached:\r\n",
 	} {
 		if !strings.Contains(info, want) {
@@ -96,6 +100,8 @@ func statsMismatch(c *vegadb.DevCluster, minReads uint64) string {
 	rounds := uint64(0)
 	for _, node := range c.Nodes() {
 		f := node.Facts()
+		// Every node must be ready without reporting a problem, and must list all three members and
+		// its two peers.
 		if !f.State.Ready || f.State.Reason != "" || f.Cluster == nil || len(f.Cluster.Members) != 3 || len(f.Cluster.Peers) != 2 {
 			return fmt.Sprintf("%+v", f)
 		}
@@ -112,9 +118,11 @@ func statsMismatch(c *vegadb.DevCluster, minReads uint64) string {
 			return fmt.Sprintf("%d reads at level %s, want %d", n, level, minReads)
 		}
 	}
-	// All five consistency levels must have been counted, and linearizable reads must have caused
-	// at least one round of leadership confirmation. There is one Raft leader for each partition,
-	// plus one for the meta group.
+	// The totals must satisfy these conditions, in order. All five consistency levels are counted,
+	// because the test used each one. Lease hits do not outnumber lease reads, because only a lease
+	// read can be a hit. At least one round of leadership confirmation has run, because
+	// linearizable reads require it. At least one session exists, because the client's Put created
+	// one. Finally, there is one Raft leader for each partition, plus one for the meta group.
 	if len(reads) != 5 || hits > reads["lease"] || rounds == 0 || sessions < 1 || leaders != c.Nodes()[0].Facts().Node.Partitions+1 {
 		return fmt.Sprintf("reads %v, %d lease hits, %d rounds, %d sessions, %d leaders", reads, hits, rounds, sessions, leaders)
 	}

@@ -1,6 +1,13 @@
-// Package exchange implements request-reply messaging with partition leaders. The transaction
-// coordinator uses it to send PREPARE, FINISH and FENCE, and jobs use it to access keys stored on
-// other nodes.
+// Package exchange implements request-reply messaging with partition leaders. It has two users.
+//
+// The transaction coordinator uses it for two-phase commit. PREPARE asks a partition to lock keys
+// and vote, and FINISH delivers the outcome. If a coordinator fails, its successor sends FENCE to
+// collect the votes again, so that it can finish the interrupted transactions.
+//
+// Jobs use it to access keys stored on other nodes. A job is a script or transaction that is
+// executed optimistically, before its log entry is created.
+//
+// A caller starts a request and then waits for the reply:
 //
 //	call := x.Start(exchange.Request{Kind: exchange.Fence, Partition: 3, Body: body})
 //	reply, err := call.Wait(ctx)

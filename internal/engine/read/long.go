@@ -17,7 +17,7 @@ import (
 )
 
 // This file implements long reads, which let an expensive command, such as LRANGE on a huge list,
-// run without holding any locks.
+// run without holding any stripe locks.
 //
 // An ordinary read locks the stripes of the table that contain its keys. A stripe covers many keys,
 // and a writer that is waiting for one holds up all other writers in its partition. A read may
@@ -86,6 +86,8 @@ func (x *executor) pin(r *request.Request, partition *partition.Partition) (*lon
 	e := &x.entry
 	l := &longRead{reader: x.pending.reader, entries: map[string]*store.Pinned{}, stepsLeft: freeSteps}
 	l.executor = executor{service: x.service, account: x.account, out: x.out, now: x.now, long: l}
+	// Do not count the lookups below as keyspace hits or misses. The commands look up their keys
+	// again when they run on the pinned entries, and are counted then.
 	x.counts = false
 	keys := slices.Collect(r.Keys())
 	uncharged := 0
@@ -114,8 +116,9 @@ func (x *executor) pin(r *request.Request, partition *partition.Partition) (*lon
 		}
 	})
 	defer x.locks.Unlock()
-	// If a key is locked, this call records the transaction, and pendingRead.confirm then rejects
-	// the pinned entries.
+	// Apart from the stripe locks, a key can be locked by a transaction that is prepared but not
+	// yet finished in two-phase commit. In that case, this call records the transaction, and
+	// pendingRead.confirm then rejects the pinned entries so that the read can wait for it.
 	x.blockedByLock(r)
 	return l, cmp.Or(x.locks.Only(), partition)
 }

@@ -26,7 +26,11 @@ type Scope struct {
 type Meter struct {
 	// Spend is called with the work done, and Charge with the growth in memory usage. An error from
 	// either one aborts the search.
-	Spend  func(work int) error // may be nil, unlike Charge
+	//
+	// Charge must be set for any operation that calls Hold, because Hold does not check for nil.
+	// Index.Tags and the processing of result rows (package rows) call Hold. Matching and scoring
+	// do not, so a Scope that is used only for them may leave Charge nil.
+	Spend  func(work int) error // may always be nil
 	Charge func(bytes int) error
 
 	Err  error

@@ -195,7 +195,11 @@ func (r *relay) poll(ctx context.Context, partition int, from uint64) (wire.Even
 // dispatch delivers a partition's events to this process's clients.
 func (r *relay) dispatch(partition int, events *wire.Events) {
 	h := r.hub
-	letters := events.Letters // a router uses the leader's setting, since it has none of its own
+	// letters is the notify-keyspace-events setting, in which each letter enables a class of events
+	// or a kind of channel, such as "l" for list events. A node uses its own setting. A router (a
+	// proxy that stores no data, for which h.node is nil) does not have this setting, so it uses
+	// the value that the partition's leader sent with the events.
+	letters := events.Letters
 	if h.node != nil {
 		letters = h.eventLetters()
 	}

@@ -45,7 +45,10 @@ func (c *Collection) encode(e Element) []byte {
 	return c.encodeElement(e.Key, e.Value, uint64(e.ExpireAt))
 }
 
-// Add adds an element, or replaces the element with the same key. For a stream, use Set.
+// Add adds an element, or replaces the element with the same key. For a list, it appends.
+//
+// Add handles streams for the sake of FillStream, whose keys already start with the internal prefix
+// byte (streamKey or sideKey). Other callers must use Set for a stream, which adds that prefix.
 func (c *Collection) Add(e Element) {
 	switch c.kind {
 	case KindList:
@@ -204,8 +207,9 @@ type StreamElements struct {
 // streamElement holds the offsets of one element in StreamElements.bytes.
 type streamElement struct{ key, value, end int }
 
-// Add adds a stream entry or, if side is true, an element of the stream's Side. It copies the key
-// and the value.
+// Add adds a stream entry or, if side is true, an element of the stream's Side, the second ordered
+// map that holds its counters, consumer groups, consumers and pending entries (see
+// Collection.Side). It copies the key and the value.
 func (l *StreamElements) Add(side bool, key, value []byte) {
 	e := streamElement{key: len(l.bytes)}
 	prefix := byte(streamKey)

@@ -18,15 +18,18 @@ import (
 // idempotency key, which together identify a request. If the stream has already recorded that
 // request, XADD adds nothing and returns the ID of the original entry.
 //
-// Requests are tracked in the following side collection records. Sizes are in bytes, and "name" is
-// the length-prefixed producer followed by the idempotency key:
+// Requests are tracked in the stream's side collection, which holds its metadata. Each record's key
+// starts with a one-byte kind, shown here as its constant. Sizes are in bytes, "producer" is
+// length-prefixed, "key" is the idempotency key, and "ID" is the 16-byte ID of the request's entry:
 //
-//	key                           value
-//	7                             retention in seconds (8), maximum requests per producer (8),
-//	                              requests added (8), duplicates (8)
-//	8 | name                      ID of the request's entry (16)
-//	9 | producer | ID (16) | key  empty; orders a producer's requests from oldest to newest
-//	10 | ID (16) | name           empty; orders all requests from oldest to newest
+//	record key                          value
+//	sideProducers                       retention in seconds (8), maximum requests per
+//	                                    producer (8), requests added (8), duplicates (8)
+//	sideRequest | producer | key        ID; finds the original entry for a retry
+//	sideProduced | producer | ID | key  empty; orders a producer's requests, oldest first
+//	sideExpiring | ID | producer | key  empty; orders all requests, oldest first
+//
+// The pair "producer | key" is called the request's name.
 //
 // A request's age is determined by the timestamp in its entry's ID. Lookups ignore expired
 // requests, and later requests gradually remove them.

@@ -10,14 +10,17 @@ import (
 	"github.com/prakashpandey/vegadb/learn/raft"
 )
 
-// snapshots is a second solution to step 16 (snapshots), which is used to test the grader. Each
-// comparison of s.is with a string selects the behavior that the string describes, which is usually
-// a mistake. The mistakes table lists the rule that the grader must report for each mistake. If no
-// comparison matches, the solution is correct.
+// snapshots is a second solution to step 16 (snapshots), which is used to test the grader. It
+// contains both the correct algorithm and many mutants of it. Each comparison of s.is with a string
+// selects the behavior that the string describes. All of these are mistakes except "compacts
+// eagerly", and the mistakes table lists the rule that the grader must report for each one.
 //
-// It prepares snapshots in advance and adopts them only later, so that recent entries stay in the
-// log. Instead of replying to messages itself, it rewrites them into Appends for the replication
-// part. Like etcd, it does not install a snapshot whose entries it already has.
+// To read the correct algorithm, assume that s.is does not equal any of the strings, and follow the
+// comments that start with "Correct". The algorithm prepares snapshots in advance and adopts them
+// only later, so that recent entries stay in the log (Compact). A leader sends its snapshot to a
+// follower that needs discarded entries (Outgoing). A follower does not reply to messages here, but
+// rewrites them into Appends for the replication part (Incoming). Like etcd, it does not install a
+// snapshot whose entries it already has (receive).
 type snapshots struct {
 	*raft.Core
 	is       variant
@@ -51,6 +54,7 @@ func (v variant) newSnapshots() func(*raft.Core) raft.Snapshots {
 // recognizable, are called the sessions, and must be part of every snapshot.
 func (s *snapshots) Apply(command raft.Command, execute func() protocol.Reply) protocol.Reply {
 	key := writeID{command.Client, command.Seq}
+	// Correct: execute the write only the first time, and return the saved reply to every retry.
 	if _, seen := s.replies[key]; !seen || s.is == "has no sessions" {
 		s.replies[key] = execute()
 	}
@@ -66,6 +70,7 @@ func (s *snapshots) encodeSessions() string {
 		if s.is == "leaves the status out of its snapshot" {
 			reply.Status = protocol.OK
 		}
+		// Correct: encode every reply in full, so that a restored node returns the same reply.
 		lines = append(lines, fmt.Sprintf("%d %d %d %q\n", key.client, key.seq, reply.Status, reply.Value))
 	}
 	if s.is == "forgets the sessions" || s.is == "keeps its sessions in memory across a crash" {
@@ -105,7 +110,8 @@ func (s *snapshots) Compact(applied int, table func() string) (raft.Snapshot, bo
 	if applied-s.Snapshot.Index <= raft.MaxApplied && (s.is != "compacts eagerly" || len(s.prepared) == 0) {
 		return raft.Snapshot{}, false
 	}
-	// Adopt the oldest usable snapshot, which keeps the most entries in the log.
+	// Correct: adopt the oldest usable snapshot unchanged, which keeps the most entries in the log.
+	// Its index, term, table and sessions were captured together. Every case below is a mutant.
 	snapshot := s.prepared[0]
 	switch s.is {
 	case "never compacts":
@@ -135,6 +141,8 @@ func (s *snapshots) Compact(applied int, table func() string) (raft.Snapshot, bo
 // Outgoing filters every message that the node sends. It replaces an Append that needs discarded
 // entries with the snapshot.
 func (s *snapshots) Outgoing(m raft.Message) raft.Message {
+	// Correct: the follower needs the snapshot if the Append starts before the snapshot's last
+	// index, even if it carries no entries. Every case below is a mutant.
 	isDiscarded := m.PrevIndex < s.Snapshot.Index
 	switch s.is {
 	case "never sends a snapshot":
@@ -157,6 +165,8 @@ func (s *snapshots) Outgoing(m raft.Message) raft.Message {
 func (s *snapshots) Incoming(m raft.Message) raft.Message {
 	isCurrent := m.Term == s.Term || s.is == "installs a snapshot from a deposed leader"
 	switch {
+	// Correct: the first two cases accept a snapshot only in the current term, and pass on every
+	// other message unless it is an Append that starts inside the snapshot. The rest are mutants.
 	case m.Kind == raft.InstallSnapshot && isCurrent:
 		return s.receive(m)
 	case m.Kind != raft.Append || m.PrevIndex >= s.Snapshot.Index || s.is == "forwards an Append below its snapshot":
@@ -172,8 +182,8 @@ func (s *snapshots) Incoming(m raft.Message) raft.Message {
 		s.Send(raft.Message{Kind: raft.AppendReply, To: m.From, OK: true, Index: m.PrevIndex + len(m.Entries)})
 		return raft.Message{}
 	}
-	// The Append starts inside the snapshot. Trim the entries that the snapshot covers, so that the
-	// message starts right after it.
+	// Correct: the Append starts inside the snapshot, which covers only committed entries. Trim
+	// those entries, so that the message starts right after the snapshot.
 	m.Entries = m.Entries[min(len(m.Entries), s.Snapshot.Index-m.PrevIndex):]
 	m.PrevIndex = s.Snapshot.Index
 	m.PrevTerm = s.Snapshot.Term
@@ -198,7 +208,9 @@ func (s *snapshots) receive(m raft.Message) raft.Message {
 	case s.is == "always discards its log" && !isStale:
 		s.Log = s.Log[:1]
 		s.Snapshot = snapshot
-	// The node already has the snapshot's entries, so there is nothing to install.
+	// Correct: the node already has the snapshot's entries, so there is nothing to install. It
+	// keeps its log, because it may have acknowledged later entries. Only this case and the default
+	// case belong to the correct algorithm.
 	case isStale || matches:
 	case s.is == "keeps a conflicting suffix", s.is == "keeps a conflicting suffix of a later term" && isLater:
 		s.Snapshot = snapshot
@@ -206,12 +218,16 @@ func (s *snapshots) receive(m raft.Message) raft.Message {
 		s.Log = s.Log[:1]
 		s.Snapshot = raft.Snapshot{Index: snapshot.Index, Term: snapshot.Term, Table: snapshot.Table}
 	default:
+		// Correct: the log is too short or conflicts with the snapshot. Discard the uncommitted
+		// entries and install the whole snapshot.
 		s.Log = s.Log[:s.Commit+1]
 		s.Snapshot = snapshot
 	}
 	if s.is == "confirms its whole log after a snapshot" && matches {
 		s.Send(raft.Message{Kind: raft.AppendReply, To: m.From, OK: true, Index: s.LastIndex()})
 	}
+	// Correct: an empty Append raises the commit index to the snapshot's index, and confirms the
+	// log only as far as the snapshot.
 	probe := raft.Message{Kind: raft.Append, From: m.From, To: m.To, Term: m.Term, Commit: snapshot.Index}
 	if s.is == "does not raise its commit index" {
 		probe.Commit = 0

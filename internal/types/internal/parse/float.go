@@ -66,7 +66,9 @@ func FloatText(x *big.Float) []byte {
 }
 
 // LongFloat parses a long double. It accepts the same syntax as C's strtold, except for spaces and
-// NaN.
+// NaN. The boolean reports whether b is valid. It is false if b is malformed or longer than
+// maxFloatDigits, or if the number is too large or too close to zero for a long double, and the
+// caller must then ignore the first result. An explicit "inf" or "infinity" is valid.
 func LongFloat(b []byte) (*big.Float, bool) {
 	if len(b) == 0 || len(b) > maxFloatDigits {
 		return nil, false
@@ -79,31 +81,44 @@ func LongFloat(b []byte) (*big.Float, bool) {
 	case resp.EqualFold(digits, "inf"), resp.EqualFold(digits, "infinity"):
 		return f.SetInf(b[0] == '-'), true
 	case len(digits) > 2 && digits[0] == '0' && digits[1]|0x20 == 'x': // hexadecimal
+		// big.Float.Parse accepts underscores between digits, as in Go source, but strtold does
+		// not. For decimal numbers, the next case rejects them.
 		if bytes.IndexByte(digits, '_') >= 0 {
 			return nil, false
 		}
 	case len(bytes.Trim(b, "0123456789+-.eE")) > 0:
 		return nil, false
 	}
-	// Reject exponents with many digits up front, because evaluating them would be slow.
+	// Reject an exponent with more than five significant digits (the length of "99999") before
+	// parsing, because evaluating it would be slow. Five digits cover the range of a long double.
 	if at := bytes.LastIndexAny(b, "eEpP"); at >= 0 && len(bytes.TrimLeft(b[at+1:], "+-0")) > len("99999") {
 		return nil, false
 	}
 	if _, _, err := f.Parse(string(b), 0); err != nil {
 		return nil, false
 	}
+	// A big.Float has a much wider exponent range than a long double, so Parse succeeds for numbers
+	// that would overflow or underflow in Redis, such as 1e5000. Reject them here.
 	exponent := f.MantExp(nil)
 	return f, exponent <= longMaxExponent && exponent >= longMinExponent
 }
 
-// FloatSteps returns the extra work needed to parse a number. It is zero unless the number has many
-// digits or a large exponent, in which case parsing requires arbitrary-precision arithmetic.
+// FloatSteps estimates the extra cost of parsing a number, in steps. A step is the abstract unit in
+// which a command's work is counted against its work limit (command.Call.AddWork). SORT and the
+// JSON commands charge this cost for the numbers that they parse. The result is zero unless the
+// number has many digits or a large exponent, in which case parsing requires arbitrary-precision
+// arithmetic.
 func FloatSteps(text []byte) int {
+	// A text of up to usualBytes is considered ordinary, which is enough for any float64 in
+	// exponent notation, such as -1.7976931348623157e+308. longSteps is the flat charge for a slow
+	// parse, and a longer text also costs one step per byte.
 	const usualBytes, longSteps = 24, 256
 	if len(text) > usualBytes {
 		return longSteps + len(text)
 	}
-	// A letter before the last three bytes suggests a large exponent or a hexadecimal number.
+	// A letter before the last three bytes (the length of "100") suggests a large exponent or a
+	// hexadecimal number. For example, 1e100 is charged and 1e99 is not. Digits, signs and the
+	// decimal point all sort before 'A'.
 	for _, b := range text[:max(len(text)-len("100"), 0)] {
 		if b >= 'A' {
 			return longSteps
