@@ -2,6 +2,10 @@
 
 package vegadbtest_test
 
+// This file contains the examples from docs/testing.md, so that they are compiled and run. They use
+// go-redis, as an application would. A test in test/guides fails if an example on that page does
+// not appear here verbatim.
+
 import (
 	"testing"
 
@@ -9,11 +13,6 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// This file contains the examples from docs/testing.md, so that they are compiled and run. They use
-// go-redis, as an application would. A test in test/guides fails if an example on that page does
-// not appear here verbatim.
-
-// Start runs an empty in-memory node until the test ends, so the first INCR must return 1.
 func TestCounter_StartsAtOne(t *testing.T) {
 	node := vegadbtest.Start(t)
 	rdb := redis.NewClient(&redis.Options{Addr: node.Addr()})

@@ -83,7 +83,7 @@ func TestFollow_RetriesOnlyTemporaryErrors(t *testing.T) {
 		{"PSYNC", snapshotReply("REDIS0012\x6b\x28" + rdbTrailer), "record type 107", false},
 		{"PSYNC", snapshotReply("REDIS0012\xfe\x10\x00\x01k\x01v" + rdbTrailer), "database 16", false},
 		{"PSYNC", snapshotReply("REDIS0012"+rdbTrailer) + "*x\r\n", "its commands at offset 0", false},
-		{"CONFIG GET", encode([]string{"bf-initial-size 100 bf-error-rate 0.0001"}), "bf-error-rate 0.0001", false},
+		{"CONFIG GET", encode([]string{"bf-initial-size 100 bf-error-rate 0.0001"}), "bf-error-rate to 0.0001", false},
 
 		{"PING", "-LOADING Redis is loading the dataset in memory\r\n", "LOADING", true},
 		{"PING", "-ERR max number of clients reached\r\n", "max number", true},
@@ -131,9 +131,9 @@ func TestSurvey_ReportsObstaclesToFollowing(t *testing.T) {
 			-1, "cannot be followed"},
 		{[]string{"INFO server", resptest.Bulk(""), "INFO keyspace", resptest.Bulk(""), "COMMAND INFO",
 			"*1\r\n*-1\r\n"}, -1, "PSYNC is renamed"},
-		{[]string{"CONFIG GET", encode([]string{"bf-expansion-factor 4"})}, 1, "bf-expansion-factor 4"},
+		{[]string{"CONFIG GET", encode([]string{"bf-expansion-factor 4"})}, 1, "bf-expansion-factor to 4"},
 		{[]string{"CONFIG GET", "*0\r\n", "MODULE LIST", bloomModule("CF_MAX_EXPANSIONS 4 INITIAL_SIZE 400")},
-			1, "INITIAL_SIZE 400"},
+			1, "INITIAL_SIZE to 400"},
 	} {
 		old := startFakeRedis(t)
 		old.write("SET k v")
