@@ -19,8 +19,8 @@ COMMIT=$(git rev-parse HEAD)
 SOURCE_DATE_EPOCH=$(git show --no-patch --format=%ct)
 DATE=$(TZ=UTC git show --no-patch --format=%cd --date=iso-strict-local)
 export RELEASE COMMIT SOURCE_DATE_EPOCH DATE
-part=$RELEASE
-[[ $RELEASE != *-dev* ]] || part=Unreleased
+heading="## [$RELEASE]"
+[[ $RELEASE != *-dev* ]] || heading="## Unreleased"
 case "$*" in
 --snapshot) ;;
 "")
@@ -30,8 +30,8 @@ case "$*" in
 	;;
 *) fail "the only option is --snapshot" ;;
 esac
-notes=$(awk -v title="## [$part]" '/^## / { inside = index($0, title) == 1; next } inside' CHANGELOG.md)
-[ -n "$notes" ] || fail "CHANGELOG.md has no [$part] section"
+notes=$(awk -v title="$heading" '/^## / { inside = index($0, title) == 1; next } inside' CHANGELOG.md)
+[ -n "$notes" ] || fail "CHANGELOG.md has no section with the heading $heading"
 
 if [ -z "${GORELEASER:-}" ]; then
 	GORELEASER=$PWD/dist/goreleaser/bin/goreleaser
