@@ -230,9 +230,20 @@ func (l *Loop) countIteration(began time.Time) {
 	l.host.counters.WorkerBusySeconds += now.Sub(began).Seconds()
 	if now.Sub(l.published) >= publishEvery {
 		l.published = now
-		s := l.host.Stats()
-		l.stats.Store(&s)
+		l.publishStats()
 	}
+}
+
+func (l *Loop) publishStats() {
+	s := l.host.Stats()
+	l.stats.Store(&s)
+}
+
+// Installed calls [Host.Installed] and publishes the statistics immediately, so that a node never
+// reports both that it is ready and that it is loading a snapshot. It must run on the loop.
+func (l *Loop) Installed(in Install) {
+	l.host.Installed(in.Group, in.Index, in.Term)
+	l.publishStats()
 }
 
 // Stats returns the most recently published statistics. It never blocks, even if the loop is

@@ -273,7 +273,7 @@ func (r *Receiver) Install(in raftgroup.Install) {
 		}
 		r.installed.Add(1)
 		r.Loop.Do(func() {
-			r.Loop.Host().Installed(in.Group, in.Index, in.Term)
+			r.Loop.Installed(in)
 			r.loading[in.Group].Store(nil)
 			r.Installed(in.Group)
 		})
