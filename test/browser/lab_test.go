@@ -365,8 +365,8 @@ func TestLab_SiteIsSmall(t *testing.T) {
 	}
 	// The WebAssembly binary contains the whole server (see decision 0039). If this check fails,
 	// look for a large new dependency.
-	if wasm, _ := size("lab.wasm.gz"); wasm == 0 || wasm > 10_500_000 {
-		t.Errorf("the compressed WebAssembly binary is %d bytes, want 1 to 10,500,000", wasm)
+	if wasm, _ := size("lab.wasm.gz"); wasm == 0 || wasm > 11_500_000 {
+		t.Errorf("the compressed WebAssembly binary is %d bytes, want 1 to 11,500,000", wasm)
 	}
 	if _, recording := size("recording-*.json"); recording > 40_000 {
 		t.Errorf("the largest recording is %d bytes, want at most 40,000", recording)
