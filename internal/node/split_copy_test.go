@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -210,6 +211,9 @@ func TestSplit_WaitsForMemory(t *testing.T) {
 				t.Fatalf("the split began on node %d, want it to wait for free memory", i)
 			}
 		}
+		suite.Eventually(t, "the status explains the wait", func() bool {
+			return slices.Equal(c.nodes[0].status.ClusterStatus(t.Context()).Splits.NoMemory, []int{0})
+		})
 		for _, n := range c.nodes {
 			// Zero removes the limit, which must let the split proceed.
 			n.set.Limiter.Usage.SetLimit(0)
@@ -220,6 +224,35 @@ func TestSplit_WaitsForMemory(t *testing.T) {
 			suite.Eventually(t, "no memory is reserved", func() bool { return n.splitter.ReservedBytes() == 0 })
 		}
 	})
+}
+
+// All of the keys would move, so the copy fits once 3/8 of them have been evicted. Only the leader
+// can evict, whichever node is full.
+func TestSplit_FullCacheEvictsUntilTheCopyFits(t *testing.T) {
+	t.Parallel()
+	for name, isFull := range map[string]func(leads bool) bool{
+		"all nodes": func(bool) bool { return true },
+		"leader":    func(leads bool) bool { return leads },
+		"followers": func(leads bool) bool { return !leads },
+	} {
+		bubble.Run(t, name, func(t *testing.T) {
+			c := startPeers(t, 3, wal.Always)
+			c.awaitConverged(3)
+			keys := len(c.fillUpperHalf())
+			leader := c.leader(0)
+			for _, n := range c.nodes {
+				n.set.Limiter.Evictor.SetEviction("allkeys-lru")
+				if isFull(n == leader) {
+					n.set.Limiter.Usage.SetLimit(n.set.Limiter.Usage.Data())
+				}
+			}
+			into := c.reserveSplit(0)
+			c.awaitSplit(0, into)
+			if left := leader.set.Partitions()[into].Table.Len(); left < keys/2 || left > keys*3/4 {
+				t.Errorf("the new partition has %d of the %d keys, want about 5/8 of them", left, keys)
+			}
+		})
+	}
 }
 
 // backUpAtomically takes a single backup of all partitions and returns its keys and values. It

@@ -3,6 +3,7 @@ package clientcmd
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -266,6 +267,11 @@ A cluster that was created without --partitions splits its partitions automatica
 			}
 			begin := a.Now()
 			err = a.waitFor(ctx, wait.within, func(v *view) (bool, string) {
+				pending := p < len(v.Status.Partitions) && v.Status.Partitions[p].Splitting > 0
+				if pending && slices.Contains(v.Status.Splits.NoMemory, p) {
+					return false, fmt.Sprintf("the split of partition %d is waiting for memory: "+
+						"delete some keys or raise memory-limit", p)
+				}
 				// The split has happened once the partition's slot range has changed.
 				return p < len(v.Status.Partitions) &&
 						v.Status.Partitions[p].Slots != before.Status.Partitions[p].Slots,

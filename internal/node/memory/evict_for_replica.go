@@ -8,12 +8,14 @@ import (
 // This file frees memory for a new replica. A node that is used as a cache is always full, yet it
 // must be able to take over replicas from a node that was lost. Before it accepts such a replica,
 // it therefore reports a shortage to its peers, and the leaders evict keys until the replica fits.
+// The node does the same for the temporary copy that a split makes.
 
 // An evictionRequest tracks a wait for those evictions. It is immutable.
 type evictionRequest struct {
 	shortfall int64     // smallest shortfall seen so far, in bytes
+	target    int64     // size to which this node's own evictor reduces the data, in bytes
 	giveUpAt  time.Time // extended whenever the shortfall decreases
-	expiresAt time.Time // extended whenever a leader offers the replica again
+	expiresAt time.Time // extended by each call to EvictsFor
 }
 
 // evictionTimeout is how long a node waits if eviction is not reducing the shortfall, for example
@@ -31,9 +33,18 @@ func (w *pendingEviction) active() bool {
 	return r != nil && inFuture(&r.giveUpAt) && inFuture(&r.expiresAt)
 }
 
-// EvictsFor requests evictions to make space for a new replica of the given size, and reports
-// whether the replica should wait for them. The caller should call it about once per second until
-// it returns false. At that point, [FollowerAdmission] decides whether to accept the replica.
+// lowered returns the size to which the evictor must reduce the data, given the memory limit.
+func (w *pendingEviction) lowered(limit int64) int64 {
+	if r := w.request.Load(); r != nil && w.active() {
+		return min(limit, r.target)
+	}
+	return limit
+}
+
+// EvictsFor requests evictions to make space for a new replica or a split's copy of the given size,
+// and reports whether the caller should wait for them. The caller should call it at least once per
+// second until it returns false. At that point, [FollowerAdmission] decides whether to accept a
+// replica. A size of zero withdraws the request.
 func (l *Limiter) EvictsFor(bytes int64) bool {
 	if !l.Follower.Limited() || !l.Evictor.enabled() {
 		return false
@@ -44,20 +55,26 @@ func (l *Limiter) EvictsFor(bytes int64) bool {
 	// example, the target is 1,152 MiB, so a full node that is offered a 200 MiB replica has a
 	// shortfall of 72 MiB.
 	limit := l.Usage.Limit()
-	shortfall := l.Usage.Data() + bytes - (limit+Ceiling(l.Usage))/2
-	if shortfall <= 0 {
-		l.forReplica.request.Store(nil)
+	data := l.Usage.Data()
+	shortfall := data + bytes - (limit+Ceiling(l.Usage))/2
+	pending := &l.Evictor.pending
+	if shortfall <= 0 || bytes == 0 {
+		pending.request.Store(nil)
 		return false
 	}
+	// Other leaders evict in steps when they see this node's flag. For the partitions that this node
+	// leads, lower its own evictor's target at a similar pace.
+	target := max(pending.lowered(data)-data/stepsPerData, data-shortfall, 1)
 	now := time.Now()
 	// The request lapses after pauseAfterRejection (3 s) unless another call renews it. While it is
 	// active, Limiter.Flags reports the shortage to the leaders.
-	next := evictionRequest{shortfall, now.Add(evictionTimeout), now.Add(pauseAfterRejection)}
+	next := evictionRequest{shortfall, target, now.Add(evictionTimeout), now.Add(pauseAfterRejection)}
 	// If the shortfall has not decreased, keep the old deadline for giving up.
-	if last := l.forReplica.request.Load(); last != nil && now.Before(last.expiresAt) && shortfall >= last.shortfall {
+	if last := pending.request.Load(); last != nil && now.Before(last.expiresAt) && shortfall >= last.shortfall {
 		next.shortfall = last.shortfall
 		next.giveUpAt = last.giveUpAt
 	}
-	l.forReplica.request.Store(&next)
-	return l.forReplica.active()
+	pending.request.Store(&next)
+	l.Evictor.Wake()
+	return pending.active()
 }

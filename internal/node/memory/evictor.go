@@ -71,6 +71,8 @@ type Evictor struct {
 
 	policy atomic.Pointer[evictionPolicy] // nil means noeviction
 	wake   chan struct{}
+	// pending is the request for evictions below the limit. See Limiter.EvictsFor.
+	pending pendingEviction
 	// exhausted is set when eviction is unable to free memory. Writes at the limit are then
 	// rejected instead of delayed.
 	exhausted atomic.Bool
@@ -140,6 +142,12 @@ func (e *Evictor) Needed() bool {
 
 func (e *Evictor) enabled() bool { return e.policy.Load() != nil && !e.partitions.IsStandby() }
 
+// Covers reports whether the eviction policy allows entry to be evicted.
+func (e *Evictor) Covers(entry *store.Entry) bool {
+	policy := e.policy.Load()
+	return policy != nil && (!policy.volatile || entry.ExpireAt != 0)
+}
+
 // CanEvict reports whether a write can expect eviction to free memory.
 func (e *Evictor) CanEvict() bool { return e.enabled() && !e.exhausted.Load() }
 
@@ -203,14 +211,15 @@ func (e *Evictor) reset() {
 }
 
 // ownShortage returns the number of bytes to evict from the tables to bring this node below its
-// limit. It includes a margin, so that one round makes space for many writes.
+// limit, which Limiter.EvictsFor can lower temporarily. It includes a margin, so that one round
+// makes space for many writes.
 //
 // A search index removes a document only some time after its key is evicted, usually within
 // milliseconds, but later if a slow query is running. Evicting more keys to make up for these bytes
 // could empty the cache, so the calculation assumes that the indexes will shrink in proportion to
 // the tables.
 func (e *Evictor) ownShortage() int64 {
-	limit := e.usage.Limit()
+	limit := e.pending.lowered(e.usage.Limit())
 	tables := e.usage.TableBytes()
 	// remainingShare is the fraction of the indexed data that has not been deleted since.
 	remainingShare := float64(tables) / float64(max(tables, e.indexedBytes.Load(), 1))

@@ -70,7 +70,6 @@ type Limiter struct {
 	Rejected       atomic.Uint64 // number of writes rejected at the memory limit
 
 	partitions Partitions
-	forReplica pendingEviction // see EvictsFor
 	backlogs   backlogs
 
 	// These fields count the bytes that writes in progress are expected to add: the sizes of

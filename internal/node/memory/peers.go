@@ -49,7 +49,7 @@ func (l *Limiter) Flags() (flags uint16) {
 	if l.Clients.full() {
 		flags |= peers.RepliesFull
 	}
-	if l.forReplica.active() {
+	if l.Evictor.pending.active() {
 		flags |= peers.OverMemory
 	}
 	// Some writes, such as XREADGROUP, may exceed the limit until the whole process runs short of

@@ -10,6 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/split/fork"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -22,6 +23,9 @@ import (
 // the configured memory limit, and the data plus the copies for all splits should stay below it.
 // The budget is the memory that the process can actually use, such as the size of its container.
 // For example, a node with a 4 GB limit and 4 GB of data can reserve at most 1 GB for copies.
+//
+// A cache is always full, so waiting alone would never free memory there. It evicts keys until the
+// copy fits. Any other node waits, and reports that in its log and in the cluster's status.
 //
 // All nodes grant reservations in order of the child's partition number, so two splits cannot
 // deadlock by waiting for each other's memory.
@@ -45,6 +49,10 @@ func (s *Splitter) fits(bytes int64) bool {
 	return limit < memory.MinLimit || usage.Data()+s.ReservedBytes()+bytes <= memory.Ceiling(usage)
 }
 
+// AwaitingMemory returns a partition whose split cannot continue until the operator frees memory on
+// this node, or nil if there is none. It may be called from any goroutine.
+func (s *Splitter) AwaitingMemory() *partition.Partition { return s.awaitingMemory.Load() }
+
 // reserve waits until there is enough memory for a copy, and reserves it. It returns false if ctx
 // is canceled first.
 func (s *Splitter) reserve(ctx context.Context, c *earlyCopy) bool {
@@ -67,19 +75,32 @@ func (s *Splitter) reserve(ctx context.Context, c *earlyCopy) bool {
 	need := c.parent.Table.Stats().Data
 	var huge int64 // the part of need that is in huge collections
 	var measuredAt time.Time
-	budget := s.Partitions.Limiter.Usage.Budget()
+	limiter := s.Partitions.Limiter
+	budget := limiter.Usage.Budget()
 	// The copy may exceed the ceiling if the budget has enough memory for it, and either the split
 	// is urgent (see blocksRepair) or only huge collections cause the excess. A huge collection is
 	// one that makes up at least 1/64 of the table. It cannot be divided, so it could otherwise
 	// block every split.
 	mayExceedLimit := func() bool { return need <= budget.Available() && (s.blocksRepair(c) || s.fits(need-huge)) }
-	for warned := false; !s.fits(need) && !mayExceedLimit(); {
-		if time.Since(measuredAt) >= measureEvery {
-			need, huge = c.measure(ctx)
+	defer s.awaitingMemory.CompareAndSwap(c.parent, nil)
+	// If eviction stops making progress, it is attempted again after the next measurement. There is
+	// no measurement while it continues, because the cache would fill up again during a long scan.
+	var mayEvict, evicting, warned bool
+	for !s.fits(need) && !mayExceedLimit() {
+		if !evicting && time.Since(measuredAt) >= measureEvery {
+			need, huge, mayEvict = c.measure(ctx, limiter.Evictor)
 			measuredAt = time.Now()
 			continue
 		}
-		if !warned {
+		tableBytes := max(c.parent.Table.Stats().Data, 1)
+		evicting = mayEvict && limiter.EvictsFor(need-huge)
+		mayEvict = evicting
+		if evicting {
+			s.awaitingMemory.CompareAndSwap(c.parent, nil)
+		} else {
+			s.awaitingMemory.Store(c.parent)
+		}
+		if !evicting && !warned {
 			s.Logger.Warn("a split is waiting for memory; delete some keys or raise memory-limit",
 				"partition", c.parent.Number, "bytes", need)
 			warned = true
@@ -87,6 +108,13 @@ func (s *Splitter) reserve(ctx context.Context, c *earlyCopy) bool {
 		if !timeutil.Sleep(ctx, longPause) {
 			return false
 		}
+		if evicting { // assume that the moving keys shrink in proportion to the table
+			remaining := float64(c.parent.Table.Stats().Data) / float64(tableBytes)
+			need = huge + int64(float64(need-huge)*remaining)
+		}
+	}
+	if evicting {
+		limiter.EvictsFor(0) // the copy fits, so stop evicting
 	}
 	c.expectedBytes = need
 	s.Loop.DoAndWait(func() {
@@ -131,15 +159,21 @@ func (s *Splitter) blocksRepair(c *earlyCopy) bool {
 // many of them are in huge collections (see fork.IsHuge). Large collections are included even
 // though the two tables normally share them, because a replica that lags or restarts has to copy
 // them.
-func (c *earlyCopy) measure(ctx context.Context) (need, huge int64) {
+//
+// isCache reports whether the eviction policy covers more than half of the table's bytes. Otherwise,
+// eviction might delete every key that has an expiry time and still not free enough memory.
+func (c *earlyCopy) measure(ctx context.Context, evictor *memory.Evictor) (need, huge int64, isCache bool) {
 	var moves func(key []byte) bool
 	c.parent.Locked(func(g *statemachine.Group) { moves = fork.MovingKeys(c.At, g) })
 	table := c.parent.Table
 	tableBytes := table.Stats().Data
-	var copied, total int64
+	var copied, evictable, total int64
 	add := func(e *store.Entry) {
 		bytes := int64(len(e.Key)+entryOverhead) + e.StoredBytes()
 		total += bytes
+		if evictor.Covers(e) {
+			evictable += bytes
+		}
 		if moves(e.Key) {
 			copied += bytes
 			if fork.IsHuge(e, tableBytes) {
@@ -152,5 +186,5 @@ func (c *earlyCopy) measure(ctx context.Context) (need, huge int64) {
 		cursor = table.Scan(cursor, fork.ScanBatch, add)
 	}
 	scale := float64(table.Stats().Data) / float64(max(total, 1)) // accounts for allocator rounding
-	return int64(scale * float64(copied)), int64(scale * float64(huge))
+	return int64(scale * float64(copied)), int64(scale * float64(huge)), 2*evictable > total
 }

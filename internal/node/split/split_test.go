@@ -226,8 +226,13 @@ func TestSplitter_WaitsForMemoryBeforeCopying(t *testing.T) {
 		usage := f.set.Limiter.Usage
 		// The ceiling is 25% above the limit, which is not enough to copy half of the keys.
 		usage.SetLimit(usage.Data())
+		// No key has an expiry time, so requesting evictions would not help.
+		f.set.Limiter.Evictor.SetEviction("volatile-lru")
 		f.step()
 		f.step()
+		if f.AwaitingMemory() != f.parent || f.set.Limiter.Evictor.Needed() {
+			t.Error("the split requested evictions or did not report that it is waiting")
+		}
 		f.parent.Locked(func(g *statemachine.Group) {
 			if g.HasSplit(1) || f.child.Table.Len() > 0 {
 				t.Error("the split proceeded without enough memory, want it to wait")
@@ -238,6 +243,9 @@ func TestSplitter_WaitsForMemoryBeforeCopying(t *testing.T) {
 		f.step()
 		f.step()
 		f.expectDivided(4000)
+		if f.AwaitingMemory() != nil {
+			t.Error("the split is still reported as waiting for memory")
+		}
 		if f.ReservedBytes() != 0 {
 			t.Errorf("ReservedBytes() = %d after the split, want 0", f.ReservedBytes())
 		}

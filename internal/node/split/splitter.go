@@ -60,6 +60,8 @@ type Splitter struct {
 	all      []*partition.Partition
 	reserved atomic.Int64 // bytes reserved for all early copies; see reserve.go
 
+	awaitingMemory atomic.Pointer[partition.Partition] // see AwaitingMemory
+
 	// The remaining fields are accessed only on the loop.
 	copies map[int]*earlyCopy // keyed by the child's partition number
 	// newest is the most recently started copy. The next copy waits for it before reserving memory.

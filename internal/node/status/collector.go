@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/replicas"
 	"github.com/prakashpandey/vegadb/internal/node/snapshots"
+	"github.com/prakashpandey/vegadb/internal/node/split"
 	"github.com/prakashpandey/vegadb/internal/node/sweeper"
 	"github.com/prakashpandey/vegadb/internal/node/traffic"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
@@ -44,6 +45,7 @@ type Cluster struct {
 	Lost            *replicas.Lost
 	Sender          *snapshots.Sender
 	Receiver        *snapshots.Receiver
+	Splitter        *split.Splitter
 	Splits          *traffic.SplitMeter
 	Transactions    *traffic.TransactionMeter
 

@@ -61,6 +61,11 @@ func (o observer) merge(all reports) *wire.ClusterStatus {
 	}
 	s.Transactions = traffic.MergeTransactions(view, transactions)
 	s.Splits = traffic.SplitStatus(view, usage)
+	for _, r := range all {
+		s.Splits.NoMemory = append(s.Splits.NoMemory, r.SplitsAwaitingMemory...)
+	}
+	slices.Sort(s.Splits.NoMemory)
+	s.Splits.NoMemory = slices.Compact(s.Splits.NoMemory)
 	s.ChangeLog = changeLogStatus(len(s.Partitions), all)
 	s.Archive = archiveStatus(view, s.Partitions, all)
 	return s

@@ -22,6 +22,8 @@ type Report struct {
 	// Starters maps the ID of each node that is starting up to the percentage of its data that it
 	// has loaded. Only the meta group's leader reports it.
 	Starters map[string]float64 `json:"starters,omitempty"`
+	// SplitsAwaitingMemory lists partitions whose split is waiting for memory on the node.
+	SplitsAwaitingMemory []int `json:"splits_awaiting_memory,omitempty"`
 
 	Transactions *wire.TransactionStatus   `json:"transactions,omitempty"`
 	Usage        *traffic.UsageReport      `json:"usage,omitempty"`
@@ -54,6 +56,9 @@ func (c *Collector) Report() Report {
 	// Usage is reported only if the cluster splits partitions automatically.
 	if rules := metagroup.SplitRules(k.Meta.View()); rules.Auto || rules.PerNode > 0 {
 		r.Usage = k.Splits.Report()
+	}
+	if p := k.Splitter.AwaitingMemory(); p != nil {
+		r.SplitsAwaitingMemory = []int{p.Number}
 	}
 	node := &r.Node
 	if newest := k.Network.NewestVersion; newest > metagroup.AgreedVersion(k.Meta.View()) {
