@@ -39,6 +39,8 @@ type inspection struct {
 	inUse      bool          // whether the log has been used: FLOORS or a snapshot exists
 	groups     []*groupCheck // indexed by group: the meta group, then the partitions
 	plan       []step
+
+	hasWatermarks bool // whether FLOORS exists and is valid
 }
 
 // A step is one change that Repair makes to the directory.
@@ -141,6 +143,7 @@ func (in *inspection) checkManifest() (valid bool, err error) {
 func (in *inspection) readWatermarks() (err error) {
 	path := in.file(watermarksFile)
 	in.watermarks, in.inUse, err = readWatermarks(in.fs, path)
+	in.hasWatermarks = in.inUse && err == nil
 	switch {
 	case errors.Is(err, ErrNewerFormat):
 		in.addUnusable(path, err, useNewerVersion)

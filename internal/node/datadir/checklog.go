@@ -166,15 +166,15 @@ func (in *inspection) reportCorruptLog(dir string, corrupt *wal.CorruptError) er
 }
 
 // hadPeers reports whether the node is or was in a cluster with other nodes. The FLOORS file
-// normally records this. Without that file, any partition that uses Raft must be assumed to have
-// had peers. The meta group is not evidence of peers, because a standalone node has one too.
+// normally records this, and is the only record of it on the node that created the cluster. If that
+// file is missing or corrupt, any partition that uses Raft must be assumed to have had peers. The
+// meta group is not evidence of peers, because a standalone node has one too.
 func (in *inspection) hadPeers() bool {
 	if in.watermarks.clustered || !in.manifest.Joined.IsZero() {
 		return true
 	}
 	return slices.ContainsFunc(in.groups, func(g *groupCheck) bool {
-		// If inUse is false, there is no FLOORS file that could have recorded the peers.
-		mayHaveHadPeers := !in.inUse && g.usesRaft()
+		mayHaveHadPeers := !in.hasWatermarks && g.usesRaft()
 		return g.Group != metaGroup && (g.reconfigured || mayHaveHadPeers)
 	})
 }

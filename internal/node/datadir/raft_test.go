@@ -380,6 +380,40 @@ func TestRepair_ReplicaWhoseLogBeginsBeforeItsHardStateIsNotRepaired(t *testing.
 	assertUnchanged(t, fs, "/srv", before)
 }
 
+// The node that created a cluster has no join time in its manifest, and its log no longer mentions
+// its peers once the membership changes have been truncated. Losing FLOORS must not make Repair
+// treat it as a single node and discard its votes.
+func TestRepair_FounderWithoutAValidFloorsFileIsNotRepaired(t *testing.T) {
+	for name, lose := range map[string]func(vfs.FS){
+		"missing": func(fs vfs.FS) { remove(t, fs, testDir+"/FLOORS") },
+		"corrupt": func(fs vfs.FS) { flipBit(t, fs, testDir+"/FLOORS") },
+	} {
+		fs := newMem(t)
+		w := newFixture(t, fs, 1)
+		check(t, w.dir.MarkHadPeers())
+		w.snapshotAt(0, 1, 1)
+		w.snapshotAt(1, 50, 3)
+		w.record(hardState(0, 1, 1, 1, 1), hardState(1, 1, 3, 1, 50))
+		for i := uint64(51); i <= 55; i++ {
+			w.record(entries(1, 3, i, i)...)
+		}
+		w.close()
+		flipRecord(t, fs, 52)
+		lose(fs)
+		if r, _ := Repair(fs, testDir, Options{Apply: true}); r.Applied || !strings.Contains(reportText(&r), rejoinAdvice) {
+			t.Errorf("%s: want no repair and the advice to rejoin; report:\n%s", name, reportText(&r))
+		}
+	}
+}
+
+func TestReport_UsesTheSingularForOne(t *testing.T) {
+	r := Report{Log: LogState{Segments: 1, Records: 2}, Snapshots: []SnapshotState{{Entries: 1}}}
+	const want = "1 file, 0 bad, 1 entry, 0 bytes\n  log: 1 segment, 2 records,"
+	if got := reportText(&r); !strings.Contains(got, want) {
+		t.Errorf("report = %q, want it to contain %q", got, want)
+	}
+}
+
 // The node is the only voter in its meta group, so no other node relies on it and it is safe to
 // repair.
 func TestRepair_OnlyMemberOfAClusterIsRepaired(t *testing.T) {

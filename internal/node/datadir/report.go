@@ -113,6 +113,14 @@ type Report struct {
 	Findings   []Finding       `json:"findings"`
 }
 
+// countOf formats n followed by the matching form of a noun.
+func countOf[N int | int64 | uint64](n N, singular, plural string) string {
+	if n == 1 {
+		return "1 " + singular
+	}
+	return fmt.Sprint(n, " ", plural)
+}
+
 // Lines formats the report as human-readable lines of text.
 func (r *Report) Lines() []string {
 	var out []string
@@ -131,8 +139,10 @@ func (r *Report) Lines() []string {
 			bad++
 		}
 	}
-	add("  snapshots: %d files, %d bad, %d entries, %d bytes", len(r.Snapshots), bad, entries, bytes)
-	add("  log: %d segments, %d records, %d bytes", r.Log.Segments, r.Log.Records, r.Log.Bytes)
+	add("  snapshots: %s, %d bad, %s, %s", countOf(len(r.Snapshots), "file", "files"), bad,
+		countOf(entries, "entry", "entries"), countOf(bytes, "byte", "bytes"))
+	add("  log: %s, %s, %s", countOf(r.Log.Segments, "segment", "segments"),
+		countOf(r.Log.Records, "record", "records"), countOf(r.Log.Bytes, "byte", "bytes"))
 	// List the groups only if some are not standalone. For standalone groups, the log summary is
 	// sufficient.
 	if slices.ContainsFunc(r.Groups, func(g GroupState) bool { return g.Kind != Standalone }) {
