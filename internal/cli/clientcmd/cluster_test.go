@@ -64,6 +64,12 @@ func TestStatus_ShowsInternalDetailsOnlyWithVerbose(t *testing.T) {
 	f.change(func(f *fakeAdminServer) { f.status.Nodes[1].NewerProtocol = 2 })
 	w.run(t, "cluster", "status", "--check").want(t, exitOK, "~cluster version 1\n", "")
 	w.run(t, "cluster", "status").want(t, exitOK, "~new features need version 2: upgrade nodes db1, db3", "")
+	// A node that is down may have been upgraded already.
+	f.change(func(f *fakeAdminServer) { f.status.Nodes[2].State = wire.NodeDown })
+	const want = "version 2: start node db3 with a release that supports it, and upgrade node db1"
+	if out := w.run(t, "cluster", "status").out; !strings.Contains(out, want) {
+		t.Errorf("the status does not contain %q:\n%s", want, out)
+	}
 }
 
 func TestNodes_OmitsTheFiguresOfANodeThatIsDown(t *testing.T) {

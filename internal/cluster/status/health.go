@@ -299,7 +299,7 @@ func (h *Health) checkNodes(v *View) {
 	}
 	if current := v.Status.PeerProtocol; newest > current {
 		h.note("the cluster runs at version %d, and new features need version %d: %s",
-			current, newest, clusterversion.Advice(v.Status.NodesBehind(uint8(newest))))
+			current, newest, v.upgradeAdvice(newest))
 	}
 	for _, d := range v.Differences() {
 		if d.Name == Version {
@@ -308,6 +308,24 @@ func (h *Health) checkNodes(v *View) {
 			h.note("nodes have different settings: %s is %s", d.Name, d.values())
 		}
 	}
+}
+
+// upgradeAdvice tells the operator what keeps the cluster from reaching the given version. A node
+// that is down does not report which versions it supports, so it may only need to be started.
+func (v *View) upgradeAdvice(version int) string {
+	var old, advice []string
+	for _, name := range v.Status.NodesBehind(uint8(version)) {
+		isDown := func(n wire.NodeStatus) bool { return n.Name == name && n.State == wire.NodeDown }
+		if slices.ContainsFunc(v.Status.Nodes, isDown) {
+			advice = append(advice, "start node "+name+" with a release that supports it")
+		} else {
+			old = append(old, name)
+		}
+	}
+	if len(old) > 0 || len(advice) == 0 {
+		advice = append(advice, clusterversion.Advice(old))
+	}
+	return strings.Join(advice, ", and ")
 }
 
 // noteLoading adds a note about a node's progress in loading its data.
