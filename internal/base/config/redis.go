@@ -204,7 +204,11 @@ func (t *Table[T]) Parameters(c *T, match func(name string) bool) []Pair {
 //
 // As in Redis, the result may include the password in requirepass.
 func Parameters(c *Server, match func(name string) bool) []Pair {
-	out := ServerTable().Parameters(c, match)
+	// A dictionary enables compression. Report that from a copy, so that CONFIG REWRITE does not add
+	// a setting that would outlive the dictionary.
+	effective := *c
+	effective.Compression = c.Compression || c.Dictionary != ""
+	out := ServerTable().Parameters(&effective, match)
 	for _, d := range derivedParameters() {
 		if match(d.name) {
 			out = append(out, Pair{d.name, d.get(c)})

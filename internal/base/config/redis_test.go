@@ -87,3 +87,14 @@ func TestSet_AcceptsRedisParametersAndReportsEffectiveValues(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestParameters_DictionaryEnablesCompression(t *testing.T) {
+	for dictionary, want := range map[string]string{"": "false", "values.dict": "true"} {
+		c := Default()
+		c.Dictionary = dictionary
+		got := Parameters(&c, func(name string) bool { return name == "compression" })
+		if len(got) != 1 || got[0].Value != want {
+			t.Errorf("with dictionary %q, Parameters() = %v, want compression %s", dictionary, got, want)
+		}
+	}
+}
