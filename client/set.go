@@ -1,10 +1,6 @@
 package client
 
-import (
-	"context"
-	"maps"
-	"slices"
-)
+import "context"
 
 // A Set is a handle for a Redis set, which is an unordered collection of unique strings stored
 // under one key.
@@ -17,8 +13,8 @@ type Set struct{ SetReader }
 
 // SetReader provides the read-only methods of [Set] and [TxnSet].
 //
-// Within a transaction, Union, Intersection and Difference fetch all members of every set involved
-// and compute the result in the client.
+// Within a transaction, Union, Intersection and Difference first send SCARD for each set, in order
+// to learn its version.
 type SetReader struct{ collection }
 
 // Set returns a handle for the set stored under key. It does not contact the server, and the key
@@ -91,38 +87,34 @@ func (s SetReader) combine(ctx context.Context, name string, others []string) ([
 	return read(ctx, s.collection, asTexts, append([]string{name, s.key}, s.c.storedKeys(others)...)...)
 }
 
-// combineInTxn computes the result of the named command from a separate read of each set. The
-// transaction needs the version of every set, and the server reports a version only for a command
-// that has a single key. Fetching the versions separately would not be safe, because they might not
-// belong to the data that the command saw.
+// combineInTxn is like combine, but also records the version of every set. The server reports a
+// version only for a command that has a single key, so the versions are read first, with Len.
+//
+// The commit checks that these versions are still current. Versions are not reused, so that proves
+// that the command saw the same sets. This argument requires two precautions:
+//
+//   - The command must not run on a replica that is behind the one that reported a version.
+//   - The command must not read a missing key. Such a key always has version 0, so the commit would
+//     not notice if it had been created and deleted again.
 func (s SetReader) combineInTxn(ctx context.Context, name string, others []string) ([]string, error) {
-	members, err := s.Members(ctx)
-	if err != nil {
-		return nil, err
-	}
-	result := setOf(members)
-	for _, key := range others {
-		members, err := s.txn.Set(key).Members(ctx)
-		if err != nil {
+	args := []string{name}
+	empty := false
+	for i, key := range append([]string{s.key}, s.c.storedKeys(others)...) {
+		set := s
+		set.key = key
+		n, err := set.Len(ctx)
+		switch {
+		case err != nil:
 			return nil, err
-		}
-		other := setOf(members)
-		switch name {
-		case "SUNION":
-			maps.Copy(result, other)
-		case "SINTER":
-			maps.DeleteFunc(result, func(member string, _ bool) bool { return !other[member] })
-		case "SDIFF":
-			maps.DeleteFunc(result, func(member string, _ bool) bool { return other[member] })
+		case n > 0:
+			args = append(args, key)
+		case name == "SINTER", name == "SDIFF" && i == 0:
+			empty = true
 		}
 	}
-	return slices.AppendSeq(make([]string, 0, len(result)), maps.Keys(result)), nil
-}
-
-func setOf(members []string) map[string]bool {
-	set := make(map[string]bool, len(members))
-	for _, member := range members {
-		set[member] = true
+	if empty || len(args) == 1 {
+		return []string{}, nil
 	}
-	return set
+	untracked := collection{c: s.c, key: args[1], opts: []Option{WithConsistency(Linearizable)}}
+	return read(ctx, untracked, asTexts, args...)
 }

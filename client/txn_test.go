@@ -6,14 +6,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	. "github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 // This file tests Client.Transact against real nodes. A transaction's reads execute immediately,
@@ -260,6 +263,80 @@ func TestTransaction_SetOperationsTrackAllKeys(t *testing.T) {
 				_, err := tc.combine(tx.Set(first), ctx, second)
 				return err
 			}), ErrInvalidArgument)
+		}
+	})
+}
+
+// meteredConn adds the number of bytes that it reads to received.
+type meteredConn struct {
+	net.Conn
+	received *atomic.Int64
+}
+
+func (c meteredConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	c.received.Add(int64(n))
+	return n, err
+}
+
+// aroundRequest is an Observer that calls a function before each request.
+type aroundRequest func(operation string) (end func(Outcome))
+
+func (f aroundRequest) Begin(_ context.Context, operation, _ string) func(Outcome) {
+	return f(operation)
+}
+
+// The server must compute the result, so that a large set is not transferred. The key "brief" exists
+// only while it does so. The commit cannot detect that, so the result must not depend on the key.
+func TestTransaction_SetOperationsRunOnTheServer(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		ctx := t.Context()
+		var c *Client
+		var received atomic.Int64
+		dial := bubble.Dialer(t)
+		c, err := Open(ctx, Options{
+			Addresses: []string{vegadbtest.Start(t).Addr()},
+			Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+				conn, err := dial(ctx, network, address)
+				return meteredConn{conn, &received}, err
+			},
+			Observer: aroundRequest(func(operation string) func(Outcome) {
+				if !slices.Contains([]string{"SINTER", "SDIFF", "SUNION"}, operation) {
+					return nil
+				}
+				_, err := c.Set("brief").Add(ctx, "x", "y")
+				Must(t, err)
+				return func(Outcome) {
+					_, err := c.Set("brief").Remove(ctx, "x", "y")
+					Must(t, err)
+				}
+			}),
+		})
+		Must(t, err)
+		defer c.Close()
+		var members []string
+		for i := range 50_000 {
+			members = append(members, strconv.Itoa(i))
+		}
+		s := new(transcript)
+		s.record(c.Set("large").Add(ctx, members...))
+		s.record(c.Set("small").Add(ctx, "7", "x"))
+		received.Store(0)
+		Must(t, c.Transact(ctx, func(tx *Txn) error {
+			small, brief := tx.Set("small"), tx.Set("brief")
+			s.record(small.Intersection(ctx, "large"))
+			s.record(small.Intersection(ctx, "brief"))
+			s.record(small.Difference(ctx, "large", "brief"))
+			s.record(brief.Difference(ctx, "small"))
+			union, err := brief.Union(ctx, "small")
+			slices.Sort(union)
+			s.record(union, err)
+			s.record(brief.Union(ctx))
+			return nil
+		}))
+		s.want(t, "50000 <nil>", "2 <nil>", "[7] <nil>", "[] <nil>", "[x] <nil>", "[] <nil>", "[7 x] <nil>", "[] <nil>")
+		if n := received.Load(); n > 10_000 {
+			t.Errorf("the transaction received %d bytes, want far fewer than the large set has", n)
 		}
 	})
 }
