@@ -39,9 +39,9 @@ func Find(plans []Plan, build Build) *Result {
 		result := Run(shrink(failure, build), build)
 		if result.Rule != failure.Rule {
 			result = failure
-			result.Detail += " Repeating the run produced a different result, so there is no diagram. Does " +
-				"your code depend on a clock, a goroutine, a global variable, its own random numbers, or " +
-				"map iteration order?"
+			result.Detail += " Repeating the run produced a different result, so the diagram shows no " +
+				"steps. Does your code depend on a clock, a goroutine, a global variable, its own random " +
+				"numbers, or map iteration order?"
 		}
 		result.Before = len(plan.Events)
 		return result

@@ -50,6 +50,19 @@ func TestFind_ShrinksAFailureToItsCauses(t *testing.T) {
 	}
 }
 
+func TestFind_ExplainsTheEmptyDiagramOfAFailureThatDoesNotRepeat(t *testing.T) {
+	firstRun := true
+	result := Find([]Plan{{Nodes: 3, Ticks: 1, Fixed: true}}, func(w *World) System {
+		f := &forgetful{world: w}
+		f.received[1] = firstRun // makes node 1 fail when it starts
+		firstRun = false
+		return f
+	})
+	if result == nil || !strings.Contains(result.HTML(result.Rule), "the diagram shows no steps") {
+		t.Errorf("Find() = %+v, want a failure whose page explains why it shows no steps", result)
+	}
+}
+
 func TestRun_IsDeterminedByThePlan(t *testing.T) {
 	story := func(seed uint64) string { return Run(randomPlan(seed), newForgetful).Story(1000) }
 	if first := story(1); first != story(1) || first == story(2) {

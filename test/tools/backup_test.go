@@ -455,8 +455,8 @@ func TestBackup_CorruptionErrorsNameTheFile(t *testing.T) {
 			}
 			problems, err := b.Verify(t.Context(), nil)
 			if err != nil || len(problems) != 1 || !errors.Is(problems[0], backup.ErrCorrupt) ||
-				!strings.Contains(problems[0].Error(), victim) {
-				t.Errorf("Verify = %v, %v; want one ErrCorrupt that names the file", problems, err)
+				strings.Count(problems[0].Error(), victim) != 1 {
+				t.Errorf("Verify = %v, %v; want one ErrCorrupt that names the file once", problems, err)
 			}
 			var last error
 			for _, err := range b.All(t.Context()) {

@@ -168,6 +168,7 @@ func (t *Table[T]) FlagError(err error) error {
 			return fmt.Errorf("unknown flag -%s in -%s (see --help)", name, short)
 		}
 		hint := t.suggestion(name, asWritten, FileFlag, "bind", "port", "help")
+		hint = strings.Replace(hint, `"`, `"--`, 1) // quote the flag as the user must type it
 		return fmt.Errorf("unknown flag --%s%s", name, cmp.Or(hint, " (see --help)"))
 	}
 	var bad *pflag.InvalidValueError

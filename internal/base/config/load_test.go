@@ -160,11 +160,11 @@ func TestLoad_ErrorsAreOneLineAndNameTheMistake(t *testing.T) {
 		file string
 		want []string
 	}{
-		{name: "unknown flag", args: []string{"--memroy-limit=1g"}, want: []string{"--memroy-limit", `did you mean "memory-limit"?`}},
+		{name: "unknown flag", args: []string{"--memroy-limit=1g"}, want: []string{"--memroy-limit", `did you mean "--memory-limit"?`}},
 		{name: "unknown flag, no similar name",
 			args: []string{"--zzzzzzzz=1"}, want: []string{"--zzzzzzzz (see --help)"}},
 		{name: "typo in a flag that is not a setting",
-			args: []string{"--bnid=*"}, want: []string{`did you mean "bind"?`}},
+			args: []string{"--bnid=*"}, want: []string{`did you mean "--bind"?`}},
 		{name: "unknown shorthand", args: []string{"-x"}, want: []string{"-x"}},
 		{name: "flag without value", args: []string{"--addr"}, want: []string{"--addr needs a value"}},
 		{name: "bad flag value", args: []string{"--fsync=sometimes"}, want: []string{"--fsync", "sometimes", "always, everysec, never"}},
@@ -177,13 +177,13 @@ func TestLoad_ErrorsAreOneLineAndNameTheMistake(t *testing.T) {
 		{name: "bad boolean", args: []string{"--in-memory=perhaps"}, want: []string{"--in-memory", "perhaps"}},
 		{name: "bad environment value", env: []string{"VEGA_PARTITIONS=x"}, want: []string{"VEGA_PARTITIONS", `"x"`}},
 		{name: "unknown variable", env: []string{"VEGA_MEMORYLIMIT=1g"}, want: []string{"VEGA_MEMORYLIMIT", "VEGA_MEMORY_LIMIT"}},
-		{name: "Redis setting", args: []string{"--appendonly=yes"}, want: []string{`did you mean "fsync"?`}},
-		{name: "nearly Redis's name", args: []string{"--max-memory=1gb"}, want: []string{`did you mean "memory-limit"?`}},
+		{name: "Redis setting", args: []string{"--appendonly=yes"}, want: []string{`did you mean "--fsync"?`}},
+		{name: "nearly Redis's name", args: []string{"--max-memory=1gb"}, want: []string{`did you mean "--memory-limit"?`}},
 		// This resembles in-memory, but that setting turns off durability and is suggested only for
 		// a single typo.
-		{name: "no risky hint", args: []string{"--min-memory2=1gb"}, want: []string{`did you mean "memory-limit"?`}},
-		{name: "Redis setting", args: []string{"--appendonly=x"}, want: []string{`did you mean "fsync"?`}},
-		{name: "a risky setting with one typo", args: []string{"--inmemory"}, want: []string{`did you mean "in-memory"?`}},
+		{name: "no risky hint", args: []string{"--min-memory2=1gb"}, want: []string{`did you mean "--memory-limit"?`}},
+		{name: "Redis setting", args: []string{"--appendonly=x"}, want: []string{`did you mean "--fsync"?`}},
+		{name: "a risky setting with one typo", args: []string{"--inmemory"}, want: []string{`did you mean "--in-memory"?`}},
 		{name: "Redis's name in a file", file: "maxmemory = 1", want: []string{`did you mean "memory-limit"?`}},
 		{name: "Redis's name in a variable", env: []string{"VEGA_MAXMEMORY=1"},
 			want: []string{`did you mean "VEGA_MEMORY_LIMIT"?`}},

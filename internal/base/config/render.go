@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 )
 
 // This file formats settings for output, either as --help text or as a TOML configuration file.
@@ -39,8 +40,7 @@ func (t *Table[T]) Help() (main, others string) {
 	return t.help(all[:1]), t.help(all[1:])
 }
 
-// help formats sections in two columns. A flag that is too wide for the first column gets a line of
-// its own.
+// help formats sections as lists of flags.
 func (t *Table[T]) help(sections []section[T]) string {
 	c := t.defaults()
 	var b strings.Builder
@@ -53,16 +53,36 @@ func (t *Table[T]) help(sections []section[T]) string {
 			if t := s.Type(); t != "bool" {
 				name += " " + t
 			}
-			// The first column is 34 characters wide.
-			if len(name) > 34 {
-				fmt.Fprintf(&b, "  %s\n  %-34s", name, "")
-			} else {
-				fmt.Fprintf(&b, "  %-34s", name)
-			}
-			fmt.Fprintf(&b, "  %s%s\n", s.Help, shownDefault(s, &c))
+			b.WriteString(HelpEntry(name, s.Help+shownDefault(s, &c)))
 		}
 	}
 	return b.String()
+}
+
+// HelpEntry formats a flag or command and its description in two columns, as one or more lines of
+// at most 100 characters. A name that is too wide for the first column gets a line of its own.
+func HelpEntry(name, description string) string {
+	const lineWidth, nameWidth, indent = 100, 34, 38
+	name = wrap(name, "|", lineWidth-6, 6) // only a long list of choices needs this
+	if utf8.RuneCountInString(name) > nameWidth {
+		name += "\n" + strings.Repeat(" ", 2+nameWidth)
+	}
+	return fmt.Sprintf("  %-*s  %s\n", nameWidth, name, wrap(description, " ", lineWidth-indent, indent))
+}
+
+// wrap breaks text after separators into lines of at most width characters, and indents all lines
+// but the first.
+func wrap(text, separator string, width, indent int) string {
+	var lines []string
+	line := ""
+	for word := range strings.SplitAfterSeq(text, separator) {
+		if line != "" && utf8.RuneCountInString(strings.TrimSpace(line+word)) > width {
+			lines = append(lines, strings.TrimSpace(line))
+			line = ""
+		}
+		line += word
+	}
+	return strings.Join(append(lines, line), "\n"+strings.Repeat(" ", indent))
 }
 
 // shownDefault returns the " (default …)" suffix for a help line. It returns "" if the default is

@@ -19,13 +19,7 @@ var update = flag.Bool("update", false, "rewrite the golden files and docs/confi
 
 func TestHelp_MatchesGoldenFile(t *testing.T) {
 	main, others := ServerTable().Help()
-	help := main + others
-	golden(t, filepath.Join("testdata", "help.golden"), help)
-	for _, line := range strings.Split(help, "\n") {
-		if len(line) > 150 {
-			t.Errorf("help line is %d columns wide, want at most 150: %s", len(line), line)
-		}
-	}
+	golden(t, filepath.Join("testdata", "help.golden"), main+others)
 }
 
 func TestHelp_BeginsWithTenSettingsAndHasEachSettingOnce(t *testing.T) {

@@ -1,12 +1,12 @@
 package clientcmd
 
 import (
-	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/prakashpandey/vegadb/internal/base/version"
+	"github.com/prakashpandey/vegadb/internal/cli/commandline"
 )
 
 // Command groups in the output of --help.
@@ -65,7 +65,7 @@ it runs each line of input as a command.`,
 		&cobra.Group{ID: groupBackup, Title: "Backups and undo:"},
 		&cobra.Group{ID: groupServer, Title: "Server and cluster:"},
 	)
-	plainHelp(root)
+	commandline.PlainHelp(root)
 	flags := root.PersistentFlags()
 	flags.SortFlags = false
 	root.Flags().SortFlags = false
@@ -127,20 +127,6 @@ func (s *session) prepare(cmd *cobra.Command) error {
 		return usagef("%s cannot be limited to database %d", cmd.Name(), s.conn.database)
 	}
 	return nil
-}
-
-// plainHelp removes the "[=true|false]" that pflag adds to the help of boolean flags.
-func plainHelp(root *cobra.Command) {
-	const noise = "[=true|false]"
-	defaultHelp := root.HelpFunc()
-	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
-		out := cmd.OutOrStdout()
-		var text strings.Builder
-		cmd.SetOut(&text)
-		defaultHelp(cmd, args)
-		cmd.SetOut(out)
-		_, _ = io.WriteString(out, strings.ReplaceAll(text.String(), noise, strings.Repeat(" ", len(noise))))
-	})
 }
 
 // unknownCommand returns the error for an unknown subcommand of parent, with a suggestion if there

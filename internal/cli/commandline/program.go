@@ -88,6 +88,7 @@ func (p *Program[T]) Root(run func(cmd *cobra.Command, settings T) error) *cobra
 		p.Origins = from
 		return run(cmd, settings)
 	}
+	PlainHelp(root)
 	defaultHelp := root.HelpFunc()
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
 		if cmd == root {
@@ -99,6 +100,20 @@ func (p *Program[T]) Root(run func(cmd *cobra.Command, settings T) error) *cobra
 	return root
 }
 
+// PlainHelp removes the "[=true|false]" that pflag adds to the help of boolean flags.
+func PlainHelp(root *cobra.Command) {
+	const noise = "[=true|false]"
+	defaultHelp := root.HelpFunc()
+	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
+		out := cmd.OutOrStdout()
+		var text strings.Builder
+		cmd.SetOut(&text)
+		defaultHelp(cmd, args)
+		cmd.SetOut(out)
+		_, _ = io.WriteString(out, strings.ReplaceAll(text.String(), noise, strings.Repeat(" ", len(noise))))
+	})
+}
+
 // help returns the output of --help.
 func (p *Program[T]) help(root *cobra.Command) string {
 	var b strings.Builder
@@ -108,14 +123,14 @@ func (p *Program[T]) help(root *cobra.Command) string {
 	b.WriteString("\nCommands:\n")
 	for _, c := range root.Commands() {
 		if !c.Hidden && c.Name() != "help" {
-			fmt.Fprintf(&b, "  %-34s  %s\n", c.Use, c.Short)
+			b.WriteString(config.HelpEntry(c.Use, c.Short))
 		}
 	}
 	b.WriteString("\nExamples:\n")
 	b.WriteString(p.Help.Examples)
 	b.WriteString("\n  --config file                       TOML configuration file\n")
-	b.WriteString("  --bind host, --port number          set one part of --addr; Redis setting names " +
-		"also work as flags\n")
+	b.WriteString(config.HelpEntry("--bind host, --port number",
+		"set one part of --addr; Redis setting names also work as flags"))
 	b.WriteString(p.Help.Flags)
 	b.WriteString("  --help                              print this help\n")
 	b.WriteString(others)

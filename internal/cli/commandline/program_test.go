@@ -58,7 +58,7 @@ func TestProgram_ErrorsAreOneLineAndExitCode1(t *testing.T) {
 		err  error
 		want string
 	}{
-		"flag":     {[]string{"--partitons=3"}, nil, `did you mean "partitions"?`},
+		"flag":     {[]string{"--partitons=3"}, nil, `did you mean "--partitions"?`},
 		"command":  {[]string{"confg"}, nil, `unknown command "confg" (did you mean "config"?)`},
 		"argument": {[]string{"version", "x"}, nil, `unexpected argument "x": version takes no arguments`},
 		"setting":  {[]string{"--partitions=-1"}, nil, "partitions"},

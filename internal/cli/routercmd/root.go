@@ -39,13 +39,15 @@ Usage:
   vega-router COMMAND [arguments]     see vega-router COMMAND --help
 `,
 		Examples: `  vega-router --cluster 127.0.0.1:8342                       then: redis-cli -p 8350
-  vega-router --cluster 10.0.0.1:8342,10.0.0.2:8342 --addr 0.0.0.0:8350 --cluster-tls-ca /etc/vegadb/nodes.crt \
+  vega-router --cluster 10.0.0.1:8342,10.0.0.2:8342 --addr 0.0.0.0:8350 \
+    --cluster-tls-ca /etc/vegadb/nodes.crt \
     --cluster-user router --cluster-password-file /etc/vegadb/router.password
   vega-router --config /etc/vegadb/vega-router.toml          settings from a file
   VEGA_ROUTER_CLUSTER=10.0.0.1:8342 vega-router              settings from the environment
 
-Every setting can be given as a flag, in the configuration file (request-timeout = "2s"), or as an environment
-variable (VEGA_ROUTER_REQUEST_TIMEOUT=2s). Flags override variables, and variables override the file.
+Every setting can be given as a flag, in the configuration file (request-timeout = "2s"), or as an
+environment variable (VEGA_ROUTER_REQUEST_TIMEOUT=2s). Flags override variables, which override the
+file.
 `,
 	}
 }

@@ -176,7 +176,7 @@ func TestFailures_AreOneLineAndExitCode1(t *testing.T) {
 	}{
 		"no cluster":      {nil, nil, "--cluster"},
 		"bad setting":     {[]string{"--cluster=a:1", "--max-requests=0"}, nil, "--max-requests"},
-		"unknown flag":    {[]string{"--clster=a:1"}, nil, `did you mean "cluster"?`},
+		"unknown flag":    {[]string{"--clster=a:1"}, nil, `did you mean "--cluster"?`},
 		"unknown command": {[]string{"confg"}, nil, `did you mean "config"?`},
 		"variable": {nil, func(w *testEnv) { w.Environ = []string{"VEGA_ROUTER_CLUTER=a:1"} },
 			"VEGA_ROUTER_CLUSTER"},

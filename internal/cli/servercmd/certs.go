@@ -23,12 +23,13 @@ func newCerts(env *Env) *cobra.Command {
 		Short: "create, renew and list TLS certificates for nodes and clients",
 		Long: `Manages a small certificate authority (CA) in DIR, for clusters that do not already have a CA.
 
-For each NODE, it creates a directory with two certificates: one that the node presents to clients, and one that it
-presents to other nodes. Clients must connect to one of the node's HOSTs, or to NODE if no HOST is given. Existing
-certificates are kept. Finally, it lists all certificates.
+For each NODE, it creates a directory with two certificates: one that the node presents to clients,
+and one that it presents to other nodes. Clients must connect to one of the node's HOSTs, or to NODE
+if no HOST is given. Existing certificates are kept. Finally, it lists all certificates.
 
-Clients need ca.crt to verify the servers. Keep DIR secret and do not store it on the nodes, because anyone who has its
-keys can add nodes and read all data. Nodes and clients reload renewed certificates automatically.`,
+Clients need ca.crt to verify the servers. Keep DIR secret and do not store it on the nodes, because
+anyone who has its keys can add nodes and read all data. Nodes and clients reload renewed
+certificates automatically.`,
 		Example: `  vega-server certs certs db1=db1.example,10.0.0.1 db2=10.0.0.2 db3=10.0.0.3
   scp certs/db1/* root@db1.example:/etc/vegadb/
   vega-server certs certs --client shop       create a client certificate, for servers that set tls-client-ca

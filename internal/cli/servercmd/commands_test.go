@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/auth"
@@ -30,6 +31,11 @@ func TestHelp_NamesCommandsExamplesAndEverySetting(t *testing.T) {
 		w := newTestEnv(args...)
 		if code := Run(&w.Env); code != 0 || w.err.String() != "" {
 			t.Fatalf("Run(%q) = %d, want 0 and no errors; stderr: %s", args, code, w.err.String())
+		}
+		for line := range strings.SplitSeq(w.out.String(), "\n") {
+			if utf8.RuneCountInString(line) > 100 || strings.Contains(line, "[=true|false]") {
+				t.Errorf("%s: line is wider than 100 columns or shows [=true|false]: %s", name, line)
+			}
 		}
 		path := filepath.Join("testdata", name+".golden")
 		if *update {

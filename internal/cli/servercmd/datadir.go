@@ -45,9 +45,9 @@ func newRepair(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "repair DIR",
 		Short: "show how to repair a data directory; with --apply, repair it",
-		Long: `Lists the corrupt files that must be removed from a data directory before a server can start from it, and
-the data that would be lost. Nothing is changed unless you add --apply, which moves the corrupt files to
-DIR/damaged. No file is deleted. Make a copy of the directory first.
+		Long: `Lists the corrupt files that must be removed from a data directory before a server can start from
+it, and the data that would be lost. Nothing is changed unless you add --apply, which moves the
+corrupt files to DIR/damaged. No file is deleted. Make a copy of the directory first.
 
 The exit code is 0 if the directory is intact or was repaired, and 1 otherwise.`,
 		Example: "  vega-server repair ./vega-data\n  vega-server repair --apply ./vega-data",

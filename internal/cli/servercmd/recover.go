@@ -29,15 +29,16 @@ func newRecover(env *Env) *cobra.Command {
 		Use:   "recover DIR...",
 		Short: "restart from the remaining data after a cluster has permanently lost its majority",
 		Long: `Use this in an emergency, when a cluster has permanently lost too many nodes. Stop all surviving
-nodes, never start them again, and copy their data directories to one machine. List all of the directories,
-because each may contain data that the others are missing.
+nodes, never start them again, and copy their data directories to one machine. List all of the
+directories, because each may contain data that the others are missing.
 
-recover selects the newest copy of each slot and the newest users, settings and functions, and reports what may
-have been lost. With --to, it also writes a new data directory. That directory belongs to the only node of a new
-cluster, which needs enough memory for all the data. The old nodes cannot connect to it. No DIR is modified.
+recover selects the newest copy of each slot and the newest users, settings and functions, and
+reports what may have been lost. With --to, it also writes a new data directory. That directory
+belongs to the only node of a new cluster, which needs enough memory for all the data. The old nodes
+cannot connect to it. No DIR is modified.
 
-If committed writes conflict, for example because a node was started from an old copy of its data, recover stops.
-Use --prefer to choose which side wins.`,
+If committed writes conflict, for example because a node was started from an old copy of its data,
+recover stops. Use --prefer to choose which side wins.`,
 		Example: `  vega-server recover db1 db2 db3                          print a report only
   vega-server recover db1 db2 db3 --to new
   vega-server recover db1 db2 db3 --to new --prefer db2    resolve conflicts in favor of db2`,

@@ -90,24 +90,27 @@ Usage:
 `,
 		Examples: `  vega-server                                           durable, on loopback, data in ./vega-data
   vega-server --in-memory --addr 127.0.0.1:7000         a cache
-  vega-server --fsync everysec --memory-limit 2GiB      faster writes, but the last second may be lost
+  vega-server --fsync everysec --memory-limit 2GiB      faster, but the last second may be lost
   vega-server --config /etc/vegadb/vega-server.toml     settings from a file
   VEGA_LOG_FORMAT=json vega-server                      settings from the environment
-  vega-server redis.conf --appendonly yes               replace Redis or Valkey and load its dump.rdb
+  vega-server redis.conf --appendonly yes               replace Redis or Valkey, loading dump.rdb
   vega-server config --from redis.conf > vega.toml      convert a Redis or Valkey configuration
-  vega-server --import /var/lib/redis/dump.rdb          start a new node from a Redis or Valkey snapshot
+  vega-server --import /var/lib/redis/dump.rdb          start a new node from an RDB file
   vega-server --import s3://my-bucket/vegadb/monday     start a new node from a backup
   vega-server --dev 3                                   a three-node cluster in one process
-  vega-server --peer-addr 10.0.0.2:8344 --join 10.0.0.1:8344 --cluster-secret-file cluster.secret …
+  vega-server --peer-addr 10.0.0.2:8344 --join 10.0.0.1:8344 --cluster-secret-file secret …
                                                         add a node to a cluster
 
-Every setting can be given as a flag, in the configuration file (memory-limit = "2GiB"), or as an environment
-variable (VEGA_MEMORY_LIMIT=2GiB). Flags override variables, and variables override the file.
+Every setting can be given as a flag, in the configuration file (memory-limit = "2GiB"), or as an
+environment variable (VEGA_MEMORY_LIMIT=2GiB). Flags override variables, which override the file.
 `,
-		Flags: `  --dev n                             run an n-node cluster in this process, for experiments. It listens
-                                      on loopback, starting at --addr. Data is temporary unless --data-dir is set
-  --import file                       load a Redis or Valkey snapshot at startup. The data directory must be new
-  --import-timeline id                the timeline to import, if the archive given to --import has forked
+		Flags: `  --dev n                             run an n-node cluster in this process, for experiments. It
+                                      listens on loopback, starting at --addr. Data is temporary
+                                      unless --data-dir is set
+  --import file                       load a Redis or Valkey snapshot at startup. The data directory
+                                      must be new
+  --import-timeline id                the timeline to import, if the archive given to --import has
+                                      forked
 `,
 	}
 }

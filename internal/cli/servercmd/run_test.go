@@ -138,8 +138,8 @@ func TestFailures_AreOneLineAndExitCode1(t *testing.T) {
 		want string
 	}{
 		"bad setting":     {[]string{"--partitions=-1"}, nil, "--partitions"},
-		"swapped letters": {[]string{"--prot", "1"}, nil, `did you mean "port"?`},
-		"unknown flag":    {[]string{"--fsink=always"}, nil, `did you mean "fsync"?`},
+		"swapped letters": {[]string{"--prot", "1"}, nil, `did you mean "--port"?`},
+		"unknown flag":    {[]string{"--fsink=always"}, nil, `did you mean "--fsync"?`},
 		"unknown command": {[]string{"chek"}, nil, `unknown command "chek"`},
 		"variable":        {nil, func(w *testEnv) { w.Environ = []string{"VEGA_FSYNCH=always"} }, "VEGA_FSYNC"},
 		"missing file":    {[]string{"--config=nowhere.toml"}, nil, "nowhere.toml"},

@@ -96,8 +96,8 @@ func checkSnapshot(dir Folder, m *Manifest, f *File) error {
 		return err
 	}
 	info, err := snapshot.VerifyFile(in)
-	if errors.Is(err, snapshot.ErrCorrupt) {
-		return fmt.Errorf("%s is %w: %w", path, ErrCorrupt, err)
+	if bad, ok := errors.AsType[*snapshot.FileError](err); ok && bad.Kind == snapshot.ErrCorrupt {
+		return fmt.Errorf("%s is %w at offset %d: %s", path, ErrCorrupt, bad.Offset, bad.Reason)
 	}
 	if err != nil {
 		return err
