@@ -117,12 +117,13 @@ func TestRouter_RepliesToEveryCommand(t *testing.T) {
 // view.
 func TestRouter_ListingsIncludeAPartitionThatWasJustSplitOff(t *testing.T) {
 	f := newFakeProxyClient(t)
-	var err error
 	// The router sees one partition, but the upper half of the slots has moved to partition 1.
 	f.staleSlots = ring.Even(1)
-	if f.slots, err = f.staleSlots.Split(ring.Slots/2, 1); err != nil {
+	slots, err := f.staleSlots.Split(ring.Slots/2, 1)
+	if err != nil {
 		t.Fatal(err)
 	}
+	f.slots = slots
 	f.data["a"] = "x" // in slot 15495
 	c := startRouter(t, f).dial()
 	c.Want([]any{"a"}, "KEYS *")

@@ -74,7 +74,8 @@ type ScheduledFault struct {
 	// If Swap is set, the fault starts when a node first uses a new list of voters after AtMs.
 	Swap bool `json:"swap,omitempty"`
 	// If Finish is set, the fault starts when a coordinator is about to send its first FINISH after
-	// AtMs. This is allowed only for a "link" fault that never ends.
+	// AtMs, or when the voters change if that happens first. This is allowed only for a "link" fault
+	// that never ends.
 	Finish bool `json:"finish,omitempty"`
 
 	ForMs int64  `json:"for,omitempty"`  // zero means until the end of the scenario

@@ -137,6 +137,8 @@ func (s *scenarioRun) runFaults() {
 
 // await waits until the given scenario time. If the voters change while it waits, it starts the
 // armed faults immediately, which is early enough to drop the first messages about the change.
+// That includes any Finish fault that is still armed, so a scenario that uses one must not change
+// the voters before its first FINISH.
 func (s *scenarioRun) await(ms int64) {
 	for s.until(ms) > 0 {
 		select {

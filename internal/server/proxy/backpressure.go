@@ -136,6 +136,10 @@ func (p *partitionRequest) needsTurn() bool {
 func (c *ConnBackend) awaitTurn(reply *request.Reply, run func()) {
 	// From here on, the connection is waiting for its client rather than for the cluster. Release
 	// its slots, so that a few clients that do not read cannot exhaust max-requests.
+	//
+	// Requests that are admitted later acquire slots as usual, and releasePending returns them.
+	// Admission stops when the waiting request reaches the front of the reply queue, so they number
+	// at most one window, and write-timeout ends their wait if the client never reads.
 	c.cluster.Release(c.acquired)
 	c.acquired = 0
 	c.client.AwaitTurn(reply, run)

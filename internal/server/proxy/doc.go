@@ -124,6 +124,7 @@
 //     no matter how slow a client is.
 //   - A request needs a max-requests slot only to be admitted, and never has to acquire one again.
 //     When a request starts waiting for its turn, its connection releases the slots that it holds.
+//     Requests that are admitted afterward keep their slots, but no earlier request needs them.
 //   - The remaining waits have time limits. Waiting for buffer memory ends at the request's
 //     deadline, and waiting for a blocked client ends after request.MaxHandover. If a partition has
 //     no space left to store the reply to a write, it discards old stored replies after a few
