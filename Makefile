@@ -103,7 +103,7 @@ pgo: ## Record the CPU profile that is used to optimize vega-server (five minute
 	@dir="$$(mktemp -d)"; trap 'rm -rf "$$dir"' EXIT; \
 	CGO_ENABLED=0 $(GO) build -trimpath -o "$$dir/vega-server" ./cmd/server && \
 	$(GO) -C bench run ./cmd/compare --server "$$dir/vega-server" --server-profiles "$$dir" --each 1s --rounds 1 --libraries $(PROGRAMS) \
-		--rows resp-p1,resp-p16,native,native-batch,fsync-always,types,scripts,lua,quorum-writes,linearizable-reads,limiter,queue,pipelined-writes,pipelined-reads,follower,guide-cluster && \
+		--rows resp-p1,resp-p16,native,native-batch,fsync-always,types,scripts,lua,quorum-writes,linearizable-reads,limiter,queue,pipelined-writes,pipelined-reads,follower,guide-cluster-reads,guide-cluster-writes,guide-cluster-large,blocked-workers && \
 	$(GO) -C "$$dir" tool pprof -proto -output $(abspath $(PGO)) vega-server "$$dir"/*.pprof
 
 .PHONY: release
@@ -394,10 +394,11 @@ programs-failover: $(REDIS)/bin/redis-server ## Count the accepted jobs that asy
 ##@ Benchmarks
 
 .PHONY: bench-peers
-bench-peers: build ## Benchmark VegaDB against Redis, Valkey and etcd.
+bench-peers: $(if $(SERVER),,build) ## Benchmark VegaDB against Redis, Valkey and etcd.
 ## Examples: ROWS=guide ROUNDS=5, ARGS=--quick, ARGS=--update-docs,
-## ARGS="--against FILE"
-	$(GO) -C bench run ./cmd/compare --rows '$(ROWS)' --rounds $(ROUNDS) --libraries $(PROGRAMS) $(ARGS)
+## SERVER=path/to/vega-server, ARGS="--against FILE"
+	$(GO) -C bench run ./cmd/compare --rows '$(ROWS)' --rounds $(ROUNDS) --libraries $(PROGRAMS) \
+		--server $(abspath $(or $(SERVER),vega-server)) $(ARGS)
 
 .PHONY: bench-cluster
 bench-cluster: ## Run only the three-node benchmarks of bench-peers.
@@ -405,11 +406,12 @@ bench-cluster: ## Run only the three-node benchmarks of bench-peers.
 
 .PHONY: bench-guide
 bench-guide: ## Regenerate the results and charts in docs/performance.md and the README.
-## Requires root, because it uses cgroups.
-	$(MAKE) bench-peers ROWS=guide ROUNDS=3 ARGS="--each 1s --update-docs $(ARGS)"
+## Takes about 40 minutes, and requires root because it uses cgroups.
+## To measure it in parts: SERVER=path/to/vega-server ARGS="--rows guide-zones"
+	$(MAKE) bench-peers ROWS=guide ARGS="--update-docs $(ARGS)"
 
 .PHONY: bench-sweep
 bench-sweep: ## Compare every command family with Redis at several sizes, and list the
 ## worst ratios first (four minutes).
 ## Examples: ARGS="--only ZADD", ARGS=--update-docs
-	$(MAKE) bench-peers ROWS=sweep ROUNDS=3
+	$(MAKE) bench-peers ROWS=sweep

@@ -90,11 +90,11 @@ func cacheRows() []row {
 			{desc: "PFADD, from 2,000 to 12,000 elements", load: sketches},
 			{desc: "SINTER of two sets of 1,000", load: intersections},
 		}},
-		{name: "mass-expiry", onlyRedis: true, tests: []test{{
+		{name: "mass-expiry", onlyRedis: true, roundTime: 20 * time.Second, tests: []test{{
 			desc: "a million keys expire together: until nine tenths are gone",
 			load: massExpiry, targets: targets{seconds: {ratio: 1}},
 		}}},
-		{name: "hit-rate", onlyRedis: true, tests: traces},
+		{name: "hit-rate", onlyRedis: true, roundTime: 10 * time.Second, tests: traces},
 	}
 }
 

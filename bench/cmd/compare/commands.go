@@ -25,7 +25,7 @@ type commands struct {
 
 	connections, pipeline int
 	port                  port
-	latency               bool // also report the median and p99 latency
+	latency               bool // also report the p99 latency
 }
 
 const valueBytes = 64
@@ -73,7 +73,7 @@ func (c commands) load(ctx context.Context, b *bench, s *side) (round, error) {
 	return func() ([]sample, error) {
 		samples, err := measure()
 		if c.latency {
-			samples = append(samples, sample{medianLatency, last.median}, sample{tailLatency, last.p99})
+			samples = append(samples, sample{tailLatency, last.p99})
 		}
 		return samples, err
 	}, nil
@@ -90,6 +90,7 @@ func (c commands) prepare(ctx context.Context, b *bench, s *side) error {
 	// c is a copy, so these changes do not affect the measured load. With --sequential,
 	// __rand_int__ counts through the keyspace instead of being random.
 	c.text = c.fill
+	c.port = atLeader
 	c.connections = 1
 	c.pipeline = min(c.keyspace, 100)
 	_, err := c.send(ctx, b, s, c.keyspace*c.count(), "--sequential")
@@ -127,8 +128,8 @@ func cycle(steps ...step) load {
 	}
 }
 
-// timing is the result of one valkey-benchmark run. Latencies are in milliseconds.
-type timing struct{ perSecond, median, p99 float64 }
+// timing is the result of one valkey-benchmark run. The latency is in milliseconds.
+type timing struct{ perSecond, p99 float64 }
 
 // send runs valkey-benchmark once.
 func (c commands) send(ctx context.Context, b *bench, s *side, requests int, flags ...string) (timing, error) {
@@ -142,11 +143,12 @@ func (c commands) send(ctx context.Context, b *bench, s *side, requests int, fla
 		return timing{}, err
 	}
 	// The last line is "command","requests per second","mean","min","p50","p95","p99","max".
+	// The command can itself contain the separator, so the fields are counted from the end.
 	fields := strings.Split(out[strings.LastIndexByte(out, '\n')+1:], `","`)
-	if len(fields) != 8 {
+	if len(fields) < 8 {
 		return timing{}, fmt.Errorf("cannot find the results in the output of valkey-benchmark:\n%s", out)
 	}
 	var t timing
-	_, err = fmt.Sscan(fields[1]+" "+fields[4]+" "+fields[6], &t.perSecond, &t.median, &t.p99)
+	_, err = fmt.Sscan(fields[len(fields)-7]+" "+fields[len(fields)-2], &t.perSecond, &t.p99)
 	return t, err
 }

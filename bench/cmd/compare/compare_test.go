@@ -3,8 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -19,96 +17,118 @@ import (
 // rounds, and a row is a named group of tests. A target is a limit on VegaDB's result, either
 // absolute or as a ratio to the best peer's.
 
-// The best peer depends on the metric: it is "high" for throughput and "low" for CPU time. It must
-// be listed first and be used for the verdict. In the last case, the metric has no target, so the
-// last two cells are empty.
-func TestTableLine_ChecksTargetAgainstBestPeer(t *testing.T) {
+func TestVerdict_IsEqualExactlyIfTheRangesOverlap(t *testing.T) {
+	for _, c := range []struct {
+		metric       metric
+		ours, theirs series
+		want         string
+	}{
+		{rate, series{1, 2, 9}, series{8, 20, 30}, "equal"}, // although the medians differ tenfold
+		{rate, series{1, 2, 3}, series{3, 4, 5}, "equal"},
+		{rate, series{4, 5, 6}, series{1, 2, 9}, "equal"},
+		{rate, series{1, 2, 3}, series{4, 5, 6}, "2.5× worse"},
+		{rate, series{40, 50, 60}, series{1, 2, 3}, "25× better"},
+		{medianLatency, series{1, 2, 3}, series{4, 5, 6}, "2.5× better"},
+		{medianLatency, series{103}, series{100}, "1.03× worse"},
+	} {
+		if got, _ := c.metric.verdict(c.ours, c.theirs); got != c.want {
+			t.Errorf("verdict(%v, %v) in %s = %q, want %q", c.ours, c.theirs, c.metric, got, c.want)
+		}
+	}
+}
+
+func TestSeries_ShowsOnlyTheDigitsThatTheNoiseSupports(t *testing.T) {
+	for want, s := range map[string]series{
+		"700,000–760,000": {757_955, 695_327, 712_000},
+		"108,000–111,000": {108_194, 111_401},
+		"0.031–0.420":     {0.0312, 0.42},
+		"2.12–2.14":       {2.123, 2.138},
+		"751":             {750.8, 751.2},
+	} {
+		if got := s.String(); got != want {
+			t.Errorf("the range of %v is formatted as %q, want %q", []float64(s), got, want)
+		}
+	}
+}
+
+// The best peer depends on the metric: it is "high" for throughput and "low" for CPU time. VegaDB
+// with compression is never a peer, and etcd is always the one that counts.
+func TestTableLines_CheckTargetsAgainstTheRival(t *testing.T) {
+	sides := []sideResult{{vegaName, series{2}}, {compressedName, series{9}}, {"low", series{1}}, {"high", series{4}}}
+	withEtcd := append(slices.Clone(sides), sideResult{etcdName, series{0.2}})
 	for _, c := range []struct {
 		metric  metric
+		sides   []sideResult
 		targets targets
-		want    string
+		want    string // the end of the line
 	}{
-		// want is the end of the table line. Over three rounds, VegaDB measures 1, 3, 2 and the
-		// peer "high" measures 2, 1, 8. The ratios are 0.5, 3 and 0.25, shown as the median and
-		// range "0.50 (0.25–3.00)". That misses a target of 1, but meets a target of 0.5.
-		{rate, targets{rate: {ratio: 1}}, "| 2.00 op/s | high: 0.50 (0.25–3.00); low: 2.00 (1.00–3.00) | ≥ 1 × | **missed** |"},
-		{rate, targets{rate: {ratio: 0.5}}, "| ≥ 0.5 × | met |"},
-		{cpu, targets{cpu: {ratio: 1}}, "| low: 2.00 (1.00–3.00); high: 0.50 (0.25–3.00) | ≤ 1 × | **missed** |"},
-		{cpu, targets{cpu: {absolute: 2}}, "| ≤ 2 | met |"},
-		{cpu, targets{rate: {ratio: 1}}, ") |  |  |"},
+		{rate, sides, targets{rate: {ratio: 1}}, "high: 4.00 (2.0× worse) | ≥ 1 × high: **missed** |"},
+		{rate, sides, targets{rate: {ratio: 0.5}}, "| ≥ 0.5 × high: met |"},
+		{rate, withEtcd, targets{rate: {ratio: 8}}, "| ≥ 8 × etcd: met |"},
+		{cpu, sides, targets{cpu: {ratio: 1}}, "| ≤ 1 × low: **missed** |"},
+		{cpu, sides, targets{cpu: {absolute: 2}}, "| ≤ 2: met |"},
+		{cpu, sides, targets{rate: {ratio: 1}}, ") |  |"},
 	} {
-		r := result{test{targets: c.targets}, c.metric,
-			[]sideResult{{"ours", series{1, 3, 2}}, {"low", series{1, 1, 1}}, {"high 8.8.0", series{2, 1, 8}}}}
-		r.sortPeers()
-		if got := r.tableLine("row"); !strings.HasSuffix(got, c.want+"\n") {
-			t.Errorf("tableLine() = %swant suffix %s", got, c.want)
+		r := row{tests: []test{{desc: "GET", targets: c.targets}}}
+		if got := r.tableLines([]result{{"GET", c.metric, c.sides}}, true); !strings.HasSuffix(got, c.want+"\n") {
+			t.Errorf("tableLines() = %swant suffix %s", got, c.want)
 		}
 	}
 }
 
 // The fake load reports its position in the overall sequence of calls as its rate, so the results
-// reveal the order in which the sides ran.
-func TestRunTest_RotatesSidesBetweenRounds(t *testing.T) {
+// reveal the order in which the tests and sides ran.
+func TestRunTests_InterleavesTestsAndRotatesSides(t *testing.T) {
 	order := ""
 	counting := test{load: func(_ context.Context, _ *bench, s *side) (round, error) {
 		return func() ([]sample, error) {
 			order += s.name
-			return []sample{{rate, float64(len(order))}, {cpu, 1}}, nil
+			return []sample{{rate, float64(len(order))}}, nil
 		}, nil
 	}}
-	var b bench
+	b := bench{rounds: 2}
 	sides := []*side{{name: "a"}, {name: "b"}}
-	// Round 1 runs a and then b, and round 2 runs b and then a, so a makes calls 1 and 4.
-	first, err := b.runTest(t.Context(), counting, sides, 2)
-	if err != nil || order != "abba" || !slices.Equal(first[0].sides[0].values, series{1, 4}) {
-		t.Fatalf("runTest ran the sides in order %q and returned %v, %v; want order abba and the values 1 "+
-			"and 4 for the first side",
-			order, first, err)
+	results, err := b.runTests(t.Context(), row{name: "guide-test"}, []test{counting, counting}, sides)
+	// The first four calls are the warm-up. Side a then makes calls 5 and 10 for the first test,
+	// and calls 7 and 12 for the second.
+	if err != nil || order != "abab"+"abab"+"baba" || !slices.Equal(results[0].side("a"), series{5, 10}) {
+		t.Fatalf("runTests ran the sides in order %q and returned %v, %v; want order ababababbaba and the "+
+			"values 5 and 10 for the first test and side", order, results, err)
 	}
-	// In a second test, a makes calls 5 and 8. The geometric mean of the two tests is computed
-	// separately for each round.
-	second, _ := b.runTest(t.Context(), counting, sides, 2)
-	mean := geometricMeans(test{}, append(first, second...))[0].sides[0].values
-	if got := mean.String(); got != "3.95 (2.24–5.66)" { // √(1 × 5) and √(4 × 8)
-		t.Errorf("geometric mean = %s, want 3.95 (2.24–5.66)", got)
+	// The geometric mean of the two tests is computed separately for each round.
+	if got := geometricMeans("", results)[0].side("a").String(); got != "5.9–11.0" { // √(5 × 7) and √(10 × 12)
+		t.Errorf("geometric mean = %s, want 5.9–11.0", got)
 	}
 }
 
-// The test publishes a failing result for every test to a copy of bench/README.md. If every row's
-// lines are found and replaced, the page must then report all targets as missed.
-func TestUpdateDocs_ReplacesEachRowAndCountsAllTargets(t *testing.T) {
-	root := copyOfDocs(t)
+// Saved results are matched with their tests by description, and a workload that appeared twice
+// would be published with two different figures.
+func TestRows_HaveUniqueTestsAndFewTargets(t *testing.T) {
+	seen := map[string]bool{}
 	numTargets := 0
 	for _, r := range allRows() {
-		var results []result
+		scope := r.name
+		if r.inGuide() {
+			scope = "the guide"
+		}
 		for _, test := range append(r.tests, r.mean) {
 			numTargets += len(test.targets)
-			for _, m := range []metric{rate, cpu, seconds, bytesPerEntry, misses} {
-				// A bad result is a very low throughput, or a very high value of any other metric.
-				bad := map[bool]float64{true: 0.01, false: 1000}[m == rate]
-				sides := []sideResult{{"ours", series{bad}}, {"Valkey 9", series{0.5}}, {"Redis 8", series{1}}}
-				results = append(results, result{test, m, sides})
+			if test.desc != "" && seen[scope+test.desc] {
+				t.Errorf("%q appears twice in %s", test.desc, scope)
 			}
-		}
-		if err := updateDocs(root, r.name, "today", results); err != nil {
-			t.Error(err)
+			seen[scope+test.desc] = true
 		}
 	}
-	// Cap the number of targets, so that the list stays maintainable.
 	if numTargets > 41 {
 		t.Errorf("there are %d targets, which is too many to maintain; replace an existing target "+
 			"instead of adding one", numTargets)
-	}
-	table, _ := os.ReadFile(root + "/bench/README.md")
-	if want := fmt.Sprintf(" 0 were met and %d missed", numTargets); !strings.Contains(string(table), want) {
-		t.Errorf("bench/README.md does not contain %q", want)
 	}
 }
 
 // The test sends each command in sweep.txt to an in-process node, to catch commands that the server
 // would reject.
 func TestSweep_EveryCaseRunsWithoutAnError(t *testing.T) {
-	s := &side{addrs: [2]string{vegadbtest.Start(t).Addr()}}
+	s := &side{addrs: [3]string{vegadbtest.Start(t).Addr()}}
 	defer s.close()
 	if _, err := s.flushAll(t.Context()); err != nil { // connect before the deadline below applies
 		t.Fatal(err)

@@ -7,72 +7,137 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 )
 
-// This file implements --update-docs, which edits the generated parts of the Markdown pages in
-// place. A row is a named group of benchmarks, and occupies several lines of the results table in
-// bench/README.md.
+// This file regenerates the charts, and the generated blocks of the Markdown pages, from the saved
+// results. A row (a named group of benchmarks) that has not been measured is left out.
 
-func today() string { return time.Now().UTC().Format(time.DateOnly) }
-
-// publish writes a row's results to bench/README.md. If the row is part of the performance guide,
-// it also saves the results in guideFile.
-func (b *bench) publish(r row, results []result) error {
-	if r.inGuide() {
-		if err := b.guide.save(repository, r.name, results); err != nil {
-			return err
-		}
+// draw regenerates everything under the repository's root directory.
+func (g guide) draw(root string) (err error) {
+	footer := "Not measured yet."
+	method := footer + "\n"
+	if len(g.Rows) > 0 {
+		release := regexp.MustCompile(`\d[^ ]*`).FindString(g.Origin.Version)
+		footer = fmt.Sprintf("VegaDB %s, %s on %s", release, g.Origin.Peers, g.Origin.Machine)
+		method = g.method(footer)
 	}
-	note := fmt.Sprintf("%s, %s, %d rounds", today(), b.guide.Origin.Version, b.roundsOf(r))
-	return updateDocs(repository, r.name, note, results)
+	for _, c := range charts {
+		svg := c.draw(g.results(c.rows), footer)
+		err = errors.Join(err, os.WriteFile(root+"/docs/performance/"+c.file, []byte(svg), 0o644))
+	}
+	page := root + "/docs/performance.md"
+	tables := root + "/bench/README.md"
+	return errors.Join(err,
+		replaceBlock(root+"/README.md", "summary", g.summary()),
+		replaceBlock(page, "summary", g.summary()),
+		replaceBlock(page, "method", method),
+		replaceBlock(tables, "method", method),
+		replaceBlock(tables, "results", g.table(false)),
+		replaceBlock(tables, "sweep", g.table(true)))
 }
 
-// updateDocs replaces a row's table lines in bench/README.md, along with the note that records when
-// and with which build the row was measured. It then recounts the targets that were met and missed.
-func updateDocs(root, row, origin string, results []result) error {
-	table := root + "/bench/README.md"
+// results returns the results of the guide's rows whose names match a regular expression.
+func (g guide) results(pattern string) (results []result) {
+	for _, r := range guideRows() {
+		if regexp.MustCompile(pattern).MatchString(r.name) {
+			results = append(results, g.Rows[r.name]...)
+		}
+	}
+	return results
+}
+
+// method describes how the results were measured. versions names the servers and the machine.
+func (g guide) method(versions string) string {
+	text := fmt.Sprintf("We measured %s, on %s. Each throughput and latency test ran for %d rounds of about %g s "+
+		"per server.", versions, g.Date, g.Origin.Rounds, g.Origin.Each.Seconds())
+	for _, r := range g.results("") {
+		if r.Metric == roundTrip {
+			var all series
+			for _, s := range r.Sides {
+				all = append(all, s.Values...)
+			}
+			text += fmt.Sprintf(" The simulated 2 ms network had a measured round-trip time of %s ms.", all)
+		}
+	}
+	return text + "\n"
+}
+
+// table returns the full results of the rows that are ranked, or of all other rows.
+func (g guide) table(ranked bool) string {
 	var lines string
-	for i, r := range results {
-		if i > 0 && r.desc == results[i-1].desc {
-			r.desc = "" // do not repeat the description of the previous line
+	var missing []string
+	for _, r := range allRows() {
+		if r.ranked != ranked {
+			continue
 		}
-		lines += r.tableLine(row)
+		lines += r.tableLines(g.Rows[r.name], true)
+		if len(g.Rows[r.name]) == 0 {
+			missing = append(missing, "`"+r.name+"`")
+		}
 	}
-	note := "- `" + row + "`: "
-	err := errors.Join(replaceLines(table, "| `"+row+"` |", lines), replaceLines(table, note, note+origin+"\n"))
-	if err != nil {
-		return err
+	var parts []string
+	if lines != "" {
+		parts = append(parts, tableHeader+lines)
 	}
-	text, err := os.ReadFile(table)
-	if err != nil {
-		return err
+	if len(missing) > 0 {
+		parts = append(parts, "Not measured with this build: "+strings.Join(missing, ", ")+".\n")
 	}
-	return replaceLines(table, "Of all our targets", fmt.Sprintf("Of all our targets, %d were met and %d missed.\n",
-		strings.Count(string(text), met), strings.Count(string(text), missed)))
+	return strings.Join(parts, "\n")
 }
 
-// replaceLines replaces the first run of consecutive lines that start with prefix.
-func replaceLines(path, prefix, lines string) error {
-	return replace(path, `(?m)((?:^`+regexp.QuoteMeta(prefix)+`.*\n)+)`, lines)
+// headlines selects the lines of the summary table by the beginning of a test's description. side
+// names the VegaDB configuration that is shown.
+var headlines = []struct {
+	label, work string
+	metric      metric
+	side        string
+}{
+	{"One node: pipelined GET", oneNode + "pipelined GET", rate, vegaName},
+	{"One node: SET synced to disk", oneNode + "SET synced", rate, vegaName},
+	{"One node: Lua that only computes", oneNode + "Lua that only computes", rate, vegaName},
+	{"One node: JSON per GiB, compression on", oneNode + "JSON", capacity, compressedName},
+	{"Three nodes: GET at the leader", threeNodes + "GET at the leader", rate, vegaName},
+	{"Three nodes: SET", threeNodes + "SET,", rate, vegaName},
+	{"2 ms apart: GET at a follower", distantNodes + "GET at a follower", medianLatency, vegaName},
+	{"2 ms apart: SET", distantNodes + "SET,", medianLatency, vegaName},
+	{"2 ms apart: BullMQ jobs", distantNodes + "BullMQ", rate, vegaName},
+	{"2 ms apart: replica restart, 2 GiB", distantNodes + "restart", seconds, vegaName},
+}
+
+// summary returns the Markdown table of headline results, which appears in the README and the
+// performance guide.
+func (g guide) summary() string {
+	table := "| | VegaDB | Redis | Valkey | VegaDB is |\n|---|--:|--:|--:|---|\n"
+	results := g.results("")
+	for _, h := range headlines {
+		i := slices.IndexFunc(results, func(r result) bool {
+			return r.Metric == h.metric && strings.HasPrefix(r.Work, h.work)
+		})
+		table += "| " + h.label
+		if i < 0 {
+			table += " | | | | not measured yet |\n"
+			continue
+		}
+		for _, name := range []string{h.side, redisRelease.name, valkeyRelease.name} {
+			table += " | " + results[i].side(name).String() + h.metric.suffix()
+		}
+		verdict, _ := results[i].against(results[i].side(h.side))
+		table += " | " + verdict + " |\n"
+	}
+	return table
 }
 
 // replaceBlock replaces the text between the HTML comments bench-NAME:begin and bench-NAME:end.
 func replaceBlock(path, name, lines string) error {
-	return replace(path, `(?s)<!-- bench-`+name+`:begin.*?\n(.*?)<!-- bench-`+name+`:end`, "\n"+lines+"\n")
-}
-
-// replace finds the first match of pattern in a file, and replaces the text of its first capture
-// group with lines.
-func replace(path, pattern, lines string) error {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}
-	at := regexp.MustCompile(pattern).FindSubmatchIndex(text)
+	block := regexp.MustCompile(`(?s)<!-- bench-` + name + `:begin.*?\n(.*?)<!-- bench-` + name + `:end`)
+	at := block.FindSubmatchIndex(text)
 	if at == nil {
-		return fmt.Errorf("cannot find where to insert the result in %s; add lines that match %s", path, pattern)
+		return fmt.Errorf("%s lacks the comments bench-%s:begin and bench-%[2]s:end", path, name)
 	}
-	// at[2] and at[3] are the start and end offsets of the first capture group.
-	return os.WriteFile(path, slices.Replace(text, at[2], at[3], []byte(lines)...), 0o644)
+	// at[2] and at[3] are the start and end offsets of the text between the comments.
+	return os.WriteFile(path, slices.Replace(text, at[2], at[3], []byte("\n"+lines+"\n")...), 0o644)
 }

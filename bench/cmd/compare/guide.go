@@ -17,9 +17,8 @@ import (
 
 const guideFile = "/bench/guide.json"
 
-// guide holds the raw benchmark results from which the performance guide (docs/performance.md) and
-// the table in the README are generated. It is saved in guideFile, so that the pages can be
-// regenerated without measuring again.
+// guide holds the raw results from which all published figures are generated. It is saved in
+// guideFile, so that the pages can be regenerated without measuring again.
 //
 // Results are grouped by row. A row is a named group of benchmarks that share a server setup, and
 // can be measured separately. To keep the rows comparable, all of them must have the same origin:
@@ -27,7 +26,7 @@ const guideFile = "/bench/guide.json"
 type guide struct {
 	Origin origin
 	Date   string
-	Rows   map[string][]figure
+	Rows   map[string][]result
 }
 
 // origin describes the conditions of a measurement. Results may appear on the same page only if
@@ -41,18 +40,6 @@ type origin struct {
 	Rounds int
 	Each   time.Duration
 }
-
-// figure holds the measurements of one metric in one test, with one value per round for each
-// server. Work describes the test, as in "Three nodes: SET, 50 clients".
-type figure struct {
-	Work   string
-	Metric metric
-	Values map[string]series // keyed by the names in servers
-}
-
-var servers = []string{"VegaDB", "Redis", "Valkey"}
-
-func (r row) inGuide() bool { return strings.HasPrefix(r.name, "guide-") }
 
 // origin returns the conditions of the current run.
 func (b *bench) origin(ctx context.Context) (origin, error) {
@@ -81,9 +68,9 @@ func readGuide(root string) (g guide, err error) {
 	return g, err
 }
 
-// openGuide returns the guide that a run should add its results to. If the run's origin differs
-// from the saved one, the saved results cannot be reused and openGuide returns an empty guide. In
-// that case, rows must include either all of the guide's rows or none of them.
+// openGuide returns the guide that a run should add its results to. Saved results from another
+// origin cannot be reused. A run that measures all of the guide's rows discards them, and any other
+// run is rejected, so that a quick experiment cannot replace an hour's measurements.
 func openGuide(root string, o origin, rows []row) (guide, error) {
 	saved, err := readGuide(root)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -95,117 +82,30 @@ func openGuide(root string, o origin, rows []row) (guide, error) {
 	isOmitted := func(wanted row) bool {
 		return !slices.ContainsFunc(rows, func(r row) bool { return r.name == wanted.name })
 	}
-	if slices.ContainsFunc(rows, row.inGuide) && slices.ContainsFunc(guideRows(), isOmitted) {
-		return guide{}, fmt.Errorf("the guide cannot mix results from different builds, machines or round "+
-			"settings; measure all of it with --rows guide\nsaved: %v\nnow:   %v", saved.Origin, o)
+	if len(saved.Rows) > 0 && slices.ContainsFunc(guideRows(), isOmitted) {
+		return guide{}, fmt.Errorf("cannot mix results from different builds, machines or round settings; "+
+			"to start over, use --rows guide or delete %s\nsaved: %v\nnow:   %v", guideFile[1:], saved.Origin, o)
 	}
-	return guide{Origin: o, Date: today(), Rows: map[string][]figure{}}, nil
+	return guide{Origin: o, Date: time.Now().UTC().Format(time.DateOnly), Rows: map[string][]result{}}, nil
 }
 
-// save replaces a row's results and writes the guide to guideFile.
-func (g guide) save(root, row string, results []result) error {
-	g.Rows[row] = nil
-	for _, r := range results {
-		f := figure{r.desc, r.metric, map[string]series{}}
-		for _, side := range r.sides {
-			// Strip the version, so that "Redis 8.8.0" is saved as "Redis".
-			f.Values[releaseNumber.ReplaceAllString(side.name, "")] = side.values
+// missingRows returns the comma-separated names of the guide's rows that have not been measured.
+func (g guide) missingRows() string {
+	var names []string
+	for _, r := range guideRows() {
+		if len(g.Rows[r.name]) == 0 {
+			names = append(names, r.name)
 		}
-		g.Rows[row] = append(g.Rows[row], f)
 	}
+	return strings.Join(names, ",")
+}
+
+// publish writes the results to guideFile and regenerates the pages.
+func (g guide) publish(root string) error {
 	text, err := json.Marshal(g)
 	if err != nil {
 		return err
 	}
-	lines := strings.ReplaceAll(string(text), `{"Work"`, "\n"+`{"Work"`) // one line per figure
-	return os.WriteFile(root+guideFile, []byte(lines+"\n"), 0o644)
-}
-
-// drawGuide regenerates the charts, and the generated sections of the README and
-// docs/performance.md, from the saved results.
-func drawGuide(root string) error {
-	g, err := readGuide(root)
-	if err != nil {
-		return err
-	}
-	var figures []figure
-	for _, r := range guideRows() {
-		if len(g.Rows[r.name]) == 0 {
-			return fmt.Errorf("the guide is missing a row; measure it with --rows %s --update-docs", r.name)
-		}
-		figures = append(figures, g.Rows[r.name]...)
-	}
-	table, err := summary(figures)
-	if err != nil {
-		return err
-	}
-	release := regexp.MustCompile(`\d[^+ ]*`).FindString(g.Origin.Version) // without the commit
-	versions := fmt.Sprintf("VegaDB %s, %s", release, g.Origin.Peers)
-	dir := root + "/docs/performance"
-	err = os.MkdirAll(dir, 0o755)
-	for _, c := range charts {
-		svg := c.draw(figures, versions+" on "+g.Origin.Machine)
-		err = errors.Join(err, os.WriteFile(dir+"/"+c.file, []byte(svg), 0o644))
-	}
-	method := fmt.Sprintf("We measured %s on %s, on a machine with %s. Each throughput and latency figure "+
-		"is the median of %d rounds. In each round, the servers run one after another for about %g s each.\n",
-		versions, g.Date, g.Origin.Machine, g.Origin.Rounds, g.Origin.Each.Seconds())
-	page := root + "/docs/performance.md"
-	return errors.Join(err, replaceBlock(page, "method", method), replaceBlock(page, "summary", table),
-		replaceBlock(root+"/README.md", "summary", table))
-}
-
-// summary returns the Markdown table of headline results, which appears in the README and the
-// performance guide.
-func summary(figures []figure) (string, error) {
-	table := "| | " + strings.Join(servers, " | ") + " |\n|---|--:|--:|--:|\n"
-	for _, line := range []struct {
-		work   string
-		metric metric
-	}{
-		{oneNode + "pipelined GET", rate},
-		{oneNode + "SET synced to disk" + manyClients, rate},
-		{oneNode + "Lua that only computes", rate},
-		{threeNodes + "GET at the leader" + manyClients, rate},
-		{threeNodes + "SET" + manyClients, rate},
-		{threeNodes + "pipelined SET", rate},
-		{threeNodes + "BullMQ jobs", rate},
-		{threeNodes + "GET at a follower" + oneClient, medianLatency},
-		{threeNodes + "SET" + oneClient, medianLatency},
-	} {
-		f, found := findFigure(figures, line.work, line.metric)
-		if !found {
-			return "", fmt.Errorf("there is no result for %q; measure it with --rows guide --update-docs", line.work)
-		}
-		table += "| " + strings.TrimSuffix(line.work, manyClients)
-		for _, server := range servers {
-			table += " | " + f.text(server)
-		}
-		table += " |\n"
-	}
-	return table, nil
-}
-
-// findFigure returns the first figure for metric m whose description starts with workPrefix.
-func findFigure(figures []figure, workPrefix string, m metric) (figure, bool) {
-	for _, f := range figures {
-		if f.Metric == m && strings.HasPrefix(f.Work, workPrefix) {
-			return f, true
-		}
-	}
-	return figure{}, false
-}
-
-// text formats a server's median result with its unit.
-func (f figure) text(server string) string {
-	v := f.Values[server].median()
-	switch {
-	case f.Metric == rate:
-		return format(v) + "/s"
-	case f.Metric == capacity:
-		return format(v) + " MiB"
-	case v < 0.1:
-		return fmt.Sprintf("%.3f ms", v)
-	}
-	return format(v) + " ms"
+	lines := strings.ReplaceAll(string(text), `{"Work"`, "\n"+`{"Work"`) // one line per result
+	return errors.Join(os.WriteFile(root+guideFile, []byte(lines+"\n"), 0o644), g.draw(root))
 }

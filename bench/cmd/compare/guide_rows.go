@@ -2,159 +2,144 @@ package main
 
 import (
 	"context"
-	"errors"
-	"fmt"
+	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/tools/redis"
 	"github.com/prakashpandey/vegadb/internal/tools/workload"
 )
 
-// The descriptions of the guide's tests have the form "servers: request, details", and are built
-// from these fragments. The charts select their tests by matching the fragments.
+// The descriptions of the guide's tests have the form "servers: request, details".
 const (
-	oneNode    = "One node: "
-	threeNodes = "Three nodes: "
-
-	oneClient   = ", one client"
-	manyClients = ", 50 clients"
-	inPipelines = ", 50 clients, 16 commands at a time"
+	oneNode      = "One node: "
+	threeNodes   = "Three nodes: "
+	distantNodes = "Three nodes 2 ms apart: "
 )
 
 // guideRows returns the benchmarks that are shown in docs/performance.md. Each row is a named group
 // of tests that share a server setup, and runs on VegaDB, Redis and Valkey. A test's load prepares
 // one product's servers (a side), and returns a function that takes one measurement (a round).
 //
-// Write-heavy tests come last in each row, so that the snapshots they trigger do not affect the
-// other tests.
+// No workload appears in two rows, because the rows run at different times and would publish two
+// figures for the same thing. In particular, replicas do not affect a read at Redis's primary, so a
+// read test belongs to either a single-node row or a cluster row. Reads and large writes have their
+// own rows, so that snapshots triggered by other tests do not affect them.
 func guideRows() []row {
-	// request returns a load in which valkey-benchmark sends the command in text to the leader or a
-	// follower. The three helpers below it build tests with one client, 50 clients, and 50
-	// pipelining clients.
-	request := func(text string, at port, connections, pipeline int) load {
-		c := commands{text: text, keyspace: 100_000, connections: connections, pipeline: pipeline, port: at}
-		// Latency is reported only without pipelining, where it is the time of a single request.
-		c.latency = pipeline == 1
-		if text == getKey {
-			c.fill = setKey
-		}
-		return c.load
-	}
-	single := func(work, text string, at port) test {
-		return test{desc: work + oneClient, load: request(text, at, 1, 1)}
-	}
 	many := func(work, text string, at port) test {
-		return test{desc: work + manyClients, load: request(text, at, 50, 1)}
+		c := commands{text: text, fill: setKey, keyspace: 100_000, connections: 50, pipeline: 1, port: at, latency: true}
+		return test{desc: work + ", 50 clients", load: c.load}
 	}
-	pipelined := func(work, text string) test {
-		return test{desc: work + inPipelines, load: request(text, atLeader, 50, 16)}
+	pipelined := func(work, text, fill string) test {
+		c := commands{text: text, fill: fill, keyspace: 100_000, connections: 50, pipeline: 16}
+		return test{desc: work + ", 50 clients, 16 commands at a time", load: c.load}
 	}
 	script := func(work, text, key string) test {
 		c := commands{script: text, text: key + ":__rand_int__ 100", connections: 4, pipeline: 4}
 		return test{desc: work + ", 4 clients, 4 scripts at a time", load: c.load}
 	}
-	bullMQ := func(ctx context.Context, b *bench, s *side) (round, error) {
-		longer := *b
-		longer.roundTime *= 2 // each round starts Node.js, which needs time to warm up
-		return blockedWorkers(ctx, &longer, s)
+	single := func(work string, at port, lines ...string) test {
+		return test{desc: distantNodes + work + ", one client", load: oneClient(at, lines)}
 	}
+	const bullMQ = "BullMQ jobs, 4 producers, 8 workers"
 	largeValues := commands{text: setKey, keyspace: 20, size: 100_000, connections: 12, pipeline: 1}
 	goReads := calls{kind: workload.Read, callers: 1000, valueBytes: valueBytes}
+	set := "SET key " + strings.Repeat("v", valueBytes)
+	setJSON := "SET key:__rand_int__ " + order(rand.New(rand.NewPCG(1, 1)), 5)
+	cluster := setup{fsync: "always", replicas: 2, partitions: 1}
+	zones := cluster
+	zones.distant = true
+	// With local reads, a follower replies from its own data, which shows whether it has caught up.
+	restarts := setup{snapshots: true, replicas: 2, partitions: 1, distant: true, readLevel: "local"}
 	return []row{
 		{name: "guide-node", tests: []test{
-			single(oneNode+"GET", getKey, atLeader),
-			many(oneNode+"GET", getKey, atLeader),
-			pipelined(oneNode+"pipelined GET", getKey),
-			pipelined(oneNode+"pipelined SET in memory", setKey),
+			many(oneNode+"SET in memory", setKey, atLeader),
+			pipelined(oneNode+"pipelined GET", getKey, setKey),
+			pipelined(oneNode+"pipelined SET in memory", setKey, setKey),
 			script(oneNode+"Lua that runs commands", jobScript, "{job}"),
 			script(oneNode+"Lua that only computes", tablesScript, "{lua}"),
 		}},
 		{name: "guide-synced", setup: setup{fsync: "always"}, tests: []test{
-			single(oneNode+"SET synced to disk", setKey, atLeader),
 			many(oneNode+"SET synced to disk", setKey, atLeader),
+			{desc: oneNode + "synced " + bullMQ, load: blockedWorkers},
 		}},
-		{name: "guide-cluster", setup: setup{fsync: "always", replicas: 2, partitions: 1}, tests: []test{
-			single(threeNodes+"GET at the leader", getKey, atLeader),
-			single(threeNodes+"GET at a follower", getKey, atFollower),
-			single(threeNodes+"SET", setKey, atLeader),
+		{name: "guide-cluster-reads", setup: cluster, tests: []test{
 			many(threeNodes+"GET at the leader", getKey, atLeader),
-			many(threeNodes+"GET at a follower", getKey, atFollower),
-			pipelined(threeNodes+"pipelined GET", getKey),
+			many(threeNodes+"GET at a follower", getKey, atReplica),
 			{desc: threeNodes + "GET from 1,000 goroutines, our Go client; rueidis for the others", load: goReads.load},
-			{desc: threeNodes + "BullMQ jobs, 4 producers, 8 workers", load: bullMQ},
+		}},
+		{name: "guide-cluster-writes", setup: cluster, tests: []test{
 			many(threeNodes+"SET", setKey, atLeader),
-			pipelined(threeNodes+"pipelined SET", setKey),
+			pipelined(threeNodes+"pipelined SET", setKey, setKey),
+		}},
+		{name: "guide-cluster-large", setup: cluster, tests: []test{
 			{desc: threeNodes + "SET of 100 kB, 12 clients", load: largeValues.load},
 		}},
-		// The last two arguments are the number of replicas besides the leader, and the value size
-		// in bytes.
-		capacityRow("guide-fill-node-100", oneNode, 0, 100),
-		capacityRow("guide-fill-node-4000", oneNode, 0, 4000),
-		capacityRow("guide-fill-cluster-4000", threeNodes, 2, 4000),
+		{name: "guide-zones", setup: zones, tests: []test{
+			{desc: distantNodes + "PING across the simulated network", load: pingAcrossLink},
+			single("SET", atLeader, set), // comes first, because it creates the key
+			single("SET and WAIT for one replica", atLeader, set, "WAIT 1 0"),
+			single("GET at the leader", atLeader, "GET key"),
+			single("GET at a follower", atReplica, "GET key"),
+			{desc: distantNodes + bullMQ, load: blockedWorkers},
+		}},
+		{name: "guide-compression", compressed: true, tests: []test{
+			pipelined(oneNode+"GET of JSON documents", getKey, setJSON),
+			pipelined(oneNode+"SET of JSON documents", setJSON, setJSON),
+		}},
+		capacityRow("guide-fill-json", oneNode+"JSON documents, 1.4 kB on average", 0, true, anyOrder),
+		capacityRow("guide-fill-random", oneNode+"incompressible values, 1,400 bytes", 0, true, randomBytes(1400)),
+		capacityRow("guide-fill-small", oneNode+"small values, 100 bytes", 0, false, randomBytes(100)),
+		capacityRow("guide-fill-replicated", threeNodes+"larger values, 4,000 bytes", 2, false, randomBytes(4000)),
+		{name: "guide-restart", setup: restarts, fresh: true, roundTime: time.Minute, tests: []test{
+			{desc: distantNodes + "restart of a replica, 2 GiB of data, 1,000 writes per second", load: restartReplica},
+		}},
 	}
 }
 
-const containerBytes = 1 << 30
-
-// capacityRow returns a row that measures how much data fits into a fresh server. Each server runs
-// in its own memory-limited container.
-func capacityRow(name, servers string, replicas, size int) row {
-	fill := func(ctx context.Context, _ *bench, s *side) (round, error) {
+// oneClient returns a load that measures the latency of a request, which consists of the commands
+// in lines. It does not use valkey-benchmark, whose resolution of 8 µs is too coarse for a read.
+func oneClient(at port, lines []string) load {
+	return func(ctx context.Context, b *bench, s *side) (round, error) {
 		return func() ([]sample, error) {
-			bytes, err := s.fillUntilOOM(ctx, replicas, size)
-			return []sample{{capacity, float64(bytes) / (1 << 20)}}, err
+			all, err := timeRequests(ctx, s.addrs[at], b.roundTime, lines...)
+			if err != nil {
+				return nil, err
+			}
+			return []sample{{medianLatency, all.median()}, {tailLatency, all[len(all)*99/100]}}, nil
 		}, nil
 	}
-	work := fmt.Sprintf("%svalues of %s bytes, 1 GiB for each server", servers, format(float64(size)))
-	return row{
-		name: name, once: true, tests: []test{{desc: work, load: fill}},
-		setup: setup{snapshots: true, replicas: replicas, inContainers: true},
-	}
 }
 
-// fillUntilOOM writes keys until the first OOM error, and returns the total size of the stored keys
-// and values in bytes.
-func (s *side) fillUntilOOM(ctx context.Context, replicas, size int) (int64, error) {
-	const keyBytes, keysPerCommand, batchBytes = 16, 50, 1 << 20
-	c, err := s.flushAll(ctx)
-	if err != nil {
-		return 0, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
-	defer cancel()
-	value := strings.Repeat("v", size)
-	// Send about 1 MiB of data per pipeline of MSET commands.
-	pipeline := batchBytes / (keysPerCommand * (keyBytes + size))
-	full := false
-	for first := 0; !full; first += pipeline * keysPerCommand {
-		err := clustertest.Poll(ctx, func() error {
-			for command := range pipeline {
-				args := append(make([]string, 0, 1+2*keysPerCommand), "MSET")
-				for i := range keysPerCommand {
-					args = append(args, fmt.Sprintf("key:%012d", first+command*keysPerCommand+i), value)
-				}
-				c.Send(args...)
-			}
-			_, err := c.AwaitReplies(pipeline)
-			serverErr, rejected := errors.AsType[resp.ServerError](err)
-			full = serverErr.Class() == "OOM"
-			switch {
-			case err == nil, full:
-				return nil
-			case rejected:
-				return err // retry the batch, for example after a slow disk caused a timeout
-			}
-			return clustertest.Stop(err)
-		})
-		if err == nil && s.cluster == nil { // keep Redis from spending memory on buffers for lagging replicas
-			_, err = c.Do("WAIT", fmt.Sprint(replicas), "0")
-		}
+// pingAcrossLink measures the round-trip time that the simulated network actually achieves.
+func pingAcrossLink(ctx context.Context, b *bench, s *side) (round, error) {
+	_, addr, err := delayedProxy(ctx, s.addrs[atLeader])
+	return func() ([]sample, error) {
+		all, err := timeRequests(ctx, addr.String(), b.roundTime/10, "PING")
 		if err != nil {
-			return 0, err
+			return nil, err
 		}
+		return []sample{{roundTrip, all.median()}}, nil
+	}, err
+}
+
+// timeRequests sends one request after another for the duration d, and returns their latencies in
+// milliseconds, in ascending order. Each request is a pipeline of the commands in lines.
+func timeRequests(ctx context.Context, addr string, d time.Duration, lines ...string) (all series, err error) {
+	c, err := (&redis.Server{Address: addr, Timeout: time.Minute}).Dial(ctx)
+	if err != nil {
+		return nil, err
 	}
-	keys, err := c.Do("DBSIZE")
-	return keys.N * int64(keyBytes+size), err
+	defer c.Close()
+	for start := time.Now(); time.Since(start) < d && err == nil; {
+		for _, line := range lines {
+			c.Send(strings.Fields(line)...)
+		}
+		sent := time.Now()
+		_, err = c.AwaitReplies(len(lines))
+		all = append(all, time.Since(sent).Seconds()*1000)
+	}
+	slices.Sort(all)
+	return all, err
 }

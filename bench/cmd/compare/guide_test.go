@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -22,59 +23,67 @@ func copyOfDocs(t *testing.T) string {
 // committed pages exactly.
 func TestGuide_PagesShowTheSavedResults(t *testing.T) {
 	root := copyOfDocs(t)
-	if err := drawGuide(root); err != nil {
+	g, err := readGuide(root)
+	if err == nil {
+		err = g.draw(root)
+	}
+	if err != nil {
 		t.Fatal(err)
 	}
-	for _, path := range []string{"/docs", "/README.md"} {
+	for _, path := range []string{"/docs", "/README.md", "/bench/README.md"} {
 		if _, err := output(t.Context(), "diff", "-r", checkout+path, root+path); err != nil {
 			t.Errorf("the generated docs are out of date; run go -C bench run ./cmd/compare --redraw: %v", err)
 		}
 	}
 }
 
-// All results in the guide must come from one build. A new build therefore has to measure every row
-// (group of benchmarks) of the guide, although it may resume an interrupted run.
+// All published results must come from one build, which may measure its rows (groups of benchmarks)
+// in several runs.
 func TestGuide_NeverMixesBuilds(t *testing.T) {
 	root := copyOfDocs(t)
 	rows := guideRows()
-	build := origin{SHA256: "another build"}
-	// Measuring only one row with the new build would mix it with the old results.
-	if _, err := openGuide(root, build, rows[:1]); err == nil {
-		t.Error("openGuide with a different build and a single guide row succeeded, want an error")
-	}
-	// Rows that are not part of the guide can be measured with any build.
-	if _, err := openGuide(root, build, oneNodeRows()); err != nil {
-		t.Errorf("openGuide with a different build and no guide rows = %v, want no error", err)
-	}
-	// Simulate a full run that is interrupted after its first row. The guide cannot be drawn yet.
-	g, err := openGuide(root, build, rows)
-	if err == nil {
-		err = g.save(root, rows[0].name, []result{{metric: rate}})
-	}
-	if err != nil {
+	first := guide{Origin: origin{SHA256: "first"}, Rows: map[string][]result{
+		rows[0].name: {{"One node: GET", rate, []sideResult{{vegaName, series{1}}}}},
+	}}
+	if err := first.publish(root); err != nil {
 		t.Fatal(err)
 	}
-	if err := drawGuide(root); err == nil || !strings.Contains(err.Error(), rows[1].name) {
-		t.Errorf("drawGuide after an interrupted run = %v, want an error that names the first missing row", err)
+	g, err := openGuide(root, first.Origin, rows[1:2])
+	if err != nil || len(g.Rows) != 1 || !strings.HasPrefix(g.missingRows(), rows[1].name+",") {
+		t.Errorf("openGuide with the same build returned %v, %v, want the 1 saved row", g.Rows, err)
 	}
-	// The same build can resume with the next row, and keeps the row that it saved.
-	if g, err := openGuide(root, build, rows[1:2]); err != nil || len(g.Rows) != 1 {
-		t.Errorf("openGuide with the same build returned %d rows and error %v, want the 1 saved row",
-			len(g.Rows), err)
+	second := origin{SHA256: "second"}
+	for _, some := range [][]row{rows[:1], oneNodeRows()} {
+		if _, err := openGuide(root, second, some); err == nil {
+			t.Errorf("openGuide with another build and the row %s succeeded, want an error", some[0].name)
+		}
+	}
+	if g, err := openGuide(root, second, rows); err != nil || len(g.Rows) != 0 {
+		t.Errorf("openGuide with another build and all rows returned %v, %v, want no saved rows", g.Rows, err)
 	}
 }
 
-func TestChart_ShowsALongerLatencyAsWorse(t *testing.T) {
-	work := threeNodes + "GET" + oneClient
-	svg := chart{metric: medianLatency}.draw([]figure{
-		{work, medianLatency, map[string]series{"VegaDB": {1, 2, 9}, "Redis": {1}, "Valkey": {4}}},
-		{work, tailLatency, map[string]series{"VegaDB": {8}, "Redis": {2}, "Valkey": {5}}},
-	}, "")
-	// VegaDB's median of 2 ms is twice Redis's and half of Valkey's. The largest value, VegaDB's
-	// p99 of 8 ms, fills the bar's 270 pixels, so Valkey's median of 4 ms is 135 pixels wide.
+// A headline that matches no test would say "not measured yet" even after a complete run.
+func TestHeadlines_EachSelectOneTest(t *testing.T) {
+	for _, h := range headlines {
+		var matches []test
+		for _, r := range guideRows() {
+			isOther := func(t test) bool { return !strings.HasPrefix(t.desc, h.work) }
+			matches = append(matches, slices.DeleteFunc(r.tests, isOther)...)
+		}
+		if len(matches) != 1 {
+			t.Errorf("the headline %q matches %d tests, want 1", h.label, len(matches))
+		}
+	}
+}
+
+func TestChart_ShowsRangesAndALongerLatencyAsWorse(t *testing.T) {
+	sides := []sideResult{{vegaName, series{4, 5, 10}}, {"Redis", series{2}}, {"Valkey", series{3}}}
+	svg := chart{metrics: []metric{medianLatency}}.draw([]result{{threeNodes + "GET", medianLatency, sides}}, "")
+	// The largest value, 10 ms, is 220 pixels to the right of the bars' left edge at 380.
 	for _, want := range []string{
-		">2.00 / 8.00 ms<", `worse">2.00 × Redis`, `better">0.50 × Valkey`,
-		`width="270" height="14" rx="2" class="VegaDB pale"`, `width="135" height="14" rx="2" class="Valkey"`,
+		">4.0–10.0 ms<", `worse">2.5× worse than Redis<`,
+		`width="110" height="14" rx="2" class="VegaDB"`, `"M468 91v8m0-4H600m`,
 	} {
 		if !strings.Contains(svg, want) {
 			t.Errorf("the chart does not contain %s:\n%s", want, svg)

@@ -12,6 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/tools/redis"
+	"github.com/prakashpandey/vegadb/internal/tools/workload"
 )
 
 // This file defines the benchmarks that kill servers in order to measure the memory usage of a
@@ -66,6 +68,67 @@ func restart(ctx context.Context, b *bench, s *side) (round, error) {
 		}
 		return []sample{{seconds, time.Since(began).Seconds()}}, err
 	}, err
+}
+
+// restartReplica measures how long a replica with 2 GiB of data needs after a crash until it serves
+// current data again, and how much traffic this causes. Writes continue throughout. The replica
+// takes a snapshot shortly before the crash, and stays down for five seconds.
+func restartReplica(ctx context.Context, b *bench, s *side) (round, error) {
+	cfg := records(b.scaled(2<<20), 1024-16) // 1 KiB per record, including the key
+	library, err := s.fill(ctx, cfg)
+	if err != nil {
+		return nil, err
+	}
+	replica := &redis.Server{Address: s.addrs[atReplica], Timeout: 5 * time.Minute}
+	// awaitReplica waits until the replica has applied all writes that were acknowledged so far.
+	awaitReplica := func(ctx context.Context) error {
+		marker, err := s.do(ctx, "INCR", "marker")
+		if err != nil {
+			return err
+		}
+		return clustertest.Poll(ctx, func() error {
+			value, err := replica.Do(ctx, "GET", "marker")
+			if err == nil && string(value.Bulk) != fmt.Sprint(marker.N) {
+				return errors.New("the replica has not caught up")
+			}
+			return err
+		})
+	}
+	linkBytes := func() (sum int64) {
+		for _, link := range s.replicaLinks {
+			sum += link.Bytes()
+		}
+		return sum
+	}
+	cfg.Mix.Shares[workload.Update] = 1
+	cfg.Rate = 1000
+	cfg.Duration = time.Hour // the round cancels the writes long before that
+	return func() ([]sample, error) {
+		ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
+		defer cancel()
+		if err := awaitReplica(ctx); err != nil {
+			return nil, err
+		}
+		if _, err := replica.Do(ctx, "SAVE"); err != nil {
+			return nil, err
+		}
+		var writer errgroup.Group
+		writer.Go(func() error {
+			report, err := workload.Run(ctx, library, cfg)
+			if err == nil && len(report.Run.Errors) > 0 {
+				return fmt.Errorf("writes failed during the restart: %v", report.Run.Errors)
+			}
+			return err
+		})
+		s.replica.Kill()
+		timeutil.Sleep(ctx, 5*time.Second)
+		before := linkBytes()
+		began := time.Now()
+		err := errors.Join(s.replica.Start(ctx), awaitReplica(ctx))
+		samples := []sample{{seconds, time.Since(began).Seconds()}, {traffic, float64(linkBytes()-before) / (1 << 20)}}
+		cancel()
+		return samples, errors.Join(err, writer.Wait())
+	}, nil
 }
 
 const manyPartitions = 12

@@ -25,9 +25,9 @@
 //
 // # Output
 //
-// With --update-docs, each row's results are written to bench/README.md (docs.go). The results of
-// the guide's rows (guide_rows.go) are also saved in bench/guide.json (guide.go), which is the only
-// input for the charts (chart.go) and for the table in the README.
+// With --update-docs, each row's results are saved in bench/guide.json as soon as the row is
+// complete (guide.go). That file is the only input for the tables in bench/README.md, the guide and
+// the README (docs.go), and for the charts (chart.go). All results in it come from one build.
 package main
 
 import (
@@ -77,7 +77,7 @@ func main() {
 	var b bench
 	names := flag.String("rows", "all", `comma-separated list of rows to run, or "all" or "guide"`)
 	list := flag.Bool("list", false, "list the rows and exit")
-	redraw := flag.Bool("redraw", false, "regenerate the performance guide from the saved results and exit")
+	redraw := flag.Bool("redraw", false, "regenerate the pages from the saved results and exit")
 	flag.StringVar(&b.cgroup, "cgroup", "", "create cgroups under this `directory` (default: the current cgroup)")
 	flag.IntVar(&b.rounds, "rounds", 5, "number of rounds per test; each server runs once per round")
 	flag.DurationVar(&b.roundTime, "each", 3*time.Second, "how long each server runs in each round")
@@ -103,7 +103,11 @@ func main() {
 		return
 	}
 	if *redraw {
-		if err := drawGuide(repository); err != nil {
+		g, err := readGuide(repository)
+		if err == nil {
+			err = g.draw(repository)
+		}
+		if err != nil {
 			log.Fatal(err)
 		}
 		return
@@ -134,33 +138,45 @@ func (b *bench) run(ctx context.Context, names string) (failures error) {
 			return err
 		}
 	}
-	for _, r := range rows {
-		log.Print("measuring ", r.name)
+	for i, r := range rows {
+		log.Printf("measuring %s (row %d of %d), which takes about %v; about %v remain",
+			r.name, i+1, len(rows), b.estimate(r), b.estimate(rows[i:]...))
 		results, err := b.runRow(ctx, r)
 		if r.ranked {
 			// A ranked row measures CPU time, so the highest ratio is the worst and comes first.
 			slices.SortFunc(results, func(a, b result) int { return cmp.Compare(b.ratio(), a.ratio()) })
 		}
-		for _, result := range results {
-			fmt.Print(result.tableLine(r.name))
-		}
+		fmt.Print(r.tableLines(results, b.hasTargets()))
 		if r.ranked {
 			results = results[:min(10, len(results))]
 		}
 		if err == nil && b.updateDocs {
-			err = b.publish(r, results)
-		}
-		if ctx.Err() != nil {
-			return errors.Join(failures, ctx.Err())
+			b.guide.Rows[r.name] = results
+			err = b.guide.publish(repository)
 		}
 		if err != nil { // continue with the remaining rows
 			failures = errors.Join(failures, fmt.Errorf("%s: %w", r.name, err))
 		}
+		if ctx.Err() != nil {
+			break
+		}
 	}
-	if failures == nil && b.updateDocs && slices.ContainsFunc(rows, row.inGuide) {
-		return drawGuide(repository)
+	if missing := b.guide.missingRows(); b.updateDocs && missing != "" {
+		log.Print("the guide is incomplete; continue with the same --server and --rows ", missing)
 	}
-	return failures
+	return errors.Join(failures, ctx.Err())
+}
+
+// estimate returns roughly how long it takes to measure the rows.
+func (b *bench) estimate(rows ...row) (sum time.Duration) {
+	for _, r := range rows {
+		rounds := b.roundsOf(r)
+		if r.roundTime == 0 {
+			rounds += 2 // for the warm-up, and for starting the servers and the load generator
+		}
+		sum += time.Duration(len(r.tests)*len(b.products(r))*rounds) * cmp.Or(r.roundTime, b.roundTime)
+	}
+	return sum.Round(time.Second)
 }
 
 func chooseRows(names string) (chosen []row, err error) {
@@ -231,8 +247,8 @@ func (b *bench) scaled(n int) int {
 }
 
 func (b *bench) roundsOf(r row) int {
-	if r.once {
-		return 1
+	if r.roundTime > 0 {
+		return min(b.rounds, 3)
 	}
 	return b.rounds
 }
@@ -243,7 +259,7 @@ func (b *bench) hasTargets() bool { return b.against == "" && b.profiles == "" }
 
 // products returns the products that a row compares, starting with VegaDB.
 func (b *bench) products(r row) []product {
-	products := []product{b.vega("VegaDB", b.server)}
+	products := []product{b.vega(vegaName, b.server)}
 	switch {
 	case !b.hasTargets():
 		return append(products, b.peers...) // empty unless --against was given
@@ -251,6 +267,8 @@ func (b *bench) products(r row) []product {
 		return append(products, b.peers[0])
 	case r.withEtcd:
 		products = append(products, b.etcd)
+	case r.compressed:
+		products = append(products, b.vega(compressedName, b.server, "--compression"))
 	case r.baseline != "":
 		products = append(products, b.baseline(r.baseline))
 	}
@@ -262,6 +280,8 @@ func (b *bench) products(r row) []product {
 
 // runRow starts a row's servers, runs its tests, and stops the servers again.
 func (b *bench) runRow(ctx context.Context, r row) (results []result, err error) {
+	ctx, cancel := context.WithCancel(ctx) // stops the proxies
+	defer cancel()
 	if r.setup.inContainers {
 		r.setup.cgroups, err = clustertest.NewCgroups(b.cgroup, containerBytes)
 		if err != nil {
@@ -269,80 +289,120 @@ func (b *bench) runRow(ctx context.Context, r row) (results []result, err error)
 		}
 		defer func() { err = errors.Join(err, r.setup.cgroups.Close()) }()
 	}
+	tests := slices.DeleteFunc(slices.Clone(r.tests), func(t test) bool { return !b.only.MatchString(t.desc) })
+	if len(tests) == 0 {
+		return nil, nil
+	}
 	var sides []*side
 	for _, start := range b.products(r) {
-		s := new(side)
+		s := &side{start: func(s *side) error { return start(ctx, r.setup, s) }}
+		sides = append(sides, s)
+		if r.fresh {
+			continue
+		}
 		defer func() { err = errors.Join(err, s.close()) }()
-		if err := start(ctx, r.setup, s); err != nil {
+		if err := s.start(s); err != nil {
 			return nil, fmt.Errorf("start %s: %w", s.name, err)
 		}
 		if err := s.checkSyncDelay(ctx, r.setup.syncDelay); err != nil {
 			return nil, err
 		}
-		sides = append(sides, s)
 	}
-	for _, t := range r.tests {
-		if !b.only.MatchString(t.desc) {
-			r.mean = test{} // the mean is meaningful only if all tests run
-			continue
-		}
-		measured, err := b.runTest(ctx, t, sides, b.roundsOf(r))
+	// Readers compare the guide's tests with each other, so they share their rounds. In the other
+	// rows, a test may replace the data of the test before it.
+	groupSize := 1
+	if r.inGuide() {
+		groupSize = len(tests)
+	}
+	for group := range slices.Chunk(tests, groupSize) {
+		measured, err := b.runTests(ctx, r, group, sides)
 		if err != nil {
-			return results, fmt.Errorf("%s: %w", t.desc, err)
+			return results, err
 		}
 		results = append(results, measured...)
 	}
-	if r.mean.desc != "" {
-		results = append(results, geometricMeans(r.mean, results)...)
-	}
-	for i := range results {
-		if !b.hasTargets() {
-			results[i].targets = nil
-		}
-		if !r.withEtcd {
-			results[i].sortPeers()
-		}
+	if r.mean.desc != "" && len(tests) == len(r.tests) {
+		results = append(results, geometricMeans(r.mean.desc, results)...)
 	}
 	return results, nil
 }
 
-// runTest runs count rounds of a test, measuring each side once per round. It returns one result
-// per metric.
-func (b *bench) runTest(ctx context.Context, t test, sides []*side, count int) (results []result, err error) {
-	rounds := make([]round, len(sides))
-	for i, s := range sides {
-		if err := s.findLeader(ctx); err != nil {
+// runTests measures some of a row's tests, and returns one result per test and metric. Each round
+// runs every test on every side, so a change in the machine's speed widens all ranges instead of
+// favoring one test or side.
+func (b *bench) runTests(ctx context.Context, r row, tests []test, sides []*side) ([]result, error) {
+	rounds := make([][]round, len(tests)) // indexed by test and side
+	for i, t := range tests {
+		for _, s := range sides {
+			measure, err := b.prepareTest(ctx, r, t, s)
+			if err != nil {
+				return nil, fmt.Errorf("%s: %s: %w", t.desc, s.name, err)
+			}
+			rounds[i] = append(rounds[i], measure)
+		}
+	}
+	results := make([][]result, len(tests)) // indexed by test and metric
+	for first := range b.roundsOf(r) {
+		if r.inGuide() {
+			log.Printf("%s: round %d of %d", r.name, first+1, b.roundsOf(r))
+		}
+		for i, t := range tests {
+			for offset := range sides {
+				j := (first + offset) % len(sides)
+				runtime.GC() // do not charge one client library for another's garbage
+				samples, err := rounds[i][j]()
+				if err != nil {
+					return nil, fmt.Errorf("%s: %s: %w", t.desc, sides[j].name, err)
+				}
+				for k, sample := range samples {
+					if sample.value == 0 {
+						return nil, fmt.Errorf("%s completed no work in a round; increase --each", sides[j].name)
+					}
+					// A load returns the same metrics in the same order every time, so the very
+					// first measurement creates one result per metric.
+					if k == len(results[i]) {
+						results[i] = append(results[i], result{t.desc, sample.metric, make([]sideResult, len(sides))})
+					}
+					m := &results[i][k].Sides[j]
+					m.Name = sides[j].name
+					m.Values = append(m.Values, sample.value)
+				}
+			}
+		}
+	}
+	return slices.Concat(results...), nil
+}
+
+// prepareTest returns a function that measures one round of a test on a side. The guide's tests
+// first run a round that is not recorded, to warm up the servers.
+func (b *bench) prepareTest(ctx context.Context, r row, t test, s *side) (round, error) {
+	if r.fresh {
+		return func() (_ []sample, err error) {
+			defer func() { err = errors.Join(err, s.close()) }()
+			*s = side{start: s.start}
+			if err := s.start(s); err != nil {
+				return nil, err
+			}
+			measure, err := t.load(ctx, b, s)
+			if err != nil {
+				return nil, err
+			}
+			return measure()
+		}, nil
+	}
+	if err := s.findLeader(ctx); err != nil {
+		return nil, err
+	}
+	measure, err := t.load(ctx, b, s)
+	if err == nil && r.inGuide() {
+		_, err = measure()
+	}
+	return func() ([]sample, error) {
+		if err := s.findLeader(ctx); err != nil { // the leader may have changed since the last round
 			return nil, err
 		}
-		rounds[i], err = t.load(ctx, b, s)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", s.name, err)
-		}
-	}
-	for first := range count {
-		for offset := range sides {
-			i := (first + offset) % len(sides)
-			runtime.GC() // do not charge one client library for another's garbage
-			samples, err := rounds[i]()
-			if err != nil {
-				return nil, fmt.Errorf("%s: %w", sides[i].name, err)
-			}
-			for j, sample := range samples {
-				if sample.value == 0 {
-					return nil, fmt.Errorf("%s completed no work in a round; increase --each", sides[i].name)
-				}
-				// A load returns the same metrics in the same order every time, so the very first
-				// measurement creates one result per metric.
-				if j == len(results) {
-					results = append(results, result{t, sample.metric, make([]sideResult, len(sides))})
-				}
-				m := &results[j].sides[i]
-				m.name = sides[i].name
-				m.values = append(m.values, sample.value)
-			}
-		}
-	}
-	return results, nil
+		return measure()
+	}, err
 }
 
 // output runs a command and returns its combined standard output and standard error.

@@ -1,10 +1,8 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"math"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -28,18 +26,31 @@ const (
 	medianLatency metric = "ms (median)"
 	tailLatency   metric = "ms (p99)"
 	capacity      metric = "MiB of data" // keys and values that fit in a container
+	traffic       metric = "MiB sent"    // to and from one server
+	roundTrip     metric = "ms per round trip"
 )
 
 func (m metric) higherIsBetter() bool { return m == rate || m == capacity }
+
+// suffix returns the metric's unit in its shortest form, to be appended to a number.
+func (m metric) suffix() string {
+	if m == rate {
+		return "/s"
+	}
+	return " " + strings.Fields(string(m))[0]
+}
 
 type sample struct {
 	metric metric
 	value  float64
 }
 
-// targets maps a metric to its worst acceptable median. The limit applies either to the ratio
-// between VegaDB and the first peer, or to VegaDB's absolute result.
-type targets map[metric]struct{ ratio, absolute float64 }
+// targets maps a metric to its target.
+type targets map[metric]target
+
+// target is the worst acceptable median. The limit applies either to the ratio between VegaDB and
+// its rival (see result.rival), or to VegaDB's absolute result.
+type target struct{ ratio, absolute float64 }
 
 // series holds one value per round.
 type series []float64
@@ -50,128 +61,170 @@ func (s series) median() float64 {
 	return (sorted[(len(s)-1)/2] + sorted[len(s)/2]) / 2
 }
 
-// dividedBy returns the ratio of s to other for each round. Dividing per round cancels out noise
-// that affected both sides.
-func (s series) dividedBy(other series) (ratios series) {
-	for i := range s {
-		ratios = append(ratios, s[i]/other[i])
-	}
-	return ratios
-}
-
-// String formats the median, followed by the range in parentheses.
+// String formats the range from the lowest to the highest value. It shows two significant digits,
+// and a third only if the rounds agree closely enough for that digit to be meaningful.
 func (s series) String() string {
-	return fmt.Sprintf("%s (%s–%s)", format(s.median()), format(slices.Min(s)), format(slices.Max(s)))
+	low, high := slices.Min(s), slices.Max(s)
+	decimals := 1 - int(math.Floor(math.Log10(low)))
+	if high-low < 2*math.Pow10(-decimals) {
+		decimals++
+	}
+	text := func(v float64) string {
+		if decimals > 0 {
+			return fmt.Sprintf("%.*f", decimals, v)
+		}
+		step := math.Pow10(-decimals)
+		return status.Thousands(int64(math.Round(v/step) * step))
+	}
+	if text(low) == text(high) {
+		return text(low)
+	}
+	return text(low) + "–" + text(high)
 }
 
-// format formats a number with about three significant digits. Numbers of 100 or more are rounded
-// to an integer.
-func format(v float64) string {
-	switch {
-	case v >= 100:
-		return status.Thousands(int64(math.Round(v)))
-	case v >= 10:
-		return fmt.Sprintf("%.1f", v)
+// The verdicts of a comparison.
+const equal, better, worse = "equal", "better", "worse"
+
+// verdict compares two series of the metric. They are equal if their ranges overlap. Otherwise the
+// text gives the ratio of their medians, as in "2.5× worse". class is the text's last word.
+func (m metric) verdict(ours, theirs series) (text, class string) {
+	if slices.Min(ours) <= slices.Max(theirs) && slices.Min(theirs) <= slices.Max(ours) {
+		return equal, equal
 	}
-	return fmt.Sprintf("%.2f", v)
+	ratio := ours.median() / theirs.median()
+	class = worse
+	if (ratio > 1) == m.higherIsBetter() {
+		class = better
+	}
+	ratio = max(ratio, 1/ratio)
+	decimals := 1
+	switch {
+	case ratio < 1.1:
+		decimals = 2
+	case ratio >= 10:
+		decimals = 0
+	}
+	return fmt.Sprintf("%.*f× %s", decimals, ratio, class), class
 }
 
 // sideResult holds one side's measurements of one metric.
 type sideResult struct {
-	name   string
-	values series
+	Name   string
+	Values series
 }
 
 // result holds all measurements of one metric in one test. It corresponds to one line in the
-// results table.
+// results table, and to one group of bars in a chart.
 type result struct {
-	test
-	metric metric
-	sides  []sideResult // VegaDB comes first
+	Work   string // the test's description, as in "Three nodes: SET, 50 clients"
+	Metric metric
+	Sides  []sideResult // VegaDB comes first
 }
 
-// sortPeers sorts the peers from best to worst, so that targets are checked against the best one.
-func (r result) sortPeers() {
-	peers := r.sides[1:]
-	slices.SortFunc(peers, func(a, b sideResult) int { return cmp.Compare(a.values.median(), b.values.median()) })
-	if r.metric.higherIsBetter() {
-		slices.Reverse(peers)
+// side returns the measurements of the named side.
+func (r result) side(name string) series {
+	return r.Sides[slices.IndexFunc(r.Sides, func(s sideResult) bool { return s.Name == name })].Values
+}
+
+// rival returns the peer against which VegaDB is judged. This is etcd if it took part, and
+// otherwise the peer with the best median. Without peers, it is VegaDB itself.
+func (r result) rival() sideResult {
+	best := r.Sides[0]
+	for _, s := range r.Sides {
+		isBetter := (s.Values.median() > best.Values.median()) == r.Metric.higherIsBetter()
+		switch {
+		case s.Name == etcdName:
+			return s
+		case !isVega(s.Name) && (isVega(best.Name) || isBetter):
+			best = s
+		}
 	}
+	return best
 }
 
-// ratio returns the median ratio of VegaDB's result to the first peer's, or 1 if there are no
-// peers.
-func (r result) ratio() float64 {
-	// Without peers, VegaDB is divided by itself.
-	peer := r.sides[min(1, len(r.sides)-1)]
-	return r.sides[0].values.dividedBy(peer.values).median()
+// against is like metric.verdict, but compares ours with the rival and names it, as in "equal to
+// Redis".
+func (r result) against(ours series) (text, class string) {
+	rival := r.rival()
+	text, class = r.Metric.verdict(ours, rival.Values)
+	if class == equal {
+		return text + " to " + rival.Name, class
+	}
+	return text + " than " + rival.Name, class
 }
+
+// ratio returns VegaDB's median divided by its rival's.
+func (r result) ratio() float64 { return r.Sides[0].Values.median() / r.rival().Values.median() }
 
 // geometricMeans returns the geometric means of the tests' throughput and CPU time.
-func geometricMeans(t test, all []result) (means []result) {
+func geometricMeans(work string, all []result) (means []result) {
 	for _, m := range []metric{rate, cpu} {
-		parts := slices.DeleteFunc(slices.Clone(all), func(r result) bool { return r.metric != m })
+		parts := slices.DeleteFunc(slices.Clone(all), func(r result) bool { return r.Metric != m })
 		if len(parts) == 0 {
 			continue
 		}
-		mean := result{test: t, metric: m}
-		for i, side := range parts[0].sides {
+		mean := result{Work: work, Metric: m}
+		for i, side := range parts[0].Sides {
 			// For each round, multiply the nth roots of the n tests' values.
-			side.values = slices.Repeat(series{1}, len(side.values))
+			side.Values = slices.Repeat(series{1}, len(side.Values))
 			for _, part := range parts {
-				for round, v := range part.sides[i].values {
-					side.values[round] *= math.Pow(v, 1/float64(len(parts)))
+				for round, v := range part.Sides[i].Values {
+					side.Values[round] *= math.Pow(v, 1/float64(len(parts)))
 				}
 			}
-			mean.sides = append(mean.sides, side)
+			mean.Sides = append(mean.Sides, side)
 		}
 		means = append(means, mean)
 	}
 	return means
 }
 
-// met and missed are the possible last cells of a table line that has a target.
-const met, missed = "| met |", "| **missed** |"
-
-// verdict returns the last two cells of the result's table line, which show the target and whether
-// it was met.
-func (r result) verdict() string {
-	target, ok := r.targets[r.metric]
-	if !ok {
-		return " |  |"
+// check describes the target and whether the result meets it. It returns "" for the zero target.
+func (t target) check(r result) string {
+	if t == (target{}) {
+		return ""
 	}
-	values := r.sides[0].values
-	limit := target.absolute
+	value := r.Sides[0].Values.median()
+	limit := t.absolute
 	text := fmt.Sprint(limit)
-	if target.ratio > 0 {
-		values = values.dividedBy(r.sides[1].values)
-		limit = target.ratio
-		text = fmt.Sprint(limit, " ×")
+	if t.ratio > 0 {
+		value = r.ratio()
+		limit = t.ratio
+		text = fmt.Sprint(limit, " × ", r.rival().Name)
 	}
 	sign := "≤ "
-	isMet := values.median() <= limit
-	if r.metric.higherIsBetter() {
+	isMet := value <= limit
+	if r.Metric.higherIsBetter() {
 		sign = "≥ "
-		isMet = values.median() >= limit
+		isMet = value >= limit
 	}
 	if isMet {
-		return sign + text + " " + met
+		return sign + text + ": met"
 	}
-	return sign + text + " " + missed
+	return sign + text + ": **missed**"
 }
 
-// releaseNumber matches the version number in a peer's name. The tables omit it, because
-// bench/README.md lists the versions separately.
-var releaseNumber = regexp.MustCompile(` \d+\.\d+\.\d+$`)
+const tableHeader = "| Row | Workload | VegaDB | The others, and how VegaDB compares | Target |\n" +
+	"| --- | --- | --- | --- | --- |\n"
 
-// tableLine formats the result as a table line for bench/README.md.
-func (r result) tableLine(row string) string {
-	ours := r.sides[0].values
-	var ratios []string
-	for _, peer := range r.sides[1:] {
-		name := releaseNumber.ReplaceAllString(peer.name, "")
-		ratios = append(ratios, name+": "+ours.dividedBy(peer.values).String())
+// tableLines formats a row's results as the lines that follow tableHeader. The targets are checked
+// only if withTargets is true.
+func (r row) tableLines(results []result, withTargets bool) (lines string) {
+	for _, result := range results {
+		ours := result.Sides[0].Values
+		var others []string
+		for _, other := range result.Sides[1:] {
+			verdict, _ := result.Metric.verdict(ours, other.Values)
+			others = append(others, fmt.Sprintf("%s: %s (%s)", other.Name, other.Values, verdict))
+		}
+		var checked string
+		for _, t := range append(r.tests, r.mean) {
+			if t.desc == result.Work && withTargets {
+				checked = t.targets[result.Metric].check(result)
+			}
+		}
+		lines += fmt.Sprintf("| `%s` | %s | %s %s | %s | %s |\n",
+			r.name, result.Work, ours, result.Metric, strings.Join(others, "; "), checked)
 	}
-	return fmt.Sprintf("| `%s` | %s | %s %s | %s | %s\n",
-		row, r.desc, format(ours.median()), r.metric, strings.Join(ratios, "; "), r.verdict())
+	return lines
 }

@@ -25,13 +25,20 @@ type row struct {
 	withEtcd     bool // add etcd as a peer, and check the targets against it
 	withoutRedis bool
 	onlyRedis    bool // do not run Valkey
-	once         bool // run a single round, because the servers cannot be reused
+	compressed   bool // also run VegaDB with compression
 	ranked       bool // sort by worst ratio, and publish only the first ten results
+	// fresh makes each measurement start its own servers, so that only one side runs at a time.
+	fresh bool
+	// roundTime, if not 0, estimates how long one side takes for one round of a test. It is set for
+	// tests that do a fixed amount of work, and limits them to three rounds.
+	roundTime time.Duration
 	// baseline, if not empty, is the name of an additional peer that the targets are checked
 	// against. This peer is the same VegaDB build, but with one partition and, if the load supports
 	// it, with small values.
 	baseline string
 }
+
+func (r row) inGuide() bool { return strings.HasPrefix(r.name, "guide-") }
 
 // test is a single workload and its performance targets. desc describes the workload, and
 // identifies it in the saved results.
@@ -95,11 +102,11 @@ func oneNodeRows() []row {
 			{"asynq, every write synced", jobs("asynq", atLeader), parity},
 			{"bullmq, every write synced", jobs("bullmq", atLeader), parity},
 		}},
-		{name: "restart", setup: setup{snapshots: true}, tests: []test{{
+		{name: "restart", setup: setup{snapshots: true}, roundTime: 10 * time.Second, tests: []test{{
 			"restart after kill -9 with 5,000,000 entries", restart,
 			targets{seconds: {ratio: 0.5}},
 		}}},
-		{name: "memory", tests: []test{{
+		{name: "memory", roundTime: 15 * time.Second, tests: []test{{
 			"5,000,000 entries of 16 B keys and 64 B values, in memory", memory,
 			targets{bytesPerEntry: {absolute: 108}},
 		}}},
@@ -137,7 +144,7 @@ func manyGroups() setup { return setup{fsync: "always", replicas: 2, partitions:
 func clusterRows() []row {
 	twoReplicas := setup{fsync: "always", replicas: 2}
 	noLease := twoReplicas
-	noLease.noLease = true
+	noLease.readLevel = "linearizable"
 	oneGroup := setup{fsync: "always", replicas: 1, partitions: 1}
 	slowDisks := oneGroup
 	slowDisks.syncDelay = 20 * time.Millisecond
@@ -174,7 +181,7 @@ func clusterRows() []row {
 		{name: "blocked-workers", setup: oneGroup, tests: []test{
 			{desc: "bullmq with eight workers, at the leader", load: blockedWorkers},
 		}},
-		{name: "failover", setup: manyGroups(), withoutRedis: true, tests: []test{{
+		{name: "failover", setup: manyGroups(), withoutRedis: true, roundTime: time.Minute, tests: []test{{
 			"node killed, 12 times: the longest time until each partition takes a write", failover,
 			targets{seconds: {absolute: 1.5}},
 		}}},
@@ -185,7 +192,7 @@ func clusterRows() []row {
 // a commit or a read confirmation is paid once per pipeline or once per command.
 func pipelineRows() []row {
 	oneGroup := setup{fsync: "always", replicas: 2, partitions: 1}
-	portNames := [...]string{atLeader: "the leader", atFollower: "a follower"}
+	portNames := [...]string{atLeader: "the leader", atFollower: "a follower", atReplica: "a follower"}
 	// pipelined returns a test that sends the command in text over the given number of connections,
 	// each with the given pipeline depth. t is nil if the test has no targets of its own.
 	pipelined := func(text string, at port, connections, pipeline int, t targets) test {
@@ -212,7 +219,7 @@ func pipelineRows() []row {
 		}, mean: test{desc: "linearizable reads: geometric mean", targets: targets{cpu: {ratio: 1.6}}}},
 		{name: "follower", setup: oneGroup, tests: []test{
 			pipelined("LPUSH list __data__", atFollower, 1, 50, nil),
-			pipelined(getKey, atFollower, 4, 50, targets{cpu: {ratio: 2.2}}),
+			pipelined(getKey, atReplica, 4, 50, targets{cpu: {ratio: 2.2}}),
 		}},
 		{name: "12-partitions", setup: manyGroups(), withoutRedis: true, baseline: "one partition", tests: []test{
 			pipelined(setKey, atLeader, 20, 50, targets{cpu: {ratio: 1.5}}),

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -37,12 +38,17 @@ type setup struct {
 	replicas   int
 	partitions int           // VegaDB's partition count, or 0 for its default
 	syncDelay  time.Duration // artificial delay added to each sync
-	noLease    bool          // VegaDB confirms each read with a quorum, as etcd does
+	readLevel  string        // VegaDB's read consistency level, or empty for its default
+	// distant connects the servers through links that add linkDelay in each direction. Clients are
+	// not delayed.
+	distant bool
 	// inContainers limits each server's memory to containerBytes. VegaDB derives its own data limit
 	// from this, and Redis's maxmemory is set to three quarters of it.
 	inContainers bool
 	cgroups      *clustertest.Cgroups // set by runRow if inContainers is true
 }
+
+const linkDelay = time.Millisecond
 
 // prefix returns the wrapper command, if any, that limits a server's memory or slows down its
 // syncs.
@@ -58,25 +64,36 @@ func (u setup) prefix() []string {
 		"-e inject=fdatasync:delay_enter=", u.syncDelay.Microseconds()))
 }
 
-// port selects the node of a VegaDB cluster that receives the load. For Redis, the primary always
-// receives it.
+// port selects the server that receives the load.
 type port int
 
 const (
-	atLeader port = iota
-	atFollower
+	atLeader   port = iota // VegaDB's leader, or Redis's primary
+	atFollower             // a VegaDB follower, or Redis's primary because its replicas reject writes
+	atReplica              // a VegaDB follower, or a Redis replica; only for reads
 )
+
+// The names of the sides that the code needs to recognize.
+const vegaName, compressedName, etcdName = "VegaDB", "VegaDB compressed", "etcd"
+
+func isVega(name string) bool { return name == vegaName || name == compressedName }
 
 // side is the set of running servers for one product in a comparison.
 type side struct {
 	name      string
-	baseline  bool      // see row.baseline
-	addrs     [2]string // indexed by port
+	start     func(*side) error // starts the servers; see product
+	baseline  bool              // see row.baseline
+	addrs     [3]string         // indexed by port
 	processes []clustertest.Process
-	cluster   *clustertest.Cluster            // nil unless the product is VegaDB
-	library   func() (workload.Target, error) // connects using the product's fastest Go client
-	conn      *redis.Conn                     // opened by flushAll
-	closers   []io.Closer
+	// replica is the server at addrs[atReplica]. If setup.distant is true, replicaLinks connect it
+	// to the other servers.
+	replica      clustertest.Process
+	replicaLinks []*clustertest.Link
+
+	cluster *clustertest.Cluster            // nil unless the product is VegaDB
+	library func() (workload.Target, error) // connects using the product's fastest Go client
+	conn    *redis.Conn                     // opened by flushAll
+	closers []io.Closer
 }
 
 // product starts a product's servers and records them in the side. The caller must close the side
@@ -164,8 +181,9 @@ func onlyCPU(measure round) round {
 }
 
 // vega returns the product for a vega-server binary. It uses the default settings, except that TLS
-// between nodes is disabled because the peers do not use it either.
-func (b *bench) vega(name, program string) product {
+// between nodes is disabled because the peers do not use it either. flags are added
+// to each node's command line.
+func (b *bench) vega(name, program string, flags ...string) product {
 	return func(ctx context.Context, u setup, s *side) error {
 		s.name = name
 		o := clustertest.Options{
@@ -176,8 +194,12 @@ func (b *bench) vega(name, program string) product {
 		if u.fsync == "" && !u.snapshots {
 			o.Args = append(o.Args, "--in-memory")
 		}
-		if u.noLease {
-			o.Args = append(o.Args, "--read-consistency=linearizable")
+		if u.readLevel != "" {
+			o.Args = append(o.Args, "--read-consistency="+u.readLevel)
+		}
+		o.Args = append(o.Args, flags...)
+		if u.distant {
+			o.Network = clustertest.Proxied
 		}
 		if !o.Standalone {
 			o.Nodes = 3
@@ -202,7 +224,19 @@ func (b *bench) vega(name, program string) product {
 			return workload.Native{Client: db}, err
 		}
 		s.addrs[atLeader] = c.Node(1).Addr
-		return s.findLeader(ctx)
+		if err := s.findLeader(ctx); err != nil || !u.distant {
+			return err
+		}
+		for _, from := range c.Nodes() {
+			for _, to := range c.Others(from) {
+				link := c.Link(from, to)
+				link.Slow(linkDelay, 0)
+				if from == s.replica || to == s.replica {
+					s.replicaLinks = append(s.replicaLinks, link)
+				}
+			}
+		}
+		return nil
 	}
 }
 
@@ -215,7 +249,9 @@ func (s *side) findLeader(ctx context.Context) error {
 	// If there are several partitions, "the leader" is the leader of partition 0.
 	leader, err := s.cluster.Leader(ctx, 0)
 	if err == nil {
-		s.addrs = [...]string{leader.Addr, s.cluster.Others(leader)[0].Addr}
+		follower := s.cluster.Others(leader)[0]
+		s.replica = follower
+		s.addrs = [...]string{leader.Addr, follower.Addr, follower.Addr}
 	}
 	return err
 }
@@ -281,7 +317,7 @@ func (s *side) addDaemons(dir string, n int) (all []*clustertest.Daemon, err err
 // a run.
 func (b *bench) redis(r release) product {
 	return func(ctx context.Context, u setup, s *side) error {
-		s.name = r.name + " " + r.version
+		s.name = r.name
 		servers, err := s.addDaemons(b.dir, 1+u.replicas)
 		if err != nil {
 			return err
@@ -297,14 +333,29 @@ func (b *bench) redis(r release) product {
 			if u.inContainers {
 				d.Command = append(d.Command, "--maxmemory", fmt.Sprint(containerBytes/4*3))
 			}
+			port := primary.Port
+			if u.distant {
+				// Let a replica that restarts or lags continue from the backlog. With the default
+				// limits, it would have to copy all of the data again.
+				d.Command = append(d.Command, "--repl-backlog-size", "256mb",
+					"--client-output-buffer-limit", "replica 0 0 0")
+				link, addr, err := delayedProxy(ctx, primary.Addr)
+				if err != nil {
+					return err
+				}
+				port = addr.Port
+				s.replicaLinks = []*clustertest.Link{link}
+			}
 			if d != primary {
-				d.Command = append(d.Command, "--replicaof", "127.0.0.1", fmt.Sprint(primary.Port))
+				d.Command = append(d.Command, "--replicaof", "127.0.0.1", fmt.Sprint(port))
 			}
 			if err := d.Start(ctx); err != nil {
 				return err
 			}
 		}
-		s.addrs = [...]string{primary.Addr, primary.Addr}
+		last := servers[u.replicas]
+		s.replica = last
+		s.addrs = [...]string{primary.Addr, primary.Addr, last.Addr}
 		s.library = func() (workload.Target, error) { return openRueidis(primary.Addr) }
 		return primary.Await(ctx, func() error {
 			info, err := s.do(ctx, "INFO", "replication")
@@ -316,10 +367,19 @@ func (b *bench) redis(r release) product {
 	}
 }
 
+// delayedProxy returns a link like the ones between distant servers, and an address that leads over
+// it to target until ctx is done.
+func delayedProxy(ctx context.Context, target string) (*clustertest.Link, *net.TCPAddr, error) {
+	link := new(clustertest.Link)
+	link.Slow(linkDelay, 0)
+	addr, err := link.Proxy(ctx, target)
+	return link, addr, err
+}
+
 // etcd is the product for a three-node etcd cluster, built from cmd/etcdnode. The nodes sync their
 // logs before every reply, which is etcd's default.
 func (b *bench) etcd(ctx context.Context, _ setup, s *side) error {
-	s.name = "etcd"
+	s.name = etcdName
 	program := filepath.Join(b.dir, "etcdnode")
 	if _, err := output(ctx, "go", "build", "-o", program, "./cmd/etcdnode"); err != nil {
 		return err

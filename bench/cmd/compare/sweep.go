@@ -26,7 +26,7 @@ var sweepCases string
 // sizes, on both VegaDB and Redis. Its purpose is to find performance cliffs, where a command is
 // much more expensive than in Redis.
 func sweepRow() row {
-	r := row{name: "sweep", onlyRedis: true, ranked: true}
+	r := row{name: "sweep", onlyRedis: true, ranked: true, roundTime: 100 * time.Millisecond}
 	text := regexp.MustCompile(`(?m)^#.*\n`).ReplaceAllString(sweepCases, "")
 	// Blank lines separate the families of cases. A family's first line lists its data sizes, such
 	// as 1000x16 for 1,000 elements of 16 bytes. The second line creates the data, and each
@@ -65,7 +65,8 @@ func (c sweepCase) load(ctx context.Context, b *bench, s *side) (_ round, err er
 	value := make([]byte, size)
 	rand.Read(value)
 	c.value = string(value)
-	if c.conn, err = s.flushAll(ctx); err != nil {
+	c.conn, err = s.flushAll(ctx)
+	if err != nil {
 		return nil, err
 	}
 	for first := 0; first < c.elements; first += 100 {

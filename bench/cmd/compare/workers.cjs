@@ -21,7 +21,7 @@ async function produce(queue) {
 for (let i = 0; i < 4; i++) produce(new Queue(name, { connection })).catch(fail);
 
 (async () => {
-  while (completed < 300) await sleep(10); // warm-up
+  while (completed < 1000) await sleep(10); // warm-up
   const before = completed;
   const began = performance.now();
   await sleep(Number(ms));

@@ -24,6 +24,7 @@ type Link struct {
 	blocked atomic.Bool  // whether data is held back until the link is unblocked
 	delay   atomic.Int64 // a time.Duration
 	rate    atomic.Int64 // in bytes per second; zero means no limit
+	bytes   atomic.Int64 // bytes delivered so far, in both directions
 
 	relays     sync.Map     // set of the *relay values that use the link
 	stallAbove atomic.Int64 // size limit set by StallAbove; zero means no limit
@@ -37,6 +38,46 @@ type Link struct {
 func (l *Link) Slow(delay time.Duration, bytesPerSecond int64) {
 	l.delay.Store(int64(delay))
 	l.rate.Store(bytesPerSecond)
+}
+
+// Bytes returns the number of bytes that the link has delivered so far, in both directions.
+func (l *Link) Bytes() int64 { return l.bytes.Load() }
+
+// Proxy returns a loopback address whose connections are forwarded over the link to target, until
+// ctx is done. It makes a link available to other servers, such as a Redis replica. The zero Link
+// is ready for this use.
+func (l *Link) Proxy(ctx context.Context, target string) (*net.TCPAddr, error) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return nil, err
+	}
+	context.AfterFunc(ctx, func() { listener.Close() })
+	go func() {
+		for {
+			caller, err := listener.Accept()
+			if err != nil {
+				return // the listener was closed
+			}
+			go l.connect(ctx, caller, target, nil)
+		}
+	}()
+	return listener.Addr().(*net.TCPAddr), nil
+}
+
+// connect forwards the caller's connection to target until it ends or ctx is done, and then closes
+// it. hello holds the bytes that were already read from the caller, if the caller is a node.
+func (l *Link) connect(ctx context.Context, caller net.Conn, target string, hello []byte) {
+	defer caller.Close()
+	callee, err := net.Dial("tcp", target)
+	if err != nil {
+		return
+	}
+	r := &relay{link: l, ends: [2]net.Conn{caller, callee}}
+	r.ctx, r.cancel = context.WithCancel(ctx)
+	defer context.AfterFunc(ctx, r.close)()
+	l.relays.Store(r, nil)
+	defer l.relays.Delete(r)
+	r.run(hello)
 }
 
 // StallAbove makes a connection stall as soon as a single read exceeds the given number of bytes,
@@ -99,10 +140,10 @@ func (r *relay) forward(from, to net.Conn, first []byte, s *shuffler) {
 	if len(first) > 0 {
 		inFlight <- chunk{first, r.due()}
 	}
+	scratch := make([]byte, chunkBytes)
 	for {
-		buf := make([]byte, chunkBytes)
-		n, err := from.Read(buf)
-		buf = buf[:n]
+		n, err := from.Read(scratch)
+		buf := slices.Clone(scratch[:n])
 		if limit := r.link.stallAbove.Load(); limit > 0 && int64(n) > limit {
 			// TCP would retransmit the dropped packet forever, so no later data can arrive either.
 			<-r.ctx.Done()
@@ -137,6 +178,7 @@ func (r *relay) deliver(to net.Conn, inFlight <-chan chunk) {
 		if !r.awaitDue(p) {
 			continue // the connection is broken, so just drain the channel
 		}
+		r.link.bytes.Add(int64(len(p.bytes)))
 		if _, err := to.Write(p.bytes); err != nil {
 			r.close()
 		}
@@ -155,7 +197,7 @@ func (r *relay) awaitDue(p chunk) bool {
 		pause = max(pause, 0) + time.Duration(len(p.bytes))*time.Second/time.Duration(rate)
 	}
 	if pause > 0 {
-		timeutil.Sleep(r.ctx, pause)
+		sleepPrecisely(r.ctx, pause)
 	}
 	// Poll until the link is unblocked. Sleep returns false if the connection breaks first.
 	for r.link.blocked.Load() && timeutil.Sleep(r.ctx, pollInterval) {

@@ -83,17 +83,7 @@ func (m *mesh) serve(caller net.Conn, to *Node) {
 	caller.SetReadDeadline(time.Time{})
 	// An unidentified caller uses the link from node 0. No node has that number, so faults between
 	// nodes do not affect it.
-	link := m.link(m.callerOf(hello), to.Number)
-	callee, err := net.Dial("tcp", to.Peer)
-	if err != nil {
-		return
-	}
-	r := &relay{link: link, ends: [2]net.Conn{caller, callee}}
-	r.ctx, r.cancel = context.WithCancel(m.ctx)
-	defer context.AfterFunc(m.ctx, r.close)()
-	link.relays.Store(r, nil)
-	defer link.relays.Delete(r)
-	r.run(hello) // closes both connections
+	m.link(m.callerOf(hello), to.Number).connect(m.ctx, caller, to.Peer, hello)
 }
 
 // callerOf returns the number of the node that sent the hello, or 0 if the node is unknown or the

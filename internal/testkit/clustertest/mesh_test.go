@@ -187,6 +187,31 @@ func TestMesh_DelaysAndSlows(t *testing.T) {
 	}
 }
 
+func TestLink_ProxyDelaysAndCountsTheTrafficOfAnyServer(t *testing.T) {
+	t.Parallel()
+	m := newMesh()
+	defer m.close()
+	startPeer(t, m, 1)
+	var link Link
+	link.Slow(30*time.Millisecond, 0)
+	addr, err := link.Proxy(t.Context(), m.nodes[1].Peer)
+	if err != nil {
+		t.Fatal(err)
+	}
+	conn, err := net.DialTCP("tcp", nil, addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	start := time.Now()
+	mustWrite(t, conn, "PING")
+	echoed := receives(conn, "PING", longWait)
+	if took := time.Since(start); !echoed || took < 60*time.Millisecond || link.Bytes() != 8 {
+		t.Errorf("echoed = %v after %v and %d bytes, want an echo after at least 60ms and 8 bytes",
+			echoed, took, link.Bytes())
+	}
+}
+
 func TestMesh_ForwardsTheEndOfAStream(t *testing.T) {
 	t.Parallel()
 	m := newMesh()

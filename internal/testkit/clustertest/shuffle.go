@@ -35,7 +35,7 @@ type shuffler struct {
 // newShuffler returns a shuffler for the connection whose hello begins with the given bytes, or nil
 // if the connection does not carry frames.
 func newShuffler(l *Link, hello []byte) *shuffler {
-	if hello[helloPurpose] != purposeFrames {
+	if hello == nil || hello[helloPurpose] != purposeFrames {
 		return nil
 	}
 	// The seed is the last 8 bytes of the calling node's ID.
