@@ -136,7 +136,7 @@ func replaceBlock(path, name, lines string) error {
 	block := regexp.MustCompile(`(?s)<!-- bench-` + name + `:begin.*?\n(.*?)<!-- bench-` + name + `:end`)
 	at := block.FindSubmatchIndex(text)
 	if at == nil {
-		return fmt.Errorf("%s lacks the comments bench-%s:begin and bench-%[2]s:end", path, name)
+		return fmt.Errorf("%s is missing the comments bench-%s:begin and bench-%[2]s:end", path, name)
 	}
 	// at[2] and at[3] are the start and end offsets of the text between the comments.
 	return os.WriteFile(path, slices.Replace(text, at[2], at[3], []byte("\n"+lines+"\n")...), 0o644)

@@ -79,6 +79,9 @@ func restartReplica(ctx context.Context, b *bench, s *side) (round, error) {
 	if err != nil {
 		return nil, err
 	}
+	if size, err := s.do(ctx, "DBSIZE"); err != nil || size.N != cfg.Records {
+		return nil, errors.Join(err, fmt.Errorf("only %d of %d records were stored", size.N, cfg.Records))
+	}
 	replica := &redis.Server{Address: s.addrs[atReplica], Timeout: 5 * time.Minute}
 	// awaitReplica waits until the replica has applied all writes that were acknowledged so far.
 	awaitReplica := func(ctx context.Context) error {
