@@ -35,7 +35,7 @@ const (
 	chartWidth, margin       = 900, 24
 	headerHeight, footHeight = 76, 36
 	groupPadding, barSpacing = 10, 19
-	barLeft, barWidth        = 380, 220
+	barLeft, barWidth        = 380, 200
 )
 
 // chartStyle is the charts' style sheet. A chart draws its own background, because the theme of the

@@ -37,6 +37,14 @@ func TestVerdict_IsEqualExactlyIfTheRangesOverlap(t *testing.T) {
 	}
 }
 
+func TestAgainst_IsNotBetterWhileAnyPeerOverlaps(t *testing.T) {
+	ours := series{5, 6}
+	r := result{"GET", rate, []sideResult{{vegaName, ours}, {"steady", series{4, 4}}, {"noisy", series{1, 5}}}}
+	if got, _ := r.against(ours); got != "equal to noisy" {
+		t.Errorf("against(%v) = %q, want \"equal to noisy\"", ours, got)
+	}
+}
+
 func TestSeries_ShowsOnlyTheDigitsThatTheNoiseSupports(t *testing.T) {
 	for want, s := range map[string]series{
 		"700,000–760,000": {757_955, 695_327, 712_000},

@@ -95,13 +95,13 @@ var headlines = []struct {
 	{"One node: pipelined GET", oneNode + "pipelined GET", rate, vegaName},
 	{"One node: SET synced to disk", oneNode + "SET synced", rate, vegaName},
 	{"One node: Lua that only computes", oneNode + "Lua that only computes", rate, vegaName},
-	{"One node: JSON per GiB, compression on", oneNode + "JSON", capacity, compressedName},
 	{"Three nodes: GET at the leader", threeNodes + "GET at the leader", rate, vegaName},
 	{"Three nodes: SET", threeNodes + "SET,", rate, vegaName},
 	{"2 ms apart: GET at a follower", distantNodes + "GET at a follower", medianLatency, vegaName},
 	{"2 ms apart: SET", distantNodes + "SET,", medianLatency, vegaName},
 	{"2 ms apart: BullMQ jobs", distantNodes + "BullMQ", rate, vegaName},
-	{"2 ms apart: replica restart, 2 GiB", distantNodes + "restart", seconds, vegaName},
+	{"Data per GiB with compression: JSON", oneNode + "JSON", capacity, compressedName},
+	{"Data per GiB with compression: random bytes", oneNode + "incompressible", capacity, compressedName},
 }
 
 // summary returns the Markdown table of headline results, which appears in the README and the

@@ -88,7 +88,7 @@ func guideRows() []row {
 			pipelined(oneNode+"GET of JSON documents", getKey, setJSON),
 			pipelined(oneNode+"SET of JSON documents", setJSON, setJSON),
 		}},
-		capacityRow("guide-fill-json", oneNode+"JSON documents, 1.4 kB on average", 0, true, anyOrder),
+		capacityRow("guide-fill-json", oneNode+"JSON documents, about 1.4 kB on average", 0, true, anyOrder),
 		capacityRow("guide-fill-random", oneNode+"incompressible values, 1,400 bytes", 0, true, randomBytes(1400)),
 		capacityRow("guide-fill-small", oneNode+"small values, 100 bytes", 0, false, randomBytes(100)),
 		capacityRow("guide-fill-replicated", threeNodes+"larger values, 4,000 bytes", 2, false, randomBytes(4000)),

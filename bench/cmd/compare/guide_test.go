@@ -80,10 +80,10 @@ func TestHeadlines_EachSelectOneTest(t *testing.T) {
 func TestChart_ShowsRangesAndALongerLatencyAsWorse(t *testing.T) {
 	sides := []sideResult{{vegaName, series{4, 5, 10}}, {"Redis", series{2}}, {"Valkey", series{3}}}
 	svg := chart{metrics: []metric{medianLatency}}.draw([]result{{threeNodes + "GET", medianLatency, sides}}, "")
-	// The largest value, 10 ms, is 220 pixels to the right of the bars' left edge at 380.
+	// The largest value, 10 ms, is 200 pixels to the right of the bars' left edge at 380.
 	for _, want := range []string{
 		">4.0–10.0 ms<", `worse">2.5× worse than Redis<`,
-		`width="110" height="14" rx="2" class="VegaDB"`, `"M468 91v8m0-4H600m`,
+		`width="100" height="14" rx="2" class="VegaDB"`, `"M460 91v8m0-4H580m`,
 	} {
 		if !strings.Contains(svg, want) {
 			t.Errorf("the chart does not contain %s:\n%s", want, svg)

@@ -105,6 +105,7 @@ func restartReplica(ctx context.Context, b *bench, s *side) (round, error) {
 	}
 	cfg.Mix.Shares[workload.Update] = 1
 	cfg.Rate = 1000
+	cfg.Callers = 100        // enough to sustain the rate when writes are slow
 	cfg.Duration = time.Hour // the round cancels the writes long before that
 	return func() ([]sample, error) {
 		ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
@@ -118,10 +119,15 @@ func restartReplica(ctx context.Context, b *bench, s *side) (round, error) {
 		var writer errgroup.Group
 		writer.Go(func() error {
 			report, err := workload.Run(ctx, library, cfg)
-			if err == nil && len(report.Run.Errors) > 0 {
-				return fmt.Errorf("writes failed during the restart: %v", report.Run.Errors)
+			if err != nil {
+				return err
 			}
-			return err
+			// A server that accepts fewer writes would have less to catch up on.
+			if len(report.Run.Errors) > 0 || report.Run.PerSecond < 0.9*cfg.Rate {
+				return fmt.Errorf("only %.0f of %.0f writes per second succeeded; errors: %v",
+					report.Run.PerSecond, cfg.Rate, report.Run.Errors)
+			}
+			return nil
 		})
 		s.replica.Kill()
 		timeutil.Sleep(ctx, 5*time.Second)

@@ -89,8 +89,7 @@ func main() {
 	flag.StringVar(&b.libraries, "libraries", repository+"/dist/programs",
 		"directory in which to install asynq and BullMQ")
 	flag.StringVar(&b.profiles, "server-profiles", "", "write CPU profiles to this directory and skip the peers")
-	flag.BoolVar(&b.updateDocs, "update-docs", false, "write the results to bench/README.md and the "+
-		"performance guide")
+	flag.BoolVar(&b.updateDocs, "update-docs", false, "save the results and regenerate the pages")
 	flag.TextVar(&b.only, "only", regexp.MustCompile(""),
 		"run only the tests whose description matches this regular expression")
 	flag.Parse()

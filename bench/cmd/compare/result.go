@@ -143,10 +143,15 @@ func (r result) rival() sideResult {
 }
 
 // against is like metric.verdict, but compares ours with the rival and names it, as in "equal to
-// Redis".
+// Redis". A result counts as better only if its range overlaps with no peer's.
 func (r result) against(ours series) (text, class string) {
 	rival := r.rival()
 	text, class = r.Metric.verdict(ours, rival.Values)
+	for _, s := range r.Sides {
+		if _, other := r.Metric.verdict(ours, s.Values); class == better && other == equal && !isVega(s.Name) {
+			return equal + " to " + s.Name, equal
+		}
+	}
 	if class == equal {
 		return text + " to " + rival.Name, class
 	}
