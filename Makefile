@@ -406,7 +406,7 @@ bench-cluster: ## Run only the three-node benchmarks of bench-peers.
 
 .PHONY: bench-guide
 bench-guide: ## Regenerate the results and charts in docs/performance.md and the README.
-## Takes about 40 minutes, and requires root because it uses cgroups.
+## Takes about 45 minutes, and requires root because it uses cgroups.
 ## To measure it in parts: SERVER=path/to/vega-server ARGS="--rows guide-zones"
 	$(MAKE) bench-peers ROWS=guide ARGS="--update-docs $(ARGS)"
 

@@ -92,7 +92,7 @@ func guideRows() []row {
 		capacityRow("guide-fill-random", oneNode+"incompressible values, 1,400 bytes", 0, true, randomBytes(1400)),
 		capacityRow("guide-fill-small", oneNode+"small values, 100 bytes", 0, false, randomBytes(100)),
 		capacityRow("guide-fill-replicated", threeNodes+"larger values, 4,000 bytes", 2, false, randomBytes(4000)),
-		{name: "guide-restart", setup: restarts, fresh: true, roundTime: time.Minute, tests: []test{
+		{name: "guide-restart", setup: restarts, fresh: true, roundTime: 80 * time.Second, tests: []test{
 			{desc: distantNodes + "restart of a replica, 2 GiB of data, 1,000 writes per second", load: restartReplica},
 		}},
 	}
