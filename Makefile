@@ -307,7 +307,7 @@ test-s3: $(SEAWEED)/bin/weed ## Test backups and the archive against SeaweedFS, 
 
 .PHONY: endurance
 endurance: $(if $(SERVER),,build) ## Run three nearly full containers under load and faults for an hour, and
-## check for data loss and resource leaks. Requires Linux, root and iproute2.
+## check for data loss and resource leaks. Requires Linux, root and loop devices.
 ## Examples: SERVER=path/to/vega-server, ARGS="--for 10m --rate 50"
 	$(GO) -C bench run ./cmd/endurance --server $(abspath $(or $(SERVER),vega-server)) $(ARGS)
 

@@ -47,13 +47,14 @@ func key(number int) string { return fmt.Sprint("doc:", number) }
 // title returns a search term that is unique to a document and version.
 func title(number, version int) string { return fmt.Sprintf("d%dv%d", number, version) }
 
-// body returns 1 to 8 KiB of incompressible data. The size varies from one version to the next.
+// body returns 1 to 8 KiB of data that compresses to about half its size, because the second half
+// is repetitive. The size varies from one version to the next.
 func body(number, version int) (b []byte) {
 	rng := rand.New(rand.NewPCG(uint64(number), uint64(version)))
-	for range 128 + rng.IntN(7*128) {
+	for range 64 + rng.IntN(7*64) {
 		b = binary.LittleEndian.AppendUint64(b, rng.Uint64())
 	}
-	return b
+	return append(b, strings.Repeat("padding ", len(b)/8)...)
 }
 
 func write(ctx context.Context, c redis.Scripter, number, version int) *redis.Cmd {
@@ -89,19 +90,38 @@ func (d *documents) fill(ctx context.Context) error {
 	return err
 }
 
-// keepUpdating rewrites random documents that belong to the given writer until the run ends. After
-// every third write, it also runs a search.
+// keepUpdating rewrites random documents that belong to the given writer until the run ends. It reads
+// each document back from a random node, and runs a search after every third write.
 func (d *documents) keepUpdating(ctx context.Context, writer int) {
 	rng := rand.New(rand.NewPCG(d.seed, uint64(writer)))
 	d.repeat(ctx, writers*d.interval(), func(i int) error {
 		// Pick a random group whose number modulo writers equals writer.
 		group := rng.IntN(len(d.versions)/groupSize/writers)*writers + writer
-		err := d.update(ctx, group*groupSize+rng.IntN(groupSize))
-		if err == nil && i%3 == 0 {
-			err = d.search(ctx, group)
+		number := group*groupSize + rng.IntN(groupSize)
+		if err := d.update(ctx, number); err != nil {
+			return err
 		}
-		return err
+		d.check(d.readBack(ctx, d.direct[rng.IntN(nodes)], number))
+		if i%3 == 0 {
+			return d.search(ctx, group)
+		}
+		return nil
 	})
+}
+
+// readBack checks that a node returns the last acknowledged version of a document at the default
+// consistency level. The node may be down or isolated, so it is allowed to fail instead.
+func (d *documents) readBack(ctx context.Context, node *redis.Client, number int) error {
+	got, err := node.HGet(ctx, key(number), "version").Int()
+	if err != nil && !errors.Is(err, redis.Nil) {
+		d.counts.add("failed reads", 1)
+		return nil
+	}
+	d.counts.add("reads", 1)
+	if want := d.versions[number]; got != want {
+		return fmt.Errorf("stale read: %v returned version %d of %s, want %d", node, got, key(number), want)
+	}
+	return nil
 }
 
 // update writes the next version of a document. It also checks the version that it overwrote, so

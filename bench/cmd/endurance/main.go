@@ -1,6 +1,8 @@
 // Command endurance is a soak test. It runs a three-node cluster whose nodes are nearly full, each
-// in a 512 MiB cgroup. While a job queue and a search workload run against the cluster, it injects
-// a fault every minute. It requires Linux, root access, iproute2 and loop devices.
+// in a 512 MiB cgroup. The servers use compression and GOMAXPROCS=16, and proxies add 2 ms to the
+// round trip between them. While a job queue, a search workload, publishers and subscribers run
+// against the cluster, it injects a fault every minute. It requires Linux, root access and loop
+// devices.
 //
 //	make endurance                                     run for an hour
 //	make endurance SERVER=/usr/local/bin/vega-server   use an existing binary
@@ -9,10 +11,15 @@
 // The test fails if any of the following happens:
 //
 //   - A write or a job is lost.
-//   - A search returns wrong results, or a recorded history violates its consistency level.
+//   - A read at the default level is stale, a search returns wrong results, or a recorded history
+//     violates its consistency level.
+//   - A subscriber misses a message without being disconnected, or receives one twice or out of
+//     order (see package pubsubtest).
 //   - Replicas diverge.
 //   - A node crashes or is killed by the kernel.
 //   - The usage of a resource keeps growing (see usage.go).
+//   - The conditions above do not hold, for example because the data is not compressed (see
+//     conditions.go).
 //
 // Clients retry failed calls, and a call counts as a failure only if it keeps failing for five
 // minutes, so the test can run on a busy machine. The run continues after a failure. Logs and
@@ -40,6 +47,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/pubsubtest"
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
@@ -47,7 +55,9 @@ import (
 const (
 	nodes          = 3
 	containerBytes = 512 << 20
-	callTimeout    = 10 * time.Second // longer than a failover takes
+	serverProcs    = 16                   // GOMAXPROCS of each server
+	roundTrip      = 2 * time.Millisecond // added between each pair of nodes
+	callTimeout    = 10 * time.Second     // longer than a failover takes
 )
 
 type options struct {
@@ -61,7 +71,7 @@ func main() {
 	r := &run{}
 	flag.DurationVar(&r.length, "for", time.Hour, "duration of the run, not including the time to fill the nodes")
 	flag.DurationVar(&r.faultEvery, "fault-every", time.Minute, "interval between faults")
-	flag.IntVar(&r.rate, "rate", 15, "operations per second for each workload (jobs, document updates and histories)")
+	flag.IntVar(&r.rate, "rate", 15, "operations per second for each workload (jobs, updates, messages and histories)")
 	flag.Uint64Var(&r.seed, "seed", rand.Uint64()>>12, "random seed for the workloads and faults")
 	flag.StringVar(&r.server, "server", "../vega-server", "vega-server binary to run")
 	flag.StringVar(&r.dir, "dir", "", "directory for disk images, logs and samples (default: the "+
@@ -97,12 +107,13 @@ func (r *run) withCluster(ctx context.Context) (err error) {
 	// Shorten the history retention. With the default of one hour, disk usage would legitimately
 	// grow throughout the run and look like a leak.
 	retention := max(r.length/12, time.Minute)
-	args := []string{"--history", retention.String(), "--log-segment-bytes", "8MiB"}
+	args := []string{"--history", retention.String(), "--log-segment-bytes", "8MiB", "--compression"}
 	log.Printf("running for %v with seed %d and server flags %v; logs and samples are in %s",
 		r.length, r.seed, args, r.dir)
 	r.cluster, err = clustertest.Open(ctx, clustertest.Options{
 		Server: r.server, Dir: r.dir, Nodes: nodes, Partitions: 6, ServerDefaults: true, Args: args,
-		Prefix: groups.Prefix, Network: clustertest.Namespaces, DiskBytes: 6 << 30,
+		Prefix:  append(groups.Prefix, "env", fmt.Sprint("GOMAXPROCS=", serverProcs)),
+		Network: clustertest.Proxied, DiskBytes: 8 << 30,
 	})
 	if err != nil {
 		return err
@@ -124,10 +135,28 @@ func (r *run) save(name, text string) {
 func (r *run) exercise(ctx context.Context) error {
 	r.redis = connect(r.cluster.Addrs())
 	defer r.redis.Close()
+	for _, from := range r.cluster.Nodes() {
+		c := redis.NewClient(&redis.Options{Addr: from.Addr, Protocol: 2, ReadTimeout: callTimeout, MaxRetries: -1})
+		defer c.Close()
+		r.direct = append(r.direct, c)
+		for _, to := range r.cluster.Nodes() {
+			r.cluster.Link(from, to).Slow(roundTrip/2, 0)
+		}
+	}
+	db, err := client.Open(ctx, client.Options{Addresses: r.cluster.Addrs(), Timeout: callTimeout})
+	if err != nil {
+		return err
+	}
+	defer db.Close()
 	docs := &documents{run: r}
 	if err := docs.fill(ctx); err != nil {
 		return err
 	}
+	if err := r.checkConditions(ctx, db); err != nil {
+		return err
+	}
+	messages := pubsubtest.Start(ctx, r.direct, nodes*r.interval())
+	defer messages.Stop()
 	r.began = time.Now()
 	r.cluster.Event("workloads started at %s", r.began.Format(time.TimeOnly))
 	var tasks sync.WaitGroup
@@ -135,15 +164,22 @@ func (r *run) exercise(ctx context.Context) error {
 		tasks.Go(func() { docs.keepUpdating(ctx, writer) })
 	}
 	tasks.Go(func() { r.check(r.runJobs(ctx)) })
-	tasks.Go(func() { r.check(r.checkHistories(ctx)) })
+	tasks.Go(func() { r.checkHistories(ctx, db) })
 	tasks.Go(func() { r.check(r.watchUsage(ctx)) })
 	tasks.Go(func() { r.injectFaults(ctx) })
 	// Also compare the replicas during the run, because a snapshot from the leader could repair a
 	// divergent replica before the final comparison.
 	tasks.Go(func() { r.repeat(ctx, r.length/4, func(int) error { return r.compareReplicas(ctx) }) })
 	tasks.Wait()
+	if err := r.awaitRecovery(ctx); err != nil {
+		return err
+	}
+	summary, err := messages.Check()
+	r.check(err)
+	messages.Stop()
+	log.Print("pub/sub: ", summary)
 	log.Print("reading all documents and comparing the replicas")
-	return errors.Join(r.awaitRecovery(ctx), docs.checkAll(ctx), r.compareReplicas(ctx))
+	return errors.Join(r.checkConditions(ctx, db), docs.checkAll(ctx), r.compareReplicas(ctx))
 }
 
 // connect returns a client that opens each connection to a random node, as if it were behind a load
@@ -163,15 +199,10 @@ func connect(addrs []string) *redis.Client {
 
 // checkHistories repeatedly records a history of operations made through the Go client, and checks
 // it against the consistency level that was requested.
-func (r *run) checkHistories(ctx context.Context) error {
-	db, err := client.Open(ctx, client.Options{Addresses: r.cluster.Addrs(), Timeout: callTimeout})
-	if err != nil {
-		return err
-	}
-	defer db.Close()
+func (r *run) checkHistories(ctx context.Context, db *client.Client) {
 	// Successive histories cycle through these sets of read consistency levels.
 	levels := [][]history.Level{
-		{history.Linearizable}, {history.Lease}, {history.Linearizable, history.Session, history.Bounded},
+		{history.Lease}, {history.Linearizable}, {history.Linearizable, history.Session, history.Bounded},
 	}
 	r.repeat(ctx, time.Second, func(i int) error {
 		result, err := checker.Run(ctx, db, checker.Options{For: 90 * time.Second, Workload: history.Workload{
@@ -189,5 +220,4 @@ func (r *run) checkHistories(ctx context.Context) error {
 		r.counts.add("operations in histories", result.Promised.Ops)
 		return nil
 	})
-	return nil
 }

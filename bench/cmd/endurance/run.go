@@ -32,8 +32,9 @@ const (
 type run struct {
 	options
 	cluster *clustertest.Cluster
-	redis   *redis.Client
-	began   time.Time // when the nodes were filled and the workloads started
+	redis   *redis.Client   // connects to random nodes
+	direct  []*redis.Client // one client for each node; they do not retry
+	began   time.Time       // when the nodes were filled and the workloads started
 
 	counts   tally // completed work, by kind
 	retries  tally // retried calls, by error

@@ -39,7 +39,7 @@ const (
 // Medians are compared rather than peaks, because peaks depend on the injected faults and on other
 // load on the machine.
 //
-// Snapshots are created and deleted in cycles of about 275 MiB, and faults shift the timing of
+// Snapshots are created and deleted in cycles of about 550 MiB, and faults shift the timing of
 // these cycles, so the median snapshot size may vary by one cycle. A single leaked snapshot is
 // still detected through the age of the oldest snapshot.
 var resources = []struct {
@@ -52,7 +52,7 @@ var resources = []struct {
 	{residentBytes, 0.05, 16 << 20, false},
 	{"go_memstats_heap_inuse_bytes", 0.10, 16 << 20, false},
 	{usedBytes, 0.02, 4 << 20, true},
-	{snapshotBytes, 0, 300 << 20, true},
+	{snapshotBytes, 0, 600 << 20, true},
 	{snapshotAge, 0.50, 60, true},
 	{otherFileBytes, 0.10, 64 << 20, true},
 	{"process_open_fds", 0.10, 8, false},
@@ -155,8 +155,14 @@ func (s sample) String() string {
 // check prints a table of resource usage. It returns an error for each resource that grew beyond
 // its allowance or has no samples.
 func (u usage) check(out io.Writer) (err error) {
-	fmt.Fprintf(out, "%-30s %4s %12s %12s %12s\n", "median", "node", "second third", "last third", "allowed")
+	fmt.Fprintf(out, "%-34s %4s %12s %12s %12s %12s\n",
+		"median", "node", "first third", "second third", "last third", "allowed")
 	for _, r := range resources {
+		label := strings.Replace(r.name, "_bytes", " (MiB)", 1)
+		unit := 1.0
+		if label != r.name {
+			unit = 1 << 20
+		}
 		// Use the spared node's usage as a minimum baseline. The other nodes may have unusually low
 		// usage in the second third, because a restart postpones snapshots.
 		// Thirds are numbered from 0, so 1 is the second third and 2 is the last.
@@ -165,10 +171,12 @@ func (u usage) check(out io.Writer) (err error) {
 			if !r.durable && node != sparedNode {
 				continue
 			}
+			first := median(u[series{r.name, node, 0}])
 			second := median(u[series{r.name, node, 1}])
 			last := median(u[series{r.name, node, 2}])
 			allowed := max(second, baseline) + max(r.share*baseline, r.least)
-			fmt.Fprintf(out, "%-30s %4d %12.0f %12.0f %12.0f\n", r.name, node, second, last, allowed)
+			fmt.Fprintf(out, "%-34s %4d %12.0f %12.0f %12.0f %12.0f\n",
+				label, node, first/unit, second/unit, last/unit, allowed/unit)
 			if second == 0 || last == 0 {
 				err = errors.Join(err, fmt.Errorf("%s on node %d: no samples", r.name, node))
 			} else if last > allowed {

@@ -1,0 +1,69 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"strconv"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+)
+
+// checkConditions measures and logs the conditions under which the cluster runs. It returns an
+// error unless every node is nearly full of compressed data, uses the intended GOMAXPROCS, and is
+// separated from its peers by the intended delay. The cluster must be healthy.
+func (r *run) checkConditions(ctx context.Context, db *client.Client) error {
+	for i, n := range r.cluster.Nodes() {
+		var s sample
+		var stored, plain float64
+		err := r.retry(ctx, "conditions", func() (err error) {
+			info := r.direct[i].InfoMap(ctx, "memory")
+			// A missing field is parsed as zero, which fails the check below.
+			stored, _ = strconv.ParseFloat(info.Item("Memory", "used_memory_dataset"), 64)
+			plain, _ = strconv.ParseFloat(info.Item("Memory", "used_memory_plain"), 64)
+			s, err = takeSample(ctx, n)
+			return errors.Join(info.Err(), err)
+		})
+		if err != nil {
+			return err
+		}
+		procs := s["go_sched_gomaxprocs_threads"]
+		log.Printf("%s: %v, GOMAXPROCS=%.0f, %.0f MiB compressed to %.0f MiB",
+			n, s, procs, plain/(1<<20), stored/(1<<20))
+		if plain <= 1.5*stored || s.fullness() < fillShare-0.05 || procs != serverProcs {
+			return fmt.Errorf("%s must be nearly full of compressed data and use GOMAXPROCS=%d", n, serverProcs)
+		}
+	}
+
+	// A linearizable read waits for one round trip between the leader and a follower, whereas a
+	// lease read does not.
+	lease, leaseErr := r.readLatency(ctx, db, client.Lease)
+	linearizable, err := r.readLatency(ctx, db, client.Linearizable)
+	log.Printf("median read latency: %v with a round trip between nodes, and %v without", linearizable, lease)
+	if linearizable < roundTrip {
+		err = errors.Join(err, fmt.Errorf("the round trip between nodes must take at least %v", roundTrip))
+	}
+	return errors.Join(leaseErr, err)
+}
+
+// readLatency returns the median duration of a read at the given consistency level.
+func (r *run) readLatency(ctx context.Context, db *client.Client, level client.Consistency) (time.Duration, error) {
+	var latencies []float64
+	for range 200 {
+		err := r.retry(ctx, "latency", func() error {
+			began := time.Now()
+			_, err := db.Get(ctx, "missing", client.WithConsistency(level))
+			if errors.Is(err, client.ErrNotFound) {
+				latencies = append(latencies, float64(time.Since(began)))
+				return nil
+			}
+			return err
+		})
+		if err != nil {
+			return 0, err
+		}
+	}
+	return time.Duration(median(latencies)).Round(10 * time.Microsecond), nil
+}

@@ -1,0 +1,157 @@
+package pubsubtest
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+)
+
+const channel = "pubsubtest"
+
+// forms lists the ways to publish a message. The script and the transaction also write a key, so
+// that their messages are committed through the log.
+var forms = [...]struct {
+	name    string
+	publish func(ctx context.Context, c *redis.Conn, id int) error
+}{
+	{"PUBLISH", func(ctx context.Context, c *redis.Conn, id int) error { return c.Publish(ctx, channel, id).Err() }},
+	{"script", func(ctx context.Context, c *redis.Conn, id int) error {
+		const script = `redis.call('INCR', KEYS[1]) return redis.call('PUBLISH', ARGV[1], ARGV[2])`
+		return c.Eval(ctx, script, []string{counterKey(id)}, channel, id).Err()
+	}},
+	{"transaction", func(ctx context.Context, c *redis.Conn, id int) error {
+		_, err := c.TxPipelined(ctx, func(tx redis.Pipeliner) error {
+			tx.Incr(ctx, counterKey(id))
+			tx.Publish(ctx, channel, id)
+			return nil
+		})
+		return err
+	}},
+}
+
+// counterKey spreads the writes over the partitions.
+func counterKey(id int) string { return fmt.Sprint("pubsubtest:", id%32) }
+
+// A Workload is a set of running publishers and subscribers. It is safe for concurrent use.
+type Workload struct {
+	interval time.Duration
+	cancel   context.CancelFunc
+	running  sync.WaitGroup
+
+	mu      sync.Mutex
+	history history // guarded by mu
+}
+
+// Start runs a publisher and a subscriber on each node until Stop is called or ctx is done. Each
+// publisher pauses for interval between messages. The clients must not retry (MaxRetries: -1),
+// because a retry would publish a message twice.
+func Start(ctx context.Context, nodes []*redis.Client, interval time.Duration) *Workload {
+	w := &Workload{interval: interval, history: history{nodes: len(nodes)}}
+	ctx, w.cancel = context.WithCancel(ctx)
+	for _, node := range nodes {
+		for _, connect := range []func(context.Context, *redis.Client){w.subscribe, w.publish} {
+			w.running.Go(func() {
+				for timeutil.Sleep(ctx, 200*time.Millisecond) {
+					connect(ctx, node)
+				}
+			})
+		}
+	}
+	return w
+}
+
+// Stop stops the clients and waits for them to finish.
+func (w *Workload) Stop() {
+	w.cancel()
+	w.running.Wait()
+}
+
+// Forget excludes the messages that have been sent so far from later checks. The clients stay
+// connected.
+func (w *Workload) Forget() {
+	w.record(func(h *history) { h.first = len(h.messages) })
+}
+
+// Check verifies the delivery of the messages that were sent before the call, and describes what it
+// verified. Messages may still be in flight, so it keeps trying for a while before it returns an
+// error. It must be called before Stop, while all nodes are up.
+func (w *Workload) Check() (summary string, err error) {
+	var end int
+	w.record(func(h *history) { end = len(h.messages) })
+	for began := time.Now(); ; time.Sleep(200 * time.Millisecond) {
+		w.record(func(h *history) { summary, err = h.check(end) })
+		if err == nil || time.Since(began) > deliveryLimit {
+			return summary, err
+		}
+	}
+}
+
+// Sent returns the number of messages that have been sent since Start or the last call to Forget.
+func (w *Workload) Sent() (n int) {
+	w.record(func(h *history) { n = len(h.messages) - h.first })
+	return n
+}
+
+func (w *Workload) record(update func(*history)) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	update(&w.history)
+}
+
+// publish sends messages on one connection until the first error.
+func (w *Workload) publish(ctx context.Context, node *redis.Client) {
+	conn := node.Conn()
+	defer conn.Close()
+	var publisher, id int
+	w.record(func(h *history) {
+		h.publishers++
+		publisher = h.publishers
+	})
+	for form := publisher; timeutil.Sleep(ctx, w.interval); form++ {
+		form %= len(forms)
+		w.record(func(h *history) {
+			id = len(h.messages)
+			h.messages = append(h.messages, message{publisher: publisher, form: form})
+		})
+		if forms[form].publish(ctx, conn, id) != nil {
+			return
+		}
+		w.record(func(h *history) { h.messages[id].acknowledged = time.Now() })
+	}
+}
+
+// subscribe receives messages on one connection until the first error. It uses Receive, because
+// go-redis's Channel method would hide a reconnection.
+func (w *Workload) subscribe(ctx context.Context, node *redis.Client) {
+	conn := node.Subscribe(ctx, channel)
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	if _, err := conn.Receive(ctx); err != nil {
+		return // the subscription was not confirmed
+	}
+	s := &subscriber{node: node.Options().Addr}
+	w.record(func(h *history) {
+		s.first = len(h.messages)
+		h.subscribers = append(h.subscribers, s)
+	})
+	for {
+		reply, err := conn.Receive(ctx)
+		if err != nil {
+			w.record(func(*history) { s.disconnected = true })
+			return
+		}
+		id := -1 // fails the check unless the reply is a valid message
+		if m, ok := reply.(*redis.Message); ok {
+			if number, err := strconv.Atoi(m.Payload); err == nil {
+				id = number
+			}
+		}
+		w.record(func(*history) { s.received = append(s.received, id) })
+	}
+}
