@@ -21,6 +21,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/pubsubtest"
 )
 
 // A player runs the commands from the operations guides on simulated machines. p.sh(machine,
@@ -34,9 +35,10 @@ import (
 var older = flag.String("older", "", "path to a checkout of the previous release, with its three binaries built")
 
 // The test starts a cluster of the previous release and follows docs/upgrade.md while clients write
-// orders (see orderLoad). It upgrades two nodes, rolls them back, and then upgrades all nodes.
-// Afterward, the cluster, a restore of its archive (the continuous backup), and its standby must
-// each contain every acknowledged order and a complete search index.
+// orders (see orderLoad) and publish and subscribe on every node. It upgrades the standby, then
+// upgrades two nodes, rolls them back, and finally upgrades all nodes. Afterward, the cluster, a
+// restore of its archive (the continuous backup), and its standby must each contain every
+// acknowledged order and a complete search index.
 func TestUpgrade_FollowingTheGuideLosesNothing(t *testing.T) {
 	if *older == "" {
 		t.Fatal("-older is missing: run make test-upgrade")
@@ -45,19 +47,28 @@ func TestUpgrade_FollowingTheGuideLosesNothing(t *testing.T) {
 	p.startOlderRelease()
 	p.clone()
 	load := p.startLoad()
+	defer load.messages.Stop()
 
 	// The guide's first commands take a backup with the old client and then install the new
 	// release.
 	p.sh(operator, strings.Join(p.find("Rolling upgrade", "sh").Lines, "\n"))
+	p.upgradeStandby()
 	p.upgradeTwoNodesAndRollBack(load)
 	p.sh(operator, p.upgradeCommands())
+	p.sh(operator, fmt.Sprintf("vega-client cluster status --wait | grep 'cluster version %d'", clusterversion.Newest))
 	p.expectProgress("after the upgrade", load)
-	p.upgradeStandby()
+
+	// The delivery guarantee now holds during failures too, even for the subscribers on db1, which
+	// subscribed before the cluster version increased.
+	for _, n := range []string{"3", "2"} {
+		p.w.kill("db" + n)
+		p.startAndWait("db"+n, "10.0.0."+n)
+	}
+	p.expectMessages("after two crashes", load)
 	acknowledged := load.stop()
 
-	// The cluster must have moved to the newest version with equal replicas, and must still have
-	// the user named "added" that startOlderRelease created.
-	p.sh(operator, fmt.Sprintf("vega-client cluster status --wait | grep 'cluster version %d'", clusterversion.Newest))
+	// The cluster must have equal replicas, and must still have the user named "added" that
+	// startOlderRelease created.
 	p.sh(operator, "vega-client cluster verify")
 	p.sh(operator, "vega-client cluster users | grep added")
 	p.expectOrders("the cluster", "10.0.0.1", acknowledged)
@@ -155,14 +166,19 @@ func (p *player) upgradeTwoNodesAndRollBack(load *orderLoad) {
 }
 
 // expectProgress waits for new orders to be acknowledged, and checks that a search on each node
-// finds all of them.
+// finds all of them. It also checks the messages that are published in the meantime. It ignores
+// earlier messages, because restarts can lose them until every node has been upgraded.
 func (p *player) expectProgress(when string, load *orderLoad) {
 	ctx, cancel := context.WithTimeout(p.t.Context(), waitLimit)
 	defer cancel()
+	load.messages.Forget()
 	want := load.count() + 100
 	p.w.must(clustertest.Poll(ctx, func() error {
 		if got := load.count(); got < want {
 			return fmt.Errorf("%s: %d orders acknowledged, want %d", when, got, want)
+		}
+		if got := load.messages.Sent(); got < 300 {
+			return fmt.Errorf("%s: %d messages sent, want 300", when, got)
 		}
 		return nil
 	}))
@@ -171,7 +187,19 @@ func (p *player) expectProgress(when string, load *orderLoad) {
 			p.t.Errorf("%s: a search on %s found %d orders, want at least %d", when, address, got, want)
 		}
 	}
+	p.expectMessages(when, load)
 	p.logStatus(when)
+}
+
+// expectMessages checks that the subscribers have received the messages that were published since
+// the start of the most recent call to expectProgress.
+func (p *player) expectMessages(when string, load *orderLoad) {
+	summary, err := load.messages.Check()
+	if err != nil {
+		p.t.Errorf("%s: %v", when, err)
+		return
+	}
+	p.t.Logf("%s: %s", when, summary)
 }
 
 func (p *player) logStatus(when string) {
@@ -222,11 +250,13 @@ func (p *player) connect(address, user string) *redis.Client {
 }
 
 // An orderLoad runs one client per node. Each transaction stores an order and appends the order's
-// number to a list, which is usually in another partition.
+// number to a list, which is usually in another partition. Each node also has a publisher and a
+// subscriber.
 type orderLoad struct {
-	t      *testing.T
-	cancel context.CancelFunc
-	done   sync.WaitGroup
+	messages *pubsubtest.Workload
+	t        *testing.T
+	cancel   context.CancelFunc
+	done     sync.WaitGroup
 
 	mu           sync.Mutex
 	sent         int   // guarded by mu
@@ -236,7 +266,9 @@ type orderLoad struct {
 func (p *player) startLoad() *orderLoad {
 	ctx, cancel := context.WithCancel(p.t.Context())
 	l := &orderLoad{t: p.t, cancel: cancel}
+	var nodes []*redis.Client
 	for _, address := range []string{"10.0.0.1", "10.0.0.2", "10.0.0.3"} {
+		nodes = append(nodes, p.connect(address, "ops"))
 		c := p.connect(address, "shop")
 		l.done.Go(func() {
 			for ctx.Err() == nil {
@@ -245,6 +277,7 @@ func (p *player) startLoad() *orderLoad {
 			}
 		})
 	}
+	l.messages = pubsubtest.Start(ctx, nodes, 30*time.Millisecond)
 	return l
 }
 

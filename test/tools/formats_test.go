@@ -105,6 +105,29 @@ func TestFormats_FilesOfEachReleaseAreRead(t *testing.T) {
 	}
 }
 
+// On a machine with more than eight CPUs, release 0.3.0 gave a standalone node 16 partitions by
+// default. The zip file contains the data directory of such a node, which was killed after it had
+// executed the commands in writeReleasedData. It must open without a partitions setting.
+func TestFormats_StandaloneDirectoryWith16PartitionsIsRead(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		files := must(zip.OpenReader("testdata/partitions-16.zip"))
+		defer files.Close()
+		dir := t.TempDir()
+		must(0, os.CopyFS(dir, files))
+		// The server ran on a real clock, so set the node's clock to just after the recording.
+		offset := time.Until(time.Date(2027, 1, 2, 4, 40, 0, 0, time.UTC))
+		w := archiveEnvIn(t, dir)
+		w.start(dir+"/single", smallLog, func(c *vegadb.Config) {
+			c.Machine = &vnode.Machine{Network: bubble.Network(t), Clock: func() time.Time {
+				return time.Now().Add(offset)
+			}}
+		})
+		w.expectReleasedValues()
+		expectIndexes(t, w.db, "in the release's files", "[released]")
+	})
+}
+
 // expectReleasedValues checks the keys and the function library that writeReleasedData wrote.
 func (w *archiveEnv) expectReleasedValues() {
 	for _, prefix := range []string{"snapshot:", "log:"} {
