@@ -220,7 +220,7 @@ func (p *player) upgradeStandby() {
 // startFollower runs the guide's commands that start the follower, the "vega-client follow" process
 // that copies changes to the standby. It records the follower's process ID.
 func (p *player) startFollower() {
-	commands := strings.Join(p.find("A standby cluster", "sh").Lines, "\n")
+	commands := strings.Join(p.find("Set up a standby", "sh").Lines, "\n")
 	p.sh(operator, "rm -f follow.log\n"+commands+"\necho $! > follow.pid")
 }
 

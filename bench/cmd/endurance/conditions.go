@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"slices"
 	"strconv"
 	"time"
 
@@ -36,34 +37,32 @@ func (r *run) checkConditions(ctx context.Context, db *client.Client) error {
 			return fmt.Errorf("%s must be nearly full of compressed data and use GOMAXPROCS=%d", n, serverProcs)
 		}
 	}
-
-	// A linearizable read waits for one round trip between the leader and a follower, whereas a
-	// lease read does not.
-	lease, leaseErr := r.readLatency(ctx, db, client.Lease)
-	linearizable, err := r.readLatency(ctx, db, client.Linearizable)
-	log.Printf("median read latency: %v with a round trip between nodes, and %v without", linearizable, lease)
-	if linearizable < roundTrip {
-		err = errors.Join(err, fmt.Errorf("the round trip between nodes must take at least %v", roundTrip))
-	}
-	return errors.Join(leaseErr, err)
+	return r.checkRoundTrip(ctx, db)
 }
 
-// readLatency returns the median duration of a read at the given consistency level.
-func (r *run) readLatency(ctx context.Context, db *client.Client, level client.Consistency) (time.Duration, error) {
-	var latencies []float64
+// checkRoundTrip measures the delay between the nodes by timing linearizable reads, each of which
+// waits for one round trip between the leader and a follower. The fastest read shows the delay of
+// the network, and the median shows how much a busy machine adds to it.
+func (r *run) checkRoundTrip(ctx context.Context, db *client.Client) error {
+	var latencies []time.Duration
 	for range 200 {
-		err := r.retry(ctx, "latency", func() error {
+		err := r.retry(ctx, "round trip", func() error {
 			began := time.Now()
-			_, err := db.Get(ctx, "missing", client.WithConsistency(level))
+			_, err := db.Get(ctx, "missing", client.WithConsistency(client.Linearizable))
 			if errors.Is(err, client.ErrNotFound) {
-				latencies = append(latencies, float64(time.Since(began)))
+				latencies = append(latencies, time.Since(began).Round(10*time.Microsecond))
 				return nil
 			}
 			return err
 		})
 		if err != nil {
-			return 0, err
+			return err
 		}
 	}
-	return time.Duration(median(latencies)).Round(10 * time.Microsecond), nil
+	slices.Sort(latencies)
+	log.Printf("round trip between nodes: minimum %v, median %v", latencies[0], latencies[len(latencies)/2])
+	if latencies[0] < roundTrip {
+		return fmt.Errorf("the round trip between nodes must take at least %v", roundTrip)
+	}
+	return nil
 }
