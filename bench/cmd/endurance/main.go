@@ -113,7 +113,7 @@ func (r *run) withCluster(ctx context.Context) (err error) {
 	r.cluster, err = clustertest.Open(ctx, clustertest.Options{
 		Server: r.server, Dir: r.dir, Nodes: nodes, Partitions: 6, ServerDefaults: true, Args: args,
 		Prefix:  append(groups.Prefix, "env", fmt.Sprint("GOMAXPROCS=", serverProcs)),
-		Network: clustertest.Proxied, DiskBytes: 8 << 30,
+		Network: clustertest.Proxied, DiskBytes: 6 << 30,
 	})
 	if err != nil {
 		return err
