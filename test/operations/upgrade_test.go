@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/logging"
 
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
@@ -43,6 +44,7 @@ func TestUpgrade_FollowingTheGuideLosesNothing(t *testing.T) {
 	if *older == "" {
 		t.Fatal("-older is missing: run make test-upgrade")
 	}
+	logging.Disable() // go-redis would log every attempt to reach a restarting node
 	p := newPlayer(t)
 	p.startOlderRelease()
 	p.clone()

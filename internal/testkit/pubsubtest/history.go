@@ -20,6 +20,7 @@ type history struct {
 }
 
 type message struct {
+	node         string    // address of the publisher's node
 	publisher    int       // identifies the connection that sent the message
 	form         int       // index into forms
 	acknowledged time.Time // zero if the outcome is unknown
@@ -35,8 +36,14 @@ type subscriber struct {
 
 // check verifies the messages with IDs from h.first up to, but not including, end. Disconnecting
 // every subscriber or rejecting every message would satisfy the guarantee, so check also requires
-// that more than half of the messages in each form reach each node's subscribers, on average.
+// that more than half of the messages in each form reach each node's subscribers, on average, and
+// that each form is delivered between every pair of nodes.
 func (h *history) check(end int) (summary string, err error) {
+	type route struct {
+		from, to string
+		form     int
+	}
+	routes := map[route]bool{}
 	var sent, delivered [len(forms)]int
 	var acknowledged, deliveries, disconnects int
 	for _, m := range h.messages[h.first:end] {
@@ -52,7 +59,9 @@ func (h *history) check(end int) (summary string, err error) {
 		before := deliveries
 		for _, id := range s.received {
 			if h.first <= id && id < end {
-				delivered[h.messages[id].form]++
+				m := h.messages[id]
+				routes[route{m.node, s.node, m.form}] = true
+				delivered[m.form]++
 				deliveries++
 			}
 		}
@@ -65,6 +74,9 @@ func (h *history) check(end int) (summary string, err error) {
 			return "", fmt.Errorf("too few deliveries: %d for %d %s messages and %d nodes",
 				delivered[i], sent[i], form.name, h.nodes)
 		}
+	}
+	if len(routes) < h.nodes*h.nodes*len(forms) {
+		return "", fmt.Errorf("messages were delivered on only some routes (from, to, form): %v", routes)
 	}
 	return fmt.Sprintf("%d of %d messages acknowledged, %d deliveries, %d subscribers disconnected",
 		acknowledged, end-h.first, deliveries, disconnects), nil

@@ -14,8 +14,8 @@ import (
 func TestCheck_AcceptsOnlyCompleteAndOrderedDelivery(t *testing.T) {
 	now := time.Now()
 	messages := []message{
-		{1, 0, now}, {1, 1, now}, {1, 2, now}, {1, 0, now}, {1, 1, now}, {1, 2, time.Time{}},
-		{2, 0, now}, {2, 1, now}, {2, 2, now.Add(2 * deliveryLimit)},
+		{"", 1, 0, now}, {"", 1, 1, now}, {"", 1, 2, now}, {"", 1, 0, now}, {"", 1, 1, now}, {"", 1, 2, time.Time{}},
+		{"", 2, 0, now}, {"", 2, 1, now}, {"", 2, 2, now.Add(2 * deliveryLimit)},
 	}
 	for _, c := range []struct {
 		subscriber subscriber
@@ -36,5 +36,12 @@ func TestCheck_AcceptsOnlyCompleteAndOrderedDelivery(t *testing.T) {
 		if _, err := h.check(len(messages)); !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("check of %+v returned %v, want %q", c.subscriber, err, c.want)
 		}
+	}
+
+	// Of two nodes, only one has subscribers.
+	all := &subscriber{received: []int{0, 1, 2, 3, 4, 6, 7, 8}}
+	h := history{nodes: 2, messages: messages, subscribers: []*subscriber{all, all}}
+	if _, err := h.check(len(messages)); !strings.Contains(fmt.Sprint(err), "only some routes") {
+		t.Errorf("check with an idle node returned %v, want an error about routes", err)
 	}
 }

@@ -79,14 +79,16 @@ func (w *Workload) Forget() {
 }
 
 // Check verifies the delivery of the messages that were sent before the call, and describes what it
-// verified. Messages may still be in flight, so it keeps trying for a while before it returns an
-// error. It must be called before Stop, while all nodes are up.
+// verified. Messages may still be in flight and clients may still be reconnecting, so it keeps
+// trying for about a minute before it returns an error. It must be called before Stop, while all
+// nodes are up.
 func (w *Workload) Check() (summary string, err error) {
-	var end int
-	w.record(func(h *history) { end = len(h.messages) })
-	for began := time.Now(); ; time.Sleep(200 * time.Millisecond) {
+	for wait := time.Second; ; wait *= 2 {
+		var end int
+		w.record(func(h *history) { end = len(h.messages) })
+		time.Sleep(wait)
 		w.record(func(h *history) { summary, err = h.check(end) })
-		if err == nil || time.Since(began) > deliveryLimit {
+		if err == nil || wait > deliveryLimit {
 			return summary, err
 		}
 	}
@@ -117,7 +119,7 @@ func (w *Workload) publish(ctx context.Context, node *redis.Client) {
 		form %= len(forms)
 		w.record(func(h *history) {
 			id = len(h.messages)
-			h.messages = append(h.messages, message{publisher: publisher, form: form})
+			h.messages = append(h.messages, message{node: node.Options().Addr, publisher: publisher, form: form})
 		})
 		if forms[form].publish(ctx, conn, id) != nil {
 			return
