@@ -119,6 +119,7 @@ func TestFormats_StandaloneDirectoryWith16PartitionsIsRead(t *testing.T) {
 		offset := time.Until(time.Date(2027, 1, 2, 4, 40, 0, 0, time.UTC))
 		w := archiveEnvIn(t, dir)
 		w.start(dir+"/single", smallLog, func(c *vegadb.Config) {
+			c.Partitions = 0
 			c.Machine = &vnode.Machine{Network: bubble.Network(t), Clock: func() time.Time {
 				return time.Now().Add(offset)
 			}}
