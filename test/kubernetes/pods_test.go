@@ -45,7 +45,7 @@ func newNetwork(t *testing.T) *network {
 	if os.Geteuid() != 0 {
 		t.Fatal("this test must run as root to create network namespaces")
 	}
-	n := &network{t: t, dir: t.TempDir(), bridge: fmt.Sprintf("vk%x", os.Getpid()), subnet: fmt.Sprintf("198.19.%d.", rand.IntN(256)), next: 10}
+	n := &network{t: t, dir: t.TempDir(), bridge: fmt.Sprintf("vk%x", os.Getpid()), subnet: fmt.Sprintf("198.19.%d.", rand.IntN(256)), lastHost: 10}
 	n.must(clustertest.IP("link add "+n.bridge+" type bridge", "address add "+n.subnet+"1/24 dev "+n.bridge, "link set "+n.bridge+" up"))
 	t.Cleanup(func() { clustertest.IP("link delete " + n.bridge) })
 	return n
