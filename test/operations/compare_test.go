@@ -22,6 +22,7 @@ var masks = []struct {
 	{regexp.MustCompile(`\d{4}-\d\d-\d\d \d\d:\d\d:\d\d`), "TIME"},
 	{regexp.MustCompile(`(undo reaches back to) .*`), "$1 TIME"},
 	{regexp.MustCompile(`^\d+ (\S+ FLUSHALL \w+) \S+$`), "N $1 CLIENT"},
+	{regexp.MustCompile(`^event \d+ at`), "event N at"},
 	{regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+Z`), "TIME"},
 	{regexp.MustCompile(`\d[\d,.]* (B|KiB|MiB|GiB)\b`), "SIZE"},
 	{regexp.MustCompile(`\b\d[\d.]*(ms|s|m|h)\b`), "DURATION"},
