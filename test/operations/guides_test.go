@@ -1,5 +1,3 @@
-//go:build operations
-
 package operations
 
 import (
@@ -11,7 +9,8 @@ import (
 
 // The tests in this package run the shell commands printed in the operations guides against one
 // simulated cluster, so that the guides cannot go out of date. This file selects the pages and
-// fixes the order in which their sections run.
+// fixes the order in which their sections run. It has no build tag, so that a renamed or new
+// section also fails a plain "go test".
 
 // guides lists the pages in docs whose commands are tested.
 var guides = []string{
@@ -42,13 +41,14 @@ var order = []string{
 	"Nightly backups",
 	"Restore",
 	"A continuous archive",
-	"A standby cluster",
+	"Set up a standby",
 	"Switch to the standby",
 	"After the loss of a site",
 	"Check and repair",
 	"Verify that replicas are equal",
 	"Replicas that differ",
 	"Undo a mistake",
+	"Undo a change to one key",
 }
 
 // readGuides returns the blocks of all guides, in the order in which they run.

@@ -107,8 +107,8 @@ var steps = map[string]step{
 	}, after: func(p *player) {
 		p.sh(operator, "vega-client backup verify /var/backups/vegadb/*Z && grep vegadb_backup_last_success /var/lib/prometheus/node-exporter/vegadb-backup.prom")
 	}},
-	"Restore":           {before: func(p *player) { p.startSingleNode("other", "10.1.0.1") }},
-	"A standby cluster": {before: func(p *player) { p.startSingleNode("standby", "10.1.0.2") }},
+	"Restore":          {before: func(p *player) { p.startSingleNode("other", "10.1.0.1") }},
+	"Set up a standby": {before: func(p *player) { p.startSingleNode("standby", "10.1.0.2") }},
 	"After the loss of a site": {before: func(p *player) { p.w.kill("standby") }, after: func(p *player) {
 		for _, log := range []string{"follow.log", "back.log"} {
 			p.sh(operator, "timeout 30 sh -c 'until grep -q promoted "+log+"; do sleep 0.1; done' || { tail "+log+"; false; }")
@@ -120,6 +120,7 @@ var steps = map[string]step{
 		before: func(p *player) { p.w.must(p.w.stop("db1", "vega-server.service")) },
 		after:  func(p *player) { p.startAndWait("db1", "10.0.0.1") },
 	},
+	"Undo a change to one key": {before: func(p *player) { p.sh(operator, "vega-client set price 10") }},
 }
 
 // A player runs the commands from the guides on a set of simulated machines, and compares their
