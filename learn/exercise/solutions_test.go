@@ -188,7 +188,7 @@ func TestSteps_ShowWhereTheStudentsCodeHangs(t *testing.T) {
 			// Split the source just after the function's opening brace, so that the hang becomes
 			// its first statement.
 			head, rest := string(source[:solution.body+1]), string(source[solution.body+1:])
-			problem, err := s.grade(submit(t, s, head+h.code+rest))
+			problem, err := s.grade(submit(t, s, head+h.code+"\n"+rest))
 			if err != nil {
 				t.Fatal(err)
 			}
