@@ -38,8 +38,13 @@ func keyPerPartition(c *clustertest.Cluster, partitions int) []string {
 	return keys
 }
 
+// maxOutage is the longest acceptable outage of a partition. It is generous enough for a busy
+// machine.
+const maxOutage = 20 * time.Second
+
 // measureAvailability runs one client per key until ctx is done. Each client alternates between
-// writes and reads, with a timeout of one second per request.
+// writes and reads, with a timeout of one second per request. A client that has not succeeded by
+// then continues for up to maxOutage, so that a short measurement still includes a whole failover.
 func measureAvailability(ctx context.Context, cl *client.Client, keys []string) availability {
 	var mu sync.Mutex
 	var total availability
@@ -50,7 +55,7 @@ func measureAvailability(ctx context.Context, cl *client.Client, keys []string) 
 			succeeded := 0
 			gap := time.Duration(0)
 			last := time.Now()
-			for i := 0; ctx.Err() == nil; i++ {
+			for i := 0; ctx.Err() == nil || (succeeded == 0 && time.Since(last) <= maxOutage); i++ {
 				// Let the last request finish, so that the end of the measurement does not count as
 				// a failure.
 				requestCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
@@ -80,8 +85,7 @@ func measureAvailability(ctx context.Context, cl *client.Client, keys []string) 
 }
 
 // The test measures availability while two of three nodes cannot reach each other but both can
-// reach the third. For comparison, the last case isolates one node completely. The limits are loose
-// enough for a busy machine.
+// reach the third. For comparison, the last case isolates a leader completely.
 func TestTriangle_ServiceInAPartialTriangleIsMeasured(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, threeNodes)
@@ -94,9 +98,18 @@ func TestTriangle_ServiceInAPartialTriangleIsMeasured(t *testing.T) {
 		duration = *lasting
 	}
 	// Each case lists the pairs of nodes to disconnect. The first case, with none, is the baseline.
-	for _, cut := range [][][2]int{nil, {{1, 2}}, {{1, 3}}, {{2, 3}}, {{1, 2}, {1, 3}}} {
+	// The nodes are numbered relative to the leader of partition 0, which is node 0. By default, it
+	// leads the other partitions too.
+	for _, cut := range [][][2]int{nil, {{0, 1}}, {{0, 2}}, {{1, 2}}, {{0, 1}, {0, 2}}} {
 		if err := c.WaitSettled(waitCtx(t)); err != nil {
 			t.Fatal(err)
+		}
+		leader, err := c.Leader(waitCtx(t), 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i, pair := range cut {
+			cut[i] = [2]int{(leader.Number+pair[0]-1)%3 + 1, (leader.Number+pair[1]-1)%3 + 1}
 		}
 		for _, key := range keys {
 			mustPut(t, cl, key, "before")
@@ -115,7 +128,7 @@ func TestTriangle_ServiceInAPartialTriangleIsMeasured(t *testing.T) {
 		cancel()
 		forEachLink(c.Network.Unblock)
 		t.Logf("links %v blocked for %v: %v", cut, duration, got)
-		if got.longestGap > 20*time.Second || got.succeeded == 0 {
+		if got.longestGap > maxOutage {
 			t.Errorf("links %v blocked: the cluster was unavailable for too long: %v", cut, got)
 		}
 		if len(cut) > 1 && got.longestGap < 200*time.Millisecond {
