@@ -80,7 +80,8 @@ func (in *inspection) checkLog() error {
 		return err
 	}
 	in.report.Log = LogState{Segments: rep.Segments, Bytes: rep.Bytes, Records: rep.Records, TornBytes: rep.TornBytes}
-	if rep.TornBytes > 0 {
+	// In a corrupt log, these bytes can include acknowledged writes, and the node does not start.
+	if rep.TornBytes > 0 && rep.Corruption == nil {
 		in.note(dir, fmt.Sprintf("%d bytes follow the last complete log batch: a write that was "+
 			"interrupted by a crash and never acknowledged as durable; the next startup removes them",
 			rep.TornBytes))
@@ -148,6 +149,10 @@ func (in *inspection) reportCorruptLog(dir string, corrupt *wal.CorruptError) er
 	}
 	if in.hadPeers() {
 		f.Advice = rejoinAdvice
+		if !in.hasWatermarks { // the peers may only be an assumption
+			f.Advice += "; if there are no other nodes, move any " + watermarksFile + " file out of the " +
+				"directory and see 'vega-server recover --help'"
+		}
 		in.add(f)
 		return nil
 	}

@@ -400,8 +400,16 @@ func TestRepair_FounderWithoutAValidFloorsFileIsNotRepaired(t *testing.T) {
 		w.close()
 		flipRecord(t, fs, 52)
 		lose(fs)
-		if r, _ := Repair(fs, testDir, Options{Apply: true}); r.Applied || !strings.Contains(reportText(&r), rejoinAdvice) {
-			t.Errorf("%s: want no repair and the advice to rejoin; report:\n%s", name, reportText(&r))
+		r, _ := Repair(fs, testDir, Options{Apply: true})
+		text := reportText(&r)
+		if r.Applied || !strings.Contains(text, rejoinAdvice) {
+			t.Errorf("%s: want no repair and the advice to rejoin; report:\n%s", name, text)
+		}
+		if !strings.Contains(text, "vega-server recover") {
+			t.Errorf("%s: want advice for a node that has no peers; report:\n%s", name, text)
+		}
+		if strings.Contains(text, "never acknowledged") {
+			t.Errorf("%s: the report mistakes the corruption for an interrupted write:\n%s", name, text)
 		}
 	}
 }
