@@ -16,8 +16,11 @@ import (
 func (g guide) draw(root string) (err error) {
 	footer := "Not measured yet."
 	method := footer + "\n"
+	build := ""
 	if len(g.Rows) > 0 {
-		release := regexp.MustCompile(`\d[^ ]*`).FindString(g.Origin.Version)
+		// The guide names the release. Only the page for contributors names the exact build.
+		release := regexp.MustCompile(`\d[^ +]*`).FindString(g.Origin.Version)
+		build = fmt.Sprintf("The exact build was `%s`.\n", strings.TrimSpace(g.Origin.Version))
 		footer = fmt.Sprintf("VegaDB %s, %s on %s", release, g.Origin.Peers, g.Origin.Machine)
 		method = g.method(footer)
 	}
@@ -31,7 +34,7 @@ func (g guide) draw(root string) (err error) {
 		replaceBlock(root+"/README.md", "summary", g.summary()),
 		replaceBlock(page, "summary", g.summary()),
 		replaceBlock(page, "method", method),
-		replaceBlock(tables, "method", method),
+		replaceBlock(tables, "method", method+build),
 		replaceBlock(tables, "results", g.table(false)),
 		replaceBlock(tables, "sweep", g.table(true)))
 }
