@@ -176,21 +176,22 @@ func (z *zonedCluster) repeat(step string) (stop func() time.Duration) {
 func toRoundTrips(d time.Duration) int { return int(math.Round(float64(d) / float64(roundTrip))) }
 
 // measure returns the number of round trips that an operation takes on a server. It uses the
-// fastest of several runs, because the first run may have to open connections, and others may be
-// delayed by background work.
+// median of several runs. The first run may have to open connections, others may be delayed by
+// background work, and a few are faster because two requests happen to share a message.
 func (z *zonedCluster) measure(server string, steps []string) int {
 	c := resptest.Dial(z.t, server)
 	defer c.Close()
-	fastest := time.Hour
-	for range 5 {
+	var durations [9]time.Duration
+	for i := range durations {
 		time.Sleep(4 * roundTrip) // let the previous run release its locks
 		began := time.Now()
 		for _, step := range steps {
 			z.send(c, step)
 		}
-		fastest = min(fastest, time.Since(began))
+		durations[i] = time.Since(began)
 	}
-	return toRoundTrips(fastest)
+	slices.Sort(durations[:])
+	return toRoundTrips(durations[len(durations)/2])
 }
 
 // This test checks the round-trip table in docs/latency.md against measurements. After an
