@@ -1,12 +1,15 @@
 package commandline
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"runtime"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/licenses"
@@ -69,7 +72,7 @@ func (p *Program[T]) Root(run func(cmd *cobra.Command, settings T) error) *cobra
 	root.SetVersionTemplate(p.Table.Program + " {{.Version}}\n")
 	p.Table.AddFlags(root.Flags())
 	root.Flags().SortFlags = false
-	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return p.Table.FlagError(err) })
+	root.SetFlagErrorFunc(p.flagError)
 	root.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
 			return nil
@@ -98,6 +101,31 @@ func (p *Program[T]) Root(run func(cmd *cobra.Command, settings T) error) *cobra
 		defaultHelp(cmd, args)
 	})
 	return root
+}
+
+// flagError rewrites a flag parsing error of cmd. For an unknown flag, it suggests only flags that
+// cmd accepts, so a subcommand that takes no settings never suggests a setting.
+func (p *Program[T]) flagError(cmd *cobra.Command, err error) error {
+	unknown, ok := errors.AsType[*pflag.NotExistError](err)
+	takesSettings := cmd.Flags().Lookup(config.FileFlag) != nil
+	if !ok || takesSettings || unknown.GetSpecifiedShortnames() != "" {
+		return p.Table.FlagError(err)
+	}
+	var names []string
+	cmd.Flags().VisitAll(func(f *pflag.Flag) { names = append(names, "--"+f.Name) })
+	name := "--" + unknown.GetSpecifiedName()
+	usage := fmt.Sprintf(" (usage: %s)", cmd.UseLine())
+	return fmt.Errorf("unknown flag %s%s", name, cmp.Or(config.Suggestion(name, names), usage))
+}
+
+// AcceptSettings defines a flag on the subcommand cmd for every setting in table. The subcommand's
+// help refers to the program's help instead of listing all the settings again.
+func AcceptSettings[T any](cmd *cobra.Command, table *config.Table[T]) {
+	settings := pflag.NewFlagSet(cmd.Name(), pflag.ContinueOnError)
+	table.AddFlags(settings)
+	settings.VisitAll(func(f *pflag.Flag) { f.Hidden = true })
+	cmd.Flags().AddFlagSet(settings)
+	cmd.Long += fmt.Sprintf("\n\nThis command accepts all the settings that %s --help lists.", table.Program)
 }
 
 // PlainHelp removes the "[=true|false]" that pflag adds to the help of boolean flags.
@@ -155,7 +183,7 @@ func (p *Program[T]) Config(long, example string) *cobra.Command {
 			return err
 		},
 	}
-	p.Table.AddFlags(cmd.Flags())
+	AcceptSettings(cmd, p.Table)
 	return cmd
 }
 

@@ -58,7 +58,11 @@ func TestProgram_ErrorsAreOneLineAndExitCode1(t *testing.T) {
 		err  error
 		want string
 	}{
-		"flag":     {[]string{"--partitons=3"}, nil, `did you mean "--partitions"?`},
+		"flag":                 {[]string{"--partitons=3"}, nil, `did you mean "--partitions"?`},
+		"subcommand's setting": {[]string{"config", "--partitons=3"}, nil, `did you mean "--partitions"?`},
+		"subcommand's flag":    {[]string{"version", "--hepl"}, nil, `unknown flag --hepl (did you mean "--help"?)`},
+		"subcommand without settings": {[]string{"version", "--data-dir=x"}, nil,
+			"unknown flag --data-dir (usage: vega-server version [flags])"},
 		"command":  {[]string{"confg"}, nil, `unknown command "confg" (did you mean "config"?)`},
 		"argument": {[]string{"version", "x"}, nil, `unexpected argument "x": version takes no arguments`},
 		"setting":  {[]string{"--partitions=-1"}, nil, "partitions"},

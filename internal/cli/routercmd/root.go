@@ -22,9 +22,9 @@ func Run(env *Env) int {
 	}
 	root := p.Root(func(_ *cobra.Command, s config.Router) error { return run(env, s) })
 	root.AddCommand(p.Config(
-		`Prints the settings that a router would use with the same flags, environment and configuration file.
-The output is a configuration file that shows where each setting came from.
-No router is started.`, ""), p.Version(""), p.Licenses())
+		`Prints the settings that a router would use with the same flags, environment and configuration
+file. The output is a configuration file that shows where each setting came from. No router is
+started.`, ""), p.Version(""), p.Licenses())
 	return p.Execute(root, env.Args)
 }
 

@@ -32,7 +32,7 @@ anyone who has its keys can add nodes and read all data. Nodes and clients reloa
 certificates automatically.`,
 		Example: `  vega-server certs certs db1=db1.example,10.0.0.1 db2=10.0.0.2 db3=10.0.0.3
   scp certs/db1/* root@db1.example:/etc/vegadb/
-  vega-server certs certs --client shop       create a client certificate, for servers that set tls-client-ca
+  vega-server certs certs --client shop       create a client certificate for tls-client-ca
   vega-server certs certs --renew 60          renew certificates that expire within 60 days`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -26,16 +26,27 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the golden files")
 
+func TestHelp_FitsInOneHundredColumns(t *testing.T) {
+	for _, command := range []string{
+		"", "certs", "check", "config", "hash-password", "health", "licenses", "recover", "repair", "version",
+	} {
+		w := newTestEnv(strings.Fields(command + " --help")...)
+		if code := Run(&w.Env); code != 0 {
+			t.Fatalf("%s --help exited with %d, want 0; stderr: %s", command, code, w.err.String())
+		}
+		for line := range strings.SplitSeq(w.out.String(), "\n") {
+			if utf8.RuneCountInString(line) > 100 || strings.Contains(line, "[=true|false]") {
+				t.Errorf("%s --help: line is wider than 100 columns or shows [=true|false]: %s", command, line)
+			}
+		}
+	}
+}
+
 func TestHelp_NamesCommandsExamplesAndEverySetting(t *testing.T) {
 	for name, args := range map[string][]string{"help": {"--help"}, "help-repair": {"repair", "--help"}} {
 		w := newTestEnv(args...)
 		if code := Run(&w.Env); code != 0 || w.err.String() != "" {
 			t.Fatalf("Run(%q) = %d, want 0 and no errors; stderr: %s", args, code, w.err.String())
-		}
-		for line := range strings.SplitSeq(w.out.String(), "\n") {
-			if utf8.RuneCountInString(line) > 100 || strings.Contains(line, "[=true|false]") {
-				t.Errorf("%s: line is wider than 100 columns or shows [=true|false]: %s", name, line)
-			}
 		}
 		path := filepath.Join("testdata", name+".golden")
 		if *update {

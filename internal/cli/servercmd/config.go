@@ -21,13 +21,13 @@ import (
 // effective settings, with a --from flag that converts a Redis configuration file.
 func newConfig(env *Env, p *commandline.Program[config.Server], redis *redisconf.CommandLine) *cobra.Command {
 	cmd := p.Config(
-		`Prints the settings that a server would use with the same flags, environment and configuration file. The output
-is a configuration file that shows where each setting came from. The value of requirepass is hidden, so fill it in
-before you use the file. No server is started.
+		`Prints the settings that a server would use with the same flags, environment and configuration
+file. The output is a configuration file that shows where each setting came from. The value of
+requirepass is hidden, so fill it in before you use the file. No server is started.
 
-With --from, it converts a Redis or Valkey configuration file instead. Each line is reported on standard error as
-"taken", "not needed" or "not possible", and the exit code is 1 if any line cannot be converted. Users are written
-to a new file, named by --users-file (default: users.acl).`,
+With --from, it converts a Redis or Valkey configuration file instead. Each line is reported on
+standard error as "taken", "not needed" or "not possible", and the exit code is 1 if any line cannot
+be converted. Users are written to a new file, named by --users-file (default: users.acl).`,
 		"  vega-server config --memory-limit 2GiB > vega-server.toml\n"+
 			"  vega-server config --config vega-server.toml\n"+
 			"  vega-server config --from /etc/redis/redis.conf > vega-server.toml")

@@ -41,7 +41,7 @@ server can serve clients. The container image uses this command as its HEALTHCHE
 			return checkHealth(cmd.Context(), env.Stdout, settings.AdminScheme(), settings.AdminAddr)
 		},
 	}
-	table.AddFlags(cmd.Flags())
+	commandline.AcceptSettings(cmd, table)
 	return cmd
 }
 

@@ -71,8 +71,8 @@ recover stops. Use --prefer to choose which side wins.`,
 		},
 	}
 	cmd.Flags().StringVar(&to, "to", "", "write the data to a new data `directory`")
-	cmd.Flags().StringArrayVar(&prefer, "prefer", nil, "resolve conflicts in favor of this `directory`; if "+
-		"given several times, the first wins")
+	cmd.Flags().StringArrayVar(&prefer, "prefer", nil,
+		"resolve conflicts in favor of this `directory`; the first one given wins")
 	return cmd
 }
 
