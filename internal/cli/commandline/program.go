@@ -119,12 +119,11 @@ func (p *Program[T]) flagError(cmd *cobra.Command, err error) error {
 }
 
 // AcceptSettings defines a flag on the subcommand cmd for every setting in table. The subcommand's
-// help refers to the program's help instead of listing all the settings again.
+// help refers to the program's help instead of listing all the settings again. Call it before
+// defining the subcommand's own flags, which would otherwise be left out of the help too.
 func AcceptSettings[T any](cmd *cobra.Command, table *config.Table[T]) {
-	settings := pflag.NewFlagSet(cmd.Name(), pflag.ContinueOnError)
-	table.AddFlags(settings)
-	settings.VisitAll(func(f *pflag.Flag) { f.Hidden = true })
-	cmd.Flags().AddFlagSet(settings)
+	table.AddFlags(cmd.Flags())
+	cmd.Flags().VisitAll(func(f *pflag.Flag) { f.Hidden = true })
 	cmd.Long += fmt.Sprintf("\n\nThis command accepts all the settings that %s --help lists.", table.Program)
 }
 

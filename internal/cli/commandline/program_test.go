@@ -102,6 +102,10 @@ func TestProgram_PrintsItsConfigAndVersion(t *testing.T) {
 	if code != 0 || !strings.Contains(out, "partitions = 8") || !strings.Contains(out, "# file") {
 		t.Errorf("config exited with %d and printed %s, want 0 and partitions = 8 attributed to the file", code, out)
 	}
+	code, out, _ = run([]string{"config", "--maxclients=77"}, nil, nil)
+	if code != 0 || !strings.Contains(out, "max-connections = 77") {
+		t.Errorf("config --maxclients=77 exited with %d and printed %s, want 0 and max-connections = 77", code, out)
+	}
 	if code, out, _ := run([]string{"version"}, nil, nil); code != 0 || !strings.HasPrefix(out, "vega-server ") || strings.Count(out, "\n") != 1 {
 		t.Errorf("version exited with %d and printed %q, want 0 and one line that starts with vega-server", code, out)
 	}
