@@ -458,3 +458,9 @@ func (b *jobBatch) release() {
 	b.ws.job = nil
 	b.ws.caller = request.Caller{}
 }
+
+// close frees the memory of a released batch, which must not be used again.
+func (b *jobBatch) close() {
+	b.table.Close()
+	b.budget.account.Close()
+}

@@ -48,6 +48,7 @@
 //	job.go             the life of a job, from request to reply
 //	lane.go            scheduling: which jobs run together, and which must wait
 //	batch.go           the main loop: run the jobs, commit, and retry after a conflict
+//	batch_pool.go      reusing batches, and limiting their number and memory
 //	workspace*.go      executing a job's commands, and accounting for their memory
 //	source.go          the source, copySource and supervisor interfaces
 //	copies.go          the private copies of the keys

@@ -163,7 +163,8 @@ func (p *commitPipeline) awaitJobs(l *lane) bool {
 	for p.collect(); !p.empty(); p.collect() {
 		// Stop accepting jobs if other lanes are waiting for an idle jobBatch, so that this lane
 		// releases its own soon.
-		if !p.failed && p.acceptsBatch() && p.runner.lanes.starved.Load() == 0 && l.hasRunnableOrListen(p) {
+		othersWait := p.runner.lanes.batches.starved.Load() > 0
+		if !p.failed && p.acceptsBatch() && !othersWait && l.hasRunnableOrListen(p) {
 			p.wantsIndex.Store(true)
 			if p.newest().index.Load() != 0 {
 				return true

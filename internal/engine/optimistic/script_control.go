@@ -102,7 +102,8 @@ func (s *Scripts) othersWait(j *job) bool {
 	lanes := s.runner.lanes
 	// If the server has stopped reading from the client, it cannot notice a disconnect. Treat that
 	// like a waiting client, because the script could otherwise run forever.
-	if j.conn.client.State().Stalled.Load() || lanes.starved.Load() > 0 || lanes.semaphoreOf(j).hasWaiters() {
+	othersWait := lanes.batches.starved.Load() > 0 || lanes.semaphoreOf(j).hasWaiters()
+	if j.conn.client.State().Stalled.Load() || othersWait {
 		return true
 	}
 	var slow jobSet
