@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/redis/go-redis/v9"
 	"golang.org/x/sync/errgroup"
@@ -32,6 +33,8 @@ type documents struct {
 	// versions holds the last acknowledged version of each document. Each element is accessed only
 	// by the document's writer.
 	versions []int
+	// reads counts, for each node, the reads that it served and the reads that failed.
+	reads [nodes]struct{ served, failed atomic.Int64 }
 }
 
 // writeDocument is a script that writes a new version of a document and returns the previous
@@ -101,7 +104,7 @@ func (d *documents) keepUpdating(ctx context.Context, writer int) {
 		if err := d.update(ctx, number); err != nil {
 			return err
 		}
-		d.check(d.readBack(ctx, d.direct[rng.IntN(nodes)], number))
+		d.check(d.readBack(ctx, rng.IntN(nodes), number))
 		if i%3 == 0 {
 			return d.search(ctx, group)
 		}
@@ -109,19 +112,36 @@ func (d *documents) keepUpdating(ctx context.Context, writer int) {
 	})
 }
 
-// readBack checks that a node returns the last acknowledged version of a document at the default
-// consistency level. The node may be down or isolated, so it is allowed to fail instead.
-func (d *documents) readBack(ctx context.Context, node *redis.Client, number int) error {
+// readBack checks that the node with the given index returns the last acknowledged version of a
+// document at the default consistency level. The node may be down or isolated, so it is allowed to
+// fail instead.
+func (d *documents) readBack(ctx context.Context, index, number int) error {
+	node := d.direct[index]
 	got, err := node.HGet(ctx, key(number), "version").Int()
 	if err != nil && !errors.Is(err, redis.Nil) {
 		d.counts.add("failed reads", 1)
+		d.reads[index].failed.Add(1)
 		return nil
 	}
 	d.counts.add("reads", 1)
+	d.reads[index].served.Add(1)
 	if want := d.versions[number]; got != want {
 		return fmt.Errorf("stale read: %v returned version %d of %s, want %d", node, got, key(number), want)
 	}
 	return nil
+}
+
+// checkAvailability returns an error if a node failed most of its reads, because readBack could not
+// have detected stale reads on such a node.
+func (d *documents) checkAvailability() (err error) {
+	for i := range d.reads {
+		served := d.reads[i].served.Load()
+		failed := d.reads[i].failed.Load()
+		if served <= failed {
+			err = errors.Join(err, fmt.Errorf("node %d served %d reads and failed %d", i+1, served, failed))
+		}
+	}
+	return err
 }
 
 // update writes the next version of a document. It also checks the version that it overwrote, so

@@ -45,6 +45,8 @@ func (r *run) injectFaults(ctx context.Context) {
 		{Name: "drain", For: duration, Inject: drain},
 	}
 	r.repeat(ctx, r.faultEvery, func(i int) error {
+		// Look for crashes first, because a fault that restarts a node would hide one.
+		r.restartCrashedNodes()
 		// Consecutive seeds select consecutive faults. A Nemesis is the fault injector. With a
 		// Count of 1, it injects the fault once and then heals it.
 		seed := r.seed + uint64(i)
@@ -60,16 +62,20 @@ func (r *run) injectFaults(ctx context.Context) {
 	})
 }
 
-// awaitRecovery waits until the cluster has converged. If a node has crashed, it records a failure
-// and restarts the node.
+// restartCrashedNodes records a failure for each node that has crashed, and restarts the node.
+func (r *run) restartCrashedNodes() {
+	for _, n := range r.cluster.Nodes() {
+		if !n.Running() {
+			r.check(fmt.Errorf("%s exited unexpectedly:\n%s", n, n.Log(10)))
+			r.check(n.Launch())
+		}
+	}
+}
+
+// awaitRecovery waits until the cluster has converged, and restarts any node that crashes meanwhile.
 func (r *run) awaitRecovery(ctx context.Context) error {
 	return r.retry(ctx, "recovery", func() error {
-		for _, n := range r.cluster.Nodes() {
-			if !n.Running() {
-				r.check(fmt.Errorf("%s exited unexpectedly:\n%s", n, n.Log(10)))
-				r.check(n.Launch())
-			}
-		}
+		r.restartCrashedNodes()
 		s, err := r.cluster.Status(ctx)
 		if err != nil {
 			return err

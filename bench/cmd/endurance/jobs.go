@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"strconv"
@@ -31,8 +32,10 @@ func (r *run) runJobs(ctx context.Context) error {
 			r.counts.add("duplicate jobs", 1)
 		}
 		// Store a result with a TTL. If expiry failed to free it, memory usage would grow and the
-		// run would fail.
-		return r.redis.Set(ctx, "result:"+id, make([]byte, 1000), 30*time.Second).Err()
+		// run would fail. The result is random, so that compression cannot hide such a leak.
+		result := make([]byte, 1000)
+		rand.Read(result)
+		return r.redis.Set(ctx, "result:"+id, result, 30*time.Second).Err()
 	}))
 	if err != nil {
 		return err

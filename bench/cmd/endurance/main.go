@@ -179,7 +179,7 @@ func (r *run) exercise(ctx context.Context) error {
 	messages.Stop()
 	log.Print("pub/sub: ", summary)
 	log.Print("reading all documents and comparing the replicas")
-	return errors.Join(r.checkConditions(ctx, db), docs.checkAll(ctx), r.compareReplicas(ctx))
+	return errors.Join(docs.checkAvailability(), r.checkConditions(ctx, db), docs.checkAll(ctx), r.compareReplicas(ctx))
 }
 
 // connect returns a client that opens each connection to a random node, as if it were behind a load
