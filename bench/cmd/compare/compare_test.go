@@ -45,6 +45,14 @@ func TestAgainst_IsNotBetterWhileAnyPeerOverlaps(t *testing.T) {
 	}
 }
 
+func TestAgainst_IsNotEqualWhileAnyPeerIsBetter(t *testing.T) {
+	ours := series{2, 2}
+	r := result{"GET", rate, []sideResult{{vegaName, ours}, {"steady", series{4, 4}}, {"noisy", series{1, 5, 9}}}}
+	if got, _ := r.against(ours); got != "2.0× worse than steady" {
+		t.Errorf("against(%v) = %q, want \"2.0× worse than steady\"", ours, got)
+	}
+}
+
 func TestSeries_ShowsOnlyTheDigitsThatTheNoiseSupports(t *testing.T) {
 	for want, s := range map[string]series{
 		"700,000–760,000": {757_955, 695_327, 712_000},

@@ -104,7 +104,7 @@ var headlines = []struct {
 	{"2 ms apart: SET", distantNodes + "SET,", medianLatency, vegaName},
 	{"2 ms apart: BullMQ jobs", distantNodes + "BullMQ", rate, vegaName},
 	{"Data per GiB with compression: JSON", oneNode + "JSON", capacity, compressedName},
-	{"Data per GiB with compression: random bytes", oneNode + "incompressible", capacity, compressedName},
+	{"Data per GiB with compression: 1,400 random bytes", oneNode + "incompressible", capacity, compressedName},
 }
 
 // summary returns the Markdown table of headline results, which appears in the README and the

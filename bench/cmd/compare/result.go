@@ -143,13 +143,19 @@ func (r result) rival() sideResult {
 }
 
 // against is like metric.verdict, but compares ours with the rival and names it, as in "equal to
-// Redis". A result counts as better only if its range overlaps with no peer's.
+// Redis". A noisy rival must not flatter VegaDB, so a result counts as better only if its range
+// overlaps with no peer's, and as equal only if no peer is clearly better.
 func (r result) against(ours series) (text, class string) {
 	rival := r.rival()
 	text, class = r.Metric.verdict(ours, rival.Values)
 	for _, s := range r.Sides {
-		if _, other := r.Metric.verdict(ours, s.Values); class == better && other == equal && !isVega(s.Name) {
+		otherText, other := r.Metric.verdict(ours, s.Values)
+		switch {
+		case isVega(s.Name):
+		case class == better && other == equal:
 			return equal + " to " + s.Name, equal
+		case class == equal && other == worse:
+			return otherText + " than " + s.Name, worse
 		}
 	}
 	if class == equal {
