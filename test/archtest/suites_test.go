@@ -52,6 +52,12 @@ func defaultImports(t *testing.T) (codeImports, testImports map[string][]string)
 // reaches package app contains a complete server.
 func TestDefaultTests_LinkFewServersAndNoGoRedis(t *testing.T) {
 	codeImports, testImports := defaultImports(t)
+	// go test ./... also compiles the packages that have no tests.
+	for pkg, imports := range codeImports {
+		if slices.Contains(imports, "github.com/redis/go-redis/v9") {
+			t.Errorf("%s imports go-redis, which makes go test ./... compile it; use internal/tools/redis", pkg)
+		}
+	}
 	for pkg, imports := range testImports {
 		linked := map[string]bool{}
 		for queue := append(imports, pkg); len(queue) > 0; queue = queue[1:] {

@@ -23,6 +23,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 	"github.com/prakashpandey/vegadb/internal/testkit/pubsubtest"
+	plainredis "github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
 // A player runs the commands from the operations guides on simulated machines. p.sh(machine,
@@ -268,9 +269,13 @@ type orderLoad struct {
 func (p *player) startLoad() *orderLoad {
 	ctx, cancel := context.WithCancel(p.t.Context())
 	l := &orderLoad{t: p.t, cancel: cancel}
-	var nodes []*redis.Client
+	var nodes []*plainredis.Server
 	for _, address := range []string{"10.0.0.1", "10.0.0.2", "10.0.0.3"} {
-		nodes = append(nodes, p.connect(address, "ops"))
+		ops := p.connect(address, "ops").Options()
+		nodes = append(nodes, &plainredis.Server{
+			Address: ops.Addr, Username: ops.Username, Password: ops.Password, TLS: ops.TLSConfig,
+			Timeout: ops.ReadTimeout,
+		})
 		c := p.connect(address, "shop")
 		l.done.Go(func() {
 			for ctx.Err() == nil {

@@ -50,6 +50,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/pubsubtest"
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
+	plainredis "github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
 const (
@@ -135,7 +136,9 @@ func (r *run) save(name, text string) {
 func (r *run) exercise(ctx context.Context) error {
 	r.redis = connect(r.cluster.Addrs())
 	defer r.redis.Close()
+	var servers []*plainredis.Server
 	for _, from := range r.cluster.Nodes() {
+		servers = append(servers, &plainredis.Server{Address: from.Addr, Timeout: callTimeout})
 		c := redis.NewClient(&redis.Options{Addr: from.Addr, Protocol: 2, ReadTimeout: callTimeout, MaxRetries: -1})
 		defer c.Close()
 		r.direct = append(r.direct, c)
@@ -155,7 +158,7 @@ func (r *run) exercise(ctx context.Context) error {
 	if err := r.checkConditions(ctx, db); err != nil {
 		return err
 	}
-	messages := pubsubtest.Start(ctx, r.direct, nodes*r.interval())
+	messages := pubsubtest.Start(ctx, servers, nodes*r.interval())
 	defer messages.Stop()
 	r.began = time.Now()
 	r.cluster.Event("workloads started at %s", r.began.Format(time.TimeOnly))

@@ -11,7 +11,7 @@
 // Each node has one publisher and one subscriber. A publisher cycles through PUBLISH, a script and
 // a transaction, and a message consists of its position in a list of all messages. The guarantee
 // applies to single connections, so after any error a client closes its connection and starts over
-// as a new publisher or subscriber, instead of letting go-redis reconnect.
+// as a new publisher or subscriber.
 //
 // Sharded channels and messages from commits that span several partitions are not covered.
 package pubsubtest

@@ -2,14 +2,14 @@ package pubsubtest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"sync"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
 const channel = "pubsubtest"
@@ -18,20 +18,31 @@ const channel = "pubsubtest"
 // that their messages are committed through the log.
 var forms = [...]struct {
 	name    string
-	publish func(ctx context.Context, c *redis.Conn, id int) error
+	publish func(c *redis.Conn, id int) error
 }{
-	{"PUBLISH", func(ctx context.Context, c *redis.Conn, id int) error { return c.Publish(ctx, channel, id).Err() }},
-	{"script", func(ctx context.Context, c *redis.Conn, id int) error {
-		const script = `redis.call('INCR', KEYS[1]) return redis.call('PUBLISH', ARGV[1], ARGV[2])`
-		return c.Eval(ctx, script, []string{counterKey(id)}, channel, id).Err()
-	}},
-	{"transaction", func(ctx context.Context, c *redis.Conn, id int) error {
-		_, err := c.TxPipelined(ctx, func(tx redis.Pipeliner) error {
-			tx.Incr(ctx, counterKey(id))
-			tx.Publish(ctx, channel, id)
-			return nil
-		})
+	{"PUBLISH", func(c *redis.Conn, id int) error {
+		_, err := c.Do("PUBLISH", channel, strconv.Itoa(id))
 		return err
+	}},
+	{"script", func(c *redis.Conn, id int) error {
+		const script = `redis.call('INCR', KEYS[1]) return redis.call('PUBLISH', ARGV[1], ARGV[2])`
+		_, err := c.Do("EVAL", script, "1", counterKey(id), channel, strconv.Itoa(id))
+		return err
+	}},
+	{"transaction", func(c *redis.Conn, id int) error {
+		c.Send("MULTI")
+		c.Send("INCR", counterKey(id))
+		c.Send("PUBLISH", channel, strconv.Itoa(id))
+		c.Send("EXEC")
+		replies, err := c.AwaitReplies(4)
+		if err != nil {
+			return err
+		}
+		results := replies[3].Elements
+		if len(results) != 2 {
+			return fmt.Errorf("EXEC returned %d results, want 2", len(results))
+		}
+		return errors.Join(results[0].Err(), results[1].Err())
 	}},
 }
 
@@ -49,16 +60,19 @@ type Workload struct {
 }
 
 // Start runs a publisher and a subscriber on each node until Stop is called or ctx is done. Each
-// publisher pauses for interval between messages. The clients must not retry (MaxRetries: -1),
-// because a retry would publish a message twice.
-func Start(ctx context.Context, nodes []*redis.Client, interval time.Duration) *Workload {
+// publisher pauses for interval between messages.
+func Start(ctx context.Context, nodes []*redis.Server, interval time.Duration) *Workload {
 	w := &Workload{interval: interval, history: history{nodes: len(nodes)}}
 	ctx, w.cancel = context.WithCancel(ctx)
 	for _, node := range nodes {
-		for _, connect := range []func(context.Context, *redis.Client){w.subscribe, w.publish} {
+		for _, client := range []func(context.Context, *redis.Conn, string){w.subscribe, w.publish} {
 			w.running.Go(func() {
 				for timeutil.Sleep(ctx, 200*time.Millisecond) {
-					connect(ctx, node)
+					// The node may be down, so a failure to connect is not an error.
+					if conn, err := node.Dial(ctx); err == nil {
+						client(ctx, conn, node.Address)
+						conn.Close()
+					}
 				}
 			})
 		}
@@ -107,9 +121,7 @@ func (w *Workload) record(update func(*history)) {
 }
 
 // publish sends messages on one connection until the first error.
-func (w *Workload) publish(ctx context.Context, node *redis.Client) {
-	conn := node.Conn()
-	defer conn.Close()
+func (w *Workload) publish(ctx context.Context, conn *redis.Conn, node string) {
 	var publisher, id int
 	w.record(func(h *history) {
 		h.publishers++
@@ -119,38 +131,35 @@ func (w *Workload) publish(ctx context.Context, node *redis.Client) {
 		form %= len(forms)
 		w.record(func(h *history) {
 			id = len(h.messages)
-			h.messages = append(h.messages, message{node: node.Options().Addr, publisher: publisher, form: form})
+			h.messages = append(h.messages, message{node: node, publisher: publisher, form: form})
 		})
-		if forms[form].publish(ctx, conn, id) != nil {
+		if forms[form].publish(conn, id) != nil {
 			return
 		}
 		w.record(func(h *history) { h.messages[id].acknowledged = time.Now() })
 	}
 }
 
-// subscribe receives messages on one connection until the first error. It uses Receive, because
-// go-redis's Channel method would hide a reconnection.
-func (w *Workload) subscribe(ctx context.Context, node *redis.Client) {
-	conn := node.Subscribe(ctx, channel)
-	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	if _, err := conn.Receive(ctx); err != nil {
+// subscribe receives messages on one connection until the first error.
+func (w *Workload) subscribe(_ context.Context, conn *redis.Conn, node string) {
+	if _, err := conn.Do("SUBSCRIBE", channel); err != nil {
 		return // the subscription was not confirmed
 	}
-	s := &subscriber{node: node.Options().Addr}
+	s := &subscriber{node: node}
 	w.record(func(h *history) {
 		s.first = len(h.messages)
 		h.subscribers = append(h.subscribers, s)
 	})
 	for {
-		reply, err := conn.Receive(ctx)
-		if err != nil {
+		// Read without a timeout, because only the server may disconnect a subscriber.
+		reply, err := conn.ReadValue()
+		if err != nil || reply.Err() != nil {
 			w.record(func(*history) { s.disconnected = true })
 			return
 		}
 		id := -1 // fails the check unless the reply is a valid message
-		if m, ok := reply.(*redis.Message); ok {
-			if number, err := strconv.Atoi(m.Payload); err == nil {
+		if parts := reply.Elements; len(parts) == 3 && string(parts[0].Bulk) == "message" {
+			if number, err := strconv.Atoi(string(parts[2].Bulk)); err == nil {
 				id = number
 			}
 		}
