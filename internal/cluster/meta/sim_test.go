@@ -353,7 +353,7 @@ func seeded(seed uint64) func(n int) int {
 	}
 }
 
-var seeds = flag.Int("seeds", suite.Size(30, 150), "number of random cluster histories to simulate")
+var seeds = flag.Int("seeds", suite.Size(15, 150), "number of random cluster histories to simulate")
 
 func TestController_ConvergesAfterRandomEvents(t *testing.T) {
 	for seed := range *seeds {

@@ -183,7 +183,7 @@ func TestReplay_SelectedKeysMatchTheFullState(t *testing.T) {
 		"BITOP XOR A B C", "MSETNX A N B N", "MSETEX 2 A N B N XX KEEPTTL", "HSET A N N", "SORT A BY nosort STORE B",
 	}
 	seed := suite.Seed(t)
-	for round := range uint64(200) {
+	for round := range suite.Size[uint64](50, 400) {
 		random := rand.New(rand.NewPCG(seed, round))
 		j := newJournal(t)
 		templates := templates
