@@ -139,9 +139,17 @@ func (r *row) crashAfterCatchUp(t *testing.T) {
 			return nil
 		}))
 	}
-	// Fill the second queue while the follower is down, so that it needs a snapshot to catch up.
+	// Fill the second queue while the follower is down. Then truncate the other nodes' logs, so
+	// that the follower needs a snapshot to catch up. A node keeps its log back to the older of its
+	// two snapshots, so this takes two rounds.
 	must(t, follower.Terminate(stepContext(t)))
 	q := r.fillQueue(t, second, 20_000)
+	for range 2 {
+		r.dial(t).Do("DEL", "{"+second+"}absent") // gives the partition a new entry to snapshot
+		for _, n := range r.Nodes()[:2] {
+			resptest.Dial(t, n.Addr).Want("+OK", "SAVE")
+		}
+	}
 
 	must(t, follower.Launch())
 	must(t, clustertest.Poll(stepContext(t), func() error {
