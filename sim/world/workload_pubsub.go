@@ -296,6 +296,11 @@ func (l *messages) check(ctx context.Context) {
 		})
 	}
 	for _, u := range l.publishers {
+		// A request to a machine that has lost power would use up a whole timeout, and a few of
+		// those would exhaust the deadline that all publishers share.
+		if u.redis != nil && u.redis.orphaned() {
+			u.redis.close()
+		}
 		w.eventually(ctx, "publishing", func() error {
 			request, cancel := timeLimit(requestTimeout)
 			defer cancel()
