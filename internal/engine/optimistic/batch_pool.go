@@ -41,13 +41,7 @@ func (p *batchPool) size() int { return cap(p.permits) }
 // take waits until a batch is available, and returns it. It returns nil if the engine is shutting
 // down.
 func (p *batchPool) take() *jobBatch {
-	if len(p.permits) == cap(p.permits) {
-		p.starved.Add(1)
-		defer p.starved.Add(-1)
-	}
-	select {
-	case p.permits <- struct{}{}:
-	case <-p.runner.Ctx.Done():
+	if !p.acquirePermit() {
 		return nil
 	}
 	p.mu.Lock()
@@ -56,6 +50,25 @@ func (p *batchPool) take() *jobBatch {
 		return newJobBatch(p.runner)
 	}
 	return p.remove(len(p.idle) - 1)
+}
+
+// acquirePermit waits for a permit, and returns false if the engine shuts down first. A goroutine
+// never waits without being counted in p.starved, because a busy lane gives up its batch only when
+// it sees a waiter there.
+func (p *batchPool) acquirePermit() bool {
+	select {
+	case p.permits <- struct{}{}:
+		return true
+	default:
+	}
+	p.starved.Add(1)
+	defer p.starved.Add(-1)
+	select {
+	case p.permits <- struct{}{}:
+		return true
+	case <-p.runner.Ctx.Done():
+		return false
+	}
 }
 
 // put returns a batch to the pool. The caller must have called its release method.
