@@ -17,7 +17,7 @@ import (
 // mayLinkAServer lists the packages whose untagged tests may link a complete server. The list is
 // kept short because each such package adds several seconds to go test ./..., and nearly every edit
 // invalidates its cached result.
-const mayLinkAServer = ". vegadbtest test/sixways cli/clientcmd cli/servercmd learn/..."
+const mayLinkAServer = ". vegadbtest cli/servercmd learn/..."
 
 // defaultImports returns the imports of each package's code and of its tests, considering only the
 // files that are built without tags.

@@ -12,5 +12,5 @@
 // differences_test.go lists the cases in which Redis itself behaves differently from one way to
 // another. To verify that list, run the first four ways against a real Redis server:
 //
-//	go test ./test/sixways -redis-server /path/to/redis-server
+//	go test -tags integration ./test/sixways -redis-server /path/to/redis-server
 package sixways
