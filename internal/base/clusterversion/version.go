@@ -18,8 +18,8 @@ const (
 )
 
 const (
-	// Oldest is the lowest version that a peer must support, which is the previous release's
-	// version. Files and log entries from all earlier versions remain readable.
+	// Oldest is the lowest version that a peer must support. Files and log entries from all earlier
+	// versions remain readable.
 	Oldest = V3
 	// Newest is the highest version that this build supports.
 	Newest = V4
