@@ -45,7 +45,7 @@ func checkBacklogMove(t *testing.T) {
 			}
 			// "*20000" is the RESP header of an array that contains all 20,000 jobs.
 			move(20_000, "*20000")
-			move(60_000, "raise that limit")
+			move(60_000, "do the work in smaller steps")
 			// The rejected script must have changed neither key.
 			c.Want(20_000, "LLEN ready")
 			c.Want(60_000, "ZCARD later")
