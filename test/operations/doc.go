@@ -8,7 +8,7 @@
 // Anything that a guide describes only in prose, such as a node failure, is simulated by a step in
 // operations_test.go.
 //
-// A second test, run by "make test-upgrade", installs the previous release and upgrades it under
+// A second test, run by "make test-upgrade", installs an older release and upgrades it under
 // load using the commands from the guide.
 //
 // # Simulated machines

@@ -34,9 +34,9 @@ import (
 // cluster for disaster recovery, is a single node at 10.1.0.2. Backups are restored into another
 // single node at 10.1.0.1.
 
-var older = flag.String("older", "", "path to a checkout of the previous release, with its three binaries built")
+var older = flag.String("older", "", "path to a checkout of an older release, with its three binaries built")
 
-// The test starts a cluster of the previous release and follows docs/upgrade.md while clients write
+// The test starts a cluster of an older release and follows docs/upgrade.md while clients write
 // orders (see orderLoad) and publish and subscribe on every node. It upgrades the standby, then
 // upgrades two nodes, rolls them back, and finally upgrades all nodes. Afterward, the cluster, a
 // restore of its archive (the continuous backup), and its standby must each contain every
@@ -101,7 +101,7 @@ func (p *player) playSection(heading string) {
 	}
 }
 
-// startOlderRelease starts a cluster of the previous release, with users, data in four partitions,
+// startOlderRelease starts a cluster of an older release, with users, data in four partitions,
 // a search index, an archive and a standby.
 func (p *player) startOlderRelease() {
 	for _, name := range []string{"Makefile", "packaging", "vega-server", "vega-client", "vega-router"} {
