@@ -101,9 +101,10 @@ func (k manyKeys) arguments(name string) []any {
 		if k.noBlock {
 			return []any{"STREAMS", k.absent, repeated("0")}
 		}
-		return []any{"BLOCK", 10, "STREAMS", k.absent, repeated("0")}
+		// Options can be repeated too, and the last value counts.
+		return []any{withValues(repeated("BLOCK"), "", "0"), "BLOCK", 10, "STREAMS", k.absent, repeated("0")}
 	case "xreadgroup":
-		return []any{"GROUP", "g", "c", "BLOCK", 10, "STREAMS", repeated(k.tag + "stream"), repeated(">")}
+		return []any{"GROUP", "g", "c", repeated("NOACK"), "BLOCK", 10, "STREAMS", repeated(k.tag + "stream"), repeated(">")}
 	case "eval", "eval_ro":
 		return []any{"for _, k in ipairs(KEYS) do redis.call('EXISTS', k) end", n, k.strings}
 	case "vega|exec", "vega|commit": // watch each key at version 0 and run one GET
@@ -194,6 +195,10 @@ func TestManyKeys_AreLockedInGroupsByBlockingCommands(t *testing.T) {
 				if n := bytes.Count(bytes.Join(args, nil), []byte(keys.tag)); n > command.KeysPerLock {
 					t.Errorf("%s locked %d keys together, want at most %d", args[0], n, command.KeysPerLock)
 				}
+				const maxArgs = 2*command.KeysPerLock + 10 // the keys, their IDs and a few options
+				if len(args) > maxArgs {
+					t.Errorf("%s checked a group with %d arguments, want at most %d", args[0], len(args), maxArgs)
+				}
 			})
 			c := dialRESP3(t, startPort(t, port, keys.tag, withCommands(t, table)))
 			keys.createGroup(c)
@@ -209,6 +214,9 @@ func TestManyKeys_AreLockedInGroupsByBlockingCommands(t *testing.T) {
 					t.Errorf("%s never checked its keys", spec.Name)
 				}
 			}
+			// The excess arguments of an invalid request are not copied for every group either.
+			excess := slices.Repeat([]string{"x"}, len(keys.absent))
+			c.Want("-ERR syntax error", "BLMPOP 0", len(keys.absent), keys.absent, "LEFT", "COUNT", 1, excess)
 		})
 	}
 }

@@ -129,6 +129,7 @@ const (
 // Await implements request.Backend.
 func (c *ConnBackend) Await(r *request.Request, wake func()) request.Waiter {
 	cmd := r.Commands[0]
+	cmd.Args = cmd.Spec.Wait.Simplify(cmd.Args)
 	w := &waiter{conn: c, wake: wake, cmd: request.Command{Spec: cmd.Spec, Args: request.CloneArgs(cmd.Args)}}
 	w.ctx, w.cancel = context.WithCancel(c.ctx)
 	limit, _, _ := cmd.Spec.Wait.Limit(cmd.Args) // already validated by the front end

@@ -265,7 +265,7 @@ const keysPerAttempt = 2048
 // divideAttempt trims the attempt to keysPerAttempt keys, and stores the remaining keys in
 // b.untried as further requests.
 func (b *blocked) divideAttempt() {
-	keys := b.spec.KeysOf(b.attempted)
+	keys := b.spec.KeysOf(b.spec.Wait.Simplify(b.attempted))
 	for first := keysPerAttempt; first < keys.Len(); first += keysPerAttempt {
 		b.untried = append(b.untried, b.spec.Wait.Group(keys, first, keysPerAttempt))
 	}

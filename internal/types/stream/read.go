@@ -63,8 +63,7 @@ type streamRead struct {
 
 // parse parses the request. The IDs are validated later, by open.
 func (r *streamRead) parse(args [][]byte) *resp.Error {
-	// The two commands can be distinguished by the lengths of their names.
-	isGroup := len(args[0]) == len("xreadgroup")
+	isGroup := isGroupRead(args)
 	r.count = -1
 	r.quota = noQuota
 	for args = args[1:]; len(args) > 0 && r.keys == nil; {
@@ -84,6 +83,10 @@ func (r *streamRead) parse(args [][]byte) *resp.Error {
 	}
 	return nil
 }
+
+// isGroupRead reports whether a request is XREADGROUP rather than XREAD. The two commands can be
+// distinguished by the lengths of their names.
+func isGroupRead(args [][]byte) bool { return len(args[0]) == len("xreadgroup") }
 
 // option parses the option at the start of args and returns the number of arguments consumed.
 func (r *streamRead) option(args [][]byte, isGroup bool) (used int, err *resp.Error) {

@@ -1,7 +1,9 @@
 package stream
 
 import (
+	"bytes"
 	"math"
+	"slices"
 	"strconv"
 	"time"
 
@@ -15,11 +17,38 @@ import (
 // given the BLOCK option. The server calls the Ready function to find out whether a request has
 // anything to read, and runs the command only when it does.
 var (
-	waitForStreams = &command.Wait{Kind: store.KindStream, Limit: blockTimeout, Ready: readyStreams}
-	waitInGroup    = &command.Wait{
-		Kind: store.KindStream, Limit: blockTimeout, Ready: readyStreams, Consumers: competingConsumers,
+	waitForStreams = &command.Wait{
+		Kind: store.KindStream, Limit: blockTimeout, Ready: readyStreams, DropRedundant: dropOverridden,
+	}
+	waitInGroup = &command.Wait{
+		Kind: store.KindStream, Limit: blockTimeout, Ready: readyStreams, DropRedundant: dropOverridden,
+		Consumers: competingConsumers,
 	}
 )
+
+// dropOverridden implements Wait.DropRedundant. As in Redis, an option may be repeated, and its
+// last value counts. Everything from STREAMS or the first invalid option onward is kept unchanged,
+// so an invalid request still fails with the same error.
+func dropOverridden(args [][]byte) [][]byte {
+	var r streamRead
+	var options [][][]byte // the latest occurrence of each option, with its values
+	rest := args[1:]
+	for len(rest) > 0 {
+		used, err := r.option(rest, isGroupRead(args))
+		if err != nil || r.keys != nil {
+			break
+		}
+		// Keep the order of the options, because an ACL rule can require a particular first argument.
+		isOverridden := func(earlier [][]byte) bool { return bytes.EqualFold(earlier[0], rest[0]) }
+		if i := slices.IndexFunc(options, isOverridden); i >= 0 {
+			options[i] = rest[:used]
+		} else {
+			options = append(options, rest[:used])
+		}
+		rest = rest[used:]
+	}
+	return slices.Concat(args[:1], slices.Concat(options...), rest)
+}
 
 // competingConsumers implements Wait.Consumers. It returns a label that is the same for blocked
 // requests that compete for the same entries. The label includes the CLAIM argument as well as the

@@ -28,7 +28,21 @@ func WaitNumbered(kind uint8) *command.Wait {
 		}
 		return found
 	}
-	return &command.Wait{Kind: kind, Numbered: true, Limit: parse.TimeoutAt(1), Ready: ready}
+	return &command.Wait{
+		Kind: kind, Numbered: true, Limit: parse.TimeoutAt(1), Ready: ready, DropRedundant: dropExcessOptions,
+	}
+}
+
+// dropExcessOptions implements Wait.DropRedundant for commands such as BLMPOP. A valid request has
+// at most three arguments after its keys, as in LEFT COUNT 2. A fourth causes an error, and the
+// arguments after that are never examined.
+func dropExcessOptions(args [][]byte) [][]byte {
+	const examined = 4
+	_, options, err := parse.NumberedKeys(args, 2)
+	if err != nil || len(options) <= examined {
+		return args
+	}
+	return args[:len(args)-len(options)+examined]
 }
 
 // SkipTimeout adapts do, which implements LMPOP or ZMPOP, to the blocking variant of the command by
