@@ -201,9 +201,7 @@ func (c *Call) run(keepReply bool) {
 	if limited {
 		c.endReply(keepReply)
 	}
-	if c.borrowed > 0 {
-		c.Account.Give(int(c.borrowed))
-	}
+	c.releaseScratch()
 	if c.rejection == nil {
 		return
 	}
@@ -214,6 +212,14 @@ func (c *Call) run(keepReply bool) {
 	c.used.Growth = before.Growth
 	c.W.Buf = c.W.Buf[:start]
 	c.W.Error(c.rejection)
+}
+
+// releaseScratch returns the command's scratch memory to its Account. It must be called once, after
+// the command or its Wait.Ready function has returned.
+func (c *Call) releaseScratch() {
+	if c.borrowed > 0 {
+		c.Account.Give(int(c.borrowed))
+	}
 }
 
 // beginReply starts enforcing the reply limit as the reply is written. This is sufficient for a

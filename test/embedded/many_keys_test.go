@@ -5,6 +5,7 @@ package embedded
 import (
 	"bytes"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -217,6 +218,11 @@ func TestManyKeys_AreLockedInGroupsByBlockingCommands(t *testing.T) {
 			// The excess arguments of an invalid request are not copied for every group either.
 			excess := slices.Repeat([]string{"x"}, len(keys.absent))
 			c.Want("-ERR syntax error", "BLMPOP 0", len(keys.absent), keys.absent, "LEFT", "COUNT", 1, excess)
+
+			// Checking the streams borrows megabytes from the connection's account, which must be returned.
+			if used := regexp.MustCompile(`buffers_used:\d{7,}`).FindString(c.Do("INFO memory")); used != "" {
+				t.Errorf("INFO reports %s after the commands have finished, want less than 1 MB", used)
+			}
 		})
 	}
 }
