@@ -1,0 +1,92 @@
+package types_test
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/command/commandtest"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// fixedAccount is a connection's memory account with a fixed number of bytes available.
+type fixedAccount struct{ remaining int }
+
+func (a *fixedAccount) Take(n int) bool {
+	if n > a.remaining {
+		return false
+	}
+	a.remaining -= n
+	return true
+}
+
+func (a *fixedAccount) Give(n int) { a.remaining += n }
+
+// unrecordedPolls is a command.Polls that accepts every poll and remembers none.
+type unrecordedPolls struct{ command.Polls }
+
+func (unrecordedPolls) Record(_, _, _ []byte, _ int64) bool { return true }
+
+// Checking the keys of a blocking command can borrow memory from the connection's account. The check
+// must return all of it, and must not leave the command waiting next to data if the account is empty.
+func TestBlockingCommands_ReturnBorrowedMemoryAndNeverOverlookData(t *testing.T) {
+	t.Parallel()
+	// In each line, KEY stands for one key, KEYS for all of them, N for their number, and IDS for
+	// one stream ID per key. create prepares a key without data, and fill gives it an element.
+	type blocking struct{ request, id, create, fill string }
+	commands := []blocking{
+		{request: "BLPOP KEYS 0", fill: "RPUSH KEY v"},
+		{request: "BLMPOP 0 N KEYS LEFT", fill: "RPUSH KEY v"},
+		{request: "BZPOPMIN KEYS 0", fill: "ZADD KEY 1 v"},
+		{request: "BZMPOP 0 N KEYS MIN", fill: "ZADD KEY 1 v"},
+		{request: "XREAD BLOCK 0 STREAMS KEYS IDS", id: "1 ", create: "XADD KEY 1 f v", fill: "XADD KEY 2 f v"},
+		{
+			request: "XREADGROUP GROUP g c BLOCK 0 STREAMS KEYS IDS", id: "> ",
+			create: "XGROUP CREATE KEY g $ MKSTREAM", fill: "XADD KEY 2 f v",
+		},
+	}
+	rapid.Check(t, func(rt *rapid.T) {
+		b := rapid.SampledFrom(commands).Draw(rt, "command")
+		count := command.KeysPerLock - rapid.IntRange(0, command.KeysPerLock-1).Draw(rt, "keys below the maximum")
+		available := rapid.SampledFrom([]int{0, 100 << 10, 1 << 30}).Draw(rt, "available")
+		hasData := rapid.Bool().Draw(rt, "has data")
+		waited := rapid.Bool().Draw(rt, "waited")
+
+		x := commandtest.New(t, types.Table(), 2)
+		keys := make([]string, count)
+		for i := range keys {
+			keys[i] = fmt.Sprint("k", i)
+			if b.create != "" {
+				x.Line(strings.Replace(b.create, "KEY", keys[i], 1))
+			}
+		}
+		if hasData {
+			x.Line(strings.Replace(b.fill, "KEY", rapid.SampledFrom(keys).Draw(rt, "filled"), 1))
+		}
+		placeholders := strings.NewReplacer(
+			" KEYS", " "+strings.Join(keys, " "), " N", fmt.Sprint(" ", count), "IDS", strings.Repeat(b.id, count))
+		args := bytes.Fields([]byte(placeholders.Replace(b.request)))
+		spec := x.Commands.Find(strings.ToLower(string(args[0])))
+
+		account := &fixedAccount{available}
+		call := command.Call{Account: account, Polls: unrecordedPolls{}}
+		x.Data.LockAll()
+		defer x.Data.UnlockAll()
+		found, errReply := call.Ready(spec, args, x, x.Now, waited)
+		if account.remaining != available {
+			rt.Fatalf("Ready left %d bytes in the account, want %d", account.remaining, available)
+		}
+		if hasData && found.Args == nil && errReply == nil {
+			rt.Fatalf("the command keeps waiting, although one of its keys has data")
+		}
+		call.Probe(spec, args, new(resp.Writer), x, x.Now)
+		if account.remaining != available {
+			rt.Fatalf("Probe left %d bytes in the account, want %d", account.remaining, available)
+		}
+	})
+}
