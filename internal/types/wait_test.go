@@ -33,8 +33,8 @@ type unrecordedPolls struct{ command.Polls }
 func (unrecordedPolls) Record(_, _, _ []byte, _ int64) bool { return true }
 
 // Checking the keys of a blocking command can borrow memory from the connection's account. The check
-// must return all of it, and must not leave the command waiting next to data if the account is empty.
-func TestBlockingCommands_ReturnBorrowedMemoryAndNeverOverlookData(t *testing.T) {
+// must return all of it. If the account is empty, the check may fail, but must not give a wrong answer.
+func TestBlockingCommands_CheckTheirKeysWithinTheMemoryAccount(t *testing.T) {
 	t.Parallel()
 	// In each line, KEY stands for one key, KEYS for all of them, N for their number, and IDS for
 	// one stream ID per key. create prepares a key without data, and fill gives it an element.
@@ -83,6 +83,10 @@ func TestBlockingCommands_ReturnBorrowedMemoryAndNeverOverlookData(t *testing.T)
 		}
 		if hasData && found.Args == nil && errReply == nil {
 			rt.Fatalf("the command keeps waiting, although one of its keys has data")
+		}
+		// A command that is told to run although there is no data would be retried without a pause.
+		if !hasData && waited && found.Args != nil {
+			rt.Fatalf("the command is told to run, although none of its keys has data")
 		}
 		call.Probe(spec, args, new(resp.Writer), x, x.Now)
 		if account.remaining != available {
