@@ -26,9 +26,9 @@ func (c *Call) SetCheckpoint(cp Checkpoint) { c.checkpoint, c.unchecked = cp, 0 
 // SetCheckpoint calls Call.SetCheckpoint for the writes in subsequent entries.
 func (a *Applier) SetCheckpoint(cp Checkpoint) { a.call.SetCheckpoint(cp) }
 
-// abortedRead is the panic value that check uses to abort a read; do recovers it. If check returned
-// an error instead, every loop in every data type would have to test for it, and a loop that did
-// not would keep holding its locks.
+// abortedRead is the panic value that check uses to abort a read; see recoverAbortedRead. If check
+// returned an error instead, every loop in every data type would have to test for it, and a loop
+// that did not would keep holding its locks.
 type abortedRead struct{}
 
 // check calls the Checkpoint, if there is one, and rejects the command if it may not continue.
@@ -51,19 +51,22 @@ func (c *Call) do() {
 		c.spec.Do(c)
 		return
 	}
-	defer func() {
-		// check sets the rejection before it panics. Without one, any panic is a bug and must
-		// propagate.
-		if c.rejection == nil {
-			return
-		}
-		if cause := recover(); cause != nil && cause != (abortedRead{}) {
-			panic(cause)
-		}
-		clear(c.Buffers[:]) // the aborted command may have left them in an inconsistent state
-	}()
+	defer c.recoverAbortedRead()
 	if c.spec.LastKey == 1 && !c.spec.ShortRead { // each argument may be a lookup, as in HMGET
 		c.AddWork(len(c.Args))
 	}
 	c.spec.Do(c)
+}
+
+// recoverAbortedRead stops the panic with which check aborts a read. Every function that runs a
+// command's code without a log index must defer it.
+func (c *Call) recoverAbortedRead() {
+	// check sets the rejection before it panics. Without one, any panic is a bug and must propagate.
+	if c.rejection == nil {
+		return
+	}
+	if cause := recover(); cause != nil && cause != (abortedRead{}) {
+		panic(cause)
+	}
+	clear(c.Buffers[:]) // the aborted command may have left them in an inconsistent state
 }

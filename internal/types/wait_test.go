@@ -32,9 +32,15 @@ type unrecordedPolls struct{ command.Polls }
 
 func (unrecordedPolls) Record(_, _, _ []byte, _ int64) bool { return true }
 
+// refusingCheckpoint is a command.Checkpoint that aborts every long command.
+type refusingCheckpoint struct{}
+
+func (refusingCheckpoint) MayContinue(int) bool { return false }
+
 // Checking the keys of a blocking command can borrow memory from the connection's account. The check
 // must return all of it. If the account is empty, the check may fail, but must not give a wrong answer.
-func TestBlockingCommands_CheckTheirKeysWithinTheMemoryAccount(t *testing.T) {
+// Like any other read, it must also count only its own work, and survive being aborted.
+func TestBlockingCommands_CheckTheirKeysWithinTheLimits(t *testing.T) {
 	t.Parallel()
 	// In each line, KEY stands for one key, KEYS for all of them, N for their number, and IDS for
 	// one stream ID per key. create prepares a key without data, and fill gives it an element.
@@ -88,9 +94,25 @@ func TestBlockingCommands_CheckTheirKeysWithinTheMemoryAccount(t *testing.T) {
 		if !hasData && waited && found.Args != nil {
 			rt.Fatalf("the command is told to run, although none of its keys has data")
 		}
-		call.Probe(spec, args, new(resp.Writer), x, x.Now)
-		if account.remaining != available {
-			rt.Fatalf("Probe left %d bytes in the account, want %d", account.remaining, available)
+
+		// The steps of consecutive probes add up until the checkpoint aborts one of them.
+		call.SetCheckpoint(refusingCheckpoint{})
+		var firstWork int64
+		for i := range 10 {
+			var w resp.Writer
+			replied := call.Probe(spec, args, &w, x, x.Now)
+			if account.remaining != available {
+				rt.Fatalf("Probe left %d bytes in the account, want %d", account.remaining, available)
+			}
+			if call.Rejected() && (!replied || w.Buf[0] != '-') {
+				rt.Fatalf("a rejected probe returned %v with the reply %q, want an error reply", replied, w.Buf)
+			}
+			if i == 0 {
+				firstWork = call.Used().Work
+			}
+			if work := call.Used().Work; work > firstWork {
+				rt.Fatalf("probe %d counted %d steps, but the first one counted %d", i, work, firstWork)
+			}
 		}
 	})
 }

@@ -230,13 +230,7 @@ func (x *executor) runCommand(r *request.Request, cmd *request.Command) {
 // request.Request.MayProbe.
 func (x *executor) probe(cmd *request.Command) {
 	x.counts = false
-	replied := x.call.Probe(cmd.Spec, cmd.Args, x.out.W, x, x.now)
-	switch {
-	case replied:
-	// A limit stopped the check. Reporting an element would make the caller retry indefinitely.
-	case x.call.Rejected():
-		x.out.W.Error(x.call.Rejection())
-	default:
+	if !x.call.Probe(cmd.Spec, cmd.Args, x.out.W, x, x.now) {
 		x.out.Err = request.ErrElementArrived
 	}
 	// A version in the reply to a write would indicate that the key was modified.

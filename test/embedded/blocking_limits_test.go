@@ -74,3 +74,36 @@ func TestXRead_EndsOnTimeWithoutMemoryToCheckItsStreams(t *testing.T) {
 		}
 	}
 }
+
+// An XREADGROUP that finds nothing runs as a read. If it has many streams or pending entries to
+// examine, that read is aborted and restarted as a long read.
+func TestXReadGroup_PollsWithMoreWorkThanAShortReadAllows(t *testing.T) {
+	t.Parallel()
+	streams := make([]string, 1500)
+	for i := range streams {
+		streams[i] = fmt.Sprint("{same}", i)
+	}
+	onEveryRoute(t, func(t *testing.T, addr string) {
+		c := resptest.Dial(t, addr)
+		c.Want("+OK", "FLUSHALL")
+		c.Pipelined(func(p *resptest.Pipeline) {
+			for _, stream := range streams {
+				p.Want("+OK", "XGROUP CREATE", stream, "g", "$", "MKSTREAM")
+			}
+		})
+		ids := slices.Repeat([]string{">"}, len(streams))
+		// The first call creates the consumer, so only the later ones can run as reads.
+		for range 3 {
+			c.Want(resptest.NilArray, "XREADGROUP GROUP g c BLOCK 10 STREAMS", streams, ids)
+		}
+		c.Do("XADD", streams[1400], "1-1", "field", "new")
+		if reply := c.Do("XREADGROUP GROUP g c BLOCK 10 STREAMS", streams, ids); !strings.Contains(reply, "new") {
+			t.Errorf("the reply is %q, want the new entry", reply)
+		}
+
+		const addEntries = `for i = 1, 12000 do redis.call('XADD', KEYS[1], '*', 'f', 'v') end return 1`
+		c.Want(1, "EVAL", addEntries, 1, streams[0])
+		c.Do("XREADGROUP GROUP g c STREAMS", streams[0], ">")
+		c.Want(resptest.NilArray, "XREADGROUP GROUP g c BLOCK 10 CLAIM 600000 STREAMS", streams[0], ">")
+	})
+}
