@@ -5,7 +5,7 @@ package clusterversion
 //
 // Each build supports the versions from Oldest to Newest, and a cluster runs at the highest version
 // that all of its members support. This makes rolling upgrades possible: while nodes are upgraded
-// from release 0.3.0 to 0.4.0, all of them keep using V3, and they switch to V4 only after the last
+// from release 0.4.0 to 0.5.0, all of them keep using V4, and they switch to V5 only after the last
 // node has been upgraded.
 type Version = uint8
 
@@ -15,14 +15,15 @@ const (
 	V2 Version = 2 // release 0.2.0
 	V3 Version = 3 // release 0.3.0
 	V4 Version = 4 // release 0.4.0
+	V5 Version = 5 // release 0.5.0
 )
 
 const (
 	// Oldest is the lowest version that a peer must support. Files and log entries from all earlier
 	// versions remain readable.
-	Oldest = V3
+	Oldest = V4
 	// Newest is the highest version that this build supports.
-	Newest = V4
+	Newest = V5
 	// Released is the version of the latest published release. Its meaning must never change,
 	// because deployed nodes and their logs depend on it. It is lower than Newest while the next
 	// release is in development.
