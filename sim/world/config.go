@@ -27,6 +27,9 @@ type Config struct {
 	// the kinds.
 	Faults  string
 	EveryMs int // average interval between faults: 100 to 900
+	// OutageMs is the length of the long outage in a run with the "outages" feature, in simulated
+	// milliseconds.
+	OutageMs int
 	// Rate is the total number of single-key operations per second, across all clients. The default
 	// is 60, or 300 in one run out of 16.
 	Rate int
@@ -69,6 +72,8 @@ func (c *Config) Bind(fs *flag.FlagSet) {
 		"comma-separated `kinds` of faults, or none (default: set by the seed): "+strings.Join(kinds, " "))
 	fs.IntVar(&c.EveryMs, "every-ms", c.EveryMs, "average interval between faults, in simulated ms (0 lets "+
 		"the seed choose)")
+	fs.IntVar(&c.OutageMs, "outage-ms", c.OutageMs, "with the outages feature, the length of the long outage, "+
+		"in simulated ms (0 lets the seed choose)")
 	fs.IntVar(&c.Rate, "rate", c.Rate, "single-key operations per simulated second (0 lets the seed choose)")
 	fs.StringVar(&c.Features, "features", c.Features,
 		"comma-separated optional `parts`, or none (default: set by the seed): "+strings.Join(featureNames(), " "))
@@ -118,6 +123,13 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Nodes == 0 && c.uses(featureSingle) {
 		c.Nodes = 1
+	}
+	if c.uses(featureUnattended) { // the cluster needs a spare node
+		c.Nodes = cmp.Or(c.Nodes, 4+c.random("spare nodes").IntN(4)/3)
+	}
+	if c.uses(featureOutages) {
+		c.Faults = "none"
+		c.Rate = cmp.Or(c.Rate, 20)
 	}
 	draw := c.stream(streamConfig)
 	// Use five nodes in one run out of four, and three otherwise.

@@ -145,6 +145,7 @@ func (w *World) heal() {
 	w.phase("liveness")
 	w.replicaChecker.duration = nil
 	w.faultsEnded = true
+	w.stir()
 	for _, end := range w.faultEnders {
 		end()
 	}

@@ -20,6 +20,34 @@ type feature struct {
 // features lists all features in the order in which they are considered for selection.
 var features = slices.Concat(clusterFeatures, workloadFeatures)
 
+// One run in outagesOneIn has long outages, and draws from outageFeatures instead of features.
+const outagesOneIn = 6
+
+// outageFeatures lists the features that can accompany long outages. It leaves out operator actions
+// that move replicas, because the liveness check must know which groups have a majority.
+var outageFeatures = []feature{
+	{featureOutages, 1, ""},
+	{featureSingle, 15, ""},
+	{featureUnattended, 4, "single"},
+	{featureZones, 8, ""},
+	{featureTransfers, 3, ""},
+	{featureRelay, 8, ""},
+	{featureTogether, 3, ""},
+	{featurePubSub, 2, ""},
+	{featureQueues, 2, ""},
+	{featureStreams, 6, ""},
+	{featureSerial, 8, ""},
+	{featureAcross, 1, ""},
+	{featureScripts, 8, ""},
+	{featurePipelines, 12, ""},
+	{featureLogins, 6, ""},
+	{featureExpiry, 8, ""},
+	{featureWatches, 4, ""},
+	{featureFeed, 8, ""},
+	{featureBackups, 12, ""},
+	{featureSearch, 8, ""},
+}
+
 // random returns the random stream for the named purpose. Streams are independent, so drawing more
 // numbers from one does not affect the others.
 func (c *Config) random(purpose string) *rand.Rand {
@@ -38,8 +66,12 @@ func hashOf(b []byte) uint64 {
 // "none". Each feature is drawn from its own random stream, so adding a feature does not change the
 // draws for the others.
 func (c *Config) drawFeatures() string {
+	candidates := features
+	if c.random("draw "+featureOutages).IntN(outagesOneIn) == 0 {
+		candidates = outageFeatures
+	}
 	var drawn []string
-	for _, f := range features {
+	for _, f := range candidates {
 		excluded := slices.ContainsFunc(drawn, func(name string) bool { return listed(f.excludedBy, name) })
 		// The "lasting" feature gives one node a persistent fault, such as a hung disk. Such runs
 		// use the fsync policies everysec and never more often.
@@ -60,7 +92,8 @@ func (c *Config) uses(name string) bool { return listed(c.Features, name) }
 // listed reports whether a comma-separated list contains name.
 func listed(list, name string) bool { return slices.Contains(strings.Split(list, ","), name) }
 
-func featureNames() (names []string) {
+func featureNames() []string {
+	names := []string{featureOutages}
 	for _, f := range features {
 		names = append(names, f.name)
 	}

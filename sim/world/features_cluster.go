@@ -14,6 +14,10 @@ const (
 
 	featureHealthy = "healthy" // a node may be destroyed whenever the status is healthy
 
+	featureOutages    = "outages"    // long outages replace the random faults; see outages.go
+	featureLiveness   = "liveness"   // the liveness check follows the random faults; see liveness.go
+	featureUnattended = "unattended" // lost nodes are left to the replace-after setting
+
 	featureAutoSplits = "auto-splits" // the cluster splits partitions for balance, size and load
 
 	// With featureLimits, the nodes have different maximum value sizes, and a client writes values
@@ -91,4 +95,5 @@ var clusterFeatures = []feature{
 	{featureFullMemory, 10, "single,auto-splits,long-entries,lasting,bridge,black-hole,revocation"},
 	{featureShortMemory, 10, "single,auto-splits,long-entries"},
 	{featureCatchUp, 8, "single,auto-splits"},
+	{featureLiveness, 4, ""},
 }

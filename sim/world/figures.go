@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Figures holds the statistics of one or more runs.
@@ -17,7 +18,8 @@ type Figures struct {
 	NodeStarts  int    `json:"lives"`    // number of times that a node was started
 	Features    Counts `json:"features"` // number of runs with each feature
 	Faults      Counts `json:"faults"`
-	Events      Counts `json:"events"` // elections, joins, backups and so on
+	Outages     Counts `json:"outages"` // number of runs with a long outage, by its length
+	Events      Counts `json:"events"`  // elections, joins, backups and so on
 	Operations  Counts `json:"operations"`
 	Outcomes    Counts `json:"outcomes"` // operation outcomes: ok, failed or unknown
 
@@ -67,6 +69,19 @@ func (c *Counts) addAll(other Counts) {
 	}
 }
 
+// longOutage is the length above which an outage counts as long.
+const longOutage = 10 * time.Second
+
+// countOutage counts a run under the length of its longest outage, if that outage is long.
+func (f *Figures) countOutage(longest time.Duration) {
+	for _, length := range []time.Duration{10 * time.Minute, time.Minute, longOutage} {
+		if longest > length {
+			f.Outages.add(fmt.Sprintf("seeds with an outage above %.0f s", length.Seconds()), 1)
+			return
+		}
+	}
+}
+
 // Add adds the statistics in o to f.
 func (f *Figures) Add(o *Figures) {
 	f.Seeds += o.Seeds
@@ -80,6 +95,7 @@ func (f *Figures) Add(o *Figures) {
 	}
 	f.Features.addAll(o.Features)
 	f.Faults.addAll(o.Faults)
+	f.Outages.addAll(o.Outages)
 	f.Events.addAll(o.Events)
 	f.Operations.addAll(o.Operations)
 	f.Outcomes.addAll(o.Outcomes)
@@ -90,8 +106,8 @@ func (f *Figures) String() string {
 	text := fmt.Sprintf("%-11s %d clusters, %d failed, %.1f simulated minutes, %d node starts, hash %016x\n",
 		"seeds",
 		f.Seeds, f.Failed, float64(f.SimulatedMs)/60_000, f.NodeStarts, f.Hash)
-	text += f.Features.line("features") + f.Faults.line("faults") + f.Events.line("events") +
-		f.Operations.line("operations") + f.Outcomes.line("outcomes")
+	text += f.Features.line("features") + f.Faults.line("faults") + f.Outages.line("outages") +
+		f.Events.line("events") + f.Operations.line("operations") + f.Outcomes.line("outcomes")
 	if f.Idle != (Idle{}) {
 		text += fmt.Sprintf("%-11s %v\n", "idle", f.Idle)
 	}

@@ -35,14 +35,13 @@ var lastingFaults = []lastingFault{
 	{"cut of incoming packets", changeLinks(normal, cutPath)},
 	{"cut of outgoing connections", changeLinks(firewall, normal)},
 	{"cut of incoming connections", changeLinks(normal, firewall)},
-	{"pause", func(_ *World, m *machine) func() {
-		m.stopGoroutines()
-		return m.resume
-	}},
-	{"death", func(_ *World, m *machine) func() {
-		m.kill()
-		return m.start
-	}},
+	{"pause", pauseProcess},
+	{"death", keepDown((*machine).kill)},
+}
+
+func pauseProcess(_ *World, m *machine) (end func()) {
+	m.stopGoroutines()
+	return m.resume
 }
 
 // firewall is a network path on which new connections can only be opened from the other side.

@@ -43,6 +43,7 @@ type machine struct {
 	joined      bool   // whether the node has ever been ready
 	joinedAt    uint64 // the cluster epoch when the node first became ready
 	leaving     bool   // whether the operator has tried to drain or remove the node
+	keptDown    bool   // whether a fault prevents the node from starting
 	gone        bool   // whether the machine is off permanently
 }
 
@@ -66,9 +67,11 @@ func newMachine(w *World, number int) *machine {
 
 func (m *machine) at(port string) string { return net.JoinHostPort(m.address, port) }
 
-// start starts the node, unless it is already running or the machine is gone.
+func (m *machine) String() string { return m.address }
+
+// start starts the node, unless it is already running or must stay down.
 func (m *machine) start() {
-	if m.running != nil || m.gone {
+	if m.running != nil || m.gone || m.keptDown {
 		return
 	}
 	m.clock.wake()

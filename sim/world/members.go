@@ -5,6 +5,7 @@ package world
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -110,6 +111,24 @@ func (o *operator) readdress(m *machine) {
 	o.w.log.Info("OPERATOR new address", "machine", m.number, "address", m.address)
 	o.w.countEvent("new address")
 	o.w.later(o.w.long(), m.start)
+}
+
+// leaveUnattended shortens the replace-after setting in a run whose operator does not remove lost
+// nodes. Some outages then last long enough for a node to be replaced before it returns.
+func (w *World) leaveUnattended() {
+	if w.cfg.uses(featureUnattended) {
+		w.replaceAfter = pick(w.faultRand, []time.Duration{5 * time.Second, 20 * time.Second})
+		w.setEventually("replace-after", w.replaceAfter.String())
+	}
+}
+
+// ignoreReplaced removes from st the lost nodes whose replicas have all been replaced. Without an
+// operator they stay in the list of members, but the cluster must not depend on them.
+func (w *World) ignoreReplaced(st *wire.ClusterStatus) {
+	st.Nodes = slices.DeleteFunc(st.Nodes, func(n wire.NodeStatus) bool {
+		m := w.machineOf(n.ID)
+		return m != nil && m.gone && n.Replicas == 0 && !slices.Contains(st.Meta.Voters, n.ID)
+	})
 }
 
 // cleanUp performs the manual steps that a cluster needs in order to converge: it resumes paused

@@ -56,6 +56,7 @@ func (o *operator) operate(ctx context.Context) {
 		if a.feature == "" || o.w.cfg.uses(a.feature) {
 			o.busy.Go(func() {
 				for sleepAbout(ctx, o.rng, a.everyMs) {
+					o.w.throttle(ctx)
 					a.do(o, pick(o.rng, o.w.present()))
 				}
 			})

@@ -24,14 +24,18 @@ const placementTimeout = 90 * time.Second
 // awaitConvergence waits until the status shows that the cluster is healthy and has reached its
 // target placement, and stores that status in w.placed. It returns false if the run has failed.
 func (w *World) awaitConvergence() bool {
-	timeout := placementTimeout + time.Duration(w.cfg.Partitions/10)*time.Second
+	timeout := placementTimeout + w.replaceAfter + time.Duration(w.cfg.Partitions/10)*time.Second
 	// Poll less often as the wait gets longer.
 	pause := func(since time.Duration) time.Duration { return 250*time.Millisecond + min(since/4, 5*time.Second) }
 	for began := time.Now(); len(w.result.Broken) == 0; time.Sleep(pause(time.Since(began))) {
 		st, err := w.operator.status()
 		problem := fmt.Sprint("cannot get the status: ", err)
 		if err == nil {
-			w.operator.cleanUp(st)
+			if w.cfg.uses(featureUnattended) {
+				w.ignoreReplaced(st)
+			} else {
+				w.operator.cleanUp(st)
+			}
 			w.ignoreCorruptUsers(st)
 			problem = w.placementProblem(st)
 		}

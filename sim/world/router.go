@@ -21,25 +21,11 @@ const (
 
 // runRouter runs a vega-router, the proxy that forwards Redis commands to the cluster's nodes, on
 // its own simulated machine until ctx is done. If the run includes kill faults, the router is
-// killed and restarted about every two seconds. Each iteration of the loop is one process: a
-// network endpoint and a group of goroutines (a seeded.Machine) that are stopped together to
-// simulate kill -9.
+// killed and restarted about every two seconds.
 func (w *World) runRouter(ctx context.Context, host string) {
 	rng := w.cfg.random("router")
 	for ctx.Err() == nil {
-		settings := config.DefaultRouter()
-		settings.Cluster = strings.Join(w.addresses(clientPort), ",")
-		settings.Front.Addr = host + ":" + routerPort
-		settings.Front.AdminAddr = ""
-		settings.Front.AllowNoAuth = true
-		goroutines := seeded.NewMachine()
-		network := w.net.Start(host)
-		goroutines.Go(func() {
-			o := app.RouterOptions{Settings: settings, Network: network, Logger: w.log.With(slog.Int("router", 1))}
-			if _, err := app.StartRouter(o); err != nil {
-				w.fail("the router failed to start: %v", err)
-			}
-		})
+		kill := w.startRouter(host)
 		if w.has(kindKill) && sleepAbout(ctx, rng, 2000) {
 			// Simulated clients all send their requests at multiples of the interval beat. Kill the
 			// router just after that moment, while requests are in flight.
@@ -48,6 +34,28 @@ func (w *World) runRouter(ctx context.Context, host string) {
 		} else {
 			<-ctx.Done()
 		}
+		kill()
+	}
+}
+
+// startRouter starts one router process, which consists of a network endpoint and a group of
+// goroutines. The returned function stops both, like kill -9.
+func (w *World) startRouter(host string) (kill func()) {
+	w.routerHosts = append(w.routerHosts, host)
+	settings := config.DefaultRouter()
+	settings.Cluster = strings.Join(w.addresses(clientPort), ",")
+	settings.Front.Addr = host + ":" + routerPort
+	settings.Front.AdminAddr = ""
+	settings.Front.AllowNoAuth = true
+	goroutines := seeded.NewMachine()
+	network := w.net.Start(host)
+	goroutines.Go(func() {
+		o := app.RouterOptions{Settings: settings, Network: network, Logger: w.log.With(slog.String("router", host))}
+		if _, err := app.StartRouter(o); err != nil {
+			w.fail("the router failed to start: %v", err)
+		}
+	})
+	return func() {
 		network.Kill()
 		goroutines.Stop()
 	}

@@ -65,11 +65,12 @@ func (w *World) awaitWritable() bool {
 // work runs the basic workload of registers and counters until ctx is done.
 func (w *World) work(ctx context.Context) {
 	history.Workload{
-		Seed:    w.cfg.Seed,
-		Clients: len(w.clients),
-		Keys:    w.cfg.Keys,
-		Pause:   w.cfg.pause(),
-		Timeout: 30 * time.Second,
+		Seed:     w.cfg.Seed,
+		Clients:  len(w.clients),
+		Keys:     w.cfg.Keys,
+		Pause:    w.cfg.pause(),
+		Throttle: w.throttle,
+		Timeout:  30 * time.Second,
 		// Vary the value size with the seed, from 0 to 2,800 bytes.
 		ValueSize: 400 * int(w.cfg.Seed%8),
 		Levels: []history.Level{

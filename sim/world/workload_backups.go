@@ -35,6 +35,7 @@ type backups struct {
 
 func (l *backups) run(ctx context.Context) {
 	for sleepAbout(ctx, l.rng, 1200) {
+		l.w.throttle(ctx)
 		cutAt := 0
 		if l.rng.IntN(3) == 0 {
 			cutAt = 1 + l.rng.IntN(20*l.w.cfg.Partitions)

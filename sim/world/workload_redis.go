@@ -138,7 +138,7 @@ func plainText(v resp.Value) string {
 		return "!" + string(v.Bulk)
 	case v.Kind == ':':
 		return strconv.FormatInt(v.N, 10)
-	case v.Kind != '*':
+	case v.Kind != '*' && v.Kind != '>':
 		return strings.TrimSpace(string(v.Bulk))
 	}
 	var all []string

@@ -21,6 +21,7 @@ type scans struct {
 // run scans about every 300 ms until ctx is done, with 2 to 31 entries per page.
 func (l *scans) run(ctx context.Context) {
 	for sleepAbout(ctx, l.rng, 300) {
+		l.w.throttle(ctx)
 		_ = l.scan(ctx, 2+l.rng.IntN(30), l.upTo(10*time.Millisecond)) // may fail during faults
 	}
 }

@@ -48,6 +48,7 @@ const (
 // 20 coincides with a connection reset.
 func (u *user) repeat(ctx context.Context, step func(context.Context)) {
 	for {
+		u.w.throttle(ctx)
 		// Sleep until just after the next multiple of beat.
 		time.Sleep(beat - time.Since(u.w.began)%beat + u.upTo(2*time.Millisecond))
 		if ctx.Err() != nil {

@@ -47,6 +47,16 @@ type World struct {
 	placed          *wire.ClusterStatus       // the status when the cluster last converged
 	configHistories map[uint32]*configHistory // by group
 
+	router      *server  // the router for the liveness check; nil if the run has no such check
+	stopRouter  func()   // stops that router
+	routerHosts []string // the addresses of all routers that have been started
+	attempts    int      // number of trials that liveness checks have started
+
+	busyUntil time.Time     // when throttle starts to delay the workloads again
+	stirred   chan struct{} // closed to wake the workloads that throttle delays
+
+	replaceAfter time.Duration // the replace-after setting of an unattended run; otherwise zero
+
 	observer *observer    // nil if events are not recorded
 	scenario *scenarioRun // nil if the run has no scenario
 
@@ -86,6 +96,7 @@ func newWorld(cfg Config) *World {
 		faultRand: cfg.stream(streamFaults),
 		net:       simnet.New(cfg.Seed),
 		result:    &Result{Config: cfg},
+		stirred:   make(chan struct{}),
 	}
 	w.net.SetDefault(normal)
 	w.log = slog.New(&logHandler{w: w})
@@ -146,21 +157,34 @@ func (w *World) runPhases() {
 	if !w.startCluster() {
 		return
 	}
+	checksLiveness := w.cfg.uses(featureLiveness) || w.cfg.uses(featureOutages)
+	if checksLiveness && !w.startLivenessRouter() {
+		return
+	}
+	w.leaveUnattended()
 	w.startStandby()
 	w.phase("safety")
 	w.slowEntries()
-	safety, cancel := timeLimit(time.Duration(w.cfg.SafetyMs) * time.Millisecond)
-	defer cancel()
-	go w.injectFaults(safety)
+	safety, endSafety := context.WithCancel(context.Background())
+	defer endSafety()
 	go w.armTriggeredFaults(safety)
-	context.AfterFunc(safety, func() {
-		w.heal()
-		w.replicaChecker.txns.awaitFinished()
-	})
 	w.operator.operate(safety)
 	w.startWorkloads(safety)
-	w.work(safety)
-	<-safety.Done()
+	w.workloads.running.Go(func() { w.work(safety) })
+	if w.cfg.uses(featureOutages) {
+		w.injectOutages()
+	} else {
+		time.AfterFunc(milliseconds(int64(w.cfg.SafetyMs)), endSafety)
+		w.injectFaults(safety)
+		<-safety.Done()
+	}
+	endSafety()
+	w.heal()
+	go w.replicaChecker.txns.awaitFinished()
+	if w.cfg.uses(featureLiveness) {
+		w.correctClocks()
+		w.checkLiveness("after the random faults")
+	}
 	if !w.awaitWritable() {
 		return
 	}
@@ -170,6 +194,9 @@ func (w *World) runPhases() {
 		return
 	}
 	w.runFinalChecks()
+	if checksLiveness && !w.failOneMore() {
+		return
+	}
 	w.rewind()
 	w.rollBackOneNode()
 	w.blackouts()
@@ -201,6 +228,9 @@ func (w *World) stop() {
 	if l := w.workloads.standby; l != nil {
 		l.stop()
 		l.second.stop()
+	}
+	if w.router != nil {
+		w.stopRouter()
 	}
 	for _, c := range w.clients {
 		if c.client != nil {

@@ -44,6 +44,9 @@ type Workload struct {
 	Timeout time.Duration // timeout for each call; default 2s
 	Pause   time.Duration // mean delay between a client's operations; default 0
 	Prefix  string        // key prefix, which lets several workloads share a store
+
+	// Throttle, if set, is called after each operation, and may block to delay the client's next one.
+	Throttle func(context.Context)
 }
 
 // Mix holds the relative weight of each kind of operation.
@@ -142,6 +145,9 @@ func (c *worker) run(ctx context.Context) {
 		cancel()
 		call.End(reply)
 		c.remember(op, reply)
+		if c.w.Throttle != nil {
+			c.w.Throttle(ctx)
+		}
 		if c.w.Pause > 0 && !timeutil.Sleep(ctx, time.Duration(c.rng.Int64N(2*int64(c.w.Pause)+1))) {
 			return
 		}

@@ -1,0 +1,171 @@
+//go:build faketime
+
+package world
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+)
+
+// A trial is one attempt to use a feature during a liveness check (see liveness.go). Each feature
+// is a method that sends commands with expect. After the first unexpected reply, which is stored in
+// err, the remaining commands are skipped.
+type trial struct {
+	*livenessCheck
+	ctx    context.Context
+	name   string // unique to this attempt
+	server *server
+	here   *redisConn // connects to server
+	there  *redisConn // connects to any reachable server
+	err    error
+}
+
+// eachKey returns a new key in each partition that has a majority.
+func (t *trial) eachKey() (keys []string) {
+	for _, tag := range t.tags {
+		keys = append(keys, t.name+"{"+tag+"}")
+	}
+	return keys
+}
+
+// anyKey returns a new key in one partition that has a majority.
+func (t *trial) anyKey() string { return pick(t.operator.rng, t.eachKey()) }
+
+// expect sends a command, and returns its reply, which must start with want.
+func (t *trial) expect(c *redisConn, want string, command ...string) string {
+	if t.err != nil {
+		return ""
+	}
+	reply := c.do(t.ctx, command...)
+	if errorOf(reply) != nil || !strings.HasPrefix(reply.Got, want) {
+		t.err = fmt.Errorf("%q on %s returned %q", command, c.only.address, reply.Got+reply.Error)
+	}
+	return reply.Got
+}
+
+// expectPush waits for a message that the server owes to t.here. The server may close the
+// connection instead, but if it stays silent, the run fails even if a later attempt would succeed.
+func (t *trial) expectPush(want string) {
+	if t.err != nil {
+		return
+	}
+	deadline := time.Now().Add(silenceLimit)
+	reply := t.here.receive(deadline)
+	if !strings.HasPrefix(reply.Got, want) {
+		t.err = fmt.Errorf("received %q, want %q", reply.Got+reply.Error, want)
+	}
+	if t.err != nil && !time.Now().Before(deadline) && !t.here.orphaned() {
+		t.fail("liveness: a client of %s stayed connected, but did not receive %q %s",
+			t.server.address, want, t.situation)
+	}
+}
+
+func (t *trial) keys() {
+	for _, key := range t.eachKey() {
+		t.expect(t.here, "OK", "set", key, t.name)
+		t.expect(t.here, t.name, "getdel", key)
+		t.expect(t.here, "nil", "get", key)
+	}
+}
+
+func (t *trial) transactions() {
+	t.expect(t.here, "OK", "watch", t.anyKey())
+	t.expect(t.here, "OK", "multi")
+	for _, key := range t.eachKey() {
+		t.expect(t.here, "QUEUED", "incr", key)
+	}
+	t.expect(t.here, "[1", "exec")
+}
+
+func (t *trial) scripts() {
+	digest := t.expect(t.there, "", "script", "load", "return redis.call('INCR', KEYS[1]) -- "+t.name)
+	t.expect(t.here, "1", "evalsha", digest, "1", t.anyKey())
+}
+
+// queues blocks a worker, and then pushes the element that must wake it.
+func (t *trial) queues() {
+	key := t.anyKey()
+	t.expect(t.here, "0", "llen", key)
+	if t.err != nil {
+		return
+	}
+	deadline, _ := t.ctx.Deadline()
+	t.here.write(deadline, "blpop", key, "0")
+	time.Sleep(10 * time.Millisecond)
+	t.expect(t.there, "1", "rpush", key, "job")
+	t.expectPush(array(key, "job"))
+}
+
+func (t *trial) pubsub() {
+	t.expect(t.here, "[subscribe", "subscribe", t.name)
+	t.expect(t.there, "", "publish", t.name, "hello")
+	t.expectPush(array("message", t.name, "hello"))
+}
+
+// scriptMessages publishes from scripts that write, whose messages travel through the log.
+func (t *trial) scriptMessages() {
+	t.expect(t.here, "[subscribe", "subscribe", t.name)
+	for _, key := range t.eachKey() {
+		t.expect(t.there, "", "eval", setAndPublish, "1", key, t.name, key)
+		t.expectPush(array("message", t.name, key))
+	}
+}
+
+// setAndPublish stores its second argument in a key, and publishes it on the channel that the first
+// argument names.
+const setAndPublish = "redis.call('SET', KEYS[1], ARGV[2]) return redis.call('PUBLISH', ARGV[1], ARGV[2])"
+
+func (t *trial) tracking() {
+	key := t.anyKey()
+	t.expect(t.here, "", "hello", "3")
+	t.expect(t.here, "OK", "client", "tracking", "on")
+	t.expect(t.here, "nil", "get", key)
+	t.expect(t.there, "OK", "set", key, "")
+	t.expectPush("[invalidate")
+}
+
+func (t *trial) watches() {
+	key := t.anyKey()
+	watch, err := t.server.db.Watch(t.ctx, key)
+	t.err = err
+	t.expect(t.there, "OK", "set", key, "")
+	if t.err != nil {
+		return
+	}
+	for _, t.err = range watch.Changes(t.ctx) {
+		return
+	}
+	t.err = errors.New("the watch ended without a change")
+}
+
+func (t *trial) search() {
+	key := "alive-document-" + t.anyKey()
+	number := strings.TrimPrefix(t.name, "alive-")
+	// Only the first attempt creates the index. The others are told that it already exists.
+	t.expect(t.here, "", "ft.create", "alive", "prefix", "1", "alive-document-", "schema", "n", "tag")
+	t.expect(t.there, "1", "hset", key, "n", number)
+	t.expect(t.here, array("1", key), "ft.search", "alive", "@n:{"+number+"}", "nocontent")
+}
+
+// users adds a password through a node, and logs in with it.
+func (t *trial) users() {
+	password := fmt.Sprint(t.began.UnixNano())
+	t.there.only = pick(t.operator.rng, t.nodes).machine // a router cannot change users
+	t.there.port = clientPort
+	if reply := t.there.do(t.ctx, "acl", "setuser", "alive", "on", ">"+password); !usersStored(reply) {
+		t.err = errorOf(reply)
+	}
+	t.expect(t.here, "OK", "auth", "alive", password)
+}
+
+func (t *trial) backups() {
+	if t.server == t.servers[0] { // the Go client contacts all the nodes that it needs
+		_, t.err = backup.Take(t.ctx, t.server.db, backup.Local(vfs.NewMem(), t.name), backup.Options{})
+	}
+}
