@@ -7,7 +7,6 @@ import (
 	"errors"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
@@ -34,9 +33,6 @@ const gapWait = 20 * time.Second
 type historyReader struct {
 	changelog.HistoryOptions
 	c *Client
-	// cannotSearch is set once a node or a router has rejected HistoryOptions.Search, which asks
-	// the server to filter the records. Later reads request unfiltered pages.
-	cannotSearch atomic.Bool
 
 	mu      sync.Mutex
 	cluster string // guarded by mu; leading digits of the cluster ID, or "" until known
@@ -84,15 +80,9 @@ func (h *historyReader) bindCluster(cluster string) error {
 // Read returns the page of the partition's records that follows the log index given by after. It
 // implements changelog.Source. An error that reports a gap in the log also matches ErrCompacted.
 func (h *historyReader) Read(ctx context.Context, partition int, after uint64) (page changelog.Page, err error) {
-	body := wire.HistoryBody{Partition: uint32(partition), WaitMs: uint32(h.WaitMs), After: after}
-	if !h.cannotSearch.Load() {
-		body.Search = string(h.Search)
-	}
-	page, err = h.readPage(ctx, body)
-	if body.Search != "" && isRejectedSearch(err) {
-		h.cannotSearch.Store(true)
-		return h.Read(ctx, partition, after)
-	}
+	page, err = h.readPage(ctx, wire.HistoryBody{
+		Partition: uint32(partition), WaitMs: uint32(h.WaitMs), After: after, Search: string(h.Search),
+	})
 	// Only the leader is guaranteed to know the partition's timeline history, which is also needed
 	// to distinguish a fork from a gap. Fetch it if the page does not include it.
 	if len(page.Timelines) == 0 && (err == nil || errors.Is(err, ErrCompacted)) {
@@ -101,13 +91,6 @@ func (h *historyReader) Read(ctx context.Context, partition int, after uint64) (
 		err = cmp.Or(endsErr, err)
 	}
 	return page, err
-}
-
-// isRejectedSearch reports whether err could have come from a node running release 0.3.0, which
-// does not support searching the change log.
-func isRejectedSearch(err error) bool {
-	rejection, ok := errors.AsType[*Error](err)
-	return ok && rejection.Status == Status(wire.InvalidArgument)
 }
 
 // Ends returns the current end of every partition's log. Each end follows all writes that were

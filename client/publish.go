@@ -1,9 +1,7 @@
 package client
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -23,14 +21,14 @@ const publishTimeout = time.Second
 // number, which is incremented whenever a message receives no reply. The node discards messages
 // from earlier generations.
 type publisher struct {
-	id         uint64 // publisher ID for messages that do not specify one
+	id         uint64 // random
 	generation atomic.Uint64
 }
 
 // setHeader fills in the publisher ID and generation of a PUBLISH request.
 func (p *publisher) setHeader(req *wire.Request) {
 	req.Flags |= wire.FlagPublisher
-	req.Publisher.ID = cmp.Or(req.Publisher.ID, p.id)
+	req.Publisher.ID = p.id
 	req.Publisher.Generation = p.generation.Load()
 }
 
@@ -49,9 +47,6 @@ func (cl *call) recordLostMessage() {
 // If Publish succeeds, each subscriber either receives the message exactly once or loses its
 // connection, and the message arrives before any message that is published later. If Publish
 // returns [ErrUnknownOutcome], the message may still be delivered.
-//
-// While the cluster contains nodes that run release 0.3.0 or earlier, the subscribers on an
-// unresponsive node can miss the message without being notified.
 func (c *Client) Publish(ctx context.Context, channel string, message []byte) (receivers int64, err error) {
 	return c.publish(ctx, 0, channel, message)
 }
@@ -72,9 +67,6 @@ func (c *Client) publish(ctx context.Context, flags uint8, channel string, messa
 	cl.partition = AnyPartition
 	err := c.do(ctx, cl)
 	cl.recordLostMessage()
-	if errors.Is(err, ErrUnsupported) { // an older node delivers only to its own subscribers
-		return rawClient{c}.ForwardMessage(ctx, wire.Publisher{}, flags != 0, channel, message)
-	}
 	if err != nil {
 		return 0, err
 	}
@@ -83,42 +75,6 @@ func (c *Client) publish(ctx context.Context, flags uint8, channel string, messa
 		return 0, c.malformed(cl, err)
 	}
 	return receivers, nil
-}
-
-// ForwardMessage publishes a message by sending it to each node separately, and returns the total
-// number of receivers. It fails only if no node accepts the message. The from argument identifies
-// the original publisher; if it is zero, this client is the publisher.
-func (c rawClient) ForwardMessage(
-	ctx context.Context, from wire.Publisher, sharded bool, channel string, message []byte,
-) (receivers int64, err error) {
-	var flags uint8
-	if sharded {
-		flags = wire.PublishShard
-	}
-	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
-	defer cancel()
-	calls := c.callsToAll(ctx, wire.OpPublish, flags, wire.AppendPublish(nil, channel, message))
-	for _, cl := range calls {
-		cl.req.Publisher = from
-	}
-	errs := c.doAll(ctx, calls)
-	delivered := false
-	for i, cl := range calls {
-		if errs[i] == nil {
-			n, decodeErr := wire.DecodeInt(cl.dst)
-			if decodeErr != nil {
-				errs[i] = c.malformed(cl, decodeErr)
-			}
-			receivers += n
-			delivered = delivered || decodeErr == nil
-		}
-		cl.recordLostMessage()
-		c.release(cl)
-	}
-	if delivered {
-		return receivers, nil
-	}
-	return 0, errors.Join(errs...)
 }
 
 // callsToAll returns one call with the given request for each node that is not known to be down.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -23,6 +24,10 @@ import (
 // its auth.Users. Learn records a document only if its revision is newer. Follow puts the newest
 // recorded document, and every later one, into effect. Install puts a document into effect whatever
 // its revision, and Clear removes all users until the next Follow or Install.
+
+// errOldCluster rejects a server whose cluster has not reached clusterversion.Oldest.
+var errOldCluster = errors.New("this router requires that all VegaDB nodes run release " +
+	clusterversion.OldestRelease + " or later; upgrade the nodes to that release first")
 
 // introduce runs on every new connection to a node, before any client request is sent on it. It
 // sends the router's ID and its current revision of the users, and records the node's latest users
@@ -38,13 +43,16 @@ func (r *Router) introduce(send func(*wire.Request) ([]byte, error)) error {
 	// A current node replies with a JSON object. An older server rejects the operation or replies
 	// with something else.
 	case status == wire.Unsupported, err == nil && !bytes.HasPrefix(reply, []byte("{")):
-		return errors.New("the server is not a VegaDB node running 0.3.0 or later; upgrade the nodes first")
+		return errOldCluster
 	case err != nil:
 		return err
 	}
 	var call wire.RouterCall
 	if err := json.Unmarshal(reply, &call); err != nil {
 		return err
+	}
+	if call.Version < clusterversion.Oldest {
+		return errOldCluster
 	}
 	r.nodesVersion.Raise(call.Version)
 	return r.users.Learn(call.Users)

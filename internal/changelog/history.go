@@ -23,8 +23,7 @@ type HistoryOptions struct {
 	// streamed through Record.Unread, which remains valid until the context passed to Read is done.
 	Lazy bool
 	// Search allows nodes to omit records that do not match this text (see Search.Text). It
-	// requires the wire.HistoryUndo flag. Nodes running release 0.3.0 return all records, so the
-	// caller must still filter the result.
+	// requires the wire.HistoryUndo flag. The caller must still filter the result.
 	Search []byte
 	// KnownGap reports whether the caller already expects the records after the given index to be
 	// missing. If so, Read does not wait for nodes that are down.

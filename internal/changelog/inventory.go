@@ -101,8 +101,7 @@ type RetentionHold struct {
 	Time     int64 // in Unix milliseconds
 	ReadOnly bool  // the undo that placed the hold does not write
 	Until    int64 // when the hold expires, in Unix milliseconds
-	// Tag is chosen by the client to distinguish holds with the same Time. Nodes running 0.3.0
-	// discard it.
+	// Tag is chosen by the client to distinguish holds with the same Time.
 	Tag uint64 `json:",omitempty"`
 }
 

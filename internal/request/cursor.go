@@ -1,7 +1,5 @@
 package request
 
-import "github.com/prakashpandey/vegadb/internal/base/clusterversion"
-
 // A scan cursor records where a SCAN continues. It has three parts:
 //   - The partition is the shard of the keyspace that is being scanned.
 //   - The offset is a position in that partition's hash table.
@@ -32,8 +30,8 @@ import "github.com/prakashpandey/vegadb/internal/base/clusterversion"
 // The other two bits distinguish a short cursor from a wide one: a 1 is inserted as bit 8, and a 0
 // as bit 34. No wide cursor has this combination, because its partition/32 field is at most 127.
 //
-// The wide format is the older, 53-bit format for RESP clients. Nodes return wide cursors until the
-// cluster has been upgraded to version 4 (release 0.4.0), and always accept them. See
+// The wide format is the 53-bit format that releases before 0.4.0 returned to RESP clients. It is
+// still accepted, because a client may hold such a cursor across an upgrade. See
 // docs/decisions/0155.
 //
 //	                      52        48 47 35  34 33     9 8            0
@@ -82,20 +80,14 @@ func CursorSpare(partition int) int {
 	return highSpare
 }
 
-// respCursor converts a native cursor to the format for RESP clients, which is short or wide
-// depending on the cluster version v.
-func respCursor(native uint64, v clusterversion.Version) uint64 {
-	partition := CursorPartition(native)
-	switch {
-	case native == 0, v < clusterversion.V4 && partition < widePartitions:
-		return native
-	case v < clusterversion.V4:
-		// Build a wide cursor for partition 32 or above. Truncating to 53 bits leaves partition%32
-		// at the top, and partition/32 replaces the low 9 bits of the offset.
-		return native&maxCursor&^startedBit&^wideSpareMask | uint64(partition/widePartitions)
+// respCursor converts a native cursor to the short format for RESP clients.
+func respCursor(native uint64) uint64 {
+	if native == 0 {
+		return 0
 	}
-	// Build a short cursor. Concatenate the partition and the offset, and drop enough low bits to
-	// fit them in positionBits.
+	partition := CursorPartition(native)
+	// Concatenate the partition and the offset, and drop enough low bits to fit them in
+	// positionBits.
 	position := (uint64(partition)<<OffsetBits | native&offsetMask) >> CursorSpare(partition)
 	content := (native>>tagShift&tagMask)<<positionBits | position
 	if partition >= lowPartitions {

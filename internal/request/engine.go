@@ -63,13 +63,13 @@ type Host interface {
 	// The messages may reveal writes up to the given log position, so subscribers do not receive
 	// them until the log is as durable up to that position as the fsync setting requires. On a
 	// standalone node, Publish does not block and may be called while keys are locked.
-	Publish(ctx context.Context, token uint64, messages []Message, position uint64)
+	Publish(token uint64, messages []wire.Message, position uint64)
 	// ExpectMessages is called at the start of a commit whose log entries contain messages. It does
 	// not block.
 	ExpectMessages(token uint64)
 	// AwaitMessages calls done, from any goroutine, once the cluster has delivered the messages of
 	// the commit identified by token. If token is 0, it waits for the messages in all entries that
-	// this node has applied. It requires cluster version 4.
+	// this node has applied.
 	AwaitMessages(token uint64, done func(error))
 	// ReportsMisses reports whether keymiss notifications are enabled. If they are not, KeyMissed,
 	// which publishes them, has no effect.
@@ -81,12 +81,6 @@ type Host interface {
 	// TakeBuffers charges n bytes to account, counting them against buffer-limit. It may disconnect
 	// other clients or abort other scripts to free the memory.
 	TakeBuffers(account *budget.Account, n int) error
-}
-
-// Message is a message published by a script or transaction.
-type Message struct {
-	wire.Message
-	From wire.Publisher
 }
 
 // Engine is the subset of *engine.Engine that a server uses. See package engine for the

@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -60,13 +59,12 @@ type KeySource interface {
 // matches them against the pattern only after the lock has been released. A slow pattern match
 // therefore does not block other clients.
 type Lister struct {
-	Source         KeySource
-	Remote         bool // whether each Walk sends a request to another node
-	Slots          func() *ring.Table
-	Commands       *command.Table
-	Account        resp.Account
-	OutputLimit    int64
-	ClusterVersion clusterversion.Version
+	Source      KeySource
+	Remote      bool // whether each Walk sends a request to another node
+	Slots       func() *ring.Table
+	Commands    *command.Table
+	Account     resp.Account
+	OutputLimit int64
 	// PageMayGrow reports whether there is enough memory and time for a scan page to grow to the
 	// given size.
 	PageMayGrow func(bytes int) bool
@@ -191,7 +189,7 @@ func (l *Lister) scan(w *resp.Writer, args [][]byte) error {
 	next, err := l.page(false)
 	if err == nil {
 		w.Array(2)
-		w.BulkString(strconv.FormatUint(respCursor(next, l.ClusterVersion), 10))
+		w.BulkString(strconv.FormatUint(respCursor(next), 10))
 		l.list.Write(w)
 	}
 	return err

@@ -66,23 +66,18 @@ func TestCopy_OwnsThePrefixOfAScan(t *testing.T) {
 	}
 }
 
-// Routers (proxies without data of their own) from release 0.3.0 forward these requests without the
-// client's consistency level. The client may have asked for the strongest level, so the server must
-// default to linearizable.
-func TestSetFrame_DefaultsScriptsAndRouterScansToLinearizable(t *testing.T) {
+// Clients from releases before 0.4.0 send scripts without a consistency level, and rely on them
+// being linearizable.
+func TestSetFrame_DefaultsScriptsToLinearizable(t *testing.T) {
 	// A script arrives as a COMMAND that is not declared read-only.
-	script := wire.Request{Op: wire.OpCommand}
-	scan := wire.Request{Op: wire.OpScan, OpFlags: wire.ScanKeysOnly | wire.ScanOneDatabase}
-	for _, frame := range []wire.Request{script, scan} {
-		var without, with Request
-		without.SetFrame(&frame)
-		// With the flag, the frame's zero Consistency explicitly asks for the server's default
-		// level.
-		frame.Flags = wire.FlagConsistency
-		with.SetFrame(&frame)
-		if without.Level != wire.Linearizable || with.Level != wire.ConsistencyDefault {
-			t.Errorf("%v has level %v without FlagConsistency and %v with it, want linearizable and default",
-				frame.Op, without.Level.Name(), with.Level.Name())
-		}
+	frame := wire.Request{Op: wire.OpCommand}
+	var without, with Request
+	without.SetFrame(&frame)
+	// With the flag, the frame's zero Consistency explicitly asks for the server's default level.
+	frame.Flags = wire.FlagConsistency
+	with.SetFrame(&frame)
+	if without.Level != wire.Linearizable || with.Level != wire.ConsistencyDefault {
+		t.Errorf("a script has level %v without FlagConsistency and %v with it, want linearizable and default",
+			without.Level.Name(), with.Level.Name())
 	}
 }

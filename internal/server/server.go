@@ -256,23 +256,15 @@ func (h engineHost) Receivers(ctx context.Context, m *wire.Message) int64 {
 // not contain them, such as messages published by a script. The messages may reveal writes up to
 // the given log position, so subscribers must not receive them before the log is safe up to there.
 //
-// A non-zero token identifies the commit. Its messages are announced together on the bus, which
-// carries pub/sub messages between nodes, so that AwaitMessages can wait for them. Otherwise, each
-// message is published individually: to the whole cluster if the server has a proxy (the component
-// that forwards requests to other nodes), and locally if it does not.
-func (h engineHost) Publish(ctx context.Context, token uint64, messages []request.Message, position uint64) {
-	var unlogged []wire.Message
-	for _, m := range messages {
-		if token != 0 {
-			unlogged = append(unlogged, m.Message)
-		} else if !h.HasProxy() {
-			h.PublishHere(m.Message, position)
-		} else if _, err := h.PublishAndWait(ctx, m.From, m.Message); err != nil {
-			h.Logger.Warn("a message published by a script did not reach all nodes", "error", err)
-		}
+// In a cluster, the messages are announced together on the bus, which carries pub/sub messages
+// between nodes. token identifies the commit, so that AwaitMessages can wait for them.
+func (h engineHost) Publish(token uint64, messages []wire.Message, position uint64) {
+	if h.HasProxy() {
+		h.Shared.Bus.Announce(token, messages)
+		return
 	}
-	if token != 0 {
-		h.Shared.Bus.Announce(token, unlogged)
+	for _, m := range messages {
+		h.PublishHere(m, position)
 	}
 }
 

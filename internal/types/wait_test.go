@@ -30,7 +30,7 @@ func (a *fixedAccount) Give(n int) { a.remaining += n }
 // unrecordedPolls is a command.Polls that accepts every poll and remembers none.
 type unrecordedPolls struct{ command.Polls }
 
-func (unrecordedPolls) Record(_, _, _ []byte, _ int64) bool { return true }
+func (unrecordedPolls) Record(_, _, _ []byte, _ int64) {}
 
 // refusingCheckpoint is a command.Checkpoint that aborts every long command.
 type refusingCheckpoint struct{}

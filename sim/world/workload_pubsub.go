@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
@@ -98,9 +97,6 @@ func (l *messages) run(ctx context.Context) {
 	w := l.w
 	untilChecked, stop := context.WithCancel(context.Background())
 	l.stop = stop
-	if version := w.placed.PeerProtocol; len(w.machines) > 1 && version < int(clusterversion.V4) {
-		w.fail("pubsub: the cluster converged at version %d, which does not guarantee delivery", version)
-	}
 	go w.runRouter(untilChecked, pubsubRouterHost)
 	go l.startSubscribers(untilChecked)
 	for _, u := range l.publishers {

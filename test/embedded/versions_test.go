@@ -11,21 +11,19 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 // This file tests a rolling upgrade. The cluster version is a number that determines how nodes
-// execute Raft log entries, and it rises only when all nodes support the new value. A change in a
-// command's behavior, called a fix, must apply only to the entries written after that point.
-// Otherwise a node that replays its log would compute different data than it did the first time.
-//
-// The example is command.FixBitOffsets, which changes how a huge bit offset is handled in a
-// transaction. bubble.Test runs the cluster on a simulated clock and network.
+// execute Raft log entries, and it rises only when all nodes support the new value.
+// bubble.Test runs the cluster on a simulated clock and network.
 
 // startMixedCluster starts three nodes, of which node1 claims to support only the oldest cluster
 // version. upgrade restarts node1 without this restriction, and waits until all nodes use the
@@ -42,16 +40,16 @@ func startMixedCluster(t *testing.T) (cluster *vegadb.DevCluster, upgrade func()
 	return cluster, func() {
 		upgraded.Store(true)
 		restartNode(t, cluster, 0)
-		for _, addr := range cluster.Addrs() {
-			c := resptest.Dial(t, addr)
-			// With the fix, GETBIT at a huge offset returns 0 inside a transaction, which shows
-			// that this node uses the new version.
-			suite.Eventually(t, "command.FixBitOffsets applies", func() bool {
-				return resptest.Match(c.Do("MULTI"), "+OK") && resptest.Match(c.Do("GETBIT probe 4000000000"), "+QUEUED") &&
-					resptest.Match(c.Do("EXEC"), []any{0})
-			})
-		}
+		suite.Eventually(t, "the cluster version has been raised", func() bool {
+			return versionOf(t, cluster) == int(clusterversion.Newest)
+		})
 	}
+}
+
+// versionOf returns the cluster version that the upgraded nodes report.
+func versionOf(t *testing.T, cluster *vegadb.DevCluster) int {
+	db := inprocess.Open(t, client.Options{Addresses: cluster.Addrs()[1:]})
+	return clusterStatus(t, db).PeerProtocol
 }
 
 // restartNode restarts node i and waits for the cluster to settle.
@@ -80,26 +78,21 @@ func expectEach(c *resptest.Client, commandsAndReplies ...string) {
 	}
 }
 
-func TestUpgrade_FixAppliesOnlyToLaterEntriesOnAllReplicas(t *testing.T) {
+func TestUpgrade_RaisesTheVersionAndReplaysEntriesOfBothVersions(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster, upgrade := startMixedCluster(t)
-		// A bit offset beyond max-value-bytes aborts the transaction only from cluster version 4
-		// onward.
-		write := func(key, want string) {
-			expectEach(resptest.Dial(t, cluster.Addrs()[1]),
-				"MULTI", "+OK", "SET "+key+" 1", "+QUEUED", "SETBIT "+key+" 4000000000 1", "+QUEUED", "EXEC", want)
+		if got := versionOf(t, cluster); got != int(clusterversion.Oldest) {
+			t.Fatalf("before the upgrade, the cluster version is %d, want %d", got, clusterversion.Oldest)
 		}
-		// Before the upgrade, only SETBIT fails, so SET creates the key "old". Afterward, the whole
-		// transaction is aborted, so "new" is never created.
-		write("old", "out of range")
+		resptest.Dial(t, cluster.Addrs()[1]).Want(1, "INCR n")
 		upgrade()
-		write("new", "-EXECABORT")
+		resptest.Dial(t, cluster.Addrs()[1]).Want(2, "INCR n")
 
 		for i := range cluster.Nodes() {
 			restartNode(t, cluster, i) // replays entries from both versions
 			expectEach(resptest.Dial(t, cluster.Addrs()[i]),
-				"VEGA CONSISTENCY LOCAL", "+OK", "EXISTS old", ":1", "EXISTS new", ":0")
+				"VEGA CONSISTENCY LOCAL", "+OK", "GET n", "2")
 		}
 	})
 }

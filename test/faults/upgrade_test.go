@@ -55,27 +55,10 @@ func TestRollingUpgrade_FailsNoRequestsUnderLoad(t *testing.T) {
 	}
 }
 
-// newWrites lists one request for each write that a release added or changed. KEY is replaced by a
-// fresh key. Add a row whenever you add a command, an option or a command.Fix.
-var newWrites = []newWrite{
-	{version: clusterversion.V4, name: "bit offset beyond the size limit", isFix: true,
-		request: strings.Fields("SETBIT KEY 4000000000 1"), read: "GET", newError: "exceeds maximum"},
-	// These scripts store the result that depends on the version, and report the new result as an error.
-	{version: clusterversion.V4, name: "approximate trim of large stream entries", isFix: true,
-		request: []string{"EVAL", `
-			for i = 1, 3 do redis.call('XADD', KEYS[1], '*', 'field', string.rep('x', 5000)) end
-			local removed = redis.call('XTRIM', KEYS[1], 'MAXLEN', '~', 1)
-			redis.call('SET', KEYS[1], removed)
-			if removed > 0 then return redis.error_reply('ERR trimmed') end`, "1", "KEY"},
-		read: "GET", before: "0", after: "2", newError: "trimmed"},
-	{version: clusterversion.V4, name: "order of a set of integers", isFix: true,
-		request: []string{"EVAL", `
-			redis.call('SADD', KEYS[1], 3, 1, 2)
-			local members = table.concat(redis.call('SMEMBERS', KEYS[1]))
-			redis.call('SET', KEYS[1], members)
-			if members == '123' then return redis.error_reply('ERR sorted') end`, "1", "KEY"},
-		read: "GET", before: "312", after: "123", newError: "sorted"},
-}
+// newWrites lists one request for each write that was added or changed after
+// clusterversion.Oldest. KEY is replaced by a fresh key. Add a row whenever you add a command, an
+// option or a command.Fix.
+var newWrites = []newWrite{}
 
 // A newWrite is a write whose behavior depends on the cluster version.
 type newWrite struct {

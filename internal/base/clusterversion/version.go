@@ -22,6 +22,8 @@ const (
 	// Oldest is the lowest version that a peer must support. Files and log entries from all earlier
 	// versions remain readable.
 	Oldest = V4
+	// OldestRelease names the release that introduced Oldest, for error messages.
+	OldestRelease = "0.4.0"
 	// Newest is the highest version that this build supports.
 	Newest = V5
 	// Released is the version of the latest published release. Its meaning must never change,

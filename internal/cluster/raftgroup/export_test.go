@@ -69,9 +69,6 @@ var (
 	Voters           = voters
 )
 
-// WithLeases is a value for Options.Leases that always enables leases.
-func WithLeases() bool { return true }
-
 // SharedReads returns the SharedReadState of the group's local replica.
 func (h *Host) SharedReads(group uint32) *SharedReadState { return h.replicas[group].c.Reads }
 

@@ -58,7 +58,6 @@ func voters(n int) *Configuration {
 func newHarness(t *testing.T, conf *Configuration, change func(*RaftConfig)) *harness {
 	b := &harness{t: t, now: 10_000}
 	b.h = NewHost(Options{TickMs: 50, ElectionTicks: 12, HeartbeatTicks: 2, KeepBytes: 4 << 10, CatchUpBytes: 64 << 10, Seed: 1}, b.now)
-	b.h.o.Leases = WithLeases
 	c := RaftConfig{
 		Group: testGroup, Hard: HardState{Replica: 1, Term: 1, Commit: 1}, Conf: conf, Machine: b,
 		Applied: 1, AppliedTerm: 1,

@@ -76,12 +76,11 @@ func (s *SharedReadState) UseLease(now Instant) bool {
 }
 
 // takeLease starts or extends the lease after a quorum has confirmed a round. It does nothing if
-// leases are disabled, if the leader has started a transfer in this term, or during a membership
-// change.
+// the leader has started a transfer in this term, or during a membership change.
 func (r *replica) takeLease(roundBegan Instant) {
 	transferred := r.lease.releasedTerm >= r.term
 	membersChange := r.applied < r.lastConfIndex
-	if r.host.o.Leases() && !transferred && !membersChange {
+	if !transferred && !membersChange {
 		r.c.Reads.leaseStart.Advance(roundBegan)
 	}
 }
@@ -139,7 +138,7 @@ func (r *replica) tickLease() {
 	if h.heartbeats.ticks%h.o.HeartbeatTicks != 0 {
 		return
 	}
-	if r.c.Reads.leaseWanted.Swap(false) && h.o.Leases() {
+	if r.c.Reads.leaseWanted.Swap(false) {
 		l.renewUntil = h.now + renewForMs
 	}
 	if h.now < l.renewUntil && r.lead == r.id {

@@ -194,14 +194,6 @@ func TestLease_IsMeasuredFromTheRequestOnBothClocks(t *testing.T) {
 	}
 }
 
-func TestLease_IsNotTakenBeforeAllNodesKeepPromises(t *testing.T) {
-	b := newLeader(t, voters(3))
-	b.h.o.Leases = func() bool { return false }
-	if b.confirm(b.startRound()); b.hasLease() {
-		t.Error("the leader took a lease although Options.Leases returned false")
-	}
-}
-
 func TestLease_IsRenewedOnlyWhileItIsUsed(t *testing.T) {
 	b := leaseHolder(t)
 	lastRead := b.now

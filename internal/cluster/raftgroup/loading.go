@@ -16,8 +16,7 @@ import (
 //	RejectHint    the index of the last snapshot that it accepted (except in a rejection)
 //
 // The follower is loading as long as its applied index is below the snapshot index. The leader
-// tracks the maximum of each value, so lost or reordered responses are harmless. Release 0.3.0
-// ignores both fields and sends zeros.
+// tracks the maximum of each value, so lost or reordered responses are harmless.
 
 // isReply reports whether a message is a follower's reply to an append or to a heartbeat.
 func isReply(m *raftpb.Message) bool {

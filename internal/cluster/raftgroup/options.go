@@ -28,9 +28,6 @@ type Options struct {
 	RequestTimeout time.Duration
 	// Classify returns the traits of a proposed entry. If it is nil, entries have no traits.
 	Classify func(entry []byte) Traits
-	// Leases reports whether leaders may take leases (see lease.go). It must not return true until
-	// all nodes honor the promises on which leases rely. If it is nil, leases are disabled.
-	Leases func() bool
 	// Seed is the initial sequence number for read rounds and ReadIndex contexts. It keeps them
 	// distinct from the numbers used before a restart. It must be far below math.MaxUint64.
 	Seed   uint64
@@ -74,9 +71,6 @@ func (o *Options) setDefaults() {
 	if o.RequestTimeout > 0 {
 		electionMs := int64(o.ElectionTicks) * o.TickMs
 		o.RequestTimeout = max(o.RequestTimeout, time.Duration(electionMs)*time.Millisecond)
-	}
-	if o.Leases == nil {
-		o.Leases = func() bool { return false }
 	}
 	if o.Wall == nil {
 		o.Wall = time.Now

@@ -37,8 +37,7 @@ func (r *replica) acceptable(m *raftpb.Message) bool {
 		return !r.halted && !r.hasOutdatedSummary(m)
 	case raftpb.MsgVote, raftpb.MsgPreVote:
 		// A replica that has just restarted cannot tell whether the group has a healthy leader, so
-		// it waits to hear from the leader before it helps elect a new one. Leaders running release
-		// 0.3.0 rely on this delay for their leases.
+		// it waits to hear from the leader before it helps elect a new one.
 		return h.now >= h.noVotesUntil
 	case raftpb.MsgVoteResp, raftpb.MsgPreVoteResp, raftpb.MsgHeartbeatResp:
 		// A follower has no use for these responses. If one carried a higher term, the follower

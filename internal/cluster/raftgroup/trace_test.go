@@ -222,7 +222,7 @@ func (tr *trace) addNodes(count, learners int) {
 		// then.
 		n.h = NewHost(Options{
 			TickMs: traceTickMs, ElectionTicks: traceElectionTicks, HeartbeatTicks: traceHeartbeatTicks, KeepBytes: 1 << 20, CatchUpBytes: 1 << 20,
-			Classify: statemachine.Classify, Leases: WithLeases,
+			Classify: statemachine.Classify,
 		}, tr.now-traceTickMs*traceElectionTicks)
 		n.host().Now(tr.now)
 		if first {

@@ -137,7 +137,7 @@ func (v *View) loading(partition int, node string) (percent float64, ok bool) {
 // receiving it continuously.
 func (v *View) isCurrent(p *wire.PartitionStatus, r *wire.ReplicaStatus) bool {
 	if _, ok := v.loading(p.Number, r.Node); ok {
-		return false // a leader running release 0.3.0 does not report this
+		return false
 	}
 	if n := v.nodes[r.Node]; n != nil && slices.Contains(n.Recovering, p.Number) {
 		// The replica is recovering from a power failure, so its leader may still count entries

@@ -108,7 +108,6 @@ func (d *Dataset) NewLister(from request.KeySource, caller request.Caller, accou
 	return &request.Lister{
 		Source: from, Caller: caller, Account: account,
 		Slots: d.Slots.Load, Commands: d.Commands, OutputLimit: d.Live.Current().OutputLimit,
-		ClusterVersion: d.ClusterVersion.Current(),
 	}
 }
 

@@ -3,8 +3,6 @@ package dataset
 import (
 	"hash/maphash"
 	"sync"
-
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 )
 
 // maxPolls is the number of polls per generation. It limits each generation to about 1 MiB.
@@ -32,16 +30,8 @@ func (p *polls) hash(key, group, consumer []byte) uint64 {
 	})
 }
 
-// allLogged reports whether every poll must be written to the log. That is the case while the
-// cluster may contain older nodes, whose XINFO shows only logged polls.
-func (p *polls) allLogged() bool { return p.data.ClusterVersion.Current() < clusterversion.V4 }
-
-// Record implements command.Polls. It records a poll at time now, and reports whether it did. If it
-// returns false, the poll must be written to the log instead.
-func (p *polls) Record(key, group, consumer []byte, now int64) bool {
-	if p.allLogged() {
-		return false
-	}
+// Record implements command.Polls. It records a poll at time now.
+func (p *polls) Record(key, group, consumer []byte, now int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.newer == nil || len(p.newer) == maxPolls {
@@ -55,7 +45,6 @@ func (p *polls) Record(key, group, consumer []byte, now int64) bool {
 		p.newerSince = now
 	}
 	p.newer[p.hash(key, group, consumer)] = now
-	return true
 }
 
 // Latest implements command.Polls. It returns the time of the consumer's last recorded poll, or 0
@@ -70,9 +59,6 @@ func (p *polls) Latest(key, group, consumer []byte) int64 {
 // CompleteSince implements command.Polls. It returns the time after which every poll of key is
 // known. Earlier polls may have been discarded, or handled by a previous leader.
 func (p *polls) CompleteSince(key []byte, now int64) (since int64) {
-	if p.allLogged() {
-		return 0
-	}
 	if partition := p.data.Partition(key); !partition.IsStandalone() {
 		since = now - partition.LedForMs()
 	}

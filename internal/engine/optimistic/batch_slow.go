@@ -161,7 +161,7 @@ func (b *jobBatch) runLua(w *resp.Writer, s *script.Script, in script.Input, cal
 		m.allowForValue(len(arg))
 	}
 
-	in.Seed = b.ws.keyless.seed(b.ws.job, b.ws.clusterVersion)
+	in.Seed = b.ws.keyless.seed(b.ws.job)
 	in.Control = control
 	err := e.Scripts.Run(w, s, in)
 	e.Running.end(run)

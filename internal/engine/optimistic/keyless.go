@@ -5,7 +5,6 @@ import (
 	"errors"
 	"math/rand/v2"
 
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -38,17 +37,13 @@ type keylessState struct {
 }
 
 // seed returns the math.random seed for the next script that j runs.
-func (k *keylessState) seed(j *job, v clusterversion.Version) uint64 {
+func (k *keylessState) seed(j *job) uint64 {
 	if j.session == nil || j.slot != request.NoSlot {
 		return rand.Uint64()
 	}
 	k.seeds++ // give each script in a transaction different numbers
 	// The last 8 bytes of a session ID are random, and are the same in every attempt.
 	source := rand.New(rand.NewPCG(binary.LittleEndian.Uint64(j.session.ID[8:])+k.seeds, j.session.Seq))
-	// Another attempt may run on an older node, which uses only 31 bits of the seed.
-	if v < clusterversion.V4 {
-		return uint64(source.Int32()) << 16
-	}
 	return source.Uint64()
 }
 

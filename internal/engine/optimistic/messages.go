@@ -3,7 +3,6 @@ package optimistic
 import (
 	"math/rand/v2"
 
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -39,14 +38,14 @@ func (ws *workspace) publish(w *resp.Writer, cmd request.Command) error {
 	if cmd.Spec.Tag == command.TagSPublish {
 		m.Kind = wire.KindSharded
 	}
-	ws.messages = append(ws.messages, request.Message{Message: m.Clone(), From: ws.caller.Publisher})
-	w.Int(ws.runner.Host.Receivers(ws.runner.Ctx, &ws.messages[len(ws.messages)-1].Message))
+	ws.messages = append(ws.messages, m.Clone())
+	w.Int(ws.runner.Host.Receivers(ws.runner.Ctx, &ws.messages[len(ws.messages)-1]))
 	return nil
 }
 
 // logsMessages reports whether the batch has messages that must be included in its log entries.
 func (b *jobBatch) logsMessages() bool {
-	return len(b.ws.messages) > 0 && b.runner.Clustered && b.ws.clusterVersion >= clusterversion.V4
+	return len(b.ws.messages) > 0 && b.runner.Clustered
 }
 
 // appendMessages appends the batch's messages to the ops of one of its entries. The commit has
@@ -56,10 +55,7 @@ func (b *jobBatch) appendMessages(ops []byte, part, parts int) []byte {
 		b.assignToken()
 		b.runner.Host.ExpectMessages(b.token)
 	}
-	a := wire.Announcement{Token: b.token, Part: uint64(part), Parts: uint64(parts)}
-	for _, m := range b.ws.messages {
-		a.Messages = append(a.Messages, m.Message)
-	}
+	a := wire.Announcement{Token: b.token, Part: uint64(part), Parts: uint64(parts), Messages: b.ws.messages}
 	return command.AppendAnnounce(ops, a.Append(nil))
 }
 
@@ -80,11 +76,11 @@ func (b *jobBatch) assignToken() {
 // commit's last entry is being applied to p.
 func (b *jobBatch) publishLocked(p *partition.Partition) {
 	b.published = true
-	b.runner.Host.Publish(b.runner.Ctx, 0, b.ws.messages, max(b.position, p.Latest()))
+	b.runner.Host.Publish(0, b.ws.messages, max(b.position, p.Latest()))
 }
 
 // publishUnlogged delivers the batch's messages if the commit did not. That happens when the commit
-// had no log entry, or when the cluster still contains nodes that run release 0.3.0.
+// had no log entry.
 func (b *jobBatch) publishUnlogged() {
 	if b.published || len(b.ws.messages) == 0 {
 		return
@@ -94,7 +90,7 @@ func (b *jobBatch) publishUnlogged() {
 		b.assignToken()
 		token = b.token
 	}
-	b.runner.Host.Publish(b.runner.Ctx, token, b.ws.messages, b.position)
+	b.runner.Host.Publish(token, b.ws.messages, b.position)
 }
 
 // awaitMessages holds back j's reply until the cluster has delivered its messages, so that the
@@ -107,7 +103,7 @@ func (j *job) awaitMessages() bool {
 	}
 	e := j.conn.runner
 	committed := j.outcome == outcomeOpen || j.outcome == outcomeStored
-	if !committed || !e.Clustered || e.ClusterVersion.Current() < clusterversion.V4 {
+	if !committed || !e.Clustered {
 		return false
 	}
 	e.Host.AwaitMessages(m.token, func(err error) {

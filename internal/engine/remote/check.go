@@ -59,11 +59,9 @@ func (r *checkResult) encode(out *exchange.Writer) {
 	}
 }
 
-// decodeResult decodes the reply to a Confirm or ConfirmRead request.
-func decodeResult(kind exchange.Kind, in *exchange.Reader) (r checkResult) {
-	if kind == exchange.ConfirmRead {
-		r.clock = int64(in.Number())
-	}
+// decodeResult decodes the reply to a ConfirmRead request.
+func decodeResult(in *exchange.Reader) (r checkResult) {
+	r.clock = int64(in.Number())
 	r.index = in.Number()
 	r.allChanged = in.Bool()
 	for in.More() {

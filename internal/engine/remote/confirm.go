@@ -4,7 +4,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -155,20 +154,14 @@ func (v *View) checkLocally(barriers []*barrier, checks map[int]*check, results 
 // checkAtLeaders sends checks to the leaders of their partitions and stores the outcomes in
 // results.
 func (v *View) checkAtLeaders(checks map[int]*check, level wire.Consistency, results map[int]checkResult) error {
-	kind := exchange.Confirm
-	if v.client.data.ClusterVersion.Current() >= clusterversion.V4 {
-		kind = exchange.ConfirmRead
-	}
 	requests := map[int]exchange.Writer{}
 	for number, c := range checks {
 		var out exchange.Writer
-		if kind == exchange.ConfirmRead {
-			out.Bool(level == wire.Lease)
-		}
+		out.Bool(level == wire.Lease)
 		requests[number] = c.encode(out)
 	}
-	return v.callLeaders(kind, requests, v.timeout, func(number int, in *exchange.Reader) {
-		results[number] = decodeResult(kind, in)
+	return v.callLeaders(exchange.ConfirmRead, requests, v.timeout, func(number int, in *exchange.Reader) {
+		results[number] = decodeResult(in)
 	})
 }
 
@@ -236,7 +229,7 @@ func (c *Confirmation) IsConsistent(keys []string, earlier *Confirmation) bool {
 	number := busy[0].Partition
 	first := earlier.partitions[number]
 	second := c.partitions[number]
-	// The clock is zero if the partition's check failed or was run by a node with an older release.
+	// The clock is zero if the partition's check failed.
 	if first.clock == 0 || second.clock == 0 || second.since < first.index {
 		return false
 	}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/varint"
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
@@ -39,7 +38,7 @@ const (
 	outcomeError           // the body holds an error code and text for the client
 )
 
-// leaseFlag is set in the encoded action if subquery.useLease is true. It requires cluster version 4.
+// leaseFlag is set in the encoded action if subquery.useLease is true.
 const leaseFlag = 1 << 6
 
 // send sends the subquery to another node, for the partitions that have been assigned to it.
@@ -47,7 +46,7 @@ func (r *round) send(to assignment) *exchange.Call {
 	deadline, _ := r.ctx.Deadline()
 	timeout := max(time.Until(deadline)*9/10, 0) // leave time for an error to come back
 	code := uint64(r.action)
-	if r.useLease && r.data.ClusterVersion.Current() >= clusterversion.V4 {
+	if r.useLease {
 		code |= leaseFlag
 	}
 	var out exchange.Writer = varint.Append(nil, r.lastID.Add(1), uint64(timeout), code, uint64(r.database))
@@ -248,9 +247,6 @@ func (r *round) runForPeer() (body []byte, err error) {
 	slots := r.data.Slots.Load()
 	if slots.Len() != r.partitions {
 		return nil, errRetry // one of the two nodes has not seen a split yet
-	}
-	if r.kind == rows.Obsolete {
-		return nil, errRetry // the sender is about to learn of cluster version 3
 	}
 	if err := r.start(slots); err != nil {
 		return nil, err

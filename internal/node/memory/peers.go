@@ -27,8 +27,7 @@ const (
 	// Because n grows with the excess, leaders also use it to tell how full the node is.
 	laggingStep  = 1 // the data is at least 16/15 of the limit
 	overfullStep = 3 // the data is at least 4/3 of the limit
-	// The two values above largestStep encode the result of Limiter.overdrawn. Older releases treat
-	// them as largestStep.
+	// The two values above largestStep encode the result of Limiter.overdrawn.
 )
 
 // stepOf extracts the exponent n from a peer's flags.

@@ -139,22 +139,20 @@ func TestSetting_HasItsDefaultUntilAValidValueIsSet(t *testing.T) {
 }
 
 // TestLeadersTogether_IsTheDefaultWhileEveryNodeStoresEveryPartition uses three replicas per
-// partition, so every node stores every partition only if there are three nodes. The default also
-// requires cluster version 4, and an explicit "leaders" setting overrides it.
+// partition, so every node stores every partition only if there are three nodes. An explicit
+// "leaders" setting overrides the default.
 func TestLeadersTogether_IsTheDefaultWhileEveryNodeStoresEveryPartition(t *testing.T) {
 	for _, c := range []struct {
-		nodes            int
-		version, leaders string
-		want             bool
+		nodes   int
+		leaders string
+		want    bool
 	}{
-		// For example, the first case has 3 nodes, cluster version 4 and no "leaders" setting.
-		{3, "4", "", true}, {3, "3", "", false}, {4, "4", "", false},
-		{3, "4", PlaceSpread, false}, {4, "3", PlaceTogether, true},
+		{3, "", true}, {4, "", false}, {3, PlaceSpread, false}, {4, PlaceTogether, true},
 	} {
 		view := &meta.State{
 			Replicas: 3, Members: slices.Repeat([]meta.Member{{State: meta.Active}}, c.nodes),
 			Placements: make([]meta.Placement, 2),
-			Settings:   []meta.Setting{{Key: SettingAgreedVersion, Value: c.version}, {Key: SettingLeaders, Value: c.leaders}},
+			Settings:   []meta.Setting{{Key: SettingLeaders, Value: c.leaders}},
 		}
 		if got := LeadersTogether(view); got != c.want {
 			t.Errorf("%+v: LeadersTogether = %v, want %v", c, got, c.want)

@@ -50,7 +50,7 @@ func instant(ms int64) raftgroup.Instant { return raftgroup.Instant{Monotonic: m
 // leaderWithLease returns the RaftState of a leader whose lease started at readTime.
 func leaderWithLease(t testing.TB) *RaftState {
 	r := stateWith(leaderStatus)
-	host := raftgroup.NewHost(raftgroup.Options{Leases: func() bool { return true }}, readTime)
+	host := raftgroup.NewHost(raftgroup.Options{}, readTime)
 	host.SetClocks(instant(readTime))
 	err := host.Add(raftgroup.RaftConfig{
 		Hard: raftgroup.HardState{Replica: oneVoter.Voters[0]}, Conf: oneVoter, Machine: appliedIndex{r},

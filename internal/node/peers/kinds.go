@@ -50,7 +50,7 @@ const (
 // cluster version that introduced it. They are read-only.
 var (
 	newerFrames = [256]clusterversion.Version{}
-	newerCalls  = [256]clusterversion.Version{CallProgress: clusterversion.V4}
+	newerCalls  = [256]clusterversion.Version{}
 )
 
 // Flags that a node reports about itself in its leaders frame (see gossip.go). They are sent as a

@@ -185,8 +185,8 @@ func describeGroup(s *wire.PartitionStatus, st *raftgroup.Status, progress map[u
 			replica.Match = st.Last
 		case p.Loading:
 			replica.State = "loading"
-			// Release 0.3.0 treats any replica that has all entries as up to date, even one that is
-			// still loading.
+			// A replica that has all entries counts as up to date, which this one is not until it
+			// has finished loading.
 			replica.Match = 0
 		case p.Snapshot:
 			replica.State = "snapshot"

@@ -29,10 +29,6 @@ type API interface {
 	ForwardToAll(ctx context.Context, req *wire.Request) (replies [][]byte, err error)
 	// ForwardTo sends a request to the node with the given ID.
 	ForwardTo(ctx context.Context, nodeID string, req *wire.Request) ([]byte, error)
-	// ForwardMessage publishes a message on behalf of another publisher.
-	ForwardMessage(
-		ctx context.Context, from wire.Publisher, sharded bool, channel string, message []byte,
-	) (receivers int64, err error)
 	// BulkWait returns how much longer than usual a request may take because a node is running a
 	// bulk job, that is, a very large command. It is the value of request.Engine.BulkWait that a
 	// node reported in the last few seconds, or 0 if there was none.

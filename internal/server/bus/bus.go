@@ -49,10 +49,9 @@ type Options struct {
 	Router, Standalone bool
 	// Buffers is the budget that the memory of queues and tables is charged to.
 	Buffers *budget.Budget
-	// Starting reports whether the node is still waiting to learn about its cluster. Enabled
-	// reports whether all nodes are known to support the bus. The bus does not send anything until
-	// Enabled returns true.
-	Starting, Enabled func() bool
+	// Starting reports whether the node is still waiting to learn about its cluster. The bus does
+	// not send anything until then.
+	Starting func() bool
 	// Epoch returns a context that is canceled when the server discovers that it has been checking
 	// permissions against outdated user definitions. Messages that were accepted before then and
 	// are still in the outbox are abandoned.
@@ -185,7 +184,7 @@ func (b *Bus) Leave(ctx context.Context) {
 	b.mu.Lock()
 	open := b.open
 	b.mu.Unlock()
-	if open && b.Enabled() {
+	if open {
 		ctx, cancel := context.WithTimeout(ctx, heartbeatInterval)
 		defer cancel()
 		_ = b.Fence(ctx) // on failure, the server's table simply expires
@@ -206,9 +205,6 @@ func (b *Bus) Close() {
 	}
 	b.waiters = nil
 }
-
-// Enabled reports whether all nodes support the bus.
-func (b *Bus) Enabled() bool { return b.o.Enabled() }
 
 // lock acquires b.mu and updates the running time. It is used by callers that may give the bus new
 // work.
@@ -287,16 +283,11 @@ func (b *Bus) step() (busy bool) {
 	if b.queues.bytes > 0 || len(b.outbox.records) > 0 || b.outbox.isolated {
 		b.activate()
 	}
-	if b.Enabled() {
+	if !b.o.Starting() {
 		b.refreshPeers()
 		b.checkSync()
 		b.sendTable()
 		b.sendLogged()
-	} else if !b.o.Starting() {
-		// During a rolling upgrade, subscribers receive messages as they did in release 0.3.0.
-		// Treat the server as in sync, so that they stay connected when the upgrade finishes.
-		b.open = len(b.own.counts) > 0
-		b.syncedAt = b.now
 	}
 	b.serveWaiters()
 	if b.peers.known {
@@ -370,12 +361,9 @@ func (b *Bus) serveWaiters() {
 		switch marked := b.outbox.marks[w.mark]; {
 		case marked != nil:
 			marked.done = append(marked.done, w.done)
-		case !b.Enabled() && !b.o.Starting():
-			// Some node does not support the bus, so there is no confirmation to wait for.
-			w.done(0, nil)
 		case b.outbox.isolated, b.now > w.deadline:
 			w.done(0, ErrUnconfirmed)
-		case b.Enabled() && w.ready():
+		case !b.o.Starting() && w.ready():
 			if fence == nil {
 				fence = b.fence()
 			}

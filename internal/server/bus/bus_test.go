@@ -62,9 +62,9 @@ func (c *cluster) intN(n int) int       { return locked(c, func() int { return c
 func (c *cluster) start(i int) {
 	s := new(server)
 	s.Bus = New(Options{
-		Router:         i >= c.nodes,
-		Buffers:        budget.New(func() int64 { return 1 << 30 }),
-		Enabled:        func() bool { return true },
+		Router:  i >= c.nodes,
+		Buffers: budget.New(func() int64 { return 1 << 30 }),
+
 		Epoch:          context.Background,
 		Starting:       func() bool { return false },
 		AppliedIndexes: func() []uint64 { return nil },

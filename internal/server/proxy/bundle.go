@@ -78,7 +78,7 @@ func (c *ConnBackend) mayBundle(in *arrival) bool {
 		// safely run again.
 		hasOwnOutcome := in.writes || len(in.Checks) > 0 || in.ScriptCalls != nil
 		isShort := len(in.Commands) <= maxBundled && !slices.ContainsFunc(in.Commands, c.takesLongToCompile)
-		return in.serial && !hasOwnOutcome && isShort && in.IsPlainRead() && c.mixedJobsEnabled()
+		return in.serial && !hasOwnOutcome && isShort && in.IsPlainRead()
 	case in.shape == message:
 		return false
 	case in.serial:
@@ -149,7 +149,7 @@ func (f *forwardedRequest) accepts(in *arrival) bool {
 	case f.onlyShortWrites && in.isShortWrite() && !needsHandover:
 		return true
 	}
-	return in.streams && c.order.serial.wrote && c.mixedJobsEnabled()
+	return in.streams && c.order.serial.wrote
 }
 
 // addToBundle adds a request to the bundle at the tail of its queue and defers its reply. It

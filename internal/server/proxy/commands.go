@@ -54,7 +54,7 @@ func (c *ConnBackend) forwardCommands(r *request.Request, to route, slots *ring.
 
 	// Encode the request. To take part in a stream, a job without keys needs a fixed partition that
 	// stores its reply, so pin it to partition 0.
-	hasPredecessor := c.order.last[to.scope] != nil && in.streams && to.serial && c.mixedJobsEnabled()
+	hasPredecessor := c.order.last[to.scope] != nil && in.streams && to.serial
 	pinned := to.partition == AnyPartition && (hasPredecessor || in.shape == message)
 	if pinned {
 		to.partition = 0
@@ -240,8 +240,6 @@ func (c *ConnBackend) newProgram(r *request.Request, to route, out *request.Repl
 	p := &f.parts[0]
 	p.partition = to.partition
 	p.req.Op = wire.OpCommand
-	p.req.Flags |= wire.FlagPublisher
-	p.req.Publisher = r.Publisher
 	if r.ScriptCalls != nil {
 		p.req.OpFlags |= wire.CommandScriptCalls
 	}

@@ -34,7 +34,7 @@ type Proxy struct {
 	// Users compiles the ACL rules carried by VEGA AS.
 	Users *auth.Users
 	// Publish sends a Pub/Sub message to the whole cluster and returns the number of receivers.
-	Publish func(ctx context.Context, from wire.Publisher, m wire.Message) (int64, error)
+	Publish func(ctx context.Context, m wire.Message) (int64, error)
 }
 
 // ConnBackend forwards the requests of one client connection to the partition leaders. It

@@ -122,11 +122,6 @@ func (f *forwardedRequest) changesDestinationOften() bool {
 // key (p.key) therefore qualifies only if its earlier attempts were jobs too (see
 // chooseJobOrDirect).
 func (p *partitionRequest) mayGoViaCoordinator() bool {
-	// A marked request must wait until blocked clients have received their elements (see
-	// handover.go). A coordinator from an older release would ignore the mark, wire.FlagHandover.
-	if len(p.parent.marked) > 0 && !p.parent.conn.mixedJobsEnabled() {
-		return false
-	}
 	return !p.failedViaCoordinator && (p.key.session == nil || p.req.OpFlags&wire.CommandJob != 0)
 }
 

@@ -44,9 +44,6 @@ func (f *forwardedRequest) protectKeys(keys [][]byte) {
 		return
 	}
 	f.probeKeys = keys
-	// A coordinator from an older release would ignore wire.FlagHandover, so a worker has to check
-	// the keys first.
-	f.onWorker = f.onWorker || (f.parts[0].destination() == atCoordinator && !f.conn.mixedJobsEnabled())
 	if !f.onWorker {
 		// The request is not a bundle yet, so its only command is at position 0.
 		f.marked = []int{0}

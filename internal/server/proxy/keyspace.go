@@ -57,8 +57,7 @@ func (c *ConnBackend) forwardKeyspace(r *request.Request, to route, slots *ring.
 			lister := &request.Lister{
 				Remote: true, Caller: caller, Account: c.client, Slots: func() *ring.Table { return slots },
 				Commands: c.proxy.Commands, OutputLimit: c.proxy.Live.Current().OutputLimit,
-				ClusterVersion: c.cluster.Version().Current(),
-				PageMayGrow:    func(bytes int) bool { return request.ListingFits(c.client, bytes) },
+				PageMayGrow: func(bytes int) bool { return request.ListingFits(c.client, bytes) },
 			}
 			lister.Source = &clusterKeys{ctx: ctx, cluster: c.cluster, lister: lister, level: caller.Level}
 			return lister.Execute(w, request.Command{Spec: spec, Args: args})

@@ -3,7 +3,6 @@ package proxy
 import (
 	"slices"
 
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -210,14 +209,6 @@ func (c *ConnBackend) streamsRead(r *request.Request) bool {
 // repliesFitLog reports whether recent replies have been small enough to be stored for a stream.
 func (c *ConnBackend) repliesFitLog() bool { return c.window.Largest <= request.MaxStreamedReplyBytes }
 
-// mixedJobsEnabled reports whether the cluster version is high enough for jobs to contain any mix
-// of commands. This requires that all nodes limit the replies of a bundle that runs as a job,
-// reject a marked request if they cannot check for blocked clients (handover.go), and accept
-// keyless jobs in a stream.
-func (c *ConnBackend) mixedJobsEnabled() bool {
-	return c.cluster.Version().Current() >= clusterversion.V4
-}
-
 // SerializesMessage reports whether the connection's next PUBLISH should be queued with its other
 // requests. If so, the caller passes it to Execute, and the message is delivered after the earlier
 // writes have committed. Otherwise, the caller must wait for the pending requests and then publish
@@ -229,7 +220,7 @@ func (c *ConnBackend) SerializesMessage() bool {
 	if c.pending > 0 && s.shape != message {
 		s.begin(1) // keeps the result stable if the caller has to wait and ask again
 	}
-	return s.remaining > 0 && c.mixedJobsEnabled()
+	return s.remaining > 0
 }
 
 // publishIfRejected handles a PUBLISH whose job was rejected by the log, for example because the
@@ -260,7 +251,7 @@ func (m rejectedMessage) Run() {
 	if r.FirstSpec().Tag == command.TagSPublish {
 		message.Kind = wire.KindSharded
 	}
-	receivers, err := c.proxy.Publish(c.ctx, r.Publisher, message.Clone())
+	receivers, err := c.proxy.Publish(c.ctx, message.Clone())
 	var w resp.Writer
 	w.Int(receivers)
 	m.p.reply.Body = w.Buf

@@ -55,8 +55,8 @@
 //
 //   - A message that Publish has counted as delivered is written before the reply to UNSUBSCRIBE.
 //   - Messages arrive in the order of the Publish calls. Package bus preserves this order between
-//     servers. For clients and nodes that run release 0.3.0, Publishers preserves it by dropping
-//     messages that arrive too late.
+//     servers. For a native client, whose messages may arrive on different connections, Publishers
+//     preserves it by dropping messages that arrive too late.
 //   - A Message is immutable and shared by all its subscribers. Its memory is charged only once
 //     (messages.go).
 //   - A client may receive a spurious invalidation, but it never misses one.

@@ -29,8 +29,6 @@ var (
 	errTooManySubscriptions = resp.Errf(
 		"too many subscriptions: a client's subscriptions may use at most %d MiB", maxSubscriptionBytes>>20)
 	errBufferLimit = resp.NewError("OOM", "more subscriptions would exceed buffer-limit or the memory budget")
-	errRouter      = resp.Err(
-		"a router serves this subscription only when all nodes run release 0.4.0 or later: subscribe at a node")
 )
 
 // subscriptions holds the channels and patterns that a client is subscribed to.
@@ -75,11 +73,6 @@ func (c *Client) Subscribe(kind Kind, name []byte) error {
 	subs := &c.subscriptions
 	size := subscriptionBytes(kind, name)
 	switch _, known := subs.names[kind][string(name)]; {
-	// A hub without a node belongs to a router, a proxy process that stores no data. It receives
-	// ordinary messages only through the bus, which requires that all nodes run release 0.4.0 or
-	// later.
-	case c.hub.node == nil && !c.hub.usesBus() && !reachesRouter(kind, name):
-		return errRouter
 	case known:
 		return nil
 	case size > maxSubscriptionBytes-subs.bytes:
@@ -102,13 +95,6 @@ func (c *Client) Subscribe(kind Kind, name []byte) error {
 	subs.count++
 	subs.peak = max(subs.peak, subs.count)
 	return nil
-}
-
-// reachesRouter reports whether a router receives all messages for the subscription even without
-// the bus. This is true of cache invalidations and keyspace events, because the router's relay
-// fetches key changes by polling the partition leaders.
-func reachesRouter(kind Kind, name []byte) bool {
-	return kind != Sharded && (string(name) == invalidationChannel || hasEventPrefix(name))
 }
 
 // Unsubscribe removes a subscription, if it exists. Messages that have already arrived stay in the

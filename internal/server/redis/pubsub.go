@@ -85,8 +85,7 @@ func subscribeHandler(kind pubsub.Kind) handler {
 // any messages that arrive in the meantime.
 func (s *frontEnd) changeSubscriptions(spec *command.Spec, change func(w *resp.Writer)) {
 	client := s.pubsub()
-	joinsCluster := s.shared.HasProxy() && s.shared.Starting()
-	if s.conn.Discovery || !(s.shared.UsesBus() || joinsCluster) {
+	if s.conn.Discovery || !s.shared.HasProxy() {
 		change(s.out)
 	} else {
 		w := s.awaitBus(spec)
@@ -164,7 +163,7 @@ func unsubscribeHandler(kind pubsub.Kind) handler {
 // hasFetchedMessages reports whether UNSUBSCRIBE may proceed. Publishers do not wait for routers,
 // so a router must first fetch all messages that were acknowledged before the command arrived.
 func (s *frontEnd) hasFetchedMessages() bool {
-	if s.shared.HasNode() || !s.shared.UsesBus() || !s.subscribed() || s.withinExec || s.awaitingBus > 0 {
+	if s.shared.HasNode() || !s.subscribed() || s.withinExec || s.awaitingBus > 0 {
 		return true
 	}
 	if s.caughtUp == nil {
@@ -189,8 +188,8 @@ func resetPubSub(s *frontEnd) {
 
 // publishHandler returns the handler for PUBLISH or SPUBLISH. A standalone server delivers the
 // message directly. In a cluster, it goes through the proxy if it must follow pending writes, and
-// otherwise normally over the bus. If the bus cannot be used, the connection pauses until the
-// message has been delivered.
+// otherwise over the bus. If the message needs a fence, or the node is still starting, the
+// connection pauses until the message has been delivered.
 func publishHandler(kind pubsub.Kind) handler {
 	return func(s *frontEnd, cmd call) {
 		if s.serializesMessage() {
@@ -209,13 +208,12 @@ func publishHandler(kind pubsub.Kind) handler {
 		// after every message that has been acknowledged on any server.
 		needsFence := s.ranProgram
 		s.ranProgram = false
-		if shared.UsesBus() && !needsFence {
+		if !shared.Starting() && !needsFence {
 			s.publishOnBus(cmd, m)
 			return
 		}
-		from := s.nextPublisher()
 		s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) error {
-			n, err := shared.PublishAndWait(ctx, from, m)
+			n, err := shared.PublishAndWait(ctx, m)
 			if err != nil {
 				return proxy.RESPError(err)
 			}

@@ -1,7 +1,6 @@
 package redis
 
 import (
-	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -69,7 +68,6 @@ func NewService(shared *session.Shared) *Service {
 // encodes the replies.
 func (s *Service) NewFrontEnd(conn *session.Session) session.FrontEnd {
 	front := &frontEnd{conn: conn, out: &conn.Out, shared: s.Shared, service: s}
-	front.publisher.ID = rand.Uint64()
 	front.setParserLimits()
 	return front
 }

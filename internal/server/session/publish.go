@@ -16,9 +16,6 @@ import (
 // message to the clients of this process, and the bus (package bus) carries it between the servers
 // of a cluster. A server is a node, which stores data, or a router, which only forwards requests.
 // HasNode is false on a router, and HasProxy is false on a standalone node.
-//
-// Nodes of release 0.3.0 do not support the bus. During a rolling upgrade, it therefore stays
-// disabled until the cluster version, the feature level that all nodes support, has reached V4.
 
 // ClusterVersion returns the cluster version that all nodes support, to the best of this process's
 // knowledge.
@@ -28,11 +25,6 @@ func (s *Shared) ClusterVersion() clusterversion.Version {
 	}
 	return s.NodesVersion.Current()
 }
-
-// UsesBus reports whether the messages published by this process's clients go through the message
-// bus. The bus is not used by a standalone node, which delivers messages directly, or by a cluster
-// that still contains 0.3.0 nodes, which sends every message to every node.
-func (s *Shared) UsesBus() bool { return s.HasProxy() && s.Bus.Enabled() }
 
 // Starting reports whether this process is a node that has not yet caught up with the current state
 // of its cluster.
@@ -44,7 +36,6 @@ func (s *Shared) newBus() *bus.Bus {
 		Router:         !s.HasNode(),
 		Standalone:     !s.HasProxy(),
 		Buffers:        s.Buffers,
-		Enabled:        func() bool { return !s.Starting() && s.ClusterVersion() >= clusterversion.V4 },
 		Epoch:          s.Users.Epoch,
 		Starting:       s.Starting,
 		AppliedIndexes: s.appliedIndexes,
@@ -110,10 +101,7 @@ func (s *Shared) PublishHere(m wire.Message, position uint64) int {
 // PublishAndWait publishes a message to the whole cluster and returns the number of receivers. The
 // message is ordered after every message that was acknowledged before the call, regardless of which
 // server published it. PublishAndWait retains m.
-func (s *Shared) PublishAndWait(ctx context.Context, from wire.Publisher, m wire.Message) (int64, error) {
-	if !s.UsesBus() {
-		return s.Cluster.Publish(ctx, from, m.Kind == wire.KindSharded, string(m.Channel), m.Payload)
-	}
+func (s *Shared) PublishAndWait(ctx context.Context, m wire.Message) (int64, error) {
 	if s.Bus.Fence(ctx) != nil {
 		return 0, bus.ErrIsolated
 	}
@@ -130,10 +118,10 @@ func (s *Shared) PublishAndWait(ctx context.Context, from wire.Publisher, m wire
 const countTimeout = 500 * time.Millisecond
 
 // CountReceivers returns the number of clients, across all servers, that would receive m if it were
-// published now. It blocks only on a router, or while the cluster contains 0.3.0 nodes. In those
-// cases it queries every node and omits the nodes that do not respond in time.
+// published now. It blocks only on a router or on a node that is still starting. These have no
+// subscription tables, so they query every node and omit the nodes that do not respond in time.
 func (s *Shared) CountReceivers(ctx context.Context, m *wire.Message) int64 {
-	if !s.HasProxy() || (s.HasNode() && s.UsesBus()) {
+	if !s.HasProxy() || (s.HasNode() && !s.Starting()) {
 		return int64(s.Bus.Receivers(m))
 	}
 	req := wire.Request{Op: wire.OpPublish, OpFlags: wire.PublishCount, Body: wire.AppendPublish(nil, m.Channel, "")}

@@ -129,10 +129,9 @@ func (r *streamRead) readyInGroup(c *command.Call, sources []streamSource, waite
 			return command.Found{Args: c.Args, Key: x.key, N: x.group.consumersNeeded(r.count)}
 		}
 	}
-	for _, key := range r.keys {
-		// If the poll cannot be recorded in memory, run the command so that it is logged instead.
-		if !waited && !c.Polls.Record(key, r.group, r.consumer, c.Now) {
-			return command.Found{Args: c.Args}
+	if !waited {
+		for _, key := range r.keys {
+			c.Polls.Record(key, r.group, r.consumer, c.Now)
 		}
 	}
 	if due != math.MaxInt64 {
