@@ -253,8 +253,6 @@ func (cl *call) fillReceipt() {
 func (c *Client) failure(cl *call, cause error) error {
 	e := &Error{Cause: cl.cause}
 	switch cl.try.Outcome {
-	case retry.Untried:
-		e.Status = statusUnavailable
 	case retry.Replied:
 		e.Status = Status(cl.try.Status)
 		e.Message = cl.text
@@ -265,10 +263,10 @@ func (c *Client) failure(cl *call, cause error) error {
 			e.Version = cl.version
 		}
 		e.Cause = cause
-	case retry.LostUnsent, retry.LostSent, retry.Stalled:
+	case retry.Untried, retry.LostUnsent, retry.LostSent, retry.Stalled:
 		e.Status = statusUnavailable
 		if c.isClosed() {
-			e.Status = statusClosed
+			e = c.closedError()
 		}
 	case retry.TimedOut, retry.TimedOutSent:
 		e.Status = statusTimeout

@@ -96,6 +96,15 @@ var (
 	ErrCanceled error = &sentinel{statusCanceled, "canceled"}
 	// ErrClosed is returned by calls on a Client that has been closed.
 	ErrClosed error = &sentinel{statusClosed, "client is closed"}
+	// ErrClusterReplaced is returned once a different cluster has taken over the addresses of the
+	// client's cluster, for example after a restore from a backup. The error is permanent: the
+	// client has closed its connections, and all of its calls, watches, feeds and subscriptions
+	// fail. Versions, positions and cached values from the old cluster are no longer valid. To use
+	// the new cluster, discard them and open a new Client.
+	//
+	// A single node of another cluster does not cause this error. Neither does a standalone server
+	// or a router that returns with different data, which the client continues to use.
+	ErrClusterReplaced error = &sentinel{statusClusterReplaced, "the cluster was replaced"}
 )
 
 // Error describes a failed call. Use [errors.Is] with the Err variables to determine the kind of

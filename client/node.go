@@ -260,6 +260,9 @@ func (l *link) run() {
 		cn, err := l.dial()
 		if err != nil {
 			l.setConn(nil, err)
+			if found, ok := errors.AsType[*foreignError](err); ok {
+				l.node.client.checkReplaced(found)
+			}
 		} else {
 			l.setConn(cn, nil)
 			l.serve(cn)
@@ -400,7 +403,7 @@ func (l *link) checkHello(h *wire.ServerHello) error {
 		return l.dialError(wire.ProtocolError,
 			fmt.Errorf("the server's frame limit of %d bytes is too small", h.Limits.MaxFrame))
 	}
-	if err := l.node.client.checkCluster(l.node, h.ClusterID); err != nil {
+	if err := l.node.client.checkCluster(l.node, h.NodeID, h.ClusterID); err != nil {
 		return l.dialError(wire.InvalidArgument, err)
 	}
 	return nil

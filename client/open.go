@@ -56,8 +56,8 @@ type Client struct {
 	stale            chan struct{} // capacity 1; triggers a topology refresh
 	topologyRequests atomic.Uint32 // counter that spreads topology requests across the nodes
 
-	ctx    context.Context // canceled by Close
-	cancel context.CancelFunc
+	ctx    context.Context // canceled by shutDown
+	cancel context.CancelCauseFunc
 	wg     sync.WaitGroup // tracks all of the client's goroutines
 }
 
@@ -110,14 +110,14 @@ func (o Options) withDefaults() (Options, error) {
 // failed once, or if ctx is done first.
 //
 // The context applies only to Open itself. Afterward, the client reconnects automatically until it
-// is closed.
+// is closed, or until a different cluster replaces this one (see [ErrClusterReplaced]).
 func Open(ctx context.Context, opts Options) (*Client, error) {
 	opts, err := opts.withDefaults()
 	if err != nil {
 		return nil, err
 	}
 	c := &Client{opts: opts, byAddress: map[string]*node{}, changed: make(chan struct{}), stale: make(chan struct{}, 1)}
-	c.ctx, c.cancel = context.WithCancel(context.Background())
+	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	c.rawHandle = rawclient.NewHandle(rawClient{c})
 	c.afterHello = rawclient.HandshakeOf(ctx)
 	c.prefix = string(database.Prefix(opts.Database))
@@ -225,40 +225,38 @@ func (c *Client) preferOtherSeed(ctx context.Context, first int) {
 // Calls in progress fail with an error that matches [ErrClosed]. For a write that had already been
 // sent, the error also matches [ErrUnknownOutcome].
 func (c *Client) Close() error {
-	c.mu.Lock()
-	c.closed = true // prevents more nodes from being started
-	nodes := *c.all.Load()
-	c.mu.Unlock()
-	c.cancel()
-	for _, n := range nodes {
-		n.close()
-	}
+	c.shutDown(ErrClosed)
 	c.wg.Wait()
 	return nil
 }
 
-// isClosed reports whether Close has been called.
+// shutDown closes all connections and makes all current and future calls fail. The cause is
+// ErrClosed or wraps ErrClusterReplaced, and only the first call's cause is reported.
+func (c *Client) shutDown(cause error) {
+	c.mu.Lock()
+	c.closed = true // prevents more nodes from being started
+	nodes := *c.all.Load()
+	c.mu.Unlock()
+	c.cancel(cause)
+	for _, n := range nodes {
+		n.close()
+	}
+}
+
+// isClosed reports whether the client has been shut down.
 func (c *Client) isClosed() bool { return c.ctx.Err() != nil }
 
-// checkCluster returns an error if node n belongs to a different cluster than the first server that
-// the client connected to, because it would hold different data. As an exception, a standalone
-// server at that first address may return with a new cluster ID, which happens when its data has
-// been deleted.
-func (c *Client) checkCluster(n *node, id string) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.clusterFrom == nil || (c.clusterFrom == n && c.routes.Load() == nil) {
-		if id != c.clusterID {
-			c.topology = nil
-		}
-		c.clusterID = id
-		c.clusterFrom = n
+// isReplaced reports whether the client has been shut down because its cluster was replaced.
+func (c *Client) isReplaced() bool { return errors.Is(context.Cause(c.ctx), ErrClusterReplaced) }
+
+// closedError returns the error for a call on a client that has been shut down. The reason is also
+// its cause, so that the error still matches the reason if it becomes an unknown outcome.
+func (c *Client) closedError() *Error {
+	e := &Error{Status: statusClosed, Cause: context.Cause(c.ctx)}
+	if c.isReplaced() {
+		e.Status = statusClusterReplaced
 	}
-	if id != c.clusterID {
-		return fmt.Errorf("it belongs to cluster %q, not to cluster %q, which the client reached at %s",
-			id, c.clusterID, c.clusterFrom.address)
-	}
-	return nil
+	return e
 }
 
 // changes returns a channel that is closed the next time the state of a link or a route changes. To

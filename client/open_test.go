@@ -7,7 +7,9 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
+	"unicode"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -138,6 +140,46 @@ func TestOpen_RejectsAServerFromAnotherCluster(t *testing.T) {
 	if err := c.Ping(context.Background()); err == nil || second.requests.Load() != 0 {
 		t.Fatalf("Ping() = %v, and the other cluster received %d requests, want an error and no requests",
 			err, second.requests.Load())
+	}
+}
+
+func TestClusterReplaced_NeedsAMajorityOrAllSeeds(t *testing.T) {
+	// In nodes, "-" is a member that is down, "+" is one that is up, and a letter names the cluster
+	// of a foreign node. The first nodes are the seeds.
+	for _, test := range []struct {
+		nodes    string
+		seeds    int
+		replaced bool
+	}{
+		{"x-", 1, false}, {"x--", 1, false}, {"xy-", 3, false}, {"xx---", 3, false}, {"xx+--", 2, false},
+		{"+xx", 1, true}, {"xx---", 2, true},
+	} {
+		withSeeds := func(o *Options) {
+			for i := 1; i < test.seeds; i++ {
+				o.Addresses = append(o.Addresses, fakeAddress(i))
+			}
+		}
+		clusterBubble(t, len(test.nodes), 1, func(t *testing.T, fc *fakeCluster, c *Client) {
+			for i, state := range test.nodes {
+				if state != '+' {
+					fc.kill(i)
+				}
+			}
+			for i, state := range test.nodes {
+				if unicode.IsLetter(state) {
+					synctest.Wait()
+					fc.nodes[i].hello = func(wire.ClientHello) wire.ServerHello {
+						return wire.ServerHello{Version: 1, Limits: wire.DefaultLimits(),
+							ClusterID: string(state), NodeID: fakeAddress(i)}
+					}
+					fc.revive(i)
+				}
+			}
+			time.Sleep(time.Hour)
+			if _, err := c.Put(t.Context(), "k", nil); errors.Is(err, ErrClusterReplaced) != test.replaced {
+				t.Errorf("%+v: Put() = %v", test, err)
+			}
+		}, withSeeds)
 	}
 }
 

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
 // A redisConn is a connection that uses the Redis protocol (RESP3). The client uses it for features
@@ -21,14 +23,21 @@ type redisConn struct {
 	detach  func() bool // unregisters the callback that aborts the connection on Client.Close
 }
 
-// dialRedis opens a Redis protocol connection to the first node that accepts it.
+// dialRedis opens a Redis protocol connection to the first node that accepts it. It uses only
+// nodes with a native connection, whose handshake has shown that they belong to the cluster.
 func (c *Client) dialRedis(ctx context.Context) (rc *redisConn, err error) {
 	nodes := c.reachableNodes()
 	if len(nodes) == 0 {
-		nodes = []*node{c.pick()}
+		cl := c.begin(wire.OpPing, "")
+		defer c.release(cl)
+		cn, err := c.connection(ctx, cl)
+		if err != nil {
+			return nil, err
+		}
+		nodes = []*node{cn.link.node}
 	}
 	for _, n := range nodes {
-		rc, err = c.dialRedisAt(ctx, n.address)
+		rc, err = c.dialRedisAt(ctx, n)
 		if err == nil {
 			return rc, nil
 		}
@@ -42,8 +51,10 @@ func (c *Client) dialRedis(ctx context.Context) (rc *redisConn, err error) {
 	return nil, c.interrupted(ctx, err)
 }
 
-// dialRedisAt opens a Redis protocol connection to address and logs in.
-func (c *Client) dialRedisAt(ctx context.Context, address string) (*redisConn, error) {
+// dialRedisAt opens a Redis protocol connection to n and logs in.
+func (c *Client) dialRedisAt(ctx context.Context, n *node) (*redisConn, error) {
+	address := n.address
+	native := n.link(0).conn.Load()
 	ctx, cancel := context.WithTimeout(ctx, c.opts.DialTimeout)
 	defer cancel()
 	nc, err := c.opts.Dial(ctx, "tcp", address)
@@ -59,7 +70,24 @@ func (c *Client) dialRedisAt(ctx context.Context, address string) (*redisConn, e
 		rc.close()
 		return nil, err
 	}
+	// A foreign node may have taken over the address before the client noticed that the native
+	// connection is broken. If that connection still works, the same process accepted both.
+	if c.routes.Load() != nil && !c.responds(ctx, native) {
+		rc.close()
+		return nil, errors.New("the node at " + address + " has stopped responding")
+	}
 	return rc, nil
+}
+
+// responds reports whether a PING on cn, which may be nil, receives a reply before ctx is done.
+func (c *Client) responds(ctx context.Context, cn *conn) bool {
+	cl := c.begin(wire.OpPing, "")
+	defer c.release(cl)
+	c.sweeper.setTimeout(cl, true)
+	if cn != nil && cn.submit(ctx, cl) {
+		cn.await(ctx, cl)
+	}
+	return cl.try.Outcome == retry.Replied
 }
 
 // logIn switches the connection to RESP3, authenticates, sets the client name and selects the
@@ -133,7 +161,7 @@ func (rc *redisConn) close() {
 func (c *Client) interrupted(ctx context.Context, cause error) *Error {
 	switch {
 	case c.isClosed():
-		return &Error{Status: statusClosed}
+		return c.closedError()
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return &Error{Status: statusTimeout, Cause: ctx.Err()}
 	case ctx.Err() != nil:

@@ -195,7 +195,7 @@ func (c *Client) connection(ctx context.Context, cl *call) (*conn, error) {
 		cl.node = n.address
 		err := l.lastError()
 		if c.isClosed() {
-			return nil, c.annotate(cl, &Error{Status: statusClosed})
+			return nil, c.annotate(cl, c.closedError())
 		}
 		clustered := c.routes.Load() != nil
 		if e, ok := errors.AsType[*Error](err); ok && retry.Permanent(wire.Status(e.Status), clustered) {

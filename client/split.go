@@ -157,9 +157,14 @@ func (b *batchRun) do(ctx context.Context) ([]Result, error) {
 		if r := c.awaitRoutes(ctx); r != nil {
 			moved = b.send(ctx, b.split(r, moved, false))
 		}
+		failure := &Error{Status: statusUnavailable, Cause: ctx.Err(),
+			Message: "the leader of the key's partition is unknown"}
+		if c.isClosed() {
+			failure = c.closedError()
+		}
+		failure.Op = b.op.Name()
 		for _, i := range moved {
-			b.fail(i, &Error{Op: b.op.Name(), Status: statusUnavailable, Cause: ctx.Err(),
-				Message: "the leader of the key's partition is unknown"})
+			b.fail(i, failure)
 		}
 	}
 	return b.outcome()

@@ -19,8 +19,9 @@ const (
 
 // Statuses that exist only in this client and are never sent by a server.
 const (
-	statusClosed   Status = 0xFF00
-	statusCanceled Status = 0xFF01
+	statusClosed          Status = 0xFF00
+	statusCanceled        Status = 0xFF01
+	statusClusterReplaced Status = 0xFF02
 )
 
 // String returns the name under which the status is documented, such as "NOT_FOUND".
@@ -30,6 +31,8 @@ func (s Status) String() string {
 		return "CLOSED"
 	case statusCanceled:
 		return "CANCELED"
+	case statusClusterReplaced:
+		return "CLUSTER_REPLACED"
 	}
 	return wire.Status(s).Name()
 }

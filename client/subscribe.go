@@ -126,7 +126,8 @@ func (s *Subscription) withOp(err error) error {
 // yields a [Publication] with Gap set.
 //
 // The iterator stops without an error when the subscription is closed. It yields an error and stops
-// if ctx is done or the server rejects the subscription.
+// if ctx is done, the server rejects the subscription, or the cluster has been replaced (see
+// [ErrClusterReplaced]).
 func (s *Subscription) Messages(ctx context.Context) iter.Seq2[Publication, error] {
 	return func(yield func(Publication, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)
@@ -134,7 +135,12 @@ func (s *Subscription) Messages(ctx context.Context) iter.Seq2[Publication, erro
 		defer context.AfterFunc(s.ctx, cancel)()
 		for {
 			message, err := s.next(ctx)
-			if s.ctx.Err() != nil || !yield(message, err) || err != nil {
+			if errors.Is(context.Cause(s.ctx), ErrClusterReplaced) {
+				err = s.withOp(s.c.closedError())
+			} else if s.ctx.Err() != nil {
+				return
+			}
+			if !yield(message, err) || err != nil {
 				return
 			}
 		}

@@ -50,7 +50,7 @@ func (t *Topology) partitionOf(key []byte) int {
 // topology, for example because the server does not push topologies, Topology fetches one from the
 // server.
 func (c *Client) Topology(ctx context.Context) (Topology, error) {
-	if t, _, ok := c.view(); ok {
+	if t, _, ok := c.view(); ok && !c.isReplaced() {
 		return t, nil
 	}
 	cl := c.begin(wire.OpTopology, "")
@@ -76,7 +76,7 @@ func (c *Client) Topology(ctx context.Context) (Topology, error) {
 
 // WatchTopology returns an iterator that yields the current topology and then each newer one. A
 // slow consumer may skip intermediate topologies, but always receives the latest. The iterator
-// stops when ctx is done or the client is closed.
+// stops when ctx is done, the client is closed, or the cluster has been replaced.
 //
 // The iterator blocks until the first topology is known. If the server does not push topologies, it
 // yields nothing.

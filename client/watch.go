@@ -117,7 +117,7 @@ const (
 // The cluster retains the changes to watched keys for 10 minutes, up to 8 MiB per partition. A
 // watcher that reads too slowly or resumes too late fails with [ErrCompacted]. It has then missed
 // changes, and must start over by calling Watch and reading the keys again. The same applies after
-// [ErrOtherTimeline].
+// [ErrOtherTimeline]. After [ErrClusterReplaced], it also needs a new Client.
 func (c *Client) Watch(ctx context.Context, key string, opts ...Option) (*Watcher, error) {
 	return c.watch(ctx, &Watcher{c: c, key: c.storedKey(key)}, opts)
 }

@@ -27,7 +27,7 @@ func (o Options) ttl() time.Duration {
 }
 
 // ErrLost is the cancellation cause of Lock.Context when the lock was lost rather than released,
-// either because it could not be renewed in time or because another client deleted it.
+// because it could not be renewed in time, another client deleted it, or the cluster was replaced.
 var ErrLost = errors.New("the lock was lost")
 
 // Lock is a distributed lock that the caller has acquired. A background goroutine renews it until
@@ -168,6 +168,9 @@ func (l *Lock) renew(expiry time.Time) {
 		switch {
 		case errors.Is(err, ErrLost):
 			l.cancel(ErrLost)
+			return
+		case errors.Is(err, client.ErrClusterReplaced):
+			l.cancel(errors.Join(ErrLost, err))
 			return
 		case err == nil:
 			expiry = began.Add(l.ttl)

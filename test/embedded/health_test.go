@@ -45,6 +45,8 @@ type machines struct {
 	running [3]*simnet.Process
 	dirs    [3]string
 	adjust  func(i int, c *vegadb.Config) // may be nil
+
+	routerReplaced chan error // receives the error if the router's cluster is replaced
 }
 
 // onMachines runs test in a bubble with three simulated machines. The test must start the nodes
@@ -183,7 +185,11 @@ func (m *machines) startRouter() *app.Router {
 	settings.Front.Addr = routerAddr
 	settings.Front.AdminAddr = ""
 	settings.Front.AllowNoAuth = true
-	router, err := app.StartRouter(app.RouterOptions{Settings: settings, Network: m.network.Start(routerHost)})
+	m.routerReplaced = make(chan error, 1)
+	router, err := app.StartRouter(app.RouterOptions{
+		Settings: settings, Network: m.network.Start(routerHost),
+		OnReplaced: func(err error) { m.routerReplaced <- err },
+	})
 	if err != nil {
 		m.t.Fatal(err)
 	}

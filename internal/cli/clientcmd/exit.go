@@ -231,6 +231,8 @@ func errorHint(err error, code int) string {
 		return "use --tls, or --tls-ca FILE with the CA that signed the server's certificate"
 	case strings.Contains(err.Error(), wire.RemovedText):
 		return "connect to another node with --addr HOST:PORT or VEGA_ADDR"
+	case errors.Is(err, client.ErrClusterReplaced):
+		return "start vega-client again to use the new cluster; positions from the old cluster are not valid there"
 	case errors.Is(err, client.ErrUnauthenticated):
 		return loginHint
 	case errors.Is(err, client.ErrPermission):

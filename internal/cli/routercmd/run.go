@@ -1,6 +1,7 @@
 package routercmd
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -13,13 +14,18 @@ import (
 )
 
 // run starts a router and blocks until a signal shuts it down. SIGHUP only reloads the router's
-// files.
+// files. If the cluster is replaced, run returns an error, so that the supervisor restarts the
+// router.
 func run(env *Env, s config.Router) error {
 	logger, _ := commandline.NewLogger(env.Stderr, &s.Front)
 	budget := commandline.NewBudget(commandline.ProcessMemory(env.ReadFile), env.ReadFile)
 	// Start the memory budget now, and defer the function that stops it.
 	defer budget.Start(s.HeapBytes)()
-	r, err := env.Start(app.RouterOptions{Settings: s, Budget: budget, Logger: logger})
+	replaced := make(chan error, 1)
+	r, err := env.Start(app.RouterOptions{
+		Settings: s, Budget: budget, Logger: logger,
+		OnReplaced: func(err error) { replaced <- err },
+	})
 	if err != nil {
 		return err
 	}
@@ -34,13 +40,21 @@ func run(env *Env, s config.Router) error {
 		Timeout: s.Front.ShutdownTimeout, Signals: env.Signals, Logger: logger,
 		SignalNote: "clients with requests in flight will not learn their outcome",
 	}
-	for sig := range env.Signals {
-		if sig != syscall.SIGHUP {
-			return stop.Run(sig.String(), r.Close)
+	for {
+		select {
+		case err := <-replaced:
+			err = fmt.Errorf("restart this router to serve the cluster that has replaced the old one: %w", err)
+			return errors.Join(err, stop.Run("the cluster was replaced", r.Close))
+		case sig, ok := <-env.Signals:
+			if !ok {
+				return stop.Run("signal channel closed", r.Close)
+			}
+			if sig != syscall.SIGHUP {
+				return stop.Run(sig.String(), r.Close)
+			}
+			commandline.Reload(logger, r.Reload)
 		}
-		commandline.Reload(logger, r.Reload)
 	}
-	return stop.Run("signal channel closed", r.Close)
 }
 
 // writeBanner prints the startup banner, which shows the router's and the cluster's addresses.

@@ -101,6 +101,18 @@ func TestSignals_ShutDownTheRouterGracefully(t *testing.T) {
 	}
 }
 
+func TestReplacedCluster_MakesTheRouterExitWithAnError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestEnv("--cluster=a:1")
+		done := w.start()
+		synctest.Wait()
+		w.options.OnReplaced(errors.New("cluster 2 instead of cluster 1"))
+		if code := <-done; code != 1 || !strings.Contains(w.err.String(), "restart this router") {
+			t.Errorf("exit code = %d, want 1 and advice to restart; stderr: %s", code, w.err.String())
+		}
+	})
+}
+
 func TestSIGHUP_ReloadsWithoutStoppingTheRouter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestEnv("--cluster=a:1", "--log-format=json")

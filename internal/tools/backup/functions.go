@@ -45,7 +45,7 @@ func (t *taker) dumpFunctions(ctx context.Context) ([]byte, error) {
 	var pause backoff.Pause
 	for {
 		payload, err := doFunctionCommand(ctx, t.db, "FUNCTION", "DUMP")
-		final := err == nil || errors.Is(err, client.ErrPermission)
+		final := err == nil || errors.Is(err, client.ErrPermission) || errors.Is(err, client.ErrClusterReplaced)
 		if final || t.o.Now().Sub(begun) > t.o.RetryTimeout || !pause.Sleep(ctx, retryBackoff) {
 			return payload, err
 		}

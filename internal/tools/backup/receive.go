@@ -147,7 +147,8 @@ func (r *download) requestOnce(
 	var reply wire.Response
 	if err := rawclient.Of(r.t.db).Forward(ctx, r.partition, req, &reply); err != nil {
 		var clientErr *client.Error
-		retryable := errors.As(err, &clientErr) && wire.Status(clientErr.Status).Retry() != wire.RetryNone
+		retryable := errors.As(err, &clientErr) && wire.Status(clientErr.Status).Retry() != wire.RetryNone &&
+			!errors.Is(err, client.ErrClusterReplaced)
 		return piece, retryable, err
 	}
 	switch {
