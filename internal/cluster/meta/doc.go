@@ -59,6 +59,8 @@
 //     one. If a target is reverted just as the group adopts it, the group may see a difference of
 //     two. That is still safe, because the change uses joint consensus.
 //   - No command or plan reduces a partition to fewer than MinReplicas voters (see minreplicas.go).
+//   - The members that count toward majorities are excluded and included one at a time, and an
+//     excluded member had no replica or vote when it was excluded (see exclusion.go).
 //   - A removed node can never rejoin under its old ID.
 //   - Slices in a State are copied on write, so a Clone can be read while the original is being
 //     modified.

@@ -384,13 +384,19 @@ func (c *Forget) apply(s *State) (bool, Result) {
 // remainingRole describes a role that prevents the node from being forgotten, or returns "" if
 // there is none. Being a learner in the meta group does not count.
 func (s *State) remainingRole(id ring.NodeID) string {
-	for p, pl := range s.Placements {
-		if onNode(pl.Target, id) || onNode(pl.Actual, id) {
-			return fmt.Sprintf("a replica of partition %d", p)
-		}
+	if p := s.hostedPartition(id); p >= 0 {
+		return fmt.Sprintf("a replica of partition %d", p)
 	}
 	if onNode(votersOf(s.Meta.Target), id) || onNode(votersOf(s.Meta.Actual), id) {
 		return "a vote in the meta group"
 	}
 	return ""
+}
+
+// hostedPartition returns the first partition that has or should have a replica on the node, or -1
+// if there is none.
+func (s *State) hostedPartition(id ring.NodeID) int {
+	return slices.IndexFunc(s.Placements, func(pl Placement) bool {
+		return onNode(pl.Target, id) || onNode(pl.Actual, id)
+	})
 }

@@ -84,14 +84,18 @@ func (p *planner) setVoters(voters []Replica) {
 // and then prefers the current voters. A learner is eligible only if it is up and has caught up.
 //
 // want is the number of voters that the group should eventually have. It is computed from all
-// active members, including dead ones, so that a failure does not shrink the group.
+// active members, including dead ones, so that a failure does not shrink the group. Only a member
+// whose partition replicas have all been replaced is left out, as if it had been removed. The group
+// may then shrink from five voters to three, so that the dead member's vote is no longer needed.
 func (p *planner) desiredMetaVoters(current []Replica) (desired []ring.NodeID, want int) {
 	var eligible []ring.Member
+	members := 0
 	inZone := map[string]int{}
 	for _, m := range p.s.Members {
-		if m.State != Active {
+		if m.State != Active || p.replaced(m.ID) {
 			continue
 		}
+		members++
 		inZone[m.Zone]++
 		canVote := onNode(current, m.ID) || (p.alive(m.ID) && p.caughtUp(m.ID))
 		if canVote && !p.dead(m.ID) {
@@ -99,7 +103,7 @@ func (p *planner) desiredMetaVoters(current []Replica) (desired []ring.NodeID, w
 		}
 	}
 	want = fewVoters
-	if p.s.ActiveMembers() >= manyVoters && !fewVotersSafer(inZone) {
+	if members >= manyVoters && !fewVotersSafer(inZone) {
 		want = manyVoters
 	}
 	// Treat the meta group as a single partition with want replicas.

@@ -36,6 +36,9 @@ type sim struct {
 	// zone returns the zone for a joining node. If it is nil, nodes are assigned to three zones in
 	// rotation.
 	zone func(node int) string
+	// mayExclude is passed as View.MayExclude. applied holds the log index that each node has applied.
+	mayExclude bool
+	applied    map[ring.NodeID]uint64
 	// check, if not nil, is called after every configuration change.
 	check func()
 }
@@ -52,7 +55,7 @@ type simGroup struct {
 func newSim(t tb, draw func(n int) int, partitions, replicas int) *sim {
 	m := boot(partitions, replicas)
 	s := &sim{machine: m, t: t, randN: draw, up: map[ring.NodeID]bool{nodeID(0): true}, nowMs: 1,
-		graceMs: 20_000, maxMoves: DefaultMaxMoves, nextNode: 1}
+		graceMs: 20_000, maxMoves: DefaultMaxMoves, nextNode: 1, applied: map[ring.NodeID]uint64{}}
 	for g := range uint64(partitions + 1) {
 		s.groups = append(s.groups, &simGroup{config: m.Group(g).Actual, seen: *m.Group(g), used: map[uint64]bool{1: true}})
 	}
@@ -70,7 +73,7 @@ func (s *sim) liveMajority(list []Replica) bool {
 // slot counts as one byte of data.
 func (s *sim) view() *View {
 	v := &View{NowMs: s.nowMs, Alive: map[ring.NodeID]bool{}, MetaCaughtUp: map[uint64]bool{},
-		GraceMs: s.graceMs, MaxMoves: s.maxMoves}
+		MetaApplied: map[uint64]uint64{}, MayExclude: s.mayExclude, GraceMs: s.graceMs, MaxMoves: s.maxMoves}
 	v.LeadersTogether = s.together
 	v.SplitRules = s.rules
 	v.Usage = map[int]*Usage{}
@@ -90,6 +93,7 @@ func (s *sim) view() *View {
 	}
 	for _, r := range s.groups[0].config {
 		v.MetaCaughtUp[r.ID] = s.up[r.Node]
+		v.MetaApplied[r.ID] = s.applied[r.Node]
 	}
 	return v
 }
@@ -123,6 +127,9 @@ func (s *sim) control() bool {
 				}
 			}
 		}
+		if _, ok := op.(*SetExcluded); ok {
+			s.checkMajorityKnowsState()
+		}
 		if s.randN(20) == 0 {
 			continue // simulate a lost proposal
 		}
@@ -140,10 +147,25 @@ func (s *sim) control() bool {
 	return len(d.Commands) > 0
 }
 
+// checkMajorityKnowsState fails the test if the counted members that have not applied the current
+// state could form a majority.
+func (s *sim) checkMajorityKnowsState() {
+	counted := slices.DeleteFunc(slices.Clone(s.Members), func(m Member) bool { return m.Excluded })
+	behind := slices.DeleteFunc(slices.Clone(counted), func(m Member) bool { return s.applied[m.ID] == s.Index })
+	if 2*len(behind) >= len(counted) {
+		s.t.Fatalf("Plan() changed the counted members although %d of %d are behind", len(behind), len(counted))
+	}
+}
+
 // tick advances the clock by a second and gives every group a chance to take a step.
 func (s *sim) tick() {
 	s.t.Helper()
 	s.nowMs += 1000
+	for _, m := range s.Members {
+		if s.mayExclude && s.up[m.ID] && s.randN(4) > 0 {
+			s.applied[m.ID] = s.Index
+		}
+	}
 	for g := range s.groups {
 		if s.liveMajority(s.groups[g].config) {
 			s.drive(uint64(g))
@@ -393,6 +415,36 @@ func TestController_NeverRemovesAVoterWithoutAReplacement(t *testing.T) {
 	}
 }
 
+// Nodes die one after another and are never removed. As long as enough nodes remain to hold all
+// replicas, the dead ones must count toward no majority. They must count again once they return.
+func TestController_ExcludesReplacedMembersUntilTheyReturn(t *testing.T) {
+	for seed := range *seeds {
+		t := labeled{t, fmt.Sprintf("seed %d: ", seed)}
+		draw := seeded(uint64(seed))
+		nodes := 4 + draw(5)
+		s := grow(t, draw, nodes, 1+draw(6), 3)
+		s.mayExclude = true
+		settle := func() {
+			s.run(150)
+			for _, m := range s.Members {
+				if up := s.up[m.ID]; m.Excluded == up || (!up && s.remainingRole(m.ID) != "") {
+					t.Fatalf("node %v has up = %v, excluded = %v and the role %q, want only dead nodes excluded",
+						m.ID, up, m.Excluded, s.remainingRole(m.ID))
+				}
+			}
+		}
+		for n := range nodes - 3 {
+			s.up[nodeID(n)] = false
+			settle()
+		}
+		for id := range s.up {
+			s.up[id] = true
+		}
+		settle()
+		s.runToConvergence()
+	}
+}
+
 // labeled prefixes fatal failure messages with a label, to show which seed failed.
 type labeled struct {
 	*testing.T
@@ -408,6 +460,7 @@ func (l labeled) Fatalf(format string, args ...any) {
 func runRandomHistory(t tb, draw func(int) int) {
 	s := newSim(t, draw, 1+draw(12), 1+draw(5))
 	s.rules.Auto = draw(2) == 0
+	s.mayExclude = draw(4) > 0
 	for range draw(80) {
 		s.randomEvent()
 		for range draw(12) {

@@ -75,6 +75,9 @@ type Member struct {
 	StateMs     int64       `json:"state_ms"`      // log time of the last State change, or 0
 	JoinedMs    int64       `json:"joined_ms"`     // log time
 	DownSinceMs int64       `json:"down_since_ms"` // log time; 0 while the member is up
+	// Excluded is set if the member does not count toward majorities, because it died and was
+	// replaced (see exclusion.go).
+	Excluded bool `json:"excluded,omitempty"`
 }
 
 // Up reports whether the member is not marked as down.

@@ -43,7 +43,8 @@ type Status struct {
 type Progress struct {
 	ID       uint64
 	Match    uint64
-	Active   bool // the leader heard from it within an election timeout
+	Applied  uint64 // the highest applied index that it has reported to this leader
+	Active   bool   // the leader heard from it within an election timeout
 	Learner  bool
 	Snapshot bool // it is waiting for a snapshot
 	Probing  bool // the leader is probing for its last matching entry
@@ -117,8 +118,13 @@ func (h *Host) Progress(group uint32, f func(Progress)) {
 			return
 		}
 		active := r.active(id, &pr)
+		var applied uint64
+		if state := r.followers[id]; state != nil {
+			applied = state.applied
+		}
 		f(Progress{
-			ID: id, Match: pr.Match, Active: active, Learner: typ == raft.ProgressTypeLearner,
+			ID: id, Match: pr.Match, Applied: applied,
+			Active: active, Learner: typ == raft.ProgressTypeLearner,
 			Snapshot: pr.State == tracker.StateSnapshot && r.catchUpOf(id) == nil,
 			Probing:  pr.State == tracker.StateProbe,
 			Loading:  r.isLoading(id),

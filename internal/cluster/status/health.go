@@ -261,6 +261,10 @@ func (h *Health) checkNodes(v *View) {
 			if self := v.Node(v.Status.Node); self == nil || !slices.Contains(self.Unreachable, n.ID) {
 				h.addReason(Degraded, "node %s is down", n.Name)
 			}
+			if n.Excluded {
+				h.note("node %s has been replaced and no longer counts toward any majority: start it again, "+
+					"or run vega-client cluster remove %[1]s --force", n.Name)
+			}
 		case wire.NodeDraining:
 			h.noteDraining(&n)
 		case wire.NodeJoining:

@@ -75,6 +75,9 @@ func (s *Sentinel) View() *nodeapi.SentinelView {
 	result.AfterFailure = strings.HasSuffix(view.Setting(metagroup.SettingSentinelMaster), afterFailure)
 	for i := range view.Members {
 		m := &view.Members[i]
+		if m.Absent() && m.ID != master {
+			continue // it must not count toward the quorum
+		}
 		resigned := hasResigned(view, m)
 		// Report a killed node immediately, because node-redis never stops dialing a master that
 		// was described as healthy.

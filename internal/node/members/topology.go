@@ -107,8 +107,13 @@ func (c *TopologyCache) build() *wire.Topology {
 // addMembers fills in the cluster's nodes, and the leader and replicas of each partition.
 func (c *TopologyCache) addMembers(t *wire.Topology, view *meta.State) {
 	nodeIndex := make(map[ring.NodeID]uint16, len(view.Members))
-	for i, m := range view.Members {
-		nodeIndex[m.ID] = uint16(i)
+	for _, m := range view.Members {
+		// Clients and routers have no use for a replaced node. Leaving it out also keeps routers
+		// of release 0.4.0, which count every listed node, from needing its acknowledgment.
+		if m.Absent() && m.ID != c.Leaders.Self() {
+			continue
+		}
+		nodeIndex[m.ID] = uint16(len(t.Nodes))
 		t.Nodes = append(t.Nodes, wire.TopologyNode{
 			ID:      m.ID.String(),
 			Address: m.Addr,
@@ -116,6 +121,7 @@ func (c *TopologyCache) addMembers(t *wire.Topology, view *meta.State) {
 			State:   nodeState(&m),
 
 			RedisClusterAddress: m.RedisClusterAddr,
+			Excluded:            m.Excluded,
 		})
 	}
 	for p := range t.Partitions {

@@ -87,12 +87,12 @@ func (o observer) addMembers(s *stats.Cluster, t *wire.Topology) {
 	}
 	// A partition cannot have more voters than the cluster has active members.
 	wantVoters := min(o.view.Replicas, max(o.view.ActiveMembers(), 1))
+	leads := map[string]int{} // by node ID
 	for p, pl := range o.view.Placements {
 		if p >= len(t.Partitions) || t.Partitions[p].Leader == wire.NoLeader {
 			s.Partitions.WithoutLeader++
-		} else if i := int(t.Partitions[p].Leader); i < len(s.Members) {
-			// The bounds check above is needed on a standalone node, which has only one member.
-			s.Members[i].Leads++
+		} else {
+			leads[t.Nodes[t.Partitions[p].Leader].ID]++
 		}
 		// Count the partitions in which verification found a replica whose data differs from the
 		// others.
@@ -112,6 +112,9 @@ func (o observer) addMembers(s *stats.Cluster, t *wire.Topology) {
 		if 2*alive <= len(voters) {
 			s.Partitions.WithoutMajority++
 		}
+	}
+	for i := range s.Members {
+		s.Members[i].Leads = leads[s.Members[i].ID]
 	}
 }
 

@@ -212,6 +212,7 @@ func (o observer) describeMember(s *wire.NodeStatus, m *meta.Member, responded b
 	s.Version = m.Version
 	s.Since = max(m.JoinedMs, m.StateMs)
 	s.Joined = m.JoinedMs
+	s.Excluded = m.Excluded
 	s.Leaving = m.State == meta.Leaving
 	s.Draining = m.State == meta.Draining || s.Leaving
 	// LastSeenMsAgo is 0 for this node and -1 for a node that has never been heard from.

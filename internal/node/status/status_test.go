@@ -102,7 +102,7 @@ func TestMerge_ArchiveIsCompleteOnlyIfAllLeadersReportComplete(t *testing.T) {
 // being degraded with the second.
 func TestAddMembers_CountsDegradedAndLeaderlessPartitions(t *testing.T) {
 	o := threeNodes()
-	var topology wire.Topology
+	topology := wire.Topology{Nodes: []wire.TopologyNode{{ID: o.view.Members[0].ID.String()}}}
 	topology.Partitions = slices.Grow(topology.Partitions, 1)[:1] // the first node leads partition 0
 	// In each row, member number heard connects (0 is this node), and the other columns are the
 	// expected partition counts. Partition 1 is missing from the topology, so it always counts as

@@ -292,6 +292,7 @@ type NodeStatus struct {
 	State     string `json:"state"`                // NodeActive, NodeJoining, and so on
 	Draining  bool   `json:"draining,omitempty"`   // a drain was requested; stays set if the node is down
 	Leaving   bool   `json:"leaving,omitempty"`    // the node will be removed once it is empty
+	Excluded  bool   `json:"excluded,omitempty"`   // it was replaced, and counts toward no majority
 	Version   string `json:"version,omitempty"`    // server version
 	// Settings holds the node's values for the settings that should be identical on all nodes. It
 	// is omitted if the node does not respond.

@@ -44,6 +44,9 @@ type TopologyNode struct {
 	// RedisClusterAddress is the host:port of the node's Redis Cluster port, or empty if that port
 	// is closed. It is not encoded, so it is available only on nodes.
 	RedisClusterAddress string `json:"-"`
+	// Excluded is set if the node does not count toward majorities, because it has only just
+	// returned after being replaced. It is not encoded either.
+	Excluded bool `json:"-"`
 }
 
 // TopologyPartition lists the nodes that host one partition, as indexes into Topology.Nodes.

@@ -50,7 +50,7 @@ func (s *Shared) newBus() *bus.Bus {
 	})
 }
 
-// otherNodes returns the IDs of all cluster nodes except this one.
+// otherNodes returns the IDs of the nodes that count toward a majority, except this one.
 func (s *Shared) otherNodes(ctx context.Context) (ids []string, err error) {
 	if !s.HasNode() {
 		members, err := s.Cluster.Members(ctx)
@@ -62,7 +62,7 @@ func (s *Shared) otherNodes(ctx context.Context) (ids []string, err error) {
 	selfID, _ := s.Identity()
 	topology, _ := s.Local.Topology()
 	for _, node := range topology.Nodes {
-		if node.ID != selfID {
+		if node.ID != selfID && !node.Excluded {
 			ids = append(ids, node.ID)
 		}
 	}
