@@ -37,7 +37,8 @@
 //
 // open.go wires up the components that every node has, and cluster.go wires up the components that
 // communicate with other nodes. load.go defines the order of recovery, and the individual steps are
-// in recovery*.go and replay*.go. The lastcopy*.go files implement disaster recovery, which creates
+// in recovery*.go and replay*.go. check.go runs the same steps on a read-only directory.
+// The lastcopy*.go files implement disaster recovery, which creates
 // a new cluster from the data of the surviving nodes. Package salvage decides which of their
 // replicas to use.
 //

@@ -23,21 +23,11 @@ import (
 // load recovers the directory into a temporary in-memory node, calls use with the recovered state
 // and a description of its replicas, and then frees the memory.
 func (s *LastCopySource) load(ctx context.Context, o Options, use func(*recovery, *salvage.Directory) error) error {
-	o.FS = s.readOnly
-	o.Dir = s.Path
-	o.Partitions = s.dir.Partitions
-	n := newNode(o)
-	n.dir = s.dir
-	if dictionary := n.dictionaryCopy(); dictionary != nil { // without it, the data may not fit in memory
-		n.opts.Compression = dictionary.Codec()
-	}
-	n.createComponents(0)
-	for _, p := range n.set.Partitions() {
+	r, release := recoverCopy(o, s.dir, s.readOnly)
+	defer release()
+	for _, p := range r.partitions {
 		p.Open()
 	}
-	defer n.set.CloseTables()
-	defer n.sideloaded.Close()
-	r := n.newRecovery()
 	r.salvaging = true
 	found, err := s.read(ctx, r)
 	if err != nil {

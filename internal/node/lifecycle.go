@@ -111,6 +111,9 @@ func (n *Node) Close() error {
 		n.wg.Wait()
 		if errors.Join(errs...) == nil && !abandoned {
 			n.recordCleanStop()
+			if n.log != nil {
+				n.files.RecordLogEnd()
+			}
 		}
 		n.snapshots.Close()
 		n.sideloaded.Close()

@@ -106,8 +106,11 @@ func (n *Node) load(ctx context.Context) error {
 // must be opened first, because replayed entries are recorded in it again.
 func (n *Node) recoverLog(ctx context.Context, r *recovery) (err error) {
 	n.progress.begin("log")
+	for _, err := range n.dir.CorruptHints() {
+		n.logger.Error("a file is corrupt, but recovery does not need it; check the disk", "err", err)
+	}
 	if err := n.changeLog.Open(); err != nil {
-		return err
+		n.logger.Error("this node runs without a change log until its next restart; check the disk", "err", err)
 	}
 	recorder := n.changeLog.Recorder()
 	n.log, err = r.replayLog(ctx, wal.Options{

@@ -229,7 +229,7 @@ func TestLostLog_MemberThatHasLostEverythingIsRejected(t *testing.T) {
 		c.nodes[2] = nil
 		suite.Eventually(t, "the cluster reports that the node has lost its data", func() bool {
 			disk := c.disks[2].CrashClone(nil)
-			for _, path := range append(slices.Concat(files(t, disk, "log", ".wal"), files(t, disk, "snapshots", "")), "data/FLOORS") {
+			for _, path := range append(slices.Concat(files(t, disk, "log", ".wal"), files(t, disk, "snapshots", "")), "data/FLOORS", "data/CHECKPOINT") {
 				if err := disk.Remove(path); err != nil {
 					t.Fatal(err)
 				}

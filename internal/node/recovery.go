@@ -164,10 +164,9 @@ func discardEntries([]store.Entry) error { return nil }
 
 // prepareGroups initializes the recovery state of each group from its loaded snapshot.
 func (r *recovery) prepareGroups() {
-	marks := r.dir.LowWatermarks()
 	for _, loaded := range r.loaded {
 		group := loaded.Group
-		g := datadir.RecoverGroup(&loaded, marks[group], r.alone() && (group == 0 || r.onlyReplica(group)))
+		g := datadir.RecoverGroup(&loaded, r.dir.Reached(group), r.alone() && (group == 0 || r.onlyReplica(group)))
 		r.groups = append(r.groups, g)
 		if group == 0 {
 			g.Apply = r.meta.Replay
@@ -212,6 +211,7 @@ func (r *recovery) replayLog(ctx context.Context, o wal.Options, check func() er
 	replayer.salvaging = r.salvaging
 	o.FS = r.opts.FS
 	o.Dir = r.dir.LogDir()
+	o.Extent = r.dir.LogExtent(r.loaded)
 	o.ReserveMemory = r.memory.reserve
 	log, err := wal.Open(o, func(rec wal.Record) error {
 		if err := ctx.Err(); err != nil {

@@ -69,9 +69,9 @@ func TestSnapshot_ServerRecoversFromCorruptNewestSnapshots(t *testing.T) {
 		bad = bad.with(name, corrupted(intact[name]))
 	}
 	bad.write(t, n.DataDir)
-	if ok, output := runCheck(t, n.DataDir); ok ||
+	if ok, output := runCheck(t, n.DataDir); !ok ||
 		!strings.Contains(output, filepath.Join(n.DataDir, intact.newest()[0])) {
-		t.Errorf("vega-server check: ok = %v, want a failure that names the snapshot; output: %s", ok, output)
+		t.Errorf("vega-server check: ok = %v, want a warning that names the snapshot; output: %s", ok, output)
 	}
 	if changed := bad.differences(readFiles(t, n.DataDir)); changed != "" {
 		t.Errorf("vega-server check modified these files: %s", changed)

@@ -1,14 +1,19 @@
 package servercmd
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // newCheck returns the check subcommand, which verifies a data directory without modifying it.
@@ -17,14 +22,16 @@ func newCheck(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check DIR",
 		Short: "check a data directory and report whether a server can start with it",
-		Long: `Reads every snapshot and the entire log in a data directory, and reports whether a server can start
-from it without losing data. It does not modify the directory, which must not be in use by a server.
+		Long: `Verifies the files in a data directory, and then runs a server's recovery on them, to report whether
+a server can start without losing data. This takes about as much time and memory as a startup. It
+does not modify the directory, which must not be in use by a server.
 
-The exit code is 0 if the directory is intact, and 1 if anything is corrupt.`,
+The exit code is 0 if a server can start, and 1 if it cannot. Corruption in a file that the server
+does not need is reported as a warning.`,
 		Example: "  vega-server check ./vega-data\n  vega-server check --json /var/lib/vegadb",
 		Args:    oneDir,
 		RunE: func(_ *cobra.Command, args []string) error {
-			report, err := datadir.Check(env.FS, dataDirIn(env.FS, args[0], false))
+			report, err := env.checkDir(args[0], false)
 			if err != nil {
 				return err
 			}
@@ -49,12 +56,11 @@ func newRepair(env *Env) *cobra.Command {
 it, and the data that would be lost. Nothing is changed unless you add --apply, which moves the
 corrupt files to DIR/damaged. No file is deleted. Make a copy of the directory first.
 
-The exit code is 0 if the directory is intact or was repaired, and 1 otherwise.`,
+The exit code is 0 if a server can start, either already or after the repair, and 1 otherwise.`,
 		Example: "  vega-server repair ./vega-data\n  vega-server repair --apply ./vega-data",
 		Args:    oneDir,
 		RunE: func(_ *cobra.Command, args []string) error {
-			dir := dataDirIn(env.FS, args[0], false)
-			report, repairErr := datadir.Repair(env.FS, dir, datadir.Options{Apply: apply})
+			report, repairErr := env.checkDir(args[0], apply)
 			if repairErr != nil && len(report.Findings) == 0 {
 				return repairErr // the data directory could not be read
 			}
@@ -70,6 +76,16 @@ The exit code is 0 if the directory is intact or was repaired, and 1 otherwise.`
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the report as JSON")
 	cmd.Flags().BoolVar(&apply, "apply", false, "make the changes")
 	return cmd
+}
+
+// checkDir calls node.Check with the memory budget of a server that has the default settings.
+func (env *Env) checkDir(path string, apply bool) (datadir.Report, error) {
+	settings := config.Default()
+	o := node.Options{Commands: types.Table(), Dir: dataDirIn(env.FS, path, false)}
+	o.FS = env.FS
+	o.Budget = env.newBudget(&settings, slog.New(slog.DiscardHandler))
+	defer o.Budget.Start(settings.HeapBytes)()
+	return node.Check(context.Background(), o, apply)
 }
 
 // oneDir is a cobra argument validator that requires exactly one argument, a local path.
@@ -94,9 +110,9 @@ func printReport(env *Env, r *datadir.Report, asJSON bool) error {
 	return err
 }
 
-// verdictError returns an error if the report found corruption, so that the command exits with code 1.
+// verdictError returns an error if a server cannot start, so that the command exits with code 1.
 func verdictError(r *datadir.Report) error {
-	if r.Verdict == datadir.OK {
+	if r.Starts {
 		return nil
 	}
 	return fmt.Errorf("%s is %s; nothing was changed", r.Dir, r.Verdict)

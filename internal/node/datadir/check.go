@@ -1,9 +1,11 @@
 package datadir
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,6 +13,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
@@ -19,6 +22,8 @@ import (
 // losing data. It does not modify the directory. Problems with the data are described in the
 // report. An error means that the check could not be performed, because the directory does not
 // exist, a server is running on it, or the disk is failing.
+//
+// Check does not apply any log entries. To run a node's whole recovery as well, use node.Check.
 func Check(fs vfs.FS, dir string) (Report, error) {
 	return Repair(fs, dir, Options{})
 }
@@ -29,14 +34,16 @@ func Check(fs vfs.FS, dir string) (Report, error) {
 // The check follows the order of a node's startup. It reads the manifest, then the FLOORS file,
 // which holds the index that each group (a partition or the meta group) is known to have reached,
 // then the snapshots and the log. Finally it verifies that each group's snapshot and log fit
-// together.
+// together. These steps explain the problems and plan their repair, but they do not decide whether a
+// server starts. That is left to the code that a starting server runs (see rehearse).
 type inspection struct {
 	fs         vfs.FS
 	dir        string
 	report     Report
 	manifest   Manifest
 	watermarks watermarks
-	inUse      bool          // whether the log has been used: FLOORS or a snapshot exists
+	checkpoint Checkpoint
+	inUse      bool          // whether the log has been used: see logUsed
 	groups     []*groupCheck // indexed by group: the meta group, then the partitions
 	plan       []step
 
@@ -47,9 +54,9 @@ type inspection struct {
 type step func(fs vfs.FS) error
 
 // add records a finding together with the steps that repair it. A finding that is more serious than
-// a Note and has no steps cannot be repaired, and marks the directory as not startable.
+// a warning and has no steps cannot be repaired, and marks the directory as not startable.
 func (in *inspection) add(f Finding, steps ...step) {
-	if f.Severity != Note && len(steps) == 0 {
+	if f.Severity != Note && f.Severity != SevWarning && len(steps) == 0 {
 		in.report.Startable = false
 	}
 	if f.Severity == SevDamaged {
@@ -66,6 +73,11 @@ func (in *inspection) note(path, what string) {
 	in.add(Finding{Severity: Note, File: path, What: what})
 }
 
+// warn reports corruption in a file that a server does not need, and the consequence.
+func (in *inspection) warn(path string, err error, consequence string) {
+	in.add(Finding{Severity: SevWarning, File: path, What: fmt.Sprintf("%v; %s", err, consequence)})
+}
+
 // addUnusable reports a file that this version can neither read nor repair.
 func (in *inspection) addUnusable(path string, err error, advice string) {
 	in.add(Finding{Severity: SevDamaged, File: path, What: err.Error(), Advice: advice})
@@ -75,7 +87,7 @@ func (in *inspection) addUnusable(path string, err error, advice string) {
 const useNewerVersion = "use the version of VegaDB that wrote it, or a later one"
 
 // inspect checks the whole directory. fs must be read-only.
-func inspect(fs vfs.FS, dir string) (*inspection, error) {
+func inspect(fs vfs.FS, dir string, o Options) (*inspection, error) {
 	in := &inspection{
 		fs:  fs,
 		dir: dir,
@@ -91,17 +103,44 @@ func inspect(fs vfs.FS, dir string) (*inspection, error) {
 	if err != nil {
 		return nil, err
 	}
-	if valid {
-		for _, check := range []func() error{
-			in.readWatermarks, in.checkSnapshots, in.checkLog, in.checkContinuity, in.checkOtherFiles,
-		} {
-			if err := check(); err != nil {
-				return nil, inDir(dir, err)
-			}
+	if !valid {
+		in.report.Starts = in.report.Verdict == OK
+		return in, nil
+	}
+	for _, check := range []func() error{
+		in.readWatermarks, in.checkSnapshots, in.checkLog, in.checkContinuity, in.checkChangeLog, in.checkOtherFiles,
+	} {
+		if err := check(); err != nil {
+			return nil, inDir(dir, err)
 		}
 	}
+	in.rehearse(o)
 	return in, nil
 }
+
+// rehearse opens and recovers the directory with the same code as a starting server. If that fails
+// for a reason that no finding explains, it reports the server's own error.
+func (in *inspection) rehearse(o Options) {
+	d, err := openReadOnly(in.fs, in.dir)
+	if err == nil {
+		err = ErrNotRehearsed
+		if o.Rehearse != nil {
+			err = o.Rehearse(d, copyFS{d.fs})
+		}
+	}
+	if errors.Is(err, ErrNotRehearsed) {
+		in.report.Starts = in.report.Verdict == OK
+		return
+	}
+	in.report.Starts = err == nil
+	// No repair can complete an import, whatever else is wrong.
+	if (err != nil && in.report.Verdict == OK) || errors.Is(err, ErrImport) {
+		in.add(Finding{Severity: SevDamaged, What: "a server does not start: " + err.Error()})
+	}
+}
+
+// files returns a Dir through which the inspection can read the small state files.
+func (in *inspection) files() *Dir { return &Dir{fs: in.fs, path: in.dir} }
 
 func (in *inspection) file(elem ...string) string {
 	return filepath.Join(append([]string{in.dir}, elem...)...)
@@ -139,11 +178,17 @@ func (in *inspection) checkManifest() (valid bool, err error) {
 	return true, nil
 }
 
-// readWatermarks reads the FLOORS file. A corrupt file can be repaired without losing data.
+// readWatermarks reads the CHECKPOINT and FLOORS files. A corrupt FLOORS file can be repaired without
+// losing data.
 func (in *inspection) readWatermarks() (err error) {
+	in.inUse, err = logUsed(in.fs, in.dir)
+	if err != nil {
+		return err
+	}
+	_ = in.files().Load(checkpointFile, &in.checkpoint) // checkOtherFiles reports the error
 	path := in.file(watermarksFile)
-	in.watermarks, in.inUse, err = readWatermarks(in.fs, path)
-	in.hasWatermarks = in.inUse && err == nil
+	in.watermarks, in.hasWatermarks, err = readWatermarks(in.fs, path)
+	in.hasWatermarks = in.hasWatermarks && err == nil
 	switch {
 	case errors.Is(err, ErrNewerFormat):
 		in.addUnusable(path, err, useNewerVersion)
@@ -186,7 +231,6 @@ func (in *inspection) checkSnapshots() error {
 				err = in.checkOwner(info)
 			}
 			in.recordSnapshot(file, info, err)
-			in.inUse = true
 			if err != nil {
 				g.Bad = max(g.Bad, file.Index)
 				g.Problems = append(g.Problems, snapshot.Problem{Path: file.Path, Err: err})
@@ -226,24 +270,61 @@ func (in *inspection) recordSnapshot(file, info snapshot.Info, err error) {
 	in.report.Snapshots = append(in.report.Snapshots, s)
 }
 
+// checkChangeLog verifies the change log's sealed files and base snapshots, which a server reads
+// only on request.
+func (in *inspection) checkChangeLog() error {
+	const consequence = "no data is lost, but undo and the change feed cannot use this file"
+	names, err := in.fs.List(in.file(changeLogDir))
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		in.warn(in.file(changeLogDir), err, consequence)
+	}
+	for _, name := range names {
+		path := in.file(changeLogDir, name)
+		var err error
+		if parsed, ok := changelog.ParseFileName(name); ok && parsed.Sealed() {
+			err = verifyChanges(in.fs, path, parsed)
+		} else if _, _, isBase := snapshot.ParseName(name); isBase {
+			_, err = snapshot.Verify(in.fs, path)
+		}
+		if err != nil {
+			in.warn(path, err, consequence)
+		}
+	}
+	return nil
+}
+
+// verifyChanges reads a sealed change log file up to the last index in its name.
+func verifyChanges(fs vfs.FS, path string, name changelog.FileName) error {
+	f, err := fs.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	size, err := f.Size()
+	err = cmp.Or(err, changelog.CheckHeader(f, name.Partition))
+	var page changelog.Page
+	for offset := int64(changelog.HeaderBytes); err == nil && page.Last < name.Last; {
+		page, offset, err = changelog.ReadBlock(f, offset, size)
+	}
+	return err
+}
+
 // checkOtherFiles reports files that VegaDB does not recognize, unfinished files, files that were
-// moved aside earlier, and a corrupt USERS file. None of them prevents a startup.
+// moved aside earlier, and small files that are corrupt. None of them prevents a startup.
 func (in *inspection) checkOtherFiles() error {
 	names, err := in.fs.List(in.dir)
 	if err != nil {
 		return err
 	}
-	knownNames := []string{
-		manifestFile, lockFile, watermarksFile, logDir, snapshotsDir, sideloadDir, changeLogDir,
-		damagedDir, redisFile, usersFile, operatorFile, StartsFile, JoiningFile, PowerFile, haltedFile,
-		IndexesFile, dictionaryFile,
+	corrupt := in.files().CorruptHints()
+	if _, err := in.files().Dictionary(); err != nil && !errors.Is(err, os.ErrNotExist) {
+		corrupt[in.file(dictionaryFile)] = err
 	}
-	if _, err := (&Dir{fs: in.fs, path: in.dir}).UsersRecord(); err != nil {
-		in.note(in.file(usersFile), "corrupt; no data is lost, but edits to the users file take effect "+
-			"only after ACL LOAD")
+	for _, path := range slices.Sorted(maps.Keys(corrupt)) {
+		in.warn(path, corrupt[path], "no data is lost")
 	}
 	for _, name := range names {
-		if !slices.Contains(knownNames, strings.TrimSuffix(name, ".tmp")) {
+		if !slices.Contains(slices.Concat(hintFiles, otherFiles), strings.TrimSuffix(name, ".tmp")) {
 			in.note(in.file(name), "not a VegaDB file; ignored")
 		}
 	}

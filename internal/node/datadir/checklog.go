@@ -71,7 +71,7 @@ func (in *inspection) checkLog() error {
 		in.reportMissingLog(dir)
 		return nil
 	}
-	rep, err := wal.Check(in.fs, dir)
+	rep, err := wal.Repair(in.fs, dir, in.extent(), true)
 	if errors.Is(err, wal.ErrVersion) {
 		in.addUnusable(dir, err, useNewerVersion)
 		return nil
@@ -89,10 +89,33 @@ func (in *inspection) checkLog() error {
 	// Replay the records before the corruption, because the possible repairs depend on which groups
 	// are affected.
 	in.startRecovery()
-	if err := in.replay(dir); err != nil || rep.Corruption == nil {
+	if err := in.replay(dir); err != nil {
 		return err
 	}
-	return in.reportCorruptLog(dir, rep.Corruption)
+	if rep.Corruption != nil {
+		in.reportCorruptLog(dir, &rep)
+	} else if c := rep.Redundant; c != nil {
+		in.add(Finding{
+			Severity: SevWarning, File: c.File, Offset: c.Offset, Repair: rep.Actions,
+			What: c.Reason + "; the newest snapshots do not need this segment, so a server skips it",
+		}, in.repairLog)
+	}
+	return nil
+}
+
+// extent returns the part of the log that a server needs.
+func (in *inspection) extent() wal.Extent {
+	var loaded []snapshot.Loaded
+	for _, g := range in.groups {
+		loaded = append(loaded, g.Loaded)
+	}
+	return in.checkpoint.extent(loaded)
+}
+
+// repairLog is the step that moves the corrupt parts of the log aside.
+func (in *inspection) repairLog(fs vfs.FS) error {
+	_, err := wal.Repair(fs, in.file(logDir), in.extent(), false)
+	return err
 }
 
 // rejoinAdvice is the advice for a cluster member that has lost acknowledged writes or votes. If it
@@ -140,7 +163,8 @@ func (in *inspection) beginLog(dir string) step {
 
 // reportCorruptLog reports a corrupt log. If the node never had peers, it also plans a repair that
 // truncates the log at the point of corruption.
-func (in *inspection) reportCorruptLog(dir string, corrupt *wal.CorruptError) error {
+func (in *inspection) reportCorruptLog(dir string, dryRun *wal.Report) {
+	corrupt := dryRun.Corruption
 	f := Finding{
 		Severity: SevDamaged,
 		File:     corrupt.File,
@@ -154,20 +178,12 @@ func (in *inspection) reportCorruptLog(dir string, corrupt *wal.CorruptError) er
 				"directory and see 'vega-server recover --help'"
 		}
 		in.add(f)
-		return nil
-	}
-	dryRun, err := wal.Repair(in.fs, dir, true)
-	if err != nil {
-		return err
+		return
 	}
 	f.Repair = dryRun.Actions
-	f.Lost = "all later writes that are not in a snapshot; the removed bytes are kept in files ending in .cut"
+	f.Lost = "the writes from this point on that are not in a snapshot; any removed bytes are kept in files ending in .cut"
 	f.Advice = "restore the file from a copy if you have one, so that nothing is lost"
-	in.add(f, func(fs vfs.FS) error {
-		_, err := wal.Repair(fs, dir, false)
-		return err
-	}, in.beginLog(dir))
-	return nil
+	in.add(f, in.repairLog, in.beginLog(dir))
 }
 
 // hadPeers reports whether the node is or was in a cluster with other nodes. The FLOORS file
@@ -176,6 +192,11 @@ func (in *inspection) reportCorruptLog(dir string, corrupt *wal.CorruptError) er
 // meta group is not evidence of peers, because a standalone node has one too.
 func (in *inspection) hadPeers() bool {
 	if in.watermarks.clustered || !in.manifest.Joined.IsZero() {
+		return true
+	}
+	// Even without a log or a partition's snapshot, STARTS lists the peers that have connected.
+	var starts struct{ Seen map[string]any }
+	if !in.hasWatermarks && in.files().Load(StartsFile, &starts) == nil && len(starts.Seen) > 0 {
 		return true
 	}
 	return slices.ContainsFunc(in.groups, func(g *groupCheck) bool {
@@ -204,7 +225,7 @@ func (in *inspection) markHadPeers(fs vfs.FS) error {
 func (in *inspection) startRecovery() {
 	alone := !in.hadPeers()
 	for _, g := range in.groups {
-		g.recovery = RecoverGroup(&g.Loaded, in.watermarks.byGroup[g.Group], alone)
+		g.recovery = RecoverGroup(&g.Loaded, max(in.watermarks.byGroup[g.Group], in.checkpoint.Snapshots[g.Group]), alone)
 		g.recovery.Apply = func(raftgroup.Entry) error { return nil }
 		g.recovery.Reset = func() {}
 	}
@@ -218,7 +239,7 @@ func (in *inspection) replay(dir string) error {
 	// strays counts the records of each group that cannot exist in this directory.
 	strays := make(map[uint32]int)
 	lent := make(map[uint64]bool)
-	log, err := wal.Open(wal.Options{FS: in.fs, Dir: dir}, func(r wal.Record) error {
+	log, err := wal.Open(wal.Options{FS: in.fs, Dir: dir, Extent: in.extent()}, func(r wal.Record) error {
 		// Convert a standalone node's joined record to a plain entry, which is the form that
 		// recovery expects.
 		raftgroup.Unjoin(&r)

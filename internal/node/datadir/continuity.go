@@ -59,6 +59,12 @@ func (in *inspection) checkContinuity() error {
 	if mustLower {
 		in.plan = append(in.plan, in.lowerWatermarks)
 	}
+	// A repair that gives up data makes the checkpoint untrue. The next startup writes a new one.
+	if in.report.Verdict == Damaged {
+		in.plan = append(in.plan, func(fs vfs.FS) error {
+			return (&Dir{fs: fs, path: in.dir}).removeDurably(in.file(checkpointFile))
+		})
+	}
 	return nil
 }
 
@@ -121,7 +127,7 @@ func (in *inspection) reportBadSnapshots(g *groupCheck, complete bool) error {
 			continue
 		}
 		if complete {
-			f.Severity = SevRepairable
+			f.Severity = SevWarning
 			// File names sort by index, so the corrupt snapshot is newer than the one in use.
 			if p.Path > g.Path {
 				f.What += "; the previous snapshot and the log replace it"

@@ -3,6 +3,7 @@ package datadir
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
@@ -29,7 +30,7 @@ func (d *Dir) MakeDamagedDir(extra int) error {
 		return err
 	}
 	names, err := d.fs.List(d.DamagedDir())
-	if err != nil {
+	if err != nil && !errors.Is(err, os.ErrNotExist) { // a read-only copy cannot create it
 		return err
 	}
 	if len(names)+extra > MaxDamaged {

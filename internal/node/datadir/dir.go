@@ -29,6 +29,16 @@ const (
 	damagedDir     = "damaged"
 )
 
+// hintFiles lists the checksummed text files that a node can start without. If one of them is
+// corrupt, the component that reads it makes the cautious assumption.
+var hintFiles = []string{checkpointFile, usersFile, redisFile, StartsFile, JoiningFile, IndexesFile, PowerFile}
+
+// otherFiles lists the remaining names that can appear at the top level of a data directory.
+var otherFiles = []string{
+	manifestFile, lockFile, watermarksFile, haltedFile, importFile, operatorFile, dictionaryFile,
+	logDir, snapshotsDir, sideloadDir, changeLogDir, damagedDir,
+}
+
 var (
 	// ErrInUse means that another server has locked the directory.
 	ErrInUse = errors.New("in use by another vega-server")
@@ -84,6 +94,7 @@ type Dir struct {
 	mu         sync.Mutex
 	watermarks watermarks // guarded by mu; mirrors FLOORS
 	inUse      bool       // guarded by mu; whether FLOORS exists
+	checkpoint Checkpoint // guarded by mu; mirrors CHECKPOINT
 
 	hadPeers atomic.Bool  // copy of watermarks.clustered that can be read without mu
 	halted   atomic.Value // holds a []uint32; see Halted
@@ -167,11 +178,13 @@ func (d *Dir) checkLog() error {
 		ErrLogLost, watermarksFile, logDir, logDir)
 }
 
-// logUsed reports whether the log has ever been used, which is the case if FLOORS or a snapshot
-// exists.
+// logUsed reports whether the log has ever been used, which is the case if FLOORS, CHECKPOINT or a
+// snapshot exists.
 func logUsed(fs vfs.FS, path string) (bool, error) {
-	if _, err := fs.Stat(filepath.Join(path, watermarksFile)); !errors.Is(err, os.ErrNotExist) {
-		return err == nil, err
+	for _, name := range []string{watermarksFile, checkpointFile} {
+		if _, err := fs.Stat(filepath.Join(path, name)); !errors.Is(err, os.ErrNotExist) {
+			return err == nil, err
+		}
 	}
 	published, err := snapshot.List(fs, filepath.Join(path, snapshotsDir))
 	if errors.Is(err, os.ErrNotExist) {
@@ -215,7 +228,7 @@ func Exists(fs vfs.FS, path string) (exists bool, err error) {
 				return false, missingManifest(filepath.Join(name, inside[0]))
 			}
 		// These are created only after the manifest, so the manifest must have been lost.
-		case watermarksFile, damagedDir:
+		case watermarksFile, checkpointFile, damagedDir:
 			return false, missingManifest(name)
 		default:
 			return false, fmt.Errorf(
@@ -286,10 +299,7 @@ func (d *Dir) reopen() (err error) {
 	if err := d.fs.SyncDir(d.path); err != nil {
 		return err
 	}
-	if err := d.readWatermarks(); err != nil {
-		return err
-	}
-	if err := d.readHalted(); err != nil {
+	if err := d.readState(); err != nil {
 		return err
 	}
 	// Both directories were created before the manifest, but an operator may have removed one that
@@ -335,6 +345,9 @@ func (d *Dir) create(want Want) (err error) {
 
 func (d *Dir) file(name string) string { return filepath.Join(d.path, name) }
 
+// Path returns the path of the directory.
+func (d *Dir) Path() string { return d.path }
+
 // LogDir returns the directory of the write-ahead log (package wal).
 func (d *Dir) LogDir() string { return d.file(logDir) }
 
@@ -369,6 +382,12 @@ func (d *Dir) SetLowWatermarks(byGroup map[uint32]uint64) error {
 // replica of the group, because a later replica starts from scratch and does not have to reach the
 // old replica's index.
 func (d *Dir) DropLowWatermark(group uint32) error {
+	c := d.Checkpoint()
+	c.Snapshots = maps.Clone(c.Snapshots)
+	delete(c.Snapshots, group)
+	if err := d.SetCheckpoint(c); err != nil {
+		return err
+	}
 	return d.changeWatermarks(func(next *watermarks) { delete(next.byGroup, group) })
 }
 
@@ -394,11 +413,12 @@ func (d *Dir) MarkHadPeers() error {
 // called on the directory. It does not block on disk I/O.
 func (d *Dir) HadPeers() bool { return d.hadPeers.Load() || !d.Joined.IsZero() }
 
-// readWatermarks reads FLOORS when the directory is opened.
-func (d *Dir) readWatermarks() (err error) {
+// readState reads the files that recovery relies on, when the directory is opened.
+func (d *Dir) readState() (err error) {
+	_ = d.Load(checkpointFile, &d.checkpoint) // the file is optional; see CorruptHints
 	d.watermarks, d.inUse, err = readWatermarks(d.fs, d.file(watermarksFile))
 	d.hadPeers.Store(d.watermarks.clustered)
-	return err
+	return errors.Join(err, d.readHalted())
 }
 
 // changeWatermarks calls change on a copy of the contents of FLOORS, and writes the result if it

@@ -9,6 +9,7 @@
 //	FLOORS        the low watermark of each group, which is an index that the group is known to
 //	              have reached and up to which its log may be truncated. The existence of this
 //	              file shows that the log has been used
+//	CHECKPOINT    the part of the log that the node's own recovery needs ([Checkpoint])
 //	USERS         identifies the users file as of the last startup or reload (package auth)
 //	STARTS        this node's startup history, and the progress it has seen from its peers (peers.Starts)
 //	JOINING       whether a node that has joined a cluster is still waiting for its replicas
@@ -49,7 +50,10 @@
 //     because only a new identity is safe in that case. The groups of a node that never had peers
 //     can be repaired whether or not they use Raft, because no other node relies on them.
 //  7. [Check], and [Repair] without Apply, do not modify the directory. [Repair] with Apply moves
-//     files aside but never deletes them.
+//     files aside but never deletes them, except for CHECKPOINT, which holds no data.
+//  8. Corruption prevents startup only in a file that recovery needs: VEGA, FLOORS, HALTED, the log
+//     from the checkpoint on, the sideloaded values that it refers to, and a snapshot that no other
+//     snapshot and no peer can replace.
 //
 // # Text files
 //

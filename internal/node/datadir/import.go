@@ -34,6 +34,10 @@ func Peek(fs vfs.FS, path string) (used bool, redisFiles []string, err error) {
 	if used = errors.Is(err, ErrNotNew); used || err == nil {
 		err = d.Load(redisFile, &redisFiles)
 	}
+	// The record matters only while Redis's files exist, and this one matches none of them.
+	if errors.Is(err, ErrCorrupt) {
+		return used, []string{"unknown"}, nil
+	}
 	return used, redisFiles, err
 }
 
@@ -86,10 +90,7 @@ func (d *Dir) clearImport() error {
 			return err
 		}
 	}
-	if err := d.fs.Remove(d.file(watermarksFile)); !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	return nil
+	return errors.Join(d.removeDurably(d.file(checkpointFile)), d.removeDurably(d.file(watermarksFile)))
 }
 
 // BeginImport durably records that an import is in progress. Until EndImport is called, the

@@ -205,7 +205,7 @@ func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 		"nothing": {corrupt: func(testing.TB, vfs.FS) {}, verdict: OK, starts: true},
 		"corrupt snapshot that the log covers": {
 			corrupt: func(t testing.TB, fs vfs.FS) { flipBit(t, fs, snapshotPath(1, 20)) },
-			verdict: Repairable, starts: true, wantText: []string{"the log replace it"},
+			verdict: OK, starts: true, wantText: []string{"the log replace it"},
 		},
 		"missing meta group snapshot": {
 			corrupt: func(t testing.TB, fs vfs.FS) { remove(t, fs, snapshotPath(0, 1)) },

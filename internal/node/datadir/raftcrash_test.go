@@ -174,7 +174,7 @@ func (l *raftWorkload) compact(snap bool) {
 	for g, i := range watermarks {
 		l.w.log.SetLowWatermark(g, i)
 	}
-	_, err = l.w.log.TruncateBefore(pos)
+	_, err = l.w.log.TruncateBefore(l.w.log.FirstNeeded(nil, pos))
 	check(t, err)
 }
 

@@ -20,23 +20,27 @@ func OpenCopy(fs vfs.FS, path string) (*Dir, vfs.FS, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	d := &Dir{fs: readOnly(fs), path: path, lock: lock}
-	// Read the manifest, which holds the node's identity. An empty Want accepts any cluster and any
-	// number of partitions.
-	exists, err := d.validate(Want{})
-	if err == nil && !exists {
-		err = fmt.Errorf("data directory %s contains no data", path)
-	}
-	if err == nil {
-		// Load the index that each Raft group is known to have reached, and the list of replicas
-		// that have permanently stopped applying entries.
-		err = errors.Join(d.readWatermarks(), d.readHalted())
-	}
+	d, err := openReadOnly(fs, path)
 	if err != nil {
 		lock.Close()
 		return nil, nil, err
 	}
+	d.lock = lock
 	return d, copyFS{d.fs}, nil
+}
+
+// openReadOnly applies the same rules as Open, but neither locks nor modifies the directory.
+func openReadOnly(fs vfs.FS, path string) (*Dir, error) {
+	d := &Dir{fs: readOnly(fs), path: path}
+	// An empty Want accepts any cluster and any number of partitions.
+	exists, err := d.validate(Want{})
+	if err != nil {
+		return nil, err
+	}
+	if !exists {
+		return nil, fmt.Errorf("data directory %s contains no data", path)
+	}
+	return d, d.readState()
 }
 
 // copyFS ignores renames, so that a corrupt snapshot stays in place when recovery tries to move it

@@ -27,10 +27,11 @@ type GroupRecovery struct {
 	Reset func()
 }
 
-// RecoverGroup starts the recovery of a group from its loaded snapshot l. The log may have been
-// truncated up to lowWatermark. alone indicates that no other node has ever relied on this replica.
-func RecoverGroup(l *snapshot.Loaded, lowWatermark uint64, alone bool) *GroupRecovery {
-	mustReach := max(l.MustReach, lowWatermark, l.Meta.Index)
+// RecoverGroup starts the recovery of a group from its loaded snapshot l. The group is known to
+// have reached the index reached (see Dir.Reached).
+// alone indicates that no other node has ever relied on this replica.
+func RecoverGroup(l *snapshot.Loaded, reached uint64, alone bool) *GroupRecovery {
+	mustReach := max(l.MustReach, reached, l.Meta.Index)
 	g := &GroupRecovery{MustReach: mustReach, Recovery: raftgroup.NewRecovery(l.Group, raftgroup.BaseSnapshot{
 		Index: l.Meta.Index, Term: l.Meta.Term, Source: l.Path, Raft: l.Meta.Raft, Alone: alone, MustReach: mustReach,
 	})}

@@ -14,7 +14,13 @@ import (
 type Options struct {
 	// Apply makes Repair carry out its changes. By default, Repair only describes them.
 	Apply bool
+	// Rehearse, if non-nil, runs a node's recovery on a directory that was opened as by OpenCopy, and
+	// returns the error with which startup would fail. Its result decides Report.Starts.
+	Rehearse func(*Dir, vfs.FS) error
 }
+
+// ErrNotRehearsed is the result of an Options.Rehearse that could not reach a conclusion.
+var ErrNotRehearsed = errors.New("the recovery could not be rehearsed")
 
 // Repair repairs a corrupt directory so that a server can start with as much data as possible. It
 // never deletes files, but moves them to damaged/ or renames them in place. For each problem, the
@@ -28,7 +34,7 @@ func Repair(fs vfs.FS, dir string, o Options) (Report, error) {
 		return Report{Dir: dir}, err
 	}
 	defer lock.Close()
-	in, err := inspect(readOnly(fs), dir)
+	in, err := inspect(readOnly(fs), dir, o)
 	if err != nil {
 		return Report{Dir: dir}, err
 	}
@@ -49,12 +55,14 @@ func Repair(fs vfs.FS, dir string, o Options) (Report, error) {
 		}
 	}
 	in.report.Applied = true
-	after, err := inspect(readOnly(fs), dir)
+	after, err := inspect(readOnly(fs), dir, o)
 	if err != nil {
 		return in.report, err
 	}
+	in.report.Starts = after.report.Starts
 	if after.report.Verdict != OK {
 		in.report.Startable = false
+		in.report.Findings = append(in.report.Findings, after.report.Findings...)
 		return in.report, fmt.Errorf("data directory %s: the repair is complete, but a new check still reports: %s",
 			dir, after.report.Verdict)
 	}

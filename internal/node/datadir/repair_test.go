@@ -120,14 +120,14 @@ func corruptionCases(t testing.TB) map[string]struct {
 		},
 		"corrupt newest snapshot": {
 			corrupt: func(fs vfs.FS) { flipBit(t, fs, snapshotPath(1, 40)) },
-			verdict: Repairable, reached: complete,
-			wantText: []string{"repairable: " + snapshotPath(1, 40) + ", offset 128",
+			verdict: OK, reached: complete,
+			wantText: []string{"warning: " + snapshotPath(1, 40) + ", offset 128",
 				"the previous snapshot and the log replace it", "repair would: move it to damaged/"},
 		},
 		"corrupt older snapshot": {
 			corrupt: func(fs vfs.FS) { flipBit(t, fs, snapshotPath(1, 20)) },
-			verdict: Repairable, reached: complete, wantText: []string{
-				"repairable: " + snapshotPath(1, 20) + ", offset 128",
+			verdict: OK, reached: complete, wantText: []string{
+				"warning: " + snapshotPath(1, 20) + ", offset 128",
 			},
 		},
 		"corrupt FLOORS": {
@@ -258,6 +258,10 @@ func corruptionCases(t testing.TB) map[string]struct {
 				check(t, fs.SyncDir(testDir))
 			},
 			verdict: Damaged, unrepairable: true, wantText: []string{"VEGA is missing"},
+		},
+		"interrupted import": {
+			corrupt: func(fs vfs.FS) { check(t, (&Dir{fs: fs, path: testDir}).BeginImport()) },
+			verdict: Damaged, unrepairable: true, wantText: []string{"start again with --import"},
 		},
 		"snapshot from another cluster": {
 			corrupt: func(fs vfs.FS) {

@@ -10,20 +10,23 @@ import (
 type Verdict string
 
 const (
-	// OK means that a server can start on the directory and no data is missing.
+	// OK means that a server can start on the directory and no data is missing. Files that the server
+	// does not need may be corrupt (see SevWarning).
 	OK Verdict = "ok"
-	// Repairable means that some files are corrupt, but Repair can fix them without losing data.
+	// Repairable means that corruption prevents startup, but Repair can fix it without losing data.
 	Repairable Verdict = "repairable"
 	// Damaged means that writes were lost or the directory cannot be opened. The findings show
 	// whether Repair can help.
 	Damaged Verdict = "damaged"
 )
 
-// Severity is the seriousness of a finding. A Note requires no action.
+// Severity is the seriousness of a finding. A Note requires no action, and SevWarning reports
+// corruption in a file that a server does not need in order to start.
 type Severity string
 
 const (
 	Note          Severity = "note"
+	SevWarning    Severity = "warning"
 	SevRepairable Severity = "repairable"
 	SevDamaged    Severity = "damaged"
 )
@@ -98,11 +101,13 @@ func (g *GroupState) line() string {
 }
 
 // Report is the result of Check and Repair. Verdict describes the directory as it was found.
-// Startable reports whether a server could start on it once the repairs in Findings are applied.
+// Starts reports whether a server can start on it now, and Startable whether a server could start
+// once the repairs in Findings are applied.
 type Report struct {
 	Dir        string          `json:"dir"`
 	Verdict    Verdict         `json:"verdict"`
 	Applied    bool            `json:"applied"` // whether Repair has taken the steps in Findings
+	Starts     bool            `json:"starts"`
 	Startable  bool            `json:"startable"`
 	Node       string          `json:"node,omitempty"`
 	Cluster    string          `json:"cluster,omitempty"`
@@ -182,8 +187,12 @@ func (r *Report) summary() string {
 	switch {
 	case r.Applied && r.Startable:
 		return string(r.Verdict) + "; repaired: a server can start on it again"
+	case r.Verdict == OK && slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Severity == SevWarning }):
+		return "ok, but files that a server does not need are corrupt; check the disk"
 	case r.Verdict == OK:
 		return "ok"
+	case r.Starts:
+		return "damaged, but a server can start on it; see the advice above"
 	case r.Verdict == Repairable:
 		return "repairable: 'vega-server repair --apply' restores everything"
 	case r.Startable:

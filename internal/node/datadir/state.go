@@ -45,6 +45,22 @@ func (d *Dir) Store(name string, value any) error {
 	return d.writeRecord(name, stateFormat, statePrefix+string(text)+"\n")
 }
 
+// CorruptHints returns, by path, the error for each corrupt file among the small files that a node
+// can start without.
+func (d *Dir) CorruptHints() map[string]error {
+	corrupt := map[string]error{}
+	for _, name := range hintFiles {
+		format := stateFormat
+		if name == usersFile {
+			format = usersFormat
+		}
+		if _, err := d.readRecord(name, format); err != nil {
+			corrupt[d.file(name)] = err
+		}
+	}
+	return corrupt
+}
+
 func (d *Dir) readHalted() error {
 	var halted []uint32
 	err := d.Load(haltedFile, &halted)

@@ -56,8 +56,11 @@
 //     distinguish truncated records from lost ones.
 //   - The Raft hard states and the list of removed replicas survive truncation. They are first
 //     appended again and synced, and nothing after that position is deleted.
-//   - If no segment can be deleted, truncation does not append anything, because the disk may be
-//     full.
+//   - The data directory's checkpoint names the oldest segment that the newest snapshots need, and
+//     is advanced before that segment is deleted. The hard states are appended again first, even if
+//     the older segments are retained, so that recovery can skip those if they are corrupt.
+//   - If no segment can be deleted and the checkpoint cannot advance, truncation does not append
+//     anything, because the disk may be full.
 //
 // # Goroutines and locks
 //

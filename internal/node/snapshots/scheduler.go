@@ -200,12 +200,17 @@ func (s *Scheduler) Unsaved() (entries uint64) {
 func (s *Scheduler) Run(ctx context.Context) {
 	tick := time.NewTicker(checkEvery)
 	defer tick.Stop()
+	recorded, _ := s.store.log.Durable()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-s.store.roundWanted:
 		case <-tick.C:
+			if segment, _ := s.store.log.Durable(); segment != recorded {
+				recorded = segment
+				s.store.RecordLogEnd()
+			}
 			if !s.due() {
 				continue
 			}

@@ -299,3 +299,38 @@ func (s *Store) saveLowWatermarks(marks map[uint32]uint64) error {
 	}
 	return s.Sideloaded.Release(marks)
 }
+
+// checkpoint returns the data directory's checkpoint, updated with the newest snapshots. The caller
+// must hold s.truncating.
+func (s *Store) checkpoint() datadir.Checkpoint {
+	old := s.Dir.Checkpoint()
+	c := datadir.Checkpoint{Snapshots: map[uint32]uint64{}, Segment: max(old.Segment, s.log.FirstSegment())}
+	for group := range uint32(len(s.groups)) {
+		index := s.Newest(group)
+		if index > 0 {
+			c.Snapshots[group] = index
+		}
+		// Recovery fell back to an older snapshot, which needs more of the log.
+		if index < old.Snapshots[group] {
+			c.Segment = s.log.FirstSegment()
+		}
+	}
+	return c
+}
+
+// saveCheckpoint adds the durable end of the log to c and stores it. The caller must hold
+// s.truncating.
+func (s *Store) saveCheckpoint(c datadir.Checkpoint) error {
+	_, c.Batch = s.log.Durable()
+	return s.Dir.SetCheckpoint(c)
+}
+
+// RecordLogEnd records how far the log is durable, so that a startup notices if the end of the log
+// is missing. That is only a precaution, so a failure is merely logged.
+func (s *Store) RecordLogEnd() {
+	s.truncating.Lock()
+	defer s.truncating.Unlock()
+	if err := s.saveCheckpoint(s.checkpoint()); err != nil {
+		s.Logger.Warn("cannot record where the log ends", "err", err)
+	}
+}

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
+	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -24,7 +26,8 @@ type truncatedLog interface {
 	SetLowWatermark(group uint32, index uint64)
 	GroupsBlockingTruncation() []uint32
 	Truncatable() bool
-	TruncateBefore(pos uint64) (removed int, err error)
+	FirstNeeded(covered map[uint32]uint64, pos uint64) uint64
+	TruncateBefore(first uint64) (removed int, err error)
 	Stats() stats.Log
 }
 
@@ -32,6 +35,8 @@ type truncatedLog interface {
 type truncatedFiles interface {
 	withSnapshots(func([]snapshot.Info) error) error
 	saveLowWatermarks(map[uint32]uint64) error
+	checkpoint() datadir.Checkpoint
+	saveCheckpoint(datadir.Checkpoint) error
 }
 
 // truncatedGroups provides access to the groups that share the log. It is implemented by
@@ -127,16 +132,34 @@ func (t *truncator) truncate(ctx context.Context, keep int) error {
 		}
 		finish := t.retain(marks)
 		defer finish()
-		if !t.log.Truncatable() {
-			return nil
-		}
-		recorded, err := t.groups.recordStates(ctx)
-		if err != nil {
-			return err
-		}
-		_, err = t.log.TruncateBefore(recorded)
-		return err
+		return t.advanceCheckpoint(ctx)
 	})
+}
+
+// advanceCheckpoint records which segments the newest snapshots make redundant, and then deletes
+// those among them that are neither retained nor above a low watermark.
+func (t *truncator) advanceCheckpoint(ctx context.Context) error {
+	c := t.files.checkpoint()
+	first := t.log.FirstNeeded(c.Snapshots, math.MaxUint64)
+	truncatable := t.log.Truncatable()
+	if first <= c.Segment && !truncatable {
+		c.Segment = first
+		return t.files.saveCheckpoint(c)
+	}
+	// No snapshot contains the Raft hard states, so they must be copied out of the old segments.
+	recorded, err := t.groups.recordStates(ctx)
+	if err != nil && !truncatable {
+		return t.files.saveCheckpoint(c) // the disk may be full; the next round tries again
+	}
+	if err != nil {
+		return err
+	}
+	c.Segment = t.log.FirstNeeded(c.Snapshots, recorded)
+	if err := t.files.saveCheckpoint(c); err != nil {
+		return err
+	}
+	_, err = t.log.TruncateBefore(c.Segment)
+	return err
 }
 
 // releaseIdle returns the idle groups, whose newest snapshot contains all of their data. For idle

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -23,7 +25,7 @@ import (
 //	save M             saveLowWatermarks with the map M
 //	mark G I           SetLowWatermark for group G at index I
 //	record             recordStates, which returns position 77
-//	truncate before P  TruncateBefore at position P
+//	truncate before P  TruncateBefore with the segment that contains position P
 //
 // A call fails if its event is a key in fails.
 type fakeNode struct {
@@ -78,7 +80,12 @@ func (w *fakeNode) GroupsBlockingTruncation() []uint32 {
 	}
 	return groups
 }
-func (w *fakeNode) Truncatable() bool { return w.truncatable }
+func (w *fakeNode) checkpoint() datadir.Checkpoint {
+	return datadir.Checkpoint{Segment: math.MaxUint64}
+}
+func (w *fakeNode) saveCheckpoint(datadir.Checkpoint) error            { return nil }
+func (w *fakeNode) FirstNeeded(_ map[uint32]uint64, pos uint64) uint64 { return pos }
+func (w *fakeNode) Truncatable() bool                                  { return w.truncatable }
 func (w *fakeNode) TruncateBefore(pos uint64) (int, error) {
 	return 1, w.record("truncate before %d", pos)
 }

@@ -28,8 +28,10 @@ type Report struct {
 	// UnsyncedBatches is the number of complete batches within the torn bytes. Under policy
 	// EverySec or Never, a power failure can lose one batch but preserve later ones.
 	UnsyncedBatches int
-	// Corruption describes where the log is corrupt. It is nil if the log is intact.
+	// Corruption describes where the log is corrupt. It is nil if the needed part is intact.
 	Corruption *CorruptError
+	// Redundant describes corruption in a segment that Open does not need, if there is any.
+	Redundant *CorruptError
 	// Actions lists the steps that Repair took or, in a dry run, would take.
 	Actions []string
 }
@@ -38,14 +40,16 @@ type Report struct {
 // than returned as an error. Check returns an error only if the log cannot be read at all, for
 // example because its format version is unknown.
 func Check(fs vfs.FS, dir string) (Report, error) {
-	rep, err := Repair(fs, dir, true)
+	rep, err := Repair(fs, dir, Extent{}, true)
 	rep.Actions = nil
 	return rep, err
 }
 
 // report summarizes the walk. The totals exclude the segments that could not be read.
 func (w *walk) report() Report {
-	rep := Report{TornBytes: w.tornBytes(), UnsyncedBatches: w.unsyncedBatches(), Corruption: w.corruption}
+	rep := Report{TornBytes: w.tornBytes(), UnsyncedBatches: w.unsyncedBatches()}
+	rep.Corruption = w.corruption
+	rep.Redundant = w.redundant
 	for _, s := range slices.Concat(w.kept, w.later) {
 		rep.Segments++
 		rep.Bytes += s.size
@@ -57,17 +61,15 @@ func (w *walk) report() Report {
 
 // Repair shortens a corrupt log to the part before the corruption, so that it can be opened again.
 // It never deletes the rest, but moves it to files whose names end in ".cut". Those files may
-// contain acknowledged writes, which are lost to the node unless an operator recovers them. Repair
-// does not modify an intact log, and does not modify anything if dryRun is set.
-func Repair(fs vfs.FS, dir string, dryRun bool) (Report, error) {
-	w, err := walkLog(fs, dir, nil, func(Record) error { return nil })
+// contain acknowledged writes, which are lost to the node unless an operator recovers them. Corrupt
+// segments outside the needed extent e are moved aside in the same way, without any loss. Repair does
+// not modify an intact log, and does not modify anything if dryRun is set.
+func Repair(fs vfs.FS, dir string, e Extent, dryRun bool) (Report, error) {
+	w, err := walkLog(Options{FS: fs, Dir: dir, Extent: e}, func(Record) error { return nil })
 	if err != nil {
 		return Report{}, err
 	}
 	r := &repair{walk: w, dryRun: dryRun, rep: w.report()}
-	if w.corruption == nil {
-		return r.rep, nil
-	}
 	if err := r.run(); err != nil {
 		return r.rep, fmt.Errorf("repair log: %w", err)
 	}
@@ -81,14 +83,23 @@ type repair struct {
 	rep    Report
 }
 
-// run moves the segments after the corruption aside, newest first, and then the corrupt end of the
-// last remaining segment. Because of this order, a crash partway through leaves a log that is still
+// run moves aside the skipped segments, then the segments after the corruption, newest first, and
+// finally the corrupt end of the last remaining segment.
+// Because of this order, a crash partway through leaves a log that is still
 // corrupt at the same place and can be repaired again.
 func (r *repair) run() error {
+	for _, number := range r.skipped {
+		if err := r.setAside(segmentName(r.dir, number)); err != nil {
+			return err
+		}
+	}
 	for _, base := range slices.Backward(r.unread) {
 		if err := r.setAside(filepath.Join(r.dir, base)); err != nil {
 			return err
 		}
+	}
+	if r.corruption == nil {
+		return nil
 	}
 	for _, s := range slices.Backward(r.later) {
 		if err := r.setAside(s.name); err != nil {

@@ -279,7 +279,7 @@ func TestCorruption_UnknownVersionIsNotReportedAsCorruption(t *testing.T) {
 	if _, err := Check(m, testDir); !errors.Is(err, ErrVersion) {
 		t.Fatalf("Check() = %v, want ErrVersion", err)
 	}
-	if _, err := Repair(m, testDir, false); !errors.Is(err, ErrVersion) {
+	if _, err := Repair(m, testDir, Extent{}, false); !errors.Is(err, ErrVersion) {
 		t.Fatalf("Repair() = %v, want ErrVersion", err)
 	}
 }
@@ -344,12 +344,12 @@ func TestRepair_KeepsIntactPrefixAndMovesTheRestAside(t *testing.T) {
 		if err != nil || rep.Corruption == nil {
 			t.Fatalf("Check() returned error %v and corruption %v, want no error and a corruption", err, rep.Corruption)
 		}
-		dry, err := Repair(c, testDir, true)
+		dry, err := Repair(c, testDir, Extent{}, true)
 		if err != nil || len(dry.Actions) == 0 || dumpDir(t, c) != before {
 			t.Fatalf("dry run: error = %v, actions = %v, files changed = %v; want no error, some "+
 				"actions and no changes", err, dry.Actions, dumpDir(t, c) != before)
 		}
-		done, err := Repair(c, testDir, false)
+		done, err := Repair(c, testDir, Extent{}, false)
 		if err != nil || strings.Join(done.Actions, ";") != strings.Join(dry.Actions, ";") {
 			t.Fatalf("Repair() returned error %v and actions %v, want the dry run's actions %v",
 				err, done.Actions, dry.Actions)
@@ -375,7 +375,7 @@ func TestCheck_IntactLogPassesAndNeedsNoRepair(t *testing.T) {
 		rep.Records != uint64(len(flatten(batches))) {
 		t.Fatalf("Check() = %+v, %v, want an intact log with 30 batches and all records", rep, err)
 	}
-	rep, err = Repair(m, testDir, false)
+	rep, err = Repair(m, testDir, Extent{}, false)
 	if err != nil || len(rep.Actions) != 0 || dumpDir(t, m) != before {
 		t.Fatalf("Repair() of an intact log = %v, %v, want no actions, no error and no changes", rep.Actions, err)
 	}
@@ -403,11 +403,11 @@ func TestRepair_SurvivesACrashAtEveryStep(t *testing.T) {
 		}
 		return nil
 	})
-	if _, err := Repair(fs, testDir, false); err != nil {
+	if _, err := Repair(fs, testDir, Extent{}, false); err != nil {
 		t.Fatal(err)
 	}
 	for i, c := range crashedDisks {
-		if _, err := Repair(c, testDir, false); err != nil {
+		if _, err := Repair(c, testDir, Extent{}, false); err != nil {
 			t.Fatalf("Repair() after crash %d failed: %v", i, err)
 		}
 		got, err := tryOpen(t, c)

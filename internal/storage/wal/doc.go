@@ -25,7 +25,8 @@
 //
 //	l.SetLowWatermark(group, index) // after a snapshot has been published
 //	l.Truncate()                    // remove the segments that snapshots cover
-//	l.TruncateBefore(pos)           // like Truncate, but keep records appended after pos
+//	n := l.FirstNeeded(newest, pos) // find the oldest segment that the newest snapshots need
+//	l.TruncateBefore(n)             // like Truncate, but keep that segment
 //
 //	at, ok := l.Locate(group, index) // find a record for a lagging replica
 //	l.Scan(at, visit)                // read the log from there
@@ -118,6 +119,16 @@
 // An invalid header or a gap in the segment numbers always indicates corruption. A crash cannot
 // cause either, because a segment is renamed into place only after its header and size are durable,
 // and segments are created and removed one at a time, in order.
+//
+// # Segments that recovery does not need
+//
+// The log usually starts well before the newest snapshots, for the benefit of lagging replicas and
+// in case a snapshot turns out to be corrupt. The owner tells Open where the needed part starts
+// ([Extent]). If an earlier segment is corrupt or missing, Open logs an error and replays only the
+// segments that follow it, and the next truncation removes the rest. Open also discards a prepared
+// segment whose header is corrupt, provided that the segment was never written to.
+//
+// The Extent also reveals that the first needed segment or the end of the log is missing.
 //
 // # Full disks
 //

@@ -53,7 +53,7 @@ func FuzzSegment(f *testing.F) {
 
 		before := allocated()
 		payload := 0
-		_, err = walkLog(m, testDir, nil, func(r Record) error { payload += len(r.Payload); return nil })
+		_, err = walkLog(Options{FS: m, Dir: testDir}, func(r Record) error { payload += len(r.Payload); return nil })
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -65,7 +65,7 @@ func FuzzSegment(f *testing.F) {
 			t.Fatalf("allocated %d bytes for a body of %d bytes, want at most %d", got, len(body), limit)
 		}
 		// Whatever the input, Repair must leave a log that Check accepts.
-		if _, err := Repair(m, testDir, false); err != nil {
+		if _, err := Repair(m, testDir, Extent{}, false); err != nil {
 			t.Fatal(err)
 		}
 		if rep, err := Check(m, testDir); err != nil || rep.Corruption != nil {

@@ -119,7 +119,7 @@ type extent struct {
 func extents(tb testing.TB, fs vfs.FS) []extent {
 	tb.Helper()
 	var out []extent
-	w, err := walkLog(fs, testDir, nil, func(Record) error { return nil })
+	w, err := walkLog(Options{FS: fs, Dir: testDir}, func(Record) error { return nil })
 	if err != nil {
 		tb.Fatalf("walkLog() failed: %v", err)
 	}

@@ -86,6 +86,9 @@ type Log struct {
 	truncateMu    sync.Mutex // serializes truncations
 	indexMu       sync.Mutex // guards lowWatermarks and every segment's indexes
 	lowWatermarks groupIndexes
+	// skipped lists the oldest segments if Open did not replay them because one of them is corrupt.
+	// The next truncation removes them. It is guarded by truncateMu.
+	skipped []uint64
 
 	appended    atomic.Uint64 // mirrors pos
 	written     atomic.Uint64 // everything up to this position has been passed to the operating system

@@ -142,7 +142,7 @@ func TestLog_FlushedRecordsSurviveProcessCrash(t *testing.T) {
 				wg.Wait()
 				// Read the file system's live contents, which is what a process crash would leave
 				// behind.
-				w, err := walkLog(m, testDir, nil, func(Record) error { return nil })
+				w, err := walkLog(Options{FS: m, Dir: testDir}, func(Record) error { return nil })
 				if err != nil {
 					t.Fatalf("walkLog() failed: %v", err)
 				}

@@ -49,6 +49,8 @@ type Record struct {
 type Options struct {
 	FS  vfs.FS
 	Dir string
+	// Extent identifies the part of the existing log that Open needs.
+	Extent Extent
 	// SegmentBytes is the size of a new segment file. The default is 64 MiB, and the value is
 	// raised if necessary to hold two records of the maximum size. A record that does not fit is
 	// given a larger segment. On a disk with little free space, smaller segments are used.

@@ -22,13 +22,18 @@ func (l *Log) load(replay func(Record) error) error {
 	if err := vfs.MkdirAllSync(o.FS, o.Dir); err != nil {
 		return fmt.Errorf("create log directory: %w", err)
 	}
-	w, err := walkLog(o.FS, o.Dir, o.ReserveMemory, replay)
+	w, err := walkLog(*o, replay)
 	if err != nil {
 		return err
 	}
 	if w.corruption != nil {
 		return w.corruption
 	}
+	if c := w.redundant; c != nil {
+		o.Logger.Error("a log segment is corrupt, but recovery does not need it, so it is skipped and "+
+			"will be deleted; check the disk", "segment", c.File, "offset", c.Offset, "reason", c.Reason)
+	}
+	l.skipped = w.skipped
 	if err := l.discardTorn(w); err != nil {
 		return fmt.Errorf("discard the incomplete end of the log: %w", err)
 	}
@@ -80,15 +85,18 @@ func (l *Log) discardTorn(w *walk) error {
 			return err
 		}
 	}
+	// The log is not corrupt, so any unread segments were never used.
+	for _, base := range slices.Backward(w.unread) {
+		if err := l.removeDurably(filepath.Join(dir, base)); err != nil {
+			return err
+		}
+	}
 	// A prepared segment can be reused if it is still empty and large enough. Segment numbers must
 	// not have gaps, so remove segments from the end until only reusable ones are left.
 	unusable := func(s *diskSegment) bool { return s.rest.dirtyFrom < s.rest.dirtyTo || s.size < l.o.SegmentBytes }
 	for slices.ContainsFunc(w.later, unusable) {
 		newest := len(w.later) - 1
-		if err := fs.Remove(w.later[newest].name); err != nil {
-			return err
-		}
-		if err := fs.SyncDir(dir); err != nil {
+		if err := l.removeDurably(w.later[newest].name); err != nil {
 			return err
 		}
 		w.later = w.later[:newest]

@@ -203,17 +203,16 @@ func (g *groupIndexes) get(group uint32) uint64 {
 	return g.dense[group]
 }
 
-// above returns, in ascending order, the groups whose index in g is higher than their index in
-// watermark.
-func (g *groupIndexes) above(watermark *groupIndexes) []uint32 {
+// above returns, in ascending order, the groups whose index in g is higher than their watermark.
+func (g *groupIndexes) above(watermark func(group uint32) uint64) []uint32 {
 	var groups []uint32
 	for group, index := range g.dense {
-		if index > watermark.get(uint32(group)) {
+		if index > watermark(uint32(group)) {
 			groups = append(groups, uint32(group))
 		}
 	}
 	for group, index := range g.sparse {
-		if index > watermark.get(group) {
+		if index > watermark(group) {
 			groups = append(groups, group)
 		}
 	}

@@ -64,40 +64,67 @@ func (l *Log) Forget(group uint32) {
 // release the segment. Waiting for 273 would not work, because an idle group might never reach that
 // index again.
 func (l *Log) GroupsBlockingTruncation() []uint32 {
-	s := l.oldestRemovable()
-	if s == nil {
+	if l.oldestRemovable() == nil {
 		return nil
 	}
+	return l.groupsNeeding(l.allSegments(), nil)
+}
+
+// groupsNeeding returns the groups that need segments[0]. covered may raise the low watermarks for
+// the purpose of this call.
+func (l *Log) groupsNeeding(segments []*segment, covered map[uint32]uint64) []uint32 {
 	l.mu.Lock()
-	later := slices.Clone(l.segments[1:])
 	synced := l.syncedSeq
 	l.mu.Unlock()
 	l.indexMu.Lock()
 	defer l.indexMu.Unlock()
-	return slices.DeleteFunc(s.indexes.last.above(&l.lowWatermarks), func(group uint32) bool {
+	watermark := func(group uint32) uint64 { return max(l.lowWatermarks.get(group), covered[group]) }
+	return slices.DeleteFunc(segments[0].indexes.last.above(watermark), func(group uint32) bool {
 		// The replacement counts only once it is durable. Some of the replaced records may remain
 		// in the next segment, and recovery needs to see the replacement to explain why they do not
 		// follow on from the snapshot.
-		return slices.ContainsFunc(later, func(next *segment) bool {
+		return slices.ContainsFunc(segments[1:], func(next *segment) bool {
 			lowest := next.indexes.lowest.get(group)
-			return lowest > 0 && lowest <= l.lowWatermarks.get(group) && next.indexes.lowestSeq <= synced
+			return lowest > 0 && lowest <= watermark(group) && next.indexes.lowestSeq <= synced
 		})
 	})
 }
 
+// FirstNeeded returns the number of the oldest segment that recovery needs if each group starts
+// from a snapshot at the index in covered, or at its low watermark if that is higher.
+//
+// Every segment with a record appended after position pos is needed too. This protects the records
+// with index 0, which no snapshot covers. Their owner appends fresh copies of the ones that it still
+// needs, and passes the position just before the copies.
+func (l *Log) FirstNeeded(covered map[uint32]uint64, pos uint64) uint64 {
+	segments := l.allSegments()
+	for len(segments) > 1 {
+		l.mu.Lock()
+		isCandidate := segments[0].lastPos <= pos && l.beginsDurably(segments[1])
+		l.mu.Unlock()
+		if !isCandidate || len(l.groupsNeeding(segments, covered)) > 0 {
+			break
+		}
+		segments = segments[1:]
+	}
+	return segments[0].number
+}
+
+// beginsDurably reports whether the first batch of s is durable. Only such a segment may become the
+// start of the log, so that recovery can treat an invalid first batch as corruption rather than as a
+// torn write. l.mu must be held.
+func (l *Log) beginsDurably(s *segment) bool { return s.firstSeq != 0 && s.firstSeq <= l.syncedSeq }
+
 // oldestRemovable returns the oldest segment if it is a candidate for removal, and nil otherwise.
 // The segment must not be retained or in the process of being zeroed, and the next segment must
-// contain a durable batch. The last condition guarantees that a truncated log starts with a batch
-// that was durable, so recovery can treat an invalid first batch as corruption rather than as a
-// torn write.
+// contain a durable batch.
 func (l *Log) oldestRemovable() *segment {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.tailIndex == 0 || l.segments[0].number == l.retained {
 		return nil
 	}
-	next := l.segments[1]
-	if next.firstSeq == 0 || next.firstSeq > l.syncedSeq || l.zeroing.seg == l.segments[0] {
+	if !l.beginsDurably(l.segments[1]) || l.zeroing.seg == l.segments[0] {
 		return nil
 	}
 	return l.segments[0]
@@ -109,7 +136,11 @@ func (l *Log) oldestRemovable() *segment {
 func (l *Log) Truncate() (removed int, err error) { return l.TruncateBefore(math.MaxUint64) }
 
 // Truncatable reports whether Truncate would remove anything.
-func (l *Log) Truncatable() bool { return l.oldestRemovable() != nil && !l.truncationBlocked() }
+func (l *Log) Truncatable() bool {
+	l.truncateMu.Lock()
+	defer l.truncateMu.Unlock()
+	return len(l.skipped) > 0 || (l.oldestRemovable() != nil && !l.truncationBlocked())
+}
 
 // truncationBlocked reports whether a group needs the oldest segment because no snapshot covers its
 // records.
@@ -117,25 +148,21 @@ func (l *Log) truncationBlocked() bool {
 	return len(l.GroupsBlockingTruncation()) > 0
 }
 
-// TruncateBefore is like Truncate, but keeps every segment that contains a record appended after
-// position pos.
-//
-// It exists to protect records with index 0, to which low watermarks do not apply. Before
-// truncating, the owner of such records appends fresh copies of the ones it still needs, and passes
-// the position just before the copies. Without this limit, a copy that landed at the end of an
-// otherwise obsolete segment would be removed too.
-func (l *Log) TruncateBefore(pos uint64) (removed int, err error) {
+// TruncateBefore is like Truncate, but keeps the segment with the number first and all later ones.
+func (l *Log) TruncateBefore(first uint64) (removed int, err error) {
 	l.truncateMu.Lock()
 	defer l.truncateMu.Unlock()
+	for ; len(l.skipped) > 0; l.skipped = l.skipped[1:] {
+		if err := l.removeDurably(segmentName(l.o.Dir, l.skipped[0])); err != nil {
+			return 0, fmt.Errorf("truncate log: %w", err)
+		}
+	}
 	for {
 		s := l.oldestRemovable()
-		if s == nil || l.hasRecordsAfter(s, pos) || l.truncationBlocked() {
+		if s == nil || s.number >= first || l.truncationBlocked() {
 			return removed, nil
 		}
-		if err := l.o.FS.Remove(s.name); err != nil && !isNotExist(err) {
-			return removed, fmt.Errorf("truncate log: %w", err)
-		}
-		if err := l.o.FS.SyncDir(l.o.Dir); err != nil {
+		if err := l.removeDurably(s.name); err != nil {
 			return removed, fmt.Errorf("truncate log: %w", err)
 		}
 		l.removeFromList(s)
@@ -145,11 +172,12 @@ func (l *Log) TruncateBefore(pos uint64) (removed int, err error) {
 	}
 }
 
-// hasRecordsAfter reports whether s contains a record that was appended after pos.
-func (l *Log) hasRecordsAfter(s *segment, pos uint64) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return s.lastPos > pos
+// removeDurably deletes a segment file, if it exists, and syncs the directory.
+func (l *Log) removeDurably(path string) error {
+	if err := l.o.FS.Remove(path); err != nil && !isNotExist(err) {
+		return err
+	}
+	return l.o.FS.SyncDir(l.o.Dir)
 }
 
 // removeFromList removes s, the oldest segment, from the segment list after its file has been

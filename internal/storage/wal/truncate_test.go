@@ -125,7 +125,7 @@ func TestTruncateBefore_KeepsLaterRecords(t *testing.T) {
 	l.SetLowWatermark(1, index)
 	// The first two segments can go. The third must stay, because it holds the record appended
 	// after pos.
-	if n, err := l.TruncateBefore(pos); n != 2 || err != nil {
+	if n, err := l.TruncateBefore(l.FirstNeeded(nil, pos)); n != 2 || err != nil {
 		t.Errorf("TruncateBefore() = %d, %v, want 2, nil", n, err)
 	}
 	mustClose(t, l)
@@ -135,7 +135,7 @@ func TestTruncateBefore_KeepsLaterRecords(t *testing.T) {
 	}
 	// Positions restart when the log is opened, so all replayed records count as preceding position 0.
 	l.SetLowWatermark(1, index)
-	if n, err := l.TruncateBefore(0); n != 1 || err != nil {
+	if n, err := l.TruncateBefore(l.FirstNeeded(nil, 0)); n != 1 || err != nil {
 		t.Errorf("after a restart, TruncateBefore(0) = %d, %v, want 1, nil", n, err)
 	}
 	mustClose(t, l)
@@ -215,7 +215,7 @@ func TestGroupIndexes_BehaveLikeAMap(t *testing.T) {
 			}
 		}
 		slices.Sort(want)
-		if got := g.above(&lowWatermarks); !slices.Equal(got, want) {
+		if got := g.above(lowWatermarks.get); !slices.Equal(got, want) {
 			t.Fatalf("above() = %v, want %v", got, want)
 		}
 	})

@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -34,7 +35,10 @@ type walk struct {
 	next       uint64         // E, the number of the next batch
 	marked     bool           // whether the last batch is a sync mark (an empty batch)
 	synced     uint64         // newest batch confirmed durable by a readable batch
-	corruption *CorruptError  // nil if the log is intact
+	corruption *CorruptError  // nil if the needed part of the log is intact
+
+	skipped   []uint64      // the oldest segments, if they are not replayed; see skipRedundant
+	redundant *CorruptError // corruption in a segment that recovery does not need, or nil
 }
 
 // A diskSegment describes a segment file as the walk found it.
@@ -51,22 +55,23 @@ type diskSegment struct {
 	rest     remainder // bytes after end; set for the segments in afterEnd
 }
 
-// walkLog reads the log in dir and calls visit for each record, in order. It returns an error if
+// walkLog reads the log in o.Dir and calls visit for each record, in order. It returns an error if
 // visit fails, the disk cannot be read, or the format version is unknown. Corruption is not
 // returned as an error, but recorded in the walk.
-func walkLog(fs vfs.FS, dir string, reserve func(bytes int64) error, visit func(Record) error) (*walk, error) {
-	w := &walk{fs: fs, dir: dir, next: 1, r: reader{reserve: reserve}}
+func walkLog(o Options, visit func(Record) error) (*walk, error) {
+	w := &walk{fs: o.FS, dir: o.Dir, next: 1, r: reader{reserve: o.ReserveMemory}}
 	numbers, err := w.list()
 	if err != nil {
 		return nil, err
 	}
-	if err := w.readAll(numbers, visit); err != nil {
+	if err := w.readAll(w.skipRedundant(numbers, o.Extent.First), visit); err != nil {
 		return nil, err
 	}
 	if err := w.scanRemainders(); err != nil {
 		return nil, err
 	}
 	w.classifyEnd()
+	w.checkExtent(o.Extent)
 	return w, nil
 }
 
@@ -98,8 +103,13 @@ func (w *walk) readAll(numbers []uint64, visit func(Record) error) error {
 		}
 		s, err := w.readSegment(number, ended, visit)
 		if corruption, ok := errors.AsType[*CorruptError](err); ok {
-			w.corruption = corruption
 			w.skip(numbers[i:])
+			inUse := func(n uint64) bool { return !w.isUnused(n) }
+			if i == 0 || slices.ContainsFunc(numbers[i:], inUse) {
+				w.corruption = corruption
+				return nil
+			}
+			w.redundant = cmp.Or(w.redundant, corruption)
 			return nil
 		}
 		if err != nil {
