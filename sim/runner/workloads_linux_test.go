@@ -36,6 +36,15 @@ func TestCatchUp_EveryCaseIsReached(t *testing.T) {
 	passUntil(t, 40, "-nodes 3 -faults none -features catch-up",
 		"catch-up from disk", "catch-up after a restart of all nodes", "catch-up with a leader crash",
 		"catch-up with a follower crash", "catch-up beyond the limit", "catch-up with a truncation",
-		"catch-up with a corrupt record",
+		"catch-up with a corrupt record", "catch-up with a corrupt record and a restart",
 	)
+}
+
+// The outage outlasts all of the message bus's timeouts. A lost node is then replaced without an
+// operator, and one more node fails.
+func TestOutages_AreFollowedByLivenessChecks(t *testing.T) {
+	sum := mustPass(t, 2, "-features outages,unattended,pubsub,queues -outage-ms 40000")
+	if len(sum.Outages) == 0 || sum.Faults["machine lost"] != 2 || sum.Events["liveness checks"] < 2*3 {
+		t.Errorf("want long outages, and a lost machine and three liveness checks in each run, got:\n%v", &sum)
+	}
 }

@@ -21,6 +21,8 @@ type catchUpCase struct {
 	// If snapshot is true, the follower must install at least one snapshot. Otherwise it must not
 	// install any.
 	snapshot bool
+	// If anyWay is true, the number of snapshots is not checked.
+	anyWay bool
 }
 
 var catchUpCases = []catchUpCase{
@@ -49,6 +51,7 @@ var catchUpCases = []catchUpCase{
 		return errorOf(u.redis.do(d.ctx, "bgrewriteaof"))
 	}},
 	{name: "with a corrupt record", snapshot: true, before: drill.corruptLog},
+	{name: "with a corrupt record and a restart", anyWay: true, before: drill.corruptLogAndRestart},
 }
 
 // missedByte is the fill byte of the values that the follower misses.
@@ -92,15 +95,8 @@ func (d drill) catchUp() error {
 			return fmt.Errorf("%s: node %d did not catch up in time", c.name, follower.number)
 		}
 	}
-	if d.diskBytes() != unlimited {
-		return nil // a small disk reduces the amount of log that is retained
-	}
-	if c.missed > 0 && d.cfg.uses(featureLarge) {
-		// The log is truncated in whole segments, and with large values a segment is bigger than
-		// all the missed writes.
-		return nil
-	}
-	if installed := follower.running.node.Facts().Cluster.Snapshots.Installed; (installed > 0) != c.snapshot {
+	installed := follower.running.node.Facts().Cluster.Snapshots.Installed
+	if !c.anyWay && (installed > 0) != c.snapshot {
 		return fmt.Errorf("%s: node %d installed an unexpected number of snapshots (%d)",
 			c.name, follower.number, installed)
 	}
@@ -123,10 +119,12 @@ func (d drill) writeBytes(total int, fill byte) error {
 	return nil
 }
 
-// corruptLog corrupts the first missed value in the leader's log while the leader is running. It
-// repairs the file once the follower has caught up, because otherwise the leader would not be able
-// to restart.
-func (d drill) corruptLog(follower *machine) error {
+// corruptLog corrupts the first missed value in the leader's log while the leader is running. Newer
+// snapshots cover that value, so the leader keeps it only for the follower.
+func (d drill) corruptLog(*machine) error {
+	if err := d.writeBytes(retainedLog/4, 0); err != nil {
+		return err
+	}
 	disk := d.leader.disk.mem
 	value := bytes.Repeat([]byte{missedByte}, 1000)
 	name := fileWith(disk, logDir, string(value))
@@ -134,13 +132,16 @@ func (d drill) corruptLog(follower *machine) error {
 	if err != nil {
 		return err
 	}
-	d.outside.Go(func() {
-		for !follower.passesReadiness() && sleepAbout(d.ctx, d.faultRand, 5) {
-		}
-		// The leader may have appended to the file in the meantime, or deleted it.
-		if current, err := contentOf(disk, name); err == nil {
-			_ = overwrite(disk, name, bytes.Replace(current, bytes.ToUpper(value), value, 1))
-		}
-	})
 	return overwrite(disk, name, bytes.Replace(content, value, bytes.ToUpper(value), 1))
+}
+
+// corruptLogAndRestart also restarts the leader, which the cluster cannot spare while the follower
+// is down.
+func (d drill) corruptLogAndRestart(follower *machine) error {
+	if err := d.corruptLog(follower); err != nil {
+		return err
+	}
+	d.leader.kill()
+	d.leader.start()
+	return d.put(nil)
 }

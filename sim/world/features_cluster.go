@@ -94,6 +94,6 @@ var clusterFeatures = []feature{
 	{featureOutgrown, 25, "single,auto-splits,long-entries"},
 	{featureFullMemory, 10, "single,auto-splits,long-entries,lasting,bridge,black-hole,revocation"},
 	{featureShortMemory, 10, "single,auto-splits,long-entries"},
-	{featureCatchUp, 8, "single,auto-splits"},
+	{featureCatchUp, 8, "single,auto-splits,large"},
 	{featureLiveness, 4, ""},
 }

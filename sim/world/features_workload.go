@@ -73,7 +73,7 @@ var workloadFeatures = []feature{
 	{featureArchive, 2, ""},
 	{featureBackups, 8, ""},
 	{featureCache, 8, "settings,large,expiry,backups,serial,databases,full-memory,outgrown"},
-	{featureRetention, 5, "large,feed,serial,databases,watches,backups,cache,full-memory,outgrown"},
+	{featureRetention, 5, "large,feed,serial,databases,watches,backups,cache,full-memory,outgrown,catch-up"},
 	{featureStandby, 5, "large,limits,wrong-clock,cache,retention"},
 	{featureSearch, 5, "large,limits,cache,retention"},
 	{featureSearchRestart, 12, "single,large,limits,cache,retention,lasting,bridge,black-hole,revocation,full-memory,outgrown"},

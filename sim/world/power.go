@@ -27,7 +27,8 @@ import (
 //
 // Second, if several nodes lose unsynced data, only the newest writes are lost, and the cluster
 // recovers with identical replicas. The workload checkers do not tolerate any lost writes, so these
-// power failures are injected after the checkers have run, in the "blackouts" phase.
+// power failures have their own phase, "blackouts". It precedes the safety phase, so that every
+// workload runs on a cluster whose logs have reused indexes.
 
 // losesUnsyncedWrites reports whether the run's faults can make a node lose writes that it has
 // acknowledged. Such a run does not destroy any machines in the safety phase, because the other
@@ -37,7 +38,7 @@ func (w *World) losesUnsyncedWrites() bool {
 }
 
 // mayDiscard reports whether d may discard its unsynced data in a power failure. Under a weak fsync
-// policy, only one disk may do so before the blackouts phase, and the first disk that is approved
+// policy, only one disk may do so outside the blackouts phase, and the first disk that is approved
 // becomes the only candidate.
 func (w *World) mayDiscard(d *disk) bool {
 	if !w.losesUnsyncedWrites() || w.rewound {
@@ -54,22 +55,25 @@ func (w *World) mayDiscard(d *disk) bool {
 // plus the duration of the sync.
 const everySecWindow = 1010 * time.Millisecond
 
+// hasBlackouts reports whether the run includes the blackouts phase.
+func (w *World) hasBlackouts() bool { return w.cfg.weakFsync() && w.has(kindPower) }
+
 // blackouts cuts the power to one machine, then to several, and then to all of them, while clients
-// are writing.
-func (w *World) blackouts() {
-	if !w.cfg.weakFsync() || !w.has(kindPower) || w.rewound || w.workloads.standby != nil {
-		return
-	}
+// are writing. It reports whether the cluster recovered.
+func (w *World) blackouts() bool {
 	w.phase("blackouts")
-	// Committed entries may be lost from now on, so disable the replicaChecker and let every disk
+	// Committed entries may be lost in this phase, so disable the replicaChecker and let every disk
 	// discard unsynced data.
 	w.rewound = true
 	u := w.newUser("blackouts", 0)
 	for round, count := range []int{1, 2 + u.rng.IntN(2), math.MaxInt} {
 		if len(w.result.Broken) == 0 {
-			u.blackout(fmt.Sprint("blackout", round), count)
+			u.blackout(fmt.Sprint("alive-blackout", round), count)
 		}
 	}
+	w.rewound = false
+	w.replicaChecker.startOver()
+	return len(w.result.Broken) == 0
 }
 
 // blackout cuts the power to at most count machines, and checks which writes survived.
@@ -77,6 +81,12 @@ func (u *user) blackout(name string, count int) {
 	w := u.w
 	machines := w.present()
 	u.rng.Shuffle(len(machines), func(i, j int) { machines[i], machines[j] = machines[j], machines[i] })
+	if u.rng.IntN(2) == 0 { // hit the replicas of one partition first
+		voters := w.placed.Partitions[0].Voters
+		slices.SortStableFunc(machines, func(a, b *machine) int {
+			return slices.Index(voters, b.id) - slices.Index(voters, a.id)
+		})
+	}
 	victims := machines[:min(count, len(machines))]
 	replicas := len(w.placed.Partitions[0].Replicas)
 	// After a disk error, even a kill loses unsynced writes; see disk.processExited.
@@ -95,13 +105,19 @@ func (u *user) blackout(name string, count int) {
 		node := pick(u.rng, w.placed.Partitions[0].Voters)
 		_ = w.operator.request(wire.AdminRequest{Op: wire.AdminReplace, Partition: new(0), Node: node, Force: true})
 	}
-	machines[len(machines)-1].kill() // make this node's log fall behind
+	// Unless the other nodes are killed, they remember the log indexes of writes that are lost.
+	killsOthers := u.rng.IntN(2) == 0
+	if killsOthers {
+		machines[len(machines)-1].kill() // make this node's log fall behind
+	}
 	time.Sleep(w.short())
 	for _, m := range victims {
 		w.announce("blackout", m)
 		m.cutPower()
 	}
-	pick(u.rng, machines).kill() // it may hold the only copy of a write and restart last
+	if killsOthers {
+		pick(u.rng, machines).kill() // it may hold the only copy of a write and restart last
+	}
 	if bound := time.Now().Add(-everySecWindow); w.cfg.uses(featureEverySec) && bound.After(safeUntil) {
 		safeUntil = bound
 	}
@@ -119,6 +135,7 @@ func (u *user) blackout(name string, count int) {
 		time.Sleep(w.long())
 	}
 	if w.awaitConvergence() && w.awaitWritable() {
+		w.checkLiveness(fmt.Sprint("after a blackout of ", victims))
 		writes.check(safeUntil)
 		w.verifyAll()
 	}
@@ -141,7 +158,7 @@ func (w *World) syncAllLogs() time.Time {
 }
 
 // sequences is the workload that runs during a blackout. It writes the numbers 1, 2, 3, ... to one
-// key in each partition, and concurrently runs transactions that write to all partitions.
+// key in each partition and publishes them, and concurrently runs transactions that write to all partitions.
 type sequences struct {
 	*user
 	keys         []string
@@ -161,10 +178,10 @@ func (u *user) startSequences(name string) *sequences {
 	for _, p := range u.w.placed.Partitions {
 		key := keyBetween(name, p.Slots[0], p.Slots[1])
 		s.keys = append(s.keys, key)
-		s.mset = append(s.mset, "{"+key+"} across", "value")
+		s.mset = append(s.mset, "alive-across{"+key+"}", "value")
 		writers.Go(func() {
 			for number := 1; sleepAbout(ctx, u.rng, 40); number++ {
-				if _, err := u.client.Put(ctx, key, []byte(strconv.Itoa(number))); err != nil {
+				if _, err := u.client.Do(ctx, "EVAL", setAndPublish, 1, key, name, number); err != nil {
 					return
 				}
 				s.acknowledged[key] = append(s.acknowledged[key], time.Now())

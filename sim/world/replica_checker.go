@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"hash"
 	"hash/fnv"
+	"maps"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
@@ -26,7 +27,10 @@ type replicaChecker struct {
 	entries  map[logPosition]*seenEntry
 	applying map[*statemachine.Group]*hashingSink // the entry that each replica is currently applying
 	txns     txnChecker
-	splitAt  time.Time // when a replica last applied a split
+	// applied holds the index that a replica of each group applied most recently, and ignoredUpTo
+	// holds a copy that startOver made.
+	applied, ignoredUpTo map[uint32]uint64
+	splitAt              time.Time // when a replica last applied a split
 	// duringBatch holds the writes that were applied between the PREPARE and the FINISH of a
 	// cross-partition transaction batch. Their versions may appear to be out of order, because the
 	// batch's writes use the index of its FINISH as their version, even though the batch's client
@@ -51,21 +55,33 @@ func newReplicaChecker(w *World) *replicaChecker {
 	return &replicaChecker{
 		w:        w,
 		entries:  map[logPosition]*seenEntry{},
+		applied:  map[uint32]uint64{},
 		applying: map[*statemachine.Group]*hashingSink{},
 		txns:     txnChecker{w: w, byID: map[txn.ID]*txnBatch{}, early: map[txn.ID][]int{}},
 	}
 }
 
-// ignores reports whether the calling goroutine is applying a log that the checker does not track,
-// either because the disks were rolled back or because it belongs to the standby cluster.
-func (v *replicaChecker) ignores() bool { return v.w.rewound || v.w.workloads.standby.runsHere() }
+// ignores reports whether the calling goroutine is applying an entry that the checker does not
+// track, either because the logs were rolled back or because it belongs to the standby cluster.
+func (v *replicaChecker) ignores(g *statemachine.Group, index uint64) bool {
+	return v.w.rewound || index <= v.ignoredUpTo[g.ID()] || v.w.workloads.standby.runsHere()
+}
+
+// startOver makes the checker ignore the entries that have been committed so far, even if a
+// restarted node applies them again. It is called after committed entries may have been lost.
+func (v *replicaChecker) startOver() {
+	clear(v.w.configHistories)
+	clear(v.entries)
+	v.txns = txnChecker{w: v.w, byID: map[txn.ID]*txnBatch{}, early: map[txn.ID][]int{}}
+	v.ignoredUpTo = maps.Clone(v.applied)
+}
 
 // Applies implements statemachine.Observer. It is called before a replica applies an entry. It
 // compares the entry with the other replicas' entries, and wraps sink to hash the results.
 func (v *replicaChecker) Applies(
 	g *statemachine.Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink,
 ) command.Sink {
-	if v.ignores() {
+	if v.ignores(g, index) {
 		return sink
 	}
 	if v.duration != nil && len(g.Configuration().Voters) > 1 {
@@ -141,7 +157,8 @@ func (v *replicaChecker) recordEntry(g *statemachine.Group, index, term, hash ui
 // Advances implements statemachine.Observer. It is called after a replica has applied an entry, and
 // checks that the results hash to the same value on all replicas.
 func (v *replicaChecker) Advances(g *statemachine.Group, index, _ uint64, conf *raftgroup.Configuration) {
-	if conf != nil && !v.ignores() {
+	v.applied[g.ID()] = index
+	if conf != nil && !v.ignores(g, index) {
 		v.w.checkReconfiguration(g.ID(), conf)
 	}
 	o := v.applying[g]

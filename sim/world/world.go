@@ -158,7 +158,10 @@ func (w *World) runPhases() {
 		return
 	}
 	checksLiveness := w.cfg.uses(featureLiveness) || w.cfg.uses(featureOutages)
-	if checksLiveness && !w.startLivenessRouter() {
+	if (checksLiveness || w.hasBlackouts()) && !w.startLivenessRouter() {
+		return
+	}
+	if w.hasBlackouts() && !w.blackouts() {
 		return
 	}
 	w.leaveUnattended()
@@ -199,7 +202,6 @@ func (w *World) runPhases() {
 	}
 	w.rewind()
 	w.rollBackOneNode()
-	w.blackouts()
 	w.workloads.standby.promote()
 }
 
