@@ -34,6 +34,7 @@ func (w *World) checkHistory() {
 			r.Figures.Features.add(name, 1)
 		}
 	}
+	r.Figures.countOutage(w.longestOutage)
 	r.Figures.Hash = r.Hash
 	r.Figures.Seeds = 1
 	if r.Failed() {

@@ -101,6 +101,7 @@ func (d *disk) corruptFile(name string) error {
 		return overwrite(d.mem, name, content)
 	}
 	d.corrupted = true
+	d.harmed = true
 	d.w.log.Info("FAULT "+how, "file", name)
 	d.w.countEvent("file corrupted")
 	return nil

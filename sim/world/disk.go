@@ -39,6 +39,7 @@ type disk struct {
 
 	noDescriptors bool // whether the process is out of file descriptors
 	corrupted     bool // whether a file was corrupted, so that startup may fail
+	harmed        bool // whether the disk has ever rejected a write or corrupted a file
 }
 
 func newDisk(w *World, number int) *disk {
@@ -124,6 +125,7 @@ func (d *disk) before(op vfs.Op) error {
 	switch op.Kind {
 	case vfs.OpCreate, vfs.OpOpen, vfs.OpList, vfs.OpSyncDir: // these operations need a file descriptor
 		if d.noDescriptors {
+			d.harmed = true
 			return syscall.EMFILE
 		}
 	}
@@ -146,6 +148,7 @@ func (d *disk) before(op vfs.Op) error {
 		d.failAt--
 		if d.failAt == 0 {
 			d.failed = true
+			d.harmed = true
 			d.w.countFault("disk error")
 			return syscall.EIO
 		}
@@ -183,6 +186,7 @@ func (d *disk) fill(full bool) {
 	if full {
 		limit = d.mem.Used()
 	}
+	d.harmed = d.harmed || full || limit == tightDisk
 	d.mem.SetLimit(limit)
 }
 

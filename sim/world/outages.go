@@ -107,14 +107,12 @@ func (w *World) unplug(m *machine) (end func()) {
 func (w *World) injectOutages() {
 	count := 1 + w.faultRand.IntN(3)
 	long := w.faultRand.IntN(count)
-	var longest time.Duration
-	defer func() { w.result.Figures.countOutage(longest) }()
 	for i := range count {
 		length := w.drawLength(0)
 		if i == long {
 			length = cmp.Or(milliseconds(int64(w.cfg.OutageMs)), w.drawLength(longOutage))
 		}
-		longest = max(longest, length)
+		w.longestOutage = max(w.longestOutage, length)
 		w.outage(w.drawVictims(), length)
 		if !w.awaitConvergence() {
 			return

@@ -30,7 +30,8 @@ type replicaChecker struct {
 	// applied holds the index that a replica of each group applied most recently, and ignoredUpTo
 	// holds a copy that startOver made.
 	applied, ignoredUpTo map[uint32]uint64
-	splitAt              time.Time // when a replica last applied a split
+	splitAt              time.Time       // when a replica last applied a split
+	splitGroups          map[uint32]bool // the groups that have been split
 	// duringBatch holds the writes that were applied between the PREPARE and the FINISH of a
 	// cross-partition transaction batch. Their versions may appear to be out of order, because the
 	// batch's writes use the index of its FINISH as their version, even though the batch's client
@@ -53,11 +54,12 @@ type seenEntry struct {
 
 func newReplicaChecker(w *World) *replicaChecker {
 	return &replicaChecker{
-		w:        w,
-		entries:  map[logPosition]*seenEntry{},
-		applied:  map[uint32]uint64{},
-		applying: map[*statemachine.Group]*hashingSink{},
-		txns:     txnChecker{w: w, byID: map[txn.ID]*txnBatch{}, early: map[txn.ID][]int{}},
+		w:           w,
+		entries:     map[logPosition]*seenEntry{},
+		applied:     map[uint32]uint64{},
+		splitGroups: map[uint32]bool{},
+		applying:    map[*statemachine.Group]*hashingSink{},
+		txns:        txnChecker{w: w, byID: map[txn.ID]*txnBatch{}, early: map[txn.ID][]int{}},
 	}
 }
 
@@ -126,13 +128,13 @@ func (v *replicaChecker) Applies(
 }
 
 // checkUnknownOutcome is called when the session no longer has the reply to a retried request. It
-// fails the run unless there has been a split.
+// fails the run unless the group has been split or was created by a split.
 //
 // After a split, a retry with a single operation may be part of a client batch whose first attempt
 // contained more operations. The session cannot tell which of its stored results belongs to that
 // operation, so an unknown outcome is correct.
 func (v *replicaChecker) checkUnknownOutcome(g *statemachine.Group, index uint64) {
-	if v.splitAt.IsZero() {
+	if !v.splitGroups[g.ID()] && int(g.ID()) <= v.w.cfg.Partitions {
 		v.w.fail("group %d did not store the reply for the retry at index %d", g.ID(), index)
 	}
 }

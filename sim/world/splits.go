@@ -41,6 +41,7 @@ func (c *Config) splits() bool {
 func (v *replicaChecker) reachSplitSteps(g *statemachine.Group, entry []byte) {
 	if _, splits := command.SplitOf(entry); splits {
 		v.splitAt = time.Now()
+		v.splitGroups[g.ID()] = true
 		v.txns.reached(stepSwitch)
 		return
 	}

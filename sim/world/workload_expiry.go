@@ -28,6 +28,9 @@ type expiring struct {
 // skew holds the largest errors observed so far on any wall clock, in each direction.
 type skew struct{ ahead, behind time.Duration }
 
+// total returns an upper bound on the difference between any two readings taken at the same time.
+func (s skew) total() time.Duration { return s.ahead + s.behind }
+
 // observe records a reading of a wall clock, and returns it unchanged.
 func (s *skew) observe(wall time.Time) time.Time {
 	ahead := time.Until(wall).Truncate(time.Millisecond)

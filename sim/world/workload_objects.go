@@ -36,7 +36,7 @@ type object struct {
 const (
 	objectRequests = 150
 	objectUnknown  = 2
-	objectSteps    = 200_000
+	objectSteps    = 5_000_000
 )
 
 func newObjects(
@@ -124,12 +124,10 @@ const largeMark = "…"
 // as a large reply.
 var largeFiller = strings.Repeat("_", 5000)
 
-// checkObject fails the run if the history h is not linearizable with respect to model.
+// checkObject fails the run if the history h is not linearizable with respect to model, or if
+// the search gives up before it can tell.
 func (w *World) checkObject(workload string, h history.History, model history.Object) {
-	switch verdict, problem := history.CheckObject(h, model, history.Options{Steps: objectSteps}); verdict {
-	case history.Illegal:
-		w.fail("%v", problem)
-	case history.Undecided:
-		w.countEvent(workload + ": history too hard to check")
+	if verdict, problem := history.CheckObject(h, model, history.Options{Steps: objectSteps}); verdict != history.Legal {
+		w.fail("a history of the %s workload is %v: %v", workload, verdict, problem)
 	}
 }

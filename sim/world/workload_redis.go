@@ -7,11 +7,13 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
@@ -106,6 +108,9 @@ func (c *redisConn) receive(deadline time.Time) history.Reply {
 	return redisReply(text)
 }
 
+// admissions lists the phrases with which an error reply says that a command may have had an effect.
+var admissions = []string{"may or may not have taken effect", "executed, but ", wire.UnconfirmedUsersText}
+
 // redisReply determines the outcome of a command from its reply, following the table of errors in
 // docs/consistency.md.
 func redisReply(text string) history.Reply {
@@ -114,7 +119,11 @@ func redisReply(text string) history.Reply {
 	}
 	switch code, _, _ := strings.Cut(text, " "); code {
 	case "!ERR":
-		return history.Reply{Outcome: history.Unknown, Error: text}
+		// An error excuses a write that took effect only if it admits that this can happen.
+		if slices.ContainsFunc(admissions, func(phrase string) bool { return strings.Contains(text, phrase) }) {
+			return history.Reply{Outcome: history.Unknown, Error: text}
+		}
+		return history.Reply{Outcome: history.Failed, Error: text}
 	// These errors are ordinary results for the stream workload. Keep only the code, so that the
 	// model need not reproduce the message.
 	case "!BUSYGROUP", "!NOGROUP":

@@ -53,17 +53,17 @@ func (l *replay) run(context.Context) {
 	go func() { l.lost = l.w.readerEnded(reading, changelog.Follow(reading, l.source, l.merger, l.apply, nil)) }()
 }
 
-// mayLoseChangeLog reports whether the run can legitimately lose change log records. This happens
-// if the last copy of a record is lost with its disk or node, or is deleted early because of an
-// incorrect clock.
+// mayLoseChangeLog reports whether the cluster can legitimately have lost change log records. This
+// happens if the last copy of a record is lost with its disk or node, or is deleted early because of
+// a clock that is wrong by a large part of the retention time. Only faults that have actually
+// occurred count.
 func (w *World) mayLoseChangeLog() bool {
-	harmfulFaults := []string{kindDisk, kindFull, kindCorruption, kindDescriptors}
-	harmfulFeatures := []string{
-		featureMembers, featureHealthy, featureForming, featureEmptyVolumes, featureLongOutage, featureWiped,
-		featureWrongClock,
+	lostRecords := slices.ContainsFunc(w.machines, func(m *machine) bool { return m.gone || m.disk.harmed })
+	tolerance := time.Minute
+	if w.cfg.uses(featureRetention) {
+		tolerance = 0
 	}
-	return slices.ContainsFunc(harmfulFaults, w.has) || slices.ContainsFunc(harmfulFeatures, w.cfg.uses) ||
-		w.skew != skew{}
+	return lostRecords || w.skew.total() > tolerance
 }
 
 // readerEnded checks the error that stopped a change log reader, and fails the run if the error is

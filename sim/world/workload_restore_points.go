@@ -42,7 +42,7 @@ func (w *World) clockError() time.Duration {
 	if w.skew == (skew{}) {
 		return 2 * time.Millisecond
 	}
-	return w.skew.ahead + w.skew.behind + time.Second
+	return w.skew.total() + time.Second
 }
 
 func (l *restorePoints) check(ctx context.Context) {

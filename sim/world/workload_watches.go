@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/prakashpandey/vegadb/client"
 )
@@ -121,11 +122,13 @@ func (f *watcher) checkChange(c client.Change) {
 }
 
 // checkError checks the error that stopped a watch, and fails the run if the error is unexpected.
-// Runs are so short that the cluster discards old changes only if a clock is wrong.
+// The cluster may discard old changes only if it has not heard from the watcher for watchRetention,
+// either because of an outage or according to a wrong clock.
 func (f *watcher) checkError(ctx context.Context, err error) {
+	const watchRetention = 9 * time.Minute // ten minutes after a renewal, which happens once per minute
 	switch {
 	case ctx.Err() != nil, errors.Is(err, client.ErrClosed):
-	case errors.Is(err, client.ErrCompacted) && f.w.skew != skew{}:
+	case errors.Is(err, client.ErrCompacted) && f.w.skew.total()+f.w.longestOutage > watchRetention:
 		f.w.countEvent("watches: restarted")
 	default:
 		f.w.fail("the watch on %s stopped: %v", f.key, err)

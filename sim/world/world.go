@@ -52,8 +52,9 @@ type World struct {
 	routerHosts []string // the addresses of all routers that have been started
 	attempts    int      // number of trials that liveness checks have started
 
-	busyUntil time.Time     // when throttle starts to delay the workloads again
-	stirred   chan struct{} // closed to wake the workloads that throttle delays
+	longestOutage time.Duration // including an outage that is in progress
+	busyUntil     time.Time     // when throttle starts to delay the workloads again
+	stirred       chan struct{} // closed to wake the workloads that throttle delays
 
 	replaceAfter time.Duration // the replace-after setting of an unattended run; otherwise zero
 
