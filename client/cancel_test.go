@@ -405,6 +405,28 @@ func TestTimeout_ClosesTheConnectionToASilentServer(t *testing.T) {
 	}, func(o *Options) { o.Timeout = time.Hour })
 }
 
+func TestTimeout_CountsAPauseOfTheClientAsSilence(t *testing.T) {
+	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
+		time.Sleep(time.Minute)     // let the sweeper fall asleep
+		c.sweeper.awake.Store(true) // keep it asleep, so that the test supplies the ticks
+		s.setIntercept(func(*fakeSession, *wire.Request) bool { return s.accepted.Load() == 1 })
+		result := make(chan error, 1)
+		go func() { _, err := c.Get(context.Background(), "k"); result <- err }()
+		synctest.Wait()
+		c.sweepOnce(0, maxTick)
+		c.sweepOnce(0, time.Minute) // the pause
+		var waited time.Duration
+		for ; len(result) == 0 && waited < probeAfter; waited += maxTick {
+			c.sweepOnce(0, maxTick)
+			time.Sleep(maxTick)
+		}
+		if waited < silentAfter || waited > 2*silentAfter {
+			t.Errorf("Get() reconnected %v after a pause, want about %v", waited, silentAfter)
+		}
+		wantErr(t, <-result, ErrNotFound)
+	}, func(o *Options) { o.Timeout = time.Hour })
+}
+
 func TestIdleClient_SleepsAndKeepsItsConnection(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		must(t, c.Ping(context.Background()))

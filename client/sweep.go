@@ -97,6 +97,7 @@ func (c *Client) sweep() {
 			return
 		}
 		ticker.Reset(s.tick)
+		previous := time.Now()
 		for idle := 0; idle < idleTicks; {
 			select {
 			case <-ticker.C:
@@ -104,7 +105,9 @@ func (c *Client) sweep() {
 				return
 			}
 			idle++
-			if c.sweepOnce(s.now.Add(1)) {
+			elapsed := time.Since(previous)
+			previous = previous.Add(elapsed)
+			if c.sweepOnce(s.now.Add(1), elapsed) {
 				idle = 0
 			}
 		}
@@ -119,11 +122,12 @@ func (c *Client) sweep() {
 }
 
 // sweepOnce performs the work for one tick: it expires calls and releases retired nodes. It reports
-// whether the sweeper needs to stay awake.
-func (c *Client) sweepOnce(now uint32) (busy bool) {
+// whether the sweeper needs to stay awake. The argument elapsed is the time since the previous
+// tick, which is much longer than a tick if the process was paused.
+func (c *Client) sweepOnce(now uint32, elapsed time.Duration) (busy bool) {
 	for _, n := range *c.all.Load() {
 		for cn := range n.conns {
-			busy = cn.expire(now, c.sweeper.tick) || busy
+			busy = cn.expire(now, elapsed) || busy
 		}
 		if n.retired.Load() && !c.releaseRetired(n) {
 			busy = true
@@ -150,7 +154,7 @@ func (c *Client) busy() bool {
 // expire performs one sweeper tick for the connection, and reports whether it has requests in
 // flight. It completes the calls that have timed out, ends the attempts on a silent connection that
 // another node could serve, and closes the connection if it has been silent for too long.
-func (cn *conn) expire(now uint32, tick time.Duration) (busy bool) {
+func (cn *conn) expire(now uint32, elapsed time.Duration) (busy bool) {
 	client := cn.link.node.client
 	silent := cn.silent.Load()
 	sharedInUse := false
@@ -196,7 +200,7 @@ func (cn *conn) expire(now uint32, tick time.Duration) (busy bool) {
 		cn.sendProbe()
 	}
 	if busy {
-		cn.checkSilence(tick)
+		cn.checkSilence(elapsed)
 	} else {
 		cn.silentFor = 0
 		cn.silent.Store(false)
@@ -207,7 +211,11 @@ func (cn *conn) expire(now uint32, tick time.Duration) (busy bool) {
 // checkSilence tracks how long a connection with outstanding requests has received nothing. Since a
 // request may simply be slow, it sends a PING first, and closes the connection only if the silence
 // continues.
-func (cn *conn) checkSilence(tick time.Duration) {
+//
+// A pause of this process counts as silence, because the kernel keeps doubling its retransmission
+// timeout in the meantime, and a connection can stall for minutes after the network has healed.
+// After a pause, the server still has at least silentAfter to show that it is alive.
+func (cn *conn) checkSilence(elapsed time.Duration) {
 	if seen := cn.reads.Load(); seen != cn.lastSeen {
 		cn.lastSeen = seen
 		cn.silentFor = 0
@@ -215,7 +223,7 @@ func (cn *conn) checkSilence(tick time.Duration) {
 		return
 	}
 	before := cn.silentFor
-	cn.silentFor += tick
+	cn.silentFor = min(before+elapsed, max(before+maxTick, 2*probeAfter-silentAfter))
 	becameSilent := cn.silentFor >= silentAfter && cn.silent.CompareAndSwap(false, true)
 	if c := cn.link.node.client; becameSilent && c.routes.Load() != nil {
 		c.refreshSoon() // the leader may have changed
