@@ -15,19 +15,23 @@
 //	clock.go             clocks that drift and jump
 //	corruption.go        corrupt files
 //	faults.go            faults at random times
+//	outages.go           outages that last up to twelve minutes
 //	triggered_faults.go  faults at specific steps of a protocol
 //	operator.go          a simulated administrator
 //	router.go            a vega-router
 //
 // # Phases of a run
 //
-//	start      One, three or five machines form a cluster.
+//	start      One to five machines form a cluster.
 //	drills     Some runs inject individual faults that the cluster must tolerate (drills.go).
-//	safety     Clients and an operator use the cluster while random faults are injected.
-//	liveness   The faults stop. Every partition must accept writes again within [Config.LivenessMs].
-//	placement  The operator removes lost nodes, and the cluster must reach its target placement.
-//	end        The clients read every key one last time, and the checkers verify all replies.
 //	blackouts  With fsync everysec or never, power failures may lose only the newest writes (power.go).
+//	safety     Clients and an operator use the cluster while random faults are injected for six
+//	           seconds. One run in six has long outages instead.
+//	liveness   The faults stop. Every partition must accept writes again within [Config.LivenessMs].
+//	placement  The operator removes lost nodes, unless the run is unattended, and the cluster must
+//	           reach its target placement.
+//	end        The clients read every key one last time, and the checkers verify all replies. In runs
+//	           with a liveness check, one more node then fails, and the check is repeated.
 //
 // The seed selects the kinds of faults (kinds.go) and the features, which are the optional parts of
 // a run (features_*.go). The -faults and -features flags override the selection.
@@ -49,6 +53,10 @@
 //	descriptors   A process cannot open any more files or sockets.
 //	damage        Bits are flipped and sectors are misplaced. The node either repairs its data, or fails
 //	              to start and is considered lost.
+//
+// An outage is a crash, a graceful shutdown, a power failure, a pause, a network cut, or a hung or
+// full disk. It affects any number of nodes, or cuts off the routers, and may repeat. Its length is
+// drawn from both sides of one of VegaDB's timeouts, which range from milliseconds to ten minutes.
 //
 // During the safety phase, at most one machine is corrupted or permanently lost, and only if the
 // cluster started with at least three. The "healthy" feature replaces this limit: a machine may
@@ -108,14 +116,25 @@
 //  12. Every node that has loaded its data can serve every search, even though building an index
 //     takes longer than the search timeout.
 //
+// The following rule is checked during and after each outage, after each blackout, and in some runs
+// after the random faults (liveness.go):
+//
+//  13. Wherever a majority of the members and of each Raft group involved is reachable, every
+//     feature works, even if the other nodes never return. On every such node and on a router,
+//     pub/sub works within six seconds. Keys, transactions, scripts and their messages, queues,
+//     client tracking, watches, search, user changes and backups work within ten seconds. A node
+//     whose replicas have all been replaced does not count as a member.
+//
 // # Not in the model
 //
 //   - Disks that report a successful fsync but lose the data, and nodes that send incorrect
 //     information.
 //   - Corruption of the last batch of records in a log, which is indistinguishable from a write
 //     that was interrupted by a crash (see package wal).
-//   - With fsync everysec or never: corruption, and the behavior of feeds, archives and standbys
-//     after acknowledged writes are lost.
+//   - With fsync everysec or never: corruption, and feeds, archives and standbys that
+//     are already running when acknowledged writes are lost.
+//   - Replica moves that an operator starts, splits, wrong clocks and weak fsync policies during a
+//     long outage.
 //   - Monotonic clocks that jump or that drift more than leases allow, and a suspend that also
 //     stops the wall clock.
 //   - Data races, the server's epoll loop, TLS, fine-grained permissions, and overload. Other tests
@@ -197,5 +216,6 @@
 //
 // Write a function that injects the fault into a machine or a link and later removes it, and add
 // the function to the table in faults.go. Take random numbers only from World.faultRand. A fault
-// that persists must either end automatically or be removed by World.heal.
+// that persists must either end automatically or be removed by World.heal. To use a fault for long
+// outages as well, add it to the table in outages.go.
 package world

@@ -16,7 +16,8 @@ import (
 //
 // To add a workload, create a file named workload_NAME.go, and register the workload in
 // startWorkloads and features_workload.go. Then add a patch to sim/mutants to prove that its
-// checker can fail.
+// checker can fail. To run it during long outages, add it to outageFeatures, and make sure that it
+// calls World.throttle between requests, as user.repeat does.
 type workload interface {
 	// run generates load until ctx is done, either directly or by starting users with user.start.
 	// Requests that are in flight may complete later.
