@@ -389,6 +389,8 @@ func TestTimeout_ClosesTheConnectionToASilentServer(t *testing.T) {
 		began := time.Now()
 		// Ignore every request on the first connection, including PINGs.
 		s.setIntercept(func(*fakeSession, *wire.Request) bool { return s.accepted.Load() == 1 })
+		// Data that the server sends on its own initiative is no reason to keep waiting.
+		time.AfterFunc(2*probeAfter-time.Second, func() { s.push(wire.AppendTopologyPush(nil, &wire.Topology{})) })
 		_, err := c.Put(context.Background(), "k", nil)
 		e := wantErr(t, err, ErrUnknownOutcome)
 		if !strings.Contains(e.Error(), "has not responded") {

@@ -35,6 +35,7 @@ type reader struct {
 	frames    [maxRepliesPerLock][]byte
 	calls     [maxRepliesPerLock]*call
 	scratch   wire.Response
+	replied   bool              // whether the latest read has completed a reply
 	pushed    []byte            // latest topology pushed in the current frames
 	abandoned []*abandonedWrite // writes in the current frames whose callers stopped waiting
 }
@@ -49,11 +50,16 @@ func (cn *conn) read() {
 			cn.fail(err)
 			return
 		}
+		// A reply, or a part of one, shows that requests reach the server. A pushed topology does
+		// not, because the network may have failed in only one direction.
+		if r.replied || r.start < r.end {
+			cn.reads.Add(1)
+		}
+		r.replied = false
 		r.ensureSpace()
 		n, err := cn.nc.Read(r.buf[r.end:])
 		r.end += n
 		if n > 0 {
-			cn.reads.Add(1)
 			continue
 		}
 		if err == nil {
@@ -182,6 +188,7 @@ func (r *reader) claim(frame []byte) (*call, error) {
 		}
 		return nil, nil
 	}
+	r.replied = true
 	// A request ID holds the slot's index in its low 16 bits and the slot's generation in its high
 	// 16 bits.
 	index := id & 0xFFFF
