@@ -178,20 +178,21 @@ func (t *Trust) startCall(ctx context.Context, calls *sync.WaitGroup, peer ring.
 // Confirm waits until every member has confirmed the given revision of the users, or until ctx is
 // done. It returns the names of the members that may still be using an earlier revision and,
 // separately, of the members that appear to be stopped. Stopped members are harmless, because a
-// starting node does not admit clients until a majority has confirmed its users.
+// starting node does not admit clients until a majority has confirmed its users. A
+// member that died and has been replaced counts as stopped, even if its machine stays silent.
 func (t *Trust) Confirm(ctx context.Context, revision uint64) (unconfirmed, stopped []string) {
 	view := t.Meta.View()
 	errs := make([]error, len(view.Members))
 	var wg sync.WaitGroup
 	for i, m := range view.Members {
-		if m.ID != t.Network.Self() && m.State != meta.Removed {
+		if m.ID != t.Network.Self() && m.State != meta.Removed && !m.Absent() {
 			wg.Go(func() { errs[i] = t.await(ctx, m.ID, revision) })
 		}
 	}
 	wg.Wait()
 	for i, m := range view.Members {
 		name := fmt.Sprintf("node %s (%s)", view.NameOf(&m), m.Addr)
-		if isAbsent(errs[i]) {
+		if isAbsent(errs[i]) || (m.Absent() && m.State != meta.Removed) {
 			stopped = append(stopped, name)
 		} else if errs[i] != nil {
 			unconfirmed = append(unconfirmed, name)
