@@ -43,7 +43,7 @@ func TestCatchUp_EveryCaseIsReached(t *testing.T) {
 // The outage outlasts all of the message bus's timeouts. A lost node is then replaced without an
 // operator, and one more node fails.
 func TestOutages_AreFollowedByLivenessChecks(t *testing.T) {
-	sum := mustPass(t, 2, "-features outages,unattended,pubsub,queues -outage-ms 40000")
+	sum := mustPass(t, 2, "-features outages,unattended,pubsub,queues,logins -outage-ms 40000")
 	if len(sum.Outages) == 0 || sum.Faults["machine lost"] != 2 || sum.Events["liveness checks"] < 2*3 {
 		t.Errorf("want long outages, and a lost machine and three liveness checks in each run, got:\n%v", &sum)
 	}

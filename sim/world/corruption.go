@@ -3,6 +3,8 @@
 package world
 
 import (
+	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -24,15 +27,48 @@ const (
 // corruptFiles powers off m and corrupts the files that choose selects on its disk. It does nothing
 // unless the cluster can survive the loss of m.
 func (w *World) corruptFiles(m *machine, choose func(*disk) []string) {
-	if !m.joined || !w.mayLose(m) {
+	if !m.joined || m.disk.decayed || !w.mayLose(m) {
 		return
 	}
 	w.cutPower(m)
 	for _, name := range choose(m.disk) {
-		if err := m.disk.corruptFile(name); err != nil {
-			w.fail("the simulator failed to corrupt %s: %v", name, err)
-		}
+		m.disk.corrupted = m.disk.corruptFile(name) || m.disk.corrupted
 	}
+}
+
+// corruptRedundantFile powers off m and corrupts one file that its recovery does not need. This can
+// happen to every machine, so the cluster may depend on m starting again. Each disk is hit only
+// once, because two files can each make the other redundant.
+func (w *World) corruptRedundantFile(m *machine) {
+	if !m.joined || m.disk.decayed || m.disk.corrupted {
+		return
+	}
+	w.cutPower(m)
+	kinds := slices.DeleteFunc(m.disk.redundantFiles(), func(files []string) bool { return len(files) == 0 })
+	if len(kinds) > 0 {
+		m.disk.decayed = m.disk.corruptFile(pick(m.disk.rng, pick(m.disk.rng, kinds)))
+	}
+}
+
+// redundantFiles returns the files that a node must be able to start without, grouped by kind. See
+// the invariants of package datadir.
+func (d *disk) redundantFiles() [][]string {
+	small := slices.DeleteFunc(d.filesIn(dataDir), func(file string) bool {
+		return slices.Contains([]string{"VEGA", "FLOORS", "HALTED"}, path.Base(file))
+	})
+	var checkpoint datadir.Checkpoint
+	text, _ := contentOf(d.mem, dataDir+"/CHECKPOINT") // without this file, the whole log is needed
+	if start := bytes.IndexByte(text, '{'); start >= 0 {
+		_ = json.NewDecoder(bytes.NewReader(text[start:])).Decode(&checkpoint)
+	}
+	segments := slices.DeleteFunc(d.filesIn(logDir), func(file string) bool {
+		return path.Base(file) >= fmt.Sprintf("%016d.wal", checkpoint.Segment)
+	})
+	olderSnapshots := slices.DeleteFunc(d.filesIn(snapshotDir), func(file string) bool {
+		group, index, ok := snapshot.ParseName(path.Base(file))
+		return !ok || index >= checkpoint.Snapshots[group]
+	})
+	return [][]string{small, segments, olderSnapshots, d.filesIn(dataDir + "/history")}
 }
 
 // contentOf returns the contents of a file.
@@ -86,25 +122,29 @@ func (d *disk) filesIn(dir string) (files []string) {
 // It undoes the change if it hit the last batch of records in the log, because a node cannot
 // distinguish such corruption from an interrupted write. See "Not in the model" in the package
 // documentation.
-func (d *disk) corruptFile(name string) error {
+func (d *disk) corruptFile(name string) (changed bool) {
 	content, err := contentOf(d.mem, name)
 	if err != nil {
-		return err
+		d.w.fail("the simulator failed to read %s: %v", name, err)
+		return false
+	}
+	write := func(b []byte) {
+		if err := overwrite(d.mem, name, b); err != nil {
+			d.w.fail("the simulator failed to overwrite %s: %v", name, err)
+		}
 	}
 	before := d.logBatches()
 	corrupted, how := d.corrupt(slices.Clone(content))
-	if err := overwrite(d.mem, name, corrupted); err != nil {
-		return err
-	}
+	write(corrupted)
 	// A log that looks intact but has fewer batches has lost its tail undetectably.
 	if after := d.logBatches(); after >= 0 && after < before {
-		return overwrite(d.mem, name, content)
+		write(content)
+		return false
 	}
-	d.corrupted = true
 	d.harmed = true
 	d.w.log.Info("FAULT "+how, "file", name)
-	d.w.countEvent("file corrupted")
-	return nil
+	d.w.countEvent("file corrupted in " + path.Dir(name))
+	return true
 }
 
 // corrupt modifies b in place, and returns it with a description of the change.

@@ -39,6 +39,7 @@ type disk struct {
 
 	noDescriptors bool // whether the process is out of file descriptors
 	corrupted     bool // whether a file was corrupted, so that startup may fail
+	decayed       bool // whether a redundant file was corrupted, which does not excuse a failed startup
 	harmed        bool // whether the disk has ever rejected a write or corrupted a file
 }
 

@@ -52,13 +52,14 @@
 //	clocks        Monotonic clocks drift by up to 10%. Wall clocks drift by up to 4% and jump by up to an hour.
 //	descriptors   A process cannot open any more files or sockets.
 //	damage        Bits are flipped and sectors are misplaced. The node either repairs its data, or fails
-//	              to start and is considered lost.
+//	              to start and is considered lost. Files that recovery does not need can be corrupted on
+//	              every machine, and the node must still start.
 //
 // An outage is a crash, a graceful shutdown, a power failure, a pause, a network cut, or a hung or
 // full disk. It affects any number of nodes, or cuts off the routers, and may repeat. Its length is
 // drawn from both sides of one of VegaDB's timeouts, which range from milliseconds to ten minutes.
 //
-// During the safety phase, at most one machine is corrupted or permanently lost, and only if the
+// During the safety phase, at most one machine loses a file that it needs or is lost for good, and only if the
 // cluster started with at least three. The "healthy" feature replaces this limit: a machine may
 // then be destroyed whenever the cluster status says that it is safe (rule 6).
 //
@@ -72,7 +73,7 @@
 //     fresh as their consistency level guarantees. No acknowledged write is lost, and a retried
 //     write takes effect once (package history, neighbors.go).
 //  3. No node panics. A node exits only after a disk error, and fails to start only if its disk is
-//     corrupt or full.
+//     full or a file that it needs is corrupt.
 //  4. The majorities of two consecutive configurations overlap, a replica is a learner before it
 //     becomes a voter, and replica IDs are never reused (configurations.go). A cross-partition
 //     transaction batch commits only if all of its partitions have prepared it, and then it commits

@@ -84,6 +84,7 @@ var faults = []fault{
 	{kindCorruption, "snapshots corrupted", func(w *World, m *machine) {
 		w.corruptFiles(m, (*disk).snapshotsOfRandomPartition)
 	}},
+	{kindCorruption, "redundant file corrupted", (*World).corruptRedundantFile},
 	{kindDescriptors, "no descriptors", (*World).exhaustDescriptors},
 	{kindDisk, "disk about to fail", func(w *World, m *machine) {
 		kinds := []vfs.Kind{vfs.OpWrite, vfs.OpSync, vfs.OpSync, vfs.OpRename, vfs.OpSyncDir, vfs.OpCreate}

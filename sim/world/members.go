@@ -122,12 +122,12 @@ func (w *World) leaveUnattended() {
 	}
 }
 
-// ignoreReplaced removes from st the lost nodes whose replicas have all been replaced. Without an
-// operator they stay in the list of members, but the cluster must not depend on them.
+// ignoreReplaced removes from st the lost nodes that the cluster has replaced and excluded. Without
+// an operator they stay in the list of members, but the cluster must not depend on them.
 func (w *World) ignoreReplaced(st *wire.ClusterStatus) {
 	st.Nodes = slices.DeleteFunc(st.Nodes, func(n wire.NodeStatus) bool {
 		m := w.machineOf(n.ID)
-		return m != nil && m.gone && n.Replicas == 0 && !slices.Contains(st.Meta.Voters, n.ID)
+		return m != nil && m.gone && n.Excluded
 	})
 }
 

@@ -57,7 +57,7 @@ func (w *World) awaitConvergence() bool {
 func (w *World) ignoreCorruptUsers(st *wire.ClusterStatus) {
 	for _, m := range w.present() {
 		for i, n := range st.Nodes {
-			if m.disk.corrupted && n.Addr == m.at(clientPort) && strings.Contains(n.UsersProblem, "is corrupt") {
+			if m.disk.harmed && n.Addr == m.at(clientPort) && strings.Contains(n.UsersProblem, "is corrupt") {
 				st.Nodes[i].UsersProblem = ""
 			}
 		}
@@ -94,7 +94,7 @@ func (w *World) wrongMembers(v *status.View) string {
 		switch n := v.Node(m.id); {
 		case !m.ready():
 			return fmt.Sprintf("node %d is not ready", m.number)
-		case n == nil || n.Leaving:
+		case n == nil || n.Leaving || n.Excluded:
 			return fmt.Sprintf("node %d has not finished joining or leaving", m.number)
 		case n.Addr != m.at(clientPort) || (n.PeerAddr != m.at(peerPort) && !m.running.standalone):
 			return fmt.Sprintf("node %d is at %s, but the cluster lists it at %s", m.number, m.address, n.PeerAddr)
