@@ -31,22 +31,58 @@ func New() *Codec {
 	return &Codec{dict: s2.MakeDict(make([]byte, s2.MinDictSize), nil)}
 }
 
-// EncodeBufferLen returns the size of the buffer that Encode needs for a value of n bytes.
-func EncodeBufferLen(n int) int { return binary.MaxVarintLen32 + s2.MaxEncodedLen(n) }
+// EncodeBufferLen returns the size of the buffer that Encode needs for a value of n bytes. It
+// includes generous spare space, so that a faulty encoder that exceeds its own bound does not
+// overwrite other memory.
+func EncodeBufferLen(n int) int {
+	spare := min(n, MaxValueBytes) + 1<<10
+	return binary.MaxVarintLen32 + s2.MaxEncodedLen(n) + spare
+}
 
 // Encode compresses value into buffer, which must hold EncodeBufferLen(len(value)) bytes, and
 // returns the prefix of buffer that it filled. The result depends only on the value and the
 // dictionary, and has this layout:
 //
 //	padding length (uvarint) │ S2 block │ padding
+//
+// Encode cannot fail. If the value is longer than MaxValueBytes or the encoder panics, the block
+// contains the uncompressed value.
 func (c *Codec) Encode(buffer, value []byte) []byte {
+	return encodeWith(func(dst []byte) []byte { return c.dict.Encode(dst, value) }, buffer, value)
+}
+
+// encodeWith implements Encode. encoder writes the S2 block for value to dst and returns it.
+func encodeWith(encoder func(dst []byte) []byte, buffer, value []byte) []byte {
 	// The padding length is not known until the block has been encoded. Leave space for the longest
 	// prefix, and move the block down afterward.
-	block := c.dict.Encode(buffer[binary.MaxVarintLen32:], value)
+	dst := buffer[binary.MaxVarintLen32:]
+	var block []byte
+	if len(value) <= MaxValueBytes {
+		block = Try(encoder, dst)
+	}
+	if block == nil || len(block) > s2.MaxEncodedLen(len(value)) {
+		block = appendLiteralBlock(dst[:0], value)
+	}
 	padding := max(len(value)/MaxRatio-len(block), 0)
 	result := binary.AppendUvarint(buffer[:0], uint64(padding))
 	result = append(result, block...)
 	return append(result, make([]byte, padding)...)
+}
+
+// Try returns encoder(dst), or nil if the encoder panics. Every replica compresses the same data, and
+// does so again after a restart, so a bug in an encoder must not stop the process.
+func Try(encoder func(dst []byte) []byte, dst []byte) (block []byte) {
+	defer func() { _ = recover() }()
+	return encoder(dst)
+}
+
+// appendLiteralBlock appends an S2 block that contains value, which must not be empty, as a single
+// literal.
+func appendLiteralBlock(dst, value []byte) []byte {
+	const literalTag = 63 << 2 // followed by the literal's length minus one, in four bytes
+	dst = binary.AppendUvarint(dst, uint64(len(value)))
+	dst = binary.LittleEndian.AppendUint32(append(dst, literalTag), uint32(len(value)-1))
+	return append(dst, value...)
 }
 
 // blockOf returns the S2 block within an encoded value.

@@ -28,3 +28,27 @@ func FuzzCodec_DecodesWhatItEncodes(f *testing.F) {
 		}
 	})
 }
+
+// The injected encoders write far beyond the size that the library promises to stay within.
+func TestCodec_LeavesAValueUncompressedIfTheEncoderFails(t *testing.T) {
+	for _, size := range []int{2, MinValueBytes, MaxValueBytes, MaxValueBytes + 1} {
+		value := bytes.Repeat([]byte("v"), size)
+		for _, panics := range []bool{false, true} {
+			encoder := func(dst []byte) []byte {
+				block := dst[:2*size+100]
+				clear(block)
+				if panics {
+					panic("injected")
+				}
+				return block
+			}
+			stored := encodeWith(encoder, make([]byte, EncodeBufferLen(size)), value)
+			plain := make([]byte, DecodedLen(stored))
+			New().Decode(plain, stored)
+			if !bytes.Equal(plain, value) || SavesEnough(len(stored), size) {
+				t.Errorf("size %d, panics %v: stored %d bytes that decode to %.20q, want the uncompressed value",
+					size, panics, len(stored), plain)
+			}
+		}
+	}
+}

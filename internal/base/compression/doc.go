@@ -15,5 +15,7 @@
 //	}
 //
 // The output is identical on every CPU architecture, so replicas use the same amount of memory.
-// Compressed values never leave the process.
+// Compressed values never leave the process, and everything that replicas must agree on is computed
+// from the plain values. A node may therefore store any value uncompressed, as it does if the encoder
+// fails, without diverging from its peers.
 package compression

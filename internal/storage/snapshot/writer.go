@@ -7,6 +7,7 @@ import (
 
 	"github.com/klauspost/compress/s2"
 
+	"github.com/prakashpandey/vegadb/internal/base/compression"
 	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -149,18 +150,18 @@ func (w *fileWriter) flush(kind uint8) error {
 }
 
 // compress compresses body and returns the result, preceded by space for a block header. It returns
-// nil if compression is being skipped or would save less than an eighth.
+// nil if compression is being skipped, fails, or would save less than an eighth.
 func (w *fileWriter) compress(body []byte) []byte {
 	if w.skip > 0 {
 		w.skip--
 		return nil
 	}
-	if need := blockHeaderBytes + s2.MaxEncodedLen(len(body)); cap(w.packed) < need {
+	if need := blockHeaderBytes + compression.EncodeBufferLen(len(body)); cap(w.packed) < need {
 		w.packed = make([]byte, need)
 	}
 	dst := w.packed[:cap(w.packed)]
-	packed := s2.Encode(dst[blockHeaderBytes:], body)
-	if len(packed) > len(body)-len(body)/8 {
+	packed := compression.Try(func(dst []byte) []byte { return s2.Encode(dst, body) }, dst[blockHeaderBytes:])
+	if packed == nil || len(packed) > len(body)-len(body)/8 {
 		w.backoff = min(2*w.backoff+1, maxBackoff)
 		w.skip = w.backoff
 		return nil
