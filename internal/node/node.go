@@ -178,6 +178,9 @@ func (n *Node) Starting() bool { return n.status.Starting() }
 // wire.NodeStatus.Indexes.
 func (n *Node) ReportIndexes(states func() map[string]string) { n.status.Indexes.Store(&states) }
 
+// Logger returns the node's logger.
+func (n *Node) Logger() *slog.Logger { return n.logger }
+
 // LoadIndexRecord decodes the value last saved by StoreIndexRecord, if any, into record.
 func (n *Node) LoadIndexRecord(record any) error {
 	if n.dir == nil {

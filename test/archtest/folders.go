@@ -130,7 +130,7 @@ var mayImport = map[string]string{
 	"protocol/stats": "base/...",
 	"protocol/wire":  "base/... protocol/stats",
 	"protocol/...":   "base/... protocol/wire",
-	"base/...":       "base/database base/footprint base/invariants base/mutant base/timeutil base/vfs",
+	"base/...":       "base/database base/footprint base/invariants base/mutant base/panics base/timeutil base/vfs",
 	"base/testnet":   "base/network",
 
 	// Tools, which either act as clients or operate on backup files.
@@ -156,7 +156,7 @@ var mayImport = map[string]string{
 
 	"testkit/...":          testedProduct + "testkit/... vegadbtest",
 	"testkit/enginetest":   testedProduct + "testkit/... auth engine/dataset request script",
-	"testkit/faultyserver": ". cli/servercmd node testkit/faultfs",
+	"testkit/faultyserver": ". cli/servercmd command types node testkit/faultfs",
 	"sim/...":              testedProduct + "engine/search testkit/... sim/...",
 	"lab/...":              testedProduct + "testkit/... sim/... lab/...",
 	"test/...":             "",

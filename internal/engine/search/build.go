@@ -47,8 +47,8 @@ type build struct {
 	probationEnd  time.Time // earliest time at which the index can be established
 
 	obstacle error    // why the last step of indexing made no progress
-	failure  *failure // non-nil if the index was freed because it did not fit
-	// failures counts the builds that have failed for lack of memory.
+	failure  *failure // non-nil if the index was freed; see handleNoMemory and abandon
+	// failures counts the builds that have failed.
 	failures int
 
 	bytesPerKey     int64 // largest growth caused by a recent document
@@ -65,6 +65,7 @@ type failure struct {
 	spare, tableBytes int64
 	eviction          string
 	retryAt           time.Time // if zero, retry only when conditions improve
+	isBug             bool      // whether the cause was a panic instead; see abandon
 }
 
 // indexStatus is an immutable snapshot of the state of a localIndex.
@@ -284,10 +285,29 @@ func (x *localIndex) conditions() failure {
 	}
 }
 
-// giveUp makes searches fail with an OOM error. If x.failure is set, it also frees the index.
+// abandon frees the index after a panic, which may have left it inconsistent. Every replica indexes
+// the same documents, so a crash would stop all nodes, and again after each restart. The build is
+// retried with a backoff, and succeeds once the document that caused the panic has changed.
+func (x *localIndex) abandon(cause error) {
+	x.data.Node.Logger().Error("a search index has failed because of a bug", "index", x.name, "err", cause)
+	x.failure = new(x.conditions())
+	x.failure.isBug = true
+	x.failure.retryAt = time.Now().Add(firstRetryDelay << min(x.failures, 7)) // up to 11 minutes
+	x.failures++
+	x.giveUp()
+}
+
+// errBug is returned by a search that failed, or whose index failed, because of a panic.
+var errBug = resp.Err("the search failed because of an internal error, which is described in the server's log")
+
+// giveUp makes searches fail, normally with an OOM error. If x.failure is set, it also frees the
+// index.
 func (x *localIndex) giveUp() {
 	x.obstacle = resp.Errorf("OOM", "index %s is incomplete because it does not fit within memory-limit: "+
 		"delete keys, drop an index, or raise the limit", x.name)
+	if x.failure != nil && x.failure.isBug {
+		x.obstacle = errBug
+	}
 	if x.failure != nil && x.replicas != nil {
 		x.stopTrackers()
 		x.index = index.New(x.schema)

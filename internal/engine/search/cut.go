@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/panics"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -32,10 +33,10 @@ type cutState struct {
 // atCut calls run while the index is at a cut that is at least as recent as the barrier. It returns
 // errRetry if the result of run must be discarded. During a rebuild, it falls back to the old
 // index, provided that the old index has all the fields that the request needs.
-func (r *round) atCut(ctx context.Context, run func() error) error {
+func (r *round) atCut(ctx context.Context, run func() error) (err error) {
 	current := r.index
 	defer func() { r.index = current }()
-	err := r.beginCut(ctx)
+	err = r.beginCut(ctx)
 	if isDeclined(err) {
 		err = r.beginFallbackCut(ctx, err)
 	}
@@ -43,6 +44,11 @@ func (r *round) atCut(ctx context.Context, run func() error) error {
 		return err
 	}
 	defer r.endCut()
+	// A query does not modify the index, and may run on every node.
+	defer panics.Catch(func(cause error) {
+		r.data.Node.Logger().Error("a search has failed because of a bug", "index", r.index.name, "err", cause)
+		err = errBug
+	})
 	err = run()
 	if !r.tables.followsAll(r.barrier) {
 		return errRetry

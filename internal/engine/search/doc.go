@@ -67,6 +67,12 @@
 // FT.DROPINDEX with the DD option needs only the keys, so it finishes the scan even if memory is
 // short, and includes the postponed documents in its list.
 //
+// # Panics
+//
+// Every node indexes the same documents, so a panic in the indexing code or in one of its libraries
+// must not stop the process. It frees that index, whose searches fail until a later build succeeds
+// (localIndex.abandon). A panic in a query fails only that query.
+//
 // # Cross-partition transactions
 //
 // In a cluster, each partition applies its part of a transaction independently, so a cut may

@@ -12,6 +12,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/monoclock"
+	"github.com/prakashpandey/vegadb/internal/base/panics"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/search/index"
@@ -170,6 +171,7 @@ func (x *localIndex) maintain(ctx context.Context) (more bool) {
 	}
 	defer x.mu.Unlock()
 	defer x.publish()
+	defer panics.Catch(x.abandon)
 	if x.staysFailed() {
 		return false
 	}
@@ -441,7 +443,7 @@ func (x *localIndex) canUseCut(b *barrier, earlierCuts uint64) bool {
 func (r *replica) wasAhead(now int64) bool { return r.now > now+monoclock.Tolerance }
 
 // advance performs one step toward a cut that satisfies b.
-func (x *localIndex) advance(ctx context.Context, b *barrier) error {
+func (x *localIndex) advance(ctx context.Context, b *barrier) (err error) {
 	if x.index == nil {
 		return errRetry
 	}
@@ -453,6 +455,10 @@ func (x *localIndex) advance(ctx context.Context, b *barrier) error {
 	}
 	defer x.mu.Unlock()
 	defer x.publish()
+	defer panics.Catch(func(cause error) {
+		x.abandon(cause)
+		err = x.obstacle
+	})
 	if !b.keysOnly && x.staysFailed() {
 		return x.obstacle
 	}

@@ -537,3 +537,29 @@ func TestBuild_OfANewReplicaLeavesTheOthersSearchable(t *testing.T) {
 		f.expect("doc:a=1 doc:b=2")
 	})
 }
+
+// A panic in a query fails that query. A panic while indexing frees the index, which is rebuilt later.
+func TestIndex_SurvivesAPanic(t *testing.T) {
+	inBothModes(t, func(f fixture) {
+		f.write("HSET doc:1 n 1")
+		if err := f.query(f.Context(), func(func() string) { panic("injected") }); err != errBug {
+			f.Errorf("a query that panics returned %v, want %v", err, errBug)
+		}
+		f.index.takeTurn(f.Context())
+		*f.index.index = index.Index{} // adding a document now panics
+		f.index.endTurn()
+		f.write("HSET doc:2 n 2")
+		if err := f.query(f.Context(), func(func() string) {}); err != errBug {
+			f.Errorf("a query on the failed index returned %v, want %v", err, errBug)
+		}
+		// Waiting for the backoff would let the service free the index, which has no definition.
+		f.index.takeTurn(f.Context())
+		f.index.failure.retryAt = time.Now().Add(-time.Second)
+		f.index.endTurn()
+		suite.Eventually(f, "the index has been rebuilt", func() bool {
+			var got string
+			err := f.query(f.Context(), func(documents func() string) { got = documents() })
+			return err == nil && got == "doc:1=1 doc:2=2"
+		})
+	})
+}

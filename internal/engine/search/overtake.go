@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/base/panics"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/base/varint"
 	"github.com/prakashpandey/vegadb/internal/search/index"
@@ -65,6 +66,7 @@ func (x *localIndex) canOvertake(b *barrier) bool {
 // overtake makes a private cut and builds the delta for a round that holds an outdated index. It
 // reports whether it succeeded.
 func (r *round) overtake() bool {
+	defer panics.Catch(func(error) {}) // the next cut reaches the same document and reports the cause
 	x := r.index
 	r.useOwnTrackers((*store.Tracker).Sibling)
 	r.tables.cutTrackers()

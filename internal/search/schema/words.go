@@ -25,6 +25,8 @@ import (
 	"github.com/blevesearch/snowballstem/swedish"
 	"github.com/blevesearch/snowballstem/tamil"
 	"github.com/blevesearch/snowballstem/turkish"
+
+	"github.com/prakashpandey/vegadb/internal/base/panics"
 )
 
 // This file defines how text is split into words, lowercased and stemmed. Documents and queries
@@ -127,10 +129,12 @@ func StemmerOf(language string) (Stemmer, error) {
 const maxStemmedBytes = 128
 
 // Stem returns the stem of a lowercase word. For example, the stem of "running" is "run".
-func (s Stemmer) Stem(word string) string {
+func (s Stemmer) Stem(word string) (stem string) {
 	if len(word) > maxStemmedBytes || !utf8.ValidString(word) {
 		return word
 	}
+	// If the stemmer fails, it does so for both documents and queries, so the word still matches itself.
+	defer panics.Catch(func(error) { stem = word })
 	env := snowballstem.NewEnv(word)
 	s(env)
 	return env.Current()
