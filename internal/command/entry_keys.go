@@ -1,5 +1,7 @@
 package command
 
+import "strings"
+
 // This file inspects an encoded log entry without applying it. An entry is the payload of one Raft
 // log record, and consists of a header and one or more ops. An op is either a primitive write, such
 // as a put, or a call that holds the arguments of a Redis command. The functions are methods of
@@ -17,6 +19,37 @@ func (t *Table) EachKey(entry []byte, fn func(key []byte)) error {
 		}
 	}
 	return nil
+}
+
+// A Summary describes an op without its values.
+type Summary struct {
+	Command string   // for a primitive write, the most similar Redis command
+	Keys    []string // in their stored form, with the database prefix
+}
+
+// commandOfOp names the ops that have an effect that users can observe. It must not be modified.
+var commandOfOp = map[uint8]string{
+	opPut: "SET", opDelete: "DEL", opIncr: "INCRBY", opAppend: "APPEND", opExpire: "PEXPIREAT",
+	opPersist: "PERSIST", opGet: "GET", opFlush: "FLUSHDB", opStore: "RESTORE", opSwap: "SWAPDB",
+	opLend: "RENAME", opTake: "RENAME", opAnnounce: "PUBLISH", opWatch: "(watch)", opSplit: "(split)",
+}
+
+// Summarize describes the commands in an entry, including all members of a shared entry. It omits
+// internal ops, and stops at the first malformed op of each member.
+func (t *Table) Summarize(entry []byte) (all []Summary) {
+	for member := range Members(entry) {
+		_ = eachOp(t, member, func(o *op) {
+			s := Summary{Command: commandOfOp[o.code]}
+			if o.code == opCall {
+				s.Command = strings.ToUpper(o.spec.Name)
+			}
+			o.eachKey(func(key []byte) { s.Keys = append(s.Keys, string(key)) })
+			if s.Command != "" {
+				all = append(all, s)
+			}
+		})
+	}
+	return all
 }
 
 // Grows reports whether an entry contains an op that may add data, such as a put, an append, an

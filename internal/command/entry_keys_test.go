@@ -84,3 +84,12 @@ func TestEachKey_VisitsKeysInOrder(t *testing.T) {
 		t.Error("EachKey accepted a truncated entry, want an error")
 	}
 }
+
+func TestSummarize_ListsEveryMemberOfASharedEntry(t *testing.T) {
+	put := AppendPut(Begin(nil), []byte("a"), []byte("value"), PutOp{})
+	del := AppendDelete(Begin(nil), []byte("b"), DeleteOp{})
+	shared := AppendBytes(AppendBytes(BeginShared(nil, put), put), del)
+	if got, want := fmt.Sprint(theTable.Summarize(shared)), "[{SET [a]} {DEL [b]}]"; got != want {
+		t.Errorf("Summarize() = %s, want %s", got, want)
+	}
+}

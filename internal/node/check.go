@@ -18,9 +18,7 @@ func Check(ctx context.Context, o Options, apply bool) (datadir.Report, error) {
 	o = withDefaults(o)
 	var shortage error
 	rehearse := func(dir *datadir.Dir, readOnly vfs.FS) error {
-		r, release := recoverCopy(o, dir, readOnly)
-		defer release()
-		err := r.rehearse(ctx)
+		err := recoverCopy(o, dir, readOnly, func(r *recovery) error { return r.rehearse(ctx) })
 		if errors.Is(err, ErrDataDoesNotFit) {
 			shortage = err
 			return datadir.ErrNotRehearsed
@@ -35,9 +33,14 @@ func Check(ctx context.Context, o Options, apply bool) (datadir.Report, error) {
 	return report, err
 }
 
-// recoverCopy prepares the recovery of a directory from datadir.OpenCopy into a temporary node that
-// has no network and no goroutines. release frees the node's memory.
-func recoverCopy(o Options, dir *datadir.Dir, readOnly vfs.FS) (r *recovery, release func()) {
+// recoverCopy calls run to recover a directory from datadir.OpenCopy into a temporary node that has
+// no network and no goroutines, and then frees the node's memory.
+//
+// If an entry panics, recoverCopy returns an error instead of crashing. In that case, run never
+// finishes, and the memory is not freed.
+func recoverCopy(o Options, dir *datadir.Dir, readOnly vfs.FS, run func(*recovery) error) error {
+	result := make(chan error, 1)
+	o.onPanic = func(err error) { result <- err }
 	o.FS = readOnly
 	o.Dir = dir.Path()
 	o.Partitions = dir.Partitions
@@ -47,10 +50,13 @@ func recoverCopy(o Options, dir *datadir.Dir, readOnly vfs.FS) (r *recovery, rel
 		n.opts.Compression = dictionary.Codec()
 	}
 	n.createComponents(0)
-	return n.newRecovery(), func() {
+	go func() {
+		err := run(n.newRecovery())
 		n.sideloaded.Close()
 		n.set.CloseTables()
-	}
+		result <- err
+	}()
+	return <-result
 }
 
 // rehearse runs the steps of Node.load that read the directory and can reject it.

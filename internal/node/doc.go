@@ -96,4 +96,6 @@
 //     node starts only if its peers can replace that replica (package replicas).
 //   - An error in the log or in a Raft group is fatal. The node calls Options.OnFatal, and the
 //     process must exit.
+//   - A panic while an entry is applied crashes the process, with a message that identifies the entry
+//     and contains no data (panic.go). Only RecoverLastCopy can leave an entry out.
 package node

@@ -19,11 +19,12 @@ import (
 // survive. lastcopy_read.go reads those directories, package salvage chooses a replica of each
 // partition, and lastcopy_write.go writes the new directory.
 
-// LastCopyPaths specifies the data directories that RecoverLastCopy reads and writes.
+// LastCopyPaths specifies what RecoverLastCopy reads and writes.
 type LastCopyPaths struct {
-	From   []string // directories of stopped nodes from one cluster
-	Prefer []string // members of From that win a conflict, in priority order
-	To     string   // directory for the new cluster's node; empty for a dry run
+	From   []string  // directories of stopped nodes from one cluster
+	Prefer []string  // members of From that win a conflict, in priority order
+	To     string    // directory for the new cluster's node; empty for a dry run
+	Drop   []EntryID // log entries to leave out
 }
 
 // LastCopy is the report from RecoverLastCopy. It describes the data that survives from a cluster
@@ -36,6 +37,7 @@ type LastCopy struct {
 	Missing    []int // partitions with no surviving replica; their data is lost
 	Behind     []int // partitions that may have lost recent writes
 	Torn       []int // partitions missing their part of a committed transaction
+	Dropped    []DroppedEntry
 
 	// CommittedBatches and DroppedBatches count the unfinished cross-partition transactions that
 	// recovery committed and discarded. A discarded transaction may have been committed by nodes
@@ -60,6 +62,8 @@ type LastCopySource struct {
 
 	dir      *datadir.Dir
 	readOnly vfs.FS
+	drop     []EntryID
+	dropped  []DroppedEntry // set by load
 }
 
 // RecoverLastCopy creates the data directory for a new single-node cluster by combining the newest
@@ -86,7 +90,8 @@ func RecoverLastCopy(ctx context.Context, o Options, paths LastCopyPaths) (*Last
 			return nil, err
 		}
 		defer dir.Close()
-		report.Sources = append(report.Sources, &LastCopySource{Path: path, dir: dir, readOnly: readOnly})
+		source := &LastCopySource{Path: path, dir: dir, readOnly: readOnly, drop: paths.Drop}
+		report.Sources = append(report.Sources, source)
 		if first := report.Sources[0]; dir.Cluster != first.dir.Cluster {
 			return nil, fmt.Errorf("%s and %s belong to different clusters, %.8s and %.8s: specify "+
 				"directories from only one cluster",
@@ -116,6 +121,9 @@ func RecoverLastCopy(ctx context.Context, o Options, paths LastCopyPaths) (*Last
 		}
 	}
 	report.describe(plan, dirs)
+	if err := report.describeDropped(plan, paths.Drop); err != nil {
+		return nil, err
+	}
 
 	w := lastCopyWriter{opts: o, plan: plan, report: report}
 	if paths.To == "" {

@@ -23,17 +23,25 @@ import (
 // load recovers the directory into a temporary in-memory node, calls use with the recovered state
 // and a description of its replicas, and then frees the memory.
 func (s *LastCopySource) load(ctx context.Context, o Options, use func(*recovery, *salvage.Directory) error) error {
-	r, release := recoverCopy(o, s.dir, s.readOnly)
-	defer release()
-	for _, p := range r.partitions {
-		p.Open()
-	}
-	r.salvaging = true
-	found, err := s.read(ctx, r)
-	if err != nil {
+	isRead := false
+	err := recoverCopy(o, s.dir, s.readOnly, func(r *recovery) error {
+		for _, p := range r.partitions {
+			p.Open()
+		}
+		r.salvaging = true
+		r.dropper = &dropper{ids: s.drop}
+		found, err := s.read(ctx, r)
+		if err != nil {
+			return err
+		}
+		isRead = true
+		s.dropped = r.dropper.dropped
+		return use(r, found)
+	})
+	if err != nil && !isRead {
 		return fmt.Errorf("%s cannot be read; leave it out, or examine it with 'vega-server check': %w", s.Path, err)
 	}
-	return use(r, found)
+	return err
 }
 
 // read loads the snapshots and replays the entire log, and returns a description of the replicas
@@ -68,7 +76,7 @@ func (s *LastCopySource) read(ctx context.Context, r *recovery) (*salvage.Direct
 			continue
 		}
 		copies[i].Complete = r.describe().StatusOf(g) != statusAbsent
-		if err := applyTail(g, copies[i]); err != nil {
+		if err := r.applyTail(g, copies[i]); err != nil {
 			return nil, err
 		}
 	}
@@ -100,13 +108,14 @@ func (s *LastCopySource) read(ctx context.Context, r *recovery) (*salvage.Direct
 
 // applyTail applies the entries at the end of the log that are not known to be committed, and
 // records the writes among them in c.Unconfirmed.
-func applyTail(g *datadir.GroupRecovery, c *salvage.Copy) error {
+func (r *recovery) applyTail(g *datadir.GroupRecovery, c *salvage.Copy) error {
 	for _, e := range g.Tail() {
 		if err := g.Apply(e); err != nil {
 			return err
 		}
 		// Count only client writes, not meta group entries or entries that start a timeline.
-		if g.Group() > 0 && e.Type == raftgroup.RecordEntry && command.TimelineOf(e.Payload) == 0 {
+		isWrite := g.Group() > 0 && e.Type == raftgroup.RecordEntry && command.TimelineOf(e.Payload) == 0
+		if isWrite && !r.dropper.drops(EntryID{g.Group(), e.Index}, nil) {
 			c.Unconfirmed = append(c.Unconfirmed, e.Index)
 		}
 	}

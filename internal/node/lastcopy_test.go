@@ -269,3 +269,24 @@ func TestLastCopy_ChecksItsDirectories(t *testing.T) {
 		}
 	})
 }
+
+func TestLastCopy_DropsAnEntryOfTheMetaGroup(t *testing.T) {
+	disk := vfs.NewMem()
+	o := smallOptions(disk, wal.Always)
+	o.Cluster = &ClusterOptions{Version: "test"}
+	n := open(t, o)
+	mustPut(t, n, "key", "value")
+	users := &meta.SetUsers{Document: "dropped", Seen: n.meta.View().UsersRevision}
+	if _, err := n.meta.Commit(t.Context(), users); err != nil {
+		t.Fatal(err)
+	}
+	at, _ := n.meta.SnapshotState()
+	closeNode(t, n)
+	d := newRescueDisk(t, disk)
+	d.paths.Drop = []EntryID{{0, at.Index}}
+	report, err := RecoverLastCopy(t.Context(), smallOptions(d.fs, wal.Always), d.paths)
+	d.must(err)
+	if report.Keys != 1 || report.Users != "" || report.Dropped[0].Commands[0].Command != "set-users" {
+		t.Errorf("RecoverLastCopy() = %+v, want one key, and that the new users are dropped", report)
+	}
+}

@@ -133,6 +133,7 @@ func (n *Node) createComponents(boot uint64) {
 	// There is one Raft group for each partition, plus the meta group.
 	n.leaders = peers.NewLeaders(n.nodeID, maxPartitions+1)
 	n.meta = metagroup.New(n.loop, o.Rand, n.now.Now)
+	n.meta.Panicked = n.panicked
 	n.logger = n.meta.Logger(o.Logger)
 	o.Logger = n.logger
 	n.sideloaded = sideload.New()
@@ -144,7 +145,7 @@ func (n *Node) createComponents(boot uint64) {
 		Policy: o.Durability, MaxRecordBytes: o.MaxRecordBytes,
 		QueueBytes: o.LogQueueBytes, RaftLogBytes: o.raftLogBytes(), SharedBytes: o.sharedBytes(),
 		Leaders: n.leaders, Peers: n.peers, Own: &n.own, View: n.meta.View,
-		Version: n.meta.Version, Sideloads: n.sideloaded, Fatal: n.fatal,
+		Version: n.meta.Version, Sideloads: n.sideloaded, Fatal: n.fatal, Panicked: n.panicked,
 		// These callbacks refer to components that are created later, because those components need
 		// the partitions.
 		CheckSpace: func(ctx context.Context, v []*sideload.Value) error { return n.files.CheckSpace(ctx, v) },

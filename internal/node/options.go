@@ -105,6 +105,9 @@ type Options struct {
 	// OnFatal is called when continuing could lose or corrupt data, for example after a failed
 	// fsync. It should terminate the process.
 	OnFatal func(error)
+	// onPanic, if non-nil, receives the error for an entry that panicked. By default, the process
+	// crashes. See Node.panicked.
+	onPanic func(error)
 }
 
 // ClusterOptions configures a node that can have peers. A new node that does not join a cluster

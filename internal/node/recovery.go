@@ -29,6 +29,7 @@ type recovery struct {
 	// salvaging is true for "vega-server recover", which also needs the replicas that a normal
 	// startup would discard.
 	salvaging bool
+	dropper   *dropper // nil unless salvaging
 	memory    recoveryMemory
 
 	// These fields hold the results of the steps. Both slices are indexed by group number.
@@ -169,7 +170,7 @@ func (r *recovery) prepareGroups() {
 		g := datadir.RecoverGroup(&loaded, r.dir.Reached(group), r.alone() && (group == 0 || r.onlyReplica(group)))
 		r.groups = append(r.groups, g)
 		if group == 0 {
-			g.Apply = r.meta.Replay
+			g.Apply = func(e raftgroup.Entry) error { return r.meta.Replay(r.dropper.filter(nil, e)) }
 			g.Reset = r.meta.Reset
 			continue
 		}
@@ -178,7 +179,7 @@ func (r *recovery) prepareGroups() {
 			if err := r.memory.reserve(int64(len(e.Payload))); err != nil {
 				return err
 			}
-			return p.Replay(e)
+			return p.Replay(r.dropper.filter(p, e))
 		}
 		g.Reset = func() {
 			p.Locked(func(*statemachine.Group) { p.Reset() })
@@ -209,6 +210,7 @@ func (r *recovery) replayLog(ctx context.Context, o wal.Options, check func() er
 	}
 	replayer.sideloads.Reserve = r.memory.reserve
 	replayer.salvaging = r.salvaging
+	replayer.dropper = r.dropper
 	o.FS = r.opts.FS
 	o.Dir = r.dir.LogDir()
 	o.Extent = r.dir.LogExtent(r.loaded)

@@ -42,6 +42,7 @@ type replayer struct {
 	sideloads  *sideload.Replay
 	joined     []wal.Record // buffered leading parts of a multi-partition write
 	salvaging  bool         // see recovery.salvaging
+	dropper    *dropper
 
 	// unusedSnapshots holds the index of each group's snapshot until the replay reaches an entry
 	// that follows it. At that point, the replayer waits for all workers to become idle and calls
@@ -170,6 +171,9 @@ func (r *replayer) dispatch(rec *wal.Record, joined []changelog.Member) error {
 	}
 	w := r.workers[int(rec.Group)%len(r.workers)]
 	ops := statemachine.Sideloads(rec)
+	if ops != nil && r.dropper.drops(EntryID{rec.Group, rec.Index}, joined) {
+		ops = nil
+	}
 	if len(rec.Payload) > replayBatchBytes || ops != nil {
 		r.drainAll()
 		if err := r.err(); err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/node"
@@ -24,10 +25,10 @@ import (
 // cluster.
 func newRecover(env *Env) *cobra.Command {
 	var to string
-	var prefer []string
+	var prefer, drop []string
 	cmd := &cobra.Command{
 		Use:   "recover DIR...",
-		Short: "restart from the remaining data after a cluster has permanently lost its majority",
+		Short: "restart from the remaining data after a lost majority or a log entry that crashes",
 		Long: `Use this in an emergency, when a cluster has permanently lost too many nodes. Stop all surviving
 nodes, never start them again, and copy their data directories to one machine. List all of the
 directories, because each may contain data that the others are missing.
@@ -38,10 +39,15 @@ belongs to the only node of a new cluster, which needs enough memory for all the
 cannot connect to it. No DIR is modified.
 
 If committed writes conflict, for example because a node was started from an old copy of its data,
-recover stops. Use --prefer to choose which side wins.`,
+recover stops. Use --prefer to choose which side wins.
+
+If a log entry crashes every node that applies it, even a single node, use --drop with the
+PARTITION:INDEX from the crash message. The report lists the commands and keys that are left out.`,
 		Example: `  vega-server recover db1 db2 db3                          print a report only
   vega-server recover db1 db2 db3 --to new
-  vega-server recover db1 db2 db3 --to new --prefer db2    resolve conflicts in favor of db2`,
+  vega-server recover db1 db2 db3 --to new --prefer db2    resolve conflicts in favor of db2
+  vega-server recover db1 db2 db3 --drop 3:1207            show what this entry contains
+  vega-server recover db1 db2 db3 --drop 3:1207 --to new   recover everything else`,
 		Args: func(_ *cobra.Command, args []string) (err error) {
 			if len(args) == 0 {
 				return errors.New("recover requires the data directories of all surviving nodes: " +
@@ -57,6 +63,13 @@ recover stops. Use --prefer to choose which side wins.`,
 				return fmt.Errorf("--to: %w", err)
 			}
 			paths := node.LastCopyPaths{From: dataDirsIn(env.FS, args), Prefer: dataDirsIn(env.FS, prefer), To: to}
+			for _, text := range drop {
+				id, err := node.ParseEntryID(text)
+				if err != nil {
+					return fmt.Errorf("--drop: %w", err)
+				}
+				paths.Drop = append(paths.Drop, id)
+			}
 			result, err := node.RecoverLastCopy(context.Background(),
 				node.Options{Commands: types.Table(), Machine: node.Machine{FS: env.FS}}, paths)
 			if errors.Is(err, salvage.ErrContradiction) {
@@ -73,6 +86,7 @@ recover stops. Use --prefer to choose which side wins.`,
 	cmd.Flags().StringVar(&to, "to", "", "write the data to a new data `directory`")
 	cmd.Flags().StringArrayVar(&prefer, "prefer", nil,
 		"resolve conflicts in favor of this `directory`; the first one given wins")
+	cmd.Flags().StringArrayVar(&drop, "drop", nil, "leave out this log `entry`, given as PARTITION:INDEX or meta:INDEX")
 	return cmd
 }
 
@@ -105,6 +119,10 @@ func writeLastCopy(w io.Writer, c *node.LastCopy, paths node.LastCopyPaths) {
 	}
 	fmt.Fprintf(w, "Result:\n  keys: %d, in %d of %d partitions\n", c.Keys, c.Partitions-len(c.Missing), c.Partitions)
 	list("  LOST: none of these directories has a copy of partitions %s\n", c.Missing)
+	for _, e := range c.Dropped {
+		writeDropped(w, e)
+		list("    MAY BE TORN: this is one part of cross-partition transactions in partitions %s\n", e.Participants)
+	}
 	if len(paths.Prefer) > 0 {
 		fmt.Fprintf(w, "  LOST: any writes that conflict with %s\n", strings.Join(paths.Prefer, ", "))
 	}
@@ -149,4 +167,21 @@ func writeLastCopy(w io.Writer, c *node.LastCopy, paths node.LastCopyPaths) {
 		"OK %s: the only node of the new cluster %.8s. Start it with --data-dir %s; "+
 			"other nodes join it with empty data directories\n",
 		paths.To, c.NewCluster, paths.To)
+}
+
+// writeDropped lists the commands and keys of an entry that was left out, but not its values.
+func writeDropped(w io.Writer, e node.DroppedEntry) {
+	fmt.Fprintf(w, "  DROPPED: entry %v\n", e.EntryID)
+	for _, c := range e.Commands {
+		fmt.Fprint(w, "    ", c.Command)
+		for _, stored := range c.Keys {
+			db, key := database.Split([]byte(stored))
+			fmt.Fprintf(w, " %q (database %d)", key, db)
+		}
+		fmt.Fprintln(w)
+	}
+	if e.Later > 0 {
+		fmt.Fprintf(w, "    later entries that were applied without it, and may have had different results: %d\n",
+			e.Later)
+	}
 }

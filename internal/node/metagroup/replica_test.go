@@ -3,6 +3,7 @@ package metagroup
 import (
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"testing"
@@ -193,3 +194,21 @@ func runAlone(t *testing.T, loop *raftgroup.Loop, r *Replica, state *meta.State)
 }
 
 func nowMs() int64 { return time.Now().UnixMilli() }
+
+func TestApply_ReportsAPanicWithItsIndexAndCommand(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, _ := startReplica(t)
+		var got string
+		r.Panicked = func(_ uint32, index uint64, commands []string, _ error) { got = fmt.Sprint(index, commands) }
+		r.OnChange(func(view *meta.State) {
+			if view.Paused {
+				panic("injected")
+			}
+		})
+		_, err := r.Commit(t.Context(), &meta.Pause{})
+		synctest.Wait()
+		if at, _ := r.SnapshotState(); err != nil || got != fmt.Sprint(at.Index, " [pause]") {
+			t.Errorf("Commit(Pause) = %v and reported %q, want index %d and the command", err, got, at.Index)
+		}
+	})
+}

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
+	"github.com/prakashpandey/vegadb/internal/base/panics"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -103,6 +105,7 @@ func (m *machine) ClientError(err error) error {
 // (the history that serves the change feed and undo), statemachine.Group.Apply advances the log
 // time and detects retries, and command.Applier.Apply modifies the table.
 func (p *Partition) apply(index, term uint64, entry []byte, sink command.Sink) (f *fork.Fork, err error) {
+	defer panics.Catch(func(cause error) { p.reportPanic(index, entry, cause) })
 	err = p.applyAndRecord(index, term, entry, sink)
 	f = p.Splits.AfterApply(p.group, p.Table, p.set.Memory, entry)
 	// Pass the entry's side effects on to the rest of the node. An announcement is a pub/sub
@@ -127,6 +130,20 @@ func (p *Partition) apply(index, term uint64, entry []byte, sink command.Sink) (
 		p.prepared.update(p.group)
 	}
 	return f, err
+}
+
+// reportPanic passes a panic in the given entry to Config.Panicked. p.mu is never released again, so
+// nothing can be written on top of the half-applied entry, and no snapshot can capture it.
+func (p *Partition) reportPanic(index uint64, entry []byte, cause error) {
+	var names []string
+	// Report the original panic even if decoding the entry panics again.
+	defer func() { p.set.Panicked(GroupID(p.Number), index, names, cause) }()
+	commands, _ := p.group.Summarize(entry)
+	for _, c := range commands {
+		if !slices.Contains(names, c.Command) {
+			names = append(names, c.Command)
+		}
+	}
 }
 
 // AppliedIndex returns the index of the last entry that Raft has applied. It does not block.

@@ -35,6 +35,9 @@ func (p *Partition) SetGroup(g *statemachine.Group) { p.group = g }
 // several partitions.
 func (p *Partition) SetJoined(parts []changelog.Member) { p.joined = parts }
 
+// Joined returns the parts that were passed to SetJoined.
+func (p *Partition) Joined() []changelog.Member { return p.joined }
+
 // Reset empties the partition, which discards its keys, its unfinished splits, its state machine
 // and any locks held by a transaction. The partition must have its own table (see Open), and no
 // other goroutine may be using it.

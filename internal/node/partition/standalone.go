@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
+	"github.com/prakashpandey/vegadb/internal/base/panics"
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -226,6 +227,7 @@ func (p *Partition) prepare(now int64, entry []byte) {
 // p.mu must be held. An error has already been reported as fatal, and the write must not be
 // acknowledged.
 func (p *Partition) applyPrepared(entry []byte, sink command.Sink) error {
+	defer panics.Catch(func(cause error) { p.reportPanic(p.rec.Index, entry, cause) })
 	p.group.Accept(entry)
 	if err := p.applyAndRecord(p.rec.Index, p.group.Term(), entry, sink); err != nil {
 		// This node encoded the entry itself, so a failure suggests that its memory is corrupt.
