@@ -3,9 +3,12 @@ package client
 import (
 	"context"
 	"errors"
+	"hash/maphash"
 	"strconv"
+	"sync"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
@@ -122,6 +125,10 @@ func (cl *call) applyMatching(opts []Option) error {
 // new request, in case the server has died without closing the connection.
 const blockTimeout = 30 * time.Second
 
+// awaitPause is the delay before another blocking request. A server ends such a request shortly
+// before its deadline, and immediately while it is shutting down.
+const awaitPause = 10 * time.Millisecond
+
 // popOrWait executes a command that removes or reads elements. Without options, it simply runs
 // args.
 //
@@ -130,11 +137,11 @@ const blockTimeout = 30 * time.Second
 //   - A probe tries to take an element. The probe runs the command in the blocking argument, such
 //     as BLPOP instead of LPOP, because that variant is not written to the log when it finds
 //     nothing. Despite its name, the command never blocks in the native protocol.
-//   - If the probe finds nothing, a read-only request waits on the server until an element is
-//     available.
+//   - If the probe finds nothing, read-only requests wait on the server until an element is
+//     available. The call starts with them if the previous call on the key received no element.
 //
-// Because the request that waits does not modify data, the server never removes an element for a
-// client that has stopped waiting.
+// The network may deliver a request long after its caller has left. An idle worker sends only
+// reads, so the server cannot remove an element for a worker that has stopped waiting.
 func popOrWait[T any](
 	ctx context.Context,
 	v collection,
@@ -151,28 +158,86 @@ func popOrWait[T any](
 	if len(opts) == 0 {
 		return runCommand(ctx, v, opFlags, parse, args)
 	}
-	attempt := v
-	attempt.probes = true
-	waitArgs := blocking
-	if blocking[0] == "BLMOVE" { // only the source's leader can wait for the source list
-		waitArgs = []string{"BLPOP", v.key, "0"}
-	}
-	for {
+	v.probes = true
+	idle := &v.c.idleKeys
+	waits := idle.has(v.key)
+	for foundNothing := false; ; foundNothing = true {
+		if waits {
+			if err := v.awaitElement(ctx, blocking, foundNothing); err != nil {
+				return zero, err
+			}
+		}
 		// Options.Timeout must not apply here. The command may have removed an element just before
 		// a long failover, and giving up would lose that element.
 		attemptCtx, cancel := context.WithTimeout(ctx, retry.DefaultAges().Retry)
-		value, err := runCommand(attemptCtx, attempt, opFlags, parse, blocking)
+		value, err := runCommand(attemptCtx, v, opFlags, parse, blocking)
 		cancel()
+		idle.set(v.key, err != nil)
 		if !errors.Is(err, ErrNotFound) {
 			return value, err
 		}
-		attemptCtx, cancel = context.WithTimeout(ctx, blockTimeout)
-		_, err = runCommand(attemptCtx, v, wire.CommandReads|wire.CommandAwait, asInt, waitArgs)
-		cancel()
-		if err != nil && (ctx.Err() != nil || !errors.Is(err, ErrTimeout)) {
-			return value, err
-		}
+		waits = true
 	}
+}
+
+// awaitElement waits until a leader reports that the blocking command in args would find an element
+// or fail. foundNothing is true if the command has just been tried.
+func (v collection) awaitElement(ctx context.Context, args []string, foundNothing bool) error {
+	if args[0] == "BLMOVE" { // only the source's leader can wait for the source list
+		args = []string{"BLPOP", v.key, "0"}
+	}
+	// As a probe, the request also detects errors and keeps a stream's consumer from appearing idle.
+	for v.probes = !foundNothing; ; v.probes = true {
+		waitCtx, cancel := context.WithTimeout(ctx, blockTimeout)
+		found, err := runCommand(waitCtx, v, wire.CommandReads|wire.CommandAwait, asAvailable, args)
+		cancel()
+		if found || (err != nil && (ctx.Err() != nil || !errors.Is(err, ErrTimeout))) {
+			return err
+		}
+		timeutil.Sleep(ctx, awaitPause)
+	}
+}
+
+// asAvailable decodes the reply to a request that waits. It is 1 if an element is available, and 0
+// or null otherwise.
+func asAvailable(r *reply) bool { return string(r.rest) == ":1\r\n" }
+
+// A keySet is a bounded set of keys, which forgets an arbitrary key when it is full. It is safe for
+// concurrent use.
+type keySet struct {
+	mu     sync.Mutex
+	hashes map[uint64]bool // guarded by mu
+}
+
+const maxKeySetSize = 1 << 14
+
+var keySetSeed = maphash.MakeSeed()
+
+func (s *keySet) has(key string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.hashes[maphash.String(keySetSeed, key)]
+}
+
+// set adds key to the set or removes it.
+func (s *keySet) set(key string, isMember bool) {
+	hash := maphash.String(keySetSeed, key)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.hashes, hash)
+	if !isMember {
+		return
+	}
+	for other := range s.hashes {
+		if len(s.hashes) < maxKeySetSize {
+			break
+		}
+		delete(s.hashes, other)
+	}
+	if s.hashes == nil {
+		s.hashes = map[uint64]bool{}
+	}
+	s.hashes[hash] = true
 }
 
 // withList returns args followed by list. If list is empty, it returns nil, which makes runCommand

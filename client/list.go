@@ -52,7 +52,9 @@ func (l List) PushRight(ctx context.Context, elements ...string) (int64, error) 
 // with the [WithWait] option, blocks until an element is available or ctx is done.
 //
 // Canceling the wait does not lose an element. If PopLeft returns [ErrUnknownOutcome], however, an
-// element may have been removed.
+// element may have been removed, or may still be removed when the network delivers the request.
+// Once a waiting call has found the list empty, the client sends only reads until the server
+// reports an element.
 func (l List) PopLeft(ctx context.Context, opts ...Option) (string, error) {
 	return popOrWait(ctx, l.collection, opts, 0, asPopped, []string{"LPOP", l.key}, []string{"BLPOP", l.key, "0"})
 }

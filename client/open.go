@@ -36,6 +36,7 @@ type Client struct {
 	routes                atomic.Pointer[routes] // nil if standalone or not yet known
 	tokens                atomic.Pointer[tokens] // nil whenever routes is nil
 	crossPartitionScripts retry.CrossPartitionScripts
+	idleKeys              keySet                  // keys whose last blocking call received no element
 	all                   atomic.Pointer[[]*node] // all nodes that have not been removed; replaced under mu
 
 	// The lock order is Client.mu, then link.mu, then conn.mu.

@@ -65,7 +65,7 @@ func (c *clusterConn) route(r *request.Request) error {
 }
 
 // canRunAsJob reports whether r can be executed as a job. Transactions always can. A single command
-// can if it uses data, and is not a request to wait for a key or to watch one.
+// can if it uses data, and is not a request to wait for a key, to peek at it or to watch it.
 func canRunAsJob(r *request.Request) bool {
 	if r.Form != request.Single {
 		return r.Form == request.Transaction || r.Form == request.AllOrNothing || r.Form == request.Queued
@@ -73,7 +73,7 @@ func canRunAsJob(r *request.Request) bool {
 	spec := r.Commands[0].Spec
 	usesKeys := spec.Role == command.RoleOnData && spec.Keyed()
 	usesData := usesKeys || spec.Has(command.UsesDefinitions) || spec.Tag == command.TagMigrate || r.IsReplay()
-	return usesData && !r.Awaits && !r.IsWatch()
+	return usesData && !r.Awaits && !r.Peeks() && !r.IsWatch()
 }
 
 // locate finds the single partition that a request uses, including the watched keys in r.Checks,

@@ -33,13 +33,13 @@ import (
 
 // observeCalls returns a command table that calls observe whenever a server is about to execute one
 // of the named commands. The option withCommands installs the table on a test's nodes.
-func observeCalls(observe func(name string, args [][]byte), names ...string) *command.Table {
+func observeCalls(observe func(name string, c *command.Call), names ...string) *command.Table {
 	table := types.NewTable()
 	for _, name := range names {
 		spec := table.Find(name)
 		do := spec.Do
 		spec.Do = func(c *command.Call) {
-			observe(name, c.Args)
+			observe(name, c)
 			do(c)
 		}
 	}
@@ -70,12 +70,12 @@ func TestPush_DoesNotOvertakeEarlierWritesOfOtherKinds(t *testing.T) {
 	for _, port := range []string{"own client port", "router"} {
 		bubble.Run(t, port, func(t *testing.T) {
 			var stored sync.Map
-			table := observeCalls(func(name string, args [][]byte) {
-				job := string(args[len(args)-1])
+			table := observeCalls(func(name string, c *command.Call) {
+				job := string(c.Args[len(c.Args)-1])
 				if name == "hset" || name == "zadd" {
 					stored.Store(job, true)
 				} else if _, ok := stored.Load(job); !ok {
-					t.Errorf("%s ran before the job's data was written", args)
+					t.Errorf("%s ran before the job's data was written", c.Args)
 				}
 			}, "hset", "zadd", "lpush", "xadd")
 			c := dialRESP3(t, startPort(t, port, "queue", withCommands(t, table)))
@@ -197,9 +197,10 @@ func TestBLPop_WithVeryManyKeysRunsAsSeveralShortWrites(t *testing.T) {
 	keys := newManyKeys(5000, "{many}")
 	for _, port := range []string{"own client port", "other client port"} {
 		bubble.Run(t, port, func(t *testing.T) {
-			table := observeCalls(func(_ string, args [][]byte) {
-				if len(args) > len(keys.absent)/2 {
-					t.Errorf("an attempt has %d arguments, want at most half of the keys", len(args))
+			table := observeCalls(func(_ string, c *command.Call) {
+				isWrite := c.Polls == nil // a long read does not hold up the partition
+				if isWrite && len(c.Args) > len(keys.absent)/2 {
+					t.Errorf("a write has %d arguments, want at most half of the keys", len(c.Args))
 				}
 			}, "blpop")
 			addr := startPort(t, port, keys.tag, withCommands(t, table))

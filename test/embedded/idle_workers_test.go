@@ -4,16 +4,22 @@ package embedded
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -120,6 +126,30 @@ func TestBlockingPop_IsNotLoggedIfItFindsNothing(t *testing.T) {
 	})
 }
 
+// A peek must never take an element, even if its keys span partitions or it is sent to the
+// coordinator, where it is rejected.
+func TestPeek_NeverTakesAnElement(t *testing.T) {
+	onQueueServers(t, func(t *testing.T, s *queueServer) {
+		c := dialRESP3(t, s.addrs[0])
+		c.Want(1, "RPUSH b job")
+		for _, addr := range s.addrs {
+			db := rawclient.Of(inprocess.Open(t, client.Options{Addresses: []string{addr}}))
+			for _, flags := range []uint8{0, wire.CommandAcross} {
+				for _, pop := range []string{"BLPOP b 0", "BLPOP a b 0", "BLMOVE b a LEFT LEFT 0"} {
+					req := wire.Request{Op: wire.OpCommand, OpFlags: wire.CommandReads | flags}
+					req.Body = wire.AppendCommand(nil, 2, strings.Fields(pop))
+					var reply wire.Response
+					err := db.Forward(t.Context(), 0, &req, &reply)
+					if err != nil || (reply.Status != wire.InvalidArgument && string(reply.Body) != ":1\r\n") {
+						t.Errorf("the peek %s at %s returned %q, %v; want 1 or a rejection", pop, addr, reply.Body, err)
+					}
+					c.Want(1, "LLEN b")
+				}
+			}
+		}
+	})
+}
+
 // A blocking command normally tries to pop first, and only then waits at the leader in a long poll.
 // For a worker whose previous command timed out, the server skips that first attempt. The poll must
 // detect every change that the attempt would have detected.
@@ -141,6 +171,123 @@ func TestBlockingPop_IdleWorkerSeesChangesBetweenPolls(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Each command is sent on a new connection with a minimal timeout, so its duration consists of the
+// round trips that it needs to start waiting and to confirm that its keys are empty.
+func TestBlockingCommands_RoundTripsDoNotGrowWithTheirKeys(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		z := newZonedCluster(m)
+		m.placeLeaders("spread")
+		many := newManyKeys(9000, strings.Fields(z.keys.Replace("$a $x $y"))...).absent
+		few := many[:24]
+		for _, command := range []func(keys []string) []any{
+			func(keys []string) []any { return []any{"BLPOP", keys, "0.001"} },
+			func(keys []string) []any { return []any{"BZMPOP 0.001", len(keys), keys, "MIN"} },
+			func(keys []string) []any {
+				return []any{"XREAD BLOCK 1 STREAMS", keys, slices.Repeat([]string{"$"}, len(keys))}
+			},
+		} {
+			for _, server := range z.servers {
+				measure := func(keys []string) int {
+					c := dialRESP3(t, server)
+					began := time.Now()
+					c.Want(nil, command(keys)...)
+					return toRoundTrips(time.Since(began))
+				}
+				limit := measure(few) + 2 // background work can add or save a round trip
+				for _, keys := range [][]string{many[:300], many} {
+					if got := measure(keys); got > limit {
+						t.Errorf("%v with %d keys took %d round trips at %s, want at most %d",
+							command(nil)[0], len(keys), got, server, limit)
+					}
+				}
+			}
+		}
+	})
+}
+
+// queueWorkers lists the ways in which a worker can wait on the key @, each with the commands that
+// prepare the key, add a job, and show that the job is still there.
+var queueWorkers = []struct{ prepare, pop, push, count string }{
+	{"PING", "BRPOP @ 1", "RPUSH @ job", "LLEN @"},
+	{"PING", "BLPOP a b @ 0", "RPUSH @ job", "LLEN @"},
+	{"PING", "BLMOVE @ a LEFT LEFT 1", "RPUSH @ job", "LLEN @"},
+	{"PING", "BZPOPMIN @ 1", "ZADD @ 1 job", "ZCARD @"},
+	{"XGROUP CREATE @ g $ MKSTREAM", "XREADGROUP GROUP g c BLOCK 1000 STREAMS @ >", "XADD @ * f job",
+		`EVAL "return #redis.call('XREADGROUP', 'GROUP', 'g', 'd', 'STREAMS', KEYS[1], '>')" 1 @`},
+}
+
+// While a server is isolated, TCP keeps its requests and delivers them when the network heals. They
+// must not take jobs that were added after their workers had left.
+func TestIdleWorkers_TakeNoJobAfterTheyHaveLeft(t *testing.T) {
+	for i, name := range []string{"leader", "follower", "router"} {
+		t.Run(name, func(t *testing.T) {
+			onMachines(t, func(t *testing.T, m *machines) {
+				m.form()
+				m.startRouter()
+				leader := m.leaderOfB()
+				server := []string{addrOf(leader), addrOf((leader + 1) % 3), routerAddr}[i]
+				healthy := resptest.Dial(t, addrOf((leader+2)%3))
+				withKey := func(command string, i int) string {
+					return strings.ReplaceAll(command, "@", fmt.Sprint("{b}", i))
+				}
+				var workers sync.WaitGroup
+				work := func(pop string) {
+					c := resptest.Dial(t, server)
+					time.AfterFunc(10*time.Second, func() { c.Close() }) // a router keeps blocked clients
+					workers.Go(func() {
+						reply := c.Do(pop)
+						for reply == "*-1\r\n" {
+							reply = c.Do(pop)
+						}
+						if !resptest.Lost(reply) {
+							t.Errorf("%s returned %q, want the connection to be closed", pop, reply)
+						}
+					})
+				}
+				for i, w := range queueWorkers {
+					healthy.Want(resptest.Any, withKey(w.prepare, i))
+					work(withKey(w.pop, i))
+				}
+				db := inprocess.Open(t, client.Options{Addresses: []string{server}})
+				workers.Go(func() {
+					for range 10 {
+						ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+						_, err := db.List("{b}0").PopLeft(ctx, client.WithWait())
+						cancel()
+						if errors.Is(err, client.ErrUnknownOutcome) {
+							t.Errorf("PopLeft on an idle queue returned %v, want a definite failure", err)
+						}
+					}
+				})
+				time.Sleep(2500 * time.Millisecond)
+				setLinks := func(p simnet.Path) {
+					host, _, _ := strings.Cut(server, ":")
+					for i := range m.nodes {
+						if hostOf(i) != host {
+							m.setLink(host, hostOf(i), p)
+						}
+					}
+				}
+				setLinks(simnet.Path{Cut: true})
+				// Old requests are delivered only if the server retransmits before the leader does.
+				resptest.Dial(t, server).Send("INCR b")
+				time.Sleep(3200 * time.Millisecond)
+				work("BRPOP {b}0 1") // this worker has not found the queue empty yet
+				workers.Wait()
+
+				for i, w := range queueWorkers {
+					healthy.Want(resptest.Any, withKey(w.push, i))
+				}
+				setLinks(workingLink)
+				time.Sleep(time.Minute)
+				for i, w := range queueWorkers {
+					healthy.Want(1, withKey(w.count, i))
+				}
+			})
+		})
+	}
 }
 
 // Twelve consumers wait in each of the groups g and h, along with twelve plain readers. A new entry

@@ -21,7 +21,7 @@
 //
 // A command that finds nothing is not written to the log. If its keys appear to be empty, its
 // attempt is executed as a read (Waiters.SeemsEmpty). When it times out, it usually does not need a
-// final attempt at all (Emptiness in command.go). See docs/decisions/0160.
+// final attempt at all (isProvenEmpty in command.go). See docs/decisions/0160.
 //
 // As in Redis, a blocked client must receive a pushed element before the pusher's next command can
 // remove it. handover.go delays that command while the woken client fetches the element.
@@ -32,6 +32,9 @@
 //     change.
 //   - A command locks at most command.KeysPerLock keys at a time.
 //   - The waiters for a key are woken in arrival order.
+//   - A command is blocked on a key only while other commands are about to take all its elements.
+//   - A connection that has stopped responding delays a queue by one reservation, however many
+//     awaits it has.
 //   - An await receives its reply before its deadline. It is redirected if this node stops leading
 //     its partition.
 //

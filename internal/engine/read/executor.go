@@ -216,7 +216,7 @@ func (x *executor) runCommand(r *request.Request, cmd *request.Command) {
 	x.counts = spec.Tag != command.TagVegaVersion && !spec.Uncounted
 	x.touches = r.Touches(spec)
 	if spec.Kind == command.KindWrite {
-		x.probe(cmd)
+		x.probe(r, cmd)
 		return
 	}
 	x.call.Read(spec, cmd.Args, x.out.W, x, x.now, seed)
@@ -226,11 +226,15 @@ func (x *executor) runCommand(r *request.Request, cmd *request.Command) {
 }
 
 // probe executes a blocking write, such as BLPOP, as a read, in the expectation that it will find
-// no element. If it does find one, it fails with request.ErrElementArrived. See
-// request.Request.MayProbe.
-func (x *executor) probe(cmd *request.Command) {
+// no element. If it does find one, a peek reports that, and any other request fails with
+// request.ErrElementArrived. See request.Request.MayProbe and Peeks.
+func (x *executor) probe(r *request.Request, cmd *request.Command) {
 	x.counts = false
-	if !x.call.Probe(cmd.Spec, cmd.Args, x.out.W, x, x.now) {
+	switch replied := x.call.Probe(cmd.Spec, cmd.Args, x.out.W, x, x.now); {
+	case replied:
+	case r.Peeks():
+		x.out.W.Int(1)
+	default:
 		x.out.Err = request.ErrElementArrived
 	}
 	// A version in the reply to a write would indicate that the key was modified.

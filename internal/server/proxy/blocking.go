@@ -1,14 +1,16 @@
 package proxy
 
 import (
+	"bytes"
 	"cmp"
 	"context"
-	"crypto/rand"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -18,17 +20,19 @@ import (
 
 // This file forwards blocking commands such as BLPOP.
 //
-// The proxy alternates between two kinds of request. An attempt executes the command at the leader
-// without blocking. If it finds nothing, the proxy sends a long poll, to which the leader replies
-// when the key has an element, and then makes another attempt. A long poll does not modify data. No
-// element is lost if the client disconnects while it is waiting, and the poll can safely be resent
-// if the leader fails.
+// The proxy sends three kinds of request:
 //
-// Idle queue workers are cheap. An attempt that finds nothing is not written to the log
-// (wire.FlagProbe). The first poll lasts until the command's timeout, and the leader then reports
-// whether the keys were empty. If they were, the client's next command on the same keys skips the
-// initial attempt and starts with the poll. An idle worker therefore causes only one request per
-// timeout period.
+//   - An attempt executes the command at the leader without blocking. It is not written to the log
+//     if it finds nothing (wire.FlagProbe).
+//   - A long poll waits at the leader until an element is available. The first poll lasts until the
+//     command's timeout, and the leader then usually reports whether the keys were empty.
+//   - A peek asks the leader whether an attempt would find an element (request.Request.Peeks). It
+//     follows any poll that has ended without an answer.
+//
+// Only an attempt modifies data, and the network may deliver it long after the client has left. The
+// proxy therefore makes an attempt only if a leader has reported an element, or at the start of a
+// command whose client is probably busy (see expectsElement). An idle worker causes nothing but
+// reads, usually one per timeout period, and is never told that an outcome is unknown.
 //
 // An attempt that receives no reply may have popped an element. It is retried with the same
 // idempotency key for as long as the client is waiting, even beyond request-timeout. If the client
@@ -47,7 +51,10 @@ const (
 	// maxPollTime is the maximum duration of one long poll. The poll is then resent, in case the
 	// leader has failed without closing the connection.
 	maxPollTime = 30 * time.Second
-	// pollBackoff is the delay after a failed long poll.
+	// suspectAfter is how long this server may go without reaching a leader before it suspects that
+	// an attempt would be stuck in the network. Servers normally reach one every second.
+	suspectAfter = 2 * time.Second
+	// pollBackoff is the delay after a failed long poll or peek.
 	pollBackoff = 50 * time.Millisecond
 	// pollGrace is how long after a command's timeout the proxy keeps waiting for the replies to
 	// its polls.
@@ -95,35 +102,16 @@ type waiter struct {
 	fastPath [][]byte
 
 	fastPathDue, commandDue bool // attempts that Next still has to return
-	tried                   bool // Next has returned or skipped the full command
-	provenEmpty             bool // the leaders confirmed that the keys were empty
-	// sawElement is set once a leader has reported that an element is available for the command.
-	sawElement atomic.Bool
+	started                 bool // Next has decided whether to begin with an attempt
 }
 
-// source runs the long poll for a waiter's keys in one partition. It implements Task.
-type source struct {
-	waiter *waiter
-	ctx    context.Context
-	args   [][]byte // the command, reduced to this partition's keys
-	key    []byte   // one of those keys, used to find the leader
-	// reservesElement is set if the element that the leader reserves for this client, when it
-	// replies to the poll, has to be released explicitly. The proxy then notifies the leader after
-	// the attempt, so that another client can pop or remove the element.
-	reservesElement bool
-	attempted       chan struct{} // closed after the attempt; replaced before each Run
-	state           atomic.Uint32
-	polls           int  // number of calls to Run, including the current one
-	endsAtTimeout   bool // the current poll lasts until the command's timeout
-}
+// waitOutcome describes how a blocking command ended.
+type waitOutcome uint8
 
-// Values of source.state.
 const (
-	sourceIdle    = iota
-	sourceWaiting // a long poll is in progress
-	sourceReady   // the poll has returned, and an attempt is due
-	sourceExpired // the command timed out, and the state of the keys is unknown
-	sourceEmpty   // the command timed out, and the leader confirmed empty keys
+	neverWaited waitOutcome = iota // the client has not sent a blocking command yet
+	waitServed
+	waitFailed // the command ended without an element
 )
 
 // Await implements request.Backend.
@@ -134,25 +122,9 @@ func (c *ConnBackend) Await(r *request.Request, wake func()) request.Waiter {
 	w.ctx, w.cancel = context.WithCancel(c.ctx)
 	limit, _, _ := cmd.Spec.Wait.Limit(cmd.Args) // already validated by the front end
 	w.until = time.Now().Add(cmp.Or(limit, forever))
-	isLastID := func(arg []byte) bool { return string(arg) == "$" }
 	w.resolved = cmd.Spec.Tag != command.TagXRead || !slices.ContainsFunc(cmd.Args, isLastID)
-	// If the previous command timed out on the same keys and they were empty, skip the initial
-	// attempt and start with the poll.
-	w.tried = c.idleKeys != 0 && c.idleKeys == w.fingerprint()
-	w.fastPathDue = !w.tried
-	w.commandDue = !w.tried
 	c.blocked = w
 	return w
-}
-
-// fingerprint returns a nonzero hash of the command's keys that does not depend on their order. A
-// collision is harmless, and only adds a round trip.
-func (w *waiter) fingerprint() uint64 {
-	sum := uint64(1)
-	for key := range w.cmd.Keys {
-		sum += uint64(ring.Slot(key))
-	}
-	return sum
 }
 
 // Next implements request.Waiter. It returns the arguments for the next attempt, or an error reply
@@ -173,19 +145,19 @@ func (w *waiter) Next(now int64) (args [][]byte, errReply []byte) {
 		w.local = w.conn.nodeBackend.Await(&request.Request{Commands: []request.Command{w.cmd}}, w.wake)
 	}
 	if w.local != nil {
+		w.started = true
 		// Check leadership again after calling Next. The engine reports a leader change only to
 		// waiters that are already in its queues, so an earlier check could miss one.
 		if args, errReply = w.local.Next(now); w.isForThisNode() {
-			if args != nil {
-				w.sawElement.Store(true)
-			}
 			return args, errReply
 		}
-		w.local.Leave(false)
-		w.local = nil
 	}
-	if slots := w.conn.Slots(); slots.Len() != w.partitionCount {
-		w.findSources(slots)
+	w.findSources()
+	if !w.started {
+		w.started = true
+		// A command without keys is invalid, which its attempt will report.
+		w.commandDue = len(w.sources) == 0 || w.expectsElement()
+		w.fastPathDue = w.commandDue
 	}
 	if !w.commandDue {
 		w.pollSources()
@@ -197,10 +169,37 @@ func (w *waiter) Next(now int64) (args [][]byte, errReply []byte) {
 	case w.commandDue:
 		w.fastPathDue = false
 		w.commandDue = false
-		w.tried = true
 		return w.cmd.Args, nil
 	}
 	return nil, nil
+}
+
+// expectsElement reports whether the command should begin with an attempt rather than a poll, which
+// saves a busy worker a round trip.
+func (w *waiter) expectsElement() bool {
+	c := w.conn
+	switch {
+	case c.lastWait == waitFailed, c.proxy.SinceLastProbe() > suspectAfter:
+		return false
+	// The attempt would be divided into parts that each take a round trip.
+	case len(w.cmd.Args) > request.KeysPerAttempt:
+		return false
+	case c.lastWait == waitServed, c.nodeBackend == nil:
+		return true
+	}
+	// This is the client's first blocking command, so consult the local replica.
+	exists := []byte("exists")
+	for _, key := range w.cmd.Spec.Wait.SourcesOf(w.cmd.Spec, w.cmd.Args) {
+		r := request.Request{Form: request.Single}
+		r.Commands = []request.Command{{Spec: c.proxy.Commands.Lookup(exists), Args: [][]byte{exists, key}}}
+		r.Level = wire.Local
+		r.Now = c.proxy.NowMs()
+		out := request.Reply{W: new(resp.Writer)}
+		if !c.nodeBackend.TryRead(&r, &out) || string(out.W.Buf) != ":0\r\n" {
+			return true
+		}
+	}
+	return false
 }
 
 // isForThisNode reports whether all of the command's keys are in a single partition that this node
@@ -215,9 +214,17 @@ func (w *waiter) isForThisNode() bool {
 	return partition != AnyPartition && !spans && local.Leads(partition)
 }
 
-// findSources groups the command's keys by partition. It runs before the first attempt, and again
-// after a partition split.
-func (w *waiter) findSources(slots *ring.Table) {
+// findSources ends any wait in the local engine, and groups the command's keys by partition. It
+// groups them again after a partition split.
+func (w *waiter) findSources() {
+	if w.local != nil {
+		w.local.Leave(false)
+		w.local = nil
+	}
+	slots := w.conn.Slots()
+	if slots.Len() == w.partitionCount {
+		return
+	}
 	if w.cancelSources != nil {
 		w.cancelSources()
 	}
@@ -229,7 +236,7 @@ func (w *waiter) findSources(slots *ring.Table) {
 	args := w.cmd.Args
 	keys := spec.KeysOf(args)
 	if keys.Len() == 0 {
-		return // the first attempt will return an error
+		return
 	}
 	r := request.Request{Commands: []request.Command{w.cmd}}
 	_, spans := r.Locate(slots)
@@ -240,18 +247,9 @@ func (w *waiter) findSources(slots *ring.Table) {
 		w.sources = []*source{{waiter: w, ctx: ctx, args: args, key: keys.At(0), reservesElement: isRead}}
 		return
 	}
-	var groups [][]int
-	groupOf := map[int]int{}
 	// The command waits only on its first Wait.Sources keys, or on all keys if that is 0. For
 	// example, BLMOVE does not wait on its destination.
-	for i := range cmp.Or(spec.Wait.Sources, keys.Len()) {
-		partition := slots.Of(keys.At(i))
-		if _, known := groupOf[partition]; !known {
-			groupOf[partition] = len(groups)
-			groups = append(groups, nil)
-		}
-		groups[groupOf[partition]] = append(groups[groupOf[partition]], i)
-	}
+	groups := groupByPartition(slots, keys, cmp.Or(spec.Wait.Sources, keys.Len()))
 	for _, group := range groups {
 		s := &source{waiter: w, ctx: ctx, args: spec.Wait.Narrow(keys, group), key: keys.At(group[0])}
 		s.reservesElement = true
@@ -268,8 +266,23 @@ func (w *waiter) findSources(slots *ring.Table) {
 	}
 }
 
-// pollSources schedules an attempt if any source's poll has returned. Otherwise it starts a long
-// poll for each idle source.
+// groupByPartition returns the indexes of the first n keys, with one group for each partition. The
+// groups are in the order of their first keys.
+func groupByPartition(slots *ring.Table, keys command.KeyList, n int) (groups [][]int) {
+	groupOf := map[int]int{}
+	for i := range n {
+		partition := slots.Of(keys.At(i))
+		if _, known := groupOf[partition]; !known {
+			groupOf[partition] = len(groups)
+			groups = append(groups, nil)
+		}
+		groups[groupOf[partition]] = append(groups[groupOf[partition]], i)
+	}
+	return groups
+}
+
+// pollSources schedules an attempt if a leader has reported an element. Otherwise it starts a long
+// poll for each source that does not have one, unless the command has timed out.
 func (w *waiter) pollSources() {
 	for i, s := range w.sources {
 		if s.state.CompareAndSwap(sourceReady, sourceIdle) {
@@ -277,22 +290,13 @@ func (w *waiter) pollSources() {
 			w.commandDue = true
 		}
 	}
-	if w.commandDue {
+	if w.commandDue || !time.Now().Before(w.until) {
 		return
 	}
 	for _, s := range w.sources {
-		if !s.state.CompareAndSwap(sourceIdle, sourceWaiting) {
-			continue
+		if state := s.state.Load(); state == sourceIdle || state == sourceFailed {
+			s.start(true)
 		}
-		if s.attempted != nil {
-			close(s.attempted)
-		}
-		if s.reservesElement {
-			s.attempted = make(chan struct{})
-		}
-		s.polls++
-		s.endsAtTimeout = s.polls == 1 && time.Until(w.until) < maxPollTime
-		w.conn.cluster.Start(s)
 	}
 }
 
@@ -328,56 +332,42 @@ func (w *waiter) isAuthorized() bool {
 }
 
 // Waits implements request.Waiter.
-func (w *waiter) Waits() bool { return w.tried || (w.local != nil && w.local.Waits()) }
-
-// Emptiness implements request.Waiter.
-func (w *waiter) Emptiness(now int64) request.Emptiness {
+func (w *waiter) Waits() bool {
 	if w.local != nil {
-		return w.local.Emptiness(now)
+		return w.local.Waits()
 	}
-	if len(w.sources) == 0 {
-		return request.EmptinessUnknown
+	return w.started
+}
+
+// Emptiness implements request.Waiter. It uses only reads to find out, and asks for a last attempt
+// only if a leader has reported an element.
+func (w *waiter) Emptiness(now int64) (_ request.Emptiness, errReply []byte) {
+	if w.local != nil {
+		if emptiness, _ := w.local.Emptiness(now); emptiness == request.EmptinessProven {
+			return emptiness, nil
+		}
+	}
+	w.findSources()
+	isReady := func(s *source) bool { return s.state.Load() == sourceReady }
+	if w.commandDue || len(w.sources) == 0 || slices.ContainsFunc(w.sources, isReady) {
+		return request.EmptinessUnknown, nil
 	}
 	result := request.EmptinessProven
 	for _, s := range w.sources {
 		switch state := s.state.Load(); {
-		case state == sourceWaiting && s.endsAtTimeout:
-			result = request.EmptinessPending
-		case state != sourceEmpty:
-			return request.EmptinessUnknown
+		case s.wasEmpty.Load():
+			continue
+		case state == sourceFailed:
+			return request.EmptinessUnknown, errorReply(s.err)
+		case state == sourceIdle:
+			s.start(false)
+		// The poll will not end by itself, or CLIENT UNBLOCK has ended the wait early.
+		case !s.endsAtTimeout || time.Now().Before(w.until):
+			s.endPoll()
 		}
+		result = request.EmptinessPending
 	}
-	w.provenEmpty = result == request.EmptinessProven
-	return result
-}
-
-// MerelyWaits reports whether the client's blocking command is only waiting, meaning that its keys
-// were empty as far as this server last knew. Such a command can still make attempts, for example
-// when it starts, after a failed poll and at its timeout. foundNothing indicates that one of these
-// attempts has returned nil.
-func (c *ConnBackend) MerelyWaits(foundNothing bool) bool {
-	w := c.blocked
-	switch {
-	case w == nil, w.sawElement.Load():
-		return false
-	case foundNothing, c.lastWaitFailed:
-		return true
-	case c.nodeBackend == nil:
-		return false
-	}
-	// Check the local replica, which must confirm that none of the keys exists.
-	exists := []byte("exists")
-	for _, key := range w.cmd.Spec.Wait.SourcesOf(w.cmd.Spec, w.cmd.Args) {
-		r := request.Request{Form: request.Single}
-		r.Commands = []request.Command{{Spec: c.proxy.Commands.Lookup(exists), Args: [][]byte{exists, key}}}
-		r.Level = wire.Local
-		r.Now = c.proxy.NowMs()
-		out := request.Reply{W: new(resp.Writer)}
-		if !c.nodeBackend.TryRead(&r, &out) || string(out.W.Buf) != ":0\r\n" {
-			return false
-		}
-	}
-	return true
+	return result, nil
 }
 
 // Leave implements request.Waiter.
@@ -386,10 +376,9 @@ func (w *waiter) Leave(served bool) {
 		w.local.Leave(served)
 	}
 	w.conn.blocked = nil
-	w.conn.lastWaitFailed = !served
-	w.conn.idleKeys = 0
-	if w.provenEmpty {
-		w.conn.idleKeys = w.fingerprint()
+	w.conn.lastWait = waitFailed
+	if served {
+		w.conn.lastWait = waitServed
 	}
 	w.cancel()
 }
@@ -397,73 +386,16 @@ func (w *waiter) Leave(served bool) {
 // Run implements Task. It resolves the command's stream IDs and then wakes the connection.
 func (w *waiter) Run() {
 	if err := w.resolveIDs(); err != nil {
-		var reply resp.Writer
-		WriteError(&reply, err)
-		w.errReply = reply.Buf
+		w.errReply = errorReply(err)
 	}
 	w.resolving.Store(false)
 	w.wake()
 }
 
-// Run implements Task. It performs one long poll and then wakes the connection. The poll returns
-// when the leader has an element for the command, when the command times out, or after maxPollTime.
-func (s *source) Run() {
-	w := s.waiter
-	attempted := s.attempted
-	endsAtTimeout := s.endsAtTimeout
-	req := newCommandRequest(wire.CommandReads|wire.CommandAwait, s.args)
-	req.Flags = wire.FlagSession // only identifies the poll, so that it can be canceled
-	req.Sequence = 1
-	rand.Read(req.Session[8:])
-	if s.polls == 1 { // later polls follow an attempt, which would have reported any error
-		req.Flags |= wire.FlagProbe
-	}
-	timeout := maxPollTime
-	if endsAtTimeout {
-		left := max(time.Until(w.until), 0)
-		// FlagTimeLimit prevents the Go client from replacing the deadline.
-		req.Flags |= wire.FlagDeadline | wire.FlagTimeLimit
-		req.DeadlineMs = uint32((left + request.AwaitMargin).Milliseconds() + 1)
-		timeout = left + pollGrace
-	}
-	reply, err := w.send(s.ctx, timeout, s.key, req)
-	abandoned := err != nil && (endsAtTimeout || s.ctx.Err() != nil)
-	if err != nil && !abandoned {
-		time.Sleep(pollBackoff) // the partition may be between leaders
-	}
-	// The leader replies with the integer 1 when an element is available.
-	hasElement := err == nil && string(reply) == ":1\r\n"
-	if hasElement {
-		w.sawElement.Store(true)
-	}
-	switch {
-	case err == nil && endsAtTimeout && request.IsNull(reply):
-		s.state.Store(sourceEmpty)
-	case !hasElement && endsAtTimeout && !time.Now().Before(w.until):
-		s.state.Store(sourceExpired)
-	default:
-		s.state.Store(sourceReady)
-	}
-	w.wake()
-	if hasElement && s.reservesElement {
-		select {
-		case <-attempted:
-		case <-s.ctx.Done():
-		}
-	} else if !abandoned {
-		return
-	}
-	// Cancel the poll, so that the leader releases any element that it has reserved for this
-	// client. The error can be ignored, because the reservation eventually expires.
-	req.Flags = wire.FlagSession
-	// The leader treats a request with the poll's session ID and a nonzero Acknowledged as a
-	// cancellation.
-	req.Sequence = 2
-	req.Acknowledged = 1
-	spec := w.cmd.Spec
-	// One key is enough to route the request to the leader.
-	req.Body = CommandBody(2, spec.Wait.Group(spec.KeysOf(s.args), 0, 1))
-	_, _ = w.send(w.conn.cluster.ctx, cancelPollTimeout, s.key, req)
+func errorReply(err error) []byte {
+	var reply resp.Writer
+	WriteError(&reply, err)
+	return reply.Buf
 }
 
 func newCommandRequest(flags uint8, args [][]byte) wire.Request {
@@ -471,33 +403,65 @@ func newCommandRequest(flags uint8, args [][]byte) wire.Request {
 	return wire.Request{Op: wire.OpCommand, OpFlags: flags, Body: CommandBody(2, args)}
 }
 
+func isLastID(arg []byte) bool { return string(arg) == "$" }
+
 // resolveIDs replaces each $ in an XREAD with the current last ID of that stream, so that every
-// later attempt sees all entries added after this point.
+// later attempt sees all entries added after this point. It asks all partitions in parallel.
 func (w *waiter) resolveIDs() error {
 	args := w.cmd.Args
 	keys := w.cmd.Spec.KeysOf(args)
-	for i := range keys.Len() {
-		// XREAD ends with "STREAMS key... id...", so the last keys.Len() arguments are the IDs.
-		id := &args[len(args)-keys.Len()+i]
-		if string(*id) != "$" {
-			continue
-		}
-		last := resp.Args("XREVRANGE", string(keys.At(i)), "+", "-", "COUNT", "1")
-		req := newCommandRequest(wire.CommandReads, last)
-		reply, err := w.send(w.ctx, w.conn.cluster.RequestTimeout(), keys.At(i), req)
-		if err != nil {
-			return err
-		}
-		// If the stream is empty, every future entry is new.
-		*id = []byte("0-0")
-		for r, rest, ok := resp.CutReply(reply); ok; r, rest, ok = resp.CutReply(rest) {
-			if r.Kind == '$' { // the ID is the first string in [[id, fields]]
-				*id = r.Bulk
-				break
-			}
+	// XREAD ends with "STREAMS key... id...", so the last keys.Len() arguments are the IDs.
+	ids := args[len(args)-keys.Len():]
+	groups := groupByPartition(w.conn.Slots(), keys, keys.Len())
+	errs := make([]error, len(groups))
+	var requests sync.WaitGroup
+	for i, group := range groups {
+		group = slices.DeleteFunc(group, func(n int) bool { return !isLastID(ids[n]) })
+		if len(group) > 0 {
+			requests.Go(func() { errs[i] = w.resolveGroup(keys, ids, group) })
 		}
 	}
-	return nil
+	requests.Wait()
+	return cmp.Or(errs...)
+}
+
+// resolveGroup sets the IDs with the given indexes to the last IDs of their streams.
+func (w *waiter) resolveGroup(keys command.KeyList, ids [][]byte, group []int) error {
+	args := resp.Args("XREAD", "COUNT", "1", "STREAMS")
+	for _, i := range group {
+		args = append(args, keys.At(i))
+	}
+	args = append(args, slices.Repeat(resp.Args("+"), len(group))...) // + selects the last entry
+	req := newCommandRequest(wire.CommandReads, args)
+	body, err := w.send(w.ctx, w.conn.cluster.RequestTimeout(), keys.At(group[0]), req)
+	if isTransient(err) {
+		return err
+	}
+	var reply resp.Value
+	if err == nil {
+		reply, err = resp.NewReplyReader(bytes.NewReader(body)).ReadValue()
+	}
+	// The entries may be too large for one reply, so a request that fails is halved.
+	if half := len(group) / 2; half > 0 && (err != nil || reply.Kind == '-') {
+		if err := w.resolveGroup(keys, ids, group[:half]); err != nil {
+			return err
+		}
+		return w.resolveGroup(keys, ids, group[half:])
+	}
+	// The reply contains [key, [[id, fields]]] for each stream that has an entry.
+	last := map[string][]byte{}
+	for _, stream := range reply.Elements {
+		last[string(stream.Elements[0].Bulk)] = stream.Elements[1].Elements[0].Elements[0].Bulk
+	}
+	for _, i := range group {
+		_, name := database.Split(keys.At(i))
+		ids[i] = last[string(name)]
+		// In an empty stream, every future entry is new. The attempt will report a wrong type.
+		if ids[i] == nil {
+			ids[i] = []byte("0-0")
+		}
+	}
+	return err
 }
 
 // send forwards a read-only command to the leader of key's partition and waits for the reply.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/config"
@@ -31,6 +32,8 @@ type Proxy struct {
 	Connections func() int64
 	// NowMs returns the node's current time in Unix milliseconds.
 	NowMs func() int64
+	// SinceLastProbe returns the time since this process last reached a working leader.
+	SinceLastProbe func() time.Duration
 	// Users compiles the ACL rules carried by VEGA AS.
 	Users *auth.Users
 	// Publish sends a Pub/Sub message to the whole cluster and returns the number of receivers.
@@ -54,13 +57,8 @@ type ConnBackend struct {
 	nodeBackend request.LocalBackend // the client's own backend in engine
 	local       *localEngine         // nil until the first attempt on this node
 	blocked     *waiter              // the client's blocking command, or nil
-	// lastWaitFailed is set if the client's previous blocking command finished without receiving an
-	// element.
-	lastWaitFailed bool
-	// idleKeys is the fingerprint of that command's keys, if the leaders confirmed that they were
-	// empty when it timed out. Otherwise it is 0.
-	idleKeys uint64
-	nowMs    int64 // arrival time of the current input or replies, in Unix ms
+	lastWait    waitOutcome          // how the client's previous blocking command ended
+	nowMs       int64                // arrival time of the current input or replies, in Unix ms
 
 	mu      sync.Mutex
 	arrived []*partitionRequest // requests whose attempts have ended; guarded by mu

@@ -78,8 +78,10 @@ func (c *ConnBackend) resetOldPipeline() {
 
 // failedTransiently reports whether the request failed because of the cluster's condition, as with
 // a timeout, rather than because of the command itself, as with WRONGTYPE.
-func (p *partitionRequest) failedTransiently() bool {
-	err := p.failure()
+func (p *partitionRequest) failedTransiently() bool { return isTransient(p.failure()) }
+
+// isTransient reports whether err is caused by an outage or overload, and not by the request itself.
+func isTransient(err error) bool {
 	if err == nil {
 		return false
 	}

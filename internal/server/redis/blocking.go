@@ -44,8 +44,8 @@ type blocked struct {
 	untried [][][]byte
 	// Having waited does not prove that the keys were empty. A waiter may have observed a pop that
 	// is not durable, or left an element for an earlier waiter that never took it. At the timeout,
-	// the command therefore makes one last attempt (isLastAttempt), unless an earlier attempt or
-	// the waiter has already shown that the keys were empty (foundNothing).
+	// the command therefore makes one last attempt (isLastAttempt), unless the waiter can prove
+	// that the keys were empty, or an earlier attempt on all of them has done so (foundNothing).
 	foundNothing  bool
 	isLastAttempt bool
 
@@ -157,26 +157,21 @@ func (b *blocked) handleEvents() {
 		events &^= eventTimeout
 		time.AfterFunc(session.RetryDelay, func() { b.signal(eventTimeout) })
 	}
-	if events&eventTimeout != 0 && !b.attempting && !b.done {
-		switch b.waiter.Emptiness(b.s.conn.Now) {
-		case request.EmptinessProven:
-			b.foundNothing = true
-		case request.EmptinessPending:
-			// CLIENT UNBLOCK signals the timeout before it is due, and must not be deferred.
-			isDue := !b.deadline.IsZero() && !time.Now().Before(b.deadline)
-			// The waiter is about to learn whether the keys were empty. Wait for that, unless
-			// another event, such as a hang-up, ends the command anyway.
-			if isDue && events&^eventWoken == eventTimeout {
-				b.deferred = eventTimeout
-				return
-			}
+	// Any other event, such as a hang-up, ends the command anyway.
+	if events&^eventWoken == eventTimeout && !b.foundNothing && !b.attempting && !b.done {
+		switch emptiness, errReply := b.waiter.Emptiness(b.s.conn.Now); {
+		case errReply != nil:
+			b.pending.Buf.Raw(errReply)
+			b.finish(false)
+		case emptiness == request.EmptinessPending:
+			b.deferred = eventTimeout
+			return
+		case emptiness == request.EmptinessUnknown:
+			events &^= eventTimeout
+			b.isLastAttempt = true
+			b.attempted = b.args
+			b.retry = true
 		}
-	}
-	if events&eventTimeout != 0 && !b.foundNothing && !b.attempting {
-		events &^= eventTimeout
-		b.isLastAttempt = true
-		b.attempted = b.args
-		b.retry = true
 	}
 	switch {
 	case b.done:
@@ -252,25 +247,21 @@ func (b *blocked) next() (args [][]byte, errReply []byte) {
 		b.attempted, errReply = b.waiter.Next(b.s.conn.Now)
 	}
 	b.retry = false
-	if len(b.attempted) > keysPerAttempt && b.spec.Wait.UsesOneKey() {
+	if len(b.attempted) > request.KeysPerAttempt && b.spec.Wait.UsesOneKey() {
 		b.divideAttempt()
 	}
 	return b.attempted, errReply
 }
 
-// keysPerAttempt is the maximum number of keys in one request. An attempt can be a write, which
-// holds up its partition while it examines the keys. A lower limit would mean more round trips.
-const keysPerAttempt = 2048
-
-// divideAttempt trims the attempt to keysPerAttempt keys, and stores the remaining keys in
+// divideAttempt trims the attempt to request.KeysPerAttempt keys, and stores the remaining keys in
 // b.untried as further requests.
 func (b *blocked) divideAttempt() {
 	keys := b.spec.KeysOf(b.spec.Wait.Simplify(b.attempted))
-	for first := keysPerAttempt; first < keys.Len(); first += keysPerAttempt {
-		b.untried = append(b.untried, b.spec.Wait.Group(keys, first, keysPerAttempt))
+	for first := request.KeysPerAttempt; first < keys.Len(); first += request.KeysPerAttempt {
+		b.untried = append(b.untried, b.spec.Wait.Group(keys, first, request.KeysPerAttempt))
 	}
-	if keys.Len() > keysPerAttempt {
-		b.attempted = b.spec.Wait.Group(keys, 0, keysPerAttempt)
+	if keys.Len() > request.KeysPerAttempt {
+		b.attempted = b.spec.Wait.Group(keys, 0, request.KeysPerAttempt)
 	}
 }
 
@@ -328,7 +319,7 @@ func (b *blocked) handleReply(reply *request.Reply) (again bool) {
 	case b.isLastAttempt && (isNull || countsAsEmpty(request.ErrorCode(body))):
 		b.timeOut()
 	case isNull:
-		b.foundNothing = true
+		b.foundNothing = b.foundNothing || len(b.attempted) == len(b.args)
 		return true
 	default:
 		b.pending.Buf.Raw(body)
@@ -391,9 +382,6 @@ func (b *blocked) timeOut() {
 func (b *blocked) finish(served bool) {
 	s := b.s
 	b.done = true
-	if !served {
-		b.discountIfWaiting()
-	}
 	b.waiter.Leave(served)
 	s.blocked.Store(nil)
 	if b.timer != nil {

@@ -10,7 +10,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
-	"github.com/prakashpandey/vegadb/internal/server/proxy"
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
@@ -102,21 +101,6 @@ func (s *frontEnd) closeIfIsolated(spec *command.Spec, start int) {
 	}
 	s.dropsReplies = true
 	s.conn.Fail(metrics.ClosedIsolated, errIsolated)
-}
-
-// discountIfWaiting stops counting a blocking command toward frontEnd.effects if it was only
-// waiting, even though its last attempt has an unknown outcome. The connection can then be closed
-// without an error reply. This matters for Celery, whose idle workers send BRPOP every second and
-// exit on an error.
-func (b *blocked) discountIfWaiting() {
-	text := string(b.pending.Buf.Buf)
-	if err := b.pending.Reply.Err; err != nil {
-		text = request.RESPError(err).Text
-	}
-	forwarder, ok := b.s.conn.Backend.(*proxy.ConnBackend)
-	if ok && hasEffect(b.spec) && wire.ReportsUnknownOutcome(text) && forwarder.MerelyWaits(b.foundNothing) {
-		b.s.effects--
-	}
 }
 
 // closeAfterReplies rejects all further commands, and closes the connection once every command has

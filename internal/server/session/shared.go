@@ -199,10 +199,11 @@ func NewShared(o Options, redisVersion string) *Shared {
 	})
 	s.proxies = proxy.Proxy{
 		Cluster: o.Cluster, Commands: s.Commands, Live: s.Live, Scripts: s.Scripts, Limits: s.Limits,
-		Connections: s.openConnections,
-		Users:       s.Users,
-		NowMs:       s.NowMs,
-		Publish:     s.PublishAndWait,
+		Connections:    s.openConnections,
+		Users:          s.Users,
+		NowMs:          s.NowMs,
+		Publish:        s.PublishAndWait,
+		SinceLastProbe: s.SinceLastProbe,
 	}
 	if s.HasNode() {
 		s.proxies.Stored = s.Local.Scripts.Source

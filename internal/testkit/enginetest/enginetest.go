@@ -90,10 +90,12 @@ func (host) TakeBuffers(account *budget.Account, n int) error {
 // the node.
 func Write(t testing.TB, data *dataset.Dataset, line string) {
 	args := bytes.Fields([]byte(line))
-	// Encode the command as a log entry, and submit it to the partition of its key, args[1].
-	entry, err := data.Commands.Lookup(args[0]).Encode(command.Begin(nil), args, data.Node.Now())
+	// Encode the command as a log entry, and submit it to the partition of its key.
+	spec, _ := data.Commands.Resolve(args)
+	p := data.Partition(new(spec.KeysOf(args)).At(0))
+	entry, err := spec.Encode(command.Begin(nil), args, data.Node.Now())
 	if err == nil {
-		err = data.Set.Writer.SubmitAndWait(data.Ctx, partition.Part{Partition: data.Partition(args[1]), Entry: entry})
+		err = data.Set.Writer.SubmitAndWait(data.Ctx, partition.Part{Partition: p, Entry: entry})
 	}
 	if err != nil {
 		t.Errorf("the write %.40s failed: %v", line, err)
