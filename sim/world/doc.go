@@ -155,7 +155,10 @@
 //	lanes         Scripts that are pipelined on a connection take effect in order, even if in-flight
 //	              batches of jobs fail.
 //	queues        Lists are linearizable, even with large elements and blocking pops. A retried pop
-//	              returns its original elements. A client that was blocked throughout the faults wakes up.
+//	              returns its original elements. A client that was blocked throughout the faults wakes up,
+//	              and an idle worker takes no job after it has left.
+//	idle-workers  The same holds for hundreds of workers. If their node freezes or is isolated, they delay
+//	              a healthy worker by less than three seconds.
 //	sorted        Sorted sets are linearizable.
 //	streams       A consumer group delivers each entry once, and keeps it pending until it is acknowledged.
 //	pubsub        A subscriber on any node or router receives every acknowledged message once and in

@@ -45,6 +45,7 @@ var drills = []struct {
 	{featureBridge, drill.bridge},
 	{featureOutgrown, drill.outgrown},
 	{featureFullMemory, drill.fullMemory},
+	{featureIdleWorkers, drill.idleWorkers},
 	{featureLasting, drill.lasting},
 	{featureRevocation, drill.revocation},
 }

@@ -53,6 +53,8 @@ const (
 
 	featureRevocation = "revocation" // permissions are revoked during a persistent fault; see revocation.go
 
+	featureIdleWorkers = "idle-workers" // hundreds of queue workers; see workload_idle.go
+
 	featureCatchUp = "catch-up" // a follower restarts after missing many writes; see catchup.go
 
 	featureSearchRestart = "search-restart" // clients search during a rolling restart; see search_restart.go
@@ -91,8 +93,9 @@ var clusterFeatures = []feature{
 	{featureLongOutage, 30, "single"},
 	{featureBridge, 30, "single,lasting"},
 	{featureRevocation, 8, "single,lasting,bridge,black-hole"},
+	{featureIdleWorkers, 20, "single,lasting,bridge,black-hole,revocation"},
 	{featureOutgrown, 25, "single,auto-splits,long-entries"},
-	{featureFullMemory, 10, "single,auto-splits,long-entries,lasting,bridge,black-hole,revocation"},
+	{featureFullMemory, 10, "single,auto-splits,long-entries,lasting,bridge,black-hole,revocation,idle-workers"},
 	{featureShortMemory, 10, "single,auto-splits,long-entries"},
 	{featureCatchUp, 8, "single,auto-splits,large"},
 	{featureLiveness, 4, ""},

@@ -65,7 +65,7 @@ func (w *World) startWorkloads(ctx context.Context) {
 			start(lanes{newObjects(w, featureLanes, laneModel, nil, readAccounts)})
 		case featureQueues:
 			start(newObjects(w, name, queueModel, queueStep, readQueue))
-			start(&blockedPops{w: w})
+			start(newIdleWorkers(w, w.clients, nil))
 		case featureCompression:
 			start(newObjects(w, name, textModel, textStep, readText))
 		case featureSorted:

@@ -3,8 +3,6 @@
 package world
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -51,8 +49,12 @@ func queueStep(v visit) {
 	}
 }
 
+// errNoElement is the error of a blocking pop that has returned nil.
+const errNoElement = "no element arrived"
+
 // blockingPop pops the first element of a list, waiting if the list is empty. The reply has the
-// format of BLPOP. If the wait times out, the outcome is a failure.
+// format of BLPOP. If the wait times out, the outcome is a failure. A Redis user may first name an
+// empty list, in the same partition or in another one.
 func (u *user) blockingPop(key string, wait time.Duration) history.Reply {
 	if u.redis == nil {
 		ctx, cancel := timeLimit(wait)
@@ -60,11 +62,12 @@ func (u *user) blockingPop(key string, wait time.Duration) history.Reply {
 		element, err := u.client.List(key).PopLeft(ctx, client.WithWait())
 		return replyOf(array(key, element), err)
 	}
-	ctx, cancel := timeLimit(wait + requestTimeout)
+	ctx, cancel := timeLimit(wait + replyTimeout)
 	defer cancel()
-	reply := u.redis.do(ctx, "blpop", key, fmt.Sprint(wait.Seconds()))
+	args := pick(u.rng, [][]string{{"blpop"}, {"blpop", "{" + key + "}urgent"}, {"blpop", "urgent"}})
+	reply := u.redis.do(ctx, append(args, key, fmt.Sprint(wait.Seconds()))...)
 	if reply.Got == "nil" {
-		return history.Reply{Outcome: history.Failed, Error: "no element arrived"}
+		return history.Reply{Outcome: history.Failed, Error: errNoElement}
 	}
 	return reply
 }
@@ -102,46 +105,4 @@ func queueModel(state, request string) (reply, next string) {
 		reply = array(args[1], reply)
 	}
 	return reply, strings.Join(list, " ")
-}
-
-// blockedPops is a workload that detects lost wakeups. Two users block on empty lists throughout
-// the fault phase, and each must receive an element that is pushed at the end.
-type blockedPops struct {
-	w       *World
-	blocked [2]*user // nil once the user has received an element
-}
-
-func (l *blockedPops) key(i int) string { return fmt.Sprintf("wake-%d-%d", l.w.cfg.Seed%100, i) }
-
-func (l *blockedPops) run(context.Context) {
-	l.blocked = [2]*user{l.w.newUser("sleeper", 0), l.w.newRedisUser("sleeper", 1)}
-	for i, u := range l.blocked {
-		go func() {
-			for u.blockingPop(l.key(i), time.Hour).Outcome != history.OK {
-				time.Sleep(beat)
-			}
-			l.blocked[i] = nil
-		}()
-	}
-}
-
-func (l *blockedPops) check(ctx context.Context) {
-	// If the Redis user's node lost power, close the dead connection so that the user blocks on a
-	// new one.
-	if u := l.blocked[1]; u != nil && u.redis.orphaned() {
-		u.redis.close()
-	}
-	for i := range l.blocked {
-		list := l.w.clients[0].client.List(l.key(i))
-		l.w.eventually(ctx, "waking the client that is blocked on "+l.key(i), func() error {
-			if l.blocked[i] == nil {
-				return nil
-			}
-			n, err := list.Len(ctx)
-			if n == 0 && err == nil { // push again if a pop with an unknown outcome took the element
-				_, err = list.PushRight(ctx, "element")
-			}
-			return errors.Join(errors.New("the client is still blocked"), err)
-		})
-	}
 }
