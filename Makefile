@@ -371,6 +371,11 @@ programs: ## Run real Redis applications against a single node, a cluster, and a
 	$(if $(ARGS),,$(MAKE) test-goredis ONLY=RediSearch)
 	$(if $(ARGS),,$(MAKE) programs-backlog)
 	$(if $(ARGS),,$(MAKE) programs-sentinel)
+	$(if $(ARGS),,$(MAKE) programs-outage)
+
+.PHONY: programs-outage
+programs-outage: ## Check that subscribers and a rate limiter recover from a long outage.
+	$(MAKE) programs ARGS="--outage 90s $(ARGS)"
 
 .PHONY: programs-sentinel
 programs-sentinel: ## Write through six libraries' Sentinel clients during leader transfers,

@@ -207,8 +207,11 @@ func TestAuth_RouterServesOnlyWhenItCanReadClusterUsers(t *testing.T) {
 		}
 		wantLoading := func(r *testRouter) {
 			t.Helper()
-			for _, command := range []string{"GET k", "AUTH ops secret", "HELLO 3"} {
-				r.dial().Want("-LOADING "+auth.ErrLoading.Text, command)
+			for _, login := range []string{"AUTH ops secret", "HELLO 3"} {
+				c := r.dial()
+				c.Want("-LOADING "+auth.ErrLoading.Text, "GET k")
+				c.Send(login)
+				c.WantClosed()
 			}
 			if r.State().Ready {
 				t.Error("State().Ready = true, want false while the router cannot read the users")

@@ -52,6 +52,7 @@ const (
 	NoTouch                            // does not reset the idle times of its keys
 	Superlinear                        // work or reply size can grow faster than the size of its values
 	ReturnsPages                       // ends its reply at the limits from Call.Page
+	Setup                              // sent once by libraries, which do not retry it after an error
 )
 
 // Has reports whether the command has at least one of the given traits.
@@ -97,6 +98,10 @@ func (s *Spec) deriveTraits() {
 	}
 	s.Access = cmp.Or(s.Access, s.defaultAccess())
 
+	// The commands that configure a connection are part of every library's handshake.
+	if s.Scope == ScopeConnection && s.Flags&FlagLoading != 0 && s.Role != RoleControl {
+		s.Traits |= Setup
+	}
 	if s.Role == RoleRejected && len(s.Subs) == 0 {
 		s.Flags |= FlagNoMulti
 	}

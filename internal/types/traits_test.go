@@ -98,6 +98,7 @@ func traitsOf(s *command.Spec) map[string]bool {
 		"json-reply":       s.Has(command.JSONReply),
 		"text-reply":       s.Has(command.TextReply),
 		"no-touch":         s.Has(command.NoTouch),
+		"setup":            s.Has(command.Setup),
 		"needs-node":       s.Has(command.NeedsNode),
 	}
 }

@@ -122,8 +122,8 @@ func TestUsers_CreatedConcurrentlyOnDifferentNodesAllExist(t *testing.T) {
 	})
 }
 
-// A node that restarts without a majority cannot know whether its users are current, so it rejects
-// logins with LOADING. The exception is the operator account, whose password is in the file
+// A node that restarts without a majority cannot know whether its users are current, so it accepts
+// no logins. The exception is the operator account, whose password is in the file
 // OPERATOR in the node's data directory.
 func TestUsers_ANodeWithoutAMajorityLetsOnlyItsOperatorIn(t *testing.T) {
 	withUsersCluster(t, initialUsers, func(t *testing.T, c usersCluster) {
@@ -134,9 +134,10 @@ func TestUsers_ANodeWithoutAMajorityLetsOnlyItsOperatorIn(t *testing.T) {
 		c.stop(0, 1)
 		n := c.start(2)
 		for _, addr := range []string{n.RedisClusterAddr(), n.Addr()} {
-			for _, command := range []string{"AUTH gone old", "AUTH ops old", "HELLO 3 AUTH ops new", "HELLO 3", "GET k", "INFO"} {
-				c.expect(addr, command, "-LOADING")
+			for _, command := range []string{"AUTH gone old", "AUTH ops old", "HELLO 3 AUTH ops new", "HELLO 3", "INFO"} {
+				c.expect(addr, command, "lost")
 			}
+			c.expect(addr, "GET k", "-LOADING")
 		}
 		c.expect(n.Addr(), "MULTI", "+OK", "SET k v", "-LOADING", "EXEC", "-EXECABORT", "GET k", "-LOADING")
 		native := client.Options{Addresses: []string{n.Addr()}, Username: "gone", Password: "old", Dial: bubble.Dialer(t)}
@@ -204,7 +205,7 @@ func TestUsers_NodeEnforcesAPasswordSetWhileItWasDown(t *testing.T) {
 		n := c.start(2)
 		for _, addr := range []string{n.RedisClusterAddr(), n.Addr()} {
 			for _, command := range []string{
-				"GET k", "SET k v", "ACL SETUSER x on", "FLUSHALL", "PUBLISH c m", `EVAL "return 1" 0`, "AUTH p", "MONITOR", "SYNC",
+				"GET k", "SET k v", "ACL SETUSER x on", "FLUSHALL", "PUBLISH c m", `EVAL "return 1" 0`, "MONITOR", "SYNC",
 			} {
 				c.expect(addr, command, "-LOADING")
 			}

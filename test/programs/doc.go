@@ -59,6 +59,10 @@
 // graceful shutdown, a kill and a freeze. In every case the clients must resume without losing a
 // write. In the first two cases, no write may be applied twice.
 //
+// "make programs-outage" takes away a cluster's majority for 90 seconds. Subscribers of four
+// libraries and a rate limiter start before and during the outage, at a node and at a router, and
+// all of them must work afterward without a restart.
+//
 // The test in growth_test.go keeps clients connected to a single node while it grows into a cluster
 // of five. To compare BullMQ's throughput on a default cluster, before and after growth, with its
 // throughput on one partition, run:

@@ -21,6 +21,7 @@ import (
 func main() {
 	children := map[string]func(name, addr string){
 		goProgram: golang.Run, goQueue: golang.Queue, goBacklog: golang.Backlog,
+		goSubscriber: golang.Subscriber,
 	}
 	if len(os.Args) == 3 && children[os.Args[1]] != nil {
 		children[os.Args[1]](os.Args[2], os.Getenv("REDIS_HOST")+":"+os.Getenv("REDIS_PORT"))
@@ -48,6 +49,7 @@ func main() {
 	flag.IntVar(&o.backlog, "backlog", 0, "instead of the programs, run the queues' bulk operations "+
 		"on this many jobs")
 	flag.BoolVar(&o.sentinel, "sentinel", false, "instead of the programs, run Sentinel clients through failovers")
+	flag.DurationVar(&o.outage, "outage", 0, "instead of the programs, run clients through an outage of this length")
 	flag.StringVar(&o.redis, "redis", "", "path to a redis-server to compare with in --failover and --backlog")
 	flag.Parse()
 	o.names = flag.Args()
@@ -74,7 +76,7 @@ type options struct {
 	sentinel          bool
 	updateDocs        bool
 	names             []string // empty means all programs
-	failover          time.Duration
+	failover, outage  time.Duration
 	backlog           int
 	redis             string
 	rate              time.Duration
@@ -96,6 +98,9 @@ func run(ctx context.Context, o options) error {
 	}
 	if o.sentinel {
 		return runSentinelClients(ctx, o)
+	}
+	if o.outage > 0 {
+		return runOutage(ctx, o)
 	}
 	if o.growth {
 		return compareQueueRates(ctx, o)

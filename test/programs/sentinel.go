@@ -151,14 +151,14 @@ func (t sentinelTrial) run(ctx context.Context, o options, c *clustertest.Cluste
 	return errors.Join(err, restartServer(master))
 }
 
-// A sentinelWriter is a client process that pushes 1, 2, 3 and so on to a list, and prints "ok N"
-// for each acknowledged write. After an error it moves on to the next number, so any duplicate is
-// caused by a retry inside the library.
-type sentinelWriter struct{ library, list, log string }
+// A writer is a client process that writes 1, 2, 3 and so on, and prints "ok N" for each write that
+// succeeds. After an error it moves on to the next number, so any duplicate is caused by a retry
+// inside the library. The Sentinel clients push the numbers to a list.
+type writer struct{ library, list, log string }
 
 // startSentinelWriters starts one writer per library, passing it the library's name, its list and
 // the sentinel addresses. The caller must call stop even if an error is returned.
-func startSentinelWriters(o options, trial string, sentinels []string) (all []sentinelWriter, stop func(), err error) {
+func startSentinelWriters(o options, trial string, sentinels []string) (all []writer, stop func(), err error) {
 	var cleanups []func()
 	stop = func() {
 		for _, cleanup := range slices.Backward(cleanups) {
@@ -183,7 +183,7 @@ func startSentinelWriters(o options, trial string, sentinels []string) (all []se
 		{Name: "redis-py", command: o.script("python/sentinel-writer.py")},
 		{Name: "redis-rb", command: o.script("ruby/sentinel-writer.rb")},
 	} {
-		w := sentinelWriter{library: p.Name, list: trial + ":" + p.Name, log: filepath.Join(dir, p.Name)}
+		w := writer{library: p.Name, list: trial + ":" + p.Name, log: filepath.Join(dir, p.Name)}
 		cmd, err := startClient(o, "", w.log, slices.Concat(p.command, []string{w.library, w.list}, sentinels))
 		if err != nil {
 			return nil, stop, err
@@ -200,7 +200,7 @@ func startSentinelWriters(o options, trial string, sentinels []string) (all []se
 var ackLine = regexp.MustCompile(`(?m)^ok (\d+)\n`)
 
 // output returns the acknowledged numbers and the remainder of the writer's log.
-func (w sentinelWriter) output() (acknowledged []string, rest string) {
+func (w writer) output() (acknowledged []string, rest string) {
 	text, err := os.ReadFile(w.log)
 	if err != nil {
 		return nil, err.Error()
@@ -213,7 +213,7 @@ func (w sentinelWriter) output() (acknowledged []string, rest string) {
 
 // awaitWrites waits until each client has completed more new writes than it could have had in
 // flight, which shows that it has a working connection.
-func awaitWrites(ctx context.Context, writers []sentinelWriter) error {
+func awaitWrites(ctx context.Context, writers []writer) error {
 	before := make([]int, len(writers))
 	for i, w := range writers {
 		acknowledged, _ := w.output()
@@ -232,7 +232,7 @@ func awaitWrites(ctx context.Context, writers []sentinelWriter) error {
 
 // check compares the writer's list with its log. Lost writes are always an error, and duplicates
 // are an error if the trial was planned.
-func (w sentinelWriter) check(ctx context.Context, c *redis.Client, planned bool) error {
+func (w writer) check(ctx context.Context, c *redis.Client, planned bool) error {
 	acknowledged, rest := w.output()
 	stored, err := c.LRange(ctx, w.list, 0, -1).Result()
 	if err != nil {

@@ -1,6 +1,7 @@
 package clientcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -82,6 +83,9 @@ func (s *session) dial(ctx context.Context, timeout time.Duration) (remote, erro
 	try := func(address string) {
 		server := redisServer(o, address)
 		r, err := dialOne(ctx, &server, setup)
+		if errors.Is(err, resp.ErrClosedByServer) {
+			err = cmp.Or(outOfService(ctx, server), err)
+		}
 		starting := err == nil && mustProbe && r.isStarting(ctx)
 		select {
 		case attempts <- attempt{r, starting, err}:
@@ -134,6 +138,17 @@ func (s *session) dial(ctx context.Context, timeout time.Duration) (remote, erro
 // still starting up or has been removed from its cluster.
 func isOutOfService(reply resp.ServerError) bool {
 	return reply.Class() == "LOADING" || reply.Class() == "CLUSTERDOWN"
+}
+
+// outOfService returns the server's error if it is starting up, and otherwise nil. Such a server
+// closes the connection instead of rejecting a login, and explains itself only to other commands.
+func outOfService(ctx context.Context, server redis.Server) error {
+	server.Password = ""
+	_, err := server.Do(ctx, "PING")
+	if reply, ok := errors.AsType[resp.ServerError](err); ok && isOutOfService(reply) {
+		return reply
+	}
+	return nil
 }
 
 // isStarting reports whether the node has yet to start serving data. It uses INFO rather than PING,

@@ -50,6 +50,20 @@ func (c *AddScript) apply(s *State) (bool, Result) {
 	return false, Result{}
 }
 
+// AddLateScript is like AddScript, but for a script whose client received its reply earlier, during
+// an outage. It has no effect if the scripts have been flushed since then.
+type AddLateScript struct {
+	Script  Library `json:"script"`
+	Flushes uint64  `json:"flushes"` // expected value of Scripts.Flushes
+}
+
+func (c *AddLateScript) apply(s *State) (bool, Result) {
+	if c.Flushes != s.Scripts.Flushes {
+		return false, Result{}
+	}
+	return (*AddScript)(&c.Script).apply(s)
+}
+
 // FlushScripts removes all scripts.
 type FlushScripts struct{}
 

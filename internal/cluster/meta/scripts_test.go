@@ -14,6 +14,17 @@ import (
 // maximum size, 1 MiB, fit, because their names count toward the limit too. Tiny scripts count as
 // minScriptBytes (1 KiB) each, so 4096 of them fit. Every script is added twice, to check that
 // duplicates are ignored.
+func TestAddLateScript_IsDiscardedAfterAFlush(t *testing.T) {
+	s := &State{Scripts: Scripts{Flushes: 1}}
+	for flushes := range uint64(2) {
+		op := AddLateScript{Script: Library{Name: "a"}, Flushes: flushes}
+		op.apply(s)
+		if stored := s.Scripts.Find("a") != nil; stored != (flushes == 1) {
+			t.Errorf("a script that was loaded after %d of 1 flushes: stored = %v", flushes, stored)
+		}
+	}
+}
+
 func TestAddScript_EvictsTheOldestScriptsAtTheLimit(t *testing.T) {
 	for _, c := range []struct{ bytes, added, kept int }{
 		{bytes: MaxScriptBytes, added: 5, kept: 3},

@@ -64,13 +64,13 @@ func clusterSubcommands() []*command.Spec {
 		},
 		{
 			Name: "info", Flags: command.FlagNoScript, Complexity: "O(1)", Tips: tipsNondeterministic,
-			Access: command.AccessRead, Traits: command.TextReply,
+			Access: command.AccessRead, Traits: command.TextReply | command.Setup,
 			Summary: "Describes the state of the cluster.",
 		},
 		{
 			Name: "slots", Flags: command.FlagNoScript,
 			Complexity: "O(N), where N is the number of nodes", Tips: tipsNondeterministic,
-			Access:  command.AccessRead,
+			Access: command.AccessRead, Traits: command.Setup,
 			Summary: "Returns the slot ranges and the nodes that serve them.",
 		},
 		{
@@ -80,7 +80,7 @@ func clusterSubcommands() []*command.Spec {
 		},
 		{
 			Name: "nodes", Like: "slots",
-			Access: command.AccessRead, Traits: command.TextReply,
+			Access: command.AccessRead, Traits: command.TextReply | command.Setup,
 			Summary: "Describes the nodes of the cluster, one per line.",
 		},
 		{

@@ -202,7 +202,7 @@ func clientSubcommands() []*command.Spec {
 		{
 			Name: "no-evict", Flags: command.FlagAdmin,
 			Since: "7.0.0", Complexity: "O(1)", Syntax: "enabled:(ON | OFF)",
-			Access:  command.AccessInspect,
+			Access: command.AccessInspect, Traits: command.Setup,
 			Summary: "Has no effect, because VegaDB never disconnects clients to free memory.",
 		},
 		{

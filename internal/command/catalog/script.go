@@ -111,6 +111,7 @@ func scriptSubcommands() []*command.Spec {
 			Tips:       tipsAllNodesSucceed,
 			Syntax:     "script",
 			Role:       command.RoleOnData, Access: command.AccessRun, Tag: command.TagScriptLoad,
+			Traits:  command.Setup,
 			Summary: "Compiles a script for EVALSHA and returns its SHA-1 digest.",
 		},
 		{
@@ -168,6 +169,7 @@ func functionSubcommands() []*command.Spec {
 			Tips:       tipsAllShardsSucceed,
 			Syntax:     "[REPLACE] function-code",
 			Access:     command.AccessLibrary,
+			Traits:     command.Setup,
 			Summary:    "Adds a library and returns its name.",
 		},
 		{

@@ -112,7 +112,7 @@ func serverCommands() []*command.Spec {
 			Categories: "dangerous", Since: "1.0.0", Complexity: "O(1)",
 			Syntax: "[section...]",
 			Scope:  command.ScopeNode, Role: command.RoleFrontEnd, Access: command.AccessRead,
-			Traits:  command.TextReply,
+			Traits:  command.TextReply | command.Setup,
 			Summary: "Describes the server and its state.",
 			Tips:    "nondeterministic_output request_policy:all_shards response_policy:special",
 		},
@@ -148,7 +148,7 @@ func configSubcommands() []*command.Spec {
 		{
 			Name: "get", Complexity: "O(N), where N is the number of settings",
 			Syntax: "parameter...",
-			Scope:  command.ScopeNode, Access: command.AccessInspect,
+			Scope:  command.ScopeNode, Access: command.AccessInspect, Traits: command.Setup,
 			Summary: "Returns the settings whose names match the given patterns.",
 		},
 		{
@@ -156,6 +156,7 @@ func configSubcommands() []*command.Spec {
 			Complexity: "O(N), where N is the number of settings given",
 			Syntax:     "data:(parameter value)...",
 			Tag:        command.TagConfigSet,
+			Traits:     command.Setup,
 			Summary:    "Changes settings at run time, if they can be changed without a restart.",
 			Tips:       tipsAllNodesSucceed,
 		},

@@ -66,6 +66,15 @@ func (s *Scripts) Store(ctx context.Context, digest string, source []byte) (stor
 	return s.commit(ctx, &meta.AddScript{Name: digest, Code: source})
 }
 
+// StoreLate adds a script to the meta group, unless the number of flushes has changed. Like Store,
+// it returns false without an error if the script is too large or the node has no meta group.
+func (s *Scripts) StoreLate(ctx context.Context, digest string, source []byte, flushes uint64) (bool, error) {
+	if len(source) > meta.MaxScriptBytes {
+		return false, nil
+	}
+	return s.commit(ctx, &meta.AddLateScript{Script: meta.Library{Name: digest, Code: source}, Flushes: flushes})
+}
+
 // Flush removes all scripts. It writes a log entry even if no scripts are stored, because the nodes
 // must also discard scripts that exist only in their caches.
 func (s *Scripts) Flush(ctx context.Context) error {

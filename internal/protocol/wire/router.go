@@ -28,6 +28,17 @@ type RouterPoll struct {
 	// ID and Reply return the result of the previous RouterCall, if that call contained a command.
 	ID    uint64 `json:"id,omitempty"`
 	Reply []byte `json:"reply,omitempty"`
+	// Script, if set, asks the node to store a script instead of serving a poll. All other fields
+	// are then empty, and so is the reply. It requires cluster version 5.
+	Script *PendingScript `json:"script,omitempty"`
+}
+
+// PendingScript is a script that a client loaded while the cluster could not store it.
+type PendingScript struct {
+	Source []byte `json:"source"`
+	// Flushes is the number of SCRIPT FLUSH commands that were known when the script was loaded.
+	// The script is discarded if the cluster has executed more.
+	Flushes uint64 `json:"flushes"`
 }
 
 // RouterCall is the reply to a RouterPoll. It may carry a command, such as CLIENT KILL, that the

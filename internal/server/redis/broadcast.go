@@ -87,7 +87,7 @@ func broadcastCommands() map[string]*broadcastCommand {
 			reach: nodesOnly, anyPort: true},
 		"function|kill": {local: killScript(true), join: proxy.MergeKillReplies,
 			reach: nodesOnly, anyPort: true},
-		"script|load":          {local: loadScript, everywhere: loadEverywhere, anyPort: true, idempotent: true},
+		"script|load":          {local: loadScript, anyPort: true, idempotent: true},
 		"script|flush":         {local: flushScripts, everywhere: flushEverywhere, anyPort: true},
 		"script|exists":        findScripts,
 		"script|show":          findScripts,
@@ -173,6 +173,8 @@ func (s *Service) Broadcast(ctx context.Context, w *resp.Writer, user *auth.User
 		c.local(s, w, args)
 	case c.oneClient && s.succeedsHere(ctx, args):
 		w.Int(1)
+	case spec.Tag == command.TagScriptLoad: // also on a router, which may have to keep the script
+		s.loadEverywhere(ctx, w, user, args)
 	case !s.HasNode() && c.reach&nodesOnly == 0:
 		s.delegate(ctx, w, args)
 	case c.everywhere != nil:

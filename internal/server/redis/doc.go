@@ -28,7 +28,9 @@
 // # Isolation
 //
 // A server that is isolated from its cluster closes the connection instead of failing a command,
-// which makes the client look for another server (isolation.go).
+// which makes the client look for another server (isolation.go). Any server does the same for the
+// commands that libraries send only once, such as AUTH and SUBSCRIBE. The exception is SCRIPT LOAD,
+// which succeeds and is completed after the outage (script_pending.go).
 //
 // # Measurement
 //

@@ -107,7 +107,7 @@ func (s *frontEnd) changeSubscriptions(spec *command.Spec, change func(w *resp.W
 			if err != nil && subscribed { // delivery to the client's subscriptions cannot be guaranteed
 				w.Buf.Buf = nil
 				w.Reply.Err = proxy.RESPError(bus.ErrIsolated)
-				w.Then = func() { s.conn.Fail(metrics.ClosedMissedMessages, err) }
+				w.Then = func() { s.hangUp(metrics.ClosedMissedMessages, err) }
 			}
 			w.Deliver()
 		})

@@ -7,7 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/script"
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
@@ -30,16 +32,50 @@ func loadScript(s *Service, w *resp.Writer, args [][]byte) {
 	}
 }
 
-// loadEverywhere executes SCRIPT LOAD for the cluster. If the cluster cannot store the script, it
-// is sent to every process's cache instead. A node that misses that broadcast fetches the script
-// when it needs it.
-func loadEverywhere(ctx context.Context, s *Service, w *resp.Writer, args [][]byte) {
+// storeTimeout is how long SCRIPT LOAD waits for the cluster before it leaves the script pending.
+// It is shorter than the default timeouts of the common client libraries.
+const storeTimeout = 2 * time.Second
+
+// loadEverywhere executes SCRIPT LOAD for the cluster. During an outage, it keeps the script and
+// stores it later (see script_pending.go).
+func (s *Service) loadEverywhere(ctx context.Context, w *resp.Writer, user *auth.User, args [][]byte) {
+	attempt := resp.Writer{Proto: w.Proto}
+	// A guest must not change the cluster, because a password may have been set in the meantime.
+	if user.Guest || s.inOutage() {
+		request.WriteError(&attempt, errIsolated)
+	} else {
+		s.storeScript(ctx, &attempt, args)
+	}
+	if !isLoading(attempt.Buf) && !wire.ReportsOutage(string(attempt.Buf)) {
+		w.Raw(attempt.Buf)
+		return
+	}
+	switch loaded, err := s.Scripts.Load(string(args[2])); {
+	case err != nil:
+		request.WriteError(w, request.ScriptError(err))
+	case s.addPending(user, loaded.Digest(), args[2]):
+		w.BulkString(loaded.Digest())
+	default:
+		w.Raw(attempt.Buf)
+	}
+}
+
+// storeScript executes SCRIPT LOAD for a working cluster. If the cluster does not store the script,
+// for example because of its size, it is sent to every process's cache instead. A node that misses
+// that broadcast fetches the script when it needs it.
+func (s *Service) storeScript(ctx context.Context, w *resp.Writer, args [][]byte) {
+	storeCtx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	if !s.HasNode() {
+		s.delegate(storeCtx, w, args)
+		return
+	}
 	loaded, err := s.Scripts.Load(string(args[2]))
 	if err != nil {
 		request.WriteError(w, request.ScriptError(err))
 		return
 	}
-	stored, err := s.Local.Scripts.Store(ctx, loaded.Digest(), bytes.Clone(args[2]))
+	stored, err := s.Local.Scripts.Store(storeCtx, loaded.Digest(), bytes.Clone(args[2]))
 	if err != nil {
 		proxy.WriteError(w, err)
 		return
@@ -60,6 +96,7 @@ func flushScripts(s *Service, w *resp.Writer, args [][]byte) {
 		return
 	}
 	s.Scripts.Flush()
+	s.pending.remove(func(*pendingScript) bool { return true })
 	s.lookups.flushes.Add(1)
 	w.OK()
 }
@@ -136,16 +173,17 @@ func (s *Service) writeScripts(
 	}
 }
 
-// localScript looks up a script in this process's cache, and then in its replica of the stored
-// scripts.
+// localScript looks up a script in this process's cache, its pending scripts, and its replica of
+// the stored scripts.
 func (s *Service) localScript(digest []byte) (source []byte, found bool) {
 	if cached := s.Scripts.Find(digest); cached != nil {
 		return []byte(cached.Source()), true
 	}
-	if !s.HasNode() {
-		return nil, false
+	name := strings.ToLower(string(digest))
+	if source, found = s.pending.find(name, s.ScriptFlushes()); found || !s.HasNode() {
+		return source, found
 	}
-	return s.Local.Scripts.Source(strings.ToLower(string(digest)))
+	return s.Local.Scripts.Source(name)
 }
 
 // findTimeout limits the time spent searching other nodes for a script. It is short because other

@@ -102,7 +102,7 @@ func sentinelViewOf(s *frontEnd) sentinelView {
 	}
 	// Name no master if it is shutting down (Resigning), or if this node is isolated and its view
 	// may be stale.
-	if v.Master.Addr != "" && !v.Resigning && !s.service.isIsolated() {
+	if v.Master.Addr != "" && !v.Resigning && !s.service.Isolated() {
 		v.names = s.service.sentinelNames()
 	}
 	for _, n := range v.Nodes {
@@ -204,7 +204,7 @@ func replicasOf(v *nodeapi.SentinelView) []nodeapi.SentinelNode {
 
 func handleSentinelReplicas(s *frontEnd, _ call) {
 	v := sentinelViewOf(s)
-	if v.Master.Addr == "" || s.service.isIsolated() {
+	if v.Master.Addr == "" || s.service.Isolated() {
 		s.out.Error(errNoMaster)
 		return
 	}
@@ -238,7 +238,7 @@ func handleCheckQuorum(s *frontEnd, _ call) {
 	self, _ := s.shared.Identity()
 	// This node counts itself.
 	usable := 1
-	isolated := s.service.isIsolated() // if so, the other nodes' states are stale
+	isolated := s.service.Isolated() // if so, the other nodes' states are stale
 	for _, n := range nodes {
 		usable += boolToInt(n.ID != self && !n.Down && !isolated)
 	}

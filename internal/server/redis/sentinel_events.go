@@ -44,7 +44,7 @@ func (s *Service) refreshSentinelView() *nodeapi.SentinelView {
 	view := s.Sentinel.View()
 	// A node that cannot reach the rest of the cluster may have a stale view, so it publishes
 	// nothing.
-	if view == nil || s.isIsolated() {
+	if view == nil || s.Isolated() {
 		return view
 	}
 	if view.Master.Addr == "" {

@@ -30,6 +30,8 @@ type Service struct {
 	routers routerRegistry
 	// lookups caches the results of searching the cluster for a script.
 	lookups scriptLookups
+	// pending holds the scripts that were loaded during an outage.
+	pending pendingScripts
 	// Hooks tracks the features that observe every command, such as MONITOR and HOTKEYS.
 	Hooks   commandHooks
 	hotKeys hotkeys.Profiler

@@ -3,6 +3,9 @@ package session
 import (
 	"crypto/rand"
 	"encoding/hex"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // This file provides access to the local node. The same session code runs in a database server,
@@ -58,6 +61,16 @@ func (s *Shared) HasNode() bool { return s.Local.Exists() }
 // HasProxy reports whether other processes may hold data or subscribers. This is the case for a
 // router and for a node with a peer address.
 func (s *Shared) HasProxy() bool { return s.Cluster != nil }
+
+// ErrIsolated is the error for a request that is rejected because the server is isolated. It must
+// not be modified.
+var ErrIsolated = wire.NewError(wire.Unavailable, "this server is isolated from its cluster: see /readyz")
+
+// Isolated reports whether this server has been unable to reach any working leader for several
+// seconds.
+func (s *Shared) Isolated() bool {
+	return s.HasProxy() && s.SinceLastProbe() > nodeapi.IsolatedAfter
+}
 
 // IsStandby reports whether the cluster is a standby, which rejects client writes. On a router, the
 // result may be up to a second out of date.
