@@ -183,6 +183,10 @@ func (n *startingNode) sendEveryCommand(port string, addr net.Addr) {
 		case !needsData && strings.Contains(reply, "precious"):
 			n.t.Errorf("%q on the %s revealed stored data: %.200q", args, port, reply)
 		case !needsData:
+		case spec.Has(command.Setup):
+			if !strings.Contains(reply, "closed the connection") {
+				n.t.Errorf("%q on the %s = %.200q, want the connection to be closed", args, port, reply)
+			}
 		case !strings.HasPrefix(reply, "LOADING "):
 			n.t.Errorf("%q on the %s = %.200q, want LOADING", args, port, reply)
 		// In a transaction, MULTI succeeds, the command is rejected, and EXEC aborts. WATCH is not

@@ -212,6 +212,7 @@ func TestIsolation_WriteWithAnUnknownOutcomeGetsItsError(t *testing.T) {
 				for _, command := range []string{"INCR b", "BRPOP {b}jobs 1", "BRPOP {b}empty 1"} {
 					clients[command] = resptest.Dial(t, addrOf(victim), "GET b")
 				}
+				clients["DECR b"] = resptest.Dial(t, addrOf(victim), "HELLO 3", "SUBSCRIBE news")
 				for i := range m.nodes {
 					// The connections stay open, so the node cannot tell which of its messages
 					// arrived.

@@ -25,6 +25,8 @@ type UnreadMessages struct {
 	// unknown because messages and replies share the same buffers. Only the session's goroutine
 	// modifies it.
 	written atomic.Int64
+	// stopped is set once the client may have missed a message, and so must not receive another.
+	stopped atomic.Bool
 }
 
 // Queue accounts for a message of the given size that is about to be queued. The memory argument is
@@ -38,7 +40,7 @@ func (m *UnreadMessages) Queue(size, memory int) bool {
 	waiting := m.Queued.Add(int64(size)) + m.written.Load()
 	backlog := waiting - int64(size)
 	switch {
-	case s.Disconnecting.Load():
+	case s.Disconnecting.Load(), m.stopped.Load():
 	case waiting > MaxUnreadMessages:
 		s.Shared.Disconnect(s, metrics.ClosedOutputLimit, slowSubscriber)
 	case backlog > budget.Small && m.exhaustsBuffers(backlog, size):

@@ -8,7 +8,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/bus"
-	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
 
@@ -85,7 +84,9 @@ func (s *Shared) disconnectSubscribers() {
 	subscribers := s.Hub.Subscribers()
 	for _, ses := range s.Sessions.Open() {
 		if subscribers[ses.ID] {
-			s.Disconnect(ses, metrics.ClosedMissedMessages, "the subscriber may have missed a message")
+			// No message may follow the gap, but the client may still be owed replies.
+			ses.Messages.stopped.Store(true)
+			ses.LoadFrontEnd().Interrupt(MissedMessages)
 		}
 	}
 }
