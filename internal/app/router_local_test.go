@@ -103,6 +103,10 @@ func TestRouter_RepliesToEveryCommand(t *testing.T) {
 		if len(spec.Subs) > 0 && spec.Arity != -1 {
 			continue
 		}
+		// The fake cluster confirms no subscriptions, so the router closes these connections.
+		if spec.Has(command.Subscribes) {
+			continue
+		}
 		c := r.dial()
 		c.Send(commandLine(spec))
 		if got := c.Next(); got == "" {
