@@ -202,6 +202,7 @@ func (n *Node) open() error {
 	if err != nil {
 		return errors.Join(err, n.node.Close())
 	}
+	n.node.Status().PubSubFailing.Store(new(n.server.Bus.Failing))
 	if err := errors.Join(n.startRedisCluster(), n.startDiscovery(), n.startUnixSocket()); err != nil {
 		return errors.Join(err, n.server.Stop(context.Background()), n.node.Close())
 	}

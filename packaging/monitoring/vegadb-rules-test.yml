@@ -196,6 +196,25 @@ tests:
       - {eval_time: 7m, alertname: VegaDBLinkBroken, exp_alerts: []}
 
   - interval: 1m
+    input_series: # pub/sub fails on a node and a router from minute 2 to minute 5
+      - {series: 'vegadb_pubsub_failing{instance="a"}', values: '0 0 1x3 0x5'}
+      - {series: 'vegadb_router_pubsub_failing{instance="r"}', values: '0 0 1x3 0x5'}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: VegaDBPubSubFails, exp_alerts: []}
+      - eval_time: 3m
+        alertname: VegaDBPubSubFails
+        exp_alerts:
+          - exp_labels: {instance: a, severity: page}
+            exp_annotations:
+              summary: "a cannot exchange pub/sub messages with a majority of the nodes"
+              runbook: docs/troubleshooting.md#pubsub-does-not-work
+          - exp_labels: {instance: r, severity: page}
+            exp_annotations:
+              summary: "r cannot exchange pub/sub messages with a majority of the nodes"
+              runbook: docs/troubleshooting.md#pubsub-does-not-work
+      - {eval_time: 7m, alertname: VegaDBPubSubFails, exp_alerts: []}
+
+  - interval: 1m
     input_series:
       - {series: 'vegadb_replicas_halted{job="vegadb", instance="db1"}', values: 0 0 1}
     alert_rule_test:

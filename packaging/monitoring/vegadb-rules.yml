@@ -174,6 +174,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot reach a node that other nodes can reach; run vega-client cluster status to identify the link"
           runbook: docs/cluster.md#a-broken-link
+      - alert: VegaDBPubSubFails
+        expr: vegadb_pubsub_failing == 1 or vegadb_router_pubsub_failing == 1
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} cannot exchange pub/sub messages with a majority of the nodes"
+          runbook: docs/troubleshooting.md#pubsub-does-not-work
       - alert: VegaDBReplicaHalted
         expr: vegadb_replicas_halted > 0
         labels: {severity: page}

@@ -19,15 +19,20 @@ import (
 //     the writes to their key.
 //  4. There are no gaps. If an owed message is missing, no message that follows it under rule 3 is
 //     delivered.
-//  5. Within silenceLimit, an owed message is either delivered or the connection is closed.
+//  5. Within silenceLimit, an owed message is either delivered or the connection is closed. In a
+//     healthy cluster, the limit is calmSilenceLimit.
 //  6. In the absence of faults, a subscriber is disconnected only if its own node stops or leaves
 //     the cluster (see messages.listen).
 //  7. In a healthy cluster, a publisher is told the exact number of subscribers.
+//  8. In a healthy cluster, PUBLISH and SPUBLISH never fail.
 
 // silenceLimit is the longest that a subscriber may wait for an owed message, counting only the
 // time during which its server is running. It consists of five seconds plus a tolerance for clocks
 // and timers.
-const silenceLimit = 6 * time.Second
+const (
+	silenceLimit     = 6 * time.Second
+	calmSilenceLimit = time.Second
+)
 
 func (m *message) String() string {
 	text := fmt.Sprintf("message %d (%s of %s, sent at %v", m.number, m.form, m.connection, m.sentAt)
@@ -69,14 +74,14 @@ func (l *messages) judge() {
 	for _, m := range l.sent {
 		minCount, maxCount := 0, 0 // these differ if a SUBSCRIBE was in flight
 		for _, s := range l.subscriptions {
-			if s.isOwed(m) {
+			if s.isOwed(m) && (s.leftAt == 0 || s.leftAt > m.ackedAt) {
 				minCount++
 			}
 			if s.sharded == m.sharded && s.beganAt < m.ackedAt {
 				maxCount++
 			}
 		}
-		if m.exactCount && (m.count < minCount || m.count > maxCount) {
+		if m.calm && (m.count < minCount || m.count > maxCount) {
 			l.w.fail("pubsub rule 7, exact count: %v returned %d, want %d to %d", m, m.count, minCount, maxCount)
 			return
 		}
@@ -102,7 +107,7 @@ func (s *subscription) violation(m *message) string {
 	switch {
 	case s.isOwed(m) && i < 0 && overtaking >= 0:
 		return fmt.Sprintf("4, no gap: %v is missing, but %v arrived", m, earlier[overtaking])
-	case s.isOwed(m) && silence > silenceLimit:
+	case s.isOwed(m) && (silence > silenceLimit || (m.calm && silence > calmSilenceLimit)):
 		return fmt.Sprintf("5, no silent loss: the connection stayed open for %v without %v", silence, m)
 	case i < 0:
 	case slices.ContainsFunc(s.got[i+1:], func(d delivery) bool { return d.message == m }):

@@ -166,6 +166,7 @@
 //	              disconnected and subscriber counts are exact (check_pubsub.go).
 //	rolling       The pubsub guarantees hold while the nodes restart gracefully, one at a time. These
 //	              runs have no faults.
+//	bursts        The pubsub guarantees hold with small buffers and bursts on an unrelated channel.
 //	pipelines     Writes, transactions and scripts that are pipelined to a client port take effect once
 //	              and in order. If a request with an unknown outcome did not take effect, no later one does.
 //	logins        A node that is starting accepts the current password, and never accepts a replaced

@@ -21,6 +21,7 @@ const (
 	featureStreams      = "streams"
 	featurePubSub       = "pubsub"
 	featureRolling      = "rolling" // like pubsub, but with graceful restarts instead of faults
+	featureBursts       = "bursts"  // with pubsub or rolling, sends large messages through small buffers
 	featurePipelines    = "pipelines"
 	featureLogins       = "logins" // also gives each node a users file
 	featureExpiry       = "expiry"
@@ -78,6 +79,7 @@ var workloadFeatures = []feature{
 	{featureSearch, 5, "large,limits,cache,retention"},
 	{featureSearchRestart, 12, "single,large,limits,cache,retention,lasting,bridge,black-hole,revocation,full-memory,outgrown"},
 	{featureRewind, 5, "everysec,never,retention"},
+	{featureBursts, 3, "large,cache,full-memory,outgrown"},
 	// Compression is excluded by the features that rely on repetitive values of a known size to
 	// fill memory or disk.
 	{featureCompression, 3, "cache,retention,full-memory,outgrown,catch-up,auto-splits"},

@@ -54,6 +54,9 @@ func (m *machine) config(l *processRun) vegadb.Config {
 		c.MemoryLimit = cacheLimit
 		c.Eviction = "volatile-lru"
 	}
+	if cfg.sendsBursts() {
+		c.BufferLimit = burstBuffers
+	}
 	// About two nodes in three compress values, so that replicas store the same data in different
 	// forms.
 	c.Compression = cfg.uses(featureCompression) && cfg.random(fmt.Sprint("compression ", m.number)).IntN(3) > 0

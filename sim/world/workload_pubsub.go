@@ -44,7 +44,7 @@ type message struct {
 	list       string // the key that its script or transaction appends to, if any
 	position   int    // final position in that list, starting at 1; zero if absent
 	count      int    // the number of subscribers in the reply
-	exactCount bool   // whether count must be exact, because the cluster was healthy
+	calm       bool   // whether it was acknowledged in a healthy cluster; see messages.calm
 	sentAt     time.Duration
 	ackedAt    time.Duration // zero if the publisher received an error or no reply
 }
@@ -55,6 +55,7 @@ type subscription struct {
 	server               *machine
 	sharded, open        bool
 	beganAt, confirmedAt time.Duration
+	leftAt               time.Duration   // when the subscriber closed the connection itself, or zero
 	ticks                []time.Duration // one per runningTick while it was open and its server was running
 	got                  []delivery
 }
@@ -69,6 +70,9 @@ const (
 	pubsubRouterHost = "10.0.2.2"
 	runningTick      = 100 * time.Millisecond
 	announcedLists   = 3
+	// burstBuffers is each node's buffer limit in runs with bursts. A burst is twice as large as the
+	// eighth of it that a node uses to retain messages.
+	burstBuffers = 4 << 20
 	// announceScript appends to its last key and publishes a message. Passing a second key makes it
 	// span partitions, and passing a third argument makes it fail.
 	announceScript = `if KEYS[2] then redis.call('INCR', KEYS[1]) end
@@ -77,6 +81,10 @@ const (
 		if ARGV[3] then error('failed on purpose') end
 		return count`
 )
+
+func (c *Config) sendsBursts() bool {
+	return c.uses(featureBursts) && (c.uses(featurePubSub) || c.uses(featureRolling))
+}
 
 func announcedList(i int) string { return fmt.Sprint("announced-", i) }
 
@@ -134,7 +142,14 @@ func (l *messages) graceful() bool {
 	return c.Faults == "none" && l.faults() == l.faultsBefore && !c.uses(featureAddresses) && !c.uses(featureLongEntries)
 }
 
-// publish pipelines up to three messages and then reads the replies.
+// calm reports whether the run has so far been free of anything that would justify an error, a delay
+// or an inexact count.
+func (l *messages) calm() bool {
+	return l.graceful() && !l.w.cfg.uses(featureRolling) && !l.w.cfg.uses(featureMembers)
+}
+
+// publish pipelines up to three messages and then reads the replies. Sometimes it follows them with
+// a burst on a channel that has no subscribers.
 func (l *messages) publish(ctx context.Context, u *user) {
 	c := u.redis
 	if c == nil {
@@ -161,14 +176,24 @@ func (l *messages) publish(ctx context.Context, u *user) {
 		}
 		awaited[len(awaited)-1] = m
 	}
+	if l.w.cfg.sendsBursts() && u.rng.IntN(40) == 0 {
+		l.w.countEvent("pubsub: burst")
+		for range burstBuffers / 4 / usualLimit {
+			pipeline = resp.AppendCommand(pipeline, []string{"publish", "burst", strings.Repeat("x", usualLimit)})
+			awaited = append(awaited, nil)
+		}
+	}
 	deadline, _ := ctx.Deadline()
 	c.writeRaw(deadline, pipeline)
 	for _, m := range awaited {
-		reply := c.receive(deadline).Got
+		received := c.receive(deadline)
+		reply := received.Got
 		last := reply[strings.LastIndexAny(reply, "[ ")+1:] // EXEC returns an array
 		count, err := strconv.Atoi(strings.TrimSuffix(last, "]"))
 		if m != nil && err == nil && !strings.Contains(reply, "!") {
 			l.acknowledge(m, count)
+		} else if m != nil && m.form == "command" && l.calm() {
+			l.w.fail("pubsub rule 8, no needless error: %v returned %+v", m, received)
 		}
 	}
 }
@@ -183,7 +208,7 @@ func (l *messages) acknowledge(m *message, count int) {
 	l.w.countEvent("pubsub: " + m.form)
 	m.ackedAt = l.w.rec.Now()
 	m.count = count
-	m.exactCount = l.graceful() && !l.w.cfg.uses(featureRolling) && !l.w.cfg.uses(featureMembers)
+	m.calm = l.calm()
 }
 
 // chooseCommands picks a random way to publish m, and returns the commands to send.
@@ -231,7 +256,8 @@ func (l *messages) startSubscribers(ctx context.Context) {
 }
 
 // listen subscribes on server, using the request context as the timeout. It then records messages
-// until the connection is closed or ctx is done.
+// until the connection is closed or ctx is done. Some subscribers leave after a few seconds, so that
+// their successors subscribe during faults, and some also send scripts.
 func (l *messages) listen(ctx, request context.Context, u *user, server *machine) {
 	c := &redisConn{u: u, only: server, port: pick(u.rng, []string{clientPort, clusterPort})}
 	if server == l.router {
@@ -240,6 +266,10 @@ func (l *messages) listen(ctx, request context.Context, u *user, server *machine
 	defer c.close()
 	command := pick(u.rng, [][]string{{"subscribe", "news"}, {"psubscribe", "n*"}, {"ssubscribe", "news"}})
 	s := &subscription{server: server, sharded: command[0] == "ssubscribe", beganAt: l.w.rec.Now()}
+	sendsScripts := c.port != clusterPort && u.rng.IntN(8) == 0
+	if sendsScripts && c.do(request, "hello", "3").Outcome != history.OK {
+		return
+	}
 	if c.do(request, command...).Got != array(command[0], command[1], "1") {
 		return
 	}
@@ -247,22 +277,43 @@ func (l *messages) listen(ctx, request context.Context, u *user, server *machine
 	s.confirmedAt = l.w.rec.Now()
 	s.open = true
 	l.subscriptions = append(l.subscriptions, s)
+	if sendsScripts {
+		go c.overlapScripts()
+	}
+	// A subscriber that leaves is replaced, so limit their number in a long run.
+	leaves := u.rng.IntN(3) == 0 && len(l.subscriptions) < 100
+	lifetime := u.upTo(5 * time.Second)
 	go func() {
 		defer c.close()
 		for timeutil.Sleep(ctx, runningTick) && s.open && !c.orphaned() {
+			if leaves && l.w.rec.Now() > s.confirmedAt+lifetime {
+				s.leftAt = l.w.rec.Now()
+				return
+			}
 			if !c.run.paused {
 				s.ticks = append(s.ticks, l.w.rec.Now())
 			}
 		}
 	}()
 	reply := c.receive(time.Time{})
-	for ; reply.Outcome == history.OK && !strings.HasPrefix(reply.Got, "!"); reply = c.receive(time.Time{}) {
-		l.record(s, reply.Got)
+	for ; c.conn != nil; reply = c.receive(time.Time{}) {
+		if strings.HasPrefix(reply.Got, "[") { // anything else is a script's reply or an error
+			l.record(s, reply.Got)
+		}
 	}
 	s.open = false
 	serverStays := server.ready() && server.running == c.run && !server.leaving
-	if ctx.Err() == nil && serverStays && l.graceful() {
+	if ctx.Err() == nil && s.leftAt == 0 && serverStays && l.graceful() {
 		l.w.fail("pubsub rule 6, no needless close: %s was closed without any fault: %+v", s.name, reply)
+	}
+}
+
+// overlapScripts sends scripts for longer than calmSilenceLimit, so quickly that the connection
+// always has one in flight.
+func (c *redisConn) overlapScripts() {
+	for end := time.Now().Add(calmSilenceLimit * 3 / 2); time.Now().Before(end) && c.conn != nil; {
+		c.write(end.Add(requestTimeout), "eval", "return redis.call('INCR', KEYS[1])", "1", "subscriber-scripts")
+		time.Sleep(2 * time.Millisecond)
 	}
 }
 

@@ -302,11 +302,42 @@ func TestPublish_IsolatedNodeRejectsItAndClosesOnlyItsOwnSubscribers(t *testing.
 				t.Errorf("%q at the isolated node returned %d, want an error", publishForms[form], count)
 			}
 		}
+		const problem = "pub/sub does not work on node db1"
+		if health := m.health(0); !strings.Contains(health, problem) || !m.nodes[0].Facts().Server.PubSubFailing {
+			t.Errorf("the status is %q, want the problem %q and its metric", health, problem)
+		}
 		// The other servers continue to deliver messages, and node 0 can publish again once its
 		// links are restored.
 		wantDelivery(routerAddr, "meanwhile")
 		setLinks(workingLink)
 		wantDelivery(addrOf(0), "healed")
+		m.wantProblem("")
+	})
+}
+
+// The subscriber always has several scripts in flight, each of which publishes a message. Every message
+// must follow the reply to its own script, but must not wait for the scripts that were sent later.
+func TestSubscriber_ReceivesMessagesWhileItKeepsSendingScripts(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.form()
+		m.startRouter()
+		c := dialRESP3(t, routerAddr)
+		c.Do("SUBSCRIBE news")
+		const script = `EVAL "local n = redis.call('INCR', KEYS[1]) redis.call('PUBLISH', 'news', n) return n" 1 n`
+		for range 100 {
+			c.Send(script)
+			time.Sleep(time.Millisecond / 2)
+		}
+		for replies, messages := 0, 0; replies < 100; {
+			if strings.Contains(c.ReceiveN(1)[0], "message") {
+				messages++
+			} else {
+				replies++
+			}
+			if messages > replies || messages < replies-50 {
+				t.Fatalf("received %d messages after %d replies, want at most 50 fewer", messages, replies)
+			}
+		}
 	})
 }
 

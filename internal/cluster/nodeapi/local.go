@@ -109,7 +109,7 @@ type State interface {
 type Announcer interface {
 	// Applied is called with an entry's encoded wire.Announcement, which it must not retain. It
 	// returns an error if the announcement is invalid.
-	Applied(partition int, index uint64, announcement []byte) error
+	Applied(partition int, index, term uint64, announcement []byte) error
 	// Split is called when a partition is split. Later writes to some of the parent's keys will
 	// appear in the child's log.
 	Split(parent, child int)
@@ -144,8 +144,8 @@ type Partitions interface {
 	// Leads reports whether this node is the partition's Raft leader.
 	Leads(partition int) bool
 	HasReplica(partition int) bool
-	// AppliedIndex returns the index of the last entry that this node has applied. It does not block.
-	AppliedIndex(partition int) uint64
+	// LastApplied identifies the last entry that this node has applied. It does not block.
+	LastApplied(partition int) (index, term uint64)
 	// LogPosition returns the log position of the write that gave a key this version.
 	LogPosition(partition int, version uint64) uint64
 	// Latest returns the log position that a reply must wait for if it counts or lists all keys.

@@ -41,9 +41,9 @@ type Health struct {
 	Reasons  []Reason
 	// RejectsWrites is set if Problems includes a node that is rejecting writes.
 	RejectsWrites bool
-	// Problems lists the nodes that are rejecting writes and the recovery features (undo, archive
-	// and standby) that are unusable. They do not affect the verdict, because a rolling restart
-	// must not have to wait for free memory or for an object store.
+	// Problems lists the nodes that are rejecting writes or whose pub/sub is failing, and the
+	// recovery features (undo, archive and standby) that are unusable. They do not affect the
+	// verdict, because a rolling restart must not have to wait for free memory or an object store.
 	Problems []string
 	Notes    []string
 }
@@ -282,6 +282,10 @@ func (h *Health) checkNodes(v *View) {
 		}
 		if n.DiskFails {
 			h.addReason(Degraded, "the disk of node %s is full or is not responding", n.Name)
+		}
+		if n.PubSubFailing {
+			h.Problems = append(h.Problems, "pub/sub does not work on node "+n.Name+
+				": a majority of the nodes is not confirming its messages")
 		}
 		if n.UsersProblem != "" {
 			h.addReason(Degraded, "node %s has an error: %s", n.Name, n.UsersProblem)

@@ -58,7 +58,7 @@ func (m *machine) Apply(index, term uint64, entry []byte, w raftgroup.Waiter) er
 		return fmt.Errorf("partition %d: cannot apply an entry; if a newer version wrote it, start that "+
 			"version instead: %w", p.Number, err)
 	}
-	p.raft.SetApplied(index)
+	p.raft.SetApplied(index, term)
 	// Keep the node's clock from falling behind the log, whose timestamps may come from another
 	// leader.
 	p.set.Clock.Reached(timestamp)
@@ -78,7 +78,7 @@ func (m *machine) Advance(index, term uint64, conf *raftgroup.Configuration) {
 	m.p.mu.Lock()
 	m.p.advance(index, term, conf)
 	m.p.mu.Unlock()
-	m.p.raft.SetApplied(index)
+	m.p.raft.SetApplied(index, term)
 }
 
 // ClientError converts the reason why a proposal failed into the error that the client receives.
@@ -112,7 +112,7 @@ func (p *Partition) apply(index, term uint64, entry []byte, sink command.Sink) (
 	// message in the entry. After a split, the view from which the new partition is copied may
 	// spill to a temporary file.
 	if announcement := p.group.TakeAnnouncement(); announcement != nil && p.set.announcer != nil {
-		err = cmp.Or(err, p.set.announcer.Applied(p.Number, index, announcement))
+		err = cmp.Or(err, p.set.announcer.Applied(p.Number, index, term, announcement))
 	}
 	if f != nil && p.set.announcer != nil {
 		p.set.announcer.Split(p.Number, f.Into)
@@ -146,5 +146,8 @@ func (p *Partition) reportPanic(index uint64, entry []byte, cause error) {
 	}
 }
 
-// AppliedIndex returns the index of the last entry that Raft has applied. It does not block.
-func (p *Partition) AppliedIndex() uint64 { return p.raft.Applied() }
+// LastApplied identifies the last entry that Raft has applied. It does not block, so the term may
+// already belong to the next entry.
+func (p *Partition) LastApplied() (index, term uint64) {
+	return p.raft.Applied(), p.raft.appliedTerm.Load()
+}

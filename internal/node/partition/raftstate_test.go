@@ -75,7 +75,9 @@ type appliedIndex struct{ *RaftState }
 
 func (appliedIndex) Apply(_, _ uint64, _ []byte, _ raftgroup.Waiter) error { return nil }
 func (appliedIndex) ClientError(err error) error                           { return err }
-func (m appliedIndex) Advance(index, _ uint64, _ *raftgroup.Configuration) { m.SetApplied(index) }
+func (m appliedIndex) Advance(index, term uint64, _ *raftgroup.Configuration) {
+	m.SetApplied(index, term)
+}
 
 // readOutcome holds the results of RaftState.Begin.
 type readOutcome struct {
@@ -156,7 +158,7 @@ func TestReadState_EachLevelHasItsConditions(t *testing.T) {
 		checkBegin(t, stateWith(&raftgroup.Status{Conf: oneVoter, Installing: true}), wire.Local, noArg, notHere)
 
 		startedEmpty := stateWith(nil)
-		startedEmpty.Start(0, &raftgroup.Configuration{}, 0)
+		startedEmpty.Start(0, 0, &raftgroup.Configuration{}, 0)
 		checkBegin(t, startedEmpty, wire.Local, noArg, notHere)
 
 		replaced := stateWith(followerStatus)
@@ -167,7 +169,7 @@ func TestReadState_EachLevelHasItsConditions(t *testing.T) {
 	t.Run("session needs the index that the client has seen", func(t *testing.T) {
 		const applied = 7
 		r := stateWith(nil)
-		r.Start(applied, &raftgroup.Configuration{Voters: []uint64{1}}, 0)
+		r.Start(applied, 1, &raftgroup.Configuration{Voters: []uint64{1}}, 0)
 		checkBegin(t, r, wire.SessionReads, applied, readsNow(wire.SessionReads))
 
 		catchesUp := waitsFor(wire.SessionReads)

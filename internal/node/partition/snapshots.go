@@ -106,7 +106,7 @@ func (p *Partition) Replace(m snapshot.Meta, load func() error, addSplit func(co
 	logTime := g.LogTime()
 	p.mu.Unlock()
 	p.raft.EndApply(logTime)
-	p.raft.SetApplied(m.Index)
+	p.raft.SetApplied(m.Index, m.Term)
 	return nil
 }
 

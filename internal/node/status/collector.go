@@ -34,6 +34,9 @@ type Collector struct {
 	// Indexes holds a function that returns the value for wire.NodeStatus.Indexes. It is set by the
 	// engine.
 	Indexes atomic.Pointer[func() map[string]string]
+	// PubSubFailing holds a function that returns the value for wire.NodeStatus.PubSubFailing. It is
+	// set once the node serves clients.
+	PubSubFailing atomic.Pointer[func() bool]
 
 	writes atomic.Pointer[writeMonitor] // nil unless WatchWrites is running
 }

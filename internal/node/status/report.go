@@ -82,6 +82,9 @@ func (c *Collector) Report() Report {
 	if indexes := c.Indexes.Load(); indexes != nil {
 		node.Indexes = (*indexes)()
 	}
+	if failing := c.PubSubFailing.Load(); failing != nil {
+		node.PubSubFailing = (*failing)()
+	}
 	node.RejectsWrites = c.writeRejections()
 	node.OutOfMemory = k.Own.HasFlag(peers.OutOfMemory)
 	node.DiskFails = k.Own.HasFlag(peers.DiskFull | peers.DiskStalled)

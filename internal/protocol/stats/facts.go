@@ -179,6 +179,7 @@ type Server struct {
 	SlowCommands   uint64            `json:"slow_commands_total" metric:"slow_commands_total" help:"Number of commands that took 100 ms or longer. The server log and the console list them."`
 	Hits           uint64            `json:"hits_total" metric:"lookup_hits_total" help:"Number of reads that found their key."`
 	Misses         uint64            `json:"misses_total" metric:"lookup_misses_total" help:"Number of reads that did not find their key."`
+	PubSubFailing  bool              `json:"pubsub_failing" metric:"pubsub_failing" help:"1 if PUBLISH or SUBSCRIBE has failed on this server because it cannot exchange messages with a majority of the nodes, until they work again."`
 	Resident       Resident          `json:"resident_bytes"`
 	BudgetBytes    int64             `json:"budget_bytes" metric:"memory_budget_bytes" help:"Total memory that the process may use, or 0 for an embedded node that has no memory budget."`
 	FootprintBytes int64             `json:"footprint_bytes" metric:"memory_footprint_bytes" help:"Amount of the memory budget that is in use or reserved."`

@@ -352,6 +352,8 @@ type NodeStatus struct {
 	// UsersProblem explains why the node has not applied changes to its users file, or why it does
 	// not accept any logins.
 	UsersProblem string `json:"users_problem,omitempty"`
+	// PubSubFailing is set while the node cannot exchange pub/sub messages with a majority.
+	PubSubFailing bool `json:"pubsub_failing,omitempty"`
 	// DictionaryProblem explains why the node is not using its configured compression dictionary,
 	// and what it uses instead. The text is phrased to follow the node's name.
 	DictionaryProblem string `json:"dictionary_problem,omitempty"`

@@ -86,6 +86,26 @@ type Position struct {
 
 func (p *Position) code(c *codec) { c.numbers(&p.Stream, &p.Seq, &p.Age) }
 
+// EntryPosition identifies a group of messages in a partition's Raft log.
+type EntryPosition struct {
+	Partition uint64
+	// Seq holds the log index in its high bits, and numbers the groups of one entry in its low bits.
+	Seq uint64
+	// Term is the Raft term of the entry. It is zero until the cluster reaches version 5.
+	Term uint64
+}
+
+func (p *EntryPosition) code(c *codec) { c.numbers(&p.Partition, &p.Seq, &p.Term) }
+
+// Before reports whether p was logged before q. Terms are compared first, because a partition that
+// loses the end of its log in a power failure reuses those indexes, but never a term.
+func (p EntryPosition) Before(q EntryPosition) bool {
+	if p.Term != q.Term && p.Term != 0 && q.Term != 0 {
+		return p.Term < q.Term
+	}
+	return p.Seq < q.Seq
+}
+
 // Subscription holds the number of clients on one server that are subscribed to a channel or
 // pattern.
 type Subscription struct {
@@ -118,7 +138,7 @@ type Record struct {
 	// Entry is the position of the messages in a partition's log, or zero if they were not logged.
 	// Mark identifies the messages or an event, so that other records can wait for it. Receivers
 	// use both fields to detect duplicates.
-	Entry         Position
+	Entry         EntryPosition
 	Mark          uint64
 	Messages      []Message
 	Server        uint64 // the server that the subscriptions belong to
@@ -127,7 +147,14 @@ type Record struct {
 }
 
 func (r *Record) code(c *codec) {
-	c.numbers(&r.Stream, &r.Seq, &r.Flags, &r.Entry.Stream, &r.Entry.Seq, &r.Mark, &r.Server, &r.Table)
+	c.numbers(&r.Stream, &r.Seq, &r.Flags, &r.Entry.Partition, &r.Entry.Seq, &r.Mark, &r.Server)
+	// No record has both a log position and subscriptions, so the term and the table version share
+	// one number. This lets the routers of release 0.4.0 decode records that have a term.
+	if r.Entry.Seq != 0 {
+		c.numbers(&r.Entry.Term)
+	} else {
+		c.numbers(&r.Table)
+	}
 	codeList(c, &r.After)
 	codeList(c, &r.Messages)
 	codeList(c, &r.Subscriptions)
@@ -155,11 +182,11 @@ type Exchange struct {
 	Records []Record
 
 	// The remaining fields are only set in replies.
-	Through   []Position // how far the pull advanced, including records omitted by the filter
-	Entries   []Position // the last Record.Entry of each partition
-	Applied   []Position // for each partition, the Record.Entry that follows the node's applied log entries
-	Queued    []Position // for each partition, the first Record.Entry that the node has applied but not received
-	Receivers []Count    // for each record in the request, the subscriber count of its first message
+	Through   []Position      // how far the pull advanced, including records omitted by the filter
+	Entries   []EntryPosition // the last Record.Entry of each partition
+	Applied   []EntryPosition // for each partition, the Record.Entry that follows the node's applied log entries
+	Queued    []EntryPosition // for each partition, the first Record.Entry that the node has applied but not received
+	Receivers []Count         // for each record in the request, the subscriber count of its first message
 }
 
 // Count is an integer that can be encoded as a list element.

@@ -41,6 +41,8 @@ func TestMetrics_ReferencedInDocsAndDashboardsExist(t *testing.T) {
 			t.Errorf("%s does not mention any metric", file)
 		}
 		for _, name := range mentioned {
+			// A router exports a node's server metrics under its own prefix.
+			name = strings.Replace(name, "vegadb_router_", "vegadb_", 1)
 			// A histogram is declared under its base name, but queried with a suffix.
 			histogram := strings.TrimSuffix(strings.TrimSuffix(name, "_bucket"), "_count")
 			if types[name] == "" && types[histogram] != "histogram" {

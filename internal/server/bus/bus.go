@@ -14,17 +14,17 @@ import (
 const (
 	// tickInterval is the maximum time between two steps while the bus is active.
 	tickInterval = 50 * time.Millisecond
-	// maxTick is the maximum amount by which a process pause advances the running time.
-	maxTick = 250 * time.Millisecond
-	// maxPause is the longest process pause that a server can recover from. After a longer pause,
-	// the other servers may no longer report the streams that were active during it.
-	maxPause = 20 * time.Second
+	// maxTick is the maximum amount by which one tick advances the running time. A longer interval
+	// between two ticks counts as a process pause.
+	maxTick = 500 * time.Millisecond
 	// activeTime is how long a server keeps contacting the nodes after it last needed them.
 	activeTime = 10 * time.Second
 	// lossTimeout is how long a server may be out of sync before it disconnects its subscribers.
+	// Process pauses extend it, up to retireAge in total.
 	lossTimeout = 4 * time.Second
 	// staleTimeout is how long a server may be out of sync before it must assume that all other
-	// nodes could have restarted in the meantime. See Bus.mayHaveGap.
+	// nodes could have restarted in the meantime (see Bus.mayHaveGap). It is also how long the server
+	// looks for a record that a node has discarded (see Bus.canWait).
 	staleTimeout = time.Second
 	// requestTimeout limits both a single request to a node and the wait for a majority.
 	requestTimeout = 3 * time.Second
@@ -40,6 +40,8 @@ var (
 	// ErrUnconfirmed means that the outcome is unknown. The message may or may not be delivered.
 	ErrUnconfirmed = wire.NewError(wire.UnknownOutcome,
 		"a majority of the nodes did not confirm the request, which may or may not take effect")
+	// ErrBusy is returned by Options.Send if the node is running, but has no memory for the request.
+	ErrBusy = wire.NewError(wire.Busy, "the node is out of buffer memory")
 )
 
 // Options configure a Bus. All functions must be safe for concurrent use.
@@ -56,14 +58,17 @@ type Options struct {
 	// permissions against outdated user definitions. Messages that were accepted before then and
 	// are still in the outbox are abandoned.
 	Epoch func() context.Context
-	// Peers returns the IDs of all nodes except this server. It may block.
-	Peers func(ctx context.Context) ([]string, error)
+	// Peers returns the IDs of the cluster's members except this server, and reports whether this
+	// server is a member itself. It may block.
+	Peers func(ctx context.Context) (ids []string, isMember bool, err error)
 	// Send sends an encoded wire.Exchange to a node and returns the reply from that node's
 	// Bus.Serve.
 	Send func(ctx context.Context, node string, body []byte) ([]byte, error)
-	// AppliedIndexes returns the index of the last applied log entry for each partition. The result
-	// is empty on a router.
-	AppliedIndexes func() []uint64
+	// LastApplied calls visit with the last applied log entry of each partition. It does nothing on
+	// a router.
+	LastApplied func(visit func(partition int, index, term uint64))
+	// UsesTerms reports whether all nodes compare the terms of log positions.
+	UsesTerms func() bool
 	// Leads reports whether this node is the leader of a partition.
 	Leads func(partition int) bool
 	// Deliver passes a message to this server's subscribers. Receivers returns the number of those
@@ -122,17 +127,25 @@ type Bus struct {
 	// have missed a message or stops listening. Subscriptions are confirmed only while the server
 	// is open.
 	open bool
+	// openFor is the real time since the server became open. pausedFor is the real time that its
+	// process has spent paused since it was last in sync.
+	openFor, pausedFor time.Duration
+	// timedOut is set when a listening server has not been in sync for lossTimeout, and is cleared
+	// once it is in sync again.
+	timedOut bool
 	// firstEntries holds, for each partition, the position of the first Raft log entry that had not
 	// been applied when the server became open. Messages from earlier entries predate its
 	// subscribers and are discarded. The nodes may send such messages again if all of them have
 	// restarted.
-	firstEntries vector
+	firstEntries logPositions
 	// syncedAt is the last time at which the server is known to have been in sync. Every record
 	// that was complete before then has been delivered here.
 	syncedAt time.Duration
 	// syncWantedAt is the time of the last call to CatchUp. resumedAt is the time at which the last
 	// process pause ended.
 	syncWantedAt, resumedAt time.Duration
+	// rejectedAt is the last time at which this node had to reject a pushed record.
+	rejectedAt time.Duration
 
 	// history tracks the delivered records, outbox the records from this server that are not
 	// complete yet, and peers the state of the other nodes. own holds this server's subscriptions,
@@ -162,7 +175,7 @@ type waiter struct {
 func New(o Options) *Bus {
 	b := &Bus{o: o, server: newID(), wakeup: make(chan struct{}, 1), lastTick: time.Now(), now: time.Minute}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
-	b.firstEntries = vector{}
+	b.firstEntries = logPositions{}
 	b.epoch = o.Epoch()
 	b.history.init()
 	b.outbox.restart()
@@ -206,6 +219,15 @@ func (b *Bus) Close() {
 	b.waiters = nil
 }
 
+// Failing reports whether pub/sub is known not to work on this server, because a majority of the
+// nodes has not confirmed its records or because it cannot get in sync. A failing server keeps
+// testing the bus, even without clients, so the result changes as soon as the problem is gone.
+func (b *Bus) Failing() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.outbox.failing || b.timedOut
+}
+
 // lock acquires b.mu and updates the running time. It is used by callers that may give the bus new
 // work.
 func (b *Bus) lock() {
@@ -228,28 +250,33 @@ func (b *Bus) wake() {
 	}
 }
 
-// tick advances the running time. It also detects and handles a long process pause or the start of
-// a new epoch.
+// tick advances the running time, and discards everything that has become too old to be trusted.
 func (b *Bus) tick() {
 	now := time.Now()
 	elapsed := now.Sub(b.lastTick)
 	// Check the wall clock too, because the monotonic clock stops while the machine is suspended.
-	wallElapsed := now.Round(0).Sub(b.lastTick.Round(0))
+	realElapsed := max(elapsed, now.Round(0).Sub(b.lastTick.Round(0)))
 	b.lastTick = now
 	b.now += min(elapsed, maxTick)
-	if max(elapsed, wallElapsed) > staleTimeout {
+	b.openFor += realElapsed
+	if realElapsed > maxTick {
 		b.resumedAt = b.now
+		b.pausedFor += realElapsed
 	}
-	if max(elapsed, wallElapsed) > maxPause && b.open {
+	// The nodes forget a stream after a fixed real time, however often this process was paused.
+	if b.open && b.now-b.syncedAt+b.pausedFor > retireAge {
 		b.handleLoss()
 	}
-	// The unconfirmed records were authorized with outdated permissions (see Options.Epoch).
-	if b.epoch.Err() != nil {
+	// Abandon the unconfirmed records if their dependencies may have been forgotten, or if they were
+	// authorized with outdated permissions (see Options.Epoch).
+	epochEnded := b.epoch.Err() != nil
+	if epochEnded {
 		b.epoch = b.o.Epoch()
-		if len(b.outbox.records) > 0 {
-			b.fail()
-		}
 	}
+	if len(b.outbox.records) > 0 && (epochEnded || realElapsed > retireAge) {
+		b.fail()
+	}
+	b.expire()
 }
 
 // run is the bus's main loop. It ignores the ticker while the bus is idle.
@@ -276,27 +303,24 @@ func (b *Bus) run() {
 // because time passes, in which case the caller must keep ticking.
 func (b *Bus) step() (busy bool) {
 	b.takeInbox()
-	b.expire()
-	if len(b.own.counts) > 0 {
+	if len(b.own.counts) > 0 || b.timedOut {
 		b.listen()
 	}
 	if b.queues.bytes > 0 || len(b.outbox.records) > 0 || b.outbox.isolated {
 		b.activate()
 	}
+	b.checkSync()
 	if !b.o.Starting() {
 		b.refreshPeers()
-		b.checkSync()
 		b.sendTable()
 		b.sendLogged()
 	}
 	b.serveWaiters()
-	if b.peers.known {
-		b.deliverOwn()
-		b.complete()
-		b.contactPeers()
-	}
+	b.deliverOwn()
+	b.complete()
+	b.contactPeers()
 	// Each of these states ends through a timeout, which only a later step can detect.
-	return b.active() || b.open || len(b.waiters) > 0 || len(b.history.records) > 0 || b.hasRouterSubs.Load() ||
+	return b.active() || b.open || len(b.waiters) > 0 || len(b.history.streams) > 0 || b.hasRouterSubs.Load() ||
 		len(b.tables.byServer) > 0
 }
 
@@ -339,6 +363,10 @@ func (b *Bus) resync() {
 	b.open = false
 	b.listenSince = b.now
 	clear(b.firstEntries)
+	// A router can outlive its nodes, whose logs may then start again from an earlier position.
+	if b.o.Router {
+		clear(b.history.entries)
+	}
 }
 
 // await registers w, to be handled by serveWaiters.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -29,19 +30,34 @@ type cluster struct {
 	servers []*server
 	cut     map[[2]int]bool
 	leaders map[int]int // leader of each partition
+	term    uint64      // the Raft term of every partition
+	sent    int         // the number of the latest message in a randomized test
+	// subscribers lists every subscriber whose subscription was confirmed.
+	subscribers []*subscriber
 }
 
-// server represents one run of a process. It has at most one subscriber.
+// server represents one run of a process. It has at most one subscriber at a time. Its fields are
+// guarded by cluster.mu.
 type server struct {
 	*Bus
-	received     []string // guarded by cluster.mu
-	disconnected bool     // guarded by cluster.mu
+	*subscriber
+	// Until resumeAt, no call enters the bus. If frozen is set, its main loop stops too.
+	resumeAt time.Time
+	frozen   bool
+}
+
+// A subscriber listens to channel "c". It is owed the messages with numbers above after.
+type subscriber struct {
+	at, after    int
+	received     []string
+	disconnected bool
 }
 
 func newCluster(t *testing.T, seed uint64, nodes, routers int) *cluster {
 	c := &cluster{t: t, nodes: nodes, random: rand.New(rand.NewPCG(seed, 0)), servers: make([]*server, nodes+routers)}
 	c.cut = map[[2]int]bool{}
 	c.leaders = map[int]int{}
+	c.term = 1
 	for i := range c.servers {
 		c.start(i)
 	}
@@ -60,23 +76,30 @@ func (c *cluster) intN(n int) int       { return locked(c, func() int { return c
 
 // start starts server i. If the server is already running, start simulates a restart.
 func (c *cluster) start(i int) {
-	s := new(server)
+	s := &server{subscriber: &subscriber{disconnected: true}}
 	s.Bus = New(Options{
 		Router:  i >= c.nodes,
-		Buffers: budget.New(func() int64 { return 1 << 30 }),
-
-		Epoch:          context.Background,
-		Starting:       func() bool { return false },
-		AppliedIndexes: func() []uint64 { return nil },
-		Peers: func(context.Context) (ids []string, _ error) {
+		Buffers: budget.New(func() int64 { return 2 << 20 }),
+		Epoch:   context.Background,
+		Starting: func() bool {
+			if locked(c, func() bool { return s.frozen }) {
+				c.awaitResume(s)
+			}
+			return false
+		},
+		LastApplied: func(func(int, uint64, uint64)) {},
+		UsesTerms:   func() bool { return true },
+		Peers: func(context.Context) (ids []string, _ bool, _ error) {
+			c.awaitResume(s)
 			for n := range c.nodes {
 				if n != i {
 					ids = append(ids, strconv.Itoa(n))
 				}
 			}
-			return ids, nil
+			return ids, i < c.nodes, nil
 		},
 		Send: func(ctx context.Context, node string, body []byte) ([]byte, error) {
+			defer c.awaitResume(s)
 			to, _ := strconv.Atoi(node)
 			if err := c.travel(ctx, i, to); err != nil {
 				return nil, err
@@ -88,13 +111,20 @@ func (c *cluster) start(i int) {
 		Deliver: func(m *wire.Message) {
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			if !s.disconnected {
+			if !s.disconnected && string(m.Channel) == "c" {
 				s.received = append(s.received, string(m.Payload))
 			}
 		},
 		// Every node counts one local subscriber, whether or not the test has subscribed on it.
-		Receivers:  func(*wire.Message) int { return 1 },
-		Disconnect: func() { locked(c, func() bool { s.disconnected = true; return true }) },
+		Receivers: func(*wire.Message) int { return 1 },
+		Disconnect: func() {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			if !s.disconnected {
+				go s.Unsubscribe(wire.KindChannel, "c")
+			}
+			s.disconnected = true
+		},
 	})
 	c.t.Cleanup(s.Close)
 	old := c.server(i)
@@ -102,8 +132,25 @@ func (c *cluster) start(i int) {
 	c.servers[i] = s
 	c.mu.Unlock()
 	if old != nil {
+		old.o.Disconnect()
 		old.Close()
 	}
+}
+
+func (c *cluster) awaitResume(s *server) {
+	time.Sleep(locked(c, func() time.Duration { return time.Until(s.resumeAt) }))
+}
+
+// pause stops the process of server i for d. The server must be isolated.
+func (c *cluster) pause(d time.Duration, i int) {
+	s := c.server(i)
+	locked(c, func() bool { s.resumeAt = time.Now().Add(d); return true })
+	// The main loop stops while it holds Bus.mu, and the fake clock does not advance while another
+	// goroutine waits for a mutex. Let the requests that are being served finish first.
+	time.Sleep(2 * pullWait)
+	locked(c, func() bool { s.frozen = true; return true })
+	c.awaitResume(s)
+	locked(c, func() bool { s.frozen = false; return true })
 }
 
 // travel simulates the network delay of a request or reply. If the link is cut, it waits until the
@@ -111,7 +158,8 @@ func (c *cluster) start(i int) {
 func (c *cluster) travel(ctx context.Context, from, to int) error {
 	for ctx.Err() == nil {
 		time.Sleep(time.Duration(500+c.intN(4000)) * time.Microsecond)
-		if !locked(c, func() bool { return c.cut[[2]int{from, to}] }) {
+		isBlocked := func() bool { return c.cut[[2]int{from, to}] || time.Now().Before(c.servers[to].resumeAt) }
+		if !locked(c, isBlocked) {
 			return ctx.Err()
 		}
 		time.Sleep(20 * time.Millisecond)
@@ -121,26 +169,43 @@ func (c *cluster) travel(ctx context.Context, from, to int) error {
 
 // isolate cuts the links between target and the others, waits for d, and then restores all links.
 func (c *cluster) isolate(d time.Duration, target int, others ...int) {
+	c.cutLinks(target, others...)
+	time.Sleep(d)
+	c.heal()
+}
+
+func (c *cluster) cutLinks(target int, others ...int) {
 	c.mu.Lock()
+	defer c.mu.Unlock()
 	for _, other := range others {
 		c.cut[[2]int{target, other}] = true
 		c.cut[[2]int{other, target}] = true
 	}
-	c.mu.Unlock()
-	time.Sleep(d)
-	c.mu.Lock()
-	clear(c.cut)
-	c.mu.Unlock()
 }
 
-// subscribe adds a subscriber to channel "c" on each of the given servers, and waits for
-// confirmation.
+func (c *cluster) heal() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	clear(c.cut)
+}
+
+// subscribe adds a subscriber to channel "c" on each of the given servers that does not have one,
+// and waits for confirmation.
 func (c *cluster) subscribe(servers ...int) {
 	for _, i := range servers {
-		c.servers[i].Subscribe(wire.KindChannel, "c")
-		if _, err := Wait(c.t.Context(), c.servers[i].Confirm); err != nil {
-			c.t.Fatalf("subscribing at server %d: %v", i, err)
+		s := c.server(i)
+		if !locked(c, func() bool { return s.disconnected }) {
+			continue
 		}
+		locked(c, func() bool { s.subscriber = &subscriber{at: i}; return true })
+		s.Subscribe(wire.KindChannel, "c")
+		if _, err := Wait(c.t.Context(), s.Confirm); err != nil {
+			c.t.Errorf("subscribing at server %d: %v", i, err)
+		}
+		c.mu.Lock()
+		s.after = c.sent
+		c.subscribers = append(c.subscribers, s.subscriber)
+		c.mu.Unlock()
 	}
 }
 
@@ -149,7 +214,20 @@ func message(payload string) wire.Message {
 }
 
 func (c *cluster) publish(via int, payload string) (int64, error) {
-	return Wait(c.t.Context(), func(done Done) { c.server(via).Publish(message(payload), done) })
+	s := c.server(via)
+	c.awaitResume(s)
+	return Wait(c.t.Context(), func(done Done) { s.Publish(message(payload), done) })
+}
+
+// burst publishes several times as much as a node retains, on a channel without subscribers.
+func (c *cluster) burst(via int) {
+	s := c.server(via)
+	for range 200 {
+		for s.Full() {
+			time.Sleep(time.Millisecond)
+		}
+		s.Publish(wire.Message{Channel: []byte("burst"), Payload: make([]byte, 8<<10)}, func(int64, error) {})
+	}
 }
 
 // apply applies a log entry with a single message on the given nodes. For example, apply(0, 7, a,
@@ -158,8 +236,9 @@ func (c *cluster) publish(via int, payload string) (int64, error) {
 // of 1<<20 as tokens, because the bus derives further IDs by adding to a token.
 func (c *cluster) apply(partition int, index uint64, a wire.Announcement, payload string, nodes ...int) {
 	a.Messages = []wire.Message{message(payload)}
+	term := locked(c, func() uint64 { return c.term })
 	for _, i := range nodes {
-		if err := c.server(i).Applied(partition, index, a.Append(nil)); err != nil {
+		if err := c.server(i).Applied(partition, index, term, a.Append(nil)); err != nil {
 			c.t.Fatalf("Applied: %v", err)
 		}
 	}
@@ -186,85 +265,137 @@ func TestBus_DeliversEachConfirmedMessageInOrderOrDisconnects(t *testing.T) {
 	}
 }
 
-// runFaults publishes a sequence of causally ordered messages, each through a random server, while
-// random servers are restarted or isolated. Every subscriber must receive all confirmed messages in
-// order, or a prefix of them if it was disconnected. Only a server that was isolated for at least
-// lossTimeout may disconnect its subscriber.
+// runFaults publishes a sequence of causally ordered messages, each through a random server or
+// through the log, while it injects random faults. Every subscriber must receive all confirmed
+// messages in order, or a prefix of them if it was disconnected. Five seconds after each fault,
+// every server must accept subscribers and messages again.
 func runFaults(t *testing.T, seed uint64) {
 	// Alternate between three and five nodes, always with two routers.
-	nodes := 3 + 2*int(seed%2)
-	c := newCluster(t, seed, nodes, 2)
+	c := newCluster(t, seed, 3+2*int(seed%2), 2)
 	var all []int
 	for i := range c.servers {
 		all = append(all, i)
 	}
 	c.subscribe(all...)
-	subscribers := slices.Clone(c.servers)
-	restarted := map[int]bool{}
-	mayDisconnect := map[int]bool{}
-	var faults sync.WaitGroup
-	faults.Go(func() {
-		for range 3 {
-			time.Sleep(time.Duration(c.intN(300)) * time.Millisecond)
-			victim := c.intN(len(all))
-			switch c.intN(4) {
-			case 0:
-				restarted[victim] = true
-				c.start(victim)
-			case 1:
-				// Cut a single link. The victim can still catch up through the other nodes.
-				c.isolate(6*time.Second, victim, c.intN(len(all)))
-			case 2:
-				// Isolate the victim for less than lossTimeout.
-				c.isolate(2*time.Second, victim, all...)
-			default:
-				mayDisconnect[victim] = true
-				c.isolate(time.Duration(4+c.intN(20))*time.Second, victim, all...)
-			}
-			time.Sleep(time.Second)
-		}
-	})
-	faultsDone := make(chan struct{})
-	go func() {
-		faults.Wait()
-		close(faultsDone)
-	}()
-
+	var index atomic.Uint64 // of the last log entry
+	index.Store(1 << 20)
 	var confirmed []string
-	for n := 0; ; n++ {
-		select {
-		case <-faultsDone:
-		case <-time.After(time.Duration(c.intN(60)) * time.Millisecond):
-			at := c.intN(len(all))
-			// The fence orders this message after the previous one, which may have used another
-			// server.
-			if c.server(at).Fence(t.Context()) != nil {
-				continue
-			}
-			if _, err := c.publish(at, fmt.Sprint(n)); err == nil {
+	ctx, stop := context.WithCancel(t.Context())
+	var publisher sync.WaitGroup
+	publisher.Go(func() {
+		for ctx.Err() == nil {
+			time.Sleep(time.Duration(c.intN(200)) * time.Millisecond)
+			n := locked(c, func() int { c.sent++; return c.sent })
+			if c.publishInOrder(n, c.intN(len(all)), index.Add(1), all[:c.nodes]) == nil {
 				confirmed = append(confirmed, fmt.Sprint(n))
 			}
-			continue
 		}
-		break
+	})
+	for range 3 {
+		mayDisconnect := c.injectFault(all, &index)
+		c.heal()
+		time.Sleep(5 * time.Second)
+		for _, i := range all {
+			s := c.server(i)
+			if locked(c, func() bool { return s.disconnected }) && !slices.Contains(mayDisconnect, i) {
+				t.Errorf("server %d disconnected its subscriber even though it could have caught up", i)
+			}
+			if _, err := c.publish(i, "probe"); err != nil {
+				t.Errorf("Publish at server %d, five seconds after the fault: %v", i, err)
+			}
+		}
+		c.subscribe(all...)
 	}
+	stop()
+	publisher.Wait()
 	time.Sleep(5 * time.Second)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for i, s := range subscribers {
-		// Ignore unconfirmed messages, which may or may not have been delivered.
-		got := slices.DeleteFunc(s.received, func(m string) bool { return !slices.Contains(confirmed, m) })
-		want := confirmed
-		if s.disconnected || restarted[i] {
-			want = confirmed[:min(len(got), len(confirmed))]
+	for _, s := range c.subscribers {
+		want := slices.DeleteFunc(slices.Clone(confirmed), func(m string) bool {
+			n, _ := strconv.Atoi(m)
+			return n <= s.after
+		})
+		// Ignore the other messages, which may or may not have been delivered.
+		got := slices.DeleteFunc(s.received, func(m string) bool { return !slices.Contains(want, m) })
+		if s.disconnected {
+			want = want[:min(len(got), len(want))]
 		}
 		if !slices.Equal(got, want) {
-			t.Errorf("server %d received %q, want %q", i, got, want)
-		}
-		if s.disconnected && !mayDisconnect[i] {
-			t.Errorf("server %d disconnected its subscriber even though it could have caught up", i)
+			t.Errorf("a subscriber at server %d received %q, want %q", s.at, got, want)
 		}
 	}
+}
+
+// publishInOrder publishes message n after all confirmed messages. If via is the leader, the message
+// travels in the log entry with the given index, which the replicas apply.
+func (c *cluster) publishInOrder(n, via int, index uint64, replicas []int) error {
+	s := c.server(via)
+	if locked(c, func() bool { return time.Now().Before(s.resumeAt) }) {
+		return ErrIsolated
+	}
+	var err error
+	if via == 0 {
+		token := uint64(n) << 20
+		c.apply(0, index, wire.Announcement{Token: token, Parts: 1}, fmt.Sprint(n), replicas...)
+		_, err = Wait(c.t.Context(), func(done Done) { s.Await(token, done) })
+	} else if err = s.Fence(c.t.Context()); err == nil {
+		_, err = c.publish(via, fmt.Sprint(n))
+	}
+	return err
+}
+
+// injectFault injects a random fault, and returns the servers that may disconnect their subscribers
+// because of it. The caller must heal the network afterward.
+func (c *cluster) injectFault(all []int, index *atomic.Uint64) (mayDisconnect []int) {
+	victim := c.intN(len(all))
+	long := lossTimeout + time.Duration(c.intN(40))*time.Second
+	switch c.intN(8) {
+	case 0:
+		c.start(victim)
+	case 1:
+		// Cut a single link. The victim can still catch up through the other nodes.
+		c.isolate(6*time.Second, victim, c.intN(len(all)))
+		return nil
+	case 2:
+		c.isolate(lossTimeout/2, victim, all...)
+		return nil
+	case 3:
+		c.burst(victim)
+		return nil
+	case 4:
+		c.isolate(long, victim, all...)
+	case 5:
+		// A node and a router form a minority, whose last records reach no other node.
+		minority := []int{c.intN(c.nodes), c.nodes}
+		for _, i := range slices.DeleteFunc(slices.Clone(all), func(i int) bool { return slices.Contains(minority, i) }) {
+			c.cutLinks(i, minority...)
+		}
+		c.server(c.nodes).Publish(message("unconfirmed"), func(int64, error) {})
+		time.Sleep(long)
+		return minority
+	case 6:
+		// Each pause is shorter than retireAge, and the process runs only briefly in between.
+		c.cutLinks(victim, all...)
+		for range 1 + c.intN(3) {
+			c.pause(retireAge*4/5, victim)
+			time.Sleep(tickInterval)
+		}
+	default:
+		// All nodes but the last lose power, and with it the end of their logs. They accept new
+		// subscribers before they hear from the survivor, which no longer has its oldest records.
+		survivor := c.nodes - 1
+		c.burst(survivor)
+		c.cutLinks(survivor, all...)
+		for _, i := range all[:survivor] {
+			c.start(i)
+		}
+		index.Store(index.Load() / 2)
+		locked(c, func() uint64 { c.term++; return c.term })
+		c.subscribe(all[:survivor]...)
+		return all
+	}
+	return []int{victim}
 }
 
 func TestBus_APausedNodeDelaysPublishersOnceAndThenCatchesUp(t *testing.T) {
@@ -304,7 +435,13 @@ func TestBus_AnIsolatedNodeRejectsMessagesAndDisconnectsOnlyItsOwnSubscribers(t 
 		if !locked(c, func() bool { return c.servers[0].disconnected }) {
 			t.Error("the isolated node still has its subscriber after five seconds")
 		}
-		time.Sleep(time.Minute)
+		// The node reports the problem until it is gone, even though no client is left to notice.
+		for _, want := range []bool{true, false} {
+			time.Sleep(30 * time.Second)
+			if got := c.servers[0].Failing(); got != want {
+				t.Errorf("Failing() = %v, want %v", got, want)
+			}
+		}
 		if _, err := c.publish(0, "healed"); err != nil {
 			t.Errorf("Publish after the network partition healed: %v", err)
 		}
@@ -437,7 +574,7 @@ func FuzzServe(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte) {
 		synctest.Test(t, func(t *testing.T) {
 			s := newCluster(t, 1, 1, 0).servers[0]
-			_ = s.Applied(0, 1, body)
+			_ = s.Applied(0, 1, 1, body)
 			if reply, _, err := s.Serve(t.Context(), body); err == nil && new(wire.Exchange).Decode(reply) != nil {
 				t.Errorf("Serve returned a reply that cannot be decoded: %x", reply)
 			}

@@ -5,7 +5,8 @@
 // If a publisher receives a successful reply, every server delivers its message exactly once and in
 // causal order. A server that cannot uphold this guarantee disconnects its subscribers, so that
 // they never miss a message silently. docs/consistency.md states the guarantee for users, and
-// decision 0162 compares the alternatives.
+// decision 0162 compares the alternatives. After any outage, the bus works again within about five
+// seconds on every server that can reach a majority of the nodes (decision 0170).
 //
 // # Streams
 //
@@ -34,23 +35,70 @@
 //
 // # Repair and loss
 //
-// Each node keeps a short history of the records that it has delivered (history.go). A server with
+// Each node keeps a short history of the records that it has delivered (retention.go). A server with
 // subscribers regularly asks every node how far it has delivered each stream, and pulls any records
 // that it is missing. Routers receive all of their messages by pulling, so publishers never wait
 // for a router, and a router can switch to any node.
 //
 // Every complete record is stored on a majority of the nodes. A server is therefore in sync once it
 // has delivered everything reported by a set of nodes large enough to intersect every majority. A
-// server that has not been in sync for lossTimeout (4 seconds) may have missed a message. It
+// server that has not been in sync for lossTimeout (4 seconds) may have missed a message, and so may
+// a server that needs a record that no node can supply. This event is called a loss. The server
 // disconnects its subscribers and then skips ahead.
+//
+// # States
+//
+// As a receiver, a server is in one of three states. Only an open server confirms subscriptions,
+// so only an open server owes messages to anyone. In the other states it may skip any record.
+//
+//	         SUBSCRIBE                   in sync
+//	idle ───────────────▶ catching up ───────────▶ open
+//	  ▲                        ▲────────────────────┤ loss
+//	  └─────────────────────────────────────────────┘ no subscriber for activeTime
+//
+// As a sender, it is also in one of three states. An isolated server rejects messages immediately.
+//
+//	         no majority for              a majority
+//	         requestTimeout               responds
+//	working ────────────────▶ isolated ─────────────▶ testing
+//	   ▲                         ▲────────────────────────┤ no majority for requestTimeout
+//	   └──────────────────────────────────────────────────┘ a record is complete
+//
+// Bus.Failing reports a sender that is not working, and a receiver that has been unable to get in
+// sync for lossTimeout. Such a server keeps contacting the nodes until it has recovered.
+//
+// # Waits
+//
+// Every wait ends after a fixed time, even if the node that it depends on never returns:
+//
+//	who waits        for what                     limit           and then
+//	a record         one node's acknowledgment    lagTimeout      that node is lagging
+//	a record         a majority                   requestTimeout  the sender is isolated
+//	a waiter         its condition                requestTimeout  ErrUnconfirmed
+//	a push           its dependencies             dependencyWait  it is rejected and sent again
+//	a long poll      a message                    pullWait        an empty reply
+//	an open server   being in sync                lossTimeout     loss
+//	an open server   a record that was discarded  staleTimeout    loss, if the gap blocks anything
+//	a follower       the leader to send a chunk   takeoverTime    the follower sends it
+//	a chunk          other partitions             orderTimeout    it is sent out of order
+//	a chunk          another replica's chunks     orderTimeout    loss on all servers
+//	a table          its server's next request    lossTimeout     it is discarded
+//
+// # Membership
+//
+// The list of nodes may change by one member at a time, and servers notice the change at slightly
+// different moments. For lossTimeout afterward, an open server therefore requires a set of nodes
+// that also intersects every majority of the previous list. A node that is no longer a member can
+// still send and pull records, but does not count toward a majority.
 //
 // # Messages from scripts and transactions
 //
 // Messages published by a script or transaction are stored in the Raft log entry of its commit, so
 // they survive a failover and are ordered like the writes. Every replica queues them when it
 // applies the entry (logged.go). The leader sends them immediately, and the other replicas send
-// them only if they have not arrived after a delay. Receivers use the log index to discard
-// duplicates.
+// them only if they have not arrived after a delay. Receivers discard duplicates by the entry's
+// term and index. The index alone would not do, because a partition reuses indexes after a power
+// failure has destroyed the end of its log.
 //
 // # Subscriptions
 //
@@ -62,10 +110,14 @@
 //
 // # Time
 //
-// Timeouts are measured in running time, a clock that advances by at most maxTick (250 ms) while
+// Timeouts are measured in running time, a clock that advances by at most maxTick (500 ms) while
 // the process is paused. A process that resumes therefore gets a chance to catch up before its
-// timeouts expire. After a pause longer than maxPause (20 seconds) it assumes that it has lost
-// messages instead, because the other servers stop reporting idle streams.
+// timeouts expire.
+//
+// Evidence, in contrast, expires in real time. Nodes retain records and report streams for
+// historyAge (30 seconds). A server therefore relies only on what happened in the last retireAge
+// (20 seconds) of real time: it does not depend on older streams, and it declares a loss if it has
+// been out of sync for longer, however much of that time it spent paused.
 //
 // # Goroutines and locks
 //

@@ -1,7 +1,9 @@
 package bus
 
 import (
+	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -13,58 +15,62 @@ import (
 // wire.Position is a stream ID and a sequence number, written A:7 here. A server delivers a record
 // only after its dependencies. For example, B:3 with After = [A:7] waits for both B:2 and A:7.
 //
-// Nodes also retain recent records, so that routers and lagging nodes can pull the ones that they
-// missed. Requests and replies are both a wire.Exchange, whose Have field lists the last record
-// that its sender has delivered from each stream. A pull with Have = [A:5] thus returns A:6 onward,
-// or reports a gap if A:6 has been evicted.
+// Requests and replies are both a wire.Exchange, whose Have field lists the last record that its
+// sender has delivered from each stream.
 //
 // Messages from scripts and transactions are stored in Raft log entries, so several replicas may
 // send them. To identify duplicates, such a record carries its partition and log position in
 // Record.Entry, and an ID derived from its commit in Record.Mark.
 
 const (
-	// historyAge is how long a node retains a record for servers that have fallen behind.
-	historyAge = 15 * time.Second
-	// These ages are measured from a stream's last record. The stream is reported to other servers
-	// until listedAge, and is tracked locally until forgetAge. Its sender switches to a new stream
-	// after retireAge, which ensures that no new record depends on a stream that is no longer
-	// reported.
+	// historyAge is how long a node retains a record for servers that have fallen behind, and how long
+	// a server reports a stream after its last record.
+	historyAge = 30 * time.Second
+	// retireAge is how long after its last record a stream may still be continued or be named as a
+	// dependency. It is shorter than historyAge, so that a receiver can always find out about the
+	// dependencies of a new record.
 	retireAge = 20 * time.Second
-	listedAge = 30 * time.Second
-	forgetAge = 5 * time.Minute
 	// dependencyWait is how long a pushed record waits for its dependencies, which are normally
 	// already in transit.
 	dependencyWait = 100 * time.Millisecond
-	// pullWait is how long a router's long poll waits for a message.
-	pullWait = 200 * time.Millisecond
-	// pullBytes is the size at which a node stops adding records to a pull reply.
-	pullBytes = 8 << 20
-	// maxHistoryBytes is the maximum size of the history.
-	maxHistoryBytes = 256 << 20
-	// recentMarks is the minimum number of recent marks that a server retains. It may retain up to
-	// twice as many.
-	recentMarks = 1 << 15
+	// recentEntries is the minimum number of entries that a recentMap retains.
+	recentEntries = 1 << 15
 )
 
 // history tracks the records that a server has delivered. It is used to detect duplicates, to check
 // dependencies, and to serve pulls from servers that have fallen behind.
 type history struct {
+	// streams holds the streams that have advanced within historyAge. retired holds the last
+	// sequence number of older streams, whose records a paused node may report at any later time.
 	streams map[uint64]*stream
+	retired recentMap
 	// entries holds the last delivered Record.Entry for each partition.
-	entries vector
-	// marks and oldMarks hold the Record.Mark of recently delivered records. A mark identifies a
-	// commit's messages, or a step in ordering them (see logged.go). When marks is full, it
-	// replaces oldMarks.
-	marks, oldMarks map[uint64]bool
+	entries logPositions
+	// marks holds the Record.Mark of recently delivered records. A mark identifies a commit's
+	// messages, or a step in ordering them (see logged.go).
+	marks recentMap
 
-	// records holds the most recent records in delivery order. It is always empty on a router.
-	records []*storedRecord
-	bytes   int
+	// records holds the most recent records in delivery order. spared holds older records that a
+	// router has yet to pull (see retention.go). Both are always empty on a router.
+	records, spared recordQueue
 	// changed is closed when the next record is delivered. It is nil if nobody is waiting.
 	changed chan struct{}
 
 	expiredAt time.Duration
-	skippedAt time.Duration
+}
+
+// A recentMap maps IDs to nonzero numbers, and forgets its oldest entries to stay below twice
+// recentEntries.
+type recentMap struct{ newer, older vector }
+
+func (m *recentMap) get(id uint64) uint64 { return cmp.Or(m.newer[id], m.older[id]) }
+
+func (m *recentMap) put(id, n uint64) {
+	if m.newer == nil || len(m.newer) == recentEntries {
+		m.older = m.newer
+		m.newer = vector{}
+	}
+	m.newer[id] = n
 }
 
 // stream is the delivery state of one stream. The history holds the records with sequence numbers
@@ -74,18 +80,7 @@ type stream struct {
 	at                 time.Time // time of the last record
 }
 
-// storedRecord is a delivered record that is retained in the history.
-type storedRecord struct {
-	wire.Record
-	bytes int
-	at    time.Time
-	// position is used only on a standalone node. The node's log must be durable up to this
-	// position before the record is sent.
-	position uint64
-}
-
-// A vector maps stream IDs to sequence numbers. For log entries, it maps partitions to the Seq of a
-// Record.Entry instead.
+// A vector maps stream IDs to sequence numbers.
 type vector map[uint64]uint64
 
 func (v vector) merge(positions ...wire.Position) {
@@ -124,20 +119,33 @@ func sizeOf(r *wire.Record) int {
 
 func (h *history) init() {
 	h.streams = map[uint64]*stream{}
-	h.entries = vector{}
-	h.marks = map[uint64]bool{}
+	h.entries = logPositions{}
 }
 
-func (h *history) hasMark(mark uint64) bool { return h.marks[mark] || h.oldMarks[mark] }
+func (h *history) hasMark(mark uint64) bool { return h.marks.get(mark) != 0 }
+
+// last returns the sequence number of the last record that has been delivered from a stream.
+func (h *history) last(id uint64) uint64 {
+	if s := h.streams[id]; s != nil {
+		return s.last
+	}
+	return h.retired.get(id)
+}
 
 // covers reports whether the records at all of the given positions have been delivered.
 func (h *history) covers(positions ...wire.Position) bool {
-	for _, p := range positions {
-		if s := h.streams[p.Stream]; p.Seq > 0 && (s == nil || s.last < p.Seq) {
-			return false
+	return !slices.ContainsFunc(positions, func(p wire.Position) bool { return h.last(p.Stream) < p.Seq })
+}
+
+// retiredPositions returns the last delivered position of each of the given streams that this
+// server no longer reports.
+func (h *history) retiredPositions(streams []wire.Position) (positions []wire.Position) {
+	for _, p := range streams {
+		if h.streams[p.Stream] == nil {
+			positions = append(positions, wire.Position{Stream: p.Stream, Seq: h.last(p.Stream)})
 		}
 	}
-	return true
+	return positions
 }
 
 // hasDependencies reports whether all of r's dependencies have been delivered, including the
@@ -146,13 +154,11 @@ func (h *history) hasDependencies(r *wire.Record) bool {
 	return h.covers(wire.Position{Stream: r.Stream, Seq: r.Seq - 1}) && h.covers(r.After...)
 }
 
-// deliveredPositions returns the last delivered position of each stream that has advanced within
-// the given duration.
-func (b *Bus) deliveredPositions(within time.Duration) (positions []wire.Position) {
+// deliveredPositions returns the last delivered position of each stream that is still reported.
+func (b *Bus) deliveredPositions() (positions []wire.Position) {
 	for id, s := range b.history.streams {
-		if age := b.lastTick.Sub(s.at); age < within {
-			positions = append(positions, wire.Position{Stream: id, Seq: s.last, Age: uint64(age / time.Second)})
-		}
+		age := b.lastTick.Sub(s.at)
+		positions = append(positions, wire.Position{Stream: id, Seq: s.last, Age: uint64(age / time.Second)})
 	}
 	return positions
 }
@@ -167,9 +173,13 @@ func (b *Bus) advance(to wire.Position) {
 	if s == nil {
 		s = new(stream)
 		h.streams[to.Stream] = s
+		b.discardUpTo(wire.Position{Stream: to.Stream, Seq: h.retired.get(to.Stream)})
 	}
 	s.last = to.Seq
-	s.at = b.lastTick.Add(-time.Duration(to.Age) * time.Second)
+	// The time never decreases, so that the stream is not retired before its records have expired.
+	if at := b.lastTick.Add(-time.Duration(to.Age) * time.Second); at.After(s.at) {
+		s.at = at
+	}
 	if h.changed != nil {
 		close(h.changed)
 		h.changed = nil
@@ -187,16 +197,11 @@ func (b *Bus) accept(r *wire.Record, silently bool) {
 	// one log entry, and so may each partition of a cross-partition commit.
 	isDuplicate := h.hasMark(r.Mark)
 	if r.Entry.Seq != 0 {
-		partition := r.Entry.Stream
-		isDuplicate = isDuplicate || r.Entry.Seq <= h.entries[partition] || r.Entry.Seq < b.firstEntries[partition]
+		isDuplicate = isDuplicate || h.entries.covers(r.Entry) || r.Entry.Before(b.firstEntries[r.Entry.Partition])
 		h.entries.merge(r.Entry)
 	}
 	if r.Mark != 0 {
-		if len(h.marks) == recentMarks {
-			h.oldMarks = h.marks
-			h.marks = map[uint64]bool{}
-		}
-		h.marks[r.Mark] = true
+		h.marks.put(r.Mark, 1)
 	}
 	// The sender discarded earlier messages because its queue overflowed.
 	if r.Flags&wire.RecordAfterLoss != 0 && !isDuplicate {
@@ -214,77 +219,49 @@ func (b *Bus) accept(r *wire.Record, silently bool) {
 	}
 	// Only records that carry subscription changes have a nonzero Server.
 	if r.Server != 0 && r.Server != b.server {
-		b.tables.apply(r, b.now)
+		b.applyTable(r)
 	}
-	s := &storedRecord{Record: *r, bytes: sizeOf(r), at: b.lastTick}
-	// The history may use an eighth of the buffer budget. Evict the oldest records beyond that.
-	for limit := int(min(maxHistoryBytes, b.o.Buffers.Capacity()/8)); len(h.records) > 0 && h.bytes > limit; {
-		b.dropOldest()
-	}
-	h.records = append(h.records, s)
-	h.bytes += s.bytes
-	b.o.Buffers.Add(s.bytes)
-}
-
-// dropOldest evicts the oldest record from the history and releases its memory.
-func (b *Bus) dropOldest() {
-	h := &b.history
-	r := h.records[0]
-	if s := h.streams[r.Stream]; s != nil {
-		s.lowWatermark = max(s.lowWatermark, r.Seq)
-	}
-	h.records[0] = nil
-	h.records = h.records[1:]
-	h.bytes -= r.bytes
-	b.o.Buffers.Give(r.bytes)
+	b.retain(r, 0)
 }
 
 // skip advances a stream to the given position without delivering the records in between.
 func (b *Bus) skip(to wire.Position) {
 	if !b.history.covers(to) {
 		b.advance(to)
-		b.history.streams[to.Stream].lowWatermark = to.Seq
+		b.discardUpTo(to)
 	}
 }
 
 // skipTo skips all records that a node has delivered, according to its status reply. It must not be
-// called while this server has confirmed subscribers.
+// called while this server has confirmed subscribers. If the skipped records changed another
+// server's subscriptions, the next request from that server reveals that its table is outdated.
 func (b *Bus) skipTo(status *wire.Exchange) {
-	h := &b.history
-	for len(h.records) > 0 {
-		b.dropOldest()
-	}
 	for _, p := range status.Have {
 		b.skip(p)
 	}
-	// A router can outlive its cluster, and a restored cluster can have lower log indexes.
-	if b.o.Router {
-		clear(h.entries)
-	}
-	h.entries.merge(status.Entries...)
-	h.skippedAt = b.now
-	// Discard the copies of other servers' subscriptions, which the skipped records may have
-	// changed.
-	b.tables.drop(func(*table) bool { return true })
+	b.history.entries.merge(status.Entries...)
 }
 
 // expire discards old records, streams and tables.
 func (b *Bus) expire() {
 	h := &b.history
-	if b.now-h.expiredAt < tickInterval {
+	if b.now-h.expiredAt < tickInterval && b.resumedAt < b.now {
 		return
 	}
 	h.expiredAt = b.now
-	for len(h.records) > 0 && b.lastTick.Sub(h.records[0].at) > historyAge {
-		b.dropOldest()
-	}
+	b.tables.drop(func(t *table) bool { return b.now-t.heardAt > lossTimeout })
+	b.trim()
 	for id, s := range h.streams {
-		if b.lastTick.Sub(s.at) > forgetAge {
+		if b.lastTick.Sub(s.at) > historyAge {
+			h.retired.put(id, s.last)
 			delete(h.streams, id)
+			delete(b.outbox.listed, id)
+			for _, t := range b.tables.byServer {
+				delete(t.discarded, id)
+			}
 		}
 	}
-	b.tables.drop(func(t *table) bool { return b.now-t.heardAt > lossTimeout })
-	b.hasRouterSubs.Store(!b.routerSubsAt.IsZero() && b.lastTick.Sub(b.routerSubsAt) < listedAge)
+	b.hasRouterSubs.Store(!b.routerSubsAt.IsZero() && b.lastTick.Sub(b.routerSubsAt) < historyAge)
 }
 
 // Record stores a message that a standalone node has already delivered locally, so that the routers
@@ -297,8 +274,8 @@ func (b *Bus) Record(m wire.Message, position uint64) (receivers int) {
 	b.lock()
 	defer b.mu.Unlock()
 	r := wire.Record{Position: b.nextPosition(), Messages: []wire.Message{m.Clone()}}
-	b.accept(&r, true)
-	b.history.records[len(b.history.records)-1].position = position
+	b.advance(r.Position)
+	b.retain(&r, position)
 	return b.tables.receivers(&m, false)
 }
 
@@ -324,6 +301,7 @@ func (b *Bus) Serve(ctx context.Context, body []byte) (reply []byte, position ui
 			b.skip(wire.Position{Stream: r.Stream, Seq: seqOf(in.Have, r.Stream)})
 		}
 		if !b.waitFor(ctx, dependencyWait, func() bool { return b.history.hasDependencies(r) && !b.mayHaveGap() }) {
+			b.rejectedAt = b.now
 			b.activate() // pull the missing records
 			break
 		}
@@ -340,10 +318,10 @@ func (b *Bus) Serve(ctx context.Context, body []byte) (reply []byte, position ui
 			b.hasRouterSubs.Store(true)
 		}
 	}
-	out.Have = b.deliveredPositions(listedAge)
+	out.Have = b.deliveredPositions()
 	out.Queued = b.queuedEntries()
 	if in.Flags&wire.ExchangeStatus != 0 || out.Flags&wire.ExchangeGap != 0 {
-		out.Entries = b.history.entries.list()
+		out.Entries = slices.Collect(maps.Values(b.history.entries))
 		out.Applied = b.appliedEntries()
 	}
 	b.unlock()
@@ -374,71 +352,4 @@ func (b *Bus) waitFor(ctx context.Context, limit time.Duration, cond func() bool
 		}
 	}
 	return false
-}
-
-// servePull adds the records that the requesting server is missing to out. It returns the highest
-// log position among them.
-func (b *Bus) servePull(ctx context.Context, in, out *wire.Exchange) (position uint64) {
-	have := vector{}
-	have.merge(in.Have...)
-	// through records how far each stream was examined, including records that were filtered out.
-	through := vector{}
-	var limit time.Duration
-	if in.Flags&wire.ExchangeWait != 0 {
-		limit = pullWait
-	}
-	size := 0
-	maxSize := min(pullBytes, b.limit())
-	b.waitFor(ctx, limit, func() bool {
-		records, complete := b.since(have)
-		if !complete {
-			out.Flags |= wire.ExchangeGap
-			return true
-		}
-		for _, r := range records {
-			if r.Seq <= have[r.Stream] {
-				continue
-			}
-			// Records that the filter excludes still advance through, so that the requester does
-			// not ask for them again.
-			if in.Flags&wire.ExchangeFilter == 0 || b.tables.mayWant(in, &r.Record) {
-				if size > 0 && size+r.bytes > maxSize {
-					break
-				}
-				size += r.bytes
-				out.Records = append(out.Records, r.Record)
-				position = max(position, r.position)
-			}
-			have.merge(r.Position)
-			through.merge(r.Position)
-		}
-		return size > 0
-	})
-	out.Through = through.list()
-	return position
-}
-
-// since returns the part of the history that starts at the first record not covered by have.
-// complete is false if some of the missing records have already been discarded.
-func (b *Bus) since(have vector) (records []*storedRecord, complete bool) {
-	h := &b.history
-	var missing uint64
-	for id, s := range h.streams {
-		if s.last <= have[id] || b.lastTick.Sub(s.at) >= listedAge {
-			continue
-		}
-		if have[id] < s.lowWatermark {
-			return nil, false
-		}
-		missing += s.last - have[id]
-	}
-	// Scan backward until all missing records have been passed.
-	first := len(h.records)
-	for missing > 0 && first > 0 {
-		first--
-		if r := h.records[first]; r.Seq > have[r.Stream] {
-			missing--
-		}
-	}
-	return h.records[first:], true
 }

@@ -41,14 +41,35 @@ const (
 	// takeoverTime is how long a follower waits for the leader to send the messages before it sends
 	// them itself.
 	takeoverTime = 500 * time.Millisecond
-	// orderTimeout limits how long a chunk waits for the messages of other partitions. A limit is
-	// needed because a partition may be unavailable, and because a node loses its marks when it
+	// orderTimeout limits how long a chunk waits for the messages of other partitions or replicas. A
+	// limit is needed because they may be unavailable, and because a node loses its marks when it
 	// restarts.
 	orderTimeout = 2 * time.Second
 	// chunkBits is the number of bits in Record.Entry and Record.Mark that are used to number the
 	// chunks of one commit.
 	chunkBits = 16
 )
+
+// logPositions holds the latest known log position of each partition.
+type logPositions map[uint64]wire.EntryPosition
+
+func (l logPositions) covers(p wire.EntryPosition) bool { return !l[p.Partition].Before(p) }
+
+func (l logPositions) merge(positions ...wire.EntryPosition) {
+	for _, p := range positions {
+		if !l.covers(p) {
+			l[p.Partition] = p
+		}
+	}
+}
+
+// entryPosition returns the position of the first chunk of a log entry.
+func (b *Bus) entryPosition(partition int, index, term uint64) wire.EntryPosition {
+	if !b.o.UsesTerms() {
+		term = 0
+	}
+	return wire.EntryPosition{Partition: uint64(partition), Seq: index << chunkBits, Term: term}
+}
 
 // inbox holds applied log entries until the bus queues their messages. It has its own lock so that
 // the Raft loop never waits for Bus.mu. Every step drains it.
@@ -59,9 +80,9 @@ type inbox struct {
 
 // An inboxEntry is either the messages of an applied log entry or a notice of a partition split.
 type inboxEntry struct {
-	partition int
-	index     uint64
-	parent    *int // set instead of Announcement if a split created the partition
+	partition   int
+	index, term uint64
+	parent      *int // set instead of Announcement if a split created the partition
 	wire.Announcement
 }
 
@@ -80,8 +101,13 @@ type queues struct {
 type queue struct {
 	chunks []*chunk
 	sent   int // number of leading chunks that are in the outbox
-	// dropped is the Entry.Seq of the last chunk that was discarded because the queues were full.
-	dropped uint64
+	// dropped is the position of the last chunk that this node will never send, because the queues
+	// were full or because it gave up waiting for another replica.
+	dropped wire.EntryPosition
+	// awaited is the earlier chunk that only another replica has, and awaitedAt is when this node
+	// began to wait for it.
+	awaited   wire.EntryPosition
+	awaitedAt time.Duration
 	// progressAt is the time at which a chunk last left the queue.
 	progressAt time.Duration
 	// follows is the last chunk that the parent partition had queued at the time of the split, or
@@ -127,8 +153,8 @@ func (b *Bus) Expect(token uint64) {
 
 // Applied queues the messages of a log entry that this node has just applied. announcement is an
 // encoded wire.Announcement. Applied copies it and does not block.
-func (b *Bus) Applied(partition int, index uint64, announcement []byte) error {
-	a := inboxEntry{partition: partition, index: index}
+func (b *Bus) Applied(partition int, index, term uint64, announcement []byte) error {
+	a := inboxEntry{partition: partition, index: index, term: term}
 	if err := a.Decode(bytes.Clone(announcement)); err != nil {
 		return err
 	}
@@ -149,15 +175,15 @@ func (in *inbox) add(a inboxEntry) {
 
 // appliedEntries returns, for each partition, the lowest Record.Entry that this node has not
 // applied yet.
-func (b *Bus) appliedEntries() (positions []wire.Position) {
-	for partition, index := range b.o.AppliedIndexes() {
-		positions = append(positions, wire.Position{Stream: uint64(partition), Seq: (index + 1) << chunkBits})
-	}
+func (b *Bus) appliedEntries() (positions []wire.EntryPosition) {
+	b.o.LastApplied(func(partition int, index, term uint64) {
+		positions = append(positions, b.entryPosition(partition, index+1, term))
+	})
 	return positions
 }
 
 // queuedEntries returns the Record.Entry of the first chunk in each queue.
-func (b *Bus) queuedEntries() (positions []wire.Position) {
+func (b *Bus) queuedEntries() (positions []wire.EntryPosition) {
 	b.takeInbox()
 	for _, q := range b.queues.byPartition {
 		if len(q.chunks) > 0 {
@@ -177,8 +203,8 @@ func (b *Bus) takeInbox() {
 	for i := range entries {
 		b.enqueue(&entries[i])
 	}
-	for partition, q := range b.queues.byPartition {
-		for len(q.chunks) > 0 && q.chunks[0].record.Entry.Seq <= b.history.entries[uint64(partition)] {
+	for _, q := range b.queues.byPartition {
+		for len(q.chunks) > 0 && b.history.entries.covers(q.chunks[0].record.Entry) {
 			b.dequeue(q)
 		}
 	}
@@ -225,15 +251,14 @@ func (b *Bus) enqueue(a *inboxEntry) {
 			// The publishers are still waiting for their replies, which already bounds the queue.
 			break
 		}
-		q.dropped = q.chunks[0].record.Entry.Seq
+		q.dropped = q.chunks[0].record.Entry
 		b.dequeue(q)
 	}
 	// Use the fence that Expect requested for this commit, or else the next one to be started.
 	fence := cmp.Or(qs.expected[a.Token], b.outbox.fences+1)
 	for i, r := range splitMessages(a.Token, a.Messages) {
-		// Entry.Seq holds the log index in its high bits and the chunk number in its low bits, so
-		// it increases in log order.
-		r.Entry = wire.Position{Stream: uint64(a.partition), Seq: a.index<<chunkBits + uint64(i)}
+		r.Entry = b.entryPosition(a.partition, a.index, a.term)
+		r.Entry.Seq += uint64(i)
 		c := &chunk{record: r, bytes: sizeOf(&r), at: b.now, fence: fence}
 		if i == 0 && a.Parts > 1 {
 			c.ownMark = a.Token + 1 + a.Part
@@ -273,6 +298,7 @@ func (qs *queues) newest() (chunks []*chunk) {
 func (qs *queues) rewind() {
 	for _, q := range qs.byPartition {
 		q.sent = 0
+		q.awaited = wire.EntryPosition{}
 		for _, c := range q.chunks {
 			c.dispatched = false
 		}
@@ -316,13 +342,7 @@ func (b *Bus) sendChunk(partition int, q *queue) bool {
 		o.neededFence = max(o.neededFence, c.fence)
 		return false
 	}
-	// If this replica has installed a snapshot, it never applied the entries that the snapshot
-	// covers. Wait while another replica still has their messages queued.
-	hasEarlier := func(p *peer) bool {
-		first := seqOf(p.queued, uint64(partition))
-		return !p.failing && first > b.history.entries[uint64(partition)] && first < c.record.Entry.Seq
-	}
-	if q.sent == 0 && slices.ContainsFunc(b.peers.all, hasEarlier) {
+	if q.sent == 0 && b.awaitsReplica(q) {
 		return false
 	}
 	mayWait := b.now-c.at < orderTimeout
@@ -340,21 +360,48 @@ func (b *Bus) sendChunk(partition int, q *queue) bool {
 		return false
 	}
 	// Discarded chunks were never delivered, so tell the receivers that they missed messages.
-	if q.dropped > b.history.entries[uint64(partition)] && q.sent == 0 {
+	if !b.history.entries.covers(q.dropped) && q.sent == 0 {
 		r.Flags |= wire.RecordAfterLoss
 	}
 	b.add(r)
 	return true
 }
 
-// Announce sends the messages of a commit that does not have a log entry. It retains messages. Use
-// Await to get the result.
+// awaitsReplica reports whether the first chunk of q must wait, because another replica has earlier
+// messages queued. This replica never applied their entries if it has installed a snapshot. If the
+// other replica does not send them in time, they count as dropped.
+func (b *Bus) awaitsReplica(q *queue) bool {
+	next := q.chunks[0].record.Entry
+	earliest := next
+	for _, p := range b.peers.all {
+		for _, first := range p.queued {
+			if first.Partition == next.Partition && first.Before(earliest) && !b.history.entries.covers(first) {
+				earliest = first
+			}
+		}
+	}
+	switch {
+	case earliest == next:
+		return false
+	case earliest != q.awaited:
+		q.awaited = earliest
+		q.awaitedAt = b.now
+	case b.now-q.awaitedAt > orderTimeout:
+		q.dropped = earliest
+		return false
+	}
+	return true
+}
+
+// Announce sends the messages of a commit that does not have a log entry. It retains the bytes of
+// the messages, but not the slice. Use Await to get the result.
 func (b *Bus) Announce(token uint64, messages []wire.Message) {
 	b.lock()
 	defer b.unlock()
 	if b.outbox.isolated {
 		return
 	}
+	messages = slices.Clone(messages)
 	send := func(_ int64, err error) {
 		if err != nil {
 			return

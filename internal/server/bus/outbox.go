@@ -49,9 +49,10 @@ type outbox struct {
 	marks map[uint64]*outgoing
 	// self tracks the delivery of the records to this node itself.
 	self progress
-	// isolated is set when the outbox fails, and is cleared once a majority responds again.
-	isolated bool
-	failedAt time.Duration
+	// Both flags are set when the outbox fails. isolated is cleared once a majority responds again,
+	// and failing is cleared once a record is complete.
+	isolated, failing bool
+	failedAt          time.Duration
 	// Fences (see Bus.fence) are numbered from 1. fences is the number of the newest fence, and
 	// fenced is the number of the last complete one. neededFence is the highest number that any
 	// queued message from a log entry is waiting for.
@@ -127,8 +128,6 @@ func (b *Bus) add(record wire.Record) *outgoing {
 	for id, s := range b.history.streams {
 		if b.lastTick.Sub(s.at) < retireAge {
 			addDependency(id, s.last)
-		} else {
-			delete(o.listed, id)
 		}
 	}
 	for id, seq := range o.required {
@@ -229,7 +228,7 @@ func (b *Bus) acknowledge(p *progress, first uint64, receivers []wire.Count) {
 // on its return the others would see a gap and disconnect their subscribers.
 func (b *Bus) deliverOwn() {
 	o := &b.outbox
-	if b.o.Router {
+	if b.o.Router || !b.peers.known {
 		return
 	}
 	var upTo uint64
@@ -278,16 +277,17 @@ func (b *Bus) complete() {
 		for _, p := range b.peers.all {
 			check(&p.progress)
 		}
-		if !b.o.Router {
+		if b.peers.isMember {
 			check(&o.self)
 		}
 		// The record is not complete yet. Records complete in order, so later ones must wait too.
-		if acks < b.majority() || pending > 0 || !r.counted {
+		if !b.peers.known || acks < b.majority() || pending > 0 || !r.counted {
 			if b.now-progressAt > requestTimeout {
 				b.fail()
 			}
 			return
 		}
+		o.failing = false
 		o.fenced = max(o.fenced, r.fence)
 		// Only records that carry subscription changes have a nonzero Server.
 		if r.Server != 0 {
@@ -323,11 +323,13 @@ func (b *Bus) fail() {
 	// Do not list the records delivered so far as dependencies. All nodes may have restarted and
 	// lost them, and a router cannot supply them.
 	if b.o.Router {
-		o.listed.merge(b.deliveredPositions(forgetAge)...)
+		o.listed.merge(b.deliveredPositions()...)
 	}
 	o.isolated = true
+	o.failing = true
 	o.failedAt = b.now
-	o.neededFence = o.fences + 1 // earlier fences will never complete
+	// Earlier fences will never complete. The new fence also tests whether the bus works again.
+	o.neededFence = o.fences + 1
 	b.own.resend = true
 	b.own.unconfirmed = 0
 	b.queues.rewind()

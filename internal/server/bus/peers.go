@@ -1,6 +1,7 @@
 package bus
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -40,8 +41,11 @@ const (
 type peers struct {
 	all         []*peer
 	known       bool
+	isMember    bool // this server counts toward a majority
 	refreshing  bool
 	refreshedAt time.Duration
+	// shrunkAt is the time from which all servers are assumed to know that a member has left.
+	shrunkAt time.Duration
 
 	// home selects the node that a router pulls from. It is used modulo the number of nodes.
 	home        int
@@ -58,12 +62,14 @@ type peer struct {
 	// restartedAt is when this server noticed that the node had restarted and therefore lost its
 	// history.
 	restartedAt time.Duration
-	// joinedAt is when this server noticed that the node had joined the cluster. A new node does
-	// not have a history either, so restartedAt is set at the same time.
+	// joinedAt is the time from which all servers are assumed to know that the node has joined the
+	// cluster. A new node does not have a history either, so restartedAt is set to the same time.
 	joinedAt time.Duration
 	failing  bool // the last request failed
 	heardAt  time.Duration
-	queued   []wire.Position // wire.Exchange.Queued from the last reply
+	// have and queued are the fields of the same names in the node's last reply.
+	have   []wire.Position
+	queued []wire.EntryPosition
 
 	progress
 	// sent is the sequence number of the last record pushed to the node, and pushes is the number
@@ -76,8 +82,9 @@ type peer struct {
 	// filterEpoch is incremented whenever the node misses a change to this server's subscriptions.
 	filterEpoch int
 
-	// gapUntil suspends pulls from a node that no longer has the records that this server needs.
-	gapUntil time.Duration
+	// gapAt is when the node first replied that it had discarded records that this server is still
+	// missing. It is zero if there are no such records.
+	gapAt time.Duration
 
 	polling  bool
 	polledAt time.Duration
@@ -92,16 +99,16 @@ type peer struct {
 
 // nodeCount returns the number of nodes in the cluster.
 func (b *Bus) nodeCount() int {
-	if b.o.Router {
-		return len(b.peers.all)
+	if b.peers.isMember {
+		return len(b.peers.all) + 1
 	}
-	return len(b.peers.all) + 1
+	return len(b.peers.all)
 }
 
 func (b *Bus) majority() int { return b.nodeCount()/2 + 1 }
 
-// countNodes returns the number of nodes that satisfy a condition. If this server is a node, it is
-// always counted.
+// countNodes returns the number of nodes that satisfy a condition. If this server is a member, it
+// is always counted.
 func (b *Bus) countNodes(cond func(*peer) bool) int {
 	n := b.nodeCount()
 	for _, p := range b.peers.all {
@@ -126,14 +133,16 @@ func (b *Bus) refreshPeers() {
 	b.work.Go(func() {
 		ctx, cancel := context.WithTimeout(b.ctx, requestTimeout)
 		defer cancel()
-		ids, err := b.o.Peers(ctx)
+		ids, isMember, err := b.o.Peers(ctx)
 		b.lock()
 		defer b.unlock()
 		ps.refreshing = false
 		ps.refreshedAt = b.now
-		var joinedAt time.Duration
+		// Other servers may go on using the old list for a moment. A server that is not open yet
+		// need not care, because it does not owe their records to any subscriber.
+		var changedAt time.Duration
 		if ps.known && b.open {
-			joinedAt = b.now
+			changedAt = b.now + lossTimeout
 		}
 		// If the lookup failed, keep using the previous list. A node must not treat an empty list
 		// as valid, because it would then count itself as a majority.
@@ -141,10 +150,15 @@ func (b *Bus) refreshPeers() {
 		if err != nil {
 			return
 		}
+		before := b.nodeCount()
+		ps.isMember = isMember
 		ps.all = slices.DeleteFunc(ps.all, func(p *peer) bool { return !slices.Contains(ids, p.id) })
+		if b.nodeCount() < before {
+			ps.shrunkAt = changedAt
+		}
 		for _, id := range ids {
 			if !slices.ContainsFunc(ps.all, func(p *peer) bool { return p.id == id }) {
-				ps.all = append(ps.all, &peer{id: id, joinedAt: joinedAt, restartedAt: joinedAt})
+				ps.all = append(ps.all, &peer{id: id, joinedAt: changedAt, restartedAt: changedAt})
 			}
 		}
 	})
@@ -158,13 +172,17 @@ func (b *Bus) checkSync() {
 		if p.status != nil && b.history.covers(p.status.Have...) {
 			b.history.entries.merge(p.status.Entries...)
 			p.syncedAt = p.statusAt
+			p.gapAt = 0
 			p.status = nil
 		}
 	}
 	// quorum is the smallest number of nodes that overlaps every majority. A node that has just
 	// joined is counted only after the existing nodes have confirmed that nothing from before its
-	// arrival is missing.
+	// arrival is missing. Similarly, a node that has just left may still be part of a majority.
 	established := b.countNodes(func(p *peer) bool { return !b.open || p.joinedAt <= b.syncedAt })
+	if b.open && b.peers.shrunkAt > b.syncedAt {
+		established++
+	}
 	quorum := (established + 1) / 2
 	syncedAt := b.syncedAt
 	inSyncAt := func(at time.Duration) {
@@ -182,14 +200,22 @@ func (b *Bus) checkSync() {
 		inSyncAt(p.syncedAt)
 	}
 	b.syncedAt = syncedAt
+	if b.syncedAt >= b.resumedAt {
+		b.pausedFor = 0
+	}
 
 	switch {
 	case !b.listening():
 		b.open = false
-	case !b.open:
-		b.open = b.syncedAt >= b.listenSince
+	case !b.open && b.syncedAt >= max(b.listenSince, b.resumedAt):
+		b.open = true
+		b.openFor = 0
+		b.timedOut = false
 		b.firstEntries.merge(b.appliedEntries()...)
+	case !b.open:
+		b.timedOut = b.timedOut || b.now-b.listenSince > lossTimeout
 	case b.now-b.syncedAt > lossTimeout:
+		b.timedOut = true
 		b.handleLoss()
 	}
 	if o := &b.outbox; o.isolated {
@@ -200,6 +226,9 @@ func (b *Bus) checkSync() {
 // contactPeers starts all pushes, pulls and heartbeats that are due.
 func (b *Bus) contactPeers() {
 	ps := &b.peers
+	if !ps.known {
+		return
+	}
 	for _, p := range ps.all {
 		b.push(p)
 		// Wait a little before pulling, because most of the records that a node reports are already
@@ -214,27 +243,28 @@ func (b *Bus) contactPeers() {
 		// behind means that p has reported records that still have not arrived. urgent means that
 		// this server needs a newer status from p than it has, and should not wait for the next
 		// heartbeat.
-		behind := p.status != nil && b.now-p.statusAt >= pullDelay && !p.failing
+		behind := p.status != nil && b.now-p.statusAt >= pullDelay && b.mayPull(p)
 		urgent := p.status == nil && !p.failing && p.syncedAt < max(b.listenSince, b.syncWantedAt, b.resumedAt)
 		due := b.now-p.polledAt >= heartbeatInterval || urgent
 		switch {
 		case p.polling || !b.active():
-		case behind && b.now >= max(ps.repairAt, p.gapUntil):
+		case behind && b.now >= ps.repairAt && (p.gapAt == 0 || due):
 			ps.repairAt = b.now + heartbeatInterval
 			b.poll(p, wire.ExchangePull)
 		case due, p.failing && len(b.outbox.records) > 0 && b.now-p.polledAt >= tickInterval:
 			b.poll(p, wire.ExchangeStatus)
 		}
 	}
-	if b.o.Router && b.listening() && !b.mustSkip() && !ps.longPolling {
+	if b.o.Router && b.open && !ps.longPolling {
 		b.startLongPoll()
 	}
 }
 
-// mustSkip reports whether this server is a router that should skip earlier messages, because it
-// has only just started listening or is not listening at all.
-func (b *Bus) mustSkip() bool {
-	return b.o.Router && !b.open && (!b.listening() || b.history.skippedAt <= b.listenSince)
+// mayPull reports whether p is a usable source of records. A node that has restarted may have lost
+// messages that precede the ones that it has now, so the other nodes must first confirm that this
+// server has not missed any.
+func (b *Bus) mayPull(p *peer) bool {
+	return !p.failing && !(b.needsAll() && p.restartedAt > b.syncedAt)
 }
 
 // push sends p the records in the outbox that have not been sent to it yet.
@@ -291,9 +321,9 @@ func (b *Bus) require(positions []wire.Position) {
 func (b *Bus) poll(p *peer, flags uint64) {
 	p.polling = true
 	p.polledAt = b.now
-	b.pull(p, flags, func(progressed bool) {
+	b.pull(p, flags, func() {
 		p.polling = false
-		if progressed {
+		if flags == wire.ExchangePull {
 			b.peers.repairAt = 0
 		}
 	})
@@ -304,55 +334,85 @@ func (b *Bus) startLongPoll() {
 	ps := &b.peers
 	for range ps.all {
 		p := ps.all[(ps.home+int(b.server>>48))%len(ps.all)] // spread routers across nodes
-		if p.failing || b.now < p.gapUntil {
+		if !b.mayPull(p) || p.gapAt != 0 {
 			ps.home++
 			continue
 		}
 		ps.longPolling = true
-		b.pull(p, wire.ExchangePull|wire.ExchangeWait, func(bool) { ps.longPolling = false })
+		b.pull(p, wire.ExchangePull|wire.ExchangeWait, func() { ps.longPolling = false })
 		return
 	}
 }
 
-// pull sends p a request that carries no records, and delivers any records in the reply. It calls
-// done with whether the reply advanced any stream.
-func (b *Bus) pull(p *peer, flags uint64, done func(progressed bool)) {
+// pull sends p a request that carries no records, calls done when the request has finished, and
+// delivers any records in the reply.
+func (b *Bus) pull(p *peer, flags uint64, done func()) {
 	request := wire.Exchange{Flags: flags}
 	if flags&wire.ExchangePull != 0 {
-		request.Have = b.deliveredPositions(2 * listedAge)
+		request.Have = append(b.deliveredPositions(), b.history.retiredPositions(p.have)...)
 	}
 	if b.o.Router {
 		request.Flags |= wire.ExchangeFilter
 	}
 	epoch := p.filterEpoch
 	b.request(p, &request, 0, func(reply *wire.Exchange) {
-		done(reply != nil && len(reply.Through) > 0)
+		done()
 		// If the epoch has changed, the node may have filtered its reply using outdated
 		// subscriptions.
-		if reply == nil || epoch != p.filterEpoch {
-			return
-		}
-		// The node has restarted, so it may have lost messages that precede the ones in this reply.
-		if b.needsAll() && p.restartedAt > b.syncedAt {
-			p.gapUntil = b.now + heartbeatInterval
+		if reply == nil || epoch != p.filterEpoch || !b.mayPull(p) {
 			return
 		}
 		for i := range reply.Records {
-			// A node that is still catching up for its first subscriber must not deliver old
+			// A server that is still catching up for its first subscriber must not deliver old
 			// messages to it.
-			b.accept(&reply.Records[i], !b.open && !b.o.Router)
+			b.accept(&reply.Records[i], !b.open)
 		}
 		for _, position := range reply.Through {
 			b.advance(position)
 		}
-		hasGap := reply.Flags&wire.ExchangeGap != 0
-		switch {
-		case hasGap && b.needsAll(): // another node may still have the records
-			p.gapUntil = b.now + 3*heartbeatInterval
-		case hasGap, flags&wire.ExchangeStatus != 0 && b.mustSkip():
-			b.skipTo(reply)
+		if reply.Flags&wire.ExchangeGap != 0 {
+			b.handleGap(p, reply)
+		} else if b.o.Router && !b.open {
+			b.skipTo(reply) // a router does not retain records for others, so it need not fetch them
 		}
 	})
+}
+
+// handleGap is called when p has discarded records that this server asked for. Unless there is a
+// reason to wait, it skips them and disconnects the subscribers.
+func (b *Bus) handleGap(p *peer, reply *wire.Exchange) {
+	p.gapAt = cmp.Or(p.gapAt, b.now)
+	if b.history.covers(reply.Have...) || b.canWait(p) {
+		return
+	}
+	if b.needsAll() {
+		b.handleLoss()
+	}
+	b.skipTo(reply)
+}
+
+// canWait reports whether this server should keep looking for the records that p has discarded.
+func (b *Bus) canWait(p *peer) bool {
+	if !b.needsAll() && !b.tables.anyPulling(b.now) {
+		return false // nobody needs them
+	}
+	// The records may be in transit, or another node may still have them.
+	mayHaveThem := func(other *peer) bool { return other.status != nil && other.gapAt == 0 && b.mayPull(other) }
+	mayArrive := b.now-p.gapAt < staleTimeout || slices.ContainsFunc(b.peers.all, mayHaveThem)
+	// Records that never reached a majority are not owed to anyone. They are harmless as long as
+	// this server stays in sync and no new record depends on them.
+	harmless := b.now-b.syncedAt < staleTimeout && b.now-b.rejectedAt > staleTimeout
+	return mayArrive || harmless
+}
+
+// skipEarlier skips the positions that a node had reached before this server became open, since
+// they predate all of its subscribers. It allows for clocks that run at different speeds.
+func (b *Bus) skipEarlier(positions []wire.Position) {
+	for _, p := range positions {
+		if b.open && time.Duration(p.Age)*time.Second > b.openFor*3/2 {
+			b.skip(p)
+		}
+	}
 }
 
 // request sends a request to p in a new goroutine, updates p's state from the reply, and then calls
@@ -378,8 +438,10 @@ func (b *Bus) request(p *peer, request *wire.Exchange, size int, done func(reply
 		defer b.unlock()
 		p.failing = err != nil
 		if p.failing {
-			p.lagging = true
+			// Publishers wait for a busy node, because it would otherwise fall behind in a burst.
+			p.lagging = p.lagging || err != ErrBusy
 			p.status = nil
+			p.gapAt = 0
 			done(nil)
 			return
 		}
@@ -393,22 +455,23 @@ func (b *Bus) request(p *peer, request *wire.Exchange, size int, done func(reply
 		}
 		p.server = reply.Server
 		p.heardAt = b.now
+		p.have = reply.Have
 		p.queued = reply.Queued
 		// The node stops lagging once it has every record that was complete when the request was
 		// sent.
 		if seqOf(reply.Have, complete.Stream) >= complete.Seq || b.lastTick.Sub(o.lastAt) > retireAge {
 			p.lagging = false
 		}
-		// Keep a pending status until its records have been delivered or it is too old to be
-		// useful. If every reply replaced it, a server under steady traffic might never catch up
-		// with one.
-		if (p.status == nil || b.now-p.statusAt > lossTimeout) && sentAt > p.syncedAt {
-			p.status = &wire.Exchange{Have: reply.Have, Entries: reply.Entries}
-			p.statusAt = sentAt
-		}
 		if reply.Flags&wire.ExchangeHasTable == 0 && !p.lagging {
 			b.onTableMissing(sentAt)
 		}
+		b.skipEarlier(reply.Have)
 		done(reply)
+		// Keep a pending status until this server has caught up with it or with a newer one. If every
+		// reply replaced it, a server under steady traffic might never catch up.
+		if sentAt > p.syncedAt && (p.status == nil || b.history.covers(reply.Have...)) {
+			p.status = &wire.Exchange{Have: reply.Have, Entries: reply.Entries}
+			p.statusAt = sentAt
+		}
 	})
 }

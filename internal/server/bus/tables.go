@@ -199,6 +199,25 @@ type table struct {
 	topics   map[topic]uint64
 	patterns map[string]*glob.Pattern
 	bytes    int
+
+	// The remaining fields are used only for routers, and are guarded by Bus.mu alone. pulled is the
+	// Exchange.Have of the router's last pull from this node. discarded holds, for each stream, the
+	// last discarded record that the router may have wanted. It is nil until the table is complete.
+	pulled, discarded vector
+	pulledAt          time.Duration
+}
+
+// isPulling reports whether the table belongs to a router that receives its messages from this node.
+func (t *table) isPulling(now time.Duration) bool { return now-t.pulledAt < lossTimeout }
+
+// wants reports whether the table's server needs r.
+func (t *table) wants(r *wire.Record) bool {
+	for i := range r.Messages {
+		if t.receivers(&r.Messages[i]) > 0 {
+			return true
+		}
+	}
+	return r.Flags&wire.RecordAfterLoss != 0
 }
 
 // usable returns the most recent complete version of t, or nil if there is none.
@@ -253,9 +272,9 @@ func (t *table) set(s *wire.Subscription) (growth int) {
 	return size
 }
 
-// apply applies a record that carries subscriptions. It ignores the record if earlier updates to
-// the table are missing.
-func (ts *tables) apply(r *wire.Record, now time.Duration) {
+// apply applies a record that carries subscriptions. It returns the updated table, or nil if it
+// ignored the record because earlier updates are missing.
+func (ts *tables) apply(r *wire.Record, now time.Duration) *table {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	t := ts.byServer[r.Server]
@@ -271,7 +290,7 @@ func (ts *tables) apply(r *wire.Record, now time.Duration) {
 		ts.byServer[r.Server] = t
 	}
 	if t == nil || (r.Flags&wire.RecordTableBegins == 0 && r.Table != t.version+1) {
-		return
+		return nil
 	}
 	t.version = r.Table
 	for i := range r.Subscriptions {
@@ -284,6 +303,7 @@ func (ts *tables) apply(r *wire.Record, now time.Duration) {
 		t.previous = nil
 		t.complete = true
 	}
+	return t
 }
 
 // free returns the memory of t and its previous versions to the budget.
@@ -317,15 +337,30 @@ func (ts *tables) heardFrom(in *wire.Exchange, now time.Duration) *table {
 	return t
 }
 
-// mayWant reports whether the sender of a pull request might need r. It returns true when in any
-// doubt about the sender's subscriptions.
-func (ts *tables) mayWant(in *wire.Exchange, r *wire.Record) bool {
-	t := ts.byServer[in.Server].usable()
-	if t == nil || t.version < in.Table || r.Flags&wire.RecordAfterLoss != 0 {
-		return true
+// filterOf returns the subscriptions by which a pull may be filtered. It returns nil if the sender
+// needs all records, or when in any doubt about its subscriptions.
+func (ts *tables) filterOf(in *wire.Exchange) *table {
+	t := ts.byServer[in.Server]
+	if in.Flags&wire.ExchangeFilter == 0 || t == nil || !t.complete || t.version < in.Table {
+		return nil
 	}
-	for i := range r.Messages {
-		if t.receivers(&r.Messages[i]) > 0 {
+	return t
+}
+
+// anyPulling reports whether any router receives its messages from this node.
+func (ts *tables) anyPulling(now time.Duration) bool {
+	for _, t := range ts.byServer {
+		if t.isPulling(now) {
+			return true
+		}
+	}
+	return false
+}
+
+// isAwaited reports whether a router is expected to pull r from this node.
+func (ts *tables) isAwaited(r *wire.Record, now time.Duration) bool {
+	for _, t := range ts.byServer {
+		if t.isPulling(now) && t.pulled[r.Stream] < r.Seq && t.wants(r) {
 			return true
 		}
 	}

@@ -105,7 +105,9 @@ func (p *partitions) MaxPartitions() int            { return len(p.all) }
 func (p *partitions) Leads(partition int) bool      { return p.leadership.Leads(p.all[partition]) }
 func (p *partitions) HasReplica(partition int) bool { return p.leadership.HasReplica(p.all[partition]) }
 
-func (p *partitions) AppliedIndex(partition int) uint64 { return p.all[partition].AppliedIndex() }
+func (p *partitions) LastApplied(partition int) (index, term uint64) {
+	return p.all[partition].LastApplied()
+}
 
 // LogPosition returns the position in the node's write-ahead log that must be safe, meaning as
 // durable as the fsync policy requires, before a reply may reveal a key with the given version.

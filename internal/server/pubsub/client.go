@@ -49,6 +49,7 @@ type Client struct {
 	// restOfPayload is the unwritten part of the first message's payload, if WriteScheduled stopped
 	// in the middle of that message.
 	restOfPayload []byte
+	held          int // number of leading unscheduled messages that HoldMessages has set aside
 
 	mu        sync.Mutex
 	closed    bool       // guarded by mu

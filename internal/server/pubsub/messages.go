@@ -93,6 +93,7 @@ func (c *Client) ScheduleMessages() (count int, after uint64) {
 	defer c.mu.Unlock()
 	count = len(c.messages) - c.scheduled
 	c.scheduled += count
+	c.held = 0
 	return count, c.after
 }
 
@@ -115,9 +116,24 @@ func (c *Client) WriteScheduled(w *resp.Writer, count, limit int) (finished int)
 
 // WriteMessages writes all unscheduled messages to w. A command handler calls it when its reply
 // must come after these messages.
-func (c *Client) WriteMessages(w *resp.Writer) {
+func (c *Client) WriteMessages(w *resp.Writer) { c.writeUnscheduled(w, math.MaxInt) }
+
+// HoldMessages sets aside all unscheduled messages for WriteHeld, and reports whether there are any.
+func (c *Client) HoldMessages() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.held = len(c.messages) - c.scheduled
+	return c.held > 0
+}
+
+// WriteHeld writes the messages that HoldMessages set aside, unless they have been written already.
+func (c *Client) WriteHeld(w *resp.Writer) { c.writeUnscheduled(w, c.held) }
+
+// writeUnscheduled writes the oldest count unscheduled messages, or all of them if there are fewer.
+func (c *Client) writeUnscheduled(w *resp.Writer, count int) {
 	c.mu.Lock()
 	messages := c.messages[c.scheduled:]
+	messages = messages[:min(count, len(messages))]
 	after := c.after
 	c.mu.Unlock()
 	if len(messages) == 0 {
@@ -135,6 +151,7 @@ func (c *Client) DropMessages(count int) {
 	defer c.mu.Unlock()
 	messages := c.messages[c.scheduled:]
 	count = min(count, len(messages))
+	c.held = max(c.held-count, 0)
 	c.removeMessages(c.scheduled, count, c.releaseMessages(messages[:count]))
 }
 

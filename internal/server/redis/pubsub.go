@@ -280,6 +280,9 @@ type subscriber struct {
 	client  *pubsub.Client
 	arrived session.PendingReply // runs writePushes on the session's goroutine
 	woken   atomic.Bool          // whether arrived has been signaled but has not run yet
+	// heldFor is the number of programs that must finish before the held messages may be written. It
+	// is zero if no messages are held. See holdMessages.
+	heldFor int
 }
 
 // pubsub returns the session's Pub/Sub and tracking state, creating it on first use. It is safe for
@@ -338,6 +341,28 @@ func (u *subscriber) writePushes() {
 		count, after := u.client.ScheduleMessages()
 		conn.StreamMessages(u.client, count, after)
 	}
+	u.holdMessages()
+}
+
+// holdMessages makes the waiting messages wait only for the programs that are running now. Later
+// programs cannot have published them, and might otherwise delay them forever. Messages that arrive
+// in the meantime form the next batch.
+func (u *subscriber) holdMessages() {
+	if u.heldFor == 0 && u.s.programs > 0 && u.client.HoldMessages() {
+		u.heldFor = u.s.programs
+	}
+}
+
+// releaseMessages writes the messages that no longer have to wait, now that the given number of
+// programs have finished.
+func (u *subscriber) releaseMessages(finished int) {
+	u.heldFor = max(u.heldFor-finished, 0)
+	if u.s.programs == 0 {
+		u.writeMessages()
+	} else if u.heldFor == 0 && u.mayReceive() {
+		u.client.WriteHeld(u.s.out)
+		u.holdMessages()
+	}
 }
 
 // writeMessages copies the messages that writePushes has not yet scheduled to the output.
@@ -347,19 +372,23 @@ func (u *subscriber) writeMessages() {
 	}
 }
 
-// acceptsMessages reports whether messages may be added to the output now. While one of the
-// client's scripts or transactions is running, messages are held back until after its reply, as in
-// Redis, because it may have published them itself. See FinishReply.
+// acceptsMessages reports whether all waiting messages may be added to the output now. While one of
+// the client's scripts or transactions is running, messages are held back until after its reply, as
+// in Redis, because it may have published them itself. See FinishReply.
 func (u *subscriber) acceptsMessages() bool {
 	s := u.s
 	if s.programs > 0 || s.conn.Closing {
 		return false
 	}
-	if s.out.Proto == 2 && !u.client.Subscribed() {
-		// A transaction has removed the last subscription, so the RESP2 client would mistake a
-		// message for a reply.
-		u.client.DropMessages(math.MaxInt)
+	if !u.mayReceive() {
+		u.client.DropMessages(math.MaxInt) // a transaction has removed the last subscription
 		return false
 	}
 	return true
+}
+
+// mayReceive reports whether the client expects messages. Without a subscription, a RESP2 client
+// would mistake a message for a reply.
+func (u *subscriber) mayReceive() bool {
+	return !u.s.conn.Closing && (u.s.out.Proto != 2 || u.client.Subscribed())
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/bus"
+	"github.com/prakashpandey/vegadb/internal/server/proxy"
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
 
@@ -32,50 +33,63 @@ func (s *Shared) Starting() bool { return s.HasNode() && (!s.Local.Ready() || !s
 // newBus creates the message bus and connects it to the hub and the cluster.
 func (s *Shared) newBus() *bus.Bus {
 	return bus.New(bus.Options{
-		Router:         !s.HasNode(),
-		Standalone:     !s.HasProxy(),
-		Buffers:        s.Buffers,
-		Epoch:          s.Users.Epoch,
-		Starting:       s.Starting,
-		AppliedIndexes: s.appliedIndexes,
-		Peers:          s.otherNodes,
-		Send: func(ctx context.Context, node string, body []byte) ([]byte, error) {
-			return s.Cluster.ForwardTo(ctx, node, &wire.Request{Op: wire.OpExchange, Body: body})
-		},
-		Leads:      func(partition int) bool { return s.Local.Partitions.Leads(partition) },
-		Deliver:    func(m *wire.Message) { s.Hub.Publish(pubsub.Kind(m.Kind), m.Channel, m.Payload, 0) },
-		Receivers:  func(m *wire.Message) int { return s.Hub.Receivers(pubsub.Kind(m.Kind), m.Channel) },
-		Disconnect: s.disconnectSubscribers,
+		Router:      !s.HasNode(),
+		Standalone:  !s.HasProxy(),
+		Buffers:     s.Buffers,
+		Epoch:       s.Users.Epoch,
+		Starting:    s.Starting,
+		LastApplied: s.visitLastApplied,
+		UsesTerms:   func() bool { return s.ClusterVersion() >= clusterversion.V5 },
+		Peers:       s.otherNodes,
+		Send:        s.exchange,
+		Leads:       func(partition int) bool { return s.Local.Partitions.Leads(partition) },
+		Deliver:     func(m *wire.Message) { s.Hub.Publish(pubsub.Kind(m.Kind), m.Channel, m.Payload, 0) },
+		Receivers:   func(m *wire.Message) int { return s.Hub.Receivers(pubsub.Kind(m.Kind), m.Channel) },
+		Disconnect:  s.disconnectSubscribers,
 	})
 }
 
-// otherNodes returns the IDs of the nodes that count toward a majority, except this one.
-func (s *Shared) otherNodes(ctx context.Context) (ids []string, err error) {
+// exchange sends a request of the bus to a node and returns the reply.
+func (s *Shared) exchange(ctx context.Context, node string, body []byte) ([]byte, error) {
+	reply, err := s.Cluster.ForwardTo(ctx, node, &wire.Request{Op: wire.OpExchange, Body: body})
+	if err != nil {
+		if status, _ := proxy.StatusOf(err); status == wire.Busy {
+			return nil, bus.ErrBusy
+		}
+	}
+	return reply, err
+}
+
+// otherNodes returns the IDs of the other nodes that count toward a majority, and reports whether
+// this server counts too.
+func (s *Shared) otherNodes(ctx context.Context) (ids []string, isMember bool, err error) {
 	if !s.HasNode() {
 		members, err := s.Cluster.Members(ctx)
 		for _, m := range members {
 			ids = append(ids, m.ID)
 		}
-		return ids, err
+		return ids, false, err
 	}
 	selfID, _ := s.Identity()
 	topology, _ := s.Local.Topology()
 	for _, node := range topology.Nodes {
-		if node.ID != selfID && !node.Excluded {
+		switch {
+		case node.Excluded:
+		case node.ID == selfID:
+			isMember = true
+		default:
 			ids = append(ids, node.ID)
 		}
 	}
-	return ids, nil
+	return ids, isMember || len(ids) == 0, nil
 }
 
-// appliedIndexes returns the index of the last log entry that this node has applied, for each
-// partition.
-func (s *Shared) appliedIndexes() []uint64 {
-	indexes := make([]uint64, s.PartitionCount())
-	for partition := range indexes {
-		indexes[partition] = s.Local.Partitions.AppliedIndex(partition)
+// visitLastApplied calls visit with the last log entry that this node has applied in each partition.
+func (s *Shared) visitLastApplied(visit func(partition int, index, term uint64)) {
+	for partition := range s.PartitionCount() {
+		index, term := s.Local.Partitions.LastApplied(partition)
+		visit(partition, index, term)
 	}
-	return indexes
 }
 
 // disconnectSubscribers closes all subscribers' connections. The bus calls it when they may have

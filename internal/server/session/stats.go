@@ -11,6 +11,7 @@ func (s *Shared) Stats() metrics.Stats {
 	st.BudgetBytes, st.FootprintBytes = s.Budget.Report()
 	st.OutputBytes = s.Unsent.Load()
 	st.Blocked = s.CountBlocked()
+	st.PubSubFailing = s.Bus.Failing()
 	if s.Engine != nil {
 		st.Watching, st.ChangesSent, st.Compacted = s.Engine.FeedStats()
 		st.Undone = s.Engine.UndoneAttempts()
