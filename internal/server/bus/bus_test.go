@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -53,6 +54,8 @@ type subscriber struct {
 	disconnected bool
 }
 
+const bufferBytes = 2 << 20
+
 func newCluster(t *testing.T, seed uint64, nodes, routers int) *cluster {
 	c := &cluster{t: t, nodes: nodes, random: rand.New(rand.NewPCG(seed, 0)), servers: make([]*server, nodes+routers)}
 	c.cut = map[[2]int]bool{}
@@ -79,7 +82,7 @@ func (c *cluster) start(i int) {
 	s := &server{subscriber: &subscriber{disconnected: true}}
 	s.Bus = New(Options{
 		Router:  i >= c.nodes,
-		Buffers: budget.New(func() int64 { return 2 << 20 }),
+		Buffers: budget.New(func() int64 { return bufferBytes }),
 		Epoch:   context.Background,
 		Starting: func() bool {
 			if locked(c, func() bool { return s.frozen }) {
@@ -103,6 +106,9 @@ func (c *cluster) start(i int) {
 			to, _ := strconv.Atoi(node)
 			if err := c.travel(ctx, i, to); err != nil {
 				return nil, err
+			}
+			if len(body) > bufferBytes/2 {
+				return nil, ErrBusy
 			}
 			reply, _, err := c.server(to).Serve(ctx, body)
 			return reply, errors.Join(err, c.travel(ctx, to, i))
@@ -515,6 +521,39 @@ func TestApplied_ALeaderWaitsForTheMessagesThatItsSnapshotSkipped(t *testing.T) 
 		c.apply(0, 7, wire.Announcement{Token: 1 << 20, Parts: 1}, "skipped", 1)
 		c.apply(0, 9, wire.Announcement{Token: 2 << 20, Parts: 1}, "next", 0, 1)
 		c.want([]string{"skipped", "next"}, 0, 1, 2)
+	})
+}
+
+func TestApplied_AMessageThatNoNodeCanReceiveDoesNotBlockLaterOnes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, 3, 1)
+		c.subscribe(1, 3)
+		c.apply(0, 7, wire.Announcement{Token: 1 << 20, Parts: 1}, strings.Repeat("x", bufferBytes), 0, 1, 2)
+		time.Sleep(5 * time.Second)
+		c.subscribe(1, 3)
+		c.apply(0, 8, wire.Announcement{Token: 2 << 20, Parts: 1}, "next", 0, 1, 2)
+		c.want([]string{"next"}, 1, 3)
+		if len(c.subscribers) != 4 {
+			t.Errorf("%d subscribers have connected, want both to have reconnected", len(c.subscribers))
+		}
+	})
+}
+
+// A push can wait in the socket of a paused node for any length of time. The node then reports the
+// record as new, but the other servers must not deliver it again.
+func TestServe_AVeryLatePushIsNotDeliveredTwice(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, 3, 1)
+		c.subscribe(0, 3)
+		r := wire.Record{Position: wire.Position{Stream: 1, Seq: 1}, Messages: []wire.Message{message("once")}}
+		push := (&wire.Exchange{Records: []wire.Record{r}}).Append(nil)
+		for _, node := range []int{1, 2} {
+			if _, _, err := c.servers[node].Serve(t.Context(), push); err != nil {
+				t.Fatalf("Serve: %v", err)
+			}
+			time.Sleep(6 * time.Minute)
+		}
+		c.want([]string{"once"}, 0, 3)
 	})
 }
 

@@ -82,6 +82,7 @@
 //	a follower       the leader to send a chunk   takeoverTime    the follower sends it
 //	a chunk          other partitions             orderTimeout    it is sent out of order
 //	a chunk          another replica's chunks     orderTimeout    loss on all servers
+//	a huge chunk     a majority with memory       requestTimeout  loss on all servers
 //	a table          its server's next request    lossTimeout     it is discarded
 //
 // # Membership

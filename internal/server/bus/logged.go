@@ -305,6 +305,25 @@ func (qs *queues) rewind() {
 	}
 }
 
+// discardIfTooLarge is called when a majority has not accepted r in time. If the nodes are responding
+// and r holds a single huge message from the log, they probably have no memory for it. Sending it
+// again and again would block all later messages, so its chunk becomes a notice of loss.
+func (b *Bus) discardIfTooLarge(r *outgoing) {
+	responding := b.countNodes(func(p *peer) bool { return b.now-p.heardAt < staleTimeout })
+	q := b.queues.byPartition[int(r.Entry.Partition)]
+	if r.bytes < 2*pushBytes || responding < b.majority() || q == nil || q.sent == 0 {
+		return
+	}
+	if c := q.chunks[0]; c.record.Entry == r.Entry {
+		c.record.Messages = nil
+		c.record.Flags |= wire.RecordAfterLoss
+		freed := c.bytes - sizeOf(&c.record)
+		c.bytes -= freed
+		b.queues.bytes -= freed
+		b.o.Buffers.Give(freed)
+	}
+}
+
 // hasMark reports whether a record with the given mark has been delivered or is in the outbox.
 func (b *Bus) hasMark(mark uint64) bool {
 	return b.history.hasMark(mark) || b.outbox.marks[mark] != nil
@@ -354,8 +373,7 @@ func (b *Bus) sendChunk(partition int, q *queue) bool {
 	}
 	r := c.record
 	if b.hasMark(r.Mark) { // another partition has already sent the messages
-		r.Messages = nil
-		r.Mark = 0
+		r = wire.Record{Entry: r.Entry}
 	} else if mayWait && slices.ContainsFunc(c.allMarks, func(mark uint64) bool { return !b.hasMark(mark) }) {
 		return false
 	}

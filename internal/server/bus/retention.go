@@ -86,15 +86,20 @@ func (b *Bus) trim() {
 	}
 }
 
-// overflows reports whether the oldest record must leave the queue, because it has expired or
-// because the records after it fill limit bytes. The oldest record itself does not count, so that a
-// message of any size stays long enough to be pulled.
+// overflows reports whether the oldest record must leave a queue that may hold limit bytes. That
+// record does not count toward the limit for its first second, so that a message of any size can be
+// pulled.
 func (q *recordQueue) overflows(limit int, now time.Time) bool {
 	if q.Len() == 0 {
 		return false
 	}
 	oldest := q.Items()[0]
-	return q.bytes-oldest.bytes > min(limit, maxHistoryBytes) || now.Sub(oldest.at) > historyAge
+	age := now.Sub(oldest.at)
+	bytes := q.bytes
+	if age < staleTimeout+transferTime(oldest.bytes) {
+		bytes -= oldest.bytes
+	}
+	return bytes > min(limit, maxHistoryBytes) || age > historyAge
 }
 
 // discard releases the memory of an evicted record, and notes the gap for the routers that want it.
