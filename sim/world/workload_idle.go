@@ -125,7 +125,7 @@ const maxQueueDelay = 3 * time.Second
 // idleWorkers freezes or isolates a node that has hundreds of idle workers. They must neither
 // delay a healthy worker for long, nor take jobs after they have left.
 func (d drill) idleWorkers() error {
-	faulty := pick(d.faultRand, []*machine{d.leader, d.other(d.leader)})
+	faulty := pick(d.faultRand, []*machine{d.leader, d.other(d.leader), d.other(d.leader)})
 	healthy := d.other(faulty)
 	queue := "{" + d.key + "}jobs"
 	for range crowd {
@@ -149,7 +149,8 @@ func (d drill) idleWorkers() error {
 	fault := pick(d.faultRand, []lastingFault{
 		{"pause", pauseProcess},
 		{"cut", changeLinks(cutPath, cutPath)},
-		// The node's requests arrive after it has disconnected its workers.
+		// After a cut, a reset usually discards the node's old requests. This fault ensures that they
+		// arrive, and only after the node has disconnected its workers.
 		{"delay", changeLinks(simnet.Path{Latency: 9 * time.Second}, cutPath)},
 	})
 	d.announce(fault.name+" with idle workers", faulty)
