@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -441,8 +442,12 @@ func (w *waiter) resolveGroup(keys command.KeyList, ids [][]byte, group []int) e
 	if err == nil {
 		reply, err = resp.NewReplyReader(bytes.NewReader(body)).ReadValue()
 	}
+	if reply.Kind == '-' {
+		code, text, _ := strings.Cut(string(reply.Bulk), " ")
+		err = resp.NewError(code, text)
+	}
 	// The entries may be too large for one reply, so a request that fails is halved.
-	if half := len(group) / 2; half > 0 && (err != nil || reply.Kind == '-') {
+	if half := len(group) / 2; half > 0 && err != nil {
 		if err := w.resolveGroup(keys, ids, group[:half]); err != nil {
 			return err
 		}
@@ -456,8 +461,7 @@ func (w *waiter) resolveGroup(keys command.KeyList, ids [][]byte, group []int) e
 	for _, i := range group {
 		_, name := database.Split(keys.At(i))
 		ids[i] = last[string(name)]
-		// In an empty stream, every future entry is new. The attempt will report a wrong type.
-		if ids[i] == nil {
+		if ids[i] == nil { // in an empty stream, every future entry is new
 			ids[i] = []byte("0-0")
 		}
 	}
