@@ -32,7 +32,8 @@
 //     change.
 //   - A command locks at most command.KeysPerLock keys at a time.
 //   - The waiters for a key are woken in arrival order.
-//   - A command is blocked on a key only while other commands are about to take all its elements.
+//   - A command is blocked on a key only while other commands are about to take all its elements,
+//     or while it waits for its turn behind a command that has already been woken.
 //   - A connection that has stopped responding delays a queue by one reservation, however many
 //     awaits it has.
 //   - An await receives its reply before its deadline. It is redirected if this node stops leading

@@ -126,8 +126,10 @@ func TestWait_NeverBlocksBesideAnUnclaimedElement(t *testing.T) {
 							blocked++
 						}
 					}
-					// The consumers of a stream are woken one after the other.
-					unclaimed := elements[key] > active && (!isStream || active == 0)
+					// Consumers are woken one after the other, so one of them may be waiting for its
+					// turn behind any active command.
+					mayAwaitTurn := isStream && slices.ContainsFunc(workers, isActive)
+					unclaimed := elements[key] > active && !mayAwaitTurn
 					if blocked > 0 && unclaimed {
 						t.Fatalf("%d commands are blocked on key %d, which has %d elements for %d active commands",
 							blocked, i, elements[key], active)
