@@ -52,6 +52,7 @@ func runOutage(ctx context.Context, o options) (err error) {
 		"redis-py":   o.script("python/outage.py"),
 	}
 	survivor := c.Node(1)
+	others := c.Others(survivor)
 	var clients []writer
 	for _, phase := range []struct {
 		name string
@@ -60,7 +61,7 @@ func runOutage(ctx context.Context, o options) (err error) {
 	}{
 		{"before the outage", func() error {
 			err := awaitWrites(ctx, clients)
-			for _, n := range c.Others(survivor) {
+			for _, n := range others {
 				n.Kill()
 			}
 			return err
@@ -72,7 +73,7 @@ func runOutage(ctx context.Context, o options) (err error) {
 		}},
 		{"while the node restarts", func() (err error) {
 			time.Sleep(o.outage / 2)
-			for _, n := range c.Others(survivor) {
+			for _, n := range others {
 				err = errors.Join(err, n.Launch())
 			}
 			return errors.Join(err, awaitWrites(ctx, clients))
