@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -32,7 +31,12 @@ type cluster struct {
 	cut     map[[2]int]bool
 	leaders map[int]int // leader of each partition
 	term    uint64      // the Raft term of every partition
-	sent    int         // the number of the latest message in a randomized test
+	// A randomized test numbers its messages and log entries. sent and index are the latest numbers.
+	sent      int
+	index     uint64
+	confirmed []string
+	// turn is held while a numbered message is being published.
+	turn chan struct{}
 	// subscribers lists every subscriber whose subscription was confirmed.
 	subscribers []*subscriber
 }
@@ -61,6 +65,8 @@ func newCluster(t *testing.T, seed uint64, nodes, routers int) *cluster {
 	c.cut = map[[2]int]bool{}
 	c.leaders = map[int]int{}
 	c.term = 1
+	c.index = 1 << 20
+	c.turn = make(chan struct{}, 1)
 	for i := range c.servers {
 		c.start(i)
 	}
@@ -162,6 +168,9 @@ func (c *cluster) pause(d time.Duration, i int) {
 // travel simulates the network delay of a request or reply. If the link is cut, it waits until the
 // link is restored, as TCP does.
 func (c *cluster) travel(ctx context.Context, from, to int) error {
+	if max(from, to) >= c.nodes {
+		time.Sleep(10 * time.Millisecond) // routers are farther away
+	}
 	for ctx.Err() == nil {
 		time.Sleep(time.Duration(500+c.intN(4000)) * time.Microsecond)
 		isBlocked := func() bool { return c.cut[[2]int{from, to}] || time.Now().Before(c.servers[to].resumeAt) }
@@ -276,29 +285,26 @@ func TestBus_DeliversEachConfirmedMessageInOrderOrDisconnects(t *testing.T) {
 // messages in order, or a prefix of them if it was disconnected. Five seconds after each fault,
 // every server must accept subscribers and messages again.
 func runFaults(t *testing.T, seed uint64) {
-	// Alternate between three and five nodes, always with two routers.
-	c := newCluster(t, seed, 3+2*int(seed%2), 2)
+	// Use three or five nodes, always with two routers.
+	c := newCluster(t, seed, 3+2*int(seed/8%2), 2)
 	var all []int
 	for i := range c.servers {
 		all = append(all, i)
 	}
 	c.subscribe(all...)
-	var index atomic.Uint64 // of the last log entry
-	index.Store(1 << 20)
-	var confirmed []string
 	ctx, stop := context.WithCancel(t.Context())
 	var publisher sync.WaitGroup
 	publisher.Go(func() {
 		for ctx.Err() == nil {
 			time.Sleep(time.Duration(c.intN(200)) * time.Millisecond)
-			n := locked(c, func() int { c.sent++; return c.sent })
-			if c.publishInOrder(n, c.intN(len(all)), index.Add(1), all[:c.nodes]) == nil {
-				confirmed = append(confirmed, fmt.Sprint(n))
-			}
+			c.turn <- struct{}{}
+			c.publishNext(c.intN(len(all)), all[:c.nodes])
+			<-c.turn
 		}
 	})
-	for range 3 {
-		mayDisconnect := c.injectFault(all, &index)
+	// The first fault depends only on the seed, so that eight seeds cover all kinds.
+	for _, kind := range []uint64{seed, uint64(c.intN(8)), uint64(c.intN(8))} {
+		mayDisconnect := c.injectFault(kind, all)
 		c.heal()
 		time.Sleep(5 * time.Second)
 		for _, i := range all {
@@ -318,7 +324,7 @@ func runFaults(t *testing.T, seed uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, s := range c.subscribers {
-		want := slices.DeleteFunc(slices.Clone(confirmed), func(m string) bool {
+		want := slices.DeleteFunc(slices.Clone(c.confirmed), func(m string) bool {
 			n, _ := strconv.Atoi(m)
 			return n <= s.after
 		})
@@ -333,30 +339,43 @@ func runFaults(t *testing.T, seed uint64) {
 	}
 }
 
-// publishInOrder publishes message n after all confirmed messages. If via is the leader, the message
-// travels in the log entry with the given index, which the replicas apply.
-func (c *cluster) publishInOrder(n, via int, index uint64, replicas []int) error {
-	s := c.server(via)
-	if locked(c, func() bool { return time.Now().Before(s.resumeAt) }) {
-		return ErrIsolated
-	}
+// publishNext publishes the next numbered message, after all confirmed ones. If via is the leader and
+// replicas are given, the message travels in a log entry that they apply.
+func (c *cluster) publishNext(via int, replicas []int) {
+	c.mu.Lock()
+	s := c.servers[via]
+	isPaused := time.Now().Before(s.resumeAt)
+	c.sent++
+	c.index++
+	index := c.index
+	token := uint64(c.sent) << 20
+	payload := fmt.Sprint(c.sent)
+	c.mu.Unlock()
 	var err error
-	if via == 0 {
-		token := uint64(n) << 20
-		c.apply(0, index, wire.Announcement{Token: token, Parts: 1}, fmt.Sprint(n), replicas...)
-		_, err = Wait(c.t.Context(), func(done Done) { s.Await(token, done) })
-	} else if err = s.Fence(c.t.Context()); err == nil {
-		_, err = c.publish(via, fmt.Sprint(n))
+	switch {
+	case isPaused:
+		return
+	case via == 0 && replicas != nil:
+		c.apply(0, index, wire.Announcement{Token: token, Parts: 1}, payload, replicas...)
+		if _, err = Wait(c.t.Context(), func(done Done) { s.Await(token, done) }); err != nil {
+			_, err = Wait(c.t.Context(), func(done Done) { s.Await(0, done) }) // the client retries
+		}
+	default:
+		if err = s.Fence(c.t.Context()); err == nil {
+			_, err = c.publish(via, payload)
+		}
 	}
-	return err
+	if err == nil {
+		c.confirmed = append(c.confirmed, payload)
+	}
 }
 
-// injectFault injects a random fault, and returns the servers that may disconnect their subscribers
+// injectFault injects a fault of the given kind, and returns the servers that may disconnect their subscribers
 // because of it. The caller must heal the network afterward.
-func (c *cluster) injectFault(all []int, index *atomic.Uint64) (mayDisconnect []int) {
+func (c *cluster) injectFault(kind uint64, all []int) (mayDisconnect []int) {
 	victim := c.intN(len(all))
 	long := lossTimeout + time.Duration(c.intN(40))*time.Second
-	switch c.intN(8) {
+	switch kind % 8 {
 	case 0:
 		c.start(victim)
 	case 1:
@@ -381,8 +400,12 @@ func (c *cluster) injectFault(all []int, index *atomic.Uint64) (mayDisconnect []
 		time.Sleep(long)
 		return minority
 	case 6:
-		// Each pause is shorter than retireAge, and the process runs only briefly in between.
+		// Each pause is shorter than retireAge, and the process runs only briefly in between. The
+		// victim misses a single message, which no later message refers to.
+		c.turn <- struct{}{}
+		defer func() { <-c.turn }()
 		c.cutLinks(victim, all...)
+		c.publishNext((victim+1)%len(all), nil)
 		for range 1 + c.intN(3) {
 			c.pause(retireAge*4/5, victim)
 			time.Sleep(tickInterval)
@@ -391,14 +414,19 @@ func (c *cluster) injectFault(all []int, index *atomic.Uint64) (mayDisconnect []
 		// All nodes but the last lose power, and with it the end of their logs. They accept new
 		// subscribers before they hear from the survivor, which no longer has its oldest records.
 		survivor := c.nodes - 1
+		c.turn <- struct{}{}
+		defer func() { <-c.turn }()
 		c.burst(survivor)
 		c.cutLinks(survivor, all...)
 		for _, i := range all[:survivor] {
 			c.start(i)
 		}
-		index.Store(index.Load() / 2)
-		locked(c, func() uint64 { c.term++; return c.term })
+		c.mu.Lock()
+		c.index /= 2
+		c.term++
+		c.mu.Unlock()
 		c.subscribe(all[:survivor]...)
+		time.Sleep(lossTimeout)
 		return all
 	}
 	return []int{victim}
