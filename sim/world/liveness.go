@@ -29,25 +29,34 @@ const (
 	featureRecovery = 10 * time.Second
 )
 
-// trials lists the features that the liveness check covers. Unless allGroups is set, a trial needs
-// only a majority of the members and of the partitions that it uses.
+// A reach says which Raft groups have a reachable majority.
+type reach int
+
+const (
+	noGroup reach = iota
+	somePartition
+	allGroups
+)
+
+// trials lists the features that the liveness check covers, and what each of them needs in addition
+// to a majority of the members.
 var trials = []struct {
-	name      string
-	limit     time.Duration
-	allGroups bool
-	run       func(*trial)
+	name  string
+	limit time.Duration
+	needs reach
+	run   func(*trial)
 }{
-	{"keys", featureRecovery, false, (*trial).keys},
-	{"transactions", featureRecovery, true, (*trial).transactions},
-	{"scripts", featureRecovery, false, (*trial).scripts},
-	{"queues", featureRecovery, false, (*trial).queues},
-	{"pub/sub", pubsubRecovery, false, (*trial).pubsub},
-	{"messages from scripts", featureRecovery, false, (*trial).scriptMessages},
-	{"client tracking", featureRecovery, false, (*trial).tracking},
-	{"watches", featureRecovery, false, (*trial).watches},
-	{"search", featureRecovery, true, (*trial).search},
-	{"user changes", featureRecovery, true, (*trial).users},
-	{"backups", featureRecovery, true, (*trial).backups},
+	{"keys", featureRecovery, somePartition, (*trial).keys},
+	{"transactions", featureRecovery, allGroups, (*trial).transactions},
+	{"scripts", featureRecovery, somePartition, (*trial).scripts},
+	{"queues", featureRecovery, somePartition, (*trial).queues},
+	{"pub/sub", pubsubRecovery, noGroup, (*trial).pubsub},
+	{"messages from scripts", featureRecovery, somePartition, (*trial).scriptMessages},
+	{"client tracking", featureRecovery, somePartition, (*trial).tracking},
+	{"watches", featureRecovery, somePartition, (*trial).watches},
+	{"search", featureRecovery, allGroups, (*trial).search},
+	{"user changes", featureRecovery, allGroups, (*trial).users},
+	{"backups", featureRecovery, allGroups, (*trial).backups},
 }
 
 // A server is a node or router on which trials run.
@@ -94,19 +103,21 @@ func (w *World) checkLiveness(situation string, absent ...*machine) {
 		return 2*len(reachable) > len(ids)
 	}
 	c := &livenessCheck{World: w, situation: situation, began: time.Now()}
-	allGroups := hasMajority(w.placed.Meta.Voters)
+	reached := noGroup
 	for _, p := range w.placed.Partitions {
 		if hasMajority(p.Voters) {
 			c.tags = append(c.tags, keyIn(&p))
-		} else {
-			allGroups = false
+			reached = somePartition
 		}
+	}
+	if len(c.tags) == len(w.placed.Partitions) && hasMajority(w.placed.Meta.Voters) {
+		reached = allGroups
 	}
 	var members []string
 	for _, n := range w.placed.Nodes {
 		members = append(members, n.ID)
 	}
-	if !hasMajority(members) || len(c.tags) == 0 || len(w.result.Broken) > 0 {
+	if !hasMajority(members) || len(w.result.Broken) > 0 {
 		return
 	}
 	for i, m := range w.present() {
@@ -122,7 +133,7 @@ func (w *World) checkLiveness(situation string, absent ...*machine) {
 	var all sync.WaitGroup
 	for _, t := range trials {
 		for i := range c.servers {
-			if allGroups || !t.allGroups {
+			if t.needs <= reached {
 				all.Go(func() { c.require(i, t.name, t.limit, t.run) })
 			}
 		}

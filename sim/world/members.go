@@ -113,11 +113,11 @@ func (o *operator) readdress(m *machine) {
 	o.w.later(o.w.long(), m.start)
 }
 
-// leaveUnattended shortens the replace-after setting in a run whose operator does not remove lost
+// leaveUnattended draws the replace-after setting in a run whose operator does not remove lost
 // nodes. Some outages then last long enough for a node to be replaced before it returns.
 func (w *World) leaveUnattended() {
 	if w.cfg.uses(featureUnattended) {
-		w.replaceAfter = pick(w.faultRand, []time.Duration{5 * time.Second, 20 * time.Second})
+		w.replaceAfter = w.drawLength(5 * time.Second).Round(time.Second)
 		w.setEventually("replace-after", w.replaceAfter.String())
 	}
 }
