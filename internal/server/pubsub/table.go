@@ -129,6 +129,7 @@ func (t *table) invalidateAll() {
 	defer t.mu.Unlock()
 	t.clear()
 	for tracker := range t.trackers {
+		tracker.forgetWrites()
 		// FLUSHALL calls this once per partition, so skip clients that cannot have cached anything
 		// since the last call. BCAST clients are never skipped, because their cache may be filled
 		// through other connections.

@@ -182,6 +182,13 @@ func TestNoLoop_DropsOnlyOwnWritesWheneverTheyArrive(t *testing.T) {
 	c.expect("value-of-k value-of-k")
 	change(h, "k", 3)
 	c.expect("k")
+
+	// After a power failure, version 2 can belong to another client's write.
+	h.AllChanged()
+	c.finish(c.Tracker().Begin(), "k")
+	c.expect("_ value-of-k")
+	change(h, "k", 2)
+	c.expect("k")
 }
 
 // testCluster is a fake Cluster that forwards a relay's polls to the leader's Hub.
