@@ -30,6 +30,7 @@ type cluster struct {
 	servers []*server
 	cut     map[[2]int]bool
 	leaders map[int]int // leader of each partition
+	removed int         // the last nodes are no longer members
 	term    uint64      // the Raft term of every partition
 	// A randomized test numbers its messages and log entries. sent and index are the latest numbers.
 	sent      int
@@ -100,12 +101,13 @@ func (c *cluster) start(i int) {
 		UsesTerms:   func() bool { return true },
 		Peers: func(context.Context) (ids []string, _ bool, _ error) {
 			c.awaitResume(s)
-			for n := range c.nodes {
+			members := locked(c, func() int { return c.nodes - c.removed })
+			for n := range members {
 				if n != i {
 					ids = append(ids, strconv.Itoa(n))
 				}
 			}
-			return ids, i < c.nodes, nil
+			return ids, i < members, nil
 		},
 		Send: func(ctx context.Context, node string, body []byte) ([]byte, error) {
 			defer c.awaitResume(s)
@@ -480,6 +482,27 @@ func TestBus_AnIsolatedNodeRejectsMessagesAndDisconnectsOnlyItsOwnSubscribers(t 
 			t.Errorf("Publish after the network partition healed: %v", err)
 		}
 		c.want([]string{"healed"}, 1, 2)
+	})
+}
+
+// Node 1 misses a message that nodes 0 and 2 confirm, and then node 2 is removed. One of two nodes
+// intersects every new majority, but node 1 must not conclude that it is in sync with itself.
+func TestBus_AMessageOfARemovedNodeIsNotLostSilently(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, 3, 0)
+		c.subscribe(1)
+		c.cutLinks(1, 0, 2)
+		if _, err := c.publish(2, "missed"); err != nil {
+			t.Fatalf("Publish: %v", err)
+		}
+		locked(c, func() int { c.removed++; return c.removed })
+		time.Sleep(lossTimeout)
+		if !locked(c, func() bool { return c.servers[1].disconnected }) {
+			t.Error("node 1 still has its subscriber, which has missed a message")
+		}
+		if _, err := c.publish(2, "minority"); err == nil {
+			t.Error("the removed node published a message that reached only one of the two members")
+		}
 	})
 }
 
