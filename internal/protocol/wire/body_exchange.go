@@ -3,6 +3,7 @@ package wire
 import (
 	"encoding/binary"
 	"slices"
+	"strings"
 )
 
 // This file defines the messages that servers (nodes, and the routers that proxy clients to them)
@@ -160,7 +161,8 @@ func (r *Record) code(c *codec) {
 	codeList(c, &r.Subscriptions)
 }
 
-// Values for Exchange.Flags. The first four are set in requests, and the last two in replies.
+// Values for Exchange.Flags. The first four are set in requests, the next two in replies, and the
+// last one in both.
 const (
 	ExchangeStatus   = 1 << iota // also return Entries and Applied
 	ExchangePull                 // return the records that follow Have
@@ -168,7 +170,24 @@ const (
 	ExchangeFilter               // omit records that match none of the sender's subscriptions
 	ExchangeGap                  // some of the records that follow Have are no longer stored
 	ExchangeHasTable             // the node has the requester's subscription table
+	ExchangeMembers              // Members is present; requires cluster version 5
 )
+
+// Members lists the nodes that count toward a majority, as of a topology epoch. An Epoch of zero
+// means that the age of the list is unknown.
+type Members struct {
+	Epoch uint64
+	IDs   []string
+}
+
+func (m *Members) code(c *codec) {
+	c.numbers(&m.Epoch)
+	ids := []byte(strings.Join(m.IDs, " "))
+	c.bytes(&ids)
+	if c.decoding {
+		m.IDs = strings.Fields(string(ids))
+	}
+}
 
 // Exchange is the body of both an OpExchange request and its reply.
 type Exchange struct {
@@ -180,6 +199,9 @@ type Exchange struct {
 	Have []Position
 	// Records holds the sender's own records in a request, and the pulled records in a reply.
 	Records []Record
+	// Members holds only the epoch of the sender's list in a request. A reply includes the node's own
+	// list if that list is newer.
+	Members Members
 
 	// The remaining fields are only set in replies.
 	Through   []Position      // how far the pull advanced, including records omitted by the filter
@@ -203,6 +225,9 @@ func (e *Exchange) code(c *codec) {
 	codeList(c, &e.Applied)
 	codeList(c, &e.Queued)
 	codeList(c, &e.Receivers)
+	if e.Flags&ExchangeMembers != 0 {
+		e.Members.code(c)
+	}
 }
 
 // Append appends the encoded exchange to dst.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -58,17 +59,19 @@ type Options struct {
 	// permissions against outdated user definitions. Messages that were accepted before then and
 	// are still in the outbox are abandoned.
 	Epoch func() context.Context
-	// Peers returns the IDs of the cluster's members except this server, and reports whether this
-	// server is a member itself. It may block.
-	Peers func(ctx context.Context) (ids []string, isMember bool, err error)
+	// Members returns the nodes that count toward a majority. It may block, but only on a router.
+	Members func(ctx context.Context) (wire.Members, error)
+	// Self returns the ID of this server.
+	Self func() string
 	// Send sends an encoded wire.Exchange to a node and returns the reply from that node's
 	// Bus.Serve.
 	Send func(ctx context.Context, node string, body []byte) ([]byte, error)
 	// LastApplied calls visit with the last applied log entry of each partition. It does nothing on
 	// a router.
 	LastApplied func(visit func(partition int, index, term uint64))
-	// UsesTerms reports whether all nodes compare the terms of log positions.
-	UsesTerms func() bool
+	// Version returns the cluster version. From version 5 on, all nodes compare the terms of log
+	// positions and pass on their member lists.
+	Version func() clusterversion.Version
 	// Leads reports whether this node is the leader of a partition.
 	Leads func(partition int) bool
 	// Deliver passes a message to this server's subscribers. Receivers returns the number of those

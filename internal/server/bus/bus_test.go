@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -29,9 +30,9 @@ type cluster struct {
 	random  *rand.Rand
 	servers []*server
 	cut     map[[2]int]bool
-	leaders map[int]int // leader of each partition
-	removed int         // the last nodes are no longer members
-	term    uint64      // the Raft term of every partition
+	members []wire.Members // the list of nodes that each server knows
+	leaders map[int]int    // leader of each partition
+	term    uint64         // the Raft term of every partition
 	// A randomized test numbers its messages and log entries. sent and index are the latest numbers.
 	sent      int
 	index     uint64
@@ -68,6 +69,11 @@ func newCluster(t *testing.T, seed uint64, nodes, routers int) *cluster {
 	c.term = 1
 	c.index = 1 << 20
 	c.turn = make(chan struct{}, 1)
+	var all wire.Members
+	for n := range nodes {
+		all.IDs = append(all.IDs, strconv.Itoa(n))
+	}
+	c.members = slices.Repeat([]wire.Members{all}, len(c.servers))
 	for i := range c.servers {
 		c.start(i)
 	}
@@ -98,16 +104,11 @@ func (c *cluster) start(i int) {
 			return false
 		},
 		LastApplied: func(func(int, uint64, uint64)) {},
-		UsesTerms:   func() bool { return true },
-		Peers: func(context.Context) (ids []string, _ bool, _ error) {
+		Version:     func() clusterversion.Version { return clusterversion.Newest },
+		Self:        func() string { return strconv.Itoa(i) },
+		Members: func(context.Context) (wire.Members, error) {
 			c.awaitResume(s)
-			members := locked(c, func() int { return c.nodes - c.removed })
-			for n := range members {
-				if n != i {
-					ids = append(ids, strconv.Itoa(n))
-				}
-			}
-			return ids, i < members, nil
+			return locked(c, func() wire.Members { return c.members[i] }), nil
 		},
 		Send: func(ctx context.Context, node string, body []byte) ([]byte, error) {
 			defer c.awaitResume(s)
@@ -495,13 +496,36 @@ func TestBus_AMessageOfARemovedNodeIsNotLostSilently(t *testing.T) {
 		if _, err := c.publish(2, "missed"); err != nil {
 			t.Fatalf("Publish: %v", err)
 		}
-		locked(c, func() int { c.removed++; return c.removed })
+		c.mu.Lock()
+		c.members = slices.Repeat([]wire.Members{{Epoch: 1, IDs: []string{"0", "1"}}}, 3)
+		c.mu.Unlock()
 		time.Sleep(lossTimeout)
 		if !locked(c, func() bool { return c.servers[1].disconnected }) {
 			t.Error("node 1 still has its subscriber, which has missed a message")
 		}
 		if _, err := c.publish(2, "minority"); err == nil {
 			t.Error("the removed node published a message that reached only one of the two members")
+		}
+	})
+}
+
+// While node 2 was isolated, node 3 replaced it. Nodes 0 and 2 are a majority of the old members,
+// and nodes 1 and 3 are a majority of the new ones. Only the new majority may confirm messages.
+func TestBus_AnOutdatedMajorityConfirmsNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, 4, 0)
+		c.members = slices.Repeat([]wire.Members{{Epoch: 3, IDs: []string{"0", "1", "3"}}}, 4)
+		c.members[2] = wire.Members{Epoch: 1, IDs: []string{"0", "1", "2"}}
+		c.cutLinks(0, 1, 3)
+		c.cutLinks(2, 1, 3)
+		c.subscribe(1, 3)
+		if _, err := c.publish(2, "outdated"); err != ErrUnconfirmed {
+			t.Errorf("Publish with an outdated majority = %v, want %v", err, ErrUnconfirmed)
+		}
+		c.heal()
+		time.Sleep(lossTimeout)
+		if _, err := c.publish(2, "healed"); err != nil {
+			t.Errorf("Publish at an excluded node that reaches a majority: %v", err)
 		}
 	})
 }

@@ -92,6 +92,11 @@
 // that also intersects every majority of the previous list. A node that is no longer a member can
 // still send and pull records, but does not count toward a majority.
 //
+// A server that was isolated can be several changes behind, so that its majorities no longer overlap
+// the current ones. Each request therefore states the age of the sender's list. A node that knows a
+// newer list includes it in the reply, and the sender adopts it before it counts that reply. Decision
+// 0172 explains why every outdated majority contains such a node.
+//
 // # Messages from scripts and transactions
 //
 // Messages published by a script or transaction are stored in the Raft log entry of its commit, so

@@ -325,6 +325,9 @@ func (b *Bus) Serve(ctx context.Context, body []byte) (reply []byte, position ui
 		out.Applied = b.appliedEntries()
 	}
 	b.unlock()
+	if err := b.passOnMembers(ctx, &in, &out); err != nil {
+		return nil, 0, err
+	}
 	return out.Append(nil), position, nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -65,7 +66,7 @@ func (l logPositions) merge(positions ...wire.EntryPosition) {
 
 // entryPosition returns the position of the first chunk of a log entry.
 func (b *Bus) entryPosition(partition int, index, term uint64) wire.EntryPosition {
-	if !b.o.UsesTerms() {
+	if b.o.Version() < clusterversion.V5 {
 		term = 0
 	}
 	return wire.EntryPosition{Partition: uint64(partition), Seq: index << chunkBits, Term: term}

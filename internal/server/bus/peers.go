@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -29,7 +30,7 @@ import (
 
 const (
 	// heartbeatInterval is the time between status requests to a node, and between calls to
-	// Options.Peers.
+	// Options.Members.
 	heartbeatInterval = 200 * time.Millisecond
 	// maxPushes is the maximum number of pushes in flight to one node. pushBytes is the size at
 	// which the sender stops adding records to a push.
@@ -41,7 +42,8 @@ const (
 type peers struct {
 	all         []*peer
 	known       bool
-	isMember    bool // this server counts toward a majority
+	isMember    bool   // this server counts toward a majority
+	epoch       uint64 // wire.Members.Epoch of the list
 	refreshing  bool
 	refreshedAt time.Duration
 	// shrunkAt is the time from which all servers are assumed to know that a member has left.
@@ -133,35 +135,60 @@ func (b *Bus) refreshPeers() {
 	b.work.Go(func() {
 		ctx, cancel := context.WithTimeout(b.ctx, requestTimeout)
 		defer cancel()
-		ids, isMember, err := b.o.Peers(ctx)
+		members, err := b.o.Members(ctx)
 		b.lock()
 		defer b.unlock()
 		ps.refreshing = false
 		ps.refreshedAt = b.now
-		// Other servers may go on using the old list for a moment. A server that is not open yet
-		// need not care, because it does not owe their records to any subscriber.
-		var changedAt time.Duration
-		if ps.known && b.open {
-			changedAt = b.now + lossTimeout
+		// A list from another node takes precedence over an older lookup, but only while one of its
+		// nodes responds. For example, a standalone node may return with a new identity.
+		responds := func(p *peer) bool { return !p.failing }
+		superseded := members.Epoch < ps.epoch && ps.known && slices.ContainsFunc(ps.all, responds)
+		if err == nil && !superseded {
+			b.setMembers(members)
 		}
 		// If the lookup failed, keep using the previous list. A node must not treat an empty list
 		// as valid, because it would then count itself as a majority.
 		ps.known = ps.known || err == nil || len(ps.all) > 0 || b.o.Router
-		if err != nil {
-			return
-		}
-		before := b.nodeCount()
-		ps.isMember = isMember
-		ps.all = slices.DeleteFunc(ps.all, func(p *peer) bool { return !slices.Contains(ids, p.id) })
-		if b.nodeCount() < before {
-			ps.shrunkAt = changedAt
-		}
-		for _, id := range ids {
-			if !slices.ContainsFunc(ps.all, func(p *peer) bool { return p.id == id }) {
-				ps.all = append(ps.all, &peer{id: id, joinedAt: changedAt, restartedAt: changedAt})
-			}
-		}
 	})
+}
+
+// setMembers replaces the list of nodes.
+func (b *Bus) setMembers(members wire.Members) {
+	ps := &b.peers
+	// Other servers may go on using the old list for a moment. A server that is not open yet need
+	// not care, because it does not owe their records to any subscriber.
+	var changedAt time.Duration
+	if ps.known && b.open {
+		changedAt = b.now + lossTimeout
+	}
+	self := b.o.Self()
+	before := b.nodeCount()
+	ps.epoch = members.Epoch
+	ps.isMember = slices.Contains(members.IDs, self)
+	ps.all = slices.DeleteFunc(ps.all, func(p *peer) bool { return !slices.Contains(members.IDs, p.id) })
+	if b.nodeCount() < before {
+		ps.shrunkAt = changedAt
+	}
+	for _, id := range members.IDs {
+		if id != self && !slices.ContainsFunc(ps.all, func(p *peer) bool { return p.id == id }) {
+			ps.all = append(ps.all, &peer{id: id, joinedAt: changedAt, restartedAt: changedAt})
+		}
+	}
+}
+
+// passOnMembers adds this node's member list to a reply if the sender of the request has an older
+// one. The sender could otherwise count this node toward a majority that is no longer valid.
+func (b *Bus) passOnMembers(ctx context.Context, request, reply *wire.Exchange) error {
+	if request.Flags&wire.ExchangeMembers == 0 {
+		return nil
+	}
+	members, err := b.o.Members(ctx)
+	if members.Epoch > request.Members.Epoch {
+		reply.Flags |= wire.ExchangeMembers
+		reply.Members = members
+	}
+	return err
 }
 
 // checkSync updates syncedAt from the nodes' status replies. Once the server is in sync, checkSync
@@ -422,6 +449,10 @@ func (b *Bus) request(p *peer, request *wire.Exchange, size int, done func(reply
 	o := &b.outbox
 	request.Server = b.server
 	request.Table = b.own.completed
+	if b.o.Version() >= clusterversion.V5 {
+		request.Flags |= wire.ExchangeMembers
+		request.Members.Epoch = b.peers.epoch
+	}
 	sentAt := b.now
 	complete := wire.Position{Stream: o.stream, Seq: o.completed()}
 	epoch := b.epoch
@@ -444,6 +475,10 @@ func (b *Bus) request(p *peer, request *wire.Exchange, size int, done func(reply
 			p.gapAt = 0
 			done(nil)
 			return
+		}
+		// Adopt a newer list before the reply counts toward any majority.
+		if reply.Members.Epoch > b.peers.epoch {
+			b.setMembers(reply.Members)
 		}
 		// The server ID is chosen at startup, so a different ID means that the node has restarted.
 		if p.server != reply.Server && p.server != 0 {

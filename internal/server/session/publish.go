@@ -39,8 +39,9 @@ func (s *Shared) newBus() *bus.Bus {
 		Epoch:       s.Users.Epoch,
 		Starting:    s.Starting,
 		LastApplied: s.visitLastApplied,
-		UsesTerms:   func() bool { return s.ClusterVersion() >= clusterversion.V5 },
-		Peers:       s.otherNodes,
+		Version:     s.ClusterVersion,
+		Members:     s.countedMembers,
+		Self:        s.ownID,
 		Send:        s.exchange,
 		Leads:       func(partition int) bool { return s.Local.Partitions.Leads(partition) },
 		Deliver:     func(m *wire.Message) { s.Hub.Publish(pubsub.Kind(m.Kind), m.Channel, m.Payload, 0) },
@@ -60,28 +61,30 @@ func (s *Shared) exchange(ctx context.Context, node string, body []byte) ([]byte
 	return reply, err
 }
 
-// otherNodes returns the IDs of the other nodes that count toward a majority, and reports whether
-// this server counts too.
-func (s *Shared) otherNodes(ctx context.Context) (ids []string, isMember bool, err error) {
+// countedMembers returns the nodes that count toward a majority. A router's topology does not show
+// which nodes are excluded, so its list has no epoch, and the first reply from a node replaces it.
+func (s *Shared) countedMembers(ctx context.Context) (counted wire.Members, err error) {
 	if !s.HasNode() {
 		members, err := s.Cluster.Members(ctx)
 		for _, m := range members {
-			ids = append(ids, m.ID)
+			counted.IDs = append(counted.IDs, m.ID)
 		}
-		return ids, false, err
+		return counted, err
 	}
-	selfID, _ := s.Identity()
 	topology, _ := s.Local.Topology()
+	counted = wire.Members{Epoch: topology.Epoch, IDs: make([]string, 0, len(topology.Nodes))}
 	for _, node := range topology.Nodes {
-		switch {
-		case node.Excluded:
-		case node.ID == selfID:
-			isMember = true
-		default:
-			ids = append(ids, node.ID)
+		if !node.Excluded {
+			counted.IDs = append(counted.IDs, node.ID)
 		}
 	}
-	return ids, isMember || len(ids) == 0, nil
+	return counted, nil
+}
+
+// ownID returns the ID of this node or router.
+func (s *Shared) ownID() string {
+	id, _ := s.Identity()
+	return id
 }
 
 // visitLastApplied calls visit with the last log entry that this node has applied in each partition.
