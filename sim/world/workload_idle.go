@@ -69,6 +69,7 @@ func (l *idleWorkers) work(ctx context.Context, u *idleWorker, wait time.Duratio
 		reply := u.blockingPop(key, beat)
 		for reply.Error == errNoElement || (u.redis == nil && reply.Outcome == history.Failed) {
 			u.key = key
+			time.Sleep(time.Millisecond) // a closed Go client fails immediately
 			l.w.throttle(ctx)
 			reply = u.blockingPop(key, wait)
 		}
