@@ -303,7 +303,9 @@ func (l *messages) listen(ctx, request context.Context, u *user, server *machine
 	}
 	s.open = false
 	serverStays := server.ready() && server.running == c.run && !server.leaving
-	if ctx.Err() == nil && s.leftAt == 0 && serverStays && l.graceful() {
+	// Publishers do not wait for a node that has only just started, so it may miss a whole burst.
+	mustStay := l.calm() || (l.graceful() && !l.w.cfg.sendsBursts())
+	if ctx.Err() == nil && s.leftAt == 0 && serverStays && mustStay {
 		l.w.fail("pubsub rule 6, no needless close: %s was closed without any fault: %+v", s.name, reply)
 	}
 }

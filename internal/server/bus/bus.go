@@ -41,8 +41,6 @@ var (
 	// ErrUnconfirmed means that the outcome is unknown. The message may or may not be delivered.
 	ErrUnconfirmed = wire.NewError(wire.UnknownOutcome,
 		"a majority of the nodes did not confirm the request, which may or may not take effect")
-	// ErrBusy is returned by Options.Send if the node is running, but has no memory for the request.
-	ErrBusy = wire.NewError(wire.Busy, "the node is out of buffer memory")
 )
 
 // Options configure a Bus. All functions must be safe for concurrent use.

@@ -117,7 +117,7 @@ func (c *cluster) start(i int) {
 				return nil, err
 			}
 			if len(body) > bufferBytes/2 {
-				return nil, ErrBusy
+				return nil, errors.New("out of buffer memory")
 			}
 			reply, _, err := c.server(to).Serve(ctx, body)
 			return reply, errors.Join(err, c.travel(ctx, to, i))

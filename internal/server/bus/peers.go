@@ -469,8 +469,9 @@ func (b *Bus) request(p *peer, request *wire.Exchange, size int, done func(reply
 		defer b.unlock()
 		p.failing = err != nil
 		if p.failing {
-			// Publishers wait for a busy node, because it would otherwise fall behind in a burst.
-			p.lagging = p.lagging || err != ErrBusy
+			// A node that is short of memory may reject a push, and would miss the rest of the burst if
+			// publishers stopped waiting for it. Only a failed heartbeat shows that it is down.
+			p.lagging = p.lagging || request.Flags&wire.ExchangeStatus != 0
 			p.status = nil
 			p.gapAt = 0
 			done(nil)

@@ -8,7 +8,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/bus"
-	"github.com/prakashpandey/vegadb/internal/server/proxy"
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
 
@@ -42,23 +41,14 @@ func (s *Shared) newBus() *bus.Bus {
 		Version:     s.ClusterVersion,
 		Members:     s.countedMembers,
 		Self:        s.ownID,
-		Send:        s.exchange,
-		Leads:       func(partition int) bool { return s.Local.Partitions.Leads(partition) },
-		Deliver:     func(m *wire.Message) { s.Hub.Publish(pubsub.Kind(m.Kind), m.Channel, m.Payload, 0) },
-		Receivers:   func(m *wire.Message) int { return s.Hub.Receivers(pubsub.Kind(m.Kind), m.Channel) },
-		Disconnect:  s.disconnectSubscribers,
+		Send: func(ctx context.Context, node string, body []byte) ([]byte, error) {
+			return s.Cluster.ForwardTo(ctx, node, &wire.Request{Op: wire.OpExchange, Body: body})
+		},
+		Leads:      func(partition int) bool { return s.Local.Partitions.Leads(partition) },
+		Deliver:    func(m *wire.Message) { s.Hub.Publish(pubsub.Kind(m.Kind), m.Channel, m.Payload, 0) },
+		Receivers:  func(m *wire.Message) int { return s.Hub.Receivers(pubsub.Kind(m.Kind), m.Channel) },
+		Disconnect: s.disconnectSubscribers,
 	})
-}
-
-// exchange sends a request of the bus to a node and returns the reply.
-func (s *Shared) exchange(ctx context.Context, node string, body []byte) ([]byte, error) {
-	reply, err := s.Cluster.ForwardTo(ctx, node, &wire.Request{Op: wire.OpExchange, Body: body})
-	if err != nil {
-		if status, _ := proxy.StatusOf(err); status == wire.Busy {
-			return nil, bus.ErrBusy
-		}
-	}
-	return reply, err
 }
 
 // countedMembers returns the nodes that count toward a majority. A router's topology does not show
