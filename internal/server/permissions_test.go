@@ -214,8 +214,8 @@ func TestAdministrators_WaitUntilTheStoredUsersAreLoaded(t *testing.T) {
 	h := newAuthHarness(t, harness.Options{})
 	beforeLoad(h)
 	got := resptest.Format(connectAs(h, "root").DoAll("ACL WHOAMI", "CONFIG SET console write"))
-	if !strings.Contains(got, "root -LOADING") {
-		t.Errorf("ACL WHOAMI and CONFIG SET returned %q, want root and LOADING", got)
+	if !strings.Contains(got, "root lost") {
+		t.Errorf("ACL WHOAMI and CONFIG SET returned %q, want root and a closed connection", got)
 	}
 }
 
