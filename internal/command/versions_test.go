@@ -47,10 +47,10 @@ func TestOps_AddedAfterRelease010HaveAClusterVersion(t *testing.T) {
 	}
 }
 
-// newV4Table returns a command table in which a made-up data type, a command (T.MOVE) and a command
-// option (LOUD) were all introduced in cluster version 4.
-func newV4Table(t *testing.T) *Table {
-	// mark implements T.MARK key value [QUIET] [LOUD], where LOUD is the option that version 4
+// newV5Table returns a command table in which a made-up data type, a command (T.MOVE) and a command
+// option (LOUD) were all introduced in cluster version 5.
+func newV5Table(t *testing.T) *Table {
+	// mark implements T.MARK key value [QUIET] [LOUD], where LOUD is the option that version 5
 	// added.
 	mark := func(c *Call) {
 		value := c.Args[2]
@@ -67,9 +67,9 @@ func newV4Table(t *testing.T) *Table {
 		c.W.OK()
 	}
 	move := func(c *Call) { c.Move(c.Args[1], c.Args[2], 0); c.W.OK() }
-	loud := map[string]clusterversion.Version{"LOUD": clusterversion.V4}
+	loud := map[string]clusterversion.Version{"LOUD": clusterversion.V5}
 	typ := completeType("t.size")
-	typ.Introduced = clusterversion.V4
+	typ.Introduced = clusterversion.V5
 	typ.Commands = append(typ.Commands, InGroup("things", []*Spec{
 		{
 			Name: "t.mark", Flags: FlagWrite, KeyFlags: "OW", Syntax: "key value [QUIET] [LOUD]",
@@ -78,7 +78,7 @@ func newV4Table(t *testing.T) *Table {
 		{Name: "t.plain", Like: "t.mark", Syntax: "key value [LOUD]"},
 		{
 			Name: "t.move", Flags: FlagWrite, KeyFlags: "RW", LastKey: 2, Syntax: "key key",
-			Do: move, Introduced: clusterversion.V4,
+			Do: move, Introduced: clusterversion.V5,
 		},
 	})...)
 	table, err := NewTable([]*Type{typ})
@@ -95,24 +95,24 @@ func callAt(v clusterversion.Version, line string) []byte {
 	return entry
 }
 
-// While nodes a and b run an older release, CheckEntry must reject entries that use version 4
+// While nodes a and b run an older release, CheckEntry must reject entries that use version 5
 // features, and name those nodes. An empty want means that the entry is accepted; in the first
 // case, "loud" is a key and a value rather than the option. A nil gate stands for a fully upgraded
 // cluster.
 func TestCheckEntry_RejectsEntriesThatOlderNodesCannotApply(t *testing.T) {
-	table := newV4Table(t)
+	table := newV5Table(t)
 	gate := &clusterversion.Gate{Behind: func(clusterversion.Version) []string { return []string{"a", "b"} }}
-	const advice = " needs cluster version 4: upgrade nodes a, b"
+	const advice = " needs cluster version 5: upgrade nodes a, b"
 	for _, c := range []struct {
 		entry []byte
 		want  string
 	}{
-		{callAt(3, "t.mark loud loud QUIET"), ""},
-		{callAt(3, "t.mark k v quiet loud"), "the option LOUD of T.MARK" + advice},
-		{callAt(3, "t.plain k v nonsense"), "wrong number of arguments"},
-		{callAt(3, "t.move a b"), "T.MOVE" + advice},
+		{callAt(4, "t.mark loud loud QUIET"), ""},
+		{callAt(4, "t.mark k v quiet loud"), "the option LOUD of T.MARK" + advice},
+		{callAt(4, "t.plain k v nonsense"), "wrong number of arguments"},
+		{callAt(4, "t.move a b"), "T.MOVE" + advice},
 		// This entry comes from a node that already knows that the cluster version was raised.
-		{callAt(4, "t.move a b"), ""},
+		{callAt(5, "t.move a b"), ""},
 		{AppendStore(Begin(nil), []byte("k"), store.KindBloom, nil, 0), "the type something" + advice},
 	} {
 		err := table.CheckEntry(c.entry, gate)
@@ -130,7 +130,7 @@ func TestCheckEntry_RejectsEntriesThatOlderNodesCannotApply(t *testing.T) {
 // command uses a newer feature, its effects must be basic ops that version 1 understands, rather
 // than a call of the command.
 func TestApply_RunsAnEntryAtItsOwnVersionAndRecordsEffectsOfVersion1(t *testing.T) {
-	a := NewApplier(newV4Table(t))
+	a := NewApplier(newV5Table(t))
 	data := store.New(store.Options{})
 	defer data.Close()
 	var effects Effects
@@ -141,13 +141,13 @@ func TestApply_RunsAnEntryAtItsOwnVersionAndRecordsEffectsOfVersion1(t *testing.
 		effects []string
 	}{
 		// At version 3, LOUD is not an option yet. Each effect below is written as "op key value".
-		{callAt(3, "t.mark k v loud"), "-ERR syntax error\r\n", nil},
+		{callAt(4, "t.mark k v loud"), "-ERR syntax error\r\n", nil},
 		// This request uses no new feature, so it is recorded as a call, which has no key or value
 		// field.
-		{callAt(4, "t.mark k v quiet"), "+OK\r\n", []string{"call  "}},
+		{callAt(5, "t.mark k v quiet"), "+OK\r\n", []string{"call  "}},
 		// LOUD and T.MOVE are new, so their results are recorded instead. LOUD turns v into V.
-		{callAt(4, "t.mark k v loud"), "+OK\r\n", []string{"store k V"}},
-		{callAt(4, "t.move k other"), "+OK\r\n", []string{"delete k ", "store other V"}},
+		{callAt(5, "t.mark k v loud"), "+OK\r\n", []string{"store k V"}},
+		{callAt(5, "t.move k other"), "+OK\r\n", []string{"delete k ", "store other V"}},
 	} {
 		effects.Reset(0)
 		var reply string

@@ -40,7 +40,7 @@ func TestHandshake_EveryRejectionIncludesItsReason(t *testing.T) {
 		"a version from the future": {func(h *hello) { h.lowest, h.highest = clusterversion.Newest+1, 99 },
 			WrongVersion, "upgrade the older node first"},
 		"a version that is too old": {func(h *hello) { h.lowest, h.highest = 1, 2 }, WrongVersion,
-			"requires version 3; upgrade the connecting node"},
+			"requires version 4; upgrade the connecting node"},
 		"no node ID":                   {func(h *hello) { h.from = ring.NodeID{} }, BadRequest, "node ID"},
 		"an unknown purpose":           {func(h *hello) { h.purpose = 9 }, BadRequest, "purpose"},
 		"frames without a receiver ID": {func(h *hello) { h.to = ring.NodeID{} }, BadRequest, "expected"},

@@ -45,7 +45,7 @@ func (r replica) applyMarker(index uint64) {
 	view := r.Partitions.BackupViews()[0]
 	view.Meta.Index = index
 	r.AtMarker(view)
-	r.p.Raft().SetApplied(index)
+	r.p.Raft().SetApplied(index, 1)
 }
 
 // requestHash requests the hash for the marker at index, as the coordinator would.
@@ -100,7 +100,7 @@ func TestHasher_SkipsIndexWithoutAMarker(t *testing.T) {
 		r := newReplica(t, 0)
 		r.applyMarker(5)
 		r.wantSkipped(6, errBehind)
-		r.p.Raft().SetApplied(9) // as if a snapshot had been installed
+		r.p.Raft().SetApplied(9, 1) // as if a snapshot had been installed
 		r.wantSkipped(6, errMissed)
 		if _, err := peers.HandleJSON(r.Handle)(t.Context(), []byte(`{"partition":1}`)); err == nil {
 			t.Error("Handle accepted a request for an unknown partition, want an error")
