@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/base/version"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/server/dumpfile"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
@@ -36,6 +37,9 @@ type Config struct {
 	// it to describe the Redis data files that it found, so that it can detect at a later startup
 	// that they have changed. Other programs should leave it nil.
 	RedisFiles []string
+	// DumpFile names the Redis snapshot file that SAVE and BGSAVE refresh after vega-server has
+	// taken over Redis's directory. Other programs should leave it nil.
+	DumpFile *dumpfile.Options
 	// ObjectStore opens the object storage location named by an s3:// URL. If it is nil, such URLs
 	// are rejected. vega-server supplies this function so that programs that embed a node do not
 	// have to link an S3 library.

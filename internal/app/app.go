@@ -27,6 +27,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server"
 	"github.com/prakashpandey/vegadb/internal/server/admin"
 	"github.com/prakashpandey/vegadb/internal/server/console"
+	"github.com/prakashpandey/vegadb/internal/server/dumpfile"
 	"github.com/prakashpandey/vegadb/internal/server/local"
 	"github.com/prakashpandey/vegadb/internal/server/otlp"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
@@ -39,6 +40,7 @@ type Config struct {
 	Import           string
 	ImportTimeline   string
 	RedisFiles       []string
+	DumpFile         *dumpfile.Options
 	ObjectStore      func(ctx context.Context, url string) (backup.Folder, error)
 	Logger           *slog.Logger
 	OnFatal          func(error)
@@ -69,6 +71,7 @@ type Node struct {
 	// archived is the archiver's view of this node.
 	archived archivedNode
 	users    *auth.Manager
+	dumpFile *dumpfile.File // nil unless Config.DumpFile is set
 
 	stopBudget func() // nil unless the node created its own memory budget
 
@@ -178,6 +181,7 @@ func (n *Node) open() error {
 		n.proxy = n.newProxy(n.node.PartitionSet().ClusterVersion())
 	}
 	n.node.PartitionSet().Limiter.Evictor.SetEviction(n.cfg.Eviction)
+	n.dumpFile = n.newDumpFile()
 	facts := func() any { return n.Facts() }
 	err = n.serveClients(server.Options{
 		Commands:        n.node.PartitionSet().Commands,
@@ -196,6 +200,7 @@ func (n *Node) open() error {
 		Facts:           facts,
 		CollectSlow:     n.collectSlow,
 		WriteRDB:        n.writeRDB,
+		DumpFile:        n.dumpFile,
 		Traces:          n.traces,
 		TraceEvery:      n.cfg.TraceEvery,
 	})
@@ -274,6 +279,9 @@ func (n *Node) load(ctx context.Context) {
 	}
 	if n.archiver != nil {
 		n.archiver.Start()
+	}
+	if n.dumpFile != nil {
+		go n.dumpFile.Prepare()
 	}
 	n.logger.Debug("ready", "keys", n.node.Status().Stats().Node.Keys,
 		"took", time.Since(began).Round(time.Millisecond))
@@ -402,6 +410,7 @@ func (n *Node) Close(ctx context.Context) error {
 		defer close(n.closed)
 		n.stopWatchers() // also cancels loading
 		<-n.loaded
+		n.dumpFile.Close()
 		n.node.HandOver(ctx)
 		err := n.ports.Close(ctx)
 		if n.archiver != nil {

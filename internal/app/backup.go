@@ -6,6 +6,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/version"
+	"github.com/prakashpandey/vegadb/internal/server/dumpfile"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 	"github.com/prakashpandey/vegadb/internal/tools/metadata"
 )
@@ -38,23 +39,37 @@ func (n *Node) backup(ctx context.Context, w io.Writer) error {
 }
 
 // writeRDB writes the cluster's contents to w in Redis's RDB format, for clients that download it
-// with SYNC. If withEntries is false, it writes only the function libraries. It implements
-// server.Options.WriteRDB.
+// with SYNC and for the dump file. If withEntries is false, it writes only the function libraries.
+// It implements server.Options.WriteRDB.
 func (n *Node) writeRDB(ctx context.Context, w io.Writer, withEntries bool) error {
 	db, err := n.connectCluster(ctx, "sync")
 	if err != nil {
 		return err
 	}
 	defer db.Close()
-	// SYNC cannot return a warning to its client, so log the warning instead.
+	// Neither SYNC nor SAVE can return a warning to its client, so log the warning instead.
 	if withEntries {
 		// If the cluster is unavailable, WriteRDB reports the error below.
 		meta, _ := metadata.Read(ctx, db)
 		if skipped := meta.UnknownToRedis(); len(skipped) > 0 {
-			n.logger.Warn("an RDB download contains metadata that only VegaDB can load; Redis and "+
+			n.logger.Warn("an RDB export contains metadata that only VegaDB can load; Redis and "+
 				"Valkey will skip it",
 				"first", skipped[0], "count", len(skipped))
 		}
 	}
 	return backup.WriteRDB(ctx, db, w, withEntries)
+}
+
+// newDumpFile returns the file that SAVE and BGSAVE refresh, or nil if there is none.
+func (n *Node) newDumpFile() *dumpfile.File {
+	if n.cfg.DumpFile == nil {
+		return nil
+	}
+	return dumpfile.New(*n.cfg.DumpFile, dumpfile.Node{
+		Snapshots: n.node.Snapshots(),
+		Clustered: n.node.Clustered(),
+		Export:    func(ctx context.Context, w io.Writer) error { return n.writeRDB(ctx, w, true) },
+		Applied:   n.node.Snapshots().Applied,
+		Logger:    n.logger,
+	})
 }

@@ -27,7 +27,7 @@ var mayImport = map[string]string{
 	"cli/routercmd": "cli/commandline app",
 	"cli/clientcmd": "cli/commandline client cluster/status command command/syntax changelog tools/... types",
 
-	".":          "app cluster/status node server/admin tools/backup",
+	".":          "app cluster/status node server/admin server/dumpfile tools/backup",
 	"vegadbtest": ". node",
 	"client/...": "client cluster/ring changelog retry",
 	"retry":      "",
@@ -46,13 +46,14 @@ var mayImport = map[string]string{
 	"server/metrics": "command/... server/otlp",
 	"server/bus":     "",
 	"server/pubsub":  "cluster/ring command/... auth request server/bus storage/store",
-	"server/session": belowSessions + "server/netloop",
-	"server/redis":   belowSessions + "server/session server/redis/...",
+	"server/session": belowSessions + "server/dumpfile server/netloop",
+	"server/redis":   belowSessions + "server/dumpfile server/session server/redis/...",
 	"server/native":  belowSessions + "server/session",
 	"server/proxy":   "auth request retry script client storage/store cluster/ring command/...",
 	"server/admin":   "cluster/status server auth server/metrics",
 	"server/console": "auth request server/... cluster/status command/... types",
 
+	"server/dumpfile":      "cluster/nodeapi",
 	"server/redis/clients": "command request server/metrics server/pubsub server/session storage/store",
 	"server/redis/hotkeys": "cluster/ring request server/metrics",
 

@@ -57,7 +57,8 @@ func Run(env *Env) int {
 			c.RedisClusterAddr = config.RedisClusterNone
 		}
 		cfg := vegadb.Config{Server: c, Import: *importPath, ImportTimeline: *timeline}
-		if err := redis.volume.plan(&cfg); err != nil {
+		cfg.Logger, _ = commandline.NewLogger(env.Stderr, &c)
+		if err := redis.volume.plan(&cfg, redis.asRedis()); err != nil {
 			return err
 		}
 		serverEnv := *env

@@ -1,10 +1,8 @@
 package servercmd
 
 import (
-	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -16,10 +14,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/server/dumpfile"
 	"github.com/prakashpandey/vegadb/internal/tools/redisconf"
 )
 
-// volume is a directory in which Redis may have left its data. The server never modifies Redis's
+// volume is a directory in which Redis may have left its data. The server never discards Redis's
 // files, and it never silently ignores them: unless it has their data or the operator chose other
 // data, it fails to start. See plan for the rules.
 type volume struct {
@@ -90,32 +89,63 @@ func (v *volume) isDataFile(path string) bool {
 	return isNamed || (hasExtension && !strings.HasPrefix(name, "temp-"))
 }
 
-// plan decides how to handle Redis's files at startup. It either sets c.Import and c.RedisFiles as
-// needed, or returns an error that prevents startup. The outcome depends on whether VegaDB has
-// already used its data directory ("none" means that the server runs in memory):
+// plan decides how to handle Redis's files at startup. It either sets c.Import, c.RedisFiles and
+// c.DumpFile as needed, or returns an error that prevents startup. The outcome depends on whether
+// VegaDB has already used its data directory ("none" means that the server runs in memory):
 //
 //	Data directory  Redis's files                          Result
 //	in use          unchanged or removed since first start start normally
+//	in use          VegaDB's exports, or empty files       ignore them
 //	in use          changed or added                       fail
 //	new or none     any, and --import is given             use the operator's choice
 //	new or none     a snapshot with the latest data        import it, or fail if the node has peers
 //	new or none     anything else                          fail
-func (v *volume) plan(c *vegadb.Config) error {
+//
+// asRedis reports whether the server was started under Redis's name or with Redis arguments.
+func (v *volume) plan(c *vegadb.Config, asRedis bool) error {
 	// As in Redis, the directory named by the dir setting must exist. Otherwise a typo would look
 	// like data loss.
 	if _, err := os.Stat(v.names.Dir); err != nil && v.names.Dir != "" {
 		return fmt.Errorf("dir: %w: correct the name, or create the directory to start without data", err)
 	}
+	used, recorded, err := datadir.Peek(v.fs, c.DataDir)
+	if err != nil && !c.InMemory {
+		return err
+	}
+	// A converted configuration names the subdirectory itself, but Redis's files are next to it.
+	dataDir := filepath.Clean(c.DataDir)
+	if !c.InMemory && v.dir == c.DataDir && filepath.Base(dataDir) == redisconf.Subdirectory {
+		parent := filepath.Dir(dataDir)
+		if len(recorded) > 0 || sameFile(c.Import, filepath.Join(parent, v.names.SnapshotFile)) {
+			v.dir = parent
+		}
+	}
 	files, err := v.files()
 	if err != nil {
 		return fmt.Errorf("cannot look for Redis's data: %w", err)
 	}
+	// An export is never newer than the data from which it was made. An in-memory server has no
+	// such data, so it loads an export that has the snapshot's name, as Redis would.
+	for path := range files {
+		mayLoad := !used && (!c.InMemory || path == v.snapshot())
+		if !mayLoad && dumpfile.IsDisposable(path) {
+			c.Logger.Info("this export is not loaded; to restore it, put it into an empty directory",
+				"file", path)
+			delete(files, path)
+		}
+	}
 	if !c.InMemory {
-		if isNew, err := v.compareWithFirstStart(c, files); !isNew || err != nil {
+		if err := v.compareWithFirstStart(c, files, used, recorded); err != nil {
 			return err
 		}
 	}
-	if len(files) == 0 || c.Import != "" {
+	if !used {
+		recorded = c.RedisFiles
+	}
+	if err := v.planSaves(c, asRedis, len(files) > 0, recorded); err != nil {
+		return err
+	}
+	if (used && !c.InMemory) || len(files) == 0 || c.Import != "" {
 		return nil
 	}
 	if err := v.checkSnapshot(files); err != nil {
@@ -133,20 +163,21 @@ func (v *volume) plan(c *vegadb.Config) error {
 
 // compareWithFirstStart returns an error if any Redis file has changed or been added since the data
 // directory was created. If the data directory is new, it instead stores the files' checksums in c,
-// so that they are recorded for later comparisons.
-func (v *volume) compareWithFirstStart(c *vegadb.Config, files map[string]fs.FileInfo) (isNew bool, err error) {
-	used, recorded, err := datadir.Peek(v.fs, c.DataDir)
-	if err != nil || len(files)+len(recorded) == 0 {
-		return !used, err
+// so that they are recorded for later comparisons. used and recorded come from datadir.Peek.
+func (v *volume) compareWithFirstStart(
+	c *vegadb.Config, files map[string]fs.FileInfo, used bool, recorded []string,
+) error {
+	if len(files)+len(recorded) == 0 {
+		return nil
 	}
 	checksums := []string{} // non-nil, so that it overwrites the record left by a failed import
 	for path := range files {
 		sum, err := checksum(path)
 		if err != nil {
-			return false, err
+			return err
 		}
 		if used && !slices.Contains(recorded, sum) {
-			return false, fmt.Errorf("%s is new or has changed since VegaDB first started here, so its "+
+			return fmt.Errorf("%s is new or has changed since VegaDB first started here, so its "+
 				"data may differ from %s: to keep VegaDB's data, move Redis's files out of %s; to import "+
 				"Redis's data instead, move VegaDB's files away", path, c.DataDir, v.dir)
 		}
@@ -155,7 +186,21 @@ func (v *volume) compareWithFirstStart(c *vegadb.Config, files map[string]fs.Fil
 	if !used {
 		c.RedisFiles = checksums
 	}
-	return !used, nil
+	return nil
+}
+
+// planSaves sets c.DumpFile if backup jobs may expect SAVE to write Redis's snapshot file. The file
+// is always written if the directory has held Redis's files, or if dbfilename is set. Any other
+// server that was started as Redis refreshes the file only if it exists.
+func (v *volume) planSaves(c *vegadb.Config, asRedis, hasFiles bool, recorded []string) error {
+	isNamed := slices.ContainsFunc(v.names.Lines, func(l *redisconf.Line) bool { return l.Name == "dbfilename" })
+	create := isNamed || hasFiles || len(recorded) > 0
+	if v.names.SnapshotFile == "" || (!create && !asRedis) {
+		return nil
+	}
+	path, err := filepath.Abs(v.snapshot())
+	c.DumpFile = &dumpfile.Options{FS: v.fs, Path: path, Imported: recorded, InMemory: c.InMemory, Create: create}
+	return err
 }
 
 // clockSlack allows for the coarse granularity of file timestamps, and for the delay between
@@ -175,6 +220,10 @@ func (v *volume) checkSnapshot(files map[string]fs.FileInfo) error {
 			r.Next()
 			savedAt = time.Unix(r.SavedAt, 0)
 		}
+		// An export has no timestamp, and Redis was not running while it was written.
+		if info := files[v.snapshot()]; info != nil && rdb.IsExport(f) {
+			savedAt = info.ModTime()
+		}
 	}
 	for path, info := range files {
 		isAppendOnly := rdb.HasAppendOnlyName(path) || info.Name() == v.names.AppendFile
@@ -192,15 +241,12 @@ func (v *volume) checkSnapshot(files map[string]fs.FileInfo) error {
 	return nil
 }
 
-// checksum returns the file's base name followed by the SHA-256 hash of its contents. Unlike the
-// modification time, both are preserved when the volume is copied.
+// checksum returns the dumpfile.Checksum of the file at path.
 func checksum(path string) (string, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return "", err
 	}
 	defer f.Close()
-	hash := sha256.New()
-	_, err = io.Copy(hash, f)
-	return fmt.Sprintf("%s %x", filepath.Base(path), hash.Sum(nil)), err
+	return dumpfile.Checksum(f)
 }

@@ -41,9 +41,10 @@ const library = "redis.register_function('read', function(keys) return redis.cal
 type testVolume struct {
 	t   *testing.T
 	dir string
+	fs  vfs.FS // used for the dump file
 }
 
-func newVolume(t *testing.T) testVolume { return testVolume{t, t.TempDir()} }
+func newVolume(t *testing.T) testVolume { return testVolume{t, t.TempDir(), vfs.OS()} }
 
 // write creates a file whose modification time is the given number of seconds after savedAt.
 func (v testVolume) write(name, text string, seconds time.Duration) {
@@ -64,12 +65,20 @@ func (v testVolume) write(name, text string, seconds time.Duration) {
 // directory.
 func (v testVolume) expect(args, command, want string) {
 	v.t.Helper()
+	got := v.run(args, func(addr string) string { return send(v.t, addr, command) })
+	if !strings.Contains(got, want) {
+		v.t.Errorf("%s, then %s: got %swant %q", args, command, got, want)
+	}
+}
+
+// run is like expect, but takes the reply from the function use, and returns the summary.
+func (v testVolume) run(args string, use func(addr string) string) string {
 	const small = "--addr 127.0.0.1:0 --admin-addr= --log-segment-bytes 4MiB --max-value-bytes 64KiB --partitions 1 "
 	w := newTestEnv(strings.Fields(small + strings.ReplaceAll(args, "DIR", v.dir))...)
 	if v.dir != "." {
 		w.Environ = []string{"VEGA_DATA_DIR=" + v.dir}
 	}
-	w.FS = vfs.OS()
+	w.FS = v.fs
 	w.ReadFile = os.ReadFile
 	reply := ""
 	w.Launch = func(c vegadb.Config) (Node, error) {
@@ -77,14 +86,12 @@ func (v testVolume) expect(args, command, want string) {
 		if err != nil {
 			return nil, err
 		}
-		reply = send(v.t, node.Addr(), command)
+		reply = use(node.Addr())
 		w.signals <- syscall.SIGTERM
 		return node, nil
 	}
 	code := Run(&w.Env)
-	if got := fmt.Sprintf("exit %d, reply %s, %s", code, reply, w.err.String()); !strings.Contains(got, want) {
-		v.t.Errorf("%s, then %s: got %swant %q", args, command, got, want)
-	}
+	return fmt.Sprintf("exit %d, reply %s, %s", code, reply, w.err.String())
 }
 
 // send runs command on the server at addr, and returns the reply or the error as text.
@@ -138,7 +145,7 @@ func TestVolume_SnapshotAddedLaterBlocksStartup(t *testing.T) {
 }
 
 func TestVolume_WorkingDirectoryIsCheckedUnlessUnrelatedToRedis(t *testing.T) {
-	v := testVolume{t, "."}
+	v := testVolume{t, ".", vfs.OS()}
 	t.Chdir(t.TempDir())
 	v.write("dump.rdb", snapshot("old", library), 0)
 	// An in-memory server without Redis arguments ignores the snapshot. A durable server imports
@@ -152,7 +159,7 @@ func TestVolume_WorkingDirectoryIsCheckedUnlessUnrelatedToRedis(t *testing.T) {
 	v.expect("", "SET k new", "exit 0, reply OK")
 	// This second node began without Redis's files, so it ignores a later dump unless it is given
 	// Redis arguments.
-	v.write("dump.rdb", snapshot("new", library), 0) // as written by vega-client dump
+	v.write("dump.rdb", snapshot("new", library), 0)
 	v.expect("", "GET k", "exit 0, reply new")
 	v.expect("--appendonly yes", "PING", "dump.rdb is new or has changed")
 }

@@ -183,14 +183,20 @@ func (s *Scheduler) Status() stats.Snapshot {
 
 // Unsaved returns the number of entries that this node's readable replicas have applied since their
 // newest snapshots.
-func (s *Scheduler) Unsaved() (entries uint64) {
+func (s *Scheduler) Unsaved() uint64 { return s.appliedAfter(s.store.Newest) }
+
+// Applied returns the total number of entries that this node's readable replicas have applied.
+func (s *Scheduler) Applied() uint64 { return s.appliedAfter(func(uint32) uint64 { return 0 }) }
+
+// appliedAfter counts the applied entries that follow the given index of each group.
+func (s *Scheduler) appliedAfter(index func(group uint32) uint64) (entries uint64) {
 	if !s.store.Partitions.Ready() {
 		return 0 // recovery accesses the partitions without locking
 	}
 	for _, p := range s.store.Partitions.Present() {
 		if s.store.Partitions.Reader.HasReplica(p) {
 			applied := p.State().Index
-			entries += applied - min(applied, s.store.Newest(partition.GroupID(p.Number)))
+			entries += applied - min(applied, index(partition.GroupID(p.Number)))
 		}
 	}
 	return entries

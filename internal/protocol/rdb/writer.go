@@ -45,6 +45,7 @@ func newWriter(w io.Writer, signature string) *Writer {
 		seen:     map[[2]uint64]struct{}{},
 	}
 	out.write([]byte(signature))
+	out.write(exportMark())
 	return out
 }
 

@@ -2,6 +2,7 @@ package redis
 
 import (
 	"context"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -25,7 +26,17 @@ func handleConfigGet(s *frontEnd, cmd call) {
 		handleBroadcast(s, cmd)
 		return
 	}
-	pairs := s.shared.Parameters(matchSettings(cmd.args))
+	match := matchSettings(cmd.args)
+	pairs := s.shared.Parameters(match)
+	// Backup jobs join these two settings to find the file that BGSAVE writes.
+	if file := s.shared.DumpFile; file.InUse() {
+		if i := slices.IndexFunc(pairs, func(p config.Pair) bool { return p.Name == "dir" }); i >= 0 {
+			pairs[i].Value = filepath.Dir(file.Path)
+		}
+		if match("dbfilename") {
+			pairs = append(pairs, config.Pair{Name: "dbfilename", Value: filepath.Base(file.Path)})
+		}
+	}
 	for i, p := range pairs {
 		switch { // some clients use these settings to detect a cluster
 		case !s.conn.RedisCluster:

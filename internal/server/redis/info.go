@@ -165,16 +165,18 @@ func infoClients(s infoView, b *infoText) {
 
 func infoPersistence(s infoView, b *infoText) {
 	st := s.Local.Stats()
+	saver := s.saver()
+	saves := saver.Status()
 	b.Add(
 		"loading", !s.Local.Ready() || !s.Users.Known(),
 		"durability", st.Node.Durability,
-		"rdb_changes_since_last_save", s.Local.Snapshots.Unsaved(),
-		"rdb_bgsave_in_progress", st.Snapshot.Running,
+		"rdb_changes_since_last_save", saver.Unsaved(),
+		"rdb_bgsave_in_progress", saves.Running,
 		"rdb_last_save_time", s.lastSaveUnix(),
-		"rdb_last_bgsave_status", okOrErr(st.Snapshot.LastError == ""),
-		"rdb_last_bgsave_time_sec", int64(st.Snapshot.LastDurationSeconds),
+		"rdb_last_bgsave_status", okOrErr(saves.LastError == ""),
+		"rdb_last_bgsave_time_sec", int64(saves.LastDurationSeconds),
 		"rdb_current_bgsave_time_sec", -1,
-		"rdb_saves", st.Snapshot.Written,
+		"rdb_saves", saves.Written,
 		"aof_enabled", st.Node.Durability != "in-memory",
 		"aof_rewrite_in_progress", st.Snapshot.Erasing,
 		"aof_rewrite_scheduled", 0,

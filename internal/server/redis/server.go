@@ -5,17 +5,35 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/server/dumpfile"
 )
 
 // This file implements SAVE, BGSAVE and BGREWRITEAOF, and provides the values for LASTSAVE, TIME
-// and the uptime. The server has no RDB or AOF files. It persists data in a write-ahead log and in
-// snapshots, so all three commands write snapshots of the local node.
+// and the uptime. The server persists data in a write-ahead log and in snapshots, so all three
+// commands write snapshots of the local node. If the server has taken over Redis's directory, SAVE
+// and BGSAVE also refresh Redis's snapshot file (see package dumpfile).
 
-// lastSaveUnix returns the Unix time at which the last snapshot completed, or the server's start
-// time if there has been none.
+// A saver is what SAVE and its related commands act on: the node's snapshots or the dump file.
+type saver interface {
+	Write(context.Context) error
+	Cancel() bool
+	Status() stats.Snapshot
+	Unsaved() uint64
+}
+
+func (s *Service) saver() saver {
+	if s.DumpFile.InUse() {
+		return s.DumpFile
+	}
+	return s.Local.Snapshots
+}
+
+// lastSaveUnix returns the Unix time at which the last save completed, or the server's start time
+// if there has been none.
 func (s *Service) lastSaveUnix() int64 {
-	if at := s.Local.Snapshots.Status().LastOK; !at.IsZero() {
+	if at := s.saver().Status().LastOK; !at.IsZero() {
 		return at.Unix()
 	}
 	return s.Counters.StartedAt.Unix()
@@ -26,8 +44,11 @@ func (s *Service) lastSaveUnix() int64 {
 // it has already written.
 func handleSave(s *frontEnd, cmd call) {
 	s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) error {
+		if err := s.shared.DumpFile.Check(ctx); err != nil {
+			return err
+		}
 		w.OK()
-		return s.shared.Local.Snapshots.Write(ctx)
+		return s.service.saver().Write(ctx)
 	}, nil)
 }
 
@@ -43,24 +64,35 @@ func handleRewrite(s *frontEnd, _ call) {
 
 // handleBGSave executes BGSAVE [SCHEDULE | CANCEL].
 func handleBGSave(s *frontEnd, cmd call) {
-	snapshots := s.shared.Local.Snapshots
 	hasOption := func(name string) bool { return len(cmd.args) == 2 && resp.EqualFold(cmd.args[1], name) }
 	switch {
-	case hasOption("cancel") && snapshots.Cancel():
+	case hasOption("cancel") && s.service.saver().Cancel():
 		s.out.Simple("Background saving cancelled")
 	case hasOption("cancel"):
 		s.out.Errf("Background saving is currently not in progress or scheduled")
 	case len(cmd.args) > 1 && !hasOption("schedule"):
 		s.out.Error(request.ErrSyntax)
-	case len(cmd.args) == 1 && snapshots.Status().Running:
-		s.out.Errf("Background save already in progress")
 	default:
-		if _, err := snapshots.Start(); err != nil {
-			request.WriteError(s.out, err)
-			return
-		}
-		s.out.Simple("Background saving started")
+		schedule := hasOption("schedule")
+		s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) error {
+			w.Simple("Background saving started")
+			return s.service.startSave(ctx, schedule)
+		}, nil)
 	}
+}
+
+// startSave starts a save in the background. If schedule is true, it may follow a running snapshot.
+func (s *Service) startSave(ctx context.Context, schedule bool) error {
+	switch err := s.DumpFile.Check(ctx); {
+	case err != nil:
+		return err
+	case s.DumpFile.InUse():
+		return s.DumpFile.Start()
+	case !schedule && s.Local.Snapshots.Status().Running:
+		return dumpfile.ErrBusy
+	}
+	_, err := s.Local.Snapshots.Start()
+	return err
 }
 
 // uptime returns how long the server has been running.

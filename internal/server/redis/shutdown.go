@@ -18,6 +18,8 @@ import (
 // is given. An in-memory node would otherwise lose the data that it was asked to save. FAILOVER
 // needs no special handling, because a node always transfers leadership of its partitions before it
 // stops.
+//
+// SAVE also refreshes the dump file if one is in use, but the server stops even if that fails.
 func handleShutdown(s *frontEnd, cmd call) {
 	options := map[string]bool{}
 	for _, arg := range cmd.args[1:] {
@@ -36,6 +38,9 @@ func handleShutdown(s *frontEnd, cmd call) {
 		if options["save"] {
 			if err := s.shared.Local.Snapshots.Checkpoint(ctx); err != nil && !options["force"] {
 				return err
+			}
+			if s.shared.DumpFile.InUse() {
+				s.shared.DumpFile.WriteBeforeShutdown(ctx, s.shared.Live.Current().ShutdownTimeout)
 			}
 		}
 		s.shared.Shutdown()

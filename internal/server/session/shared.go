@@ -26,6 +26,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/script"
 	"github.com/prakashpandey/vegadb/internal/server/bus"
+	"github.com/prakashpandey/vegadb/internal/server/dumpfile"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/server/netloop"
 	"github.com/prakashpandey/vegadb/internal/server/otlp"
@@ -91,6 +92,8 @@ type Options struct {
 	// entries is false, the file contains only the function libraries. WriteRDB is required on a
 	// node.
 	WriteRDB func(ctx context.Context, out io.Writer, entries bool) error
+	// DumpFile is Redis's snapshot file. It is nil unless the node runs in Redis's directory.
+	DumpFile *dumpfile.File
 	// Traces receives spans for slow commands, for commands that clients ask to trace, and for one
 	// in every TraceEvery other commands. If TraceEvery is zero, other commands are not sampled. If
 	// Traces is nil, tracing is disabled.

@@ -94,6 +94,9 @@ func Take(ctx context.Context, server redis.Server, o Options) (*Report, error) 
 	}
 	used := s.checkCommands()
 	s.checkRole()
+	// The server cannot tell whether its files are being copied, so always warn.
+	s.reportDiffers("a backup job that copies dump.rdb without sending SAVE or BGSAVE, or that copies " +
+		"append-only files, will get old data: see docs/replace-redis.md#backup-jobs")
 	keys := func() error { return s.checkAllKeys(o.MaxValueBytes) }
 	options := func() error { return s.checkOptions(used) }
 	for _, check := range []func() error{

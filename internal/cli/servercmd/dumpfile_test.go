@@ -1,0 +1,185 @@
+package servercmd
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+)
+
+// takenOver returns a volume in which a server has imported k = old and then set k to new.
+func takenOver(t *testing.T) testVolume {
+	v := newVolume(t)
+	v.write("dump.rdb", snapshot("old", library), 0)
+	v.expect("", "SET k new", "exit 0, reply OK")
+	return v
+}
+
+// read returns the concatenated contents of the files that match pattern.
+func (v testVolume) read(pattern string) (text string) {
+	paths, _ := filepath.Glob(filepath.Join(v.dir, pattern))
+	for _, path := range paths {
+		data, _ := os.ReadFile(path) // a temporary file may have been removed
+		text += string(data)
+	}
+	return text
+}
+
+// session starts a server, calls use with a connection to it, and shuts it down.
+func (v testVolume) session(args string, use func(c *resptest.Client)) {
+	v.t.Helper()
+	got := v.run(args, func(addr string) string {
+		use(resptest.Dial(v.t, addr))
+		return "done"
+	})
+	if !strings.HasPrefix(got, "exit 0, reply done") {
+		v.t.Errorf("%s: got %s, want a clean run", args, got)
+	}
+}
+
+// awaitInfo waits until INFO contains field.
+func awaitInfo(t *testing.T, c *resptest.Client, field string) {
+	t.Helper()
+	for deadline := time.Now().Add(time.Minute); !strings.Contains(c.Do("INFO"), field); {
+		if time.Now().After(deadline) {
+			t.Fatalf("INFO does not contain %s", field)
+		}
+		time.Sleep(time.Millisecond)
+	}
+}
+
+func TestDumpFile_BackupJobCopiesCurrentData(t *testing.T) {
+	v := takenOver(t)
+	var last int
+	v.session("", func(c *resptest.Client) {
+		c.WantWords("dir "+v.dir+" dbfilename dump.rdb", "CONFIG", "GET", "dir", "dbfilename")
+		c.Do("BGREWRITEAOF") // a snapshot of the server's own is not a save
+		awaitInfo(t, c, "aof_rewrite_in_progress:0")
+		last = c.Int("LASTSAVE")
+		if last != int(savedAt.Unix()) {
+			t.Errorf("LASTSAVE = %d, want the time of the imported file", last)
+		}
+		c.Do("SELECT", 3)
+		for _, value := range []string{"first", "second"} { // usually within one second
+			c.Do("SET", "k", value)
+			c.Want("+Background saving started", "BGSAVE", "SCHEDULE")
+			awaitInfo(t, c, "rdb_bgsave_in_progress:0")
+			previous := last
+			last = c.Int("LASTSAVE")
+			if last <= previous || !strings.Contains(v.read("dump.rdb"), value) {
+				t.Errorf("LASTSAVE went from %d to %d, want a later file with %q", previous, last, value)
+			}
+		}
+		awaitInfo(t, c, "rdb_changes_since_last_save:0")
+		c.Do("SELECT", 0)
+		c.Do("SET", "k", "newest")
+	})
+	v.session("", func(c *resptest.Client) {
+		c.Want(last, "LASTSAVE")
+		c.WantWords("newest", "GET", "k")
+	})
+	restored := newVolume(t)
+	restored.write("dump.rdb", v.read("dump.rdb"), 60)
+	restored.write("appendonly.aof", "*1", 0)
+	restored.expect("", "FCALL read 1 k", "exit 0, reply new,")
+}
+
+func TestDumpFile_IsWrittenOnlyWhereRedisWouldBeExpected(t *testing.T) {
+	const export = "REDIS0010\xff\x00\x00\x00\x00\x00\x00\x00\x00" // empty, from release 0.4.0
+	const peers = "--peer-addr 127.0.0.1:0 --allow-no-auth"
+	old := snapshot("old", library)
+	for _, test := range []struct {
+		first, later string // dump.rdb before the first and the second startup
+		args, want   string
+		refreshed    bool
+	}{
+		{old, "", "", "reply OK", true},
+		{old, export, "--data-dir DIR/vega-data", "reply OK", true},
+		{old, "", "--in-memory", "reply OK", true},
+		{old, "", peers, "a cluster member does not write this file, so it holds old data", false},
+		{old, snapshot("odd", library), "", "is new or has changed", false},
+		{"", "", "--dir DIR", "reply OK", false},
+		{"", "", "--dbfilename dump.rdb", "reply OK", true},
+		{"", export, "", "reply OK", false},
+		{"", export, "--dir DIR", "reply OK", true},
+	} {
+		v := newVolume(t)
+		if test.first != "" {
+			v.write("dump.rdb", test.first, 0)
+		}
+		v.expect("", "SET k new", "reply OK")
+		if test.later != "" {
+			v.write("dump.rdb", test.later, 0)
+		}
+		v.write("interrupted.rdb", export[:10], 0)
+		before := v.read("dump.rdb")
+		v.expect(test.args, "SAVE", test.want)
+		if refreshed := v.read("dump.rdb") != before; refreshed != test.refreshed {
+			t.Errorf("%+v: refreshed = %v", test, refreshed)
+		}
+	}
+}
+
+// From the chosen step on, no operation reaches the disk, which leaves it as a crash would.
+func TestDumpFile_SurvivesACrashAtEveryStep(t *testing.T) {
+	old := snapshot("old", library)
+	for step, saved := int64(0), false; !saved && !t.Failed(); step++ {
+		v := newVolume(t)
+		v.write("dump.rdb", old, 0)
+		var steps atomic.Int64
+		crashing := v
+		crashing.fs = vfs.Inject(v.fs, func(op vfs.Op) error {
+			if op.Kind.Changes() && steps.Add(1) > step {
+				return syscall.EIO
+			}
+			return nil
+		})
+		crashing.session("", func(c *resptest.Client) {
+			c.Do("SET", "k", "new")
+			saved = c.Do("SAVE") == "+OK\r\n"
+			if !saved {
+				awaitInfo(t, c, "rdb_last_bgsave_status:err")
+				c.Want(int(savedAt.Unix()), "LASTSAVE")
+			}
+			c.Do("SET", "k", "newer")
+		})
+		if file := v.read("dump.rdb"); file != old {
+			restored := newVolume(t)
+			restored.write("dump.rdb", file, 0)
+			restored.expect("", "GET k", "reply new,")
+		}
+		v.session("", func(c *resptest.Client) {
+			c.WantWords("newer", "GET", "k")
+			c.Want("+OK", "SAVE")
+		})
+		if v.read("dump.rdb.imported-*") != old || v.read("temp-*") != "" {
+			t.Errorf("step %d: want one copy of the original and no temporary file", step)
+		}
+	}
+}
+
+func TestDumpFile_HungDiskBlocksNeitherSnapshotsNorShutdown(t *testing.T) {
+	v := takenOver(t)
+	v.fs = vfs.Inject(v.fs, func(op vfs.Op) error {
+		if op.Kind == vfs.OpWrite {
+			<-t.Context().Done()
+		}
+		return nil
+	})
+	v.session("--shutdown-timeout 2s", func(c *resptest.Client) {
+		c.Want("+Background saving started", "BGSAVE")
+		c.Want("-ERR Background save already in progress", "BGSAVE", "SCHEDULE")
+		c.Do("BGREWRITEAOF")
+		awaitInfo(t, c, "aof_rewrite_in_progress:0")
+		c.Want("+Background saving cancelled", "BGSAVE", "CANCEL")
+		awaitInfo(t, c, "rdb_last_bgsave_status:err")
+		c.Send("SHUTDOWN", "SAVE")
+		c.WantClosed()
+	})
+}

@@ -1,0 +1,34 @@
+package rdb
+
+import (
+	"bytes"
+	"io"
+)
+
+// exportMark is the auxiliary field that follows the signature of every file that a Writer writes.
+// Redis and Valkey skip it, and do not copy it to the files that they write.
+func exportMark() []byte {
+	return appendText(appendText([]byte{opAux}, []byte("vegadb-export")), []byte("1"))
+}
+
+// IsExport reports whether VegaDB wrote the snapshot file in. It reads only the start of the file,
+// so it also recognizes an interrupted download.
+//
+// Releases up to 0.4.0 did not mark their files. They used two signatures and wrote no header
+// fields, whereas every server that uses those signatures begins with a field for its version.
+func IsExport(in io.ReaderAt) bool {
+	const signatureBytes = 9
+	head := make([]byte, 64)
+	n, _ := in.ReadAt(head, 0) // a file that cannot be read is not recognized
+	if n <= signatureBytes {
+		return false
+	}
+	records := head[signatureBytes:n]
+	if records[0] == opAux {
+		// The opcode and the length of the name take one byte each.
+		startsWithIndexes := len(records) > 2 && bytes.HasPrefix(records[2:], []byte(indexesAux))
+		return startsWithIndexes || bytes.HasPrefix(records, exportMark())
+	}
+	signature := string(head[:signatureBytes])
+	return signature == "REDIS0010" || signature == "VALKEY080"
+}

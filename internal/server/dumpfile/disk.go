@@ -1,0 +1,194 @@
+package dumpfile
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+)
+
+// Checksum returns the file's base name followed by the SHA-256 hash of its contents. Unlike the
+// modification time, both are preserved when a volume is copied.
+func Checksum(f *os.File) (string, error) {
+	hash := sha256.New()
+	_, err := io.Copy(hash, io.NewSectionReader(f, 0, math.MaxInt64))
+	return fmt.Sprintf("%s %x", filepath.Base(f.Name()), hash.Sum(nil)), err
+}
+
+// IsDisposable reports whether the file at path is known to hold no data from Redis, because it is
+// an export of VegaDB or is empty, as after a failed download.
+func IsDisposable(path string) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	return err == nil && (info.Size() == 0 || rdb.IsExport(f))
+}
+
+// errUnused is the result of a probe if there is no file and none is to be written.
+var errUnused = errors.New("the file is not in use")
+
+// probe returns an error if a save is certain to fail, so that BGSAVE can report it in its reply.
+func (f *File) probe() error {
+	_, err := f.FS.Stat(f.Path)
+	missing := errors.Is(err, fs.ErrNotExist)
+	switch {
+	case missing && (f.Clustered || !f.Create):
+		return errUnused
+	case f.Clustered:
+		return errors.New("a cluster member does not write this file, so it holds old data: move it " +
+			"away, and take backups with vega-client backup or redis-cli --rdb")
+	}
+	name := f.temporary() + ".probe"
+	file, err := f.FS.Create(name)
+	if err == nil {
+		return errors.Join(file.Close(), f.FS.Remove(name))
+	}
+	if missing && (errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS)) {
+		return errUnused
+	}
+	return err
+}
+
+// temporary returns the path of the temporary file. Its prefix is the one that Redis uses, which
+// startup and many backup jobs skip.
+func (f *File) temporary() string {
+	return filepath.Join(filepath.Dir(f.Path), "temp-"+filepath.Base(f.Path))
+}
+
+// Prepare removes the temporary file of an interrupted save, and copies the imported file if the
+// disk has plenty of space for it. It should be called once, on its own goroutine, after the data
+// has been loaded.
+func (f *File) Prepare() {
+	// The next save repeats both steps and reports any error.
+	_ = f.runDetached(f.ctx, f.writing, func() error {
+		_ = f.FS.Remove(f.temporary())
+		info, _ := f.FS.Stat(f.Path)
+		free, _ := f.FS.Free(filepath.Dir(f.Path))
+		if f.Clustered || len(f.Imported) == 0 || free/4 < uint64(info.Size) {
+			return nil
+		}
+		return f.keepOriginal(f.ctx)
+	})
+}
+
+// refresh replaces the file with a new export, and returns its modification time.
+func (f *File) refresh(ctx context.Context) (time.Time, error) {
+	var savedAt time.Time
+	err := f.runDetached(ctx, f.writing, func() error {
+		// Avoid reading the whole of a file that an earlier save has written.
+		if f.Status().Written == 0 || !IsDisposable(f.Path) {
+			if err := f.keepOriginal(ctx); err != nil {
+				return err
+			}
+		}
+		return f.replace(ctx, f.Path, func(w io.Writer) error {
+			if err := f.Export(ctx, w); err != nil {
+				return err
+			}
+			// The file's time must equal LASTSAVE, which is read from it after a restart.
+			savedAt = time.Now()
+			return os.Chtimes(f.temporary(), savedAt, savedAt)
+		})
+	})
+	if err != nil {
+		return time.Time{}, err
+	}
+	return savedAt, nil
+}
+
+// keepOriginal copies the file if it is the one that was imported. It returns an error if the file
+// holds other data from Redis, which must not be overwritten.
+//
+// A hard link would be cheaper, but redis-cli --rdb overwrites a file in place.
+func (f *File) keepOriginal(ctx context.Context) error {
+	original, err := os.Open(f.Path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer original.Close()
+	sum, err := Checksum(original)
+	if err != nil {
+		return err
+	}
+	switch {
+	case slices.Contains(f.Imported, sum):
+	case IsDisposable(f.Path):
+		return nil
+	case !f.InMemory:
+		return errors.New("another program has written the file since VegaDB started: move it away")
+	}
+	// The name includes part of the hash, so that a later import does not replace this copy.
+	kept := f.Path + ".imported-" + sum[len(sum)-8:]
+	if _, err := f.FS.Stat(kept); err == nil {
+		return f.FS.SyncDir(filepath.Dir(kept)) // an earlier attempt may have failed at this step
+	}
+	return f.replace(ctx, kept, func(w io.Writer) error {
+		_, err := io.Copy(w, original)
+		return err
+	})
+}
+
+// replace atomically and durably fills the file at path with the output of write. The caller must
+// hold f.writing.
+func (f *File) replace(ctx context.Context, path string, write func(io.Writer) error) error {
+	temporary := f.temporary()
+	_ = f.FS.Remove(temporary) // it exists only if an earlier attempt could not remove it
+	defer f.FS.Remove(temporary)
+	// Backup jobs often run as another user. Keep the permissions of the current file, or let the
+	// umask decide if there is none, as Redis does.
+	if err := os.WriteFile(temporary, nil, 0o666); err != nil {
+		return err
+	}
+	file, err := f.FS.Create(temporary)
+	if err != nil {
+		return err
+	}
+	if current, err := os.Stat(f.Path); err == nil {
+		_ = os.Chmod(temporary, current.Mode().Perm()) // some file systems have no permissions
+	}
+	err = write(progressWriter{ctx, file, f})
+	if err == nil {
+		err = file.Sync()
+	}
+	if err := errors.Join(err, file.Close()); err != nil {
+		return err
+	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if err := f.FS.Rename(temporary, path); err != nil {
+		return err
+	}
+	return f.FS.SyncDir(filepath.Dir(path))
+}
+
+// A progressWriter counts the bytes that a File writes, and fails once ctx is done.
+type progressWriter struct {
+	ctx  context.Context
+	out  io.Writer
+	file *File
+}
+
+func (w progressWriter) Write(p []byte) (int, error) {
+	if err := w.ctx.Err(); err != nil {
+		return 0, err
+	}
+	w.file.written.Add(int64(len(p)))
+	return w.out.Write(p)
+}
