@@ -82,5 +82,8 @@ func TestSurvey_ReportsLargeKeysOutsideItsSample(t *testing.T) {
 			t.Errorf("the survey reports %q as missing and %q as different, want bitmap and jobs as missing",
 				r.Missing, r.Differs)
 		}
+		if !strings.Contains(strings.Join(r.Differs, "\n"), "backup job") {
+			t.Errorf("the survey reports %q as different, want a warning about backup jobs", r.Differs)
+		}
 	})
 }

@@ -3,6 +3,7 @@ package servercmd
 import (
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -35,7 +36,9 @@ func (v testVolume) read(pattern string) (text string) {
 func (v testVolume) session(args string, use func(c *resptest.Client)) {
 	v.t.Helper()
 	got := v.run(args, func(addr string) string {
-		use(resptest.Dial(v.t, addr))
+		c := resptest.Dial(v.t, addr)
+		defer c.Close()
+		use(c)
 		return "done"
 	})
 	if !strings.HasPrefix(got, "exit 0, reply done") {
@@ -84,6 +87,10 @@ func TestDumpFile_BackupJobCopiesCurrentData(t *testing.T) {
 		c.Want(last, "LASTSAVE")
 		c.WantWords("newest", "GET", "k")
 	})
+	info, err := os.Stat(filepath.Join(v.dir, "dump.rdb"))
+	if runtime.GOOS != "windows" && (err != nil || info.Mode() != 0o600) {
+		t.Errorf("the file is %v (%v), want the permissions of the original", info, err)
+	}
 	restored := newVolume(t)
 	restored.write("dump.rdb", v.read("dump.rdb"), 60)
 	restored.write("appendonly.aof", "*1", 0)
