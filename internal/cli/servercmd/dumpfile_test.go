@@ -1,3 +1,5 @@
+//go:build integration || long
+
 package servercmd
 
 import (
@@ -8,10 +10,10 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
 // takenOver returns a volume in which a server has imported k = old and then set k to new.
@@ -49,12 +51,7 @@ func (v testVolume) session(args string, use func(c *resptest.Client)) {
 // awaitInfo waits until INFO contains field.
 func awaitInfo(t *testing.T, c *resptest.Client, field string) {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !strings.Contains(c.Do("INFO"), field); {
-		if time.Now().After(deadline) {
-			t.Fatalf("INFO does not contain %s", field)
-		}
-		time.Sleep(time.Millisecond)
-	}
+	suite.Eventually(t, "INFO shows "+field, func() bool { return strings.Contains(c.Do("INFO"), field) })
 }
 
 func TestDumpFile_BackupJobCopiesCurrentData(t *testing.T) {
