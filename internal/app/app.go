@@ -244,6 +244,7 @@ func (n *Node) nodeOptions() (node.Options, error) {
 		RedisFiles:         c.RedisFiles,
 		OpenImport:         c.openImport,
 		MaxValueBytes:      c.MaxValueBytes,
+		ContainerFor:       c.ContainerFor,
 		Logger:             c.Logger,
 		OnFatal:            c.OnFatal,
 		RestoreLibraries: func(ctx context.Context, sources [][]byte) error {

@@ -80,7 +80,9 @@ type Options struct {
 	MemoryLimit int64 // maximum size of the data; zero means no limit
 	// MaxValueBytes is the maximum size of an imported string or element. Zero means
 	// command.MaxValueBytes.
-	MaxValueBytes    int64
+	MaxValueBytes int64
+	// ContainerFor returns the container size that an import recommends for the given data size.
+	ContainerFor     func(data int64) int64
 	MaxRecordBytes   int64 // maximum size of a log record, and thus of an atomic write
 	LogSegmentBytes  int64
 	LogQueueBytes    int64

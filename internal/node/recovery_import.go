@@ -34,6 +34,8 @@ func (r *recovery) importData(ctx context.Context) error {
 		Commands:      r.opts.Commands,
 		Slots:         r.set.Slots().Load(),
 		Memory:        r.set.Limiter.Usage,
+		Evictor:       r.set.Limiter.Evictor,
+		ContainerFor:  r.opts.ContainerFor,
 		NewTable:      func(number, keys int) *store.Table { return r.partitions[number].ReplaceTable(keys) },
 		Workers:       r.workers(),
 		Now:           now,

@@ -100,8 +100,8 @@ var mayImport = map[string]string{
 
 	"node/snapshots": "cluster/... changelog command node/datadir node/memory node/metagroup node/partition " +
 		"node/peers node/recorder node/sideload storage/...",
-	"node/copies/...": "cluster/... changelog command node/datadir node/metagroup node/partition node/peers " +
-		"node/recorder node/snapshots node/standby storage/...",
+	"node/copies/...": "cluster/... changelog command node/datadir node/memory node/metagroup node/partition " +
+		"node/peers node/recorder node/snapshots node/standby storage/...",
 	"node/salvage": "changelog cluster/meta cluster/ring cluster/txn command",
 	"node/standby": "cluster/meta cluster/statemachine",
 

@@ -69,6 +69,22 @@ func (c *Server) FitMemory(m Memory, from Origins) {
 	}
 }
 
+// ContainerFor returns the size of the smallest container, in steps of 16 MiB, whose default
+// memory-limit is at least the given number of bytes.
+func (c Server) ContainerFor(data int64) (bytes int64) {
+	const step = 16 << 20
+	const smallest = 64 << 20 // in a smaller container, the process itself barely fits
+	c.MemoryLimit = 0
+	c.LogQueueBytes = Default().LogQueueBytes
+	for bytes = max(data/step*step, smallest); ; bytes += step {
+		fitted := c
+		fitted.FitMemory(Memory{Bytes: bytes, Dedicated: true}, Origins{"log-queue-bytes": FromDefault})
+		if fitted.MemoryLimit >= data {
+			return bytes
+		}
+	}
+}
+
 // FitBuffers performs the part of FitMemory that sizes the buffers for requests and replies. It may
 // be called again after the settings change.
 func (c *Server) FitBuffers(m Memory, from Origins) {

@@ -21,3 +21,11 @@ func (b *Budget) Refresh() {
 		time.Sleep(2 * busyInterval)
 	}
 }
+
+// BeforeAllocating returns garbage to the operating system if an allocation of the given size could
+// otherwise exceed the budget before the monitor reacts.
+func (b *Budget) BeforeAllocating(bytes int64) {
+	if b != nil && bytes > b.Headroom()/2 {
+		b.process.Collect(true)
+	}
+}

@@ -286,5 +286,8 @@ func TestRestore_ReportsEvictedEntries(t *testing.T) {
 		})
 		cache.run(t, "restore", dir, "--into-other-cluster", "--concurrency", "1").
 			want(t, exitOK, "", "~evicted at the memory limit")
+		file := filepath.Join(t.TempDir(), "dump.rdb")
+		from.run(t, "dump", file)
+		cache.run(t, "load", file, "--concurrency", "1").want(t, exitOK, "", "~evicted at the memory limit")
 	})
 }

@@ -2,6 +2,7 @@ package clientcmd
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
 
@@ -182,8 +184,12 @@ func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
 		share := float64(in.Consumed.Load()) / float64(max(size, 1))
 		return progressText("records", p.Loaded.Load(), share, size > 0, elapsed)
 	})
+	evictedBefore, statsErr := evictedKeys(ctx, db)
 	err = loader.Load(ctx, in, o, &p)
 	stop()
+	if evicted, err := evictedKeys(ctx, db); err == nil && statsErr == nil && evicted > evictedBefore {
+		a.notef("at least %s evicted at the memory limit during the load", countOf(evicted-evictedBefore, "key"))
+	}
 	summaryErr := a.loadSummary(name, in.Format, &p, a.since(begin))
 	if completed := p.Completed(); err != nil && completed > 0 {
 		advice := fmt.Sprintf("to resume, use --skip %d", completed)
@@ -208,6 +214,29 @@ func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
 		err = a.loadMetadata(ctx, db, snapshot.File, l)
 	}
 	return errors.Join(err, summaryErr)
+}
+
+// evictedKeys returns the number of keys that the cluster's nodes have evicted.
+func evictedKeys(ctx context.Context, db *client.Client) (total int64, err error) {
+	// The count is optional, so a node that is down must not delay the load for long.
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	topology, err := db.Topology(ctx)
+	if err != nil {
+		return 0, err
+	}
+	for _, node := range topology.Nodes {
+		text, err := db.Stats(ctx, client.WithNode(node.ID))
+		if err != nil {
+			return 0, err
+		}
+		var facts stats.Facts
+		if err := json.Unmarshal(text, &facts); err != nil {
+			return 0, err
+		}
+		total += int64(facts.Node.Evicted)
+	}
+	return total, nil
 }
 
 func (a *app) loadSummary(name string, f loader.Format, p *loader.Progress, took time.Duration) error {

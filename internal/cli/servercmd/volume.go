@@ -3,6 +3,7 @@ package servercmd
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -214,7 +215,8 @@ func (v *volume) checkSnapshot(files map[string]fs.FileInfo) error {
 	var savedAt time.Time
 	if f, err := os.Open(v.snapshot()); err == nil { // the import reports errors
 		defer f.Close()
-		if r, err := rdb.NewReader(f); err == nil {
+		const headerBytes = 1 << 20 // the first value may be too large for memory
+		if r, err := rdb.NewReader(io.NewSectionReader(f, 0, headerBytes)); err == nil {
 			// Advancing to the first key parses the header fields, including SavedAt. If the time
 			// is unknown, every append-only file counts as newer.
 			r.Next()

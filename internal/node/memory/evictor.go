@@ -148,6 +148,21 @@ func (e *Evictor) Covers(entry *store.Entry) bool {
 	return policy != nil && (!policy.volatile || entry.ExpireAt != 0)
 }
 
+// Victims returns keys whose deletion frees up to about need bytes, for a node that is still
+// importing its tables and deletes the keys itself. It returns none if the policy covers no key.
+func (e *Evictor) Victims(tables []*store.Table, need, now int64) []Victim {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	sources := make([]Source, len(tables))
+	for p, t := range tables {
+		sources[p] = Source{Number: p, Table: t, Leads: true, Protects: func([]byte) bool { return false }}
+	}
+	if policy := e.policy.Load(); policy == nil || !e.sample.refill(policy, sources, need, now) {
+		return nil
+	}
+	return e.sample.choose(need, e.usage.Limit(), 0)
+}
+
 // CanEvict reports whether a write can expect eviction to free memory.
 func (e *Evictor) CanEvict() bool { return e.enabled() && !e.exhausted.Load() }
 

@@ -78,15 +78,20 @@ type Reader struct {
 	ExpireAt int64  // Unix milliseconds, or 0 if the key does not expire
 	Raw      []byte // type code and encoded value; valid until the next call to Next
 	Offset   int64  // file offset at which the key's record starts
+	// A server with an LRU policy records the seconds since each key's last use, and one with an LFU
+	// policy records a logarithmic count of its uses. Both are -1 if the file does not have them.
+	Idle, Frequency int
 
 	// If PartBytes is not 0, Next returns any larger list, set, sorted set, hash or stream in parts
 	// of about this size. Each part contains the next run of elements, and is decoded with
 	// Restorer.Part. Part numbers the parts from 1, and is 0 for a value that is returned whole.
 	PartBytes int
 	Part      int
-	// Admit, if not nil, is called with the new size before the value buffer grows. If it returns
-	// an error, reading stops.
+	// Admit, if not nil, is called before the value buffer grows, with the combined size of the old
+	// and the new buffer. If it returns an error, reading stops.
 	Admit func(bytes int64) error
+	// If KeepBytes is not 0, a larger buffer is released instead of being reused for the next value.
+	KeepBytes int64
 
 	// Keys is the approximate number of keys, according to the size hints read so far.
 	Keys uint64
@@ -175,6 +180,10 @@ func (r *Reader) more(n uint64) error {
 		r.sum = checksum(r.sum, r.buf[:r.begin])
 		r.bufOffset += int64(r.begin)
 		r.buf = r.buf[:copy(r.buf, r.buf[r.begin:])]
+		if r.KeepBytes > 0 && int64(cap(r.buf)) > r.KeepBytes {
+			r.buf = bytes.Clone(r.buf)
+			r.d.b = nil // refers to the old buffer until it is set below
+		}
 		at -= r.begin
 		r.begin = 0
 	}
@@ -207,7 +216,7 @@ func (r *Reader) growIfFull(needed int64) error {
 	size := int64(max(2*len(r.buf), readBytes))
 	if r.Admit != nil {
 		size = max(needed, int64(len(r.buf))*5/4) + readBytes
-		if err := r.Admit(size); err != nil {
+		if err := r.Admit(size + int64(len(r.buf))); err != nil {
 			return err
 		}
 	}
@@ -281,6 +290,8 @@ func (r *Reader) Next() bool {
 	}
 	r.Part = 0
 	r.ExpireAt = 0
+	r.Idle = -1
+	r.Frequency = -1
 	if r.Raw != nil {
 		// Restore the byte that the type code overwrote, because the checksum covers it.
 		r.Raw[0] = r.savedByte
@@ -422,9 +433,9 @@ func (r *Reader) readRecord(code uint8) error {
 			r.ExpireAt = int64(int32(le.Uint32(b))) * 1000
 		}
 	case opIdle:
-		d.length()
+		r.Idle = int(min(d.length(), math.MaxInt32))
 	case opFrequency:
-		d.u8()
+		r.Frequency = int(d.u8())
 	case opLibrary:
 		r.Libraries = append(r.Libraries, bytes.Clone(d.text()))
 	case opSlotInfo:

@@ -57,6 +57,14 @@ func (s *shard) use(b block) {
 	}
 }
 
+// SetAge sets the number of generations since a key's last use, up to MaxAge. It does nothing if
+// the key does not exist.
+func (s *Stripe) SetAge(h uint64, key []byte, age int) {
+	if b := s.shard.blockOf(h, key); b.p != nil {
+		b.setGeneration(uint8(s.table.mem.generation.Load()-uint32(min(age, MaxAge))) & generationMask)
+	}
+}
+
 // uncountUse removes a deleted entry from the current generation's count, so that short-lived keys
 // do not age the other entries.
 func (s *shard) uncountUse(b block) {

@@ -3,6 +3,7 @@ package importer
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 
@@ -28,6 +29,9 @@ type Source struct {
 	VersionOffset wire.VersionOffset
 }
 
+// errOverLimit stops the import of a backup, which is restored completely or not at all.
+var errOverLimit = errors.New("the data exceeds memory-limit")
+
 // readBackup loads the entries of a backup into the tables and returns the number of keys. The
 // backup may be partitioned differently from the tables.
 func (i *importRun) readBackup(ctx context.Context, src *Source) (keys int, err error) {
@@ -40,6 +44,12 @@ func (i *importRun) readBackup(ctx context.Context, src *Source) (keys int, err 
 	err = src.Load(ctx, i.Workers, i.backupSink, func(bytes int64) { i.Progress(done.Add(bytes), src.Bytes) })
 	for _, t := range i.tables {
 		keys += t.Len()
+	}
+	if errors.Is(err, errOverLimit) {
+		// Extrapolate from the keys that have been loaded.
+		share := float64(keys) / float64(max(src.Entries, 1))
+		i.needs.discarded = int64(float64(i.Memory.Data()) * max(1/share-1, 0))
+		err = i.shortageError()
 	}
 	return keys, err
 }
@@ -68,24 +78,9 @@ func (i *importRun) backupSink() snapshot.Sink {
 			byPartition[p] = byPartition[p][:0]
 		}
 		nonEmpty = nonEmpty[:0]
-		return cmp.Or(err, i.checkMemory())
-	}
-}
-
-// checkMemory returns an error if the imported data exceeds the memory limit or the capacity of a
-// partition.
-func (i *importRun) checkMemory() error {
-	if i.Memory.Over() {
-		return fmt.Errorf("the data needs more than memory-limit (%d bytes); raise it, or if the source used "+
-			"compression, use the same compression settings", i.Memory.Limit())
-	}
-	for p, t := range i.tables {
-		// Occupancy measures how full the table is. It must acquire each of the table's locks in
-		// turn, so call it only when the node uses enough memory for the table to be nearly full.
-		if i.Memory.Used() > t.Capacity()/4 && t.Occupancy() >= store.FullOccupancy {
-			return fmt.Errorf("the data exceeds the capacity of partition %d (%d GiB); import it with more --partitions",
-				p, t.Capacity()>>30)
+		if err == nil && i.Memory.Over() {
+			return errOverLimit
 		}
+		return cmp.Or(err, i.checkCapacity())
 	}
-	return nil
 }

@@ -36,6 +36,7 @@ type batchKey struct {
 	expireAt             int64 // in Unix milliseconds; 0 means no expiration
 	offset               int64 // position in the RDB file, for error messages
 	part                 int   // see rdb.Reader.Part
+	age                  int   // see ageOf
 }
 
 // A valueBatch is full when it reaches batchBytes, or earlier if the open batches of all partitions
@@ -65,7 +66,7 @@ func (i *importRun) storeAll(ctx context.Context, r *rdb.Reader, size int64) (ke
 		wg.Go(func() {
 			w := i.newWorker()
 			for b := range full {
-				if err := w.store(b); err != nil {
+				if err := cmp.Or(w.store(b), i.fitLimit()); err != nil {
 					cancel(err)
 				}
 				b.reset()
@@ -99,7 +100,8 @@ func (i *importRun) fillBatches(
 	if i.Memory.Limit() > 0 {
 		r.PartBytes = maxBytes
 	}
-	r.Admit = i.admitValue
+	r.Admit = func(bytes int64) error { return i.admitBuffer(bytes, size-r.Offset) }
+	r.KeepBytes = i.Memory.Budget().Headroom() / 2
 	var key []byte
 	for ctx.Err() == nil && r.Next() {
 		if keys == 0 {
@@ -122,7 +124,7 @@ func (i *importRun) fillBatches(
 		// is the number of bytes that decompression adds).
 		if r.Part > 0 || int64(len(r.Raw))+r.Expansion() > int64(maxBytes) {
 			i.Progress(r.Offset, size)
-			if err := direct.storeCurrent(i.tables[p], key, r); err != nil {
+			if err := cmp.Or(direct.storeLarge(i.tables[p], key, r), i.fitLimit()); err != nil {
 				return 0, err
 			}
 			continue
@@ -171,19 +173,6 @@ func (w *worker) storeIndexes(r *rdb.Reader, needsTables bool) error {
 	return nil
 }
 
-// admitValue returns an error if the memory budget cannot hold a value of the given size twice,
-// once in the read buffer and once in its table.
-func (i *importRun) admitValue(bytes int64) error {
-	budget := i.Memory.Budget()
-	// Headroom is the part of the budget that data must normally leave free. The import may use
-	// three quarters of it for the temporary copy.
-	if i.Memory.Resident()+2*bytes > budget.Size()-budget.Headroom()/4 {
-		return fmt.Errorf("the memory budget is too small for two copies of this value (%d MiB or more); "+
-			"give the container or machine more memory for the import", bytes>>20)
-	}
-	return nil
-}
-
 // memoryPerBatch returns the size limit for each batch, such that all batches together use 1/64 of
 // the memory limit. The result is at least 8 KiB, and is unbounded if there is no memory limit.
 func (i *importRun) memoryPerBatch(batches int) (bytes int) {
@@ -198,6 +187,11 @@ func (i *importRun) memoryPerBatch(batches int) (bytes int) {
 // presize creates the tables, sized for the given total number of keys so that they do not have to
 // grow during the import.
 func (i *importRun) presize(keys uint64) {
+	// Empty slots count against the limit, so do not create them for keys that cannot all fit.
+	const smallKeyBytes = 64
+	if limit := i.Memory.Limit(); limit > 0 {
+		keys = min(keys, uint64(limit/smallKeyBytes))
+	}
 	for p := range i.tables {
 		i.tables[p] = i.NewTable(p, int(keys)/len(i.tables))
 	}
@@ -206,7 +200,7 @@ func (i *importRun) presize(keys uint64) {
 // add appends key and the current value of r to the batch.
 func (b *valueBatch) add(key []byte, r *rdb.Reader) {
 	b.bytes = append(b.bytes, key...)
-	k := batchKey{valueStart: len(b.bytes), expireAt: r.ExpireAt, offset: r.Offset}
+	k := batchKey{valueStart: len(b.bytes), expireAt: r.ExpireAt, offset: r.Offset, age: ageOf(r)}
 	b.bytes = append(b.bytes, r.Raw...)
 	k.valueEnd = len(b.bytes)
 	b.keys = append(b.keys, k)
@@ -244,6 +238,8 @@ type hashedKey struct {
 
 // store decodes and stores all values in b.
 func (w *worker) store(b *valueBatch) error {
+	w.mu.RLock()
+	defer w.mu.RUnlock()
 	start := 0
 	for chunk := range slices.Chunk(b.keys, len(w.hashed)) {
 		// Prefetch a chunk of keys before storing them, so that their cache misses overlap.
@@ -261,21 +257,7 @@ func (w *worker) store(b *valueBatch) error {
 			}
 		}
 	}
-	return w.checkMemory()
-}
-
-// storeCurrent stores the current value of r directly, without copying it into a batch.
-func (w *worker) storeCurrent(t *store.Table, key []byte, r *rdb.Reader) error {
-	k := batchKey{expireAt: r.ExpireAt, offset: r.Offset, part: r.Part}
-	if r.Expansion() > 0 {
-		if err := w.admitValue(int64(len(r.Raw)) + r.Expansion()); err != nil {
-			return fmt.Errorf("at byte %d: key %.64q: %w", r.Offset, key, err)
-		}
-	}
-	err := w.storeValue(t, hashedKey{key, t.Hash(key)}, k, r.Raw)
-	// Reclaim the free blocks that growing trees leave behind.
-	w.Memory.Maintain(w.tables)
-	return cmp.Or(err, w.checkMemory())
+	return nil
 }
 
 // storeValue decodes raw and stores it in t. The second and later parts of a large collection are
@@ -288,7 +270,7 @@ func (w *worker) storeValue(t *store.Table, p hashedKey, k batchKey, raw []byte)
 	v, err := decode(raw)
 	// Enforce the size limits, or a later backup of this data could not be restored.
 	if err == nil {
-		err = cmp.Or(command.CheckKey(p.key), command.CheckValue(v, w.MaxValueBytes))
+		err = cmp.Or(command.CheckKey(p.key), w.checkLength(p.key, int64(v.Longest())))
 	}
 	put := w.types.Store
 	if k.part > 1 {
@@ -299,6 +281,12 @@ func (w *worker) storeValue(t *store.Table, p hashedKey, k batchKey, raw []byte)
 	}
 	if err != nil {
 		return fmt.Errorf("at byte %d: key %.64q: %w", k.offset, p.key, err)
+	}
+	if k.age >= 0 {
+		s := t.Stripe(p.hash)
+		s.Lock()
+		s.SetAge(p.hash, p.key, k.age)
+		s.Unlock()
 	}
 	return nil
 }

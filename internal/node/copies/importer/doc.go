@@ -11,9 +11,12 @@
 // stores larger values itself, so at most one large value is in memory twice, in encoded and
 // decoded form. It reads a large list, set, sorted set, hash or stream incrementally.
 //
+// If an RDB file does not fit, the import leaves out keys that the node's eviction policy covers.
+// If that is not enough, it fails with the amount of memory that the whole file needs. See fit.go.
+//
 // A backup consists of one file per partition, and these files are read in parallel. The backup's
 // partition count may differ from the new node's.
 //
-// Run waits for all goroutines that it starts. The package uses no locks of its own, because the
-// tables lock their own stripes.
+// Run waits for all goroutines that it starts. The package's locks are acquired before those of
+// the evictor and the tables.
 package importer

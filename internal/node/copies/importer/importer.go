@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -24,7 +26,10 @@ type Options struct {
 	Name     string // name of the source, for messages
 	Commands *command.Table
 	Slots    *ring.Table
-	Memory   *store.Memory // the import fails if the data exceeds its limit
+	Memory   *store.Memory   // the import fails if the data exceeds its limit
+	Evictor  *memory.Evictor // selects the keys of an RDB file that are left out to stay within the limit
+	// ContainerFor returns the container size that errors recommend for the given data size.
+	ContainerFor func(data int64) int64
 	// NewTable installs an empty table for a partition, sized for about the given number of keys,
 	// and returns it. It is not called if the source has no keys.
 	NewTable func(partition, keys int) *store.Table
@@ -44,6 +49,13 @@ type Options struct {
 type importRun struct {
 	Options
 	tables []*store.Table // indexed by partition; set by presize
+
+	// Workers hold mu for reading while they store a batch. It is held for writing while keys are
+	// removed or a large value is stored, and guards the fields below.
+	mu      sync.RWMutex
+	large   largeValue
+	leftOut int // number of evictable keys that did not fit
+	needs   needs
 }
 
 // Run fills a new node's tables with the keys from src, which is a backup or an RDB file, and
@@ -86,7 +98,7 @@ func (i *importRun) readRDB(ctx context.Context, f snapshot.File) (keys int, lib
 	}
 	keys, err = i.storeAll(ctx, r, size)
 	if err == nil {
-		err = r.CheckEnd()
+		err = cmp.Or(r.CheckEnd(), i.checkNeeds())
 	}
 	if errors.Is(err, rdb.ErrTruncated) || errors.Is(err, rdb.ErrCorrupt) {
 		err = fmt.Errorf(advice, err)
@@ -104,5 +116,9 @@ func (i *importRun) readRDB(ctx context.Context, f snapshot.File) (keys int, lib
 	for _, what := range r.LeftOut {
 		i.Logger.Warn("not imported", "file", i.Name, "what", what)
 	}
-	return keys, r.Libraries, nil
+	if i.leftOut > 0 {
+		i.Logger.Warn("left out evictable keys that do not fit in the memory limit", "file", i.Name,
+			"left_out", i.leftOut, "memory_limit", i.Memory.Limit())
+	}
+	return keys - i.leftOut, r.Libraries, nil
 }

@@ -10,9 +10,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/prakashpandey/vegadb/internal/base/footprint"
+	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -25,11 +26,12 @@ const testKeys = 200
 // their tables. A memoryLimit of 0 means no limit.
 func newOptions(t *testing.T, memoryLimit int64) (Options, []*store.Table) {
 	tables := make([]*store.Table, 3)
-	memory := store.NewMemory(memoryLimit)
+	usage := store.NewMemory(memoryLimit)
 	return Options{
-		Name: "source", Commands: types.Table(), Slots: ring.Even(len(tables)), Memory: memory, Now: 1000, Workers: 2,
+		Name: "source", Commands: types.Table(), Slots: ring.Even(len(tables)), Memory: usage, Now: 1000, Workers: 2,
+		Evictor: memory.New(usage, nil, nil, nil).Evictor, ContainerFor: config.Default().ContainerFor,
 		NewTable: func(partition, keys int) *store.Table {
-			tables[partition] = store.New(store.Options{Memory: memory, SizeHint: keys})
+			tables[partition] = store.New(store.Options{Memory: usage, SizeHint: keys})
 			t.Cleanup(tables[partition].Close)
 			return tables[partition]
 		},
@@ -176,21 +178,6 @@ func TestRun_ReadsLargeCollectionsInPartsWithTheSameResult(t *testing.T) {
 		if got, steps := run(16 << 20); got != want || steps < 20 {
 			t.Errorf("%s: checksum = %x after %d progress calls, want %x after at least 20",
 				value.TypeName(), got, steps, want)
-		}
-	}
-}
-
-func TestRun_NamesTheValueThatExceedsTheMemoryBudget(t *testing.T) {
-	// The import needs memory for two copies of a value. After the process's fixed overhead, a 56
-	// MiB budget has space for two copies of 4 MiB, but not of 19 MiB.
-	for bytes, fits := range map[int]bool{4 << 20: true, 19 << 20: false} {
-		o, _ := newOptions(t, 0)
-		o.Memory.Within(footprint.NewBudget(56<<20, footprint.HostProcess{}))
-		_, err := Run(t.Context(), rdbSourceOf(t, 1, &rdb.Value{Text: make([]byte, bytes)}), o)
-		named := strings.Contains(fmt.Sprint(err), `"key0": the memory budget`)
-		if fits != (err == nil) || fits == named {
-			t.Errorf("importing %d bytes returned %v, want success=%v and any error to name the key",
-				bytes, err, fits)
 		}
 	}
 }
