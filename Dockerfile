@@ -57,7 +57,10 @@ RUN cd /usr/local && chmod 755 bin/*.sh \
 # Flags and redis.conf take precedence over environment variables, so arguments can extend or
 # override these defaults. Setting VEGA_PROTECTED_MODE also makes the server check for variables and
 # volumes that are meant for other images.
-ENV VEGA_ADDR=0.0.0.0:6379 VEGA_DATA_DIR=/data VEGA_PROTECTED_MODE=no
+#
+# Like Redis, redis-server stores its data in the working directory, unless VEGADB_IMAGE_VOLUME
+# already holds data. Use --dir or VEGA_DATA_DIR to choose a directory.
+ENV VEGA_ADDR=0.0.0.0:6379 VEGADB_IMAGE_VOLUME=/data VEGA_PROTECTED_MODE=no
 VOLUME /data
 WORKDIR /data
 # Expose only the client port, because reverse proxies and `docker run -P` use every exposed port.
@@ -65,8 +68,9 @@ EXPOSE 6379
 # On SIGTERM, the node transfers leadership and flushes its log within shutdown-timeout (10 s). Give
 # the container longer than that to stop, for example with --stop-timeout 20.
 STOPSIGNAL SIGTERM
-# The health check reads VEGA_ADMIN_ADDR but cannot see the server's flags. The start period is long
-# because the server may have a lot of data to load, during which the container is "starting".
-HEALTHCHECK --interval=10s --timeout=6s --start-period=10m CMD ["vega-server", "health"]
+# The health check reads VEGA_ADMIN_ADDR but cannot see the server's flags. A Compose file's own
+# health check inherits these options, so a start period would hide its failures. Instead, each
+# attempt waits while the server loads its data, and three attempts allow about ten minutes.
+HEALTHCHECK --interval=10s --timeout=200s CMD ["vega-server", "health", "--wait", "190s"]
 ENTRYPOINT ["docker-entrypoint.sh"]
 CMD ["redis-server"]

@@ -19,13 +19,18 @@ on_volume() {
 	[[ $(findmnt --noheadings --output TARGET --target "$1") == /?* ]]
 }
 
-# Find the data directory, which the arguments or a configuration file may override. Errors are
-# ignored here because the server reports them when it starts.
+# Find the data directory, which depends on the arguments, a configuration file and the working
+# directory. Errors are ignored here because the server reports them when it starts.
 dir=${VEGA_DATA_DIR:-/data}
 starts_server=false
 if [[ $name != vega-router && ( $# == 0 || $1 == -* || -f $1 ) ]]; then
 	starts_server=true
 	setting=$("$program" config "$@" </dev/null 2>/dev/null | sed -n '/^data-dir = /p')
+	# If the settings are valid only with an explicit directory, two directories hold data. Report
+	# that now, because the server's user may be unable to read one of them.
+	if [[ -z $setting ]] && VEGA_DATA_DIR=$dir "$program" config "$@" </dev/null &>/dev/null; then
+		"$program" config "$@" </dev/null >/dev/null
+	fi
 	# shellcheck disable=SC2001 # Parameter expansion does not support capture groups.
 	configured=$(sed 's/^data-dir = "\([^"]*\)".*/\1/' <<<"$setting")
 	dir=${configured:-$dir}

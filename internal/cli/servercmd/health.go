@@ -26,6 +26,7 @@ func newHealth(env *Env) *cobra.Command {
 	// In a container, the health check sees the server's environment variables but not its flags,
 	// so the settings may be incomplete.
 	table.SkipValidation()
+	var wait time.Duration
 	cmd := &cobra.Command{
 		Use:   "health [settings]",
 		Short: "check whether a server on this machine can serve clients",
@@ -38,9 +39,17 @@ server can serve clients. The container image uses this command as its HEALTHCHE
 			if err != nil {
 				return err
 			}
-			return checkHealth(cmd.Context(), env.Stdout, settings.AdminScheme(), settings.AdminAddr)
+			const pause = 500 * time.Millisecond
+			for start := time.Now(); ; time.Sleep(pause) {
+				err := checkHealth(cmd.Context(), env.Stdout, settings.AdminScheme(), settings.AdminAddr)
+				// A server that does not respond at all is stuck rather than starting.
+				if err == nil || errors.Is(err, context.DeadlineExceeded) || time.Since(start) >= wait {
+					return err
+				}
+			}
 		},
 	}
+	cmd.Flags().DurationVar(&wait, "wait", 0, "how long to wait for a server that is not ready yet")
 	commandline.AcceptSettings(cmd, table)
 	return cmd
 }

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 )
 
@@ -39,6 +40,22 @@ func TestHealth_FollowsReadyz(t *testing.T) {
 	}
 	if err := checkHealth(t.Context(), &out, "http://", ""); err == nil {
 		t.Error("checkHealth() without an admin address = nil, want an error")
+	}
+}
+
+func TestHealth_WaitsForAServerThatIsLoading(t *testing.T) {
+	var requests atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if requests.Add(1) <= 2 {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+	}))
+	defer server.Close()
+	for i, wait := range []string{"0s", "1h"} {
+		w := newTestEnv("health", "--wait", wait, "--admin-addr", server.Listener.Addr().String())
+		if code := Run(&w.Env); code != 1-i {
+			t.Errorf("--wait %s: the exit code is %d, want %d: %s", wait, code, 1-i, w.err.String())
+		}
 	}
 }
 

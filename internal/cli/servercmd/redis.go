@@ -40,8 +40,9 @@ type redisStart struct {
 	// The following fields are set by adjust.
 	result       *redisconf.Result
 	volume       volume
-	staysDurable bool // data is persisted although the Redis settings disable persistence
-	adminMayMove bool // Redis arguments were given, and admin-addr was not set
+	staysDurable bool   // data is persisted although the Redis settings disable persistence
+	adminMayMove bool   // Redis arguments were given, and admin-addr was not set
+	unusedDir    string // the directory that is not used because the image's volume has the data
 }
 
 // hasRedisName reports whether the binary was invoked through a link named redis-server or
@@ -105,6 +106,9 @@ func (r *redisStart) adjust(c *config.Server, from config.Origins) (err error) {
 	}
 
 	r.adminMayMove = r.commandLine.Given() && from["admin-addr"] == config.FromDefault
+	if err := r.chooseDirInImage(&updated, from); err != nil {
+		return err
+	}
 	r.chooseStorage(&updated, from["data-dir"] == config.FromDefault, c.InMemory)
 	*c = updated
 	return nil
@@ -191,6 +195,11 @@ func (r *redisStart) logNotes(c *config.Server, logger *slog.Logger) {
 	if len(unneeded) > 0 {
 		logger.Info("these Redis settings are not needed",
 			"settings", strings.Join(slices.Sorted(maps.Keys(unneeded)), " "))
+	}
+	if r.unusedDir != "" {
+		logger.Warn("the server keeps using the image's volume, because it holds the data; if that volume is "+
+			"anonymous, stop the server and move its files before you remove the container",
+			"data_dir", c.DataDir, "instead_of", r.unusedDir)
 	}
 	if r.staysDurable {
 		logger.Warn(`the server stays durable despite save "" and appendonly no, because it has a peer `+

@@ -70,8 +70,12 @@ func Run(env *Env) int {
 		"start with the data from a backup, an archive, or a Redis or Valkey snapshot file: a path or s3://…")
 	timeline = root.Flags().String("import-timeline", "", "the timeline to import, if the archive given to "+
 		"--import has forked")
+	// The container image passes the server's arguments to config to find the data directory.
+	configCmd := newConfig(env, p, &redis.commandLine)
+	configCmd.Flags().String("import", "", "ignored")
+	configCmd.Flags().String("import-timeline", "", "ignored")
 	root.AddCommand(newCheck(env), newRepair(env), newRecover(env),
-		newHashPassword(env), newCerts(env), newHealth(env), newConfig(env, p, &redis.commandLine),
+		newHashPassword(env), newCerts(env), newHealth(env), configCmd,
 		p.Version(fmt.Sprintf("cluster version %d", clusterversion.Newest)), p.Licenses())
 	if env.hasRedisName() { // scripts look for "v="
 		root.SetVersionTemplate("Redis server v=" + rediscmd.Version + " (vega-server {{.Version}})\n")
