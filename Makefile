@@ -30,6 +30,7 @@ KEYS        ?= 100000
 SEAWEED     ?= $(CURDIR)/dist/seaweedfs
 VALKEY      ?= $(CURDIR)/dist/valkey
 CONTAINERS  ?= $(CURDIR)/dist/containers
+ENGINE      ?= podman
 COMPOSE     ?= $(CURDIR)/dist/compose
 PROGRAMS    ?= $(CURDIR)/dist/programs
 KUBE_TOOLS  ?= $(CURDIR)/dist/kube-tools
@@ -293,12 +294,18 @@ $(COMPOSE)/bin/docker-compose:
 	micromamba create -y -q -p $(COMPOSE) -c conda-forge docker-compose
 
 .PHONY: test-container
-test-container: $(REDIS)/bin/redis-server $(COMPOSE)/bin/docker-compose ## Build the container image, start it the way 13 public projects start Redis,
-## and run the Compose files. Example: RUN=Compose_
-## Requires Debian, root and micromamba.
+test-container: $(REDIS)/bin/redis-server image-$(ENGINE) ## Build the container image, start it the way 13 public projects start Redis,
+## and run the switching guide and the Compose files. Example: ENGINE=docker RUN=Compose_
+## Requires root and micromamba, and Debian for the default ENGINE=podman.
+	$(TEST) -count=1 -timeout 30m -tags container $(ARGS) -v ./test/container -run '$(RUN)' -redis $(REDIS)/bin/redis-server \
+		$(if $(filter podman,$(ENGINE)),-engine $(CONTAINERS)/podman -compose $(COMPOSE)/bin/docker-compose)
+
+.PHONY: image-podman image-docker
+image-podman: $(COMPOSE)/bin/docker-compose
 	test/container/build.sh $(CONTAINERS)
-	$(TEST) -count=1 -timeout 30m -tags container -v ./test/container -run '$(RUN)' \
-		-podman $(CONTAINERS)/podman -redis $(REDIS)/bin/redis-server -compose $(COMPOSE)/bin/docker-compose
+
+image-docker:
+	docker build -t vegadb .
 
 .PHONY: test-s3
 test-s3: $(SEAWEED)/bin/weed ## Test backups and the archive against SeaweedFS, with dropped connections

@@ -3,6 +3,7 @@
 package container
 
 import (
+	"crypto/rand"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -21,38 +22,44 @@ import (
 // its expected output. container.client("") returns a go-redis client without a password, wantValue
 // checks the result of GET, and must fails the test on an error.
 
-// project is a compose file from the packaging directory, run by the real docker-compose through
-// podman's API.
+// project is a compose file, run by Docker Compose.
 type project struct {
 	t       *testing.T
 	command []string
 }
 
-// openProject prepares to run a compose file. It stops the given services from publishing ports,
-// because the ports may be in use on the host.
-func openProject(t *testing.T, file string, services ...string) project {
-	dir := t.TempDir()
-	socket := filepath.Join(dir, "s")
-	// Serve podman's Docker-compatible API. "--time 0" disables its idle timeout.
-	engine := exec.Command(*podmanPath, "system", "service", "--time", "0", "unix://"+socket)
-	must(t, engine.Start())
+// composeCommand returns the command that runs Docker Compose against the container engine.
+func composeCommand(t *testing.T) []string {
+	if !isPodman() {
+		return []string{*enginePath, "compose"}
+	}
+	socket := filepath.Join(os.TempDir(), rand.Text()) // a path in t.TempDir can be too long
+	// Serve Podman's Docker-compatible API. "--time 0" disables its idle timeout.
+	service := exec.Command(*enginePath, "system", "service", "--time", "0", "unix://"+socket)
+	must(t, service.Start())
 	t.Cleanup(func() {
-		engine.Process.Signal(syscall.SIGTERM)
-		engine.Wait()
+		service.Process.Signal(syscall.SIGTERM)
+		service.Wait()
 	})
 	suite.EventuallySucceeds(t, func() error {
 		_, err := os.Stat(socket)
 		return err
 	})
+	return []string{"env", "DOCKER_HOST=unix://" + socket, *composePath}
+}
+
+// openProject prepares to run a compose file. It stops the given services from publishing ports,
+// because the ports may be in use on the host. The project gets a unique name, so that the cleanup
+// cannot remove the volumes of a real deployment.
+func openProject(t *testing.T, file string, services ...string) project {
 	override := "services:\n"
 	for _, service := range services {
 		override += "  " + service + ": {ports: !reset []}\n"
 	}
-	must(t, os.WriteFile(filepath.Join(dir, "override.yaml"), []byte(override), 0o600))
-	p := project{t, []string{
-		"env", "DOCKER_HOST=unix://" + socket, *composePath,
-		"--file", "../../packaging/" + file, "--file", filepath.Join(dir, "override.yaml"),
-	}}
+	overrideFile := filepath.Join(t.TempDir(), "override.yaml")
+	must(t, os.WriteFile(overrideFile, []byte(override), 0o600))
+	p := project{t, append(composeCommand(t),
+		"--project-name", strings.ToLower(rand.Text()), "--file", file, "--file", overrideFile)}
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Logf("compose logs:\n%s", p.compose("logs"))
@@ -68,8 +75,7 @@ func (p project) compose(args ...string) string {
 }
 
 // up runs the docker-compose command given in the file's header comment. While waiting, it triggers
-// the health checks itself, because podman relies on systemd for that and the machine may not have
-// systemd.
+// Podman's health checks (see container.health).
 func (p project) up() {
 	p.t.Helper()
 	var output strings.Builder
@@ -80,9 +86,10 @@ func (p project) up() {
 	done := make(chan error, 1)
 	go func() { done <- up.Run() }()
 	suite.Eventually(p.t, "docker-compose up has exited", func() bool {
-		for _, id := range strings.Fields(podman(p.t, "ps", "--quiet", "--filter",
-			"label=com.docker.compose.project")) {
-			execute(p.t, *podmanPath, "healthcheck", "run", id)
+		if isPodman() {
+			for id := range strings.FieldsSeq(engine(p.t, "ps", "--quiet", "--filter", "label=com.docker.compose.project")) {
+				execute(p.t, *enginePath, "healthcheck", "run", id)
+			}
 		}
 		return len(done) > 0
 	})
@@ -96,7 +103,7 @@ func (p project) service(name string) container {
 }
 
 func TestCompose_OneNodeKeepsItsData(t *testing.T) {
-	p := openProject(t, "compose.yaml", "vega")
+	p := openProject(t, "../../packaging/compose.yaml", "vega")
 	p.up()
 	must(t, p.service("vega").client("").Set(t.Context(), "k", "v", 0).Err())
 	p.compose("down")
@@ -105,7 +112,7 @@ func TestCompose_OneNodeKeepsItsData(t *testing.T) {
 }
 
 func TestCompose_ThreeNodesSurviveTheLossOfOne(t *testing.T) {
-	p := openProject(t, "compose-cluster.yaml", "vega1", "vega2", "vega3")
+	p := openProject(t, "../../packaging/compose-cluster.yaml", "vega1", "vega2", "vega3")
 	p.up()
 	p.service("vega1").wantChecks(check{"vega-client cluster status --wait --within 2m", 0, ""})
 	must(t, p.service("vega1").client("").Set(t.Context(), "before", "v", 0).Err())

@@ -12,9 +12,9 @@ import (
 )
 
 // This file checks that the VegaDB image can replace the Redis or Valkey image: it must accept the
-// same users, arguments and health checks. The helpers that run containers are in podman_test.go.
+// same users, arguments and health checks. The helpers that run containers are in engine_test.go.
 //
-// run(t, options, command...) starts the image with the given "podman run" options and container
+// run(t, options, command...) starts the image with the given "docker run" options and container
 // command, and directory(t, uid) creates a host directory owned by uid. On a container, wantUser
 // checks the UID of the server process, and wantFailure expects exit code 1 and the given phrases
 // in the log. startFile.check verifies that a server is healthy, requires the given password, and
@@ -35,7 +35,7 @@ func TestUser_IsNeverRoot(t *testing.T) {
 		{name: "user root", options: "--user root", want: 999},
 		{name: "user redis", options: "--user redis", owner: 999, want: 999},
 		{name: "user valkey", options: "--user valkey", owner: 999, want: 999},
-		{name: "a read-only root file system", options: "--read-only --read-only-tmpfs=false", want: 999},
+		{name: "a read-only root file system", options: "--read-only", want: 999},
 		{name: "the server as the entry point", options: "--entrypoint /usr/local/bin/redis-server", want: 999},
 		{name: "another directory", options: "--volume /var/lib/redis", command: "--dir /var/lib/redis", want: 999},
 	} {
@@ -89,7 +89,7 @@ func TestArguments_ReachTheServer(t *testing.T) {
 		startFile{password: password}.check(t, run(t, "--env VALKEY_EXTRA_FLAGS=--requirepass="+password))
 	})
 	t.Run("a vega-server subcommand", func(t *testing.T) {
-		if got := podman(t, "run", "--rm", "vegadb", "config"); !strings.Contains(got, `addr = "0.0.0.0:6379"`) {
+		if got := engine(t, "run", "--rm", "vegadb", "config"); !strings.Contains(got, `addr = "0.0.0.0:6379"`) {
 			t.Errorf("config does not show port 6379:\n%s", got)
 		}
 	})

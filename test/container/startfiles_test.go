@@ -18,7 +18,7 @@ import (
 // or Helm chart.
 type startFile struct {
 	project string
-	options string   // flags for podman run
+	options string   // flags for docker run
 	command []string // arguments after the image name
 	script  string   // contents of /start, if the project supplies a script
 	health  string   // health check command, if any
@@ -39,7 +39,7 @@ type startFile struct {
 
 const (
 	password = "open-sesame"
-	// withEnv and hardened are podman flags. The trailing spaces allow concatenation.
+	// withEnv and hardened are flags for docker run. The trailing spaces allow concatenation.
 	withEnv  = "--env PASSWORD=" + password + " "
 	hardened = "--read-only --cap-drop ALL --security-opt no-new-privileges "
 )
@@ -52,7 +52,7 @@ var startFiles = []startFile{
 	},
 	{
 		project: "searxng",
-		options: "--cap-drop ALL --cap-add SETGID,SETUID,DAC_OVERRIDE",
+		options: "--cap-drop ALL --cap-add SETGID --cap-add SETUID --cap-add DAC_OVERRIDE",
 		command: strings.Fields("valkey-server --save 30 1 --loglevel warning"),
 	},
 	{
@@ -159,7 +159,7 @@ func (f startFile) check(t *testing.T, c container) {
 	// A write must survive a restart, unless the project disables persistence.
 	must(t, c.client(f.password).Set(t.Context(), "new", "from VegaDB", 0).Err())
 	c.stop()
-	podman(t, "start", c.id)
+	engine(t, "start", c.id)
 	c.awaitHealthy()
 	want := "from VegaDB"
 	if f.inMemory {
