@@ -81,7 +81,8 @@ type Options struct {
 	// MaxValueBytes is the maximum size of an imported string or element. Zero means
 	// command.MaxValueBytes.
 	MaxValueBytes int64
-	// ContainerFor returns the container size that an import recommends for the given data size.
+	// ContainerFor returns the container size that an import recommends for the given data size. It
+	// is required if Import is set.
 	ContainerFor     func(data int64) int64
 	MaxRecordBytes   int64 // maximum size of a log record, and thus of an atomic write
 	LogSegmentBytes  int64

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/node/copies/importer"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
@@ -73,6 +74,7 @@ func importOptions(disk vfs.FS, file string) Options {
 	o := smallOptions(disk, wal.Always)
 	o.Import = file
 	o.OpenImport = importOpener(file)
+	o.ContainerFor = config.Default().ContainerFor
 	o.RedisFiles = []string{"dump.rdb 1234"}
 	return o
 }

@@ -29,7 +29,8 @@ func (r *redisStart) chooseDirInImage(c *config.Server, from config.Origins) (er
 	}
 	if origin == config.FromDefault {
 		from["data-dir"] = config.FromEnv
-		if preferred.dir, err = filepath.Abs("."); err != nil {
+		preferred.dir, err = filepath.Abs(".")
+		if err != nil {
 			return err
 		}
 	}
