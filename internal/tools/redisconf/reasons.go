@@ -38,6 +38,7 @@ var unsupported = map[string]string{
 	"enable-module-command":      "VegaDB does not load modules",
 	"import-mode":                "keys always expire; vega-client follow copies a running server",
 	"cluster-slot-stats-enabled": "CLUSTER SLOT-STATS reports only key-count",
+	"preload-file":               "start a new node with --import FILE instead",
 	"tls-key-file-pass":          "the key must not be encrypted",
 	"tls-ciphers":                "VegaDB uses Go's secure cipher suites",
 	"tls-ciphersuites":           "VegaDB uses Go's secure cipher suites",
@@ -55,14 +56,15 @@ var unneeded = []struct{ reason, names string }{
 	{"it is for Redis's replication", `
 		bind-source-addr dual-channel-replication-enabled masterauth masteruser min-replicas-max-lag
 		min-slaves-max-lag primaryauth primaryuser propagation-error-behavior repl-backlog-size
-		repl-backlog-ttl repl-disable-tcp-nodelay repl-diskless-load repl-diskless-sync
+		repl-backlog-ttl repl-compression repl-disable-tcp-nodelay repl-diskless-load repl-diskless-sync
 		repl-diskless-sync-delay repl-diskless-sync-max-replicas repl-mptcp repl-ping-replica-period
 		repl-ping-slave-period repl-rdb-channel repl-timeout replica-announce-ip replica-announce-port
 		replica-announced replica-full-sync-buffer-limit replica-ignore-disk-write-errors
 		replica-ignore-maxmemory replica-lazy-flush replica-priority replica-read-only
 		replica-serve-stale-data shutdown-timeout slave-announce-ip slave-announce-port
 		slave-ignore-maxmemory slave-lazy-flush slave-priority slave-read-only slave-serve-stale-data
-		tls-client-cert-file tls-client-key-file tls-client-key-file-pass tls-replication`},
+		tls-client-cert-file tls-client-key-file tls-client-key-file-pass tls-expected-peer-name
+		tls-replication`},
 	{"it is for Redis Cluster", `
 		cluster-allow-pubsubshard-when-down cluster-allow-reads-when-down
 		cluster-allow-replica-migration cluster-announce-bus-port cluster-announce-client-ipv4
@@ -83,7 +85,9 @@ var unneeded = []struct{ reason, names string }{
 		aof-load-truncated aof-rewrite-cpulist aof-rewrite-incremental-fsync aof-timestamp-enabled
 		aof-use-rdb-preamble aof_rewrite_cpulist no-appendfsync-on-rewrite rdb-del-sync-files
 		rdb-key-save-delay rdb-save-incremental-fsync rdb-version-check rdbchecksum rdbcompression
-		shutdown-on-sigint shutdown-on-sigterm`},
+		shutdown-on-sigint shutdown-on-sigterm bgsave-default-method forkless-infrastructure-enabled`},
+	{"it is for Redis's BACKUP command; vega-client backup replaces it", "backup-sealed-ttl backupdirname"},
+	{"VegaDB limits its script cache itself", "maxmemory-scripts"},
 	{"it is specific to the Redis process", `
 		always-show-logo bgsave-cpulist bgsave_cpulist bio-cpulist bio_cpulist crash-log-enabled
 		crash-memcheck-enabled disable-thp ignore-warnings log-timestamp-format oom-score-adj
@@ -144,7 +148,8 @@ func listed(list, name string) bool { return slices.Contains(strings.Fields(list
 
 const (
 	tuning  = "it tunes Redis's data structures or algorithms"
-	unknown = "neither Redis nor Valkey has such a setting"
+	unknown = "neither Redis nor Valkey has such a setting, as of Redis 8.8 and Valkey 9.1; " +
+		"if it comes from a later version, remove it"
 )
 
 // explain returns the verdict and reason for a directive that does not map to any setting.
