@@ -27,6 +27,7 @@ REDIS_7     ?= $(CURDIR)/dist/redis-7.2
 OLD_SERVERS ?= $(CURDIR)/dist/old-servers
 OLD         ?= redis-server=7.2 redis-server=8 valkey-server=9
 KEYS        ?= 100000
+MIGRATE_TESTS = Follow|Switch|Files|EveryKeyMoves
 SEAWEED     ?= $(CURDIR)/dist/seaweedfs
 VALKEY      ?= $(CURDIR)/dist/valkey
 CONTAINERS  ?= $(CURDIR)/dist/containers
@@ -349,7 +350,12 @@ test-migrate: $(OLD_SERVERS)/node ## Exchange KEYS keys with the Redis and Valke
 	for s in $(OLD); do test -d $(OLD_SERVERS)/$$s || micromamba create -y -q -p $(OLD_SERVERS)/$$s -c conda-forge $$s || exit 1; done
 	MIGRATE_SERVERS=$$(for s in $(OLD); do printf %s: $(OLD_SERVERS)/$$s/bin/$${s%%=*}; done) \
 	MIGRATE_NODE_MODULES=$(OLD_SERVERS)/node/node_modules $(TEST) -count=1 -timeout 0 -tags redis -v ./test/differential \
-		-run 'Follow|Switch|Files|EveryKeyMoves' -sequences $(CHECKS) -seed $(SEED) -keys $(KEYS) $(ARGS)
+		-run '$(MIGRATE_TESTS)' -sequences $(CHECKS) -seed $(SEED) -keys $(KEYS) $(ARGS)
+
+.PHONY: test-encodings
+test-encodings: ## Move values at every encoding boundary to and from Redis 6.2 and the servers in OLD.
+## Requires micromamba and npm.
+	$(MAKE) test-migrate OLD="redis-server=6.2 $(OLD)" MIGRATE_TESTS=Boundaries_
 
 .PHONY: test-valkey
 test-valkey: ## Run Valkey's test suite, which scripts/valkey-suite.sh installs in VALKEY.

@@ -56,6 +56,10 @@ const (
 	// record the command itself; only the pages that ZSCAN returns differ. With this fix, a command
 	// that opens many keys also counts their packed values against Limits.Scratch.
 	FixPackedSortedSets = Fix(clusterversion.V4)
+	// FixPayloads makes RESTORE read payloads in rdb.ShortForm, and reject payloads that contradict
+	// themselves. Previously, it could silently store a different value. Below this version, DUMP
+	// returns rdb.LongForm, and new requests in rdb.ShortForm are rejected before they are logged.
+	FixPayloads = Fix(clusterversion.V5)
 )
 
 // In reports whether the fix applies to entries of cluster version v.

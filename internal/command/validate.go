@@ -92,6 +92,9 @@ func CheckValue(v *rdb.Value, maxValue int64) error {
 // collection may legitimately exceed it.
 const minExpansionLimit = 16 << 20
 
+// maxPartsOf returns the number of strings that may be decoded in order to check a payload.
+func maxPartsOf(payload []byte) int { return len(payload) + minExpansionLimit/partBytes }
+
 // CheckPayload is like CheckValue for a DUMP payload. It also rejects a payload that would need too
 // much memory once decompressed. It does not reject a corrupt payload, because RESTORE reports that
 // error itself.
@@ -103,7 +106,10 @@ func CheckPayload(payload []byte, maxValue int64) error {
 		return errExpands
 	}
 	// The value as a whole exceeds maxValue, so decode it and check each element.
-	v, err := new(rdb.Restorer).RestoreAtMost(payload, len(payload)+minExpansionLimit/partBytes)
+	v, err := new(rdb.Restorer).RestoreAtMost(payload, maxPartsOf(payload))
+	if errors.Is(err, rdb.ErrBadValue) { // below FixPayloads, RESTORE may still accept it
+		v, err = (&rdb.Restorer{Lenient: true}).RestoreAtMost(payload, maxPartsOf(payload))
+	}
 	switch {
 	case errors.Is(err, rdb.ErrTooManyParts):
 		return errExpands

@@ -6,6 +6,7 @@ import (
 	"context"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -14,10 +15,12 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+	"github.com/prakashpandey/vegadb/internal/tools/loader"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -85,14 +88,32 @@ func TestUpgrade_RaisesTheVersionAndReplaysEntriesOfBothVersions(t *testing.T) {
 		if got := versionOf(t, cluster); got != int(clusterversion.Oldest) {
 			t.Fatalf("before the upgrade, the cluster version is %d, want %d", got, clusterversion.Oldest)
 		}
-		resptest.Dial(t, cluster.Addrs()[1]).Want(1, "INCR n")
+		// These payloads test command.FixPayloads. The set's header counts two members instead of one.
+		miscounted := rdb.Seal([]byte("\x14\x0a\x0a\x00\x00\x00\x02\x00\x81a\x02\xff"), 11)
+		c := resptest.Dial(t, cluster.Addrs()[1])
+		c.Want("1-0", "XADD s 1-0 f", strings.Repeat("x", 16378), "status", "ok")
+		long := []byte(c.Words("DUMP s"))
+		short := rdb.WithForm(long, rdb.ShortForm)
+		c.Want("+OK", "RESTORE old 0", miscounted)
+		c.Want("+OK", "RESTORE long 0", long)
+		c.Want(resptest.Contains("needs cluster version 5"), "RESTORE short 0", short)
+		db := inprocess.Open(t, client.Options{Addresses: cluster.Addrs()})
+		records := []loader.Record{{Key: []byte("loaded"), Value: short, Typed: true}}
+		if err := loader.StoreIn(db, false)(t.Context(), records, func(_ int, err error) { t.Error(err) }); err != nil {
+			t.Fatal(err)
+		}
 		upgrade()
-		resptest.Dial(t, cluster.Addrs()[1]).Want(2, "INCR n")
+		c = resptest.Dial(t, cluster.Addrs()[1])
+		c.Want(resptest.Contains("Bad data format"), "RESTORE new 0", miscounted)
+		c.Want("+OK", "RESTORE short 0", short)
 
 		for i := range cluster.Nodes() {
 			restartNode(t, cluster, i) // replays entries from both versions
-			expectEach(resptest.Dial(t, cluster.Addrs()[i]),
-				"VEGA CONSISTENCY LOCAL", "+OK", "GET n", "2")
+			c := resptest.Dial(t, cluster.Addrs()[i])
+			expectEach(c, "VEGA CONSISTENCY LOCAL", "+OK", "SCARD old", ":1", "EXISTS new", ":0")
+			for _, key := range []string{"long", "loaded", "short"} {
+				c.Want(string(short), "DUMP", key)
+			}
 		}
 	})
 }

@@ -4,8 +4,11 @@ package tools
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/tools/follow"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 	"github.com/prakashpandey/vegadb/vegadbtest"
@@ -44,5 +47,30 @@ func TestCompare_SampleCountsEachKeyOnceAndCoversASmallDataSet(t *testing.T) {
 			t.Errorf("Compare with a sample of %d = %+v, %v; want no differences and %d to %d keys",
 				c.sample, r, err, c.least, c.most)
 		}
+	}
+}
+
+// The users are not allowed to run DUMP, so Compare must find each difference with ordinary commands.
+func TestCompare_FindsADifferenceInEachTypeWithoutDump(t *testing.T) {
+	writes := []string{
+		"SET a @", "RPUSH b x y z @", "SADD c @", "ZADD d @ m", "HSET e f @", "HSETEX f PXAT 400000000000@ FIELDS 1 f v",
+		"XADD g 1-1 f @", "XGROUP CREATE h g @ MKSTREAM", "JSON.SET i $ [@]", "BF.ADD j @",
+	}
+	var servers [2]redis.Server
+	for i := range servers {
+		servers[i] = redis.Server{Address: vegadbtest.Start(t).Addr(), Username: "reader", Password: "secret"}
+		c := resptest.Dial(t, servers[i].Address, "ACL SETUSER reader on >secret ~* +@read +info +select -dump")
+		// The servers differ in database 0, and are equal in database 1.
+		for db, variable := range []int{i, 7} {
+			c.Want("+OK", "SELECT", db)
+			for _, write := range writes {
+				c.Do(strings.ReplaceAll(write, "@", fmt.Sprint(variable)))
+			}
+		}
+	}
+	r, err := follow.Compare(t.Context(), []follow.Shard{{Server: servers[0]}}, servers[1], 0, func(int64) {})
+	inEqualDatabase := slices.ContainsFunc(r.Differences, func(d follow.Difference) bool { return d.Database == 1 })
+	if err != nil || len(r.Differences) != len(writes) || inEqualDatabase {
+		t.Errorf("Compare = %+v, %v; want %d differences in database 0", r, err, len(writes))
 	}
 }

@@ -4,6 +4,7 @@ package tools
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -161,7 +162,7 @@ func (o *fakeRedis) sync(args []string) string {
 // configuration commands, and forwards everything else to data. The caller must hold o.mu.
 func (o *fakeRedis) execute(data *redis.Conn, args []string) string {
 	command := strings.Join(args[:min(2, len(args))], " ")
-	if reply, ok := o.replies[command]; ok {
+	if reply := cmp.Or(o.replies[strings.Join(args, " ")], o.replies[command]); reply != "" {
 		return reply
 	}
 	switch command {

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb"
-	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/tools/follow"
 )
@@ -263,12 +262,12 @@ func TestCompare_IgnoresUnreplicatedStreamMetadata(t *testing.T) {
 	// must ignore.
 	_, err := old.data.conn.Do(strings.Fields("XREADGROUP GROUP g a STREAMS s 0")...)
 	vega.must(err)
-	// Redis 6 dumps have no stream counters. This one is an empty stream whose last ID is 1-1, with
+	// Redis 6 reports no stream counters. This one is an empty stream whose last ID is 1-1, with
 	// a group that has read that entry.
 	vega.expect("XADD six 1-1 f v", `$"1-1"`, "XGROUP CREATE six g 1-1 ENTRIESREAD 1", `+"OK"`, "XDEL six 1-1", ":1")
-	old.write("SET six placeholder")
-	old.setReply("DUMP six",
-		resptest.Bulk(string(rdb.Seal([]byte("\x0f\x00\x00\x01\x01"+"\x01\x01g\x01\x01\x00\x00"), 9))))
+	old.write("XGROUP CREATE six g 0 MKSTREAM")
+	group := resptest.Command("name g last-delivered-id 1-1")
+	old.setReply("XINFO STREAM six FULL COUNT 1", "*4\r\n+last-generated-id\r\n+1-1\r\n+groups\r\n*1\r\n"+group)
 	m := migrationTest{vegaNode: vega, source: old.Server}
 	r, err := follow.Compare(t.Context(), m.shards(), m.target(), 0, func(int64) {})
 	if err != nil || len(r.Differences) > 0 || r.Keys != 2 {

@@ -94,6 +94,22 @@ func TestEffects_AreCommandsWithoutConditions(t *testing.T) {
 	}
 }
 
+// The change log is replayed with version 1 behavior, which would misread this RESTORE command.
+func TestEffects_OfARestoreInShortFormReplayCorrectly(t *testing.T) {
+	x := commandtest.New(t, types.Table(), 2)
+	x.Line("XADD s 1 f " + strings.Repeat("x", 16378) + " status ok")
+	want := valueOf(t, x, "s")
+	var e command.Effects
+	e.Reset(x.Now)
+	x.Applier.SetEffects(&e)
+	x.Run(append(bytes.Fields([]byte("RESTORE k 0")), rdb.Dump(want)))
+	replayed := commandtest.New(t, types.Table(), 2)
+	err := replayed.Commands.Apply(replayed.Data, 1, append(command.Begin(nil), e.Ops...), nil)
+	if err != nil || !valueOf(t, replayed, "k").Equal(want) {
+		t.Errorf("the replayed stream differs from the restored one (error: %v)", err)
+	}
+}
+
 // contents describes every unexpired key in a table by its kind, its expiry and, if versions is
 // set, its version.
 func contents(x *commandtest.Executor, versions bool) map[string]string {

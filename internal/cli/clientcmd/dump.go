@@ -118,9 +118,15 @@ func (a *app) dump(ctx context.Context, name string, f loader.Format, prefix str
 	if err := out.Commit(); err != nil {
 		return fmt.Errorf("finish %s: %w", name, err)
 	}
-	if version := out.OldestRedis(); version != "" {
-		a.notef("some hashes or streams use newer features, so only Redis %s and later can load this file; "+
-			"for Valkey 9, use --format valkey", version)
+	if file := out.Snapshot(); file != nil {
+		if version := file.OldestRedis(); version != "" {
+			a.notef("some hashes or streams use newer features, so only Redis %s and later can load "+
+				"this file; for Valkey 9, use --format valkey", version)
+		}
+		if file.UsesShortForm() {
+			a.note("warning:", "a stream in this file needs Redis 8.8, Valkey 9.1, VegaDB 0.5.0 or later: "+
+				"do not load it into an older server, but use vega-client lead instead")
+		}
 	}
 	return a.printSummary(map[string]any{"dumped": n, "file": name, "format": f}, n, a.since(begin),
 		fmt.Sprintf("dumped %s to %s", countOf(n, "entry"), name), "")

@@ -15,6 +15,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/network"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
@@ -251,6 +252,8 @@ func errorHint(err error, code int) string {
 		return "send writes to the standby's source, or make the standby the primary with vega-client promote"
 	case errors.Is(err, client.ErrTooLarge):
 		return "see vega-server --help for the size limits (such as --max-value-bytes)"
+	case errors.Is(err, rdb.ErrBadValue) && errors.As(err, new(*loader.LineError)):
+		return "the copy in VegaDB is incomplete: use an intact snapshot, or skip such keys with load --on-error skip"
 	case errors.As(err, new(*loader.LineError)):
 		return "to skip such records, use load --on-error skip"
 	}

@@ -191,7 +191,7 @@ func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
 		a.notef("at least %s evicted at the memory limit during the load", countOf(evicted-evictedBefore, "key"))
 	}
 	summaryErr := a.loadSummary(name, in.Format, &p, a.since(begin))
-	if completed := p.Completed(); err != nil && completed > 0 {
+	if completed := p.Completed(); err != nil && (completed > 0 || p.Loaded.Load() > 0) {
 		advice := fmt.Sprintf("to resume, use --skip %d", completed)
 		switch {
 		case errors.Is(err, rdb.ErrAppendOnly):

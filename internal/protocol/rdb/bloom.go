@@ -5,6 +5,9 @@ import (
 	"strings"
 )
 
+// BloomType is the type name under which Redis's Bloom module stores filters.
+const BloomType = "MBbloom--"
+
 // These are the defaults that Redis's Bloom module uses for a filter that is created implicitly,
 // for example by BF.ADD: the false positive rate, the initial number of items, and the factor by
 // which a full filter grows. In VegaDB they are fixed. Neither a snapshot nor the replication

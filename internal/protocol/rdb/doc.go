@@ -48,10 +48,18 @@
 //
 // The package writes only types that Redis 7.0 and later can read, with these exceptions: hashes
 // with expiring fields need Redis 7.4, streams with producers need Redis 8.6, and streams with
-// released entries need Redis 8.8.
+// released entries need Redis 8.8. A stream with a string of certain rare lengths needs Redis 8.8 or
+// Valkey 9.1 (see [Form]).
 //
 // A file with a newer format version is read up to its first unknown record, and must have a
 // checksum.
+//
+// # Checks
+//
+// The encodings are redundant, and decoding checks the redundant parts instead of skipping them:
+// total sizes, element counts, the lengths that allow reading backward, the order of integers and
+// stream IDs, the uniqueness of names, and the counters and pending entries of a stream. A misread
+// value therefore fails with [ErrBadValue] instead of turning into a different value.
 //
 // # Scope
 //

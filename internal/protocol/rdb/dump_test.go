@@ -3,6 +3,7 @@ package rdb
 import (
 	"bytes"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -156,6 +157,72 @@ func TestDump_ReadsValuesOfRealServers(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// Each case changes one redundant part of a valid value. Decoding must fail, except in the lenient
+// mode in which old log entries are replayed.
+func TestRestore_ChecksRedundantData(t *testing.T) {
+	const (
+		listpack = "140d0d0000000200816102816202ff"                // the set {a, b}
+		ziplist  = "0a11110000000d0000000200000161030162ff"        // the list [a, b]
+		stream   = "130110" + "00000000000000010000000000000000" + // one block, which starts at 1-0
+			"28280000000f00" + "0201000101018166020001" + // 2 live entries, 0 deleted, the name f
+			"0201000100018161020401" + "0201010100018162020401ff" + // 1-0 {f: a} and 2-0 {f: b}
+			"02" + "0200" + "0100" + "0000" + "02" + // length, last, first, deleted, added
+			"02" + "0167000000" + "0000" + "0168000000" + "0000" // the groups g and h
+	)
+	for _, c := range []struct{ name, valid, from, to string }{
+		{"trailing length", listpack, "816102", "816103"},
+		{"listpack count", listpack, "000200", "000300"},
+		{"duplicate member", listpack, "8162", "8161"},
+		{"ziplist size", ziplist, "1111", "1112"},
+		{"ziplist tail", ziplist, "0d", "0a"},
+		{"ziplist count", ziplist, "000200", "000100"},
+		{"previous length", ziplist, "030162", "020162"},
+		{"intset order", "0b0c020000000200000001000200", "01000200", "03000200"},
+		{"zipmap count", "0907010166010076ff", "0701", "0702"},
+		{"node kind", "120102" + listpack[2:], "120102", "120103"},
+		{"live entries", stream, "0f0002010001", "0f0001010101"},
+		{"entry's elements", stream, "8161020401", "8161020501"},
+		{"entry order", stream, "020101010001", "020100010001"},
+		{"last ID", stream, "ff020200", "ff020100"},
+		{"first ID", stream, "ff02020001", "ff02020002"},
+		{"entries added", stream, "000002020167", "000001020167"},
+		{"duplicate group", stream, "0168", "0167"},
+	} {
+		restore := func(text string, lenient bool) error {
+			raw, _ := hex.DecodeString(text)
+			_, err := (&Restorer{Lenient: lenient}).Restore(Seal(raw, sealedVersion))
+			return err
+		}
+		changed := strings.Replace(c.valid, c.from, c.to, 1)
+		if err := errors.Join(restore(c.valid, false), restore(changed, true)); err != nil {
+			t.Errorf("%s: got %v, want the valid value to decode, and the other one if lenient", c.name, err)
+		}
+		if err := restore(changed, false); !errors.Is(err, ErrBadValue) {
+			t.Errorf("%s: got %v, want ErrBadValue", c.name, err)
+		}
+	}
+}
+
+func TestRestore_ReadsBothFormsOfTrailingLengths(t *testing.T) {
+	for length, want := range map[int]map[Form]string{
+		16377:   {ShortForm: "\x7f\xfe", LongForm: "\x7f\xfe"},
+		16378:   {ShortForm: "\x7f\xff", LongForm: "\x00\xff\xff"},
+		16379:   {ShortForm: "\x01\x80\x80", LongForm: "\x01\x80\x80"},
+		2097146: {ShortForm: "\x7f\xff\xff", LongForm: "\x00\xff\xff\xff"},
+	} {
+		fields := bytes.Fields([]byte("f " + strings.Repeat("x", length) + " status ok"))
+		v := &Value{Type: StreamType, Stream: &Stream{Added: 1, Entries: []StreamEntry{{Fields: fields}}}}
+		for form, back := range want {
+			payload := WithForm(Dump(v), form)
+			got, err := Restore(payload)
+			if err != nil || !got.Equal(v) || !bytes.Contains(payload, []byte("x"+back+"\x82ok")) {
+				t.Errorf("length %d in form %d: want the same value, with the trailing length %x (error: %v)",
+					length, form, back, err)
+			}
+		}
 	}
 }
 

@@ -29,6 +29,7 @@ type encoder struct {
 	buf  []byte
 	file *Writer // if nil, buf accumulates the whole encoding
 	key  []byte  // written after the type code when encoding to a file
+	form Form    // the zero value acts as ShortForm
 }
 
 // flushBytes is the buffer size at which an encoder flushes to the file.

@@ -15,6 +15,7 @@ import (
 
 // Opcodes of the records that appear between the keys in a file.
 const (
+	opNoEvict      = 0xf1 // Redis 8.12
 	opHashTemplate = 0xf2 // Redis 8.10; Valkey 9.2 uses it for commands embedded in a snapshot
 	opSlotImport   = 0xf3 // Valkey 9; Redis 8.6 uses it for key metadata
 	opSlotInfo     = 0xf4
@@ -52,6 +53,13 @@ var ErrCorrupt = errors.New("the checksum is wrong: the file is corrupt")
 // ErrNoChecksum is returned for a file that has a newer format version and no checksum.
 var ErrNoChecksum = errors.New("the file's format is newer than VegaDB supports, and it has no checksum: " +
 	"save it again with rdbchecksum yes")
+
+// ErrCompressed is returned for a file that Valkey has compressed as a whole.
+var ErrCompressed = errors.New("the snapshot is compressed as a whole, as by Valkey 9.2 with " +
+	"rdbcompression lz4: run CONFIG SET rdbcompression yes, and save again")
+
+// IsCompressed reports whether a file that starts with head would fail with ErrCompressed.
+func IsCompressed(head []byte) bool { return bytes.HasPrefix(head, []byte("VCS\x01")) }
 
 // ErrImporting is returned for a file that Valkey wrote while slots were being migrated to it.
 var ErrImporting = errors.New("the server was importing slots, so the file contains only some of their " +
@@ -137,6 +145,8 @@ func NewReader(in io.Reader) (*Reader, error) {
 	case bytes.IndexAny(head, "*#") == 0, bytes.HasPrefix(head, []byte("file ")):
 		// The file contains commands, or is the manifest of an append-only directory.
 		return nil, ErrAppendOnly
+	case IsCompressed(head):
+		return nil, ErrCompressed
 	case (!redis && !valkey) || err != nil:
 		return nil, fmt.Errorf("not a snapshot file from Redis or Valkey: it begins with %q", head)
 	}

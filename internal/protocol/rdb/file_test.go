@@ -85,6 +85,8 @@ var dialects = []struct{ name, file, want string }{
 	{"newer and corrupt", "REDIS0016" + withChecksum("REDIS0015")[9:], "0/z; at byte 23: the checksum is wrong"},
 	{"newer without a checksum", "REDIS0015" + lastKey, "0/z; at byte 23: " + ErrNoChecksum.Error()},
 	{"newer with an unknown type", withChecksum("REDIS0017\x21\x01k"), `at byte 9: key "k": record type 33`},
+	{"241 of Redis", "REDIS0017\xf1", "at byte 9: the snapshot has keys that BLESS protects"},
+	{"compressed by Valkey", "VCS\x01\x01\x00\x01\x04\x22", ErrCompressed.Error()},
 	{"242 of Redis", "REDIS0015\xf2", "at byte 9: the snapshot has compact hashes"},
 	{"242 of Valkey", "VALKEY081\xf2", "at byte 9: record type 242 (0xf2) of Valkey"},
 	{"30 of Redis", "REDIS0015\x1e\x01h", `at byte 9: key "h": the snapshot has compact hashes`},

@@ -9,7 +9,7 @@ import (
 
 // knownModules lists the module type names that VegaDB supports. Decoding a value of any other
 // module type fails with an UnsupportedError.
-var knownModules = []string{"MBbloom--", JSONType}
+var knownModules = []string{BloomType, JSONType}
 
 // A ModuleValue is a value whose type is defined by a Redis module. It is a sequence of numbers and
 // strings that only the module can interpret.
@@ -75,7 +75,7 @@ func moduleName(id uint64) string {
 func (d *decoder) skipModuleData() {
 	for kind := d.length(); kind != 0; kind = d.length() {
 		if kind > uint64(len(moduleItems)) {
-			d.fail(errBad)
+			d.fail(ErrBadValue)
 			return
 		}
 		d.skip(moduleItems[kind-1 : kind])
@@ -107,7 +107,7 @@ func (d *decoder) moduleItems() (items []Item) {
 		case ItemText:
 			item.Text = d.text()
 		default:
-			d.fail(errBad)
+			d.fail(ErrBadValue)
 		}
 		items = append(items, item)
 	}

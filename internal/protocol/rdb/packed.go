@@ -12,12 +12,15 @@ var le = binary.LittleEndian
 //
 //	intset     width u32 | count u32 | little-endian integers of that width
 //	listpack   total bytes u32 | count u16 | entries | 0xFF         Redis 7 and later, and streams
-//	           entry: encoding and data | their length, for reading backward
+//	           entry: encoding and data | their length, for reading backward (see Form)
 //	ziplist    total bytes u32 | last entry's offset u32 | count u16 | entries | 0xFF     before Redis 7
 //	           entry: previous entry's length | encoding and data
 //	zipmap     count u8 | entries | 0xFF                            hashes before Redis 2.6
 //	           entry: length | field | length | padding size u8 | value | padding
 //	           length: u8 below 254, or 254 followed by u32
+
+// unknownCount is the count in the header of a listpack or ziplist whose entries must be counted.
+const unknownCount = 1<<16 - 1
 
 // integers decodes an intset into decimal strings. The result is valid until the next call to
 // integers or packed. Like the other decoders in this file, it reports corrupt input by recording
@@ -25,7 +28,7 @@ var le = binary.LittleEndian
 // elements.
 func (d *decoder) integers(b []byte) (members [][]byte) {
 	if len(b) < 8 {
-		d.fail(errBad)
+		d.fail(ErrBadValue)
 		return nil
 	}
 	width := le.Uint32(b)
@@ -33,12 +36,15 @@ func (d *decoder) integers(b []byte) (members [][]byte) {
 	b = b[8:]
 	knownWidth := width == 2 || width == 4 || width == 8
 	if !knownWidth || uint64(n)*uint64(width) != uint64(len(b)) {
-		d.fail(errBad)
+		d.fail(ErrBadValue)
 		return nil
 	}
 	members = d.parts[:0]
-	for ; len(b) > 0 && d.mayRead(1); b = b[width:] {
-		members = append(members, d.number(signed(b[:width])))
+	for previous := int64(0); len(b) > 0 && d.mayRead(1); b = b[width:] {
+		member := signed(b[:width])
+		d.verify(len(members) == 0 || member > previous)
+		members = append(members, d.number(member))
+		previous = member
 	}
 	d.parts = members[:0]
 	return members
@@ -53,9 +59,11 @@ func (d *decoder) integers(b []byte) (members [][]byte) {
 // The result is valid until the next call to packed or integers, because both reuse d.parts.
 func (d *decoder) packed(b []byte) (parts [][]byte) {
 	parts = d.parts[:0]
-	for l := d.listpack(b); !l.done(); {
+	l := d.listpack(b)
+	for !l.done() {
 		parts = append(parts, l.next())
 	}
+	l.end()
 	d.parts = parts[:0]
 	return parts
 }
@@ -63,23 +71,30 @@ func (d *decoder) packed(b []byte) (parts [][]byte) {
 // listpack iterates over the entries of a listpack. Once d has failed, its methods return zero
 // values.
 type listpack struct {
-	d *decoder
-	b []byte // remaining entries, followed by the terminator
+	d     *decoder
+	b     []byte // remaining entries, followed by the terminator
+	count int    // number of entries according to the header
+	read  int    // number of entries read so far
 }
 
 func (d *decoder) listpack(b []byte) listpack {
 	// An empty listpack is a 6-byte header and the terminator.
 	if len(b) < 7 || uint64(le.Uint32(b)) != uint64(len(b)) {
-		d.fail(errBad)
-		return listpack{d, nil}
+		d.fail(ErrBadValue)
+		return listpack{d: d}
 	}
-	return listpack{d, b[6:]}
+	return listpack{d: d, b: b[6:], count: int(le.Uint16(b[4:]))}
+}
+
+// end checks that only the terminator is left, and that the header counted the entries correctly.
+func (l *listpack) end() {
+	l.d.verify(string(l.b) == "\xff" && (l.read == l.count || l.count == unknownCount))
 }
 
 // done reports whether all entries have been read.
 func (l *listpack) done() bool {
 	if len(l.b) == 0 {
-		l.d.fail(errBad)
+		l.d.fail(ErrBadValue)
 		return true
 	}
 	return l.b[0] == 0xff
@@ -109,20 +124,33 @@ func (l *listpack) number() int64 {
 	return n
 }
 
+// length reads an entry that must be a nonnegative integer.
+func (l *listpack) length() int64 {
+	n := l.number()
+	l.d.verify(n >= 0)
+	return n
+}
+
 // entry reads an entry. If text is nil, the entry is the integer n.
 func (l *listpack) entry() (text []byte, n int64) {
 	if l.done() {
-		l.d.fail(errBad)
+		l.d.fail(ErrBadValue)
 		return nil, 0
 	}
 	text, n, size := packedEntry(l.b)
-	if back := backBytes(size); size > 0 && size+back <= len(l.b) {
-		l.b = l.b[size+back:]
-		return text, n
+	back := 1
+	// Most entries are short enough for a trailing length of one byte, which is checked inline.
+	if size >= 1<<7 || size == len(l.b) || l.b[size] != byte(size) {
+		back = l.d.back(l.b[size:], size)
 	}
-	l.d.fail(errBad)
-	l.b = nil
-	return nil, 0
+	if size == 0 || size+back > len(l.b) {
+		l.d.fail(ErrBadValue)
+		l.b = nil
+		return nil, 0
+	}
+	l.b = l.b[size+back:]
+	l.read++
+	return text, n
 }
 
 // packedEntry decodes the listpack entry at the start of b. If text is nil, the entry is the
@@ -174,7 +202,7 @@ func (d *decoder) zipmap(b []byte) (parts [][]byte) {
 		z.require(n == 254)
 		return uint64(uint32(signed(z.take(4))))
 	}
-	z.u8() // skip the count, which is not exact above 253
+	count := int(z.u8())
 	for len(z.b) > 0 && z.b[0] != 0xff && d.mayRead(2) {
 		field := z.take(length())
 		size := length()
@@ -183,9 +211,10 @@ func (d *decoder) zipmap(b []byte) (parts [][]byte) {
 		z.take(uint64(unused))
 	}
 	if z.err != nil || len(z.b) != 1 {
-		d.fail(errBad)
+		d.fail(ErrBadValue)
 		return nil
 	}
+	d.verify(2*count == len(parts) || count == 254) // 254 means that the entries must be counted
 	return parts
 }
 
@@ -193,11 +222,14 @@ func (d *decoder) zipmap(b []byte) (parts [][]byte) {
 func (d *decoder) zipped(b []byte) (parts [][]byte) {
 	// An empty ziplist is a 10-byte header and the terminator.
 	if len(b) < 11 {
-		d.fail(errBad)
+		d.fail(ErrBadValue)
 		return nil
 	}
+	total := int64(len(b))
+	header := b[:10]
+	var previous int64 // size of the previous entry
 	for b = b[10:]; len(b) > 0 && b[0] != 0xff && d.mayRead(1); {
-		// Skip the previous entry's length, which is one byte, or 0xFE followed by four bytes.
+		// The previous entry's length is one byte, or 0xFE followed by four bytes.
 		prevLenBytes := 1
 		if b[0] == 0xfe {
 			prevLenBytes = 5
@@ -205,17 +237,27 @@ func (d *decoder) zipped(b []byte) (parts [][]byte) {
 		if len(b) <= prevLenBytes {
 			break
 		}
+		prevLen := int64(b[0])
+		if prevLenBytes == 5 {
+			prevLen = int64(le.Uint32(b[1:]))
+		}
+		d.verify(prevLen == previous)
 		part, size := d.zippedEntry(b[prevLenBytes:])
 		if size == 0 {
 			break
 		}
 		parts = append(parts, part)
-		b = b[prevLenBytes+size:]
+		previous = int64(prevLenBytes + size)
+		b = b[previous:]
 	}
 	if len(b) != 1 || b[0] != 0xff {
-		d.fail(errBad)
+		d.fail(ErrBadValue)
 		return nil
 	}
+	count := int(le.Uint16(header[8:]))
+	d.verify(int64(le.Uint32(header)) == total)
+	d.verify(int64(le.Uint32(header[4:])) == total-1-previous)
+	d.verify(count == len(parts) || count == unknownCount)
 	return parts
 }
 
@@ -259,7 +301,7 @@ func (d *decoder) zippedEntry(b []byte) (part []byte, size int) {
 }
 
 // appendPacked appends a listpack that contains parts.
-func appendPacked(dst []byte, parts [][]byte) []byte {
+func appendPacked(dst []byte, parts [][]byte, form Form) []byte {
 	start := len(dst)
 	// Leave space for the header, which is filled in at the end.
 	dst = append(dst, 0, 0, 0, 0, 0, 0)
@@ -272,12 +314,11 @@ func appendPacked(dst []byte, parts [][]byte) []byte {
 		} else {
 			dst = appendPackedText(dst, p)
 		}
-		dst = appendBack(dst, len(dst)-at)
+		dst = form.appendBack(dst, len(dst)-at)
 	}
 	dst = append(dst, 0xff)
 	le.PutUint32(dst[start:], uint32(len(dst)-start))
-	// The maximum count tells readers that they must count the entries themselves.
-	le.PutUint16(dst[start+4:], uint16(min(len(parts), 1<<16-1)))
+	le.PutUint16(dst[start+4:], uint16(min(len(parts), unknownCount)))
 	return dst
 }
 
@@ -308,34 +349,4 @@ func appendPackedText(dst, p []byte) []byte {
 		dst = le.AppendUint32(append(dst, 0xf0), uint32(n))
 	}
 	return append(dst, p...)
-}
-
-// backBytes returns the size of the length field that follows a listpack entry. Each byte holds 7
-// bits. From the second threshold on, Redis switches to the longer form one value earlier than
-// necessary, and this function must match it.
-func backBytes(size int) int {
-	switch {
-	case size < 1<<7:
-		return 1
-	case size < 1<<14-1:
-		return 2
-	case size < 1<<21-1:
-		return 3
-	case size < 1<<28-1:
-		return 4
-	}
-	return 5
-}
-
-// appendBack appends an entry's length in the form that is read backward: the lowest bits come
-// last, and the high bit is set in every byte except the first.
-func appendBack(dst []byte, size int) []byte {
-	for i := backBytes(size) - 1; i >= 0; i-- {
-		b := byte(size>>(7*i)) & 0x7f
-		if i < backBytes(size)-1 {
-			b |= 0x80
-		}
-		dst = append(dst, b)
-	}
-	return dst
 }

@@ -89,7 +89,7 @@ func (d *decoder) skipArray() {
 		d.length()
 		kind := d.length()
 		if kind >= uint64(len(arrayElements)) {
-			d.fail(errBad)
+			d.fail(ErrBadValue)
 			return
 		}
 		d.skip(arrayElements[kind : kind+1])
@@ -117,12 +117,15 @@ func (d *decoder) skipText() {
 	switch {
 	case special && n == textLZF:
 		n = d.length()
-		d.saved += max(int64(min(d.length(), maxText))-int64(min(n, maxText)), 0)
+		size := min(d.length(), maxText)
+		d.saved += max(int64(size)-int64(min(n, maxText)), 0)
+		d.longest = max(d.longest, size)
 	case special && n > textLZF:
-		d.fail(errBad)
+		d.fail(ErrBadValue)
 	case special:
 		// The string is an integer of 1, 2 or 4 bytes.
 		n = 1 << n
 	}
+	d.longest = max(d.longest, n)
 	d.take(n)
 }

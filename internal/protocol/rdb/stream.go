@@ -3,6 +3,7 @@ package rdb
 import (
 	"cmp"
 	"encoding/binary"
+	"fmt"
 	"iter"
 	"slices"
 	"sort"
@@ -26,11 +27,14 @@ type Stream struct {
 	// memory. It is iterated twice.
 	EntrySource iter.Seq[StreamEntry]
 
-	plain bool // see MakePlain
+	fixedCode uint8 // if not 0, the type code to encode the stream with
 }
 
 // StreamID is the ID of a stream entry.
 type StreamID struct{ Ms, Seq uint64 }
+
+// String formats id as commands do, for example as 1700000000000-0.
+func (id StreamID) String() string { return fmt.Sprintf("%d-%d", id.Ms, id.Seq) }
 
 func (id StreamID) compare(other StreamID) int {
 	return cmp.Or(cmp.Compare(id.Ms, other.Ms), cmp.Compare(id.Seq, other.Seq))
@@ -91,6 +95,23 @@ const (
 	entrySameFields = 2
 )
 
+// An entryRun summarizes the entries of a stream, for checking its counters.
+type entryRun struct {
+	count       uint64
+	first, last StreamID
+}
+
+// add appends an entry to the run, and reports whether its ID is the highest so far.
+func (r *entryRun) add(id StreamID) bool {
+	ascending := r.count == 0 || id.compare(r.last) > 0
+	if r.count == 0 {
+		r.first = id
+	}
+	r.last = id
+	r.count++
+	return ascending
+}
+
 // stream decodes a stream from Redis's RDB format: its entries, in blocks that are each keyed by
 // their first ID, followed by its counters and its consumer groups. code is the type code that
 // precedes the value, and later codes add fields. codeStream2 adds most of the counters,
@@ -123,7 +144,12 @@ func (d *decoder) stream(code uint8) *Stream {
 	} else if len(s.Entries) > 0 {
 		s.First = s.Entries[0].ID
 	}
-	d.require(d.partial || size == uint64(len(s.Entries)))
+	d.require(size == d.earlier.count)
+	d.verify(s.Added >= size && s.Last.compare(d.earlier.last) >= 0)
+	// Servers copy First from file to file without checking it, so accept the ID of an entry that
+	// has since been deleted. MaxDeleted and Group.Read cannot be checked at all, because commands
+	// can set them freely.
+	d.verify(size == 0 || s.First.compare(d.earlier.first) <= 0)
 	for range d.items {
 		g := d.group(code)
 		// Redis 6 has no read counter, so count from the first entry that is still in the stream.
@@ -132,6 +158,7 @@ func (d *decoder) stream(code uint8) *Stream {
 		}
 		s.Groups = append(s.Groups, g)
 	}
+	d.verifyDistinct(len(s.Groups), func(i int) []byte { return s.Groups[i].Name })
 	if code >= codeStream4 {
 		s.Producers = d.producers()
 	}
@@ -141,7 +168,7 @@ func (d *decoder) stream(code uint8) *Stream {
 // rawID decodes a 16-byte big-endian stream ID.
 func (d *decoder) rawID(b []byte) (id StreamID) {
 	if len(b) != 16 {
-		d.fail(errBad)
+		d.fail(ErrBadValue)
 		return id
 	}
 	return StreamID{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:])}
@@ -160,13 +187,15 @@ func (d *decoder) id() StreamID { return StreamID{d.length(), d.length()} }
 //	0 2 0 1 g b 6     no flags, ID +2 +0, 1 field, its name and value, 6 elements
 func (d *decoder) streamBlock(s *Stream, first StreamID, b []byte) {
 	l := d.listpack(b)
+	live := l.length()
+	deleted := l.length()
 	// Deleted entries are still stored, so both kinds have to be read.
-	count := l.number() + l.number()
+	count := live + deleted
 	names := d.parts[:0]
-	for n := l.number(); n > 0 && d.err == nil; n-- {
+	for n := l.length(); n > 0 && d.err == nil; n-- {
 		names = append(names, l.next())
 	}
-	l.number() // the 0 that terminates the header
+	d.verify(l.number() == 0) // terminates the header
 	// Limit the preallocation to what the input can hold, in case count is corrupt.
 	capacity := int(max(min(count, int64(len(l.b)/minEntryBytes)), 0))
 	s.Entries = slices.Grow(s.Entries, capacity)
@@ -176,7 +205,9 @@ func (d *decoder) streamBlock(s *Stream, first StreamID, b []byte) {
 		fields = make([][]byte, 0, max(need, min(2*cap(fields), keptElements)))
 	}
 	for ; count > 0 && d.err == nil; count-- {
+		before := l.read
 		flags := l.number()
+		d.verify(flags&^(entryDeleted|entrySameFields) == 0)
 		id := StreamID{first.Ms + uint64(l.number()), first.Seq + uint64(l.number())}
 		start := len(fields)
 		if flags&entrySameFields != 0 {
@@ -184,15 +215,21 @@ func (d *decoder) streamBlock(s *Stream, first StreamID, b []byte) {
 				fields = append(fields, name, l.next())
 			}
 		} else {
-			for n := l.number(); n > 0 && d.err == nil; n-- {
+			for n := l.length(); n > 0 && d.err == nil; n-- {
 				fields = append(fields, l.next(), l.next())
 			}
 		}
-		l.number() // the entry's element count, used for reading backward
+		// The entry ends with the number of its elements, for reading backward.
+		elements := int64(l.read - before)
+		d.verify(l.number() == elements && len(fields) > start)
 		if flags&entryDeleted == 0 && d.err == nil {
+			live--
+			d.verify(d.earlier.add(id))
 			s.Entries = append(s.Entries, StreamEntry{id, fields[start:len(fields):len(fields)]})
 		}
 	}
+	d.verify(live == 0)
+	l.end()
 	d.parts = names[:0]
 	d.fields = fields
 }
@@ -230,9 +267,11 @@ func (d *decoder) group(code uint8) (g Group) {
 			g.Released = append(g.Released, d.assign(&g, NoConsumer))
 		}
 	}
-	for _, p := range g.Pending {
+	for i, p := range g.Pending {
 		d.require(p.Consumer != unassigned)
+		d.verify(i == 0 || p.ID.compare(g.Pending[i-1].ID) > 0)
 	}
+	d.verifyDistinct(len(g.Consumers), func(i int) []byte { return g.Consumers[i].Name })
 	return g
 }
 
@@ -244,9 +283,10 @@ func (d *decoder) assign(g *Group, consumer int) StreamID {
 		return p.ID.compare(id)
 	})
 	if !found {
-		d.fail(errBad)
+		d.fail(ErrBadValue)
 		return id
 	}
+	d.verify(g.Pending[i].Consumer == unassigned)
 	g.Pending[i].Consumer = consumer
 	return id
 }
@@ -301,7 +341,7 @@ func (s *Stream) encode(e *encoder) {
 	e.buf = appendLength(e.buf, blocks)
 	for block := range s.blocks {
 		e.text(appendID(nil, block[0].ID))
-		e.text(appendPacked(nil, blockParts(block)))
+		e.text(appendPacked(nil, blockParts(block), e.form))
 	}
 	e.buf = appendLengths(e.buf, entries, s.Last.Ms, s.Last.Seq, s.First.Ms, s.First.Seq,
 		s.MaxDeleted.Ms, s.MaxDeleted.Seq, s.Added, uint64(len(s.Groups)))

@@ -85,7 +85,8 @@ func (g *Group) UsesRelease() bool {
 // code returns the type code of the oldest format that can represent the whole stream.
 func (s *Stream) code() uint8 {
 	switch {
-	case s.plain:
+	case s.fixedCode != 0:
+		return s.fixedCode
 	case slices.ContainsFunc(s.Groups, func(g Group) bool { return g.UsesRelease() }):
 		return codeStream5
 	case !s.Producers.Unused():
@@ -104,7 +105,7 @@ func HasRecentStream(payload []byte) bool {
 // are assigned to a new consumer with an empty name, from which other consumers can claim them.
 func (s *Stream) MakePlain() {
 	s.Producers = nil
-	s.plain = true
+	s.fixedCode = codeStream2
 	for i := range s.Groups {
 		if g := &s.Groups[i]; len(g.Released) > 0 {
 			g.Consumers = append(g.Consumers, Consumer{Active: -1})

@@ -105,10 +105,11 @@ const (
 	codeLastCompactHash  = 32
 )
 
-var (
-	errShort = errors.New("the value ends too early")
-	errBad   = errors.New("the value is corrupt")
-)
+// ErrBadValue is returned for a value that is malformed or that contradicts itself, for example
+// because it has more elements than its header says.
+var ErrBadValue = errors.New("the value is corrupt")
+
+var errShort = fmt.Errorf("%w: it ends too early", ErrBadValue)
 
 // UnsupportedError is returned for a value type or record type that VegaDB cannot read.
 type UnsupportedError struct {
@@ -134,11 +135,18 @@ func (e UnsupportedError) Error() string {
 			"in Redis, set hash-min-template-entries and hash-rdb-load-min-template-entries to 0, " +
 			"stop using HIMPORT, rewrite each hash whose OBJECT ENCODING starts with template " +
 			"(HGETALL, DEL, HSET, and its expiry), and save again"
+	case e.Code == opNoEvict && !e.valkey:
+		return "the snapshot has keys that BLESS protects from eviction, which VegaDB does not support: " +
+			"in Redis, find them with BLESS SCAN 0 NO-EVICT, run BLESS CLEAR key NO-EVICT, and save again"
+	case e.Code == codeArray && !e.valkey:
+		return "the value is an array of Redis 8.8, a type that VegaDB does not have"
+	case e.Code < firstOpcode:
+		// Older servers lack these types too, so it does not help to move the data through them.
+		return fmt.Sprintf("record type %d (%#x) is unknown to this version: on the old server, delete the "+
+			"key or rewrite it as an ordinary string, list, set, sorted set or hash, and save again", e.Code, e.Code)
 	case e.valkey:
 		return fmt.Sprintf("record type %d (%#x) of Valkey is unknown to this version: use a newer VegaDB, "+
-			"or copy the keys into Valkey 9.0 and save them there", e.Code, e.Code)
-	case e.Code == codeArray:
-		return "the value is an array of Redis 8.8, a type that VegaDB does not have"
+			"or copy the keys into Valkey 9.1 and save them there", e.Code, e.Code)
 	}
 	return fmt.Sprintf("record type %d (%#x) is unknown to this version: use a newer VegaDB, "+
 		"or copy the keys into Redis 8.8 and save them there", e.Code, e.Code)
@@ -198,15 +206,20 @@ func (d *decoder) list(v *Value, code uint8) {
 		add(d.zipped(d.text()))
 		return
 	}
-	const plainNode = 1 // in codeListQuick2, a node that holds one element instead of a listpack
+	// Each node of codeListQuick2 has a kind. A plain node holds one element instead of a listpack.
+	const plainNode, packedNode = 1, 2
 	for range d.items {
+		kind := uint64(plainNode)
+		if code == codeListQuick2 {
+			kind = d.length()
+		}
 		switch {
 		case code == codeListQuick:
 			add(d.zipped(d.text()))
-		// Only codeListQuick2 reaches d.length, which consumes the node's kind.
-		case code == codeList || d.length() == plainNode:
+		case kind == plainNode:
 			add([][]byte{d.text()})
 		default:
+			d.verify(kind == packedNode)
 			add(d.packed(d.text()))
 		}
 	}
@@ -303,12 +316,15 @@ func (d *decoder) hash(v *Value, code uint8) {
 			// expiry.
 			if after := d.length(); after > 0 {
 				at = minExpiry + int64(after) - 1
+				d.verify(at >= 0 && at >= minExpiry)
 			}
 		}
 		field := d.text()
 		value := d.text()
 		if code == codeHashValkey {
-			at = max(int64(d.u64()), 0) // -1 means no expiry
+			at = int64(d.u64())
+			d.verify(at >= -1)
+			at = max(at, 0) // -1 means no expiry
 		}
 		add(field, value, at)
 	}
@@ -323,17 +339,10 @@ func (d *decoder) tuples(packed bool, size int) (parts [][]byte) {
 		parts = d.zipped(d.text())
 	}
 	if len(parts)%size != 0 {
-		d.fail(errBad)
+		d.fail(ErrBadValue)
 		return nil
 	}
 	return parts
-}
-
-// append appends the type code and encoding of v to dst.
-func (v *Value) append(dst []byte) []byte {
-	e := encoder{buf: dst}
-	v.encode(&e)
-	return e.buf
 }
 
 func (v *Value) encode(e *encoder) {

@@ -16,6 +16,7 @@ import (
 type Writer struct {
 	version  uint16 // highest format version that any value requires
 	valkey   bool
+	short    bool // see UsesShortForm
 	w        *bufio.Writer
 	sum      uint64
 	database int
@@ -107,6 +108,10 @@ func (w *Writer) Add(database int, key []byte, expireAt int64, payload []byte) (
 	if payload, err = convert(payload); err != nil {
 		return err
 	}
+	if FormsOf(payload, 0) != 0 {
+		payload = WithForm(payload, ShortForm)
+		w.short = true
+	}
 	e := w.beginKey(database, key, expireAt)
 	e.begin(payload[0])
 	e.flush()
@@ -147,6 +152,9 @@ func (w *Writer) beginKey(database int, key []byte, expireAt int64) encoder {
 func (w *Writer) OldestRedis() string {
 	return map[uint16]string{timesVersion: "7.4", producersVersion: "8.6", releasedVersion: "8.8"}[w.version]
 }
+
+// UsesShortForm reports whether Add has written a value that only servers with ShortForm support.
+func (w *Writer) UsesShortForm() bool { return w.short }
 
 // AddLibraries writes the function libraries in a FUNCTION DUMP payload.
 func (w *Writer) AddLibraries(payload []byte) error {

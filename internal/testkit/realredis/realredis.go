@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
@@ -25,11 +26,12 @@ func StartProgram(t testing.TB, program string, options ...string) string {
 	socket := filepath.Join(t.TempDir(), "redis.sock")
 	// Port 0 disables TCP, and an empty --save disables snapshots. --hz 500 makes background tasks,
 	// such as key expiry, run as often as Redis allows.
-	cmd := exec.Command(program,
-		append([]string{
-			"--port", "0", "--unixsocket", socket, "--save", "", "--hz", "500",
-			"--enable-debug-command", "yes", "--dir", filepath.Dir(socket),
-		}, options...)...)
+	args := []string{"--port", "0", "--unixsocket", socket, "--save", "", "--hz", "500", "--dir", filepath.Dir(socket)}
+	// Redis 6 always allows DEBUG, and has no setting for it.
+	if version, _ := exec.Command(program, "--version").Output(); !strings.Contains(string(version), " v=6.") {
+		args = append(args, "--enable-debug-command", "yes")
+	}
+	cmd := exec.Command(program, append(args, options...)...)
 	if err := cmd.Start(); err != nil {
 		t.Fatalf("%v (install redis-server, or set REDIS_SERVER to its path)", err)
 	}

@@ -69,6 +69,9 @@ func (s *Sample) scanKeys(ctx context.Context, db *client.Client) error {
 			meta := store.Meta{Version: e.Version, ExpireAt: max(e.ExpiresAt.UnixMilli(), 0)}
 			err = importer.Store(table, table.Hash(key), key, value, meta, 0)
 		}
+		if errors.Is(err, command.ErrDuplicateKey) { // a scan may return a key more than once
+			continue
+		}
 		if err == nil && table.Bytes() > batchBytes {
 			err = flush()
 		}

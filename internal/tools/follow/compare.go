@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"hash/crc32"
+	"iter"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/tools/loader"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
@@ -313,71 +316,140 @@ func (c *comparison) compareUntilEqual(keys []string) error {
 	}
 }
 
+// pipelinedBytes is the amount of data after which compareOnce stops reading its keys side by side,
+// so that it does not hold many large values at once.
+const pipelinedBytes = 16 << 20
+
 // compareOnce compares each key a single time and returns the differences.
+//
+// A key takes several commands, each of which depends on the previous reply. To pipeline them
+// across keys, each key is compared by a coroutine that pauses after it has buffered a command, and
+// again after it has read the reply. The coroutines take turns, so they read the replies in order.
 func (c *comparison) compareOnce(keys []string) (different []Difference, err error) {
+	received := 0
+	var steps []func() (struct{}, bool)
 	for _, key := range keys {
-		for _, conn := range []*redis.Conn{c.old[c.shard(key)], c.vega} {
-			conn.Send("DUMP", key)
-			conn.Send("PTTL", key)
-		}
-	}
-	now := time.Now()
-	for _, key := range keys {
-		old, err := c.old[c.shard(key)].AwaitReplies(2)
-		if err != nil {
-			return nil, err
-		}
-		vega, err := c.vega.AwaitReplies(2)
-		if err != nil {
-			return nil, err
-		}
-		if what := c.differs(old, vega, time.Since(now)); what != "" {
-			d := Difference{Database: c.database, Key: key, What: what}
-			if !vega[0].Null {
-				d.sourceSum = crc32.ChecksumIEEE(old[0].Bulk)
+		step, stop := iter.Pull(func(pause func(struct{}) bool) {
+			caller := func(conn *redis.Conn) loader.Caller {
+				return func(args [][]byte) (resp.Value, error) {
+					conn.SendBytes(string(args[0]), args[1:]...)
+					if !pause(struct{}{}) {
+						return resp.Value{}, context.Canceled
+					}
+					reply, err := conn.AwaitReply()
+					received += len(reply.Bulk) + loader.BulkBytes(reply.Elements)
+					pause(struct{}{})
+					return reply, err
+				}
 			}
-			different = append(different, d)
-		}
+			d := Difference{Database: c.database, Key: key}
+			keyErr := c.compareKey(&d, caller(c.old[c.shard(key)]), caller(c.vega))
+			if resp.ErrorClass(keyErr) == "WRONGTYPE" { // the key was replaced while it was read
+				d.What = "its type is different"
+			} else if keyErr != nil && err == nil {
+				err = fmt.Errorf("compare key %.100q: %w", key, keyErr)
+			}
+			if d.What != "" {
+				different = append(different, d)
+			}
+		})
+		defer stop()
+		steps = append(steps, step)
 	}
-	return different, nil
+	finished := func(step func() (struct{}, bool)) bool {
+		_, more := step()
+		return !more
+	}
+	for len(steps) > 0 && err == nil {
+		n := len(steps)
+		if received > pipelinedBytes {
+			n = 1
+		}
+		sent := slices.DeleteFunc(slices.Clone(steps[:n]), finished)
+		for _, readReply := range sent {
+			readReply()
+		}
+		steps = append(sent, steps[n:]...)
+	}
+	return different, err
 }
 
-// differs compares the DUMP and PTTL replies from the source with those from VegaDB. It returns a
-// description of the difference, or "" if they match. The TTLs may differ by elapsed, the time that
-// it took to read them.
-func (c *comparison) differs(old, vega []resp.Value, elapsed time.Duration) string {
+// compareKey reads d.Key from the source and from VegaDB, and describes any difference in d. It
+// uses ordinary commands instead of DUMP, so that a bug in the RDB decoder, through which the value
+// has already passed, cannot hide itself.
+func (c *comparison) compareKey(d *Difference, old, vega loader.Caller) error {
+	start := time.Now()
+	oldTTL, errOld := old(resp.Args("PTTL", d.Key))
+	vegaTTL, errVega := vega(resp.Args("PTTL", d.Key))
+	// The TTLs may differ by the time that it took to read them, and by 100 ms of clock skew.
+	margin := 100 + time.Since(start).Milliseconds()
+	if err := cmp.Or(errOld, errVega); err != nil {
+		return err
+	}
+	const missing = -2
 	switch {
-	case old[0].Null && vega[0].Null:
-		return ""
-	case vega[0].Null:
-		return "missing in VegaDB"
-	case old[0].Null:
-		return "only in VegaDB"
+	case oldTTL.N == missing && vegaTTL.N == missing:
+		return nil
+	case vegaTTL.N == missing:
+		d.What = "missing in VegaDB"
+		return nil
+	case oldTTL.N == missing:
+		d.What = "only in VegaDB"
+		return nil
 	}
-	const margin = 100 // in ms; allows for clock skew
-	if diff := old[1].N - vega[1].N; max(diff, -diff) > margin+elapsed.Milliseconds() {
-		return fmt.Sprintf("its time to live is %d ms, but %d ms in VegaDB", old[1].N, vega[1].N)
-	}
-	// Equal values can have different DUMP encodings, so payloads that differ are decoded and
-	// compared again.
-	if string(old[0].Bulk) == string(vega[0].Bulk) {
-		return ""
-	}
-	a, err := rdb.Restore(old[0].Bulk)
+	a, err := readComparable(old, d.Key)
 	if err != nil {
-		return err.Error()
+		return err
 	}
-	b, err := rdb.Restore(vega[0].Bulk)
-	if err == nil && a.Stream != nil && b.Stream != nil {
-		c.ignoreUnreplicated(a.Stream, b.Stream)
+	b, err := readComparable(vega, d.Key)
+	if err != nil {
+		return err
 	}
-	switch {
-	case err != nil:
-		return err.Error()
-	case a.Type != b.Type:
-		return "its type is different"
-	case !types.Table().Equal(a, b):
-		return "its value is different"
+	switch diff := oldTTL.N - vegaTTL.N; {
+	case a == nil || b == nil:
+		d.What = "it was deleted during the comparison"
+		return nil
+	case max(diff, -diff) > margin:
+		d.What = fmt.Sprintf("its time to live is %d ms, but %d ms in VegaDB", oldTTL.N, vegaTTL.N)
+	case a.TypeName() != b.TypeName():
+		d.What = "its type is different"
+	default:
+		if a.Stream != nil {
+			c.ignoreUnreplicated(a.Stream, b.Stream)
+		}
+		if !types.Table().Equal(a, b) {
+			d.What = "its value is different"
+		}
 	}
-	return ""
+	if d.What != "" {
+		d.sourceSum = crc32.ChecksumIEEE(rdb.Dump(a))
+	}
+	return nil
+}
+
+// readComparable reads a value, and prepares it for a comparison.
+func readComparable(call loader.Caller, key string) (*rdb.Value, error) {
+	v, err := loader.ReadValue(call, key)
+	if v == nil || err != nil {
+		return nil, err
+	}
+	// All strings of a batch arrive together, so keep only a digest of a long one. A HyperLogLog,
+	// for which Equal needs the text, is shorter.
+	if len(v.Text) > 64<<10 {
+		digest := sha256.Sum256(v.Text)
+		v.Text = digest[:]
+	}
+	if v.Stream == nil {
+		return v, nil
+	}
+	// Delivery times are derived from that of the first pending entry. They are only estimates if
+	// that entry has no delivery time, or if the group has released entries.
+	for _, g := range v.Stream.Groups {
+		if len(g.Released) > 0 || (len(g.Pending) > 0 && g.Pending[0].Delivered <= 0) {
+			for i := range g.Pending {
+				g.Pending[i].Delivered = 0
+			}
+		}
+	}
+	return v, nil
 }

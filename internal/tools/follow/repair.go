@@ -260,5 +260,5 @@ func (v *fetchedValue) write(c *redis.Conn) {
 		return
 	}
 	c.SendBytes("RESTORE", []byte(v.key), strconv.AppendInt(nil, v.expireAt, 10),
-		v.payload, []byte("REPLACE"), []byte("ABSTTL"))
+		rdb.WithForm(v.payload, rdb.LongForm), []byte("REPLACE"), []byte("ABSTTL"))
 }

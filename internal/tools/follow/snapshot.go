@@ -1,6 +1,7 @@
 package follow
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -42,15 +43,20 @@ func (f *Follower) copySnapshot(link *redis.Link, in *spool) (rest []byte, err e
 	o := f.o.Load
 	o.Name = "the snapshot of " + f.o.Source.Address
 	o.SkipBad = true
+	ctx, stop := context.WithCancelCause(f.ctx)
+	defer stop(nil)
 	o.OnBad = func(err error) {
-		if bad, ok := errors.AsType[*loader.LineError](err); ok {
+		if errors.Is(err, rdb.ErrBadValue) {
+			// Other values may have been misread too, and another snapshot would be no better.
+			stop(fatalError{err})
+		} else if bad, ok := errors.AsType[*loader.LineError](err); ok {
 			f.omitKey(splitKey(bad.Key), bad.Err)
 		} else {
 			f.omitOther("%v", err)
 		}
 	}
 	before := f.Progress.Loaded.Load()
-	if err := loader.Load(f.ctx, &trackingReader{snapshot, f, in}, o, &f.Progress); err != nil {
+	if err := loader.Load(ctx, &trackingReader{snapshot, f, in}, o, &f.Progress); err != nil {
 		return nil, fmt.Errorf("%w; the copy is incomplete (keys written to VegaDB: %d)",
 			err, f.Progress.Loaded.Load()-before)
 	}

@@ -37,7 +37,7 @@ func (r *replica) feed(ctx context.Context, psync bool) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go func() { cancel(queue.collect(ctx, watcher)) }()
-	n, err := r.sendSnapshot(ctx, psync)
+	n, deferred, err := r.sendSnapshot(ctx, psync)
 	if err != nil {
 		return err
 	}
@@ -47,6 +47,9 @@ func (r *replica) feed(ctx context.Context, psync bool) error {
 	case <-r.loaded:
 	case <-ctx.Done():
 		return context.Cause(ctx)
+	}
+	if err := errors.Join(r.sendChanges(ctx, deferred), r.w.Flush()); err != nil {
+		return err
 	}
 	r.o.Logf("replica %s: %d keys sent in %v; now streaming changes",
 		r.conn.RemoteAddr(), n, time.Since(start).Round(time.Millisecond))
@@ -82,14 +85,14 @@ func (d deadlineWriter) Write(p []byte) (int, error) {
 
 // sendSnapshot sends all keys as an RDB file and returns the number of keys sent. The file's length
 // is not known in advance, so it is terminated by a random EOF mark, as in Redis's diskless
-// replication.
-func (r *replica) sendSnapshot(ctx context.Context, psync bool) (n int64, err error) {
+// replication. The keys in deferred must be sent as commands afterward; see sendValue.
+func (r *replica) sendSnapshot(ctx context.Context, psync bool) (n int64, deferred []client.Change, err error) {
 	if !psync {
-		return 0, errors.New("the replica is older than Redis 4")
+		return 0, nil, errors.New("the replica is older than Redis 4")
 	}
 	mark := randomID()
 	if _, err := fmt.Fprintf(r.w, "+FULLRESYNC %s 0\r\n$EOF:%s\r\n", randomID(), mark); err != nil {
-		return 0, err
+		return 0, nil, err
 	}
 	newWriter := rdb.NewWriter
 	if r.valkey {
@@ -97,11 +100,11 @@ func (r *replica) sendSnapshot(ctx context.Context, psync bool) (n int64, err er
 	}
 	w := newWriter(r.w)
 	if err := r.addMetadata(ctx, w); err != nil {
-		return 0, err
+		return 0, nil, err
 	}
 	for e, err := range loader.Entries(ctx, r.o.Client) {
 		if err != nil {
-			return n, err
+			return n, nil, err
 		}
 		db, key := database.Split([]byte(e.Key))
 		payload := e.Value
@@ -109,20 +112,22 @@ func (r *replica) sendSnapshot(ctx context.Context, psync bool) (n int64, err er
 			payload = rdb.Dump(&rdb.Value{Text: e.Value})
 		}
 		if payload, err = r.convert(payload); err != nil {
-			return n, err
+			return n, nil, err
 		}
-		if err := w.Add(db, key, unixMs(e.ExpiresAt), payload); err != nil {
-			return n, err
+		if rdb.FormsOf(payload, 0) != 0 {
+			deferred = append(deferred, client.Change{Key: e.Key, Typed: true, ExpiresAt: e.ExpiresAt})
+		} else if err := w.Add(db, key, unixMs(e.ExpiresAt), payload); err != nil {
+			return n, nil, err
 		}
 		n++
 	}
 	if err := w.Close(); err != nil {
-		return n, err
+		return n, nil, err
 	}
 	if _, err := r.w.WriteString(mark); err != nil {
-		return n, err
+		return n, nil, err
 	}
-	return n, r.w.Flush()
+	return n, deferred, r.w.Flush()
 }
 
 // addMetadata writes the function libraries to the snapshot. They must be included because a
@@ -170,7 +175,9 @@ func (r *replica) sendChanges(ctx context.Context, list []client.Change) error {
 		if err != nil {
 			return err
 		}
-		r.sendCommands(chunk, payloads)
+		if err := r.sendCommands(chunk, payloads); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -181,8 +188,8 @@ const dumpBatchSize = 64
 // fetchPayloads fetches DUMP payloads for the values that the watch did not deliver: non-string
 // values (Typed), and values that were omitted from their change (LeftOut). payloads[i] corresponds
 // to list[i].
-func (r *replica) fetchPayloads(ctx context.Context, list []client.Change) (payloads []string, err error) {
-	payloads = make([]string, len(list))
+func (r *replica) fetchPayloads(ctx context.Context, list []client.Change) (payloads [][]byte, err error) {
+	payloads = make([][]byte, len(list))
 	errs := make([]error, len(list))
 	var wg sync.WaitGroup
 	for i := range list {
@@ -196,7 +203,7 @@ func (r *replica) fetchPayloads(ctx context.Context, list []client.Change) (payl
 
 // sendCommands sends a SET, RESTORE or DEL for each change. payloads is the result of
 // fetchPayloads.
-func (r *replica) sendCommands(list []client.Change, payloads []string) {
+func (r *replica) sendCommands(list []client.Change, payloads [][]byte) error {
 	for i := range list {
 		c := &list[i]
 		db, key := database.Split([]byte(c.Key))
@@ -210,8 +217,11 @@ func (r *replica) sendCommands(list []client.Change, payloads []string) {
 		case c.Typed, c.LeftOut:
 			// An empty payload means that the key no longer exists. A later change will delete it
 			// on the replica.
-			if payloads[i] != "" {
-				r.send("RESTORE", string(key), strconv.FormatInt(at, 10), payloads[i], "REPLACE", "ABSTTL")
+			if len(payloads[i]) == 0 {
+				continue
+			}
+			if err := r.sendValue(string(key), at, payloads[i]); err != nil {
+				return err
 			}
 		case at != 0:
 			r.send("SET", string(key), string(c.Value), "PXAT", strconv.FormatInt(at, 10))
@@ -219,20 +229,55 @@ func (r *replica) sendCommands(list []client.Change, payloads []string) {
 			r.send("SET", string(key), string(c.Value))
 		}
 	}
+	return nil
 }
 
-// dump returns the current value of key as a DUMP payload, or "" if the key does not exist.
-func (r *replica) dump(ctx context.Context, key string) (string, error) {
+// sendValue sends the commands that set key to the value in a DUMP payload. This is normally a
+// single RESTORE. If a stream depends on the rdb.Form, no payload suits all replicas, and a Redis
+// replica does not announce its version. The stream is then restored without its entries, which
+// follow as commands in the same transaction.
+func (r *replica) sendValue(key string, expireAt int64, payload []byte) error {
+	restore := func(payload []byte) {
+		r.send("RESTORE", key, strconv.FormatInt(expireAt, 10), string(payload), "REPLACE", "ABSTTL")
+	}
+	if rdb.FormsOf(payload, 0) == 0 {
+		restore(payload)
+		return nil
+	}
+	v, err := rdb.Restore(payload)
+	if err != nil {
+		return fmt.Errorf("key %.100q: %w", key, err)
+	}
+	s := v.Stream
+	v.Stream = &rdb.Stream{Added: s.Added, Groups: s.Groups}
+	v.Stream.MakePlain()
+	r.send("MULTI")
+	restore(rdb.Dump(v))
+	for _, e := range s.Entries {
+		add := []string{"XADD", key, e.ID.String()}
+		for _, field := range e.Fields {
+			add = append(add, string(field))
+		}
+		r.send(add...)
+	}
+	added := strconv.FormatUint(s.Added, 10)
+	r.send("XSETID", key, s.Last.String(), "ENTRIESADDED", added, "MAXDELETEDID", s.MaxDeleted.String())
+	r.send("EXEC")
+	return nil
+}
+
+// dump returns the current value of key as a DUMP payload, or nil if the key does not exist.
+func (r *replica) dump(ctx context.Context, key string) ([]byte, error) {
 	// The last two arguments mark the command as read-only and request a RESP2 reply.
 	reply, err := r.o.Client.DoRaw(ctx, resp.Args("DUMP", key), true, 2)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	v, err := resp.ParseValue(reply)
 	if err == nil && !v.Null {
 		v.Bulk, err = r.convert(v.Bulk)
 	}
-	return string(v.Bulk), err
+	return v.Bulk, err
 }
 
 // convert translates a DUMP payload into a form that the replica can read. A Redis replica does not

@@ -31,7 +31,7 @@ func detect(o Options, head []byte) (Format, error) {
 		return Auto, rdb.ErrAppendOnly
 	case o.Format != "" && o.Format != Auto:
 		return o.Format, nil
-	case snapshotHead.Match(head):
+	case snapshotHead.Match(head), rdb.IsCompressed(head):
 		return RDB, nil
 	case err != nil || byName != Auto:
 		return byName, err

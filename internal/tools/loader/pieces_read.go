@@ -52,20 +52,8 @@ func readInPieces(ctx context.Context, db *client.Client, key string) (payload [
 	// k runs commands against the key. It records the first error in k.err and returns empty
 	// replies from then on, so the error is checked only once, at the end.
 	k := &remoteKey{ctx: ctx, db: db, key: []byte(key)}
-	var v rdb.Value
-	switch kind := k.read("TYPE"); string(kind.Bulk) {
-	case "list":
-		v = rdb.Value{Type: rdb.List, Elements: k.list()}
-	case "set":
-		v = k.scan(rdb.Set, "SSCAN", 1)
-	case "zset":
-		v = k.scan(rdb.Sorted, "ZSCAN", 2)
-	case "hash":
-		v = k.scan(rdb.Hash, "HSCAN", 2)
-		v.Elements = k.withExpiries(v.Elements)
-	case "stream":
-		v = rdb.Value{Type: rdb.StreamType, Stream: k.stream()}
-	default:
+	v, isCollection := k.collection(string(k.read("TYPE").Bulk))
+	if !isCollection {
 		payload = k.read("DUMP").Bulk
 	}
 	if k.err != nil {
@@ -77,17 +65,74 @@ func readInPieces(ctx context.Context, db *client.Client, key string) (payload [
 	return payload, nil
 }
 
+// ReadValue reads the value of a key from VegaDB, Redis or Valkey with the commands that an
+// application would use, so that the result does not depend on the RDB decoder. It returns nil if
+// the key does not exist. If the value changes in the meantime, the result may mix its states.
+//
+// A stream has no Producers. A Bloom filter has one item, which joins the chunks of BF.SCANDUMP,
+// and the values of unknown modules have no items.
+func ReadValue(call Caller, key string) (*rdb.Value, error) {
+	k := &remoteKey{call: call, key: []byte(key)}
+	kind := string(k.read("TYPE").Bulk)
+	v, isCollection := k.collection(kind)
+	switch {
+	case kind == "none", v.Type == rdb.StreamType && v.Stream == nil:
+		return nil, k.err
+	case isCollection:
+	case kind == "string":
+		v.Text = k.read("GET").Bulk
+	case kind == rdb.JSONType:
+		v = rdb.JSON(k.read("JSON.GET").Bulk)
+	default:
+		v = rdb.Value{Type: rdb.Module, Module: &rdb.ModuleValue{Name: kind}}
+		if kind == rdb.BloomType {
+			v.Module.Items = []rdb.Item{{Kind: rdb.ItemText, Text: k.bloomChunks()}}
+		}
+	}
+	return &v, k.err
+}
+
+// collection reads a value in pieces if kind, which is the reply to TYPE, names a collection.
+func (k *remoteKey) collection(kind string) (v rdb.Value, ok bool) {
+	switch kind {
+	case "list":
+		return rdb.Value{Type: rdb.List, Elements: k.list()}, true
+	case "set":
+		return k.scan(rdb.Set, "SSCAN", 1), true
+	case "zset":
+		return k.scan(rdb.Sorted, "ZSCAN", 2), true
+	case "hash":
+		v = k.scan(rdb.Hash, "HSCAN", 2)
+		v.Elements = k.withExpiries(v.Elements)
+		return v, true
+	case "stream":
+		return rdb.Value{Type: rdb.StreamType, Stream: k.stream()}, true
+	}
+	return v, false
+}
+
+// bloomChunks returns the chunks of a Bloom filter, joined because their sizes vary among servers.
+func (k *remoteKey) bloomChunks() (all []byte) {
+	for cursor := int64(0); ; {
+		reply := k.read("BF.SCANDUMP", decimal(cursor))
+		all = append(all, nth(reply, 1).Bulk...)
+		if cursor = nth(reply, 0).N; cursor == 0 {
+			return all
+		}
+	}
+}
+
 // nextCount returns the number of elements to request next, given that the previous request for
 // count elements returned parts. It aims for replies of about pieceBytes.
 func nextCount(count int, parts []resp.Value) int {
 	// At most double the count, because later elements may be larger than the ones seen so far.
-	return max(1, min(2*count, pieceElements, count*pieceBytes/(1+bulkBytes(parts))))
+	return max(1, min(2*count, pieceElements, count*pieceBytes/(1+BulkBytes(parts))))
 }
 
-// bulkBytes returns the total length of the strings in parts, including strings in nested arrays.
-func bulkBytes(parts []resp.Value) (size int) {
+// BulkBytes returns the total length of the strings in parts, including strings in nested arrays.
+func BulkBytes(parts []resp.Value) (size int) {
 	for i := range parts {
-		size += len(parts[i].Bulk) + bulkBytes(parts[i].Elements)
+		size += len(parts[i].Bulk) + BulkBytes(parts[i].Elements)
 	}
 	return size
 }
@@ -104,9 +149,12 @@ func (k *remoteKey) scan(t rdb.Type, command string, itemsPerElement int) rdb.Va
 			return v
 		}
 		for p := page[1].Elements; len(p) >= itemsPerElement && k.err == nil; p = p[itemsPerElement:] {
-			e := rdb.Element{Key: p[0].Bulk, Value: p[itemsPerElement-1].Bulk}
-			if t == rdb.Sorted {
-				e.Score, k.err = strconv.ParseFloat(string(e.Value), 64)
+			e := rdb.Element{Key: p[0].Bulk}
+			switch t {
+			case rdb.Hash:
+				e.Value = p[1].Bulk
+			case rdb.Sorted:
+				e.Score, k.err = strconv.ParseFloat(string(p[1].Bulk), 64)
 			}
 			seen[string(e.Key)] = struct{}{}
 			if len(seen) > len(v.Elements) { // skip duplicates, which Redis rejects in a file
@@ -133,6 +181,9 @@ func (k *remoteKey) withExpiries(fields []rdb.Element) []rdb.Element {
 			size += len(name)
 		}
 		reply := k.read("HPEXPIRETIME", append([][]byte{[]byte("FIELDS"), decimal(len(names))}, names...)...)
+		if k.ignore("ERR unknown command") { // fields cannot expire before Redis 7.4 and Valkey 9
+			return fields
+		}
 		for i, at := range reply.Elements {
 			if at.N != absent {
 				fields[i].ExpireAt = max(at.N, 0)
@@ -172,8 +223,11 @@ func (k *remoteKey) list() (all []rdb.Element) {
 }
 
 // version returns the key's version, a number that increases with every write to it, or 0 if the
-// key does not exist.
+// key does not exist or the server is reached through a Caller.
 func (k *remoteKey) version() uint64 {
+	if k.call != nil {
+		return 0
+	}
 	var r client.Receipt
 	// TTL is called only for its receipt, which reports the version without transferring the value.
 	_, err := k.db.TTL(k.ctx, string(k.key), client.WithReceipt(&r))

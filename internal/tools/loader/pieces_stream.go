@@ -3,7 +3,6 @@ package loader
 import (
 	"bytes"
 	"cmp"
-	"fmt"
 	"slices"
 	"strconv"
 
@@ -28,10 +27,14 @@ func (k *remoteKey) stream() *rdb.Stream {
 	if k.ignore("ERR no such key") {
 		return nil
 	}
+	added := info.Field("entries-added")
 	s := &rdb.Stream{
-		Last:       k.streamID(info.Field("last-generated-id")),
-		MaxDeleted: k.streamID(info.Field("max-deleted-entry-id")),
-		Added:      uint64(info.Field("entries-added").N),
+		Last:      k.streamID(info.Field("last-generated-id")),
+		Added:     uint64(added.N),
+		Uncounted: added.Kind == 0,
+	}
+	if !s.Uncounted {
+		s.MaxDeleted = k.streamID(info.Field("max-deleted-entry-id"))
 	}
 	for _, groupInfo := range info.Field("groups").Elements {
 		g := k.group(groupInfo)
@@ -40,7 +43,9 @@ func (k *remoteKey) stream() *rdb.Stream {
 		}
 		s.Groups = append(s.Groups, g)
 	}
-	s.Producers = k.producers(info, s.Last)
+	if k.call == nil { // only VegaDB can list the requests
+		s.Producers = k.producers(info, s.Last)
+	}
 	s.Entries = k.entries(s.Last)
 	if len(s.Entries) > 0 {
 		s.First = s.Entries[0].ID
@@ -102,7 +107,7 @@ func (k *remoteKey) group(info resp.Value) rdb.Group {
 // entries reads the stream's entries up to and including the ID last.
 func (k *remoteKey) entries(last rdb.StreamID) (all []rdb.StreamEntry) {
 	for from, count := []byte("-"), 1; ; {
-		page := k.read("XRANGE", from, appendStreamID(nil, last), []byte("COUNT"), decimal(count)).Elements
+		page := k.read("XRANGE", from, []byte(last.String()), []byte("COUNT"), decimal(count)).Elements
 		for _, e := range page {
 			entry := rdb.StreamEntry{ID: k.streamID(nth(e, 0))}
 			for _, part := range nth(e, 1).Elements {
@@ -114,7 +119,7 @@ func (k *remoteKey) entries(last rdb.StreamID) (all []rdb.StreamEntry) {
 			return all
 		}
 		// A leading "(" makes the start of the range exclusive.
-		from = appendStreamID([]byte("("), all[len(all)-1].ID)
+		from = []byte("(" + all[len(all)-1].ID.String())
 		count = nextCount(count, page)
 	}
 }
@@ -138,8 +143,8 @@ func (k *remoteKey) readPending(g *rdb.Group, first resp.Value, last rdb.StreamI
 		now = max(now, c.Seen)
 	}
 	for {
-		page := k.read("XPENDING", g.Name, appendStreamID(nil, anchor.ID),
-			appendStreamID(nil, last), decimal(pieceElements)).Elements
+		page := k.read("XPENDING", g.Name, []byte(anchor.ID.String()),
+			[]byte(last.String()), decimal(pieceElements)).Elements
 		k.ignore("NOGROUP") // the group was deleted concurrently
 		for _, p := range page {
 			// Each entry is the array [ID, consumer, idle time, delivery count].
@@ -190,10 +195,6 @@ func (k *remoteKey) streamID(v resp.Value) (id rdb.StreamID) {
 		id.Seq, k.err = strconv.ParseUint(string(seq), 10, 64)
 	}
 	return id
-}
-
-func appendStreamID(dst []byte, id rdb.StreamID) []byte {
-	return fmt.Appendf(dst, "%d-%d", id.Ms, id.Seq)
 }
 
 // nth returns element i of array, or the zero Value if the array is too short.

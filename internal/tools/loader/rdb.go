@@ -83,14 +83,10 @@ func (o *Output) AddMetadata(meta *metadata.Set) (stored bool, err error) {
 	return true, meta.WriteRDB(w.w)
 }
 
-// OldestRedis returns the oldest Redis version that can load the output, if the output is a
-// snapshot that Redis 7.0 and Valkey would reject. Otherwise it returns "".
-func (o *Output) OldestRedis() string {
-	w, ok := o.Writer.(rdbWriter)
-	if !ok {
-		return ""
-	}
-	return w.w.OldestRedis()
+// Snapshot returns the writer of the output if it is a snapshot file, and nil otherwise.
+func (o *Output) Snapshot() *rdb.Writer {
+	w, _ := o.Writer.(rdbWriter)
+	return w.w
 }
 
 // Flush finishes the snapshot. No records may be written afterward.

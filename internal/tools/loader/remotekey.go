@@ -9,6 +9,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
+// A Caller runs a complete command on a server and returns its RESP2 reply. It returns an error
+// reply as a resp.ServerError.
+type Caller func(args [][]byte) (resp.Value, error)
+
 // remoteKey runs Redis commands against one key in a VegaDB cluster. Errors are sticky: after the
 // first error, further commands are skipped and return empty replies, so callers need to check err
 // only once.
@@ -16,7 +20,9 @@ type remoteKey struct {
 	ctx context.Context
 	db  *client.Client
 	key []byte
-	err error // a resp.ServerError if the server rejected a command
+	// call, if not nil, is used instead of db. The server may then be Redis or Valkey.
+	call Caller
+	err  error // a resp.ServerError if the server rejected a command
 }
 
 // read runs the read-only command "command key args..." and returns its reply.
@@ -27,6 +33,10 @@ func (k *remoteKey) read(command string, args ...[]byte) resp.Value {
 // do runs a complete command and returns its RESP2 reply. It records any error in k.err.
 func (k *remoteKey) do(readOnly bool, args [][]byte) (v resp.Value) {
 	if k.err != nil {
+		return v
+	}
+	if k.call != nil {
+		v, k.err = k.call(args)
 		return v
 	}
 	reply, err := k.db.DoKey(k.ctx, k.key, args, readOnly, 2)

@@ -94,6 +94,9 @@ func storeStaged(ctx context.Context, db *client.Client, r *Record, ifAbsent boo
 	if r.Typed {
 		v, err = rdb.Restore(r.Value)
 	}
+	if errors.Is(err, rdb.ErrBadValue) {
+		return err
+	}
 	// The offer holds the limits and the clock that the server announced to this client.
 	offer, connected := db.Offer()
 	if err == nil && connected && !r.Accepted {

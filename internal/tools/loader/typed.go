@@ -115,7 +115,7 @@ func (w *orderedJSON) pair(name, value []byte) {
 }
 
 func (w *orderedJSON) streamEntry(e *rdb.StreamEntry) {
-	w.text(appendStreamID(nil, e.ID))
+	w.text([]byte(e.ID.String()))
 	w.WriteByte(':')
 	w.join("{}", len(e.Fields)/2, func(i int) { w.pair(e.Fields[2*i], e.Fields[2*i+1]) })
 }

@@ -10,7 +10,7 @@ import (
 
 const (
 	kind     = store.KindBloom
-	typeName = "MBbloom--" // the type name that Redis uses
+	typeName = rdb.BloomType
 )
 
 // Type returns the definition of the Bloom filter type, through which the server finds its commands

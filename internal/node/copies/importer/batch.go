@@ -262,12 +262,13 @@ func (w *worker) store(b *valueBatch) error {
 
 // storeValue decodes raw and stores it in t. The second and later parts of a large collection are
 // appended to the value that the first part created.
-func (w *worker) storeValue(t *store.Table, p hashedKey, k batchKey, raw []byte) error {
-	decode := w.values.Value
+func (w *worker) storeValue(t *store.Table, p hashedKey, k batchKey, raw []byte) (err error) {
+	var v *rdb.Value
 	if k.part > 0 {
-		decode = w.values.Part
+		v, err = w.values.Part(raw, k.part)
+	} else {
+		v, err = w.values.Value(raw)
 	}
-	v, err := decode(raw)
 	// Enforce the size limits, or a later backup of this data could not be restored.
 	if err == nil {
 		err = cmp.Or(command.CheckKey(p.key), w.checkLength(p.key, int64(v.Longest())))

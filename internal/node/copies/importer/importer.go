@@ -93,6 +93,9 @@ func (i *importRun) readRDB(ctx context.Context, f snapshot.File) (keys int, lib
 	}
 	const advice = "%w; replace the file with an intact snapshot, or move it away to start without its data"
 	r, err := rdb.NewReader(in)
+	if errors.Is(err, rdb.ErrCompressed) { // the file is intact, and the error has its own advice
+		return 0, nil, err
+	}
 	if err != nil {
 		return 0, nil, fmt.Errorf(advice, err)
 	}
@@ -100,7 +103,7 @@ func (i *importRun) readRDB(ctx context.Context, f snapshot.File) (keys int, lib
 	if err == nil {
 		err = cmp.Or(r.CheckEnd(), i.checkNeeds())
 	}
-	if errors.Is(err, rdb.ErrTruncated) || errors.Is(err, rdb.ErrCorrupt) {
+	if errors.Is(err, rdb.ErrTruncated) || errors.Is(err, rdb.ErrCorrupt) || errors.Is(err, rdb.ErrBadValue) {
 		err = fmt.Errorf(advice, err)
 	}
 	if e, ok := errors.AsType[rdb.UnsupportedError](err); ok && e.Skippable() {

@@ -181,3 +181,18 @@ func TestRun_ReadsLargeCollectionsInPartsWithTheSameResult(t *testing.T) {
 		}
 	}
 }
+
+// The set's first and last members are equal. Under a memory limit, they arrive in different parts.
+func TestRun_NamesTheKeyOfACorruptValue(t *testing.T) {
+	set := &rdb.Value{Type: rdb.Set}
+	for i := range 3000 {
+		set.Elements = append(set.Elements, rdb.Element{Key: fmt.Appendf(nil, "%0200d", i%2999)})
+	}
+	for _, limit := range []int64{0, 16 << 20} {
+		o, _ := newOptions(t, limit)
+		_, err := Run(t.Context(), rdbSourceOf(t, 1, set), o)
+		if !errors.Is(err, rdb.ErrBadValue) || !strings.Contains(err.Error(), `"key0"`) {
+			t.Errorf("with limit %d: Run() = %v, want ErrBadValue for key0", limit, err)
+		}
+	}
+}
