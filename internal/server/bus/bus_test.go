@@ -559,6 +559,27 @@ func TestBus_ARouterNoticesThatAllNodesLostAMessage(t *testing.T) {
 	})
 }
 
+// The surviving node and a router have disconnected their subscribers during the outage. The
+// restarted nodes cannot have lost anything that the next subscribers are owed.
+func TestBus_KeepsSubscribersThatArriveRightAfterAMajorityHasRestarted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, 3, 1)
+		c.subscribe(2, 3)
+		c.cutLinks(0, 1, 2, 3)
+		c.cutLinks(1, 2, 3)
+		time.Sleep(2 * lossTimeout)
+		c.start(0)
+		c.start(1)
+		c.heal()
+		time.Sleep(time.Second / 2)
+		c.subscribe(2, 3)
+		if _, err := c.publish(0, "m"); err != nil {
+			t.Fatalf("Publish after the restart: %v", err)
+		}
+		c.want([]string{"m"}, 2, 3)
+	})
+}
+
 func TestBus_ANodeThatMissedASubscriptionGetsTheWholeTableAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, 3, 1)

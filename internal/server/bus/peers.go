@@ -61,8 +61,8 @@ type peers struct {
 type peer struct {
 	id     string
 	server uint64
-	// restartedAt is when this server noticed that the node had restarted and therefore lost its
-	// history.
+	// restartedAt is when this server, while it was open, noticed that the node had restarted and
+	// therefore lost its history.
 	restartedAt time.Duration
 	// joinedAt is the time from which all servers are assumed to know that the node has joined the
 	// cluster. A new node does not have a history either, so restartedAt is set to the same time.
@@ -483,8 +483,12 @@ func (b *Bus) request(p *peer, request *wire.Exchange, size int, done func(reply
 		}
 		// The server ID is chosen at startup, so a different ID means that the node has restarted.
 		if p.server != reply.Server && p.server != 0 {
-			p.restartedAt = b.now
 			p.status = nil
+			// The records that the node has lost predate all future subscribers, so they matter only
+			// to a server that is already open.
+			if b.open {
+				p.restartedAt = b.now
+			}
 		}
 		if !b.open && sentAt >= b.listenSince {
 			b.firstEntries.merge(reply.Applied...)
