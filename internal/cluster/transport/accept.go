@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
@@ -213,6 +214,11 @@ func (t *Transport) checkHello(h hello) *RejectedError {
 	knownPurpose := h.purpose >= purposeFrames && h.purpose <= purposeUrgent
 	servesPurpose := knownPurpose && (h.purpose != purposeRequests || t.options.Requests != nil)
 	switch {
+	case h.highest < clusterversion.Oldest:
+		return reject(WrongVersion,
+			"the connecting node runs a release older than %[1]s, which cannot share a cluster with the "+
+				"node it dialed; upgrade every node to %[1]s first, or stop all nodes and upgrade them together",
+			clusterversion.OldestRelease)
 	case h.highest < t.oldest():
 		return reject(WrongVersion,
 			"the connecting node supports peer protocol versions %d to %d, but the cluster requires "+

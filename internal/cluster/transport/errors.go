@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
@@ -50,7 +51,11 @@ type RejectedError struct {
 }
 
 func (e *RejectedError) Error() string {
-	return fmt.Sprintf("%s rejected the connection (%s): %s", e.Addr, e.Code, e.Text)
+	text := fmt.Sprintf("%s rejected the connection (%s): %s", e.Addr, e.Code, e.Text)
+	if e.Code == WrongVersion { // an older node cannot know which release it needs
+		text += " (this build needs peers of release " + clusterversion.OldestRelease + " or later)"
+	}
+	return text
 }
 
 // NotAPeerError reports that the server at an address speaks some other protocol, and is therefore

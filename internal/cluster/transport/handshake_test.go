@@ -40,7 +40,7 @@ func TestHandshake_EveryRejectionIncludesItsReason(t *testing.T) {
 		"a version from the future": {func(h *hello) { h.lowest, h.highest = clusterversion.Newest+1, 99 },
 			WrongVersion, "upgrade the older node first"},
 		"a version that is too old": {func(h *hello) { h.lowest, h.highest = 1, 2 }, WrongVersion,
-			"requires version 4; upgrade the connecting node"},
+			"upgrade every node to 0.4.0 first"},
 		"no node ID":                   {func(h *hello) { h.from = ring.NodeID{} }, BadRequest, "node ID"},
 		"an unknown purpose":           {func(h *hello) { h.purpose = 9 }, BadRequest, "purpose"},
 		"frames without a receiver ID": {func(h *hello) { h.to = ring.NodeID{} }, BadRequest, "expected"},
@@ -496,6 +496,8 @@ func TestHandshake_NodeBelowTheAgreedVersionIsAskedToUpgrade(t *testing.T) {
 	if err := <-rejected; err.Code != WrongVersion ||
 		!strings.Contains(err.Text, "requires version 10; upgrade the connecting node") {
 		t.Errorf("rejection = %v, want WrongVersion with advice to upgrade", err)
+	} else if !strings.Contains(err.Error(), "release "+clusterversion.OldestRelease) {
+		t.Errorf("rejection = %v, want it to name the oldest supported release", err)
 	}
 	// In the other direction, the newer node offers only version 10, which the older node does not
 	// support.
