@@ -91,3 +91,23 @@ func TestScriptLoad_SucceedsOnAnIsolatedServerAndIsStoredLater(t *testing.T) {
 		}
 	}
 }
+
+// A router cannot tell whether the node that confirmed a script has only kept it for later.
+func TestScriptLoad_ThroughARouterSurvivesARestartOfTheLastNode(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.form()
+		m.startRouter()
+		m.kill(1)
+		m.kill(2)
+		time.Sleep(10 * time.Second)
+		resptest.Dial(t, routerAddr).Want(script.Digest("return 1"), "SCRIPT", "LOAD", "return 1")
+		m.kill(0)
+		for i := range 3 {
+			if err := m.launch(i); err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(15 * time.Second)
+		resptest.Dial(t, routerAddr).Want(1, "EVALSHA", script.Digest("return 1"), "0")
+	})
+}

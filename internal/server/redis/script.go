@@ -66,13 +66,15 @@ func (s *Service) loadEverywhere(ctx context.Context, w *resp.Writer, user *auth
 func (s *Service) storeScript(ctx context.Context, w *resp.Writer, args [][]byte) {
 	storeCtx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	if !s.HasNode() {
-		s.delegate(storeCtx, w, args)
-		return
-	}
+	// A router caches the script too, because a node without a majority confirms a script that it
+	// only keeps in memory.
 	loaded, err := s.Scripts.Load(string(args[2]))
 	if err != nil {
 		request.WriteError(w, request.ScriptError(err))
+		return
+	}
+	if !s.HasNode() {
+		s.delegate(storeCtx, w, args)
 		return
 	}
 	stored, err := s.Local.Scripts.Store(storeCtx, loaded.Digest(), bytes.Clone(args[2]))
