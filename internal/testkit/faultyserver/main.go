@@ -6,11 +6,11 @@
 package main
 
 import (
-	"time"
 	"bytes"
 	"fmt"
 	"os"
 	"runtime/debug"
+	"time"
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/base/network"
