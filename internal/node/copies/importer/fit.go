@@ -36,6 +36,7 @@ type largeValue struct {
 	key     []byte
 	bytes   int64 // memory used by the parts that have been stored
 	leftOut bool  // its remaining parts must be skipped, or they would create an incomplete value
+	skipped bool  // a part did not fit, so the import will fail
 }
 
 // ageOf converts the usage that the file records for the current key into an age for LRU or LFU
@@ -82,7 +83,9 @@ func (w *worker) storeLarge(t *store.Table, key []byte, r *rdb.Reader) error {
 		return nil
 	}
 	w.needs.buffer = max(w.needs.buffer, size)
-	if !w.reserveOrDiscard(2 * size) {
+	// The parts that follow a skipped one would fail the decoder's checks.
+	if w.large.skipped || !w.reserveOrDiscard(2*size) {
+		w.large.skipped = true
 		w.needs.discarded += size
 		return w.checkLength(key, min(size, command.MaxValueBytes))
 	}
