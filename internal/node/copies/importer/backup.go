@@ -3,7 +3,6 @@ package importer
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"sync/atomic"
 
@@ -29,8 +28,9 @@ type Source struct {
 	VersionOffset wire.VersionOffset
 }
 
-// errOverLimit stops the import of a backup, which is restored completely or not at all.
-var errOverLimit = errors.New("the data exceeds memory-limit")
+// entrySizes adds up the sizes of a backup's entries. A backup is restored completely or not at all,
+// so once the data exceeds the limit, the remaining entries are only measured.
+type entrySizes struct{ stored, skipped atomic.Int64 }
 
 // readBackup loads the entries of a backup into the tables and returns the number of keys. The
 // backup may be partitioned differently from the tables.
@@ -41,14 +41,16 @@ func (i *importRun) readBackup(ctx context.Context, src *Source) (keys int, err 
 	// huge allocation.
 	i.presize(min(src.Entries, uint64(src.Bytes)))
 	var done atomic.Int64
-	err = src.Load(ctx, i.Workers, i.backupSink, func(bytes int64) { i.Progress(done.Add(bytes), src.Bytes) })
+	var sizes entrySizes
+	newSink := func() snapshot.Sink { return i.backupSink(&sizes) }
+	err = src.Load(ctx, i.Workers, newSink, func(bytes int64) { i.Progress(done.Add(bytes), src.Bytes) })
 	for _, t := range i.tables {
 		keys += t.Len()
 	}
-	if errors.Is(err, errOverLimit) {
-		// Extrapolate from the keys that have been loaded.
-		share := float64(keys) / float64(max(src.Entries, 1))
-		i.needs.discarded = int64(float64(i.Memory.Data()) * max(1/share-1, 0))
+	if err == nil && (i.Memory.Over() || sizes.skipped.Load() > 0) {
+		// Assume that the skipped entries need as much memory per byte as the stored ones.
+		perByte := float64(i.Memory.Data()) / float64(max(sizes.stored.Load(), 1))
+		i.needs.discarded = int64(perByte * float64(sizes.skipped.Load()))
 		err = i.shortageError()
 	}
 	return keys, err
@@ -56,10 +58,19 @@ func (i *importRun) readBackup(ctx context.Context, src *Source) (keys int, err 
 
 // backupSink returns the callback that receives the entries of one backup file. It groups each
 // block of entries by destination partition and loads them into the tables.
-func (i *importRun) backupSink() snapshot.Sink {
+func (i *importRun) backupSink(sizes *entrySizes) snapshot.Sink {
 	byPartition := make([][]store.Entry, len(i.tables))
 	var nonEmpty []int
 	return func(entries []store.Entry) (err error) {
+		var size int64
+		for e := range entries {
+			size += int64(len(entries[e].Key) + len(entries[e].Value) + command.ElementOverhead)
+		}
+		if sizes.skipped.Load() > 0 || (i.Memory.Over() && sizes.stored.Load() > 0) {
+			sizes.skipped.Add(size)
+			return nil
+		}
+		sizes.stored.Add(size)
 		for _, e := range entries {
 			if err := command.CheckKey(e.Key); err != nil {
 				return fmt.Errorf("key %.64q: %w", e.Key, err)
@@ -78,9 +89,6 @@ func (i *importRun) backupSink() snapshot.Sink {
 			byPartition[p] = byPartition[p][:0]
 		}
 		nonEmpty = nonEmpty[:0]
-		if err == nil && i.Memory.Over() {
-			return errOverLimit
-		}
 		return cmp.Or(err, i.checkCapacity())
 	}
 }

@@ -113,6 +113,21 @@ func TestRun_FailsAboveTheMemoryLimit(t *testing.T) {
 	}
 }
 
+func TestRun_MeasuresTheRestOfABackupThatDoesNotFit(t *testing.T) {
+	load := func(_ context.Context, _ int, newSink func() snapshot.Sink, _ func(int64)) (err error) {
+		sink := newSink()
+		for i := range 40 {
+			err = errors.Join(err, sink([]store.Entry{{Key: fmt.Append(nil, i), Value: make([]byte, 1<<20)}}))
+		}
+		return err
+	}
+	o, _ := newOptions(t, 8<<20)
+	o.Evictor.SetEviction("allkeys-lru")
+	if _, err := Run(t.Context(), &Source{Load: load}, o); !strings.Contains(fmt.Sprint(err), "needs about 4") {
+		t.Errorf("Run() = %v, want an error that names about 40 MiB", err)
+	}
+}
+
 // TestRun_DoesNotQueueLargeValuesUnderAMemoryLimit checks that large values are stored directly.
 // Copying them into batches would show up as Go heap allocations close to the size of the data.
 func TestRun_DoesNotQueueLargeValuesUnderAMemoryLimit(t *testing.T) {
