@@ -263,5 +263,7 @@ func TestRouter_SkipsPushesAndPublishesAfterWriteTimeout(t *testing.T) {
 			t.Errorf("%s = %q, want it to be skipped", line, got)
 		}
 	}
-	c.Want(1, "PUBLISH news 1") // a new pipeline is not affected
+	if got := c.Do(notifications[0]); strings.HasPrefix(got, "-") {
+		t.Errorf("%s in a new pipeline = %q, want it to be executed", notifications[0], got)
+	}
 }

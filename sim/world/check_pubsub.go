@@ -99,8 +99,12 @@ func (s *subscription) violation(m *message) string {
 	overtaking := slices.IndexFunc(earlier, func(d delivery) bool { return m.precedes(d.message) })
 	// Measure how long the subscriber waited for m while its server was running.
 	var silence time.Duration
+	since := m.ackedAt
+	if i < 0 && !m.calm { // a connection is closed only after it has received the replies to its writes
+		since = max(since, s.repliedAt)
+	}
 	for _, tick := range s.ticks {
-		if tick > m.ackedAt && (i < 0 || tick < s.got[i].at) {
+		if tick > since && (i < 0 || tick < s.got[i].at) {
 			silence += runningTick
 		}
 	}

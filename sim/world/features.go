@@ -36,7 +36,7 @@ var outageFeatures = []feature{
 	{featurePubSub, 2, ""},
 	{featureBursts, 6, ""},
 	{featureQueues, 2, ""},
-	{featureIdleWorkers, 20, "single"},
+	{featureIdleWorkers, 20, "single,bursts"}, // small buffers cannot hold that many connections
 	{featureStreams, 6, ""},
 	{featureSerial, 8, ""},
 	{featureAcross, 1, ""},
@@ -95,7 +95,7 @@ func (c *Config) uses(name string) bool { return listed(c.Features, name) }
 func listed(list, name string) bool { return slices.Contains(strings.Split(list, ","), name) }
 
 func featureNames() []string {
-	names := []string{featureOutages}
+	names := []string{featureOutages, featureUnattended}
 	for _, f := range features {
 		names = append(names, f.name)
 	}

@@ -79,7 +79,7 @@ var workloadFeatures = []feature{
 	{featureSearch, 5, "large,limits,cache,retention"},
 	{featureSearchRestart, 12, "single,large,limits,cache,retention,lasting,bridge,black-hole,revocation,full-memory,outgrown"},
 	{featureRewind, 5, "everysec,never,retention"},
-	{featureBursts, 3, "large,cache,full-memory,outgrown"},
+	{featureBursts, 3, "large,cache,full-memory,outgrown,idle-workers"},
 	// Compression is excluded by the features that rely on repetitive values of a known size to
 	// fill memory or disk.
 	{featureCompression, 3, "cache,retention,full-memory,outgrown,catch-up,auto-splits"},

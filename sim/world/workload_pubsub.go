@@ -56,6 +56,7 @@ type subscription struct {
 	sharded, open        bool
 	beganAt, confirmedAt time.Duration
 	leftAt               time.Duration   // when the subscriber closed the connection itself, or zero
+	repliedAt            time.Duration   // when it last received the reply to a script, or zero
 	ticks                []time.Duration // one per runningTick while it was open and its server was running
 	got                  []delivery
 }
@@ -299,6 +300,8 @@ func (l *messages) listen(ctx, request context.Context, u *user, server *machine
 	for ; c.conn != nil; reply = c.receive(time.Time{}) {
 		if strings.HasPrefix(reply.Got, "[") { // anything else is a script's reply or an error
 			l.record(s, reply.Got)
+		} else {
+			s.repliedAt = l.w.rec.Now()
 		}
 	}
 	s.open = false

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/monoclock"
 )
 
 // watches is a workload that tests the Go client's watches under faults. It observes the ledger
@@ -123,12 +124,13 @@ func (f *watcher) checkChange(c client.Change) {
 
 // checkError checks the error that stopped a watch, and fails the run if the error is unexpected.
 // The cluster may discard old changes only if it has not heard from the watcher for watchRetention,
-// either because of an outage or according to a wrong clock.
+// or if a clock was so wrong that the log time has to step back.
 func (f *watcher) checkError(ctx context.Context, err error) {
 	const watchRetention = 9 * time.Minute // ten minutes after a renewal, which happens once per minute
+	mayDiscard := f.w.longestOutage > watchRetention || f.w.skew.total().Milliseconds() > monoclock.Tolerance
 	switch {
 	case ctx.Err() != nil, errors.Is(err, client.ErrClosed):
-	case errors.Is(err, client.ErrCompacted) && f.w.skew.total()+f.w.longestOutage > watchRetention:
+	case errors.Is(err, client.ErrCompacted) && mayDiscard:
 		f.w.countEvent("watches: restarted")
 	default:
 		f.w.fail("the watch on %s stopped: %v", f.key, err)
