@@ -580,6 +580,21 @@ func TestBus_KeepsSubscribersThatArriveRightAfterAMajorityHasRestarted(t *testin
 	})
 }
 
+func TestBus_WorksPromptlyAfterAQuickRestartOfAMajority(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, 3, 1)
+		c.subscribe(2, 3)
+		c.start(0)
+		c.start(1)
+		time.Sleep(time.Second)
+		c.subscribe(2, 3) // replaces the subscribers, which may have missed a message
+		if _, err := c.publish(0, "m"); err != nil {
+			t.Fatalf("Publish after the restart: %v", err)
+		}
+		c.want([]string{"m"}, 2, 3)
+	})
+}
+
 func TestBus_ANodeThatMissedASubscriptionGetsTheWholeTableAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, 3, 1)

@@ -43,8 +43,8 @@
 // Every complete record is stored on a majority of the nodes. A server is therefore in sync once it
 // has delivered everything reported by a set of nodes large enough to intersect every majority. A
 // server that has not been in sync for lossTimeout (4 seconds) may have missed a message, and so may
-// a server that needs a record that no node can supply. This event is called a loss. The server
-// disconnects its subscribers and then skips ahead.
+// a server that needs a record that no node can supply, or that sees a majority of the nodes
+// restart. This event is called a loss. The server disconnects its subscribers and then skips ahead.
 //
 // # States
 //

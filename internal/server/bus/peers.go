@@ -193,7 +193,7 @@ func (b *Bus) passOnMembers(ctx context.Context, request, reply *wire.Exchange) 
 
 // checkSync updates syncedAt from the nodes' status replies. Once the server is in sync, checkSync
 // sets b.open so that subscriptions can be confirmed. It disconnects the subscribers if the server
-// has been out of sync for lossTimeout.
+// has been out of sync for lossTimeout, or cannot get back in sync.
 func (b *Bus) checkSync() {
 	for _, p := range b.peers.all {
 		if p.status != nil && b.history.covers(p.status.Have...) {
@@ -243,6 +243,9 @@ func (b *Bus) checkSync() {
 		b.timedOut = b.timedOut || b.now-b.listenSince > lossTimeout
 	case b.now-b.syncedAt > lossTimeout:
 		b.timedOut = true
+		b.handleLoss()
+	case b.countNodes(func(p *peer) bool { return p.restartedAt <= b.syncedAt }) < quorum:
+		// So many nodes have restarted that the rest cannot confirm anything, however long we wait.
 		b.handleLoss()
 	}
 	if o := &b.outbox; o.isolated {
