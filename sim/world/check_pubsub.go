@@ -100,7 +100,8 @@ func (s *subscription) violation(m *message) string {
 	// Measure how long the subscriber waited for m while its server was running.
 	var silence time.Duration
 	since := m.ackedAt
-	if i < 0 && !m.calm { // a connection is closed only after it has received the replies to its writes
+	// Both messages and disconnects wait for the subscriber's own scripts, which faults can slow down.
+	if !m.calm {
 		since = max(since, s.repliedAt)
 	}
 	for _, tick := range s.ticks {
