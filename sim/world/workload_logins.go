@@ -120,13 +120,15 @@ func (l *logins) check(ctx context.Context) {
 		return l.change(ctx)
 	}
 	// A node cannot distinguish a killed router from an isolated one, so for a minute it reports
-	// that the router has not confirmed the change.
+	// that the router has not confirmed the change. The pub/sub workload kills its router at the end.
+	w := l.admin.w
+	killsRouters := w.has(kindKill) || w.cfg.uses(featurePubSub) || w.cfg.uses(featureRolling)
 	if err := change(); err == nil {
 		return
-	} else if l.admin.w.has(kindKill) && strings.Contains(err.Error(), "until they do: router") {
+	} else if killsRouters && strings.Contains(err.Error(), "until they do: router") {
 		var cancel context.CancelFunc
 		ctx, cancel = timeLimit(time.Minute + requestTimeout)
 		defer cancel()
 	}
-	l.admin.w.eventually(ctx, "changing a user", change)
+	w.eventually(ctx, "changing a user", change)
 }
