@@ -142,10 +142,10 @@ func (i *importRun) reserve(bytes int64) bool {
 			t.Compact()
 		}
 		if !evicted {
-			break
+			return i.Memory.Resident() <= allowed
 		}
 	}
-	return i.Memory.Resident() <= allowed
+	return true
 }
 
 // fitLimit brings the data back within the memory limit. It returns an error if a partition is
@@ -155,11 +155,13 @@ func (i *importRun) fitLimit() error {
 		i.mu.Lock()
 		defer i.mu.Unlock()
 		limit := i.Memory.Limit()
-		// Evict slightly more than necessary, so that the next batches fit.
-		for i.Memory.Over() && i.evict(i.Memory.Data()-limit+limit/128) {
-		}
-		if i.Memory.Over() {
-			i.discard()
+		// Evict slightly more than necessary, so that the next batches fit. Other workers keep adding
+		// keys, so only a failed eviction shows that the data does not fit.
+		for i.Memory.Over() {
+			if !i.evict(i.Memory.Data() - limit + limit/128) {
+				i.discard()
+				break
+			}
 		}
 		i.Memory.Reclaim(i.tables)
 	}
