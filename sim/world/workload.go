@@ -4,6 +4,7 @@ package world
 
 import (
 	"context"
+	"errors"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"strings"
 	"sync"
@@ -130,15 +131,17 @@ func (w *World) checkWorkloads() {
 // eventually calls try until it succeeds. If ctx is done first, it fails the run with a message
 // that starts with what, and returns false.
 func (w *World) eventually(ctx context.Context, what string, try func() error) bool {
+	var previous error // the last attempt often fails only because it runs out of time
 	for {
 		err := try()
 		if err == nil {
 			return true
 		}
 		if ctx.Err() != nil {
-			w.fail("%s still fails after the faults have ended: %v", what, err)
+			w.fail("%s still fails after the faults have ended: %v", what, errors.Join(previous, err))
 			return false
 		}
+		previous = err
 		time.Sleep(50 * time.Millisecond)
 	}
 }

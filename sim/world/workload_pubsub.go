@@ -140,13 +140,16 @@ func (l *messages) faults() (n int) {
 // disconnecting a subscriber.
 func (l *messages) graceful() bool {
 	c := &l.w.cfg
-	return c.Faults == "none" && l.faults() == l.faultsBefore && !c.uses(featureAddresses) && !c.uses(featureLongEntries)
+	restartsOnlyNode := c.uses(featureSingle) && c.uses(featureMembers)
+	disturbs := restartsOnlyNode || c.uses(featureAddresses) || c.uses(featureLongEntries)
+	return c.Faults == "none" && l.faults() == l.faultsBefore && !disturbs
 }
 
 // calm reports whether the run has so far been free of anything that would justify an error, a delay
-// or an inexact count.
+// or an inexact count. After a lasting fault, a node may still be reconnecting when the workload starts.
 func (l *messages) calm() bool {
-	return l.graceful() && !l.w.cfg.uses(featureRolling) && !l.w.cfg.uses(featureMembers)
+	c := &l.w.cfg
+	return l.graceful() && !c.uses(featureRolling) && !c.uses(featureMembers) && !c.uses(featureLasting)
 }
 
 // publish pipelines up to three messages and then reads the replies. Sometimes it follows them with
