@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -238,6 +239,31 @@ func TestRouting_SessionReadsRenewTheirTokenAfterASplit(t *testing.T) {
 		}
 		if n := fc.rejections(); n != 0 {
 			t.Errorf("%d requests went to a node that is not the leader, want 0", n)
+		}
+	})
+}
+
+func TestRefresh_BacksOffAlthoughEveryReplyDiffers(t *testing.T) {
+	clusterBubble(t, 3, 1, func(t *testing.T, fc *fakeCluster, c *Client) {
+		fc.lead(-1, 0)
+		var requests atomic.Int64
+		fc.setHooks(func(_ int, _ *fakeSession, r *wire.Request) bool {
+			if r.Op == wire.OpTopology {
+				requests.Add(1)
+				fc.mu.Lock()
+				defer fc.mu.Unlock()
+				fc.terms[0]++
+			}
+			return false
+		}, nil)
+		var calls sync.WaitGroup
+		for range 100 {
+			time.Sleep(time.Millisecond)
+			calls.Go(func() { _, _ = c.Put(t.Context(), "k", nil) }) // times out without a leader
+		}
+		calls.Wait()
+		if n := requests.Load(); n == 0 || n > 150 {
+			t.Errorf("the client requested the topology %d times in five seconds, want 1 to 150", n)
 		}
 	})
 }

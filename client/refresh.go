@@ -24,10 +24,11 @@ func (c *Client) refreshSoon() {
 }
 
 // refreshLoop is the goroutine that performs the refreshes requested by refreshSoon. It backs off
-// between requests for as long as the topology does not change.
+// between requests. A change of the topology resets the backoff, but at most once per second, because
+// nodes that cannot reach each other may report different topologies for a whole outage.
 func (c *Client) refreshLoop() {
 	var pause backoff.Pause
-	var last time.Time
+	var last, changedAt time.Time
 	for {
 		select {
 		case <-c.stale:
@@ -40,7 +41,8 @@ func (c *Client) refreshLoop() {
 		before := c.topologyChanges()
 		c.refresh()
 		last = time.Now()
-		if c.topologyChanges() != before {
+		if c.topologyChanges() != before && time.Since(changedAt) > time.Second {
+			changedAt = last
 			pause.Reset()
 		}
 		if !pause.Sleep(c.ctx, retry.RefreshPauses) {

@@ -128,6 +128,9 @@ func (d drill) corruptLog(*machine) error {
 	disk := d.leader.disk.mem
 	value := bytes.Repeat([]byte{missedByte}, 1000)
 	name := fileWith(disk, logDir, string(value))
+	if name == "" { // the retained log has reached its size limit
+		return nil
+	}
 	content, err := contentOf(disk, name)
 	if err != nil {
 		return err
