@@ -140,8 +140,9 @@ func (l *messages) faults() (n int) {
 // disconnecting a subscriber.
 func (l *messages) graceful() bool {
 	c := &l.w.cfg
-	restartsOnlyNode := c.uses(featureSingle) && c.uses(featureMembers)
-	disturbs := restartsOnlyNode || c.uses(featureAddresses) || c.uses(featureLongEntries)
+	// A restart can leave too few nodes with a history if it coincides with a change of the members.
+	losesHistory := c.uses(featureMembers) && (c.uses(featureSingle) || c.uses(featureRolling))
+	disturbs := losesHistory || c.uses(featureAddresses) || c.uses(featureLongEntries)
 	return c.Faults == "none" && l.faults() == l.faultsBefore && !disturbs
 }
 
