@@ -453,6 +453,25 @@ func TestBus_APausedNodeDelaysPublishersOnceAndThenCatchesUp(t *testing.T) {
 	})
 }
 
+// The router's stream is still current, but the nodes have lost its earlier records.
+func TestBus_ARouterWorksAsSoonAsAllNodesHaveRestarted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, 3, 1)
+		c.subscribe(0, 3)
+		c.cutLinks(3, 0, 1, 2)
+		time.Sleep(2 * lossTimeout)
+		for i := range c.nodes {
+			c.start(i)
+		}
+		c.heal()
+		time.Sleep(staleTimeout)
+		c.subscribe(3)
+		if _, err := c.publish(3, "after"); err != nil {
+			t.Errorf("Publish: %v", err)
+		}
+	})
+}
+
 func TestBus_AnIsolatedNodeRejectsMessagesAndDisconnectsOnlyItsOwnSubscribers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, 3, 0)

@@ -2,6 +2,7 @@ package bus
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -97,6 +98,25 @@ func (b *Bus) restartStream() {
 		p.acked = 0
 		p.sent = 0
 	}
+}
+
+// forgetLostRecords is called when a server becomes open. A router can outlive its nodes, and cannot
+// supply the records that they have lost. A new record that depended on one would wait for
+// requestTimeout, so the router continues as if it had restarted too.
+func (b *Bus) forgetLostRecords() {
+	o := &b.outbox
+	if !b.o.Router || len(o.records) > 0 {
+		return
+	}
+	isRetained := func(at wire.Position) bool {
+		return slices.ContainsFunc(b.peers.all, func(p *peer) bool {
+			return p.syncedAt >= b.syncedAt && seqOf(p.have, at.Stream) >= at.Seq
+		})
+	}
+	if !isRetained(wire.Position{Stream: o.stream, Seq: o.last}) {
+		b.restartStream()
+	}
+	o.listed.merge(slices.DeleteFunc(b.deliveredPositions(), isRetained)...)
 }
 
 // nextPosition allocates the position for this server's next record. It starts a new stream if the

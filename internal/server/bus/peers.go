@@ -239,6 +239,7 @@ func (b *Bus) checkSync() {
 		b.openFor = 0
 		b.timedOut = false
 		b.firstEntries.merge(b.appliedEntries()...)
+		b.forgetLostRecords()
 	case !b.open:
 		b.timedOut = b.timedOut || b.now-b.listenSince > lossTimeout
 	case b.now-b.syncedAt > lossTimeout:
