@@ -96,7 +96,9 @@ func (d drill) catchUp() error {
 		}
 	}
 	installed := follower.running.node.Facts().Cluster.Snapshots.Installed
-	if !c.anyWay && (installed > 0) != c.snapshot {
+	// What the drill did to the old leader does not affect a follower that catches up from a new one.
+	bypassed := c.snapshot && installed == 0 && c.missed == 0 && d.checkNoElection(c.name) != nil
+	if !c.anyWay && !bypassed && (installed > 0) != c.snapshot {
 		return fmt.Errorf("%s: node %d installed an unexpected number of snapshots (%d)",
 			c.name, follower.number, installed)
 	}
