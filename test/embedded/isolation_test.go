@@ -315,6 +315,9 @@ func TestHungDisk_LeaderRepliesInTimeAndBecomesUnready(t *testing.T) {
 				}
 				m.form()
 				victim := m.leaderOfB()
+				// This worker's poll waits at the leader, which must end it although it cannot step down.
+				resptest.Dial(t, addrOf((victim+1)%3)).Send("BLPOP {b}jobs 0")
+				time.Sleep(time.Second)
 				hangs[victim].Store(true)
 				defer hangs[victim].Store(false)
 				c := resptest.Dial(t, addrOf(victim))
@@ -325,6 +328,9 @@ func TestHungDisk_LeaderRepliesInTimeAndBecomesUnready(t *testing.T) {
 				c.SendAll("GET b", "INCR b", "PUBLISH news 1")
 				// Each of the ten increments was applied exactly once. PUBLISH has no receivers.
 				c.WantNext("10", 11, 0)
+				c.Want(1, "RPUSH {b}jobs job")
+				time.Sleep(time.Second)
+				c.Want(0, "LLEN {b}jobs")
 				wantUnready(t, m.nodes[victim].State(), "disk has not responded")
 				if line := m.health(victim); !strings.HasPrefix(line, "degraded") {
 					t.Errorf("status reported by the node with the hung disk = %q, want degraded", line)

@@ -5,8 +5,14 @@ import "cmp"
 // This file tells requests where to go: it determines whether this node leads a partition or has a
 // replica of it, and builds the error that redirects a client otherwise.
 
-// Leads returns p.Leads(). It exists so that callers' tests can substitute a fake Reader.
-func (r *Reader) Leads(p *Partition) bool { return p.Leads() }
+// Leads is like p.Leads, but also notices that a node with a hung disk has been deposed. Its Raft loop
+// may be blocked and unable to step down, and requests that wait for a change would never be woken.
+func (r *Reader) Leads(p *Partition) bool {
+	return p.Leads() && (!r.diskStalled.Load() || r.set.Leaders.NoOther(GroupID(p.Number)))
+}
+
+// SetDiskStalled records whether the disk of a cluster member has stopped responding.
+func (r *Reader) SetDiskStalled(stalled bool) { r.diskStalled.Store(stalled) }
 
 // HasReplica reports whether this node has a readable replica of p.
 func (r *Reader) HasReplica(p *Partition) bool {
@@ -17,7 +23,7 @@ func (r *Reader) HasReplica(p *Partition) bool {
 // Leader returns nil if this node leads p. Otherwise it returns a *NotLeaderError with the leader's
 // address or, if the leader is unknown, an error that matches ErrNoLeader.
 func (r *Reader) Leader(p *Partition) error {
-	if p.Leads() {
+	if r.Leads(p) {
 		return nil
 	}
 	if p.transferringLeadership() {
@@ -26,7 +32,7 @@ func (r *Reader) Leader(p *Partition) error {
 	s := r.set
 	leader, _ := s.Leaders.Get(GroupID(p.Number))
 	view := s.View()
-	// A hint that names this node is stale, because p.Leads returned false above.
+	// A hint that names this node is stale, because Leads returned false above.
 	if leader.IsZero() || leader == s.Leaders.Self() || view == nil {
 		return NoLeaderError(p.Number)
 	}

@@ -19,7 +19,10 @@ import (
 // describes the consistency levels.
 //
 // A Reader does not have a lock of its own, and its methods are safe for concurrent use.
-type Reader struct{ set *Set }
+type Reader struct {
+	set         *Set
+	diskStalled atomic.Bool // see SetDiskStalled
+}
 
 // A ReadWaiter is notified exactly once, when a read that had to wait can either proceed or has
 // failed. It is called on one of the node's goroutines with no locks held. Its methods must not

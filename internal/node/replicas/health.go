@@ -65,6 +65,7 @@ func (s *Supervisor) Stalled(stalled bool) {
 		s.Logger.Info("the disk is responding again")
 	}
 	s.Gossip.SetFlag(peers.DiskStalled, stalled)
+	s.Partitions.Reader.SetDiskStalled(stalled)
 	s.Mover.schedule.soon.Store(true)
 }
 
