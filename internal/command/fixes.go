@@ -57,8 +57,9 @@ const (
 	// that opens many keys also counts their packed values against Limits.Scratch.
 	FixPackedSortedSets = Fix(clusterversion.V4)
 	// FixPayloads makes RESTORE read payloads in rdb.ShortForm, and reject payloads that contradict
-	// themselves. Previously, it could silently store a different value. Below this version, DUMP
-	// returns rdb.LongForm, and new requests in rdb.ShortForm are rejected before they are logged.
+	// themselves or are empty. Previously, it could silently store a different value. Below this
+	// version, DUMP returns rdb.LongForm, and new requests in rdb.ShortForm are rejected before they
+	// are logged.
 	FixPayloads = Fix(clusterversion.V5)
 )
 

@@ -96,6 +96,8 @@ func TestUpgrade_RaisesTheVersionAndReplaysEntriesOfBothVersions(t *testing.T) {
 		short := rdb.WithForm(long, rdb.ShortForm)
 		c.Want("+OK", "RESTORE old 0", miscounted)
 		c.Want("+OK", "RESTORE long 0", long)
+		empty := rdb.Dump(&rdb.Value{Type: rdb.Set})
+		c.Want("+OK", "RESTORE new 0", empty)
 		c.Want(resptest.Contains("needs cluster version 5"), "RESTORE short 0", short)
 		db := inprocess.Open(t, client.Options{Addresses: cluster.Addrs()})
 		records := []loader.Record{{Key: []byte("loaded"), Value: short, Typed: true}}
@@ -105,6 +107,7 @@ func TestUpgrade_RaisesTheVersionAndReplaysEntriesOfBothVersions(t *testing.T) {
 		upgrade()
 		c = resptest.Dial(t, cluster.Addrs()[1])
 		c.Want(resptest.Contains("Bad data format"), "RESTORE new 0", miscounted)
+		c.Want(resptest.Contains("Bad data format"), "RESTORE old 0", empty, "REPLACE")
 		c.Want("+OK", "RESTORE short 0", short)
 
 		for i := range cluster.Nodes() {

@@ -123,6 +123,10 @@ func (a *app) dump(ctx context.Context, name string, f loader.Format, prefix str
 			a.notef("some hashes or streams use newer features, so only Redis %s and later can load "+
 				"this file; for Valkey 9, use --format valkey", version)
 		}
+		if file.UsesModules() {
+			a.note("warning:", "this file has JSON documents or Bloom filters, so Redis or Valkey can load it "+
+				"only with modules that read the formats of RedisJSON and RedisBloom")
+		}
 		if file.UsesShortForm() {
 			a.note("warning:", "a stream in this file needs Redis 8.8, Valkey 9.1, VegaDB 0.5.0 or later: "+
 				"do not load it into an older server, but use vega-client lead instead")

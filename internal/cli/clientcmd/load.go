@@ -200,6 +200,9 @@ func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
 			advice = "any of the loaded keys or values may be wrong: delete them and load an intact copy of the file"
 		case errors.As(err, new(rdb.UnsupportedError)): // --skip cannot get past such a record
 			advice = "only the keys before this record were loaded"
+		// --skip cannot get past a corrupt value either, and a LineError has its own advice.
+		case errors.Is(err, rdb.ErrBadValue) && !errors.As(err, new(*loader.LineError)):
+			advice = "only the keys before this one were loaded: load an intact copy of the file"
 		case errors.Is(err, rdb.ErrTruncated):
 			advice = "only part of the data was loaded: load a complete copy of the file"
 		}

@@ -71,6 +71,9 @@ func TestLoad_DetectsTheFormatByContentAndRejectsTrailingData(t *testing.T) {
 		// The last byte of the checksum is changed. A checksum of zero means "not computed", so
 		// only now is it verified.
 		{"flipped.rdb", snapshotOfN[:22] + "\x01", "any of the loaded keys or values may be wrong", exitError},
+		// Key n is followed by a set without members, or by a string that does not decompress.
+		{"empty.rdb", snapshotOfN[:14] + "\x02\x01s\x00" + snapshotOfN[14:], "loaded", exitOK},
+		{"short.rdb", snapshotOfN[:14] + "\x00\x01s\xc3\x02\x05\x00a" + snapshotOfN[14:], "intact copy", exitError},
 		{"twice.rdb", snapshotOfN + snapshotOfN, "at byte 23: unknown data", exitError},
 		// This is the magic number of xz, which is not supported.
 		{"dump.rdb.xz", "\xfd7zXZ\x00\x00", "binary data", exitError},
@@ -80,6 +83,21 @@ func TestLoad_DetectsTheFormatByContentAndRejectsTrailingData(t *testing.T) {
 		if c.code == exitOK {
 			w.run(t, "get", "n").want(t, exitOK, "1\n", "")
 		}
+	}
+}
+
+func TestDump_WarnsIfOtherServersMayNotLoadTheFile(t *testing.T) {
+	w := serve(t)
+	file := filepath.Join(t.TempDir(), "dump.rdb")
+	for command, warning := range map[string]string{
+		"json.set k $ 1":                           "RedisJSON",
+		"bf.add k a":                               "RedisBloom",
+		"hsetex k ex 999 fields 1 f v":             "Redis 7.4",
+		"xadd k * f " + strings.Repeat("x", 16378): "Valkey 9.1",
+	} {
+		w.run(t, "flushall")
+		w.run(t, strings.Fields(command)...).want(t, exitOK, "~", "")
+		w.run(t, "dump", file).want(t, exitOK, "", "~"+warning)
 	}
 }
 

@@ -42,6 +42,7 @@ func (e *encoder) begin(code uint8) {
 	e.buf = append(e.buf, code)
 	if e.file != nil {
 		e.file.version = max(e.file.version, versionOf(code))
+		e.file.modules = e.file.modules || code == codeModule
 		e.text(e.key)
 	}
 }

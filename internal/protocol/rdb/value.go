@@ -47,6 +47,13 @@ func (v *Value) TypeName() string {
 	}[v.Type]
 }
 
+// IsEmpty reports whether v is a list, set, sorted set or hash without elements. No key can have
+// such a value, but some old servers left them in their snapshots.
+func (v *Value) IsEmpty() bool {
+	isCollection := v.Type == List || v.Type == Set || v.Type == Sorted || v.Type == Hash
+	return isCollection && len(v.Elements) == 0 && v.Source == nil
+}
+
 // Element is an element of a collection.
 type Element struct {
 	Key      []byte // the field of a hash, or the member of a set or sorted set

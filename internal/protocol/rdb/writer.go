@@ -17,6 +17,7 @@ type Writer struct {
 	version  uint16 // highest format version that any value requires
 	valkey   bool
 	short    bool // see UsesShortForm
+	modules  bool // see UsesModules
 	w        *bufio.Writer
 	sum      uint64
 	database int
@@ -155,6 +156,10 @@ func (w *Writer) OldestRedis() string {
 
 // UsesShortForm reports whether Add has written a value that only servers with ShortForm support.
 func (w *Writer) UsesShortForm() bool { return w.short }
+
+// UsesModules reports whether a value has been written that other servers can load only with a
+// module, such as a JSON document.
+func (w *Writer) UsesModules() bool { return w.modules }
 
 // AddLibraries writes the function libraries in a FUNCTION DUMP payload.
 func (w *Writer) AddLibraries(payload []byte) error {

@@ -97,6 +97,10 @@ func storeStaged(ctx context.Context, db *client.Client, r *Record, ifAbsent boo
 	if errors.Is(err, rdb.ErrBadValue) {
 		return err
 	}
+	// RESTORE rejects an empty collection, but a snapshot may have one, and Redis skips it too.
+	if err == nil && r.Typed && v.IsEmpty() {
+		return nil
+	}
 	// The offer holds the limits and the clock that the server announced to this client.
 	offer, connected := db.Offer()
 	if err == nil && connected && !r.Accepted {
