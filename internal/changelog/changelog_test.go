@@ -173,6 +173,34 @@ func TestMerger_BeginsBetweenThePartsOfABatch(t *testing.T) {
 	})
 }
 
+// Partitions roll back independently in a power failure, so a batch may survive in only some of
+// them. The Merger must deliver what remains of it, and everything that follows.
+func TestMerger_ContinuesAfterABatchThatLostAPart(t *testing.T) {
+	property.Check(t, func(t *rapid.T) {
+		l, _ := drawLogs(t)
+		last := Record{Ops: []byte{byte(len(l.parts))}, Batch: Batch{ID: BatchID{2, 1}}}
+		l.parts = append(l.parts, len(l.last))
+		for p := range l.last {
+			last.Batch.Members = append(last.Batch.Members, Member{Partition: p})
+		}
+		var end Position
+		for p := range l.last {
+			l.records[p] = slices.DeleteFunc(l.records[p], func(r Record) bool {
+				return r.Batch.ID != (BatchID{}) && rapid.Bool().Draw(t, "lost")
+			})
+			l.last[p]++
+			last.Index = l.last[p]
+			l.records[p] = append(l.records[p], last)
+			end = append(end, Cursor{Partition: p, Index: last.Index})
+		}
+		j := orderChecker{t: t, logs: l, last: map[int]uint64{}}
+		m := NewMerger(startPosition())
+		if err := Drain(context.Background(), l, m, j.check); err != nil || !m.Reached(end) {
+			t.Fatalf("Drain stopped at %v, want %v (error: %v)", m.Position(), end, err)
+		}
+	})
+}
+
 func TestMerger_StopAtOnePartHoldsBackTheWholeBatch(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		l, _ := drawLogs(t)

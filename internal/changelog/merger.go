@@ -9,8 +9,9 @@ import (
 // A Transaction is one complete write: either a single record or all the records of a batch.
 type Transaction struct {
 	Parts []Part // sorted by partition
-	// Partial is set if some parts are missing, either because they precede the position at which
-	// the Merger started, or because they had no ops and are no longer retained.
+	// Partial is set if some parts are missing, because they precede the position at which
+	// the Merger started, because they had no ops and are no longer retained, or because their
+	// partition lost its newest writes.
 	Partial bool
 }
 
@@ -182,7 +183,7 @@ func (m *Merger) Next() *Transaction {
 		m.take(q)
 	}
 	for _, member := range batch.Members {
-		if other := m.byPartition[member.Partition]; other.HasPassed(batch, member) {
+		if other := m.byPartition[member.Partition]; other.lacks(batch, member) {
 			m.next.Partial = true
 		} else {
 			m.take(other)
@@ -222,8 +223,8 @@ func (m *Merger) ready(q *queue) bool {
 		case other == nil:
 			// The split that creates the partition must be delivered first.
 			return false
-		// This part precedes the other partition's cursor, so there is nothing to wait for.
-		case other.HasPassed(batch, member):
+		// This part will never arrive, so there is nothing to wait for.
+		case other.lacks(batch, member):
 		case len(other.records) == 0 || !isPart(&other.records[0], batch, member) || m.stops(other):
 			return false
 		}
@@ -239,6 +240,14 @@ func (m *Merger) stops(q *queue) bool { return m.Stop != nil && m.Stop(q.Partiti
 // false only for a corrupt record, which Next would otherwise never remove from its queue.
 func (q *queue) isMember(b *Batch) bool {
 	return slices.ContainsFunc(b.Members, func(m Member) bool { return m.Partition == q.Partition && !q.HasPassed(b, m) })
+}
+
+// lacks reports whether the given member's part of batch b will never be the first record of q.
+// Either the cursor has passed it, or the partition lost it, for example in a power failure, and
+// went on to commit a later batch. That batch may in turn be waiting for b in another partition.
+func (q *queue) lacks(b *Batch, member Member) bool {
+	overtaken := member.Index == 0 && len(q.records) > 0 && q.records[0].Batch.ID.Compare(b.ID) > 0
+	return overtaken || q.HasPassed(b, member)
 }
 
 // HasPassed reports whether c is already past the given member's part of batch b. The member must

@@ -72,6 +72,7 @@ func (w *World) blackouts() bool {
 		}
 	}
 	w.rewound = false
+	w.blackoutsEnded = time.Now()
 	w.replicaChecker.startOver()
 	return len(w.result.Broken) == 0
 }

@@ -50,7 +50,9 @@ func newReplay(w *World) *replay {
 func (l *replay) run(context.Context) {
 	reading, stop := context.WithCancel(context.Background())
 	l.stop = stop
-	go func() { l.lost = l.w.readerEnded(reading, changelog.Follow(reading, l.source, l.merger, l.apply, nil)) }()
+	go func() {
+		l.lost = l.w.readerEnded(reading, changelog.Follow(reading, l.source, l.merger, l.apply, nil))
+	}()
 }
 
 // mayLoseChangeLog reports whether the cluster can legitimately have lost change log records. This
@@ -91,7 +93,9 @@ func (l *replay) apply(t *changelog.Transaction) error {
 			l.split(l.tables[part.Partition], part.Split)
 		}
 	}
-	if t.Partial && !l.w.mayLoseChangeLog() { // a lost part is harmless if it changed nothing
+	// A blackout can leave a transaction partially applied, and the change log then says so too.
+	mayBeTorn := time.UnixMilli(t.Time()).Before(l.w.blackoutsEnded.Add(l.w.skew.ahead))
+	if t.Partial && !mayBeTorn && !l.w.mayLoseChangeLog() { // a lost part is harmless if it changed nothing
 		return fmt.Errorf("at %v, the change log contains half of a transaction", l.merger.Position())
 	}
 	return l.afterEach()

@@ -63,6 +63,8 @@ type World struct {
 
 	restoring bool // whether this is a second cluster that receives the data of the first
 	rewound   bool // whether the disks were rolled back, which invalidates the replicaChecker's state
+	// blackoutsEnded is when the blackouts phase ended, or zero if it has not.
+	blackoutsEnded time.Time
 }
 
 // Run simulates a cluster as specified by cfg and returns the result. If cfg names a mutant (a
