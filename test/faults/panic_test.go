@@ -34,8 +34,8 @@ func TestPanic_OperatorRecoversTheDataWithoutTheEntry(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			cluster := clustertest.Start(t, clustertest.Options{
-Nodes: c.nodes, Standalone: c.nodes == 1, Faulty: true, Fsync: "everysec",
-})
+				Nodes: c.nodes, Standalone: c.nodes == 1, Faulty: true, Fsync: "everysec",
+			})
 			first := cluster.Node(1)
 			client := resptest.Dial(t, first.Addr)
 			client.Want(1, "HSET a kept value")
