@@ -31,6 +31,8 @@ const (
 type retention struct {
 	*user
 	writes []timedWrite // indexed by the number written
+	// awaitedReports is set once the check has waited for the nodes to refresh their reports.
+	awaitedReports bool
 }
 
 type timedWrite struct {
@@ -74,6 +76,13 @@ func (l *retention) restoreOldest(ctx context.Context) error {
 	since := time.UnixMilli(st.ChangeLog.SinceMs)
 	required := now.Add(time.Second - shortRetention) // undo must reach this far back if disk space allows
 	if !w.mayLoseChangeLog() && since.After(required) && since.After(l.writes[0].sent) {
+		// The status combines reports that are up to a second old. The report of a new replica can
+		// therefore begin after the others end, which looks like a gap until they are refreshed.
+		if !l.awaitedReports {
+			l.awaitedReports = true
+			time.Sleep(time.Second)
+			return fmt.Errorf("the status advertises undo only for the last %v", now.Sub(since))
+		}
 		w.fail("undo reaches back only %v, although the disks have enough space", now.Sub(since))
 	}
 	target := slices.MaxFunc([]time.Time{since, required, l.writes[0].sent.Add(beat)}, time.Time.Compare)
