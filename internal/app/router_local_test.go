@@ -263,7 +263,7 @@ func TestRouter_SkipsPushesAndPublishesAfterWriteTimeout(t *testing.T) {
 			t.Errorf("%s = %q, want it to be skipped", line, got)
 		}
 	}
-	if got := c.Do(notifications[0]); strings.HasPrefix(got, "-") {
-		t.Errorf("%s in a new pipeline = %q, want it to be executed", notifications[0], got)
+	if got := c.Do(notifications[0]); strings.HasSuffix(got, "this command was not executed") {
+		t.Errorf("%s in a new pipeline = %q, want it to reach the cluster", notifications[0], got)
 	}
 }
