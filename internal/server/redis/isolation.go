@@ -169,10 +169,6 @@ func (s *frontEnd) hangUp(reason metrics.CloseReason, cause error) {
 	s.conn.Fail(reason, cause)
 }
 
-// closeAfterReplies rejects all further commands, and closes the connection once every command has
-// received a reply.
-func (s *frontEnd) closeAfterReplies() { s.conn.Leave(metrics.ClosedIsolated, errIsolated) }
-
 // CloseWaitingClients closes blocked and subscribed connections for as long as the server is
 // isolated. It runs until the server stops.
 func (s *Service) CloseWaitingClients() {
