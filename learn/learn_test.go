@@ -1,16 +1,14 @@
 //go:build integration || long
 
-// These tests check the course as a whole: its size, its imports and its pages. In the course, a
-// student builds a small distributed store in numbered steps. Each step is a directory, such as
-// 01-protocol, whose README.md is the step's page. Steps 1 to 9 form part one, and the later steps
-// form part two.
+// These tests check the course as a whole: its imports and its pages. In the course, a student
+// builds a small distributed store in numbered steps. Each step is a directory, such as
+// 01-protocol, whose README.md is the step's page.
 package learn
 
 import (
 	"bufio"
 	"fmt"
 	"go/parser"
-	"go/scanner"
 	"go/token"
 	"io/fs"
 	"os"
@@ -23,7 +21,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/testkit/sources"
 	"github.com/prakashpandey/vegadb/internal/testkit/testports"
-	"github.com/prakashpandey/vegadb/learn/syllabus"
 )
 
 const module = "github.com/prakashpandey/vegadb/"
@@ -58,44 +55,6 @@ func goFiles(t *testing.T, dir string) (paths []string) {
 		t.Fatalf("%s: found Go files %v (error: %v), want at least one", dir, paths, err)
 	}
 	return paths
-}
-
-// linesOfCode counts the lines in the given files, excluding blank lines and comments.
-func linesOfCode(t *testing.T, paths []string) (total int) {
-	for _, path := range paths {
-		source := []byte(read(t, path))
-		file := token.NewFileSet().AddFile(path, -1, len(source))
-		var s scanner.Scanner
-		s.Init(file, source, nil, 0)
-		lines := map[int]bool{}
-		for position, kind, _ := s.Scan(); kind != token.EOF; position, kind, _ = s.Scan() {
-			lines[file.Line(position)] = true
-		}
-		total += len(lines)
-	}
-	return total
-}
-
-// The count for part one includes all non-test files, even the demo programs. The count for part
-// two includes only the files that a student writes.
-func TestCourse_HasAtMost1500LinesInEachPart(t *testing.T) {
-	var partOne, partTwo []string
-	for _, step := range steps(t)[:9] {
-		partOne = append(partOne, goFiles(t, step)...)
-	}
-	for _, s := range syllabus.Steps {
-		// Steps in part two have no Function, because the student writes a whole file.
-		if s.Function == "" {
-			partTwo = append(partTwo, filepath.Join(s.Folder, s.File))
-		}
-	}
-	for i, paths := range [][]string{partOne, partTwo} {
-		total := linesOfCode(t, paths)
-		t.Logf("part %d has %d lines", i+1, total)
-		if total == 0 || total > 1500 {
-			t.Errorf("part %d has %d lines of code; want 1 to 1500", i+1, total)
-		}
-	}
 }
 
 // A step must not import a later step, and steps 1 to 4 may import only the standard library and

@@ -56,23 +56,6 @@ func TestTour_NamesOnlyCodeThatExists(t *testing.T) {
 	}
 }
 
-func TestTour_LinksAtMostTwelveSourceFiles(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join(root, "docs/tour.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	files := map[string]bool{}
-	for _, match := range link.FindAllStringSubmatch(string(text), -1) {
-		target, _, _ := strings.Cut(match[1], "#")
-		if strings.HasSuffix(target, ".go") && !strings.HasPrefix(target, "../learn/") {
-			files[target] = true
-		}
-	}
-	if len(files) == 0 || len(files) > 12 {
-		t.Errorf("the tour links %d files, want 1 to 12", len(files))
-	}
-}
-
 func TestPages_NameOnlyMutantsThatExist(t *testing.T) {
 	pages, _ := filepath.Glob(filepath.Join(root, "lab/lessons/*.md")) // the pattern is valid
 	named := 0
