@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"runtime"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -16,6 +17,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/version"
 )
 
+const versionFlag = "version"
+
 // Program builds the command line of a binary whose settings are stored in a struct of type T. The
 // binary's name is Table.Program.
 type Program[T any] struct {
@@ -23,6 +26,10 @@ type Program[T any] struct {
 	Table *config.Table[T]
 	Short string // one-line description
 	Help  Help
+
+	// VersionLine is the line that --version prints. The default is the binary's name followed by
+	// its version.
+	VersionLine string
 
 	// Origins records where each setting's value came from. The root command fills it in before
 	// calling the run function.
@@ -41,7 +48,7 @@ type Help struct {
 // exit code.
 func (p *Program[T]) Execute(root *cobra.Command, args []string) int {
 	// The slice must not be nil, or cobra would fall back to os.Args.
-	root.SetArgs(append([]string{}, args...))
+	root.SetArgs(addVersionFlag(root, append([]string{}, args...)))
 	root.SetIn(p.Stdin)
 	root.SetOut(p.Stdout)
 	root.SetErr(p.Stderr)
@@ -64,17 +71,15 @@ func (p *Program[T]) Root(run func(cmd *cobra.Command, settings T) error) *cobra
 	root := &cobra.Command{
 		Use:               p.Table.Program,
 		Short:             p.Short,
-		Version:           version.Build(),
 		SilenceUsage:      true,
 		SilenceErrors:     true,
 		CompletionOptions: cobra.CompletionOptions{HiddenDefaultCmd: true},
 	}
-	root.SetVersionTemplate(p.Table.Program + " {{.Version}}\n")
 	p.Table.AddFlags(root.Flags())
 	root.Flags().SortFlags = false
 	root.SetFlagErrorFunc(p.flagError)
 	root.Args = func(cmd *cobra.Command, args []string) error {
-		if len(args) == 0 {
+		if len(args) == 0 || wantsVersion(cmd) {
 			return nil
 		}
 		var names []string
@@ -84,6 +89,10 @@ func (p *Program[T]) Root(run func(cmd *cobra.Command, settings T) error) *cobra
 		return fmt.Errorf("unknown command %q%s", args[0], config.Suggestion(args[0], names))
 	}
 	root.RunE = func(cmd *cobra.Command, _ []string) error {
+		if wantsVersion(cmd) {
+			_, err := fmt.Fprintln(p.Stdout, cmp.Or(p.VersionLine, p.Table.Program+" "+version.Build()))
+			return err
+		}
 		settings, from, err := p.Table.Resolve(cmd.Flags(), p.Environ, p.ReadFile)
 		if err != nil {
 			return err
@@ -101,6 +110,27 @@ func (p *Program[T]) Root(run func(cmd *cobra.Command, settings T) error) *cobra
 		defaultHelp(cmd, args)
 	})
 	return root
+}
+
+// addVersionFlag defines --version and -v on root, and returns the arguments to parse. We do not
+// use cobra's built-in flag, because only a template can change its output. Templates call methods
+// by name, which forces the linker to keep every exported method.
+func addVersionFlag(root *cobra.Command, args []string) []string {
+	target, _, _ := root.Find(args) // Execute reports any error
+	root.Flags().BoolP(versionFlag, "v", false, "version for "+root.Name())
+	// "--version check" prints the version, so hide the subcommand's name from cobra.
+	next := 1 + slices.IndexFunc(args, func(arg string) bool { return arg == "--"+versionFlag || arg == "-v" })
+	wordFollows := next > 0 && next < len(args) && !strings.HasPrefix(args[next], "-")
+	if target == root && wordFollows {
+		return slices.Delete(args, next, next+1)
+	}
+	return args
+}
+
+// wantsVersion reports whether the root command was called with --version or -v.
+func wantsVersion(root *cobra.Command) bool {
+	wanted, _ := root.Flags().GetBool(versionFlag) // addVersionFlag has defined it
+	return wanted
 }
 
 // flagError rewrites a flag parsing error of cmd. For an unknown flag, it suggests only flags that

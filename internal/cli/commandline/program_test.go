@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/version"
 )
 
 // run executes a test program that has the server's settings, and returns its exit code, standard
@@ -108,6 +109,19 @@ func TestProgram_PrintsItsConfigAndVersion(t *testing.T) {
 	}
 	if code, out, _ := run([]string{"version"}, nil, nil); code != 0 || !strings.HasPrefix(out, "vega-server ") || strings.Count(out, "\n") != 1 {
 		t.Errorf("version exited with %d and printed %q, want 0 and one line that starts with vega-server", code, out)
+	}
+}
+
+func TestProgram_VersionFlagPrintsOneLineAndRunsNothing(t *testing.T) {
+	want := "vega-server " + version.Build() + "\n"
+	for _, args := range []string{
+		"--version", "-v", "--version=true", "--config=nowhere --version", "--version config",
+		"--partitions 3 -v config", "-v some words",
+	} {
+		code, out, errOut := run(strings.Fields(args), nil, func(config.Server) error { return errors.New("ran") })
+		if code != 0 || out != want || errOut != "" {
+			t.Errorf("run(%s) = %d with stdout %q and stderr %q, want 0 and only %q", args, code, out, errOut, want)
+		}
 	}
 }
 

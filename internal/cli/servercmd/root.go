@@ -78,7 +78,7 @@ func Run(env *Env) int {
 		newHashPassword(env), newCerts(env), newHealth(env), configCmd,
 		p.Version(fmt.Sprintf("cluster version %d", clusterversion.Newest)), p.Licenses())
 	if env.hasRedisName() { // scripts look for "v="
-		root.SetVersionTemplate("Redis server v=" + rediscmd.Version + " (vega-server {{.Version}})\n")
+		p.VersionLine = fmt.Sprintf("Redis server v=%s (vega-server %s)", rediscmd.Version, vegadb.Build())
 	}
 	return p.Execute(root, redis.split(root, env.Args))
 }
