@@ -145,6 +145,7 @@ func (s *Server) Addr() netip.AddrPort { return *s.Shared.Addr.Load() }
 // first, the remaining connections are closed without waiting for their replies.
 func (s *Server) Stop(ctx context.Context) (err error) {
 	s.stopOnce.Do(func() {
+		s.Bus.Linger(ctx)
 		// If Sentinel clients are directed to this server, they must be told about a new master,
 		// but only after the last reply; see awaitLastReply.
 		var announceSuccessor func()

@@ -161,8 +161,8 @@ func (r *Record) code(c *codec) {
 	codeList(c, &r.Subscriptions)
 }
 
-// Values for Exchange.Flags. The first four are set in requests, the next two in replies, and the
-// last one in both.
+// Values for Exchange.Flags. ExchangeGap and ExchangeHasTable are set in replies, ExchangeMembers in
+// both directions, and the others in requests.
 const (
 	ExchangeStatus   = 1 << iota // also return Entries and Applied
 	ExchangePull                 // return the records that follow Have
@@ -171,6 +171,7 @@ const (
 	ExchangeGap                  // some of the records that follow Have are no longer stored
 	ExchangeHasTable             // the node has the requester's subscription table
 	ExchangeMembers              // Members is present; requires cluster version 5
+	ExchangeNeeded               // the sender's subscribers depend on this node; requires cluster version 5
 )
 
 // Members lists the nodes that count toward a majority, as of a topology epoch. An Epoch of zero

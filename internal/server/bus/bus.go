@@ -9,6 +9,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -29,6 +30,9 @@ const (
 	staleTimeout = time.Second
 	// requestTimeout limits both a single request to a node and the wait for a majority.
 	requestTimeout = 3 * time.Second
+	// lingerTimeout limits how long a node delays its shutdown for the subscribers of other servers.
+	// It covers a router's longest pause between attempts to connect, and a few heartbeats.
+	lingerTimeout = 3 * time.Second
 	// maxQueueBytes is the size limit for the outbox, and separately for the queued messages from
 	// log entries.
 	maxQueueBytes = 32 << 20
@@ -147,6 +151,9 @@ type Bus struct {
 	syncWantedAt, resumedAt time.Duration
 	// rejectedAt is the last time at which this node had to reject a pushed record.
 	rejectedAt time.Duration
+	// neededAt is the last time at which another server reported that its subscribers depend on this
+	// node (see Bus.Linger).
+	neededAt time.Time
 
 	// history tracks the delivered records, outbox the records from this server that are not
 	// complete yet, and peers the state of the other nodes. own holds this server's subscriptions,
@@ -191,6 +198,29 @@ func New(o Options) *Bus {
 
 // newID returns a random ID that is never zero.
 func newID() uint64 { return rand.Uint64() | 1 }
+
+// Linger is called when a graceful shutdown begins, while the node still serves requests. It waits
+// until the subscribers of other servers no longer depend on this node, for at most lingerTimeout and
+// at most half of the time that ctx allows.
+//
+// This matters during a rolling restart. A server does not trust a restarted node until the other
+// nodes have confirmed that it has missed nothing, and a router may take two seconds to notice that
+// the node is back. If the next node stopped before then, that confirmation could never arrive.
+func (b *Bus) Linger(ctx context.Context) {
+	limit := lingerTimeout
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(deadline)/2)
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	isNeeded := func() bool {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		return time.Since(b.neededAt) < 2*heartbeatInterval
+	}
+	for isNeeded() && timeutil.Sleep(ctx, tickInterval) {
+	}
+}
 
 // Leave is called during shutdown. It waits briefly for the nodes to learn that this server's
 // subscribers are gone.

@@ -83,6 +83,7 @@
 //	a chunk          other partitions             orderTimeout    it is sent out of order
 //	a chunk          another replica's chunks     orderTimeout    loss on all servers
 //	a huge chunk     a majority with memory       requestTimeout  loss on all servers
+//	a stopping node  other servers to be in sync  lingerTimeout   it stops anyway
 //	a table          its server's next request    lossTimeout     it is discarded
 //
 // # Membership

@@ -292,6 +292,9 @@ func (b *Bus) Serve(ctx context.Context, body []byte) (reply []byte, position ui
 	}
 	out := wire.Exchange{Server: b.server}
 	b.lock()
+	if in.Flags&wire.ExchangeNeeded != 0 {
+		b.neededAt = b.lastTick
+	}
 	for i := range in.Records {
 		r := &in.Records[i]
 		// A standalone node may have restarted, and there is no other node from which to pull

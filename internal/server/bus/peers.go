@@ -298,6 +298,13 @@ func (b *Bus) mayPull(p *peer) bool {
 	return !p.failing && !(b.needsAll() && p.restartedAt > b.syncedAt)
 }
 
+// needsRemainingNodes reports whether so many nodes are unusable that this server would have to
+// disconnect its subscribers if one more node stopped.
+func (b *Bus) needsRemainingNodes() bool {
+	usable := b.countNodes(b.mayPull)
+	return b.needsAll() && usable < b.nodeCount() && usable <= b.majority()
+}
+
 // push sends p the records in the outbox that have not been sent to it yet.
 func (b *Bus) push(p *peer) {
 	o := &b.outbox
@@ -456,6 +463,9 @@ func (b *Bus) request(p *peer, request *wire.Exchange, size int, done func(reply
 	if b.o.Version() >= clusterversion.V5 {
 		request.Flags |= wire.ExchangeMembers
 		request.Members.Epoch = b.peers.epoch
+		if b.needsRemainingNodes() {
+			request.Flags |= wire.ExchangeNeeded
+		}
 	}
 	sentAt := b.now
 	complete := wire.Position{Stream: o.stream, Seq: o.completed()}
