@@ -19,7 +19,7 @@ var unreachableTypes = []string{"rawClient", "historyReader"}
 // Code outside the module cannot import internal packages, so it could not use a public declaration
 // that mentions an internal type.
 func TestClient_PublicAPIHasNoInternalTypes(t *testing.T) {
-	files, err := readModule(root)
+	files, err := moduleFiles()
 	if err != nil {
 		t.Fatal(err)
 	}

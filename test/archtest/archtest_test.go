@@ -5,6 +5,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
 // root is the module's root directory, relative to this package.
@@ -12,6 +14,13 @@ const root = "../.."
 
 // moduleFiles parses the module once for all tests.
 var moduleFiles = sync.OnceValues(func() ([]sourceFile, error) { return readModule(root) })
+
+// TestMain makes garbage collections less frequent, because the syntax trees stay in memory and each
+// collection has to scan them.
+func TestMain(m *testing.M) {
+	suite.ReduceGCFrequency()
+	m.Run()
+}
 
 // Every file in the module must obey the layering rules in folders.go.
 func TestImports_PointOneWay(t *testing.T) {

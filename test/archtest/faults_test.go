@@ -2,6 +2,7 @@ package archtest
 
 import (
 	"fmt"
+	"go/ast"
 	"os"
 	"path"
 	"path/filepath"
@@ -19,7 +20,7 @@ import (
 const faultCount = 34
 
 var (
-	testFunc = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz)[A-Z0-9]\w*)\(`)
+	testFunc = regexp.MustCompile(`^(Test|Fuzz)[A-Z0-9]`)
 	testName = regexp.MustCompile("`((?:Test|Fuzz)[A-Z0-9]\\w*)`")
 	faultRow = regexp.MustCompile(`^\| \*\*(\d+)\*\* `)
 	// runTests matches a package and a -run pattern in the "command" column. For example, "node
@@ -42,12 +43,11 @@ func moduleTests(t *testing.T) map[string][]string {
 		if !f.Test {
 			continue
 		}
-		text, err := os.ReadFile(filepath.Join(root, f.Path))
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, m := range testFunc.FindAllStringSubmatch(string(text), -1) {
-			packages[m[1]] = append(packages[m[1]], f.Package)
+		for _, declaration := range f.Syntax.Decls {
+			fn, ok := declaration.(*ast.FuncDecl)
+			if ok && fn.Recv == nil && testFunc.MatchString(fn.Name.Name) {
+				packages[fn.Name.Name] = append(packages[fn.Name.Name], f.Package)
+			}
 		}
 	}
 	return packages
