@@ -75,6 +75,42 @@ func TestDefaultTests_LinkFewServersAndNoGoRedis(t *testing.T) {
 	}
 }
 
+// CI runs the untagged tests only once, together with the integration and simulator tests. That is
+// sufficient only if those tags never exclude a file. They must also affect only test files, so that
+// runs with and without the tags share all compiled packages.
+func TestTierTags_OnlyAddTestFiles(t *testing.T) {
+	files, err := moduleFiles()
+	if err != nil {
+		t.Fatal(err)
+	}
+	tagged := build.Default
+	tagged.BuildTags = []string{"integration", "simulator"}
+	added := 0
+	for _, f := range files {
+		dir, name := filepath.Split(filepath.Join(root, f.Path))
+		without, err := build.Default.MatchFile(dir, name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		with, err := tagged.MatchFile(dir, name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		switch {
+		case with == without:
+		case without:
+			t.Errorf("the tags %v exclude %s, so CI would not build it", tagged.BuildTags, f.Path)
+		case !f.Test:
+			t.Errorf("%s requires one of the tags %v, but is not a test file", f.Path, tagged.BuildTags)
+		default:
+			added++
+		}
+	}
+	if added == 0 {
+		t.Errorf("the tags %v add no files; the comparison is broken", tagged.BuildTags)
+	}
+}
+
 var (
 	runFlag       = regexp.MustCompile(` -run[ =]'?([^' \n]+)`)
 	requiresTests = regexp.MustCompile(`\$\((TEST|REQUIRE_TESTS)\)|require-tests\.sh`)
