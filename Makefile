@@ -175,7 +175,7 @@ vulncheck: ## Check Go and the dependencies for known vulnerabilities.
 ##@ Everyday tests
 
 .PHONY: test-integration
-test-integration: ## Run the unit tests and the integration tests for servers and binaries.
+test-integration: ## Run all unit tests, including the slow ones, and test servers and binaries.
 ## Example: PACKAGES=./test/embedded RUN=Scan_
 	$(TEST) -tags integration $(if $(filter-out .,$(RUN)),-run '$(RUN)') $(ARGS) $(PACKAGES)
 

@@ -3,6 +3,7 @@ package engine_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"go.uber.org/goleak"
@@ -104,4 +105,13 @@ func leaderOf(nodes [3]*harness.Harness, partition int) *harness.Harness {
 	}
 	nodes[0].T.Fatalf("partition %d has no leader", partition)
 	return nil
+}
+
+// fillLarge executes command n times, substituting the numbers 0 to n-1 for its format verb.
+func fillLarge(c *harness.Conn, command string, n int) {
+	var b strings.Builder
+	for i := range n {
+		fmt.Fprintf(&b, command+"\r\n", i)
+	}
+	c.Exchange(b.String())
 }

@@ -1,3 +1,5 @@
+//go:build integration || long
+
 package engine_test
 
 import (
@@ -17,15 +19,6 @@ import (
 // their keys, yet their cost in log space and memory must not grow with the size of the collection.
 // A large result is sideloaded, which means that it is stored in a separate file instead of the
 // log.
-
-// fillLarge executes command n times, substituting the numbers 0 to n-1 for its format verb.
-func fillLarge(c *harness.Conn, command string, n int) {
-	var b strings.Builder
-	for i := range n {
-		fmt.Fprintf(&b, command+"\r\n", i)
-	}
-	c.Exchange(b.String())
-}
 
 // Commands that move or copy large collections between partitions must not write whole collections
 // to the log. The test compares a node that has several partitions with a node that has only one,

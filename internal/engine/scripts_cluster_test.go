@@ -1,12 +1,12 @@
+//go:build integration || long
+
 package engine_test
 
 import (
-	"encoding/binary"
 	"fmt"
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
@@ -20,18 +20,6 @@ import (
 // newCluster starts the three nodes in the test process, and bubble.Test gives them a fake clock
 // and a simulated network. Want, WantNext and resptest.Check compare replies with expected values,
 // in which a leading "-" marks an error and a trailing "..." matches any suffix.
-
-// ledKey returns a key in a partition that s leads, along with the number of that partition.
-func ledKey(t *testing.T, s *harness.Harness) (key string, partition int) {
-	for i := range 1000 {
-		key = fmt.Sprint("k", i)
-		if p := s.Engine.Partition([]byte(key)); s.Node.PartitionSet().Reader.Leads(p) {
-			return key, p.Number
-		}
-	}
-	t.Fatal("the node does not lead any partition")
-	return "", 0
-}
 
 func TestEval_ReadOnlyScriptsAreNotLoggedInACluster(t *testing.T) {
 	t.Parallel()
@@ -57,39 +45,6 @@ func TestEval_ReadOnlyScriptsAreNotLoggedInACluster(t *testing.T) {
 			t.Errorf("100 read-only scripts added %d log entries, want at most 5", added)
 		}
 	})
-}
-
-// nativeClient sends native requests within one client session. Reusing a sequence number makes a
-// request a retry.
-type nativeClient struct {
-	conn         *harness.Conn
-	session      [16]byte
-	acknowledged uint64
-	flags        wire.ReplyFlags // flags of the last reply
-}
-
-func newNativeClient(h *harness.Harness) *nativeClient {
-	c := &nativeClient{conn: h.ConnectNative()}
-	binary.BigEndian.PutUint64(c.session[:], uint64(h.Server.NowMs()))
-	return c
-}
-
-// do sends a command with the given sequence number and returns the RESP reply. If the status is
-// not OK, it returns the status followed by the error message.
-func (c *nativeClient) do(sequence uint64, args ...string) string {
-	// The request has no command flags, and asks for a RESP2 reply.
-	req := harness.Command(0, 2, args...)
-
-	req.Flags = wire.FlagSession
-	req.Sequence = sequence
-	req.Session = c.session
-	req.Acknowledged = c.acknowledged
-	r := c.conn.RoundTrip(req)
-	c.flags = r.Flags
-	if r.Status != wire.OK {
-		return r.Status.String() + ": " + string(r.Body)
-	}
-	return string(r.Body)
 }
 
 // An EVALSHA without declared keys is executed in a partition that only the script's code

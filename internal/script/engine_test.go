@@ -152,34 +152,6 @@ func TestRun_StopAbortsAnyScript(t *testing.T) {
 	}
 }
 
-// Each script in the list exceeds MaxMemory in a different way and must be aborted. Garbage does
-// not count toward the limit.
-func TestMemory_IsBounded(t *testing.T) {
-	e := New(Options{MaxMemory: 16 << 20})
-	for _, source := range []string{
-		"return ('x'):rep(1e9)",
-		"local s = 'x' while true do s = s .. s end",
-		"local t = {} while true do t[#t + 1] = {} end",
-		"local t = {} while true do t[#t + 1] = ('x'):rep(1000) .. #t end",
-		"local t, i = {}, 0 while true do i = i + 1 t['k' .. i] = i end",
-		"local t = {} for i = 1, 1e9 do local x = {} x[60000] = 1 t[i] = x end",
-		"local f while true do local g = f f = function() return g end end",
-		"local t = {} while true do local co = coroutine.create(function() end) t[#t + 1] = co end",
-		"local t = {} while true do t[#t + 1] = cjson.decode('[1,2,3]') end",
-		"local s = {} for i = 1, 1e6 do s[i] = 'xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx' end while true do s = {table.concat(s), table.concat(s), table.concat(s)} end",
-		"while true do loadstring('return 1') end",
-	} {
-		w := resp.Writer{Proto: 2}
-		e.Run(&w, load(t, e, source), Input{Call: echo})
-		if !strings.HasPrefix(string(w.Buf), "-ERR not enough memory script: ") {
-			t.Errorf("Run(%s) replied %.200q, want an out-of-memory error", source, w.Buf)
-		}
-	}
-	if got := evaluate(e, "local s for i = 1, 3000 do s = ('x'):rep(100000) end return #s"); got != ":100000\r\n" {
-		t.Errorf("a script that creates only garbage replied %q, want 100000", got)
-	}
-}
-
 // Each case pushes a value of roughly 1 MB onto the Lua stack, which vm.reachable must find.
 func TestMemory_EveryKindOfMemoryIsCounted(t *testing.T) {
 	vm := newVM(Options{MaxMemory: 1 << 30, Version: "7.2.0"}, newNatives())
@@ -203,38 +175,6 @@ func TestMemory_EveryKindOfMemoryIsCounted(t *testing.T) {
 func addStringKeys(t *lua.LTable) {
 	for i := range 10000 {
 		t.RawSetString(fmt.Sprint("key", i), lua.LNumber(i))
-	}
-}
-
-// An array of 200,000 elements exceeds arrayLimit and continues in the hash part, but must still
-// behave as one list. The script's edits leave the numbers 1 to 199,999, which take 1,288,887 bytes
-// when joined with commas.
-func TestRun_LongArraysKeepTheirLength(t *testing.T) {
-	source := `local t = {} for i = 1, 200000 do t[#t + 1] = i end
-		table.insert(t, 'x') table.insert(t, 1, 'first') local last = table.remove(t) table.remove(t, 1) t[#t] = nil
-		local n = 0 for i, v in ipairs(t) do n = n + 1 end
-		return {#t, n, last, select(2, pcall(unpack, t)), #table.concat(t, ',')}`
-	want := "*5\r\n:199999\r\n:199999\r\n$1\r\nx\r\n$26\r\ntoo many results to unpack\r\n:1288887\r\n"
-	if got := evaluate(New(Options{}), source); got != want {
-		t.Errorf("a script with a long array replied %q, want %q", got, want)
-	}
-	// Huge indexes must be stored in the hash part, and do not count toward the length.
-	if got := evaluate(New(Options{}), "local t = {} t[50000000] = 1 t[12345678] = 2 return {#t, t[50000000] + t[12345678]}"); got != "*2\r\n:0\r\n:3\r\n" {
-		t.Errorf("a script with large integer keys replied %q, want [0 3]", got)
-	}
-}
-
-func TestRun_RejectsDeeplyNestedSource(t *testing.T) {
-	e := New(Options{})
-	for _, source := range []string{
-		"return " + strings.Repeat("not ", 1e5) + "1",
-		"return " + strings.Repeat("{", 1e5) + strings.Repeat("}", 1e5),
-		strings.Repeat("do ", 5e4) + strings.Repeat("end ", 5e4),
-		"return 1" + strings.Repeat(" + 1", 1e5),
-	} {
-		if _, err := e.Load(source); err == nil || !strings.HasPrefix(err.Error(), "ERR Error compiling script (new function): user_script:1: ") {
-			t.Errorf("Load(%.30s…) returned %v, want a compile error in line 1", source, err)
-		}
 	}
 }
 

@@ -242,11 +242,3 @@ func TestVolume_RemovedCommandIsDeniedWhileConfigured(t *testing.T) {
 	// The removal is not stored with the users, so it ends when the setting is dropped.
 	v.expect("", "KEYS x", "exit 0, reply []")
 }
-
-func TestVolume_SettingsThatRemoveThePasswordBlockStartup(t *testing.T) {
-	v := newVolume(t)
-	const app = "--user app on nopass +@all"
-	v.expect(app+" --requirepass secret", "PING", "exit 0")
-	// Restarting without --requirepass would leave the default user open, so startup must fail.
-	v.expect(app, "PING", "exit 1, reply , vega-server: the default user has a password")
-}

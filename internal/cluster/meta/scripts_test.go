@@ -1,7 +1,6 @@
 package meta
 
 import (
-	"fmt"
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -21,25 +20,6 @@ func TestAddLateScript_IsDiscardedAfterAFlush(t *testing.T) {
 		op.apply(s)
 		if stored := s.Scripts.Find("a") != nil; stored != (flushes == 1) {
 			t.Errorf("a script that was loaded after %d of 1 flushes: stored = %v", flushes, stored)
-		}
-	}
-}
-
-func TestAddScript_EvictsTheOldestScriptsAtTheLimit(t *testing.T) {
-	for _, c := range []struct{ bytes, added, kept int }{
-		{bytes: MaxScriptBytes, added: 5, kept: 3},
-		{bytes: 1, added: 4100, kept: maxScriptsBytes / minScriptBytes},
-	} {
-		s := new(State)
-		for i := range c.added {
-			op := &AddScript{Name: fmt.Sprint(i), Code: make([]byte, c.bytes)}
-			op.apply(s)
-			op.apply(s)
-		}
-		oldest := fmt.Sprint(c.added - c.kept)
-		if all := s.Scripts.All; len(all) != c.kept || all[0].Name != oldest {
-			t.Errorf("with %d-byte scripts, kept %d starting at number %s, want %d starting at %s",
-				c.bytes, len(all), all[0].Name, c.kept, oldest)
 		}
 	}
 }

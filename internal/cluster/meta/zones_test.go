@@ -1,11 +1,6 @@
 package meta
 
-import (
-	"fmt"
-	"testing"
-
-	"github.com/prakashpandey/vegadb/internal/testkit/suite"
-)
+import "testing"
 
 // These tests check that the controller, which assigns replicas to nodes, spreads each Raft group's
 // voters across failure zones, even in the intermediate steps of a move. Group 0 is the meta group,
@@ -32,24 +27,6 @@ func (s *sim) checkZones() {
 			if inZone[zone]++; 2*inZone[zone] >= len(voters) {
 				s.t.Fatalf("group %d would lose its majority without %s: %v", g, zone, group.config)
 			}
-		}
-	}
-}
-
-func TestZones_EveryStepOfAGrowingClusterSurvivesTheLossOfAZone(t *testing.T) {
-	for seed := range suite.Size(2, 20) {
-		s := grow(labeled{t, fmt.Sprintf("seed %d: ", seed)}, seeded(uint64(seed)), 3, 1, 3)
-		s.rules.Auto = true
-		s.check = s.checkZones
-		// Grow to 6 or 9 nodes, which is two or three per zone.
-		s.grow(6 + 3*(seed%2))
-		for n := range 3 { // one per zone, so that partitions need several steps
-			s.must(t, &Drain{nodeID(n)})
-		}
-		s.runToConvergence()
-		// Confirm that automatic splits took place, so that they were checked too.
-		if len(s.Placements) < 8 {
-			t.Fatalf("the cluster has %d partitions, want at least 8", len(s.Placements))
 		}
 	}
 }

@@ -1,3 +1,5 @@
+//go:build integration || long
+
 package raftgroup_test
 
 import (

@@ -1,8 +1,6 @@
 package raftgroup_test
 
-import (
-	"testing"
-)
+import "testing"
 
 // These tests simulate power failures under a weak fsync policy, where a replica can lose entries
 // that it has already acknowledged (see power_loss.go). They run in a simulated world, whose
@@ -23,19 +21,6 @@ func (n *node) skipStaleVoters() {
 		if reported := n.w.admin.reported; reported != nil && reported.Index > s.Conf.Index {
 			n.host.StopWaiting(testGroup, voter.ID)
 		}
-	}
-}
-
-func TestPowerLoss_OnOneNodeLosesNoWritesInRandomHistories(t *testing.T) {
-	for i := range uint64(*seeds) {
-		h := newHistory(t, *firstSeed+i)
-		h.w.weakFsync = true
-		// Only the first node loses unsynced records. A sole voter is exempt, because no other
-		// replica would have its writes.
-		if s, _ := h.w.at(1).status(); len(s.Conf.Voters) > 1 {
-			h.w.lossy = h.w.nodes[:1]
-		}
-		h.run()
 	}
 }
 

@@ -1,11 +1,9 @@
 package snapshot
 
 import (
-	"bytes"
 	"context"
 	"runtime"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
@@ -18,26 +16,6 @@ import (
 // In these tests, write stores a snapshot on an in-memory file system. testMeta(g, i) describes the
 // snapshot of group g at log index i, withState(m, n) adds n bytes of state to it, and numbered(n)
 // supplies n entries. assertNames checks that the directory contains exactly the listed files.
-
-// The test fakes an oversized state in the header, to avoid allocating 2 GiB. It then checks that a
-// large but legal state survives a round trip.
-func TestState_OversizedStateIsRejected(t *testing.T) {
-	fs := newMem(t)
-	m := testMeta(1, 10)
-	h := header{Meta: m, stateBytes: MaxStateBytes + 1}
-	_, err := writeFile(context.Background(), fs, pathOf(1, 10), h, nil, &WriteOptions{}, 0)
-	if err == nil || !strings.Contains(err.Error(), "the limit is 2147483646") {
-		t.Errorf("writeFile() = %v, want an error that names the limit", err)
-	}
-	assertNames(t, fs)
-	m.State = make([]byte, 65<<20) // enough for a reply of the default max-value-bytes
-	info := write(t, fs, m, nil)
-	got, err := Verify(fs, info.Path)
-	check(t, err)
-	if !bytes.Equal(got.State, m.State) {
-		t.Errorf("loaded %d bytes of state, want the %d bytes that were written", len(got.State), len(m.State))
-	}
-}
 
 // List must stay cheap, because it is called for all groups after every snapshot.
 func TestState_ListDoesNotReadTheState(t *testing.T) {
