@@ -114,7 +114,7 @@ func (c *canvas) group(top int, r result) {
 		end := c.bar(y, s.Name, s.Values, scale)
 		c.text(end+6, baseline, "value", s.Values.String()+r.Metric.suffix())
 		if isVega(s.Name) {
-			verdict, class := r.against(s.Values)
+			verdict, class, _ := r.against(s.Values)
 			c.text(chartWidth-margin, baseline, "end "+class, verdict)
 		}
 	}

@@ -17,14 +17,15 @@ import (
 // rounds, and a row is a named group of tests. A target is a limit on VegaDB's result, either
 // absolute or as a ratio to the best peer's.
 
-func TestVerdict_IsEqualExactlyIfTheRangesOverlap(t *testing.T) {
+func TestVerdict_IsEqualUnlessOneSideWinsEveryRound(t *testing.T) {
 	for _, c := range []struct {
 		metric       metric
 		ours, theirs series
 		want         string
 	}{
-		{rate, series{1, 2, 9}, series{8, 20, 30}, "equal"}, // although the medians differ tenfold
-		{rate, series{1, 2, 3}, series{3, 4, 5}, "equal"},
+		// The ranges overlap only because the machine's speed changed between the rounds.
+		{rate, series{11, 15, 20}, series{18, 25, 28}, "1.6× worse"},
+		{rate, series{1, 2, 3}, series{3, 4, 3}, "equal"},
 		{rate, series{4, 5, 6}, series{1, 2, 9}, "equal"},
 		{rate, series{1, 2, 3}, series{4, 5, 6}, "2.5× worse"},
 		{rate, series{40, 50, 60}, series{1, 2, 3}, "25× better"},
@@ -37,18 +38,18 @@ func TestVerdict_IsEqualExactlyIfTheRangesOverlap(t *testing.T) {
 	}
 }
 
-func TestAgainst_IsNotBetterWhileAnyPeerOverlaps(t *testing.T) {
+func TestAgainst_IsNotBetterWhileAnyPeerIsEqual(t *testing.T) {
 	ours := series{5, 6}
-	r := result{"GET", rate, []sideResult{{vegaName, ours}, {"steady", series{4, 4}}, {"noisy", series{1, 5}}}}
-	if got, _ := r.against(ours); got != "equal to noisy" {
+	r := result{"GET", rate, []sideResult{{vegaName, ours}, {"steady", series{4, 4}}, {"noisy", series{1, 6}}}}
+	if got, _, _ := r.against(ours); got != "equal to noisy" {
 		t.Errorf("against(%v) = %q, want \"equal to noisy\"", ours, got)
 	}
 }
 
 func TestAgainst_IsNotEqualWhileAnyPeerIsBetter(t *testing.T) {
-	ours := series{2, 2}
-	r := result{"GET", rate, []sideResult{{vegaName, ours}, {"steady", series{4, 4}}, {"noisy", series{1, 5, 9}}}}
-	if got, _ := r.against(ours); got != "2.0× worse than steady" {
+	ours := series{2, 2, 2}
+	r := result{"GET", rate, []sideResult{{vegaName, ours}, {"steady", series{4, 4, 4}}, {"noisy", series{1, 5, 9}}}}
+	if got, _, _ := r.against(ours); got != "2.0× worse than steady" {
 		t.Errorf("against(%v) = %q, want \"2.0× worse than steady\"", ours, got)
 	}
 }

@@ -31,8 +31,8 @@ func (g guide) draw(root string) (err error) {
 	page := root + "/docs/performance.md"
 	tables := root + "/bench/README.md"
 	return errors.Join(err,
-		replaceBlock(root+"/README.md", "summary", g.summary()),
-		replaceBlock(page, "summary", g.summary()),
+		replaceBlock(root+"/README.md", "summary", g.summary(true)),
+		replaceBlock(page, "summary", g.summary(false)),
 		replaceBlock(page, "method", method),
 		replaceBlock(tables, "method", method+build),
 		replaceBlock(tables, "results", g.table(false)),
@@ -89,43 +89,49 @@ func (g guide) table(ranked bool) string {
 }
 
 // headlines selects the lines of the summary table by the beginning of a test's description. side
-// names the VegaDB configuration that is shown.
+// names the VegaDB configuration that is shown. The README shows only the lines with inReadme set,
+// which must include the worst result.
 var headlines = []struct {
 	label, work string
 	metric      metric
 	side        string
+	inReadme    bool
 }{
-	{"One node: pipelined GET", oneNode + "pipelined GET", rate, vegaName},
-	{"One node: SET synced to disk", oneNode + "SET synced", rate, vegaName},
-	{"One node: Lua that only computes", oneNode + "Lua that only computes", rate, vegaName},
-	{"Three nodes: GET at the leader", threeNodes + "GET at the leader", rate, vegaName},
-	{"Three nodes: SET", threeNodes + "SET,", rate, vegaName},
-	{"2 ms apart: GET at a follower", distantNodes + "GET at a follower", medianLatency, vegaName},
-	{"2 ms apart: SET", distantNodes + "SET,", medianLatency, vegaName},
-	{"2 ms apart: BullMQ jobs", distantNodes + "BullMQ", rate, vegaName},
-	{"Data per GiB with compression: JSON", oneNode + "JSON", capacity, compressedName},
-	{"Data per GiB with compression: 1,400 random bytes", oneNode + "incompressible", capacity, compressedName},
+	{"One node: pipelined GET", oneNode + "pipelined GET", rate, vegaName, false},
+	{"One node: SET synced to disk", oneNode + "SET synced", rate, vegaName, true},
+	{"One node: Lua that only computes", oneNode + "Lua that only computes", rate, vegaName, true},
+	{"Three nodes: GET at the leader", threeNodes + "GET at the leader", rate, vegaName, false},
+	{"Three nodes: SET", threeNodes + "SET,", rate, vegaName, true},
+	{"2 ms apart: GET at a follower", distantNodes + "GET at a follower", medianLatency, vegaName, true},
+	{"2 ms apart: SET", distantNodes + "SET,", medianLatency, vegaName, false},
+	{"2 ms apart: BullMQ jobs", distantNodes + "BullMQ", rate, vegaName, false},
+	{"Data per GiB with compression: JSON", oneNode + "JSON", capacity, compressedName, false},
+	{"Data per GiB with compression: 1,400 random bytes", oneNode + "incompressible", capacity, compressedName, false},
 }
 
-// summary returns the Markdown table of headline results, which appears in the README and the
-// performance guide.
-func (g guide) summary() string {
-	table := "| | VegaDB | Redis | Valkey | VegaDB is |\n|---|--:|--:|--:|---|\n"
+// summary returns the Markdown table of headline results for the README or the performance guide.
+// Each verdict is followed by the range of VegaDB's ratio to the named peer in the single rounds.
+func (g guide) summary(forReadme bool) string {
+	table := "| | VegaDB | Redis | Valkey | VegaDB is | Ratio in each round |\n|---|--:|--:|--:|---|--:|\n"
 	results := g.results("")
 	for _, h := range headlines {
+		if forReadme && !h.inReadme {
+			continue
+		}
 		i := slices.IndexFunc(results, func(r result) bool {
 			return r.Metric == h.metric && strings.HasPrefix(r.Work, h.work)
 		})
 		table += "| " + h.label
 		if i < 0 {
-			table += " | | | | not measured yet |\n"
+			table += " | | | | not measured yet | |\n"
 			continue
 		}
 		for _, name := range []string{h.side, redisRelease.name, valkeyRelease.name} {
 			table += " | " + results[i].side(name).String() + h.metric.suffix()
 		}
-		verdict, _ := results[i].against(results[i].side(h.side))
-		table += " | " + verdict + " |\n"
+		ours := results[i].side(h.side)
+		verdict, _, peer := results[i].against(ours)
+		table += fmt.Sprintf(" | %s | %s |\n", verdict, ours.over(peer.Values))
 	}
 	return table
 }

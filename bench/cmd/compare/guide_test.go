@@ -78,7 +78,7 @@ func TestHeadlines_EachSelectOneTest(t *testing.T) {
 }
 
 func TestChart_ShowsRangesAndALongerLatencyAsWorse(t *testing.T) {
-	sides := []sideResult{{vegaName, series{4, 5, 10}}, {"Redis", series{2}}, {"Valkey", series{3}}}
+	sides := []sideResult{{vegaName, series{4, 5, 10}}, {"Redis", series{2, 2, 2}}, {"Valkey", series{3, 3, 3}}}
 	svg := chart{metrics: []metric{medianLatency}}.draw([]result{{threeNodes + "GET", medianLatency, sides}}, "")
 	// The largest value, 10 ms, is 200 pixels to the right of the bars' left edge at 380.
 	for _, want := range []string{

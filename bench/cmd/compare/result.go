@@ -85,13 +85,24 @@ func (s series) String() string {
 // The verdicts of a comparison.
 const equal, better, worse = "equal", "better", "worse"
 
-// verdict compares two series of the metric. They are equal if their ranges overlap. Otherwise the
-// text gives the ratio of their medians, as in "2.5× worse". class is the text's last word.
+// over returns the ratio of s to other in each round. The sides of one round run seconds apart, so
+// these paired ratios cancel most of the changes in the machine's speed.
+func (s series) over(other series) (ratios series) {
+	for round := range s {
+		ratios = append(ratios, s[round]/other[round])
+	}
+	return ratios
+}
+
+// verdict compares two series of the metric round by round. They are equal unless the same one was
+// better in every round. In that case the text gives the median ratio, as in "2.5× worse". class is
+// the text's last word.
 func (m metric) verdict(ours, theirs series) (text, class string) {
-	if slices.Min(ours) <= slices.Max(theirs) && slices.Min(theirs) <= slices.Max(ours) {
+	ratios := ours.over(theirs)
+	if consistent := slices.Min(ratios) > 1 || slices.Max(ratios) < 1; !consistent {
 		return equal, equal
 	}
-	ratio := ours.median() / theirs.median()
+	ratio := ratios.median()
 	class = worse
 	if (ratio > 1) == m.higherIsBetter() {
 		class = better
@@ -142,26 +153,25 @@ func (r result) rival() sideResult {
 	return best
 }
 
-// against is like metric.verdict, but compares ours with the rival and names it, as in "equal to
-// Redis". A noisy rival must not flatter VegaDB, so a result counts as better only if its range
-// overlaps with no peer's, and as equal only if no peer is clearly better.
-func (r result) against(ours series) (text, class string) {
-	rival := r.rival()
-	text, class = r.Metric.verdict(ours, rival.Values)
+// against is like metric.verdict, but compares ours with a peer and names it, as in "equal to
+// Redis". That peer is normally the rival. A noisy rival must not flatter VegaDB, so a result
+// counts as better only if no peer's is equal, and as equal only if no peer's is better.
+func (r result) against(ours series) (text, class string, peer sideResult) {
+	peer = r.rival()
+	text, class = r.Metric.verdict(ours, peer.Values)
 	for _, s := range r.Sides {
 		otherText, other := r.Metric.verdict(ours, s.Values)
-		switch {
-		case isVega(s.Name):
-		case class == better && other == equal:
-			return equal + " to " + s.Name, equal
-		case class == equal && other == worse:
-			return otherText + " than " + s.Name, worse
+		isLessFavorable := (class == better && other == equal) || (class == equal && other == worse)
+		if isLessFavorable && !isVega(s.Name) {
+			text = otherText
+			class = other
+			peer = s
 		}
 	}
 	if class == equal {
-		return text + " to " + rival.Name, class
+		return text + " to " + peer.Name, class, peer
 	}
-	return text + " than " + rival.Name, class
+	return text + " than " + peer.Name, class, peer
 }
 
 // ratio returns VegaDB's median divided by its rival's.
