@@ -135,6 +135,14 @@ func (b *browser) want(code int, method, path, body string, headers ...string) s
 	return text
 }
 
+func TestConsole_LocatesAKeyForAnyUser(t *testing.T) {
+	b := startConsole(t, config.ConsoleRead, func(c *vegadb.Config) { c.Name = "solo" })
+	got := b.as("shop").want(200, "POST", "/console/locate", `{"key":"Y2l0eQ=="}`) // "city" in base64
+	if want := `"slot":11479,"partition":5,"leader":"solo"`; !strings.Contains(got, want) {
+		t.Errorf("the location of city is %s, want %s", got, want)
+	}
+}
+
 func TestConsole_PageLoadsItsFilesFromTheNodeOnly(t *testing.T) {
 	b := startConsole(t, config.ConsoleRead)
 	page := b.want(200, "GET", "/", "")

@@ -93,20 +93,31 @@ func (a *app) showStatus(ctx context.Context) (h status.Health, err error) {
 	if statusErr == nil {
 		return status.Evaluate(v.Status), a.printStatus(v)
 	}
-	if !errors.Is(statusErr, client.ErrUnsupported) {
-		return h, statusErr
-	}
-	db, err := a.db(ctx)
-	if err != nil {
-		return h, err
-	}
-	var facts stats.Facts
-	text, err := db.Stats(ctx)
-	if err != nil || json.Unmarshal(text, &facts) != nil || facts.Node.Durability != "in-memory" {
+	facts := a.nodeWithoutPeers(ctx, statusErr)
+	if facts == nil || facts.Node.Durability != "in-memory" {
 		return h, statusErr
 	}
 	h = status.EvaluateInMemory(facts.RejectsWrites)
 	return h, a.printTextOrJSON("the in-memory node is "+h.Line()+"\n", newStatusWithVerdict(nil, h))
+}
+
+// nodeWithoutPeers returns the server's statistics if a request for the cluster status failed with
+// statusErr because the server is a node that cannot have peers. Otherwise it returns nil.
+func (a *app) nodeWithoutPeers(ctx context.Context, statusErr error) *stats.Facts {
+	if !errors.Is(statusErr, client.ErrUnsupported) {
+		return nil
+	}
+	db, err := a.db(ctx)
+	if err != nil {
+		return nil
+	}
+	var facts stats.Facts
+	text, err := db.Stats(ctx)
+	// A router's statistics also decode, but they describe no partitions.
+	if err != nil || json.Unmarshal(text, &facts) != nil || facts.Node.Partitions == 0 {
+		return nil
+	}
+	return &facts
 }
 
 func (a *app) printStatus(v *view) error {

@@ -231,24 +231,27 @@ func (v *view) partitionsTable(l layout, partitions []*wire.PartitionStatus) str
 	return l.table(columns, rows)
 }
 
-// followers lists every replica of p except the leader. A "+" marks a learner, and a "!" marks a
-// replica that is corrupt or whose node is down.
+// followers lists every replica of p except the leader.
 func (v *view) followers(p *wire.PartitionStatus) string {
 	var list []string
 	for _, r := range p.Replicas {
-		if r.Node == p.Leader {
-			continue
+		if r.Node != p.Leader {
+			list = append(list, markedName(v.Replica(p.Number, r)))
 		}
-		mark := ""
-		switch {
-		case v.Down(r.Node), v.Corrupt(p.Number, r.Node):
-			mark = "!"
-		case r.Role == wire.ReplicaLearner:
-			mark = "+"
-		}
-		list = append(list, mark+v.Name(r.Node))
 	}
 	return strings.Join(list, " ")
+}
+
+// markedName returns the name of a replica's node. A "+" marks a learner, and a "!" marks a replica
+// that is corrupt or whose node is down.
+func markedName(r status.Replica) string {
+	switch {
+	case r.Unusable:
+		return "!" + r.Node
+	case r.Learner:
+		return "+" + r.Node
+	}
+	return r.Node
 }
 
 // movesTable formats a table of the replica moves in progress, truncated if there are many.

@@ -4,6 +4,7 @@
 //
 //	v := status.New(st)      // st is the reply to the administrative status operation
 //	h := status.Evaluate(st) // "degraded: node db1 is down"
+//	v.Locate(key)            // slot 10778, partition 5, led by db2
 //	v.Warnings(&request)     // "the cluster will be left with 2 nodes: each partition will have 2 replicas..."
 //
 // The package performs no I/O and does not read the clock.

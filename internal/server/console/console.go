@@ -120,6 +120,7 @@ func New(o Options) *Console {
 		"GET /console/activity":      c.activity,
 		"GET /console/slow":          c.slow,
 		"POST /console/keys":         c.keys,
+		"POST /console/locate":       c.locate,
 		"POST /console/pipeline":     c.pipeline,
 		"POST /console/memory":       c.memory,
 		"POST /console/command":      c.command,

@@ -17,6 +17,7 @@
 //	GET  /console/activity      hot keys on all nodes
 //	GET  /console/slow          slow requests on all nodes
 //	POST /console/keys          searches keys incrementally by pattern and type
+//	POST /console/locate        returns a key's slot, partition, leader and replicas
 //	POST /console/command       executes a command typed by the user
 //	POST /console/pipeline      executes the commands that the page uses to read and edit values
 //	POST /console/memory        scans the memory usage of all keys, and streams progress reports

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
@@ -62,6 +63,27 @@ func (c *Console) keys(w http.ResponseWriter, r *http.Request) {
 		keys, err := cn.describe(found)
 		return keysReply{Keys: keys, Cursor: cursor}, err
 	})
+}
+
+// locate serves /console/locate. It reads no data and reveals no more than /console/cluster, so
+// every user of the console may call it.
+func (c *Console) locate(w http.ResponseWriter, r *http.Request) {
+	var request struct {
+		Key []byte `json:"key"`
+	}
+	if !readJSON(w, r, &request, 2*maxRequestBytes) { // enough for the longest key in base64
+		return
+	}
+	var v *status.View
+	var err error
+	if facts := c.opts.Source.Facts(); facts.Cluster == nil {
+		v = status.WithoutPeers(&facts.Node)
+	} else if v, err = c.status(r.Context(), false); err != nil {
+		fail(w, err)
+		return
+	}
+	location, err := v.Locate(request.Key)
+	respond(w, location, err)
 }
 
 // mayRead reports whether the console setting allows showing keys. If it does not, mayRead writes a

@@ -48,6 +48,7 @@ func TestConsole_ValuesCanBePagedSortedAndEdited(t *testing.T) {
 	// so the first page runs from "p250 250" to "p151 151".
 	clickButton(p, ".list", "board")
 	waitForRows("100 p250 250 to p151 151")
+	p.Wait(`/^slot \d+ · partition \d+ · leader (\S+) · replicas \1$/.test(document.querySelector('.location').textContent)`)
 	clickButton(p, ".value", "Next")
 	waitForRows("100 p150 150 to p51 51")
 	clickButton(p, ".value", "lowest first")

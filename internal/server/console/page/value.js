@@ -4,6 +4,7 @@ import { collections } from './collections.js';
 import { confirmAction, notify } from './dialog.js';
 import { h, setChildren, table } from './dom.js';
 import { bytes, count, indentJSON, duration } from './format.js';
+import { locationOf } from './location.js';
 import { call, decode, pairs, patternOf, pipeline, toBytes, readable, record } from './redis.js';
 import { state } from './state.js';
 
@@ -51,6 +52,8 @@ export class Value {
   }
 
   async load() {
+    // The location is also shown if the value cannot be read, because it may explain why.
+    const location = locationOf(this.key);
     try {
       const [type, ttl, memory] = await pipeline(this.database, [
         ['TYPE', this.key],
@@ -87,6 +90,7 @@ export class Value {
           `${type} · ${sizeOf(info)} · about ${bytes(memory ?? 0)} of memory · ` +
             (ttl < 0 ? 'does not expire' : `expires in ${duration(ttl / 1000)}`),
         ),
+        location,
         body,
         type === 'stream' && (await this.groups()),
         canWrite()
@@ -100,7 +104,12 @@ export class Value {
             ),
       );
     } catch (error) {
-      setChildren(this.root, h('h2', {}, this.name), h('p', { class: 'bad' }, error.message));
+      setChildren(
+        this.root,
+        h('h2', {}, this.name),
+        h('p', { class: 'bad' }, error.message),
+        location,
+      );
     }
   }
 
