@@ -214,19 +214,19 @@ func (c *DevCluster) Nodes() []*Node {
 }
 
 // Addrs returns the client addresses of the running nodes.
-func (c *DevCluster) Addrs() []string { return c.addrsOf((*Node).Addr) }
+func (c *DevCluster) Addrs() []string { return c.collect((*Node).Addr) }
 
 // RedisClusterAddrs returns the addresses on which the running nodes accept Redis Cluster clients.
-func (c *DevCluster) RedisClusterAddrs() []string { return c.addrsOf((*Node).RedisClusterAddr) }
+func (c *DevCluster) RedisClusterAddrs() []string { return c.collect((*Node).RedisClusterAddr) }
 
-// addrsOf calls addr for each running node and returns the results that are not empty.
-func (c *DevCluster) addrsOf(addr func(*Node) string) (addrs []string) {
+// collect calls get for each running node and returns the results that are not empty.
+func (c *DevCluster) collect(get func(*Node) string) (results []string) {
 	for _, node := range c.Nodes() {
-		if node != nil && addr(node) != "" {
-			addrs = append(addrs, addr(node))
+		if node != nil && get(node) != "" {
+			results = append(results, get(node))
 		}
 	}
-	return addrs
+	return results
 }
 
 // WaitSettled blocks until every node reports that the cluster has no more changes planned. At that
@@ -234,8 +234,8 @@ func (c *DevCluster) addrsOf(addr func(*Node) string) (addrs []string) {
 // all of its replicas and its final leader. A partition that contains keys is split only after it
 // has been observed for 10 seconds.
 //
-// If any node is stopped, WaitSettled waits only until every partition has a leader and a majority
-// of its replicas.
+// If any node is stopped, or a member that joined from another process is down, WaitSettled waits
+// only until every partition has a leader and a majority of its replicas.
 //
 // If ctx is done first, WaitSettled returns an error that wraps ctx.Err() and describes the
 // condition that was not met.
@@ -255,6 +255,7 @@ func (c *DevCluster) WaitSettled(ctx context.Context) error {
 // returns an error that describes the first unmet condition.
 func (c *DevCluster) converged(ctx context.Context) error {
 	nodes := c.Nodes()
+	ids := c.collect(func(n *Node) string { return n.Facts().Node.NodeID })
 	for _, node := range nodes {
 		if node == nil {
 			continue
@@ -269,9 +270,13 @@ func (c *DevCluster) converged(ctx context.Context) error {
 		if health := status.Evaluate(st); health.Verdict == status.Unavailable {
 			return errors.New(health.Line())
 		}
-		// A nil element is a stopped node. The cluster cannot fully converge without it, so in that
-		// case the availability check above is sufficient.
-		if err := status.Converged(st); err != nil && !slices.Contains(nodes, nil) {
+		// The cluster cannot fully converge while a member is missing, so in that case the
+		// availability check above is sufficient. The missing member is either a stopped node, whose
+		// element is nil, or a node that joined from another process.
+		isMissing := slices.Contains(nodes, nil) || slices.ContainsFunc(st.Nodes, func(n wire.NodeStatus) bool {
+			return n.State == wire.NodeDown && !slices.Contains(ids, n.ID)
+		})
+		if err := status.Converged(st); err != nil && !isMissing {
 			return err
 		}
 	}

@@ -23,7 +23,7 @@ var mayImport = map[string]string{
 	"cmd/...": "cli/clientcmd cli/routercmd cli/servercmd",
 	// An empty list allows only the common packages.
 	"cli/...":       "",
-	"cli/servercmd": ". auth cli/commandline cluster/... node/... server/... tools/... types",
+	"cli/servercmd": ". app auth cli/commandline cluster/... node/... server/... tools/... types",
 	"cli/routercmd": "cli/commandline app",
 	"cli/clientcmd": "cli/commandline client cluster/status command command/syntax changelog tools/... types",
 

@@ -97,18 +97,18 @@ func writeReady(w io.Writer, c config.Server, node Node, elapsed time.Duration) 
 		fmt.Fprint(w, " Press Ctrl-C to stop.\n")
 		return
 	}
-	writeExamples(w, node, inCluster)
+	writeExamples(w, node.Addr(), inCluster)
 }
 
-// writeExamples prints example commands for the node. It returns the vega-client invocation that
-// connects to the node, so that the caller can print further examples.
-func writeExamples(w io.Writer, node Node, inCluster bool) (client string) {
-	host, port, _ := net.SplitHostPort(node.Addr()) // a listening address is always valid
+// writeExamples prints example commands for the server at addr. It returns the vega-client
+// invocation that connects to that server, so that the caller can print further examples.
+func writeExamples(w io.Writer, addr string, inCluster bool) (client string) {
+	host, port, _ := net.SplitHostPort(addr) // a listening address is always valid
 	fmt.Fprint(w, " Press Ctrl-C to stop. Commands to try:\n")
 	client = "vega-client"
 	redis := "redis-cli -p " + port
-	if node.Addr() != config.Default().Addr {
-		client += " --addr " + node.Addr()
+	if addr != config.Default().Addr {
+		client += " --addr " + addr
 	}
 	if ip := net.ParseIP(host); ip != nil && !ip.IsLoopback() && !ip.IsUnspecified() {
 		redis += " -h " + host

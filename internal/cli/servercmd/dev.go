@@ -1,16 +1,21 @@
 package servercmd
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/app"
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cli/commandline"
 	"github.com/prakashpandey/vegadb/internal/tools/backup/s3"
 )
@@ -21,15 +26,29 @@ const maxDevNodes = 9
 // devTimeout is how long to wait for the nodes to form a cluster.
 const devTimeout = time.Minute
 
-// runDev implements --dev. It runs a cluster of n nodes in this process until a signal shuts it
-// down. If keep is true, the nodes store their data under c.DataDir; otherwise the data is
-// temporary.
-func runDev(env *Env, c config.Server, n int, keep bool) error {
+// devRouterOffset is the difference between the router's port and the first node's. By default,
+// the router therefore listens on the same port as vega-router.
+const devRouterOffset = 8
+
+// devOptions holds the flags that describe a development cluster.
+type devOptions struct {
+	nodes  int
+	router bool // also run a router
+	keep   bool // store the data in the data directory instead of a temporary one
+}
+
+// runDev implements --dev. It runs a cluster in this process until a signal shuts it down.
+func runDev(env *Env, c config.Server, dev devOptions) error {
+	n := dev.nodes
 	if n < 1 || n > maxDevNodes {
 		return fmt.Errorf("--dev %d: the number of nodes must be between 1 and %d", n, maxDevNodes)
 	}
 	if c.InMemory {
 		return fmt.Errorf("--dev: in-memory nodes cannot form a cluster; for temporary data, just omit --data-dir")
+	}
+	if dev.router && (c.HasPasswords() || c.TLSCert != "") {
+		return errors.New("--router cannot be combined with passwords or TLS; run vega-router separately, " +
+			"with --cluster-user or --cluster-tls-ca")
 	}
 	port, err := devPort(c.Addr)
 	if err != nil {
@@ -49,7 +68,7 @@ func runDev(env *Env, c config.Server, n int, keep bool) error {
 	// Limit each node to an equal share of three quarters of the data that the process can hold.
 	cfg.Node.MemoryLimit = min(budget.CapDataLimit(c.MemoryLimit), budget.MaxData()/4*3/int64(n))
 	cfg.Node.ObjectStore = s3.Open
-	if keep {
+	if dev.keep {
 		cfg.Dir = c.DataDir
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), devTimeout)
@@ -59,7 +78,15 @@ func runDev(env *Env, c config.Server, n int, keep bool) error {
 	if err != nil {
 		return err
 	}
-	writeDevBanner(env, c, cluster, keep, time.Since(started))
+	var router *app.Router
+	if dev.router {
+		router, err = startDevRouter(ctx, cluster, &cfg)
+		if err != nil {
+			level.Set(slog.LevelError)
+			return errors.Join(fmt.Errorf("router: %w", err), cluster.Close(ctx))
+		}
+	}
+	writeDevBanner(env, c, dev, cluster, router, time.Since(started))
 	for sig := range env.Signals {
 		if sig != syscall.SIGHUP {
 			break
@@ -71,7 +98,39 @@ func runDev(env *Env, c config.Server, n int, keep bool) error {
 	level.Set(slog.LevelError) // otherwise each node warns as the others shut down
 	ctx, cancelStop := context.WithTimeout(context.Background(), c.ShutdownTimeout)
 	defer cancelStop()
-	return cluster.Close(ctx)
+	if router != nil {
+		err = router.Close(ctx) // first, because its requests in flight need the nodes
+	}
+	return errors.Join(err, cluster.Close(ctx))
+}
+
+// startDevRouter starts a router for the cluster, and waits until it accepts requests. The router
+// has the same client limits and timeouts as the nodes.
+func startDevRouter(ctx context.Context, cluster *vegadb.DevCluster, cfg *vegadb.DevConfig) (*app.Router, error) {
+	addr := func(offset int) string {
+		if cfg.Port == 0 {
+			return "127.0.0.1:0"
+		}
+		return fmt.Sprintf("127.0.0.1:%d", cfg.Port+offset)
+	}
+	s := config.DefaultRouter()
+	s.Cluster = strings.Join(cluster.Addrs(), ",")
+	s.RequestTimeout = cfg.Node.ProxyTimeout
+	s.Front = cfg.Node.Server
+	s.Front.Addr = addr(devRouterOffset)
+	if s.Front.AdminAddr != "" {
+		s.Front.AdminAddr = addr(devRouterOffset + 1)
+	}
+	router, err := app.StartRouter(app.RouterOptions{Settings: s, Budget: cfg.Node.Budget, Logger: cfg.Node.Logger})
+	if err != nil {
+		return nil, err
+	}
+	for state := router.State(); !state.Ready; state = router.State() {
+		if !timeutil.Sleep(ctx, 20*time.Millisecond) {
+			return nil, errors.Join(errors.New(cmp.Or(state.What, state.Reason)), router.Close(ctx))
+		}
+	}
+	return router, nil
 }
 
 // devPort returns the port of addr, which becomes the first node's client port. The host must be a
@@ -87,8 +146,11 @@ func devPort(addr string) (int, error) {
 	return strconv.Atoi(text)
 }
 
-// writeDevBanner prints the nodes' addresses, where their data is stored, and commands to try.
-func writeDevBanner(env *Env, c config.Server, cluster *vegadb.DevCluster, keep bool, elapsed time.Duration) {
+// writeDevBanner prints the addresses, where the data is stored, and commands to try. router is nil
+// if there is no router.
+func writeDevBanner(env *Env, c config.Server, dev devOptions, cluster *vegadb.DevCluster, router *app.Router,
+	elapsed time.Duration,
+) {
 	w := env.Stdout
 	fmt.Fprintf(w, "VegaDB %s: a cluster of %d nodes in one process, for experiments\n",
 		vegadb.Build(), len(cluster.Nodes()))
@@ -102,8 +164,13 @@ func writeDevBanner(env *Env, c config.Server, cluster *vegadb.DevCluster, keep 
 		}
 		fmt.Fprintf(w, ", peers %s\n", node.PeerAddr())
 	}
+	entry := cluster.Nodes()[0].Addr() // the address that the examples use
+	if router != nil {
+		entry = router.Addr()
+		fmt.Fprintf(w, "  router   %s, which forwards each request to the leader of its key\n", entry)
+	}
 	fmt.Fprintf(w, "  ports    any node's first port serves all keys\n")
-	if keep {
+	if dev.keep {
 		fmt.Fprintf(w, "  files    %s\n", c.DataDir)
 	} else {
 		fmt.Fprintf(w, "  files    temporary; use --data-dir to keep them\n")
@@ -118,9 +185,9 @@ func writeDevBanner(env *Env, c config.Server, cluster *vegadb.DevCluster, keep 
 	fmt.Fprintf(w, "  promise  writes are on disk on %d of %d nodes before they are acknowledged (fsync %s)\n",
 		replicas/2+1, replicas, c.Fsync)
 	fmt.Fprintf(w, "Ready after %s.", elapsed.Round(time.Millisecond))
-	client := writeExamples(w, cluster.Nodes()[0], true)
+	client := writeExamples(w, entry, true)
 	if partitions > 1 {
 		fmt.Fprintf(w, "To see how keys are distributed over the nodes:\n"+
-			"  %s bench --records 10000 --duration 1s --keep\n  %s cluster partitions\n", client, client)
+			"  %s locate greeting user:1 user:2\n  %s cluster partitions\n", client, client)
 	}
 }

@@ -21,7 +21,7 @@ func Run(env *Env) int {
 		Help:    help(),
 		Process: env.Process,
 	}
-	var devNodes *int
+	var dev devOptions
 	var importPath, timeline *string
 	redis := &redisStart{env: env}
 	p.Table.Adjust = func(c *config.Server, from config.Origins) error {
@@ -48,7 +48,11 @@ func Run(env *Env) int {
 			// Use the directory as it was given, because it holds the nodes' directories and no
 			// Redis files.
 			c.DataDir = redis.volume.dir
-			return runDev(env, c, *devNodes, cmd.Flags().Changed("data-dir") || redis.result.Dir != "")
+			dev.keep = cmd.Flags().Changed("data-dir") || redis.result.Dir != ""
+			return runDev(env, c, dev)
+		}
+		if dev.router {
+			return errors.New("--router requires --dev; for any other cluster, run vega-router")
 		}
 		// A standalone Redis listens on only one port, and another server may need the port that we
 		// would open for Redis Cluster clients. Only the binary's name disables that port. Flags
@@ -65,7 +69,9 @@ func Run(env *Env) int {
 		serverEnv.Launch = redis.launch
 		return runServer(&serverEnv, cfg, p.Origins, p.Table.FilePath(cmd.Flags(), env.Environ))
 	})
-	devNodes = root.Flags().Int("dev", 0, "run a cluster with this many nodes in this process, on loopback addresses")
+	root.Flags().IntVar(&dev.nodes, "dev", 0,
+		"run a cluster with this many nodes in this process, on loopback addresses")
+	root.Flags().BoolVar(&dev.router, "router", false, "with --dev, also run a router")
 	importPath = root.Flags().String("import", "",
 		"start with the data from a backup, an archive, or a Redis or Valkey snapshot file: a path or s3://…")
 	timeline = root.Flags().String("import-timeline", "", "the timeline to import, if the archive given to "+
@@ -103,6 +109,7 @@ Usage:
   vega-server --import /var/lib/redis/dump.rdb          start a new node from an RDB file
   vega-server --import s3://my-bucket/vegadb/monday     start a new node from a backup
   vega-server --dev 3                                   a three-node cluster in one process
+  vega-server --dev 5 --router                          a sharded cluster with a router
   vega-server --peer-addr 10.0.0.2:8344 --join 10.0.0.1:8344 --cluster-secret-file secret …
                                                         add a node to a cluster
 
@@ -112,6 +119,7 @@ environment variable (VEGA_MEMORY_LIMIT=2GiB). Flags override variables, which o
 		Flags: `  --dev n                             run an n-node cluster in this process, for experiments. It
                                       listens on loopback, starting at --addr. Data is temporary
                                       unless --data-dir is set
+  --router                            with --dev, also run a router, 8 ports above --addr
   --import file                       load a Redis or Valkey snapshot at startup. The data directory
                                       must be new
   --import-timeline id                the timeline to import, if the archive given to --import has

@@ -143,6 +143,10 @@ func TestFailures_AreOneLineAndExitCode1(t *testing.T) {
 		"unknown command": {[]string{"chek"}, nil, `unknown command "chek"`},
 		"variable":        {nil, func(w *testEnv) { w.Environ = []string{"VEGA_FSYNCH=always"} }, "VEGA_FSYNC"},
 		"missing file":    {[]string{"--config=nowhere.toml"}, nil, "nowhere.toml"},
+		"router alone":    {[]string{"--router"}, nil, "--router requires --dev"},
+		"router with a password": {
+			[]string{"--dev", "3", "--router", "--requirepass", "a-long-password"}, nil, "run vega-router separately",
+		},
 		"launch fails": {nil, func(w *testEnv) {
 			w.Launch = func(vegadb.Config) (Node, error) { return nil, fmt.Errorf("two\nlines: %w", errBoom) }
 		}, "two; lines: boom"},
