@@ -5,9 +5,12 @@
 package guides
 
 import (
+	"bufio"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -33,6 +36,7 @@ func TestMain(m *testing.M) {
 var introductoryPages = map[string]string{
 	"README.md":               "",
 	"docs/getting-started.md": "",
+	"docs/sharding.md":        "",
 	"docs/testing.md":         "",
 	"docs/faq.md":             "",
 	"docs/search.md":          "",
@@ -61,11 +65,7 @@ func TestGuides_CommandsWorkAsPrinted(t *testing.T) {
 			if len(commands) == 1 {
 				t.Fatal("the page has no commands")
 			}
-			for i, got := range runInOneShell(t, commands) {
-				if c := commands[i]; c.Compared && !outputPattern(c.Output).MatchString(got) {
-					t.Errorf("%s printed:\n%s\nbut the page shows:\n%s", c.Text, got, strings.Join(c.Output, "\n"))
-				}
-			}
+			runInOneShell(t, commands)
 		})
 	}
 }
@@ -100,6 +100,17 @@ until vega-client history price --at 1s | grep -q 12; do sleep 0.1; done`
 	}
 }
 
+// A reader who repeats the sharding tutorial's first command finds a data directory whose cluster
+// has one more member than the command starts.
+func TestDev_RestartsWhileAnotherMemberIsDown(t *testing.T) {
+	t.Parallel()
+	runInOneShell(t, []markdown.Command{
+		{Text: "./vega-server --dev 3 --data-dir data\n./vega-client set city Lisbon"},
+		{Text: "./vega-server --dev 2 --router --data-dir data"},
+		{Text: "./vega-client -p 8350 get city", Output: []string{`"Lisbon"`}, Compared: true},
+	})
+}
+
 // Every Go example in docs/testing.md must appear verbatim in a test file, so that it is compiled
 // and run.
 func TestGuides_GoExamplesAreRealTests(t *testing.T) {
@@ -114,19 +125,52 @@ func TestGuides_GoExamplesAreRealTests(t *testing.T) {
 	}
 }
 
-// outputPattern returns a regular expression that matches the output shown on a page. A line
-// consisting of "…" matches any number of lines.
-func outputPattern(lines []string) *regexp.Regexp {
+// varying lists the output that depends on the nodes' random IDs or on timing, each with the
+// placeholder that replaces it. Node 6, which the sharding tutorial adds, is not interchangeable
+// with the others.
+var varying = []struct {
+	pattern     *regexp.Regexp
+	placeholder string
+}{
+	{regexp.MustCompile(`node[1-5]`), "NODE"},
+	{regexp.MustCompile(`^\d{3} NODE$`), "COPIES NODE"},
+	{regexp.MustCompile(`^(4[89]|5[01])\d node6$`), "A SIXTH OF 3000 node6"},
+	{regexp.MustCompile(`^user:\d+$`), "KEY"},
+	{regexp.MustCompile(`^user:\d+ \d+ \d `), "KEY SLOT PARTITION "},
+	{regexp.MustCompile(`^city 11479 \d `), "city 11479 PARTITION "}, // splits finish in any order
+	{regexp.MustCompile(`-\d{20}\.snap$`), "-INDEX.snap"},
+}
+
+// normalize removes the alignment of columns from a line, and replaces its varying parts.
+func normalize(line string) string {
+	line = strings.Join(strings.Fields(line), " ")
+	for _, v := range varying {
+		line = v.pattern.ReplaceAllString(line, v.placeholder)
+	}
+	return line
+}
+
+// outputMatches reports whether got is the output that a page shows. A line consisting of "…"
+// matches any number of lines.
+func outputMatches(shown []string, got string) bool {
 	pattern := ""
-	for _, line := range lines {
+	for _, line := range shown {
 		if line == "…" {
 			pattern += `(.*\n)*`
 		} else {
-			pattern += regexp.QuoteMeta(line) + `\n`
+			pattern += regexp.QuoteMeta(normalize(line)) + `\n`
 		}
 	}
-	return regexp.MustCompile("^" + pattern + "$")
+	text := ""
+	for line := range strings.Lines(got) {
+		text += normalize(line) + "\n"
+	}
+	return regexp.MustCompile("^" + pattern + "$").MatchString(text)
 }
+
+// observation matches the commands that only look at the cluster's placement. On a busy machine,
+// they can catch a move or an election in progress, so the test repeats them, as a reader would.
+var observation = regexp.MustCompile(`\b(locate|copies)\b`)
 
 // shellPrelude sets up the reader's shell. It replaces the go command with a function that links to
 // the binaries that the tests have already built, and that does not rerun the tests. It also wraps
@@ -134,7 +178,7 @@ func outputPattern(lines []string) *regexp.Regexp {
 const shellPrelude = `set -e
 cat > .client <<'END'
 #!/bin/sh
-case "$1" in cluster | dump | undo) exec "$CLIENT" "$@" ;; esac
+case "$1" in cluster | dump | load | locate | undo) exec "$CLIENT" "$@" ;; esac
 exec "$CLIENT" --no-raw -3 "$@"
 END
 chmod +x .client
@@ -163,60 +207,99 @@ wait_for_server() {
 // separate terminal. The pages tell the reader to stop it before starting the next one.
 var foregroundServer = regexp.MustCompile(`(?m)^(\./vega-server|go run \./cmd/server)\b[^#\n]*`)
 
+// notInForeground matches the lines among those that do not leave a server in the foreground:
+// subcommands, and the first line of a long command that ends with "&".
+var notInForeground = regexp.MustCompile(`^\./vega-server check |\\$`)
+
 // pagePort matches the port numbers used on the pages. They all differ in their last two digits, so
 // they can be mapped into a range of 100 ports.
-var pagePort = regexp.MustCompile(`\b(?:83|70|63)(\d\d|\$\{n\}\d)\b`)
+var pagePort = regexp.MustCompile(`\b(?:83|70|63)(\d\d)\b`)
 
 // runInOneShell runs commands in a single shell, in a new directory and with the ports replaced by
-// free ones. It returns the output of each command.
-func runInOneShell(t *testing.T, commands []markdown.Command) []string {
+// free ones. Every command must succeed and print the output that the page shows for it, if any.
+func runInOneShell(t *testing.T, commands []markdown.Command) {
 	t.Helper()
-	script := shellPrelude
-	for i, c := range commands {
-		// Move the server to the background. In this replacement text, $0 is the matched command
-		// line.
-		inBackground := fmt.Sprintf("stop_server; $0 > .server%d 2>&1 & wait_for_server .server%[1]d ", i)
-		text := foregroundServer.ReplaceAllString(c.Text, inBackground)
-		script += fmt.Sprintf("{\n%s\n} > .output%d 2>&1\n", text, i)
+	s := startShell(t)
+	for _, c := range commands {
+		text := foregroundServer.ReplaceAllStringFunc(c.Text, func(line string) string {
+			if notInForeground.MatchString(line) {
+				return line
+			}
+			return "stop_server; : > .server; " + line + " > .server 2>&1 & wait_for_server .server "
+		})
+		got := s.run(text)
+		isWrong := func() bool { return c.Compared && !outputMatches(c.Output, got) }
+		deadline := time.Now().Add(time.Minute)
+		for isWrong() && observation.MatchString(text) && time.Now().Before(deadline) {
+			time.Sleep(200 * time.Millisecond)
+			got = s.run(text)
+		}
+		if isWrong() {
+			t.Fatalf("%s printed:\n%s\nbut the page shows:\n%s", c.Text, got, strings.Join(c.Output, "\n"))
+		}
 	}
-	script += "stop_server\n"
-	portPrefix := reservePorts(t)
+	s.run("stop_server")
+}
+
+// A shell is the reader's terminal.
+type shell struct {
+	t          *testing.T
+	dir        string
+	portPrefix string
+	input      io.Writer
+	finished   *bufio.Scanner // yields a line whenever a command has succeeded
+}
+
+// startShell starts a shell, which is killed together with its servers when the test ends.
+func startShell(t *testing.T) *shell {
+	t.Helper()
+	s := &shell{t: t, dir: t.TempDir(), portPrefix: reservePorts(t)}
 	server := clustertest.Server(t) // build the binaries before the timeout starts
 	client := clustertest.Client(t)
 
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
-	shell := exec.CommandContext(ctx, "sh", "-c", pagePort.ReplaceAllString(script, portPrefix+"$1"))
-	shell.Dir = t.TempDir()
-	shell.Env = []string{
-		"PATH=" + os.Getenv("PATH"), "HOME=" + shell.Dir, "TMPDIR=" + shell.Dir,
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	t.Cleanup(cancel)
+	cmd := exec.CommandContext(ctx, "sh")
+	cmd.Dir = s.dir
+	cmd.Env = []string{
+		"PATH=" + os.Getenv("PATH"), "HOME=" + s.dir, "TMPDIR=" + s.dir,
 		"SERVER=" + server, "CLIENT=" + client,
 		// Map the default ports, 8342 and 8343, in the same way as the ports on the page.
-		"VEGA_ADDR=127.0.0.1:" + portPrefix + "42", "VEGA_ADMIN_ADDR=127.0.0.1:" + portPrefix + "43",
+		"VEGA_ADDR=127.0.0.1:" + s.portPrefix + "42", "VEGA_ADMIN_ADDR=127.0.0.1:" + s.portPrefix + "43",
 		"VEGA_PROXY_TIMEOUT=1m", "VEGA_TIMEOUT=1m", "VEGA_SHUTDOWN_TIMEOUT=1m", // the machine may be busy
 	}
-	shell.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if err := shell.Start(); err != nil {
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	input, inputErr := cmd.StdinPipe()
+	output, outputErr := cmd.StdoutPipe()
+	if err := errors.Join(inputErr, outputErr, cmd.Start()); err != nil {
 		t.Fatal(err)
 	}
-	shellErr := shell.Wait()
-	syscall.Kill(-shell.Process.Pid, syscall.SIGKILL) // kill any servers still running in the background
+	t.Cleanup(func() {
+		cmd.Cancel() // the shell may have exited and left servers running in the background
+		cmd.Wait()
+	})
+	s.input = input
+	s.finished = bufio.NewScanner(output)
+	fmt.Fprint(input, shellPrelude)
+	return s
+}
 
-	outputs := make([]string, len(commands))
-	for i, c := range commands {
-		output, err := os.ReadFile(filepath.Join(shell.Dir, fmt.Sprint(".output", i)))
-		if err != nil {
-			break // an earlier command failed
-		}
-		// This file exists only if the command started a server.
-		serverOutput, _ := os.ReadFile(filepath.Join(shell.Dir, fmt.Sprint(".server", i)))
-		t.Logf("$ %s\n%s%s", c.Text, output, serverOutput)
-		outputs[i] = string(output)
+// run runs a command and returns its output. It fails the test if the command fails.
+func (s *shell) run(text string) string {
+	s.t.Helper()
+	// Use a new file, because a server in the background may still have the previous one open.
+	path := filepath.Join(s.dir, ".output")
+	os.Remove(path)
+	fmt.Fprintf(s.input, "{\n%s\n} < /dev/null > .output 2>&1\necho\n", pagePort.ReplaceAllString(text, s.portPrefix+"$1"))
+	succeeded := s.finished.Scan()
+	output, _ := os.ReadFile(path) // missing if the shell has exited
+	s.t.Logf("$ %s\n%s", text, output)
+	if !succeeded {
+		serverOutput, _ := os.ReadFile(filepath.Join(s.dir, ".server"))
+		s.t.Fatalf("the last command logged above failed; the server printed:\n%s", serverOutput)
 	}
-	if shellErr != nil {
-		t.Fatalf("the last command logged above failed: %v", shellErr)
-	}
-	return outputs
+	return string(output)
 }
 
 // reservePorts reserves 100 ports that differ only in their last two digits, and returns the
