@@ -76,8 +76,9 @@ func (v *View) Locate(key []byte) (Location, error) {
 // WithoutPeers returns a View of a node that cannot have peers, such as an in-memory node, and so
 // does not report a cluster status. Such a node leads all of its partitions and never splits them.
 func WithoutPeers(n *stats.Node) *View {
+	name := cmp.Or(n.Name, n.Addr) // an embedded node may have no name
 	st := &wire.ClusterStatus{
-		Nodes: []wire.NodeStatus{{ID: n.NodeID, Name: n.Name, Addr: n.Addr, State: wire.NodeActive}},
+		Nodes: []wire.NodeStatus{{ID: n.NodeID, Name: name, Addr: n.Addr, State: wire.NodeActive}},
 	}
 	slots := ring.Even(n.Partitions)
 	for p := range slots.Len() {
