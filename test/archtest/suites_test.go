@@ -75,9 +75,8 @@ func TestDefaultTests_LinkFewServersAndNoGoRedis(t *testing.T) {
 	}
 }
 
-// CI runs the untagged tests only once, together with the integration and simulator tests. That is
-// sufficient only if those tags never exclude a file. They must also affect only test files, so that
-// runs with and without the tags share all compiled packages.
+// CI runs the tests with and without the integration and simulator tags. Those tags must only add test
+// files, so that the two runs share all compiled packages and most results.
 func TestTierTags_OnlyAddTestFiles(t *testing.T) {
 	files, err := moduleFiles()
 	if err != nil {
@@ -99,7 +98,7 @@ func TestTierTags_OnlyAddTestFiles(t *testing.T) {
 		switch {
 		case with == without:
 		case without:
-			t.Errorf("the tags %v exclude %s, so CI would not build it", tagged.BuildTags, f.Path)
+			t.Errorf("the tags %v exclude %s", tagged.BuildTags, f.Path)
 		case !f.Test:
 			t.Errorf("%s requires one of the tags %v, but is not a test file", f.Path, tagged.BuildTags)
 		default:
