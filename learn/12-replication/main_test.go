@@ -18,5 +18,5 @@ func TestMain(m *testing.M) { hang.Main(m) }
 // entry only after a majority has confirmed it. simulator.Report fails the test if a rule was
 // broken, and writes a diagram of that run to failure.html.
 func TestReplication_FollowsTheRulesThroughCrashesAndPartitions(t *testing.T) {
-	simulator.Report(t, raftgrader.Grade(parts()))
+	simulator.Report(t, raftgrader.Grade(parts(), simulator.Longest))
 }

@@ -23,7 +23,7 @@ func TestMain(m *testing.M) { killtest.Main(m, main) }
 // better than real processes can.
 func TestStore_FollowsTheRulesAndIsLinearizableWhileProcessesAreKilled(t *testing.T) {
 	simulated := t.Run("simulator", func(t *testing.T) {
-		simulator.Report(t, raftgrader.Grade(store.Parts()))
+		simulator.Report(t, raftgrader.Grade(store.Parts(), simulator.Longest))
 	})
 	if simulated {
 		t.Run("processes", killtest.KillNodes)

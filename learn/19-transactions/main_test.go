@@ -21,5 +21,5 @@ func TestMain(m *testing.M) { hang.Main(m) }
 // Besides scripted runs, each stage of grading has 15 random runs. suite.Size raises that number to
 // 300 in the long test suite.
 func TestTransactions_FollowTheRules(t *testing.T) {
-	simulator.Report(t, grader.Grade(grader.Student(), suite.Size(15, 300)))
+	simulator.Report(t, grader.Grade(grader.Student(), suite.Size(15, 300), simulator.Longest))
 }

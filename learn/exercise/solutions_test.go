@@ -144,7 +144,7 @@ func submit(t *testing.T, s step, source string) (dir string) {
 	return dir
 }
 
-// This test inserts an endless loop or a deadlock into each step's solution, and checks that the
+// This test inserts an endless loop, an endless recursion or a deadlock into each step's solution, and checks that the
 // report names the likely cause, the file and the function.
 func TestSteps_ShowWhereTheStudentsCodeHangs(t *testing.T) {
 	t.Chdir("../..")
@@ -164,6 +164,7 @@ func TestSteps_ShowWhereTheStudentsCodeHangs(t *testing.T) {
 		// The defer prevents inlining. If an empty loop is inlined, it is reported at its caller's
 		// line.
 		hangs = append(hangs, hang{s.Number, "loop", "defer func() {}(); for {}", "endless loop"})
+		hangs = append(hangs, hang{s.Number, "recursion", "var f func(); f = func() { f() }; f()", "endless recursion"})
 	}
 	// If the exercise is a whole file, this map selects the function in which to insert the hang.
 	inWholeFile := map[int]string{10: "oneLine", 11: "campaign", 12: "advanceCommit", 13: "Ready", 14: "Count"}
@@ -192,7 +193,7 @@ func TestSteps_ShowWhereTheStudentsCodeHangs(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			for _, want := range []string{"does not return", h.advice, s.File, "." + s.Function + "\n"} {
+			for _, want := range []string{"does not return", h.advice, s.File, "." + s.Function} {
 				if !strings.Contains(problem, want) {
 					t.Errorf("the report does not contain %q:\n%s", want, problem)
 				}

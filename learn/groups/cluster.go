@@ -24,6 +24,16 @@ type Group[Op, Reply any] interface {
 	Apply(Op) Reply
 }
 
+// Replica gives a judge access to a group's state. It is usually a copy that is discarded afterward.
+// Making a copy means replaying the log, which endurance runs cannot afford.
+type Replica[Op, Reply any] struct {
+	// Group is nil in the middle of an endurance run, where only the reply is checked.
+	Group[Op, Reply]
+	// IsCopy is false after a long history. Group is then the real group, so the judge may apply
+	// only operations that must not change anything.
+	IsCopy bool
+}
+
 // Driver is a process, such as a client or a coordinator, that carries out a task by sending
 // operations to groups.
 type Driver[Op, Reply any] interface {
@@ -47,9 +57,8 @@ type Judge[Op, Reply any] interface {
 	NewGroup(group int) Group[Op, Reply]
 	NewDriver(node int) Driver[Op, Reply] // called at the start of the run and after each crash
 	// Applied is called after a group has applied an operation. The judge can examine the group's
-	// state by applying further operations to replica, a copy of the group that is discarded
-	// afterward.
-	Applied(group int, op Op, reply Reply, replica Group[Op, Reply])
+	// state by applying further operations to replica.
+	Applied(group int, op Op, reply Reply, replica Replica[Op, Reply])
 	Request(node int, request any)
 	State(node int) simulator.State
 	// Idle reports whether all work is done, so that a run without further faults and requests can end early.
@@ -66,6 +75,8 @@ type Cluster[Op Message[Op], Reply Message[Reply]] struct {
 	logs    [Count + 1]log[Op, Reply]
 	drivers map[int]*process[Op, Reply] // by node
 	faults  []Fault                     // faults whose target message has not been sent yet
+	outage  Outage[Op]                  // the zero value loses nothing
+	past    []transmission              // the first messages of the run, for Echo
 	copies  map[string]int              // how many times each message has been sent; used only for diagrams
 }
 
@@ -109,6 +120,10 @@ func (c *Cluster[Op, Reply]) Start(node int) {
 		c.drivers[node] = &process[Op, Reply]{c.NewDriver(node)}
 		return
 	}
+	if c.logs[node].isPartial {
+		// There is no complete log to replay, so the group keeps its state.
+		return
+	}
 	c.logs[node].spare = c.NewGroup(node)
 	c.logs[node].leader = c.replay(node)
 }
@@ -123,9 +138,13 @@ func (c *Cluster[Op, Reply]) Tick(node int) {
 		c.Finish()
 		c.world.Stop()
 	}
-	if node <= Count || c.world.Now()%Period != 0 {
-		return
+	if node > Count && c.world.Now()%Period == 0 {
+		c.tickDriver(node)
 	}
+}
+
+// tickDriver calls a driver's Tick method and sends its operations.
+func (c *Cluster[Op, Reply]) tickDriver(node int) {
 	type outgoing struct {
 		group int
 		call[Op, Reply]
@@ -139,10 +158,19 @@ func (c *Cluster[Op, Reply]) Tick(node int) {
 			c.world.Fail(RuleAddress, "%s sent \"%v\" to group %d.", c.Name(node), op, group)
 			return
 		}
-		repeated := c.countCopy(node, group, op)
+		var repeated redundant
+		if c.world.Tracing() {
+			repeated = c.countCopy(node, group, op)
+		}
 		isSame := func(other outgoing) bool { return other.String() == op.String() }
 		if c.world.Tracing() && !bool(repeated) && !slices.ContainsFunc(outbox, isSame) {
 			c.world.Note("sends %v", op)
+		}
+		if c.outage.Loses != nil && c.world.Calm() == 0 && c.outage.Loses(node, group, op) {
+			if c.world.Tracing() {
+				c.world.Lose(node, group, call[Op, Reply]{op.Clone(), sender, repeated})
+			}
+			return
 		}
 		outbox = append(outbox, outgoing{group, call[Op, Reply]{op.Clone(), sender, repeated}})
 	})
@@ -175,11 +203,14 @@ func (c *Cluster[Op, Reply]) Receive(from, to int, message any) {
 	switch m := message.(type) {
 	case call[Op, Reply]:
 		reply := c.commit(to, m.op)
-		repeated := c.countCopy(to, from, m.op, reply) && m.redundant
-		if !repeated {
+		repeated := m.redundant
+		if c.world.Tracing() {
+			repeated = c.countCopy(to, from, m.op, reply) && m.redundant
+		}
+		if c.world.Tracing() && !bool(repeated) {
 			c.world.Note("replies %v", reply)
 		}
-		c.inspect(to)
+		c.inspect(to, m.op, reply)
 		c.send(to, from, response[Op, Reply]{m, reply, repeated})
 	case response[Op, Reply]:
 		if m.call.sender != c.drivers[to] {
@@ -190,13 +221,18 @@ func (c *Cluster[Op, Reply]) Receive(from, to int, message any) {
 	}
 }
 
-// Request schedules a [Fault], and forwards any other request to the judge.
+// Request handles a [Fault], an [Outage] or an [Echo], and forwards any other request to the judge.
 func (c *Cluster[Op, Reply]) Request(node int, request any) {
-	if fault, ok := request.(Fault); ok {
-		c.faults = append(c.faults, fault)
-		return
+	switch r := request.(type) {
+	case Fault:
+		c.faults = append(c.faults, r)
+	case Outage[Op]:
+		c.outage = r
+	case Echo:
+		c.echo(r)
+	default:
+		c.Judge.Request(node, request)
 	}
-	c.Judge.Request(node, request)
 }
 
 // State describes a node for the diagram. It returns the zero State unless the run is being traced.
@@ -210,9 +246,6 @@ func (c *Cluster[Op, Reply]) State(node int) simulator.State {
 // countCopy counts a message and reports whether it has been sent so many times that diagrams can
 // omit it. The copies in the calm period, the fault-free end of a run, are counted separately.
 func (c *Cluster[Op, Reply]) countCopy(from, to int, content ...fmt.Stringer) redundant {
-	if !c.world.Tracing() {
-		return false
-	}
 	isCalm := c.world.Calm() > 0
 	key := fmt.Sprint(isCalm, from, to, content)
 	c.copies[key]++

@@ -40,6 +40,9 @@ func (c *Cluster[Op, Reply]) send(from, to int, message any) {
 		// The driver crashed earlier in the same Tick.
 		return
 	}
+	if len(c.past) < maxEchoes {
+		c.past = append(c.past, transmission{from, to, message})
+	}
 	// Each fault counts down to its target message. No fault fires in the calm period at the end of
 	// a run.
 	for i := range c.faults {

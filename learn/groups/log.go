@@ -10,6 +10,10 @@ const (
 	RuleAddress = "An operation must be sent to a group that exists, and only during Tick."
 )
 
+// maxEntries is the length at which a log stops recording, because replaying it would take too long.
+// Only endurance runs reach it.
+const maxEntries = 400
+
 // log holds a group's durable log, together with the state machines that apply it. A group stands
 // for a whole Raft group, but is simulated as a single node, so an operation is committed as soon
 // as it is appended. The state machines are the student's code. leader applies each operation as it
@@ -18,6 +22,8 @@ const (
 type log[Op, Reply any] struct {
 	entries []entry[Op, Reply]
 	leader  Group[Op, Reply]
+
+	isPartial bool // whether the leader has applied more operations than entries holds
 
 	// spare is the state machine for the next replay. It is created before the next operation is
 	// applied. If it were created just before the replay, a constructor that resets global
@@ -37,14 +43,20 @@ type entry[Op, Reply any] struct {
 // returns the group's reply.
 func (c *Cluster[Op, Reply]) Apply(group int, op Op) Reply {
 	reply := c.commit(group, op)
-	c.world.Note("replies %v", reply)
-	c.inspect(group)
+	if c.world.Tracing() {
+		c.world.Note("replies %v", reply)
+	}
+	c.inspect(group, op, reply)
 	return reply
 }
 
 // commit appends an operation to a group's log, and applies it.
 func (c *Cluster[Op, Reply]) commit(group int, op Op) Reply {
 	l := &c.logs[group]
+	if len(l.entries) == maxEntries {
+		l.isPartial = true
+		return l.leader.Apply(op.Clone()).Clone()
+	}
 	e := entry[Op, Reply]{op: op, sharedOp: op.Clone()}
 	e.sharedReply = l.leader.Apply(e.sharedOp)
 	e.reply = e.sharedReply.Clone()
@@ -55,21 +67,28 @@ func (c *Cluster[Op, Reply]) commit(group int, op Op) Reply {
 // inspect checks a group after its latest operation. It verifies that the group has not modified
 // earlier operations or replies. It then passes a replayed copy of the group to the judge, which
 // checks the rules of the particular protocol and may modify the copy to do so.
-func (c *Cluster[Op, Reply]) inspect(group int) {
+func (c *Cluster[Op, Reply]) inspect(group int, op Op, reply Reply) {
 	l := &c.logs[group]
-	latest := l.entries[len(l.entries)-1]
+	if c.world.Enduring() {
+		c.Applied(group, op, reply, Replica[Op, Reply]{})
+		return
+	}
+	if l.isPartial {
+		c.Applied(group, op, reply, Replica[Op, Reply]{Group: l.leader})
+		return
+	}
 	for i := range l.entries {
 		e := &l.entries[i]
 		if !reflect.DeepEqual(&e.op, &e.sharedOp) {
 			c.world.Fail(RuleSharing, "While applying \"%v\", group %d changed the contents of the log entry \"%v\". "+
-				"Copy a map before you modify it.", latest.op, group, e.op)
+				"Copy a map before you modify it.", op, group, e.op)
 		}
 		if !reflect.DeepEqual(&e.reply, &e.sharedReply) {
 			c.world.Fail(RuleSharing, "While applying \"%v\", group %d changed its earlier reply to \"%v\", which "+
-				"may still be on its way. Put a copy into the reply.", latest.op, group, e.op)
+				"may still be on its way. Put a copy into the reply.", op, group, e.op)
 		}
 	}
-	c.Applied(group, latest.op, latest.reply, c.replay(group))
+	c.Applied(group, op, reply, Replica[Op, Reply]{Group: c.replay(group), IsCopy: true})
 }
 
 // replay returns a new replica that has applied the group's whole log. It fails the run if any

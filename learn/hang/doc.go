@@ -11,6 +11,7 @@
 //   - The process uses one second of CPU time, or three seconds if the call sometimes blocks (an
 //     endless loop).
 //   - The heap grows by 512 MiB (an endless loop that appends).
+//   - The stack grows to 32 MiB (an endless recursion).
 //   - No goroutine is runnable for five seconds (a deadlock, or a loop that sleeps).
 //
 // Time spent waiting for a CPU or a disk does not count, so an overloaded machine or a debugger

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"runtime"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -21,9 +20,11 @@ const (
 	maxCPU        = 3 * time.Second // CPU time, for any other call
 	maxBlocked    = 5 * time.Second
 	maxHeapGrowth = 512 << 20 // in bytes
-	// maxStack is the stack size limit, in bytes. Go detects endless recursion on its own, but by
-	// default only after the stack has grown to 1 GB.
-	maxStack = 16 << 20
+	// maxStacks is the total size of all stacks, in bytes, above which a goroutine that is more than
+	// maxDepth calls deep is reported. Go itself aborts the process when a stack reaches 1 GB, and
+	// that cannot be intercepted, so the limit leaves time for many samples.
+	maxStacks = 32 << 20
+	maxDepth  = 1000
 
 	// firstClusterStep is the first step whose code runs inside the nodes of a cluster.
 	firstClusterStep = 9
@@ -72,7 +73,6 @@ type usage struct {
 }
 
 func (w *watcher) start() {
-	debug.SetMaxStack(maxStack)
 	// Allocate the buffer before the tests start, because one of them measures allocations.
 	buffer := make([]byte, 4<<20)
 	go w.run(buffer)
@@ -89,7 +89,14 @@ func (w *watcher) run(buffer []byte) {
 		cpu := min(cpuTime()-before, interval)
 		runtime.ReadMemStats(&memory)
 		goroutines := otherGoroutines(buffer)
-		if problem := w.sample(goroutines, cpu, memory.HeapAlloc); problem != "" {
+		problem := w.sample(goroutines, cpu, memory.HeapAlloc)
+		// Recursion that does a lot of work in each call exceeds one of the other limits first.
+		deep := slices.IndexFunc(goroutines, func(g goroutine) bool { return g.elided > maxDepth })
+		if deep >= 0 && (problem != "" || memory.StackInuse > maxStacks) {
+			fmt.Fprintf(os.Stderr, "\nYour code does not return. %s\n", describeRecursion(goroutines[deep]))
+			os.Exit(1)
+		}
+		if problem != "" {
 			fmt.Fprintf(os.Stderr, "\nYour code does not return. %s\n%s\n", problem, w.locations(goroutines))
 			os.Exit(1)
 		}
@@ -153,6 +160,20 @@ func (w *watcher) sample(goroutines []goroutine, cpu time.Duration, heap uint64)
 	return ""
 }
 
+// describeRecursion lists the calls that occur repeatedly on g's stack, innermost first.
+func describeRecursion(g goroutine) string {
+	report := fmt.Sprintf("It is more than %d calls deep. Is there an endless recursion?\n\n"+
+		"These calls repeat:\n", g.elided)
+	seen := map[frame]int{}
+	for _, f := range g.frames {
+		seen[f]++
+		if seen[f] == 2 {
+			report += f.describe()
+		}
+	}
+	return report
+}
+
 // locations describes where the student's code is running or blocked. Goroutines that are waiting
 // for the network are listed last, because they are usually victims of the hang rather than its
 // cause.
@@ -168,11 +189,7 @@ func (w *watcher) locations(goroutines []goroutine) string {
 			report = fmt.Sprintf("\nIt is waiting here (%s):\n", g.state)
 		}
 		for _, f := range g.frames[:min(len(g.frames), entry+2)] { // include the exercise's caller
-			if i := strings.LastIndex(f.location, "learn/"); i >= 0 {
-				// The compiler may attribute an empty loop to line 1.
-				file := strings.TrimSuffix(f.location[i:], ":1")
-				report += fmt.Sprintf("  %s, in %s\n", file, f.function)
-			}
+			report += f.describe()
 		}
 		switch {
 		case slices.Contains(reports, report):

@@ -1,9 +1,11 @@
 package hang
 
 import (
+	"fmt"
 	"path"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/prakashpandey/vegadb/learn/syllabus"
@@ -13,12 +15,23 @@ import (
 type goroutine struct {
 	id, state string
 	frames    []frame // innermost first, excluding the standard library
+	elided    int     // the number of frames that the dump omits from the middle of a deep stack
 }
 
 // frame is one function call on a goroutine's stack.
 type frame struct {
 	function string // for example, "table.(*Table).Do"
 	location string // in the form "path:line"
+}
+
+// describe returns the frame's line in a report, or "" if the frame is not part of the course.
+func (f frame) describe() string {
+	i := strings.LastIndex(f.location, "learn/")
+	if i < 0 {
+		return ""
+	}
+	// The compiler may attribute an empty loop to line 1.
+	return fmt.Sprintf("  %s, in %s\n", strings.TrimSuffix(f.location[i:], ":1"), f.function)
 }
 
 // otherGoroutines returns all goroutines except the calling one. Stacks that do not fit into buffer
@@ -33,6 +46,10 @@ func otherGoroutines(buffer []byte) (all []goroutine) {
 		var g goroutine
 		g.id, g.state, _ = strings.Cut(strings.TrimSuffix(lines[0], "]:"), " [")
 		for i, line := range lines[:len(lines)-1] {
+			if count, ok := strings.CutSuffix(line, " frames elided..."); ok {
+				// A count that cannot be parsed is left at 0.
+				g.elided, _ = strconv.Atoi(strings.TrimPrefix(count, "..."))
+			}
 			if strings.HasPrefix(line, "github.com/") {
 				function := path.Base(line[:strings.LastIndex(line, "(")])
 				location, _, _ := strings.Cut(strings.TrimSpace(lines[i+1]), " +0x")

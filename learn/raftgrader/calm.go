@@ -67,7 +67,7 @@ func (c *cluster) checkCalm(n *node) {
 	case c.parts.Replication != nil && progress.index == 0:
 		c.Note(`a client writes "last"`)
 		if c.parts.Sessions == nil {
-			c.propose(n, "last")
+			c.propose(n, "last", 1)
 		} else {
 			c.write(n, "last")
 		}
@@ -97,7 +97,7 @@ func (c *cluster) Finish() {
 		c.Fail(RuleElect, "After %d ticks without faults, the nodes still do not agree on a leader. They "+
 			"have started %d elections. Does each election use a new random timeout? Does a candidate try "+
 			"again when it times out?",
-			calmTicks, c.elections)
+			c.Calm(), c.elections)
 	case !p.hasRead:
 		n := c.nodes[p.leader]
 		hint := "Does Start send Confirm, do the followers reply to it, and does Ready return the read's ID?"

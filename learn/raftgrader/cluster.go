@@ -2,6 +2,7 @@ package raftgrader
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -25,12 +26,15 @@ type cluster struct {
 	nodes  []*node // by ID
 	events int     // counts the events, which gives them a total order
 
-	elections     int
-	leaders       map[int]int          // the leader of each term
-	leaderLogs    map[int][]raft.Entry // the leader's log in each term
-	committed     []commitment         // the committed entries, by index
-	unservedReads int                  // the number of reads that have not been served
-	calm          calm
+	elections      int
+	leaders        map[int]int          // the leader of each term
+	leaderLogs     map[int][]raft.Entry // the leader's log in each term
+	committed      []commitment         // the committed entries, by index
+	unservedReads  int                  // the number of reads that have not been served
+	lastRead       int                  // the event in which the latest read arrived
+	servedLastRead bool
+	stall          stall
+	calm           calm
 }
 
 // node is one of the student's nodes, together with the grader's observations of it. It persists
@@ -48,6 +52,12 @@ type node struct {
 	// last holds the latest message of each kind from each peer, except for rejected Appends, so
 	// that a scenario can deliver it again.
 	last map[lateCopy]envelope
+
+	// replication is the student's part, which a burst calls directly.
+	replication raft.Replication
+	// progressAt is the last tick in which the node's log grew, or in which it received an Append
+	// that starts before lowestPrev, the start of all earlier ones.
+	progressAt, lowestPrev int
 
 	timer     timer
 	inherited int // the last log index when the node became the leader
@@ -90,6 +100,11 @@ type (
 	write    string
 	read     struct{}
 
+	// burst makes a leader propose the same command many times in a single event.
+	burst struct {
+		data  proposal
+		count int
+	}
 	// lateCopy redelivers the last message of the given kind from the given node.
 	lateCopy struct {
 		kind raft.Kind
@@ -112,6 +127,7 @@ func (timeout) String() string    { return "its election timer expires" }
 func (p proposal) String() string { return fmt.Sprintf("a client proposes %q", string(p)) }
 func (w write) String() string    { return fmt.Sprintf("a client writes %q", string(w)) }
 func (read) String() string       { return "a client reads" }
+func (b burst) String() string    { return fmt.Sprintf("%v %d times", b.data, b.count) }
 func (l lateCopy) String() string {
 	return fmt.Sprintf("a late copy of a message from node %d arrives", l.from)
 }
@@ -130,7 +146,7 @@ func newCluster(w *simulator.World, parts raft.Parts, s scenario) *cluster {
 		leaders: map[int]int{}, leaderLogs: map[int][]raft.Entry{}, committed: []commitment{{}},
 	}
 	for id := 1; id <= w.Nodes(); id++ {
-		n := &node{votes: map[int]int{}, last: map[lateCopy]envelope{}}
+		n := &node{votes: map[int]int{}, last: map[lateCopy]envelope{}, lowestPrev: math.MaxInt}
 		n.seen.Log = []raft.Entry{{}}
 		// In step 11, nothing appends entries yet, so start each node with a made-up log.
 		if parts.Replication == nil {
@@ -178,10 +194,16 @@ func (c *cluster) Start(id int) {
 	n.remember()
 }
 
-// partsOf returns the parts for node n. It wraps the constructors from steps 16 and 17 so that the
-// grader can observe those parts.
+// partsOf returns the parts for node n. It wraps the constructors from steps 12, 16 and 17 so that
+// the grader can reach those parts.
 func (c *cluster) partsOf(n *node) raft.Parts {
 	parts := c.parts
+	if parts.Replication != nil {
+		parts.Replication = func(core *raft.Core) raft.Replication {
+			n.replication = c.parts.Replication(core)
+			return n.replication
+		}
+	}
 	if parts.Snapshots != nil {
 		parts.Snapshots = func(core *raft.Core) raft.Snapshots {
 			return watchedSnapshots{c.parts.Snapshots(core), c, n}
@@ -235,8 +257,18 @@ func (c *cluster) observe(n *node, in raft.Message, step func()) {
 	n.sent = n.sent[:0]
 	n.saves = 0
 	step()
+	config, _ := c.latest(n)
 	for _, m := range n.sent {
+		if n.Role == raft.Leader && stall(config) == c.stall {
+			if c.Tracing() {
+				c.Lose(n.ID, m.To, envelope{m, c.events})
+			}
+			continue
+		}
 		c.Send(n.ID, m.To, envelope{m, c.events})
+	}
+	if n.LastIndex() > n.seen.LastIndex() {
+		n.progressAt = c.Now()
 	}
 	if n.Term != n.seen.Term {
 		clear(n.replies)
@@ -284,6 +316,11 @@ func (c *cluster) tick(n *node) {
 	if c.parts.Snapshots != nil {
 		c.checkRetained(n, applied)
 	}
+	// The configuration is otherwise checked only when it may have changed, but a part may also
+	// change its mind as time passes.
+	if c.parts.Membership != nil && c.Now()%longestTimeout == 0 {
+		c.checkConfiguration(n)
+	}
 	if n.Role != raft.Leader {
 		c.checkOverdue(n)
 		return
@@ -323,6 +360,10 @@ func (c *cluster) Receive(from, to int, message any) {
 			n.last[lateCopy{m.Kind, from}] = m
 		}
 	}
+	if m.Kind == raft.Append && m.PrevIndex < n.lowestPrev {
+		n.lowestPrev = m.PrevIndex
+		n.progressAt = c.Now()
+	}
 	delivered := m.Message
 	delivered.Entries = slices.Clone(m.Entries) // A duplicate must not share memory with the original.
 	c.observe(n, m.Message, func() { n.Step(delivered) })
@@ -356,7 +397,9 @@ func (c *cluster) Request(id int, request any) {
 		if request.atEnd {
 			m.Index = n.LastIndex()
 		}
-		c.Note("%v", m)
+		if c.Tracing() {
+			c.Note("%v", m)
+		}
 		c.Receive(m.From, id, envelope{m, c.events})
 	case oneTick:
 		c.tick(n)
@@ -367,7 +410,11 @@ func (c *cluster) Request(id int, request any) {
 	case change:
 		c.change(n, raft.Set(request))
 	case proposal:
-		c.propose(n, string(request))
+		c.propose(n, string(request), 1)
+	case burst:
+		c.propose(n, string(request.data), request.count)
+	case stall:
+		c.stall = request
 	case write:
 		c.write(n, string(request))
 	case read:
@@ -397,6 +444,10 @@ func (c *cluster) State(id int) simulator.State {
 	}
 	return state
 }
+
+// isSampled selects the values of a growing count at which an expensive check runs: all those that
+// occur in short runs, and then only the powers of two.
+func isSampled(count int) bool { return count <= 128 || count&(count-1) == 0 }
 
 // formatLog formats the terms of the last limit entries, with a bar after the last committed entry,
 // as in "[1 1|2]".

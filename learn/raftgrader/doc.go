@@ -14,6 +14,9 @@
 // A run ends with a calm period: a period without faults in which the cluster must elect a leader
 // and serve requests.
 //
+// The last runs are endurance runs, with very long outages or histories. The checks whose cost grows
+// with the length of a run are thinned out there (see isSampled).
+//
 // The grader tries only a sample of all possible runs, so passing is good evidence of correctness
 // but not a proof.
 package raftgrader

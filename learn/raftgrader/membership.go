@@ -175,6 +175,9 @@ func (c *cluster) ruleForConfiguration(n *node, index int, got raft.Configuratio
 // methods with the results that the node's complete log implies.
 func (c *cluster) checkConfiguration(n *node) {
 	for index := n.LastIndex(); index >= n.Snapshot.Index; index-- {
+		if !isSampled(n.LastIndex()-index) && !isSampled(index-n.Snapshot.Index) {
+			continue
+		}
 		want, entry := c.lastConfiguration(n.Log[:index+1])
 		if got := n.membership.At(index); got != want {
 			rule := c.ruleForConfiguration(n, index, got)

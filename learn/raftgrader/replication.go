@@ -29,18 +29,30 @@ type commitment struct {
 	tooEarly     bool // whether committing it broke RuleCommitOwnTerm
 }
 
-// propose asks node n to propose data, and checks that a leader appends it to its log.
-func (c *cluster) propose(n *node, data string) {
+// propose asks node n to propose data count times, and checks that a leader appends every copy to
+// its log.
+func (c *cluster) propose(n *node, data string, count int) {
 	if n.Role != raft.Leader {
 		c.Note("rejected: not the leader")
 		return
 	}
 	entry := raft.Entry{Term: n.Term, Command: raft.Command{Data: data}}
-	c.observe(n, raft.Message{}, func() { n.Propose(entry.Command) })
+	length := len(n.Log)
+	c.observe(n, raft.Message{}, func() {
+		// Only the last proposal goes through the node, which then saves all of them in one record.
+		for range count - 1 {
+			n.replication.Propose(entry.Command)
+		}
+		n.Propose(entry.Command)
+	})
 	if n.Log[n.LastIndex()] != entry {
 		c.Fail(RulePropose, "Node %d is the leader of term %d and was asked to propose %q, but its log %s "+
 			"does not end with that entry.",
 			n.ID, n.Term, data, show(n.Log))
+	} else if len(n.Log) < length+count {
+		c.Fail(RulePropose, "Node %d was asked to propose %q, but its log ends at index %d instead of %d. Every "+
+			"proposal needs an entry of its own, even if it equals an earlier one or many entries are uncommitted.",
+			n.ID, data, n.LastIndex(), length+count-1)
 	}
 }
 

@@ -68,6 +68,7 @@ const (
 		"after message loss."
 
 	RuleOnce      = "A write must be executed only once, however often and however late it appears in the log."
+	RuleExecute   = "A session's new write must be executed, even if an earlier write had the same data."
 	RuleSameReply = "Every retry of a write must receive the reply from that write's single execution."
 )
 

@@ -36,7 +36,7 @@ func (c *cluster) save(n *node, record raft.Record) {
 	n.saves++
 	// With snapshots, a record's indexes are relative to the snapshot, so showing them would be
 	// confusing.
-	if c.parts.Snapshots == nil {
+	if c.parts.Snapshots == nil && c.Tracing() {
 		c.Note("saves %v", record)
 	}
 }
@@ -52,7 +52,8 @@ func (c *cluster) checkDisk(n *node) {
 			"costs an fsync.", n.ID)
 	}
 	n.hasSaved = n.hasSaved || n.saves > 0
-	if changed || n.saves > 0 {
+	isDue := func() bool { return isSampled(len(n.disk)) || commonPrefix(n.seen.Log, n.Log) < len(n.seen.Log) }
+	if (changed || n.saves > 0) && isDue() {
 		recovered := c.parts.Storage().Recover(cloneRecords(n.disk))
 		recovered.Log = c.completeLog(n.Snapshot.Index, recovered.Log)
 		c.compareWithDisk(n, n.state(), recovered)
@@ -125,6 +126,8 @@ func (c *cluster) read(n *node, finished func(error)) {
 	arrived := c.events + 1
 	tick := c.Now()
 	c.unservedReads++
+	c.lastRead = arrived
+	c.servedLastRead = false
 	done := func(err error) {
 		defer finished(err)
 		if err != nil {
@@ -133,6 +136,7 @@ func (c *cluster) read(n *node, finished func(error)) {
 		}
 		c.Note("serves the read from tick %d", tick)
 		c.unservedReads--
+		c.servedLastRead = c.servedLastRead || arrived == c.lastRead
 		// The current event may have appended a configuration that n.Log does not include yet.
 		n.Log = append(n.Log, n.Core.Log[len(n.Log):]...)
 		// A peer counts if it sent the node a message in the current term after the read arrived.

@@ -53,8 +53,8 @@ func (s scenario) build(parts raft.Parts) simulator.Build {
 
 // Grade tests the given parts, which must include the parts from all earlier steps. It tries the
 // simplest scenarios first, and returns the first failure after shrinking it, or nil if all runs
-// pass.
-func Grade(parts raft.Parts) *simulator.Result {
+// pass. It ends with endurance runs up to the length longest.
+func Grade(parts raft.Parts, longest int) *simulator.Result {
 	perfectNetwork := scenario{plans: []simulator.Plan{{Nodes: 3, Calm: calmTicks}}}
 	scenarios := []scenario{loneNode(), perfectNetwork}
 	random := randomFaults(parts)
@@ -71,12 +71,18 @@ func Grade(parts raft.Parts) *simulator.Result {
 	default:
 		scenarios = append(scenarios, random, distractions())
 	}
+	for _, length := range simulator.Lengths(longest) {
+		scenarios = append(scenarios, enduranceScenarios(parts, length)...)
+	}
 	for _, s := range scenarios {
 		if failure := simulator.Find(s.plans, s.build(parts)); failure != nil {
 			return failure
 		}
 	}
-	return nil
+	if parts.Sessions == nil || parts.Membership != nil {
+		return nil
+	}
+	return simulator.Find(sessionPlans(longest), newStateMachine(parts))
 }
 
 // Search tests the parts for step 16 or 17 with the given number of random runs, which allows a
@@ -139,6 +145,9 @@ func randomFaults(parts raft.Parts) (s scenario) {
 			}
 			data := fmt.Sprint("w", number)
 			switch {
+			case parts.Reads == nil && seed%2 == 0:
+				// Identical commands are still different entries.
+				return request(0, node, proposal("w"))
 			case parts.Reads == nil:
 				return request(0, node, proposal(data))
 			case random.IntN(2) == 0:

@@ -86,7 +86,7 @@ func snapshotScenarios() []scenario {
 	return []scenario{
 		retryAfterRestart(), laggingFollower().fault(simulator.Heal).settle().scripted(3), uncommittedTail(),
 		matchingSuffix(), conflictingSuffix(), unprovenSuffix(), staleSnapshot(), deposedSender(),
-		appendInsideSnapshot(), emptyProbe(), commitInsideSnapshot(), olderLastTerm(), steadyWrites(), otherStatus(),
+		appendInsideSnapshot(), emptyProbe(), commitInsideSnapshot(), olderLastTerm(), steadyWrites(),
 		randomSnapshots(laterRandomRuns),
 	}
 }
@@ -215,13 +215,6 @@ func olderLastTerm() scenario {
 	s.ask(5, oneTick{}).fault(simulator.Crash, 1).fault(simulator.Cut, 2).fault(simulator.Restart, 2)
 	s.ask(5, timeout{}).wait(3) // Node 5 wins term 4, but has no time to take another snapshot.
 	return s.ask(2, delayed{kind: raft.InstallSnapshot}).scripted(5)
-}
-
-// otherStatus checks that a snapshot preserves reply statuses other than OK. The check calls the
-// student's part directly, so the plan has no events.
-func otherStatus() scenario {
-	plan := simulator.Plan{Nodes: 3, Ticks: 1, Fixed: true}
-	return scenario{plans: []simulator.Plan{plan}, scripted: true, finish: (*cluster).checkStatusSurvives}
 }
 
 // randomPlans returns count random plans of increasing length. For each request, next returns the

@@ -99,7 +99,9 @@ func (c *cluster) deliverDelayed(n *node, d delayed) {
 		m.PrevTerm = leader.Log[m.PrevIndex].Term
 		m.Entries = slices.Clone(leader.Log[m.PrevIndex+1:])
 	}
-	c.Note("%v", m)
+	if c.Tracing() {
+		c.Note("%v", m)
+	}
 	c.Receive(leader.ID, n.ID, envelope{m, c.events})
 }
 
@@ -333,44 +335,6 @@ func (c *cluster) checkSessions(n *node) {
 		if _, executed := apply(command); !executed {
 			fail("That node then skipped the write after %q, which the snapshot does not contain.", command.Data)
 		}
-	}
-}
-
-// checkStatusSurvives checks that a snapshot preserves the status of each session's reply.
-// Simulated runs cannot detect a lost status, because all their writes return OK.
-func (c *cluster) checkStatusSurvives() {
-	start := func() (*raft.Core, raft.Snapshots) {
-		core := &raft.Core{
-			ID: 1, Nodes: c.Nodes(), Rand: rand.New(rand.NewPCG(0, 0)),
-			State: raft.State{Term: 1, Log: []raft.Entry{{}}},
-		}
-		return core, c.parts.Snapshots(core)
-	}
-	want := protocol.Reply{Status: protocol.NotFound}
-	execute := func() protocol.Reply { return want }
-	sender, part := start()
-	var snapshot raft.Snapshot
-	for taken := false; !taken; {
-		if sender.Commit == enoughWrites {
-			// The part never compacts, which the other checks report.
-			return
-		}
-		sender.Commit++
-		command := raft.Command{Origin: 1, Client: uint64(sender.Commit), Seq: 1, Data: "w"}
-		sender.Log = append(sender.Log, raft.Entry{Term: 1, Command: command})
-		part.Apply(command, execute)
-		snapshot, taken = part.Compact(sender.Commit, func() string { return "" })
-		taken = taken && snapshot.Index > 0
-	}
-	receiver, part := start()
-	receiver.Log = slices.Clone(sender.Log)
-	receiver.Snapshot = snapshot
-	receiver.Commit = snapshot.Index
-	part.Restore(snapshot.Sessions)
-	if got := part.Apply(sender.Log[1].Command, execute); got != want {
-		c.Fail(RuleKeepSessions, "In a separate check, the grader applied a write whose reply was %v, and "+
-			"passed the Sessions of the next snapshot to Restore on another node. A retry of the write "+
-			"then returned %v. Save the whole reply, including its Status.", want, got)
 	}
 }
 

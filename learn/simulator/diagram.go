@@ -19,6 +19,7 @@ const (
 	messageStep
 	requestStep
 	eventStep
+	foldStep // stands for the middle of a long pause
 )
 
 const crashed = "crashed"
@@ -91,9 +92,10 @@ func (r *Result) rows(limit int) (rows []int, omitted int) {
 func (r *Result) Story(limit int) string {
 	var b strings.Builder
 	rows, _ := r.rows(limit)
+	width := max(3, len(fmt.Sprint(r.end)))
 	for _, i := range rows {
 		s := r.trace[i]
-		fmt.Fprintf(&b, "  tick %3d  %v", s.tick, r.describe(s))
+		fmt.Fprintf(&b, "  tick %*d  %v", width, s.tick, r.describe(s))
 		if s.changed && s.state.Text != crashed && s.state != (State{}) {
 			fmt.Fprintf(&b, "  ⇒ %s", strings.TrimSuffix(s.state.Text+"; "+s.state.Detail, "; "))
 		}
@@ -113,6 +115,7 @@ const (
 	firstLane  = 70
 	firstRow   = 50
 	textWidth  = 490
+	idleTicks  = 25 // the shortest time between two rows that is marked
 	textLength = 76 // the number of characters that fit in textWidth
 )
 
@@ -122,6 +125,7 @@ const diagramStyle = `
 .run .soft { fill: var(--soft); } .run .note { fill: var(--client); } .run .bad { fill: var(--bad); }
 .run .lane { stroke: var(--line); stroke-width: 2; } .run .leads { stroke: var(--good); stroke-width: 5; }
 .run .down { stroke: var(--bad); stroke-dasharray: 2 6; }
+.run .idle { stroke: var(--soft); stroke-dasharray: 8 6; } .run .fold { fill: var(--soft); opacity: .2; }
 .run .message { fill: none; stroke: var(--node); marker-end: url(#tip); opacity: .75; }
 .run .lost { stroke: var(--bad); stroke-dasharray: 3 3; }
 .run circle, #tip { fill: var(--node); } .run .row { fill: transparent; } .run .row:hover { fill: var(--now); }
@@ -170,6 +174,8 @@ func (r *Result) SVG() string {
 		band := "row"
 		if r.Rule != "" && row == len(rows)-1 {
 			band = "broken"
+		} else if s.kind == foldStep {
+			band = "fold"
 		} else if s.node == 0 {
 			band = "network"
 		}
@@ -179,6 +185,14 @@ func (r *Result) SVG() string {
 		}
 		if row == 0 || r.trace[rows[row-1]].tick != s.tick {
 			text("soft", 4, y+4, fmt.Sprint(s.tick), 6)
+		}
+		if row > 0 {
+			previous := r.trace[rows[row-1]]
+			isFolded := s.kind == foldStep || previous.kind == foldStep
+			if idle := s.tick - previous.tick; idle >= idleTicks && !isFolded {
+				line("idle", 0, y-rowHeight/2, width, y-rowHeight/2)
+				text("soft", width-120, y-rowHeight/2+4, fmt.Sprintf("%d ticks later", idle), 20)
+			}
 		}
 		if len(s.notes) == 0 {
 			text("", width-textWidth, y+4, r.describe(s), textLength)
@@ -230,7 +244,8 @@ func laneClass(state State) string {
 // HTML returns a self-contained web page that shows the diagram.
 func (r *Result) HTML(title string) string {
 	legend := r.origin() + " Time runs downward. A green line is a leader, a dotted line is a crashed " +
-		"node, and × is a lost message. Routine messages that change nothing are left out."
+		"node, and × is a lost message. Routine messages that change nothing are left out, " +
+		"and a dashed line or a gray row stands for a long stretch of time."
 	if r.namer != nil {
 		legend = strings.Replace(legend, "A green line is a leader, a dotted line is a crashed node,",
 			"Nodes that are not involved are not shown. A dotted line is a crashed node,", 1)

@@ -13,6 +13,9 @@
 // clock of each running node. A message takes one tick to arrive, unless the network is
 // [Unreliable].
 //
+// Besides short runs with many faults, every grader has endurance runs with one very long outage or
+// history. See [Lengths] and [Workload]. The diagram of a failure folds such a stretch into one row.
+//
 // Disks are not simulated. A [System] stores each node's durable state itself, and rebuilds the
 // node from that state in Start.
 package simulator

@@ -17,6 +17,7 @@ const (
 	Unreliable             // the network starts to lose, delay, reorder and duplicate messages
 	Reliable               // the network becomes reliable again
 	Request                // the nodes receive a request, unless they have crashed
+	Work                   // starts the Workload in Event.Request
 )
 
 // Leader can be used in place of a node ID in Event.Nodes. It refers to the running node that most

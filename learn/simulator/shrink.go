@@ -7,8 +7,13 @@ import (
 	"slices"
 )
 
-// maxShrinkRuns is the maximum number of plans that shrink tries, which bounds its running time.
-const maxShrinkRuns = 300
+// These limits bound the running time of shrink. The cost of a run is its number of ticks, plus
+// requestCost for each request of a workload.
+const (
+	maxShrinkRuns = 300
+	maxShrinkCost = 400_000
+	requestCost   = 3
+)
 
 // Result is the outcome of a run.
 type Result struct {
@@ -18,6 +23,7 @@ type Result struct {
 	Before int    // the number of events in the plan before it was shrunk
 
 	end   int // the tick in which the run was stopped
+	cost  int
 	trace []step
 	namer Namer // nil if the nodes have no names
 }
@@ -25,18 +31,18 @@ type Result struct {
 // Find runs the plans in order until one fails, and returns that failure after shrinking it. It
 // returns nil if all runs pass.
 //
-// The search and the shrinking call run with tracing set to false. Only the final plan is repeated
-// with Run, which records the trace that the diagram is drawn from. If that run does not break the
+// The search and the shrinking run without tracing. Only the final plan is repeated in order to
+// record the trace that the diagram is drawn from. If that run does not break the
 // same rule, the code under test is not deterministic, and Find returns the original failure
 // without a trace. Report still writes failure.html in that case, with the rule and its description
 // but no steps in the diagram.
 func Find(plans []Plan, build Build) *Result {
 	for _, plan := range plans {
-		failure := run(plan, build, false)
+		failure := check(plan, build)
 		if failure.Rule == "" {
 			continue
 		}
-		result := Run(shrink(failure, build), build)
+		result := retrace(shrink(failure, build), build)
 		if result.Rule != failure.Rule {
 			result = failure
 			result.Detail += " Repeating the run produced a different result, so the diagram shows no " +
@@ -49,31 +55,38 @@ func Find(plans []Plan, build Build) *Result {
 	return nil
 }
 
-// shrink returns a simpler plan that breaks the same rule as failure. It first tries to remove
+// shrink returns a simpler run that breaks the same rule as failure. It first tries to remove
 // progressively smaller groups of events, as in delta debugging (Zeller and Hildebrandt, 2002), and
 // then shortens the pauses between the remaining events.
-func shrink(failure *Result, build Build) Plan {
+func shrink(failure *Result, build Build) *Result {
 	best := failure.Plan
-	runs := 0
+	end := failure.end
+	runs, cost := 0, 0
 	// try runs a candidate plan and reports whether it breaks the same rule. If so, the plan
 	// becomes the new best, without the events that come after the failure.
 	try := func(plan Plan) bool {
 		runs++
-		if runs > maxShrinkRuns {
+		if runs > maxShrinkRuns || cost > maxShrinkCost {
 			return false
 		}
-		result := run(plan, build, false)
+		result := check(plan, build)
+		cost += result.cost
 		if result.Rule != failure.Rule {
 			return false
 		}
 		best = plan
+		end = result.end
 		best.Events = slices.DeleteFunc(slices.Clone(plan.Events), func(e Event) bool { return e.At > result.end })
 		return true
 	}
 	// A fixed plan must not be shrunk, because it illustrates a specific scenario or its checks
 	// depend on all of its events.
 	if best.Fixed {
-		return best
+		return failure
+	}
+	// Cut off the rest of an endurance run, which every candidate that passes would have to sit out.
+	if best.Ticks-end > Long/2 {
+		best.Ticks = end
 	}
 	// Rerun the original plan, only to remove the events that come after the failure.
 	try(best)
@@ -94,7 +107,7 @@ func shrink(failure *Result, build Build) Plan {
 			}
 		}
 	}
-	return best
+	return &Result{Plan: best, end: end}
 }
 
 // pauseBefore returns the number of ticks between event i and the previous event. If i is past the

@@ -57,7 +57,13 @@ type World struct {
 	unreliable bool
 	due        map[int][]packet // messages in flight, keyed by arrival tick
 	inFlight   int
-	sent       map[[2]int]uint64 // how many messages each link has carried in this tick
+	sent       []uint64 // how many messages each link has carried in this tick
+
+	lastEvent int       // the tick of the latest event, or of the start of the calm period
+	workload  *Workload // nil unless the latest event started one
+
+	failsAt  int // the tick in which the run is known to fail; 0 disables folding
+	unfoldAt int // the tick in which tracing resumes after a fold
 
 	tracing bool
 	steps   int // the number of calls into the system so far
@@ -80,13 +86,22 @@ type packet struct {
 }
 
 // Run executes a plan and records a trace for the diagram.
-func Run(plan Plan, build Build) *Result { return run(plan, build, true) }
+func Run(plan Plan, build Build) *Result { return (&World{plan: plan, tracing: true}).run(build) }
 
-func run(plan Plan, build Build, tracing bool) *Result {
-	w := &World{
-		plan: plan, result: &Result{Plan: plan}, tracing: tracing,
-		nodes: make([]host, plan.Nodes+1), due: map[int][]packet{}, sent: map[[2]int]uint64{},
-	}
+// check executes a plan without recording a trace.
+func check(plan Plan, build Build) *Result { return (&World{plan: plan}).run(build) }
+
+// retrace repeats a failed run, and records a trace in which long pauses are folded.
+func retrace(failure *Result, build Build) *Result {
+	return (&World{plan: failure.Plan, tracing: true, failsAt: failure.end}).run(build)
+}
+
+func (w *World) run(build Build) *Result {
+	plan := w.plan
+	w.result = &Result{Plan: plan}
+	w.nodes = make([]host, plan.Nodes+1)
+	w.due = map[int][]packet{}
+	w.sent = make([]uint64, len(w.nodes)*len(w.nodes))
 	for node := range w.nodes {
 		w.nodes[node].random = rand.New(rand.NewPCG(mix(plan.Seed), mix(uint64(node))))
 	}
@@ -110,7 +125,9 @@ func (w *World) runTicks() {
 	for !w.ended && w.now < w.plan.Ticks+w.plan.Calm {
 		hang.Progress()
 		w.now++
+		w.result.cost++
 		clear(w.sent)
+		w.fold(events)
 		for ; len(events) > 0 && events[0].At <= w.now && w.Calm() == 0; events = events[1:] {
 			w.execute(events[0])
 		}
@@ -118,6 +135,9 @@ func (w *World) runTicks() {
 			w.execute(Event{Kind: Heal})
 			w.execute(Event{Kind: Reliable})
 			w.execute(Event{Kind: Restart, Nodes: all})
+		}
+		if w.workload != nil {
+			w.work()
 		}
 		w.deliver()
 		for _, node := range all {
@@ -177,8 +197,8 @@ func (w *World) call(s step, f func()) {
 	if w.tracing {
 		w.result.trace[w.current].state = state
 		w.result.trace[w.current].changed = state != h.state
+		h.state = state
 	}
-	h.state = state
 }
 
 // resolve replaces the Leader placeholder in nodes with the current leader's ID, or removes it if
@@ -205,7 +225,13 @@ func (w *World) resolve(nodes []int) (resolved []int) {
 func (w *World) execute(event Event) {
 	announce := func(text string) { w.call(step{kind: eventStep, content: text}, func() {}) }
 	nodes := w.resolve(event.Nodes)
+	w.lastEvent = w.now
+	w.workload = nil
 	switch event.Kind {
+	case Work:
+		workload := event.Request.(Workload)
+		w.workload = &workload
+		announce("from now on, " + workload.Text)
 	case Cut, Heal:
 		wasCut := slices.ContainsFunc(w.nodes, func(h host) bool { return h.isolated })
 		for node := range w.nodes {
@@ -248,6 +274,9 @@ func (w *World) executeAt(node int, event Event) {
 
 // deliver delivers the messages that are due in the current tick.
 func (w *World) deliver() {
+	if w.inFlight == 0 {
+		return
+	}
 	packets := w.due[w.now]
 	delete(w.due, w.now)
 	w.inFlight -= len(packets)
@@ -284,7 +313,7 @@ func (w *World) Send(from, to int, message any) {
 	// Derive the message's fate from the seed, the link and the time, rather than from a shared
 	// random stream. That way, removing an event during shrinking has little effect on the rest of
 	// the run.
-	link := [2]int{from, to}
+	link := from*len(w.nodes) + to
 	w.sent[link]++
 	// The shifts give the tick, the sender, the receiver and the message count separate bits.
 	hash := mix(mix(w.plan.Seed) ^ uint64(w.now)<<32 ^ uint64(from)<<26 ^ uint64(to)<<20 ^ w.sent[link])

@@ -52,7 +52,7 @@ const (
 func TestReplica_FollowsTheRules(t *testing.T) {
 	for _, p := range parts {
 		passed := t.Run(p.name, func(t *testing.T) {
-			simulator.Report(t, p.find(func(n *Node) replica { return n }))
+			simulator.Report(t, p.find(func(n *Node) replica { return n }, simulator.Longest))
 		})
 		if !passed {
 			return
@@ -75,6 +75,7 @@ type replica interface {
 // results.
 type part struct {
 	name    string
+	verb    string // the method that writes
 	request func(random *rand.Rand, number int) request
 	check   func(g *grader, node int, key string) (shown string)
 }
@@ -83,16 +84,16 @@ var parts = []part{
 	// The first part has no requests and no values to check. It tests only who sends messages to
 	// whom.
 	{name: "1_gossip"},
-	{"2_last_write_wins", func(random *rand.Rand, number int) request {
+	{"2_last_write_wins", "Set", func(random *rand.Rand, number int) request {
 		// Clocks are coarse and disagree with each other, so timestamps can repeat and run
 		// backward.
 		return request{verb: "Set", amount: 1 + number/4 + random.IntN(3)}
 	}, (*grader).checkLast},
-	{"3_versions", func(random *rand.Rand, _ int) request {
+	{"3_versions", "Put", func(random *rand.Rand, _ int) request {
 		verb := []string{"Get", "Put"}[random.IntN(2)]
 		return request{verb: verb, client: []string{"Ana", "Ben"}[random.IntN(2)]}
 	}, (*grader).checkVersions},
-	{"4_counter", func(random *rand.Rand, _ int) request {
+	{"4_counter", "Add", func(random *rand.Rand, _ int) request {
 		// The delta is between -5 and 9, so both additions and subtractions occur.
 		return request{verb: "Add", amount: random.IntN(15) - 5}
 	}, (*grader).checkCount},
@@ -100,10 +101,10 @@ var parts = []part{
 
 var keys = []string{"x", "y"}
 
-// find runs the part under a series of random plans, and returns the first failure, or nil if all
-// runs pass. wrap selects the implementation under test, which lets solutions_test.go substitute
-// its own.
-func (p part) find(wrap func(*Node) replica) *simulator.Result {
+// find runs the part under a series of random plans, followed by endurance runs up to the length
+// longest. It returns the first failure, or nil if all runs pass. wrap selects the implementation
+// under test, which lets solutions_test.go substitute its own.
+func (p part) find(wrap func(*Node) replica, longest int) *simulator.Result {
 	var plans []simulator.Plan
 	// Run six plans of 120 ticks for each cluster size from three to five nodes.
 	for seed := range 18 {
@@ -117,19 +118,96 @@ func (p part) find(wrap func(*Node) replica) *simulator.Result {
 			r.value = fmt.Sprint("v", number)
 			return simulator.Event{Nodes: []int{1 + random.IntN(nodes)}, Request: r}
 		})
-		// Calm is the number of fault-free ticks at the end of the run.
-		plan.Calm = 8
-		if p.request == nil {
-			// With this many ticks, the chance that a random choice never picks one of four peers
-			// is below 1e-12.
-			plan.Calm = 100
-		}
+		plan.Calm = p.calm()
 		plans = append(plans, plan)
 	}
+	// Repeat the first plans with writes that all have the same value.
+	for _, plan := range plans[:6] {
+		plans = append(plans, plan.Rewrite(func(content any) any {
+			r, _ := content.(request)
+			r.value = "v"
+			return r
+		}))
+	}
+	for _, length := range simulator.Lengths(longest) {
+		plans = append(plans, p.endurance(length)...)
+	}
 	return simulator.Find(plans, func(w *simulator.World) simulator.System {
-		return &grader{world: w, part: p, wrap: wrap, nodes: map[int]*watchedNode{}, reads: map[[2]string]lastRead{}}
+		return &grader{
+			world: w, part: p, wrap: wrap, nodes: map[int]*watchedNode{}, reads: map[[2]string]lastRead{},
+			stamps: map[[2]int]bool{},
+		}
 	})
 }
+
+// calm returns the number of fault-free ticks at the end of a run.
+func (p part) calm() int {
+	if p.request == nil {
+		// With this many ticks, the chance that a random choice never picks one of four peers is
+		// below 1e-12.
+		return 100
+	}
+	return 8
+}
+
+// endurance returns plans with a long outage or a long history. It omits those that are too slow at
+// the given length.
+func (p part) endurance(length int) (plans []simulator.Plan) {
+	// write sends the requests that make up write number i. A Put follows a Get if replaces is set.
+	write := func(send func(int, any), node, i int, replaces bool) {
+		if p.request == nil {
+			return
+		}
+		r := request{verb: p.verb, client: fmt.Sprint("client ", node), key: keys[0], value: fmt.Sprint("v", i), amount: i}
+		if r.verb == "Put" && replaces {
+			send(node, request{verb: "Get", client: r.client, key: r.key})
+		}
+		send(node, r)
+	}
+	// add appends a plan in which all three nodes write, before and after the given events. These
+	// happen in tick 10, and are followed by a pause.
+	add := func(pause int, events ...simulator.Event) {
+		plan := simulator.Plan{Nodes: 3, Ticks: 12 + pause, Calm: p.calm()}
+		at := func(tick int) func(int, any) {
+			return func(node int, r any) {
+				plan.Events = append(plan.Events, simulator.Event{At: tick, Kind: simulator.Request, Nodes: []int{node}, Request: r})
+			}
+		}
+		for node := 1; node <= plan.Nodes; node++ {
+			write(at(1), node, node, false)
+		}
+		for _, event := range events {
+			event.At = 10
+			plan.Events = append(plan.Events, event)
+		}
+		plan.Events = append(plan.Events, simulator.Event{At: 10 + pause, Kind: simulator.Restart, Nodes: []int{1, 2, 3}})
+		write(at(10+pause), 3, 4, true)
+		write(at(11+pause), 1, 5+pause, true)
+		plans = append(plans, plan)
+	}
+	crash := func(nodes ...int) simulator.Event { return simulator.Event{Kind: simulator.Crash, Nodes: nodes} }
+	history := func(text string, replaces bool) simulator.Event {
+		return simulator.Workload{Text: text, Round: func(round int, send func(int, any)) {
+			write(send, 1, 4+round, replaces)
+		}}.Event(0)
+	}
+	add(length, crash(2, 3))
+	if length > simulator.Longer {
+		return plans
+	}
+	// Node 3 returns with writes that the others have long since replaced.
+	add(length, crash(3), history("node 1 accepts a write in every tick", true))
+	// Merging many siblings takes quadratic time.
+	if p.verb == "Put" && length <= simulator.Long {
+		add(min(length, maxSiblings), crash(2, 3), history("node 1 accepts a concurrent write in every tick", false))
+	}
+	return plans
+}
+
+const (
+	maxSiblings = 260
+	maxChecked  = 30 // the number of writes up to which an endurance run is checked after every step
+)
 
 // request is a client operation in a plan. Its verb is the name of the method to call.
 type request struct {
@@ -149,15 +227,26 @@ func (r request) String() string {
 	return fmt.Sprintf("%s: Get %s", r.client, r.key)
 }
 
-// writeSet is a bit set of indexes into grader.writes.
-type writeSet uint64
+// writeSet is a set of writes. Messages carry a node's whole state, so anyone who knows a write also
+// knows the earlier writes of the same node. The set therefore holds a count for each node.
+type writeSet [maxNodes + 1]int
 
-func (s writeSet) has(i int) bool { return s>>i&1 == 1 }
+const maxNodes = 5
+
+func (s writeSet) has(w *write) bool { return w.serial <= s[w.node] }
+
+func (s writeSet) union(other writeSet) writeSet {
+	for node := range s {
+		s[node] = max(s[node], other[node])
+	}
+	return s
+}
 
 // write is a Set, Put or Add that a node has accepted.
 type write struct {
 	request
 	node     int
+	serial   int      // 1 for the node's first write to any key, 2 for its second, and so on
 	replaced writeSet // for a Put, the writes that its client had seen
 }
 
@@ -178,8 +267,11 @@ type watchedNode struct {
 	*Node
 	replica replica
 	known   writeSet // the writes that the node has accepted or received through gossip
-	peers   map[int]bool
-	shown   [2]string // the text that the diagram shows for each key
+	// replacedSoFar holds, for each of the node's own writes and each key, everything that the node's
+	// writes up to that one have replaced.
+	replacedSoFar [][2]writeSet
+	peers         map[int]bool
+	shown         [2]string // the text that the diagram shows for each key
 }
 
 // grader tracks which writes have reached each node. That set alone determines what the node must
@@ -190,6 +282,7 @@ type grader struct {
 	wrap   func(*Node) replica
 	nodes  map[int]*watchedNode
 	writes []write
+	stamps map[[2]int]bool        // the timestamps that have been used, by node
 	reads  map[[2]string]lastRead // keyed by client and key
 	sent   []Message              // messages sent in the current step
 
@@ -218,7 +311,9 @@ func (g *grader) Tick(id int) {
 		g.world.Fail(ruleTick, "In Tick, node %d sent %s.", id, g.describeSent())
 		return
 	}
-	g.nodes[id].peers[g.sent[0].To] = true
+	if g.world.Calm() > 0 {
+		g.nodes[id].peers[g.sent[0].To] = true
+	}
 }
 
 func (g *grader) Receive(from, id int, message any) {
@@ -229,7 +324,7 @@ func (g *grader) Receive(from, id int, message any) {
 	e.State = e.State.Clone() // The network may deliver the message again.
 	// A message carries the sender's whole state, so the receiver now knows every write that the
 	// sender knew.
-	n.known |= e.known
+	n.known = n.known.union(e.known)
 	n.replica.Receive(e.Message)
 	replied := len(g.sent) == 1 && g.sent[0].To == from && g.sent[0].IsReply
 	if e.IsReply && len(g.sent) > 0 {
@@ -246,30 +341,41 @@ func (g *grader) Request(id int, content any) {
 	g.sent = nil
 	g.requested = true
 	last := g.reads[[2]string{r.client, r.key}]
-	// Skip the request if a writeSet has no bit left for it, or if its node has already used its
-	// timestamp, in which case the winner would be undefined.
-	repeatsTimestamp := func(w write) bool { return w.verb == "Set" && w.node == id && w.amount == r.amount }
-	if len(g.writes) == 64 || slices.ContainsFunc(g.writes, repeatsTimestamp) {
+	// Skip the request if its node has already used its timestamp, in which case the winner would be
+	// undefined.
+	stamp := [2]int{id, r.amount}
+	if r.verb == "Set" && g.stamps[stamp] {
 		g.world.Note("the grader skips this request")
 		return
 	}
 	if r.verb != "Get" {
-		// The new write takes the next index in g.writes, and so far only this node knows it.
-		n.known |= 1 << len(g.writes)
-		g.writes = append(g.writes, write{r, id, last.known})
+		n.known[id]++
+		g.writes = append(g.writes, write{r, id, n.known[id], last.known})
+		var replaced [2]writeSet
+		if len(n.replacedSoFar) > 0 {
+			replaced = n.replacedSoFar[len(n.replacedSoFar)-1]
+		}
+		k := slices.Index(keys, r.key)
+		replaced[k] = replaced[k].union(last.known)
+		n.replacedSoFar = append(n.replacedSoFar, replaced)
 	}
 	switch r.verb {
 	case "Set":
+		g.stamps[stamp] = true
 		n.replica.Set(r.key, r.value, r.amount)
 	case "Add":
 		n.replica.Add(r.key, r.amount)
 	case "Put":
-		g.world.Note("with the vector %s", describeVector(last.seen))
+		if g.world.Tracing() {
+			g.world.Note("with the vector %s", describeVector(last.seen))
+		}
 		n.replica.Put(r.key, r.value, maps.Clone(last.seen))
 	case "Get":
 		values, seen := n.replica.Get(r.key)
-		g.world.Note("returns %v and the vector %s", slices.Sorted(slices.Values(values)), describeVector(seen))
-		g.reads[[2]string{r.client, r.key}] = lastRead{maps.Clone(seen), g.history(n.known, r.key)}
+		if g.world.Tracing() {
+			g.world.Note("returns %v and the vector %s", slices.Sorted(slices.Values(values)), describeVector(seen))
+		}
+		g.reads[[2]string{r.client, r.key}] = lastRead{maps.Clone(seen), n.known.union(g.replaced(n.known, r.key))}
 	}
 	if len(g.sent) > 0 {
 		g.world.Fail(ruleQuiet, "In %s, node %d sent %s.", r.verb, id, g.describeSent())
@@ -286,15 +392,16 @@ func (g *grader) State(id int) simulator.State {
 func (g *grader) Finish() {
 	for id := 1; g.part.request == nil && id <= g.world.Nodes(); id++ {
 		if peers := g.nodes[id].peers; len(peers) < g.world.Nodes()-1 {
-			g.world.Fail(rulePeers, "In %d ticks, node %d gossiped only with nodes %v.",
-				g.world.Now(), id, slices.Sorted(maps.Keys(peers)))
+			g.world.Fail(rulePeers, "In the %d ticks since the last fault, node %d gossiped only with nodes %v.",
+				g.world.Calm(), id, slices.Sorted(maps.Keys(peers)))
 		}
 	}
 }
 
 // check runs the current part's check on every key of a node, and updates the text for the diagram.
+// It skips the middle of an endurance run, because each check goes through all writes.
 func (g *grader) check(id int) {
-	if g.part.check == nil {
+	if g.part.check == nil || (g.world.Enduring() && len(g.writes) > maxChecked) {
 		return
 	}
 	for i, key := range keys {
@@ -304,55 +411,65 @@ func (g *grader) check(id int) {
 	}
 }
 
-// received returns the indexes of the writes to key that have reached node id.
-func (g *grader) received(id int, key string) (indexes []int) {
-	for i, w := range g.writes {
-		if w.key == key && g.nodes[id].known.has(i) {
-			indexes = append(indexes, i)
+// received returns the writes to key that have reached node id.
+func (g *grader) received(id int, key string) []*write {
+	var writes []*write
+	known := g.nodes[id].known
+	for i := range g.writes {
+		if w := &g.writes[i]; w.key == key && known.has(w) {
+			writes = append(writes, w)
 		}
 	}
-	return indexes
+	return writes
 }
 
-// history returns the writes to key that are in known, along with the writes that they replaced.
-func (g *grader) history(known writeSet, key string) (all writeSet) {
-	for i, w := range g.writes {
-		if w.key == key && known.has(i) {
-			all |= 1<<i | w.replaced
+// replaced returns the writes that the writes to key in known have replaced. The result is
+// meaningful only for that key.
+func (g *grader) replaced(known writeSet, key string) (all writeSet) {
+	for node, count := range known {
+		if count > 0 {
+			all = all.union(g.nodes[node].replacedSoFar[count-1][slices.Index(keys, key)])
 		}
 	}
 	return all
 }
 
-// writeOf returns the index of the write with the given key and value, or -1 if there is none.
-func (g *grader) writeOf(key, value string) int {
-	return slices.IndexFunc(g.writes, func(w write) bool { return w.key == key && w.value == value })
+// writeOf returns the latest write with the given key and value, or nil if there is none.
+func (g *grader) writeOf(key, value string) *write {
+	for i := len(g.writes) - 1; i >= 0; i-- {
+		if w := &g.writes[i]; w.key == key && w.value == value {
+			return w
+		}
+	}
+	return nil
 }
 
 // checkLast checks that the node returns the write with the highest timestamp and node ID among
 // those that it has received. Like the other checks, it returns the node's value for the diagram.
 func (g *grader) checkLast(id int, key string) string {
-	var want write
-	for _, i := range g.received(id, key) {
-		if w := g.writes[i]; slices.Compare([]int{w.amount, w.node}, []int{want.amount, want.node}) > 0 {
+	want := &write{}
+	for _, w := range g.received(id, key) {
+		if cmp.Or(w.amount-want.amount, w.node-want.node) > 0 {
 			want = w
 		}
 	}
 	got := g.nodes[id].Last(key)
-	describe := func(w write) string { return fmt.Sprintf("%s (timestamp %d, node %d)", w.value, w.amount, w.node) }
-	switch i := g.writeOf(key, got); {
-	case got == want.value:
+	describe := func(w *write) string { return fmt.Sprintf("%s (timestamp %d, node %d)", w.value, w.amount, w.node) }
+	// The value alone does not identify a write, so an outdated timestamp can hide behind it.
+	stored := g.nodes[id].State.Timestamped[key]
+	actual := &write{request: request{value: got, amount: stored.Time}, node: stored.Node}
+	switch {
+	case got == want.value && stored.Time >= want.amount:
 	case got == "":
 		g.world.Fail(ruleLast, "Node %d has no value for %s, but it has received %s.", id, key, describe(want))
-	case i < 0:
+	case g.writeOf(key, got) == nil:
 		g.world.Fail(ruleInvention, "Node %d has %s = %q.", id, key, got)
 	default:
 		rule := ruleLast
-		if g.writes[i].amount == want.amount {
+		if actual.amount == want.amount {
 			rule = ruleTie
 		}
-		g.world.Fail(rule, "Node %d has %s = %s, but it has received %s.",
-			id, key, describe(g.writes[i]), describe(want))
+		g.world.Fail(rule, "Node %d has %s = %s, but it has received %s.", id, key, describe(actual), describe(want))
 	}
 	return got
 }
@@ -362,39 +479,52 @@ func (g *grader) checkLast(id int, key string) string {
 func (g *grader) checkVersions(id int, key string) string {
 	got, seen := g.nodes[id].replica.Get(key)
 	got = slices.Sorted(slices.Values(got))
-	actual := func() string { return fmt.Sprintf("Node %d has %s = %v", id, key, got) }
+	actual := func() string { return fmt.Sprintf("Node %d has %s = %v", id, key, abbreviate(got)) }
 	received := g.received(id, key)
-	// replacement returns the position in received of a write that replaces write i, or -1 if there
-	// is none.
-	replacement := func(i int) int {
-		return slices.IndexFunc(received, func(j int) bool { return g.writes[j].replaced.has(i) })
+	replaced := g.replaced(g.nodes[id].known, key)
+	returned := map[string]int{}
+	for _, value := range got {
+		returned[value]++
 	}
-	for _, i := range received {
-		if w := g.writes[i]; replacement(i) < 0 && !slices.Contains(got, w.value) {
+	// Different versions can have the same value, so count the versions of each value.
+	remaining := map[string]int{}
+	for _, w := range received {
+		if replaced.has(w) {
+			continue
+		}
+		remaining[w.value]++
+		if returned[w.value] == 0 {
 			g.world.Fail(ruleKeep,
 				"%s. It has received %s, which %s wrote on node %d, and has not received any write "+
 					"that replaces it.%s",
-				actual(), w.value, w.client, w.node, g.lossHint(id, key, w))
+				actual(), w.value, w.client, w.node, g.lossHint(id, key, *w))
+			break
 		}
 	}
-	for at, value := range got {
-		if i := g.writeOf(key, value); i < 0 {
-			g.world.Fail(ruleInvention, "%s.", actual())
-		} else if by := replacement(i); by >= 0 {
-			w := g.writes[received[by]]
-			g.world.Fail(ruleReplace, "%s, but %s had already seen %s when writing %s.",
-				actual(), w.client, value, w.value)
-		} else if at > 0 && got[at-1] == value {
-			g.world.Fail(ruleOnce, "%s.", actual())
+	for _, value := range got {
+		if returned[value] <= remaining[value] {
+			continue
 		}
+		old := g.writeOf(key, value)
+		by := slices.IndexFunc(received, func(w *write) bool { return old != nil && w.replaced.has(old) })
+		switch {
+		case remaining[value] > 0:
+			g.world.Fail(ruleOnce, "%s.", actual())
+		case by < 0:
+			g.world.Fail(ruleInvention, "%s.", actual())
+		default:
+			g.world.Fail(ruleReplace, "%s, but %s had already seen %s when writing %s.",
+				actual(), received[by].client, value, received[by].value)
+		}
+		break
 	}
 
 	// Each node numbers its writes to a key consecutively, so the vector must hold the number of
 	// known writes from each node.
 	want := Vector{}
-	history := g.history(g.nodes[id].known, key)
-	for i, w := range g.writes {
-		if history.has(i) {
+	history := g.nodes[id].known.union(replaced)
+	for i := range g.writes {
+		if w := &g.writes[i]; w.key == key && history.has(w) {
 			want[w.node]++
 		}
 	}
@@ -405,7 +535,7 @@ func (g *grader) checkVersions(id int, key string) string {
 				actual(), describeVector(seen), describeVector(want))
 		}
 	}
-	return strings.Join(got, " ")
+	return strings.Join(abbreviate(got), " ")
 }
 
 // lossHint suggests the most likely reason why a write was lost. It returns "" if it has no
@@ -424,13 +554,13 @@ func (g *grader) lossHint(id int, key string, lost write) string {
 func (g *grader) checkCount(id int, key string) string {
 	got, want := g.nodes[id].replica.Count(key), 0
 	received := g.received(id, key)
-	for _, i := range received {
-		want += g.writes[i].amount
+	for _, w := range received {
+		want += w.amount
 	}
 	if got != want {
 		var changes []string
-		for _, i := range received {
-			changes = append(changes, fmt.Sprintf("%+d on node %d", g.writes[i].amount, g.writes[i].node))
+		for _, w := range received {
+			changes = append(changes, fmt.Sprintf("%+d on node %d", w.amount, w.node))
 		}
 		rule := ruleMerge
 		hint := " A merge can tell which copy of a number is newer only if that number never decreases."
@@ -439,7 +569,7 @@ func (g *grader) checkCount(id int, key string) string {
 			hint = ""
 		}
 		g.world.Fail(rule, "Node %d has %s = %d; want %d. Updates that it has received: %s.%s", id, key, got, want,
-			cmp.Or(strings.Join(changes, ", "), "none"), hint)
+			cmp.Or(strings.Join(abbreviate(changes), ", "), "none"), hint)
 	}
 	return fmt.Sprint(got)
 }
@@ -454,6 +584,16 @@ func (g *grader) describeSent() string {
 		texts = append(texts, fmt.Sprintf("%v (to %s)", m, receiver))
 	}
 	return cmp.Or(strings.Join(texts, " and "), "nothing")
+}
+
+// abbreviate replaces the middle of a long list with the number of omitted items.
+func abbreviate(items []string) []string {
+	const kept = 6
+	if len(items) <= 3*kept {
+		return items
+	}
+	omitted := fmt.Sprintf("(%d more)", len(items)-2*kept)
+	return slices.Concat(items[:kept], []string{omitted}, items[len(items)-kept:])
 }
 
 func describeVector(v Vector) string {

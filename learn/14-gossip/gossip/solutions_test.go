@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/learn/simulator"
 )
 
@@ -66,7 +67,7 @@ var mistakes = []struct {
 
 func TestGrader_NamesTheRuleThatAMistakeBreaks(t *testing.T) {
 	for _, m := range mistakes {
-		result := parts[m.part-1].find(func(n *Node) replica { return &altNode{node: n, mistake: m.name} })
+		result := parts[m.part-1].find(func(n *Node) replica { return &altNode{node: n, mistake: m.name} }, simulator.Short)
 		if result == nil {
 			t.Errorf("the grader accepted a solution that %s", m.name)
 			continue
@@ -99,7 +100,7 @@ func TestMistakes_CoverEveryRuleOfThePage(t *testing.T) {
 
 func TestGrader_AcceptsASolutionThatIsWrittenDifferently(t *testing.T) {
 	for _, p := range parts {
-		simulator.Report(t, p.find(func(n *Node) replica { return &altNode{node: n} }))
+		simulator.Report(t, p.find(func(n *Node) replica { return &altNode{node: n} }, suite.Size(simulator.Short, simulator.Longest)))
 	}
 }
 

@@ -10,8 +10,8 @@ import (
 // This file checks the student's client, which must retry each request until the group that owns
 // the key's shard has executed it.
 
-// ClientRequest asks a client to append Text to a key, or to get the key if Text is empty. Each
-// text must be unique within a run. If the client is busy, the request is queued behind its earlier
+// ClientRequest asks a client to append Text to a key, or to get the key if Text is empty. A
+// text must not be used in more than one shard. If the client is busy, the request is queued behind its earlier
 // ones.
 type ClientRequest struct{ Key, Text string }
 
@@ -141,7 +141,7 @@ func (w *watchedClient) collect() {
 	name := j.Name(w.node)
 	j.report("%s: %v returns %q", name, r, value)
 	now := j.values[r.Key]
-	switch e := j.executionOf(shards.Op{Client: w.id, Seq: w.seq}); {
+	switch want, executed := j.results[appendID{w.id, w.seq}]; {
 	case !w.replied:
 		j.world.Fail(RuleLinearizable, "%s's request \"%v\" is done, although no group has replied OK.", name, r)
 	case r.kind() == shards.Get:
@@ -151,10 +151,10 @@ func (w *watchedClient) collect() {
 			j.world.Fail(RuleLinearizable, "%s's request \"%v\" returned %q. The value was %q when the request "+
 				"began, and is %q now.", name, r, value, w.before, now)
 		}
-	case e == nil:
+	case !executed:
 		j.world.Fail(RuleLinearizable, "%s's request \"%v\" is done, although no group has executed it.", name, r)
-	case value != e.value:
-		j.world.Fail(RuleLinearizable, "%s's request \"%v\" returned %q instead of %q.", name, r, value, e.value)
+	case value != want:
+		j.world.Fail(RuleLinearizable, "%s's request \"%v\" returned %q instead of %q.", name, r, value, want)
 	}
 	w.prevSeq = max(w.prevSeq, w.seq)
 	w.queue = w.queue[1:]

@@ -28,7 +28,8 @@ func (j *Judge) applyScripted(group int, op shards.Op) {
 	possible := true
 	switch op.Kind {
 	case shards.Append:
-		possible = op.Seq > j.lastSeq[op.Client] || j.executionOf(op) != nil
+		_, isRetry := j.results[idOf(op)]
+		possible = isRetry || op.Seq > j.lastSeq[op.Client]
 	case shards.Freeze:
 		possible = m != nil
 	case shards.Install:
@@ -60,24 +61,16 @@ func (j *Judge) isFrozen(group, shard int) bool {
 	return m.From == group && m.Shard == shard && (m.applied == shards.Freeze || m.applied == shards.Install)
 }
 
-// executionOf returns the execution of the Append with op's client and sequence number, or nil if
-// that Append has not taken effect.
-func (j *Judge) executionOf(op shards.Op) *execution {
-	i := slices.IndexFunc(j.executed, func(e execution) bool { return e.op.Client == op.Client && e.op.Seq == op.Seq })
-	if i < 0 {
-		return nil
-	}
-	return &j.executed[i]
-}
-
-// Applied checks a group's reply to op, and then probes replica, a copy of the group, to check the
-// resulting state.
-func (j *Judge) Applied(group int, op shards.Op, reply shards.Reply, replica Group) {
+// Applied checks a group's reply to op, and then probes replica to check the resulting state.
+func (j *Judge) Applied(group int, op shards.Op, reply shards.Reply, replica Replica) {
 	c := check{Judge: j, group: group, op: op, replica: replica}
 	if op.Kind == shards.Get || op.Kind == shards.Append {
 		c.clientOp(reply)
 	} else {
 		c.moveOp(reply)
+	}
+	if replica.Group == nil {
+		return
 	}
 	for shard, server := range j.server {
 		if server == group {
@@ -93,7 +86,7 @@ type check struct {
 	*Judge
 	group   int
 	op      shards.Op
-	replica Group
+	replica Replica
 	// noEffectRule is the rule that forbids op from changing anything, or "" if op is allowed to
 	// have an effect.
 	noEffectRule string
@@ -109,21 +102,21 @@ func (c *check) expect(rule string, got, want shards.Reply) {
 func (c *check) clientOp(reply shards.Reply) {
 	op := c.op
 	shard := shards.ShardOf(op.Key)
-	var earlier *execution
-	if op.Kind == shards.Append {
-		earlier = c.executionOf(op)
-	}
+	earlier, isRetry := c.results[idOf(op)]
+	isRetry = isRetry && op.Kind == shards.Append
 	switch {
 	// This is a retry of an Append that has already taken effect. A group that no longer serves the
 	// shard may reply WrongGroup instead, which the next case handles.
-	case earlier != nil && (c.server[shard] == c.group || reply.Status == shards.OK):
+	case isRetry && (c.server[shard] == c.group || reply.Status == shards.OK):
 		c.noEffectRule = RuleOnce
 		if op.Seq == c.lastSeq[op.Client] { // Nobody is waiting for the reply to an older Append.
-			c.expect(RuleOnce, reply, shards.Reply{Status: shards.OK, Value: earlier.value})
+			c.expect(RuleOnce, reply, shards.Reply{Status: shards.OK, Value: earlier})
 		}
 	case c.server[shard] != c.group:
 		c.noEffectRule = RuleRejected
-		c.rejected[op.Value] = true
+		if op.Kind == shards.Append {
+			c.rejected[idOf(op)] = true
+		}
 		c.expect(c.ruleAgainstServing(shard), reply, shards.Reply{Status: shards.WrongGroup})
 	case reply.Status == shards.WrongGroup && c.isFrozen(c.group, c.latest.Shard):
 		c.world.Fail(RuleOthers, "Group %d replied WrongGroup to \"%v\", although only shard %d is frozen.",
@@ -131,16 +124,24 @@ func (c *check) clientOp(reply shards.Reply) {
 	case op.Kind == shards.Get:
 		c.expect(RuleServe, reply, shards.Reply{Status: shards.OK, Value: c.values[op.Key]})
 	default:
-		c.values[op.Key] += op.Value
+		before := c.values[op.Key]
+		value := before + op.Value
+		c.values[op.Key] = value
+		c.results[idOf(op)] = value
 		c.lastSeq[op.Client] = op.Seq
-		c.executed = append(c.executed, execution{op, c.values[op.Key]})
+		if c.replica.Group != nil {
+			c.executed = append(c.executed, execution{op, value})
+		}
 		rule := RuleServe
 		// If this Append was rejected earlier and is not executed now, blame the rejection for
 		// leaving a trace.
-		if c.rejected[op.Value] && !strings.HasSuffix(reply.Value, op.Value) {
+		if c.rejected[idOf(op)] && !strings.HasSuffix(reply.Value, op.Value) {
 			rule = RuleRejected
+		} else if reply.Value != value && strings.HasPrefix(before, reply.Value) && strings.Contains(before, op.Value) {
+			c.world.Fail(RuleOnce, "Group %d replied \"%v\" to \"%v\" instead of executing it. An earlier Append had "+
+				"the same text, but only the client and the sequence number identify a retry.", c.group, reply, op)
 		}
-		c.expect(rule, reply, shards.Reply{Status: shards.OK, Value: c.values[op.Key]})
+		c.expect(rule, reply, shards.Reply{Status: shards.OK, Value: value})
 	}
 }
 
@@ -163,7 +164,7 @@ func (c *check) moveOp(reply shards.Reply) {
 	}
 
 	if op.Kind == shards.Freeze && m.applied == shards.Drop {
-		if c.server[op.Shard] == c.group {
+		if c.server[op.Shard] == c.group && c.replica.Group != nil {
 			// Check first that the shard was not frozen again, which would be worse than a wrong
 			// reply.
 			c.probeValues(RuleServe, op.Shard, "would reply")
@@ -212,8 +213,8 @@ func (c *check) fail(rule string, shard int, format string, args ...any) {
 	c.world.Fail(rule, "%s \"%v\", group %d %s.", after, c.op, c.group, fmt.Sprintf(format, args...))
 }
 
-// probeServed checks the values and sessions of a shard that the group must serve. Probing modifies
-// them, so it can be called only once per shard on each replica.
+// probeServed checks the values and sessions of a shard that the group must serve. Probing a copy
+// modifies them, so it can be called only once per shard on each copy.
 func (c *check) probeServed(shard int) {
 	const gap = 100 // keeps the probes' sequence numbers apart from the scripts'
 	c.probeValues(RuleServe, shard, "would reply")
@@ -235,6 +236,9 @@ func (c *check) probeServed(shard int) {
 		c.probeRetry(e, " that follows late copies of older Appends")
 		c.replica.Apply(shards.Op{Kind: shards.Get, Key: e.op.Key, Client: e.op.Client, Seq: e.op.Seq + gap})
 		c.probeRetry(e, " that follows a Get from the same client")
+	}
+	if !c.replica.IsCopy {
+		return
 	}
 	for _, e := range latest {
 		next := shards.Op{Kind: shards.Append, Key: e.op.Key, Value: "<0>", Client: e.op.Client, Seq: e.op.Seq + gap}
@@ -291,7 +295,7 @@ func (c *check) probeNotServed(shard int) {
 		}
 	} else if c.op.Kind >= shards.Freeze && c.op.Shard == shard {
 		for _, e := range c.executed {
-			if shards.ShardOf(e.op.Key) == shard && containsText(c.replica, e.op.Value) {
+			if shards.ShardOf(e.op.Key) == shard && containsText(c.replica.Group, e.op.Value) {
 				c.fail(RuleDelete, shard, "still has the text %s from key %s in its memory, although shard "+
 					"%d has moved away",
 					e.op.Value, e.op.Key, shard)

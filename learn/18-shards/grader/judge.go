@@ -12,6 +12,8 @@ import (
 type (
 	// Group is the state machine that a solution provides.
 	Group = groups.Group[shards.Op, shards.Reply]
+	// Replica gives the judge access to a group's state.
+	Replica = groups.Replica[shards.Op, shards.Reply]
 	// Driver is the interface that movers and clients share.
 	Driver = groups.Driver[shards.Op, shards.Reply]
 )
@@ -74,6 +76,11 @@ type execution struct {
 	value string
 }
 
+// appendID identifies an Append. Its text does not, because clients may append the same text again.
+type appendID struct{ client, seq int }
+
+func idOf(op shards.Op) appendID { return appendID{op.Client, op.Seq} }
+
 // Judge checks one run. It maintains a model of what each group must serve and contain, and
 // compares the solution's behavior with that model.
 type Judge struct {
@@ -92,9 +99,10 @@ type Judge struct {
 
 	server   [shards.Count]int // the group that must serve each shard, or 0
 	values   map[string]string
-	executed []execution
-	lastSeq  map[int]int     // each client's highest executed sequence number
-	rejected map[string]bool // Appends that received WrongGroup, keyed by their unique text
+	results  map[appendID]string // the reply to each Append that has taken effect
+	executed []execution         // the Appends that probes retry, which excludes the bulk of an endurance run
+	lastSeq  map[int]int         // each client's highest executed sequence number
+	rejected map[appendID]bool   // the Appends that received WrongGroup
 
 	movers  map[int]Mover
 	clients map[int]*watchedClient
@@ -111,8 +119,9 @@ func (s Solution) NewJudge(w *simulator.World) *Judge {
 		// latest starts as a placeholder for a finished move, so that the first real move can
 		// begin.
 		moves: map[int]*move{}, latest: &move{applied: shards.Drop},
-		values: map[string]string{}, lastSeq: map[int]int{}, rejected: map[string]bool{},
-		movers: map[int]Mover{}, clients: map[int]*watchedClient{},
+		values: map[string]string{}, lastSeq: map[int]int{}, rejected: map[appendID]bool{},
+		results: map[appendID]string{},
+		movers:  map[int]Mover{}, clients: map[int]*watchedClient{},
 	}
 	j.cluster = groups.NewCluster(w, j)
 	return j

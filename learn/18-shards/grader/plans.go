@@ -19,9 +19,48 @@ import (
 const calm = 150 * groups.Period
 
 // Grade returns the first run in which the solution breaks a rule, or nil if there is none. Each of
-// the three parts consists of scripted runs, followed by the given number of random runs.
-func Grade(s Solution, seeds int) *simulator.Result {
-	return simulator.Find(slices.Concat(groupPlans(seeds), moverPlans(seeds), clientPlans(seeds)), s.Build)
+// the three parts consists of scripted runs, followed by the given number of random runs, and by
+// endurance runs up to the length longest.
+func Grade(s Solution, seeds, longest int) *simulator.Result {
+	return simulator.Find(slices.Concat(parts(seeds, longest)...), s.Build)
+}
+
+// parts returns the plans of each part.
+func parts(seeds, longest int) [][]simulator.Plan {
+	group, mover, client := groupPlans(seeds), moverPlans(seeds), clientPlans(seeds)
+	for _, length := range simulator.Lengths(longest) {
+		group = append(group, groupEndurance(length)...)
+		mover = append(mover, moverEndurance(length)...)
+		client = append(client, clientEndurance(length)...)
+	}
+	return [][]simulator.Plan{group, mover, client}
+}
+
+// sameText gives all Appends in a shard the same text. Different shards get different texts, so that
+// the judge can still search a group's memory for the data of one shard.
+func sameText(request any) any {
+	text := func(key string) string { return []string{"<x>", "<y>", "<z>"}[shards.ShardOf(key)] }
+	switch r := request.(type) {
+	case shards.Op:
+		if r.Kind == shards.Append {
+			r.Value = text(r.Key)
+		}
+		return r
+	case ClientRequest:
+		if r.Text != "" {
+			r.Text = text(r.Key)
+		}
+		return r
+	}
+	return request
+}
+
+// withSameTexts applies sameText to every second plan.
+func withSameTexts(plans []simulator.Plan) []simulator.Plan {
+	for i := 1; i < len(plans); i += 2 {
+		plans[i] = plans[i].Rewrite(sameText)
+	}
+	return plans
 }
 
 // uniqueText returns a text to append that is distinct for each number.
@@ -54,10 +93,12 @@ func groupPlans(seeds int) []simulator.Plan {
 	}
 	plans := []simulator.Plan{groups.Script(0, story...)}
 	plans = append(plans, groups.Echoes(story)...)
+	plans = append(plans, plans[0].Rewrite(sameText))
+	var random []simulator.Plan
 	for seed := range uint64(seeds) {
-		plans = append(plans, randomScript(seed+1))
+		random = append(random, randomScript(seed+1))
 	}
-	return plans
+	return append(plans, withSameTexts(random)...)
 }
 
 // randomScript returns a plan that mixes moves, operations from two clients, and duplicates of
@@ -128,6 +169,7 @@ func moverPlans(seeds int) []simulator.Plan {
 		groups.Sweep(alone, 18, 24, allEffects...),
 		groups.Sweep(together, 14, 24, groups.Crash, groups.Delay),
 		overtakingPlans(),
+		moverEchoes(),
 		randomPlans(seeds, func(random *rand.Rand, _ int) simulator.Event { return randomMove(random) }),
 	)
 }
@@ -188,6 +230,7 @@ func clientPlans(seeds int) []simulator.Plan {
 	return slices.Concat(
 		[]simulator.Plan{busy, stuck, idle, silent},
 		groups.Sweep(busy, 24, 18, allEffects...),
+		clientEchoes(),
 		randomPlans(seeds, func(random *rand.Rand, number int) simulator.Event {
 			if random.IntN(3) == 0 {
 				return randomMove(random)
@@ -212,5 +255,5 @@ func randomPlans(seeds int, request func(*rand.Rand, int) simulator.Event) (plan
 		plan.Calm = calm
 		plans = append(plans, plan)
 	}
-	return plans
+	return withSameTexts(plans)
 }

@@ -227,6 +227,7 @@ type watchedCoordinator struct {
 
 	replies        map[string]map[int]string // the values read so far, by key and version
 	values, writes map[string]string         // the input and output of the latest call to Compute
+	lastPrepare    [groups.Count + 1]txn.Op  // the latest Prepare to each group that was checked
 	prepared       []int                     // the groups that have been sent a Prepare
 	reported       txn.Outcome
 }
@@ -243,8 +244,10 @@ func (w *watchedCoordinator) compute(values map[string]string) map[string]string
 		w.judge.fail(RulePrepare, "The coordinator of T%d called Compute with %v, but it has already sent a Prepare "+
 			"that is based on %v. Has a late reply to Read replaced a value?", w.id, values, w.values)
 	}
-	w.values = maps.Clone(values)
-	w.writes = w.request.Compute(values)
+	if w.values == nil || !maps.Equal(values, w.values) {
+		w.values = maps.Clone(values)
+		w.writes = w.request.Compute(values)
+	}
 	return maps.Clone(w.writes)
 }
 
@@ -263,12 +266,21 @@ func (w *watchedCoordinator) checkSend(group int, op txn.Op) {
 				"the group that stores it.", op, group, w.request.Keys)
 		}
 	case op.Txn == w.id && op.Kind == txn.Prepare:
-		w.checkPrepare(group, op)
+		// Skip an unchanged retry, because an outage has very many of them.
+		if group >= 1 && group <= groups.Count && !samePrepare(op, w.lastPrepare[group]) {
+			w.checkPrepare(group, op)
+			w.lastPrepare[group] = op.Clone()
+		}
 	case op.Kind == txn.Decide && op.Outcome == txn.Committed && w.reported == txn.Aborted && w.decision != txn.Aborted:
 		w.judge.fail(RuleReport, "The coordinator sent \"%v\" after it had reported that T%d is Aborted.", op, w.id)
 	default:
 		w.watched.checkSend(group, op)
 	}
+}
+
+func samePrepare(a, b txn.Op) bool {
+	sameMaps := maps.Equal(a.Versions, b.Versions) && maps.Equal(a.Writes, b.Writes)
+	return a.Kind == b.Kind && sameMaps && slices.Equal(a.Participants, b.Participants)
 }
 
 // checkPrepare checks that a Prepare carries exactly the group's share of the versions that were

@@ -18,11 +18,11 @@ import (
 // versions and values that depend on earlier replies. It skips operations that no correct driver
 // could have sent.
 func (j *Judge) applyScripted(group int, op txn.Op) {
-	op = op.Clone()
 	r := j.record(op.Txn)
 	possible := true
 	switch op.Kind {
 	case txn.Prepare:
+		op = op.Clone()
 		for key := range op.Versions {
 			read, ok := r.reads[key]
 			possible = possible && ok
@@ -51,9 +51,9 @@ func (j *Judge) applyScripted(group int, op txn.Op) {
 	}
 }
 
-// Applied checks a group's reply to op. It then probes replica, a disposable copy of the group, to
-// check the values and locks that the operation left behind.
-func (j *Judge) Applied(group int, op txn.Op, reply txn.Reply, replica Group) {
+// Applied checks a group's reply to op. It then probes replica to check the values
+// and locks that the operation left behind.
+func (j *Judge) Applied(group int, op txn.Op, reply txn.Reply, replica Replica) {
 	c := check{Judge: j, group: group, op: op, txn: j.record(op.Txn)}
 	switch op.Kind {
 	case txn.Read:
@@ -66,6 +66,9 @@ func (j *Judge) Applied(group int, op txn.Op, reply txn.Reply, replica Group) {
 		c.finish(reply)
 	case txn.Timeout:
 		c.checkTimeout(reply)
+	}
+	if replica.Group == nil {
+		return
 	}
 	c.probing = true
 	if op.Kind == txn.Prepare && !j.isPrepared(group, op.Txn) {
@@ -80,7 +83,7 @@ func (j *Judge) Applied(group int, op txn.Op, reply txn.Reply, replica Group) {
 		}
 	}
 	for i, key := range keys {
-		if txn.GroupOf(key) == group {
+		if txn.GroupOf(key) == group && replica.IsCopy {
 			// probeLock uses two transaction IDs for each key.
 			c.probeLock(replica, key, probeID+2*i)
 		}
@@ -143,9 +146,8 @@ func (c *check) read(key string, reply txn.Reply) {
 		c.culprit = ""
 		c.badReply(RuleRead, read, reply, "%s already had that version before its latest write. Every write needs a "+
 			"new version, whatever its value is", key)
-	// After n writes, a key has had n+1 versions. All of them have been seen already, so the
-	// version changed without a write.
-	case !known && len(it.versions) > it.writes:
+	// The version has changed without a write.
+	case !known && it.isCurrent(it.version):
 		if c.culprit != RuleFinishOnce {
 			c.culprit = ""
 		}
@@ -189,7 +191,7 @@ func (c *check) checkYes(op txn.Op, reply txn.Reply) {
 	for _, key := range slices.Sorted(maps.Keys(op.Versions)) {
 		holder, holderWrites := c.holder(key)
 		_, writes := op.Writes[key]
-		if it := c.items[key]; op.Versions[key] != it.version {
+		if it := c.items[key]; !it.isCurrent(op.Versions[key]) {
 			c.badReply(RuleValidate, op, reply, "T%d has read version %d of %s, which now has version %d",
 				op.Txn, op.Versions[key], key, it.version)
 		} else if holder != 0 && (writes || holderWrites) {
@@ -203,7 +205,7 @@ func (c *check) checkYes(op txn.Op, reply txn.Reply) {
 // the same transaction or a stored decision to abort.
 func (c *check) checkNo(reply txn.Reply) {
 	for key, version := range c.op.Versions {
-		if holder, _ := c.holder(key); holder != 0 || version != c.items[key].version {
+		if holder, _ := c.holder(key); holder != 0 || !c.items[key].isCurrent(version) {
 			c.txn.votedNo[c.group] = true
 		}
 	}

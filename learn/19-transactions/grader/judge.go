@@ -14,6 +14,8 @@ import (
 type (
 	// Group is the state machine that a solution provides.
 	Group = groups.Group[txn.Op, txn.Reply]
+	// Replica gives the judge access to a group's state.
+	Replica = groups.Replica[txn.Op, txn.Reply]
 	// Driver is the interface shared by coordinators and recoveries.
 	Driver = groups.Driver[txn.Op, txn.Reply]
 )
@@ -54,19 +56,25 @@ var keys = []string{"a", "b", "c", "d"}
 type item struct {
 	value   string
 	writes  int // how many times the key has been written
-	version int // the version that the group currently reports
+	version int // the version that the group has reported most recently
 	// versions maps each version that the group has returned to the number of writes that the key
 	// had at that time.
 	versions map[int]int
+}
+
+// isCurrent reports whether the group has reported version since the key was last written.
+func (it *item) isCurrent(version int) bool {
+	writes, known := it.versions[version]
+	return known && writes == it.writes
 }
 
 // record is the expected state of a transaction, derived from the groups' logs.
 type record struct {
 	id       int
 	decision txn.Outcome
-	votedYes map[int]bool        // by group
-	votedNo  map[int]bool        // by group
-	finished map[int]txn.Outcome // by group
+	votedYes [groups.Count + 1]bool
+	votedNo  [groups.Count + 1]bool
+	finished [groups.Count + 1]txn.Outcome
 
 	// These fields are used only in the first part of grading.
 	reads     map[string]txn.Reply
@@ -207,10 +215,7 @@ func (j *Judge) Finish() {
 // record returns the record of a transaction, and creates it if necessary.
 func (j *Judge) record(id int) *record {
 	if j.records[id] == nil {
-		j.records[id] = &record{
-			id: id, votedYes: map[int]bool{}, votedNo: map[int]bool{},
-			finished: map[int]txn.Outcome{}, reads: map[string]txn.Reply{},
-		}
+		j.records[id] = &record{id: id, reads: map[string]txn.Reply{}}
 	}
 	return j.records[id]
 }

@@ -18,9 +18,22 @@ import (
 const calm = 100 * groups.Period
 
 // Grade returns the first run in which a solution breaks a rule, or nil. Each of the three parts has scripted runs,
-// followed by the given number of random ones.
-func Grade(s Solution, seeds int) *simulator.Result {
-	return simulator.Find(slices.Concat(groupPlans(seeds), coordinatorPlans(seeds), recoveryPlans(seeds)), s.Build)
+// followed by the given number of random ones, and by endurance runs up to the length longest.
+func Grade(s Solution, seeds, longest int) *simulator.Result {
+	return simulator.Find(slices.Concat(parts(seeds, longest)...), s.Build)
+}
+
+// parts returns the plans of each part.
+func parts(seeds, longest int) [][]simulator.Plan {
+	group := groupPlans(seeds)
+	coordinator := append(coordinatorPlans(seeds), coordinatorEchoes()...)
+	recovery := append(recoveryPlans(seeds), recoveryEchoes()...)
+	for _, length := range simulator.Lengths(longest) {
+		group = append(group, groupEndurance(length)...)
+		coordinator = append(coordinator, coordinatorEndurance(length)...)
+		recovery = append(recovery, recoveryEndurance(length)...)
+	}
+	return [][]simulator.Plan{group, coordinator, recovery}
 }
 
 // script holds the operations of one transaction for the first part of grading. The judge fills in
@@ -83,6 +96,10 @@ func groupPlans(seeds int) (plans []simulator.Plan) {
 	t3 := newScript(listRequest(3, "d", "a"))
 	t4 := newScript(listRequest(4, "", "ad"))
 	t5 := newScript(listRequest(5, "", "a"))
+	// These three transactions differ only in their IDs.
+	x1 := newScript(setRequest(1, "a", "x"))
+	x2 := newScript(setRequest(2, "a", "x"))
+	x3 := newScript(setRequest(3, "a", "x"))
 	stories := [][]simulator.Event{
 		// A commit with a timeout in the middle, and then a second write of the same key.
 		slices.Concat(t1.reads, t1.prepares, t1.timeouts, t1.commit, t1.abort[:1], t2.reads, t2.prepares, t2.commit),
@@ -101,6 +118,10 @@ func groupPlans(seeds int) (plans []simulator.Plan) {
 		slices.Concat(t4.reads, t2.reads, t4.prepares, t4.commit, t2.prepares, t2.commit),
 		// Two readers may share a lock, but each must keep it until its own Finish.
 		slices.Concat(t4.reads, t5.reads, t4.prepares, t5.prepares, t5.abort, t4.commit),
+		// A Prepare that looks like an earlier one is not a retry, whether that one holds its locks,
+		// has aborted or has committed.
+		slices.Concat(x1.reads, x2.reads, x1.prepares, x2.prepares, x1.abort, x3.reads, x3.prepares, x2.abort, x3.commit),
+		slices.Concat(x1.reads, x2.reads, x1.prepares, x1.commit, x2.prepares, x2.abort),
 	}
 	for _, story := range stories {
 		plans = append(plans, groups.Script(0, story...))
@@ -115,10 +136,6 @@ func groupPlans(seeds int) (plans []simulator.Plan) {
 		overwrites = slices.Concat(overwrites, s.reads, s.prepares, s.commit)
 	}
 	plans = append(plans, groups.Script(0, overwrites...))
-	// A participant must honor its Yes, no matter how long it waits or how many other transactions
-	// want its keys.
-	pressure := slices.Repeat(slices.Concat(t2.timeouts, t3.reads, t3.prepares), 12)
-	plans = append(plans, groups.Script(0, slices.Concat(t2.reads, t3.reads, t2.prepares, pressure, t2.commit)...))
 	for seed := range uint64(seeds) {
 		plans = append(plans, randomScript(seed+1))
 	}
@@ -174,6 +191,7 @@ func coordinatorPlans(seeds int) (plans []simulator.Plan) {
 		{listRequest(1, "", "cb"), listRequest(2, "", "cb")},
 		{listRequest(1, "dc", "ba"), listRequest(2, "dc", "ba")},
 		{setRequest(1, "a", "x"), setRequest(2, "a", "")},
+		{setRequest(1, "a", "x"), setRequest(2, "a", "x")},
 	}
 	for _, pair := range pairs {
 		// The second transaction reads values and versions that are not zero.

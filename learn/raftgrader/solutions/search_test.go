@@ -29,7 +29,7 @@ func TestGrade_LaterStepsAcceptAllCorrectVariants(t *testing.T) {
 		"appends an empty entry when elected", "commits only on its timer", "compacts eagerly",
 	} {
 		for _, step := range []int{16, 17} {
-			if failure := grader.Grade(is.parts(step)); failure != nil {
+			if failure := grader.Grade(is.parts(step), longest); failure != nil {
 				t.Errorf("step %d: the grader rejected a correct solution that %s: %s\n%s\n%s",
 					step, is, failure.Rule, failure.Detail, failure.Story(30))
 			}
@@ -57,7 +57,7 @@ func TestSearch_AcceptsEveryCombinationOfCorrectSolutions(t *testing.T) {
 				for _, parts.Membership = range []func(*raft.Core, func(raft.Command)) raft.Membership{
 					nil, later.Membership,
 				} {
-					failure := grader.Grade(parts)
+					failure := grader.Grade(parts, longest)
 					if failure == nil {
 						// Try 200 random runs, which is more than Grade does.
 						failure = grader.Search(parts, 200)

@@ -7,9 +7,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	grader "github.com/prakashpandey/vegadb/learn/raftgrader"
 	"github.com/prakashpandey/vegadb/learn/simulator"
 )
+
+// longest limits the endurance runs. The steps' own tests run the longest ones on the reference
+// solutions.
+var longest = suite.Size(simulator.Short, simulator.Longest)
 
 // mistakes lists the incorrect variants of this package's Raft implementation, each with the rule
 // that the grader must report for it. A variant's name describes its one bug, and the
@@ -209,7 +214,7 @@ func TestGrade_NamesTheRuleThatAWrongSolutionBreaks(t *testing.T) {
 	for _, mistake := range mistakes {
 		t.Run(string(mistake.is), func(t *testing.T) {
 			t.Parallel()
-			failure := grader.Grade(mistake.is.parts(mistake.step))
+			failure := grader.Grade(mistake.is.parts(mistake.step), longest)
 			if failure == nil {
 				t.Fatalf("the grader accepted this incorrect solution, want the rule: %s", mistake.rule)
 			}
@@ -230,7 +235,7 @@ func TestGrade_NamesTheEventThatResetATimer(t *testing.T) {
 		"resets its timer on any newer term":     "when it adopted a newer term",
 		"resets its timer for a stale leader":    "when it received a message from an older term",
 	} {
-		if failure := grader.Grade(is.parts(11)); failure == nil || !strings.Contains(failure.Detail, want) {
+		if failure := grader.Grade(is.parts(11), longest); failure == nil || !strings.Contains(failure.Detail, want) {
 			t.Errorf("grading a solution that %s returned %+v, want a failure containing %q", is, failure, want)
 		}
 	}
@@ -261,7 +266,7 @@ func TestMistakes_CoverEveryDocumentedRule(t *testing.T) {
 // it has reached a majority. The grader must let this mistake play out until the entry is lost, so
 // that the student sees the harm.
 func TestGrade_ShowsTheLostEntryOfFigure8(t *testing.T) {
-	failure := grader.Grade(variant("counts copies of an old entry").parts(12))
+	failure := grader.Grade(variant("counts copies of an old entry").parts(12), longest)
 	if failure == nil || !strings.Contains(failure.Detail, "will overwrite that entry") {
 		t.Errorf("Grade() = %+v, want a run that continues until a new leader is missing the "+
 			"committed entry", failure)
@@ -270,7 +275,7 @@ func TestGrade_ShowsTheLostEntryOfFigure8(t *testing.T) {
 
 func TestGrade_NamesTheStepThatDoesNotUseQuorum(t *testing.T) {
 	for _, step := range []string{"step 11", "step 12", "step 13"} {
-		failure := grader.Grade(variant("counts all nodes in " + step).parts(17))
+		failure := grader.Grade(variant("counts all nodes in "+step).parts(17), longest)
 		if failure == nil || !strings.Contains(failure.Detail, "look at your "+step) {
 			t.Errorf("Grade() = %+v, want a failure that points to %s", failure, step)
 		}
@@ -295,7 +300,7 @@ func TestGrade_AcceptsSolutionsThatAreWrittenDifferently(t *testing.T) {
 	} {
 		t.Run(string(correct.is), func(t *testing.T) {
 			t.Parallel()
-			if failure := grader.Grade(correct.is.parts(correct.step)); failure != nil {
+			if failure := grader.Grade(correct.is.parts(correct.step), longest); failure != nil {
 				t.Errorf("step %d: the grader rejected a correct solution: %s\n%s\n%s",
 					correct.step, failure.Rule, failure.Detail, failure.Story(30))
 			}
