@@ -64,7 +64,8 @@ func TestWatcher_DistinguishesAStuckCallFromASlowMachine(t *testing.T) {
 			if c.inLibrary {
 				frames = slices.Insert(frames, 0, frame{"raftgroup.(*Member).Propose", "member.go:1"})
 			}
-			got = w.sample([]goroutine{{"1", c.state, frames}, {"2", c.other, nil}}, c.cpu, i*c.growth)
+			goroutines := []goroutine{{id: "1", state: c.state, frames: frames}, {id: "2", state: c.other}}
+			got = w.sample(goroutines, c.cpu, i*c.growth)
 		}
 		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%s: sample() = %q, want %q", c.name, got, c.want)
@@ -73,6 +74,32 @@ func TestWatcher_DistinguishesAStuckCallFromASlowMachine(t *testing.T) {
 }
 
 func receive(c chan int) { <-c }
+
+func recurse(depth int, c chan int) {
+	if depth == 0 {
+		receive(c)
+		return
+	}
+	recurse(depth-1, c)
+}
+
+func TestDescribeRecursion_NamesOnlyTheCallThatRepeats(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := make(chan int)
+		defer close(c)
+		go recurse(2*maxDepth, c)
+		synctest.Wait()
+		all := otherGoroutines(make([]byte, 1<<20))
+		i := slices.IndexFunc(all, func(g goroutine) bool { return g.elided > maxDepth })
+		if i < 0 {
+			t.Fatalf("otherGoroutines() = %v, want a goroutine with a deep stack", all)
+		}
+		got := describeRecursion(all[i])
+		if strings.Count(got, "in hang.") != 1 || !strings.Contains(got, "hang.recurse") {
+			t.Errorf("describeRecursion() = %q, want a single line for recurse", got)
+		}
+	})
+}
 
 func TestOtherGoroutines_ParsesTheStacksOfThisVersionOfGo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

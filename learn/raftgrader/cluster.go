@@ -257,15 +257,13 @@ func (c *cluster) observe(n *node, in raft.Message, step func()) {
 	n.sent = n.sent[:0]
 	n.saves = 0
 	step()
-	config, _ := c.latest(n)
+	isStalled := c.isStalled(n)
 	for _, m := range n.sent {
-		if n.Role == raft.Leader && stall(config) == c.stall {
-			if c.Tracing() {
-				c.Lose(n.ID, m.To, envelope{m, c.events})
-			}
-			continue
+		if !isStalled {
+			c.Send(n.ID, m.To, envelope{m, c.events})
+		} else if c.Tracing() {
+			c.Lose(n.ID, m.To, envelope{m, c.events})
 		}
-		c.Send(n.ID, m.To, envelope{m, c.events})
 	}
 	if n.LastIndex() > n.seen.LastIndex() {
 		n.progressAt = c.Now()

@@ -33,12 +33,12 @@ func enduranceScenarios(parts raft.Parts, length int) (scenarios []scenario) {
 		add(simulator.Long, manyChanges)
 	case parts.Snapshots != nil:
 		add(simulator.Longest, missedSnapshot)
-		add(simulator.Longer, l.minority, l.farBehind, repeatedSnapshot)
-		add(simulator.Long, l.steady)
+		add(simulator.Longer, l.minority, repeatedSnapshot)
+		add(simulator.Long, l.farBehind, l.steady)
 	case parts.Reads != nil:
 		add(simulator.Longest, unconfirmedReads, manyRecords)
 		add(simulator.Longer, l.minority, manyReads)
-		add(simulator.Long, l.divergent, l.steady)
+		add(simulator.Long, l.divergent)
 		add(simulator.Short, waitingReads)
 	case parts.Replication != nil:
 		add(simulator.Longest, l.minority)
@@ -141,7 +141,8 @@ func (l logScenarios) farBehind(length int) scenario {
 		if isStuck && follower.LastIndex() < leader.LastIndex() {
 			c.Fail(RuleReplicate, "The log of node 1 ends at index %d, and the log of node 2 at index %d. For %d "+
 				"ticks, the leader has neither moved further back nor sent the missing entries. It must do so "+
-				"however far a follower is behind.", leader.LastIndex(), follower.LastIndex(), c.Now()-follower.progressAt)
+				"however far a follower is behind.",
+				leader.LastIndex(), follower.LastIndex(), c.Now()-follower.progressAt)
 		}
 	})
 }
@@ -232,6 +233,16 @@ func (s stall) String() string {
 		return "its messages get through again"
 	}
 	return fmt.Sprintf("its messages will be lost while its configuration is %v", raft.Configuration(s))
+}
+
+// isStalled reports whether the messages that n has just sent must be lost.
+func (c *cluster) isStalled(n *node) bool {
+	if c.stall == (stall{}) || n.Role != raft.Leader {
+		return false
+	}
+	// n.Log does not include the entries of the current event yet.
+	config, _ := c.lastConfiguration(n.Core.Log)
+	return stall(config) == c.stall
 }
 
 // stalledChange holds a change in each of its phases, and repeats the operator's request at the end.

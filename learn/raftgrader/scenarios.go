@@ -71,18 +71,33 @@ func Grade(parts raft.Parts, longest int) *simulator.Result {
 	default:
 		scenarios = append(scenarios, random, distractions())
 	}
-	for _, length := range simulator.Lengths(longest) {
-		scenarios = append(scenarios, enduranceScenarios(parts, length)...)
+	if failure := firstFailure(scenarios, parts); failure != nil {
+		return failure
 	}
+	return Endure(parts, longest)
+}
+
+// Endure performs only the endurance runs of Grade.
+func Endure(parts raft.Parts, longest int) *simulator.Result {
+	for _, length := range simulator.Lengths(longest) {
+		failure := firstFailure(enduranceScenarios(parts, length), parts)
+		if failure == nil && parts.Sessions != nil && parts.Membership == nil {
+			failure = simulator.Find([]simulator.Plan{sessionPlan(length)}, newStateMachine(parts))
+		}
+		if failure != nil {
+			return failure
+		}
+	}
+	return nil
+}
+
+func firstFailure(scenarios []scenario, parts raft.Parts) *simulator.Result {
 	for _, s := range scenarios {
 		if failure := simulator.Find(s.plans, s.build(parts)); failure != nil {
 			return failure
 		}
 	}
-	if parts.Sessions == nil || parts.Membership != nil {
-		return nil
-	}
-	return simulator.Find(sessionPlans(longest), newStateMachine(parts))
+	return nil
 }
 
 // Search tests the parts for step 16 or 17 with the given number of random runs, which allows a

@@ -31,8 +31,8 @@ func (w committedWrite) String() string {
 
 func (transfer) String() string { return "is replaced by a node that loads its snapshot" }
 
-// sessionPlans returns plans in which retries arrive after a long history of identical writes.
-func sessionPlans(longest int) (plans []simulator.Plan) {
+// sessionPlan returns a plan in which retries arrive after a long history of identical writes.
+func sessionPlan(length int) simulator.Plan {
 	first := []committedWrite{{1, 1}, {2, 1}, {2, 2}}
 	load := simulator.Workload{
 		Text: "a new client and client 2 write in every tick",
@@ -41,23 +41,20 @@ func sessionPlans(longest int) (plans []simulator.Plan) {
 			request(1, committedWrite{2, 2 + round})
 		},
 	}
-	for _, length := range simulator.Lengths(longest) {
-		s := &script{now: 1}
-		for _, w := range first {
-			s.ask(1, w).wait(1)
-		}
-		s.work(load, length).ask(1, transfer{})
-		for _, w := range first {
-			s.wait(1).ask(1, w)
-		}
-		// A solution that evicts arbitrary sessions may have kept the first ones.
-		retries := simulator.Workload{
-			Text:  "the other clients retry their writes",
-			Round: func(round int, request func(int, any)) { request(1, committedWrite{uint64(2 + round), 1}) },
-		}
-		plans = append(plans, s.wait(1).work(retries, length).plan(1))
+	s := &script{now: 1}
+	for _, w := range first {
+		s.ask(1, w).wait(1)
 	}
-	return plans
+	s.work(load, length).ask(1, transfer{})
+	for _, w := range first {
+		s.wait(1).ask(1, w)
+	}
+	// A solution that evicts arbitrary sessions may have kept the first ones.
+	retries := simulator.Workload{
+		Text:  "the other clients retry their writes",
+		Round: func(round int, request func(int, any)) { request(1, committedWrite{uint64(2 + round), 1}) },
+	}
+	return s.wait(1).work(retries, length).plan(1)
 }
 
 // stateMachine is a simulator.System with a single node that only applies writes.
@@ -78,7 +75,10 @@ func newStateMachine(parts raft.Parts) simulator.Build {
 }
 
 func (m *stateMachine) Start(int) {
-	m.core = &raft.Core{ID: 1, Nodes: 3, Rand: rand.New(rand.NewPCG(0, 0)), State: raft.State{Term: 1, Log: []raft.Entry{{}}}}
+	m.core = &raft.Core{
+		ID: 1, Nodes: 3, Rand: rand.New(rand.NewPCG(0, 0)),
+		State: raft.State{Term: 1, Log: []raft.Entry{{}}},
+	}
 	if m.parts.Snapshots == nil {
 		m.sessions = m.parts.Sessions()
 		return

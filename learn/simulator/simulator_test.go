@@ -63,6 +63,21 @@ func TestFind_ExplainsTheEmptyDiagramOfAFailureThatDoesNotRepeat(t *testing.T) {
 	}
 }
 
+func TestFind_FoldsALongHistoryAndALongPause(t *testing.T) {
+	result := Find([]Plan{{Nodes: 3, Ticks: 2 * Long, Calm: 1, Fixed: true, Events: []Event{
+		Repeat("node 1 is greeted", 1, "hello").Event(1),
+		{At: Long, Kind: Crash, Nodes: []int{2}},
+	}}}, newForgetful)
+	if result == nil || result.Rule != ruleKeep {
+		t.Fatalf("Find() = %+v, want a failure when node 2 restarts", result)
+	}
+	story := result.Story(1000)
+	if strings.Count(story, "\n") > 20 || !strings.Contains(story, "goes on for 1197 more ticks") ||
+		!strings.Contains(story, "1102 ticks pass") {
+		t.Errorf("the story should be short, and fold both stretches:\n%s", story)
+	}
+}
+
 func TestRun_IsDeterminedByThePlan(t *testing.T) {
 	story := func(seed uint64) string { return Run(randomPlan(seed), newForgetful).Story(1000) }
 	if first := story(1); first != story(1) || first == story(2) {

@@ -158,7 +158,8 @@ func (p part) endurance(length int) (plans []simulator.Plan) {
 		if p.request == nil {
 			return
 		}
-		r := request{verb: p.verb, client: fmt.Sprint("client ", node), key: keys[0], value: fmt.Sprint("v", i), amount: i}
+		client := []string{1: "Ana", 2: "Ben", 3: "Cy"}[node]
+		r := request{verb: p.verb, client: client, key: keys[0], value: fmt.Sprint("v", i), amount: i}
 		if r.verb == "Put" && replaces {
 			send(node, request{verb: "Get", client: r.client, key: r.key})
 		}
@@ -170,7 +171,8 @@ func (p part) endurance(length int) (plans []simulator.Plan) {
 		plan := simulator.Plan{Nodes: 3, Ticks: 12 + pause, Calm: p.calm()}
 		at := func(tick int) func(int, any) {
 			return func(node int, r any) {
-				plan.Events = append(plan.Events, simulator.Event{At: tick, Kind: simulator.Request, Nodes: []int{node}, Request: r})
+				event := simulator.Event{At: tick, Kind: simulator.Request, Nodes: []int{node}, Request: r}
+				plan.Events = append(plan.Events, event)
 			}
 		}
 		for node := 1; node <= plan.Nodes; node++ {
@@ -180,7 +182,8 @@ func (p part) endurance(length int) (plans []simulator.Plan) {
 			event.At = 10
 			plan.Events = append(plan.Events, event)
 		}
-		plan.Events = append(plan.Events, simulator.Event{At: 10 + pause, Kind: simulator.Restart, Nodes: []int{1, 2, 3}})
+		restart := simulator.Event{At: 10 + pause, Kind: simulator.Restart, Nodes: []int{1, 2, 3}}
+		plan.Events = append(plan.Events, restart)
 		write(at(10+pause), 3, 4, true)
 		write(at(11+pause), 1, 5+pause, true)
 		plans = append(plans, plan)

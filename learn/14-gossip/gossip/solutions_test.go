@@ -38,6 +38,7 @@ var mistakes = []struct {
 	{1, 1, "gossips with itself", ruleTick},
 	{1, 1, "broadcasts", ruleTick},
 	{1, 1, "always chooses its neighbor", rulePeers},
+	{1, 1, "gives up on silent peers", rulePeers},
 	{1, 2, "never replies", ruleReply},
 	{1, 2, "responds to replies", ruleQuiet},
 
@@ -45,6 +46,7 @@ var mistakes = []struct {
 	{2, 3, "ignores the state in a reply", ruleLast},
 	{2, 4, "takes the value that arrived last", ruleLast},
 	{2, 4, "lets its own write win", ruleLast},
+	{2, 4, "skips a write of the current value", ruleLast},
 	{2, 5, "does not break ties", ruleTie},
 	{2, 5, "lets the lower ID win", ruleTie},
 
@@ -52,6 +54,7 @@ var mistakes = []struct {
 	{3, 6, "takes a node's later write as newer", ruleKeep},
 	{3, 6, "keeps replaced versions in a merge", ruleReplace},
 	{3, 6, "compares with > instead of >=", ruleReplace},
+	{3, 6, "keeps only 100 siblings", ruleKeep},
 	{3, 7, "keeps duplicates", ruleOnce},
 	{3, 7, "returns only one sibling", ruleKeep},
 	{3, 8, "leaves replaced writes out of a vector", ruleVector},
@@ -62,12 +65,14 @@ var mistakes = []struct {
 	{4, 10, "adds the totals in a merge", ruleMerge},
 	{4, 10, "overwrites the totals in a merge", ruleMerge},
 	{4, 10, "subtracts from the total that was added", ruleMerge},
+	{4, 10, "lets counters expire", ruleCount},
 	{4, 10, "gets the sign of a subtraction wrong", ruleCount},
 }
 
 func TestGrader_NamesTheRuleThatAMistakeBreaks(t *testing.T) {
 	for _, m := range mistakes {
-		result := parts[m.part-1].find(func(n *Node) replica { return &altNode{node: n, mistake: m.name} }, simulator.Short)
+		wrap := func(n *Node) replica { return &altNode{node: n, mistake: m.name} }
+		result := parts[m.part-1].find(wrap, simulator.Short)
 		if result == nil {
 			t.Errorf("the grader accepted a solution that %s", m.name)
 			continue
@@ -99,8 +104,9 @@ func TestMistakes_CoverEveryRuleOfThePage(t *testing.T) {
 }
 
 func TestGrader_AcceptsASolutionThatIsWrittenDifferently(t *testing.T) {
+	longest := suite.Size(simulator.Short, simulator.Longest)
 	for _, p := range parts {
-		simulator.Report(t, p.find(func(n *Node) replica { return &altNode{node: n} }, suite.Size(simulator.Short, simulator.Longest)))
+		simulator.Report(t, p.find(func(n *Node) replica { return &altNode{node: n} }, longest))
 	}
 }
 
@@ -108,9 +114,11 @@ func TestGrader_AcceptsASolutionThatIsWrittenDifferently(t *testing.T) {
 // replies before it merges, and merges whole sets of versions rather than one version at a time.
 // Its mistake field names the entry of mistakes to enable, and is empty for the correct version.
 type altNode struct {
-	node    *Node
-	mistake string
-	peer    int
+	node     *Node
+	mistake  string
+	peer     int
+	silence  int  // ticks since the last message
+	isolated bool // whether the silence has ever been long
 }
 
 // Tick gossips with the next node in ID order, wrapping around from Nodes to 1 and skipping this
@@ -121,7 +129,12 @@ func (o *altNode) Tick() {
 	if o.peer == n.ID && o.mistake != "gossips with itself" {
 		o.peer = o.peer%n.Nodes + 1
 	}
-	if o.mistake == "always chooses its neighbor" {
+	o.silence++
+	o.isolated = o.isolated || o.silence > 110
+	if o.isolated && o.mistake == "lets counters expire" {
+		clear(n.State.Counters)
+	}
+	if o.mistake == "always chooses its neighbor" || (o.isolated && o.mistake == "gives up on silent peers") {
 		o.peer = n.ID%n.Nodes + 1
 	}
 	for peer := 1; peer <= n.Nodes; peer++ {
@@ -132,6 +145,7 @@ func (o *altNode) Tick() {
 }
 
 func (o *altNode) Receive(m Message) {
+	o.silence = 0
 	if (!m.IsReply || o.mistake == "responds to replies") && o.mistake != "never replies" {
 		o.node.send(m.From, true)
 	}
@@ -152,6 +166,9 @@ func (o *altNode) Receive(m Message) {
 }
 
 func (o *altNode) Set(key, value string, now int) {
+	if o.mistake == "skips a write of the current value" && o.node.Last(key) == value {
+		return
+	}
 	o.mergeTimestamped(key, Timestamped{value, now, o.node.ID}, o.mistake == "lets its own write win")
 	if o.mistake == "sends a write immediately" {
 		o.Tick()
@@ -222,6 +239,9 @@ func (o *altNode) mergeVersions(key string, more []Version, keepReplaced bool) {
 		if (!replaced || keepReplaced) && (!duplicate || o.mistake == "keeps duplicates") {
 			kept = append(kept, v)
 		}
+	}
+	if o.mistake == "keeps only 100 siblings" {
+		kept = kept[:min(len(kept), 100)]
 	}
 	o.node.State.Versions[key] = kept
 }

@@ -18,7 +18,8 @@ type outage = groups.Outage[shards.Op]
 // losing returns an outage that loses every operation of one kind.
 func losing(kind shards.Kind) outage {
 	name := [...]string{
-		shards.Get: "Get", shards.Append: "Append", shards.Freeze: "Freeze", shards.Install: "Install", shards.Drop: "Drop",
+		shards.Get: "Get", shards.Append: "Append",
+		shards.Freeze: "Freeze", shards.Install: "Install", shards.Drop: "Drop",
 	}[kind]
 	return outage{Text: "every " + name, Loses: func(_, _ int, op shards.Op) bool { return op.Kind == kind }}
 }
@@ -141,7 +142,8 @@ func clientEndurance(length int) (plans []simulator.Plan) {
 	}
 	// A slow client builds up a queue, so the calm period grows with the history.
 	ticks := length * groups.Period
-	history := simulator.Plan{Nodes: Ana, Ticks: ticks, Calm: calm + 5*ticks, Events: []simulator.Event{steady.Event(1)}}
+	events := []simulator.Event{steady.Event(1)}
+	history := simulator.Plan{Nodes: Ana, Ticks: ticks, Calm: calm + 5*ticks, Events: events}
 	return append(plans, losing(shards.Install).During(read, length), history)
 }
 

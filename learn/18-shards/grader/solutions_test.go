@@ -107,7 +107,7 @@ func plansFor(rule string) []simulator.Plan {
 	// 16 to 18 for clients. The rules from package groups have no number and yield 0.
 	number, _ := strconv.Atoi(strings.Split(rule, ".")[0])
 	// The argument 5 is the number of random plans that each part adds to its scripted ones.
-	parts := parts(5, simulator.Long)
+	parts := parts(5, simulator.Short)
 	first := 0
 	switch {
 	case number >= 16, rule == groups.RuleAddress:
@@ -122,7 +122,8 @@ func plansFor(rule string) []simulator.Plan {
 // The alternative solution without any bug must pass. Each part of grading includes 5 random runs,
 // or 300 in the long test suite.
 func TestGrade_AcceptsADifferentDesign(t *testing.T) {
-	if result := Grade(bug("").solution(), suite.Size(5, 300), suite.Size(simulator.Long, simulator.Longest)); result != nil {
+	longest := suite.Size(simulator.Long, simulator.Longest)
+	if result := Grade(bug("").solution(), suite.Size(5, 300), longest); result != nil {
 		t.Errorf("the grader rejected a correct solution: %s\n%s\n%s", result.Rule, result.Detail, result.Story(40))
 	}
 }

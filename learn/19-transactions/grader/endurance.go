@@ -22,11 +22,13 @@ type outage = groups.Outage[txn.Op]
 // losing returns an outage that loses the operations of one kind on their way to the given group,
 // or to any group if that is 0.
 func losing(kind txn.Kind, group int) outage {
-	text := "every " + [...]string{txn.Read: "Read", txn.Prepare: "Prepare", txn.Decide: "Decide", txn.Finish: "Finish"}[kind]
+	names := [...]string{txn.Read: "Read", txn.Prepare: "Prepare", txn.Decide: "Decide", txn.Finish: "Finish"}
+	text := "every " + names[kind]
 	if group != 0 {
 		text += fmt.Sprint(" to group ", group)
 	}
-	return outage{Text: text, Loses: func(_, to int, op txn.Op) bool { return op.Kind == kind && (group == 0 || to == group) }}
+	loses := func(_, to int, op txn.Op) bool { return op.Kind == kind && (group == 0 || to == group) }
+	return outage{Text: text, Loses: loses}
 }
 
 // groupEndurance returns scripts in which a group must keep its promises and remember its outcomes
@@ -77,8 +79,8 @@ func groupEndurance(length int) []simulator.Plan {
 			request(1, txn.Op{Kind: txn.Finish, Txn: id, Outcome: txn.Committed})
 		},
 	}
-	// Aborting T5 leaves the version of a unchanged, so only their Finish stands in the way of the
-	// late Prepares. The decision of T5 is stored first, and must outlast the history too.
+	// In the first plan, T5 aborts, so that the late Prepares still have the current version. In the
+	// second, the decision to commit T5 must outlast the history.
 	decided := slices.Concat(inDoubt, t5.commit[:1])
 	return append(plans,
 		groups.History(inDoubt, commits, length, slices.Concat(t5.timeouts, rival.prepares, t5.abort, late)),
@@ -86,14 +88,18 @@ func groupEndurance(length int) []simulator.Plan {
 }
 
 // coordinatorPhases returns an outage for each phase of a transaction whose participants are groups
-// 1 to 3. With silent set to 3, the other participants reply. With 0, none of them does.
+// 1 to 3. Only the given participant is silent, except that Decide has a single receiver.
 func coordinatorPhases(silent int) []outage {
-	return []outage{losing(txn.Read, silent), losing(txn.Prepare, silent), losing(txn.Decide, 0), losing(txn.Finish, silent)}
+	return []outage{
+		losing(txn.Read, silent), losing(txn.Prepare, silent), losing(txn.Decide, 0), losing(txn.Finish, silent),
+	}
 }
 
 // threeGroups is a plan without recovery in which one transaction uses all groups.
 func threeGroups() simulator.Plan {
-	return simulator.Plan{Nodes: Ana, Ticks: 60, Events: []simulator.Event{groups.At(1, Ana, listRequest(1, "ac", "b"))}}
+	return simulator.Plan{Nodes: Ana, Ticks: 60, Events: []simulator.Event{
+		groups.At(1, Ana, listRequest(1, "ac", "b")),
+	}}
 }
 
 // conflict is a plan without recovery in which two transactions read the same versions, so that at
@@ -137,7 +143,10 @@ func orphan() simulator.Plan {
 
 // recoveryEndurance returns plans in which a recovery waits a long time in each phase.
 func recoveryEndurance(length int) []simulator.Plan {
-	plans := []simulator.Plan{losing(txn.Decide, 0).During(orphan(), length), losing(txn.Finish, 3).During(orphan(), length)}
+	plans := []simulator.Plan{
+		losing(txn.Decide, 0).During(orphan(), length),
+		losing(txn.Finish, 3).During(orphan(), length),
+	}
 	if length > simulator.Longer {
 		return plans
 	}

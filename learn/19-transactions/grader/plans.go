@@ -120,7 +120,8 @@ func groupPlans(seeds int) (plans []simulator.Plan) {
 		slices.Concat(t4.reads, t5.reads, t4.prepares, t5.prepares, t5.abort, t4.commit),
 		// A Prepare that looks like an earlier one is not a retry, whether that one holds its locks,
 		// has aborted or has committed.
-		slices.Concat(x1.reads, x2.reads, x1.prepares, x2.prepares, x1.abort, x3.reads, x3.prepares, x2.abort, x3.commit),
+		slices.Concat(x1.reads, x2.reads, x1.prepares, x2.prepares, x1.abort,
+			x3.reads, x3.prepares, x2.abort, x3.commit),
 		slices.Concat(x1.reads, x2.reads, x1.prepares, x1.commit, x2.prepares, x2.abort),
 	}
 	for _, story := range stories {

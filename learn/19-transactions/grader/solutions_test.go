@@ -107,7 +107,7 @@ func plansFor(mistake bug, rule string) []simulator.Plan {
 	// coordinators and recovery.
 	number, _ := strconv.Atoi(strings.Split(rule, ".")[0])
 	// The argument 5 is the number of random plans that each part adds to its scripted ones.
-	parts := parts(5, simulator.Long)
+	parts := parts(5, simulator.Short)
 	first := 0
 	switch {
 	// Only a recovery can store a decision that differs from the coordinator's proposal, so the
@@ -124,7 +124,8 @@ func plansFor(mistake bug, rule string) []simulator.Plan {
 // The second solution without any bug must pass. Each part of grading includes 5 random runs, or
 // 300 in the long test suite.
 func TestGrade_AcceptsADifferentDesign(t *testing.T) {
-	if result := Grade(bug("").solution(), suite.Size(5, 300), suite.Size(simulator.Long, simulator.Longest)); result != nil {
+	longest := suite.Size(simulator.Long, simulator.Longest)
+	if result := Grade(bug("").solution(), suite.Size(5, 300), longest); result != nil {
 		t.Errorf("the grader rejected a correct solution: %s\n%s\n%s", result.Rule, result.Detail, result.Story(40))
 	}
 }
