@@ -14,7 +14,7 @@ import (
 // that one whose retries have backed off to some limit still finishes.
 const patience = 1000 * Period
 
-// Outage is a plan request that makes the network lose certain operations until the calm period.
+// Outage is a fault that makes the network lose certain operations until the calm period.
 // Selecting them by their content stalls the same phase of every solution, whatever its timing.
 type Outage[Op any] struct {
 	Text  string // names the operations in the diagram, as in "every Freeze"
@@ -23,10 +23,15 @@ type Outage[Op any] struct {
 
 func (o Outage[Op]) String() string { return "from now on, the network loses " + o.Text }
 
+// Disturb returns an event that starts an [Outage] or an [Echo] at the given tick.
+func Disturb(tick int, fault any) simulator.Event {
+	return simulator.Event{At: tick, Kind: simulator.Disturb, Request: fault}
+}
+
 // During returns a variation of plan in which the outage is active from the start, and continues
 // for the given number of driver ticks after the plan's own period of faults.
 func (o Outage[Op]) During(plan simulator.Plan, length int) simulator.Plan {
-	plan.Events = slices.Concat([]simulator.Event{At(1, 1, o)}, plan.Events)
+	plan.Events = slices.Concat([]simulator.Event{Disturb(1, o)}, plan.Events)
 	plan.Ticks += length * Period
 	plan.Calm = patience
 	return plan
@@ -38,13 +43,13 @@ func (o Outage[Op]) During(plan simulator.Plan, length int) simulator.Plan {
 func (o Outage[Op]) WithEchoes(plan simulator.Plan) (plans []simulator.Plan) {
 	for _, echo := range []Echo{{}, {NewestFirst: true}} {
 		variation := o.During(plan, 5)
-		variation.Events = append(variation.Events, At(plan.Ticks, 1, echo))
+		variation.Events = append(variation.Events, Disturb(plan.Ticks, echo))
 		plans = append(plans, variation)
 	}
 	return plans
 }
 
-// Echo is a plan request that delivers another copy of each different message of the run so far.
+// Echo is a fault that delivers another copy of each different message of the run so far.
 type Echo struct{ NewestFirst bool }
 
 func (Echo) String() string { return "the network duplicates the earlier messages of all nodes" }

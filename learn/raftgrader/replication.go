@@ -3,6 +3,7 @@ package raftgrader
 import (
 	"slices"
 
+	"github.com/prakashpandey/vegadb/learn/hang"
 	"github.com/prakashpandey/vegadb/learn/raft"
 	"github.com/prakashpandey/vegadb/learn/simulator"
 )
@@ -42,6 +43,7 @@ func (c *cluster) propose(n *node, data string, count int) {
 		// Only the last proposal goes through the node, which then saves all of them in one record.
 		for range count - 1 {
 			n.replication.Propose(entry.Command)
+			hang.Progress()
 		}
 		n.Propose(entry.Command)
 	})

@@ -45,7 +45,11 @@ func sessionPlan(length int) simulator.Plan {
 	for _, w := range first {
 		s.ask(1, w).wait(1)
 	}
-	s.work(load, length).ask(1, transfer{})
+	s.work(load, length)
+	// A simple encoding of even more sessions could take so long that it looks like an endless loop.
+	if length <= simulator.Longer {
+		s.ask(1, transfer{})
+	}
 	for _, w := range first {
 		s.wait(1).ask(1, w)
 	}

@@ -18,6 +18,7 @@ const (
 	Reliable               // the network becomes reliable again
 	Request                // the nodes receive a request, unless they have crashed
 	Work                   // starts the Workload in Event.Request
+	Disturb                // passes Event.Request, a network fault that the System implements, to node 0
 )
 
 // Leader can be used in place of a node ID in Event.Nodes. It refers to the running node that most

@@ -169,6 +169,9 @@ func (r *Result) Save(name, title string) (address string, err error) {
 // origin returns a sentence that describes the plan's seed and size.
 func (r *Result) origin() string {
 	text := fmt.Sprintf("Seed %d, with %d nodes", r.Plan.Seed, r.Plan.Nodes)
+	if r.Plan.Nodes == 1 {
+		text = "One node without a cluster"
+	}
 	if r.Before > len(r.Plan.Events) {
 		text += fmt.Sprintf(", shrunk from %d faults and requests to %d", r.Before, len(r.Plan.Events))
 	}

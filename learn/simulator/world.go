@@ -55,6 +55,7 @@ type World struct {
 
 	nodes      []host // indexed by node ID; element 0 is unused
 	unreliable bool
+	disturbed  bool             // whether there has been a Disturb event since the network was last reliable
 	due        map[int][]packet // messages in flight, keyed by arrival tick
 	inFlight   int
 	sent       []uint64 // how many messages each link has carried in this tick
@@ -232,6 +233,9 @@ func (w *World) execute(event Event) {
 		workload := event.Request.(Workload)
 		w.workload = &workload
 		announce("from now on, " + workload.Text)
+	case Disturb:
+		w.disturbed = true
+		w.call(step{kind: eventStep, content: event.Request}, func() { w.system.Request(0, event.Request) })
 	case Cut, Heal:
 		wasCut := slices.ContainsFunc(w.nodes, func(h host) bool { return h.isolated })
 		for node := range w.nodes {
@@ -246,10 +250,11 @@ func (w *World) execute(event Event) {
 		w.unreliable = true
 		announce("the network starts to lose, delay and duplicate messages")
 	case Reliable:
-		if w.unreliable {
+		if w.unreliable || w.disturbed {
 			announce("the network is reliable again")
 		}
 		w.unreliable = false
+		w.disturbed = false
 	default:
 		for _, node := range nodes {
 			w.executeAt(node, event)

@@ -173,11 +173,16 @@ func moverEchoes() (plans []simulator.Plan) {
 func clientEchoes() (plans []simulator.Plan) {
 	write, read := ClientRequest{"a", "<x>"}, ClientRequest{Key: "a"}
 	for _, last := range []ClientRequest{write, read} {
-		plan := simulator.Plan{Nodes: Ana, Ticks: 80, Events: []simulator.Event{
+		plan := simulator.Plan{Nodes: Ana, Ticks: 80, Calm: calm, Events: []simulator.Event{
 			groups.At(1, Ana, read), groups.At(1, Ana, write), groups.At(1, Ana, write),
-			groups.At(50, 1, losing(last.kind())), groups.At(50, Ana, last),
+			groups.At(50, Ana, last),
 		}}
-		plans = append(plans, losing(shards.Freeze).WithEchoes(plan)...)
+		for _, echo := range []groups.Echo{{}, {NewestFirst: true}} {
+			variation := plan
+			variation.Events = slices.Concat(plan.Events,
+				[]simulator.Event{groups.Disturb(50, losing(last.kind())), groups.Disturb(70, echo)})
+			plans = append(plans, variation)
+		}
 	}
 	return plans
 }

@@ -127,7 +127,8 @@ func (w *watchedMover) checkSend(group int, op shards.Op) {
 	// The register also proves that Install has committed, if the move has been cleared or the
 	// destination is already the owner.
 	published := j.config.Move != m.Move || j.config.Owners[m.Shard] == m.To
-	const hint = "Does it mistake a late reply for a current one, or keep state in a global variable?"
+	const hint = "Does it stop waiting for a reply, mistake a late reply for a current one, or keep state " +
+		"in a global variable?"
 	switch {
 	case group != receiver:
 		j.world.Fail(RuleFollow, "The mover sent \"%v\" to group %d instead of group %d.", op, group, receiver)
