@@ -184,7 +184,7 @@ func (p part) endurance(length int) (plans []simulator.Plan) {
 		}
 		restart := simulator.Event{At: 10 + pause, Kind: simulator.Restart, Nodes: []int{1, 2, 3}}
 		plan.Events = append(plan.Events, restart)
-		write(at(10+pause), 3, 4, true)
+		write(at(10+pause), 3, 4, false)
 		write(at(11+pause), 1, 5+pause, true)
 		plans = append(plans, plan)
 	}
@@ -341,6 +341,9 @@ func (g *grader) Receive(from, id int, message any) {
 func (g *grader) Request(id int, content any) {
 	n := g.nodes[id]
 	r := content.(request)
+	// Check the node first, so that the request is not blamed for what the node has forgotten.
+	g.requested = false
+	g.check(id)
 	g.sent = nil
 	g.requested = true
 	last := g.reads[[2]string{r.client, r.key}]

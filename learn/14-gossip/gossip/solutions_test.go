@@ -65,7 +65,7 @@ var mistakes = []struct {
 	{4, 10, "adds the totals in a merge", ruleMerge},
 	{4, 10, "overwrites the totals in a merge", ruleMerge},
 	{4, 10, "subtracts from the total that was added", ruleMerge},
-	{4, 10, "lets counters expire", ruleCount},
+	{4, 10, "lets counters expire", ruleMerge},
 	{4, 10, "gets the sign of a subtraction wrong", ruleCount},
 }
 

@@ -27,7 +27,9 @@ func Grade(s Solution, seeds, longest int) *simulator.Result {
 
 // parts returns the plans of each part.
 func parts(seeds, longest int) [][]simulator.Plan {
-	group, mover, client := groupPlans(seeds), moverPlans(seeds), clientPlans(seeds)
+	group := groupPlans(seeds)
+	mover := moverPlans(seeds)
+	client := clientPlans(seeds)
 	for _, length := range simulator.Lengths(longest) {
 		group = append(group, groupEndurance(length)...)
 		mover = append(mover, moverEndurance(length)...)
