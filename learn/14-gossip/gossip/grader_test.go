@@ -200,9 +200,10 @@ func (p part) endurance(length int) (plans []simulator.Plan) {
 	}
 	// Node 3 returns with writes that the others have long since replaced.
 	add(length, crash(3), history("node 1 accepts a write in every tick", true))
-	// Merging many siblings takes quadratic time.
+	// Merging many siblings takes quadratic time, so this plan is short and is not shrunk.
 	if p.verb == "Put" && length <= simulator.Long {
 		add(min(length, maxSiblings), crash(2, 3), history("node 1 accepts a concurrent write in every tick", false))
+		plans[len(plans)-1].Fixed = true
 	}
 	return plans
 }
