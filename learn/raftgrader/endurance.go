@@ -220,7 +220,7 @@ func missedSnapshot(length int) scenario {
 // repeatedSnapshot delivers the same snapshot and the same old Append to a follower many times.
 func repeatedSnapshot(length int) scenario {
 	load := simulator.Repeat("node 3 receives the same snapshot and old Append in every tick", 3,
-		delayed{kind: raft.InstallSnapshot}, delayed{raft.Append, raft.MaxEntries}, oneTick{})
+		delayed{kind: raft.InstallSnapshot}, delayed{raft.Append, raft.MaxEntries})
 	return laggingFollower().work(load, length).scripted(3)
 }
 
