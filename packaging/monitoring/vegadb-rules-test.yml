@@ -1,22 +1,238 @@
 # Run by `make test-packaging`: promtool test rules vegadb-rules-test.yml
+#
+# Every rule needs its metrics in the group "healthy", and another group in which it fires. The Go
+# test in rules_test.go checks that none is missing.
 rule_files: [vegadb-rules.yml]
 evaluation_interval: 15s
 
 tests:
-  - interval: 15s
+  # No alert may fire at any time during these two hours.
+  - name: healthy
+    interval: 1m
     input_series:
-      - {series: 'vegadb_memory_used_bytes{instance="limited"}', values: '90x60'}
-      - {series: 'vegadb_memory_limit_bytes{instance="limited"}', values: '100x60'}
-      - {series: 'vegadb_memory_used_bytes{instance="unlimited"}', values: '90x60'}
-      - {series: 'vegadb_memory_limit_bytes{instance="unlimited"}', values: '0x60'}
+      - {series: 'up{job="vegadb", instance="a"}', values: '1x9 0 1x109'}
+      - {series: 'vegadb_ready{job="vegadb", instance="a"}', values: '0x2 1x117'}
+      - {series: 'vegadb_log_no_space{job="vegadb", instance="a"}', values: '0x120'}
+      # Counters remember problems that are long past.
+      - {series: 'vegadb_log_refused_writes_total{job="vegadb", instance="a", reason="busy"}', values: '7x120'}
+      - {series: 'vegadb_snapshots_total{job="vegadb", instance="a", result="failed"}', values: '1x120'}
+      - {series: 'vegadb_snapshots_total{job="vegadb", instance="a", result="ok"}', values: '0+1x120'}
+      - {series: 'vegadb_history_gaps_total{job="vegadb", instance="a"}', values: '1x120'}
+      - {series: 'vegadb_archive_gaps_total{job="vegadb", instance="a"}', values: '1x120'}
+      - {series: 'vegadb_memory_refused_writes_total{job="vegadb", instance="a"}', values: '7x120'}
+      - {series: 'vegadb_connections_closed_total{job="vegadb", instance="a", reason="output_limit"}', values: '1x120'}
+      - {series: 'vegadb_connections_closed_total{job="vegadb", instance="a", reason="peer"}', values: '0+9x120'}
+      - {series: 'vegadb_auth_lockouts_total{job="vegadb", instance="a"}', values: '1x120'}
+      - {series: 'vegadb_clock_jumps_total{job="vegadb", instance="a"}', values: '1x120'}
+      # One fsync in 1,000 is slow.
+      - {series: 'vegadb_log_fsync_duration_seconds_bucket{job="vegadb", instance="a", le="0.01"}', values: '0+999x120'}
+      - {series: 'vegadb_log_fsync_duration_seconds_bucket{job="vegadb", instance="a", le="1"}', values: '0+1000x120'}
+      - {series: 'vegadb_log_fsync_duration_seconds_bucket{job="vegadb", instance="a", le="+Inf"}', values: '0+1000x120'}
+      - {series: 'vegadb_replicas_damaged{job="vegadb", instance="a"}', values: '0x9 1x4 0x105'}
+      - {series: 'vegadb_safety_net_unusable{job="vegadb", instance="a", net="undo"}', values: '0x120'}
+      - {series: 'vegadb_backup_last_success_timestamp_seconds{cluster="daily"}', values: '0x120'}
+      - {series: 'vegadb_archive_lag_seconds{job="vegadb", instance="a"}', values: '1x120'}
+      - {series: 'vegadb_users_file_refused{job="vegadb", instance="a"}', values: '0x120'}
+      - {series: 'vegadb_tls_certificate_expiry_timestamp_seconds{job="vegadb", instance="a", port="data"}', values: '1728000x120'}
+      # A node restarts in minute 10, and its partitions elect new leaders.
+      - {series: 'vegadb_cluster_partitions_degraded{job="vegadb", instance="a"}', values: '0x9 4x2 0x107'}
+      - {series: 'vegadb_raft_elections_total{job="vegadb", instance="a"}', values: '0x9 40x110'}
+      - {series: 'vegadb_cluster_partitions_without_leader{job="vegadb", instance="a"}', values: '0x120'}
+      - {series: 'vegadb_cluster_partitions_without_majority{job="vegadb", instance="a"}', values: '0x120'}
+      - {series: 'vegadb_cluster_partitions_differing{job="vegadb", instance="a"}', values: '0x120'}
+      - {series: 'vegadb_cluster_broken_links{job="vegadb", instance="a"}', values: '0x120'}
+      - {series: 'vegadb_pubsub_failing{job="vegadb", instance="a"}', values: '0x120'}
+      - {series: 'vegadb_router_pubsub_failing{job="vegadb", instance="r"}', values: '0x120'}
+      - {series: 'vegadb_replicas_halted{job="vegadb", instance="a"}', values: '0x120'}
+      - {series: 'vegadb_transaction_oldest_pending_seconds{job="vegadb", instance="a"}', values: '0.002x120'}
+      - {series: 'vegadb_cluster_meta_contact_timestamp_seconds{job="vegadb", instance="a"}', values: '0+60x120'}
+      - {series: 'vegadb_raft_worker_busy_seconds_total{job="vegadb", instance="a"}', values: '0+30x120'}
+      # A database that is half full, and one without a limit.
+      - {series: 'vegadb_memory_used_bytes{job="half", instance="a"}', values: '50x120'}
+      - {series: 'vegadb_memory_limit_bytes{job="half", instance="a"}', values: '100x120'}
+      - {series: 'vegadb_memory_evictable_bytes{job="half", instance="a"}', values: '0x120'}
+      - {series: 'vegadb_evicted_keys_total{job="half", instance="a"}', values: '0x120'}
+      - {series: 'vegadb_memory_used_bytes{job="unlimited", instance="a"}', values: '90x120'}
+      - {series: 'vegadb_memory_limit_bytes{job="unlimited", instance="a"}', values: '0x120'}
+      - {series: 'vegadb_memory_evictable_bytes{job="unlimited", instance="a"}', values: '0x120'}
+      - {series: 'vegadb_evicted_keys_total{job="unlimited", instance="a"}', values: '0x120'}
+      # A full cache that is idle.
+      - {series: 'vegadb_memory_used_bytes{job="idle", instance="a"}', values: '100x120'}
+      - {series: 'vegadb_memory_limit_bytes{job="idle", instance="a"}', values: '100x120'}
+      - {series: 'vegadb_memory_evictable_bytes{job="idle", instance="a"}', values: '100x120'}
+      - {series: 'vegadb_evicted_keys_total{job="idle", instance="a"}', values: '500x120'}
+      # A full cache whose few expiring keys are large. Node b is a follower, and node c runs 0.4.0.
+      - {series: 'vegadb_memory_used_bytes{job="cache", instance="a"}', values: '100x120'}
+      - {series: 'vegadb_memory_limit_bytes{job="cache", instance="a"}', values: '100x120'}
+      - {series: 'vegadb_memory_evictable_bytes{job="cache", instance="a"}', values: '5x120'}
+      - {series: 'vegadb_evicted_keys_total{job="cache", instance="a"}', values: '0+50x120'}
+      - {series: 'vegadb_memory_used_bytes{job="cache", instance="b"}', values: '100x120'}
+      - {series: 'vegadb_memory_limit_bytes{job="cache", instance="b"}', values: '100x120'}
+      - {series: 'vegadb_memory_evictable_bytes{job="cache", instance="b"}', values: '5x120'}
+      - {series: 'vegadb_evicted_keys_total{job="cache", instance="b"}', values: '0x120'}
+      - {series: 'vegadb_memory_used_bytes{job="cache", instance="c"}', values: '100x120'}
+      - {series: 'vegadb_memory_limit_bytes{job="cache", instance="c"}', values: '100x120'}
+      - {series: 'vegadb_evicted_keys_total{job="cache", instance="c"}', values: '0x120'}
+    promql_expr_test:
+      - {eval_time: 2h, expr: 'count_over_time(ALERTS{alertstate="firing"}[2h])', exp_samples: []}
+
+  - interval: 1m
+    input_series: # nodes that are filling up with data that they cannot evict
+      # Node a has a volatile policy, but has run out of expiring keys and is rejecting writes.
+      - {series: 'vegadb_memory_used_bytes{job="vegadb", instance="a"}', values: '100x120'}
+      - {series: 'vegadb_memory_limit_bytes{job="vegadb", instance="a"}', values: '100x120'}
+      - {series: 'vegadb_memory_evictable_bytes{job="vegadb", instance="a"}', values: '0x120'}
+      - {series: 'vegadb_evicted_keys_total{job="vegadb", instance="a"}', values: '0+1x120'}
+      - {series: 'vegadb_memory_refused_writes_total{job="vegadb", instance="a"}', values: '0+5x120'}
+      # Few of the keys of node b expire, and node c runs 0.4.0 without eviction.
+      - {series: 'vegadb_memory_used_bytes{job="other", instance="b"}', values: '90x120'}
+      - {series: 'vegadb_memory_limit_bytes{job="other", instance="b"}', values: '100x120'}
+      - {series: 'vegadb_memory_evictable_bytes{job="other", instance="b"}', values: '5x120'}
+      - {series: 'vegadb_evicted_keys_total{job="other", instance="b"}', values: '0x120'}
+      - {series: 'vegadb_memory_used_bytes{job="other", instance="c"}', values: '90x120'}
+      - {series: 'vegadb_memory_limit_bytes{job="other", instance="c"}', values: '100x120'}
+      - {series: 'vegadb_evicted_keys_total{job="other", instance="c"}', values: '0x120'}
     alert_rule_test:
-      - eval_time: 10m
+      - eval_time: 20m
         alertname: VegaDBMemoryNearLimit
-        exp_alerts: # the alert does not fire for a node without a limit
-          - exp_labels: {instance: limited, severity: ticket}
+        exp_alerts:
+          - exp_labels: {job: vegadb, instance: a, severity: ticket}
             exp_annotations:
-              summary: "limited is using more than 80% of memory-limit; writes will be rejected at the limit"
+              summary: "a is using more than 80% of memory-limit for data that it cannot evict; writes will be rejected at the limit"
+              runbook: docs/sizing.md#the-memory-limit-and-eviction
+          - exp_labels: {job: other, instance: b, severity: ticket}
+            exp_annotations:
+              summary: "b is using more than 80% of memory-limit for data that it cannot evict; writes will be rejected at the limit"
+              runbook: docs/sizing.md#the-memory-limit-and-eviction
+          - exp_labels: {job: other, instance: c, severity: ticket}
+            exp_annotations:
+              summary: "c is using more than 80% of memory-limit for data that it cannot evict; writes will be rejected at the limit"
+              runbook: docs/sizing.md#the-memory-limit-and-eviction
+      - eval_time: 20m
+        alertname: VegaDBMemoryLimitReached
+        exp_alerts:
+          - exp_labels: {job: vegadb, instance: a, severity: page}
+            exp_annotations:
+              summary: "a is rejecting writes because it has reached memory-limit"
+              runbook: docs/sizing.md#the-memory-limit-and-eviction
+
+  - interval: 1m
+    input_series: # a node whose disk is failing
+      - {series: 'vegadb_ready{job="vegadb", instance="a"}', values: '0x20'}
+      - {series: 'vegadb_log_no_space{job="vegadb", instance="a"}', values: '1x20'}
+      - {series: 'vegadb_log_refused_writes_total{job="vegadb", instance="a", reason="busy"}', values: '0+5x20'}
+      - {series: 'vegadb_log_fsync_duration_seconds_bucket{job="vegadb", instance="a", le="0.01"}', values: '0+900x20'}
+      - {series: 'vegadb_log_fsync_duration_seconds_bucket{job="vegadb", instance="a", le="1"}', values: '0+1000x20'}
+      - {series: 'vegadb_log_fsync_duration_seconds_bucket{job="vegadb", instance="a", le="+Inf"}', values: '0+1000x20'}
+      - {series: 'vegadb_snapshots_total{job="vegadb", instance="a", result="failed"}', values: '0+1x20'}
+      - {series: 'vegadb_replicas_damaged{job="vegadb", instance="a"}', values: '2x20'}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: VegaDBNotReady
+        exp_alerts:
+          - exp_labels: {job: vegadb, instance: a, severity: page}
+            exp_annotations:
+              summary: "a is running but not ready to serve data; see /readyz for the reason"
+              runbook: docs/errors.md
+      - eval_time: 20m
+        alertname: VegaDBNoSpace
+        exp_alerts:
+          - exp_labels: {job: vegadb, instance: a, severity: page}
+            exp_annotations:
+              summary: "a is rejecting writes because there is no disk space for the log"
+              runbook: docs/sizing.md#disk-log-and-snapshots
+      - eval_time: 20m
+        alertname: VegaDBDiskTooSlow
+        exp_alerts:
+          - exp_labels: {job: vegadb, instance: a, reason: busy, severity: page}
+            exp_annotations:
+              summary: "a is rejecting writes with BUSY because the disk cannot keep up"
+              runbook: docs/monitoring.md
+      - eval_time: 20m
+        alertname: VegaDBSlowSync
+        exp_alerts:
+          - exp_labels: {instance: a, severity: ticket}
+            exp_annotations:
+              summary: "a: p99 fsync latency is above 100 ms, which delays writes"
+              runbook: docs/monitoring.md
+      - eval_time: 20m
+        alertname: VegaDBSnapshotsFail
+        exp_alerts:
+          - exp_labels: {job: vegadb, instance: a, result: failed, severity: ticket}
+            exp_annotations:
+              summary: "a cannot write snapshots, so its log keeps growing"
+              runbook: docs/sizing.md#disk-log-and-snapshots
+      - eval_time: 20m
+        alertname: VegaDBDamagedReplica
+        exp_alerts:
+          - exp_labels: {job: vegadb, instance: a, severity: ticket}
+            exp_annotations:
+              summary: "a has 2 replicas with corrupt snapshots that have not been restored from other nodes"
+              runbook: docs/repair.md
+
+  - interval: 1m
+    input_series: # an overloaded node, whose clock jumps in minute 18
+      - {series: 'vegadb_connections_closed_total{job="vegadb", instance="a", reason="output_limit"}', values: '0+1x20'}
+      - {series: 'vegadb_raft_worker_busy_seconds_total{job="vegadb", instance="a"}', values: '0+57x20'}
+      - {series: 'vegadb_clock_jumps_total{job="vegadb", instance="a"}', values: '0x17 1x2'}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: VegaDBClientReadsTooSlowly
+        exp_alerts:
+          - exp_labels: {job: vegadb, instance: a, reason: output_limit, severity: ticket}
+            exp_annotations:
+              summary: "a is disconnecting clients that do not read their replies fast enough"
+              runbook: docs/errors.md
+      - eval_time: 20m
+        alertname: VegaDBRaftLoopBusy
+        exp_alerts:
+          - exp_labels: {job: vegadb, instance: a, severity: ticket}
+            exp_annotations:
+              summary: "a: the goroutine that drives all Raft groups is the bottleneck"
+              runbook: docs/monitoring.md
+      - eval_time: 20m
+        alertname: VegaDBClockJumped
+        exp_alerts:
+          - exp_labels: {job: vegadb, instance: a, severity: ticket}
+            exp_annotations:
+              summary: "the system clock on a has jumped by more than 10 s; key expiration now follows the new time"
               runbook: docs/sizing.md
+
+  - interval: 1m
+    input_series: # a cluster whose network keeps failing
+      - {series: 'vegadb_cluster_partitions_without_majority{job="vegadb", instance="a"}', values: '2x30'}
+      - {series: 'vegadb_cluster_partitions_degraded{job="vegadb", instance="a"}', values: '3x30'}
+      - {series: 'vegadb_cluster_meta_contact_timestamp_seconds{job="vegadb", instance="a"}', values: '0x30'}
+      - {series: 'vegadb_raft_elections_total{job="vegadb", instance="a"}', values: '0+20x30'}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: VegaDBPartitionsWithoutMajority
+        exp_alerts:
+          - exp_labels: {job: vegadb, severity: page}
+            exp_annotations:
+              summary: "2 partitions have lost their majority and are unavailable until enough nodes return"
+              runbook: docs/recovery.md#replace-a-dead-node
+      - eval_time: 20m
+        alertname: VegaDBPartitionsDegraded
+        exp_alerts:
+          - exp_labels: {job: vegadb, severity: ticket}
+            exp_annotations:
+              summary: "3 partitions are missing a replica and can tolerate one fewer failure"
+              runbook: docs/recovery.md#replace-a-dead-node
+      - eval_time: 20m
+        alertname: VegaDBCutOff
+        exp_alerts:
+          - exp_labels: {job: vegadb, instance: a, severity: page}
+            exp_annotations:
+              summary: "a has not heard from the meta group's leader for 20m 0s"
+              runbook: docs/errors.md
+      - eval_time: 30m
+        alertname: VegaDBElections
+        exp_alerts:
+          - exp_labels: {job: vegadb, severity: ticket}
+            exp_annotations:
+              summary: "leader elections are unusually frequent; check for node pauses and network or disk stalls"
+              runbook: docs/monitoring.md
 
   - interval: 15s
     input_series: # two nodes report the same three leaderless partitions; an isolated third node reports none
@@ -104,12 +320,12 @@ tests:
       - {eval_time: 70m, alertname: VegaDBArchiveGap, exp_alerts: []}
 
   - interval: 1h
-    input_series: # one machine backs up every day; the other one has stopped
-      - {series: 'vegadb_backup_last_success_timestamp_seconds{cluster="daily", instance="a"}', values: '0x23 86400x23 172800x6'}
-      - {series: 'vegadb_backup_last_success_timestamp_seconds{cluster="stopped", instance="b"}', values: '0x54'}
+    input_series: # one machine backs up every day; the other one stopped 29 hours ago
+      - {series: 'vegadb_backup_last_success_timestamp_seconds{cluster="daily", instance="a"}', values: '-82800 3600x2'}
+      - {series: 'vegadb_backup_last_success_timestamp_seconds{cluster="stopped", instance="b"}', values: '-104400x3'}
     alert_rule_test:
-      - {eval_time: 29h, alertname: VegaDBBackupOld, exp_alerts: []}
-      - eval_time: 31h
+      - {eval_time: 0h, alertname: VegaDBBackupOld, exp_alerts: []}
+      - eval_time: 2h
         alertname: VegaDBBackupOld
         exp_alerts:
           - exp_labels: {cluster: stopped, severity: ticket}

@@ -96,19 +96,27 @@ groups:
 
       # Memory and connections
       - alert: VegaDBMemoryNearLimit
-        # A limit of 0 means unlimited. The comparison in parentheses filters out those nodes.
-        expr: vegadb_memory_used_bytes > 0.8 * (vegadb_memory_limit_bytes > 0)
+        # A limit of 0 means unlimited, so the first line skips those nodes. A cache is meant to be
+        # full, so the second line counts only the data that cannot be evicted. That figure is an
+        # estimate, which 0.4.0 does not export, so the third line also skips the nodes of a cluster
+        # that is evicting, except for those that have nothing left to evict. Evictions are counted
+        # on leaders only.
+        expr: |
+          vegadb_memory_used_bytes > 0.8 * (vegadb_memory_limit_bytes > 0)
+          unless vegadb_memory_used_bytes - vegadb_memory_evictable_bytes <= 0.8 * vegadb_memory_limit_bytes
+          unless ((vegadb_memory_used_bytes unless vegadb_memory_evictable_bytes == 0)
+            and on (job) increase(vegadb_evicted_keys_total[1h]) > 0)
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} is using more than 80% of memory-limit; writes will be rejected at the limit"
-          runbook: docs/sizing.md
+          summary: "{{ $labels.instance }} is using more than 80% of memory-limit for data that it cannot evict; writes will be rejected at the limit"
+          runbook: docs/sizing.md#the-memory-limit-and-eviction
       - alert: VegaDBMemoryLimitReached
         expr: increase(vegadb_memory_refused_writes_total[5m]) > 0
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} is rejecting writes because it has reached memory-limit"
-          runbook: docs/sizing.md
+          runbook: docs/sizing.md#the-memory-limit-and-eviction
       - alert: VegaDBClientReadsTooSlowly
         expr: increase(vegadb_connections_closed_total{reason="output_limit"}[5m]) > 0
         labels: {severity: ticket}

@@ -11,6 +11,10 @@ import (
 // Exhausted reports whether this node is at its limit and neither eviction nor expiry can help.
 // Unlike Full, it never evicts keys.
 func (l *Limiter) Exhausted() bool {
+	// The standby of a full cache is often above its limit, until it replays the next evictions.
+	if l.partitions.IsStandby() && !l.atHardLimit() {
+		return false
+	}
 	return l.TableFull() || (l.over() && !l.Evictor.CanEvict() && !l.Expiry.due())
 }
 
@@ -53,7 +57,8 @@ func (l *Limiter) Lowered() bool { return l.Usage.Limit() < l.Usage.HighestLimit
 // FullPeer returns the name of a peer whose full memory is causing leaders to reject writes, or ""
 // if there is none.
 func (l *Limiter) FullPeer() string {
-	if !l.peers.AnyHasFlag(peers.OverMemory) || l.flagsOutdated() || l.Evictor.CanEvict() {
+	makesSpace := l.Evictor.CanEvict() || l.partitions.IsStandby() // a standby's source evicts for it
+	if !l.peers.AnyHasFlag(peers.OverMemory) || l.flagsOutdated() || makesSpace {
 		return ""
 	}
 	if view := l.view(); view != nil {

@@ -160,9 +160,11 @@ func (l *Limiter) ShouldReject() bool {
 // ShouldRejectReplay is like ShouldReject, but for writes that a standby replays from its source.
 // These may grow the data up to the ceiling, because the source may be running at the same limit
 // and its next write may be the eviction that frees the memory.
-func (l *Limiter) ShouldRejectReplay() bool {
-	atHardLimit := l.TableFull() || l.belowMinimum() || l.Usage.Data() > Ceiling(l.Usage)
-	return atHardLimit && l.ShouldReject()
+func (l *Limiter) ShouldRejectReplay() bool { return l.atHardLimit() && l.ShouldReject() }
+
+// atHardLimit reports whether not even a replayed write may add data.
+func (l *Limiter) atHardLimit() bool {
+	return l.TableFull() || l.belowMinimum() || l.Usage.Data() > Ceiling(l.Usage)
 }
 
 // UnderPressure reports whether writes that add data must wait for the sweeper, the evictor, the

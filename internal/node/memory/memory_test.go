@@ -407,3 +407,20 @@ func TestLimiter_RejectsEveryKindOfGrowthBeforeATableRunsOutOfAddresses(t *testi
 		}
 	}
 }
+
+// A standby cannot evict, so it exceeds its limit whenever the cache that it follows does.
+func TestLimiter_StandbyIsNotExhaustedBelowTheCeiling(t *testing.T) {
+	n := newFakeNode(t, testLimit)
+	n.standby = true
+	n.Evictor.SetEviction("allkeys-lru")
+	n.followerReports(peers.OverMemory)
+	n.fill("key", testLimit+Slack(testLimit))
+	if n.Exhausted() || n.FullPeer() != "" {
+		t.Errorf("just above the limit, Exhausted() = %v and FullPeer() = %q, want false and no peer",
+			n.Exhausted(), n.FullPeer())
+	}
+	n.fill("more", testLimit*3/2)
+	if !n.Exhausted() {
+		t.Error("above the ceiling, Exhausted() = false, want true")
+	}
+}

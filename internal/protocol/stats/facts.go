@@ -91,6 +91,7 @@ type Archive struct {
 type Memory struct {
 	UsedBytes      int64  `json:"used_bytes" metric:"memory_used_bytes" help:"Memory used by stored data."`
 	LimitBytes     int64  `json:"limit_bytes" metric:"memory_limit_bytes" help:"Maximum memory for stored data, or 0 if there is no limit. This is the memory-limit setting, or a lower value if that setting does not fit in the memory budget."`
+	EvictableBytes int64  `json:"evictable_bytes" metric:"memory_evictable_bytes" help:"The part of the stored data that the eviction policy may evict. With a volatile policy, it is estimated from the share of keys that have an expiry time."`
 	RejectedWrites uint64 `json:"refused_writes_total" metric:"memory_refused_writes_total" help:"Number of writes rejected because the memory limit was reached."`
 	PlainBytes     int64  `json:"plain_bytes" metric:"memory_plain_bytes" help:"Memory that the data would use without compression."`
 	Decompressions int64  `json:"decompressions_total" metric:"memory_decompressions_total" help:"Number of values and collection elements that were decompressed."`
