@@ -101,9 +101,13 @@ type RetentionHold struct {
 	Time     int64 // in Unix milliseconds
 	ReadOnly bool  // the undo that placed the hold does not write
 	Until    int64 // when the hold expires, in Unix milliseconds
-	// Tag is chosen by the client to distinguish holds with the same Time.
+	// Tag is chosen by the client to distinguish holds with the same Time. An undo begins with an
+	// untagged hold, and the holds that it leaves behind when it finishes are tagged.
 	Tag uint64 `json:",omitempty"`
 }
+
+// Unfinished reports whether the undo that placed h is still running, or was interrupted.
+func (h RetentionHold) Unfinished() bool { return h.Tag == 0 }
 
 // Inventory lists the snapshots and change log spans that one node can contribute to a restore. It
 // is sent as JSON.

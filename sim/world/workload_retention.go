@@ -90,11 +90,11 @@ func (l *retention) restoreOldest(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	release, err := past.Retain(ctx, undo.At(target), true)
+	finish, err := past.Retain(ctx, undo.At(target), true)
 	if err != nil {
 		return err
 	}
-	defer release()
+	defer finish(false)
 	state, err := checker.Restored(ctx, past, undo.At(target))
 	if err != nil {
 		after, _ := w.operator.status()

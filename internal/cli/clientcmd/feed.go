@@ -92,11 +92,11 @@ func (a *app) feedSince(ctx context.Context, since string) (*client.Feed, error)
 	}
 	// Keep the nodes from trimming the change log until the feed is open. The final argument marks
 	// the operation as read-only.
-	release, err := a.retain(ctx, past, target, true)
+	finish, err := a.retain(ctx, past, target, true)
 	if err != nil {
 		return nil, err
 	}
-	defer release()
+	defer finish(false)
 	plan, err := a.plan(ctx, past, nil, target)
 	if err != nil {
 		return nil, err

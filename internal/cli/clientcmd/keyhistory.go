@@ -93,10 +93,7 @@ func historyJSON(key undo.Key, history *undo.History) map[string]any {
 func changeText(c *undo.Change, key undo.Key) string {
 	words := make([]string, len(c.Args))
 	for i, arg := range c.Args {
-		words[i] = resp.OneLine(arg)
-		if len(arg) == 0 || strings.ContainsAny(string(arg), ` "'`) {
-			words[i] = resp.Quote(arg)
-		}
+		words[i] = quoteWord(string(arg))
 	}
 	text := strings.Join(words, " ")
 	if c.OmittedBytes > 0 {
@@ -128,11 +125,11 @@ func (a *app) printValueAt(ctx context.Context, job *historyJob, key undo.Key) e
 	target := undo.At(at).Only(&key)
 	// Keep the nodes from trimming the change log while the value is being rebuilt. The final
 	// argument marks the operation as read-only.
-	release, err := a.retain(ctx, past, target, true)
+	finish, err := a.retain(ctx, past, target, true)
 	if err != nil {
 		return err
 	}
-	defer release()
+	defer finish(false)
 	plan, err := a.plan(ctx, past, archived, target)
 	if err != nil {
 		return err
@@ -180,4 +177,12 @@ func (a *app) printOldValue(key undo.Key, at time.Time, v *undo.Value) error {
 	text := a.formatReply(v.Command, &v.Reply)
 	fields["value"] = json.RawMessage(text)
 	return a.printTextOrJSON(string(text), fields)
+}
+
+// quoteWord formats arg as one word of a command line, quoting it only if necessary.
+func quoteWord(arg string) string {
+	if arg == "" || strings.ContainsAny(arg, ` "'`) {
+		return resp.Quote([]byte(arg))
+	}
+	return resp.OneLine(arg)
 }

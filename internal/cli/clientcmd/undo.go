@@ -250,24 +250,24 @@ func (a *app) undo(ctx context.Context, job *undoJob) error {
 		return err
 	}
 	readOnly := job.dryRun || job.into != ""
-	release, err := a.retain(ctx, past, target, readOnly)
+	finish, err := a.retain(ctx, past, target, readOnly)
 	if err != nil {
 		return err
 	}
 	err = a.undoTo(ctx, job, past, archived, target.Only(job.selection.Key))
 	// After a failed or partial run, keep retaining the change log, since the user may want to run
 	// undo again.
-	if readOnly || (err == nil && selectsAll) {
-		release()
+	if readOnly || err == nil {
+		finish(!selectsAll)
 	}
 	return err
 }
 
-// retain asks the nodes to keep the change log back to target until release is called. It rejects a
+// retain asks the nodes to keep the change log back to target (see undo.Past.Retain). It rejects a
 // target that is older than the "history" setting allows.
 func (a *app) retain(
 	ctx context.Context, past *undo.Past, target undo.Target, readOnly bool,
-) (release func(), err error) {
+) (finish func(keep bool), err error) {
 	if !past.Allows(target) {
 		return nil, rejected("that point in time is older than the history setting allows",
 			status.ChangeLogReach(restorableRange(past), a.Now()))
@@ -284,7 +284,7 @@ func (a *app) undoTo(
 	if err != nil {
 		return err
 	}
-	if job.into != "" {
+	if job.into != "" && archived != nil { // no server is involved
 		return a.undoInto(ctx, plan, job)
 	}
 	db, err := a.db(ctx)
@@ -300,6 +300,14 @@ func (a *app) undoTo(
 			return rejected("the archive is from another cluster", "write a backup with --into, then load "+
 				"it with vega-client restore")
 		}
+	}
+	if !job.dryRun {
+		if _, err := loader.Announce(ctx, db, job.auditSubject(plan), 0); err != nil {
+			return err
+		}
+	}
+	if job.into != "" {
+		return a.undoInto(ctx, plan, job)
 	}
 	return a.undoInPlace(ctx, db, past, plan, job)
 }

@@ -7,7 +7,10 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strconv"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/prakashpandey/vegadb"
 )
@@ -53,7 +56,7 @@ func TestUndo_RestoresFlushedKeys(t *testing.T) {
 	undo("--prefix", "a:", "--database", "0").want(t, exitOK, "~missing now: 1 key, written", "")
 	w.run(t, "mget", "a:1", "a:2", "a:3", "b:1").want(t, exitOK, "old\nnew\nnew\n\n", "")
 	w.run(t, "-n", "3", "exists", "a:h").want(t, exitOK, "0\n", "")
-	w.run(t, "cluster", "status", "--check").want(t, exitOK, "~an undo is retaining the change log", "")
+	w.run(t, "cluster", "status", "--check").want(t, exitOK, "~an undo has finished", "")
 	// --exact restores the whole earlier state, which overwrites a:2 and deletes a:3.
 	undo("--exact").want(t, exitOK, "~created later: 1 key, deleted", "")
 	w.run(t, "--json", "cluster", "status").want(t, exitOK, `~"history":{"since_ms":0}`, "")
@@ -74,6 +77,7 @@ func TestUndo_RestoresFlushedKeys(t *testing.T) {
 		}
 	}
 	undo().want(t, exitCondition, "", "~partition 1 has a gap")
+	w.run(t, "cluster", "status").want(t, exitOK, "~an undo is retaining the change log", "")
 }
 
 // A FLUSHDB inside a script counts as an event. Undoing it restores the state before the whole
@@ -171,5 +175,61 @@ func TestUndo_ListsKeptKeysAndWritesToTheAuditLog(t *testing.T) {
 		if got := len(line.FindAll(text, -1)); got != want {
 			t.Errorf("the audit log has %d lines for %s, want %d:\n%s", got, subject, want, text)
 		}
+	}
+}
+
+func TestUndo_AuditLogHasTheTargetTimeAndTheSelection(t *testing.T) {
+	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { log.Close() })
+	w := serve(t, func(c *vegadb.Config) {
+		c.InMemory = false
+		c.DataDir = t.TempDir()
+		c.Fsync = "never"
+		c.Partitions = 1
+		c.Logger = slog.New(slog.NewTextHandler(log, nil))
+	})
+	w.run(t, "-n", "3", "set", "a", "secret")
+	w.run(t, "-n", "3", "flushdb")
+	w.run(t, "set", "unit price", "secret")
+	const timeFormat = "2006-01-02T15:04:05.000Z"
+	now := time.Now().UTC().Format(timeFormat)
+	timestamp := regexp.MustCompile(`\d{4}-\S+Z`)
+	changed := timestamp.FindString(w.run(t, "undo", "--key", "unit price", "--dry-run").out)
+	event := regexp.MustCompile(`event (\d+) at (\S+):`).
+		FindStringSubmatch(w.run(t, "undo", "--before", "last", "--dry-run").out)
+	beforeEvent := "--before " + event[2] + " (event " + event[1] + ")"
+	long := strings.Repeat("é", 300)
+
+	for _, tc := range []struct {
+		args []string
+		want string // * stands for any text
+	}{
+		{[]string{"--key", "unit price", "--overwrite"},
+			"undo --overwrite --before " + changed + ` --database 0 --key "unit price"`},
+		{[]string{"--before", "last"}, "undo " + beforeEvent + " --database 3"},
+		{[]string{"--before", event[1], "--all-databases"}, "undo " + beforeEvent + " --all-databases"},
+		{[]string{"--before", "last", "--into", filepath.Join(t.TempDir(), "b")},
+			"undo --into " + beforeEvent + " --all-databases"},
+		{[]string{"--to", now, "--exact", "--database", "3,1,3", "--prefix", "a", "--prefix", "b\n"},
+			"undo --exact --to " + now + ` --database 1,3 --prefix a --prefix "b\n"`},
+		{[]string{"--to", "1ms", "--prefix", "a"}, "undo --to " + now[:2] + "*Z --all-databases --prefix a"},
+		{[]string{"--to", now, "--prefix", long, "--prefix", "a"},
+			"undo --to " + now + " --all-databases --prefix é*é… (2 prefixes in total)"},
+	} {
+		w.run(t, append([]string{"undo"}, tc.args...)...).want(t, exitOK, "~", "")
+		text, _ := os.ReadFile(log.Name())
+		subjects := regexp.MustCompile(`subject=(".*") user=`).FindAllStringSubmatch(string(text), -1)
+		if len(subjects) == 0 {
+			t.Fatalf("undo %q is not in the audit log:\n%s", tc.args, text)
+		}
+		got, _ := strconv.Unquote(subjects[len(subjects)-1][1])
+		pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(tc.want), `\*`, ".*") + "$"
+		if !regexp.MustCompile(pattern).MatchString(got) {
+			t.Errorf("undo %q was logged as %q, want %q", tc.args, got, tc.want)
+		}
+		w.run(t, "cluster", "status").want(t, exitOK, "~an undo has finished", "")
 	}
 }

@@ -3,6 +3,7 @@ package clientcmd
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -28,6 +29,72 @@ func (j *undoJob) heading(plan *undo.Plan) string {
 			"--all-databases)\n"
 	}
 	return j.eventLine() + plan.Describe() + "\n"
+}
+
+// maxAuditBytes is the length at which nodes and routers truncate the subject of an audit line.
+const maxAuditBytes = 256
+
+// auditSubject describes the undo for the audit log, as a command line in which the target time and
+// the selection are resolved:
+//
+//	undo --overwrite --before 2030-01-31T04:00:02.117Z (event 4711) --database 3 --prefix cart:
+//
+// It omits the locations given to --into and --archive, because a URL may contain a secret. Names
+// come last, so that they are the only part that can be truncated.
+func (j *undoJob) auditSubject(plan *undo.Plan) string {
+	text := "undo"
+	switch {
+	case j.into != "":
+		text += " --into"
+	case j.exact:
+		text += " --exact"
+	case j.overwrite:
+		text += " --overwrite"
+	}
+	if j.archive != "" {
+		text += " --archive"
+	}
+	// An archive may end before the target.
+	moment, limited := plan.Complete()
+	at := archive.FormatTime(moment.UnixMilli())
+	switch {
+	case j.event != nil && !limited:
+		text += fmt.Sprintf(" --before %s (event %d)", at, j.event.ID)
+	case j.reverted != nil:
+		text += " --before " + at
+	default:
+		text += " --to " + at
+	}
+	text += selectionFlags(j.selection)
+	if len(text) <= maxAuditBytes {
+		return text
+	}
+	ending := "…"
+	if n := len(j.selection.Prefixes); n > 1 {
+		ending += fmt.Sprintf(" (%d prefixes in total)", n)
+	}
+	return strings.ToValidUTF8(text[:maxAuditBytes-len(ending)], "") + ending
+}
+
+// selectionFlags returns the flags that select the same keys as s, each preceded by a space.
+func selectionFlags(s undo.Selection) string {
+	if s.Key != nil {
+		return fmt.Sprintf(" --database %d --key %s", s.Key.Database, quoteWord(s.Key.Name))
+	}
+	var numbers []string
+	for db := range database.Count {
+		if slices.Contains(s.Databases, db) {
+			numbers = append(numbers, strconv.Itoa(db))
+		}
+	}
+	flags := " --all-databases"
+	if len(numbers) > 0 {
+		flags = " --database " + strings.Join(numbers, ",")
+	}
+	for _, prefix := range s.Prefixes {
+		flags += " --prefix " + quoteWord(prefix)
+	}
+	return flags
 }
 
 // eventLine returns a line that describes the event being undone, or "" if there is none.

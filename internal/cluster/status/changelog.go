@@ -28,8 +28,12 @@ func ChangeLogReach(h *wire.ChangeLogStatus, now time.Time) string {
 // noteRetentionHold adds a note if an undo is making the nodes retain the change log for longer
 // than usual.
 func (h *Health) noteRetentionHold(s *wire.ChangeLogStatus) {
-	if s.HeldUntilMs != 0 {
-		format := func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
+	format := func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
+	switch {
+	case s.UndoFinished:
+		h.note("an undo has finished; in case you need to restore more, the change log from %s onward "+
+			"is kept until %s (as disk space allows)", format(s.HeldMs), format(s.HeldUntilMs))
+	case s.HeldUntilMs != 0:
 		h.note("an undo is retaining the change log from %s onward (as disk space allows), "+
 			"until it completes or until %s",
 			format(s.HeldMs), format(s.HeldUntilMs))

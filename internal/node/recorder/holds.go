@@ -19,7 +19,8 @@ import (
 const (
 	holdsFile    = "holds.json"
 	holdDuration = time.Hour
-	maxHolds     = 64
+	// maxHolds is enough for a running undo and 32 finished ones, each of which leaves two holds.
+	maxHolds = 65
 )
 
 // Holds returns a copy of the active holds, in the order in which they began. r may be nil.

@@ -20,7 +20,7 @@ import (
 // if no node has a change log. all holds the report of each node that responded, which lists:
 //   - Spans: gapless ranges of records. A span can be restored only if it has a base snapshot to
 //     apply the records to.
-//   - Retention holds: requests by a running undo to keep old records from being deleted.
+//   - Retention holds: requests by an undo to keep old records from being deleted.
 //   - Stalls: periods during which a cross-partition transaction waited unusually long to commit.
 func changeLogStatus(partitions int, all reports) *wire.ChangeLogStatus {
 	var spans []changelog.Span
@@ -43,6 +43,7 @@ func changeLogStatus(partitions int, all reports) *wire.ChangeLogStatus {
 		s.HeldMs = min(cmp.Or(s.HeldMs, h.Time), h.Time)
 		s.HeldUntilMs = max(s.HeldUntilMs, h.Until)
 	}
+	s.UndoFinished = len(holds) > 0 && !slices.ContainsFunc(holds, changelog.RetentionHold.Unfinished)
 	// A partition with no records at all is not a problem of the change log. Either it is being
 	// split off, or none of its nodes responded.
 	newest := changelog.NewestSpans(spans)

@@ -579,6 +579,9 @@ type ChangeLogStatus struct {
 	// in Unix ms.
 	HeldMs      int64 `json:"held_ms,omitempty"`
 	HeldUntilMs int64 `json:"held_until_ms,omitempty"`
+	// UndoFinished is set if every undo that holds the change log has finished, and is keeping it
+	// only so that the user can restore more keys.
+	UndoFinished bool `json:"undo_finished,omitempty"`
 	// Problem explains why undo is unusable and how to fix it. It is empty if there is no problem.
 	Problem string `json:"problem,omitempty"`
 }

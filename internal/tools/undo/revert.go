@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/changelog"
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
@@ -76,7 +75,7 @@ func (p *Past) FromLastChange(ctx context.Context, key Key, writes []Write) ([]W
 }
 
 // receipt returns the changelog.RetentionHold.Tag that identifies this write to key. The result is
-// never 0.
+// always odd.
 func (w Write) receipt(key Key) uint64 {
 	sum := sha256.Sum256(binary.BigEndian.AppendUint64(key.Stored(), w[0].record.Index))
 	return binary.BigEndian.Uint64(sum[:]) | 1
@@ -85,15 +84,7 @@ func (w Write) receipt(key Key) uint64 {
 // MarkReverted records on the nodes that an undo has restored the value from before w. See
 // Reverted.
 func (p *Past) MarkReverted(ctx context.Context, key Key, w Write) error {
-	cluster, ok := p.Source.(*liveSource)
-	if !ok {
-		return nil
-	}
-	// This is a request for a retention hold, in which After carries the time, WaitMs the flags and
-	// Offset the tag.
-	body := wire.HistoryBody{After: uint64(w[0].record.Time), WaitMs: wire.HoldBegin, Offset: w.receipt(key)}
-	_, err := cluster.queryAll(ctx, wire.HistoryInventory|wire.HistoryUndo, body)
-	return err
+	return p.setHold(ctx, changelog.RetentionHold{Time: w[0].record.Time, Tag: w.receipt(key)}, true)
 }
 
 // Reverted checks whether the newest write was made by an undo. If so, it returns the write that

@@ -27,11 +27,6 @@ const (
 	Exact                   // like Overwrite, but also delete selected keys that are not in the backup
 )
 
-// command returns the command line that represents the mode in the audit log.
-func (m Mode) command() string {
-	return [...]string{KeepPresent: "undo", Overwrite: "undo --overwrite", Exact: "undo --exact"}[m]
-}
-
 // Options configure Put.
 type Options struct {
 	Only     undo.Selection
@@ -116,10 +111,6 @@ func Put(ctx context.Context, db *client.Client, b *backup.Backup, o Options) (*
 	p := &putter{Options: o, db: db, names: store.New(store.Options{Stripes: 1})}
 	defer p.names.Close()
 	err := p.readNames(ctx, b)
-	if err == nil && !o.DryRun {
-		// Record the undo in the cluster's audit log before changing anything.
-		_, err = loader.Announce(ctx, db, o.Mode.command(), 0)
-	}
 	if err == nil {
 		err = p.compare(ctx)
 	}
