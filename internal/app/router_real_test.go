@@ -190,3 +190,41 @@ func testInfoKeyspace(t *testing.T, r *testRouter) {
 		})
 	}
 }
+
+// A router wraps scripts, transactions, searches and pipelines in envelopes such as VEGA AS. The
+// node's statistics must name the commands that the client sent.
+func TestRouter_NodeCountsTheCommandsInsideEnvelopes(t *testing.T) {
+	t.Parallel()
+	node := vegadbtest.Start(t)
+	direct := resptest.Dial(t, node.Addr())
+	direct.Want("+OK", "ACL SETUSER app on >secret ~* +@all -flushall")
+	r := startRealRouter(t, []string{node.Addr()})
+	c := r.dial()
+	r.eventually("the router knows the user", func() bool { return c.Do("AUTH app secret") == "+OK\r\n" })
+	c.Do("EVAL", "return redis.error_reply('SOLDOUT none left')", "0")
+	c.Do("FT.SEARCH missing *")
+	c.DoAll("MULTI", "SET k text", "INCR k", "EXEC")
+	c.DoAll("SET k text", "LPOP k", "SET k text")
+	direct.Want("+OK", "CONFIG SET maxmemory 1")
+	c.Want(resptest.Contains("OOM"), "HSET h f v")
+
+	counts := map[string][2]uint64{}
+	for _, command := range node.Facts().Commands {
+		counts[command.Name] = [2]uint64{command.Calls, command.Errors}
+		if strings.HasPrefix(command.Name, "vega|") {
+			t.Errorf("the node counted the envelope %s", command.Name)
+		}
+	}
+	for name, want := range map[string][2]uint64{
+		"eval": {1, 1}, "ft.search": {1, 1}, "exec": {1, 0}, "incr": {1, 1}, "lpop": {1, 1}, "set": {3, 0},
+	} {
+		if counts[name] != want {
+			t.Errorf("calls and errors of %s = %v, want %v", name, counts[name], want)
+		}
+	}
+	if errors := counts["hset"][1]; errors != 1 {
+		t.Errorf("errors of hset = %d, want 1", errors)
+	}
+	direct.Want(resptest.Contains("errorstat_SOLDOUT:count=1"), "INFO errorstats")
+	direct.Want(resptest.Contains("errorstat_WRONGTYPE:count=1"), "INFO errorstats")
+}

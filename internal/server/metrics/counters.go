@@ -127,8 +127,8 @@ func (r *Rates) Update(c *Counters) {
 	r.out = out
 }
 
-// ErrorCodes counts the error replies sent to RESP clients, grouped by error code (the first word
-// of the reply), for INFO errorstats. It is safe for concurrent use.
+// ErrorCodes counts the error replies to Redis commands, grouped by error code (the first word of
+// the reply), for INFO errorstats. It is safe for concurrent use.
 type ErrorCodes struct {
 	mu     sync.Mutex
 	counts map[string]*uint64 // guarded by mu

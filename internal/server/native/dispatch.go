@@ -83,6 +83,7 @@ func (s *frontEnd) executeFrame(frame []byte) (executed bool) {
 	// Save the request ID and the other details that are needed to build the reply.
 	s.id = s.identify(req)
 	s.calls = &conn.Meter.Traffic.Native[req.Op]
+	s.rejected = false
 	pending := conn.Queue.Open
 	// Native replies may overtake each other. EndUnorderedReply, below, reports whether this one is
 	// held back until the log is synced.
@@ -98,7 +99,7 @@ func (s *frontEnd) executeFrame(frame []byte) (executed bool) {
 	}
 	// Queue.Open counts the deferred replies. If it is unchanged, this request has already
 	// finished.
-	if conn.Queue.Open == pending {
+	if conn.Queue.Open == pending && !s.rejected {
 		conn.Meter.Batch.Count(s.calls) // a deferred reply is counted when it completes
 	}
 	if err != nil {

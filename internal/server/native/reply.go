@@ -107,6 +107,7 @@ func (s *frontEnd) finishFrame(id *frameID, head *wire.Response, start int) (fai
 	case id.command && request.CountError(s.out.Buf[start:]) > 0:
 		failed = true
 		s.lastFailure = request.ErrorExcerpt(s.out.Buf[start:])
+		s.conn.Meter.Traffic.ErrorCodes.Count(s.lastFailure)
 	// The statuses up to VersionMismatch, such as NotFound, are normal outcomes. Higher ones are
 	// errors.
 	case head.Status > wire.VersionMismatch:

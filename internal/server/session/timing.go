@@ -114,9 +114,9 @@ func (s *Shared) SlowLimit() time.Duration {
 // forwarding node.
 func (m *Meter) ServesClient() bool { return m.Traffic == &m.session.Shared.Counters }
 
-// describe returns the slow log entry for a number of calls. Proxies wrap the requests that they
-// forward in native requests with names such as "vega|as", so describe prefers the name of the
-// wrapped request.
+// describe returns the slow log entry for a number of calls. Bundles, and requests that other nodes
+// have forwarded, are counted as "native.COMMAND", so describe prefers the name of the wrapped
+// request.
 func (m *Meter) describe(subject *Subject, name string, calls uint64) metrics.LoggedCommand {
 	if m.session.unordered && calls == 1 {
 		name = cmp.Or(subject.innerName(), name)
