@@ -3,7 +3,6 @@ package admin
 import (
 	"fmt"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
@@ -20,14 +19,14 @@ func About(f stats.Facts, now time.Time) (rows [][2]string) {
 	row("uptime", now.Sub(f.Node.StartedAt).Round(time.Second).String())
 	row("a write is acknowledged", durabilityText(&f))
 	row("keys", fmt.Sprintf("%s (%s with an expiry)",
-		thousands(f.Node.Keys), thousands(f.Node.Expiring)))
+		status.Thousands(f.Node.Keys), status.Thousands(f.Node.Expiring)))
 	memory := humanBytes(f.Memory.UsedBytes)
 	if f.Memory.LimitBytes > 0 {
 		memory += " of " + humanBytes(f.Memory.LimitBytes)
 	}
 	row("data size", memory)
 	if f.Node.Durability != "in-memory" {
-		row("log", fmt.Sprintf("%s in %s", humanBytes(f.Log.DiskBytes), countOf(f.Log.Segments, "file")))
+		row("log", fmt.Sprintf("%s in %s", humanBytes(f.Log.DiskBytes), status.CountOf(f.Log.Segments, "file")))
 		row("fsync p50, p99 (upper bounds)",
 			fmt.Sprintf("%s, %s", humanSeconds(f.Log.Fsync.Quantile(.5)), humanSeconds(f.Log.Fsync.Quantile(.99))))
 		row("last snapshot", lastSnapshotText(f.Snapshot, now))
@@ -58,14 +57,14 @@ func durabilityText(f *stats.Facts) string {
 	case "everysec":
 		condition = "have received it; on disk within a second"
 	}
-	return fmt.Sprintf("when %d of %s %s", replicas/2+1, countOf(replicas, "replica"), condition)
+	return fmt.Sprintf("when %d of %s %s", replicas/2+1, status.CountOf(replicas, "replica"), condition)
 }
 
 // groupsText summarizes the node's roles in its Raft groups. There is one group per partition, plus
 // the meta group, which stores the cluster's configuration.
 func groupsText(r *stats.Raft) string {
 	text := fmt.Sprintf("leader in %d of %s (partitions and meta group); follower in %d",
-		r.Leaders, countOf(r.Leaders+r.Followers+r.Learners+r.Leaderless, "group"), r.Followers)
+		r.Leaders, status.CountOf(r.Leaders+r.Followers+r.Learners+r.Leaderless, "group"), r.Followers)
 	if r.Learners > 0 {
 		text += fmt.Sprintf(", learner in %d", r.Learners)
 	}
@@ -73,14 +72,9 @@ func groupsText(r *stats.Raft) string {
 		text += fmt.Sprintf(", no leader in %d", r.Leaderless)
 	}
 	if r.Laggards > 0 {
-		text += fmt.Sprintf("; %s on other nodes still catching up", countOf(r.Laggards, "replica"))
+		text += fmt.Sprintf("; %s on other nodes still catching up", status.CountOf(r.Laggards, "replica"))
 	}
 	return text
-}
-
-// countOf formats n followed by noun in the singular or plural, such as "3 files".
-func countOf[N status.Integer](n N, noun string) string {
-	return thousands(n) + " " + status.NounOf(int(n), noun)
 }
 
 // standaloneDurabilityText describes when a single node with the given durability setting
@@ -134,10 +128,5 @@ func humanSeconds(s float64) string {
 	if s == 0 {
 		return "–"
 	}
-	return time.Duration(s * float64(time.Second)).String()
-}
-
-// thousands formats n with its digits grouped by no-break spaces, as in 1 234 567.
-func thousands[N status.Integer](n N) string {
-	return strings.ReplaceAll(status.Thousands(n), ",", "\u00a0")
+	return time.Duration(s * float64(time.Second)).Round(time.Microsecond).String()
 }

@@ -221,10 +221,15 @@ func compare(old, now *stats.Facts, seconds float64) (Sample, []Command) {
 	for _, c := range now.Commands {
 		prev := before[c.Name]
 		d := difference(prev.Latency, c.Latency)
+		calls := d.Count()
+		// Calls that were not timed are in the first bucket, where they would lower the quantiles.
+		if untimed := c.Untimed - min(prev.Untimed, c.Untimed); untimed > 0 {
+			d.Counts[0] -= min(untimed, d.Counts[0])
+		}
 		q := quantiles(d)
 		command := Command{
 			Name:   c.Name,
-			Rate:   round(float64(d.Count()) / seconds),
+			Rate:   round(float64(calls) / seconds),
 			Errors: rate(prev.Errors, c.Errors),
 			P50:    q[0],
 			P99:    q[1],

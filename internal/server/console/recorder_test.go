@@ -200,3 +200,14 @@ func TestRecorder_ClusterChangesBecomeEvents(t *testing.T) {
 		t.Errorf("got %d events, want the most recent 200", len(all))
 	}
 }
+
+func TestCompare_UntimedCallsCountButHaveNoLatency(t *testing.T) {
+	bounds := []float64{1e-6, 4e-6}
+	now := stats.Facts{Commands: []stats.Command{
+		{Name: "get", Untimed: 10, Latency: stats.Histogram{BoundsSeconds: bounds, Counts: []uint64{10, 0, 0}}},
+	}}
+	_, commands := compare(&stats.Facts{}, &now, 1)
+	if c := commands[0]; c.Rate != 10 || c.P50 != 0 {
+		t.Errorf("after 10 untimed calls, the rate is %g and p50 is %g, want 10 and 0", c.Rate, c.P50)
+	}
+}

@@ -125,3 +125,16 @@ func TestConsole_OverviewShowsTheTextOfErrors(t *testing.T) {
 	resptest.Dial(t, n.Addr()).DoAll("SET k text", "LPOP k")
 	p.Wait(`document.querySelector('.failures:not([hidden])')?.textContent.includes('lpopWRONGTYPE Operation against')`)
 }
+
+func TestConsole_OverviewKeepsItsChartsOnTheFirstScreenDespiteErrors(t *testing.T) {
+	n := startNode(t)
+	p := browser.Open(t, pageURL(n, ""))
+	resptest.Dial(t, n.Addr()).DoAll("SET k text", "INCR k", "DECR k", "LPOP k", "RPOP k", "LLEN k",
+		"HLEN k", "SCARD k", "ZCARD k", "XLEN k", "SPOP k")
+	p.Wait(`document.querySelectorAll('.failures tbody tr').length === 10`)
+	p.Wait(`document.querySelector('.chart').getBoundingClientRect().bottom <= innerHeight`)
+	// One line above the charts shows the newest error, and leads to the others.
+	p.Wait(`document.querySelector('.latest').textContent.startsWith('Latest error: ')`)
+	p.Click(".latest")
+	p.Wait(`document.querySelector('.failures').getBoundingClientRect().bottom <= innerHeight`)
+}

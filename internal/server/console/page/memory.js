@@ -45,25 +45,32 @@ const parts = {
   code: 'program code',
 };
 
-export function show() {
-  const { node, server, memory } = state.live.facts;
-  const sum = total(Object.values(server.resident_bytes));
-  const available = Math.max(server.budget_bytes - sum, 0);
-  const sizes = { ...server.resident_bytes, available };
-  const names = server.budget_bytes > 0 ? { ...parts, available: 'available' } : parts;
-  const segment = (part) => {
-    const element = h('i', { 'data-part': part, title: `${names[part]}: ${bytes(sizes[part])}` });
-    element.style.width = `${(sizes[part] / (sum + available)) * 100}%`;
+// Returns a bar that is divided among the given parts. Its full width stands for whole bytes.
+function bar(sizes, whole) {
+  const segment = ([part, size]) => {
+    const element = h('i', { 'data-part': part, title: `${parts[part]}: ${bytes(size)}` });
+    element.style.width = `${(size / whole) * 100}%`;
     return element;
   };
-  const limit =
-    memory.limit_bytes > 0 &&
+  return h('div', { 'aria-hidden': 'true' }, Object.entries(sizes).map(segment));
+}
+
+export function show() {
+  const { node, server, memory } = state.live.facts;
+  const sizes = server.resident_bytes;
+  const sum = total(Object.values(sizes));
+  // The limit applies only to the data, so the rest of the process is shown in a separate bar.
+  const limit = memory.limit_bytes > 0 && [
     h(
-      'small',
+      'h2',
       {},
-      ` Data uses ${percent(memory.used_bytes / memory.limit_bytes)} ` +
-        `of the ${bytes(memory.limit_bytes)} limit`,
-    );
+      `Data uses ${bytes(memory.used_bytes)} of the ${bytes(memory.limit_bytes)} limit `,
+      h('small', {}, percent(memory.used_bytes / memory.limit_bytes)),
+    ),
+    bar({ data: memory.used_bytes }, memory.limit_bytes),
+  ];
+  const budget =
+    server.budget_bytes > 0 && h('small', {}, `of a ${bytes(server.budget_bytes)} memory budget`);
   const compression =
     memory.plain_bytes > memory.used_bytes &&
     h(
@@ -73,13 +80,14 @@ export function show() {
     );
   patchChildren(
     resident,
-    h('h2', {}, `Node ${nameOf(node.node_id)} uses ${bytes(sum)}`, limit),
+    limit,
     compression,
-    h('div', { 'aria-hidden': 'true' }, Object.keys(names).map(segment)),
+    h('h2', {}, `Node ${nameOf(node.node_id)} uses ${bytes(sum)} `, budget),
+    bar(sizes, sum),
     h(
       'ul',
       {},
-      Object.entries(names).map(([part, name]) =>
+      Object.entries(parts).map(([part, name]) =>
         h('li', {}, h('i', { 'data-part': part }), `${name} `, h('b', {}, bytes(sizes[part]))),
       ),
     ),
@@ -187,6 +195,35 @@ const zoomTo = (path) => () => {
   draw();
 };
 
+// Returns the number of bytes at the start of a and b that are equal.
+function sharedLength(a, b = '') {
+  let n = 0;
+  while (n < a.length && a[n] === b[n]) n++;
+  return n;
+}
+
+// Gives each item a caption for its tile, where there is only space for the part of its name that
+// differs. The caption omits the parent's prefix, and most of any long stem that the item shares
+// with a sibling. For example, img:thumbnail1920x1080a is shown as …1080a next to its sibling
+// img:thumbnail1920x1080b.
+function addCaptions(items, parentName) {
+  const maxStem = 8;
+  const context = 4;
+  const sorted = items.toSorted((a, b) => (a.name < b.name ? -1 : 1));
+  sorted.forEach((item, i) => {
+    const { name } = item;
+    const shared = Math.max(
+      sharedLength(name, sorted[i - 1]?.name),
+      sharedLength(name, sorted[i + 1]?.name),
+    );
+    const hasLongStem = shared - parentName.length > maxStem;
+    let start = hasLongStem ? shared - context : parentName.length;
+    // Do not start in the middle of a UTF-8 sequence.
+    while (start > 0 && (name.charCodeAt(start) & 0xc0) === 0x80) start--;
+    if (start < name.length) item.caption = (hasLongStem ? '…' : '') + readable(name.slice(start));
+  });
+}
+
 // Builds the treemap item for a database or prefix. Its children are the longer prefixes, the
 // largest keys that match none of those prefixes, and one item for all remaining keys.
 function branch(node, parentPath, color) {
@@ -212,6 +249,7 @@ function branch(node, parentPath, color) {
         keyName(key),
         { keys: 1, bytes: key.bytes },
         {
+          name: rawName(key),
           color: colorOf(prefixes.length + i),
           open:
             href &&
@@ -222,6 +260,7 @@ function branch(node, parentPath, color) {
       );
     }),
   ].sort((a, b) => b.bytes - a.bytes);
+  addCaptions(children, rawName(node));
   const rest = {
     keys: node.keys - total(children.map((c) => c.usage.keys)),
     bytes: node.bytes - total(children.map((c) => c.bytes)),
@@ -231,6 +270,7 @@ function branch(node, parentPath, color) {
   }
   return itemOf(isDatabase ? `database ${node.database}` : readable(rawName(node)), node, {
     id,
+    name: rawName(node),
     color,
     children,
     href: keysPageURL(node, true),

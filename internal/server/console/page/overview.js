@@ -21,16 +21,19 @@ const pair = (key, names) => (s) =>
   names.map((name, i) => ({ name, color: `c${i + 1}`, values: s.map((x) => x[key][i] || null) }));
 
 const line = (name, color, key) => (s) => [{ name, color, values: s.map((x) => x[key]) }];
+const commandName = (name) => name.replace('|', ' ');
 const perSecond = (v) => `${rate(v)}/s`;
 
-// Handshake and topology commands reveal nothing about an application's workload, so they are
-// always counted under "others".
+// Handshake and topology commands, and the requests in which a router bundles commands, reveal
+// nothing about an application's workload, so they are always counted under "others".
 const groupedAsOthers = new Set([
   'others',
   'hello',
   'auth',
   'client|setinfo',
+  'native.COMMAND',
   'native.PING',
+  'native.ROUTER',
   'native.TOPOLOGY',
 ]);
 
@@ -200,17 +203,24 @@ const missing = h('p', { class: 'odd missing' });
 const about = h('dl');
 const calls = h('div', { class: 'card calls' });
 const failures = h('section', { class: 'card failures' });
+// The table of errors follows the charts, so that it cannot push them off the screen. This line
+// shows its newest entry at the top of the page.
+const latestFailure = h('button', {
+  class: 'link latest',
+  title: 'Show the latest errors',
+  onclick: () => failures.scrollIntoView({ block: 'center' }),
+});
 
 export function open(page) {
   if (page.firstChild) return;
   setChildren(
     page,
     h('div', { class: 'two top' }, summary, events),
-    failures,
     h(
       'div',
       { class: 'bar' },
       h('div', { class: 'buttons' }, nodeSelect, missing),
+      latestFailure,
       h('div', { class: 'choice', role: 'group', 'aria-label': 'Time range' }, rangeButtons),
     ),
     h(
@@ -218,6 +228,7 @@ export function open(page) {
       { class: 'charts', 'aria-label': 'Charts' },
       charts.map((c) => c.root),
     ),
+    failures,
     h(
       'section',
       { class: 'two' },
@@ -339,6 +350,9 @@ function drawFailures() {
   const latest = recentErrors(minutes, nodeSelect.value).slice(0, 10);
   const { administrator, read } = state.live.rights;
   failures.hidden = latest.length === 0;
+  latestFailure.hidden = failures.hidden;
+  if (failures.hidden) return;
+  latestFailure.textContent = `Latest error: ${commandName(latest[0].command)}: ${latest[0].text}`;
   patchChildren(
     failures,
     h(
@@ -357,7 +371,7 @@ function drawFailures() {
       ['last seen', 'command', 'error', '#count', 'node'],
       latest.map((error) => [
         timestamp(error.t),
-        error.command.replace('|', ' '),
+        commandName(error.command),
         h('code', {}, error.text),
         count(error.count),
         nameOf(error.node),
@@ -367,16 +381,18 @@ function drawFailures() {
   );
 }
 
+// Returns the command that caused an event. Administrative requests come from the subcommands of
+// "vega-client cluster", except for the announcements of commands that write data in bulk.
+function commandLine({ text, subject = '' }) {
+  if (text !== 'native.admin') return `${commandName(text)} ${subject}`.trim();
+  return /^(undo|load|restore|follow|promote)\b/.test(subject) ? subject : `cluster ${subject}`;
+}
+
 function drawEvents() {
   const text = (event) => {
     if (event.kind === 'command') {
       return [
-        h(
-          'code',
-          {},
-          event.text.replace('|', ' ').replace('native.admin', 'cluster'),
-          event.subject && ` ${event.subject}`,
-        ),
+        h('code', {}, commandLine(event)),
         event.user ? ` by user ${event.user}` : '',
         h(
           'small',

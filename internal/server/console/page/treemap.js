@@ -1,5 +1,5 @@
 // Draws a squarified treemap (Bruls, Huizing and van Wijk, 2000). Each item has the form { label,
-// size, bytes, title, color, children, open }.
+// caption, size, bytes, title, color, children, open }. The caption is an optional short label.
 
 import { h } from './dom.js';
 
@@ -60,7 +60,7 @@ export function tiles(items, rectangle, depth = 0) {
       { class: `${item.color} ${nested ? 'nested' : ''}`, title: item.title, onclick: item.open },
       width > 44 &&
         height > labelHeight && [
-          h('b', {}, item.label),
+          h('b', {}, item.caption ?? item.label),
           (nested ? width > 180 : height > 2 * labelHeight) && h('span', {}, item.size),
         ],
     );
