@@ -52,8 +52,9 @@ func (c *cluster) checkDisk(n *node) {
 			"costs an fsync.", n.ID)
 	}
 	n.hasSaved = n.hasSaved || n.saves > 0
-	isDue := func() bool { return isSampled(len(n.disk)) || commonPrefix(n.seen.Log, n.Log) < len(n.seen.Log) }
-	if (changed || n.saves > 0) && isDue() {
+	// Recovering from many records is slow, so sample them, but never miss a deep truncation.
+	isDeep := changed && len(n.seen.Log)-commonPrefix(n.seen.Log, n.Log) > raft.MaxEntries
+	if isDeep || ((changed || n.saves > 0) && isSampled(len(n.disk))) {
 		recovered := c.parts.Storage().Recover(cloneRecords(n.disk))
 		recovered.Log = c.completeLog(n.Snapshot.Index, recovered.Log)
 		c.compareWithDisk(n, n.state(), recovered)
