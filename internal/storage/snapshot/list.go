@@ -65,7 +65,8 @@ func list(fs vfs.FS, dir string, include func(group uint32) bool) ([]Info, error
 }
 
 // Prune deletes a group's old snapshots by calling remove for them. It retains the newest valid
-// snapshots, up to the number given by keep, and leaves corrupt files in place.
+// snapshots, up to the number given by keep. A corrupt file does not count. It is left in place unless
+// it is older than all of those snapshots, in which case Prune deletes it without calling remove.
 func Prune(fs vfs.FS, dir string, group uint32, keep int, remove func(path string) error) error {
 	infos, err := ListGroup(fs, dir, group)
 	if err != nil {
@@ -74,21 +75,24 @@ func Prune(fs vfs.FS, dir string, group uint32, keep int, remove func(path strin
 	removed := false
 	var errs []error
 	for _, info := range infos {
+		if keep > 0 {
+			if info.Err == nil {
+				keep--
+			}
+			continue
+		}
+		discard := remove
 		if info.Err != nil {
-			continue
+			discard = fs.Remove // remove might keep the file as a base for the change log
 		}
-		keep--
-		if keep >= 0 {
-			continue
-		}
-		if err := remove(info.Path); err != nil {
+		if err := discard(info.Path); err != nil {
 			errs = append(errs, fmt.Errorf("snapshot: remove old snapshot: %w", err))
 			continue
 		}
 		removed = true
 	}
 	// Sync the directory so that the file system can free the space. If the sync fails, a removed
-	// snapshot may reappear after a power failure, which is harmless because the snapshot is valid.
+	// snapshot may reappear after a power failure, which is harmless because newer ones exist.
 	if removed {
 		errs = append(errs, syncDir(fs, dir))
 	}

@@ -327,6 +327,11 @@ func TestPrune_KeepsTheNewestGoodOnes(t *testing.T) {
 	assertNames(t, fs, FileName(1, 2), FileName(1, 3), FileName(1, 4), FileName(2, 1))
 	check(t, Prune(fs, testDir, 1, 1, fs.Remove))
 	assertNames(t, fs, FileName(1, 3), FileName(1, 4), FileName(2, 1))
+	// Once a newer snapshot has replaced the corrupt file, it would only waste space and retain
+	// deleted values.
+	write(t, fs, testMeta(1, 5), numbered(1))
+	check(t, Prune(fs, testDir, 1, 1, func(path string) error { return fs.Rename(path, path+".base") }))
+	assertNames(t, fs, FileName(1, 3)+".base", FileName(1, 5), FileName(2, 1))
 }
 
 func TestDrop_RemovesAllFilesOfOnlyOneGroup(t *testing.T) {
