@@ -37,6 +37,7 @@ type disk struct {
 
 	snapshotted map[int]bool // groups for which the running process has started a snapshot
 
+	full          bool // whether fill has removed all free space
 	noDescriptors bool // whether the process is out of file descriptors
 	corrupted     bool // whether a file was corrupted, so that startup may fail
 	decayed       bool // whether a redundant file was corrupted, which does not excuse a failed startup
@@ -187,6 +188,7 @@ func (d *disk) fill(full bool) {
 	if full {
 		limit = d.mem.Used()
 	}
+	d.full = full
 	d.harmed = d.harmed || full || limit == tightDisk
 	d.mem.SetLimit(limit)
 }

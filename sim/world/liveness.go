@@ -27,6 +27,9 @@ import (
 const (
 	pubsubRecovery  = 6 * time.Second // five seconds, plus the interval between attempts
 	featureRecovery = 10 * time.Second
+	// A Go client's connection may have stalled while it was idle. The client then needs ten seconds
+	// to notice, counted from its next request.
+	idleClientRecovery = 12 * time.Second
 )
 
 // A reach says which Raft groups have a reachable majority.
@@ -53,10 +56,10 @@ var trials = []struct {
 	{"pub/sub", pubsubRecovery, noGroup, (*trial).pubsub},
 	{"messages from scripts", featureRecovery, somePartition, (*trial).scriptMessages},
 	{"client tracking", featureRecovery, somePartition, (*trial).tracking},
-	{"watches", featureRecovery, somePartition, (*trial).watches},
+	{"watches", idleClientRecovery, somePartition, (*trial).watches},
 	{"search", featureRecovery, allGroups, (*trial).search},
 	{"user changes", featureRecovery, allGroups, (*trial).users},
-	{"backups", featureRecovery, allGroups, (*trial).backups},
+	{"backups", idleClientRecovery, allGroups, (*trial).backups},
 }
 
 // A server is a node or router on which trials run.
@@ -177,6 +180,9 @@ func (c *livenessCheck) attempt(i int, run func(*trial)) error {
 	c.attempts++
 	u := &user{worker: &worker{w: c.World, network: c.operator.network}, rng: c.operator.rng}
 	other := pick(u.rng, c.servers)
+	if other.gone {
+		other = c.servers[i]
+	}
 	t := &trial{
 		livenessCheck: c,
 		ctx:           ctx,

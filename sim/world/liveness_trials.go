@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -167,5 +168,10 @@ func (t *trial) users() {
 func (t *trial) backups() {
 	if t.server == t.servers[0] { // the Go client contacts all the nodes that it needs
 		_, t.err = backup.Take(t.ctx, t.server.db, backup.Local(vfs.NewMem(), t.name), backup.Options{})
+	}
+	// Each leader needs disk space for a backup, and remains the leader as long as its log has space.
+	if t.err != nil && slices.ContainsFunc(t.present(), func(m *machine) bool { return m.disk.full }) {
+		t.countEvent("liveness: backup failed beside a full disk")
+		t.err = nil
 	}
 }

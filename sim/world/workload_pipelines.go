@@ -39,8 +39,9 @@ type pushedList struct {
 }
 
 type push struct {
-	group int // the pushes in a group are sent in a single socket write
-	reply history.Reply
+	sentAt time.Time
+	group  int // the pushes in a group are sent in a single socket write
+	reply  history.Reply
 	// marker is the key of the SET that follows the push. It is empty if the push is not followed
 	// by a SET and an LLEN.
 	marker string
@@ -182,7 +183,7 @@ func (list *pushedList) addPush(u *user, style, group int, prefixes [][]string) 
 	if u.rng.IntN(4) == 0 { // a long read between writes makes the connection serial
 		commands = slices.Insert(commands, 0, []string{"lrange", list.key, "0", "0"})
 	}
-	p := &push{group: group, ahead: len(commands) - 1}
+	p := &push{group: group, ahead: len(commands) - 1, sentAt: time.Now()}
 	if style != scriptedPushes && u.rng.IntN(2) == 0 {
 		p.marker = fmt.Sprintf("{%s}%0*d", list.key, u.rng.IntN(4), len(list.pushes)) // vary the key's length
 		commands = append(commands, []string{"set", p.marker, "1"}, list.lengthCommand(u))
@@ -211,7 +212,12 @@ func (l *pipelines) receiveReplies(c *redisConn, list *pushedList, deadline time
 		p.reply.Got = strings.Trim(p.reply.Got, "[OK ]") // EXEC returns [7] or [OK 7]
 		// NOSCRIPT is a definite outcome, so redisReply returns it in Got.
 		if strings.HasPrefix(p.reply.Got, "!NOSCRIPT") {
-			l.w.fail("%s: the proxy did not send the script's source", list.key)
+			// A leader that cannot reach the meta group asks the other nodes for the script, and gives
+			// up after a second.
+			if !l.w.has(kindLinks) || time.Since(p.sentAt) < time.Second {
+				l.w.fail("%s: the proxy did not send the script's source", list.key)
+			}
+			p.reply.Outcome = history.Failed
 		}
 		if p.reply.Outcome == history.OK {
 			pushed = integer(p.reply.Got)

@@ -295,7 +295,9 @@ func (l *messages) listen(ctx, request context.Context, u *user, server *machine
 				s.leftAt = l.w.rec.Now()
 				return
 			}
-			if !c.run.paused {
+			// A standalone node holds messages back until the writes before them are on its disk.
+			awaitsDisk := len(l.w.present()) == 1 && time.Now().Before(l.w.present()[0].disk.stallUntil)
+			if !c.run.paused && !awaitsDisk {
 				s.ticks = append(s.ticks, l.w.rec.Now())
 			}
 		}
