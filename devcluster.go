@@ -81,6 +81,10 @@ func StartDevCluster(ctx context.Context, n int, cfg DevConfig) (*DevCluster, er
 		c.cfg.Node.ClusterSecretFile = filepath.Join(c.dir, "cluster.secret") // created by the first node
 	}
 	for i := 0; i < n && err == nil; i++ {
+		if ctx.Err() != nil {
+			err = fmt.Errorf("node %d was not started: %w", i+1, ctx.Err())
+			break
+		}
 		_, err = c.Add()
 	}
 	if err == nil {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"os"
 	"strconv"
 	"strings"
 	"syscall"
@@ -17,6 +18,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cli/commandline"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/tools/backup/s3"
 )
 
@@ -71,10 +73,25 @@ func runDev(env *Env, c config.Server, dev devOptions) error {
 	if dev.keep {
 		cfg.Dir = c.DataDir
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), devTimeout)
+	// Forming a cluster takes several seconds, so say what is happening, and let Ctrl-C cancel it.
+	fmt.Fprintf(env.Stdout, "VegaDB %s: starting a cluster of %s in one process, for experiments\n",
+		vegadb.Build(), status.CountOf(n, "node"))
+	running, stop := context.WithCancel(context.Background())
+	defer stop()
+	reloads := make(chan struct{}, 1)
+	go func() {
+		waitForStopSignal(running, env.Signals, reloads)
+		level.Set(slog.LevelError) // otherwise each node warns as the others shut down
+		stop()
+		close(reloads)
+	}()
+	ctx, cancel := context.WithTimeout(running, devTimeout)
 	defer cancel()
 	started := time.Now()
 	cluster, err := vegadb.StartDevCluster(ctx, n, cfg)
+	if errors.Is(err, context.Canceled) {
+		return nil
+	}
 	if err != nil {
 		return err
 	}
@@ -87,21 +104,36 @@ func runDev(env *Env, c config.Server, dev devOptions) error {
 		}
 	}
 	writeDevBanner(env, c, dev, cluster, router, time.Since(started))
-	for sig := range env.Signals {
-		if sig != syscall.SIGHUP {
-			break
-		}
+	for range reloads {
 		for _, node := range cluster.Nodes() {
 			commandline.Reload(logger, node.Reload)
 		}
 	}
-	level.Set(slog.LevelError) // otherwise each node warns as the others shut down
 	ctx, cancelStop := context.WithTimeout(context.Background(), c.ShutdownTimeout)
 	defer cancelStop()
 	if router != nil {
 		err = router.Close(ctx) // first, because its requests in flight need the nodes
 	}
 	return errors.Join(err, cluster.Close(ctx))
+}
+
+// waitForStopSignal returns when a signal other than SIGHUP arrives, or when ctx is done. Until
+// then, it sends a request to reloads for each SIGHUP, unless a request is already waiting there.
+func waitForStopSignal(ctx context.Context, signals <-chan os.Signal, reloads chan<- struct{}) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case sig := <-signals:
+			if sig != syscall.SIGHUP {
+				return
+			}
+		}
+		select {
+		case reloads <- struct{}{}:
+		default:
+		}
+	}
 }
 
 // startDevRouter starts a router for the cluster, and waits until it accepts requests. The router
@@ -152,8 +184,6 @@ func writeDevBanner(env *Env, c config.Server, dev devOptions, cluster *vegadb.D
 	elapsed time.Duration,
 ) {
 	w := env.Stdout
-	fmt.Fprintf(w, "VegaDB %s: a cluster of %d nodes in one process, for experiments\n",
-		vegadb.Build(), len(cluster.Nodes()))
 	for _, node := range cluster.Nodes() {
 		fmt.Fprintf(w, "  %-8s %s", node.Facts().Node.Name, node.Addr())
 		if a := node.RedisClusterAddr(); a != "" {
@@ -178,12 +208,12 @@ func writeDevBanner(env *Env, c config.Server, dev devOptions, cluster *vegadb.D
 	replicas := min(c.Replicas, len(cluster.Nodes()))
 	partitions := cluster.Nodes()[0].Facts().Node.Partitions
 	if partitions > 1 {
-		fmt.Fprintf(w, "  keys     spread over %d partitions, each on %d nodes\n", partitions, replicas)
+		fmt.Fprintf(w, "  keys     spread over %d partitions, each on %s\n", partitions, status.CountOf(replicas, "node"))
 	} else if c.Partitions == 0 {
 		fmt.Fprintf(w, "  keys     in one partition, which is fastest; --dev 5 spreads them over the nodes\n")
 	}
-	fmt.Fprintf(w, "  promise  writes are on disk on %d of %d nodes before they are acknowledged (fsync %s)\n",
-		replicas/2+1, replicas, c.Fsync)
+	fmt.Fprintf(w, "  promise  writes are on disk on %d of %s before they are acknowledged (fsync %s)\n",
+		replicas/2+1, status.CountOf(replicas, "node"), c.Fsync)
 	fmt.Fprintf(w, "Ready after %s.", elapsed.Round(time.Millisecond))
 	client := writeExamples(w, entry, true)
 	if partitions > 1 {

@@ -44,6 +44,19 @@ func TestSignals_ShutDownTheServerGracefully(t *testing.T) {
 	}
 }
 
+func TestSignal_InterruptsTheStartupOfADevCluster(t *testing.T) {
+	w := newTestEnv("--dev", "9", "--router", "--addr", "127.0.0.1:0")
+	w.signals <- syscall.SIGHUP // must not stop the cluster or block the next signal
+	w.signals <- syscall.SIGHUP
+	w.signals <- syscall.SIGINT
+	if code := <-w.start(); code != 0 {
+		t.Errorf("exit code = %d, want 0; stderr: %s", code, w.err.String())
+	}
+	if out := w.out.String(); !strings.Contains(out, "starting a cluster of 9 nodes") || strings.Contains(out, "Ready") {
+		t.Errorf("stdout = %q, want a cluster that begins to start but never becomes ready", out)
+	}
+}
+
 func TestSignal_InterruptsABlockedStartup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestEnv("--join", "127.0.0.1:8344", "--allow-no-auth")
