@@ -93,8 +93,11 @@ func (a *app) showStatus(ctx context.Context) (h status.Health, err error) {
 	if statusErr == nil {
 		return status.Evaluate(v.Status), a.printStatus(v)
 	}
-	facts := a.nodeWithoutPeers(ctx, statusErr)
-	if facts == nil || facts.Node.Durability != "in-memory" {
+	facts, err := a.nodeWithoutPeers(ctx, statusErr)
+	if err != nil {
+		return h, err
+	}
+	if facts.Node.Durability != "in-memory" {
 		return h, statusErr
 	}
 	h = status.EvaluateInMemory(facts.RejectsWrites)
@@ -102,22 +105,31 @@ func (a *app) showStatus(ctx context.Context) (h status.Health, err error) {
 }
 
 // nodeWithoutPeers returns the server's statistics if a request for the cluster status failed with
-// statusErr because the server is a node that cannot have peers. Otherwise it returns nil.
-func (a *app) nodeWithoutPeers(ctx context.Context, statusErr error) *stats.Facts {
+// statusErr because the server is a node that cannot have peers. Otherwise it returns an error that
+// wraps statusErr.
+func (a *app) nodeWithoutPeers(ctx context.Context, statusErr error) (*stats.Facts, error) {
 	if !errors.Is(statusErr, client.ErrUnsupported) {
-		return nil
+		return nil, statusErr
 	}
 	db, err := a.db(ctx)
 	if err != nil {
-		return nil
+		return nil, statusErr
+	}
+	var sections map[string]json.RawMessage
+	text, err := db.Stats(ctx)
+	if err != nil || json.Unmarshal(text, &sections) != nil {
+		return nil, statusErr
+	}
+	// A router replies with its own statistics, which say nothing about the node.
+	if sections["router"] != nil {
+		return nil, fmt.Errorf("connect directly to the standalone node behind this router, which replied: %w",
+			statusErr)
 	}
 	var facts stats.Facts
-	text, err := db.Stats(ctx)
-	// A router's statistics also decode, but they describe no partitions.
-	if err != nil || json.Unmarshal(text, &facts) != nil || facts.Node.Partitions == 0 {
-		return nil
+	if json.Unmarshal(text, &facts) != nil || facts.Node.Partitions == 0 {
+		return nil, statusErr
 	}
-	return &facts
+	return &facts, nil
 }
 
 func (a *app) printStatus(v *view) error {

@@ -28,7 +28,7 @@ A + marks a learner (a replica that cannot vote yet), and a ! marks a replica th
 or whose node is down. If a partition has no leader, the state column says why, and the exit
 code is still 0.
 
-You can connect to any node or to a router. You must be an administrator.`,
+You can connect to any node, or to a cluster's router. You must be an administrator.`,
 		Example: `  vega-client locate user:1 user:2
   vega-client locate '{user:1}:cart' '{user:1}:orders'
   vega-client --json locate user:1 | jq -r .leader`,
@@ -48,10 +48,12 @@ func (a *app) locate(ctx context.Context, keys []string) error {
 	if errors.Is(err, client.ErrPermission) {
 		return fmt.Errorf("only an administrator can locate keys: %w", err)
 	}
-	if node := a.nodeWithoutPeers(ctx, err); node != nil {
-		v = &view{status.WithoutPeers(&node.Node)}
-	} else if err != nil {
-		return err
+	if err != nil {
+		facts, err := a.nodeWithoutPeers(ctx, err)
+		if err != nil {
+			return err
+		}
+		v = &view{status.WithoutPeers(&facts.Node)}
 	}
 	var rows [][]cell
 	var objects []map[string]any

@@ -102,6 +102,15 @@ func TestLocate_WorksOnAStandaloneNode(t *testing.T) {
 	}
 }
 
+func TestLocate_AsksForADirectConnectionToAnInMemoryNode(t *testing.T) {
+	t.Parallel()
+	w := serve(t, func(c *vegadb.Config) { c.InMemory = true })
+	w.env["VEGA_ADDR"] = inprocess.StartRouter(t, []string{w.env["VEGA_ADDR"]}).Addr()
+	const hint = "~connect directly to the standalone node behind this router"
+	w.run(t, "locate", "city").want(t, exitError, "", hint)
+	w.run(t, "cluster", "status").want(t, exitError, "", hint)
+}
+
 func TestLocate_IsTheSameOnEveryServerAndInEveryDatabase(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
