@@ -76,7 +76,7 @@ func TestDefaultTests_LinkFewServersAndNoGoRedis(t *testing.T) {
 }
 
 // CI runs the tests with and without the integration and simulator tags. Those tags must only add test
-// files, so that the two runs share all compiled packages and most results.
+// files, because the second run covers only the packages that have more test files.
 func TestTierTags_OnlyAddTestFiles(t *testing.T) {
 	files, err := moduleFiles()
 	if err != nil {
