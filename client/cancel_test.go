@@ -429,6 +429,27 @@ func TestTimeout_CountsAPauseOfTheClientAsSilence(t *testing.T) {
 	}, func(o *Options) { o.Timeout = time.Hour })
 }
 
+// A reply arrives just before the pause, and nothing is in flight during it. A healthy connection must
+// survive, and a stalled one must be replaced as quickly as a busy one.
+func TestTimeout_ChecksAnIdleConnectionAfterAPause(t *testing.T) {
+	for stalled, want := range map[bool]int{false: 1, true: 2} {
+		bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
+			time.Sleep(time.Minute)     // let the sweeper fall asleep
+			c.sweeper.awake.Store(true) // keep it asleep, so that the test supplies the ticks
+			must(t, c.Ping(context.Background()))
+			s.setIntercept(func(*fakeSession, *wire.Request) bool { return stalled && s.accepted.Load() == 1 })
+			c.sweepOnce(0, time.Minute) // the pause
+			for range 2 * silentAfter / maxTick {
+				time.Sleep(maxTick)
+				c.sweepOnce(0, maxTick)
+			}
+			if got := int(s.accepted.Load()); got != want {
+				t.Errorf("stalled = %v: the server accepted %d connections, want %d", stalled, got, want)
+			}
+		})
+	}
+}
+
 func TestIdleClient_SleepsAndKeepsItsConnection(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		must(t, c.Ping(context.Background()))

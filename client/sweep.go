@@ -199,6 +199,12 @@ func (cn *conn) expire(now uint32, elapsed time.Duration) (busy bool) {
 	if needsPing || (extended && cn.silentFor >= min(silentAfter, client.opts.Timeout)/2) {
 		cn.sendProbe()
 	}
+	// Data that arrived before a long pause says nothing about the connection now. An idle connection
+	// may have stalled too, so it is checked before a call has to wait for it.
+	if elapsed >= probeAfter {
+		cn.lastSeen = cn.reads.Load()
+		busy = true
+	}
 	if busy {
 		cn.checkSilence(elapsed)
 	} else {
