@@ -311,7 +311,7 @@ image-docker:
 .PHONY: test-s3
 test-s3: $(SEAWEED)/bin/weed ## Test backups and the archive against SeaweedFS, with dropped connections
 ## and corrupt objects. Installs SeaweedFS in SEAWEED with micromamba.
-	WEED=$(SEAWEED)/bin/weed $(TEST) -count=1 -tags seaweedfs -v ./internal/tools/backup/s3
+	WEED=$(SEAWEED)/bin/weed $(TEST) -count=1 -tags seaweedfs -v ./internal/recovery/backup/s3
 
 .PHONY: endurance
 endurance: $(if $(SERVER),,build) ## Run three nearly full containers under load and faults for an hour, and

@@ -8,8 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/base/version"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 	"github.com/prakashpandey/vegadb/internal/server/dumpfile"
-	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
 // Version is the VegaDB release version of this source tree.

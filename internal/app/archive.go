@@ -12,8 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/copies/changes"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
-	"github.com/prakashpandey/vegadb/internal/tools/archive"
-	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/recovery/archive"
+	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 )
 
 // This file connects a node to its archiver, which continuously copies the node's data to a

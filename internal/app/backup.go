@@ -6,9 +6,9 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/version"
+	"github.com/prakashpandey/vegadb/internal/recovery/backup"
+	"github.com/prakashpandey/vegadb/internal/recovery/metadata"
 	"github.com/prakashpandey/vegadb/internal/server/dumpfile"
-	"github.com/prakashpandey/vegadb/internal/tools/backup"
-	"github.com/prakashpandey/vegadb/internal/tools/metadata"
 )
 
 // This file lets a node export the data of its whole cluster, as a backup for the web console or as

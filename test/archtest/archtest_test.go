@@ -36,10 +36,12 @@ func TestImports_PointOneWay(t *testing.T) {
 	}
 }
 
+// testPackages lists the packages that exist only to test or study the product.
+const testPackages = "sim/... lab/... testkit/... test/... learn/killtest learn/15-tradeoffs"
+
 // Production code must not import test infrastructure. The rule holds under every build tag,
 // because moduleFiles reads all files, and mayImport cannot grant an exception to it.
 func TestImports_ProductionCodeNeverImportsTestPackages(t *testing.T) {
-	const testPackages = "sim/... lab/... testkit/... test/... learn/killtest learn/15-tradeoffs"
 	files, err := moduleFiles()
 	if err != nil {
 		t.Fatal(err)
@@ -52,6 +54,26 @@ func TestImports_ProductionCodeNeverImportsTestPackages(t *testing.T) {
 			if target, ours := relative(imported); ours && matches(testPackages, target) {
 				t.Errorf("%s imports the test package %s; have the test inject the dependency instead, as "+
 					"with node.Machine", f.Path, target)
+			}
+		}
+	}
+}
+
+// The packages in internal/tools are the subcommands of vega-client. Code that a node or a router
+// runs belongs elsewhere, and mayImport cannot grant an exception to that.
+func TestImports_ServersNeverImportTools(t *testing.T) {
+	const mayUseTools = "cli/clientcmd tools/... learn/... " + testPackages
+	files, err := moduleFiles()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, f := range files {
+		if f.Test || matches(mayUseTools, f.Package) {
+			continue
+		}
+		for _, imported := range f.Imports {
+			if target, ours := relative(imported); ours && matches("tools/...", target) {
+				t.Errorf("%s imports %s, which is only for vega-client; move the shared code", f.Path, target)
 			}
 		}
 	}

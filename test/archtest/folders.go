@@ -22,19 +22,22 @@ var mayImport = map[string]string{
 	// Binaries and public packages.
 	"cmd/...": "cli/clientcmd cli/routercmd cli/servercmd",
 	// An empty list allows only the common packages.
-	"cli/...":       "",
-	"cli/servercmd": ". app auth cli/commandline cluster/... node/... server/... tools/... types",
+	"cli/...": "",
+	"cli/servercmd": ". app auth cli/commandline cli/redisconf cluster/... node/... recovery/backup/s3 " +
+		"server/... types",
+	"cli/redisconf": "auth command types",
 	"cli/routercmd": "cli/commandline app",
-	"cli/clientcmd": "cli/commandline client cluster/status command command/syntax changelog tools/... types",
+	"cli/clientcmd": "cli/commandline client cluster/status command command/syntax changelog memscan " +
+		"recovery/... tools/... types",
 
-	".":          "app cluster/status node server/admin server/dumpfile tools/backup",
+	".":          "app cluster/status node server/admin server/dumpfile recovery/backup",
 	"vegadbtest": ". node",
 	"client/...": "client cluster/ring changelog retry",
 	"retry":      "",
 
 	// The package that wires together the components of a node.
-	"app": "auth request client cluster/... command engine node/... script server/... storage/... tools/backup " +
-		"tools/archive tools/memscan tools/metadata tools/undo types",
+	"app": "auth request client cluster/... command engine node/... script server/... storage/... memscan " +
+		"recovery/archive recovery/backup recovery/metadata recovery/undo types",
 
 	// Front ends, which access the data through a request.Backend.
 	"server": "auth request server/metrics server/native server/bus server/netloop server/pubsub server/redis " +
@@ -134,15 +137,16 @@ var mayImport = map[string]string{
 	"base/...":       "base/database base/footprint base/invariants base/mutant base/panics base/timeutil base/vfs",
 	"base/testnet":   "base/network",
 
-	// Tools, which either act as clients or operate on backup files.
-	"tools/...": "tools/... client cluster/ring cluster/status command changelog/... storage/snapshot " +
-		"storage/store types",
-	"tools/metadata":     "client search/definitions",
-	"tools/undo/putback": "tools/... client search/definitions storage/store",
-	"tools/redisconf":    "auth command types",
-	"tools/standby":      "tools/... auth client command changelog/... storage/snapshot storage/store types",
+	// Code that both the servers and vega-client run. It reaches a cluster through package client.
+	"recovery/...":      "recovery/... client cluster/ring command changelog/... storage/snapshot storage/store types",
+	"recovery/metadata": "client search/definitions",
+	"memscan":           "client types",
 
-	"tools/survey": "tools/... client command command/syntax storage/store types",
+	// The subcommands of vega-client.
+	"tools/...":     belowTools,
+	"tools/putback": belowTools + "search/definitions",
+	"tools/standby": belowTools + "auth",
+	"tools/survey":  belowTools + "command/syntax",
 
 	// The course. Its own tests check the dependencies between its steps.
 	"learn/...": "learn/... cluster/raftgroup cluster/ring cluster/transport storage/wal",
@@ -166,7 +170,8 @@ var mayImport = map[string]string{
 }
 
 // testedProduct lists the production packages that test support code may import.
-const testedProduct = ". app client cluster/... command/... changelog/... node/... storage/... tools/... types/... "
+const testedProduct = ". app client cluster/... command/... changelog/... node/... storage/... " +
+	"recovery/... tools/... types/... "
 
 // belowEngine lists the packages that the engine and all of its execution strategies may import. A
 // strategy must not import package engine itself.
@@ -174,6 +179,10 @@ const belowEngine = "engine/dataset engine/keyqueue auth cluster/coordinator clu
 	"cluster/exchange cluster/ring command cluster/statemachine node/copies/changes changelog/... node/standby node " +
 	"node/partition request script storage/store storage/wal node/transactions cluster/meta node/catalog " +
 	"node/memory node/peers node/traffic "
+
+// belowTools lists the packages that all tools may import.
+const belowTools = "tools/... recovery/... client cluster/ring cluster/status command changelog/... " +
+	"storage/snapshot storage/store types "
 
 // belowSessions lists the packages that package session and both protocol front ends may import.
 const belowSessions = "auth cluster/nodeapi cluster/ring command/... request script server/metrics " +
@@ -204,7 +213,7 @@ var mustNotImport = map[string]string{
 // can simulate crashes and full disks. They may import os for its error values, but must not call
 // any function that opens or modifies files.
 const noDirectFiles = "cluster/raftgroup cluster/statemachine command engine/... node node/copies/... node/partition " +
-	"node/recorder node/snapshots auth storage/... tools/archive tools/backup types/..."
+	"node/recorder node/snapshots auth storage/... recovery/archive recovery/backup types/..."
 
 // fileCalls lists the functions in package os that the packages in noDirectFiles must not call.
 const fileCalls = "Create CreateTemp Mkdir MkdirAll MkdirTemp Open OpenFile ReadDir ReadFile Remove RemoveAll Rename " +

@@ -20,10 +20,10 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 
+	"github.com/prakashpandey/vegadb/internal/base/certs/authority"
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 	"github.com/prakashpandey/vegadb/internal/testkit/realredis"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
-	"github.com/prakashpandey/vegadb/internal/tools/authority"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 

@@ -14,12 +14,12 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/recovery/backup"
+	"github.com/prakashpandey/vegadb/internal/recovery/undo"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
-	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/tools/putback"
 	"github.com/prakashpandey/vegadb/internal/tools/standby"
-	"github.com/prakashpandey/vegadb/internal/tools/undo"
-	"github.com/prakashpandey/vegadb/internal/tools/undo/putback"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 

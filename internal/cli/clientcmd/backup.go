@@ -14,8 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/version"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
-	"github.com/prakashpandey/vegadb/internal/tools/backup"
-	"github.com/prakashpandey/vegadb/internal/tools/backup/s3"
+	"github.com/prakashpandey/vegadb/internal/recovery/backup"
+	"github.com/prakashpandey/vegadb/internal/recovery/backup/s3"
 )
 
 const s3Help = `DIR can also be s3://BUCKET/PREFIX. Credentials are taken from AWS_ACCESS_KEY_ID and

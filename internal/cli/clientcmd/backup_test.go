@@ -17,8 +17,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
-	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
 // These tests run the backup and restore commands end to end against in-process nodes. The

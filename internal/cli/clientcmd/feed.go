@@ -11,7 +11,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/tools/undo"
+	"github.com/prakashpandey/vegadb/internal/recovery/undo"
 )
 
 // printFeed prints the transactions in the cluster's change feed, the ordered stream of all

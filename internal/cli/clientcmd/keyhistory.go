@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/tools/archive"
-	"github.com/prakashpandey/vegadb/internal/tools/undo"
+	"github.com/prakashpandey/vegadb/internal/recovery/archive"
+	"github.com/prakashpandey/vegadb/internal/recovery/undo"
 )
 
 // This file implements "history KEY", which lists the changes to one key, and "history KEY --at

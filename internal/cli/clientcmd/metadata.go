@@ -9,10 +9,10 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
-	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/recovery/backup"
+	"github.com/prakashpandey/vegadb/internal/recovery/metadata"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
-	"github.com/prakashpandey/vegadb/internal/tools/metadata"
-	"github.com/prakashpandey/vegadb/internal/tools/undo/putback"
+	"github.com/prakashpandey/vegadb/internal/tools/putback"
 )
 
 // This file handles the parts of an RDB file that are not keys, namely search index definitions and

@@ -13,9 +13,9 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
-	"github.com/prakashpandey/vegadb/internal/tools/undo/putback"
+	"github.com/prakashpandey/vegadb/internal/tools/putback"
 )
 
 // restoreFlags holds the flags of the restore command.

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
-	"github.com/prakashpandey/vegadb/internal/tools/archive"
-	"github.com/prakashpandey/vegadb/internal/tools/undo"
-	"github.com/prakashpandey/vegadb/internal/tools/undo/putback"
+	"github.com/prakashpandey/vegadb/internal/recovery/archive"
+	"github.com/prakashpandey/vegadb/internal/recovery/undo"
+	"github.com/prakashpandey/vegadb/internal/tools/putback"
 )
 
 // This file formats the result of the undo command. The selected keys fall into three main

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
-	"github.com/prakashpandey/vegadb/internal/tools/undo"
+	"github.com/prakashpandey/vegadb/internal/recovery/undo"
 )
 
 // This file translates the flags of the undo command into an undo.Target, the point in the change

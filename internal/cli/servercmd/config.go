@@ -14,7 +14,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/cli/commandline"
-	"github.com/prakashpandey/vegadb/internal/tools/redisconf"
+	"github.com/prakashpandey/vegadb/internal/cli/redisconf"
 )
 
 // newConfig returns the config subcommand. It extends the common subcommand, which prints the

@@ -19,7 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cli/commandline"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
-	"github.com/prakashpandey/vegadb/internal/tools/backup/s3"
+	"github.com/prakashpandey/vegadb/internal/recovery/backup/s3"
 )
 
 // maxDevNodes is the maximum number of nodes that --dev runs in one process.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
-	"github.com/prakashpandey/vegadb/internal/tools/redisconf"
+	"github.com/prakashpandey/vegadb/internal/cli/redisconf"
 )
 
 // These tests cover a container that was set up for another Redis image, for example with

@@ -17,8 +17,8 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/cli/commandline"
+	"github.com/prakashpandey/vegadb/internal/cli/redisconf"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
-	"github.com/prakashpandey/vegadb/internal/tools/redisconf"
 )
 
 // redisStart lets vega-server act as a drop-in replacement for redis-server, by accepting Redis's

@@ -15,7 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cli/commandline"
-	"github.com/prakashpandey/vegadb/internal/tools/backup/s3"
+	"github.com/prakashpandey/vegadb/internal/recovery/backup/s3"
 )
 
 // supervisor manages a node from its launch until it has shut down.

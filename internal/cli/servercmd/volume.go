@@ -13,10 +13,10 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cli/redisconf"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/server/dumpfile"
-	"github.com/prakashpandey/vegadb/internal/tools/redisconf"
 )
 
 // volume is a directory in which Redis may have left its data. The server never discards Redis's

@@ -16,8 +16,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/recovery/metadata"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
-	"github.com/prakashpandey/vegadb/internal/tools/metadata"
 )
 
 // This file implements the sending side of Redis replication, with VegaDB acting as the primary of

@@ -7,7 +7,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
-	"github.com/prakashpandey/vegadb/internal/tools/metadata"
+	"github.com/prakashpandey/vegadb/internal/recovery/metadata"
 )
 
 // RDBReader reads records from a Redis or Valkey snapshot file.

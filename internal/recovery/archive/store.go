@@ -17,8 +17,8 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
-	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 	"sync"
 
 	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
-	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
 // This file reads an archive for a restore. For each partition, the archive holds base snapshots,

@@ -9,8 +9,8 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 	"github.com/prakashpandey/vegadb/internal/search/definitions"
-	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
 // Indexes collects the backup entries that hold search index definitions.

@@ -14,9 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/recovery/archive"
+	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
-	"github.com/prakashpandey/vegadb/internal/tools/archive"
-	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
 // requestTimeout limits a request that is sent to all nodes. A hung node delays the request by this

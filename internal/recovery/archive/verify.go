@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
-	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
 // This file checks whether an archive can be restored. Gaps uses only the listings to find periods

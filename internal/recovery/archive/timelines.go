@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/changelog"
-	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 )
 
 // This file determines which history an archive describes, and detects forks. A fork occurs when

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/changelog"
-	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 )
 
 // This file implements retention. The horizon is the oldest time that must remain restorable. A

@@ -7,8 +7,8 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
+	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
-	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/changelog/redo"
-	"github.com/prakashpandey/vegadb/internal/tools/archive"
+	"github.com/prakashpandey/vegadb/internal/recovery/archive"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
