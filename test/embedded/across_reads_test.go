@@ -96,6 +96,36 @@ func TestReadAcross_NeitherRetriesNorBlocksWritersOfOneBusyPartition(t *testing.
 	})
 }
 
+// An MGET reads a key in each of the 12 partitions. The node that executes it may send each of the
+// two other nodes a message to fetch keys, one to confirm them, and one for its read round.
+func TestReadAcross_SendsOneMessagePerNodeAndStep(t *testing.T) {
+	mget := "MGET"
+	for partition := range spreadPartitions {
+		mget += " " + keyInPartition("k", partition)
+	}
+	inEachPlacement(t, func(t *testing.T, z *zonedCluster) {
+		for i, node := range z.nodes {
+			sentFrames := func() (n uint64) {
+				for _, peer := range node.Facts().Cluster.Peers {
+					n += peer.SentFrames
+				}
+				return n
+			}
+			c := resptest.Dial(t, addrOf(i))
+			// Use the lowest count, because heartbeats are sent during some of the runs.
+			var counts [20]uint64
+			for run := range counts {
+				before := sentFrames()
+				z.send(c, mget)
+				counts[run] = sentFrames() - before
+			}
+			if got := slices.Min(counts[:]); got > 6 {
+				t.Errorf("node %d sent %d frames for an MGET, want at most 6", i, got)
+			}
+		}
+	})
+}
+
 func TestReadAcross_NeedsNoReservationIfOneNodeLeadsAllBusyPartitions(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		m.adjust = func(_ int, c *vegadb.Config) { c.ReadConsistency = "lease" }

@@ -20,10 +20,16 @@
 // they were started, unless frames are lost. Wait retries a request if no reply arrives or the
 // receiver is not the partition's leader. Every request must therefore be idempotent.
 //
+// StartAll sends the requests for several partitions, with one frame for each node that leads any
+// of them. Such a frame is called a bundle. The node returns its replies in a bundle too, except
+// for those that are much slower than the rest. A node that does not support cluster version 5
+// receives a frame for each request instead.
+//
 // # Frames
 //
 // All numbers are encoded as unsigned varints.
 //
 //	request   1 | call number | kind | partition | body
 //	reply     2 | call number | wire.Status | body or error text
+//	bundle    3 | (length | request or reply)…
 package exchange

@@ -21,9 +21,10 @@ func connect(dropFrames int32, handle Handler) *Exchange {
 	var sent atomic.Int32
 	for _, n := range []byte{1, 2} {
 		nodes[n] = New(Options{
-			Self:   ring.NodeID{n},
-			Leader: func(int) ring.NodeID { return ring.NodeID{2} },
-			Handle: handle,
+			Self:           ring.NodeID{n},
+			Leader:         func(int) ring.NodeID { return ring.NodeID{2} },
+			Handle:         handle,
+			AcceptsBundles: func(ring.NodeID) bool { return true },
 			Send: func(to ring.NodeID, head, body []byte) {
 				if sent.Add(1) > dropFrames {
 					nodes[to[0]].Receive(ring.NodeID{n}, slices.Concat(head, body))
@@ -71,12 +72,82 @@ func TestCall_ReturnsWhenItsContextExpires(t *testing.T) {
 	})
 }
 
+// workFunc adapts a function to the type of Bundle.Work.
+type workFunc func()
+
+func (f workFunc) Start() { f() }
+
+// Node 1 sends a request to each of nine partitions, which nodes 1, 2 and 3 lead in turn. Each
+// leader replies once it has been handed all of its requests.
+func TestStartAll_SendsOneFrameToEachNodeAndBack(t *testing.T) {
+	for _, test := range []struct {
+		name       string
+		oldNode    byte // does not accept bundles
+		silent     int  // the partition that never replies, or -1
+		bodyBytes  int
+		wantFrames int32
+		wantWait   time.Duration
+	}{
+		{name: "small requests", silent: -1, wantFrames: 4},
+		{name: "a node of an older release", oldNode: 3, silent: -1, wantFrames: 8},
+		{name: "large requests", silent: -1, bodyBytes: maxBundleBytes, wantFrames: 12},
+		{name: "a partition that does not respond", silent: 4, wantFrames: 4, wantWait: maxReplyDelay},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var nodes [4]*Exchange
+			var frames atomic.Int32
+			for n := byte(1); n <= 3; n++ {
+				var replies []func()
+				nodes[n] = New(Options{
+					Self:           ring.NodeID{n},
+					Leader:         func(partition int) ring.NodeID { return ring.NodeID{byte(1 + partition%3)} },
+					AcceptsBundles: func(to ring.NodeID) bool { return to[0] != test.oldNode },
+					Send: func(to ring.NodeID, head, body []byte) {
+						frames.Add(1)
+						nodes[to[0]].Receive(ring.NodeID{n}, slices.Concat(head, body))
+					},
+					Handle: func(r Request, reply ReplyFunc) {
+						if r.Partition != test.silent {
+							replies = append(replies, func() { reply([]byte{byte(r.Partition)}, nil) })
+						}
+						r.Bundle.Work = workFunc(func() {
+							for _, send := range replies {
+								send()
+							}
+							replies = nil
+						})
+					},
+				})
+			}
+			var requests []Request
+			for partition := range 9 {
+				requests = append(requests, Request{Partition: partition, Body: make([]byte, test.bodyBytes)})
+			}
+			began := time.Now()
+			for partition, call := range nodes[1].StartAll(requests...) {
+				if partition == test.silent {
+					continue
+				}
+				if body, err := call.Wait(t.Context()); err != nil || !slices.Equal(body, []byte{byte(partition)}) {
+					t.Errorf("%s: Wait() = %v, %v, want the reply of partition %d", test.name, body, err, partition)
+				}
+			}
+			if waited := time.Since(began); frames.Load() != test.wantFrames || waited != test.wantWait {
+				t.Errorf("%s: the calls took %d frames and %v, want %d frames and %v",
+					test.name, frames.Load(), waited, test.wantFrames, test.wantWait)
+			}
+		})
+	}
+}
+
 func FuzzReceive(f *testing.F) {
 	// The seeds are a request (call 1, Fetch, partition 3, the two-byte string "ab"), a successful
-	// reply to call 1, and a truncated request. No frame may cause a panic.
+	// reply to call 1, a truncated request, and a bundle whose third frame is truncated. No frame
+	// may cause a panic.
 	f.Add([]byte{frameRequest, 1, byte(Fetch), 3, 2, 'a', 'b'})
 	f.Add([]byte{frameReply, 1, 0, 'a'})
 	f.Add([]byte{frameRequest, 0xff})
+	f.Add([]byte{frameBundle, 4, frameRequest, 2, byte(Fetch), 3, 3, frameReply, 1, 0, 9})
 	f.Fuzz(func(_ *testing.T, frame []byte) {
 		x := connect(0, func(r Request, reply ReplyFunc) {
 			for in := NewReader(r.Body); in.More(); {

@@ -63,6 +63,9 @@ type barrierKey struct {
 	arg       uint64
 }
 
+// ReadGroup implements partition.GroupedWaiter.
+func (b *readBarrier) ReadGroup() *partition.ReadGroup { return &b.reader.requested }
+
 // Done implements partition.ReadWaiter. It is called when the barrier has succeeded and the
 // partition may be read.
 func (b *readBarrier) Done() { b.Failed(nil) }

@@ -70,52 +70,44 @@ func decodeResult(in *exchange.Reader) (r checkResult) {
 	return r
 }
 
-// confirm handles a Confirm request.
-func (s *Service) confirm(
-	ctx context.Context, p *partition.Partition, in *exchange.Reader, out *exchange.Writer,
-) error {
-	result, err := s.check(ctx, p, wire.Linearizable, in)
-	result.encode(out)
-	return err
-}
-
-// confirmRead handles a ConfirmRead request.
-func (s *Service) confirmRead(
-	ctx context.Context, p *partition.Partition, in *exchange.Reader, out *exchange.Writer,
-) error {
+// beginCheck requests the barrier for a Confirm or ConfirmRead request, and sets t.handle to a
+// function that waits for the barrier and runs the check on this node, the partition's leader.
+func (s *Service) beginCheck(t *task, reads *partition.ReadGroup) {
 	level := wire.Linearizable
-	if mayUseLease := in.Bool(); mayUseLease {
+	if mayUseLease := t.kind == exchange.ConfirmRead && t.in.Bool(); mayUseLease {
 		level = wire.Lease
 	}
-	result, err := s.check(ctx, p, level, in)
-	out.Number(uint64(result.clock))
-	result.encode(out)
-	return err
-}
-
-// check decodes a check and runs it on this node, which is the partition's leader.
-func (s *Service) check(
-	ctx context.Context, p *partition.Partition, level wire.Consistency, in *exchange.Reader,
-) (checkResult, error) {
-	c := check{awaitAnyTxn: in.Bool(), wholePartition: in.Bool(), index: in.Number(), lastSlot: in.Int()}
-	for in.More() {
-		c.keys = append(c.keys, command.KeyVersion{Key: in.Bytes(), Version: in.Number()})
+	b := beginBarrier(s.data, t.partition, level, 0, reads)
+	t.mayWait = b.grant.Wait
+	t.handle = func(ctx context.Context, _ *partition.Partition, in *exchange.Reader, out *exchange.Writer) error {
+		c := check{awaitAnyTxn: in.Bool(), wholePartition: in.Bool(), index: in.Number(), lastSlot: in.Int()}
+		for in.More() {
+			c.keys = append(c.keys, command.KeyVersion{Key: in.Bytes(), Version: in.Number()})
+		}
+		result, err := c.run(ctx, b)
+		if t.kind == exchange.ConfirmRead {
+			out.Number(uint64(result.clock))
+		}
+		result.encode(out)
+		return err
 	}
-	return c.run(ctx, beginBarrier(s.data, p, level, 0))
 }
 
-// barrier is a read barrier on one of this node's replicas. It implements partition.ReadWaiter.
+// barrier is a read barrier on one of this node's replicas. It implements partition.GroupedWaiter.
 type barrier struct {
 	data    *dataset.Dataset
 	replica *partition.Partition
+	group   *partition.ReadGroup
 	grant   partition.ReadGrant
 	result  chan error // receives exactly one value
 }
 
-// beginBarrier requests a read barrier without waiting for it, so that several barriers can share a read round.
-// level and arg are passed to partition.Reader.BeginRead.
-func beginBarrier(data *dataset.Dataset, p *partition.Partition, level wire.Consistency, arg uint64) *barrier {
-	b := &barrier{data: data, replica: p, result: make(chan error, 1)}
+// beginBarrier requests a read barrier without waiting for it. The caller must submit group, whose
+// barriers share a read round. level and arg are passed to partition.Reader.BeginRead.
+func beginBarrier(
+	data *dataset.Dataset, p *partition.Partition, level wire.Consistency, arg uint64, group *partition.ReadGroup,
+) *barrier {
+	b := &barrier{data: data, replica: p, group: group, result: make(chan error, 1)}
 	var err error
 	b.grant, err = data.Leadership.BeginRead(p, level, arg, b)
 	// The values were read before the barrier was requested, so the grant can be rechecked
@@ -129,8 +121,9 @@ func beginBarrier(data *dataset.Dataset, p *partition.Partition, level wire.Cons
 	return b
 }
 
-func (b *barrier) Done()            { b.result <- nil }
-func (b *barrier) Failed(err error) { b.result <- err }
+func (b *barrier) ReadGroup() *partition.ReadGroup { return b.group }
+func (b *barrier) Done()                           { b.result <- nil }
+func (b *barrier) Failed(err error)                { b.result <- err }
 
 // run waits for the barrier and then compares the keys with the barrier's replica. The caller must
 // discard the result if a snapshot has replaced the replica's data in the meantime.

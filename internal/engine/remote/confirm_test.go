@@ -46,7 +46,9 @@ func TestConfirm_RejectsAListingFromBeforeASplit(t *testing.T) {
 		_, last := ring.Even(partitions).Range(0)
 		request := new(check{wholePartition: true, index: 7, lastSlot: int(last)}).encode(nil)
 		var out exchange.Writer
-		if err := leader.confirm(t.Context(), p, exchange.NewReader(request), &out); err != nil {
+		confirm := &task{kind: exchange.Confirm, partition: p, in: exchange.NewReader(request)}
+		leader.beginCheck(confirm, nil)
+		if err := confirm.handle(t.Context(), p, confirm.in, &out); err != nil {
 			t.Fatal(err)
 		}
 		reply := exchange.NewReader(out)

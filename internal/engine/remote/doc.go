@@ -23,7 +23,9 @@
 // time since the log index at which it was read.
 //
 // The checks run on this node's replicas where possible, and their barriers share a single read
-// round. If a partition has no usable local replica, its leader runs the check.
+// round. If a partition has no usable local replica, its leader runs the check. In
+// either step, a node that leads several of the partitions receives their requests in one message
+// (see exchange.Exchange.StartAll), and its barriers also share a round.
 //
 // # Busy keys
 //

@@ -89,6 +89,7 @@ type View struct {
 	extra      time.Duration // the part of timeout added by Extend
 	partitions map[int]*partitionState
 	fetched    map[string]*fetchedValue // see Prefetch
+	barriers   partition.ReadGroup      // see beginBarriers
 	hasStalls  bool
 
 	owner uint64 // identifies the View's reservations on the leaders
@@ -208,8 +209,8 @@ func (v *View) beginWait(timeout time.Duration) (ctx context.Context, end func()
 	}
 }
 
-// callLeaders sends requests to the leaders of their partitions in parallel and calls read with
-// each reply. If any request fails, it returns ErrStalled or the leader's error.
+// callLeaders sends requests to the leaders of their partitions, in one message per node, and calls
+// read with each reply. If any request fails, it returns ErrStalled or the leader's error.
 func (v *View) callLeaders(
 	kind exchange.Kind, requests map[int]exchange.Writer, timeout time.Duration,
 	read func(partition int, in *exchange.Reader),
@@ -217,30 +218,27 @@ func (v *View) callLeaders(
 	if len(requests) == 0 {
 		return nil
 	}
-	partitions := slices.Sorted(maps.Keys(requests))
-	calls := make([]*exchange.Call, len(partitions))
-	for i, partition := range partitions {
-		if v.DelayOf(partition) == nil {
-			timeout += exchange.TravelTime(len(requests[partition]))
-			request := exchange.Request{Kind: kind, Partition: partition, Body: requests[partition]}
-			calls[i] = v.client.exchange().Start(request)
-		}
-	}
-	ctx, end := v.beginWait(timeout)
-	defer end()
-	for i, call := range calls {
-		if call == nil {
+	var sent []exchange.Request
+	for _, partition := range slices.Sorted(maps.Keys(requests)) {
+		if v.DelayOf(partition) != nil {
 			failure = ErrStalled
 			continue
 		}
+		timeout += exchange.TravelTime(len(requests[partition]))
+		sent = append(sent, exchange.Request{Kind: kind, Partition: partition, Body: requests[partition]})
+	}
+	calls := v.client.exchange().StartAll(sent...)
+	ctx, end := v.beginWait(timeout)
+	defer end()
+	for i, call := range calls {
 		body, err := call.Wait(ctx)
 		call.Drop()
 		switch {
 		case errors.Is(err, exchange.ErrNoReply):
-			err = v.stall(partitions[i])
+			err = v.stall(sent[i].Partition)
 		case err == nil:
 			in := exchange.NewReader(body)
-			read(partitions[i], in)
+			read(sent[i].Partition, in)
 			err = in.Err()
 		}
 		if err != nil {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
@@ -33,6 +34,31 @@ type ReadWaiter interface {
 	// Failed is called if the read may not be executed. The error is a *NotLeaderError or matches
 	// ErrNoLeader.
 	Failed(err error)
+}
+
+// A GroupedWaiter is a ReadWaiter whose read starts to wait only when its group is submitted.
+type GroupedWaiter interface {
+	ReadWaiter
+	ReadGroup() *ReadGroup
+}
+
+// A ReadGroup collects the reads of several partitions, so that they share one read round. If they
+// were passed to the Raft loop one at a time, the first would start a round that the others miss.
+// The zero value is an empty group. A ReadGroup is not safe for concurrent use.
+type ReadGroup struct {
+	loop  *raftgroup.Loop
+	reads []raftgroup.Read
+}
+
+// Submit passes the collected reads to the Raft loop and empties the group. If the loop has
+// stopped, they fail with wal.ErrClosed.
+func (g *ReadGroup) Submit() {
+	if len(g.reads) > 0 && !g.loop.Read(g.reads...) {
+		for _, read := range g.reads {
+			read.Waiter.Failed(wal.ErrClosed)
+		}
+	}
+	g.reads = slices.Delete(g.reads, 0, len(g.reads))
 }
 
 // ReadGrant is the result of BeginRead.
@@ -112,10 +138,23 @@ func (r *Reader) beginRead(p *Partition, level wire.Consistency, arg uint64, w R
 	case decision == readNow:
 	case g.AtFollower:
 		r.readAtFollower(p, w)
-	case !r.set.raftLoop.Read(raftgroup.Read{Group: GroupID(p.Number), At: g.mark, Waiter: w}):
+	case !r.queue(w, raftgroup.Read{Group: GroupID(p.Number), At: g.mark, Waiter: w}):
 		return ReadGrant{}, wal.ErrClosed
 	}
 	return g, nil
+}
+
+// queue passes a read for the waiter w to the Raft loop, or to w's ReadGroup if it has one. It
+// returns false if the loop has stopped.
+func (r *Reader) queue(w ReadWaiter, read raftgroup.Read) bool {
+	grouped, ok := w.(GroupedWaiter)
+	if !ok {
+		return r.set.raftLoop.Read(read)
+	}
+	group := grouped.ReadGroup()
+	group.loop = r.set.raftLoop
+	group.reads = append(group.reads, read)
+	return true
 }
 
 // leaderOr returns a *NotLeaderError if another node is known to lead p, and the given error
