@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -170,7 +171,7 @@ func (c *Client) canSendNatively(name string, positions []int) bool {
 // right node.
 func (c *Client) routeCommand(cl *call, name string, words []string, positions []int) {
 	if len(words) > 1 && slices.Contains(scriptCommands, name) {
-		c.routeScript(cl, viewOf(words[1]))
+		c.nodes.RouteScript(cl.Call, nodeclient.ViewOf(words[1]))
 	}
 	if len(positions) < 2 {
 		return
@@ -179,7 +180,7 @@ func (c *Client) routeCommand(cl *call, name string, words []string, positions [
 	for i, pos := range positions {
 		keys[i] = words[pos]
 	}
-	c.routeByKeys(cl, keys)
+	c.nodes.RouteByKeys(cl.Call, keys)
 }
 
 // doNatively executes a command as a COMMAND request in the native protocol, with the usual routing
@@ -193,20 +194,20 @@ func (c *Client) doNatively(
 		words[pos] = c.storedKey(words[pos])
 	}
 	if len(positions) > 0 {
-		cl.key = words[positions[0]]
+		cl.Key = words[positions[0]]
 	}
 	// Request the reply in RESP3, which distinguishes maps, floats and booleans.
 	cl.setCommandFor(3, words)
 	if len(positions) == 0 {
-		cl.tag = nil
-	} else if cl.tag == nil {
+		cl.Tag = nil
+	} else if cl.Tag == nil {
 		// The tag is the key by which the call is routed. A nil tag means that there is no key, but
 		// the empty key belongs to a partition like any other.
-		cl.tag = []byte{}
+		cl.Tag = []byte{}
 	}
 	allowed := writeOptions
 	if knownCommands[name].readOnly {
-		cl.req.OpFlags |= wire.CommandReads
+		cl.Req.OpFlags |= wire.CommandReads
 		allowed = readOptions
 	}
 	isReadOnlyScript := strings.HasSuffix(name, "_ro") && slices.Contains(scriptCommands, name)
@@ -214,8 +215,8 @@ func (c *Client) doNatively(
 	// for a script only if the request specifies a consistency level, even if that level is the
 	// default.
 	if isReadOnlyScript {
-		cl.req.Flags |= wire.FlagConsistency
-		cl.req.Consistency = wire.ConsistencyDefault
+		cl.Req.Flags |= wire.FlagConsistency
+		cl.Req.Consistency = wire.ConsistencyDefault
 		allowed |= optConsistency
 	}
 	if err := cl.apply(opts, allowed); err != nil {
@@ -224,13 +225,13 @@ func (c *Client) doNatively(
 	// Only leaders run scripts, so the weaker levels that followers serve do not apply. Weaker
 	// levels have higher values, so min raises them to Lease.
 	if isReadOnlyScript {
-		cl.req.Consistency = min(cl.req.Consistency, wire.Lease)
+		cl.Req.Consistency = min(cl.Req.Consistency, wire.Lease)
 	}
 	c.routeCommand(cl, name, words, positions)
 	if err := c.do(ctx, cl); err != nil {
 		return nil, err
 	}
-	reply, rest := goValue(cl.dst)
+	reply, rest := goValue(cl.Dst)
 	if rest == nil {
 		return nil, c.malformed(cl, resp.ErrMalformed)
 	}
@@ -262,7 +263,7 @@ func (c *Client) doInRESP(ctx context.Context, name string, words []string) (rep
 // exchange sends a command over the Redis protocol, without retrying, and returns the reply and the
 // address of the node that it used.
 func (c *Client) exchange(ctx context.Context, name string, words []string) (reply any, node string, err error) {
-	ctx, cancel := c.withTimeout(ctx)
+	ctx, cancel := c.nodes.WithTimeout(ctx)
 	defer cancel()
 	rc, err := c.getRedisConn(ctx)
 	if err != nil {
@@ -273,7 +274,9 @@ func (c *Client) exchange(ctx context.Context, name string, words []string) (rep
 		rc.close()
 		failed := c.interrupted(ctx, err)
 		if !knownCommands[name].readOnly {
-			failed.makeUnknown()
+			unknown := failed.internal()
+			unknown.MakeUnknown()
+			failed = publicError(*unknown)
 		}
 		return nil, rc.address, failed
 	}

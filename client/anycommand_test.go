@@ -21,6 +21,7 @@ import (
 	. "github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/tlstest"
 	"github.com/prakashpandey/vegadb/internal/types"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
@@ -283,7 +284,7 @@ func TestDatabase_AppliesToAllCalls(t *testing.T) {
 
 func TestSubscribe_ReceivesMessagesAndReportsGaps(t *testing.T) {
 	ctx := t.Context()
-	address, tlsConfig := StartRealNode(t, true)
+	address, tlsConfig := tlstest.StartNode(t)
 	c, err := Open(ctx, Options{Addresses: []string{address}, TLS: tlsConfig, Timeout: time.Minute})
 	must(t, err)
 	defer c.Close()

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -37,53 +38,54 @@ func (b *Batch) Reset() {
 // for [WithPrevious] and the write options ([WithDurability], [WithAcks] and [WithReceipt]). The
 // write options apply to the whole batch, so pass them to [Client.Batch] instead.
 func (b *Batch) Put(key string, value []byte, opts ...Option) {
-	b.add(wire.OpPut, 0, &call{key: key, value: value}, opts, putOptions&^(writeOptions|optPrevious))
+	b.add(wire.OpPut, 0, &nodeclient.Call{Key: key, Value: value}, opts, putOptions&^(writeOptions|optPrevious))
 }
 
 // Restore adds a write that replaces key with a serialized value of any type. The payload must be
 // the result of a DUMP command on VegaDB, Redis or Valkey. Restore accepts [WithTTL],
 // [WithExpireAt] and [IfAbsent].
 func (b *Batch) Restore(key string, payload []byte, opts ...Option) {
-	b.add(wire.OpPut, wire.WriteDumped, &call{key: key, value: payload}, opts, optTTL|optExpireAt|optIfAbsent)
+	b.add(wire.OpPut, wire.WriteDumped, &nodeclient.Call{Key: key, Value: payload}, opts, optTTL|optExpireAt|optIfAbsent)
 }
 
 // CompareAndPut adds a write that stores value under key only if the entry has the given version,
 // like [Client.CompareAndPut]. It accepts [WithTTL], [WithExpireAt] and [KeepTTL].
 func (b *Batch) CompareAndPut(key string, version uint64, value []byte, opts ...Option) {
-	b.add(wire.OpPut, wire.WriteIfVersion, &call{key: key, value: value, ifVersion: version},
+	b.add(wire.OpPut, wire.WriteIfVersion, &nodeclient.Call{Key: key, Value: value, IfVersion: version},
 		opts, optTTL|optExpireAt|optKeepTTL)
 }
 
 // Delete adds a write that removes key. It accepts [IfVersion].
 func (b *Batch) Delete(key string, opts ...Option) {
-	b.add(wire.OpDelete, 0, &call{key: key}, opts, optIfVersion)
+	b.add(wire.OpDelete, 0, &nodeclient.Call{Key: key}, opts, optIfVersion)
 }
 
 // Increment adds a write that increases the integer stored under key by delta, like
 // [Client.Increment]. The new value is returned in [Result.Int]. It accepts [WithTTL] and
 // [WithExpireAt].
 func (b *Batch) Increment(key string, delta int64, opts ...Option) {
-	b.add(wire.OpIncrement, 0, &call{key: key, delta: delta}, opts, optTTL|optExpireAt)
+	b.add(wire.OpIncrement, 0, &nodeclient.Call{Key: key, Delta: delta}, opts, optTTL|optExpireAt)
 }
 
 // Expire adds a write that sets the time to live of key. It accepts [IfNoExpiry], [IfExpiry],
 // [IfLater] and [IfEarlier].
 func (b *Batch) Expire(key string, ttl time.Duration, opts ...Option) {
-	b.add(wire.OpExpire, wire.WriteTTL, &call{key: key, expiry: ttlMs(ttl)},
+	b.add(wire.OpExpire, wire.WriteTTL, &nodeclient.Call{Key: key, Expiry: ttlMs(ttl)},
 		opts, optIfNoExpiry|optIfExpiry|optIfLater|optIfEarlier)
 }
 
 // Persist adds a write that removes the expiry from key.
 func (b *Batch) Persist(key string) {
-	b.add(wire.OpPersist, 0, &call{key: key}, nil, 0)
+	b.add(wire.OpPersist, 0, &nodeclient.Call{Key: key}, nil, 0)
 }
 
-// add encodes one write and appends it to the batch. The call is never sent; it only holds the
+// add encodes one write and appends it to the batch. The item is never sent; it only holds the
 // write's arguments. If an option is invalid or not in allowed, add records the error in b.err
 // instead.
-func (b *Batch) add(op wire.Op, flags uint8, cl *call, opts []Option, allowed optionKind) {
-	cl.req.Op = op
-	cl.req.OpFlags = flags
+func (b *Batch) add(op wire.Op, flags uint8, item *nodeclient.Call, opts []Option, allowed optionKind) {
+	cl := call{Call: item}
+	cl.Req.Op = op
+	cl.Req.OpFlags = flags
 	if err := cl.apply(opts, allowed); err != nil {
 		b.err = cmp.Or(b.err, err)
 		return
@@ -92,8 +94,8 @@ func (b *Batch) add(op wire.Op, flags uint8, cl *call, opts []Option, allowed op
 		b.buf = wire.BeginBatch(b.buf[:0])
 	}
 	start := len(b.buf)
-	b.buf = wire.BeginWriteItem(b.buf, op, cl.req.OpFlags)
-	b.buf = cl.appendBody(b.buf)
+	b.buf = wire.BeginWriteItem(b.buf, op, cl.Req.OpFlags)
+	b.buf = cl.AppendBody(b.buf)
 	wire.FinishWriteItem(b.buf, start)
 	b.items = append(b.items, start)
 }

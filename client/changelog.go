@@ -11,7 +11,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/changelog"
-	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -38,9 +37,9 @@ type historyReader struct {
 	cluster string // guarded by mu; leading digits of the cluster ID, or "" until known
 }
 
-// History returns a new reader for the change log.
-func (c rawClient) History(o changelog.HistoryOptions) changelog.History {
-	return &historyReader{HistoryOptions: o, c: c.Client}
+// history returns a new reader for the change log.
+func (c *Client) history(o changelog.HistoryOptions) changelog.History {
+	return &historyReader{HistoryOptions: o, c: c}
 }
 
 // FormatPosition formats p as text. The text identifies the cluster that h has been reading from.
@@ -323,17 +322,17 @@ func (h *historyReader) query(ctx context.Context, flags uint8, body wire.Histor
 	}
 }
 
-func (h *historyReader) timeout() time.Duration { return max(h.c.opts.Timeout, watchTimeout) }
+func (h *historyReader) timeout() time.Duration { return max(h.c.nodes.Timeout(), watchTimeout) }
 
 // queryLeader sends a HISTORY request to the partition's leader and returns the reply body. The
 // timeout includes the time for which the leader may wait for new records.
 func (h *historyReader) queryLeader(ctx context.Context, flags uint8, body wire.HistoryBody) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(h.WaitMs)*time.Millisecond+h.timeout())
 	defer cancel()
-	h.c.searchPartition(ctx, int(body.Partition)) // the partition may have just been split off
+	h.c.nodes.SearchPartition(ctx, int(body.Partition)) // the partition may have just been split off
 	var reply wire.Response
 	req := wire.Request{Op: wire.OpHistory, OpFlags: flags, Body: body.Append(nil)}
-	if err := rawclient.Of(h.c).Forward(ctx, int(body.Partition), &req, &reply); err != nil {
+	if err := h.c.nodes.Forward(ctx, int(body.Partition), &req, &reply); err != nil {
 		return nil, err
 	}
 	if reply.Status != wire.OK {
@@ -350,15 +349,15 @@ func (h *historyReader) queryAll(
 	c := h.c
 	ctx, cancel := context.WithTimeout(ctx, h.timeout())
 	defer cancel()
-	calls := c.callsToAll(ctx, wire.OpHistory, flags|wire.HistoryHere, body.Append(nil))
-	r := c.routes.Load()
-	allReplied = r == nil || len(calls) >= len(r.nodes)
-	for i, err := range c.doAll(ctx, calls) {
+	calls := c.nodes.CallsToAll(ctx, wire.OpHistory, flags|wire.HistoryHere, body.Append(nil))
+	r := c.nodes.Routes()
+	allReplied = r == nil || len(calls) >= r.Members()
+	for i, err := range c.nodes.DoAll(ctx, calls) {
 		if err == nil && reply == nil {
-			reply = slices.Clone(calls[i].dst)
+			reply = slices.Clone(calls[i].Dst)
 		}
 		allReplied = allReplied && !isTransient(err)
-		c.release(calls[i])
+		c.nodes.Release(calls[i])
 	}
 	return reply, allReplied
 }

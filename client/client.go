@@ -31,11 +31,11 @@ func (c *Client) Get(ctx context.Context, key string, opts ...Option) ([]byte, e
 func (c *Client) get(ctx context.Context, key string, dst []byte, opts []Option) ([]byte, error) {
 	cl := c.begin(wire.OpGet, c.storedKey(key))
 	defer c.release(cl)
-	cl.dst = dst
+	cl.Dst = dst
 	if err := c.doWith(ctx, cl, opts, readOptions); err != nil {
 		return dst, err
 	}
-	return cl.dst, nil
+	return cl.Dst, nil
 }
 
 // GetInto is like [Client.Get], but stores the value in dst and returns the resulting slice. It
@@ -50,16 +50,16 @@ func (c *Client) GetInto(ctx context.Context, key string, dst []byte, opts ...Op
 func (c *Client) GetEntry(ctx context.Context, key string, opts ...Option) (Entry, error) {
 	cl := c.begin(wire.OpGet, c.storedKey(key))
 	defer c.release(cl)
-	cl.req.OpFlags |= wire.GetMeta
+	cl.Req.OpFlags |= wire.GetMeta
 	if err := c.doWith(ctx, cl, opts, readOptions); err != nil {
 		return Entry{}, err
 	}
 	var meta wire.EntryMeta
-	value, err := meta.Decode(cl.dst)
+	value, err := meta.Decode(cl.Dst)
 	if err != nil {
 		return Entry{}, c.malformed(cl, err)
 	}
-	return Entry{Key: key, Value: value, Version: cl.version, ExpiresAt: expiryTime(meta.ExpireAt)}, nil
+	return Entry{Key: key, Value: value, Version: cl.Version, ExpiresAt: expiryTime(meta.ExpireAt)}, nil
 }
 
 // Put stores value under key and returns the entry's new version. By default, it replaces any
@@ -71,7 +71,7 @@ func (c *Client) GetEntry(ctx context.Context, key string, opts ...Option) (Entr
 func (c *Client) Put(ctx context.Context, key string, value []byte, opts ...Option) (version uint64, err error) {
 	cl := c.begin(wire.OpPut, c.storedKey(key))
 	defer c.release(cl)
-	cl.value = value
+	cl.Value = value
 	return c.doWrite(ctx, cl, opts, putOptions)
 }
 
@@ -82,7 +82,7 @@ func (c *Client) doWrite(ctx context.Context, cl *call, opts []Option, allowed o
 		return 0, err
 	}
 	if cl.previous == nil {
-		cl.dst = cl.scratch[:0]
+		cl.Dst = cl.Scratch[:0]
 	}
 	err = c.do(ctx, cl)
 	if decodeErr := cl.fillPrevious(); decodeErr != nil && err == nil {
@@ -91,7 +91,7 @@ func (c *Client) doWrite(ctx context.Context, cl *call, opts []Option, allowed o
 	if err != nil {
 		return 0, err
 	}
-	return cl.version, nil
+	return cl.Version, nil
 }
 
 // putOptions is the set of options that Put accepts.
@@ -118,9 +118,9 @@ func (c *Client) CompareAndPut(
 ) (newVersion uint64, err error) {
 	cl := c.begin(wire.OpPut, c.storedKey(key))
 	defer c.release(cl)
-	cl.req.OpFlags |= wire.WriteIfVersion
-	cl.ifVersion = version
-	cl.value = value
+	cl.Req.OpFlags |= wire.WriteIfVersion
+	cl.IfVersion = version
+	cl.Value = value
 	return c.doWrite(ctx, cl, opts, writeOptions|optTTL|optExpireAt|optKeepTTL|optPrevious)
 }
 
@@ -145,12 +145,12 @@ func (c *Client) Delete(ctx context.Context, key string, opts ...Option) (delete
 func (c *Client) Increment(ctx context.Context, key string, delta int64, opts ...Option) (int64, error) {
 	cl := c.begin(wire.OpIncrement, c.storedKey(key))
 	defer c.release(cl)
-	cl.delta = delta
-	cl.dst = cl.scratch[:0]
+	cl.Delta = delta
+	cl.Dst = cl.Scratch[:0]
 	if err := c.doWith(ctx, cl, opts, writeOptions|optTTL|optExpireAt); err != nil {
 		return 0, err
 	}
-	sum, err := wire.DecodeInt(cl.dst)
+	sum, err := wire.DecodeInt(cl.Dst)
 	if err != nil {
 		return 0, c.malformed(cl, err)
 	}

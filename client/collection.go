@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
@@ -67,24 +68,24 @@ func runCommand[T any](
 	}
 	cl := v.c.begin(wire.OpCommand, v.key)
 	defer v.c.release(cl)
-	cl.req.OpFlags = opFlags
+	cl.Req.OpFlags = opFlags
 	if v.probes {
-		cl.req.Flags |= wire.FlagProbe
+		cl.Req.Flags |= wire.FlagProbe
 	}
 	if err := cl.applyMatching(v.opts); err != nil {
 		return value, err
 	}
 	cl.setCommand(args)
-	v.c.routeByKeys(cl, args[1:1+keyCount(args)])
+	v.c.nodes.RouteByKeys(cl.Call, args[1:1+keyCount(args)])
 	if err := v.c.do(ctx, cl); err != nil {
 		return value, err
 	}
-	r := reply{rest: cl.dst}
+	r := reply{rest: cl.Dst}
 	if value = parse(&r); r.err != nil {
 		err = v.c.annotate(cl, r.err)
 	}
 	if v.txn != nil {
-		v.txn.recordRead(v.key, cl.version)
+		v.txn.recordRead(v.key, cl.Version)
 	}
 	return value, err
 }
@@ -94,11 +95,11 @@ func (cl *call) setCommand(args []string) { cl.setCommandFor(2, args) }
 
 // setCommandFor is like setCommand, but requests the reply in the given RESP version.
 func (cl *call) setCommandFor(respVersion uint8, args []string) {
-	cl.name = args[0]
-	cl.tag = viewOf(cl.key)
-	cl.body = wire.AppendCommand(cl.body[:0], respVersion, args)
-	cl.value = cl.body
-	cl.dst = cl.scratch[:0]
+	cl.Name = args[0]
+	cl.Tag = nodeclient.ViewOf(cl.Key)
+	cl.Body = wire.AppendCommand(cl.Body[:0], respVersion, args)
+	cl.Value = cl.Body
+	cl.Dst = cl.Scratch[:0]
 }
 
 // applyMatching applies the options of a collection handle to one of its commands. A handle may
@@ -107,7 +108,7 @@ func (cl *call) setCommandFor(respVersion uint8, args []string) {
 func (cl *call) applyMatching(opts []Option) error {
 	matching := writeOptions
 	skipped := readOptions
-	if cl.req.OpFlags&wire.CommandReads != 0 {
+	if cl.Req.OpFlags&wire.CommandReads != 0 {
 		matching, skipped = skipped, matching
 	}
 	for i := range opts {

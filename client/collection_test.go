@@ -192,7 +192,7 @@ func TestStream_MethodsRunTheirCommands(t *testing.T) {
 	var ids []string
 	for i := range 3 {
 		id, err := events.Add(ctx, map[string]string{"n": fmt.Sprint(i)})
-		Must(t, err)
+		must(t, err)
 		ids = append(ids, id)
 	}
 	s.record(events.Len(ctx))
@@ -226,7 +226,7 @@ func TestPop_WaitsForAnElement(t *testing.T) {
 	}
 	for _, job := range []string{"a", "b"} {
 		_, err := c.List("jobs").PushRight(t.Context(), job)
-		Must(t, err)
+		must(t, err)
 		if got := <-popped; got != job+"<nil>" {
 			t.Fatalf("PopLeft() = %q, want %q", got, job)
 		}
@@ -252,5 +252,5 @@ func wantTimeout(t *testing.T, call func(context.Context) error) {
 		err = call(ctx)
 		cancel()
 	}
-	WantErr(t, err, ErrTimeout)
+	wantErr(t, err, ErrTimeout)
 }

@@ -1,10 +1,13 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"slices"
 	"strings"
 
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -41,7 +44,7 @@ func (c *Client) DoKey(
 	defer c.release(cl)
 	allowed := writeOptions
 	if readOnly {
-		cl.req.OpFlags |= wire.CommandReads
+		cl.Req.OpFlags |= wire.CommandReads
 		allowed = readOptions
 	}
 	if err := cl.apply(opts, allowed); err != nil {
@@ -53,16 +56,16 @@ func (c *Client) DoKey(
 	if respVersion != 2 && respVersion != 3 {
 		return nil, cl.invalidArgument("the RESP version must be 2 or 3")
 	}
-	cl.tag = key
-	if c.routes.Load() != nil && len(args) > 2 {
+	cl.Tag = key
+	if c.nodes.Routes() != nil && len(args) > 2 {
 		c.routeRawCommand(cl, args)
 	}
-	cl.body = wire.AppendCommand(cl.body[:0], uint8(respVersion), args)
-	cl.value = cl.body
+	cl.Body = wire.AppendCommand(cl.Body[:0], uint8(respVersion), args)
+	cl.Value = cl.Body
 	if err := c.do(ctx, cl); err != nil {
 		return nil, err
 	}
-	return cl.dst, nil
+	return cl.Dst, nil
 }
 
 // routeRawCommand is like routeCommand, but accepts the byte slice arguments of DoKey. It skips
@@ -91,9 +94,31 @@ func (c *Client) doOnNode(ctx context.Context, op wire.Op, request []byte, opts 
 	if err := c.applyAt(cl, opts, optNode); err != nil {
 		return nil, err
 	}
-	cl.value = request
-	if err := c.do(ctx, cl); err != nil {
-		return nil, err
+	return c.nodes.Ask(ctx, cl.Target, op, request)
+}
+
+// scriptCommands lists the commands whose arguments are a script, the number of keys, and the keys.
+// It must not be modified.
+var scriptCommands = []string{"eval", "evalsha", "fcall", "eval_ro", "evalsha_ro", "fcall_ro"}
+
+// routingKey returns the key by which DoRaw routes a command, or nil if the command declares no
+// keys.
+func routingKey(args [][]byte) []byte {
+	if len(args) > 0 && len(args[0]) > 3 && bytes.EqualFold(args[0][:3], nodeclient.ViewOf("ft.")) {
+		return database.IndexKey(0) // search commands name an index instead of a key
 	}
-	return cl.dst, nil
+	if len(args) < 2 {
+		return nil
+	}
+	for _, name := range scriptCommands {
+		if !bytes.EqualFold(args[0], nodeclient.ViewOf(name)) {
+			continue
+		}
+		// The arguments are "EVAL script numkeys key...", so the first key, if any, is at index 3.
+		if len(args) < 4 || string(args[2]) == "0" {
+			return nil
+		}
+		return args[3]
+	}
+	return args[1]
 }

@@ -39,7 +39,7 @@ func TestDatabase_PrefixDoesNotAppearInErrors(t *testing.T) {
 		// A transaction cannot read a key that it has written. The queued pop finds an empty list,
 		// which it reports through its Later after the commit.
 		var popped *Later[string]
-		Must(t, c.Transact(ctx, func(tx *Txn) error {
+		must(t, c.Transact(ctx, func(tx *Txn) error {
 			popped = tx.List("k").PopLeft()
 			_, err := tx.Get(ctx, "k")
 			check("read after write", err)
@@ -56,7 +56,7 @@ func TestDatabase_PrefixDoesNotAppearInErrors(t *testing.T) {
 
 		// The document has no member b, a path must start with $, and a channel cannot be encoded
 		// as JSON.
-		Must(t, c.JSON("k").Set(ctx, "$", map[string]int{"a": 1}))
+		must(t, c.JSON("k").Set(ctx, "$", map[string]int{"a": 1}))
 		check("missing path", c.JSON("k").Get(ctx, "$.b", new(int)))
 		check("invalid path", c.JSON("k").Get(ctx, "b", new(int)))
 		check("invalid value", c.JSON("k").Set(ctx, "$", make(chan int)))
@@ -64,7 +64,7 @@ func TestDatabase_PrefixDoesNotAppearInErrors(t *testing.T) {
 		_, err = c.Watch(ctx, "k", IfAbsent())
 		check("invalid option for Watch", err)
 		w, err := c.Watch(ctx, "k")
-		Must(t, err)
+		must(t, err)
 		canceled, cancel := context.WithCancel(ctx)
 		cancel()
 		for _, err = range w.Changes(canceled) {

@@ -1,101 +1,88 @@
 package client
 
 import (
-	"errors"
-	"fmt"
-	"strings"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
-
-// sentinel is the type of the exported Err variables. Under errors.Is, a sentinel matches any
-// *Error whose status belongs to the same class (see Status.class).
-type sentinel struct {
-	status Status
-	text   string
-}
-
-func newSentinel(status wire.Status, text string) error { return &sentinel{Status(status), text} }
-
-func (s *sentinel) Error() string { return "vegadb: " + s.text }
 
 // These errors classify the ways in which a call can fail. Calls return an [*Error] with further
 // details, so test for them with [errors.Is] rather than ==.
 var (
 	// ErrNotFound is returned when the key, or the requested element of its value, does not exist.
-	ErrNotFound = newSentinel(wire.NotFound, "not found")
+	ErrNotFound = nodeclient.NewSentinel(wire.NotFound, "not found")
 	// ErrAlreadyExists is returned when a write with IfAbsent finds that the key exists, and by
 	// Group.Create when the group exists.
-	ErrAlreadyExists = newSentinel(wire.AlreadyExists, "already exists")
+	ErrAlreadyExists = nodeclient.NewSentinel(wire.AlreadyExists, "already exists")
 	// ErrConditionFailed is returned when a condition that has no more specific error, such as
 	// IfLater, is not met.
-	ErrConditionFailed = newSentinel(wire.ConditionFailed, "condition not met")
+	ErrConditionFailed = nodeclient.NewSentinel(wire.ConditionFailed, "condition not met")
 	// ErrVersionMismatch is returned when the entry's version differs from the version that a
 	// conditional write requires. Error.Version holds the current version.
-	ErrVersionMismatch = newSentinel(wire.VersionMismatch, "version mismatch")
+	ErrVersionMismatch = nodeclient.NewSentinel(wire.VersionMismatch, "version mismatch")
 	// ErrInvalidArgument is returned when an argument or option is invalid, or when two of them
 	// conflict.
-	ErrInvalidArgument = newSentinel(wire.InvalidArgument, "invalid argument")
+	ErrInvalidArgument = nodeclient.NewSentinel(wire.InvalidArgument, "invalid argument")
 	// ErrWrongType is returned when the key holds a value of a type that the operation does not
 	// support.
-	ErrWrongType = newSentinel(wire.WrongType, "wrong type of value")
+	ErrWrongType = nodeclient.NewSentinel(wire.WrongType, "wrong type of value")
 	// ErrNotInteger is returned by Increment when the current value is not an integer.
-	ErrNotInteger = newSentinel(wire.NotInteger, "value is not an integer")
+	ErrNotInteger = nodeclient.NewSentinel(wire.NotInteger, "value is not an integer")
 	// ErrOverflow is returned by Increment when the result does not fit in an int64.
-	ErrOverflow = newSentinel(wire.Overflow, "integer overflow")
+	ErrOverflow = nodeclient.NewSentinel(wire.Overflow, "integer overflow")
 	// ErrTooLarge is returned when a key, value or batch exceeds the server's limits.
-	ErrTooLarge = newSentinel(wire.TooLarge, "too large")
+	ErrTooLarge = nodeclient.NewSentinel(wire.TooLarge, "too large")
 	// ErrUnsupported is returned when the server does not support the operation.
-	ErrUnsupported = newSentinel(wire.Unsupported, "not supported by the server")
+	ErrUnsupported = nodeclient.NewSentinel(wire.Unsupported, "not supported by the server")
 	// ErrUnauthenticated is returned when the user name or password is missing or incorrect.
-	ErrUnauthenticated = newSentinel(wire.Unauthenticated, "unauthenticated")
+	ErrUnauthenticated = nodeclient.ErrUnauthenticated
 	// ErrPermission is returned when the user does not have permission to perform the operation.
-	ErrPermission = newSentinel(wire.PermissionDenied, "permission denied")
+	ErrPermission = nodeclient.ErrPermission
 	// ErrBusy is returned when the server remained overloaded until the deadline. No data was
 	// changed.
-	ErrBusy = newSentinel(wire.Busy, "server is busy")
+	ErrBusy = nodeclient.NewSentinel(wire.Busy, "server is busy")
 	// ErrCompacted is returned by a Watcher or Feed when the cluster no longer retains the changes
 	// that follow its position.
-	ErrCompacted = newSentinel(wire.Compacted, "changes are no longer retained")
+	ErrCompacted = nodeclient.NewSentinel(wire.Compacted, "changes are no longer retained")
 	// ErrOtherTimeline is returned by a Watcher or Feed whose position includes writes that the
 	// cluster no longer has. This happens when the cluster's data was rolled back to an earlier
 	// copy, or when the writes were lost in a power failure or a repair.
-	ErrOtherTimeline = newSentinel(wire.OtherTimeline, "the position is on another timeline")
+	ErrOtherTimeline = nodeclient.NewSentinel(wire.OtherTimeline, "the position is on another timeline")
 	// ErrMemoryLimit is returned when the server has reached its memory limit. No data was changed.
-	ErrMemoryLimit = newSentinel(wire.MemoryLimit, "memory limit reached")
+	ErrMemoryLimit = nodeclient.NewSentinel(wire.MemoryLimit, "memory limit reached")
 	// ErrNoSpace is returned when the server's disk is full. No data was changed.
-	ErrNoSpace = newSentinel(wire.NoSpace, "no space on the server's disk")
+	ErrNoSpace = nodeclient.NewSentinel(wire.NoSpace, "no space on the server's disk")
 	// ErrReadOnly is returned for a write to a standby cluster. No data was changed.
-	ErrReadOnly = newSentinel(wire.ReadOnly, "the cluster is a standby")
+	ErrReadOnly = nodeclient.NewSentinel(wire.ReadOnly, "the cluster is a standby")
 	// ErrNoReplicas is returned when a new cluster is still forming, or when the partition has
 	// fewer voting replicas than the min-replicas setting requires. The client retries until the
 	// deadline before returning this error. No data was changed.
-	ErrNoReplicas = newSentinel(wire.NoReplicas, "not enough replicas")
+	ErrNoReplicas = nodeclient.NewSentinel(wire.NoReplicas, "not enough replicas")
 	// ErrTimeout is returned when the deadline passes before a read has received its reply or
 	// before a write has been executed. A write that fails with ErrTimeout has not taken effect.
-	ErrTimeout = newSentinel(wire.Timeout, "timed out")
+	ErrTimeout = nodeclient.ErrTimeout
 	// ErrUnknownOutcome is returned when a write was sent, but the deadline passed or the context
 	// was canceled before a reply arrived. The write may have taken effect, or may still take
 	// effect later. If sessions are not in use, a broken connection also causes this error.
-	ErrUnknownOutcome = newSentinel(wire.UnknownOutcome, "unknown outcome")
+	ErrUnknownOutcome = nodeclient.ErrUnknownOutcome
 	// ErrUnavailable is returned when the client cannot reach a server, or when no server can
 	// currently execute the request, for example because the server is starting up or shutting
 	// down, or because the partition has no leader. No data was changed.
-	ErrUnavailable = newSentinel(wire.Unavailable, "unavailable")
+	ErrUnavailable = nodeclient.ErrUnavailable
 	// ErrCorrupt is returned when the server detects a checksum mismatch in its data.
-	ErrCorrupt = newSentinel(wire.Corrupt, "stored data is corrupt")
+	ErrCorrupt = nodeclient.NewSentinel(wire.Corrupt, "stored data is corrupt")
 	// ErrInternal is returned when the request fails because of a bug or an unexpected failure in
 	// the server.
-	ErrInternal = newSentinel(wire.Internal, "internal server error")
+	ErrInternal = nodeclient.NewSentinel(wire.Internal, "internal server error")
 	// ErrProtocol is returned when the server does not speak a version of the native protocol that
 	// this client supports, or sends a malformed reply.
-	ErrProtocol = newSentinel(wire.ProtocolError, "protocol error")
+	ErrProtocol = nodeclient.ErrProtocol
 	// ErrCanceled is returned when the context is canceled before a read has received its reply or
 	// before a write has been sent. The returned error also matches context.Canceled.
-	ErrCanceled error = &sentinel{statusCanceled, "canceled"}
+	ErrCanceled = nodeclient.ErrCanceled
 	// ErrClosed is returned by calls on a Client that has been closed.
-	ErrClosed error = &sentinel{statusClosed, "client is closed"}
+	ErrClosed = nodeclient.ErrClosed
 	// ErrClusterReplaced is returned once a different cluster has taken over the addresses of the
 	// client's cluster, for example after a restore from a backup. The error is permanent: the
 	// client has closed its connections, and all of its calls, watches, feeds and subscriptions
@@ -104,7 +91,7 @@ var (
 	//
 	// A single node of another cluster does not cause this error. Neither does a standalone server
 	// or a router that returns with different data, which the client continues to use.
-	ErrClusterReplaced error = &sentinel{statusClusterReplaced, "the cluster was replaced"}
+	ErrClusterReplaced = nodeclient.ErrClusterReplaced
 )
 
 // Error describes a failed call. Use [errors.Is] with the Err variables to determine the kind of
@@ -130,69 +117,27 @@ type Error struct {
 	Cause error
 }
 
-// maxKeyInError is the number of bytes of a key that an error message includes. Longer keys are
-// truncated.
-const maxKeyInError = 64
+// Unwrap returns e.Cause, so that checks such as errors.Is(err, context.DeadlineExceeded) work.
+func (e *Error) Unwrap() error { return e.Cause }
 
 // Error returns a one-line description of the failure.
-func (e *Error) Error() string {
-	text := "vegadb: " + e.Op
-	if len(e.Key) > maxKeyInError {
-		text += fmt.Sprintf(" %q…", e.Key[:maxKeyInError])
-	} else if e.Key != "" {
-		text += fmt.Sprintf(" %q", e.Key)
-	}
-	if e.Node != "" {
-		text += " on " + e.Node
-	}
-	text += ": " + e.Status.String()
-	if e.Message != "" {
-		text += ": " + e.Message
-	}
-	if e.Cause != nil && e.Cause.Error() != e.Message { // do not print the same text twice
-		text = strings.TrimSuffix(text, ".") + ": " + e.Cause.Error()
-	}
-	if e.RetryAfter > 0 {
-		text += fmt.Sprintf(" (retry after %v)", e.RetryAfter)
-	}
-	return text
-}
+func (e *Error) Error() string { return e.internal().Error() }
 
 // Is reports whether target is the Err variable that corresponds to e's status. It is called by
 // [errors.Is].
-func (e *Error) Is(target error) bool {
-	s, ok := target.(*sentinel)
-	return ok && s.status == e.Status.class()
+func (e *Error) Is(target error) bool { return e.internal().Is(target) }
+
+// internal converts e to the error type of package nodeclient.
+func (e *Error) internal() *nodeclient.Error {
+	return &nodeclient.Error{Op: e.Op, Key: e.Key, Node: e.Node, Status: nodeclient.Status(e.Status),
+		Version: e.Version, Message: e.Message, RetryAfter: e.RetryAfter, Cause: e.Cause}
 }
 
-// makeUnknown converts e, the error from the last attempt of a write, into an unknown-outcome
-// error. It removes any message or cause that implies that nothing was executed, because such a
-// statement is true only of that one attempt.
-func (e *Error) makeUnknown() {
-	if e.Status != statusUnknownOutcome {
-		e.Message = ""
+// publicError converts an error of package nodeclient, including its cause, to an Error.
+func publicError(e nodeclient.Error) *Error {
+	if cause, ok := e.Cause.(*nodeclient.Error); ok {
+		e.Cause = publicError(*cause)
 	}
-	e.Status = statusUnknownOutcome
-	e.Message = wire.UnknownText(e.Message)
-	e.RetryAfter = 0
-	if _, isRejection := errors.AsType[*Error](e.Cause); isRejection {
-		e.Cause = nil
-	}
+	return &Error{Op: e.Op, Key: e.Key, Node: e.Node, Status: Status(e.Status),
+		Version: e.Version, Message: e.Message, RetryAfter: e.RetryAfter, Cause: e.Cause}
 }
-
-// class maps s to the status of the Err variable that it matches. Several protocol statuses share
-// one variable, because callers handle them in the same way.
-func (s Status) class() Status {
-	switch wire.Status(s) {
-	case wire.UnsupportedVersion:
-		return statusProtocolError
-	case wire.ShuttingDown, wire.Loading, wire.NotLeader, wire.WrongEpoch, wire.NeedsCoordinator:
-		return statusUnavailable
-	case wire.SessionExpired:
-		return statusUnknownOutcome
-	}
-	return s
-}
-
-// Unwrap returns e.Cause, so that checks such as errors.Is(err, context.DeadlineExceeded) work.
-func (e *Error) Unwrap() error { return e.Cause }

@@ -17,13 +17,13 @@ const NoExpiry time.Duration = -1
 func (c *Client) TTL(ctx context.Context, key string, opts ...Option) (time.Duration, error) {
 	cl := c.begin(wire.OpGet, c.storedKey(key))
 	defer c.release(cl)
-	cl.req.OpFlags |= wire.GetMeta | wire.GetNoValue
-	cl.dst = cl.scratch[:0]
+	cl.Req.OpFlags |= wire.GetMeta | wire.GetNoValue
+	cl.Dst = cl.Scratch[:0]
 	if err := c.doWith(ctx, cl, opts, readOptions); err != nil {
 		return 0, err
 	}
 	var meta wire.EntryMeta
-	if _, err := meta.Decode(cl.dst); err != nil {
+	if _, err := meta.Decode(cl.Dst); err != nil {
 		return 0, c.malformed(cl, err)
 	}
 	if meta.RemainingMs < 0 {
@@ -77,15 +77,15 @@ func (c *Client) GetAndExpire(
 	if err := cl.apply(opts, writeOptions); err != nil {
 		return nil, 0, err
 	}
-	cl.setCommand([]string{"GETEX", cl.key, "PX", formatInt(int64(ttlMs(ttl)))})
+	cl.setCommand([]string{"GETEX", cl.Key, "PX", formatInt(int64(ttlMs(ttl)))})
 	if err := c.do(ctx, cl); err != nil {
 		return nil, 0, err
 	}
-	r := reply{rest: cl.dst}
+	r := reply{rest: cl.Dst}
 	if value = []byte(asText(&r)); r.err != nil {
 		return nil, 0, c.annotate(cl, r.err)
 	}
-	return value, cl.version, nil
+	return value, cl.Version, nil
 }
 
 // Persist removes the expiry from key and returns the entry's version. If the entry has no expiry,
@@ -94,11 +94,11 @@ func (c *Client) GetAndExpire(
 func (c *Client) Persist(ctx context.Context, key string, opts ...Option) (version uint64, err error) {
 	cl := c.begin(wire.OpPersist, c.storedKey(key))
 	defer c.release(cl)
-	cl.dst = cl.scratch[:0]
+	cl.Dst = cl.Scratch[:0]
 	err = c.doWith(ctx, cl, opts, writeOptions)
 	// ErrConditionFailed means that the entry had no expiry, which is not an error here.
 	if err != nil && !errors.Is(err, ErrConditionFailed) {
 		return 0, err
 	}
-	return cl.version, nil
+	return cl.Version, nil
 }

@@ -88,12 +88,12 @@ func (c *Client) Feed(ctx context.Context, opts ...Option) (*Feed, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Feed{source, changelog.NewMerger(position)}, nil
+	return newFeed(source, position), nil
 }
 
-// FeedOf returns a feed that reads from source, starting after the given position. The source must
+// newFeed returns a feed that reads from source, starting after the given position. The source must
 // be configured to return pages that contain commands.
-func (rawClient) FeedOf(source changelog.History, after changelog.Position) *Feed {
+func newFeed(source changelog.History, after changelog.Position) *Feed {
 	return &Feed{source, changelog.NewMerger(after)}
 }
 

@@ -17,7 +17,7 @@ import (
 // This file checks against a real server that a write whose reply is lost takes effect exactly
 // once. The client retries such a write with the same session ID and sequence number, and the
 // server returns the stored reply instead of executing the write again. vegadbtest.Start runs the
-// server in the test process, and Must fails the test on any error.
+// server in the test process, and must fails the test on any error.
 
 // A replyDropper dials connections that can lose a reply. When a request contains the stored text,
 // the dropper clears the text and breaks that connection before the reply is delivered.
@@ -54,7 +54,7 @@ func (c *droppingConn) Read(b []byte) (int, error) {
 func TestLostReply_WritesWhoseReplyIsLostHappenOnce(t *testing.T) {
 	dropper := new(replyDropper)
 	c, err := Open(t.Context(), Options{Addresses: []string{vegadbtest.Start(t).Addr()}, Dial: dropper.dial})
-	Must(t, err)
+	must(t, err)
 	defer c.Close()
 	ctx := t.Context()
 	loseReplyTo := func(text string) { dropper.text.Store(&text) }
@@ -75,7 +75,7 @@ func TestLostReply_WritesWhoseReplyIsLostHappenOnce(t *testing.T) {
 			sum = tx.Increment("sum", 1)
 			return err
 		})
-		Must(t, err)
+		must(t, err)
 		if n, err := length.Result(); n != want || err != nil {
 			t.Fatalf("result of PushRight in the transaction = %d, %v, want %d", n, err, want)
 		}
@@ -102,13 +102,13 @@ func lossyClient(t *testing.T, text string) *Client {
 	dropper := new(replyDropper)
 	dropper.text.Store(&text)
 	c, err := Open(t.Context(), Options{Addresses: []string{vegadbtest.Start(t).Addr()}, Dial: dropper.dial})
-	Must(t, err)
+	must(t, err)
 	t.Cleanup(func() { c.Close() })
 	return c
 }
 
 func TestLostReply_RetryOfACommittedTransactionSucceeds(t *testing.T) {
-	Must(t, lossyClient(t, "COMMIT").Transact(t.Context(), func(tx *Txn) error {
+	must(t, lossyClient(t, "COMMIT").Transact(t.Context(), func(tx *Txn) error {
 		tx.Increment("k", 1) // would fail if it were executed a second time
 		tx.Put("k", []byte("no number"))
 		return nil

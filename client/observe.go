@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -38,22 +39,22 @@ type Outcome struct {
 
 // observe reports the start of a request to the observer, and returns a function that the caller
 // must invoke when the request has finished.
-func (c *Client) observe(ctx context.Context, cl *call) (end func(err error)) {
-	onEnd := c.opts.Observer.Begin(ctx, cl.opName(), cl.errorKey())
+func (c *Client) observe(ctx context.Context, cl *nodeclient.Call) (end func(err error)) {
+	onEnd := c.opts.Observer.Begin(ctx, cl.OpName(), cl.ErrorKey())
 	return func(err error) {
 		if onEnd == nil {
 			return
 		}
 		// The request succeeded, but the command itself returned an error reply.
-		if err == nil && cl.req.Op == wire.OpCommand && len(cl.dst) > 0 && cl.dst[0] == '-' {
-			r := reply{rest: cl.dst}
+		if err == nil && cl.Req.Op == wire.OpCommand && len(cl.Dst) > 0 && cl.Dst[0] == '-' {
+			r := reply{rest: cl.Dst}
 			r.next()
-			err = c.annotate(cl, r.err)
+			err = c.nodes.Annotate(cl, r.err.internal())
 		}
-		o := Outcome{Node: cl.node, Err: err}
-		if cl.req.Flags&wire.FlagSession != 0 {
-			o.Session = cl.req.Session
-			o.Sequence = cl.req.Sequence
+		o := Outcome{Node: cl.Node, Err: err}
+		if cl.Req.Flags&wire.FlagSession != 0 {
+			o.Session = cl.Req.Session
+			o.Sequence = cl.Req.Sequence
 		}
 		onEnd(o)
 	}

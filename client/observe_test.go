@@ -39,7 +39,7 @@ func (n *recordingObserver) Begin(ctx context.Context, operation, key string) fu
 func TestObserver_SeesEachRequest(t *testing.T) {
 	observer := new(recordingObserver)
 	c, err := Open(t.Context(), Options{Addresses: []string{vegadbtest.Start(t).Addr()}, Observer: observer})
-	Must(t, err)
+	must(t, err)
 	defer c.Close()
 	ctx := context.WithValue(t.Context(), callerKey{}, "ann")
 	c.Get(ctx, "none")
@@ -59,20 +59,20 @@ func TestGetAndExpire_ReturnsTheValueAndSetsItsExpiry(t *testing.T) {
 	c := openReal(t)
 	ctx := t.Context()
 	_, _, err := c.GetAndExpire(ctx, "session", time.Hour)
-	WantErr(t, err, ErrNotFound)
+	wantErr(t, err, ErrNotFound)
 	first, err := c.Put(ctx, "session", []byte("ann"), WithTTL(time.Second))
-	Must(t, err)
+	must(t, err)
 	value, version, err := c.GetAndExpire(ctx, "session", time.Hour)
 	if string(value) != "ann" || version <= first || err != nil {
 		t.Fatalf(`GetAndExpire() = %q, %d, %v, want "ann" and a version above %d`, value, version, err, first)
 	}
 	_, err = c.CompareAndPut(ctx, "session", version, []byte("bob"), KeepTTL())
-	Must(t, err)
+	must(t, err)
 	if ttl, err := c.TTL(ctx, "session"); ttl < time.Minute || err != nil {
 		t.Errorf("TTL() = %v, %v, want at least a minute", ttl, err)
 	}
 	_, _, err = c.GetAndExpire(ctx, "session", 0)
-	WantErr(t, err, ErrInvalidArgument)
+	wantErr(t, err, ErrInvalidArgument)
 }
 
 func TestGather_ReturnsResultsInOrder(t *testing.T) {
@@ -85,11 +85,11 @@ func TestGather_ReturnsResultsInOrder(t *testing.T) {
 	_, err := Gather(ctx, ids, func(ctx context.Context, id int) (int64, error) {
 		return c.List(fmt.Sprint(id)).PushRight(ctx, fmt.Sprint(id))
 	})
-	Must(t, err)
+	must(t, err)
 	// The list "-1" does not exist. Gather must report that error and still return the other
 	// results.
 	got, err := Gather(ctx, append(ids, -1), func(ctx context.Context, id int) (string, error) { return c.List(fmt.Sprint(id)).At(ctx, 0) })
-	WantErr(t, err, ErrNotFound)
+	wantErr(t, err, ErrNotFound)
 	for i, element := range got[:len(ids)] {
 		if element != fmt.Sprint(i) {
 			t.Fatalf("Gather() result %d = %q, want %q", i, element, fmt.Sprint(i))

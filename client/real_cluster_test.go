@@ -16,6 +16,7 @@ import (
 	. "github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/internal/testkit/tlstest"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -64,7 +65,7 @@ func checkPublishReachesAll(t *testing.T, cluster *vegadb.DevCluster) {
 func TestRealCluster_ServesTheClientOverTLS(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		cert, key, pool := certificate(t, t.TempDir())
+		cert, key, pool := tlstest.Certificate(t, t.TempDir())
 		cluster := startCluster(t, 3, func(cfg *vegadb.Config) { cfg.TLSCert, cfg.TLSKey = cert, key })
 		tlsConfig := &tls.Config{RootCAs: pool}
 		checkEveryCall(t, cluster, tlsConfig)

@@ -5,16 +5,9 @@ package client_test
 import (
 	"bytes"
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"errors"
 	"fmt"
-	"math/big"
 	"net"
 	"os"
 	"path/filepath"
@@ -28,6 +21,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/auth/authtest"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/internal/testkit/tlstest"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -35,21 +29,21 @@ import (
 // an in-memory node in the test process, and its optional arguments adjust the node's
 // configuration.
 
-// must fails the test on any error, and wantErr fails it unless the error matches the given one.
-// Both come from the tests in package client.
-var must, wantErr = Must, WantErr
-
-// The tests in package client cannot import the server without an import cycle, so init supplies
-// the function through which they start a real node.
-func init() {
-	StartRealNode = func(t *testing.T, secure bool) (address string, security *tls.Config) {
-		if !secure {
-			return vegadbtest.Start(t).Addr(), nil
-		}
-		cert, key, pool := certificate(t, t.TempDir())
-		node := vegadbtest.Start(t, func(cfg *vegadb.Config) { cfg.TLSCert, cfg.TLSKey = cert, key })
-		return node.Addr(), &tls.Config{RootCAs: pool}
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
+}
+
+// wantErr fails the test unless err is an *Error that matches target, and returns that *Error.
+func wantErr(t testing.TB, err, target error) *Error {
+	t.Helper()
+	e, ok := errors.AsType[*Error](err)
+	if !ok || !errors.Is(err, target) {
+		t.Fatalf("got error %v, want an *Error that matches %v", err, target)
+	}
+	return e
 }
 
 // Twenty goroutines increment a counter while the node is restarted three times. The final value
@@ -136,7 +130,7 @@ func TestRealServer_ChecksUsersAndPrefixes(t *testing.T) {
 
 func TestRealServer_ServesTheClientOverTLS(t *testing.T) {
 	dir := t.TempDir()
-	cert, key, pool := certificate(t, dir)
+	cert, key, pool := tlstest.Certificate(t, dir)
 	node := vegadbtest.Start(t, func(cfg *vegadb.Config) { cfg.TLSCert, cfg.TLSKey = cert, key })
 	ctx := context.Background()
 	c, err := Open(ctx, Options{Addresses: []string{node.Addr()}, TLS: &tls.Config{RootCAs: pool}})
@@ -156,28 +150,6 @@ func TestRealServer_ServesTheClientOverTLS(t *testing.T) {
 	if wantErr(t, err, ErrUnavailable); !errors.As(err, new(*tls.CertificateVerificationError)) {
 		t.Fatal(err)
 	}
-}
-
-// certificate writes a self-signed certificate for 127.0.0.1 and its key to dir. It returns the two
-// file names and a pool that trusts the certificate.
-func certificate(t *testing.T, dir string) (certFile, keyFile string, pool *x509.CertPool) {
-	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	must(t, err)
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "test"},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
-		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, IsCA: true, BasicConstraintsValid: true}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, private.Public(), private)
-	must(t, err)
-	keyDER, err := x509.MarshalPKCS8PrivateKey(private)
-	must(t, err)
-	certPEM := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
-	certFile = filepath.Join(dir, "cert.pem")
-	keyFile = filepath.Join(dir, "key.pem")
-	must(t, os.WriteFile(certFile, certPEM, 0o600))
-	must(t, os.WriteFile(keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}), 0o600))
-	pool = x509.NewCertPool()
-	pool.AppendCertsFromPEM(certPEM)
-	return certFile, keyFile, pool
 }
 
 func TestRealServer_ServesManyGoroutines(t *testing.T) {

@@ -8,9 +8,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
 // A redisConn is a connection that uses the Redis protocol (RESP3). The client uses it for features
@@ -23,71 +22,20 @@ type redisConn struct {
 	detach  func() bool // unregisters the callback that aborts the connection on Client.Close
 }
 
-// dialRedis opens a Redis protocol connection to the first node that accepts it. It uses only
-// nodes with a native connection, whose handshake has shown that they belong to the cluster.
+// dialRedis opens a Redis protocol connection to the first node that accepts it.
 func (c *Client) dialRedis(ctx context.Context) (rc *redisConn, err error) {
-	nodes := c.reachableNodes()
-	if len(nodes) == 0 {
-		cl := c.begin(wire.OpPing, "")
-		defer c.release(cl)
-		cn, err := c.connection(ctx, cl)
-		if err != nil {
-			return nil, err
-		}
-		nodes = []*node{cn.link.node}
-	}
-	for _, n := range nodes {
-		rc, err = c.dialRedisAt(ctx, n)
-		if err == nil {
-			return rc, nil
-		}
-		if errors.Is(err, ErrUnauthenticated) { // further attempts would hit the limit on failed logins
-			break
-		}
+	err = c.nodes.DialSeparate(ctx, func(ctx context.Context, nc net.Conn, address string) (func(), error) {
+		rc = &redisConn{address: address, nc: nc, replies: resp.NewReplyReader(nc)}
+		rc.detach = context.AfterFunc(c.nodes.Context(), rc.abort)
+		return rc.close, rc.logIn(ctx, &c.opts)
+	})
+	if err == nil {
+		return rc, nil
 	}
 	if rejection, ok := errors.AsType[*Error](err); ok {
 		return nil, rejection
 	}
 	return nil, c.interrupted(ctx, err)
-}
-
-// dialRedisAt opens a Redis protocol connection to n and logs in.
-func (c *Client) dialRedisAt(ctx context.Context, n *node) (*redisConn, error) {
-	address := n.address
-	native := n.link(0).conn.Load()
-	ctx, cancel := context.WithTimeout(ctx, c.opts.DialTimeout)
-	defer cancel()
-	nc, err := c.opts.Dial(ctx, "tcp", address)
-	if err == nil && c.opts.TLS != nil {
-		nc, err = handshakeTLS(ctx, nc, c.opts.TLS, address)
-	}
-	if err != nil {
-		return nil, err
-	}
-	rc := &redisConn{address: address, nc: nc, replies: resp.NewReplyReader(nc)}
-	rc.detach = context.AfterFunc(c.ctx, rc.abort)
-	if err := rc.logIn(ctx, &c.opts); err != nil {
-		rc.close()
-		return nil, err
-	}
-	// A foreign node may have taken over the address before the client noticed that the native
-	// connection is broken. If that connection still works, the same process accepted both.
-	if c.routes.Load() != nil && !c.responds(ctx, native) {
-		rc.close()
-		return nil, errors.New("the node at " + address + " has stopped responding")
-	}
-	return rc, nil
-}
-
-// responds reports whether a PING on cn, which may be nil, receives a reply before ctx is done.
-func (c *Client) responds(ctx context.Context, cn *conn) bool {
-	cl := c.begin(wire.OpPing, "")
-	defer c.release(cl)
-	c.sweeper.setTimeout(cl, true)
-	if cn != nil && cn.submit(ctx, cl) {
-		cn.await(ctx, cl)
-	}
-	return cl.try.Outcome == retry.Replied
 }
 
 // logIn switches the connection to RESP3, authenticates, sets the client name and selects the
@@ -147,7 +95,7 @@ func (rc *redisConn) send(args ...string) error {
 // abort closes the socket, interrupting any operation in progress. It may be called from any
 // goroutine.
 func (rc *redisConn) abort() {
-	closeBelowTLS(rc.nc)
+	nodeclient.CloseBelowTLS(rc.nc)
 	rc.nc.Close()
 }
 
@@ -160,23 +108,14 @@ func (rc *redisConn) close() {
 // reports a closed client or a finished context in preference to cause.
 func (c *Client) interrupted(ctx context.Context, cause error) *Error {
 	switch {
-	case c.isClosed():
-		return c.closedError()
+	case c.nodes.IsClosed():
+		return publicError(*c.nodes.ClosedError())
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return &Error{Status: statusTimeout, Cause: ctx.Err()}
 	case ctx.Err() != nil:
 		return &Error{Status: statusCanceled, Cause: ctx.Err()}
 	}
 	return &Error{Status: statusUnavailable, Cause: cause}
-}
-
-// withTimeout returns a context that is limited by Options.Timeout, or ctx itself if ctx already
-// has a deadline or the timeout is disabled.
-func (c *Client) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
-	if _, ok := ctx.Deadline(); ok || c.opts.Timeout < 0 {
-		return ctx, func() {}
-	}
-	return context.WithTimeout(ctx, c.opts.Timeout)
 }
 
 const (

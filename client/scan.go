@@ -4,6 +4,7 @@ import (
 	"context"
 	"iter"
 
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -74,13 +75,13 @@ func (c *Client) Scan(ctx context.Context, opts ...Option) iter.Seq2[Entry, erro
 // the cursor are a position within a partition, and the high bits are the partition number.
 type scanPosition struct {
 	cursor   uint64
-	via      *conn // connection that returned cursor
-	restarts int   // number of times the current partition has been restarted
+	via      *nodeclient.Conn // connection that returned cursor
+	restarts int              // number of times the current partition has been restarted
 }
 
 // advance moves to the cursor for the next page.
 func (p *scanPosition) advance(next uint64) {
-	if next>>cursorBits != p.cursor>>cursorBits {
+	if next>>nodeclient.CursorBits != p.cursor>>nodeclient.CursorBits {
 		p.restarts = 0
 	}
 	p.cursor = next
@@ -89,7 +90,7 @@ func (p *scanPosition) advance(next uint64) {
 // midPartition reports whether the cursor points into the middle of a partition. Such a cursor is
 // valid only on the node that returned it, and only until that node restarts, so the scan must stay
 // on the same connection.
-func (p *scanPosition) midPartition() bool { return p.cursor&(1<<cursorBits-1) != 0 }
+func (p *scanPosition) midPartition() bool { return p.cursor&(1<<nodeclient.CursorBits-1) != 0 }
 
 // scanPage fetches the page at the given position. If the cursor is no longer valid, it restarts
 // from the beginning of the current partition.
@@ -101,7 +102,7 @@ func (c *Client) scanPage(ctx context.Context, pos *scanPosition, opts []Option)
 		}
 		pos.restarts++
 		// Clear the position within the partition, but keep the partition number.
-		pos.cursor &^= 1<<cursorBits - 1
+		pos.cursor &^= 1<<nodeclient.CursorBits - 1
 	}
 }
 
@@ -112,28 +113,22 @@ func (c *Client) scanPageOnce(
 ) (page wire.ScanPage, lost bool, err error) {
 	cl := c.begin(wire.OpScan, "")
 	defer c.release(cl)
-	cl.cursor = pos.cursor
-	cl.limit = defaultPageSize
+	cl.Cursor = pos.cursor
+	cl.Limit = defaultPageSize
 	if err := cl.apply(opts, readOptions|optPrefix|optKeysOnly|optAllTypes|optNoLarge|optPageSize); err != nil {
 		return page, false, err
 	}
-	cl.key = c.storedKey(cl.key)
+	cl.Key = c.storedKey(cl.Key)
 	if pos.midPartition() {
-		cl.pin = pos.via
-		cl.partition = int(pos.cursor >> cursorBits)
+		cl.Pin = pos.via
+		cl.Partition = int(pos.cursor >> nodeclient.CursorBits)
 	}
 	if err := c.do(ctx, cl); err != nil {
-		return page, cl.pin != nil && !c.isClosed() && cl.wrongNode(), err
+		return page, cl.Pin != nil && !c.nodes.IsClosed() && cl.WrongNode(), err
 	}
-	pos.via = cl.via
-	if err := page.Decode(cl.req.OpFlags, cl.dst); err != nil {
+	pos.via = cl.Via
+	if err := page.Decode(cl.Req.OpFlags, cl.Dst); err != nil {
 		return page, false, c.malformed(cl, err)
 	}
 	return page, false, nil
-}
-
-// wrongNode reports whether the call failed because its connection was lost or its node no longer
-// serves the partition.
-func (cl *call) wrongNode() bool {
-	return cl.try.Outcome.Lost() || cl.repliedWith(wire.NotLeader) || cl.repliedWith(wire.WrongEpoch)
 }

@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"runtime"
 	"slices"
 	"time"
-	"unsafe"
 
-	"github.com/prakashpandey/vegadb/internal/base/backoff"
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
@@ -84,7 +82,7 @@ func (c *Client) GetBatchInto(ctx context.Context, keys []string, buf *BatchBuff
 	run := batchRun{
 		c: c, op: wire.OpGetBatch, opts: opts, allowed: readOptions, buf: buf, results: buf.begin(len(keys)),
 		item: func(dst []byte, i int) []byte { return wire.AppendSized(dst, keys[i]) },
-		key:  func(i int) []byte { return viewOf(keys[i]) },
+		key:  func(i int) []byte { return nodeclient.ViewOf(keys[i]) },
 	}
 	return run.do(ctx)
 }
@@ -101,9 +99,6 @@ func prefetchKeys(keys []string) {
 	runtime.KeepAlive(sum) // prevent the compiler from eliminating the loop
 }
 
-// viewOf returns the bytes of s without copying them. The result must not be modified.
-func viewOf(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }
-
 // A batchRun holds the state of one call to Batch or GetBatch. It sends the whole batch in one
 // request to a standalone server, and splits it into parts in a cluster.
 type batchRun struct {
@@ -119,7 +114,6 @@ type batchRun struct {
 
 	buf     *BatchBuffer // memory for the replies; allocated if nil
 	results []Result
-	receipt *Receipt
 	replied bool  // at least one part has received a reply
 	failed  int   // number of items in failed parts
 	err     error // error from a failed part; an unknown outcome takes precedence
@@ -127,9 +121,8 @@ type batchRun struct {
 
 // A batchPart is the subset of a batch that is sent in one request.
 type batchPart struct {
-	cl      *call
-	items   []uint64 // item indexes, each in the low 32 bits; nil means all items
-	receipt Receipt
+	cl    call
+	items []uint64 // item indexes, each in the low 32 bits; nil means all items
 }
 
 // do executes the batch. Items that turn out to have been sent to the wrong node are regrouped by
@@ -138,15 +131,15 @@ func (b *batchRun) do(ctx context.Context) ([]Result, error) {
 	c := b.c
 	start := time.Time{}
 	var moved []int // items that were sent to the wrong node
-	if r := c.routes.Load(); r != nil {
+	if r := c.nodes.Routes(); r != nil {
 		start = time.Now()
 		moved = b.send(ctx, b.split(r, b.all(), b.op == wire.OpGetBatch && !b.usesSessionReads()))
 	} else {
-		moved = b.send(ctx, []batchPart{{cl: c.begin(b.op, "")}})
+		moved = b.send(ctx, []batchPart{{cl: *c.begin(b.op, "")}})
 	}
 	if len(moved) > 0 {
-		if _, ok := ctx.Deadline(); !ok && c.opts.Timeout > 0 {
-			remaining := c.opts.Timeout
+		if _, ok := ctx.Deadline(); !ok && c.nodes.Timeout() > 0 {
+			remaining := c.nodes.Timeout()
 			if !start.IsZero() {
 				remaining -= time.Since(start)
 			}
@@ -154,13 +147,13 @@ func (b *batchRun) do(ctx context.Context) ([]Result, error) {
 			ctx, cancel = context.WithTimeout(ctx, remaining)
 			defer cancel()
 		}
-		if r := c.awaitRoutes(ctx); r != nil {
+		if r := c.nodes.AwaitRoutes(ctx); r != nil {
 			moved = b.send(ctx, b.split(r, moved, false))
 		}
 		failure := &Error{Status: statusUnavailable, Cause: ctx.Err(),
 			Message: "the leader of the key's partition is unknown"}
-		if c.isClosed() {
-			failure = c.closedError()
+		if c.nodes.IsClosed() {
+			failure = publicError(*c.nodes.ClosedError())
 		}
 		failure.Op = b.op.Name()
 		for _, i := range moved {
@@ -191,22 +184,15 @@ func (b *batchRun) usesSessionReads() bool {
 // split groups the given items into parts, by partition or, if byNode is set, by the node that
 // currently serves them. A part that is grouped by node is attempted only once, because its items
 // may have moved to different nodes by the time of a retry.
-func (b *batchRun) split(r *routes, items []int, byNode bool) (parts []batchPart) {
+func (b *batchRun) split(r *nodeclient.Routes, items []int, byNode bool) (parts []batchPart) {
 	allowFollower := slices.ContainsFunc(b.opts, func(o Option) bool {
 		return o.kind == optMaxStaleness || (o.kind == optConsistency && o.n >= uint64(SessionReads))
 	})
 	// Pack each item's group into the high 32 bits and its index into the low 32 bits, so that
-	// sorting makes each group contiguous and preserves the order within it. A group is a partition
-	// number, or a node's index plus the number of partitions.
+	// sorting makes each group contiguous and preserves the order within it.
 	order := make([]uint64, len(items))
 	for pos, i := range items {
-		group := uint64(r.slots.Of(b.key(i)))
-		if byNode {
-			if n := r.server(int(group), allowFollower); n >= 0 {
-				group = uint64(len(r.parts) + n)
-			}
-		}
-		order[pos] = group<<32 | uint64(i)
+		order[pos] = uint64(r.Group(b.key(i), byNode, allowFollower))<<32 | uint64(i)
 	}
 	slices.Sort(order)
 	for first := 0; first < len(order); {
@@ -214,37 +200,12 @@ func (b *batchRun) split(r *routes, items []int, byNode bool) (parts []batchPart
 		for last < len(order) && order[last]>>32 == order[first]>>32 {
 			last++
 		}
-		group := int(order[first] >> 32)
-		cl := b.c.begin(b.op, "")
-		cl.partition = group
-		cl.slots = r.slots
-		// The group stands for a node. Address the call to that node, and label it with the
-		// partition of its first item.
-		if group >= len(r.parts) {
-			cl.target = r.nodes[group-len(r.parts)]
-			cl.singleAttempt = true
-			cl.partition = r.slots.Of(b.key(int(uint32(order[first]))))
-		}
+		cl := *b.c.begin(b.op, "")
+		r.Direct(cl.Call, int(order[first]>>32), b.key(int(uint32(order[first]))))
 		parts = append(parts, batchPart{cl: cl, items: order[first:last]})
 		first = last
 	}
 	return parts
-}
-
-// server returns the index of the node that should serve reads for a partition, or -1 if no such
-// node is known and reachable. If allowFollower is set, the node may be a follower.
-func (r *routes) server(partition int, allowFollower bool) int {
-	part := &r.parts[partition]
-	n := part.Leader()
-	if allowFollower {
-		if replica := part.Replica(rand.Uint64(), (*node).health); replica != nil {
-			n = replica
-		}
-	}
-	if n == nil || !n.reachable() {
-		return -1
-	}
-	return slices.Index(r.nodes, n)
 }
 
 // send executes the parts, stores their results and releases their calls. It returns the indexes of
@@ -252,25 +213,25 @@ func (r *routes) server(partition int, allowFollower bool) int {
 func (b *batchRun) send(ctx context.Context, parts []batchPart) (moved []int) {
 	defer func() {
 		for i := range parts {
-			b.buf.put(parts[i].cl.dst)
-			b.c.release(parts[i].cl)
+			b.buf.put(parts[i].cl.Dst)
+			b.c.release(&parts[i].cl)
 		}
 	}()
 	for i := range parts {
-		parts[i].cl.dst = b.buf.get()
+		parts[i].cl.Dst = b.buf.get()
 		if err := b.encode(&parts[i]); err != nil {
 			b.err = err // an invalid option, which affects all parts equally
 			return nil
 		}
 	}
 	if len(parts) == 1 {
-		return b.storeOutcome(&parts[0], b.c.do(ctx, parts[0].cl), nil)
+		return b.storeOutcome(&parts[0], b.c.nodes.Do(ctx, parts[0].cl.Call), nil)
 	}
-	calls := make([]*call, len(parts))
+	calls := make([]*nodeclient.Call, len(parts))
 	for i := range parts {
-		calls[i] = parts[i].cl
+		calls[i] = parts[i].cl.Call
 	}
-	for i, err := range b.c.doAll(ctx, calls) {
+	for i, err := range b.c.nodes.DoAll(ctx, calls) {
 		moved = b.storeOutcome(&parts[i], err, moved)
 	}
 	return moved
@@ -278,24 +239,21 @@ func (b *batchRun) send(ctx context.Context, parts []batchPart) (moved []int) {
 
 // encode applies the batch's options to the part's call and encodes its request body.
 func (b *batchRun) encode(p *batchPart) error {
-	cl := p.cl
+	cl := &p.cl
 	if err := cl.apply(b.opts, b.allowed); err != nil {
 		return err
 	}
-	if cl.receipt != nil {
-		b.receipt, cl.receipt = cl.receipt, &p.receipt
-	}
-	cl.limit = uint32(p.len(b))
+	cl.Limit = uint32(p.len(b))
 	if p.items == nil && b.encoded != nil {
-		cl.value = b.encoded
+		cl.Value = b.encoded
 		return nil
 	}
-	cl.body = wire.BeginBatch(cl.body[:0])
+	cl.Body = wire.BeginBatch(cl.Body[:0])
 	for pos := range p.len(b) {
-		cl.body = b.item(cl.body, p.index(pos))
+		cl.Body = b.item(cl.Body, p.index(pos))
 	}
-	wire.FinishBatch(cl.body, 0, p.len(b))
-	cl.value = cl.body
+	wire.FinishBatch(cl.Body, 0, p.len(b))
+	cl.Value = cl.Body
 	return nil
 }
 
@@ -318,21 +276,21 @@ func (p *batchPart) index(pos int) int {
 // storeOutcome stores the results or the error of a finished part. It appends the items that must
 // be sent to another node to moved, and returns the extended slice.
 func (b *batchRun) storeOutcome(p *batchPart, err error, moved []int) []int {
-	cl := p.cl
+	cl := &p.cl
 	if err == nil {
 		moved, err = b.decode(p, moved)
 	}
 	switch {
 	case err == nil:
 		b.replied = true
-		if b.receipt != nil {
-			*b.receipt = p.receipt
+		if cl.receipt != nil {
+			cl.receipt.fill(cl.Call)
 		}
 		return moved
-	case cl.outcomeUnknown():
+	case cl.OutcomeUnknown():
 		b.err = err
-	case cl.singleAttempt && b.c.mayTryAgain(cl),
-		cl.try.Outcome == retry.Replied && cl.boundToNode() && cl.wrongNode():
+	case cl.SingleAttempt && b.c.nodes.MayTryAgain(cl.Call),
+		cl.Try.Outcome == retry.Replied && cl.BoundToNode() && cl.WrongNode():
 		for pos := range p.len(b) {
 			moved = append(moved, p.index(pos))
 		}
@@ -356,15 +314,14 @@ func (b *batchRun) fail(i int, err error) {
 // decode stores the results from a part's reply, and appends any misrouted items to moved.
 func (b *batchRun) decode(p *batchPart, moved []int) ([]int, error) {
 	c := b.c
-	cl := p.cl
+	cl := &p.cl
 	var items wire.ItemResults
-	if err := items.Decode(cl.dst); err != nil {
+	if err := items.Decode(cl.Dst); err != nil {
 		return moved, c.malformed(cl, err)
 	}
 	if items.Len() != p.len(b) {
 		return moved, c.malformed(cl, wire.ErrTruncated)
 	}
-	toks := c.tokens.Load()
 	var item wire.ItemResult
 	for pos := range items.Len() {
 		if _, err := items.Next(&item); err != nil {
@@ -376,14 +333,14 @@ func (b *batchRun) decode(p *batchPart, moved []int) ([]int, error) {
 		r.Version = item.Version
 		misrouted := item.Status == wire.NotLeader || item.Status == wire.WrongEpoch
 		switch {
-		case misrouted, item.Status == wire.Unavailable && cl.singleAttempt:
+		case misrouted, item.Status == wire.Unavailable && cl.SingleAttempt:
 			// Only a part that mixes partitions needs regrouping. A single-partition part is
-			// retried as a whole (see commonRejection).
-			if cl.partition < 0 || cl.singleAttempt {
+			// retried as a whole by package nodeclient.
+			if cl.Partition < 0 || cl.SingleAttempt {
 				moved = append(moved, i)
 			}
 		case item.Status == wire.PermissionDenied:
-			r.denial = b.denial(i, cl.node)
+			r.denial = b.denial(i, cl.Node)
 		case item.Status != wire.OK:
 		case b.isInt == nil:
 			r.Value = item.Body
@@ -394,9 +351,7 @@ func (b *batchRun) decode(p *batchPart, moved []int) ([]int, error) {
 			}
 			r.Int = sum
 		}
-		if toks != nil && !cl.singleAttempt {
-			toks.record(cl, item.Version)
-		}
+		c.nodes.RecordItem(cl.Call, item.Version)
 	}
 	return moved, nil
 }
@@ -432,43 +387,4 @@ func (b *batchRun) outcome() ([]Result, error) {
 		Cause:   b.err,
 		Message: wire.UnknownText(text),
 	}
-}
-
-// awaitRoutes waits until the routes are known. It returns nil if ctx is done or the client is
-// closed first.
-func (c *Client) awaitRoutes(ctx context.Context) *routes {
-	var pause backoff.Pause
-	for {
-		changed := c.changes()
-		if r := c.routes.Load(); r != nil || ctx.Err() != nil {
-			return r
-		}
-		c.refreshSoon()
-		select {
-		case <-changed:
-		case <-time.After(pause.NextJittered(retry.ElectPauses, rand.Uint64())):
-		case <-ctx.Done():
-		case <-c.ctx.Done():
-			return nil
-		}
-	}
-}
-
-// commonRejection examines the reply to a single-partition batch for a status that applies to all
-// of its items, such as NotLeader, and returns that status. It returns OK if the items have
-// individual outcomes.
-func commonRejection(body []byte) wire.Status {
-	var items wire.ItemResults
-	var first wire.ItemResult
-	if items.Decode(body) != nil {
-		return wire.OK
-	}
-	if ok, err := items.Next(&first); !ok || err != nil {
-		return wire.OK
-	}
-	switch first.Status {
-	case wire.NotLeader, wire.WrongEpoch, wire.Unavailable, wire.UnknownOutcome, wire.SessionExpired, wire.NoReplicas:
-		return first.Status
-	}
-	return wire.OK
 }

@@ -1,6 +1,9 @@
 package client
 
-import "github.com/prakashpandey/vegadb/internal/protocol/wire"
+import (
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
 
 // Status is the status code of a reply. The codes are listed in docs/protocol.md.
 //
@@ -17,25 +20,10 @@ const (
 	statusProtocolError   = Status(wire.ProtocolError)
 )
 
-// Statuses that exist only in this client and are never sent by a server.
-const (
-	statusClosed          Status = 0xFF00
-	statusCanceled        Status = 0xFF01
-	statusClusterReplaced Status = 0xFF02
-)
+const statusCanceled = Status(nodeclient.StatusCanceled)
 
 // String returns the name under which the status is documented, such as "NOT_FOUND".
-func (s Status) String() string {
-	switch s {
-	case statusClosed:
-		return "CLOSED"
-	case statusCanceled:
-		return "CANCELED"
-	case statusClusterReplaced:
-		return "CLUSTER_REPLACED"
-	}
-	return wire.Status(s).Name()
-}
+func (s Status) String() string { return nodeclient.Status(s).String() }
 
 // OK reports whether s indicates success.
 func (s Status) OK() bool { return wire.Status(s) == wire.OK }

@@ -23,7 +23,7 @@ func TestStream_LimitAppliesWithWait(t *testing.T) {
 		// The ID "0", here and below, means the beginning of the stream. "worker" names the
 		// consumer within the group.
 		group := c.Stream("grouped").Group("g")
-		Must(t, group.Create(ctx, "0"))
+		must(t, group.Create(ctx, "0"))
 		for key, read := range map[string]func() ([]Message, error){
 			"plain":   func() ([]Message, error) { return c.Stream("plain").After(ctx, "0", 2, WithWait()) },
 			"grouped": func() ([]Message, error) { return group.Read(ctx, "worker", 2, WithWait()) },
@@ -43,7 +43,7 @@ func TestStream_LimitAppliesWithWait(t *testing.T) {
 					t.Fatalf("reading %s returned %d messages, %v, want 2", key, len(got), err)
 				}
 			}
-			Must(t, <-added)
+			must(t, <-added)
 		}
 	})
 }

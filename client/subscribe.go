@@ -78,7 +78,7 @@ func (c *Client) SubscribePatterns(ctx context.Context, patterns ...string) (*Su
 
 func (c *Client) subscribe(ctx context.Context, command []string) (*Subscription, error) {
 	s := &Subscription{c: c, command: command}
-	s.ctx, s.cancel = context.WithCancel(c.ctx)
+	s.ctx, s.cancel = context.WithCancel(c.nodes.Context())
 	if err := s.connect(ctx); err != nil {
 		s.Close()
 		return nil, err
@@ -92,7 +92,7 @@ func (s *Subscription) Close() { s.cancel() }
 
 // connect opens a connection and sends the subscribe command on it.
 func (s *Subscription) connect(ctx context.Context) error {
-	ctx, cancel := s.c.withTimeout(ctx)
+	ctx, cancel := s.c.nodes.WithTimeout(ctx)
 	defer cancel()
 	rc, err := s.c.dialRedis(ctx)
 	if err != nil {
@@ -136,7 +136,7 @@ func (s *Subscription) Messages(ctx context.Context) iter.Seq2[Publication, erro
 		for {
 			message, err := s.next(ctx)
 			if errors.Is(context.Cause(s.ctx), ErrClusterReplaced) {
-				err = s.withOp(s.c.closedError())
+				err = s.withOp(publicError(*s.c.nodes.ClosedError()))
 			} else if s.ctx.Err() != nil {
 				return
 			}

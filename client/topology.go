@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -50,28 +51,11 @@ func (t *Topology) partitionOf(key []byte) int {
 // topology, for example because the server does not push topologies, Topology fetches one from the
 // server.
 func (c *Client) Topology(ctx context.Context) (Topology, error) {
-	if t, _, ok := c.view(); ok && !c.isReplaced() {
-		return t, nil
-	}
-	cl := c.begin(wire.OpTopology, "")
-	defer c.release(cl)
-	if err := c.do(ctx, cl); err != nil {
+	t, err := c.nodes.Topology(ctx)
+	if err != nil {
 		return Topology{}, err
 	}
-	var w wire.Topology
-	if err := w.Decode(cl.dst); err != nil {
-		return Topology{}, c.malformed(cl, err)
-	}
-	slots, err := ring.FromFirsts(len(w.Partitions), w.Firsts)
-	if err != nil {
-		return Topology{}, c.malformed(cl, err)
-	}
-	if cl.via.pushes {
-		// Install the topology now, because the server will not push one that it has already sent
-		// in a reply.
-		c.receiveTopology(cl.dst, cl.via)
-	}
-	return publicTopology(&w, slots), nil
+	return publicTopology(&t), nil
 }
 
 // WatchTopology returns an iterator that yields the current topology and then each newer one. A
@@ -82,53 +66,16 @@ func (c *Client) Topology(ctx context.Context) (Topology, error) {
 // yields nothing.
 func (c *Client) WatchTopology(ctx context.Context) iter.Seq[Topology] {
 	return func(yield func(Topology) bool) {
-		seen := uint64(0)
-		for {
-			changed := c.changes()
-			if t, count, ok := c.view(); ok && count != seen {
-				if seen = count; !yield(t) {
-					return
-				}
-			}
-			select {
-			case <-changed:
-			case <-ctx.Done():
-				return
-			case <-c.ctx.Done():
+		for t := range c.nodes.WatchTopology(ctx) {
+			if !yield(publicTopology(&t)) {
 				return
 			}
 		}
 	}
-}
-
-// view returns the current topology and the value of c.changeCount. It returns false if no topology
-// is known yet.
-func (c *Client) view() (t Topology, changeCount uint64, ok bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.topology == nil {
-		return t, 0, false
-	}
-	t = publicTopology(c.topology, c.slots)
-	r := c.routes.Load()
-	if r == nil {
-		if t.Nodes[0].Address == "" { // a standalone server may not know its own address
-			t.Nodes[0].Address = c.seeds[c.preferred.Load()].address
-		}
-		return t, c.changeCount, true
-	}
-	for p := range t.Partitions {
-		leader := r.parts[p].Leader()
-		t.Partitions[p].Leader = -1
-		if leader != nil {
-			t.Partitions[p].Leader = slices.Index(r.nodes, leader)
-		}
-	}
-	return t, c.changeCount, true
 }
 
 // publicTopology converts a topology from its wire form to its public form.
-func publicTopology(w *wire.Topology, slots *ring.Table) Topology {
+func publicTopology(w *nodeclient.Topology) Topology {
 	t := Topology{Epoch: w.Epoch, ClusterID: w.ClusterID, Standby: w.Standby,
 		Nodes:      make([]TopologyNode, len(w.Nodes)),
 		Partitions: make([]TopologyPartition, len(w.Partitions))}
@@ -144,7 +91,7 @@ func publicTopology(w *wire.Topology, slots *ring.Table) Topology {
 		for j, r := range p.Replicas {
 			replicas[j] = int(r)
 		}
-		first, last := slots.Range(i)
+		first, last := w.Slots.Range(i)
 		t.Partitions[i] = TopologyPartition{
 			Leader:    leader,
 			Replicas:  replicas,

@@ -67,7 +67,7 @@ type txnKey struct {
 // The keys may belong to any partitions, but in a cluster a transaction is faster if they all
 // belong to the same one. To ensure this, give the keys a common hash tag, such as "{shop}" above.
 func (c *Client) Transact(ctx context.Context, fn func(tx *Txn) error) error {
-	ctx, cancel := c.withTimeout(ctx)
+	ctx, cancel := c.nodes.WithTimeout(ctx)
 	defer cancel()
 	var pause backoff.Pause
 	for {
@@ -128,28 +128,28 @@ func (tx *Txn) commit(ctx context.Context) (committed bool, err error) {
 	cl := tx.c.begin(wire.OpCommand, tx.keys[0].key)
 	defer tx.c.release(cl)
 	cl.setCommand([]string{"VEGA", "COMMIT", strconv.Itoa(len(tx.keys))})
-	cl.name = txnName
+	cl.Name = txnName
 	var scratch [8]string
 	keys := scratch[:0]
 	for _, k := range tx.keys {
 		keys = append(keys, k.key)
-		cl.body = wire.AppendSized(cl.body, k.key)
+		cl.Body = wire.AppendSized(cl.Body, k.key)
 		version := "*"
 		if k.read {
 			version = strconv.FormatUint(k.version, 10)
 		}
-		cl.body = wire.AppendSized(cl.body, version)
+		cl.Body = wire.AppendSized(cl.Body, version)
 	}
-	cl.body = append(cl.body, tx.commands...)
+	cl.Body = append(cl.Body, tx.commands...)
 	// The argument count covers "VEGA COMMIT numkeys", a key and a version for each key, and the
 	// queued commands.
-	wire.FinishCommand(cl.body, 0, 3+2*len(tx.keys)+tx.args)
-	cl.value = cl.body
-	tx.c.routeByKeys(cl, keys)
+	wire.FinishCommand(cl.Body, 0, 3+2*len(tx.keys)+tx.args)
+	cl.Value = cl.Body
+	tx.c.nodes.RouteByKeys(cl.Call, keys)
 	if err := tx.c.do(ctx, cl); err != nil {
 		return false, err
 	}
-	r := reply{rest: cl.dst}
+	r := reply{rest: cl.Dst}
 	// As with EXEC, the reply is an array of the commands' replies, or a null array after a
 	// conflict.
 	_, committed = r.array()

@@ -27,7 +27,7 @@ func eachTopology(t *testing.T, f func(t *testing.T, c *Client)) {
 	bubble.Run(t, "one node", func(t *testing.T) { f(t, openReal(t)) })
 	bubble.Run(t, "three nodes", func(t *testing.T) {
 		c, err := Open(t.Context(), Options{Dial: bubble.Dialer(t), Addresses: startCluster(t, 3).Addrs()})
-		Must(t, err)
+		must(t, err)
 		t.Cleanup(func() { c.Close() })
 		f(t, c)
 	})
@@ -44,10 +44,10 @@ func TestTransaction_ReadsAndWritesAllTypes(t *testing.T) {
 		s := new(transcript)
 		s.record(c.Hash("{a}h").Set(ctx, "tea", "2"))
 		_, err := c.List("{a}l").PushRight(ctx, "first")
-		Must(t, err)
+		must(t, err)
 		var popped, poppedEmpty *Later[string]
 		var remaining *Later[int64]
-		Must(t, c.Transact(ctx, func(tx *Txn) error {
+		must(t, c.Transact(ctx, func(tx *Txn) error {
 			s.record(tx.Hash("{a}h").Get(ctx, "tea"))
 			s.record(tx.Get(ctx, "{a}s"))
 			remaining = tx.Hash("{a}h").Increment("tea", -1)
@@ -88,7 +88,7 @@ func TestTransaction_IsAllOrNothing(t *testing.T) {
 	eachTopology(t, func(t *testing.T, c *Client) {
 		ctx := t.Context()
 		version, err := c.Put(ctx, "{a}text", []byte("x"))
-		Must(t, err)
+		must(t, err)
 		errAborted := errors.New("changed my mind")
 		for want, fn := range map[error]func(tx *Txn) error{
 			errAborted:    func(tx *Txn) error { return errAborted },
@@ -113,8 +113,8 @@ func TestTransaction_IsAllOrNothing(t *testing.T) {
 			}
 		}
 		_, err = c.Get(ctx, "{a}new")
-		WantErr(t, err, ErrNotFound)
-		Must(t, c.Transact(ctx, func(tx *Txn) error {
+		wantErr(t, err, ErrNotFound)
+		must(t, c.Transact(ctx, func(tx *Txn) error {
 			tx.Require("{a}text", version)
 			// Version 0 requires that the key does not exist. Both conditions hold, so this
 			// transaction commits.
@@ -123,10 +123,10 @@ func TestTransaction_IsAllOrNothing(t *testing.T) {
 			return nil
 		}))
 		// An empty transaction succeeds.
-		Must(t, c.Transact(ctx, func(tx *Txn) error { return nil }))
+		must(t, c.Transact(ctx, func(tx *Txn) error { return nil }))
 		// A failed condition is reported whether or not the transaction has already read the key.
 		for _, readFirst := range []bool{true, false} {
-			WantErr(t, c.Transact(ctx, func(tx *Txn) error {
+			wantErr(t, c.Transact(ctx, func(tx *Txn) error {
 				if readFirst {
 					tx.Get(ctx, "{a}text")
 				}
@@ -147,7 +147,7 @@ func TestTransactions_AreSerializable(t *testing.T) {
 		key := func(i int) string { return fmt.Sprint("{bank}", i%accounts) }
 		for i := range accounts {
 			_, err := c.Put(t.Context(), key(i), []byte("100"))
-			Must(t, err)
+			must(t, err)
 		}
 		balance := func(tx *Txn, i int) (int, error) {
 			value, err := tx.Get(t.Context(), key(i))
@@ -202,7 +202,7 @@ func TestTransactions_AreSerializable(t *testing.T) {
 			})
 		}
 		wg.Wait()
-		Must(t, c.Transact(t.Context(), audit))
+		must(t, c.Transact(t.Context(), audit))
 	})
 }
 
@@ -238,12 +238,12 @@ func TestTransaction_SetOperationsTrackAllKeys(t *testing.T) {
 		} {
 			first, second := tc.name+":first", tc.name+":second"
 			_, err := c.Set(first).Add(ctx, "a", "b", "c")
-			Must(t, err)
+			must(t, err)
 			_, err = c.Set(second).Add(ctx, "c", "d")
-			Must(t, err)
+			must(t, err)
 			var got []string
 			attempts := 0
-			Must(t, c.Transact(ctx, func(tx *Txn) (err error) {
+			must(t, c.Transact(ctx, func(tx *Txn) (err error) {
 				attempts++
 				if got, err = tc.combine(tx.Set(first), ctx, second); err != nil {
 					return err
@@ -258,7 +258,7 @@ func TestTransaction_SetOperationsTrackAllKeys(t *testing.T) {
 			if attempts != 2 || !slices.Equal(got, tc.want) {
 				t.Errorf("%s() = %q after %d attempts, want %q after 2", tc.name, got, attempts, tc.want)
 			}
-			WantErr(t, c.Transact(ctx, func(tx *Txn) error {
+			wantErr(t, c.Transact(ctx, func(tx *Txn) error {
 				tx.Set(second).Add("e")
 				_, err := tc.combine(tx.Set(first), ctx, second)
 				return err
@@ -305,14 +305,14 @@ func TestTransaction_SetOperationsRunOnTheServer(t *testing.T) {
 					return nil
 				}
 				_, err := c.Set("brief").Add(ctx, "x", "y")
-				Must(t, err)
+				must(t, err)
 				return func(Outcome) {
 					_, err := c.Set("brief").Remove(ctx, "x", "y")
-					Must(t, err)
+					must(t, err)
 				}
 			}),
 		})
-		Must(t, err)
+		must(t, err)
 		defer c.Close()
 		var members []string
 		for i := range 50_000 {
@@ -322,7 +322,7 @@ func TestTransaction_SetOperationsRunOnTheServer(t *testing.T) {
 		s.record(c.Set("large").Add(ctx, members...))
 		s.record(c.Set("small").Add(ctx, "7", "x"))
 		received.Store(0)
-		Must(t, c.Transact(ctx, func(tx *Txn) error {
+		must(t, c.Transact(ctx, func(tx *Txn) error {
 			small, brief := tx.Set("small"), tx.Set("brief")
 			s.record(small.Intersection(ctx, "large"))
 			s.record(small.Intersection(ctx, "brief"))

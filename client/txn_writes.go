@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strconv"
 
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -41,16 +42,16 @@ func (tx *Txn) Get(ctx context.Context, key string) ([]byte, error) {
 func (tx *Txn) Put(key string, value []byte, opts ...Option) {
 	v := tx.collection(key)
 	args := []string{"SET", v.key, string(value)}
-	cl := call{key: key, name: txnName}
+	cl := call{Call: &nodeclient.Call{Key: key, Name: txnName}}
 	if err := cl.apply(opts, optTTL|optExpireAt|optKeepTTL); err != nil && tx.err == nil {
 		tx.err = err
 	}
 	switch {
-	case cl.req.OpFlags&wire.WriteTTL != 0:
-		args = append(args, "PX", strconv.FormatUint(cl.expiry, 10))
-	case cl.req.OpFlags&wire.WriteExpireAt != 0:
-		args = append(args, "PXAT", strconv.FormatUint(cl.expiry, 10))
-	case cl.req.OpFlags&wire.WriteKeepTTL != 0:
+	case cl.Req.OpFlags&wire.WriteTTL != 0:
+		args = append(args, "PX", strconv.FormatUint(cl.Expiry, 10))
+	case cl.Req.OpFlags&wire.WriteExpireAt != 0:
+		args = append(args, "PXAT", strconv.FormatUint(cl.Expiry, 10))
+	case cl.Req.OpFlags&wire.WriteKeepTTL != 0:
 		args = append(args, "KEEPTTL")
 	}
 	queueWrite(v, asNothing, args...)

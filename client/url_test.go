@@ -1,7 +1,10 @@
 package client
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"net"
 	"strings"
 	"testing"
 	"time"
@@ -91,7 +94,10 @@ func FuzzParseURL(f *testing.F) {
 			return
 		}
 		if o, err := ParseURL(url); err == nil {
-			if _, err := o.withDefaults(); err != nil && o.Connections >= 0 && o.Connections <= maxConnections {
+			// Open dials only after it has validated the options.
+			o.Connections = 1
+			o.Dial = func(context.Context, string, string) (net.Conn, error) { return nil, net.ErrClosed }
+			if _, err := Open(t.Context(), o); !errors.Is(err, ErrUnavailable) && !errors.Is(err, ErrTimeout) {
 				t.Errorf("ParseURL(%q) succeeded, but the options are invalid: %v", url, err)
 			}
 		}

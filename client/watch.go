@@ -161,9 +161,8 @@ func (c *Client) watch(ctx context.Context, w *Watcher, opts []Option) (*Watcher
 		wg.Go(func() { errs[i] = w.begin(ctx, &w.parts[i]) })
 	}
 	wg.Wait()
-	// The client has discovered a new partition in the meantime (see discoverPartitions), so start
-	// over.
-	if r := c.routes.Load(); w.prefix && r != nil && len(r.parts) > len(w.parts) {
+	// The client has discovered a new partition in the meantime, so start over.
+	if r := c.nodes.Routes(); w.prefix && r != nil && r.Partitions() > len(w.parts) {
 		return c.watch(ctx, w, opts)
 	}
 	return w, errors.Join(errs...)
@@ -191,9 +190,9 @@ func (w *Watcher) request(
 ) error {
 	if w.prefix {
 		flags |= wire.WatchPrefix
-		w.c.searchPartition(ctx, p.number) // the partition may have just been split off
-	} else if r := w.c.routes.Load(); r != nil {
-		p.number = r.slots.Of([]byte(w.key)) // a split may have moved the key
+		w.c.nodes.SearchPartition(ctx, p.number) // the partition may have just been split off
+	} else if r := w.c.nodes.Routes(); r != nil {
+		p.number = r.PartitionOf([]byte(w.key)) // a split may have moved the key
 	}
 	body := wire.WatchBody{
 		Partition: uint32(p.number),
@@ -202,14 +201,14 @@ func (w *Watcher) request(
 		Timeline:  uint32(p.timeline),
 		Key:       []byte(w.key),
 	}
-	timeout := w.c.opts.Timeout
+	timeout := w.c.nodes.Timeout()
 	if timeout <= 0 {
 		timeout = watchTimeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait+timeout)
 	defer cancel()
 	req := wire.Request{Op: wire.OpWatch, OpFlags: flags, Body: body.Append(nil)}
-	err := rawClient{w.c}.Forward(ctx, p.number, &req, reply)
+	err := w.c.nodes.Forward(ctx, p.number, &req, reply)
 	if err == nil && reply.Status != wire.OK {
 		err = &Error{
 			Op: wire.OpWatch.Name(), Key: w.errorKey(), Status: Status(reply.Status),

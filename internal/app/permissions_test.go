@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb"
+
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/app"
 	"github.com/prakashpandey/vegadb/internal/auth"
@@ -26,7 +27,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/command/syntax"
-	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
@@ -471,7 +472,7 @@ func TestPermissions_AreTheSameForEveryNativeOperation(t *testing.T) {
 				// The requests can be empty because the role is checked before the body is parsed.
 				for _, op := range wire.Ops() {
 					var reply wire.Response
-					err := rawclient.Of(db).Forward(t.Context(), 0, &wire.Request{Op: op}, &reply)
+					err := nodeclient.Of(db).Forward(t.Context(), 0, &wire.Request{Op: op}, &reply)
 					text := fmt.Sprint(string(reply.Body), err)
 					gotDenied := strings.Contains(text,
 						"User "+u.name+" has no permissions to run the 'native."+op.Name()+"'") &&
@@ -502,7 +503,7 @@ func TestRejections_NativeAndConsoleErrorsNameTheCause(t *testing.T) {
 			_, publishErr := db.Publish(ctx, "other", nil)
 			raw := func(op wire.Op, flags uint8, body []byte) error {
 				var reply wire.Response
-				err := rawclient.Of(db).Forward(ctx, 0, &wire.Request{Op: op, OpFlags: flags, Body: body}, &reply)
+				err := nodeclient.Of(db).Forward(ctx, 0, &wire.Request{Op: op, OpFlags: flags, Body: body}, &reply)
 				return fmt.Errorf("%v %s %v", reply.Status, reply.Body, err)
 			}
 			// The prefix "sho" covers more keys than the user's prefix "shop:".

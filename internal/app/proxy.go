@@ -6,9 +6,9 @@ import (
 	"net"
 	"time"
 
-	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
 )
 
@@ -30,9 +30,9 @@ func (n *Node) newProxy(version *clusterversion.Gate) *proxy.Cluster {
 		MaxRequests:    maxProxyRequests, Logger: n.logger, Removal: n.removal,
 		Version: version,
 		Open: func(ctx context.Context) (proxy.Client, error) {
-			// The proxy is an ordinary Go client. It starts from this node's own address and
+			// The proxy connects like any client. It starts from this node's own address and
 			// discovers the other nodes from there.
-			return proxy.Dial(ctx, client.Options{
+			return proxy.Dial(ctx, nodeclient.Options{
 				Addresses: []string{n.advertised()}, Name: "proxy", Connections: 1, Timeout: n.cfg.ProxyTimeout,
 				MaxInFlight: 1 << 16, MaxInFlightBytes: 64 << 20, Dial: n.dialNode,
 			})

@@ -6,9 +6,9 @@ import (
 	"os"
 	"strings"
 
-	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/certs"
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -17,8 +17,8 @@ const maxPasswordFile = 4 << 10
 
 // clientOptions converts the router's settings to options for its connection to the cluster. It
 // reads the password and certificate files that the settings refer to.
-func clientOptions(s *config.Router) (client.Options, error) {
-	o := client.Options{
+func clientOptions(s *config.Router) (nodeclient.Options, error) {
+	o := nodeclient.Options{
 		Addresses: s.Addresses(), Username: s.ClusterUser, Name: wire.RouterName,
 		Connections: s.ClusterConnections, Timeout: s.RequestTimeout, MaxInFlight: 1 << 16, MaxInFlightBytes: 64 << 20,
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/config"
-	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -44,7 +44,7 @@ func TestScript_NativeClientDeadlineIsCappedAtRequestTimeout(t *testing.T) {
 	// Encode EVAL "return 1" 0 as a native request that expects a RESP2 reply.
 	body := appendCommand(nil, 2, [][]byte{[]byte("eval"), []byte("return 1"), []byte("0")})
 	// Forward sends the request exactly as given. The 0 is a partition number.
-	if err := rawclient.Of(c).Forward(ctx, 0, &wire.Request{Op: wire.OpCommand, Body: body},
+	if err := nodeclient.Of(c).Forward(ctx, 0, &wire.Request{Op: wire.OpCommand, Body: body},
 		new(wire.Response)); err != nil {
 		t.Fatal(err)
 	}

@@ -10,9 +10,9 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -31,7 +31,7 @@ var errOldCluster = errors.New("this router requires that all VegaDB nodes run r
 
 // introduce runs on every new connection to a node, before any client request is sent on it. It
 // sends the router's ID and its current revision of the users, and records the node's latest users
-// and cluster version from the reply. It implements rawclient.Handshake; see
+// and cluster version from the reply. It is the Handshake of nodeclient.Options; see
 // session.Shared.IntroduceRouter for the node's side.
 func (r *Router) introduce(send func(*wire.Request) ([]byte, error)) error {
 	poll := wire.RouterPoll{RouterID: r.id, UsersRevision: r.users.Newest().Revision}
@@ -112,7 +112,7 @@ func (f *usersFollower) update(ctx context.Context) {
 	}
 	level := slog.LevelWarn
 	failure := "cannot confirm the users with the cluster"
-	if errors.Is(err, client.ErrUnauthenticated) || wire.StatusOf(err) == wire.PermissionDenied {
+	if errors.Is(err, nodeclient.ErrUnauthenticated) || wire.StatusOf(err) == wire.PermissionDenied {
 		f.users.Clear()
 		level = slog.LevelError
 		failure = "this router is rejecting all clients: cluster-user must be an administrator"

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
@@ -154,7 +154,7 @@ func TestRules_LimitKeysChannelsAndDatabasesOnEveryInterface(t *testing.T) {
 					request.Body = wire.AppendDelete(nil, test.flags, test.key, 0)
 				}
 				var reply wire.Response
-				err := rawclient.Of(db).Forward(t.Context(), 0, &request, &reply)
+				err := nodeclient.Of(db).Forward(t.Context(), 0, &request, &reply)
 				if err != nil || (reply.Status == wire.PermissionDenied) == test.allowed {
 					t.Errorf("case %+v on the %s: got status %v, error %v; want PERMISSION_DENIED exactly "+
 						"when not allowed", test, port, reply.Status, err)

@@ -1,10 +1,6 @@
 package changelog
 
-import (
-	"context"
-
-	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
-)
+import "context"
 
 // This file declares the interface through which tools such as undo, which restores keys to an
 // earlier state, read a cluster's change log over the network. The change log has one record for
@@ -48,9 +44,29 @@ type History interface {
 	ParsePosition(text string) (Position, error)
 }
 
-// OpenHistory returns a reader for the change log of a running cluster. db must be a
-// *client.Client. The client's internal API implements a History method, which is reached through a
-// type assertion because rawclient.API cannot refer to the types of this package.
-func OpenHistory(db rawclient.Holder, o HistoryOptions) History {
-	return rawclient.Of(db).(interface{ History(HistoryOptions) History }).History(o)
+// A Handle gives this module access to the change log through a client.Client, which embeds one. Its
+// methods are unexported, so it adds nothing to the public API. F is the client's type for a feed,
+// which this package cannot import.
+type Handle[F any] struct {
+	open func(HistoryOptions) History
+	feed func(History, Position) F
+}
+
+// NewHandle returns a Handle on which OpenHistory calls open, and OpenFeed calls feed.
+func NewHandle[F any](open func(HistoryOptions) History, feed func(History, Position) F) Handle[F] {
+	return Handle[F]{open, feed}
+}
+
+func (h Handle[F]) handle() Handle[F] { return h }
+
+// Holder is implemented by *client.Client.
+type Holder[F any] interface{ handle() Handle[F] }
+
+// OpenHistory returns a reader for the change log of a running cluster.
+func OpenHistory[F any](db Holder[F], o HistoryOptions) History { return db.handle().open(o) }
+
+// OpenFeed returns a feed that reads from source, whose pages must contain commands, starting after
+// the given position.
+func OpenFeed[F any](db Holder[F], source History, after Position) F {
+	return db.handle().feed(source, after)
 }

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/keystats"
-	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -89,7 +89,7 @@ func (s *Scan) Next(ctx context.Context) (more bool) {
 func (s *Scan) fetch(ctx context.Context, partition int) error {
 	var reply wire.Response
 	frame := wire.Request{Op: wire.OpMemory, Body: s.request.Encode()}
-	switch err := rawclient.Of(s.db).Forward(ctx, partition, &frame, &reply); {
+	switch err := nodeclient.Of(s.db).Forward(ctx, partition, &frame, &reply); {
 	case err != nil:
 		return err
 	case reply.Status == wire.Unsupported:
@@ -162,7 +162,7 @@ type Node struct {
 // Nodes returns the memory usage of every node that responds. The user needs permission to run
 // INFO.
 func Nodes(ctx context.Context, db *client.Client) (nodes []Node, err error) {
-	replies, err := rawclient.Of(db).ForwardToAll(ctx, &wire.Request{Op: wire.OpStats, OpFlags: wire.StatsOfNodes})
+	replies, err := nodeclient.Of(db).ForwardToAll(ctx, &wire.Request{Op: wire.OpStats, OpFlags: wire.StatsOfNodes})
 	// The replies form a sequence of JSON objects, one per node. Decode them even if err is set,
 	// since some nodes may have responded.
 	for decoder := json.NewDecoder(bytes.NewReader(slices.Concat(replies...))); decoder.More(); {

@@ -13,8 +13,8 @@ import (
 
 // unreachableTypes lists the client's types whose exported methods use internal types. They are
 // allowed because no public declaration mentions them: they can be reached only through package
-// rawclient.
-var unreachableTypes = []string{"rawClient", "historyReader"}
+// changelog.
+var unreachableTypes = []string{"historyReader"}
 
 // Code outside the module cannot import internal packages, so it could not use a public declaration
 // that mentions an internal type.
@@ -41,7 +41,7 @@ func TestClient_PublicAPIHasNoInternalTypes(t *testing.T) {
 		visitPublicTypes(parsed, func(name string, typ ast.Node) {
 			checked++
 			if used := firstUse(typ, forbidden); used != "" {
-				t.Errorf("%s: %s uses %s, want only public types: see package rawclient", f.Path, name, used)
+				t.Errorf("%s: %s uses %s, want only public types: see nodeclient.Handle", f.Path, name, used)
 			}
 		})
 	}

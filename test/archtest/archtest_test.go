@@ -187,6 +187,7 @@ func TestRules_CatchEachKindOfViolation(t *testing.T) {
 			Package: "internal/storage/wal", OSCalls: []string{"ErrExist", "Open"}}, "calls os.Open"},
 		{"a test importing a higher layer",
 			sourceFile{Path: "client/x_test.go", Package: "client", Test: true, Imports: []string{module}}, ""},
+		{"a server test importing the client", sourceFile{Path: "internal/server/x_test.go", Package: "internal/server", Test: true, Imports: []string{module + "/client"}}, "nodeclient"},
 		{"a test importing a command", sourceFile{Path: "client/x_test.go", Package: "client", Test: true, Imports: []string{module + "/cmd/server"}}, "as processes"},
 	}
 	for _, c := range cases {

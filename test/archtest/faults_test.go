@@ -28,7 +28,7 @@ var (
 	runTests = regexp.MustCompile("(\\w+) `([^`]+)`")
 	// packageDirs lists the exceptions to the rule that the "command" column names a package by the
 	// last element of its directory, as in "node" for internal/node.
-	packageDirs = map[string]string{"test": "test/faults", "client": "client"}
+	packageDirs = map[string]string{"test": "test/faults"}
 )
 
 // moduleTests maps the name of each test and fuzz function to the packages that declare it.

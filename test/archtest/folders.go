@@ -32,12 +32,13 @@ var mayImport = map[string]string{
 
 	".":          "app cluster/status node server/admin server/dumpfile recovery/backup",
 	"vegadbtest": ". node",
-	"client/...": "client cluster/ring changelog retry",
+	"client/...": "client cluster/ring changelog nodeclient retry",
+	"nodeclient": "cluster/ring retry",
 	"retry":      "",
 
 	// The package that wires together the components of a node.
 	"app": "auth request client cluster/... command engine node/... script server/... storage/... memscan " +
-		"recovery/archive recovery/backup recovery/metadata recovery/undo types",
+		"nodeclient recovery/archive recovery/backup recovery/metadata recovery/undo types",
 
 	// Front ends, which access the data through a request.Backend.
 	"server": "auth request server/metrics server/native server/bus server/netloop server/pubsub server/redis " +
@@ -52,7 +53,7 @@ var mayImport = map[string]string{
 	"server/session": belowSessions + "server/dumpfile server/netloop",
 	"server/redis":   belowSessions + "server/dumpfile server/session server/redis/...",
 	"server/native":  belowSessions + "server/session",
-	"server/proxy":   "auth request retry script client storage/store cluster/ring command/...",
+	"server/proxy":   "auth request retry script nodeclient storage/store cluster/ring command/...",
 	"server/admin":   "cluster/status server auth server/metrics",
 	"server/console": "auth request server/... cluster/status command/... types",
 
@@ -138,9 +139,9 @@ var mayImport = map[string]string{
 	"base/testnet":   "base/network",
 
 	// Code that both the servers and vega-client run. It reaches a cluster through package client.
-	"recovery/...":      "recovery/... client cluster/ring command changelog/... storage/snapshot storage/store types",
+	"recovery/...":      "recovery/... client nodeclient cluster/ring command changelog/... storage/snapshot storage/store types",
 	"recovery/metadata": "client search/definitions",
-	"memscan":           "client types",
+	"memscan":           "client nodeclient types",
 
 	// The subcommands of vega-client.
 	"tools/...":     belowTools,
@@ -182,7 +183,7 @@ const belowEngine = "engine/dataset engine/keyqueue auth cluster/coordinator clu
 
 // belowTools lists the packages that all tools may import.
 const belowTools = "tools/... recovery/... client cluster/ring cluster/status command changelog/... " +
-	"storage/snapshot storage/store types "
+	"nodeclient storage/snapshot storage/store types "
 
 // belowSessions lists the packages that package session and both protocol front ends may import.
 const belowSessions = "auth cluster/nodeapi cluster/ring command/... request script server/metrics " +

@@ -34,6 +34,9 @@ func violations(files []sourceFile) []string {
 // allowed.
 func checkImport(f sourceFile, imported string) string {
 	target, inModule := relative(imported)
+	if inModule && matches("server/...", f.Package) && matches("client/...", target) {
+		return "the server must use package nodeclient instead of the public client"
+	}
 	if f.Test {
 		// A test may import a package from a higher layer. For example, the client's tests need a
 		// server.

@@ -13,8 +13,9 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb"
+
 	"github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
@@ -133,7 +134,7 @@ func TestPeek_NeverTakesAnElement(t *testing.T) {
 		c := dialRESP3(t, s.addrs[0])
 		c.Want(1, "RPUSH b job")
 		for _, addr := range s.addrs {
-			db := rawclient.Of(inprocess.Open(t, client.Options{Addresses: []string{addr}}))
+			db := nodeclient.Of(inprocess.Open(t, client.Options{Addresses: []string{addr}}))
 			for _, flags := range []uint8{0, wire.CommandAcross} {
 				for _, pop := range []string{"BLPOP b 0", "BLPOP a b 0", "BLMOVE b a LEFT LEFT 0"} {
 					req := wire.Request{Op: wire.OpCommand, OpFlags: wire.CommandReads | flags}

@@ -9,12 +9,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb"
 	"github.com/redis/go-redis/v9"
 
-	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/auth/authtest"
-	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
@@ -63,7 +63,7 @@ func (r *retrier) send(sequence int, args ...string) string {
 	req.Session = r.session
 	req.Sequence = uint64(sequence)
 	var reply wire.Response
-	if err := rawclient.Of(r.db).Forward(r.t.Context(), client.AnyPartition, &req, &reply); err != nil {
+	if err := nodeclient.Of(r.db).Forward(r.t.Context(), nodeclient.AnyPartition, &req, &reply); err != nil {
 		return err.Error()
 	}
 	if reply.Status != wire.OK {

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb"
-	"github.com/prakashpandey/vegadb/client"
+
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
-	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
@@ -41,7 +41,7 @@ import (
 // Some tests act as a proxy themselves, and build wire.Request values in VegaDB's native protocol.
 // A session ID, which starts with its creation time, and a sequence number identify a request so
 // that a retry is recognized. The 2 in wire.AppendCommand is the RESP version of the reply.
-// rawclient sends such a request to a given partition.
+// nodeclient sends such a request to a given partition.
 
 // expectPipeline sends all commands in a single write and checks the replies. steps alternates
 // between a command and the first words of its expected reply.
@@ -178,7 +178,21 @@ func TestPipeline_FailedRequestDoesNotAffectItsNeighbors(t *testing.T) {
 	})
 }
 
-// receiver implements rawclient.Receiver by sending each result on the channel.
+// openProxyClient connects to the cluster as a proxy does.
+func openProxyClient(t *testing.T, addresses []string) *nodeclient.Client {
+	t.Helper()
+	c, err := nodeclient.Open(t.Context(), nodeclient.Options{Addresses: addresses, Timeout: time.Minute, Dial: bubble.Dialer(t)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Close() })
+	return c
+}
+
+// asRetry marks a request that an earlier attempt may have executed.
+var asRetry = nodeclient.ForwardOptions{MayHaveExecuted: true}
+
+// receiver implements nodeclient.Receiver by sending each result on the channel.
 type receiver chan error
 
 func (r receiver) Receive(err error, _ bool) { r <- err }
@@ -187,7 +201,7 @@ func TestCoordinator_ExecutesARequestOnlyAfterItsPredecessorInAnotherPartition(t
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startThreeNodes(t, 2)
-		proxy := inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
+		proxy := openProxyClient(t, cluster.Addrs())
 		// Build two writes of one session by hand. CommandAcross sends them to the coordinator, and
 		// the After fields order the second behind the first.
 		first := wire.Request{Op: wire.OpCommand, OpFlags: wire.CommandAcross, Flags: wire.FlagSession, Sequence: 1}
@@ -204,7 +218,7 @@ func TestCoordinator_ExecutesARequestOnlyAfterItsPredecessorInAnotherPartition(t
 			var reply wire.Response
 			suite.Eventually(t, "the coordinator replies", func() bool {
 				done := make(receiver, 1)
-				rawclient.Of(proxy).Send(0, 0, &req, &reply, done)
+				proxy.Send(0, 0, &req, &reply, done)
 				return <-done == nil && (reply.Status == wire.OK || reply.Status == wire.Busy)
 			})
 			body := map[wire.Status]string{wire.OK: ":1\r\n", wire.Busy: "this write was not executed"}[want]
@@ -229,8 +243,8 @@ func TestPipeline_OfReadsAndScriptsWorksOnAStandby(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startThreeNodes(t, 1)
 		dialRESP3(t, cluster.Addrs()[0], "SET a 1")
-		proxy := inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
-		if _, err := proxy.Admin(t.Context(), []byte(`{"op":"standby","value":"on"}`)); err != nil {
+		proxy := openProxyClient(t, cluster.Addrs())
+		if _, err := proxy.Ask(t.Context(), nil, wire.OpAdmin, []byte(`{"op":"standby","value":"on"}`)); err != nil {
 			t.Fatal(err)
 		}
 		const get = `EVAL_RO "return redis.call('GET', KEYS[1])" 1 a`
@@ -241,7 +255,7 @@ func TestPipeline_OfReadsAndScriptsWorksOnAStandby(t *testing.T) {
 
 		read := readInStream(0)
 		reply := wire.Response{}
-		if err := rawclient.Of(proxy).ForwardAgain(t.Context(), 0, &read, &reply); err != nil ||
+		if err := proxy.ForwardWith(t.Context(), 0, &read, &reply, asRetry); err != nil ||
 			string(reply.Body) != "$1\r\n1\r\n" {
 			t.Errorf("the retried read returned %v, %q, %v; want 1", reply.Status, reply.Body, err)
 		}
@@ -264,7 +278,7 @@ func TestStream_RetriedReadGetsItsLargeReply(t *testing.T) {
 		cluster := startThreeNodes(t, spreadPartitions)
 		value := strings.Repeat("x", request.MaxStreamedReplyBytes+1)
 		dialRESP3(t, cluster.Addrs()[0]).Want("+OK", "SET", "a", value)
-		proxy := inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
+		proxy := openProxyClient(t, cluster.Addrs())
 		partition := ring.Even(spreadPartitions).Of([]byte("a"))
 		for _, flags := range []uint8{0, wire.CommandAcross} {
 			read := readInStream(flags)
@@ -272,7 +286,7 @@ func TestStream_RetriedReadGetsItsLargeReply(t *testing.T) {
 			read.Session[8] = flags
 			for attempt := range 2 {
 				var reply wire.Response
-				err := rawclient.Of(proxy).ForwardAgain(t.Context(), partition, &read, &reply)
+				err := proxy.ForwardWith(t.Context(), partition, &read, &reply, asRetry)
 				if err != nil || !strings.Contains(string(reply.Body), value) {
 					t.Errorf("flags %d, attempt %d: got %v, %.80q, %v; want the value",
 						flags, attempt+1, reply.Status, reply.Body, err)

@@ -11,11 +11,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb"
 	"github.com/redis/go-redis/v9"
 
-	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
@@ -307,7 +307,7 @@ func TestEvalRO_RetryAtTheCoordinatorDoesNotFailOtherRequests(t *testing.T) {
 		first.Body = wire.AppendCommand(nil, 2, bytes.Fields([]byte("EVAL_RO return(1) 2 a b")))
 		send := func(req wire.Request) {
 			var reply wire.Response
-			if err := rawclient.Of(proxy).Forward(ctx, 1, &req, &reply); err != nil || string(reply.Body) != ":1\r\n" {
+			if err := nodeclient.Of(proxy).Forward(ctx, 1, &req, &reply); err != nil || string(reply.Body) != ":1\r\n" {
 				t.Errorf("Forward returned %q, %v; want 1", reply.Body, err)
 			}
 		}

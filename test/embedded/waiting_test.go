@@ -12,8 +12,9 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb"
+
 	"github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
@@ -143,7 +144,7 @@ func TestBLPop_OnTheLeaderDoesNotTakeAnEarlierClientsElement(t *testing.T) {
 		defer cancel()
 		var reply wire.Response
 		done := make(chan error)
-		go func() { done <- rawclient.Of(otherNode).Forward(ctx, 0, &await, &reply) }()
+		go func() { done <- nodeclient.Of(otherNode).Forward(ctx, 0, &await, &reply) }()
 		time.Sleep(50 * time.Millisecond) // let the request join the wait queue
 		pusher.WantWords("2", "RPUSH q a b")
 		if err := <-done; err != nil || reply.Status != wire.OK {

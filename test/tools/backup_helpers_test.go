@@ -9,9 +9,10 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb"
+
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
-	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
@@ -58,12 +59,12 @@ func withHook(db backup.Cluster, hook backupHook) backup.Cluster {
 	type inner struct{ backup.Cluster }
 	return struct {
 		inner
-		rawclient.Handle
-	}{inner{db}, rawclient.NewHandle(hookedAPI{rawclient.Of(db), hook})}
+		nodeclient.Handle
+	}{inner{db}, nodeclient.NewHandle(hookedAPI{nodeclient.Of(db), hook})}
 }
 
 type hookedAPI struct {
-	rawclient.API
+	nodeclient.Forwarder
 	hook backupHook
 }
 
@@ -79,7 +80,7 @@ func (h hookedAPI) Forward(ctx context.Context, partition int, req *wire.Request
 	body.MaxBytes = 300
 	small := *req
 	small.Body = body.Append(nil)
-	return h.API.Forward(ctx, partition, &small, reply)
+	return h.Forwarder.Forward(ctx, partition, &small, reply)
 }
 
 // contents returns all keys and values in a backup.

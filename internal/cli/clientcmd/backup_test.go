@@ -13,9 +13,10 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb"
+
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
-	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
@@ -195,12 +196,12 @@ func TestBackup_InterruptedBackupIsReportedAsIncomplete(t *testing.T) {
 func withInterrupt(db *client.Client, ctrlC func()) backup.Cluster {
 	return struct {
 		*client.Client
-		rawclient.Handle
-	}{db, rawclient.NewHandle(interruptingAPI{rawclient.Of(db), ctrlC})}
+		nodeclient.Handle
+	}{db, nodeclient.NewHandle(interruptingAPI{nodeclient.Of(db), ctrlC})}
 }
 
 type interruptingAPI struct {
-	rawclient.API
+	nodeclient.Forwarder
 	ctrlC func()
 }
 
@@ -208,7 +209,7 @@ func (c interruptingAPI) Forward(ctx context.Context, partition int, req *wire.R
 	if partition == 1 {
 		c.ctrlC()
 	}
-	return c.API.Forward(ctx, partition, req, reply)
+	return c.Forwarder.Forward(ctx, partition, req, reply)
 }
 
 func TestBackup_ManifestIsMachineReadable(t *testing.T) {

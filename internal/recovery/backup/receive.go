@@ -11,7 +11,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/backoff"
-	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -145,7 +145,7 @@ func (r *download) requestOnce(
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var reply wire.Response
-	if err := rawclient.Of(r.t.db).Forward(ctx, r.partition, req, &reply); err != nil {
+	if err := nodeclient.Of(r.t.db).Forward(ctx, r.partition, req, &reply); err != nil {
 		var clientErr *client.Error
 		retryable := errors.As(err, &clientErr) && wire.Status(clientErr.Status).Retry() != wire.RetryNone &&
 			!errors.Is(err, client.ErrClusterReplaced)

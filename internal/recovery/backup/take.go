@@ -11,14 +11,14 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
-	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 )
 
 // Cluster provides access to the cluster that is being backed up. It is implemented by
 // *client.Client.
 type Cluster interface {
 	Topology(ctx context.Context) (client.Topology, error)
-	rawclient.Holder
+	nodeclient.Holder
 	DoRaw(ctx context.Context, args [][]byte, readOnly bool, respVersion int, opts ...client.Option) ([]byte, error)
 }
 

@@ -7,7 +7,6 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/changelog/redo"
-	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
@@ -32,14 +31,7 @@ func (p *Plan) Feed() (*client.Feed, error) {
 	if err != nil {
 		return nil, err
 	}
-	return rawclient.Of(cluster.db).(feedFactory).FeedOf(commandSource{source}, after), nil
-}
-
-// feedFactory describes the client's internal method that builds a Feed from a change log reader
-// and a start position. rawclient.API, through which internal packages reach the client, cannot
-// declare this method, so Feed uses a type assertion.
-type feedFactory interface {
-	FeedOf(changelog.History, changelog.Position) *client.Feed
+	return changelog.OpenFeed(cluster.db, commandSource{source}, after), nil
 }
 
 // commandSource converts the ops of each page to commands.

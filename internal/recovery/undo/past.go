@@ -12,7 +12,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/changelog"
-	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/recovery/archive"
 	"github.com/prakashpandey/vegadb/internal/recovery/backup"
@@ -189,7 +189,7 @@ func (r *liveSource) queryAll(ctx context.Context, flag uint8, body wire.History
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	req := wire.Request{Op: wire.OpHistory, OpFlags: flag | wire.HistoryHere, Body: body.Append(nil)}
-	replies, err := rawclient.Of(r.db).ForwardToAll(ctx, &req)
+	replies, err := nodeclient.Of(r.db).ForwardToAll(ctx, &req)
 	if first, ok := errors.AsType[*client.Error](err); ok { // nodes usually fail for the same reason
 		return nil, first
 	}

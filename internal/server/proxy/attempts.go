@@ -7,8 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -423,21 +422,22 @@ func (p *partitionRequest) send(deadline time.Time) {
 		p.giveUp(cmp.Or(p.unavailableErr, errTimeout))
 		return
 	}
+	o := nodeclient.ForwardOptions{MayHaveExecuted: p.mayHaveExecuted, MayRetry: p.mayRetryLargeWrite}
 	if f.ownDeadline || f.isRESP {
 		extra := p.extraWait()
 		// Allow the deadline to be extended. A bulk job may start while a write is in flight, and a
 		// write that times out at that point cannot be retried here.
 		if extra > 0 || (f.isRESP && f.waiter == nil && p.req.Writes()) {
-			ctx = rawclient.WithExtension(ctx, rawclient.Extension{Context: ctx, Extra: extra})
+			o.Extended = ctx
+			o.Extra = extra
 		}
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithDeadline(ctx, deadline)
 		defer cancel()
 	}
-	ctx = rawclient.WithBackpressure(ctx, p.mayRetryLargeWrite)
 	wasAtCoordinator := p.goesToCoordinator()
-	p.err = cluster.forward(ctx, p.partition, &p.req, &p.reply, p.mayHaveExecuted)
-	if f.waiter != nil && errors.Is(p.err, client.ErrCanceled) && !errors.Is(p.err, client.ErrUnknownOutcome) {
+	p.err = cluster.forward(ctx, p.partition, &p.req, &p.reply, o)
+	if f.waiter != nil && errors.Is(p.err, nodeclient.ErrCanceled) && !errors.Is(p.err, nodeclient.ErrUnknownOutcome) {
 		p.err = errTimeout // see StopRetrying
 	}
 	if p.err != nil && p.unavailableErr != nil && statusOf(&p.reply, p.err) == wire.Timeout {

@@ -154,7 +154,7 @@
 //
 // request-timeout starts when a request reaches the head of its queue. The timeout of an attempt
 // that is in flight restarts whenever the node replies to an earlier request on the same connection
-// (see client.Options.Timeout). A pipeline can therefore take arbitrarily long as long as it makes
+// (see nodeclient.Options.Timeout). A pipeline can therefore take arbitrarily long as long as it makes
 // progress (docs/decisions/0106). For an attempt that executes on this node, the Raft loop enforces
 // the same limit (see raftgroup.Options.RequestTimeout).
 //

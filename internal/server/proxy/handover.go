@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -115,6 +116,6 @@ func (c *ConnBackend) awaitHandover(keys [][]byte) {
 		req := newCommandRequest(wire.CommandReads, append(resp.Args("exists"), keys...))
 		req.Flags = wire.FlagHandover | wire.FlagConsistency
 		req.Consistency = wire.Linearizable // routes the read to the leader
-		_ = c.cluster.forward(ctx, partition, &req, new(wire.Response), false)
+		_ = c.cluster.forward(ctx, partition, &req, new(wire.Response), nodeclient.ForwardOptions{})
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -44,7 +44,7 @@ func (c *Cluster) SinceLastProbe() time.Duration {
 
 // probeLeaders periodically pings all leaders, so that even an idle router detects a network
 // partition. It returns when the Cluster is closed.
-func (c *Cluster) probeLeaders(db *client.Client) {
+func (c *Cluster) probeLeaders(db *nodeclient.Client) {
 	var failingSince map[string]time.Time // keyed by address
 	for timeutil.Sleep(c.ctx, c.opts.Poll) {
 		started := time.Now()
@@ -66,15 +66,19 @@ func (c *Cluster) probeLeaders(db *client.Client) {
 
 // failingLeaders pings the leaders that are marked as up, and returns the addresses of those that
 // do not respond in time.
-func (c *Cluster) failingLeaders(db *client.Client) (failing []string) {
+func (c *Cluster) failingLeaders(db *nodeclient.Client) (failing []string) {
 	ctx, cancel := context.WithTimeout(c.ctx, pollTimeout)
 	defer cancel()
 	var mu sync.Mutex
 	var pings sync.WaitGroup
 	for address := range liveLeaders(ctx, db) {
 		pings.Go(func() {
-			err := db.Ping(ctx, client.WithNode(address))
-			failed := errors.Is(err, client.ErrTimeout) || errors.Is(err, client.ErrUnavailable)
+			node := db.NodeNamed(address)
+			if node == nil {
+				return
+			}
+			_, err := db.Ask(ctx, node, wire.OpPing, nil)
+			failed := errors.Is(err, nodeclient.ErrTimeout) || errors.Is(err, nodeclient.ErrUnavailable)
 			if err == nil {
 				c.outageSince.Store(nil)
 			}
@@ -93,12 +97,11 @@ func (c *Cluster) failingLeaders(db *client.Client) (failing []string) {
 
 // liveLeaders returns the addresses of the leaders that are not marked as down in the Go client's
 // topology.
-func liveLeaders(ctx context.Context, db *client.Client) map[string]bool {
+func liveLeaders(ctx context.Context, db *nodeclient.Client) map[string]bool {
 	topology, _ := db.Topology(ctx) // errors are reported by pollView
 	leaders := map[string]bool{}
 	for _, p := range topology.Partitions {
-		// Leader is an index into topology.Nodes, and is negative if the partition has no leader.
-		if p.Leader >= 0 && topology.Nodes[p.Leader].State != wire.NodeDown {
+		if p.Leader != wire.NoLeader && topology.Nodes[p.Leader].State != wire.StateDown {
 			leaders[topology.Nodes[p.Leader].Address] = true
 		}
 	}

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -29,13 +29,14 @@ func (c *Cluster) StoreSetting(ctx context.Context, key, value string) error {
 // they do not come from a client.
 func (c *Cluster) Admin(ctx context.Context, r wire.AdminRequest) ([]byte, error) {
 	var reply wire.Response
-	err := c.forward(ctx, AnyPartition, &wire.Request{Op: wire.OpAdmin, Body: r.Append(nil)}, &reply, false)
+	err := c.forward(ctx, AnyPartition, &wire.Request{Op: wire.OpAdmin, Body: r.Append(nil)}, &reply,
+		nodeclient.ForwardOptions{})
 	return reply.Body, cmp.Or(err, reply.Err())
 }
 
 // Member is a node in the cluster.
 type Member struct {
-	client.TopologyNode
+	wire.TopologyNode
 	conn Client
 }
 

@@ -4,9 +4,9 @@ import (
 	"encoding/json"
 	"errors"
 
-	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -19,11 +19,11 @@ import (
 // It polls the cluster's status until the upgrade is complete, and then stores a nil gate, which
 // allows every command. If the router's user is not permitted to read the status, it gives up and
 // leaves it to the leaders to reject such commands.
-func (c *Cluster) followVersion(cluster *client.Client) {
+func (c *Cluster) followVersion(cluster *nodeclient.Client) {
 	statusRequest := (&wire.AdminRequest{Op: wire.AdminStatus}).Append(nil)
 	for {
 		var status wire.ClusterStatus
-		reply, err := cluster.Admin(c.ctx, statusRequest)
+		reply, err := cluster.Ask(c.ctx, nil, wire.OpAdmin, statusRequest)
 		if err == nil {
 			err = json.Unmarshal(reply, &status)
 		}
@@ -33,7 +33,7 @@ func (c *Cluster) followVersion(cluster *client.Client) {
 			gate := &clusterversion.Gate{Behind: status.NodesBehind}
 			gate.Raise(clusterversion.Version(status.PeerProtocol))
 			c.version.Store(gate)
-		} else if err == nil || errors.Is(err, client.ErrPermission) {
+		} else if err == nil || errors.Is(err, nodeclient.ErrPermission) {
 			c.version.Store(nil)
 			return
 		}

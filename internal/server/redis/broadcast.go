@@ -239,7 +239,7 @@ func (s *Service) recipients(ctx context.Context, to reach) (all []recipient, er
 			}
 			return m.Forward(ctx, commandRequest(proto, args))
 		}
-		all = append(all, recipient{"node " + m.Address, m.State == wire.NodeDown, send})
+		all = append(all, recipient{"node " + m.Address, m.State == wire.StateDown, send})
 	}
 	return all, err
 }

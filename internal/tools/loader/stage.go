@@ -10,6 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -102,7 +103,7 @@ func storeStaged(ctx context.Context, db *client.Client, r *Record, ifAbsent boo
 		return nil
 	}
 	// The offer holds the limits and the clock that the server announced to this client.
-	offer, connected := db.Offer()
+	offer, connected := nodeclient.Of(db).Offer()
 	if err == nil && connected && !r.Accepted {
 		err = command.CheckValue(v, int64(offer.Limits.MaxValue))
 	}
@@ -140,7 +141,7 @@ func storeStaged(ctx context.Context, db *client.Client, r *Record, ifAbsent boo
 	}
 	expireAt := r.ExpireAt
 	if expireAt == 0 && r.TTL > 0 {
-		offer, _ = db.Offer()
+		offer, _ = nodeclient.Of(db).Offer()
 		expireAt = cmp.Or(int64(offer.ClockMs), time.Now().UnixMilli()) + min(r.TTL, maxTTL)
 	}
 	if installed := k.do(false, InstallCommand(r.Key, sum, expireAt, ifAbsent)); k.err == nil && installed.N == 0 {
