@@ -53,8 +53,8 @@
 // # Memory
 //
 // A run that retains more than Options.MaxMemory is aborted with an error that the script cannot
-// catch. The limit covers the arguments, compilation, the reply, and any memory that the caller
-// holds on the run's behalf (Input.ExternalBytes). The run's own memory beyond the first 256 KiB is
+// catch. The limit covers the arguments, compilation and the reply, and the caller can
+// adjust it during the run (Input.MemoryLimit). The run's own memory beyond the first 256 KiB is
 // also charged to a Budget.
 //
 // Native functions reserve memory before they allocate it (allocate.go). Allocations inside

@@ -8,8 +8,8 @@ import (
 // caches and runs Lua scripts.
 
 // DefaultMaxMemory is the memory limit that a server applies to each script. It covers the script's
-// Lua values, its reply, and memory that the server holds on its behalf, such as queued writes
-// (Input.ExternalBytes). The limit must accommodate the test of the cmsgpack library in Valkey's
+// Lua values and its reply, and the server adjusts it to the data that the script handles
+// (Input.MemoryLimit). The limit must accommodate the test of the cmsgpack library in Valkey's
 // test suite, which retains about 70 MiB in the tables of our interpreter, gopher-lua.
 const DefaultMaxMemory = 80 << 20
 

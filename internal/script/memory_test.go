@@ -43,8 +43,8 @@ func TestLoad_RejectsSourceThatNeedsTooMuchMemory(t *testing.T) {
 	}
 }
 
-// MaxMemory also covers the script's arguments and the memory that the caller holds on its behalf
-// (ExternalBytes). A small script must run even when the shared budget is exhausted.
+// MaxMemory also covers the script's arguments, and the caller can lower it during a run
+// (MemoryLimit). A small script must run even when the shared budget is exhausted.
 func TestRun_CountsTheCallersMemoryAndTheBudget(t *testing.T) {
 	e := New(Options{MaxMemory: 4 << 20})
 	run := func(source string, in Input) error { return e.Run(&resp.Writer{Proto: 2}, load(t, e, source), in) }
@@ -56,7 +56,7 @@ func TestRun_CountsTheCallersMemoryAndTheBudget(t *testing.T) {
 			queued += 1 << 20
 			return append(dst, ":1\r\n"...)
 		},
-		ExternalBytes: func() int { return queued },
+		MemoryLimit: func(base int) int { return max(base-queued, 0) },
 	})
 	if !errors.Is(err, ErrMemory) || queued > 5<<20 {
 		t.Errorf("with %d external bytes, Run returned %v, want ErrMemory by 5 MiB", queued, err)

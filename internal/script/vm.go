@@ -92,7 +92,7 @@ func newVM(o Options, shared natives) *machine {
 		RegistryMaxSize:     1 << 20,
 	})
 	vm := &machine{state: L, natives: shared, sealed: map[*lua.LTable]*lua.LTable{}, null: L.NewUserData()}
-	vm.meter = meter{vm: vm, limit: o.MaxMemory}
+	vm.meter = meter{vm: vm, limit: o.MaxMemory, runLimit: o.MaxMemory}
 	vm.keys = emptyTable()
 	vm.args = emptyTable()
 	vm.errorHook = func(state *lua.LState) { thread{vm, state}.onError() }

@@ -160,7 +160,7 @@ func newJobBatch(e *Runner) *jobBatch {
 	b.cluster.View = e.remote.NewView(&b.cluster)
 
 	input := &ws.scriptInput
-	input.ExternalBytes = ws.memory.outsideLua
+	input.MemoryLimit = ws.luaLimit
 	input.Log = e.Running.log
 	input.Stopped = func() error { return b.checkStopSince(b.scriptRun.Since) }
 	input.Elapsed = func() time.Duration {
@@ -375,7 +375,7 @@ func (b *jobBatch) mayShareCommit(n int) bool {
 	switch {
 	case j.runsAlone(), j.request.IsReplay(), b.taken[0].request.IsReplay(), !b.committer.mayJoin(j):
 		return false
-	case b.ws.memory.bytes > batchBytes:
+	case b.ws.memory.held() > batchBytes:
 		return false
 	case b.claim != memory.Claim{}:
 		// The earlier jobs have claimed memory, and this job must not fail on their account.
@@ -398,8 +398,8 @@ func (b *jobBatch) runJob(j *job) error {
 	j.w.Buf = j.w.Buf[:0]
 	j.statistics = statistics{calls: j.statistics.calls[:0]}
 	ws.jobState = jobState{}
-	ws.memory.received = 0
-	ws.memory.readOnlyUser = !ws.userMayWrite()
+	ws.scriptUsage.received = 0
+	ws.readOnlyUser = !ws.userMayWrite()
 	ws.applier.SetCheckpoint(b)
 	b.jobStart = time.Now()
 	b.waitedBefore = b.cluster.Waited

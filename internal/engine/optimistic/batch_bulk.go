@@ -61,13 +61,13 @@ func (b *jobBatch) extraTime() time.Duration {
 	if !b.leftLane || b.listed || j.listsKeys || !j.request.Permissions().MayWrite() {
 		return 0
 	}
-	m := &b.ws.memory
 	if b.ws.job == j {
 		// Measure the work by the memory that the job holds plus the replies that its script has
 		// received. Cap it at a multiple of the input (the copied keys and the request), so that a
 		// script cannot earn time by generating data.
 		input := b.copied + int64(j.request.Size())
-		work := min(int64(m.bytes)+min(int64(m.received), input), luaExpansion*input)
+		received := min(int64(b.ws.scriptUsage.received), input)
+		work := min(int64(b.ws.memory.held())+received, luaExpansion*input)
 		j.timeAllowance = max(j.timeAllowance, time.Duration(work)*timePerByte)
 	}
 	if running := b.runner.bulkJobs.Load(); !b.isBulk && j.timeAllowance >= minBulkTime && running < maxBulkJobs {
@@ -175,7 +175,7 @@ func (b *jobBatch) finalEntries(
 ) (parts []partition.Part, release func(), err error) {
 	e := b.runner
 	size := 0
-	if b.ws.memory.bytes > largeCommitBytes {
+	if b.ws.memory.held() > largeCommitBytes {
 		for _, p := range b.usedPartitions(always) {
 			size += b.entryBytes(p)
 		}
@@ -187,7 +187,7 @@ func (b *jobBatch) finalEntries(
 		}
 	}
 	parts = b.entries(always, checkPredecessors)
-	parts[0].Large = b.ws.memory.bytes > batchBytes
+	parts[0].Large = b.ws.memory.held() > batchBytes
 	clear(b.logs)
 	b.logs = b.logs[:0]
 	if !e.Clustered || size <= largeCommitBytes {
@@ -218,7 +218,7 @@ func (b *jobBatch) chargeCommit(size int) error {
 	if needed > 0 {
 		b.runner.Memory.Budget().Refresh()
 	}
-	return b.ws.memory.add(max(needed-2*ops, 0)) // the ops are already charged twice; see opBytes
+	return b.ws.tryCharge(max(needed-2*ops, 0)) // the ops are already charged twice; see opBytes
 }
 
 // memoryOfEntries returns how much memory this node must reserve in order to log and apply entries

@@ -113,8 +113,8 @@ func (b *jobBatch) checkStopSince(began time.Time) error {
 // copied.
 func (b *jobBatch) endCommand(reply []byte) {
 	if len(b.used) > 0 {
-		b.ws.memory.allowForValue(len(reply))
-		b.ws.memory.received += len(reply)
+		b.ws.allowForValue(len(reply))
+		b.ws.scriptUsage.received += len(reply)
 	}
 }
 
@@ -124,7 +124,7 @@ func (b *jobBatch) beforeSideEffect() error { return nil }
 // abort implements supervisor. It stops the running script, or the job itself if no script is
 // running, and returns err.
 func (b *jobBatch) abort(err error) error {
-	if control := b.ws.memory.control; control != nil {
+	if control := b.ws.control; control != nil {
 		control.Stop(err)
 	} else {
 		b.ws.abortErr = err
@@ -141,7 +141,6 @@ func (b *jobBatch) runLua(w *resp.Writer, s *script.Script, in script.Input, cal
 		return b.ws.abortErr
 	}
 	e := b.runner
-	m := &b.ws.memory
 	run := &b.scriptRun
 	control := &b.scriptRun.Control
 	run.Function = ""
@@ -152,13 +151,11 @@ func (b *jobBatch) runLua(w *resp.Writer, s *script.Script, in script.Input, cal
 	run.Account = &b.budget.account
 	e.Running.begin(run)
 	b.ws.scriptBegan = e.Clock()
-	m.control = control
-	m.bytesAtStart = m.bytes
-	m.largest = 0
-	m.received = b.ws.job.request.Size()
-	defer func() { m.control = nil }()
+	b.ws.scriptUsage = scriptUsage{heldAtStart: b.ws.memory.held(), received: b.ws.job.request.Size()}
+	b.ws.control = control
+	defer func() { b.ws.control = nil }()
 	for _, arg := range in.Args {
-		m.allowForValue(len(arg))
+		b.ws.allowForValue(len(arg))
 	}
 
 	in.Seed = b.ws.keyless.seed(b.ws.job)

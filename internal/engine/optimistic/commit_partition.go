@@ -122,7 +122,7 @@ func (c *partitionCommitter) mayBeInFlight() bool {
 		return false
 	case len(c.ws.messages) > 0 && !c.logsMessages():
 		return false
-	case c.claim != memory.Claim{}, c.ws.memory.bytes > maxInFlightBytes:
+	case c.claim != memory.Claim{}, c.ws.memory.held() > maxInFlightBytes:
 		return false
 	}
 	return !slices.ContainsFunc(c.jobs, func(j *job) bool { return j.awaitsCommit || j.conflicts > 0 })

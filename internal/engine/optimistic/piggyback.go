@@ -230,12 +230,12 @@ func (t *piggybackTracker) wouldOvertake(pb *piggyback) bool {
 func (b *jobBatch) runPiggybacked() error {
 	ws := b.ws
 	j := ws.job
-	before := ws.memory.bytes
+	before := ws.memory.held()
 	err := cmp.Or(ws.runRequest(), ws.abortErr)
 	if endsAttempt(err) {
 		return err
 	}
-	isSmall := ws.memory.bytes-before+len(j.w.Buf) <= batchBytes
+	isSmall := ws.memory.held()-before+len(j.w.Buf) <= batchBytes
 	if err == nil && isSmall && request.CountError(j.w.Buf) == 0 && ws.chargeReply(j) == nil {
 		return nil
 	}

@@ -127,7 +127,7 @@ func (s *clusterSource) BeginSlowStep() error { return s.handleSlowJob() }
 // value of about the given size. On failure, the key is left without a copy.
 func (s *clusterSource) Replace(key string, bytes int, load func() error) error {
 	ws := s.ws
-	ws.memory.allowForValue(bytes)
+	ws.allowForValue(bytes)
 	if err := ws.charge(bytes); err != nil {
 		return err
 	}
@@ -137,7 +137,7 @@ func (s *clusterSource) Replace(key string, bytes int, load func() error) error 
 		s.dropCopy(key)
 	}
 	s.copied += int64(bytes)
-	ws.memory.bytes -= bytes // chargeTable charges the actual size instead
+	ws.memory.release(bytes) // chargeTable charges the actual size instead
 	_, chargeErr := s.chargeTable()
 	if chargeErr != nil {
 		ws.writes++ // prevents other jobs from using these copies

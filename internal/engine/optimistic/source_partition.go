@@ -104,7 +104,7 @@ func (s *partitionSource) fetch(k *usedKey, key []byte) error {
 	}
 	k.version = s.pipeline.batchAt(number).index.Load()
 	k.large = e.Large()
-	s.ws.memory.allowForValue(valueLen(e))
+	s.ws.allowForValue(valueLen(e))
 	// commitPipeline.grown already accounts for the nodes and pages of such values.
 	if e.Large() || e.Overlaid() {
 		return nil

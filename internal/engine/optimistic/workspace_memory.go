@@ -38,24 +38,66 @@ const (
 
 var errWorkspaceFull = resp.Err("the values used by a read-only user's script or transaction exceed 256 MiB")
 
-// jobMemory accounts for the memory that a workspace and its running script use. All sizes are in
-// bytes.
-type jobMemory struct {
-	script.Budget // the budget to which the memory is charged
-	runner        *Runner
-	bytes         int  // total for copies, keys, writes, messages and replies
-	inFlight      int  // held by batches of jobs that are still committing
-	charged       int  // amount that Budget has granted for bytes and inFlight
-	copies        int  // peak size of the table of copies; included in bytes
-	grown         int  // the part of copies that was added by writes
-	borrowed      int  // the part of bytes that is needed only by the running command
-	readOnlyUser  bool // the running job's user has read-only access
+// A memoryTally counts the bytes that a workspace holds, and charges them to a budget in steps of
+// chargeStep. Every byte is in exactly one of the fields kept, borrowed and inFlight.
+type memoryTally struct {
+	budget script.Budget
 
-	// The following fields describe the running script.
-	control      *script.Control // nil if no script is running
-	bytesAtStart int             // value of bytes when the script started
-	largest      int             // size of the largest argument, copy or reply
-	received     int             // total size of its arguments and its commands' replies
+	kept     int // held until the commit: copies, keys, writes, messages and replies
+	borrowed int // held until the running command ends
+	inFlight int // held by earlier batches that are still committing
+
+	steps int // number of steps that the budget has granted
+}
+
+// held returns the number of bytes that the current batch holds.
+func (t *memoryTally) held() int { return t.kept + t.borrowed }
+
+// isCharged reports whether the workspace has outgrown its free step.
+func (t *memoryTally) isCharged() bool { return t.steps > 0 }
+
+// keep counts n more bytes until the next reset. If it returns an error, it has counted nothing.
+func (t *memoryTally) keep(n int) error {
+	// Rounding down is what makes the first step free.
+	if missing := (t.inFlight+t.held()+n)/chargeStep - t.steps; missing > 0 {
+		if err := t.budget.Take(missing * chargeStep); err != nil {
+			return err
+		}
+		t.steps += missing
+	}
+	t.kept += n
+	return nil
+}
+
+// release reverses keep(n). The budget is not repaid until the next reset.
+func (t *memoryTally) release(n int) { t.kept -= n }
+
+// releaseAfterCommand is like release, but takes effect only when endCommand is called.
+func (t *memoryTally) releaseAfterCommand(n int) {
+	t.kept -= n
+	t.borrowed += n
+}
+
+func (t *memoryTally) endCommand() { t.borrowed = 0 }
+
+// reset returns the memory of all jobs to the budget, except for inFlight bytes, which belong to
+// batches that are still committing.
+func (t *memoryTally) reset(inFlight int) {
+	if excess := t.steps - inFlight/chargeStep; excess > 0 {
+		t.budget.Give(excess * chargeStep)
+		t.steps -= excess
+	}
+	t.kept = 0
+	t.borrowed = 0
+	t.inFlight = inFlight
+}
+
+// scriptUsage describes the data that the running script has handled, which determines its memory
+// limit (see workspace.luaLimit). All sizes are in bytes.
+type scriptUsage struct {
+	heldAtStart  int // memoryTally.held when the script started
+	largestValue int // size of the largest argument, copy or reply
+	received     int // total size of its arguments and its commands' replies
 }
 
 // A bufferBudget is the script.Budget of a jobBatch. It charges memory to buffer-limit.
@@ -96,7 +138,7 @@ func (a jobAccount) Take(n int) bool {
 	if !ws.supervisor.MayContinue(command.StepsOf(n)) {
 		return false
 	}
-	err := ws.memory.Take(n)
+	err := ws.memory.budget.Take(n)
 	// Abort the script, because failing only this command would leave the script half done.
 	if err != nil && ws.inScript {
 		_ = ws.supervisor.abort(err)
@@ -104,65 +146,46 @@ func (a jobAccount) Take(n int) bool {
 	return err == nil
 }
 
-func (a jobAccount) Give(n int) { a.ws.memory.Give(n) }
-
-// reset returns the memory of all jobs to the budget, except for inFlight bytes, which belong to
-// batches that are still committing.
-func (m *jobMemory) reset(inFlight int) {
-	// Charges are rounded down to a multiple of chargeStep, as in add.
-	if excess := m.charged - inFlight/chargeStep*chargeStep; excess > 0 {
-		m.Give(excess)
-		m.charged -= excess
-	}
-	m.bytes = 0
-	m.grown = 0
-	m.borrowed = 0
-	m.inFlight = inFlight
-}
+func (a jobAccount) Give(n int) { a.ws.memory.budget.Give(n) }
 
 // allowForValue raises the running script's memory limit so that it can handle a value of n bytes.
-func (m *jobMemory) allowForValue(n int) {
-	if n > m.largest {
-		m.largest = min(n, int(m.runner.MaxValueBytes()))
+func (ws *workspace) allowForValue(n int) {
+	if n > ws.scriptUsage.largestValue {
+		ws.scriptUsage.largestValue = min(n, int(ws.runner.MaxValueBytes()))
 	}
 }
 
-// outsideLua implements script.Input.ExternalBytes. It returns the number of bytes that count toward
-// the script's memory limit in addition to its Lua values. For a user who may write, the result is
-// negative, so that the limit grows with the data that the script has received. The limit then
-// stops only scripts that generate large amounts of data themselves.
-func (m *jobMemory) outsideLua() int {
-	if m.readOnlyUser {
-		return m.bytes - m.bytesAtStart - valueCopies*m.largest
+// luaLimit implements script.Input.MemoryLimit. For a user who may write, the limit grows with the
+// data that the script has received, so it stops only scripts that generate large amounts of data
+// themselves. For a read-only user, the limit also covers the memory that the script's commands
+// have added to the workspace.
+func (ws *workspace) luaLimit(base int) int {
+	usage := &ws.scriptUsage
+	if ws.readOnlyUser {
+		added := ws.memory.held() - usage.heldAtStart
+		return max(base+valueCopies*usage.largestValue-added, 0)
 	}
 	// The cap keeps the product from overflowing.
-	return -luaExpansion * min(m.received, math.MaxInt/2/luaExpansion)
+	return base + luaExpansion*min(usage.received, math.MaxInt/2/luaExpansion)
 }
 
-// add accounts for n more bytes, or returns an error if that would exceed a limit.
-func (m *jobMemory) add(n int) error {
-	switch {
-	case !m.readOnlyUser:
-	case m.control != nil && m.outsideLua()+n > script.DefaultMaxMemory:
-		return script.ErrMemory
-	case m.bytes+n > maxReaderBytes:
-		return errWorkspaceFull
-	}
-	// Rounding down to a multiple of chargeStep is what makes the first step free.
-	if uncharged := (m.inFlight+m.bytes+n)/chargeStep*chargeStep - m.charged; uncharged > 0 {
-		if err := m.Take(uncharged); err != nil {
-			return err
+// tryCharge is like charge, but does not abort the job.
+func (ws *workspace) tryCharge(n int) error {
+	if ws.readOnlyUser {
+		if ws.control != nil && n > ws.luaLimit(script.DefaultMaxMemory) {
+			return script.ErrMemory
 		}
-		m.charged += uncharged
+		if ws.memory.held()+n > maxReaderBytes {
+			return errWorkspaceFull
+		}
 	}
-	m.bytes += n
-	return nil
+	return ws.memory.keep(n)
 }
 
 // charge must be called before a job allocates n bytes that it will hold until its commit. If
 // charge returns an error, the whole job has been aborted.
 func (ws *workspace) charge(n int) error {
-	err := ws.memory.add(n)
+	err := ws.tryCharge(n)
 	if err == nil {
 		return nil
 	}
@@ -173,19 +196,14 @@ func (ws *workspace) charge(n int) error {
 	return ws.supervisor.abort(err)
 }
 
-// borrow is like charge, but for memory that is held only until endCommand. It serves as
+// borrow is like charge, but for memory that is held only until the command ends. It serves as
 // store.Options.Admit for the table of copies.
 func (ws *workspace) borrow(n int) bool {
 	if ws.charge(n) != nil {
 		return false
 	}
-	ws.memory.borrowed += n
+	ws.memory.releaseAfterCommand(n)
 	return true
-}
-
-func (m *jobMemory) endCommand() {
-	m.bytes -= m.borrowed
-	m.borrowed = 0
 }
 
 // chargeReply charges the bytes that have been added to j's reply since the previous call.
