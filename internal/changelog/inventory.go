@@ -2,6 +2,7 @@ package changelog
 
 import (
 	"cmp"
+	"encoding/json"
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -98,16 +99,31 @@ type Request struct {
 // returns keys to an earlier state. The state at Time remains restorable for as long as the hold
 // exists.
 type RetentionHold struct {
-	Time     int64 // in Unix milliseconds
-	ReadOnly bool  // the undo that placed the hold does not write
-	Until    int64 // when the hold expires, in Unix milliseconds
-	// Tag is chosen by the client to distinguish holds with the same Time. An undo begins with an
-	// untagged hold, and the holds that it leaves behind when it finishes are tagged.
-	Tag uint64 `json:",omitempty"`
+	wire.Hold
+	Until int64 // when the hold expires, in Unix milliseconds
 }
 
-// Unfinished reports whether the undo that placed h is still running, or was interrupted.
-func (h RetentionHold) Unfinished() bool { return h.Tag == 0 }
+// holdJSON is the form in which a RetentionHold is stored and sent.
+type holdJSON struct {
+	Time     int64
+	ReadOnly bool
+	Until    int64
+	Tag      uint64 `json:",omitempty"`
+}
+
+// MarshalJSON implements json.Marshaler.
+func (h RetentionHold) MarshalJSON() ([]byte, error) {
+	return json.Marshal(holdJSON{Time: h.Time, ReadOnly: h.ReadOnly, Until: h.Until, Tag: h.Tag()})
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (h *RetentionHold) UnmarshalJSON(text []byte) error {
+	var j holdJSON
+	err := json.Unmarshal(text, &j)
+	h.Hold = wire.Hold{Time: j.Time, ReadOnly: j.ReadOnly}.WithTag(j.Tag)
+	h.Until = j.Until
+	return err
+}
 
 // Inventory lists the snapshots and change log spans that one node can contribute to a restore. It
 // is sent as JSON.

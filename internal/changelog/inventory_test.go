@@ -1,8 +1,11 @@
 package changelog
 
 import (
+	"encoding/json"
 	"slices"
 	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // Reach computes the earliest time to which a cluster can be restored, by loading a snapshot of
@@ -60,5 +63,46 @@ func TestAddStall_MergesOverlapsAndKeepsTheLongest(t *testing.T) {
 	}
 	if want := []Stall{{0, 12}, {30, 37}}; !slices.Equal(all, want) {
 		t.Errorf("stalls = %v, want %v", all, want)
+	}
+}
+
+// Nodes of release 0.4.0 exchange and store holds too, so both encodings must stay as they are.
+func TestRetentionHold_KeepsTheEncodingsOfRelease040(t *testing.T) {
+	for _, c := range []struct {
+		hold wire.Hold
+		body wire.HistoryBody
+		text string
+	}{
+		{
+			wire.Hold{Time: 5, ReadOnly: true},
+			wire.HistoryBody{After: 5, WaitMs: 3},
+			`{"Time":5,"ReadOnly":true,"Until":9}`,
+		},
+		{
+			wire.Hold{Time: 5, Finished: true},
+			wire.HistoryBody{After: 5, WaitMs: 1, Offset: 2},
+			`{"Time":5,"ReadOnly":false,"Until":9,"Tag":2}`,
+		},
+		{
+			wire.Hold{Time: 5, Finished: true, Receipt: 1<<63 - 1},
+			wire.HistoryBody{After: 5, WaitMs: 1, Offset: 1<<64 - 1},
+			`{"Time":5,"ReadOnly":false,"Until":9,"Tag":18446744073709551615}`,
+		},
+	} {
+		request := wire.HoldRequest{Hold: c.hold, Begin: true}
+		if got := request.Body(); got != c.body {
+			t.Errorf("%+v is encoded as %+v, want %+v", request, got, c.body)
+		}
+		if got := c.body.HoldRequest(); got != request {
+			t.Errorf("%+v is decoded as %+v, want %+v", c.body, got, request)
+		}
+		want := RetentionHold{Hold: c.hold, Until: 9}
+		if text, err := json.Marshal(want); err != nil || string(text) != c.text {
+			t.Errorf("Marshal(%+v) = %s, %v, want %s", want, text, err, c.text)
+		}
+		var got RetentionHold
+		if err := json.Unmarshal([]byte(c.text), &got); err != nil || got != want {
+			t.Errorf("Unmarshal(%s) = %+v, %v, want %+v", c.text, got, err, want)
+		}
 	}
 }

@@ -20,9 +20,6 @@ import (
 //   - a base snapshot, which is sent one piece at a time;
 //   - a search, which returns only the records that contain flushes, database swaps or a particular
 //     key.
-//
-// The variants reuse the After, WaitMs and Offset fields of the request with different meanings, as
-// described below.
 
 const (
 	// The change log is read in pages of consecutive records. A search request reads at most
@@ -37,13 +34,10 @@ const (
 var errNoBase = wire.NewError(wire.Compacted, "this node does not have the requested base snapshot")
 
 // inventory returns this node's changelog.Inventory as JSON. For an undo request, it first begins
-// or ends a retention hold, which keeps the history that the undo needs from being deleted. In such
-// a request, After is the time that must remain restorable, WaitMs holds the wire.Hold flags, and
-// Offset is a tag that distinguishes holds with the same time.
+// or ends a retention hold, which keeps the history that the undo needs from being deleted.
 func (h *changeLogReader) inventory() ([]byte, error) {
 	if h.flags&wire.HistoryUndo != 0 {
-		hold := changelog.RetentionHold{Time: int64(h.After), ReadOnly: h.WaitMs&wire.HoldReadOnly != 0, Tag: h.Offset}
-		h.data.Node.ChangeLog().Recorder().Hold(hold, h.WaitMs&wire.HoldBegin != 0)
+		h.data.Node.ChangeLog().Recorder().Hold(h.HoldRequest())
 	}
 	all, err := h.data.Node.ChangeLog().Inventory()
 	if err != nil {
@@ -52,13 +46,13 @@ func (h *changeLogReader) inventory() ([]byte, error) {
 	return json.Marshal(all)
 }
 
-// basePiece returns the piece of a base snapshot that starts at the requested offset. After is the
-// snapshot's log index, and WaitMs identifies the node that stores the file.
+// basePiece returns the piece of a base snapshot that starts at the requested offset.
 func (h *changeLogReader) basePiece() (wire.HistoryPiece, error) {
-	at := changelog.Cursor{Partition: h.partition.Number, Index: h.After}
-	base := changelog.BaseSnapshot{Cursor: at, Holder: h.WaitMs}
+	r := h.BaseRequest()
+	at := changelog.Cursor{Partition: h.partition.Number, Index: r.Index}
+	base := changelog.BaseSnapshot{Cursor: at, Holder: r.Holder}
 	// Cap the client's offset so that it cannot become negative as an int64.
-	data, size, err := h.data.Node.ChangeLog().ReadBaseSnapshot(base, int64(min(h.Offset, 1<<62)), h.fileBuffer())
+	data, size, err := h.data.Node.ChangeLog().ReadBaseSnapshot(base, int64(min(r.Offset, 1<<62)), h.fileBuffer())
 	if errors.Is(err, os.ErrNotExist) {
 		err = errNoBase
 	}

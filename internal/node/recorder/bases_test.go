@@ -10,6 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
@@ -168,8 +169,8 @@ func TestHold_SurvivesRestartAndFullDiskButExpires(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), configure)
 	g.fs.SetLimit(1 << 20)
 	g.writeSnapshots(2, 20*time.Second)
-	hold := changelog.RetentionHold{Time: g.now - 25_000} // between the two base snapshots
-	g.Hold(hold, true)
+	hold := wire.Hold{Time: g.now - 25_000} // between the two base snapshots
+	g.Hold(wire.HoldRequest{Hold: hold, Begin: true})
 	now := g.now
 
 	// Restart. The new rig's group is empty, so advance it past the two earlier writes.
@@ -180,7 +181,7 @@ func TestHold_SurvivesRestartAndFullDiskButExpires(t *testing.T) {
 	g.writeSnapshots(30, 0) // simulates the undo's own writes
 	// After 59 minutes, request the hold again. It must still protect base snapshot 1.
 	g.writeSnapshots(59, time.Minute)
-	g.Hold(hold, true)
+	g.Hold(wire.HoldRequest{Hold: hold, Begin: true})
 	inv := g.Inventory()
 	if inv.Bases[0].Index != 1 || inv.Spans[0].After > 1 || inv.Oldest != hold.Time || g.fs.Used() > 900<<10 {
 		t.Errorf("during the hold: disk usage %d bytes, inventory %+v; want at most 900 KiB with base "+

@@ -9,6 +9,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // This file implements retention holds. Change log files normally expire after the retention
@@ -36,23 +37,20 @@ func (r *Recorder) Holds() []changelog.RetentionHold {
 	})
 }
 
-// Hold begins the hold h if begin is true, and releases it otherwise. h.Until is ignored, and
-// beginning an active hold again does not extend it. A hold for a time that has already expired has
-// no effect. r may be nil.
-func (r *Recorder) Hold(h changelog.RetentionHold, begin bool) {
+// Hold begins or releases a hold. Beginning an active hold again does not extend it. A hold for a
+// time that has already expired has no effect. r may be nil.
+func (r *Recorder) Hold(request wire.HoldRequest) {
 	if r == nil {
 		return
 	}
 	r.trimming.Lock()
 	defer r.trimming.Unlock()
 	holds := r.Holds()
-	same := func(other changelog.RetentionHold) bool {
-		return other.Time == h.Time && other.ReadOnly == h.ReadOnly && other.Tag == h.Tag
-	}
-	if !begin {
+	h := changelog.RetentionHold{Hold: request.Hold, Until: r.Now() + holdDuration.Milliseconds()}
+	same := func(other changelog.RetentionHold) bool { return other.Hold == h.Hold }
+	if !request.Begin {
 		holds = slices.DeleteFunc(holds, same)
 	} else if !slices.ContainsFunc(holds, same) && h.Time >= r.cutoff(r.Keep)-marginMs {
-		h.Until = r.Now() + holdDuration.Milliseconds()
 		// If the list is full, evict the oldest hold.
 		holds = append(holds[max(len(holds)+1-maxHolds, 0):], h)
 	}

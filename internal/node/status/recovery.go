@@ -38,12 +38,13 @@ func changeLogStatus(partitions int, all reports) *wire.ChangeLogStatus {
 	// restored because they have no base snapshot.
 	since, withoutBase := changelog.Reach(partitions, spans, stalls)
 	s := &wire.ChangeLogStatus{SinceMs: since, WithoutBase: withoutBase}
+	s.UndoFinished = len(holds) > 0
 	for _, h := range holds {
+		s.UndoFinished = s.UndoFinished && h.Finished
 		// Keep the earliest hold time. HeldMs is 0 before the first hold.
 		s.HeldMs = min(cmp.Or(s.HeldMs, h.Time), h.Time)
 		s.HeldUntilMs = max(s.HeldUntilMs, h.Until)
 	}
-	s.UndoFinished = len(holds) > 0 && !slices.ContainsFunc(holds, changelog.RetentionHold.Unfinished)
 	// A partition with no records at all is not a problem of the change log. Either it is being
 	// split off, or none of its nodes responded.
 	newest := changelog.NewestSpans(spans)

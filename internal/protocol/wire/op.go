@@ -216,8 +216,7 @@ const (
 )
 
 // Operation flags for HISTORY, which reads a page from a partition's change log, its record of past
-// writes. Undo reconstructs earlier data from a base snapshot and the records that follow it. After
-// and WaitMs are fields of HistoryBody.
+// writes. Undo reconstructs earlier data from a base snapshot and the records that follow it.
 const (
 	HistoryCommands uint8 = 1 << 0 // return Redis commands instead of ops
 	// HistoryConfirm requires the leader to handle the request, and to report the time up to which
@@ -233,24 +232,15 @@ const (
 
 	// The next two flags require administrator permissions, and are used together with HistoryHere.
 	HistoryInventory uint8 = 1 << 5 // return a changelog.Inventory as JSON
-	// HistoryBase returns a piece of the base snapshot at index After. WaitMs is reused to identify
-	// the node that holds the snapshot.
+	// HistoryBase returns a piece of a base snapshot that a BaseRequest describes.
 	HistoryBase uint8 = 1 << 6
 
 	// HistoryUndo marks a request made by undo, and requires administrator permissions. It allows a
 	// page to contain records that are older than the history setting, because undo starts from a
 	// base snapshot that precedes its target time.
 	//
-	// Combined with HistoryInventory, it releases the retention hold (changelog.RetentionHold) for
-	// the time in After. WaitMs is then reused for the hold options below.
+	// Combined with HistoryInventory, it begins or releases a retention hold; see HoldRequest.
 	HistoryUndo uint8 = 1 << 7
-)
-
-// Options for a retention hold, which keeps the change log from being trimmed while an undo is
-// running. See HistoryUndo.
-const (
-	HoldBegin    uint32 = 1 << 0 // begin the hold instead of releasing it
-	HoldReadOnly uint32 = 1 << 1
 )
 
 const scanKindShift = 4

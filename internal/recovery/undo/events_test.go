@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // This file tests how events (flushes found in the change log) are matched with the client requests
@@ -43,7 +44,7 @@ func TestEvents_GapDoesNotPreventRetryingAnUndo(t *testing.T) {
 	event := &Event{Time: time.UnixMilli(1000)}
 	withoutHold := p.isRerun(event)
 	// An earlier undo placed a hold at the time of the event.
-	p.Holds = []changelog.RetentionHold{{Time: 1000}}
+	p.Holds = []changelog.RetentionHold{{Hold: wire.Hold{Time: 1000}}}
 	withHold := p.isRerun(event)
 	// A node has since received another flush, which the gap could be hiding.
 	p.Requests = []changelog.Request{{Time: 2000}}

@@ -128,51 +128,6 @@ func (p *Past) hasGapAfter(partition int, index uint64) (gap bool) {
 // available records may reach further back than that, to a base snapshot.
 func (p *Past) Allows(target Target) bool { return target.time >= p.Oldest }
 
-// finishedTag is the tag of the hold that a finished undo leaves behind. It is even, whereas the
-// tags of receipts (see Past.Reverted) are odd.
-const finishedTag = 2
-
-// Retain asks the nodes to retain everything needed to restore the target, for up to an hour. The
-// hold is best effort, since the nodes may still run out of disk space. For an archive, Retain does
-// nothing.
-//
-// The caller calls finish once the undo has finished. If keep is true and readOnly is not, the
-// nodes retain the change log for further runs. Otherwise, finish removes the hold, along with any
-// holds left by earlier runs with the same target and readOnly value.
-func (p *Past) Retain(ctx context.Context, target Target, readOnly bool) (finish func(keep bool), err error) {
-	running := changelog.RetentionHold{Time: target.time, ReadOnly: readOnly}
-	finished := running
-	finished.Tag = finishedTag
-	finish = func(keep bool) {
-		// Errors can be ignored, because holds expire automatically.
-		ctx := context.WithoutCancel(ctx)
-		if !readOnly {
-			_ = p.setHold(ctx, finished, keep)
-		}
-		_ = p.setHold(ctx, running, false)
-	}
-	return finish, p.setHold(ctx, running, true)
-}
-
-// setHold begins h on all nodes if begin is true, and releases it otherwise. For an archive, it
-// does nothing.
-func (p *Past) setHold(ctx context.Context, h changelog.RetentionHold, begin bool) error {
-	source, ok := p.Source.(*liveSource)
-	if !ok {
-		return nil
-	}
-	// A hold request reuses the fields of a history request, in which WaitMs carries the flags.
-	body := wire.HistoryBody{After: uint64(h.Time), Offset: h.Tag}
-	if h.ReadOnly {
-		body.WaitMs |= wire.HoldReadOnly
-	}
-	if begin {
-		body.WaitMs |= wire.HoldBegin
-	}
-	_, err := source.queryAll(ctx, wire.HistoryInventory|wire.HistoryUndo, body)
-	return err
-}
-
 // liveSource is a Source that reads from a running cluster.
 type liveSource struct {
 	changelog.History
@@ -204,10 +159,10 @@ func (r *liveSource) OpenBase(ctx context.Context, base changelog.BaseSnapshot) 
 	name := fmt.Sprintf("the base snapshot of partition %d at index %d on node %08x",
 		base.Partition, base.Index, base.Holder)
 	return backup.OpenPieces(name, func(offset int64) (data []byte, size int64, err error) {
-		// In a snapshot request, WaitMs identifies the node that holds the snapshot.
-		pieces, err := r.queryAll(ctx, wire.HistoryBase, wire.HistoryBody{
-			Partition: uint32(base.Partition), WaitMs: base.Holder, After: base.Index, Offset: uint64(offset),
-		})
+		request := wire.BaseRequest{
+			Partition: uint32(base.Partition), Holder: base.Holder, Index: base.Index, Offset: uint64(offset),
+		}
+		pieces, err := r.queryAll(ctx, wire.HistoryBase, request.Body())
 		if err != nil {
 			return nil, 0, fmt.Errorf("%s: %w", name, err)
 		}

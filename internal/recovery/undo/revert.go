@@ -3,10 +3,8 @@ package undo
 import (
 	"context"
 	"crypto/sha256"
-	"encoding/binary"
 	"slices"
 
-	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
@@ -74,38 +72,18 @@ func (p *Past) FromLastChange(ctx context.Context, key Key, writes []Write) ([]W
 	return writes, nil
 }
 
-// receipt returns the changelog.RetentionHold.Tag that identifies this write to key. The result is
-// always odd.
-func (w Write) receipt(key Key) uint64 {
-	sum := sha256.Sum256(binary.BigEndian.AppendUint64(key.Stored(), w[0].record.Index))
-	return binary.BigEndian.Uint64(sum[:]) | 1
-}
-
-// MarkReverted records on the nodes that an undo has restored the value from before w. See
-// Reverted.
-func (p *Past) MarkReverted(ctx context.Context, key Key, w Write) error {
-	return p.setHold(ctx, changelog.RetentionHold{Time: w[0].record.Time, Tag: w.receipt(key)}, true)
-}
-
 // Reverted checks whether the newest write was made by an undo. If so, it returns the write that
 // was reverted, and otherwise nil. writes must be a nonempty result of FromLastChange.
 //
 // For example, after SET k 1 and SET k 2, an undo writes SET k 1 again. Reverted recognizes this
 // third write and returns the second.
 //
-// Records do not identify their author, so MarkReverted leaves a receipt on the nodes. The receipt
-// is the tag of a retention hold, a request that the nodes keep the change log for a given time
-// (see Past.Retain), because holds survive restarts and failovers. A write counts as an undo if
-// there is a receipt for the key's previous change, and the write replaced the key with its value
-// from before that change.
+// Records do not identify their author, so MarkReverted leaves a receipt on the nodes. A write
+// counts as an undo if there is a receipt for the key's previous change, and the write replaced the
+// key with its value from before that change.
 func (p *Past) Reverted(ctx context.Context, key Key, writes []Write) (Write, error) {
 	last, older := writes[0], writes[1:]
-	i := slices.IndexFunc(older, func(w Write) bool {
-		receipt := w.receipt(key)
-		return slices.ContainsFunc(p.Holds, func(h changelog.RetentionHold) bool {
-			return h.Time == w[0].record.Time && h.Tag == receipt
-		})
-	})
+	i := slices.IndexFunc(older, func(w Write) bool { return p.hasReceipt(key, w) })
 	if i < 0 || len(last) > 1 || !last[0].replaces {
 		return nil, nil
 	}
