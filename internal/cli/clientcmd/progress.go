@@ -39,7 +39,7 @@ func (l *statusLine) show(text string) {
 }
 
 // showOrPrint updates the status line or, if there is no terminal, prints text on a line of its
-// own.
+// own. With --json, it does not print that line.
 func (a *app) showOrPrint(line *statusLine, text string) {
 	if line.enabled {
 		line.show(text)

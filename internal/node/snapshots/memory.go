@@ -18,8 +18,10 @@ import (
 )
 
 // This file ensures that a snapshot fits in the receiver's memory (see memory.FollowerAdmission).
-// The leader first announces the partition's size, and writes and sends the file only if the
-// follower agrees.
+// The leader first announces the partition's size, and neither writes nor sends the file if the
+// follower declines. If the follower does not reply, or the size is unknown because the partition is
+// stalled, the leader still sends a snapshot that Raft requires. The receiver then checks its memory
+// before it loads the file.
 //
 // A leader also offers snapshots that Raft does not strictly need. Suppose that the data grew to 10
 // GiB and was then deleted again while a follower with 2 GiB of memory was down. That follower
@@ -41,8 +43,9 @@ type memoryReply struct {
 	Fresh bool `json:"fresh"`
 }
 
-// sendIfItFits sends a snapshot if the follower accepts it, and returns memory.ErrDoesNotFit
-// otherwise. optional indicates that Raft has not requested the snapshot.
+// sendIfItFits sends a snapshot unless the follower declines it, in which case it returns
+// memory.ErrDoesNotFit. optional indicates that Raft has not requested the snapshot. An optional
+// snapshot also counts as declined if the follower could not be asked.
 func (s *Sender) sendIfItFits(req raftgroup.SendSnapshot, optional bool) error {
 	if req.Group == raftgroup.MetaGroup {
 		return s.send(req)

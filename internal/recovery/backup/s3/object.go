@@ -19,7 +19,8 @@ const (
 	// looking at both ends of the file.
 	headBytes = 64 << 10
 	// downloadAttempts is the number of tries for a download whose body is interrupted. The library
-	// itself retries only requests that received no response.
+	// itself retries requests that receive no response or a temporary error status, but stops doing
+	// so once it has returned the body.
 	downloadAttempts = 3
 )
 
