@@ -151,6 +151,26 @@ func TestHistory_ListsExactlyTheChangesOfAKey(t *testing.T) {
 	})
 }
 
+// Whichever node a client is connected to, history must name the author of every kind of flush.
+func TestHistory_NamesTheAuthorOfEveryFlush(t *testing.T) {
+	withHistory(t, 3, 2, func(r historyFixture) {
+		want := 0
+		for _, addr := range r.cluster.Addrs() {
+			r.flags = []string{"--addr", addr}
+			for _, lines := range [][]string{{"flushall"}, {"flushdb"}, {"swapdb 0 1"}, {"multi", "flushdb", "exec"}} {
+				r.do("set a 1")
+				r.do(lines...)
+				r.tick()
+				want++
+			}
+		}
+		got := r.do("history")
+		if n := strings.Count(got, "  default  "); n != want {
+			r.Errorf("history names the default user %d times, want %d:\n%s", n, want, got)
+		}
+	})
+}
+
 func TestHistory_PrintsAnOldValueOfEveryType(t *testing.T) {
 	cases := map[string]struct{ write, read string }{
 		"string":    {"set k v ex 3", "get k"},

@@ -166,7 +166,10 @@ func (s *frontEnd) serveOp(req *wire.Request) error {
 		return s.serveBatch(req)
 	case wire.OpCommand:
 		return s.serveCommand(req)
-	case wire.OpScan, wire.OpCount, wire.OpFlush, wire.OpWatch, wire.OpHistory, wire.OpMemory:
+	case wire.OpScan, wire.OpCount, wire.OpWatch, wire.OpHistory, wire.OpMemory:
+		return s.serveQuery(req)
+	case wire.OpFlush:
+		s.conn.Login.RecordFlush(req.Op.String())
 		return s.serveQuery(req)
 	case wire.OpPing:
 		s.servePing(req)

@@ -5,10 +5,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// This file implements the commands for Redis's numbered databases: SELECT, MOVE and SWAPDB. All
-// databases share one keyspace, in which a key's database is encoded in a prefix of the stored key.
-// SELECT therefore changes only the state of the connection, and MOVE is a rename to a key with
-// another prefix.
+// This file implements the commands for Redis's numbered databases: SELECT, MOVE, SWAPDB and the
+// flushes. All databases share one keyspace, in which a key's database is encoded in a prefix of
+// the stored key. SELECT therefore changes only the state of the connection, and MOVE is a rename
+// to a key with another prefix.
 //
 // As in Redis Cluster, a client on the Redis Cluster port (s.conn.RedisCluster) can use only
 // database 0.
@@ -30,6 +30,15 @@ func handleSwap(s *frontEnd, cmd call) {
 	if s.conn.RedisCluster {
 		s.out.Errf("SWAPDB is not allowed in cluster mode")
 		return
+	}
+	handleFlush(s, cmd)
+}
+
+// handleFlush records who issued a command that flushes or swaps databases, and passes the command
+// to the backend.
+func handleFlush(s *frontEnd, cmd call) {
+	if !s.retrying {
+		s.conn.Login.RecordFlush(cmd.spec.Name)
 	}
 	handleOnBackend(s, cmd)
 }

@@ -32,7 +32,7 @@ func newHandlers(table *command.Table, stateless []statelessFunc, hasNode bool) 
 	} {
 		maps.Copy(named, group)
 	}
-	for _, name := range []string{"scan", "keys", "dbsize", "randomkey", "flushall", "flushdb"} {
+	for _, name := range []string{"scan", "keys", "dbsize", "randomkey"} {
 		named[name] = handleOnBackend
 	}
 	broadcasts := broadcastCommands()
@@ -77,9 +77,10 @@ func basicHandlers() map[string]handler {
 		"auth": handleAuth, "hello": handleHello, "quit": handleQuit, "reset": handleReset,
 
 		// Databases
-		"select": handleSelect,
-		"move":   handleMove,
-		"swapdb": handleSwap,
+		"select":   handleSelect,
+		"move":     handleMove,
+		"swapdb":   handleSwap,
+		"flushall": handleFlush, "flushdb": handleFlush,
 
 		// CLIENT and MONITOR
 		"client|setname": handleSetName,

@@ -38,40 +38,46 @@ func (l *Login) AuditOperation(name, subject string) {
 // logAudit writes an audit line. If a node or router forwarded the request with VEGA AS, claimed
 // identifies the original client; otherwise it is nil. logAudit is safe for concurrent use.
 func (l *Login) logAudit(name, subject string, claimed *request.Origin) {
-	s := l.session
-	shared := s.Shared
+	shared := l.session.Shared
 	attrs := []any{"command", name}
 	if subject != "" {
 		subject = auditText(subject)
 		attrs = append(attrs, "subject", subject)
 	}
-	user := ""
-	remote := FormatAddr(s.RemoteAddr)
-	if u := s.Status.user.Load(); u != nil {
-		user = u.Name
-	}
-	if s.State.FromNode {
-		remote = "another node"
-	}
+	user, remote := l.sender()
 	if claimed == nil {
 		attrs = append(attrs, "user", user, "remote", remote)
 	} else { // any administrator can send VEGA AS, so log the sender too
 		attrs = append(attrs, "user", auditText(claimed.User), "remote", auditText(claimed.Address),
 			"via_user", user, "via", remote)
-		remote = auditText(claimed.Address) + ", via " + user + " at " + remote
-		user = auditText(claimed.User)
 	}
 	shared.Logger.Info(auditMessage, attrs...)
-	// Operations that wipe or swap whole databases are also recorded by the node.
-	switch name := strings.ToUpper(strings.TrimPrefix(name, "native.")); name {
-	case "FLUSHALL", "FLUSHDB", "SWAPDB", "FLUSH":
-		if shared.HasNode() {
-			shared.Local.Admin.RecordFlush(name, auditText(user), remote)
-		}
-	}
+	user, remote = l.author(claimed)
 	shared.Audited.Add(metrics.Event{
 		At: shared.NowMs(), Kind: "command", Text: name, Subject: subject, User: user, Remote: remote,
 	})
+}
+
+// sender returns the user and the address of the connection itself.
+func (l *Login) sender() (user, remote string) {
+	s := l.session
+	if u := s.Status.user.Load(); u != nil {
+		user = u.Name
+	}
+	if s.State.FromNode {
+		return user, "another node"
+	}
+	return user, FormatAddr(s.RemoteAddr)
+}
+
+// author returns the user and the address to display for a request. If the request was forwarded
+// on behalf of claimed, the address also names the sender.
+func (l *Login) author(claimed *request.Origin) (user, remote string) {
+	user, remote = l.sender()
+	if claimed == nil {
+		return user, remote
+	}
+	return auditText(claimed.User), auditText(claimed.Address) + ", via " + user + " at " + remote
 }
 
 // auditText truncates client-supplied text to AuditBytes and makes it fit on one log line.
