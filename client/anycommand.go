@@ -38,8 +38,10 @@ import (
 // [ErrUnknownOutcome]. For a blocking command, pass a context whose deadline is later than the
 // command's own timeout.
 //
-// Because connections are shared, commands that change the state of a connection, such as MULTI and
-// SELECT, are rejected with [ErrInvalidArgument].
+// Because connections are shared, commands such as MULTI and SELECT, which change the state of a
+// connection, are rejected with [ErrInvalidArgument]. Subcommands that do so, such as CLIENT
+// TRACKING and VEGA CONSISTENCY, are not detected. Do not send them, because they affect only an
+// arbitrary connection.
 func (c *Client) Do(ctx context.Context, command string, args ...any) (any, error) {
 	words, opts, err := commandWords(command, args)
 	if err != nil {

@@ -75,7 +75,8 @@
 //	}
 //
 // [ErrUnknownOutcome] means that a write was sent but no reply was received, so the write may or
-// may not have taken effect. After any other error, the write has not taken effect.
+// may not have taken effect. After any other error, the write has not taken effect, with one
+// exception: a script that fails keeps the writes that it made before the failure, as in Redis.
 //
 // # Retries
 //
