@@ -134,6 +134,7 @@ type ClusterOptions struct {
 	CatchUpBytes    int64 // see raftgroup.Options; default based on LogQueueBytes
 	RetainBytes     int64 // see snapshots.SchedulerOptions
 	GroupCommitFrom int   // see raftgroup.Options
+	PaceFrom        int   // see raftgroup.Options; zero means 4
 	// LargeFrom is the number of members at which a cluster is considered large (see
 	// peers/relay.go). Zero means 13.
 	LargeFrom int

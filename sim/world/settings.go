@@ -106,6 +106,7 @@ func (m *machine) adjust(o *node.Options) {
 		o.HistoryDiskPercent = 1
 	}
 	o.Cluster.GroupCommitFrom = 3
+	o.Cluster.PaceFrom = 2
 	o.Cluster.BeforeDrop = m.w.delayDrop
 	if m.w.cfg.uses(featureAutoSplits) {
 		o.Cluster.SplitPeriod = splitPeriod

@@ -108,7 +108,8 @@
 //	membership       configuration, reconfigure, snapshots
 //	formats          records, hardstate, message
 //	crash recovery   recovery, corruption, halt, power_loss
-//	optimizations    group_commit, spare, commit_notices, heartbeats, large, early, follower_reads
+//	optimizations    group_commit, pacing, distance, spare, commit_notices, heartbeats, large, early,
+//	                 follower_reads
 //
 // # Goroutines and locks
 //

@@ -3,6 +3,7 @@ package raftgroup
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"go.etcd.io/raft/v3"
 
@@ -27,8 +28,9 @@ import (
 type Host struct {
 	o            Options
 	logger       raftLogger
-	now          int64 // monotonic time in ms
-	wall         int64 // Unix time in ms, sampled together with now
+	now          int64         // monotonic time in ms
+	precise      time.Duration // the same time, not rounded if the caller uses PreciseNow
+	wall         int64         // Unix time in ms, sampled together with now
 	startedAt    int64
 	noVotesUntil int64 // after startup, vote requests are ignored until this time
 	abstains     bool  // see SetAbstaining
@@ -44,6 +46,8 @@ type Host struct {
 	impediment   impediment
 	heartbeats   heartbeatBatch
 	spare        spareAppends
+	paced        []*replica // the groups whose commits are being paced
+	distance     distance
 	wakeAt       int64
 
 	batch    uint64 // number of the latest batch of records
@@ -136,11 +140,18 @@ func (h *Host) Remove(group uint32) {
 	delete(h.replicas, group)
 	h.order = slices.DeleteFunc(h.order, func(o *replica) bool { return o == r })
 	h.unsynced = slices.DeleteFunc(h.unsynced, func(b batchResponses) bool { return b.r == r })
+	h.paced = slices.DeleteFunc(h.paced, func(o *replica) bool { return o == r })
 	r.failEarly()
 }
 
 // Now sets the host's monotonic time in milliseconds. The time must never decrease.
-func (h *Host) Now(ms int64) { h.now = max(h.now, ms) }
+func (h *Host) Now(ms int64) { h.PreciseNow(time.Duration(ms) * time.Millisecond) }
+
+// PreciseNow is like Now, but has the resolution that pacing needs on a fast disk.
+func (h *Host) PreciseNow(now time.Duration) {
+	h.precise = max(h.precise, now)
+	h.now = max(h.now, now.Milliseconds())
+}
 
 // SetClocks is like Now, but also sets the wall clock.
 func (h *Host) SetClocks(now Instant) {

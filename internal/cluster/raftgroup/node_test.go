@@ -264,6 +264,7 @@ func (n *node) start() {
 	n.gone = r.Gone()
 	n.host = NewHost(Options{
 		TickMs: 50, ElectionTicks: w.electionTicks, HeartbeatTicks: w.heartbeatTicks, KeepBytes: 4 << 10, CatchUpBytes: 16 << 10, Classify: statemachine.Classify, Seed: w.rng.Uint64() >> 8,
+		PaceFrom: 3,
 	}, n.clock())
 	n.ticks = n.clock() / 50
 	hard, raft := r.Raft()

@@ -22,6 +22,9 @@ type Options struct {
 	// SpareDelayMs is the minimum interval between frames to a follower that is not needed for the
 	// commit quorum (see spare.go). Zero means that frames are never delayed.
 	SpareDelayMs int64
+	// PaceFrom is the number of concurrent writes to a group at which its leader makes them share
+	// commits (see pacing.go). Zero disables pacing.
+	PaceFrom int
 	// RequestTimeout is how long proposals wait when their group is making no progress (see
 	// deadline.go). It is raised to at least one election timeout. Zero means that proposals wait
 	// for as long as their replica remains the leader.

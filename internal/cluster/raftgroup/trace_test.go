@@ -79,6 +79,7 @@ func (tr *trace) run(d *datadriven.TestData) string {
 		learners := 0
 		d.MaybeScanArgs(tr.t, "leader", &leader)
 		d.MaybeScanArgs(tr.t, "learners", &learners)
+		d.MaybeScanArgs(tr.t, "pace", &tr.paceFrom)
 		tr.addNodes(tr.number(arg(0)), learners)
 		if leader != 0 {
 			tr.elect(tr.nodes[leader-1])
@@ -142,6 +143,7 @@ func (tr *trace) run(d *datadriven.TestData) string {
 type trace struct {
 	t        *testing.T
 	now      int64
+	paceFrom int
 	nodes    []*traceNode
 	inFlight []envelope // messages in flight, oldest first
 	out      strings.Builder
@@ -222,7 +224,7 @@ func (tr *trace) addNodes(count, learners int) {
 		// then.
 		n.h = NewHost(Options{
 			TickMs: traceTickMs, ElectionTicks: traceElectionTicks, HeartbeatTicks: traceHeartbeatTicks, KeepBytes: 1 << 20, CatchUpBytes: 1 << 20,
-			Classify: statemachine.Classify,
+			Classify: statemachine.Classify, PaceFrom: tr.paceFrom,
 		}, tr.now-traceTickMs*traceElectionTicks)
 		n.host().Now(tr.now)
 		if first {

@@ -102,6 +102,10 @@ func partitionSuffix(group uint32) string {
 // text returns the description of a message.
 func (tr *trace) text(l *envelope) string {
 	switch {
+	case l.round != nil && l.round.Seq > math.MaxInt64 && l.round.IsResponse:
+		return "pong"
+	case l.round != nil && l.round.Seq > math.MaxInt64:
+		return "ping"
 	case l.round != nil && l.round.IsResponse:
 		return "read round: yes"
 	case l.round != nil:
