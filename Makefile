@@ -51,7 +51,7 @@ INSTALLED  = $(DESTDIR)$(PREFIX)
 MONITORING = $(addprefix packaging/monitoring/,prometheus.yml vegadb-rules.yml grafana-dashboard.json)
 
 # The race detector is slow, so by default it runs only on packages whose goroutines share memory.
-RACE ?= ./client ./internal/nodeclient ./internal/engine ./internal/server ./internal/server/session ./internal/server/netloop ./internal/server/console ./internal/server/pubsub ./internal/storage/wal ./internal/cluster/transport \
+RACE ?= ./client ./internal/nodeclient ./internal/engine ./internal/server ./internal/server/session ./internal/server/proxy/... ./internal/server/netloop ./internal/server/console ./internal/server/pubsub ./internal/storage/wal ./internal/cluster/transport \
        ./internal/base/buffers ./internal/base/timerslack ./internal/base/vfs ./internal/node/recorder
 
 # These packages contain files that are compiled only for the simulator, so the linters check them

@@ -465,6 +465,7 @@ func TestPermissions_AreTheSameForEveryNativeOperation(t *testing.T) {
 			wire.OpPersist: roleWriter, wire.OpWriteBatch: roleWriter, wire.OpPublish: roleWriter,
 			wire.OpRouter:   roleAdmin,
 			wire.OpExchange: roleAdmin,
+			wire.OpForward:  roleAdmin,
 		}
 		for port, addr := range c.ports {
 			for _, u := range testUsers {

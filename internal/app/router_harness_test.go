@@ -89,6 +89,9 @@ func startRouter(t testing.TB, b proxy.Client, change ...func(*config.Router)) *
 	return r
 }
 
+// withShortTimeout is an option for tests in which the router retries a request until it times out.
+func withShortTimeout(c *config.Router) { c.RequestTimeout = 300 * time.Millisecond }
+
 // launch starts a router on the test's network without waiting for it to connect to its cluster.
 // When the test ends, it closes the router and checks that no requests, replies or connections have
 // leaked.

@@ -26,7 +26,7 @@ func TestMultiKeyCommands_ClusterFailuresMapToRedisErrors(t *testing.T) {
 		reply.Body = []byte(body)
 		return true, failure
 	}
-	c := startRouter(t, f).dial()
+	c := startRouter(t, f, withShortTimeout).dial()
 	const noLeaderErr = "-CLUSTERDOWN partition 1 has no stable leader; nothing was executed, try again"
 	// In each case, the fake cluster returns status, body and err, and the client must receive
 	// want.

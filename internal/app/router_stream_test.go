@@ -194,7 +194,7 @@ func TestPipeline_HasNoHolesAfterAFailure(t *testing.T) {
 			reply.Status = status
 			return true, nil
 		}
-		c := startRouter(t, f).dial()
+		c := startRouter(t, f, withShortTimeout).dial()
 		pipeline := append(slices.Repeat([]string{"INCR k"}, n), "INCR other")
 		// The second command is the one that fails.
 		pipeline[1] = "GETSET k 0"
@@ -314,10 +314,9 @@ func TestPipeline_HasNoHolesBetweenScriptsAndWrites(t *testing.T) {
 		var requests atomic.Int64
 		f.before = func(_ context.Context, _ int, _ *wire.Request, reply *wire.Response) (bool, error) {
 			if requests.Add(1) == 1 {
-				reply.Status = wire.UnknownOutcome
-			} else {
-				reply.Body = []byte(":1\r\n")
+				return true, wire.NewError(wire.UnknownOutcome, "the attempt timed out")
 			}
+			reply.Body = []byte(":1\r\n")
 			return true, nil
 		}
 		c := startRouter(t, f).dial()

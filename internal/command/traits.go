@@ -68,6 +68,9 @@ func (s *Spec) IsSearch() bool { return s.Has(QueriesIndex | UsesDefinitions) }
 // IsLookup reports whether the command only reads the keys or the index named in its arguments.
 func (s *Spec) IsLookup() bool { return s.Kind == KindRead || s.Has(QueriesIndex) }
 
+// FitsTransaction reports whether a node can execute the command as part of a transaction.
+func (s *Spec) FitsTransaction() bool { return s.Role == RoleOnData || s.Role == RoleAnywhere }
+
 // MayWrite reports whether the command can change data or publish a message. For EXEC and Envelope
 // commands, the result depends on the commands that they contain; see request.Request.MayWrite.
 func (s *Spec) MayWrite() bool {

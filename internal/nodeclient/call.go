@@ -56,7 +56,6 @@ type Call struct {
 	Pin             *Conn    // if non-nil, the only connection that may be used
 	Dst             []byte   // buffer for the reply body; allocated if nil
 	detached        detached // used by Send, for which no goroutine waits on done
-	forwarding      ForwardOptions
 
 	// The outcome, which is written by the goroutine that completes the call.
 	Try            retry.State
@@ -65,6 +64,7 @@ type Call struct {
 	Version        uint64
 	Reply          wire.Response // reply header; valid only if hasReplyFields is set
 	hasReplyFields bool          // whether the reply has header fields other than the version
+	result         wire.Result   // the result header, if the request is a FORWARD
 	text           string        // the server's error message
 	leader         string        // leader address from a NOT_LEADER reply
 	cause          error
@@ -119,7 +119,7 @@ func (cl *Call) reset() {
 	cl.Value = nil
 	cl.Dst = nil
 	cl.detached = detached{}
-	cl.forwarding = ForwardOptions{}
+	cl.result = wire.Result{}
 	cl.frame = nil
 	cl.cause = nil
 	cl.text = ""

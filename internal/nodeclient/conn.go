@@ -37,6 +37,7 @@ type Conn struct {
 	nc            net.Conn
 	limits        wire.Limits
 	nodeID        string
+	features      wire.Features
 	pushes        bool        // the server pushes topology changes
 	sessions      bool        // the server supports sessions
 	flushSessions bool        // the server also supports sessions for FLUSH
@@ -95,7 +96,7 @@ func newConn(l *link, nc net.Conn, hello wire.ServerHello, rest []byte) *Conn {
 	if hello.Limits.MaxInFlight > 0 {
 		window = min(window, int(min(hello.Limits.MaxInFlight, maxMaxInFlight)))
 	}
-	cn := &Conn{link: l, nc: nc, limits: hello.Limits, nodeID: hello.NodeID,
+	cn := &Conn{link: l, nc: nc, limits: hello.Limits, nodeID: hello.NodeID, features: hello.Features,
 		pushes:        hello.Features&wire.FeaturePush != 0,
 		sessions:      hello.Features&wire.FeatureSessions != 0 && !opts.NoSessions,
 		flushSessions: hello.Features&wire.FeatureFlushSessions != 0,

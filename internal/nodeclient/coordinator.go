@@ -20,7 +20,7 @@ import (
 // across reports whether the call is marked as spanning partitions, and therefore goes to the
 // coordinator.
 func (cl *Call) across() bool {
-	return cl.Req.Op == wire.OpCommand && cl.Req.OpFlags&wire.CommandAcross != 0
+	return cl.Req.Op.HasCommands() && cl.Req.OpFlags&wire.CommandAcross != 0
 }
 
 // destination returns the partition to whose replicas the call should be sent.
@@ -36,7 +36,7 @@ func (cl *Call) destination() int {
 // only waits for an element to become available (wire.CommandAwait).
 func (cl *Call) needsCoordinator() bool {
 	return cl.repliedWith(wire.NeedsCoordinator) &&
-		cl.Req.Op == wire.OpCommand && cl.Req.OpFlags&(wire.CommandAcross|wire.CommandAwait) == 0
+		cl.Req.Op.HasCommands() && cl.Req.OpFlags&(wire.CommandAcross|wire.CommandAwait) == 0
 }
 
 // redirectToCoordinator directs the next attempt of cl to the coordinator. If the call runs a

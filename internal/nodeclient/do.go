@@ -43,8 +43,7 @@ func (c *Client) execute(ctx context.Context, cl *Call) error {
 		return c.failure(cl, nil)
 	}
 	var err error
-	attemptCtx := c.attemptContext(ctx, cl)
-	if cn := c.launch(attemptCtx, cl); cn == nil || !c.awaitSuccess(attemptCtx, cl, cn) {
+	if cn := c.launch(ctx, cl); cn == nil || !c.awaitSuccess(ctx, cl, cn) {
 		err = c.retryOrFail(ctx, cl, deadline)
 	}
 	if cl.session != nil {

@@ -35,38 +35,13 @@ const AnyPartition = -1
 // even if the node rejected the request. The ID in the reply is not meaningful. If no node replies,
 // Forward returns an *Error, which matches ErrUnknownOutcome if req may have been executed.
 func (c *Client) Forward(ctx context.Context, partition int, req *wire.Request, reply *wire.Response) error {
-	return c.ForwardWith(ctx, partition, req, reply, ForwardOptions{})
-}
-
-// ForwardOptions holds the parameters of ForwardWith. All fields are optional.
-type ForwardOptions struct {
-	// MayHaveExecuted marks a write in a session that an earlier attempt may already have executed.
-	MayHaveExecuted bool
-	// Extended lets an attempt run past the deadline, by at least Extra, while it is queued behind a
-	// bulk job (see BulkWait). It replaces the call's context during each attempt. No new attempt
-	// starts after the deadline, which the call's context must have.
-	Extended context.Context
-	Extra    time.Duration
-	// MayRetry is called before retrying a write whose reply did not fit in the partition's reply
-	// budget. It should block while the caller has no memory for a large reply, and return false to
-	// prevent further attempts.
-	MayRetry func(context.Context) bool
-}
-
-// ForwardWith is like Forward, but accepts options.
-func (c *Client) ForwardWith(
-	ctx context.Context, partition int, req *wire.Request, reply *wire.Response, o ForwardOptions,
-) error {
-	if req.Op == wire.OpScan && !o.MayHaveExecuted && c.SearchPartition(ctx, partition) && ctx.Err() == nil {
+	if req.Op == wire.OpScan && c.SearchPartition(ctx, partition) && ctx.Err() == nil {
 		// The cursor is past the last partition, so the scan is complete.
 		*reply = wire.Response{Status: wire.OK, Body: wire.BeginScanPage(nil)}
 		wire.FinishScanPage(reply.Body, 0, 0, 0)
 		return nil
 	}
 	cl := c.rawCall(partition, req)
-	cl.forwarding = o
-	cl.Try.MayHaveExecuted = o.MayHaveExecuted
-	cl.markRetry()
 	defer c.Release(cl)
 	if req.Flags&wire.FlagTimeLimit == 0 {
 		cl.Req.Flags &^= wire.FlagDeadline
@@ -82,25 +57,6 @@ func (c *Client) ForwardWith(
 	return nil
 }
 
-// attemptContext returns the context for one attempt of cl. This is normally ctx itself.
-//
-// A proxy can set ForwardOptions.Extended, which allows the attempt to outlive the deadline
-// while it is queued behind a bulk job (a very large script or transaction). A context's deadline
-// cannot be extended, so attemptContext then converts the deadline to ticks of the sweeper, the
-// goroutine that enforces timeouts, and returns the extended context.
-func (c *Client) attemptContext(ctx context.Context, cl *Call) context.Context {
-	if cl.forwarding.Extended == nil {
-		return ctx
-	}
-	s := &c.sweeper
-	deadline, _ := ctx.Deadline()
-	cl.mayExpire = true
-	ticks := max(time.Until(deadline), 0) / s.tick
-	cl.expires = s.now.Load() + uint32(min(ticks+1, maxTicks))
-	cl.detached.extraTicks = int(cl.forwarding.Extra / s.tick)
-	return cl.forwarding.Extended
-}
-
 // rawCall returns a call that sends the already encoded req to the given partition.
 func (c *Client) rawCall(partition int, req *wire.Request) *Call {
 	cl := c.Begin(req.Op, "")
@@ -111,67 +67,6 @@ func (c *Client) rawCall(partition int, req *wire.Request) *Call {
 	cl.Req.Body = nil
 	cl.Req.Flags &^= wire.FlagEpoch
 	return cl
-}
-
-// detached holds the additional state of a call made by Send, whose outcome is delivered to a
-// receiver instead of a waiting goroutine.
-type detached struct {
-	client  *Client
-	to      Receiver
-	reply   *wire.Response
-	lane    uint32
-	inOrder bool // do not send it as a large frame, which later requests can overtake
-	// extraTicks is the number of additional sweeper ticks for which the call may wait, as long as
-	// the node remains responsive. behindBulkJob is set once the call has been granted extra time
-	// because the node reported a bulk job. See sweeper.allowForBulkJob.
-	extraTicks    int
-	behindBulkJob bool
-}
-
-// MaxOrderedBytes is the maximum body size, in bytes, for which Send preserves the order
-// of requests.
-const MaxOrderedBytes = 1 << 20
-
-// A Receiver is notified of the outcome of Send.
-type Receiver interface {
-	// Receive is called exactly once, from any goroutine, and must not block. err has the same
-	// meaning as for Forward. retriable reports whether another attempt could have a different
-	// outcome.
-	Receive(err error, retriable bool)
-}
-
-// Send is an asynchronous variant of Forward that makes a single attempt and reports the outcome by
-// calling to.Receive, possibly before Send returns. The caller must not access req or reply until
-// then. The reply body is appended to reply.Body[:0]. The attempt is limited by Options.Timeout,
-// and the deadline in req is sent unchanged.
-//
-// The lane is an arbitrary number that selects one of the connections to a node. Requests with the
-// same lane reach a node in the order in which they were passed to Send, as long as no connection
-// fails.
-func (c *Client) Send(partition int, lane uint32, req *wire.Request, reply *wire.Response, to Receiver) {
-	cl := c.rawCall(partition, req)
-	cl.Dst = reply.Body[:0]
-	cl.detached = detached{
-		client: c, to: to, reply: reply, lane: lane, inOrder: len(req.Body) <= MaxOrderedBytes,
-	}
-	c.sweeper.setTimeout(cl, false)
-	if c.launch(context.Background(), cl) == nil {
-		c.deliver(cl)
-	}
-}
-
-// deliver passes the outcome of a call made by Send to its receiver, and releases the call.
-func (c *Client) deliver(cl *Call) {
-	to := cl.detached.to
-	var err error
-	retriable := c.MayTryAgain(cl)
-	if cl.Try.Outcome == retry.Replied {
-		cl.copyReply(cl.detached.reply)
-	} else {
-		err = c.failure(cl, nil)
-	}
-	c.Release(cl)
-	to.Receive(err, retriable)
 }
 
 // copyReply stores the node's reply in *reply.
@@ -187,6 +82,7 @@ func (cl *Call) copyReply(reply *wire.Response) {
 	reply.Leader = nil
 	reply.Epoch = 0
 	reply.Status = cl.Try.Status
+	reply.Result = cl.result
 	reply.Version = cl.Version
 	reply.Body = cl.Dst
 	// Statuses from InvalidArgument upward are errors, whose body is the error message.
@@ -240,7 +136,7 @@ func (c *Client) ForwardTo(ctx context.Context, nodeID string, req *wire.Request
 // the same capabilities to its own clients.
 type Offer struct {
 	Limits   wire.Limits
-	Sessions bool   // whether the server supports sessions
+	Features wire.Features
 	ClockMs  uint64 // server's current time in Unix milliseconds, or 0 if unknown
 }
 
@@ -249,7 +145,7 @@ type Offer struct {
 func (c *Client) Offer() (Offer, bool) {
 	for _, n := range *c.all.Load() {
 		if cn := n.link(0).conn.Load(); cn != nil {
-			return Offer{Limits: cn.limits, Sessions: cn.sessions, ClockMs: cn.clock.Read(time.Now())}, true
+			return Offer{Limits: cn.limits, Features: cn.features, ClockMs: cn.clock.Read(time.Now())}, true
 		}
 	}
 	return Offer{}, false

@@ -115,7 +115,7 @@ func TestOffer_MatchesTheServersHandshake(t *testing.T) {
 	}
 	c := open(t, s)
 	o, ok := inner(c).Offer()
-	if !ok || o.Limits.MaxValue != 12345 || !o.Sessions || o.ClockMs < now || o.ClockMs > now+60_000 {
+	if !ok || o.Limits.MaxValue != 12345 || o.Features&wire.FeatureSessions == 0 || o.ClockMs < now || o.ClockMs > now+60_000 {
 		t.Errorf("Offer() = %+v, %v, want the server's limit, sessions and clock", o, ok)
 	}
 }

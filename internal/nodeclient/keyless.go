@@ -18,7 +18,7 @@ import (
 
 // keyless reports whether the call is a COMMAND whose partition is unknown.
 func (cl *Call) keyless() bool {
-	return cl.Req.Op == wire.OpCommand && cl.destination() == AnyPartition
+	return cl.Req.Op.HasCommands() && cl.destination() == AnyPartition
 }
 
 // markRetry flags a keyless write as a retry if an earlier attempt may have been executed. Without
@@ -26,7 +26,7 @@ func (cl *Call) keyless() bool {
 // partition.
 func (cl *Call) markRetry() {
 	hasKey := cl.Tag != nil || (cl.Raw && cl.Partition != AnyPartition)
-	if cl.Try.MayHaveExecuted && cl.Req.Op == wire.OpCommand && cl.Req.Writes() && !hasKey {
+	if cl.Try.MayHaveExecuted && cl.Req.Op.HasCommands() && cl.Req.Writes() && !hasKey {
 		cl.Req.OpFlags |= wire.CommandRetry
 	}
 }

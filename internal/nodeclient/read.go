@@ -182,7 +182,7 @@ func (r *reader) completeRare() {
 func (r *reader) claim(frame []byte) (*Call, error) {
 	cn := r.cn
 	kind, id := wire.PeekReply(frame)
-	if kind != wire.KindReply {
+	if !wire.IsReply(kind) {
 		if kind == wire.KindTopology && cn.pushes {
 			r.pushed = frame
 		}
@@ -249,6 +249,8 @@ func (cl *Call) fill(frame []byte, r *wire.Response) error {
 	cl.Try.Outcome = retry.Replied
 	cl.Try.Status = r.Status
 	cl.Version = r.Version
+	cl.result = r.Result
+	cl.leader = ""
 	cl.hasReplyFields = r.Flags&^wire.ReplyVersion != 0
 	if cl.hasReplyFields {
 		cl.Reply = *r

@@ -28,6 +28,8 @@ func (cl *Call) innerStatus() wire.Status {
 	switch {
 	case cl.Req.Op == wire.OpWriteBatch:
 		return cl.batchStatus()
+	case cl.result.Unrecorded && cl.Try.MayHaveExecuted:
+		return wire.UnknownOutcome // the reply describes only this attempt
 	case cl.Req.Op != wire.OpCommand || !cl.Req.Writes() || !cl.Try.MayHaveExecuted:
 		return wire.OK
 	case isTransientError(cl.Dst):

@@ -63,8 +63,7 @@ func (c *Client) retry(ctx context.Context, cl *Call, deadline time.Time) error 
 			return c.failure(cl, nil)
 		}
 		cl.markRetry()
-		attemptCtx := c.attemptContext(ctx, cl)
-		if c.send(attemptCtx, cl, cn) && c.awaitSuccess(attemptCtx, cl, cn) {
+		if c.send(ctx, cl, cn) && c.awaitSuccess(ctx, cl, cn) {
 			return nil
 		}
 		if last.explainTimeout(cl) {
@@ -84,12 +83,7 @@ func (c *Client) pauseBeforeAttempt(ctx context.Context, cl *Call, start time.Ti
 	case !again:
 		return c.failure(cl, nil)
 	case cl.exceedsReplyBudget():
-		// The partition has no space to store the write's reply (see reply_budget.go). A proxy can
-		// use ForwardOptions.MayRetry to delay or stop the retry, but only if the write has
-		// definitely not been executed.
-		if mayRetry := cl.forwarding.MayRetry; !cl.Try.MayHaveExecuted && mayRetry != nil && !mayRetry(ctx) {
-			return c.failure(cl, nil)
-		}
+		// The partition has no space to store the write's reply (see reply_budget.go).
 		if err := cl.Via.awaitReplyBudget(ctx, wait, start); err != nil {
 			return c.failure(cl, err)
 		}

@@ -141,7 +141,7 @@ func (cn *Conn) attachAbandoned(attempt sentAttempt, w *abandonedWrite) {
 func (cl *Call) usesSession() bool {
 	op := cl.Req.Op
 	isWriteOp := (op >= 32 && op < 64) || op == wire.OpFlush // writes are ops 32-63; see docs/protocol.md
-	isWriteCommand := op == wire.OpCommand && cl.Req.OpFlags&wire.CommandReads == 0
+	isWriteCommand := op.HasCommands() && cl.Req.OpFlags&wire.CommandReads == 0
 	return (isWriteOp || isWriteCommand) && cl.Req.Flags&wire.FlagSession == 0 && !cl.acksLeaderOnly()
 }
 

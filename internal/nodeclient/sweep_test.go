@@ -1,9 +1,7 @@
 package nodeclient
 
 import (
-	"context"
 	"testing"
-	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/retry"
@@ -40,25 +38,5 @@ func TestProbe_IsNotResentDuringReplyDelivery(t *testing.T) {
 	cn.sendProbe()
 	if len(claimAll()) != 1 {
 		t.Error("the probe was not resent after its previous completion was delivered")
-	}
-}
-
-// A proxy uses a very distant deadline when it forwards a command that blocks forever, such as
-// BRPOP q 0. If the tick count wrapped around, the attempt would time out immediately and the
-// popped element would be lost.
-func TestSweeper_DistantDeadlineDoesNotWrapAround(t *testing.T) {
-	c := new(Client)
-	c.sweeper.init(time.Minute)
-	// With ForwardOptions.Extended set, attemptContext converts the context's deadline into a tick
-	// count for the sweeper to enforce. At 50 ms per tick, 100 years is far more than 32 bits can
-	// hold.
-	ctx, cancel := context.WithTimeout(t.Context(), 100*365*24*time.Hour)
-	defer cancel()
-	cl := &Call{Raw: true, forwarding: ForwardOptions{Extended: t.Context(), Extra: time.Second}}
-	c.attemptContext(ctx, cl)
-	// Tick counts are 32 bits wide and compared by their signed difference, which is negative after
-	// a wraparound.
-	if left := int32(cl.expires - c.sweeper.now.Load()); left <= 0 {
-		t.Errorf("the call expires in %d ticks, want a time in the future", left)
 	}
 }

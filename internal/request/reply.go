@@ -1,6 +1,7 @@
 package request
 
 import (
+	"errors"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -33,7 +34,7 @@ type Reply struct {
 	// Hits and Misses count the keys that reads found and did not find.
 	Hits, Misses uint32
 	// Head is the header for a native reply, without its ID and epoch. For a RESP request, only
-	// Version is set, and it holds the highest version that the request wrote.
+	// Version matters, and it holds the highest version that the request wrote.
 	Head wire.Response
 	// Script is the digest of the last script whose source the request included. It is used by the
 	// slow log.
@@ -124,9 +125,40 @@ func (r *Reply) ChargeListing(client Client, isScan bool) {
 
 // MarkUnrecorded tells a native client that this reply was not stored. Normally, the server stores
 // a write's reply under the client's idempotency key, so that every retry receives the same reply.
-// An unrecorded reply describes only this attempt, and another attempt may have modified data. The
-// protocol signals this by reusing the ReplyRetryAfter flag.
-func (r *Reply) MarkUnrecorded() { r.Head.Flags |= wire.ReplyRetryAfter }
+// An unrecorded reply describes only this attempt, and another attempt may have modified data.
+func (r *Reply) MarkUnrecorded() { r.Head.Result.Unrecorded = true }
+
+// SetRejection replaces the reply with the one that a native client receives for err. The backend
+// has either returned err from Admit or stored it in Err. isCommand is set if the request consists
+// of Redis commands, and hasKey if it has an idempotency key.
+func (r *Reply) SetRejection(err error, isCommand, hasKey bool) {
+	r.Head = wire.Response{}
+	r.Head.Result.Reason = ReasonOf(err)
+	// A RESP error is the reply that the command's client expects, so it becomes the body.
+	if respErr, ok := errors.AsType[*resp.Error](err); ok && isCommand {
+		r.Head.Result.Effect = wire.NotExecuted
+		r.Head.Result.Unrecorded = hasKey
+		r.W.Error(respErr)
+		return
+	}
+	status, text := StatusOf(err)
+	r.Head.Status = status
+	r.W.Buf = append(r.W.Buf, text...)
+	if moved, ok := errors.AsType[*MovedError](err); ok && moved.Address != "" {
+		r.Head.Flags = wire.ReplyLeader
+		r.Head.Leader = []byte(moved.Address)
+	}
+	// The missing delay tells a client, which receives no reason, that the partition is waiting for
+	// stored replies to be acknowledged.
+	if status == wire.Busy && r.Head.Result.Reason != wire.ReplyBudget {
+		r.Head.Flags = wire.ReplyRetryAfter
+		r.Head.RetryAfterMs = busyRetryMs
+	}
+}
+
+// busyRetryMs is the retry delay suggested in a BUSY reply. It gives the log time to write much of
+// its queue.
+const busyRetryMs = 5
 
 // BeginLimit limits the next reply written to w to the given number of bytes. The limit applies
 // until EndLimit is called. account may be nil.

@@ -1,8 +1,6 @@
 package request
 
 import (
-	"crypto/rand"
-	"slices"
 	"strconv"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
@@ -18,14 +16,8 @@ import (
 // query. The other FT.* commands are routed as if they named the key that stores the selected
 // database's index definitions.
 //
-// A proxy (a server that forwards a request to another node) cannot authorize these commands,
-// because only the index definition determines which keys they cover. It therefore wraps the
-// command in VEGA AS, an internal command that runs another one with a given user's permissions:
-//
-//	VEGA AS rules 3 shop 10.0.0.7:50112 "~shop:* +@search" SELECT 3 FT.SEARCH products *
-//
-// Here, "rules 3" announces three words: the user's name, the client's address and the user's ACL
-// rules. SELECT 3 names the database, and the client's command follows.
+// A proxy cannot authorize these commands, because only the index definition determines which keys
+// they cover. It therefore sends the user's permissions along with the command.
 
 // ErrSearchInMulti is returned for an FT.* command inside a transaction. It must not be modified.
 var ErrSearchInMulti = resp.Err(
@@ -65,18 +57,9 @@ func (r *Request) AuthorizeIndex(prefixes []string) error {
 	return nil
 }
 
-// CursorReadID is the name of an option that a proxy adds to FT.CURSOR to pass an idempotency key.
-// If a reply is lost and the proxy retries the read, the key ensures that it receives the same page
-// again.
+// CursorReadID is the name of an option of FT.CURSOR READ, in which a proxy of release 0.4.0 passes
+// the equivalent of Options.ReadID.
 const CursorReadID = "READID"
 
-// WrapSearch returns the VEGA AS envelope for the request's FT.* command. address is the client's
-// address.
-func (r *Request) WrapSearch(address string) [][]byte {
-	selection := resp.Args("select", strconv.Itoa(r.Database))
-	args := slices.Concat(selection, r.Commands[0].Args)
-	if r.FirstSpec().Tag == command.TagFTCursor {
-		args = append(args, resp.Args(CursorReadID, rand.Text())...)
-	}
-	return WrapPermissions(r.Permissions(), address, args)
-}
+// FormatReadID returns the value of the CursorReadID option that is equivalent to an Options.ReadID.
+func FormatReadID(id uint64) string { return strconv.FormatUint(id, 16) }

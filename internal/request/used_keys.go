@@ -18,7 +18,7 @@ const maxUsedKeysBytes = 256 << 10
 // Client-side caching (CLIENT TRACKING) needs these keys in order to send invalidations. A server
 // that forwards the request to another node cannot determine them from the arguments, because a
 // script may access keys that it did not declare. That server therefore sets wire.CommandUsedKeys,
-// and the executing node returns the keys as an additional RESP value after the reply:
+// and the executing node returns the keys as a report, which is a RESP value after the reply:
 //
 //	[[read key ...] [written key, log index of the write ...]]
 //

@@ -132,7 +132,12 @@ func (c Clock) Read(now time.Time) uint64 {
 // false if the reading is recent. Otherwise, a clock error that a new hello cannot correct would
 // make the client reconnect forever.
 func (c Clock) NeedsResync(s *Session, a Ages, now time.Time) bool {
+	return s.AcceptsWrites(a, now) && c.IsOld(a, now)
+}
+
+// IsOld reports whether the reading is old enough that a new one could be different.
+func (c Clock) IsOld(a Ages, now time.Time) bool {
 	// Round(0) forces a comparison of wall clock times. Unlike the monotonic clock, the wall clock
 	// keeps running while a machine is suspended.
-	return s.AcceptsWrites(a, now) && now.Round(0).Sub(c.At.Round(0)) > a.Resync
+	return now.Round(0).Sub(c.At.Round(0)) > a.Resync
 }

@@ -96,6 +96,19 @@ func (s *State) Retriable(r Request, open bool) bool {
 	return false
 }
 
+// SuggestsStaleRoutes reports whether the latest attempt ended in a way that an outdated topology could
+// explain.
+func (s *State) SuggestsStaleRoutes() bool {
+	if s.Outcome != Replied {
+		return true
+	}
+	switch s.Status {
+	case wire.NotLeader, wire.WrongEpoch, wire.Unavailable, wire.ShuttingDown, wire.UnknownOutcome:
+		return true
+	}
+	return false
+}
+
 // Renewal specifies how to proceed with a write after the server has rejected its session without
 // executing it.
 type Renewal uint8
@@ -124,20 +137,18 @@ func (s *State) Next(elsewhere bool, hint time.Duration, random uint64) Decision
 	if s.Outcome != Replied {
 		return Decision{Again: true, Refresh: true}
 	}
-	d := Decision{Again: true}
+	d := Decision{Again: true, Refresh: s.SuggestsStaleRoutes()}
 	pauses := ElectPauses
 	redirects := s.redirects
 	s.redirects = 0
 	switch s.Status {
 	case wire.NotLeader:
 		s.AtLeader = true
-		d.Refresh = true
 		s.redirects = min(redirects+1, 2)
 		if s.redirects == 1 && elsewhere {
 			return d
 		}
 	case wire.UnknownOutcome:
-		d.Refresh = true
 		s.unknownOutcomes++
 		d.Again = s.unknownOutcomes <= MaxUnknownOutcomes
 	case wire.SessionExpired:
@@ -153,7 +164,6 @@ func (s *State) Next(elsewhere bool, hint time.Duration, random uint64) Decision
 		pauses = RetryPauses
 	default:
 		s.AtLeader = true
-		d.Refresh = true
 	}
 	d.Wait = max(s.pause.NextJittered(pauses, random), hint)
 	return d

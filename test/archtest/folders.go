@@ -52,20 +52,22 @@ var mayImport = map[string]string{
 	"server/pubsub":  "cluster/ring command/... auth request server/bus storage/store",
 	"server/session": belowSessions + "server/dumpfile server/netloop",
 	"server/redis":   belowSessions + "server/dumpfile server/session server/redis/...",
-	"server/native":  belowSessions + "server/session",
-	"server/proxy":   "auth request retry script nodeclient storage/store cluster/ring command/...",
+	"server/native":  belowSessions + "server/session request/...",
+	"server/proxy":   "auth request/... retry script nodeclient server/proxy/... storage/store cluster/ring command/...",
 	"server/admin":   "cluster/status server auth server/metrics",
 	"server/console": "auth request server/... cluster/status command/... types",
 
-	"server/dumpfile":      "cluster/nodeapi",
-	"server/redis/clients": "command request server/metrics server/pubsub server/session storage/store",
-	"server/redis/hotkeys": "cluster/ring request server/metrics",
+	"server/proxy/pipeline": "cluster/ring command request request/forward retry",
+	"server/dumpfile":       "cluster/nodeapi",
+	"server/redis/clients":  "command request server/metrics server/pubsub server/session storage/store",
+	"server/redis/hotkeys":  "cluster/ring request server/metrics",
 
 	// The layers that turn a request into a log entry. Data types must not import each other.
-	"auth/...":   "command",
-	"request":    "auth cluster/ring command script storage/store",
-	"engine":     belowEngine + "engine/... storage/snapshot",
-	"engine/...": belowEngine + "engine/functions engine/inplace engine/migrate engine/remote engine/reserve",
+	"auth/...":    "command",
+	"request":     "auth cluster/ring command script storage/store",
+	"request/...": "auth command request request/forward retry",
+	"engine":      belowEngine + "engine/... storage/snapshot",
+	"engine/...":  belowEngine + "engine/functions engine/inplace engine/migrate engine/remote engine/reserve",
 	"engine/optimistic": belowEngine + "engine/functions engine/inplace engine/migrate engine/remote engine/reserve " +
 		"search/definitions search/schema types/json",
 	"engine/read":     belowEngine,
@@ -187,7 +189,7 @@ const belowTools = "tools/... recovery/... client cluster/ring cluster/status co
 
 // belowSessions lists the packages that package session and both protocol front ends may import.
 const belowSessions = "auth cluster/nodeapi cluster/ring command/... request script server/metrics " +
-	"server/bus server/otlp server/proxy server/pubsub storage/store "
+	"server/bus server/otlp server/proxy/... server/pubsub storage/store "
 
 const (
 	// These are groups of standard library packages. The trailing spaces allow concatenation.

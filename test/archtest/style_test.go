@@ -22,7 +22,7 @@ const (
 	tabColumns = 4
 
 	// strictDirs lists the directories in which no line may exceed maxColumns.
-	strictDirs = "auth command/... engine/... learn/... request server/... types/..."
+	strictDirs = "auth command/... engine/... learn/... request/... server/... types/..."
 
 	// maxLongLines limits the total number of longer lines in all other directories. The allowance
 	// is meant for table rows, diagrams and long strings.

@@ -19,6 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/retry"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
@@ -189,13 +190,10 @@ func openProxyClient(t *testing.T, addresses []string) *nodeclient.Client {
 	return c
 }
 
-// asRetry marks a request that an earlier attempt may have executed.
-var asRetry = nodeclient.ForwardOptions{MayHaveExecuted: true}
-
 // receiver implements nodeclient.Receiver by sending each result on the channel.
 type receiver chan error
 
-func (r receiver) Receive(err error, _ bool) { r <- err }
+func (r receiver) Receive(_ retry.Outcome, err error) { r <- err }
 
 func TestCoordinator_ExecutesARequestOnlyAfterItsPredecessorInAnotherPartition(t *testing.T) {
 	t.Parallel()
@@ -218,7 +216,7 @@ func TestCoordinator_ExecutesARequestOnlyAfterItsPredecessorInAnotherPartition(t
 			var reply wire.Response
 			suite.Eventually(t, "the coordinator replies", func() bool {
 				done := make(receiver, 1)
-				proxy.Send(0, 0, &req, &reply, done)
+				proxy.Send(nodeclient.Attempt{}, &req, &reply, done)
 				return <-done == nil && (reply.Status == wire.OK || reply.Status == wire.Busy)
 			})
 			body := map[wire.Status]string{wire.OK: ":1\r\n", wire.Busy: "this write was not executed"}[want]
@@ -255,12 +253,15 @@ func TestPipeline_OfReadsAndScriptsWorksOnAStandby(t *testing.T) {
 
 		read := readInStream(0)
 		reply := wire.Response{}
-		if err := proxy.ForwardWith(t.Context(), 0, &read, &reply, asRetry); err != nil ||
+		if err := proxy.Forward(t.Context(), 0, &read, &reply); err != nil || isUnrecorded(&reply) ||
 			string(reply.Body) != "$1\r\n1\r\n" {
 			t.Errorf("the retried read returned %v, %q, %v; want 1", reply.Status, reply.Body, err)
 		}
 	})
 }
+
+// isUnrecorded reports whether the reply to a COMMAND would be useless to a retry.
+func isUnrecorded(reply *wire.Response) bool { return reply.Flags&wire.ReplyRetryAfter != 0 }
 
 // readInStream returns the request for "GET a" in the form that a proxy sends when the read follows
 // a script.
@@ -286,8 +287,8 @@ func TestStream_RetriedReadGetsItsLargeReply(t *testing.T) {
 			read.Session[8] = flags
 			for attempt := range 2 {
 				var reply wire.Response
-				err := proxy.ForwardWith(t.Context(), partition, &read, &reply, asRetry)
-				if err != nil || !strings.Contains(string(reply.Body), value) {
+				err := proxy.Forward(t.Context(), partition, &read, &reply)
+				if err != nil || isUnrecorded(&reply) || !strings.Contains(string(reply.Body), value) {
 					t.Errorf("flags %d, attempt %d: got %v, %.80q, %v; want the value",
 						flags, attempt+1, reply.Status, reply.Body, err)
 				}

@@ -208,8 +208,7 @@ func clientSubcommands() []*command.Spec {
 		{
 			Name: "no-touch", Since: "7.2.0", Complexity: "O(1)", Syntax: "enabled:(ON | OFF)",
 			Access: command.AccessRead,
-			Summary: "On a single node, prevents this connection's reads, except TOUCH, from resetting the " +
-				"idle time of keys.",
+			Summary: "Prevents this connection's reads, except TOUCH, from resetting the idle time of keys.",
 		},
 		{
 			Name: "capa", Flags: command.FlagAllowBusy, Since: "8.0.0", Complexity: "O(1)",

@@ -121,7 +121,7 @@ func (all *Waiters) checkForwardedKey(r *request.Request, key []byte) error {
 	since := now.Add(-time.Duration(r.WaitedMs) * time.Millisecond)
 	switch awaited, fetching := all.queues.Awaited(key, now.Add(-request.MaxHandover), since); {
 	case !awaited:
-	case r.IsBundle():
+	case r.Bundled:
 		return errAwaitedBundle
 	// The push may not have been applied yet. It may be the request that r must follow
 	// (Session.After), or part of a two-phase commit that still has the key locked.

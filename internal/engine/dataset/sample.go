@@ -45,7 +45,7 @@ func (s *Sample) End(d *Dataset, r *request.Request) {
 	// A MultiOp (a batch of native operations) or a bundle (commands that a proxy has combined)
 	// groups independent operations in one request, so a split is free to separate their keys.
 	// Report only the first key.
-	bundled := r.IsBundle()
+	bundled := r.Bundled
 	keys := 0
 	for key := range r.Keys() {
 		if keys == 0 || (!bundled && r.Form != request.MultiOp) {

@@ -102,7 +102,7 @@ func (b *jobBatch) checkStop() error {
 // checkStopSince returns an error if the running job must stop. The began argument is the start
 // time of its transaction or script.
 func (b *jobBatch) checkStopSince(began time.Time) error {
-	if b.ws.job.request.IsBundle() && time.Since(b.jobStart) > request.MaxBundleTime {
+	if b.ws.job.request.Bundled && time.Since(b.jobStart) > request.MaxBundleTime {
 		return command.ErrWorkLimit
 	}
 	return b.runner.Running.checkStop(b, began)

@@ -37,9 +37,13 @@ func (c *Conn) Migrate(r *request.Request, target Target) (run func(*request.Rep
 	if err != nil {
 		return nil, err
 	}
+	slot := template.slot
+	if r.Native { // only a Redis Cluster client may be redirected with MOVED
+		slot = request.NoSlot
+	}
 	return func(out *request.Reply) error {
 		if err := m.Run(e.Ctx, out.W); err != nil {
-			request.WriteError(out.W, dataset.ClientError(err, template.slot))
+			request.WriteError(out.W, dataset.ClientError(err, slot))
 		}
 		out.Position = position
 		// The reply is not stored for retries, and the client must be told so.

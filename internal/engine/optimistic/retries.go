@@ -62,5 +62,5 @@ func (e *Runner) awaitSession(p *partition.Partition, id command.Session) error 
 // The error of a bundle, a group of independent commands that a proxy sends as one transaction, is
 // never stored. Its stream must stay stopped until the proxy has resent the commands individually.
 func (b *jobBatch) mayStoreError(j *job) bool {
-	return j.session != nil && !j.readOnly && !j.request.IsBundle() && b.committer.hasFixedPartition(j)
+	return j.session != nil && !j.readOnly && !j.request.Bundled && b.committer.hasFixedPartition(j)
 }

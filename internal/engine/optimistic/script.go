@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/script"
 )
@@ -176,6 +177,9 @@ func (ws *workspace) replyUnknownScript(w *resp.Writer) error {
 		return ws.runner.replyFromAnyPartition(j, request.ErrNoScript)
 	}
 	w.Error(request.ErrNoScript)
+	if j.request.Form == request.Single { // in a transaction, the other commands still run
+		j.statistics.reason = wire.MissingScript
+	}
 	ws.mustConfirm = j.session != nil
 	ws.mayWrite = true
 	return nil

@@ -10,6 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -173,6 +174,7 @@ func (x *executor) runCommands(r *request.Request) {
 		out.W.Buf = originalBuf
 		out.Hits = 0
 		out.Misses = 0
+		out.Head.Result.Reason = wire.NoReason
 		x.missed = nil
 	}
 }
@@ -220,8 +222,12 @@ func (x *executor) runCommand(r *request.Request, cmd *request.Command) {
 		return
 	}
 	x.call.Read(spec, cmd.Args, x.out.W, x, x.now, seed)
-	if x.shortReply && x.call.Rejection() == command.ErrReplyLimit {
+	switch exceeded := x.call.Rejection(); {
+	case exceeded == nil:
+	case x.shortReply && exceeded == command.ErrReplyLimit:
 		x.stopped = true
+	case x.out.Head.Result.Reason == wire.NoReason:
+		x.out.Head.Result.Reason = request.ReasonOf(exceeded)
 	}
 }
 

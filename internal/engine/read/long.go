@@ -146,7 +146,7 @@ func (l *longRead) start(r *request.Request, w *resp.Writer, info dataset.Receip
 	out.Step = l
 	l.reader.longReads++
 	l.began = time.Now()
-	l.bundled = r.IsBundle()
+	l.bundled = r.Bundled
 	l.service.Background.Go(func() {
 		l.runWhenBuffersAllow(r)
 		out.Runs.Time += time.Since(l.began)

@@ -149,6 +149,9 @@ func (c *search) parseCursor() (isDelete bool, err error) {
 	}
 	a.Next("the index")
 	r := cursorRequest{owner: c.cursorOwner(), key: rand.Text()}
+	if id := c.command.ReadID; id != 0 {
+		r.key = request.FormatReadID(id)
+	}
 	r.id, err = strconv.ParseUint(a.Next("the cursor"), 10, 64)
 	if err != nil {
 		a.Failf("Bad cursor ID")

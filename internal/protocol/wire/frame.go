@@ -17,7 +17,8 @@ const (
 	// FrameOverhead is the size of a frame that has no optional fields and no body.
 	FrameOverhead = lengthSize + HeaderSize
 	// MaxReplyHeader is the size of a reply that has no body and includes every optional field
-	// except the leader address.
+	// except the leader address. A Result fits too, because a reply with a body has no retry delay
+	// and a proxy never asks for the epoch.
 	MaxReplyHeader = FrameOverhead + 64
 )
 

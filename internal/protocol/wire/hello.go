@@ -54,10 +54,12 @@ const (
 	// FeaturePartitionCount means that SCAN and COUNT replies include ReplyPartitions. The client
 	// then needs to fetch the topology only if a split has added a partition.
 	FeaturePartitionCount Features = 1 << 8
+	// FeatureForward means that the server supports OpForward.
+	FeatureForward Features = 1 << 9
 
 	// AllFeatures is the set of features that this build supports: every bit up to and including
 	// the highest one above.
-	AllFeatures = FeaturePartitionCount<<1 - 1
+	AllFeatures = FeatureForward<<1 - 1
 )
 
 // ClientHello is the first message that a client sends on a connection.

@@ -46,6 +46,11 @@ const (
 	// OpExchange carries pub/sub traffic between servers (see Exchange). It requires administrator
 	// permissions and cluster version 4.
 	OpExchange Op = 75
+	// OpForward carries a call from a proxy to a node (see package forward). It has the operation
+	// flags of OpCommand, and requires administrator permissions and cluster version 5.
+	OpForward Op = 76
+	// 77 to 79 are reserved for Raft messages, read rounds and flow-control credits, in case those
+	// come to share a connection with calls.
 )
 
 // Name returns the operation's documented name, such as "GET".
@@ -88,6 +93,7 @@ var ops = [256]struct {
 	OpPublish:  {"PUBLISH", PublishShard | PublishCount | PublishEverywhere},
 	OpExchange: {"EXCHANGE", 0},
 	OpRouter:   {"ROUTER", 0},
+	OpForward:  {"FORWARD", allFlags},
 }
 
 // allFlags is the flag mask for an operation that uses all eight bits.
@@ -107,12 +113,16 @@ func Ops() (all []Op) {
 }
 
 // Writes reports whether the operation may modify data or settings, in which case a lost reply
-// leaves the outcome unknown. It always returns true for COMMAND. Request.Writes is more precise,
+// leaves the outcome unknown. It is always true for commands. Request.Writes is more precise,
 // because it takes flags such as CommandReads into account.
 func (o Op) Writes() bool {
 	writesKeys := o >= 32 && o < 64
-	return writesKeys || o == OpFlush || o == OpCommand || o == OpAdmin || o == OpPublish
+	return writesKeys || o == OpFlush || o.HasCommands() || o == OpAdmin || o == OpPublish
 }
+
+// HasCommands reports whether the operation carries Redis commands, and so uses the operation flags
+// whose names start with Command.
+func (o Op) HasCommands() bool { return o == OpCommand || o == OpForward }
 
 // Operation flags for GET. Like all operation flags, they are stored in Request.OpFlags.
 const (
@@ -203,7 +213,7 @@ const (
 	// without waiting for replies.
 	CommandJob uint8 = 1 << 7
 	// CommandToAll asks the node to execute a keyless command on all nodes and routers. Routers set
-	// it. It shares its bit with CommandJob.
+	// it. It is valid only for COMMAND, and shares its bit with CommandJob.
 	CommandToAll uint8 = 1 << 7
 	BackupEnd    uint8 = 1 << 0 // the client no longer needs the partition's file
 	BackupAll    uint8 = 1 << 1 // establish one point in time for a backup of all partitions

@@ -78,7 +78,7 @@ type Request struct {
 
 // Writes reports whether the request may change data or settings.
 func (r *Request) Writes() bool {
-	return r.Op.Writes() && (r.Op != OpCommand || r.OpFlags&(CommandReads|CommandAwait) == 0)
+	return r.Op.Writes() && (!r.Op.HasCommands() || r.OpFlags&(CommandReads|CommandAwait) == 0)
 }
 
 // AppendHeader appends a placeholder for the length field, the fixed header and the optional fields

@@ -23,12 +23,15 @@ const (
 	// KindTopology is an unsolicited frame with ID 0 whose body is a Topology. The server sends it
 	// only to clients that support FeaturePush.
 	KindTopology uint8 = 1
+	// KindResult is the reply to a FORWARD request. It is a KindReply frame with a Result.
+	KindResult uint8 = 2
 )
 
 // Response is a frame sent by the server. It is encoded as follows, in little-endian byte order:
 //
-//	u32 length | u8 Kind | u8 Flags | u16 Status | u32 ID | optional fields | Body
+//	u32 length | u8 Kind | u8 Flags | u16 Status | u32 ID | Result | optional fields | Body
 //
+// The Result is present only in a KindResult frame.
 // An optional field is valid only if the flag named in its comment is set, and the fields are
 // encoded in the order of their flag bits. The receipt fields report the guarantees that the server
 // provided for the request. After Decode, Body and Leader alias the frame.
@@ -38,7 +41,8 @@ type Response struct {
 	Status Status
 	// ID is the ID of the request. An ID of 0 with the status ProtocolError or TooLarge reports a
 	// framing error, after which the server closes the connection.
-	ID uint32
+	ID     uint32
+	Result Result
 
 	Version      uint64      // ReplyVersion: version of the entry read or written
 	Term         uint64      // ReplyReceipt: Raft term of the leader
@@ -73,6 +77,9 @@ func (r *Response) Err() error {
 func (r *Response) AppendHeader(dst []byte) []byte {
 	dst = append(dst, 0, 0, 0, 0, r.Kind, byte(r.Flags), byte(r.Status), byte(r.Status>>8),
 		byte(r.ID), byte(r.ID>>8), byte(r.ID>>16), byte(r.ID>>24))
+	if r.Kind == KindResult {
+		dst = r.Result.append(dst)
+	}
 	if r.Flags&ReplyVersion != 0 {
 		dst = le.AppendUint64(dst, r.Version)
 	}
@@ -203,11 +210,18 @@ func (r *Response) Decode(frame []byte) error {
 	r.ID = le.Uint32(frame[4:])
 	b := frame[HeaderSize:]
 	r.Version = 0
+	r.Result = Result{}
+	if r.Kind == KindResult {
+		var err error
+		if b, err = r.Result.decode(b); err != nil {
+			return err
+		}
+	}
 	if r.Flags == 0 {
 		r.Body = b
 		return nil
 	}
-	if r.Kind != KindReply {
+	if !IsReply(r.Kind) {
 		r.Body = nil // the client ignores frames of unknown kinds
 		return nil
 	}
@@ -273,6 +287,9 @@ func (r *Response) decodeOptional(b []byte) ([]byte, error) {
 	}
 	return b, nil
 }
+
+// IsReply reports whether frames of the given kind are replies to requests.
+func IsReply(kind uint8) bool { return kind == KindReply || kind == KindResult }
 
 // PeekStatus returns the status of a reply frame returned by ParseFrame, without decoding the rest
 // of the frame.

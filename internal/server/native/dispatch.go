@@ -109,7 +109,7 @@ func (s *frontEnd) executeFrame(frame []byte) (executed bool) {
 	if held := conn.EndUnorderedReply(start, until); held {
 		conn.Meter.Batch.MarkLate()
 	}
-	if req.Op == wire.OpCommand && time.Since(conn.Meter.Batch.Began) > maxBatchTime {
+	if req.Op.HasCommands() && time.Since(conn.Meter.Batch.Began) > maxBatchTime {
 		conn.ResumeAfter(session.RetryDelay)
 	}
 	req.Body = nil
@@ -198,6 +198,8 @@ func (s *frontEnd) serveOp(req *wire.Request) error {
 		return serveRouter(s, req)
 	case wire.OpExchange:
 		return s.exchange(req)
+	case wire.OpForward:
+		return s.serveForward(req)
 	}
 	return wire.ErrUnknownOp
 }

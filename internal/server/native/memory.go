@@ -2,6 +2,7 @@ package native
 
 import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request/forward"
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
@@ -20,9 +21,8 @@ func (s *frontEnd) requestCost(req *wire.Request) int {
 		if args.Decode(req.Body) == nil {
 			cost += args.Len() * session.ArgBytes
 		}
-		if req.OpFlags&wire.CommandAwait != 0 { // a blocking command is charged twice
-			cost *= 2
-		}
+	case wire.OpForward:
+		cost += forward.CountItems(req.Body) * session.ArgBytes
 	case wire.OpGetBatch:
 		var keys wire.Keys
 		if keys.Decode(req.Body, s.limits) == nil {
@@ -33,6 +33,9 @@ func (s *frontEnd) requestCost(req *wire.Request) int {
 		if items.Decode(req.Body, s.limits) == nil {
 			cost += items.Len() * session.ItemBytes
 		}
+	}
+	if req.Op.HasCommands() && req.OpFlags&wire.CommandAwait != 0 { // a blocking command is charged twice
+		cost *= 2
 	}
 	return cost
 }

@@ -81,7 +81,7 @@ func (s *frontEnd) authorizeDuringStartup(req *wire.Request) error {
 		}
 	case wire.OpGet, wire.OpGetBatch, wire.OpScan:
 		allowed = local
-	case wire.OpCommand:
+	case wire.OpCommand, wire.OpForward:
 		allowed = local && req.OpFlags == wire.CommandReads
 	case wire.OpAdmin:
 		var r wire.AdminRequest

@@ -1,11 +1,9 @@
 package native
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
-	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/session"
@@ -28,6 +26,8 @@ type frameID struct {
 	// command is set for a COMMAND request, reads if that command is read-only, and retryable if
 	// the request carries an idempotency key.
 	command, reads, retryable bool
+	// forwarded is set, along with command, for a FORWARD request. Its reply is a wire.KindResult.
+	forwarded bool
 	// isHistory is set for a HISTORY request, which reads past changes. The client tries several
 	// nodes until it finds one that holds the data, so a miss is not counted as a failure.
 	isHistory bool
@@ -49,7 +49,8 @@ func frameIDOf(w *session.PendingReply) *frameID {
 // client's topology and that epoch is outdated, the reply will include the current one, so that the
 // client refreshes its topology. identify then clears wire.FlagEpoch.
 func (s *frontEnd) identify(frame *wire.Request) frameID {
-	id := frameID{id: frame.ID, command: frame.Op == wire.OpCommand, retryable: frame.Flags&wire.FlagSession != 0}
+	id := frameID{id: frame.ID, command: frame.Op.HasCommands(), retryable: frame.Flags&wire.FlagSession != 0}
+	id.forwarded = frame.Op == wire.OpForward
 	id.isHistory = frame.Op == wire.OpHistory
 	id.withPartitions = s.wantsPartitions && (frame.Op == wire.OpScan || frame.Op == wire.OpCount)
 	if frame.Flags&wire.FlagEpoch != 0 {
@@ -89,10 +90,18 @@ func (s *frontEnd) finishFrame(id *frameID, head *wire.Response, start int) (fai
 	}
 	var scratch [wire.MaxReplyHeader]byte
 	var header []byte
-	if head.Flags == 0 && id.epoch == 0 {
+	// A COMMAND has no field for an unrecorded reply. The protocol signals it with a retry delay.
+	if head.Result.Unrecorded && !id.forwarded {
+		head.Flags |= wire.ReplyRetryAfter
+	}
+	if head.Flags == 0 && id.epoch == 0 && !id.forwarded {
 		header = wire.BeginReply(scratch[:0], id.id, head.Status, head.Version)
 	} else {
 		head.Kind = wire.KindReply
+		if id.forwarded {
+			head.Kind = wire.KindResult
+			head.Result.Effect = max(head.Result.Effect, wire.EffectOf(head.Status))
+		}
 		head.ID = id.id
 		if head.Version > 0 {
 			head.Flags |= wire.ReplyVersion
@@ -104,15 +113,15 @@ func (s *frontEnd) finishFrame(id *frameID, head *wire.Response, start int) (fai
 		header = head.AppendHeader(scratch[:0])
 	}
 	switch {
-	case id.command && request.CountError(s.out.Buf[start:]) > 0:
-		failed = true
-		s.lastFailure = request.ErrorExcerpt(s.out.Buf[start:])
-		s.conn.Meter.Traffic.ErrorCodes.Count(s.lastFailure)
 	// The statuses up to VersionMismatch, such as NotFound, are normal outcomes. Higher ones are
 	// errors.
 	case head.Status > wire.VersionMismatch:
 		failed = true
-		s.lastFailure = []byte(head.Status.String())
+		s.lastFailure = fmt.Appendf(s.lastFailure[:0], "%s %.200s", head.Status, s.out.Buf[start:])
+	case id.command && request.CountError(s.out.Buf[start:]) > 0:
+		failed = true
+		s.lastFailure = request.ErrorExcerpt(s.out.Buf[start:])
+		s.conn.Meter.Traffic.ErrorCodes.Count(s.lastFailure)
 	}
 	// Grow the buffer, move the body back, and put the header in front of it.
 	buf := append(s.out.Buf, header...)
@@ -155,40 +164,14 @@ func (s *frontEnd) countFailure() {
 	s.calls.RecordError(s.lastFailure)
 }
 
-// busyRetryMs is the retry delay suggested in a BUSY reply. It gives the log time to write much of
-// its queue.
-const busyRetryMs = 5
-
 // writeFailure writes the error reply for a failed request.
 func (s *frontEnd) writeFailure(id *frameID, err error) {
 	if denial, ok := err.(*auth.Denial); ok {
 		s.conn.Login.NoteDenial(denial, session.AtTopLevel)
 		err = wire.NewError(request.StatusOf(denial))
 	}
-	// A RESP error is the command's own reply, so it is sent as the body.
-	if respErr, ok := errors.AsType[*resp.Error](err); ok && id.command {
-		var reply request.Reply
-		// Tell the client that this error was not stored under its idempotency key, and therefore
-		// says nothing about other attempts.
-		if id.retryable {
-			reply.MarkUnrecorded()
-		}
-		start := len(s.out.Buf)
-		s.out.Error(respErr)
-		s.finishFrame(id, &reply.Head, start)
-		return
-	}
-	status, text := request.StatusOf(err)
-	s.lastFailure = fmt.Appendf(s.lastFailure[:0], "%s %.200s", status, text)
-	if moved, ok := errors.AsType[*request.MovedError](err); ok {
-		s.out.Buf = wire.AppendNotLeader(s.out.Buf, id.id, moved.Address, id.epoch, text)
-		return
-	}
-	var retry uint32
-	// ErrReplyBudgetFull has no retry delay. That is how the client recognizes that the partition
-	// is waiting for stored replies to be acknowledged.
-	if status == wire.Busy && !errors.Is(err, request.ErrReplyBudgetFull) {
-		retry = busyRetryMs
-	}
-	s.out.Buf = wire.AppendErrorReply(s.out.Buf, id.id, status, retry, text)
+	start := len(s.out.Buf)
+	reply := request.Reply{W: s.out}
+	reply.SetRejection(err, id.command, id.retryable)
+	s.finishFrame(id, &reply.Head, start)
 }

@@ -2,7 +2,9 @@ package proxy
 
 import (
 	"cmp"
+	"context"
 	"slices"
+	"sync"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -20,7 +22,7 @@ import (
 // write, because each partition tracks sessions independently.
 type dividedBatch struct {
 	reads      bool
-	results    []wire.ItemResult // in request order
+	results    []wire.ItemResult // in request order; set only for items that are not sent
 	subBatches []*subBatch
 }
 
@@ -29,13 +31,17 @@ type subBatch struct {
 	partition   int
 	itemIndexes []int // positions of the items in the original request, ascending
 	body        []byte
+	reply       wire.Response
+	err         error // set if there is no reply
+	charged     int   // bytes of the reply that are charged against buffer-limit
 }
 
 // forwardBatch forwards a native GETBATCH or WRITEBATCH, dividing it among the leaders of its keys'
 // partitions. Items that the user may not access fail without being sent. If all items are
 // permitted and belong to the same partition, the request is forwarded unchanged. It returns false
 // if nothing had to be sent, in which case out already holds the reply.
-func (c *ConnBackend) forwardBatch(r *request.Request, slots *ring.Table, out *request.Reply) (pending bool) {
+func (n nativeRequest) forwardBatch(slots *ring.Table, out *request.Reply) (pending bool) {
+	r := n.Request
 	b := &dividedBatch{reads: r.Frame.Op == wire.OpGetBatch, results: make([]wire.ItemResult, len(r.Ops))}
 	for i := range r.Ops {
 		op := &r.Ops[i]
@@ -47,26 +53,43 @@ func (c *ConnBackend) forwardBatch(r *request.Request, slots *ring.Table, out *r
 	}
 	switch {
 	case len(b.subBatches) == 0:
-		out.W.Buf = b.appendBody(out.W.Buf)
+		out.W.Buf = appendResults(out.W.Buf, b.results)
 		return false
 	case len(b.subBatches) == 1 && len(b.subBatches[0].itemIndexes) == len(r.Ops):
-		c.sendFrame(r.Frame, b.subBatches[0].partition, completeFrame)
+		n.relay(r.Frame, b.subBatches[0].partition)
 		return true
 	}
-	c.cluster.stats.divided.Add(1)
-	// f.parts[i] carries sub-batch i. Once every part has a reply or an error, f calls b.complete.
-	f := c.newForwardedFrame(r.Frame, len(b.subBatches))
-	for i, s := range b.subBatches {
+	n.conn.cluster.stats.divided.Add(1)
+	for _, s := range b.subBatches {
 		wire.FinishBatch(s.body, 0, len(s.itemIndexes))
-		p := &f.parts[i]
-		p.partition = s.partition
-		p.req = *r.Frame
-		p.req.Body = s.body
 	}
-	f.complete = b.complete
-	f.countBytes()
-	f.start(f.arrived)
+	f := n.delegateFrame(r.Frame)
+	f.Members[0].Reply.Memory = len(b.subBatches) * workerBytes
+	f.work = b.run
 	return true
+}
+
+// run sends the sub-batches concurrently, and merges their replies into the reply of f.
+func (b *dividedBatch) run(ctx context.Context, f *call) error {
+	client := f.conn.client
+	var requests sync.WaitGroup
+	for _, s := range b.subBatches {
+		requests.Go(func() {
+			req := f.req
+			req.Body = s.body
+			s.err = f.forwardFrame(ctx, s.partition, &req, &s.reply)
+			s.err = cmp.Or(s.err, failureOf(&s.reply))
+			// The reply may have to wait for a slow partition.
+			client.ChargeOutput(&s.charged, len(s.reply.Body))
+		})
+	}
+	requests.Wait()
+	err := b.merge(f)
+	for _, s := range b.subBatches {
+		client.ChargeOutput(&s.charged, 0)
+		s.reply = wire.Response{}
+	}
+	return err
 }
 
 // add appends op, which is item number index of the request, to the sub-batch for its partition.
@@ -87,76 +110,79 @@ func (b *dividedBatch) add(index int, op *request.Op, partition int) {
 	wire.FinishWriteItem(s.body, start)
 }
 
-// complete merges the replies to the sub-batches. If a sub-batch failed, each of its items reports
+// merge merges the replies to the sub-batches. If a sub-batch failed, each of its items reports
 // that failure's status. The request as a whole fails only if every sub-batch failed, or if the
 // merged reply is too large.
-func (b *dividedBatch) complete(f *forwardedRequest) {
+func (b *dividedBatch) merge(f *call) error {
+	results := slices.Clone(b.results)
 	var head wire.Response
 	var firstFailure error
 	succeeded := 0
-	for i, s := range b.subBatches {
-		p := &f.parts[i]
-		err := p.failure()
-		if err == nil {
-			err = b.decode(s, p.reply.Body)
+	for _, s := range b.subBatches {
+		err := s.err
+		if f.ReplyLimit > 0 && s.reply.Status == wire.TooLarge {
+			return err // the pipeline repeats the read without a limit
 		}
 		if err == nil {
-			mergeReceipt(&head, &p.reply, succeeded == 0)
+			err = s.decode(results)
+		}
+		if err == nil {
+			mergeReceipt(&head, &s.reply, succeeded == 0)
 			succeeded++
 			continue
 		}
 		firstFailure = cmp.Or(firstFailure, err)
 		status, _ := StatusOf(err)
 		for _, at := range s.itemIndexes {
-			b.results[at] = wire.ItemResult{Status: status}
+			results[at] = wire.ItemResult{Status: status}
 		}
 	}
 	// Estimate the encoded size: an item count, plus a header and a body for each item.
 	size := 4
-	for i := range b.results {
-		size += 16 + len(b.results[i].Body)
+	for i := range results {
+		size += 16 + len(results[i].Body)
 	}
 	tooLarge := size > int(f.conn.proxy.Limits.MaxFrame)-wire.FrameOverhead
 	switch {
 	case succeeded == 0:
-		f.clientReply.Err = NativeError(firstFailure)
+		return firstFailure
 	case tooLarge && b.reads:
-		f.clientReply.Err = request.ErrFrameSize
+		return request.ErrFrameSize
 	case tooLarge:
-		f.clientReply.Err = request.ErrOldValues
-	default:
-		f.clientReply.Head = head
-		f.clientReply.W.Buf = b.appendBody(f.clientReply.W.Buf)
+		return request.ErrOldValues
 	}
+	f.reply = head
+	f.reply.Body = appendResults(nil, results)
+	return nil
 }
 
 // errSubBatchReply is returned if a node's reply to a sub-batch is malformed. The value is shared
 // and must not be modified.
 var errSubBatchReply = wire.NewError(wire.Internal, "a node sent an invalid reply for part of the batch")
 
-// decode parses the reply to sub-batch s and stores each item's result in b.results.
-func (b *dividedBatch) decode(s *subBatch, body []byte) error {
-	var results wire.ItemResults
-	if results.Decode(body) != nil || results.Len() != len(s.itemIndexes) {
+// decode parses the reply to the sub-batch, and stores each item's result at its position in results.
+func (s *subBatch) decode(results []wire.ItemResult) error {
+	var items wire.ItemResults
+	if items.Decode(s.reply.Body) != nil || items.Len() != len(s.itemIndexes) {
 		return errSubBatchReply
 	}
 	for _, at := range s.itemIndexes {
-		if ok, err := results.Next(&b.results[at]); err != nil || !ok {
+		if ok, err := items.Next(&results[at]); err != nil || !ok {
 			return errSubBatchReply
 		}
 	}
 	return nil
 }
 
-// appendBody appends the encoded results to dst.
-func (b *dividedBatch) appendBody(dst []byte) []byte {
+// appendResults appends the encoded results to dst.
+func appendResults(dst []byte, results []wire.ItemResult) []byte {
 	start := len(dst)
 	dst = wire.BeginBatch(dst)
-	for i := range b.results {
-		r := &b.results[i]
+	for i := range results {
+		r := &results[i]
 		dst = wire.AppendItem(dst, r.Status, r.Version, r.Body)
 	}
-	wire.FinishBatch(dst, start, len(b.results))
+	wire.FinishBatch(dst, start, len(results))
 	return dst
 }
 

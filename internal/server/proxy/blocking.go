@@ -76,9 +76,8 @@ type waiter struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 
-	until       time.Time                 // when the command's own timeout expires
-	attemptedAt time.Time                 // when the latest attempt started
-	stopsAt     atomic.Pointer[time.Time] // when StopRetrying will cancel it, or nil
+	until       time.Time // when the command's own timeout expires
+	attemptedAt time.Time // when the latest attempt started
 
 	// resolving is set while a worker is running resolveIDs. During that time, the worker owns cmd
 	// and errReply.
@@ -196,7 +195,7 @@ func (w *waiter) expectsElement() bool {
 		r.Level = wire.Local
 		r.Now = c.proxy.NowMs()
 		out := request.Reply{W: new(resp.Writer)}
-		if !c.nodeBackend.TryRead(&r, &out) || string(out.W.Buf) != ":0\r\n" {
+		if !c.nodeBackend.TryRead(&r, &out) || !isInt(out.W.Buf, 0) {
 			return true
 		}
 	}
@@ -315,7 +314,8 @@ func (w *waiter) StopRetrying() {
 	c := w.conn
 	cancel := w.cancel
 	stop := w.attemptedAt.Add(c.cluster.RequestTimeout())
-	w.stopsAt.Store(&stop)
+	c.pipeline.StopWaiting(stop)
+	c.scheduleTick()
 	time.AfterFunc(time.Until(stop), func() {
 		if wait := c.bulkWait(); wait > 0 && !c.client.State().HungUp.Load() {
 			time.AfterFunc(wait, cancel)
@@ -327,7 +327,6 @@ func (w *waiter) StopRetrying() {
 
 // isAuthorized reports whether the client is still permitted to run the command. An attempt can be
 // retried indefinitely, so it must not rely on the permissions that the user had when it started.
-// It is safe to call concurrently during an attempt.
 func (w *waiter) isAuthorized() bool {
 	return w.conn.client.CurrentUser().Authorize(w.cmd.Spec, w.cmd.Args, auth.AnyDatabase) == nil
 }
@@ -398,6 +397,10 @@ func errorReply(err error) []byte {
 	WriteError(&reply, err)
 	return reply.Buf
 }
+
+// CommandBody encodes args as the body of a native COMMAND request. proto is the RESP version for
+// the reply.
+func CommandBody(proto int, args [][]byte) []byte { return wire.AppendCommand(nil, uint8(proto), args) }
 
 func newCommandRequest(flags uint8, args [][]byte) wire.Request {
 	// The 2 requests a reply in RESP2.
@@ -476,7 +479,5 @@ func (w *waiter) send(ctx context.Context, timeout time.Duration, key []byte, re
 	if cluster.awaitView(ctx) == nil {
 		return nil, cluster.notConnected()
 	}
-	p := partitionRequest{req: req}
-	p.err = cluster.Forward(ctx, w.conn.Slots().Of(key), &p.req, &p.reply)
-	return p.reply.Body, p.failure()
+	return cluster.read(ctx, w.conn.Slots().Of(key), &req)
 }

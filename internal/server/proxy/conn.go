@@ -5,9 +5,9 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -15,6 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/script"
+	"github.com/prakashpandey/vegadb/internal/server/proxy/pipeline"
 )
 
 // Proxy holds the dependencies shared by all ConnBackends in a process. All fields except Stored
@@ -34,8 +35,6 @@ type Proxy struct {
 	NowMs func() int64
 	// SinceLastProbe returns the time since this process last reached a working leader.
 	SinceLastProbe func() time.Duration
-	// Users compiles the ACL rules carried by VEGA AS.
-	Users *auth.Users
 	// Publish sends a Pub/Sub message to the whole cluster and returns the number of receivers.
 	Publish func(ctx context.Context, m wire.Message) (int64, error)
 }
@@ -44,65 +43,48 @@ type Proxy struct {
 // implements request.Backend.
 //
 // It is confined to the connection's goroutine, except for post and the fields guarded by mu.
-// Requests enter through Execute, and the results of their attempts come back through post and
-// receive.
+// Requests enter through Execute, and the results of actions come back through post and receive.
 type ConnBackend struct {
 	proxy      *Proxy
 	cluster    *Cluster
 	client     request.Client
 	address    string // the client's address, for the audit log
-	clientLane uint32 // selects the Go client's connection to each node; see Client.Send
+	clientLane uint32 // selects the connection to each node; see nodeclient.Attempt
+	pipeline   *pipeline.Pipeline
 
 	engine      request.Engine       // nil in a router
 	nodeBackend request.LocalBackend // the client's own backend in engine
 	local       *localEngine         // nil until the first attempt on this node
 	blocked     *waiter              // the client's blocking command, or nil
 	lastWait    waitOutcome          // how the client's previous blocking command ended
-	nowMs       int64                // arrival time of the current input or replies, in Unix ms
+	pushes      request.RecentPushes
 
-	mu      sync.Mutex
-	arrived []*partitionRequest // requests whose attempts have ended; guarded by mu
+	// now is when the current input or results arrived, and is cleared by Flush. nowMs is the
+	// same moment on the node's clock, in Unix ms.
+	now   time.Time
+	nowMs int64
+	// timer posts a tick at tickAt. tickAt is the zero Time unless a tick is outstanding.
+	timer  atomic.Pointer[time.Timer]
+	tickAt time.Time
+
+	mu sync.Mutex
+	// arrived holds the calls whose actions have ended, and nil for a tick. Guarded by mu.
+	arrived []*call
 	// awake is set from the time wake is called until receive returns. While it is set, post does
 	// not have to call wake again, because receive will still pick up new elements of arrived.
 	// Guarded by mu.
 	awake        bool
-	spareArrived []*partitionRequest // empty buffer that takeArrived swaps with arrived
-	wake         func()              // schedules receive on the connection's goroutine
-	ended        []*forwardedRequest // all parts have finished; receive completes them
+	spareArrived []*call // empty buffer that takeArrived swaps with arrived
+	wake         func()  // schedules receive on the connection's goroutine
 
 	ctx    context.Context // canceled when the connection closes
 	cancel context.CancelFunc
 
-	pending      int // number of requests that have not completed
-	acquired     int // number of max-requests slots held
-	pendingBytes int
-	native       bool
-	// window limits the number of pending requests, based on the size of recent replies.
-	window request.Window
-
-	// unsent holds the bundles, scripts and transactions from the current input, in order, until
-	// Flush sends them.
-	unsent   []*forwardedRequest
-	order    order
-	reads    readRun
-	maxDepth int // maximum length of a stream in flight; see initialMaxDepth
-	pushes   request.RecentPushes
-	atRisk   [][]byte // result of pushes.AtRisk for the current request
-	// streamsScripts is set if the last script or transaction was part of a stream.
-	streamsScripts bool
-	noScriptAt     int64 // time of the last NOSCRIPT from a node, in Unix ms
-	// sessionIndexes holds the highest log index that a reply has reported for each partition. At
-	// the SessionReads consistency level, later reads must reflect at least that index, so that the
-	// client reads its own writes.
-	sessionIndexes    []uint64
-	sessionPartitions int // partition count that sessionIndexes is valid for
+	acquired int  // number of max-requests slots held
+	madeCall bool // the current request has become a call of its own, rather than joining a bundle
 }
 
 const (
-	// maxForwards and MaxNativeForwards limit the number of pending requests on a RESP connection
-	// and a native connection, respectively.
-	maxForwards       = 1024
-	MaxNativeForwards = 4096
 	// firstWindow limits how many requests a new connection may have pending while the size of its
 	// replies is still unknown. The limit is reduced, but not below minWindow, if that many
 	// maximum-size values would exceed output-limit.
@@ -119,12 +101,12 @@ func (p *Proxy) Connect(
 	c := &ConnBackend{proxy: p, cluster: p.Cluster, client: client, engine: engine, nodeBackend: local,
 		address: address}
 	c.clientLane = p.Cluster.lanes.Add(1)
-	c.maxDepth = initialMaxDepth
 	c.wake = client.Signal(c.receive)
 	c.ctx, c.cancel = context.WithCancel(ctx)
 	settings := p.Live.Current()
 	maxValues := settings.OutputLimit / (2 * max(settings.MaxValueBytes, 1))
-	c.window.Allowed = int(max(minWindow, min(firstWindow, maxValues)))
+	window := int(max(minWindow, min(firstWindow, maxValues)))
+	c.pipeline = pipeline.New(environment{c}, &p.Cluster.pipelines, client.State(), window)
 	return c
 }
 
@@ -140,7 +122,7 @@ func (c *ConnBackend) Admit(r *request.Request) error {
 	if r.Form != request.Queued {
 		return nil
 	}
-	c.window.Widen() // the QUEUED reply is short, so exempt it from the window
+	c.pipeline.RecordShortReply()
 	if c.nodeBackend != nil && r.FirstSpec().Flags&command.FlagDenyOOM != 0 {
 		// As in Redis, report OOM when the command is queued, without waiting for EXEC.
 		if key := r.FirstKey(); key != nil && c.nodeBackend.LacksMemoryFor(key) {
@@ -159,10 +141,15 @@ var errTooManyRequests = wire.NewError(wire.Busy,
 // request.ErrProxyWaits in out, and the front end resubmits the request later. A native request
 // fails instead.
 func (c *ConnBackend) Execute(r *request.Request, out *request.Reply) (pending bool) {
-	if c.tryLocalRead(r, out) {
+	if c.nodeBackend != nil && r.Ordered() && c.pipeline.MayReadLocally(r) && c.nodeBackend.TryRead(r, out) {
+		c.pipeline.RecordLocalRead(out.Err == request.ErrReadBarrierPending)
 		return false
 	}
-	c.nowMs = r.Now
+	// Reading the clock once is enough for a whole pipeline.
+	if c.now.IsZero() || c.nowMs != r.Now {
+		c.now = time.Now()
+		c.nowMs = r.Now
+	}
 	view := c.cluster.View()
 	var err error
 	switch {
@@ -171,15 +158,9 @@ func (c *ConnBackend) Execute(r *request.Request, out *request.Reply) (pending b
 	case view == nil:
 		err = c.cluster.notConnected()
 	case c.cluster.Acquire():
-		// Find the keys from which r could remove an element that this connection has just pushed,
-		// before a blocked client receives it (see handover.go).
-		c.atRisk = c.pushes.AtRisk(r)
-		pending, err = c.startForwarding(r, view.Slots, out)
-		if pending {
-			c.pushes.Record(r, c.atRisk, c.client)
-		} else {
-			c.cluster.Release(1)
-		}
+		c.acquired++
+		pending, err = c.forward(r, view.Slots, out)
+		c.act(false)
 	case r.Ordered():
 		err = request.ErrProxyWaits
 	default:
@@ -187,60 +168,119 @@ func (c *ConnBackend) Execute(r *request.Request, out *request.Reply) (pending b
 	}
 	if err != nil {
 		out.Err = clientError(err, r.Ordered())
-		return false
-	}
-	if pending {
-		c.pending++
-		c.acquired++
-		c.native = !r.Ordered()
 	}
 	return pending
 }
 
-// startForwarding routes a request and starts forwarding it. The caller must have acquired a slot
-// with Cluster.Acquire.
-func (c *ConnBackend) startForwarding(
-	r *request.Request, slots *ring.Table, out *request.Reply,
-) (pending bool, err error) {
-	if !r.Ordered() {
-		return c.forwardFrame(r, slots, out)
+// forward passes a request to the pipeline. If pending is true, the reply is delivered later.
+// Otherwise it is already in out, or err is set.
+func (c *ConnBackend) forward(r *request.Request, slots *ring.Table, out *request.Reply) (pending bool, err error) {
+	atRisk := c.pushes.AtRisk(r)
+	if r.Ordered() {
+		err = c.forwardCommands(r, atRisk)
+		pending = err == nil
+	} else {
+		pending, err = nativeRequest{c, r, atRisk}.forward(slots, out)
 	}
-	c.resetOldPipeline()
-	to := routeOf(r, slots)
-	to.onePartition = to.scope >= 0
-	if r.Form == request.Single && r.FirstSpec().Has(command.QueriesIndex) {
-		// Like any cross-partition read, a search query runs on this node. A router has no node of
-		// its own, so it spreads its clients across the leaders.
-		to.partition = int(c.clientLane) % slots.Len()
-		to.crossPartition = true
+	if pending {
+		c.pushes.Record(r, atRisk, c.client)
 	}
-	switch {
-	// A read leaves Written, the set of slots that the client may have modified, unchanged.
-	case r.Form == request.Single && r.FirstSpec().Access == command.AccessRead:
-	case to.scope >= 0:
-		c.client.State().Written |= slots.SlotSet(to.partition)
-	default:
-		c.client.State().Written = ring.AllSlots
-	}
-	c.serialize(r, &to)
-	switch {
-	// A request that may not enter its queue yet is reported as waiting below.
-	case !c.mayEnter(r, to.scope, slots):
-	// These are keyless commands that act on the whole keyspace, such as DBSIZE and FLUSHALL.
-	case to.scope <= exclusive && r.FirstSpec().Kind == command.KindServer:
-		return c.forwardKeyspace(r, to, slots)
-	case c.forwardCommands(r, to, slots):
-		return true, nil
-	}
-	c.order.serial.stalled = true
-	return false, request.ErrProxyWaits // resubmitted after the earlier replies
+	return pending, err
 }
 
-// post returns a partition request to the connection's goroutine, where receive processes it. It is
-// safe for concurrent use and does not block.
-func (c *ConnBackend) post(p *partitionRequest) {
+// forwardCommands passes a RESP client's request to the pipeline. It returns request.ErrProxyWaits if
+// the request must be resubmitted after the earlier replies.
+func (c *ConnBackend) forwardCommands(r *request.Request, atRisk [][]byte) error {
+	if err := checkKeyspaceCommand(r); err != nil {
+		return err
+	}
+	reply := c.client.Defer()
+	in := pipeline.Arrival{Request: r, Reply: reply, Proto: reply.W.Proto, AtRisk: atRisk}
+	if c.blocked != nil {
+		in.BlocksUntil = c.blocked.until
+	}
+	c.madeCall = false
+	if !c.pipeline.Arrive(c.now, &in) {
+		return request.ErrProxyWaits
+	}
+	if c.madeCall {
+		reply.Memory = callBytes
+	}
+	// Register the keys before they are read, so that the client receives invalidations for them.
+	if r.Tracker != nil {
+		r.TrackReads()
+	}
+	for i := range r.Commands {
+		cmd := &r.Commands[i]
+		if cmd.Spec.Has(command.ScriptBySource) && !c.isSlowToCompile(cmd) {
+			reply.Script = cmp.Or(c.rememberSource(cmd), reply.Script)
+		}
+		// The node may not learn who the client is.
+		if r.Form != request.Single {
+			c.client.Audit(&r.Caller, cmd.Spec, cmd.Args)
+			c.client.RecordFlush(&r.Caller, cmd.Spec)
+		}
+	}
+	return nil
+}
+
+// Flush implements request.Backend. It sends the calls that were held back until the end of the input
+// in case more requests could join them.
+func (c *ConnBackend) Flush() {
+	c.pipeline.EndInput(c.now)
+	c.act(false)
+	c.now = time.Time{}
+	if c.local != nil {
+		c.local.backend.Flush()
+	}
+}
+
+// act performs the pipeline's actions. Replies are delivered only if mayDeliver is set, and are
+// otherwise left to receive, because the connection does not expect a reply while it is executing
+// requests.
+func (c *ConnBackend) act(mayDeliver bool) {
+	for action, ok := c.pipeline.Next(); ok; action, ok = c.pipeline.Next() {
+		f := action.Call.Owner.(*call)
+		f.action = action.Kind
+		if f.action == pipeline.Deliver && !mayDeliver {
+			c.post(f)
+		} else {
+			f.perform()
+		}
+	}
+	c.holdSlots(c.pipeline.Pending())
+	c.scheduleTick()
+}
+
+// holdSlots releases the max-requests slots that the connection holds beyond n.
+func (c *ConnBackend) holdSlots(n int) {
+	if excess := c.acquired - n; excess > 0 {
+		c.cluster.Release(excess)
+		c.acquired = n
+	}
+}
+
+// scheduleTick makes sure that a tick is posted by the pipeline's deadline. At most one tick is
+// outstanding, and only while a call is pausing, because wake must not be called without a pending
+// reply.
+func (c *ConnBackend) scheduleTick() {
+	at := c.pipeline.Deadline()
+	if at.IsZero() {
+		return
+	}
+	// If the timer has already fired, its tick leads to the next call of scheduleTick.
+	if !c.tickAt.IsZero() && (!at.Before(c.tickAt) || !c.timer.Load().Stop()) {
+		return
+	}
+	c.tickAt = at
+	c.timer.Store(time.AfterFunc(time.Until(at), func() { c.post(nil) }))
+}
+
+// post returns a call to the connection's goroutine, where receive processes it. A nil call is a
+// tick. post is safe for concurrent use and does not block.
+func (c *ConnBackend) post(f *call) {
 	c.mu.Lock()
-	c.arrived = append(c.arrived, p)
+	c.arrived = append(c.arrived, f)
 	asleep := !c.awake
 	c.awake = true
 	c.mu.Unlock()
@@ -249,25 +289,31 @@ func (c *ConnBackend) post(p *partitionRequest) {
 	}
 }
 
-// receive processes the partition requests queued by post, and completes every request whose parts
-// have all finished. It runs on the connection's goroutine.
+// receive reports everything that has been posted to the pipeline. It runs on the connection's
+// goroutine.
 func (c *ConnBackend) receive() {
 	for arrived := c.takeArrived(nil); len(arrived) > 0; arrived = c.takeArrived(arrived) {
-		c.nowMs = c.proxy.NowMs()
-		for _, p := range arrived {
-			p.handleReturn()
-			for i := 0; i < len(c.ended); i++ { // c.ended can grow during the loop
-				c.ended[i].completeAndStartNext()
+		c.readClocks()
+		for _, f := range arrived {
+			if f == nil {
+				c.tickAt = time.Time{}
+				c.pipeline.Tick(c.now)
+			} else {
+				f.report()
 			}
-			clear(c.ended)
-			c.ended = c.ended[:0]
+			c.act(true)
 		}
 	}
 }
 
-// takeArrived removes and returns all requests queued by post. handled is either nil or the result
-// of the previous call, in which case its buffer is reused.
-func (c *ConnBackend) takeArrived(handled []*partitionRequest) (arrived []*partitionRequest) {
+func (c *ConnBackend) readClocks() {
+	c.now = time.Now()
+	c.nowMs = c.proxy.NowMs()
+}
+
+// takeArrived removes and returns all calls queued by post. handled is either nil or the result of
+// the previous call, in which case its buffer is reused.
+func (c *ConnBackend) takeArrived(handled []*call) (arrived []*call) {
 	if handled != nil {
 		clear(handled)
 		c.spareArrived = handled[:0]
@@ -288,25 +334,24 @@ func (c *ConnBackend) takeArrived(handled []*partitionRequest) (arrived []*parti
 // not call into the engine.
 func (c *ConnBackend) closed() bool { return c.client.State().Closed.Load() }
 
-// releasePending records that n requests have completed, and releases any max-requests slots that
-// are no longer needed.
-func (c *ConnBackend) releasePending(n int) {
-	c.pending -= n
-	if excess := c.acquired - c.pending; excess > 0 {
-		c.cluster.Release(excess)
-		c.acquired = c.pending
-	}
-}
-
 // Full implements request.Backend. It reports whether the connection has filled its window or
 // reached max-pipeline-bytes.
-func (c *ConnBackend) Full() bool {
-	requests, _ := c.windowSize()
-	// Unlike c.pending, this count includes finished replies that are waiting for an earlier one.
-	// Without that, they could pile up without limit behind one slow request.
-	inWindow := c.client.Unanswered()
-	return inWindow >= requests || int64(c.pendingBytes) >= c.proxy.Live.Current().MaxPipelineBytes
+func (c *ConnBackend) Full() bool { return c.pipeline.Full(c.proxy.Live.Current().MaxPipelineBytes) }
+
+// WantsPrefetch implements request.Backend. Only reads that are served locally are prefetched here,
+// because the engine prefetches the keys of a bundle itself.
+func (c *ConnBackend) WantsPrefetch() bool {
+	return c.pipeline.IsReadingLocally() && c.nodeBackend.WantsPrefetch()
 }
+
+// Prefetch implements request.Backend.
+func (c *ConnBackend) Prefetch(commands []request.Command, _ []request.Op) {
+	c.nodeBackend.Prefetch(commands, nil)
+}
+
+// Pipeline returns the connection's pipeline, which the front end consults about the commands that it
+// executes itself.
+func (c *ConnBackend) Pipeline() *pipeline.Pipeline { return c.pipeline }
 
 // unknownSlots is a placeholder slot table that is used until the cluster has been reached. It must
 // not be modified.
@@ -318,11 +363,8 @@ func (c *ConnBackend) Slots() *ring.Table { return cmp.Or(c.cluster.Slots(), unk
 // Trim implements request.Backend.
 func (c *ConnBackend) Trim() {
 	c.spareArrived = nil
-	c.ended = nil
-	c.unsent = nil
-	c.order.last = nil
+	c.pipeline.Trim()
 	c.pushes.Reset(c.client)
-	c.atRisk = nil
 	c.local = nil
 }
 
@@ -333,6 +375,10 @@ func (c *ConnBackend) Interrupt() {}
 // Close implements request.Backend.
 func (c *ConnBackend) Close() {
 	c.cancel()
+	// End any pause now. The pipeline does not retry the calls of a closed connection.
+	if timer := c.timer.Load(); timer != nil && timer.Stop() {
+		timer.Reset(0)
+	}
 	if c.local != nil {
 		c.local.backend.Close()
 	}

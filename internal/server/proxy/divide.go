@@ -1,51 +1,87 @@
 package proxy
 
 import (
-	"maps"
 	"slices"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/request/forward"
+	"github.com/prakashpandey/vegadb/internal/server/proxy/pipeline"
 )
 
-// newDivided builds the forwardedRequest for a WATCH whose keys span several partitions. The front
-// end implements WATCH by fetching the keys' versions with VEGA VERSION, so that EXEC can check
-// later that they have not changed. A key's version must come from its own leader, so the request
-// has one part per partition. The replies are merged back into the original key order and written
-// to out. If any part fails, the client receives its error instead.
-func (c *ConnBackend) newDivided(r *request.Request, slots *ring.Table, out *request.Reply) *forwardedRequest {
-	cmd := &r.Commands[0]
-	// name is everything before the keys, that is, VEGA VERSION.
-	name := cmd.Args[:cmd.Spec.FirstKey]
-	keys := cmd.Args[cmd.Spec.FirstKey:]
-	indexes := make(map[int][]int) // positions in keys, grouped by partition
-	for i, key := range keys {
-		partition := slots.Of(key)
-		indexes[partition] = append(indexes[partition], i)
-	}
-	f := c.newForwardedRequest(out, len(indexes))
-	for i, partition := range slices.Sorted(maps.Keys(indexes)) {
-		args := slices.Clone(name)
-		for _, pos := range indexes[partition] {
-			args = append(args, keys[pos])
+// This file makes an attempt of a WATCH whose keys span several partitions. The front end implements
+// WATCH by fetching the keys' versions with VEGA VERSION, so that EXEC can check later that they have
+// not changed. A key's version must come from its own leader, so the attempt has one part per
+// partition. The pipeline sees only the whole, and repeats all parts if one of them fails.
+
+// parts holds the parts of an attempt.
+type parts struct {
+	calls     []*call
+	positions [][]int // for each part, the positions of its keys among the keys of the whole
+	pending   int
+}
+
+// divide starts one part for each partition.
+func (f *call) divide() {
+	c := f.conn
+	cmd := f.Commands[0]
+	keys := cmd.KeyList()
+	slots := c.Slots()
+	groups := groupByPartition(slots, keys, keys.Len())
+	f.parts = &parts{positions: groups, pending: len(groups)}
+	for _, group := range groups {
+		args := slices.Clone(cmd.Args[:cmd.Spec.FirstKey])
+		for _, i := range group {
+			args = append(args, keys.At(i))
 		}
-		f.parts[i].setCommand(r, partition, args)
-	}
-	versions := make([][]byte, len(keys))
-	f.complete = func(f *forwardedRequest) {
-		for i := range f.parts {
-			p := &f.parts[i]
-			reply := p.replyInRESP()
-			partVersions, ok := request.Elements(reply, len(indexes[p.partition]))
-			if !ok { // the reply is an error
-				setReply(f.clientReply.W, reply)
-				return
-			}
-			for n, pos := range indexes[p.partition] {
-				versions[pos] = partVersions[n]
-			}
+		part := c.newCall()
+		part.whole = f
+		part.Proto = f.Proto
+		part.Options = f.Options
+		part.Retry = f.Retry
+		part.Partition = slots.Of(keys.At(group[0]))
+		part.Add(nil, []request.Command{{Spec: cmd.Spec, Args: args}})
+		part.action = pipeline.Send
+		if (environment{c}).Leads(part.Partition) {
+			part.action = pipeline.Execute
 		}
-		setReply(f.clientReply.W, request.Array(versions))
+		f.parts.calls = append(f.parts.calls, part)
+		part.perform()
 	}
-	return f
+}
+
+// joinPart records that a part has its result. After the last one, it reports the merged result.
+func (f *call) joinPart() {
+	all := f.parts
+	all.pending--
+	if all.pending > 0 {
+		return
+	}
+	f.parts = nil
+	f.Result = all.merge()
+	for _, part := range all.calls {
+		part.recycle()
+	}
+	f.conn.pipeline.Receive(f.conn.now, &f.Call)
+}
+
+// merge returns the versions in the original order of their keys, or the result of a part that failed.
+func (all *parts) merge() forward.Result {
+	count := 0
+	for _, group := range all.positions {
+		count += len(group)
+	}
+	versions := make([][]byte, count)
+	for i, part := range all.calls {
+		elements, ok := request.Elements(part.Result.Reply, len(all.positions[i]))
+		if !ok {
+			return part.Result
+		}
+		for n, position := range all.positions[i] {
+			versions[position] = elements[n]
+		}
+	}
+	merged := all.calls[0].Result
+	merged.Reply = request.Array(versions)
+	merged.Version = 0
+	return merged
 }

@@ -8,18 +8,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// withRedaction wraps complete so that it redacts the reply to FUNCTION STATS for a user who is not
-// an administrator. The node trusts this process, so its reply includes the arguments of another
-// client's function call. For any other request, complete is returned unchanged.
-func withRedaction(r *request.Request, complete func(*forwardedRequest)) func(*forwardedRequest) {
-	spec := r.FirstSpec()
-	if spec.Tag != command.TagFunctionStats || r.Permissions().MayAdmin() {
-		return complete
+// redact returns the reply that the call's client may see. The node trusts this process, so its reply
+// to FUNCTION STATS includes the arguments of another client's function call, which only an
+// administrator may read.
+func (f *call) redact(reply []byte) []byte {
+	isStats := len(f.Commands) == 1 && f.Commands[0].Spec.Tag == command.TagFunctionStats
+	if isStats && !f.Client.Permissions().MayAdmin() {
+		return withoutArguments(reply)
 	}
-	return func(f *forwardedRequest) {
-		f.parts[0].reply.Body = withoutArguments(f.parts[0].reply.Body)
-		complete(f)
-	}
+	return reply
 }
 
 // withoutArguments truncates the command in a FUNCTION STATS reply to FCALL and the function name.

@@ -124,3 +124,9 @@ func intReply(reply []byte) (n int64, ok bool) {
 	r, rest, ok := resp.CutReply(reply)
 	return r.N, ok && r.Kind == ':' && len(rest) == 0
 }
+
+// isInt reports whether a reply is the given integer.
+func isInt(reply []byte, want int64) bool {
+	n, ok := intReply(reply)
+	return ok && n == want
+}

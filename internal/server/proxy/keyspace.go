@@ -19,122 +19,76 @@ import (
 // This file implements the commands that apply to the whole keyspace, such as DBSIZE, FLUSHALL and
 // SCAN. The keys are spread over many partitions, so the proxy cannot forward such a command to a
 // single leader. Instead, it queries the leaders itself and combines their replies. That blocks, so
-// each command runs on a worker goroutine, after the connection's earlier writes have completed
-// (order.go).
+// each command runs on a worker goroutine, after the connection's earlier writes have completed.
 
-// forwardKeyspace executes a keyspace-wide command for a RESP client.
-func (c *ConnBackend) forwardKeyspace(r *request.Request, to route, slots *ring.Table) (pending bool, err error) {
-	spec := r.FirstSpec()
-	args := request.CloneArgs(r.Commands[0].Args)
-	caller := r.Caller
-	switch spec.Tag {
+// checkKeyspaceCommand returns an error if r is a flush or a SWAPDB with invalid arguments.
+func checkKeyspaceCommand(r *request.Request) error {
+	if r.Form != request.Single {
+		return nil
+	}
+	var invalid *resp.Error
+	switch cmd := &r.Commands[0]; cmd.Spec.Tag {
 	case command.TagSwapDB:
-		if _, _, invalid := request.ParseSwap(args); invalid != nil {
-			return false, invalid
-		}
-		c.forwardCommands(r, to, slots)
-	case command.TagDBSize:
-		c.inBackground(r, c.cluster.RequestTimeout(), func(ctx context.Context, w *resp.Writer) error {
-			// Smaller consistency levels are stronger, so min selects at least wire.Lease, at which
-			// the leaders do the counting.
-			n, err := c.cluster.connected().Count(ctx, caller.Database, min(caller.Level, wire.Lease))
-			w.Int(n)
-			return err
-		})
+		_, _, invalid = request.ParseSwap(cmd.Args)
 	case command.TagFlushDB, command.TagFlushAll:
-		db, invalid := request.FlushedDatabase(spec, args, r.Database)
-		if invalid != nil {
-			return false, invalid
-		}
-		c.inBackground(r, c.cluster.RequestTimeout(), func(ctx context.Context, w *resp.Writer) error {
-			w.OK()
-			return c.cluster.connected().Flush(ctx, db)
-		})
-	default:
-		// These are KEYS, SCAN and RANDOMKEY. They have no overall timeout, because Walk applies
-		// request-timeout to each page.
-		c.inBackground(r, 0, func(ctx context.Context, w *resp.Writer) error {
-			lister := &request.Lister{
-				Remote: true, Caller: caller, Account: c.client, Slots: func() *ring.Table { return slots },
-				Commands: c.proxy.Commands, OutputLimit: c.proxy.Live.Current().OutputLimit,
-				PageMayGrow: func(bytes int) bool { return request.ListingFits(c.client, bytes) },
-			}
-			lister.Source = &clusterKeys{ctx: ctx, cluster: c.cluster, lister: lister, level: caller.Level}
-			return lister.Execute(w, request.Command{Spec: spec, Args: args})
-		})
+		invalid = request.CheckFlush(cmd.Args)
 	}
-	return true, nil
+	if invalid != nil {
+		return invalid
+	}
+	return nil
 }
 
-// background is a cluster-wide request that runs on a worker instead of going through a queue. It
-// implements Task and request.Step.
-type background struct {
-	// replyAllowance limits the size of the reply. A result that exceeds it is discarded, and
-	// computed again when the client has read all earlier replies (see backpressure.go).
-	replyAllowance
-	discarded bool // the result was discarded; see Resume
-
-	conn    *ConnBackend
-	reply   *request.Reply
-	forRESP bool
-	isScan  bool
-	atRisk  [][]byte      // keys whose blocked clients must be served first
-	timeout time.Duration // 0 means no timeout
-	work    func(ctx context.Context, w *resp.Writer) error
+// executeCommand executes the delegated call of a RESP client, and writes its reply to w.
+func (f *call) executeCommand(ctx context.Context, w *resp.Writer) error {
+	c := f.conn
+	cmd := f.Commands[0]
+	caller := f.Client
+	if cmd.Spec.Has(command.Publishes) {
+		return c.publish(ctx, w, cmd)
+	}
+	limited, cancel := context.WithTimeout(ctx, c.cluster.RequestTimeout())
+	defer cancel()
+	switch cmd.Spec.Tag {
+	case command.TagDBSize:
+		// Smaller consistency levels are stronger, so min selects at least wire.Lease, at which the
+		// leaders do the counting.
+		n, err := c.cluster.connected().Count(limited, caller.Database, min(caller.Level, wire.Lease))
+		w.Int(n)
+		return err
+	case command.TagFlushDB, command.TagFlushAll:
+		db, _ := request.FlushedDatabase(cmd.Spec, cmd.Args, caller.Database) // see checkKeyspaceCommand
+		w.OK()
+		return c.cluster.connected().Flush(limited, db)
+	}
+	// The others are KEYS, SCAN and RANDOMKEY. They have no overall timeout, because Walk applies
+	// request-timeout to each page.
+	slots := c.Slots()
+	lister := &request.Lister{
+		Remote: true, Caller: caller, Account: c.client, Slots: func() *ring.Table { return slots },
+		Commands: c.proxy.Commands, OutputLimit: c.proxy.Live.Current().OutputLimit,
+		PageMayGrow: func(bytes int) bool { return request.ListingFits(c.client, bytes) },
+	}
+	lister.Source = &clusterKeys{ctx: ctx, cluster: c.cluster, lister: lister, level: caller.Level}
+	if err := lister.Execute(w, cmd); err != nil {
+		return err
+	}
+	// A scan checks the free memory itself, as its page grows.
+	if cmd.Spec.Tag != command.TagScan && !request.ListingFits(c.client, len(w.Buf)) {
+		return request.ErrBuffersFull
+	}
+	return nil
 }
 
-// inBackground defers the reply to r and runs work on a worker to produce it. If work returns an
-// error, the client receives that error, and anything that work has written is discarded.
-func (c *ConnBackend) inBackground(
-	r *request.Request, timeout time.Duration, work func(context.Context, *resp.Writer) error,
-) {
-	b := &background{conn: c, reply: c.client.Defer(), forRESP: r.Ordered(), timeout: timeout, work: work}
-	b.atRisk = c.atRisk
-	b.isScan = r.IsScan()
-	if b.forRESP && ReadsWholeCluster(r.FirstSpec()) {
-		b.replyAllowance = c.newAllowance()
+// publish executes a PUBLISH or SPUBLISH without the log.
+func (c *ConnBackend) publish(ctx context.Context, w *resp.Writer, cmd request.Command) error {
+	message := wire.Message{Channel: cmd.Args[1], Payload: cmd.Args[2]}
+	if cmd.Spec.Tag == command.TagSPublish {
+		message.Kind = wire.KindSharded
 	}
-	b.reply.Step = b
-	c.cluster.Start(b)
-}
-
-// Run implements Task.
-func (b *background) Run() {
-	b.conn.awaitHandover(b.atRisk)
-	ctx := b.conn.ctx
-	if b.timeout > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, b.timeout)
-		defer cancel()
-	}
-	err := b.work(ctx, b.reply.W)
-	b.discarded = b.discards(len(b.reply.W.Buf), err != nil)
-	if b.discarded {
-		b.reply.W.Buf = nil
-	} else if err != nil {
-		b.reply.W.Buf = nil
-		b.reply.Err = clientError(err, b.forRESP)
-	}
-	b.reply.ChargeListing(b.conn.client, b.isScan)
-	b.reply.Done()
-}
-
-// Resume implements request.Step. It runs on the connection's goroutine after Run has finished. If
-// the result was discarded, it schedules the work to run again on its turn, which comes when all
-// earlier replies are in the output buffer. The size of the reply is not limited then.
-func (b *background) Resume(*request.Reply, int64) (complete bool) {
-	if b.discarded {
-		b.conn.awaitTurn(b.reply, func() {
-			b.hasTurn = true
-			b.conn.cluster.Start(b)
-		})
-		return false
-	}
-	if b.share > 0 {
-		b.conn.window.Record(len(b.reply.W.Buf))
-	}
-	b.conn.releasePending(1)
-	return true
+	receivers, err := c.proxy.Publish(ctx, message.Clone())
+	w.Int(receivers)
+	return err
 }
 
 // clusterKeys implements request.KeySource for the keys of the whole cluster. A request.Lister
@@ -154,21 +108,19 @@ type clusterKeys struct {
 func (k *clusterKeys) Walk(_ *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) (next uint64) {
 	ctx, cancel := context.WithTimeout(k.ctx, k.cluster.RequestTimeout())
 	defer cancel()
-	p := partitionRequest{partition: request.CursorPartition(cursor)}
-	p.req.Op = wire.OpScan
-	p.req.OpFlags = wire.ScanKeysOnly | wire.ScanOneDatabase
-	setLeaderLevel(&p.req, k.level)
+	req := wire.Request{Op: wire.OpScan, OpFlags: wire.ScanKeysOnly | wire.ScanOneDatabase}
+	setLeaderLevel(&req, k.level)
 	var entry store.Entry
 	if t := k.lister.Commands.TypeNamed(k.lister.Args.Type); t != nil {
-		p.req.OpFlags |= wire.ScanOfKind(t.Kind)
+		req.OpFlags |= wire.ScanOfKind(t.Kind)
 		entry.Kind = t.Kind
 	}
-	p.req.Body = wire.AppendScan(nil, cursor, uint32(limit), k.prefix())
-	p.err = k.cluster.Forward(ctx, p.partition, &p.req, &p.reply)
+	req.Body = wire.AppendScan(nil, cursor, uint32(limit), k.prefix())
+	var body []byte
+	body, k.err = k.cluster.read(ctx, request.CursorPartition(cursor), &req)
 	var page wire.ScanPage
-	k.err = p.failure()
 	if k.err == nil {
-		k.err = page.Decode(wire.ScanKeysOnly, p.reply.Body)
+		k.err = page.Decode(wire.ScanKeysOnly, body)
 	}
 	for more := true; more && k.err == nil; {
 		var e wire.ScanEntry
@@ -197,14 +149,11 @@ func (k *clusterKeys) KeyCounts(db int) []int64 {
 	var requests sync.WaitGroup
 	for _, partition := range rand.Perm(len(counts))[:min(len(counts), maxSampled)] {
 		requests.Go(func() {
-			p := partitionRequest{partition: partition}
-			p.req.Op = wire.OpCount
-			p.req.OpFlags = wire.CountListed
+			req := wire.Request{Op: wire.OpCount, OpFlags: wire.CountListed}
 			// The body lists the partitions to count, followed by the database number.
-			p.req.Body = append(wire.AppendCountList(nil, []int{partition}), byte(db))
-			p.err = k.cluster.Forward(ctx, partition, &p.req, &p.reply)
-			if p.failure() == nil {
-				counts[partition], _ = wire.DecodeInt(p.reply.Body) // an invalid reply counts as 0
+			req.Body = append(wire.AppendCountList(nil, []int{partition}), byte(db))
+			if body, err := k.cluster.read(ctx, partition, &req); err == nil {
+				counts[partition], _ = wire.DecodeInt(body) // an invalid reply counts as 0
 			}
 		})
 	}

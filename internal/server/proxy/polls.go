@@ -78,7 +78,7 @@ func (s *source) Run() {
 	abandoned := err != nil && (s.endsAtTimeout || s.pollCtx.Err() != nil)
 	s.endPoll()
 	// The leader replies with the integer 1 when an element is available.
-	hasElement := err == nil && string(reply) == ":1\r\n"
+	hasElement := err == nil && isInt(reply, 1)
 	state := uint32(sourceIdle)
 	switch {
 	case hasElement:
@@ -130,7 +130,7 @@ func (s *source) newPoll() (req wire.Request, timeout time.Duration) {
 func (s *source) peek() (state uint32) {
 	w := s.waiter
 	if s.ctx.Err() != nil {
-		s.err = errTimeout // see StopRetrying
+		s.err = context.DeadlineExceeded // see StopRetrying
 		return sourceFailed
 	}
 	req := newCommandRequest(wire.CommandReads, s.args)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -29,8 +28,7 @@ func (c *Cluster) StoreSetting(ctx context.Context, key, value string) error {
 // they do not come from a client.
 func (c *Cluster) Admin(ctx context.Context, r wire.AdminRequest) ([]byte, error) {
 	var reply wire.Response
-	err := c.forward(ctx, AnyPartition, &wire.Request{Op: wire.OpAdmin, Body: r.Append(nil)}, &reply,
-		nodeclient.ForwardOptions{})
+	err := c.forward(ctx, AnyPartition, &wire.Request{Op: wire.OpAdmin, Body: r.Append(nil)}, &reply)
 	return reply.Body, cmp.Or(err, reply.Err())
 }
 

@@ -27,9 +27,10 @@ type counters struct {
 	failures           [statusCount]atomic.Uint64 // indexed by status; only errors are counted
 }
 
-// countStatus counts a request that ended with status s, if s is an error. Statuses below
-// wire.InvalidArgument are not errors, and an unknown status is counted as wire.Internal.
-func (c *counters) countStatus(s wire.Status) {
+// countForwarded counts a request that ended with status s. Statuses below wire.InvalidArgument are
+// not failures, and an unknown status is counted as wire.Internal.
+func (c *counters) countForwarded(s wire.Status) {
+	c.forwarded.Add(1)
 	if s < wire.InvalidArgument {
 		return
 	}

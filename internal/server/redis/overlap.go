@@ -3,6 +3,7 @@ package redis
 import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
+	"github.com/prakashpandey/vegadb/internal/server/proxy/pipeline"
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
@@ -45,7 +46,7 @@ func (s *frontEnd) mayOverlap(spec *command.Spec, args [][]byte) bool {
 	case spec.Has(command.Publishes):
 		return s.serializesMessage()
 	// The proxy itself executes these commands, in order with the earlier requests.
-	case proxy.ReadsWholeCluster(spec):
+	case pipeline.ReadsWholeCluster(spec):
 		return s.conn.UsesProxy()
 	// MULTI only opens a queue. A SCRIPT LOAD or SCRIPT EXISTS for scripts that the cluster is
 	// already known to have does not depend on earlier requests either.
@@ -74,7 +75,7 @@ func (s *frontEnd) onlyAwaitsBus() bool {
 // connection's earlier writes.
 func (s *frontEnd) serializesMessage() bool {
 	forwarder, ok := s.conn.Backend.(*proxy.ConnBackend)
-	return ok && s.conn.UsesProxy() && forwarder.SerializesMessage()
+	return ok && s.conn.UsesProxy() && forwarder.Pipeline().SerializesMessage()
 }
 
 // isImmediate reports whether the command's handler replies immediately and is independent of

@@ -85,6 +85,6 @@ func (s *frontEnd) repeatsScriptLookup(key string) bool {
 	// This command will stay pending, so tell the proxy, which forwards the connection's commands
 	// to other nodes, to end its current sequence of reads. Otherwise, each read between two such
 	// commands would wait for its own read barrier, the check that a replica is up to date.
-	forwarder.InterruptReads()
+	forwarder.Pipeline().InterruptReads()
 	return true
 }

@@ -203,7 +203,6 @@ func NewShared(o Options, redisVersion string) *Shared {
 	s.proxies = proxy.Proxy{
 		Cluster: o.Cluster, Commands: s.Commands, Live: s.Live, Scripts: s.Scripts, Limits: s.Limits,
 		Connections:    s.openConnections,
-		Users:          s.Users,
 		NowMs:          s.NowMs,
 		Publish:        s.PublishAndWait,
 		SinceLastProbe: s.SinceLastProbe,

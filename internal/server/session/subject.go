@@ -75,7 +75,7 @@ func (s *Subject) add(r *request.Request) {
 	switch {
 	case r.Form == request.Single:
 		s.spec = r.FirstSpec()
-	case r.IsBundle():
+	case r.Bundled:
 		s.name = "pipeline"
 	case len(r.Commands) > 0:
 		s.name = "exec"
