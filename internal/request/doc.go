@@ -26,8 +26,8 @@
 // The package also contains logic that both backends need: permission checks (permissions.go),
 // errors and their representation in each protocol (errors.go), database selection (databases.go),
 // commands that list keys (listing.go, lister.go), and commands that enclose a whole Request
-// (envelope.go). Package forward carries a Request to another node. Sockets, authentication and reply ordering are handled by package
-// session.
+// (envelope.go). Package forward carries a Request to another node. Sockets, authentication and
+// reply ordering are handled by package session.
 //
 // # Invariants
 //

@@ -74,7 +74,8 @@ func (f *call) executeLocally() {
 		r.LevelArg = wire.AtFollower
 	}
 	e.current = f
-	if a.out.Err = e.backend.Admit(r); a.out.Err != nil || !e.backend.Execute(r, &a.out) {
+	a.out.Err = e.backend.Admit(r)
+	if a.out.Err != nil || !e.backend.Execute(r, &a.out) {
 		a.out.Step = nil
 		c.post(f)
 	}

@@ -102,8 +102,8 @@ func (p *Pipeline) IsReadingLocally() bool { return p.reads.inInput && p.load.pe
 // waitsForLocalRead reports whether a read should wait for the pending requests, so that this node can
 // then serve it. That is worthwhile only for a long run of reads.
 func (p *Pipeline) waitsForLocalRead(in *Arrival) bool {
-	isLocalRead := needsNoCall(in.Request) && in.scope >= 0 && (p.env.Leads(in.partition) || p.env.Follows(in.partition))
-	if !isLocalRead {
+	isCandidate := needsNoCall(in.Request) && in.scope >= 0
+	if !isCandidate || (!p.env.Leads(in.partition) && !p.env.Follows(in.partition)) {
 		p.InterruptReads()
 		return false
 	}

@@ -19,7 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// TestTraces runs the traces in testdata. Each step is an event, and is followed by the actions that
+// This test runs the traces in testdata. Each step is an event, and is followed by the actions that
 // it causes. A call is named after the number of its first request. The events are:
 //
 //	client                  the client sends the requests on the following lines; "3x" repeats one
@@ -36,7 +36,7 @@ import (
 //	reset                   starts over with a new connection
 //
 // Run the test with -rewrite to update the traces, and read the difference.
-func TestTraces(t *testing.T) {
+func TestPipeline_MatchesTheTraces(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		tr := newTracer(t)
 		datadriven.RunTest(t, path, func(t *testing.T, step *datadriven.TestData) string {
