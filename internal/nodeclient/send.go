@@ -22,6 +22,8 @@ type Attempt struct {
 	InOrder bool
 	// Timeout limits the attempt if it is positive and shorter than Options.Timeout.
 	Timeout time.Duration
+	// Abandon, if it is not nil, makes the attempt time out soon after the channel is closed.
+	Abandon <-chan struct{}
 
 	// The remaining fields come from the earlier attempts of the request. AtLeader sends a read to the
 	// leader even if a follower could serve it, and Rotation varies the choice among followers. Leader
@@ -45,12 +47,22 @@ type detached struct {
 	to      Receiver
 	reply   *wire.Response
 	lane    uint32
+	abandon <-chan struct{}
 	inOrder bool // do not send it as a large frame, which later requests can overtake
 	// extraTicks is the number of additional sweeper ticks for which the call may wait, as long as
 	// the node remains responsive. behindBulkJob is set once the call has been granted extra time
 	// because the node reported a bulk job. See sweeper.allowForBulkJob.
 	extraTicks    int
 	behindBulkJob bool
+}
+
+func (d *detached) isAbandoned() bool {
+	select {
+	case <-d.abandon:
+		return true
+	default:
+		return false
+	}
 }
 
 // Send makes one attempt to send req, and reports the outcome by calling to.Receive, possibly before
@@ -61,7 +73,7 @@ func (c *Client) Send(a Attempt, req *wire.Request, reply *wire.Response, to Rec
 	cl := c.rawCall(a.Partition, req)
 	cl.Dst = reply.Body[:0]
 	cl.noSession = true
-	cl.detached = detached{client: c, to: to, reply: reply, lane: a.Lane, inOrder: a.InOrder}
+	cl.detached = detached{client: c, to: to, reply: reply, lane: a.Lane, abandon: a.Abandon, inOrder: a.InOrder}
 	cl.Try.AtLeader = a.AtLeader
 	cl.rotation += a.Rotation
 	if a.Leader != "" && cl.keyless() {

@@ -176,7 +176,7 @@ func (cn *Conn) expire(now uint32, elapsed time.Duration) (busy bool) {
 		if cl.position > cn.oldestReplied || (hasExtension && alive) {
 			cl.expires = now + client.sweeper.timeoutTicks
 		}
-		if timedOut := cl.mayExpire && int32(now-cl.expires) >= 0; timedOut {
+		if timedOut := cl.mayExpire && int32(now-cl.expires) >= 0; timedOut || cl.detached.isAbandoned() {
 			return cl.ifSent(retry.TimedOutSent, retry.TimedOut)
 		}
 		// A call may move to another node only if it has not been sent, or if sending it twice is

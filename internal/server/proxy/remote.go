@@ -23,6 +23,9 @@ func (f *call) send() {
 	if f.Retry.Number > 0 {
 		attempt.Timeout = f.Timeout
 	}
+	if f.Blocks && c.blocked != nil {
+		attempt.Abandon = c.blocked.ctx.Done() // see waiter.StopRetrying
+	}
 	c.cluster.connected().Send(attempt, &f.req, &f.reply, f)
 }
 
