@@ -76,8 +76,8 @@ type Host interface {
 	ReportsMisses() bool
 	KeyMissed(key []byte)
 	// ReadEvents waits for keyspace events that follow the given index in a partition. It returns
-	// the reply body for a native WATCH request with wire.WatchEvents.
-	ReadEvents(ctx context.Context, partition int, after uint64) []byte
+	// the reply body for a native WATCH request with wire.WatchEvents. filter may be nil.
+	ReadEvents(ctx context.Context, partition int, after uint64, filter *wire.EventFilter) []byte
 	// TakeBuffers charges n bytes to account, counting them against buffer-limit. It may disconnect
 	// other clients or abort other scripts to free the memory.
 	TakeBuffers(account *budget.Account, n int) error

@@ -97,32 +97,38 @@ func DecodeEvents(body []byte) (Events, error) {
 	end := eventsFixed + int(body[8])
 	events := Events{Next: le.Uint64(body), Letters: string(body[eventsFixed:end])}
 	for rest := body[end:]; len(rest) > 0; {
-		if len(rest) < eventFixed {
-			return Events{}, ErrTruncated
-		}
-		nameEnd := eventFixed + uint64(rest[1])
-		// The offsets follow the layout in the documentation of Event.
-		keyEnd := nameEnd + uint64(le.Uint32(rest[2:]))
-		if keyEnd > uint64(len(rest)) {
-			return Events{}, ErrTruncated
-		}
-		e := Event{
-			Key:     rest[nameEnd:keyEnd],
-			Name:    string(rest[eventFixed:nameEnd]),
-			Class:   rest[0],
-			Version: le.Uint64(rest[6:]),
-		}
-		if e.Class == ClassFields {
-			if len(e.Key) < 4 || uint64(le.Uint32(e.Key)) > uint64(len(e.Key)-4) {
-				return Events{}, ErrTruncated
-			}
-			n := le.Uint32(e.Key)
-			keyAndFields := e.Key[4:]
-			e.Key = keyAndFields[:n]
-			e.Fields = keyAndFields[n:]
+		var e Event
+		var err error
+		if rest, err = e.Decode(rest); err != nil {
+			return Events{}, err
 		}
 		events.List = append(events.List, e)
-		rest = rest[keyEnd:]
 	}
 	return events, nil
+}
+
+// Decode parses the event at the start of b and returns the remaining bytes. The key and the fields
+// alias b. On failure, e is unchanged.
+func (e *Event) Decode(b []byte) (rest []byte, err error) {
+	if len(b) < eventFixed {
+		return nil, ErrTruncated
+	}
+	// The offsets follow the layout in the documentation of Event.
+	nameEnd := eventFixed + uint64(b[1])
+	keyEnd := nameEnd + uint64(le.Uint32(b[2:]))
+	if keyEnd > uint64(len(b)) {
+		return nil, ErrTruncated
+	}
+	key := b[nameEnd:keyEnd]
+	var fields []byte
+	if b[0] == ClassFields {
+		if len(key) < 4 || uint64(le.Uint32(key)) > uint64(len(key)-4) {
+			return nil, ErrTruncated
+		}
+		n := le.Uint32(key)
+		fields = key[4:][n:]
+		key = key[4:][:n]
+	}
+	*e = Event{Key: key, Name: string(b[eventFixed:nameEnd]), Class: b[0], Version: le.Uint64(b[6:]), Fields: fields}
+	return b[keyEnd:], nil
 }

@@ -71,7 +71,7 @@ var ops = [256]struct {
 	OpGetBatch: {"GETBATCH", 0},
 	OpScan:     {"SCAN", ScanKeysOnly | ScanAllTypes | ScanNoLarge | ScanOneDatabase | scanKind},
 	OpCount:    {"COUNT", CountListed | CountByDatabase},
-	OpWatch:    {"WATCH", WatchPrefix | WatchBegin | WatchEvents},
+	OpWatch:    {"WATCH", WatchPrefix | WatchBegin | WatchEvents | WatchFilter},
 	OpHistory:  {"HISTORY", allFlags},
 	OpMemory:   {"MEMORY", 0},
 
@@ -190,6 +190,7 @@ const (
 	WatchBegin uint8 = 1 << 1
 
 	WatchEvents  uint8 = 1 << 2 // return this node's keyspace events for a partition; see Events
+	WatchFilter  uint8 = 1 << 3 // with WatchEvents, the body ends with an EventFilter
 	SnapshotWait uint8 = 1 << 0 // reply when the snapshot is complete instead of when it starts
 	CommandReads uint8 = 1 << 0 // the command is read-only
 	CommandAwait uint8 = 1 << 1 // wait until the command would find data, but do not execute it

@@ -2,6 +2,7 @@ package pubsub
 
 import (
 	"math"
+	"slices"
 	"sync"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
@@ -43,6 +44,10 @@ type Client struct {
 	// client port or on a router. It must then also hear about changes to keys on other nodes.
 	proxied   bool
 	usesRelay bool
+	// relayedPrefixes holds the prefixes whose events the relay fetches for this client. If
+	// wantsEvents is set, the client has subscribed to keyspace events, and needs them for all keys.
+	relayedPrefixes []string
+	wantsEvents     bool
 
 	subscriptions subscriptions
 	tracker       *Tracker // nil if CLIENT TRACKING is off
@@ -93,15 +98,30 @@ func (c *Client) isClosed() bool {
 	return c.closed
 }
 
-// JoinCluster starts the event relay, which polls the partition leaders for key changes (see
-// relay.go), so that a proxied client receives events from other nodes. It returns false while the
-// relay is still starting, which lasts at most three seconds. The caller should then retry the
-// command shortly. JoinCluster must be called before CLIENT TRACKING ON, and before subscribing to
-// a channel for which IsEventChannel is true.
-func (c *Client) JoinCluster() (ready bool) {
+// JoinForTracking starts the event relay, which polls the partition leaders for key changes (see
+// relay.go), so that a proxied client receives invalidations from other nodes. It must be called
+// before StartTracking, with the same options. It returns false while the relay is still starting,
+// which lasts at most three seconds. The caller should then retry the command shortly.
+func (c *Client) JoinForTracking(o TrackingOptions) (ready bool) {
+	if o.bcast && len(o.prefixes)+len(c.trackedPrefixes()) == 0 {
+		return c.joinCluster("")
+	}
+	return c.joinCluster(o.prefixes...)
+}
+
+// JoinForEvents is like JoinForTracking, but must be called before subscribing to a channel for
+// which IsEventChannel is true.
+func (c *Client) JoinForEvents() (ready bool) {
+	c.wantsEvents = true
+	return c.joinCluster()
+}
+
+// joinCluster makes the client a user of the relay, which also fetches the given prefixes for it.
+func (c *Client) joinCluster(prefixes ...string) (ready bool) {
 	if !c.proxied {
 		return true
 	}
+	c.setRelayedPrefixes(prefixes)
 	if !c.usesRelay {
 		c.usesRelay = true
 		c.hub.relay.acquire()
@@ -109,10 +129,33 @@ func (c *Client) JoinCluster() (ready bool) {
 	return !c.hub.relay.starting()
 }
 
-// releaseRelay undoes JoinCluster if the client no longer needs events from other nodes.
+// releaseRelay gives up the events from other nodes that the client no longer needs.
 func (c *Client) releaseRelay() {
-	if c.usesRelay && c.tracker == nil && c.subscriptions.count == 0 {
+	c.wantsEvents = c.wantsEvents && c.subscriptions.count > 0
+	if !c.usesRelay {
+		return
+	}
+	c.setRelayedPrefixes(nil)
+	if c.tracker == nil && !c.wantsEvents {
 		c.usesRelay = false
 		c.hub.relay.release()
 	}
+}
+
+// setRelayedPrefixes tells the relay which prefixes the client needs now, in addition to extra.
+func (c *Client) setRelayedPrefixes(extra []string) {
+	wanted := slices.Concat(c.trackedPrefixes(), extra)
+	if c.wantsEvents {
+		wanted = append(wanted, "")
+	}
+	c.hub.relay.replacePrefixes(c.relayedPrefixes, wanted)
+	c.relayedPrefixes = wanted
+}
+
+// trackedPrefixes returns the client's BCAST prefixes.
+func (c *Client) trackedPrefixes() []string {
+	if c.tracker == nil {
+		return nil
+	}
+	return c.tracker.options.prefixes
 }

@@ -51,6 +51,28 @@
 // When the change arrives later, the Tracker recognizes it by key and version and discards it. If
 // the version is unknown, the client receives two invalidations.
 //
+// # Filters
+//
+// Each poll carries a filter, which lists the BCAST prefixes and the hashes of the partition's
+// tracked keys, and the leader skips all other events. A process asks for all events instead if it
+// has a subscriber to keyspace events, if the filter would be too large, or if the cluster is older
+// than version 5. The feed itself always records every event.
+//
+// A new prefix is added before its client receives the reply to CLIENT TRACKING. A new key is added
+// only after it has been read, so the leader may already have skipped a change that came after the
+// read:
+//
+//	leader   ──── reply 1 ──── GET k ──── SET k ──── reply 2 ──────────────── poll ────▶
+//	relay           mark     Begin                   skips k     Finish adds k   rewinds to the mark
+//
+// The poller therefore remembers the position of each recent reply, which is called a mark. When a
+// key is added, it replaces the poll in flight with one that rewinds to the last mark before the
+// request began. The events that are replayed in this way concern only the readers of the added
+// keys. If the feed no longer reaches back to the mark, these keys are invalidated.
+//
+// A mark can be a second old, and the changes between it and the read need no invalidation. The
+// poller recognizes them by their times on the leader's clock; see leaderTimeAt.
+//
 // # Invariants
 //
 //   - A message that Publish has counted as delivered is written before the reply to UNSUBSCRIBE.
@@ -68,6 +90,7 @@
 // # Lock order
 //
 //	key's lock stripe → table.mu → Tracker.mu → Client.mu
+//	key's lock stripe → table.mu → relay.mu
 //	key's lock stripe → Broker.mu → Client.mu
 //	key's lock stripe → feed.mu
 //	publisher.sending → Broker.mu

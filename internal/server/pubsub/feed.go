@@ -2,7 +2,9 @@ package pubsub
 
 import (
 	"context"
+	"encoding/binary"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,7 +21,12 @@ import (
 const (
 	// maxFeedBytes is the maximum size of one feed. It is enough for about 25,000 events with short
 	// keys.
-	maxFeedBytes = 1 << 20
+	maxFeedBytes = 5 << 18
+	// In a feed, each event is preceded by its time (8 bytes) and its size (4 bytes).
+	eventHeaderBytes = 12
+	// A reader that waits for particular keys receives an empty reply once it has skipped
+	// 1/skippedShare of the feed's capacity, so that the position that it knows stays in range.
+	skippedShare = 8
 	// feedShare limits the total size of all feeds to 1/feedShare of buffer-limit.
 	feedShare = 16
 	// feedLifetime is how long a feed keeps recording after its last reader has left.
@@ -36,6 +43,7 @@ type feeds struct {
 	buffers *budget.Budget
 	active  atomic.Int64 // number of feeds that are recording
 	all     []feed       // indexed by partition
+	origin  time.Time    // the times of events are relative to it
 	// firstNew is the number of partitions that existed when the first feed became active.
 	// Partitions from this number up were created by later splits. Their feeds start recording at
 	// the first event instead of the first poll, because relays take a while to discover a new
@@ -51,18 +59,39 @@ type feed struct {
 	recording atomic.Bool // written only with mu held
 	used      atomic.Bool // whether the feed has ever recorded
 
-	mu       sync.Mutex
-	events   []byte
-	start    uint64        // position of events[0]
-	arrived  chan struct{} // closed on the next event; nil if no reader is waiting
+	mu sync.Mutex
+	eventBuffer
+	waiters  []*waiter
 	readers  int
 	complete bool // whether events starts with the partition's first event
 	expiry   *time.Timer
 }
 
+// An eventBuffer holds a feed's events. They are never overwritten, so a copy of the struct can be
+// read without the feed's lock.
+type eventBuffer struct {
+	events []byte
+	start  uint64 // position of events[0]
+}
+
+var le = binary.LittleEndian
+
+// end returns the position of the next event.
+func (b eventBuffer) end() uint64 { return b.start + uint64(len(b.events)) }
+
+// A waiter is a reader that is waiting for an event that matches its filter. Its fields are guarded
+// by feed.mu.
+type waiter struct {
+	filter *wire.EventFilter
+	began  uint64 // position at which the wait began
+	next   uint64 // position of the first event that has not been skipped
+	done   chan struct{}
+}
+
 func (fs *feeds) init(node Node, buffers *budget.Budget) {
 	fs.node = node
 	fs.buffers = buffers
+	fs.origin = time.Now()
 	if node != nil {
 		fs.all = make([]feed, node.MaxPartitions())
 	}
@@ -72,46 +101,108 @@ func (fs *feeds) init(node Node, buffers *budget.Budget) {
 // events starting at position from. If there are none yet, it waits until one arrives or ctx is
 // done. If the position is out of range, the reply contains a single empty event, which means that
 // any key may have changed. The partition must exist.
-func (h *Hub) ReadEvents(ctx context.Context, partition int, from uint64) (reply []byte) {
+//
+// If filter is not nil, only the events that match it count, and the reply is a
+// wire.FilteredEvents.
+func (h *Hub) ReadEvents(ctx context.Context, partition int, from uint64, filter *wire.EventFilter) []byte {
 	f := &h.feeds.all[partition]
 	h.feeds.enter(partition)
 	defer h.feeds.leave(f)
-	from = f.await(ctx, from)
-
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	reply = wire.BeginEvents(nil, f.end(), h.eventLetters())
-	if from < f.start || from > f.end() {
-		return wire.AppendEvent(reply, &wire.Event{})
+	page := eventPage{filter: filter}
+	if filter == nil {
+		page.filter = &wire.EventFilter{Rewind: from, Prefixes: []string{""}}
 	}
-	return append(reply, f.events[from-f.start:]...)
-}
+	rewind := page.filter.Rewind
 
-// end returns the position of the next event. f.mu must be held.
-func (f *feed) end() uint64 { return f.start + uint64(len(f.events)) }
-
-// await blocks until the next event arrives or ctx is done, unless there is already something to
-// report to a reader at position from. It returns the reader's position, with fromSplit resolved if
-// possible.
-func (f *feed) await(ctx context.Context, from uint64) uint64 {
+	// Start to wait before searching the buffer, so that the search does not need the lock.
 	f.mu.Lock()
+	f.wake(func(w *waiter) bool { return w.filter.Reader != 0 && w.filter.Reader == page.filter.Reader })
+	replays := rewind != from
 	if from == fromSplit && f.complete {
 		from = f.start
 	}
-	if from != f.end() {
-		f.mu.Unlock()
-		return from
-	}
-	if f.arrived == nil {
-		f.arrived = make(chan struct{})
-	}
-	arrived := f.arrived
+	w := &waiter{filter: page.filter, began: from, next: f.end(), done: make(chan struct{})}
+	f.waiters = append(f.waiters, w)
+	buffer := f.eventBuffer
 	f.mu.Unlock()
-	select {
-	case <-arrived:
-	case <-ctx.Done():
+	if replays {
+		page.add(buffer, rewind, from)
+		page.Replayed = len(page.Times)
 	}
-	return from
+	page.add(buffer, from, buffer.end())
+	waits := len(page.Times) == 0
+	if waits {
+		select {
+		case <-w.done:
+		case <-ctx.Done():
+		}
+	}
+
+	f.mu.Lock()
+	f.wake(func(other *waiter) bool { return other == w })
+	page.Now = time.Since(h.feeds.origin)
+	if waits {
+		buffer = f.eventBuffer
+	}
+	f.mu.Unlock()
+	if waits {
+		page.add(buffer, w.next, buffer.end())
+	}
+	var reply []byte
+	if filter != nil {
+		reply = page.Append(nil)
+	}
+	return append(wire.BeginEvents(reply, buffer.end(), h.eventLetters()), page.encoded...)
+}
+
+// An eventPage collects the events for a reply.
+type eventPage struct {
+	filter *wire.EventFilter
+	wire.EventTimes
+	encoded []byte
+}
+
+// add adds the matching events between two positions. If the positions are not valid, it adds an
+// event that concerns all keys instead.
+func (p *eventPage) add(b eventBuffer, from, to uint64) {
+	if from < b.start || from > to || to > b.end() {
+		p.addGap()
+		return
+	}
+	for rest := b.events[from-b.start : to-b.start]; len(rest) > 0; {
+		// A position comes from another process, and may be in the middle of an event.
+		if len(rest) < eventHeaderBytes || uint64(le.Uint32(rest[8:])) > uint64(len(rest)-eventHeaderBytes) {
+			p.addGap()
+			return
+		}
+		at := time.Duration(le.Uint64(rest))
+		encoded := rest[eventHeaderBytes:][:le.Uint32(rest[8:])]
+		rest = rest[eventHeaderBytes+len(encoded):]
+		var e wire.Event // matches every filter unless it is decoded
+		if !p.filter.MatchesAll() {
+			_, _ = e.Decode(encoded)
+		}
+		if p.filter.Matches(&e) {
+			p.Times = append(p.Times, at)
+			p.encoded = append(p.encoded, encoded...)
+		}
+	}
+}
+
+func (p *eventPage) addGap() {
+	p.Times = append(p.Times, 0)
+	p.encoded = wire.AppendEvent(p.encoded, &wire.Event{})
+}
+
+// wake wakes and removes the waiters for which done returns true. f.mu must be held.
+func (f *feed) wake(done func(*waiter) bool) {
+	f.waiters = slices.DeleteFunc(f.waiters, func(w *waiter) bool {
+		if !done(w) {
+			return false
+		}
+		close(w.done)
+		return true
+	})
 }
 
 // enter registers a reader of the partition's feed, and starts recording if the feed is idle.
@@ -202,8 +293,8 @@ func (fs *feeds) addToAll(e *wire.Event) {
 	}
 }
 
-// record appends e to f, if f is recording, and wakes its readers. A feed that exceeds its share of
-// the memory is cut to half of that share.
+// record appends e to f, if f is recording, and wakes the readers that need it. A feed that exceeds
+// its share of the memory is cut to half of that share.
 func (fs *feeds) record(f *feed, e *wire.Event) {
 	if !f.recording.Load() {
 		return
@@ -214,7 +305,10 @@ func (fs *feeds) record(f *feed, e *wire.Event) {
 		return
 	}
 	charged := cap(f.events)
-	f.events = wire.AppendEvent(f.events, e)
+	start := len(f.events)
+	f.events = wire.AppendEvent(append(f.events, make([]byte, eventHeaderBytes)...), e)
+	le.PutUint64(f.events[start:], uint64(time.Since(fs.origin)))
+	le.PutUint32(f.events[start+8:], uint32(len(f.events)-start-eventHeaderBytes))
 	limit := int(min(maxFeedBytes, fs.buffers.Base()/feedShare/fs.active.Load()))
 	if len(f.events) > limit {
 		// Discard the oldest events. This may cut an event in two, which is harmless because a
@@ -225,8 +319,11 @@ func (fs *feeds) record(f *feed, e *wire.Event) {
 		f.events = append(make([]byte, 0, limit), f.events[dropped:]...)
 	}
 	fs.buffers.Add(cap(f.events) - charged)
-	if f.arrived != nil {
-		close(f.arrived)
-		f.arrived = nil
-	}
+	f.wake(func(w *waiter) bool {
+		if w.filter.Matches(e) {
+			return true
+		}
+		w.next = f.end()
+		return w.next-w.began > uint64(limit/skippedShare)
+	})
 }

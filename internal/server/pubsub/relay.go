@@ -1,24 +1,17 @@
 package pubsub
 
 import (
-	"cmp"
 	"context"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
 const (
-	// pollWait is how long a leader waits for an event before it sends an empty reply.
-	pollWait = time.Second
-	// pollTimeout is the timeout for one poll. It bounds how stale a client's cache can become when
-	// a leader is lost.
-	pollTimeout = 3 * time.Second
-	// pollBackoff is the delay before a failed poll is retried.
-	pollBackoff = 500 * time.Millisecond
 	// superviseEvery is how often the relay checks for new partitions and whether it still has
 	// users.
 	superviseEvery = 100 * time.Millisecond
@@ -37,25 +30,33 @@ const (
 // read. A client may therefore receive a needless invalidation, but never misses one.
 //
 // The relay runs only while it has users, which are clients that track keys or subscribe to
-// keyspace events. It has one supervisor goroutine and one goroutine per partition.
+// keyspace events. It has one supervisor goroutine and a poller for each partition.
 type relay struct {
-	hub  *Hub
-	work sync.WaitGroup
+	hub     *Hub
+	work    sync.WaitGroup
+	lastSeq atomic.Uint64 // see moment
 
-	mu     sync.Mutex
-	users  int       // guarded by mu
-	run    *relayRun // guarded by mu; nil while stopped
-	closed bool      // guarded by mu
+	mu    sync.Mutex
+	users int // guarded by mu
+	// prefixes counts the users that need the events of all keys with a given prefix, and
+	// prefixBytes is the size that these prefixes have in a filter. Both are guarded by mu.
+	prefixes    map[string]int
+	prefixBytes int
+	run         *relayRun // guarded by mu; nil while stopped
+	closed      bool      // guarded by mu
 }
 
 // A relayRun holds the state of the relay from the time it starts until it stops.
 type relayRun struct {
 	began time.Time
 	stop  context.CancelFunc
-	// starting is the number of partitions whose first poll has not completed, plus one until the
-	// list of partitions is known.
-	starting atomic.Int64
+	// slots assigns the keys to the pollers, which are indexed by partition. It is nil until the
+	// cluster has responded. Both fields are guarded by relay.mu.
+	slots   *ring.Table
+	pollers map[int]*poller
 }
+
+func (r *relay) now() moment { return moment{r.lastSeq.Add(1), time.Now()} }
 
 // acquire adds a user, and starts the relay if it is stopped.
 func (r *relay) acquire() {
@@ -66,8 +67,7 @@ func (r *relay) acquire() {
 		return
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	run := &relayRun{began: time.Now(), stop: stop}
-	run.starting.Store(1)
+	run := &relayRun{began: time.Now(), stop: stop, pollers: map[int]*poller{}}
 	r.run = run
 	r.work.Go(func() { r.supervise(ctx, run) })
 }
@@ -79,12 +79,96 @@ func (r *relay) release() {
 	r.users--
 }
 
-// starting reports whether the relay is still waiting for its first polls to complete. It returns
-// false once pollTimeout has passed.
+// pollers returns the pollers by partition. r.mu must be held.
+func (r *relay) pollers() map[int]*poller {
+	if r.run == nil {
+		return nil
+	}
+	return r.run.pollers
+}
+
+// replacePrefixes changes the prefixes that a user needs. If one of them is new, it interrupts the
+// polls whose filters lack it, so all events from now on are delivered. The next polls may also
+// return some earlier events, which the user avoids by waiting until starting returns false.
+func (r *relay) replacePrefixes(old, wanted []string) {
+	const lengthBytes = 2
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	widened := false
+	for _, prefix := range wanted {
+		r.prefixes[prefix]++
+		if r.prefixes[prefix] == 1 {
+			r.prefixBytes += len(prefix) + lengthBytes
+			widened = true
+		}
+	}
+	for _, prefix := range old {
+		r.prefixes[prefix]--
+		if r.prefixes[prefix] == 0 {
+			r.prefixBytes -= len(prefix) + lengthBytes
+			delete(r.prefixes, prefix)
+		}
+	}
+	if !widened {
+		return
+	}
+	for _, p := range r.pollers() {
+		if p.current != nil && !p.current.filter.MatchesAll() {
+			p.awaitedSince = time.Now()
+			p.interrupt()
+		}
+	}
+}
+
+// pollerOf returns the poller for a stored key. It returns nil if the pollers have not started yet,
+// in which case their first polls will invalidate the key. r.mu must be held.
+func (r *relay) pollerOf(key string) *poller {
+	if r.run == nil || r.run.slots == nil {
+		return nil
+	}
+	return r.run.pollers[r.run.slots.Of([]byte(key))]
+}
+
+// track adds a key to the filter, on behalf of a request that has read it since began.
+func (r *relay) track(key string, began moment) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if p := r.pollerOf(key); p != nil {
+		p.track(key, began)
+	}
+}
+
+// untrack removes a key from the filter.
+func (r *relay) untrack(key string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if p := r.pollerOf(key); p != nil {
+		delete(p.keys, key)
+		delete(p.added, key)
+	}
+}
+
+// untrackAll removes all keys from the filters.
+func (r *relay) untrackAll() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, p := range r.pollers() {
+		p.keys = nil
+		p.added = nil
+	}
+}
+
+// starting reports whether the relay is still waiting for a partition's first poll, or for its
+// first poll with a new prefix. It waits at most pollTimeout for each.
 func (r *relay) starting() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.run != nil && r.run.starting.Load() > 0 && time.Since(r.run.began) < pollTimeout
+	for _, p := range r.pollers() {
+		if time.Since(p.awaitedSince) < pollTimeout {
+			return true
+		}
+	}
+	return r.run != nil && r.run.slots == nil && time.Since(r.run.began) < pollTimeout
 }
 
 func (r *relay) close() {
@@ -107,14 +191,15 @@ func (r *relay) stopUnused() {
 	}
 }
 
-// supervise starts a polling goroutine for each partition, including partitions that later splits
-// create. It stops the relay once the last user is gone.
+// supervise starts a poller for each partition, including partitions that later splits create. It
+// stops the relay once the last user is gone.
 func (r *relay) supervise(ctx context.Context, run *relayRun) {
-	polled := map[int]bool{}
 	for ctx.Err() == nil {
 		pause := superviseEvery
-		r.pollNewPartitions(ctx, run, polled)
-		if len(polled) == 0 && r.starting() {
+		r.hub.cluster.Connect()
+		if slots := r.hub.cluster.Slots(); slots != nil {
+			r.pollNewPartitions(ctx, run, slots)
+		} else if r.starting() {
 			pause = connectEvery
 		}
 		if timeutil.Sleep(ctx, pause) {
@@ -123,111 +208,39 @@ func (r *relay) supervise(ctx context.Context, run *relayRun) {
 	}
 }
 
-// pollNewPartitions starts polling every partition that is not yet in polled. A partition that
-// appears after the first call must come from a split, so it is polled from its first event.
-func (r *relay) pollNewPartitions(ctx context.Context, run *relayRun, polled map[int]bool) {
-	r.hub.cluster.Connect()
-	slots := r.hub.cluster.Slots()
-	if slots == nil {
-		return
+// pollNewPartitions starts polling every partition that has no poller yet. A partition that appears
+// after the first call must come from a split, so it is polled from its first event. The others are
+// polled from position 0, which is out of range in every feed.
+func (r *relay) pollNewPartitions(ctx context.Context, run *relayRun, slots *ring.Table) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for partition := range run.pollers {
+		if !hasSlots(slots, partition) {
+			return // the table is from a node that has not learned of a split yet
+		}
 	}
-	var from uint64 = fromSplit
-	if len(polled) == 0 {
-		from = 0
-		// The list of partitions is now known. Remove the initial count only after the loop has
-		// counted each partition.
-		defer run.starting.Add(-1)
-	}
+	isSplit := run.slots != nil
 	for partition := range slots.Len() {
-		if first, last := slots.Range(partition); first > last || polled[partition] {
-			continue // a partition has no slots until its split is complete
-		}
-		polled[partition] = true
-		run.starting.Add(1)
-		r.work.Go(func() { r.pollPartition(ctx, run, partition, from) })
-	}
-}
-
-// pollPartition polls the partition's leader until ctx is done. After a failed poll, it invalidates
-// all keys, because changes may have gone unnoticed. Position 0 is out of range in every feed, so a
-// first poll from that position also invalidates any keys that were read before polling began.
-func (r *relay) pollPartition(ctx context.Context, run *relayRun, partition int, position uint64) {
-	started := sync.OnceFunc(func() { run.starting.Add(-1) })
-	for {
-		events, err := r.poll(ctx, partition, position)
-		if ctx.Err() != nil {
-			return
-		}
-		if err == nil {
-			position = events.Next
-			r.dispatch(partition, &events)
-			started()
+		if !hasSlots(slots, partition) || run.pollers[partition] != nil {
 			continue
 		}
-		r.hub.proxied.invalidateAll()
-		started()
-		timeutil.Sleep(ctx, pollBackoff)
+		p := &poller{relay: r, partition: partition, id: rand.Uint64(), awaitedSince: run.began}
+		if isSplit {
+			p.position = fromSplit
+			p.awaitedSince = time.Now()
+		}
+		run.pollers[partition] = p
+		// Keys move to other pollers only here, so a first poll always invalidates them.
+		run.slots = slots
+		r.work.Go(func() { p.run(ctx) })
 	}
 }
 
-// poll performs one long poll, and returns the partition's events starting at position from.
-func (r *relay) poll(ctx context.Context, partition int, from uint64) (wire.Events, error) {
-	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
-	defer cancel()
-	body := wire.WatchBody{
-		Partition: uint32(partition),
-		WaitMs:    uint32(pollWait.Milliseconds()),
-		From:      wire.WatchPosition{Index: from},
-	}
-	req := wire.Request{
-		Op:      wire.OpWatch,
-		OpFlags: wire.WatchPrefix | wire.WatchEvents,
-		Body:    body.Append(nil),
-	}
-	var reply wire.Response
-	err := r.hub.cluster.Forward(ctx, partition, &req, &reply)
-	if err := cmp.Or(err, reply.Err()); err != nil {
-		return wire.Events{}, err
-	}
-	return wire.DecodeEvents(reply.Body)
-}
-
-// dispatch delivers a partition's events to this process's clients.
-func (r *relay) dispatch(partition int, events *wire.Events) {
-	h := r.hub
-	// letters is the notify-keyspace-events setting, in which each letter enables a class of events
-	// or a kind of channel, such as "l" for list events. A node uses its own setting. A router (a
-	// proxy that stores no data, for which h.node is nil) does not have this setting, so it uses
-	// the value that the partition's leader sent with the events.
-	letters := events.Letters
-	if h.node != nil {
-		letters = h.eventLetters()
-	}
-	for i := range events.List {
-		e := &events.List[i]
-		if e.AllKeys() {
-			h.proxied.invalidateAll()
-			continue
-		}
-		if invalidates(e.Class) && h.proxied.mayBeTracked(e.Key) {
-			h.proxied.invalidate(invalidation{key: string(e.Key), version: e.Version})
-		}
-		if publishes(letters, e.Class) && !r.generatedLocally(partition, e.Class) {
-			h.publishEvent(letters, e, Message{Relayed: true})
-		}
-	}
-}
-
-// generatedLocally reports whether this node generates events of the given class for the partition
-// itself, in which case the relay must not publish them a second time. Every replica applies a
-// change, but only the leader executes reads and sees misses.
-func (r *relay) generatedLocally(partition int, class byte) bool {
-	node := r.hub.node
-	switch {
-	case node == nil:
+// hasSlots reports whether a partition exists. It has no slots until its split is complete.
+func hasSlots(slots *ring.Table, partition int) bool {
+	if partition >= slots.Len() {
 		return false
-	case class == classMiss:
-		return node.Leads(partition)
 	}
-	return node.HasReplica(partition)
+	first, last := slots.Range(partition)
+	return first <= last
 }

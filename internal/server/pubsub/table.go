@@ -15,7 +15,7 @@ const (
 	// trackedKeyOverhead is the memory used by a tracked key, not counting its name, and
 	// readerOverhead is the memory used by each of its readers. A reader includes the size of its
 	// Tracker, because the table can keep a Tracker alive after its connection has closed.
-	trackedKeyOverhead = 80
+	trackedKeyOverhead = 128
 	readerOverhead     = 16 + int(unsafe.Sizeof(Tracker{}))
 	// recentChanges is the number of changes that a table retains for open requests. A request
 	// registers the keys that it read only when it finishes, and must then check whether they have
@@ -30,6 +30,8 @@ const (
 type table struct {
 	buffers *budget.Budget
 	seed    maphash.Seed
+	// relay is told which keys are tracked. It is nil if the table sees all changes anyway.
+	relay *relay
 
 	// These counters allow most changes to skip the table without taking the lock (see
 	// mayBeTracked).
@@ -62,8 +64,8 @@ func (t *table) hash(key string) uint64 { return maphash.String(t.seed, key) }
 
 func (t *table) counter(hash uint64) *atomic.Int32 { return &t.filled[hash%uint64(len(t.filled))] }
 
-// mayBeTracked reports, without locking, whether invalidate must be called for a key that has just
-// changed.
+// mayBeTracked reports, without locking, whether invalidateReaders and broadcast must be called for
+// a key that has just changed.
 //
 // The order of the loads matters. A request registers its keys before it decrements t.requests.
 // Loading t.requests first therefore guarantees that we see either the open request or its
@@ -76,9 +78,9 @@ func (t *table) mayBeTracked(key []byte) bool {
 		t.counter(maphash.Bytes(t.seed, key)).Load() > 0
 }
 
-// invalidate sends inv to every client that may have cached the key, and records the change for
+// invalidateReaders sends inv to every client that has read the key, and records the change for
 // open requests.
-func (t *table) invalidate(inv invalidation) {
+func (t *table) invalidateReaders(inv invalidation) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.recent == nil {
@@ -88,6 +90,15 @@ func (t *table) invalidate(inv invalidation) {
 	t.changes.Add(1)
 	t.after = max(t.after, inv.after)
 	t.removeReaders(inv.key, func(reader *Tracker) bool { return !reader.invalidate(inv) })
+}
+
+// broadcast sends inv to every BCAST client that has a matching prefix.
+func (t *table) broadcast(inv invalidation) {
+	if t.broadcasts.Load() == 0 {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	for tracker, prefixes := range t.prefixes {
 		inv.prefix = prefixOf(inv.key, prefixes)
 		if inv.prefix != nil {
@@ -139,9 +150,11 @@ func (t *table) invalidateAll() {
 	}
 }
 
-// register records that reader has read the given keys. since is the value of t.changes when the
-// request began. A key that has changed since then is invalidated instead of being registered.
-func (t *table) register(reader *Tracker, keys []string, since uint64) {
+// register records that a request has read the given keys. A key that has changed since the request
+// began is invalidated instead of being registered.
+func (t *table) register(r *Request, keys []string) {
+	reader := r.tracker
+	since := r.since
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	reader.active.Store(true)
@@ -158,9 +171,13 @@ func (t *table) register(reader *Tracker, keys []string, since uint64) {
 		invalid = t.invalidateChanged(reader, keys, since)
 	}
 	for _, key := range keys {
-		if !invalid[key] {
-			t.add(key, reader)
+		if invalid[key] {
+			continue
 		}
+		if t.relay != nil {
+			t.relay.track(key, r.began)
+		}
+		t.add(key, reader)
 	}
 }
 
@@ -250,6 +267,9 @@ func (t *table) removeReaders(key string, remove func(*Tracker) bool) {
 		return
 	}
 	delete(t.readers, key)
+	if t.relay != nil {
+		t.relay.untrack(key)
+	}
 	t.counter(t.hash(key)).Add(-1)
 	t.charge(-len(key) - trackedKeyOverhead)
 }
@@ -266,6 +286,9 @@ func (t *table) clear() {
 		t.counter(t.hash(key)).Add(-1)
 	}
 	t.readers = nil
+	if t.relay != nil {
+		t.relay.untrackAll()
+	}
 	t.charge(-t.bytes)
 }
 

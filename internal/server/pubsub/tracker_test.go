@@ -15,9 +15,11 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
@@ -58,7 +60,11 @@ func (c *testConn) Wrote(int, uint64)        {}
 // A nil node makes it a router's Hub.
 func testHub(t *testing.T, node Node, cluster Cluster) *Hub {
 	buffers := budget.New(func() int64 { return 64 << 20 })
-	h := NewHub(Options{Buffers: buffers, Node: node, Cluster: cluster})
+	version := func() clusterversion.Version { return clusterversion.Newest }
+	if c, ok := cluster.(*shardedCluster); ok {
+		version = c.version.Current
+	}
+	h := NewHub(Options{Buffers: buffers, Node: node, Cluster: cluster, ClusterVersion: version})
 	t.Cleanup(func() {
 		h.Close()
 		if buffers.Used() != 0 {
@@ -74,7 +80,7 @@ func track(t *testing.T, h *Hub, o TrackingOptions) *testConn {
 	c.account.Open(h.local.buffers)
 	c.Client = h.NewClient(c, h.node == nil)
 	t.Cleanup(c.Close)
-	for !c.JoinCluster() {
+	for !c.JoinForTracking(o) {
 		time.Sleep(time.Millisecond) // fake time, under synctest
 	}
 	if err := c.StartTracking(o); err != nil {
@@ -207,15 +213,23 @@ func (*testCluster) ForwardToAll(context.Context, *wire.Request) ([][]byte, erro
 func (c *testCluster) Forward(ctx context.Context, p int, req *wire.Request, reply *wire.Response) error {
 	time.Sleep(time.Duration(c.delay.Load()))
 	leader := c.leader.Load()
-	limits := wire.DefaultLimits()
-	var body wire.WatchBody
-	if err := body.Decode(req.Body, &limits); err != nil || leader == nil {
+	if leader == nil {
 		<-ctx.Done()
 		return ctx.Err()
 	}
-	ctx, cancel := context.WithTimeout(ctx, time.Duration(body.WaitMs)*time.Millisecond)
+	return servePoll(ctx, leader, req, reply)
+}
+
+// servePoll executes a relay's poll on the leader's Hub.
+func servePoll(ctx context.Context, leader *Hub, req *wire.Request, reply *wire.Response) error {
+	limits := wire.DefaultLimits()
+	var q request.Query
+	if err := q.Decode(req, auth.Everybody(), &limits); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(q.Watch.WaitMs)*time.Millisecond)
 	defer cancel()
-	reply.Body = leader.ReadEvents(ctx, p, body.From.Index)
+	reply.Body = leader.ReadEvents(ctx, int(q.Watch.Partition), q.Watch.From.Index, q.Filter)
 	return nil
 }
 
@@ -234,6 +248,7 @@ func TestRelay_InvalidatesAllKeysWhenChangesMayBeMissing(t *testing.T) {
 		check := func(disturb func(), want string) {
 			t.Helper()
 			c.finish(c.Tracker().Begin(), "k")
+			synctest.Wait() // for the polls that add k to the filter
 			disturb()
 			time.Sleep(pollWait + pollTimeout + time.Millisecond)
 			c.expect(strings.TrimSpace("value-of-k " + want))
@@ -247,8 +262,8 @@ func TestRelay_InvalidatesAllKeysWhenChangesMayBeMissing(t *testing.T) {
 		// Delay the polls, and overflow the feed with 1000-byte keys while a poll is on its way.
 		cluster.delay.Store(int64(time.Second))
 		check(func() {
-			change(second, "other", 2)
-			synctest.Wait() // the next poll is now in flight
+			change(second, strings.Repeat("x", maxFeedBytes/4), 2) // makes a waiting poll return
+			synctest.Wait()
 			for i := range maxFeedBytes / 1000 {
 				change(second, fmt.Sprintf("%01000d", i), 3)
 			}

@@ -40,7 +40,7 @@ func handleTracking(s *frontEnd, cmd call) {
 		}
 		// Invalidations may originate on other nodes. If the relay that delivers them is still
 		// starting, retry the command shortly.
-		if !client.JoinCluster() {
+		if !client.JoinForTracking(options) {
 			s.retrySoon(cmd.args)
 			return
 		}
