@@ -165,6 +165,8 @@ func (n *Node) createComponents(boot uint64) {
 		}, n.meta, n.peers, n.Ready, n.joining.Load)
 		parts := traffic.Config{Partitions: n.set, Meta: n.meta, Leaders: n.leaders, Network: n.network}
 		n.splitMeter = traffic.NewSplitMeter(parts, c.SplitPeriod)
+		n.splitMeter.RequestCost = c.RequestCost
+		n.set.RecordTime = n.splitMeter.RecordTime
 		n.transactions = transactions.NewManager(transactions.Config{Config: parts, MaxRecordBytes: o.MaxRecordBytes})
 		n.topology.OnTopology(n.transactions.TopologyChanged)
 	}

@@ -148,6 +148,8 @@ type ClusterOptions struct {
 	SecretCreated bool
 	// SplitPeriod is the measurement period for automatic splits. Zero means crosspartition.Period.
 	SplitPeriod time.Duration
+	// RequestCost is for simulated clocks. See traffic.SplitMeter.RequestCost.
+	RequestCost time.Duration
 	TLS         *tls.Config
 	// Settings returns the settings that should be the same on all nodes. It may be nil.
 	Settings func() map[string]string

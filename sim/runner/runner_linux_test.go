@@ -92,11 +92,11 @@ func TestSplit_TwoOfThreeNodesSufficeAfterOneMissesASplit(t *testing.T) {
 }
 
 func TestSplit_EveryKindOfAutomaticSplitSurvivesFaults(t *testing.T) {
-	// The cluster starts with one partition. With five nodes, it must split to balance the nodes.
+	// The cluster starts with one partition. With two nodes per zone, it must split to balance the nodes.
 	// With a high request rate, it must also split because of size and load.
-	const flags = "-partitions 1 -faults kill,links -features auto-splits,zones "
-	passUntil(t, suite.Size(2, 5), flags+"-nodes 5", "split for balance")
-	busy := mustPass(t, suite.Size(1, 20), flags+"-nodes 4 -rate 200")
+	const flags = "-partitions 1 -faults kill,links -features auto-splits"
+	passUntil(t, suite.Size(2, 5), flags+",zones -nodes 6", "split for balance")
+	busy := mustPass(t, suite.Size(1, 20), flags+" -nodes 4 -rate 200")
 	// Only a long test run, with its 20 seeds, checks these reasons. In a short run, the slice is
 	// empty.
 	for _, reason := range []string{"size", "load"}[:suite.Size(0, 2)] {

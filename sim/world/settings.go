@@ -110,6 +110,7 @@ func (m *machine) adjust(o *node.Options) {
 	o.Cluster.BeforeDrop = m.w.delayDrop
 	if m.w.cfg.uses(featureAutoSplits) {
 		o.Cluster.SplitPeriod = splitPeriod
+		o.Cluster.RequestCost = requestCost
 	}
 	o.Cluster.KeepBytes = 8 << 10
 	o.Cluster.CatchUpBytes = 16 << 10

@@ -88,9 +88,9 @@ var mayImport = map[string]string{
 	// Replication and storage.
 	"node":         "node/... cluster/... command changelog/... storage/...",
 	"node/sweeper": "cluster/statemachine command node/partition node/standby storage/store",
-	"node/partition": "cluster/meta cluster/nodeapi cluster/raftgroup cluster/reconfig cluster/ring " +
-		"cluster/statemachine cluster/txn changelog command node/memory node/peers node/recorder " +
-		"node/sideload node/split/fork node/standby storage/...",
+	"node/partition": "cluster/crosspartition cluster/meta cluster/nodeapi cluster/raftgroup " +
+		"cluster/reconfig cluster/ring cluster/statemachine cluster/txn changelog command " +
+		"node/memory node/peers node/recorder node/sideload node/split/fork node/standby storage/...",
 	"node/...": "cluster/raftgroup cluster/statemachine cluster/ring cluster/txn command changelog/... storage/...",
 
 	"node/memory": "cluster/meta cluster/raftgroup cluster/ring cluster/statemachine command node/peers " +

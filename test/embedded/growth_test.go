@@ -43,7 +43,10 @@ func startGrowing(t *testing.T, nodes int, period time.Duration) *growing {
 	cluster := vegadbtest.StartCluster(t, nodes, func(c *vegadb.Config) {
 		c.Partitions = 0
 		c.Replicas = 2
-		c.Machine = &node.Machine{Network: bubble.Network(t), Adjust: func(o *node.Options) { o.Cluster.SplitPeriod = period }}
+		c.Machine = &node.Machine{Network: bubble.Network(t), Adjust: func(o *node.Options) {
+			o.Cluster.SplitPeriod = period
+			o.Cluster.RequestCost = 25 * time.Millisecond
+		}}
 	})
 	db := inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
 	return &growing{t, cluster, db}
@@ -110,12 +113,56 @@ func TestGrowth_MoreNodesThanReplicasShareTheKeys(t *testing.T) {
 						n.Leads, n.Keys)
 				}
 			}
-			if len(st.Partitions) != 8 || total != 2*keys {
-				return fmt.Errorf("%d partitions hold %d copies of keys, want 8 and 1600", len(st.Partitions), total)
+			if len(st.Partitions) != 4 || total != 2*keys {
+				return fmt.Errorf("%d partitions hold %d copies of keys, want 4 and 1600", len(st.Partitions), total)
 			}
 			return nil
 		})
 	})
+}
+
+// On two nodes that both store everything, a busy partition is split only if different nodes will lead
+// the halves, and only for a load that the halves can share. The keys a and b are in different halves of the slot range.
+func TestGrowth_BusyPartitionIsSplitOnlyIfTheLoadGains(t *testing.T) {
+	t.Parallel()
+	const script = `EVAL "return redis.call('INCR', KEYS[1])" 1 `
+	for _, tc := range []struct {
+		name, leaders string
+		pipelines     [][]string
+		obstacle      string // empty if the partition must be split
+	}{
+		{"separate scripts", "spread", [][]string{{script + "a"}, {script + "b"}}, ""},
+		{"one leader", "auto", [][]string{{script + "a"}, {script + "b"}}, "one-leader"},
+		{"one tag", "spread", [][]string{{script + "{a}1", script + "{a}2"}}, "one-half"},
+		{"pipelined scripts", "spread", [][]string{{script + "a", script + "b", script + "a", script + "b"}}, "requests-cross"},
+		{"ordered pushes", "spread", [][]string{{"SET a 1", "SET a 1", "SET a 1", "LPUSH {b}q 1"}}, "requests-cross"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			t.Parallel()
+			bubble.Test(t, func(t *testing.T) {
+				g := startGrowing(t, 2, 100*time.Millisecond)
+				g.admin(`{"op":"settings","key":"leaders","value":"` + tc.leaders + `"}`)
+				c := dialRESP3(t, g.Nodes()[0].Addr())
+				// A shortened minute lasts 600 ms, so this is long enough for a split.
+				for end := time.Now().Add(1500 * time.Millisecond); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+					for _, pipeline := range tc.pipelines {
+						c.SendAll(pipeline...)
+						for range pipeline {
+							c.Receive()
+						}
+					}
+				}
+				st := g.status()
+				if split := len(st.Partitions) > 1; split != (tc.obstacle == "") {
+					t.Fatalf("got %d partitions and %+v, want the obstacle %q", len(st.Partitions), st.Splits, tc.obstacle)
+				}
+				want := []wire.SplitVerdict{{Reason: "load", Obstacle: tc.obstacle}}
+				if tc.obstacle != "" && !slices.Equal(st.Splits.Verdicts, want) {
+					t.Errorf("splits = %+v, want the verdicts %+v", st.Splits, want)
+				}
+			})
+		})
+	}
 }
 
 // The keys a and b are in different halves of the slot range, so a split would separate them.

@@ -72,7 +72,7 @@ var steps = map[string]step{
 	}},
 	"Remove a node": {before: func(p *player) {
 		p.addNode("4")
-		p.sh(operator, "until vega-client cluster status | grep -q '4 nodes, 8 partitions'; do sleep 0.1; done")
+		p.sh(operator, "until vega-client cluster status | grep -q '4 nodes, 4 partitions'; do sleep 0.1; done")
 	}, after: func(p *player) {
 		p.w.must(p.w.stop("db4", "vega-server.service"))
 	}},

@@ -64,6 +64,9 @@ func (v *view) summaryText(s layout, h status.Health) string {
 			partitions, countOf(max(st.Replicas, 1), "replica"), data)
 		fmt.Fprintf(&out, "  %s; cluster version %d\n", v.metaGroupText(), st.PeerProtocol)
 	}
+	for _, text := range v.SplitOutlook() {
+		fmt.Fprintf(&out, "  %s\n", text)
+	}
 	if st.ChangeLog != nil {
 		fmt.Fprintf(&out, "  %s\n", status.ChangeLogReach(st.ChangeLog, time.UnixMilli(st.TimeMs)))
 	}

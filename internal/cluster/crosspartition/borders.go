@@ -47,6 +47,10 @@ func Weight(keys int) int { return max(1, keys/bulkKeys) }
 // selects the next request.
 type Sampler struct{ toSkip, skipped uint32 }
 
+// IsNext reports whether the next call to Due will return true, so that the caller can time the
+// request.
+func (s *Sampler) IsNext() bool { return s.toSkip == 0 }
+
 // Due must be called for every request. It reports whether the request should be passed to
 // Borders.Record.
 func (s *Sampler) Due() bool {
@@ -57,12 +61,25 @@ func (s *Sampler) Due() bool {
 	return false
 }
 
+// SlowRequest is the execution time from which a request should be recorded even if it was not
+// sampled. Such requests may be too rare for a sample to estimate their total time.
+const SlowRequest = time.Millisecond
+
+// Load is a number of requests and the time that their leader spent executing them.
+type Load struct {
+	Requests int64
+	Time     time.Duration
+}
+
+func (l Load) plus(o Load) Load  { return Load{l.Requests + o.Requests, l.Time + o.Time} }
+func (l Load) minus(o Load) Load { return Load{l.Requests - o.Requests, l.Time - o.Time} }
+
 // Borders estimates how many of a node's recent requests would become cross-partition requests if a
 // range of slots were split at a given slot, called the border. Such requests need two-phase
 // commit, so a split that creates many of them would slow the application down.
 //
 // Callers pass a sample of their requests to Record, and query the result through Window. Borders
-// keeps a histogram for each period of the last minute, using at most 170 KiB. It is safe for
+// keeps a histogram for each period of the last minute, using at most 230 KiB. It is safe for
 // concurrent use.
 type Borders struct {
 	period time.Duration // length of one period
@@ -78,15 +95,16 @@ type Borders struct {
 type histogram struct {
 	number  int64 // period number
 	samples int
-	narrow  [buckets]int64 // requests whose keys all fall into one bucket
+	narrow  [buckets]Load  // requests whose keys all fall into one bucket
 	wide    []wideRequests // requests that span several buckets
 }
 
 // wideRequests represents requests whose keys span several buckets. Both ends of the span are
 // stored, because a later split may put them into different partitions.
 type wideRequests struct {
-	first, last     uint16 // bucket numbers
-	count, weighted int64
+	first, last uint16 // bucket numbers
+	count       int64
+	weighted    Load
 }
 
 // NewBorders returns a Borders with the given period length. The times passed to its methods may be
@@ -95,7 +113,7 @@ func NewBorders(period time.Duration) *Borders { return &Borders{period: period}
 
 // Record counts a request that s selected. The sample also stands for the requests that s skipped
 // before it.
-func (b *Borders) Record(now time.Duration, s *Sampler, span Span, weight int) {
+func (b *Borders) Record(now time.Duration, s *Sampler, span Span, load Load) {
 	if span.end == 0 {
 		return
 	}
@@ -103,6 +121,7 @@ func (b *Borders) Record(now time.Duration, s *Sampler, span Span, weight int) {
 	first := span.first / bucketSlots
 	last := (span.end - 1) / bucketSlots
 	count := int64(s.skipped) + 1
+	weighted := Load{count * load.Requests, time.Duration(count) * load.Time}
 
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -112,9 +131,9 @@ func (b *Borders) Record(now time.Duration, s *Sampler, span Span, weight int) {
 		b.periods[number%int64(len(b.periods))] = h
 	}
 	if first == last {
-		h.narrow[first] += count * int64(weight)
+		h.narrow[first] = h.narrow[first].plus(weighted)
 	} else {
-		b.addWide(h, wideRequests{first, last, count, count * int64(weight)})
+		b.addWide(h, wideRequests{first, last, count, weighted})
 	}
 	h.samples++
 	*s = Sampler{}
@@ -143,7 +162,7 @@ func (b *Borders) addWide(h *histogram, r wideRequests) {
 	}
 	merged := &h.wide[b.randN(maxWide)]
 	merged.count += r.count
-	merged.weighted += r.weighted
+	merged.weighted = merged.weighted.plus(r.weighted)
 	if b.randN(merged.count) < r.count {
 		merged.first = r.first
 		merged.last = r.last
@@ -153,7 +172,7 @@ func (b *Borders) addWide(h *histogram, r wideRequests) {
 // A Window summarizes the requests of the current period and some preceding periods.
 type Window struct {
 	Length time.Duration
-	narrow []int64 // prefix sums over the buckets; nil if there were no requests
+	narrow []Load // prefix sums over the buckets; nil if there were no requests
 	wide   []wideRequests
 }
 
@@ -168,12 +187,12 @@ func (b *Borders) Window(now time.Duration, periods int) Window {
 			continue
 		}
 		if w.narrow == nil {
-			w.narrow = make([]int64, buckets+1)
+			w.narrow = make([]Load, buckets+1)
 		}
-		var sum int64
-		for i, requests := range h.narrow {
-			sum += requests
-			w.narrow[i+1] += sum
+		var sum Load
+		for i, load := range h.narrow {
+			sum = sum.plus(load)
+			w.narrow[i+1] = w.narrow[i+1].plus(sum)
 		}
 		w.wide = append(w.wide, h.wide...)
 	}
@@ -181,34 +200,34 @@ func (b *Borders) Window(now time.Duration, periods int) Window {
 }
 
 // Within estimates the effect of splitting the slot range [first, last] at slot at. It returns the
-// number of requests that fall entirely within the range (all), the number of those that use only
-// slots from at onward (upper), and the number that use slots on both sides of the border (across).
+// requests that fall entirely within the range (all), those of them that use only slots from at
+// onward (upper), and those that use slots on both sides of the border (across).
 //
 // For example, suppose that four requests used the slots {100}, {5000}, {100, 5000} and {100,
 // 9000}. Within(0, 4096, 8191) then returns all = 3, upper = 1 and across = 1.
 //
 // Requests recorded before an earlier split may also have keys outside the range, like the fourth
 // one. They are excluded, because they need two-phase commit with or without the new border.
-func (w Window) Within(first, at, last uint16) (all, upper, across int64) {
+func (w Window) Within(first, at, last uint16) (all, upper, across Load) {
 	if w.narrow == nil {
-		return 0, 0, 0
+		return all, upper, across
 	}
 	from := first / bucketSlots
 	end := (last + 1) / bucketSlots
 	border := at / bucketSlots
-	all = w.narrow[end] - w.narrow[from]
-	upper = w.narrow[end] - w.narrow[border]
+	all = w.narrow[end].minus(w.narrow[from])
+	upper = w.narrow[end].minus(w.narrow[border])
 	for _, r := range w.wide {
 		if r.first < from || r.last >= end {
 			continue
 		}
-		all += r.weighted
+		all = all.plus(r.weighted)
 		if r.first >= border {
-			upper += r.weighted
+			upper = upper.plus(r.weighted)
 		} else if r.last >= border {
 			// Crossing requests are not weighted, because each needs one two-phase commit however
-			// many keys it has.
-			across += r.count
+			// many keys it has. A sample with a weight of zero only adds time.
+			across = across.plus(Load{min(r.count, r.weighted.Requests), r.weighted.Time})
 		}
 	}
 	return all, upper, across

@@ -21,6 +21,12 @@ func spanOf(slots ...uint16) (s Span) {
 	return s
 }
 
+// count returns the numbers of all requests and of crossing requests from w.Within.
+func count(w Window, first, at, last uint16) (all, crossing int64) {
+	allLoad, _, across := w.Within(first, at, last)
+	return allLoad.Requests, across.Requests
+}
+
 // With fewer than exactSamples requests, nothing is skipped, so Within must agree with a
 // brute-force count for any range and border.
 func TestBorders_CountFewRequestsExactlyAtAnyBorder(t *testing.T) {
@@ -37,7 +43,7 @@ func TestBorders_CountFewRequestsExactlyAtAnyBorder(t *testing.T) {
 		var all, upper, crossing int64
 		for _, slots := range rapid.SliceOfN(keys, 0, 50).Draw(t, "requests") {
 			if s.Due() {
-				b.Record(0, &s, spanOf(slots...), 1)
+				b.Record(0, &s, spanOf(slots...), Load{1, time.Second})
 			}
 			if slices.ContainsFunc(slots, func(slot uint16) bool { return slot < first || slot > last }) {
 				continue
@@ -58,9 +64,10 @@ func TestBorders_CountFewRequestsExactlyAtAnyBorder(t *testing.T) {
 				all++
 			}
 		}
-		var got [3]int64
+		load := func(n int64) Load { return Load{n, time.Duration(n) * time.Second} }
+		var got [3]Load
 		got[0], got[1], got[2] = b.Window(0, 1).Within(first, at, last)
-		if want := [3]int64{all, upper, crossing}; got != want {
+		if want := [3]Load{load(all), load(upper), load(crossing)}; got != want {
 			t.Fatalf("Within() = %v, want %v (all, upper, across)", got, want)
 		}
 	})
@@ -81,14 +88,14 @@ func TestBorders_EstimatePeriodicWorkloadFromFewSamples(t *testing.T) {
 		// The border is at slot 8192, so only the first case crosses it.
 		switch i % 4 {
 		case 0:
-			b.Record(0, &s, spanOf(100, 9000), 1)
+			b.Record(0, &s, spanOf(100, 9000), Load{Requests: 1})
 		case 1:
-			b.Record(0, &s, spanOf(100, 5000), 1)
+			b.Record(0, &s, spanOf(100, 5000), Load{Requests: 1})
 		default:
-			b.Record(0, &s, spanOf(100), 1)
+			b.Record(0, &s, spanOf(100), Load{Requests: 1})
 		}
 	}
-	all, _, crossing := b.Window(0, 1).Within(0, 8192, ring.Slots-1)
+	all, crossing := count(b.Window(0, 1), 0, 8192, ring.Slots-1)
 	// Requests skipped after the last sample are not counted, and there are fewer than 2*meanSkip
 	// of them.
 	if all < requests-2*meanSkip || all > requests || crossing < all*23/100 || crossing > all*27/100 {
@@ -105,10 +112,10 @@ func TestBorders_EstimatePeriodicWorkloadFromFewSamples(t *testing.T) {
 func TestBorders_ForgetRequestsThatAreOlderThanTheWindow(t *testing.T) {
 	b := NewBorders(Period)
 	requests := func(now time.Duration, periods int) int64 {
-		all, _, _ := b.Window(now, periods).Within(0, 16, 31)
+		all, _ := count(b.Window(now, periods), 0, 16, 31)
 		return all
 	}
-	b.Record(9*time.Second, new(Sampler), spanOf(1), 1)
+	b.Record(9*time.Second, new(Sampler), spanOf(1), Load{Requests: 1})
 	for _, tc := range []struct {
 		now            time.Duration
 		recent, minute int64
@@ -120,7 +127,7 @@ func TestBorders_ForgetRequestsThatAreOlderThanTheWindow(t *testing.T) {
 				tc.now, recent, minute, tc.recent, tc.minute)
 		}
 	}
-	b.Record(70*time.Second, new(Sampler), spanOf(1), 5) // overwrites the first period in the ring buffer
+	b.Record(70*time.Second, new(Sampler), spanOf(1), Load{Requests: 5}) // overwrites the first period in the ring buffer
 	if got := requests(70*time.Second, Minute); got != 5 {
 		t.Errorf("got %d requests in the last minute, want 5", got)
 	}
@@ -131,16 +138,16 @@ func TestBorders_RequestsFromBeforeASplitDoNotCrossWithinItsHalves(t *testing.T)
 	b := NewBorders(Period)
 	// One request uses both halves of the slots, and another uses only the lower half. After a
 	// split, the first belongs to neither half.
-	b.Record(0, new(Sampler), spanOf(100, ring.Slots-100), 1)
-	b.Record(0, new(Sampler), spanOf(100), 1)
+	b.Record(0, new(Sampler), spanOf(100, ring.Slots-100), Load{Requests: 1})
+	b.Record(0, new(Sampler), spanOf(100), Load{Requests: 1})
 	w := b.Window(0, Minute)
-	if all, _, crossing := w.Within(0, half, ring.Slots-1); all != 2 || crossing != 1 {
+	if all, crossing := count(w, 0, half, ring.Slots-1); all != 2 || crossing != 1 {
 		t.Errorf("before the split, %d of %d requests cross, want 1 of 2", crossing, all)
 	}
-	if all, _, crossing := w.Within(0, half/2, half-1); all != 1 || crossing != 0 {
+	if all, crossing := count(w, 0, half/2, half-1); all != 1 || crossing != 0 {
 		t.Errorf("in the lower half, %d of %d requests cross, want 0 of 1", crossing, all)
 	}
-	if all, _, crossing := w.Within(half, half+half/2, ring.Slots-1); all != 0 || crossing != 0 {
+	if all, crossing := count(w, half, half+half/2, ring.Slots-1); all != 0 || crossing != 0 {
 		t.Errorf("in the upper half, %d of %d requests cross, want 0 of 0", crossing, all)
 	}
 }

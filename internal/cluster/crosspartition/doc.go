@@ -7,8 +7,9 @@
 //     keys together.
 //   - [Policy] implements the setting "leaders auto". It decides whether partition leaders should
 //     be placed on the coordinator's node.
-//   - [Borders] samples the slots used by single-partition requests, to estimate how many of them
-//     would cross a new border. A border is the slot at which a split would divide a partition.
+//   - [Borders] samples the slots and the execution time of single-partition requests, to estimate
+//     the load on each side of a new border, and how many requests would cross it. A border is the
+//     slot at which a split would divide a partition.
 //
 // The package starts no goroutines and reads no clock. The caller must invoke Meter.EndPeriod and
 // Policy.Observe once per [Period]. All results are estimates, and no correctness guarantee depends

@@ -21,12 +21,19 @@ const (
 	unmarkThreshold = 1000
 )
 
-// crossedMarks returns the marks as a bitmap, in which bit i is set if partition i is marked.
-func (s *State) crossedMarks() *big.Int {
-	if bits, ok := new(big.Int).SetString(s.Setting(crossedSetting), 16); ok {
+// marks returns the bitmap in the given setting, in which bit i is set if partition i is marked.
+func (s *State) marks(setting string) *big.Int {
+	if bits, ok := new(big.Int).SetString(s.Setting(setting), 16); ok {
 		return bits
 	}
 	return new(big.Int)
+}
+
+// proposeMarks proposes to store a bitmap in the given setting, unless it is already there.
+func (p *planner) proposeMarks(setting string, marks *big.Int) {
+	if marks.Cmp(p.s.marks(setting)) != 0 {
+		p.propose(&SetSetting{Key: setting, Value: marks.Text(16)})
+	}
 }
 
 // planCrossedMarks proposes an update to crossedSetting if the requests of the last minute set or
@@ -38,8 +45,7 @@ func (s *State) crossedMarks() *big.Int {
 // leave it as it is. A partition with only 50 requests keeps its mark either way, because that is
 // too little evidence.
 func (p *planner) planCrossedMarks() {
-	before := p.s.crossedMarks()
-	marks := new(big.Int).Set(before)
+	marks := p.s.marks(crossedSetting)
 	for i, u := range p.v.Usage {
 		switch r := u.Minute; {
 		case r.CrossPartition >= markThreshold && r.crosses(crossPartitionPercent):
@@ -48,7 +54,5 @@ func (p *planner) planCrossedMarks() {
 			marks.SetBit(marks, i, 0)
 		}
 	}
-	if marks.Cmp(before) != 0 {
-		p.propose(&SetSetting{Key: crossedSetting, Value: marks.Text(16)})
-	}
+	p.proposeMarks(crossedSetting, marks)
 }

@@ -60,7 +60,7 @@ func (p *planner) planPartitions() {
 		return // no active node can store replicas
 	}
 	current, moving := p.reviewMoves()
-	desired := ring.Place(members, len(current), p.s.Replicas, current)
+	desired := ring.Place(members, len(current), p.s.Replicas, current, p.s.busyPartitions()...)
 	if p.v.LeadersTogether {
 		p.colocateLeaders(desired, current)
 	}

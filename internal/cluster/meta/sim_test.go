@@ -29,6 +29,11 @@ type sim struct {
 	rules    SplitRules
 	// freeSlots is how many slots' worth of data a split can copy. Zero means that the partitions are empty.
 	freeSlots int
+	// busy holds Requests.Busy of each partition.
+	busy map[int]int64
+	// losesSettings is true if SetSetting proposals may be lost like any other. A real controller
+	// does not propose the rest of a plan after such a loss.
+	losesSettings bool
 	// zone returns the zone for a joining node. If it is nil, nodes are assigned to three zones in
 	// rotation.
 	zone func(node int) string
@@ -51,7 +56,7 @@ type simGroup struct {
 func newSim(t tb, draw func(n int) int, partitions, replicas int) *sim {
 	m := boot(partitions, replicas)
 	s := &sim{machine: m, t: t, randN: draw, up: map[ring.NodeID]bool{nodeID(0): true}, nowMs: 1,
-		graceMs: 20_000, maxMoves: DefaultMaxMoves, nextNode: 1, applied: map[ring.NodeID]uint64{}}
+		graceMs: 20_000, maxMoves: DefaultMaxMoves, nextNode: 1, losesSettings: true, applied: map[ring.NodeID]uint64{}}
 	for g := range uint64(partitions + 1) {
 		s.groups = append(s.groups, &simGroup{config: m.Group(g).Actual, seen: *m.Group(g), used: map[uint64]bool{1: true}})
 	}
@@ -83,6 +88,8 @@ func (s *sim) view() *View {
 			}
 			v.Usage[i] = u
 		}
+		v.Usage[i].Recent.Busy = s.busy[i]
+		v.Usage[i].Minute.Busy = s.busy[i]
 	}
 	for id, up := range s.up {
 		v.Alive[id] = up
@@ -126,7 +133,7 @@ func (s *sim) control() bool {
 		if _, ok := op.(*SetExcluded); ok {
 			s.checkMajorityKnowsState()
 		}
-		if s.randN(20) == 0 {
+		if _, isSetting := op.(*SetSetting); s.randN(20) == 0 && (s.losesSettings || !isSetting) {
 			continue // simulate a lost proposal
 		}
 		s.TimestampMs = s.nowMs - 1000 // machine.do adds one second
@@ -292,7 +299,7 @@ func (s *sim) checkConverged() {
 	for i := range s.Placements {
 		current[i] = nodesOf(s.Placements[i].Target)
 	}
-	for i, desired := range ring.Place(members, len(current), s.Replicas, current) {
+	for i, desired := range ring.Place(members, len(current), s.Replicas, current, s.busyPartitions()...) {
 		if s.together { // checkTogether verifies the order
 			slices.SortFunc(desired, func(a, b ring.NodeID) int {
 				return rankIn(current[i], a) - rankIn(current[i], b)
@@ -343,10 +350,14 @@ func grow(t tb, draw func(int) int, n, partitions, replicas int) *sim {
 // growInOneZone is like grow, but without zones, so that all nodes receive equal shares.
 func growInOneZone(t tb, n, partitions, replicas int) *sim {
 	t.Helper()
-	s := newSim(t, seeded(1), partitions, replicas)
+	return newSim(t, seeded(1), partitions, replicas).withoutZones().grow(n)
+}
+
+// withoutZones makes all nodes of a new cluster share one zone.
+func (s *sim) withoutZones() *sim {
 	s.zone = func(int) string { return "" }
 	s.Members[0].Zone = ""
-	return s.grow(n)
+	return s
 }
 
 // grow adds nodes until n have joined, waits for convergence, and resets s.created.

@@ -15,24 +15,63 @@ import (
 // partitions, replicas) creates the cluster, and s.grow(n) adds nodes until there are n and waits
 // for all splits and moves to finish.
 
-func TestSplitPolicy_EveryNodeOfAGrowingClusterLeadsAndHasItsShare(t *testing.T) {
-	s := growInOneZone(t, 1, 1, 3)
-	s.rules.Auto = true
-	// Each pair is a number of nodes and the expected number of partitions.
-	for _, step := range [][2]int{{3, 1}, {4, 8}, {7, 16}, {12, 16}, {20, 32}, {24, 32}}[:suite.Size(3, 6)] {
-		nodes := step[0]
-		partitions := step[1]
-		if s.grow(nodes); len(s.Placements) != partitions {
-			t.Fatalf("%d nodes have %d partitions, want %d", nodes, len(s.Placements), partitions)
+// slotsByNode returns the number of slots that each node stores.
+func (s *sim) slotsByNode() map[ring.NodeID]int {
+	held := map[ring.NodeID]int{}
+	for i, pl := range s.Placements {
+		first, last := s.Slots().Range(i)
+		for _, r := range pl.Target {
+			held[r.Node] += int(last-first) + 1
 		}
-		leads, holds := s.countByNode()
-		for id, replicas := range holds { // all partitions have the same size
-			share := float64(replicas*nodes) / float64(3*partitions)
-			if len(holds) != nodes || share < 0.75 || share > 1.25 || (leads[id] == 0 && nodes > 3) {
-				t.Errorf("%d nodes: one of the %d nodes with replicas holds %.2f of the mean and leads %d "+
-					"partitions, want all nodes to hold 0.75 to 1.25 and to lead",
-					nodes, len(holds), share, leads[id])
+	}
+	return held
+}
+
+// checkSpread fails the test unless every node stores between 0.75 and 1.25 times the mean.
+func (s *sim) checkSpread() {
+	held := s.slotsByNode()
+	for _, m := range s.Members {
+		if share := float64(held[m.ID]*len(s.Members)) / (3 * ring.Slots); share < 0.75 || share > 1.25 {
+			s.t.Fatalf("one of %d nodes holds %.2f of the mean in %d partitions, want 0.75 to 1.25",
+				len(s.Members), share, len(s.Placements))
+		}
+	}
+}
+
+func TestSplitPolicy_GrowingClusterSplitsOnlyAsFarAsBalanceNeeds(t *testing.T) {
+	sizes := []int{6, 12, 20}
+	for _, tc := range []struct {
+		zones, oneByOne bool
+		want            []int // partitions at each size
+	}{
+		{false, false, []int{2, 4, 16}},
+		{true, false, []int{2, 4, 16}},
+		{false, true, []int{4, 16, 16}},
+		{true, true, []int{2, 8, 16}},
+	} {
+		s := withAutoSplits(t, seeded(1), tc.zones)
+		for i, nodes := range sizes {
+			for tc.oneByOne && s.nextNode < nodes {
+				s.grow(s.nextNode + 1)
 			}
+			if s.grow(nodes); len(s.Placements) != tc.want[i] {
+				t.Errorf("%+v: %d nodes have %d partitions, want %d", tc, nodes, len(s.Placements), tc.want[i])
+			}
+			s.checkSpread()
+		}
+	}
+}
+
+// However the cluster gets there, its data must be spread evenly at 6, 12 and 20 nodes.
+func TestSplitPolicy_DataSpreadsEvenlyAfterAnyGrowth(t *testing.T) {
+	for seed := range uint64(suite.Size(4, 100)) {
+		draw := seeded(seed)
+		s := withAutoSplits(t, draw, seed%2 == 0)
+		for _, nodes := range []int{6, 12, 20} {
+			for s.nextNode < nodes {
+				s.grow(s.nextNode + 1 + draw(nodes-s.nextNode))
+			}
+			s.checkSpread()
 		}
 	}
 }
@@ -46,13 +85,7 @@ func TestSplitPolicy_NearlyFullNodesSpreadTheirDataEvenly(t *testing.T) {
 		s.rules.Auto = true
 		s.freeSlots = freeSlots
 		s.grow(5)
-		held := map[ring.NodeID]int{}
-		for i, pl := range s.Placements {
-			first, last := s.Slots().Range(i)
-			for _, r := range pl.Target {
-				held[r.Node] += int(last-first) + 1
-			}
-		}
+		held := s.slotsByNode()
 		for _, slots := range held {
 			if share := float64(5*slots) / (3 * ring.Slots); len(held) != 5 || share < 0.8 || share > 1.25 {
 				t.Errorf("with memory for %d slots, one of %d nodes has %.2f of the mean in %d partitions, want 0.8 to 1.25",
@@ -75,6 +108,32 @@ func TestSplitPolicy_PartitionsPerNodeAreReachedFromAnyNumber(t *testing.T) {
 			if first, last := s.Slots().Range(i); last-first >= ring.Slots/8 {
 				t.Errorf("partition %d has the slots %d to %d, want at most an eighth of all slots", i, first, last)
 			}
+		}
+	}
+}
+
+// A replacement leaves the cluster as large as it was, so it must not cause a split. Without zones,
+// adding the new node first looks like growth, unless the cluster is paused.
+func TestSplitPolicy_ReplacingANodeCausesNoSplit(t *testing.T) {
+	for seed := range uint64(suite.Size(12, 300)) {
+		draw := seeded(seed)
+		zones := draw(2) == 0
+		s := withAutoSplits(t, draw, zones)
+		s.graceMs = DefaultGraceMs
+		nodes := 3 * (1 + draw(4))
+		procedures := []string{"pause add remove resume", "kill add force"}
+		if nodes > 3 {
+			procedures = append(procedures, "remove add", "kill force add")
+		}
+		if zones {
+			procedures = append(procedures, "add remove")
+		}
+		before := len(s.grow(nodes).Placements)
+		steps := procedures[draw(len(procedures))]
+		s.replaceNode(nodeID(draw(nodes)), steps)
+		if len(s.Placements) != before || len(s.Members) != nodes {
+			t.Fatalf("seed %d: after %q, %d nodes have %d partitions, want %d and %d as before",
+				seed, steps, len(s.Members), len(s.Placements), nodes, before)
 		}
 	}
 }

@@ -2,11 +2,13 @@ package meta
 
 import (
 	"math"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
 // These tests cover the policy that decides when to split a partition, which owns a range of hash
@@ -25,16 +27,21 @@ func spread(width int) (slots []uint16) {
 
 // Each case judges a partition that owns the first width slots, in a cluster with three replicas
 // per partition. By default, the partition is idle and holds 600 evenly spread bytes. It counts as
-// large from 1000 bytes, and as hot from 100 requests per second. A request "crosses" if it has
+// large from 1000 bytes, and as hot from 50% of a core. A request "crosses" if it has
 // keys in both halves of the partition. The expected verdict consists of the reason, the obstacle
 // and the slot at which to split.
 func TestSplitPolicy_SplitsOnlyWhereItHelps(t *testing.T) {
 	const all, half, eighth = ring.Slots, ring.Slots / 2, ring.Slots / 8
-	rules := SplitRules{Auto: true, Bytes: 1000, PerSecond: 100}
+	rules := SplitRules{Auto: true, Bytes: 1000, BusyPercent: 50}
 	// busy is one minute of requests at the hot threshold, half of them for the upper half of the
 	// slots.
-	busy := Requests{All: 6000, PerSecond: 100, Upper: 3000}
+	busy := Requests{All: 6000, Upper: 3000, Busy: oneCore / 2, BusyUpper: oneCore / 4}
 	load := func(r Requests) func(*Usage) { return func(u *Usage) { u.Recent, u.Minute = r, r } }
+	busyBut := func(change func(*Requests)) func(*Usage) {
+		r := busy
+		change(&r)
+		return load(r)
+	}
 	crossPartition := func(n int64) func(*Usage) { return load(Requests{All: 100, Upper: 20, CrossPartition: n}) }
 	large := func(u *Usage) { u.Bytes = 1000 }
 	largeIn := func(slots ...uint16) func(*Usage) { return func(u *Usage) { u.Bytes, u.Slots = 1000, slots } }
@@ -52,7 +59,7 @@ func TestSplitPolicy_SplitsOnlyWhereItHelps(t *testing.T) {
 	for _, tc := range []struct {
 		name         string
 		nodes, width int
-		others       int64 // requests per second to other partitions
+		others       int64 // Requests.Busy of the other partitions
 		change       func(*Usage)
 		want         SplitVerdict
 	}{
@@ -61,9 +68,14 @@ func TestSplitPolicy_SplitsOnlyWhereItHelps(t *testing.T) {
 		// replicas cannot use every node, so it is split in half for balance.
 		{"every node has all data", 3, all, 0, nil, SplitVerdict{}},
 		{"a fourth node", 4, all, 0, nil, SplitVerdict{ForBalance, NoObstacle, half}},
-		{"20 nodes, 16 partitions", 20, all / 16, 0, nil, SplitVerdict{ForBalance, NoObstacle, all / 32}},
-		{"20 nodes, 32 partitions", 20, all / 32, 0, nil, SplitVerdict{}},
-		{"7 nodes, 8 partitions", 7, all / 8, 0, nil, SplitVerdict{ForBalance, NoObstacle, all / 16}},
+		{"a fourth node, in three zones", 4, all, 0, nil, SplitVerdict{}},
+		{"large, in three zones", 4, all, 0, large, SplitVerdict{}},
+		{"6 nodes, 2 partitions", 6, half, 0, nil, SplitVerdict{}},
+		{"9 nodes, 4 partitions", 9, all / 4, 0, nil, SplitVerdict{ForBalance, NoObstacle, eighth}},
+		{"12 nodes, 4 partitions", 12, all / 4, 0, nil, SplitVerdict{}},
+		{"20 nodes, 8 partitions", 20, eighth, 0, nil, SplitVerdict{ForBalance, NoObstacle, all / 16}},
+		{"20 nodes, 16 partitions", 20, all / 16, 0, nil, SplitVerdict{}},
+		{"20 nodes, 16 partitions, legacy", 20, all / 16, 0, nil, SplitVerdict{ForBalance, NoObstacle, all / 32}},
 		// Crossing requests prevent an optional split once they make up 40% of all requests.
 		{"some requests cross", 5, all, 0, crossPartition(39), SplitVerdict{ForBalance, NoObstacle, half}},
 		{"many requests cross", 5, all, 0, crossPartition(40), SplitVerdict{ForBalance, RequestsCross, 0}},
@@ -90,15 +102,19 @@ func TestSplitPolicy_SplitsOnlyWhereItHelps(t *testing.T) {
 		{"a huge collection exceeds the budget", 5, all, 0, hugeInUpperHalf(400),
 			SplitVerdict{ForBalance, NoMemory, 0}},
 		{"large, few slots", 5, 16, 0, large, SplitVerdict{}},
-		{"hot, on every node", 3, all, 0, load(busy), SplitVerdict{}},
+		{"hot, on every node", 3, all, 0, load(busy), SplitVerdict{ForLoad, OneLeader, 0}},
+		{"hot, in three zones", 4, all, 0, load(busy), SplitVerdict{ForLoad, OneLeader, 0}},
 		{"hot, leaders spread", 3, all, 0, load(busy), SplitVerdict{ForLoad, NoObstacle, half}},
+		{"hot, leaders together", 5, eighth, 0, load(busy), SplitVerdict{ForLoad, OneLeader, 0}},
 		{"hot", 5, eighth, 0, load(busy), SplitVerdict{ForLoad, NoObstacle, eighth / 2}},
 		{"hot for seconds", 5, eighth, 0, func(u *Usage) { u.Recent = busy }, SplitVerdict{}},
-		{"hot key", 5, eighth, 0, load(Requests{All: 6000, PerSecond: 100, Upper: 5900}), SplitVerdict{}},
-		{"all nodes are as hot", 5, eighth, 400, load(busy), SplitVerdict{}},
-		// The fields of Requests are All, PerSecond, Upper and CrossPartition, so half of the
-		// requests cross.
-		{"hot, and requests cross", 5, eighth, 0, load(Requests{6000, 100, 1500, 3000}),
+		{"many cheap requests", 5, eighth, 0, busyBut(func(r *Requests) { r.PerSecond = 1e6; r.Busy-- }), SplitVerdict{}},
+		// The requests are spread evenly, but the time that they take is not.
+		{"hot key", 5, eighth, 0, busyBut(func(r *Requests) { r.BusyUpper = r.Busy / 10 }), SplitVerdict{ForLoad, OneHalf, 0}},
+		{"all nodes are as hot", 5, eighth, 2 * oneCore, load(busy), SplitVerdict{ForLoad, NoIdleNode, 0}},
+		{"hot, and a tenth of the requests cross", 5, eighth, 0, busyBut(func(r *Requests) { r.CrossPartition = 600 }),
+			SplitVerdict{ForLoad, RequestsCross, 0}},
+		{"hot, and a few slow requests cross", 5, eighth, 0, busyBut(func(r *Requests) { r.BusyCross = r.Busy / 5 }),
 			SplitVerdict{ForLoad, RequestsCross, 0}},
 	} {
 		u := Usage{Bytes: 600, Slots: spread(tc.width), FreeBytes: math.MaxInt64, Observed: true}
@@ -106,9 +122,18 @@ func TestSplitPolicy_SplitsOnlyWhereItHelps(t *testing.T) {
 			tc.change(&u)
 		}
 		rules.SpreadLeaders = strings.HasSuffix(tc.name, "leaders spread")
-		// The fields are the rules, nodes, replicas, partitions, total request rate and widest
-		// partition.
-		policy := splitPolicy{rules, tc.nodes, 3, all / tc.width, u.Minute.PerSecond + tc.others, tc.width}
+		rules.LeadersTogether = strings.HasSuffix(tc.name, "leaders together")
+		rules.Legacy = strings.HasSuffix(tc.name, "legacy")
+		s := newSim(t, seeded(1), all/tc.width, 3)
+		if !strings.HasSuffix(tc.name, "in three zones") {
+			s.withoutZones()
+		}
+		for s.nextNode < tc.nodes {
+			s.joinNext()
+		}
+		policy := newSplitPolicy(s.State, rules)
+		policy.widest = tc.width
+		policy.busy = u.Minute.Busy + tc.others
 		if got := policy.judge(0, uint16(tc.width-1), &u, false); got != tc.want {
 			t.Errorf("%s: judge() = %+v, want %+v", tc.name, got, tc.want)
 		}
@@ -142,5 +167,117 @@ func TestSplitPolicy_RemembersCrossPartitionRequestsUntilOthersReplaceThem(t *te
 	}
 	if partitionsAfter(Requests{All: 2000, CrossPartition: 100}) != 2 {
 		t.Error("the partition was not split although few requests cross now, want a split")
+	}
+}
+
+// replaceNode replaces one of the nodes with a new node in the same zone, in the given order of
+// steps. It lets the cluster converge after each step.
+func (s *sim) replaceNode(old ring.NodeID, steps string) {
+	zoneOf := s.zone
+	zone := s.Member(old).Zone
+	s.zone = func(int) string { return zone }
+	for _, step := range strings.Fields(steps) {
+		switch step {
+		case "add":
+			s.joinNext()
+		case "remove":
+			s.must(s.t, &Remove{Node: old})
+		case "kill":
+			s.up[old] = false
+		case "force":
+			s.must(s.t, &Remove{Node: old, Force: true})
+		case "pause":
+			s.must(s.t, &Pause{})
+		case "resume":
+			s.must(s.t, &Resume{})
+		}
+		for range 50 {
+			s.tick()
+			s.control()
+		}
+	}
+	s.zone = zoneOf
+	s.runToConvergence()
+}
+
+// withAutoSplits returns a cluster of one node that splits its partitions automatically.
+func withAutoSplits(t tb, draw func(int) int, zones bool) *sim {
+	s := newSim(t, draw, 1, 3)
+	s.rules.Auto = true
+	s.losesSettings = false
+	if !zones {
+		s.withoutZones()
+	}
+	return s
+}
+
+// With 4 partitions, one of 11 nodes holds twice as much as the others. That is tolerated only for
+// as long as the cluster would wait for a failed node.
+func TestSplitPolicy_SmallerClusterIsRebalancedAfterTheGracePeriod(t *testing.T) {
+	s := withAutoSplits(t, seeded(1), false)
+	s.graceMs = DefaultGraceMs
+	s.grow(12).replaceNode(nodeID(5), "remove")
+	if got, want := JudgeSplits(s.State, s.rules, nil)[0], (SplitVerdict{ForBalance, NodeMissing, 0}); got != want {
+		t.Errorf("verdict after the removal = %+v, want %+v", got, want)
+	}
+	s.nowMs += s.graceMs
+	if s.runToConvergence(); len(s.Placements) != 16 {
+		t.Errorf("11 nodes have %d partitions after the grace period, want 16", len(s.Placements))
+	}
+}
+
+func TestSplitPolicy_WaitsWhileNodesAreJoining(t *testing.T) {
+	s := withAutoSplits(t, seeded(1), false).grow(3)
+	s.joinNext()
+	for _, changing := range []bool{true, false} {
+		v := s.view()
+		v.MembersChanging = changing
+		if splits := Plan(s.State, v).SplitReason == ForBalance; splits == changing {
+			t.Errorf("with MembersChanging = %v, Plan() splits = %v", changing, splits)
+		}
+	}
+}
+
+// Whichever partitions are busy, no node may lead two of them while a replica of one of the two leads
+// none. The leaders must then stay in place while the load comes and goes.
+func TestPlan_SpreadsTheLeadersOfBusyPartitionsWithoutFlapping(t *testing.T) {
+	for seed := range uint64(suite.Size(12, 300)) {
+		draw := seeded(seed)
+		nodes := 3 + draw(4)
+		partitions := 2 + draw(11)
+		s := growInOneZone(t, nodes, partitions, 3)
+		s.losesSettings = false
+		busy := rand.New(rand.NewPCG(seed, 0)).Perm(partitions)[:2+draw(min(nodes, partitions)-1)]
+		leadersUnder := func(load int64) (leaders []ring.NodeID) {
+			s.busy = map[int]int64{}
+			for _, p := range busy {
+				s.busy[p] = load
+			}
+			s.runToConvergence()
+			for _, pl := range s.Placements {
+				leaders = append(leaders, pl.Target[0].Node)
+			}
+			return leaders
+		}
+		leaders := leadersUnder(oneCore / 4)
+		leadsBusy := map[ring.NodeID]int{}
+		for _, p := range busy {
+			leadsBusy[leaders[p]]++
+		}
+		for _, p := range busy {
+			idle := slices.ContainsFunc(s.Placements[p].Target, func(r Replica) bool { return leadsBusy[r.Node] == 0 })
+			if idle && leadsBusy[leaders[p]] > 1 {
+				t.Fatalf("seed %d: the leader of partition %d leads %d busy partitions although a replica is idle",
+					seed, p, leadsBusy[leaders[p]])
+			}
+		}
+		if !KeepsTargets(s.State, false) {
+			t.Fatal("KeepsTargets() = false after the leaders have moved, want true")
+		}
+		for _, load := range []int64{minBusy / 2, oneCore, 0, oneCore / 4} {
+			if got := leadersUnder(load); !slices.Equal(got, leaders) {
+				t.Fatalf("at a load of %v, the leaders changed from %v to %v", load, leaders, got)
+			}
+		}
 	}
 }

@@ -75,18 +75,28 @@ func (r rank) before(o rank) bool {
 }
 
 // balanceLeaders is the equivalent of balance for preferred leaders. Each step moves a different
-// replica to the front of a partition's list.
-func (pl *placement) balanceLeaders() {
-	if pl.replicas == 0 {
+// replica to the front of a partition's list. It balances only the partitions that count, of which
+// there are total, and changes only those that are movable.
+func (pl *placement) balanceLeaders(total int, role func(p int) (counts, movable bool)) {
+	if pl.replicas == 0 || total == 0 {
 		return
+	}
+	accounts := make([]account, len(pl.nodes))
+	for n := range accounts {
+		accounts[n].share = mulDiv(pl.nodes[n].leaderShare, uint64(total), uint64(pl.partitions))
 	}
 	lists := make([][]int, len(pl.nodes)) // partitions for which each node is the preferred leader
 	for p, set := range pl.sets {
-		lists[set[0]] = append(lists[set[0]], p)
-		pl.nodes[set[0]].leaders.count++
+		counts, movable := role(p)
+		if counts {
+			accounts[set[0]].count++
+		}
+		if movable {
+			lists[set[0]] = append(lists[set[0]], p)
+		}
 	}
 	b := balancer{
-		account: func(n int) *account { return &pl.nodes[n].leaders },
+		account: func(n int) *account { return &accounts[n] },
 		lists:   lists,
 		rank: func(p, _, to int) (rank, bool) {
 			at := slices.Index(pl.sets[p], to)
@@ -98,8 +108,8 @@ func (pl *placement) balanceLeaders() {
 			at := slices.Index(pl.sets[p], to)
 			pl.sets[p][0] = to
 			pl.sets[p][at] = from
-			pl.nodes[from].leaders.count--
-			pl.nodes[to].leaders.count++
+			accounts[from].count--
+			accounts[to].count++
 		},
 	}
 	b.run()

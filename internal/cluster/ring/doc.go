@@ -38,7 +38,8 @@
 //
 // Rules 1 and 2 always hold. Replica counts are in fact more even than rule 3 promises, since every
 // node holds exactly its share, rounded up or down. The numbers of preferred leaders are as close
-// to the shares as the locations of the replicas allow.
+// to the shares as the locations of the replicas allow. If the caller names busy partitions,
+// spreading their leaders takes precedence over the bound on leaders in rule 3.
 //
 // # Why Place takes the current placement
 //

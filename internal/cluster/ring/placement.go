@@ -22,14 +22,24 @@ type Member struct {
 // Replicas stay where they are whenever the rules allow, so passing the result of Place back in as
 // current returns the same placement.
 //
+// busy lists the partitions that have a significant load. Their preferred leaders are spread over
+// the nodes first, and the other partitions then even out the number of leaders per node.
+//
 // The result depends only on the arguments. The order of members does not matter, and duplicate
 // members count once.
-func Place(members []Member, partitions, replicas int, current [][]NodeID) [][]NodeID {
+func Place(members []Member, partitions, replicas int, current [][]NodeID, busy ...int) [][]NodeID {
 	pl := newPlacement(members, partitions, replicas)
 	pl.keep(current)
 	pl.fill()
 	pl.balance()
-	pl.balanceLeaders()
+	isBusy := make([]bool, partitions)
+	for _, p := range busy {
+		isBusy[p] = true
+	}
+	if len(busy) > 0 {
+		pl.balanceLeaders(len(busy), func(p int) (counts, movable bool) { return isBusy[p], isBusy[p] })
+	}
+	pl.balanceLeaders(partitions, func(p int) (counts, movable bool) { return true, !isBusy[p] })
 	out := make([][]NodeID, partitions)
 	for p, set := range pl.sets {
 		out[p] = make([]NodeID, len(set))
@@ -40,6 +50,22 @@ func Place(members []Member, partitions, replicas int, current [][]NodeID) [][]N
 	return out
 }
 
+// Imbalance returns the amount of data on the fullest node as a percentage of what the fullest node
+// would hold if the data could be divided arbitrarily. It assumes partitions of equal size, and
+// measures each node's data relative to its capacity. The result is at least 100.
+//
+// For example, 4 nodes could each hold 3/4 of the data with 3 replicas. With a single partition,
+// three of them hold everything, so the result is 133. If two of the nodes are alone in their
+// zones, they must hold everything in any case, and the result is 100.
+func Imbalance(members []Member, partitions, replicas int) (percent int) {
+	var fullest, ideal uint64
+	for _, n := range newPlacement(members, partitions, replicas).nodes {
+		fullest = max(fullest, uint64(n.held.ceil())*shareOne/n.weight)
+		ideal = max(ideal, n.held.share/n.weight)
+	}
+	return max(100, int(100*fullest/max(ideal, 1)))
+}
+
 // node is the working state of a member during a call to Place.
 type node struct {
 	id       NodeID
@@ -48,7 +74,8 @@ type node struct {
 	zoneName string
 	zone     int // index into placement.zones
 	held     account
-	leaders  account
+	// leaderShare is the node's share of the preferred leaderships, in fixed point.
+	leaderShare uint64
 }
 
 // account compares the number of replicas or preferred leaderships that a node holds with its fair

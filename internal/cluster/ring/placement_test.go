@@ -139,9 +139,9 @@ func checkRules(t rapid.TB, members []Member, partitions, replicas int, placed [
 			t.Fatalf("node %v holds %d replicas, want its share of %.3f, rounded up or down",
 				n.id, got, float(n.held.share))
 		}
-		if got, limit := leaders[n.id], boundedCeil(n.leaders.share); got > limit {
+		if got, limit := leaders[n.id], boundedCeil(n.leaderShare); got > limit {
 			t.Fatalf("node %v is the preferred leader of %d partitions, want at most %d (share %.3f)",
-				n.id, got, limit, float(n.leaders.share))
+				n.id, got, limit, float(n.leaderShare))
 		}
 	}
 }

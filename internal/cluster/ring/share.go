@@ -172,6 +172,6 @@ func (pl *placement) setShares() {
 		divide(onePerPartition, leaders)
 	}
 	for n := range pl.nodes {
-		pl.nodes[n].leaders.share = leaders[n].part
+		pl.nodes[n].leaderShare = leaders[n].part
 	}
 }

@@ -46,3 +46,36 @@ func TestJudge_WarnsWhenLosingAZoneWouldLoseAMajority(t *testing.T) {
 		}
 	}
 }
+
+func TestEvaluate_ExplainsWhyPartitionsAreSplitOrNot(t *testing.T) {
+	for _, tc := range []struct {
+		nodes  int
+		splits wire.SplitStatus
+		want   []string // prefixes of the outlook and of the notes about splits
+	}{
+		{3, wire.SplitStatus{ImbalancePercent: 100, BusyPercent: 3, BusyLimit: 50},
+			[]string{"no split for balance: every node", "no split for load: the busiest partition uses 3%"}},
+		{4, wire.SplitStatus{ImbalancePercent: 100}, []string{"no split for balance: a node that is alone"}},
+		{7, wire.SplitStatus{ImbalancePercent: 116, Spreadable: true, BusyLimit: 50,
+			Verdicts: []wire.SplitVerdict{{Partition: 1, Reason: "load", Obstacle: "one-half"}}},
+			[]string{"no split for balance: the fullest node holds at most 116%", "partition 1 not split for load, because nearly"}},
+		{4, wire.SplitStatus{ImbalancePercent: 133, Spreadable: true, Waiting: 1, Crossed: []int{1}, Verdicts: []wire.SplitVerdict{
+			{Partition: 0, Reason: "balance"}, {Partition: 1, Reason: "balance", Obstacle: "requests-cross"}}},
+			[]string{"1 partition to be split for balance", "partition 1 not split for balance, because many"}},
+		// A node of release 0.4.0 does not report reasons.
+		{4, wire.SplitStatus{Waiting: 1, NoMemory: []int{1}},
+			[]string{"partition 1 not split, because a node does not have", "1 partition to be split"}},
+	} {
+		st := &wire.ClusterStatus{Replicas: 3, Partitions: make([]wire.PartitionStatus, 2), Splits: tc.splits}
+		st.Splits.Auto = true
+		for i := range tc.nodes {
+			st.Nodes = append(st.Nodes, wire.NodeStatus{ID: fmt.Sprint(i), State: wire.NodeActive})
+		}
+		got := slices.DeleteFunc(append(New(st).SplitOutlook(), Evaluate(st).Notes...), func(text string) bool {
+			return !strings.Contains(text, "split")
+		})
+		if !slices.EqualFunc(got, tc.want, strings.HasPrefix) {
+			t.Errorf("%+v: got %q, want texts that start with %q", tc.splits, got, tc.want)
+		}
+	}
+}

@@ -1,8 +1,12 @@
 package dataset
 
 import (
+	"time"
+
 	"github.com/prakashpandey/vegadb/internal/cluster/crosspartition"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
@@ -20,12 +24,18 @@ type Sample struct {
 	sampler crosspartition.Sampler
 	chosen  bool                // the current request is being sampled
 	span    crosspartition.Span // slots of the current request's keys
+	ordered bool                // the request must stay in order with others; see KeepOrder
 }
+
+// IsNext reports whether the next eligible request will be chosen.
+func (s *Sample) IsNext() bool { return s.sampler.IsNext() }
 
 // Begin starts a request and reports whether it was chosen for the sample. A request is never
 // chosen if eligible is false.
 func (s *Sample) Begin(eligible bool) bool {
 	s.chosen = eligible && s.sampler.Due()
+	s.span = crosspartition.Span{}
+	s.ordered = false
 	return s.chosen
 }
 
@@ -36,16 +46,36 @@ func (s *Sample) Use(key []byte) {
 	}
 }
 
-// End reports the request to the statistics if it was chosen. Declared keys are included even if
-// the request never accessed them, because they determine where the request runs.
-func (s *Sample) End(d *Dataset, r *request.Request) {
+// KeepOrder records that the request must take effect before a later request of the same pipeline.
+// If a split separated their keys, the proxy would keep them in order by using the coordinator.
+func (s *Sample) KeepOrder(later *request.Request) {
+	s.ordered = true
+	for key := range later.Keys() {
+		s.Use(key)
+	}
+}
+
+// End reports the request to the statistics if it was chosen, along with the time that it took to
+// execute in partition p, which may be nil.
+func (s *Sample) End(d *Dataset, r *request.Request, p *partition.Partition, took time.Duration) {
 	if !s.chosen {
 		return
 	}
+	load := crosspartition.Load{Requests: int64(s.useDeclared(r))}
+	if p != nil && p.Leads() {
+		load.Time = took
+	}
+	d.Node.SplitMeter().RecordRequest(&s.sampler, s.span, load)
+	s.chosen = false
+}
+
+// useDeclared records the keys that r declares, even if it never accessed them, because they
+// determine where it runs. It returns the number of requests that r counts as.
+func (s *Sample) useDeclared(r *request.Request) (weight int) {
 	// A MultiOp (a batch of native operations) or a bundle (commands that a proxy has combined)
-	// groups independent operations in one request, so a split is free to separate their keys.
-	// Report only the first key.
-	bundled := r.Bundled
+	// groups independent operations in one request, so a split is normally free to separate their
+	// keys. Report only the first key.
+	bundled := r.Bundled && !s.ordered && !pushFollowsWrite(r)
 	keys := 0
 	for key := range r.Keys() {
 		if keys == 0 || (!bundled && r.Form != request.MultiOp) {
@@ -53,13 +83,39 @@ func (s *Sample) End(d *Dataset, r *request.Request) {
 		}
 		keys++
 	}
-	// The weight is the number of requests that r counts as. It is 1 unless r has dozens of keys,
-	// except that each key of a bundle counts as a request of its own.
-	weight := crosspartition.Weight(keys)
+	// The weight is 1 unless r has dozens of keys, except that each key of a bundle counts as a
+	// request of its own.
 	if bundled {
-		weight = keys
+		return keys
 	}
-	d.Node.SplitMeter().RecordRequest(&s.sampler, s.span, weight)
-	s.chosen = false
-	s.span = crosspartition.Span{}
+	return crosspartition.Weight(keys)
+}
+
+// pushFollowsWrite reports whether a bundle contains a push, such as LPUSH, after a write of another
+// kind. The push must take effect after that write even if they are in different partitions.
+func pushFollowsWrite(r *request.Request) bool {
+	wrote := false
+	for _, cmd := range r.Commands {
+		pushes := cmd.Spec.Pushes != command.NoPush
+		if pushes && wrote {
+			return true
+		}
+		wrote = wrote || (!pushes && cmd.Spec.MayWrite())
+	}
+	return false
+}
+
+// RecordSlow reports the execution time of a request in partition p, which may be nil, if the
+// request was slow. It returns the time that remains to be reported by a Sample.
+func (d *Dataset) RecordSlow(r *request.Request, p *partition.Partition, took time.Duration) time.Duration {
+	if took < crosspartition.SlowRequest || p == nil || !p.Leads() {
+		return took
+	}
+	s := Sample{chosen: true}
+	s.useDeclared(r)
+	if s.span == (crosspartition.Span{}) {
+		return took // only a Sample sees undeclared keys
+	}
+	d.Node.SplitMeter().RecordRequest(&s.sampler, s.span, crosspartition.Load{Time: took})
+	return 0
 }

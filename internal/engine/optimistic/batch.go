@@ -417,7 +417,6 @@ func (b *jobBatch) runJob(j *job) error {
 	b.jobEnd = b.jobStart.Add(ran)
 	j.runs.Count++
 	j.runs.Time += ran - (b.cluster.Waited - b.waitedBefore)
-	b.sample.End(b.runner.Dataset, &j.request.Request)
 	if ws.abortErr == nil && !endsAttempt(err) && ws.keyless.mayHaveRunElsewhere(j) {
 		// Return an error in either case, so that the job's writes are discarded.
 		return cmp.Or(b.runner.replyFromAnyPartition(j, errMayHaveRun), errReplyWritten)

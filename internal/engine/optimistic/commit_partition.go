@@ -64,12 +64,17 @@ func (c *partitionCommitter) beginJob(j *job) error {
 	if err := c.takeSnapshotForReader(j, func() error { return c.confirmCopies(wire.Linearizable) }); err != nil {
 		return err
 	}
-	c.sample.Begin(true)
+	if c.sample.Begin(true) {
+		c.sampleStream(j)
+	}
 	return nil
 }
 
 // endJob implements committer. It fails the job if its partition was split in the meantime.
 func (c *partitionCommitter) endJob(j *job, err error) error {
+	d := c.runner.Dataset
+	r := &j.request.Request
+	c.sample.End(d, r, c.partition, d.RecordSlow(r, c.partition, c.jobEnd.Sub(c.jobStart)))
 	if err == nil && j.hasEffects && j.session != nil && c.partition == nil {
 		// This job published a message without using any key. Some partition must record that it
 		// was executed, or a retry would publish the message again.
@@ -79,6 +84,29 @@ func (c *partitionCommitter) endJob(j *job, err error) error {
 		return errConcurrentSplit
 	}
 	return err
+}
+
+// sampledSuccessors is the number of later jobs in a proxy's stream that a sample takes into account.
+const sampledSuccessors = 8
+
+// sampleStream adds the keys of j's successors to its sample, if any of these jobs is a script or a
+// transaction. Such requests keep their position in a pipeline. If a split spread the pipeline's
+// keys over two partitions, the proxy would therefore send all of it through the coordinator.
+func (c *partitionCommitter) sampleStream(j *job) {
+	stream := []*job{j}
+	for _, later := range c.taken[c.running+1:] {
+		if len(stream) <= sampledSuccessors && later.hasPredecessor(stream[len(stream)-1]) {
+			stream = append(stream, later)
+		}
+	}
+	keepsPosition := func(j *job) bool {
+		return j.hasScript || (j.request.Form != request.Single && !j.request.Bundled)
+	}
+	if slices.ContainsFunc(stream, keepsPosition) {
+		for _, later := range stream[1:] {
+			c.sample.KeepOrder(&later.request.Request)
+		}
+	}
 }
 
 // wasSplit reports whether the partition has lost slots in a split since j was routed to it.

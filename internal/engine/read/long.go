@@ -150,6 +150,9 @@ func (l *longRead) start(r *request.Request, w *resp.Writer, info dataset.Receip
 	l.service.Background.Go(func() {
 		l.runWhenBuffersAllow(r)
 		out.Runs.Time += time.Since(l.began)
+		if key := r.FirstKey(); key != nil {
+			l.service.RecordSlow(r, l.service.Partition(key), out.Runs.Time)
+		}
 		l.release()
 		l.reportMisses()
 		if l.stopped {

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/panics"
+	"github.com/prakashpandey/vegadb/internal/cluster/crosspartition"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -24,6 +26,7 @@ import (
 type machine struct {
 	p       *Partition
 	onSplit func(parent *Partition, child *fork.Fork)
+	sampler crosspartition.Sampler // selects the entries that are timed
 }
 
 // Apply applies a committed entry to the partition. If w is a command.Sink, it receives the
@@ -32,9 +35,14 @@ type machine struct {
 func (m *machine) Apply(index, term uint64, entry []byte, w raftgroup.Waiter) error {
 	p := m.p
 	sink, _ := w.(command.Sink)
-	p.raft.BeginApply(index, command.MayTakeLong(entry))
+	mayTakeLong := command.MayTakeLong(entry)
+	p.raft.BeginApply(index, mayTakeLong)
 	p.mu.Lock()
-	if w != nil {
+	var began time.Time
+	sampled := w != nil && m.sampler.Due() // only the leader has a waiter
+	timed := sampled || (w != nil && mayTakeLong)
+	if timed {
+		began = time.Now()
 		p.raft.Lap() // start timing the first command
 	}
 	f, err := p.apply(index, term, entry, sink)
@@ -49,6 +57,9 @@ func (m *machine) Apply(index, term uint64, entry []byte, w raftgroup.Waiter) er
 	p.Clients.Update(p.group.Kept())
 	p.mu.Unlock()
 	p.raft.EndApply(statemachine.LogTime(timestamp))
+	if timed && p.set.RecordTime != nil {
+		m.recordTime(entry, time.Since(began), sampled)
+	}
 	// The write now counts as data, so release the memory that was reserved when it was proposed.
 	p.releaseReservations(func() { p.admission.Applied(entry) })
 	if f != nil {
@@ -63,6 +74,24 @@ func (m *machine) Apply(index, term uint64, entry []byte, w raftgroup.Waiter) er
 	// leader.
 	p.set.Clock.Reached(timestamp)
 	return err
+}
+
+// recordTime attributes the time that the leader spent on an entry to the entry's first key, if the
+// entry was sampled or slow.
+func (m *machine) recordTime(entry []byte, took time.Duration, sampled bool) {
+	sampler := &m.sampler
+	if took >= crosspartition.SlowRequest {
+		sampler = new(crosspartition.Sampler)
+	} else if !sampled {
+		return
+	}
+	recorded := false
+	_ = m.p.set.Commands.EachKey(entry, func(key []byte) { // a malformed entry has already been reported
+		if !recorded {
+			m.p.set.RecordTime(sampler, key, took)
+			recorded = true
+		}
+	})
 }
 
 // logTime returns the log time, the replicated clock that entry timestamps advance, as of the last

@@ -7,6 +7,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
@@ -66,6 +67,14 @@ func (o observer) merge(all reports) *wire.ClusterStatus {
 	}
 	slices.Sort(s.Splits.NoMemory)
 	s.Splits.NoMemory = slices.Compact(s.Splits.NoMemory)
+	// A node without replicas has finished joining if there are too few partitions to give it any.
+	if status.ReplicasPlaced(s) == nil {
+		for i := range s.Nodes {
+			if n := &s.Nodes[i]; n.State == wire.NodeJoining {
+				n.State = wire.NodeActive
+			}
+		}
+	}
 	s.ChangeLog = changeLogStatus(len(s.Partitions), all)
 	s.Archive = archiveStatus(view, s.Partitions, all)
 	return s

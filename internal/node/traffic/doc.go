@@ -3,7 +3,8 @@
 //
 //   - Which partition to split, and at which slot. [SplitMeter] samples each partition's requests
 //     and keys by slot, and meta.Plan decides based on the totals. For example, a partition is not
-//     split if its transactions would cross the new boundary.
+//     split if its transactions would cross the new boundary. The same samples tell which
+//     partitions are busy, so that different nodes can lead them.
 //   - Where to place partition leaders. [TransactionMeter] counts cross-partition writes. With the
 //     setting "leaders auto", the leaders of all partitions move to the transaction coordinator's
 //     node while such writes are frequent.

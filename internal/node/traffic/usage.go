@@ -80,21 +80,29 @@ func mergeUsage(view *meta.State, reports map[ring.NodeID]*UsageReport) map[int]
 	return usage
 }
 
-// SplitStatus summarizes the splits that are due and the splits that are blocked, for the cluster
-// status. A split is blocked if too many requests would have keys on both sides of the new boundary
-// (Crossed), or if a replica's node does not have the memory to copy the keys (NoMemory).
+// SplitStatus explains, for the cluster status, which partitions are about to be split, which are not
+// although there is a reason, and how far the others are from needing a split.
 func SplitStatus(view *meta.State, reports map[ring.NodeID]*UsageReport) wire.SplitStatus {
 	rules := metagroup.SplitRules(view)
-	s := wire.SplitStatus{Auto: rules.Auto}
-	for p, v := range meta.JudgeSplits(view, rules, mergeUsage(view, reports)) {
+	usage := mergeUsage(view, reports)
+	s := wire.SplitStatus{Auto: rules.Auto, BusyLimit: rules.BusyPercent}
+	s.ImbalancePercent, s.Spreadable = meta.Imbalance(view, rules)
+	for _, u := range usage {
+		s.BusyPercent = max(s.BusyPercent, min(u.Recent.BusyPercent(), u.Minute.BusyPercent()))
+	}
+	for p, v := range meta.JudgeSplits(view, rules, usage) {
 		switch {
+		case v.Reason == "":
+			continue
 		case v.Obstacle == meta.RequestsCross:
 			s.Crossed = append(s.Crossed, p)
 		case v.Obstacle == meta.NoMemory:
 			s.NoMemory = append(s.NoMemory, p)
 		case v.Due():
 			s.Waiting++
+			v.Obstacle = meta.NoObstacle // the measurements will arrive shortly
 		}
+		s.Verdicts = append(s.Verdicts, wire.SplitVerdict{Partition: p, Reason: string(v.Reason), Obstacle: string(v.Obstacle)})
 	}
 	return s
 }

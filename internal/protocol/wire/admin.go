@@ -595,6 +595,29 @@ type SplitStatus struct {
 	// not have enough free memory.
 	Crossed  []int `json:"crossed,omitempty"`
 	NoMemory []int `json:"no_room,omitempty"`
+
+	// Release 0.4.0 does not report the remaining fields.
+
+	// Verdicts has an element for each partition that has a reason to be split.
+	Verdicts []SplitVerdict `json:"verdicts,omitempty"`
+	// ImbalancePercent is the most data that a node may hold, as a percentage of what the fullest
+	// node would hold with a perfect distribution. Spreadable is false if some node has to store all
+	// data however it is partitioned.
+	ImbalancePercent int  `json:"imbalance_percent,omitempty"`
+	Spreadable       bool `json:"spreadable,omitempty"`
+	// BusyPercent is the percentage of one core that the busiest partition's leader has spent on its
+	// requests. BusyLimit is the percentage at which it is split, or 0 if there is no such limit.
+	BusyPercent int64 `json:"busy_percent,omitempty"`
+	BusyLimit   int64 `json:"busy_limit,omitempty"`
+}
+
+// A SplitVerdict says why a partition should be split, and what prevents the split, if anything.
+type SplitVerdict struct {
+	Partition int    `json:"partition"`
+	Reason    string `json:"reason"` // size, partitions-per-node, balance or load
+	// Obstacle is requests-cross, no-memory, node-missing, one-half, one-leader or no-idle-node. It
+	// is empty if the partition is about to be split.
+	Obstacle string `json:"obstacle,omitempty"`
 }
 
 // AdminSetting describes one cluster setting.
