@@ -232,10 +232,11 @@ func (p *Pipeline) recordFailure(c *Call) {
 // conclude acts on the result of the call at the head of a queue.
 func (p *Pipeline) conclude(c *Call) {
 	switch remedy := p.remedyFor(c); {
+	// Even a final rejection is replaced, because only errSkipped stops the calls behind this one.
+	case c.skipped && !c.Result.IsSettled():
+		p.fail(c, errSkipped)
 	case remedy == accept:
 		p.accept(c)
-	case c.skipped:
-		p.fail(c, errSkipped)
 	case remedy == backOff:
 		p.backOff(c)
 	case remedy == awaitHandover:
