@@ -243,6 +243,7 @@ func (p *Pipeline) delegateKeyspace(in *Arrival) {
 	if in.scope == unordered {
 		c.allowance = p.newAllowance()
 	}
+	p.indexes.reset() // the saved indexes will not cover this call
 	p.countBytes(c)
 	p.startDelegated(c, in.AtRisk)
 }
