@@ -7,6 +7,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/backoff"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/request/forward"
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
@@ -160,9 +161,20 @@ func (p *Pipeline) retry(c *Call) {
 	default:
 		c.Retry.Number++
 		if !c.Delegated {
+			p.relocate(c)
 			p.chooseNode(c, false)
 		}
 		p.attemptAlone(c)
+	}
+}
+
+// relocate updates a call's partition, because a split may have moved its first key since the call
+// was made. Otherwise the leader of the old partition would be asked again and again.
+func (p *Pipeline) relocate(c *Call) {
+	r := request.Request{Checks: c.Checks, Commands: c.Commands}
+	r.Database = c.Caller.Database
+	if partition, _ := r.Locate(p.env.Slots()); partition != AnyPartition {
+		c.Partition = partition
 	}
 }
 
