@@ -95,7 +95,7 @@ func (c *Cluster) failingLeaders(db *nodeclient.Client) (failing []string) {
 	return failing
 }
 
-// liveLeaders returns the addresses of the leaders that are not marked as down in the Go client's
+// liveLeaders returns the addresses of the leaders that are not marked as down in the current
 // topology.
 func liveLeaders(ctx context.Context, db *nodeclient.Client) map[string]bool {
 	topology, _ := db.Topology(ctx) // errors are reported by pollView

@@ -120,7 +120,7 @@ func (s *source) newPoll() (req wire.Request, timeout time.Duration) {
 		return req, maxPollTime
 	}
 	left := max(time.Until(s.waiter.until), 0)
-	// FlagTimeLimit prevents the Go client from replacing the deadline.
+	// FlagTimeLimit prevents package nodeclient from replacing the deadline.
 	req.Flags |= wire.FlagDeadline | wire.FlagTimeLimit
 	req.DeadlineMs = uint32((left + request.AwaitMargin).Milliseconds() + 1)
 	return req, left + pollGrace

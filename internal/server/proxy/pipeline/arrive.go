@@ -179,7 +179,7 @@ func (p *Pipeline) setCommand(c *Call, in *Arrival) {
 		c.Caller.User = in.Permissions()
 	}
 	if spec.Tag == command.TagFTCursor {
-		c.ReadID = p.shared.Random() | 1
+		c.ReadID = p.shared.Random() | 1 // 0 would mean that there is no ID
 	}
 	switch {
 	case spec.Has(command.QueriesIndex):

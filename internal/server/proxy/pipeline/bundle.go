@@ -56,10 +56,11 @@ func (p *Pipeline) mayBundle(in *Arrival) bool {
 	case in.shape == program:
 		// Killing a script aborts its whole bundle, so bundle only read-only scripts, which can
 		// safely run again.
-		hasOwnOutcome := in.writes || len(in.Checks) > 0 || in.ScriptCalls != nil
-		isAtomicArray := in.Form == request.Single || (in.Form == request.Transaction && len(in.Commands) > 0)
+		needsOwnResult := in.writes || len(in.Checks) > 0 || in.ScriptCalls != nil
+		// The member's reply must be one that can be cut out of the bundle's array of replies.
+		hasSeparableReply := in.Form == request.Single || (in.Form == request.Transaction && len(in.Commands) > 0)
 		isShort := len(in.Commands) <= maxBundled && !p.isSlowToCompile(in.Commands)
-		return in.serial && !hasOwnOutcome && isAtomicArray && isShort && in.IsPlainRead()
+		return in.serial && !needsOwnResult && hasSeparableReply && isShort && in.IsPlainRead()
 	case in.shape == message:
 		return false
 	case in.serial:

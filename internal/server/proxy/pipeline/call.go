@@ -45,7 +45,7 @@ type Call struct {
 	// skipped is set if an earlier call has failed, so that this one must make no more attempts.
 	skipped bool
 
-	// Each of these groups belongs to the file of the same name.
+	// Each of these fields is explained in the file of the same name, unless another is given.
 	link        link // order.go
 	stream      streamState
 	bundle      bundleState
@@ -66,7 +66,7 @@ type Member struct {
 	mayRemovePushed bool // see handover.go
 }
 
-// phase is the state of a Call. Only the head of a queue leaves the upper row.
+// phase is the state of a Call. A call that is not at the head of its queue is unsent, sent or replied.
 //
 //	unsent ──▶ sent ──▶ replied ──▶ finished
 //	            ▲          │

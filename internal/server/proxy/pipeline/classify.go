@@ -28,7 +28,8 @@ type Arrival struct {
 	route
 	shape  shape
 	writes bool
-	// streams is set if the request needs a log entry, because it writes or see streamsRead.
+	// streams is set if the request's reply is stored, so that it can take part in a stream. That is
+	// true of all writes, and of the reads that streamsRead selects.
 	streams bool
 }
 
@@ -94,7 +95,8 @@ func routeOf(r *request.Request, slots *ring.Table) (to route) {
 
 // shape classifies commands by how they can be pipelined. Any number of consecutive commands with
 // the same shape can be in flight together without the connection being serial. The shape of a
-// short write is its command.PushKind.
+// short write is its command.PushKind. The order of the values matters, because all short commands
+// come before longRead.
 type shape uint8
 
 const (

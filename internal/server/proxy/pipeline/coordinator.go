@@ -87,8 +87,8 @@ func (p *Pipeline) changesDestinationOften(c *Call) bool {
 // runs every call as a job, so a call that already has an idempotency key qualifies only if its
 // earlier attempts were jobs too (see chooseJobOrDirect).
 func (c *Call) mayDetour() bool {
-	isFree := c.attempts.key.session == nil || c.AsJob
-	return c.scope == allPartitions && !c.coordinator.detourFailed && isFree
+	mayBeJob := c.attempts.key.session == nil || c.AsJob
+	return c.scope == allPartitions && !c.coordinator.detourFailed && mayBeJob
 }
 
 // recordCoordinatorFailure learns from a failed attempt whether a call belongs at the coordinator.

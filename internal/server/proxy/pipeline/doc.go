@@ -36,13 +36,18 @@
 //
 //   - A call is a request, or a bundle of them, on its way to a node (call.go).
 //   - An attempt is one transmission of a call. A call may take several (attempts.go, retry.go).
+//   - A call is settled once a node has executed it, and any retry would receive the same reply. A
+//     write is in doubt if it is not settled but some attempt may have been executed.
+//   - A command is short if its cost and its reply are known to be small, as with SET, and long
+//     otherwise, as with LRANGE. A program is a script or a transaction (classify.go).
 //   - A queue holds calls that must take effect in order. A connection has one queue per partition,
 //     and a shared queue for calls that may use several partitions (order.go).
 //   - A stream is a run of calls in a queue that are in flight together. Each names its predecessor,
 //     so that the receiving node can preserve their order (stream.go).
 //   - A bundle is a call that holds several consecutive requests, its members (bundle.go).
 //   - A job is a call that a node executes on copies of its keys before committing it, as it does a
-//     script. A job can contain any mix of commands.
+//     script. A job can contain any mix of commands. The cheaper alternative is a direct write, which
+//     the node appends to its log as it is.
 //   - A serial connection sends its commands as jobs, so that reads and writes need not wait for each
 //     other (serial.go).
 //   - A call gets its turn when the replies to all earlier requests are in the connection's output
@@ -57,7 +62,7 @@
 // Streams, bundles and serial connections keep the number of round trips from growing with the
 // length of the pipeline, without changing any reply.
 //
-// Commands without keys do not benefit from them. Those that only read, such as DBSIZE and
+// Commands without keys use none of these. Those that only read, such as DBSIZE and
 // FT.SEARCH, run concurrently with other reads but never with writes. The others, such as FLUSHALL,
 // run alone.
 //

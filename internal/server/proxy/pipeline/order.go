@@ -23,7 +23,8 @@ import (
 // prevent such pauses from recurring throughout a pipeline.
 
 // scope identifies the data that a request may access. It is either a partition number or one of
-// the negative constants below.
+// the negative constants below. Their order matters: a scope is greater than exclusive if and only if
+// it is for requests that use keys.
 type scope int
 
 const (

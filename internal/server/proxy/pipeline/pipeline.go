@@ -20,7 +20,8 @@ type Environment interface {
 	ReplyBudget() int64
 	// ReplyMustWait reports whether the server lacks the memory for a reply of the given size.
 	ReplyMustWait(bytes int) bool
-	// MayRetry reports whether the client is still entitled to have the call executed.
+	// MayRetry reports whether the call may make another attempt. It may not once the server is shutting
+	// down, or if it is a blocking command for which the user has lost the permission.
 	MayRetry(c *Call) bool
 
 	// Slots returns the current assignment of slots to partitions.
@@ -34,7 +35,8 @@ type Environment interface {
 	IsBeingWritten(partition int) bool
 	// ClockAhead returns how far the cluster's clock is ahead of the times passed to the Pipeline.
 	ClockAhead() time.Duration
-	// Timeout returns request-timeout, the time limit for a call and its retries.
+	// Timeout returns the time limit for a call and its retries. This package calls it request-timeout,
+	// after a router's setting. On a node, the setting is proxy-timeout.
 	Timeout() time.Duration
 	// BulkWait returns the extra time that a call may take because a bulk job is running, or 0 if
 	// none is. keyReserved is set if the call has been rejected on behalf of some job.
@@ -95,8 +97,9 @@ func New(env Environment, shared *Shared, client *request.ClientState, window in
 	return p
 }
 
-// An Action is something that the driver must do with a call. The driver owns the call's exported
-// fields until it reports back, but may modify only Result.
+// An Action is something that the driver must do with a call. Until the driver reports back, the
+// Pipeline leaves the call's exported fields alone, except for Deadline. The driver may modify only
+// Result, unless the call is a native client's.
 type Action struct {
 	Kind ActionKind
 	Call *Call

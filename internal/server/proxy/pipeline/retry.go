@@ -49,7 +49,8 @@ const (
 func (p *Pipeline) remedyFor(c *Call) remedy {
 	r := &c.Result
 	isBundle := c.Form == forward.Bundle
-	// The coordinator cannot check for blocked clients on keys that it does not lead.
+	// The coordinator cannot check for blocked clients on keys that it does not lead, and rejects a call
+	// that asks it to with TOO_LARGE.
 	isUnchecked := c.AwaitsHandover && c.ToCoordinator && r.Status == wire.TooLarge
 	switch {
 	case r.IsSettled():
@@ -62,6 +63,8 @@ func (p *Pipeline) remedyFor(c *Call) remedy {
 		return resendElsewhere
 	case isUnchecked && !isBundle:
 		return probeLeaders
+	// Any other rejection of a call in a stream may be due to its predecessor, but the size is the
+	// call's own.
 	case c.After.Sequence != 0 && r.Status == wire.TooLarge && !isBundle && !c.attempts.isInDoubt:
 		return accept
 	case c.After.Sequence != 0:
