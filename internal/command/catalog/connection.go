@@ -207,7 +207,7 @@ func clientSubcommands() []*command.Spec {
 		},
 		{
 			Name: "no-touch", Since: "7.2.0", Complexity: "O(1)", Syntax: "enabled:(ON | OFF)",
-			Access: command.AccessRead,
+			Access:  command.AccessRead,
 			Summary: "Prevents this connection's reads, except TOUCH, from resetting the idle time of keys.",
 		},
 		{
