@@ -452,7 +452,9 @@ func (m *machine) reset() {
 }
 
 func (m *machine) packer() Packer {
-	return statemachine.NewPacker(statemachine.PackerConfig{LogTime: func() int64 { return m.group.Timestamp() }, TimestampAt: 8})
+	return statemachine.NewPacker(statemachine.PackerConfig{
+		LogTime: func() int64 { return m.group.Timestamp() }, Timestamps: statemachine.CommandTimestamps{},
+	})
 }
 
 func (m *machine) image() image {

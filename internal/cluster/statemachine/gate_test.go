@@ -40,7 +40,7 @@ func newGated(t *testing.T) *gatedReplica {
 	g := &gatedReplica{group: NewGroup(types.Table(), 1, State{Term: 1, Index: 1}), table: newTable(t),
 		lines: map[string]string{}}
 	g.packer = NewPacker(PackerConfig{
-		LogTime: func() int64 { return g.group.Timestamp() }, TimestampAt: 8, Commands: types.Table(),
+		LogTime: func() int64 { return g.group.Timestamp() }, Timestamps: CommandTimestamps{}, Commands: types.Table(),
 		ClientError: gatedMachine{g}.ClientError,
 	})
 	g.harness = newHarness(t, voters(3), func(c *raftgroup.RaftConfig) {

@@ -1,8 +1,6 @@
 package statemachine
 
 import (
-	"encoding/binary"
-
 	"github.com/prakashpandey/vegadb/internal/base/monoclock"
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
@@ -34,8 +32,8 @@ type PackerConfig struct {
 	// LogTime returns the log time of the applied state, in Unix milliseconds. It is called each
 	// time the state has been loaded.
 	LogTime func() int64
-	// TimestampAt is the offset of the 8-byte, little-endian timestamp within an entry.
-	TimestampAt int
+	// Timestamps gives access to the timestamp in an entry.
+	Timestamps Timestamps
 	// Timeline is the ID that the replica records in the log whenever it becomes leader, so that
 	// change log readers can tell which process wrote the subsequent entries. If it is zero, no
 	// timeline is started.
@@ -46,6 +44,30 @@ type PackerConfig struct {
 	SharedBytes int
 	Commands    *command.Table
 	ClientError func(reason error) error
+}
+
+// Timestamps reads and replaces the timestamps, in Unix milliseconds, of one format of log entries.
+type Timestamps interface {
+	// Get returns the entry's timestamp, or false if the entry is too short to have one.
+	Get(entry []byte) (timestamp int64, ok bool)
+	// Replace changes the entry's timestamp and nothing else.
+	Replace(entry []byte, timestamp int64)
+}
+
+// CommandTimestamps implements Timestamps for the entries of package command.
+type CommandTimestamps struct{}
+
+// Get implements Timestamps.
+func (CommandTimestamps) Get(entry []byte) (timestamp int64, ok bool) {
+	if len(entry) < command.HeaderBytes {
+		return 0, false
+	}
+	return command.Timestamp(entry), true
+}
+
+// Replace implements Timestamps.
+func (CommandTimestamps) Replace(entry []byte, timestamp int64) {
+	command.ReplaceTimestamp(entry, timestamp)
 }
 
 // NewPacker returns a packer for one group.
@@ -61,11 +83,8 @@ func (k *EntryPacker) Restored() { k.logTime = k.config.LogTime() }
 // of two leaders, so they never move the log time back. A timestamp that is further behind means
 // that a wrong clock has been corrected, and it does move the log time back.
 func (k *EntryPacker) Appended(entry []byte) {
-	if len(entry) < k.config.TimestampAt+8 {
-		return
-	}
-	at := int64(binary.LittleEndian.Uint64(entry[k.config.TimestampAt:]))
-	if at > k.logTime || k.logTime-at > monoclock.Tolerance {
+	at, ok := k.config.Timestamps.Get(entry)
+	if ok && (at > k.logTime || k.logTime-at > monoclock.Tolerance) {
 		k.logTime = at
 	}
 }
@@ -75,7 +94,7 @@ func (k *EntryPacker) Appended(entry []byte) {
 func (k *EntryPacker) Pack(proposals []raftgroup.Proposal) []raftgroup.Proposal {
 	for _, p := range proposals {
 		k.Appended(p.Entry)
-		binary.LittleEndian.PutUint64(p.Entry[k.config.TimestampAt:], uint64(k.logTime))
+		k.config.Timestamps.Replace(p.Entry, k.logTime)
 	}
 	return k.share(proposals)
 }

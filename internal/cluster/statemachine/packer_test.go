@@ -5,6 +5,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
+	"pgregory.net/rapid"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -58,6 +59,41 @@ func TestPacker_NewLeaderDoesNotMoveTheLogTimeBack(t *testing.T) {
 			t.Errorf("%s: timestamp = %d, want %d", name, got, int64(ahead))
 		}
 	}
+}
+
+// An entry's reply budget is stored in the upper bits of its timestamp field. The packer once read
+// and wrote the whole field, so that some changes of the budget stopped the log time, and later
+// entries inherited the old budget. The simulator found this with seed 800000001.
+func TestPacker_KeepsTimestampsAndReplyBudgetsApart(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		k := NewPacker(PackerConfig{Timestamps: CommandTimestamps{}, Timeline: 1})
+		const start = 1 << 40
+		var logTime int64
+		for range 20 {
+			e := putEntry("k", "v")
+			timestamp := start + rapid.Int64Range(0, 1000).Draw(t, "timestamp")
+			command.SetTimestamp(e, timestamp)
+			if rapid.Bool().Draw(t, "has a budget") {
+				size := rapid.Int64Range(0, 1<<34)
+				command.SetReplyBudget(e, command.ReplyBudget{
+					Small: size.Draw(t, "small"), Large: size.Draw(t, "large"), FewerSessions: rapid.Bool().Draw(t, "fewer"),
+				})
+			}
+			budget := command.ReplyBudgetOf(e)
+			logTime = max(logTime, timestamp)
+
+			k.Pack([]raftgroup.Proposal{{Entry: e}})
+			if got := command.Timestamp(e); got != logTime {
+				t.Fatalf("timestamp = %d, want %d", got, logTime)
+			}
+			if got := command.ReplyBudgetOf(e); got != budget {
+				t.Fatalf("budget = %+v, want %+v", got, budget)
+			}
+			if got := command.Timestamp(k.FirstEntry()); got != logTime {
+				t.Fatalf("timestamp of a leader's first entry = %d, want %d", got, logTime)
+			}
+		}
+	})
 }
 
 // Ordinary writes need no special handling from the Raft layer. Only splits and the two-phase
