@@ -144,6 +144,10 @@ func TestInterpret_FindsTheConditionsInTheReplyOfAnOldNode(t *testing.T) {
 	const limit = "ERR the values exceed output-limit: request fewer keys at once"
 	bundle := forward.Call{Form: forward.Bundle, Options: forward.Options{ReadOnly: true}}
 	bundle.Add(nil, commandsOf("GET a", "GET b"))
+	scripts := forward.Call{Form: forward.Bundle}
+	scripts.Add(nil, commandsOf("EVAL_RO return 1 a", "GET b"))
+	writes := forward.Call{Form: forward.Bundle}
+	writes.Add(nil, commandsOf("INCR a", "GET b"))
 	script := forward.Call{Options: forward.Options{WantsScriptCalls: true, WantsUsedKeys: true}}
 	script.Add(nil, commandsOf("EVALSHA digest 0"))
 	for _, tc := range []struct {
@@ -155,6 +159,8 @@ func TestInterpret_FindsTheConditionsInTheReplyOfAnOldNode(t *testing.T) {
 		{&bundle, wire.OK, "*2\r\n:1\r\n-" + limit + "\r\n", wire.Result{Reason: wire.ReplyLimit}},
 		{&bundle, wire.OK, fmt.Sprintf("*2\r\n:1\r\n$%d\r\n-%s\r\n", len(limit)+1, limit), wire.Result{}},
 		{&bundle, wire.OK, "-ERR no\r\n", wire.Result{Effect: wire.NotExecuted}},
+		{&scripts, wire.OK, "-" + limit + "\r\n", wire.Result{Effect: wire.NotExecuted}},
+		{&writes, wire.OK, "-ERR no\r\n", wire.Result{}},
 		{&bundle, wire.Busy, string(request.ErrHandover), wire.Result{Reason: wire.Handover}},
 		{&script, wire.OK, "-NOSCRIPT no\r\n", wire.Result{Reason: wire.MissingScript}},
 		{&script, wire.OK, ":1\r\n$1\r\nx\r\n*-1\r\n", wire.Result{ScriptCallBytes: 7, UsedKeyBytes: 5}},

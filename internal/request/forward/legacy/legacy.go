@@ -149,13 +149,20 @@ func Interpret(c *forward.Call, reply *wire.Response) {
 	// A script can return this error too, but an old node offers no way to tell the difference.
 	case isScript(c) && code == request.ErrNoScript.Code:
 		head.Reason = wire.MissingScript
-	case c.Form == forward.Bundle && c.ReadOnly && code != "":
+	case c.Form == forward.Bundle && code != "" && storesNothing(c):
 		head.Effect = wire.NotExecuted
 	case c.ReadOnly && hasError(body, command.ErrReplyLimit):
 		head.Reason = wire.ReplyLimit
 	case c.ReadOnly && hasError(body, command.ErrWorkLimit):
 		head.Reason = wire.WorkLimit
 	}
+}
+
+// storesNothing reports whether a call neither writes nor has its reply stored. Unlike Call.ReadOnly,
+// that is also true of read-only scripts.
+func storesNothing(c *forward.Call) bool {
+	r := request.Request{Form: request.Transaction, Commands: c.Commands}
+	return !c.AsJob && !r.MayWrite()
 }
 
 func isScript(c *forward.Call) bool { return c.Form == forward.Single && c.Commands[0].Spec.IsScript() }
