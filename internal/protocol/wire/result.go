@@ -71,6 +71,9 @@ const (
 	SeveralPartitions
 	// ReplyBudget means that the partition has no space left to store the reply to a write.
 	ReplyBudget
+	// HandoverElsewhere means that the coordinator cannot honor FlagHandover, because it does not lead
+	// all of the keys.
+	HandoverElsewhere
 )
 
 // append appends the encoding of r to dst.

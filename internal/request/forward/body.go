@@ -128,6 +128,9 @@ func (d *Decoder) Decode(r *request.Request, body []byte) (proto int, err error)
 	for range h.checks {
 		r.Checks = append(r.Checks, request.Check{Key: d.sized(), Version: d.uint64()})
 	}
+	if err := r.AuthorizeChecks(r.Permissions(), "exec"); err != nil {
+		return int(h.proto), err
+	}
 	d.args = slices.Grow(d.args[:0], int(h.args))
 	d.commands = d.commands[:0]
 	for i := uint32(0); i < h.commands && d.err == nil; i++ {

@@ -171,3 +171,20 @@ func TestInterpret_FindsTheConditionsInTheReplyOfAnOldNode(t *testing.T) {
 		}
 	}
 }
+
+// A version check reveals whether a key has changed, so the sender must be allowed to see the key.
+func TestDecoder_DeniesAVersionCheckOfAKeyThatTheSenderMayNotSee(t *testing.T) {
+	users := auth.NewUsers(types.Table(), false)
+	sender, _ := users.Delegated("shop", resp.Args("~shop:* +@all"))
+	decoder := forward.Decoder{Commands: types.Table(), Users: users}
+	for key, wantDenial := range map[string]bool{"shop:1": false, "payroll": true} {
+		c := forward.Call{Form: forward.Transaction, Proto: 2}
+		c.Add([]request.Check{{Key: []byte(key), Version: 5}}, commandsOf("GET shop:1"))
+		var r request.Request
+		r.User = sender
+		_, err := decoder.Decode(&r, c.Encode())
+		if _, isDenied := err.(*auth.Denial); isDenied != wantDenial {
+			t.Errorf("a check of %s returned %v; want a denial: %v", key, err, wantDenial)
+		}
+	}
+}

@@ -128,11 +128,12 @@ func ClientReply(c *forward.Call, reply []byte) []byte {
 
 // reasons maps the texts of rejections to their reasons. It must not be modified.
 var reasons = map[string]wire.Reason{
-	string(request.ErrKeyReserved): wire.KeyReserved,
-	string(request.ErrHandover):    wire.Handover,
-	string(request.ErrPushPending): wire.PushPending,
-	request.ErrOnePartition.Text:   wire.SeveralPartitions,
-	command.ReplyBudgetFull:        wire.ReplyBudget,
+	string(request.ErrKeyReserved):    wire.KeyReserved,
+	string(request.ErrHandover):       wire.Handover,
+	string(request.ErrPushPending):    wire.PushPending,
+	request.ErrHandoverElsewhere.Text: wire.HandoverElsewhere,
+	request.ErrOnePartition.Text:      wire.SeveralPartitions,
+	command.ReplyBudgetFull:           wire.ReplyBudget,
 }
 
 // Interpret fills in the result header that the reply to a COMMAND lacks.

@@ -49,9 +49,8 @@ const (
 func (p *Pipeline) remedyFor(c *Call) remedy {
 	r := &c.Result
 	isBundle := c.Form == forward.Bundle
-	// The coordinator cannot check for blocked clients on keys that it does not lead, and rejects a call
-	// that asks it to with TOO_LARGE.
-	isUnchecked := c.AwaitsHandover && c.ToCoordinator && r.Status == wire.TooLarge
+	// The coordinator cannot check for blocked clients on keys that it does not lead.
+	isUnchecked := r.Reason == wire.HandoverElsewhere
 	switch {
 	case r.IsSettled():
 		return accept

@@ -75,6 +75,7 @@ func newTracer(t *testing.T) *tracer {
 var reasonNames = map[string]wire.Reason{
 	"missing-script": wire.MissingScript, "reply-limit": wire.ReplyLimit, "key-reserved": wire.KeyReserved,
 	"handover": wire.Handover, "push-pending": wire.PushPending, "reply-budget": wire.ReplyBudget,
+	"handover-elsewhere": wire.HandoverElsewhere,
 }
 
 func (tr *tracer) run(step *datadriven.TestData) {
