@@ -97,6 +97,9 @@ func (l *retention) restoreOldest(ctx context.Context) error {
 	defer finish(false)
 	state, err := checker.Restored(ctx, past, undo.At(target))
 	if err != nil {
+		// The restore may have been the first to read a corrupt file. The status reflects that only once
+		// the node's report has been refreshed (seed 801000002).
+		time.Sleep(time.Second)
 		after, _ := w.operator.status()
 		if reach := after.ChangeLog; reach != nil && len(reach.WithoutBase) == 0 &&
 			reach.SinceMs <= target.UnixMilli() {
