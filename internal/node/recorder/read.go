@@ -83,6 +83,11 @@ func (t *Track) Read(after uint64, search *changelog.Search) (page changelog.Pag
 		f := t.files[at]
 		if err := t.readFile(f, &page, search); err != nil && page.Last == after {
 			t.r.countGap(t.partition, fmt.Errorf("read %s: %w", t.r.path(f.name), err))
+			// Stop advertising the rest of the file, and record later changes in a new one.
+			if errors.Is(err, changelog.ErrCorrupt) && after < f.lastReadable() {
+				f.firstCorrupt = max(after, f.name.After) + 1
+				f.closed = true
+			}
 		}
 	}
 	if page.Last == after {
@@ -163,9 +168,9 @@ func (t *Track) Ranges() (ranges []Range) {
 	t.flush()
 	for _, f := range t.files {
 		if n := len(ranges); n > 0 && ranges[n-1].Last == f.name.After {
-			ranges[n-1].Last = f.last
+			ranges[n-1].Last = f.lastReadable()
 		} else {
-			ranges = append(ranges, Range{f.name.After, f.last})
+			ranges = append(ranges, Range{f.name.After, f.lastReadable()})
 		}
 	}
 	return ranges

@@ -223,6 +223,11 @@ func TestRead_ReportsCorruptFileAsGap(t *testing.T) {
 	if last, err := g.read(0); last != 3 || !strings.Contains(fmt.Sprint(err), "gap after index 3") || g.Stats().Gaps != 1 {
 		t.Errorf("read(0) = %d, %v; want 3 and one gap after index 3", last, err)
 	}
+	// The corrupt writes 4 to 6 are no longer advertised, but later ones are.
+	g.put(2, key)
+	if got, want := fmt.Sprint(g.track.Ranges()), "[{0 3} {6 8}]"; got != want {
+		t.Errorf("Ranges() = %s, want %s", got, want)
+	}
 }
 
 // Another process destroys the file that holds writes 1 to 3. checkFiles must count a gap and stop
