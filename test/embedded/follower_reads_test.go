@@ -111,6 +111,7 @@ func TestFollowerRead_KeysExpireByTheLeadersClock(t *testing.T) {
 		c.Want("+OK", "SET k v EX 100")
 		c.Want(1, "HSET h f v")
 		c.Words("HEXPIRE h 100 FIELDS 1 f")
+		time.Sleep(100 * time.Millisecond) // a follower forwards reads while writes keep arriving
 
 		// By the follower's clock the keys have expired, but it must still return them.
 		offset.Store(int64(time.Hour))
