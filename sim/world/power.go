@@ -111,6 +111,7 @@ func (u *user) blackout(name string, count int) {
 	if killsOthers {
 		machines[len(machines)-1].kill() // make this node's log fall behind
 	}
+	killedAt := time.Now()
 	time.Sleep(w.short())
 	for _, m := range victims {
 		w.announce("blackout", m)
@@ -119,7 +120,13 @@ func (u *user) blackout(name string, count int) {
 	if killsOthers {
 		pick(u.rng, machines).kill() // it may hold the only copy of a write and restart last
 	}
-	if bound := time.Now().Add(-everySecWindow); w.cfg.uses(featureEverySec) && bound.After(safeUntil) {
+	// If the only node was killed before the power failed, it has not synced its log since then (seed
+	// 802000118).
+	lastRunning := time.Now()
+	if killsOthers && len(machines) == 1 {
+		lastRunning = killedAt
+	}
+	if bound := lastRunning.Add(-everySecWindow); w.cfg.uses(featureEverySec) && bound.After(safeUntil) {
 		safeUntil = bound
 	}
 	writes.stop()
