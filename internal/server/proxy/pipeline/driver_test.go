@@ -44,6 +44,7 @@ type settings struct {
 	slots            *ring.Table
 	leads, follows   []int
 	isBeingWritten   bool
+	isBarrierPending bool // local reads have to wait for a read barrier
 	bulkWait         time.Duration
 	budget           int64
 	lacksMemory      bool
@@ -107,6 +108,9 @@ func (d *driver) feed() {
 	for len(d.input) > 0 && !p.Full(d.maxPipelineBytes) && !(d.isWaiting && p.Pending() > 0) {
 		r := d.input[0]
 		if d.IsMember() && p.MayReadLocally(&r.Request) && d.readLocally(r) {
+			if d.isBarrierPending {
+				break
+			}
 			d.input = d.input[1:]
 			d.isWaiting = false
 			continue
@@ -124,15 +128,18 @@ func (d *driver) feed() {
 	d.act()
 }
 
-// readLocally serves a read if this node has a replica of its partition.
+// readLocally serves a read, or makes it wait for its barrier, if this node has a replica of its
+// partition.
 func (d *driver) readLocally(r *testRequest) bool {
 	partition, spans := r.Locate(d.slots)
 	if spans || (!d.Leads(partition) && !d.Follows(partition)) {
 		return false
 	}
-	d.pipeline.RecordLocalRead(false)
-	r.isDelivered = true
-	d.onLocalRead(r)
+	d.pipeline.RecordLocalRead(d.isBarrierPending)
+	if !d.isBarrierPending {
+		r.isDelivered = true
+		d.onLocalRead(r)
+	}
 	return true
 }
 

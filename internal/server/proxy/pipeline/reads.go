@@ -66,12 +66,14 @@ func needsNoCall(r *request.Request) bool {
 // it passes the request to Arrive.
 func (p *Pipeline) MayReadLocally(r *request.Request) bool {
 	run := &p.reads
+	// A read that has waited for its barrier stays here. Forwarding it would take a second round trip.
+	hasWaited := run.awaitsBarrier
 	run.awaitsBarrier = false
 	if !needsNoCall(r) {
 		return false
 	}
 	run.inInput = true
-	return p.load.pending == 0 && !run.mixed && !p.prefersLeader(r)
+	return p.load.pending == 0 && !run.mixed && (hasWaited || !p.prefersLeader(r))
 }
 
 // RecordLocalRead reports that this node's engine has taken a read. If awaitsBarrier is set, the read

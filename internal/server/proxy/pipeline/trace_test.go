@@ -192,6 +192,8 @@ func (tr *tracer) set(arg datadriven.CmdArg) {
 		tr.follows = numbers
 	case "being-written":
 		tr.isBeingWritten = true
+	case "barrier":
+		tr.isBarrierPending = arg.Vals[0] == "pending"
 	case "bulk-wait":
 		tr.bulkWait = tr.duration(arg.Vals[0])
 	case "lacks-memory":
