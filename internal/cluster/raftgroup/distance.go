@@ -16,18 +16,18 @@ import (
 type distance struct {
 	to       ring.NodeID // recipient of a ping that the current Work should send, or zero
 	nextPing int64       // in ms
-	// slowPings grows with each slow response. A fast response sets it far below zero, because busy
-	// nodes respond slowly most of the time even if they are near.
-	slowPings int
+	// credit is the number of slow responses after which the followers count as far. It is zero until
+	// a fast response has shown that they are near. One such response outweighs many slow ones,
+	// because busy nodes respond slowly most of the time.
+	credit int
 }
 
 const (
 	nearRoundTrip  = 500 * time.Microsecond
-	maxSlowPings   = 20
 	fastPingCredit = 2000
 )
 
-func (d *distance) isFar() bool { return d.slowPings > maxSlowPings }
+func (d *distance) isFar() bool { return d.credit == 0 }
 
 // measure schedules a ping to the fastest follower of the leader r, if one is due.
 func (d *distance) measure(r *replica) {
@@ -48,8 +48,8 @@ func (d *distance) sendPing(now time.Duration, fx *Effects) {
 // receiveEcho processes the response to the ping with the sequence number seq.
 func (d *distance) receiveEcho(now time.Duration, seq uint64) {
 	if roundTrip := now - time.Duration(^seq); roundTrip >= 0 && roundTrip < nearRoundTrip {
-		d.slowPings = -fastPingCredit
+		d.credit = fastPingCredit
 	} else {
-		d.slowPings++
+		d.credit = max(d.credit-1, 0)
 	}
 }

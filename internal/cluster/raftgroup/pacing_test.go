@@ -14,11 +14,18 @@ import (
 
 const testWriters = 6
 
-// newPacingLeader returns a leader that has testWriters writes in one commit, and is pacing them.
-func newPacingLeader(t *testing.T) *harness {
+// newNearLeader returns a leader that may pace commits, and knows that its followers are near.
+func newNearLeader(t *testing.T) *harness {
 	b := newHarness(t, voters(3), nil)
 	b.h.o.PaceFrom = 4
 	b.becomeLeader()
+	b.h.distance.credit = fastPingCredit
+	return b
+}
+
+// newPacingLeader returns a leader that has testWriters writes in one commit, and is pacing them.
+func newPacingLeader(t *testing.T) *harness {
+	b := newNearLeader(t)
 	b.ackFrom(2, 3)
 	b.expectProposed("before pacing starts", 3, func() { b.writeEach(testWriters) })
 	b.expectProposed("after the first commits", 0, b.commit)
@@ -63,9 +70,7 @@ func TestPacing_WritersShareOneCommit(t *testing.T) {
 }
 
 func TestPacing_NeverDelaysALoneClient(t *testing.T) {
-	b := newHarness(t, voters(3), nil)
-	b.h.o.PaceFrom = 4
-	b.becomeLeader()
+	b := newNearLeader(t)
 	// The client sends pipelines of various lengths, and the loop may take each in two parts.
 	for _, pipeline := range [][]int{{1}, {20}, {1}, {5, 5}, {1}, {1, 30}, {2}, {1}} {
 		for _, n := range pipeline {
@@ -128,9 +133,7 @@ func TestPacing_ReleasesWritesThatMustNotWait(t *testing.T) {
 // Writes that arrive at a fixed rate, whether or not earlier ones have been answered, gain nothing
 // from waiting for each other.
 func TestPacing_BacksOffIfWritersDoNotWaitForReplies(t *testing.T) {
-	b := newHarness(t, voters(3), nil)
-	b.h.o.PaceFrom = 4
-	b.becomeLeader()
+	b := newNearLeader(t)
 	// One write arrives in each step, and a commit takes four steps.
 	const steps, commitSteps, step = 4000, 4, 250 * time.Microsecond
 	var lastIndexes []uint64
@@ -189,14 +192,18 @@ func TestPacing_RejectsHeldWritesWhenLeadershipIsLost(t *testing.T) {
 	}
 }
 
-func TestPacing_StopsOnASlowNetwork(t *testing.T) {
+// On a slow network, not even the first writes are held back.
+func TestPacing_StartsOnlyOnAFastNetwork(t *testing.T) {
 	for _, roundTrip := range []time.Duration{nearRoundTrip - 1, nearRoundTrip} {
-		b := newPacingLeader(t)
+		b := newNearLeader(t)
+		b.h.distance = distance{}
+		b.ackFrom(2, 3)
 		paced := false
-		for range 2 * maxSlowPings * TickMs {
+		for range 3 * TickMs {
 			b.rounds = nil
 			b.commit()
-			paced = b.proposed(func() { b.writeEach(testWriters - 1) }) == 0
+			proposed := b.proposed(func() { b.writeEach(testWriters - 1) })
+			paced = paced || proposed < testWriters-1
 			b.writeEach(1)
 			for _, ping := range b.rounds {
 				b.h.PreciseNow(b.h.precise + roundTrip)
@@ -206,6 +213,18 @@ func TestPacing_StopsOnASlowNetwork(t *testing.T) {
 		if want := roundTrip < nearRoundTrip; paced != want {
 			t.Errorf("paced = %v with a round trip of %v, want %v", paced, roundTrip, want)
 		}
+	}
+}
+
+func TestPacing_StopsWhenTheNetworkBecomesSlow(t *testing.T) {
+	b := newPacingLeader(t)
+	for range fastPingCredit {
+		sent := b.h.precise
+		b.h.PreciseNow(sent + nearRoundTrip)
+		b.h.Receive(nodeID(2), &Message{Round: &Round{Seq: ^uint64(sent), IsResponse: true}})
+	}
+	for range 3 {
+		b.expectProposed("after many slow pings", testWriters, func() { b.writeEach(testWriters) })
 	}
 }
 
