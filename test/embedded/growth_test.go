@@ -11,6 +11,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -91,8 +92,15 @@ func TestGrowth_MoreNodesThanReplicasShareTheKeys(t *testing.T) {
 		const keys = 800
 		g := startGrowing(t, 2, 100*time.Millisecond)
 		batch := new(client.Batch)
-		for i := range keys {
-			batch.Put(fmt.Sprint("key-", i), nil)
+		// One node ends up with two of the four partitions, which is exactly 25% below the mean. Which
+		// two depends on the random node IDs, so each quarter of the slots gets the same number of keys.
+		var perQuarter [4]int
+		for i := 0; batch.Len() < keys; i++ {
+			key := fmt.Sprint("key-", i)
+			if quarter := ring.Slot([]byte(key)) / (ring.Slots / 4); perQuarter[quarter] < keys/4 {
+				perQuarter[quarter]++
+				batch.Put(key, nil)
+			}
 		}
 		if _, err := g.db.Batch(t.Context(), batch); err != nil {
 			t.Fatal(err)
