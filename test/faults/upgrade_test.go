@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -97,7 +98,7 @@ type expectedKey struct{ read, want string }
 
 // The cluster is upgraded node by node under load, with crashes and a rollback along the way.
 // Writes that need the new cluster version must not take their new effect until the last node is
-// upgraded, and all replicas must agree at the end.
+// upgraded, and all replicas must agree at the end. An old and a new router stay up throughout.
 func TestRollingUpgrade_WithKillsAndARollbackKeepsNewWritesOutUntilTheEnd(t *testing.T) {
 	if *olderServer == "" {
 		t.Skip("only with -older: see make test-upgrade")
@@ -114,12 +115,17 @@ func TestRollingUpgrade_WithKillsAndARollbackKeepsNewWritesOutUntilTheEnd(t *tes
 		t.Fatal(err)
 	}
 	u.oldVersion = clusterversion.Version(status.PeerProtocol)
-	u.startRouter(routerProgram)
+	u.router = u.startRouter(routerProgram)
+	// make test-upgrade builds the old router next to the old server.
+	oldRouter := u.startRouter(filepath.Join(filepath.Dir(*olderServer), "vega-router"))
 
 	ctx, stop := context.WithCancel(t.Context())
 	var senders sync.WaitGroup
 	for _, addr := range u.addresses() {
 		senders.Go(func() { u.sendNewWrites(ctx, addr) })
+	}
+	for _, router := range []string{oldRouter, u.router} {
+		senders.Go(func() { u.countThrough(ctx, router) })
 	}
 	// Present the steps to the nemesis as a single fault, which runs the next step each time that
 	// it is healed.
@@ -266,7 +272,8 @@ func (u *upgrade) expectNoDowngrade(n *clustertest.Node) clustertest.Heal {
 	}
 }
 
-func (u *upgrade) startRouter(program string) {
+// startRouter starts a router that stays up until the test ends, and returns its address.
+func (u *upgrade) startRouter(program string) string {
 	router, err := clustertest.NewDaemon(u.t.TempDir())
 	if err != nil {
 		u.t.Fatal(err)
@@ -277,7 +284,48 @@ func (u *upgrade) startRouter(program string) {
 	if err := router.Start(waitCtx(u.t)); err != nil {
 		u.t.Fatal(err)
 	}
-	u.router = router.Addr
+	return router.Addr
+}
+
+// countThrough sends pipelines that increment a counter through a router until ctx ends. Every
+// increment must run once and in order, whichever format carries it and however often it is retried.
+func (u *upgrade) countThrough(ctx context.Context, router string) {
+	const script = "return redis.call('INCR', KEYS[1])"
+	conn, err := (&redis.Server{Address: router, Timeout: waitLimit}).Dial(u.t.Context())
+	if err != nil {
+		u.t.Error(err)
+		return
+	}
+	defer conn.Close()
+	key := "counter:" + router
+	var last int64
+	var failed int64 // increments since last whose outcome is unknown
+	for timeutil.Sleep(ctx, 10*time.Millisecond) {
+		conn.Send("INCR", key)
+		conn.Send("INCR", key)
+		conn.Send("EVAL", script, "1", key)
+		conn.Send("INCR", key)
+		replies, err := conn.AwaitReplies(4)
+		if replies == nil {
+			u.t.Errorf("the router at %s did not reply: %v", router, err)
+			return
+		}
+		for _, reply := range replies {
+			if reply.Err() != nil {
+				failed++
+				continue
+			}
+			if reply.Int <= last || reply.Int > last+failed+1 {
+				u.t.Errorf("the counter at %s went from %d to %d, with %d errors in between", router, last, reply.Int, failed)
+			}
+			last = reply.Int
+			failed = 0
+		}
+	}
+	if last == 0 || failed > 0 {
+		u.t.Errorf("the router at %s counted to %d and then returned %d errors, want it to work", router, last, failed)
+	}
+	u.t.Logf("the router at %s counted to %d", router, last)
 }
 
 // addresses returns the addresses of the nodes, followed by the router's address.
