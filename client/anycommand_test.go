@@ -292,7 +292,7 @@ func TestSubscribe_ReceivesMessagesAndReportsGaps(t *testing.T) {
 	must(t, err)
 	patterns, err := c.SubscribePatterns(ctx, "b*")
 	must(t, err)
-	expect := func(s *Subscription, want Publication) {
+	expect := func(s *Subscription, want Message) {
 		t.Helper()
 		for got, err := range s.Messages(ctx) {
 			if err != nil || !reflect.DeepEqual(got, want) {
@@ -304,16 +304,16 @@ func TestSubscribe_ReceivesMessagesAndReportsGaps(t *testing.T) {
 	}
 	// A message on channel b matches both subscriptions.
 	wantReply(t, c, int64(2), "PUBLISH", "b", "one")
-	expect(channels, Publication{Channel: "b", Payload: []byte("one")})
-	expect(patterns, Publication{Channel: "b", Pattern: "b*", Payload: []byte("one")})
+	expect(channels, Message{Channel: "b", Payload: []byte("one")})
+	expect(patterns, Message{Channel: "b", Pattern: "b*", Payload: []byte("one")})
 
 	// Close both subscriptions' connections on the server. A subscription must report that it may
 	// have missed messages, and then resume.
 	wantReply(t, c, int64(2), "CLIENT", "KILL", "TYPE", "pubsub")
-	expect(channels, Publication{Gap: true})
+	expect(channels, Message{Gap: true})
 	_, err = c.Publish(ctx, "a", []byte("two"))
 	must(t, err)
-	expect(channels, Publication{Channel: "a", Payload: []byte("two")})
+	expect(channels, Message{Channel: "a", Payload: []byte("two")})
 
 	// Canceling the context ends the iteration with an error, whereas Close ends it silently.
 	canceled, cancel := context.WithCancel(ctx)

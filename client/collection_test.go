@@ -178,7 +178,7 @@ func TestStream_MethodsRunTheirCommands(t *testing.T) {
 	ctx := t.Context()
 	s := new(transcript)
 	events := c.Stream("events")
-	fields := func(messages []Message, err error) (string, error) {
+	fields := func(messages []StreamMessage, err error) (string, error) {
 		text := ""
 		for _, m := range messages {
 			text += fmt.Sprint(m.Fields)

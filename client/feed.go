@@ -10,19 +10,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// A Transaction is one atomic write delivered by a [Feed]. It corresponds to a single command, an
-// EXEC, a script or a flush.
-type Transaction struct {
+// A FeedTransaction is one atomic write delivered by a [Feed]. It corresponds to a single command,
+// an EXEC, a script or a flush.
+type FeedTransaction struct {
 	Time time.Time // commit time, according to a leader's clock
 	// Commands lists the changes in the order in which they took effect. Executing them against a
 	// copy of the data reproduces the transaction.
-	Commands []Command
+	Commands []FeedCommand
 }
 
-// A Command describes a change in the form of a Redis command. It is not necessarily the command
-// that the writer sent. For example, INCR is reported as SET, SPOP is reported as SREM, and XADD
-// includes the ID that was assigned to the new entry. See docs/change-feed.md.
-type Command struct {
+// A FeedCommand describes a change in the form of a Redis command. It is not necessarily the
+// command that the writer sent. For example, INCR is reported as SET, SPOP is reported as SREM, and
+// XADD includes the ID that was assigned to the new entry. See docs/change-feed.md.
+type FeedCommand struct {
 	// Database is the number of the database to which the command applies, or -1 for FLUSHALL and
 	// SWAPDB.
 	Database int
@@ -36,7 +36,7 @@ type Command struct {
 }
 
 // Name returns the name of the command, such as "HSET".
-func (c *Command) Name() string { return string(c.Args[0]) }
+func (c *FeedCommand) Name() string { return string(c.Args[0]) }
 
 // A Feed delivers every change made to a cluster, across all databases. Create one with
 // [Client.Feed]. A Feed is not safe for concurrent use.
@@ -108,8 +108,8 @@ var errBreak = errors.New("iteration stopped")
 // responds. Unless the caller breaks out of the loop, it always ends by yielding an error, which
 // matches [ErrCanceled] if ctx is done. After a break, another call to Transactions resumes with
 // the next transaction.
-func (f *Feed) Transactions(ctx context.Context) iter.Seq2[Transaction, error] {
-	return func(yield func(Transaction, error) bool) {
+func (f *Feed) Transactions(ctx context.Context) iter.Seq2[FeedTransaction, error] {
+	return func(yield func(FeedTransaction, error) bool) {
 		err := changelog.Follow(ctx, f.source, f.merger, func(t *changelog.Transaction) error {
 			commands, err := t.Commands()
 			if err == nil && len(commands) > 0 && !yield(transactionOf(t.Time(), commands), nil) {
@@ -124,16 +124,16 @@ func (f *Feed) Transactions(ctx context.Context) iter.Seq2[Transaction, error] {
 			err = positionError(err)
 		}
 		if err != errBreak {
-			yield(Transaction{}, err)
+			yield(FeedTransaction{}, err)
 		}
 	}
 }
 
 // transactionOf converts commands from the change log to their public form.
-func transactionOf(unixMilli int64, commands []changelog.Command) Transaction {
-	t := Transaction{Time: time.UnixMilli(unixMilli), Commands: make([]Command, len(commands))}
+func transactionOf(unixMilli int64, commands []changelog.Command) FeedTransaction {
+	t := FeedTransaction{Time: time.UnixMilli(unixMilli), Commands: make([]FeedCommand, len(commands))}
 	for i, c := range commands {
-		t.Commands[i] = Command{Database: c.Database, Args: c.Args, Time: time.UnixMilli(c.Time)}
+		t.Commands[i] = FeedCommand{Database: c.Database, Args: c.Args, Time: time.UnixMilli(c.Time)}
 		for _, argIndex := range c.Keys {
 			t.Commands[i].Keys = append(t.Commands[i].Keys, string(c.Args[argIndex]))
 		}

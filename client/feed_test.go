@@ -64,7 +64,7 @@ func (u *feedTester) do(line string) {
 }
 
 // next returns the next transaction from the feed.
-func (u *feedTester) next() (t Transaction) {
+func (u *feedTester) next() (t FeedTransaction) {
 	u.Helper()
 	ctx, cancel := context.WithTimeout(u.Context(), 2*time.Minute)
 	defer cancel()
@@ -163,7 +163,7 @@ func TestFeed_DeliversACollectionThatIsLoggedByReference(t *testing.T) {
 		u.do("rename a b")
 		u.do("del b") // the change log must still contain the value
 		commands := u.next().Commands
-		i := slices.IndexFunc(commands, func(c Command) bool { return c.Name() == "RESTORE" })
+		i := slices.IndexFunc(commands, func(c FeedCommand) bool { return c.Name() == "RESTORE" })
 		if len(commands) != 2 || i < 0 {
 			t.Fatalf("got %d commands with RESTORE at index %d, want 2 commands including a RESTORE",
 				len(commands), i)

@@ -20,8 +20,8 @@ type Stream struct{ StreamReader }
 // StreamReader provides the read-only methods of [Stream] and [TxnStream].
 type StreamReader struct{ collection }
 
-// A Message is an entry in a [Stream].
-type Message struct {
+// A StreamMessage is an entry in a [Stream].
+type StreamMessage struct {
 	ID     string // Unix milliseconds and a sequence number, such as "1700000000000-0"
 	Fields map[string]string
 }
@@ -39,12 +39,12 @@ func (s StreamReader) Len(ctx context.Context) (int64, error) {
 
 // Range returns up to limit messages whose IDs are between first and last, inclusive, oldest first.
 // The special IDs "-" and "+" refer to the beginning and the end of the stream.
-func (s StreamReader) Range(ctx context.Context, first, last string, limit int64) ([]Message, error) {
+func (s StreamReader) Range(ctx context.Context, first, last string, limit int64) ([]StreamMessage, error) {
 	return read(ctx, s.collection, asMessages, "XRANGE", s.key, first, last, "COUNT", formatInt(limit))
 }
 
 // Newest returns up to n of the most recent messages, newest first.
-func (s StreamReader) Newest(ctx context.Context, n int64) ([]Message, error) {
+func (s StreamReader) Newest(ctx context.Context, n int64) ([]StreamMessage, error) {
 	return read(ctx, s.collection, asMessages, "XREVRANGE", s.key, "+", "-", "COUNT", formatInt(n))
 }
 
@@ -53,7 +53,7 @@ func (s StreamReader) Newest(ctx context.Context, n int64) ([]Message, error) {
 //
 // If there are no such messages, After returns [ErrNotFound] or, with the [WithWait] option, blocks
 // until a message arrives or ctx is done.
-func (s StreamReader) After(ctx context.Context, id string, limit int64, opts ...Option) ([]Message, error) {
+func (s StreamReader) After(ctx context.Context, id string, limit int64, opts ...Option) ([]StreamMessage, error) {
 	return popOrWait(ctx, s.collection, opts, wire.CommandReads, asRead,
 		[]string{"XREAD", "COUNT", formatInt(limit), "STREAMS", s.key, id},
 		[]string{"XREAD", "COUNT", formatInt(limit), "BLOCK", "0", "STREAMS", s.key, id})
@@ -106,7 +106,7 @@ func (g Group) Create(ctx context.Context, after string) error {
 //
 // If there are no such messages, Read returns [ErrNotFound] or, with the [WithWait] option, blocks
 // until a message arrives or ctx is done.
-func (g Group) Read(ctx context.Context, consumer string, limit int64, opts ...Option) ([]Message, error) {
+func (g Group) Read(ctx context.Context, consumer string, limit int64, opts ...Option) ([]StreamMessage, error) {
 	return popOrWait(ctx, g.collection, opts, 0, asRead,
 		[]string{"XREADGROUP", "GROUP", g.name, consumer, "COUNT", formatInt(limit), "STREAMS", g.key, ">"},
 		[]string{
@@ -124,8 +124,10 @@ func (g Group) Ack(ctx context.Context, ids ...string) (int64, error) {
 // Claim takes up to limit messages that have gone unacknowledged for at least the idle duration,
 // reassigns them to consumer, and returns them. Use it to recover the messages of a consumer that
 // has died.
-func (g Group) Claim(ctx context.Context, consumer string, idle time.Duration, limit int64) ([]Message, error) {
-	return write(ctx, g.collection, func(r *reply) []Message {
+func (g Group) Claim(
+	ctx context.Context, consumer string, idle time.Duration, limit int64,
+) ([]StreamMessage, error) {
+	return write(ctx, g.collection, func(r *reply) []StreamMessage {
 		if n, _ := r.array(); n < 2 {
 			r.malformed()
 			return nil
@@ -135,10 +137,10 @@ func (g Group) Claim(ctx context.Context, consumer string, idle time.Duration, l
 	}, "XAUTOCLAIM", g.key, g.name, consumer, formatInt(idle.Milliseconds()), "0", "COUNT", formatInt(limit))
 }
 
-func asMessages(r *reply) []Message { return listOf(r, asMessage) }
+func asMessages(r *reply) []StreamMessage { return listOf(r, asMessage) }
 
 // asMessage parses one stream entry, which is an array of an ID and a list of fields.
-func asMessage(r *reply) (m Message) {
+func asMessage(r *reply) (m StreamMessage) {
 	if n, _ := r.array(); n != 2 {
 		r.malformed()
 		return m
@@ -149,7 +151,7 @@ func asMessage(r *reply) (m Message) {
 }
 
 // asRead parses the reply to XREAD or XREADGROUP for a single stream.
-func asRead(r *reply) []Message {
+func asRead(r *reply) []StreamMessage {
 	n, ok := r.array()
 	// The reply is an array with one [key, messages] pair, or is null or empty if there are no
 	// messages.

@@ -24,9 +24,9 @@ func TestStream_LimitAppliesWithWait(t *testing.T) {
 		// consumer within the group.
 		group := c.Stream("grouped").Group("g")
 		must(t, group.Create(ctx, "0"))
-		for key, read := range map[string]func() ([]Message, error){
-			"plain":   func() ([]Message, error) { return c.Stream("plain").After(ctx, "0", 2, WithWait()) },
-			"grouped": func() ([]Message, error) { return group.Read(ctx, "worker", 2, WithWait()) },
+		for key, read := range map[string]func() ([]StreamMessage, error){
+			"plain":   func() ([]StreamMessage, error) { return c.Stream("plain").After(ctx, "0", 2, WithWait()) },
+			"grouped": func() ([]StreamMessage, error) { return group.Read(ctx, "worker", 2, WithWait()) },
 		} {
 			// Delay the messages, so that the first read finds the stream empty and blocks.
 			added := make(chan error, 1)

@@ -12,9 +12,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// A Publication is either a message that was published to a channel, or a notification that
+// A Message is either a message that was published to a channel, or a notification that
 // messages may have been missed.
-type Publication struct {
+type Message struct {
 	Channel string
 	Pattern string // pattern that matched Channel; empty unless SubscribePatterns was used
 	Payload []byte
@@ -62,7 +62,7 @@ const (
 //		fmt.Println(message.Channel, string(message.Payload))
 //	}
 //
-// Messages can be lost, but never silently: every loss is reported by a [Publication] with Gap set.
+// Messages can be lost, but never silently: every loss is reported by a [Message] with Gap set.
 // The client does not queue messages, so if the loop falls too far behind, the server closes the
 // connection when it reaches its output-limit setting, which causes a gap. If you cannot afford to
 // miss anything, use [Client.Watch] or a [Stream] instead.
@@ -123,13 +123,13 @@ func (s *Subscription) withOp(err error) error {
 
 // Messages returns an iterator that yields messages as they arrive. If the connection is lost, the
 // iterator resubscribes on any available node, retrying for as long as none responds, and then
-// yields a [Publication] with Gap set.
+// yields a [Message] with Gap set.
 //
 // The iterator stops without an error when the subscription is closed. It yields an error and stops
 // if ctx is done, the server rejects the subscription, or the cluster has been replaced (see
 // [ErrClusterReplaced]).
-func (s *Subscription) Messages(ctx context.Context) iter.Seq2[Publication, error] {
-	return func(yield func(Publication, error) bool) {
+func (s *Subscription) Messages(ctx context.Context) iter.Seq2[Message, error] {
+	return func(yield func(Message, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		defer context.AfterFunc(s.ctx, cancel)()
@@ -148,7 +148,7 @@ func (s *Subscription) Messages(ctx context.Context) iter.Seq2[Publication, erro
 }
 
 // next returns the next message. If the connection has been lost, it reconnects and returns a gap.
-func (s *Subscription) next(ctx context.Context) (Publication, error) {
+func (s *Subscription) next(ctx context.Context) (Message, error) {
 	if s.rc != nil {
 		message, err := s.receive(ctx)
 		if err == nil {
@@ -161,18 +161,18 @@ func (s *Subscription) next(ctx context.Context) (Publication, error) {
 	var pause backoff.Pause
 	for ctx.Err() == nil {
 		if err := s.connect(ctx); err == nil {
-			return Publication{Gap: true}, nil
+			return Message{Gap: true}, nil
 		} else if !isTransient(err) {
-			return Publication{}, err
+			return Message{}, err
 		}
 		pause.Sleep(ctx, retry.DialPauses)
 	}
-	return Publication{}, s.withOp(s.c.interrupted(ctx, nil))
+	return Message{}, s.withOp(s.c.interrupted(ctx, nil))
 }
 
 // receive reads from the connection until a message arrives. After an error, the connection must
 // not be used again.
-func (s *Subscription) receive(ctx context.Context) (Publication, error) {
+func (s *Subscription) receive(ctx context.Context) (Message, error) {
 	rc := s.rc
 	defer context.AfterFunc(ctx, rc.abort)()
 	for pinged := false; ; {
@@ -186,27 +186,27 @@ func (s *Subscription) receive(ctx context.Context) (Publication, error) {
 			}
 		}
 		if err != nil {
-			return Publication{}, err
+			return Message{}, err
 		}
 		pinged = false
 		push, err := rc.replies.ReadValue()
 		if err != nil {
-			return Publication{}, err
+			return Message{}, err
 		}
-		if message, ok := publicationOf(push.Elements); ok {
+		if message, ok := messageOf(push.Elements); ok {
 			return message, nil
 		}
 	}
 }
 
-// publicationOf converts the elements of a RESP push to a Publication. It returns false for
+// messageOf converts the elements of a RESP push to a Message. It returns false for
 // subscription confirmations and for the reply to PING.
-func publicationOf(push []resp.Value) (message Publication, ok bool) {
+func messageOf(push []resp.Value) (message Message, ok bool) {
 	switch {
 	case len(push) == 3 && string(push[0].Bulk) == "message":
-		return Publication{Channel: string(push[1].Bulk), Payload: push[2].Bulk}, true
+		return Message{Channel: string(push[1].Bulk), Payload: push[2].Bulk}, true
 	case len(push) == 4 && string(push[0].Bulk) == "pmessage":
-		return Publication{Pattern: string(push[1].Bulk), Channel: string(push[2].Bulk), Payload: push[3].Bulk}, true
+		return Message{Pattern: string(push[1].Bulk), Channel: string(push[2].Bulk), Payload: push[3].Bulk}, true
 	}
 	return message, false
 }

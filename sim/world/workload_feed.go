@@ -105,7 +105,7 @@ func (l *feed) readCommands(ctx context.Context) error {
 // countWrites counts the writes to the workload's keys, grouped by value. One transaction can
 // contain several values, because a batch of jobs may include an earlier MSET whose client has
 // timed out.
-func (l *feed) countWrites(commands []client.Command) map[string]int {
+func (l *feed) countWrites(commands []client.FeedCommand) map[string]int {
 	writes := map[string]int{}
 	for _, c := range commands {
 		if len(c.Keys) == 1 && slices.Contains(l.keys, c.Keys[0]) {

@@ -26,7 +26,7 @@ func (a *app) printFeed(ctx context.Context, from, since string, filter *undo.Fi
 	if filter != nil {
 		transactions = filterFeed(transactions, filter)
 	}
-	return printStream(transactions, limit, func(t *client.Transaction, n int) error {
+	return printStream(transactions, limit, func(t *client.FeedTransaction, n int) error {
 		if a.json {
 			return a.printJSON(transactionJSON(t, feed.Position()))
 		}
@@ -36,9 +36,11 @@ func (a *app) printFeed(ctx context.Context, from, since string, filter *undo.Fi
 
 // filterFeed removes the commands that the filter does not select, and skips transactions that have
 // none left.
-func filterFeed(all iter.Seq2[client.Transaction, error], filter *undo.Filter) iter.Seq2[client.Transaction, error] {
-	excluded := func(c client.Command) bool { return !filter.Selects(c.Database, c.Args) }
-	return func(yield func(client.Transaction, error) bool) {
+func filterFeed(
+	all iter.Seq2[client.FeedTransaction, error], filter *undo.Filter,
+) iter.Seq2[client.FeedTransaction, error] {
+	excluded := func(c client.FeedCommand) bool { return !filter.Selects(c.Database, c.Args) }
+	return func(yield func(client.FeedTransaction, error) bool) {
 		for t, err := range all {
 			t.Commands = slices.DeleteFunc(t.Commands, excluded)
 			if err == nil && len(t.Commands) == 0 {
@@ -120,7 +122,7 @@ type feedCommand struct {
 	ArgsBase64 [][]byte `json:"args_base64,omitempty"`
 }
 
-func transactionJSON(t *client.Transaction, position string) feedLine {
+func transactionJSON(t *client.FeedTransaction, position string) feedLine {
 	line := feedLine{Time: preciseTime(t.Time), Position: position}
 	for _, c := range t.Commands {
 		line.Commands = append(line.Commands, commandJSON(c.Database, c.Time.UnixMilli(), c.Args))
@@ -145,7 +147,7 @@ func commandJSON(database int, timeMs int64, args [][]byte) feedCommand {
 // printTransaction prints one line for each command of t, which is the nth transaction of the
 // output. In a pipe, the fields are separated by tabs. On a terminal, each line starts with the
 // time and is truncated to fit.
-func (a *app) printTransaction(t *client.Transaction, n int) error {
+func (a *app) printTransaction(t *client.FeedTransaction, n int) error {
 	var out []byte
 	for _, c := range t.Commands {
 		db := "-"
