@@ -2,7 +2,9 @@ package vegadb
 
 import (
 	"context"
+	"io"
 	"log/slog"
+	"net/http"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/footprint"
@@ -44,6 +46,14 @@ type Config struct {
 	// are rejected. vega-server supplies this function so that programs that embed a node do not
 	// have to link an S3 library.
 	ObjectStore func(ctx context.Context, url string) (backup.Folder, error)
+	// Profiles serves the paths under /debug/pprof/ of the admin API, to administrators only. It is
+	// required if DebugEndpoints is set, and is otherwise ignored. A program that imports
+	// net/http/pprof can pass http.DefaultServeMux. This package does not import it, because that
+	// would add the program's profiles to http.DefaultServeMux.
+	Profiles http.Handler
+	// ProcessMetrics, if non-nil, writes metrics in the Prometheus text format, which the admin API
+	// serves along with the node's own. vega-server uses it for the go_* and process_* metrics.
+	ProcessMetrics func(io.Writer) error
 	// Logger receives the node's log output. If it is nil, the output is discarded.
 	Logger *slog.Logger
 	// OnFatal is called when the node cannot continue without risking data loss, for example after

@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net/http"
+	"net/url"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -61,6 +63,16 @@ func TestCluster_SurvivesTheLossOfItsLeader(t *testing.T) {
 		writeKeys(t, db, "after")
 		wantKeys(t, db, "after")
 	})
+}
+
+// Packages net/http/pprof and expvar add handlers to http.DefaultServeMux when they are imported. An
+// application that serves that mux would then publish its profiles and its command line.
+func TestImport_AddsNoHandlersToTheDefaultMux(t *testing.T) {
+	for _, path := range []string{"/", "/debug/pprof/", "/debug/vars", "/debug/requests", "/metrics"} {
+		if _, pattern := http.DefaultServeMux.Handler(&http.Request{URL: &url.URL{Path: path}}); pattern != "" {
+			t.Errorf("http.DefaultServeMux serves %s; only the binaries may import the package that adds it", path)
+		}
+	}
 }
 
 // withSimulatedNetwork runs test with a new simulated network, inside a testing/synctest bubble.

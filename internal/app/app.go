@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
+	"net/http"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -42,6 +44,8 @@ type Config struct {
 	RedisFiles       []string
 	DumpFile         *dumpfile.Options
 	ObjectStore      func(ctx context.Context, url string) (backup.Folder, error)
+	Profiles         http.Handler
+	ProcessMetrics   func(io.Writer) error
 	Logger           *slog.Logger
 	OnFatal          func(error)
 	OnShutdown       func()
@@ -117,6 +121,9 @@ func Launch(cfg Config) (*Node, error) {
 	// A simulated node may run with settings that a real node would reject.
 	if err := cfg.Validate(); err != nil && !cfg.simulated() {
 		return nil, err
+	}
+	if cfg.DebugEndpoints && cfg.Profiles == nil {
+		return nil, errors.New("DebugEndpoints is set, but Config.Profiles has no handler for the profiles")
 	}
 	if err := cfg.checkImport(); err != nil {
 		return nil, fmt.Errorf("import: %w", err)
@@ -215,6 +222,7 @@ func (n *Node) open() error {
 		n.console = n.newConsole()
 		n.serveAdmin(admin.Options{
 			State: n.State, Stats: facts, Metrics: admin.NodeMetrics(n), Console: n.console, Users: n.users.Users,
+			Profiles: n.cfg.Profiles, ProcessMetrics: n.cfg.ProcessMetrics,
 		})
 	}
 	return nil

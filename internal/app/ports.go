@@ -107,7 +107,9 @@ func (p *ports) serveAdmin(o admin.Options) {
 	}
 	o.Hosts = p.settings.AdminNames()
 	o.Limiter = p.server.LoginLimiter
-	o.DebugEndpoints = p.settings.DebugEndpoints
+	if !p.settings.DebugEndpoints {
+		o.Profiles = nil
+	}
 	o.Logger = p.logger
 	if p.settings.AdminTLS {
 		o.TLS = p.certs[clientPort].ConfigForAnyClient()

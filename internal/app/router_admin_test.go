@@ -64,7 +64,7 @@ func TestAdmin_ServerReportsTheStateOfTheRouter(t *testing.T) {
 		"/api/v1/stats": {`"partitions": 16`, `"id": "fake"`, `"name": "set"`, `"forwards"`},
 		"/":             {`"forwards"`},
 		"/metrics": {"vegadb_router_ready 1", "vegadb_router_forwards_total 3", `vegadb_router_command_errors_total{command="incr"} 1`,
-			`vegadb_router_command_duration_seconds_count{command="get"} 1`, `vegadb_router_connections{protocol="resp"} 1`, "go_goroutines",
+			`vegadb_router_command_duration_seconds_count{command="get"} 1`, `vegadb_router_connections{protocol="resp"} 1`,
 			`vegadb_router_cluster_info{cluster_id="fake"} 1`, "vegadb_router_cluster_partitions_without_leader 0"},
 	} {
 		code, body := r.get(path)

@@ -19,6 +19,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/server/admin/process"
 )
 
 // emptyWhenHealthy lists the panels that are expected to show no data for a healthy cluster.
@@ -31,6 +32,7 @@ func TestPrometheus_FillsTheDashboard(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	config := vegadb.DefaultConfig()
+	config.ProcessMetrics = process.WriteMetrics
 	config.MemoryLimit = 1 << 30
 	config.Partitions = 12 // the dashboard includes cross-partition transactions
 	cluster, err := vegadb.StartDevCluster(ctx, 3, vegadb.DevConfig{Node: config})

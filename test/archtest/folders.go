@@ -26,7 +26,7 @@ var mayImport = map[string]string{
 	"cli/servercmd": ". app auth cli/commandline cli/redisconf cluster/... node/... recovery/backup/s3 " +
 		"server/... types",
 	"cli/redisconf": "auth command types",
-	"cli/routercmd": "cli/commandline app",
+	"cli/routercmd": "cli/commandline app server/admin/process",
 	"cli/clientcmd": "cli/commandline client cluster/status command command/syntax changelog memscan " +
 		"recovery/... tools/... types",
 

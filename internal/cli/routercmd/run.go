@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/version"
 	"github.com/prakashpandey/vegadb/internal/cli/commandline"
+	"github.com/prakashpandey/vegadb/internal/server/admin/process"
 )
 
 // run starts a router and blocks until a signal shuts it down. SIGHUP only reloads the router's
@@ -23,7 +24,7 @@ func run(env *Env, s config.Router) error {
 	defer budget.Start(s.HeapBytes)()
 	replaced := make(chan error, 1)
 	r, err := env.Start(app.RouterOptions{
-		Settings: s, Budget: budget, Logger: logger,
+		Settings: s, Budget: budget, Logger: logger, Profiles: process.Profiles(), ProcessMetrics: process.WriteMetrics,
 		OnReplaced: func(err error) { replaced <- err },
 	})
 	if err != nil {

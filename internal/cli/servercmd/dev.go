@@ -20,6 +20,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cli/commandline"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/recovery/backup/s3"
+	"github.com/prakashpandey/vegadb/internal/server/admin/process"
 )
 
 // maxDevNodes is the maximum number of nodes that --dev runs in one process.
@@ -70,6 +71,8 @@ func runDev(env *Env, c config.Server, dev devOptions) error {
 	// Limit each node to an equal share of three quarters of the data that the process can hold.
 	cfg.Node.MemoryLimit = min(budget.CapDataLimit(c.MemoryLimit), budget.MaxData()/4*3/int64(n))
 	cfg.Node.ObjectStore = s3.Open
+	cfg.Node.Profiles = process.Profiles()
+	cfg.Node.ProcessMetrics = process.WriteMetrics
 	if dev.keep {
 		cfg.Dir = c.DataDir
 	}
@@ -153,7 +156,9 @@ func startDevRouter(ctx context.Context, cluster *vegadb.DevCluster, cfg *vegadb
 	if s.Front.AdminAddr != "" {
 		s.Front.AdminAddr = addr(devRouterOffset + 1)
 	}
-	router, err := app.StartRouter(app.RouterOptions{Settings: s, Budget: cfg.Node.Budget, Logger: cfg.Node.Logger})
+	router, err := app.StartRouter(app.RouterOptions{
+		Settings: s, Budget: cfg.Node.Budget, Logger: cfg.Node.Logger, ProcessMetrics: process.WriteMetrics,
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cli/commandline"
 	"github.com/prakashpandey/vegadb/internal/recovery/backup/s3"
+	"github.com/prakashpandey/vegadb/internal/server/admin/process"
 )
 
 // supervisor manages a node from its launch until it has shut down.
@@ -44,6 +45,8 @@ func runServer(env *Env, cfg vegadb.Config, from config.Origins, file string) er
 	defer cfg.Budget.Start(heap.Load)()
 	cfg.Server = c
 	cfg.ObjectStore = s3.Open
+	cfg.Profiles = process.Profiles()
+	cfg.ProcessMetrics = process.WriteMetrics
 	cfg.OnRewrite = rewriter(file, c, from)
 	cfg.Logger = logger
 	cfg.OnFatal = env.fatal

@@ -3,19 +3,21 @@ package admin
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"reflect"
 	"runtime"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
 // A Collector converts statistics to Prometheus metrics at scrape time. This lets the data path use
-// its own cheap counters without depending on the Prometheus library.
+// its own cheap counters. It does not use the Prometheus client library, which would change an
+// application that embeds a node (see package process).
 type Collector struct {
 	Prefix string // prefix for all metric names, such as "vegadb_"
 	// Report is called once per scrape to report every metric, so that all values describe the same
@@ -23,57 +25,70 @@ type Collector struct {
 	Report func(s Scrape)
 }
 
-// Describe implements prometheus.Collector. It does not send any descriptors, because each metric
-// is described at the point where its value is reported. The registry validates the result of every
-// scrape instead.
-func (c Collector) Describe(chan<- *prometheus.Desc) {}
-
-// Collect implements prometheus.Collector.
-func (c Collector) Collect(ch chan<- prometheus.Metric) {
-	c.Report(Scrape{c.Prefix, ch, map[string]string{}})
+// Gather calls Report, and returns the metrics sorted by their names and labels.
+func (c Collector) Gather() []*dto.MetricFamily {
+	s := Scrape{c.Prefix, map[string]*dto.MetricFamily{}}
+	c.Report(s)
+	var families []*dto.MetricFamily
+	for _, name := range slices.Sorted(maps.Keys(s.families)) {
+		family := s.families[name]
+		slices.SortFunc(family.Metric, func(a, b *dto.Metric) int {
+			return slices.CompareFunc(a.Label, b.Label, func(a, b *dto.LabelPair) int {
+				return cmp.Compare(a.GetValue(), b.GetValue())
+			})
+		})
+		families = append(families, family)
+	}
+	return families
 }
 
 // A Scrape collects the metrics for one request. The labels passed to its methods are alternating
-// names and values. If a metric has several values, only the first call needs to supply the help
-// text.
+// names and values. If a metric has several values, only one call needs to supply the help text.
 type Scrape struct {
-	prefix string
-	ch     chan<- prometheus.Metric
-	help   map[string]string // keyed by metric name
+	prefix   string
+	families map[string]*dto.MetricFamily // keyed by metric name
 }
 
 // Gauge reports a value that can go up and down.
 func (s Scrape) Gauge(name, help string, value float64, labels ...string) {
-	s.ch <- prometheus.MustNewConstMetric(s.describe(name, help, labels), prometheus.GaugeValue, value)
+	s.add(name, help, dto.MetricType_GAUGE, labels).Gauge = &dto.Gauge{Value: &value}
 }
 
 // Counter reports a value that only increases.
 func (s Scrape) Counter(name, help string, value float64, labels ...string) {
-	s.ch <- prometheus.MustNewConstMetric(s.describe(name, help, labels), prometheus.CounterValue, value)
+	s.add(name, help, dto.MetricType_COUNTER, labels).Counter = &dto.Counter{Value: &value}
 }
 
 // Histogram reports h, converting its counts to the cumulative form that Prometheus requires.
 func (s Scrape) Histogram(name, help string, h stats.Histogram, labels ...string) {
-	buckets := make(map[float64]uint64, len(h.BoundsSeconds))
+	histogram := &dto.Histogram{SampleCount: new(h.Count()), SampleSum: &h.SumSeconds}
 	var sum uint64
 	for i, bound := range h.BoundsSeconds {
 		if i < len(h.Counts) {
 			sum += h.Counts[i]
 		}
-		buckets[bound] = sum
+		histogram.Bucket = append(histogram.Bucket, &dto.Bucket{UpperBound: &bound, CumulativeCount: new(sum)})
 	}
-	s.ch <- prometheus.MustNewConstHistogram(s.describe(name, help, labels), h.Count(), h.SumSeconds, buckets)
+	s.add(name, help, dto.MetricType_HISTOGRAM, labels).Histogram = histogram
 }
 
-// describe builds the descriptor for one value of a metric. It reuses the first help text given for
-// name, because Prometheus requires all values of a metric to have the same text.
-func (s Scrape) describe(name, help string, labels []string) *prometheus.Desc {
-	values := prometheus.Labels{}
-	for i := 0; i < len(labels); i += 2 {
-		values[labels[i]] = labels[i+1]
+// add adds a series to the named metric. The caller must set its value.
+func (s Scrape) add(name, help string, kind dto.MetricType, labels []string) *dto.Metric {
+	family := s.families[name]
+	if family == nil {
+		family = &dto.MetricFamily{Name: new(s.prefix + name), Type: &kind}
+		s.families[name] = family
 	}
-	s.help[name] = cmp.Or(s.help[name], help)
-	return prometheus.NewDesc(s.prefix+name, s.help[name], nil, values)
+	family.Help = new(cmp.Or(family.GetHelp(), help))
+	series := new(dto.Metric)
+	for pair := range slices.Chunk(labels, 2) {
+		// Prometheus rejects a whole scrape that contains invalid UTF-8.
+		value := strings.ToValidUTF8(pair[1], "\uFFFD")
+		series.Label = append(series.Label, &dto.LabelPair{Name: new(pair[0]), Value: &value})
+	}
+	slices.SortFunc(series.Label, func(a, b *dto.LabelPair) int { return cmp.Compare(a.GetName(), b.GetName()) })
+	family.Metric = append(family.Metric, series)
+	return series
 }
 
 // Fields reports every metric that is defined by the struct tags in v. The metric tag holds the

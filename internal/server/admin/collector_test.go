@@ -1,13 +1,17 @@
 package admin
 
 import (
+	"io"
 	"math"
+	"net/http/httptest"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/testutil"
+	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
+	dto "github.com/prometheus/client_model/go"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
@@ -18,7 +22,7 @@ import (
 // which are empty here.
 
 func TestMetrics_FollowPrometheusConventions(t *testing.T) {
-	problems, err := testutil.CollectAndLint(NodeMetrics(busyNode()))
+	problems, err := promlint.NewWithMetricFamilies(NodeMetrics(busyNode()).Gather()).Lint()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,9 +32,9 @@ func TestMetrics_FollowPrometheusConventions(t *testing.T) {
 }
 
 func TestMetrics_AreConsistentAndPrefixed(t *testing.T) {
-	registry := prometheus.NewPedanticRegistry()
-	registry.MustRegister(NodeMetrics(busyNode()))
-	families, err := registry.Gather()
+	// Gatherers rejects duplicate series, invalid labels, and values of the wrong type.
+	gather := func() ([]*dto.MetricFamily, error) { return NodeMetrics(busyNode()).Gather(), nil }
+	families, err := prometheus.Gatherers{prometheus.GathererFunc(gather)}.Gather()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,6 +71,38 @@ func TestMetrics_ReportTheNodeStatistics(t *testing.T) {
 		`vegadb_peer_connected{peer="b2b2b2b2b2b2b2b2b2b2b2b2b2b2b2b2"} 1`, `vegadb_peer_dropped_frames_total{peer="c3c3c3c3c3c3c3c3c3c3c3c3c3c3c3c3"} 8`,
 		"go_goroutines ", "go_memstats_heap_alloc_bytes ", "process_resident_memory_bytes ",
 	)
+}
+
+func TestMetrics_AreCompressedOnRequest(t *testing.T) {
+	server := httptest.NewServer(newHandler(options(busyNode())))
+	defer server.Close()
+	response, err := server.Client().Get(server.URL + "/metrics")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	if err != nil || !response.Uncompressed {
+		t.Fatalf("compressed = %v with error %v, want a compressed response", response.Uncompressed, err)
+	}
+	wantContains(t, string(body), "vegadb_ready 1\n")
+}
+
+func TestMetrics_RejectTooManyConcurrentScrapes(t *testing.T) {
+	o := options(busyNode())
+	var h *handler
+	var codes []int
+	// Each scrape starts another one before it finishes.
+	o.ProcessMetrics = func(io.Writer) error {
+		code := get(t, h, "/metrics", "", "").Code
+		codes = append(codes, code)
+		return nil
+	}
+	h = newHandler(o)
+	get(t, h, "/metrics", "", "")
+	if want := []int{503, 200, 200, 200}; !slices.Equal(codes, want) {
+		t.Errorf("the nested scrapes returned %v, want %v", codes, want)
+	}
 }
 
 func TestMetrics_OmitClusterMetricsWithoutPeers(t *testing.T) {

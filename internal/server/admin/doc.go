@@ -6,7 +6,7 @@
 //	/readyz           200 once the node is serving data, or 503 with its progress while it loads
 //	/metrics          Prometheus metrics
 //	/api/v1/stats     statistics as JSON
-//	/debug/pprof/     profiles, if enabled in the settings
+//	/debug/pprof/     profiles, if enabled in the settings (see package process)
 //
 // The package receives all of its data through Options. The value returned by Options.Stats is the
 // public JSON format of /api/v1/stats, so its fields may be added to but never renamed.

@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/auth/authtest"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
+	"github.com/prakashpandey/vegadb/internal/server/admin/process"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
@@ -89,7 +90,8 @@ func get(t *testing.T, h http.Handler, path, name, password string, header ...st
 
 // options returns Options that serve the statistics of s, without authentication or a console.
 func options(s Source) Options {
-	return Options{State: s.State, Stats: func() any { return s.Facts() }, Metrics: NodeMetrics(s), Logger: slog.New(slog.DiscardHandler)}
+	return Options{State: s.State, Stats: func() any { return s.Facts() }, Metrics: NodeMetrics(s),
+		ProcessMetrics: process.WriteMetrics, Logger: slog.New(slog.DiscardHandler)}
 }
 
 // threeUsers returns the users ann (admin), wes (read-write) and rea (read-only). Each user's

@@ -1,22 +1,21 @@
 package admin
 
 import (
+	"bytes"
+	"compress/gzip"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
 	"net"
 	"net/http"
-	"net/http/pprof"
 	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/collectors"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"github.com/prometheus/common/expfmt"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
@@ -26,20 +25,16 @@ import (
 // handler routes and authorizes requests to the admin port. The package documentation lists the
 // paths and the permissions they require.
 type handler struct {
-	opts Options
-	mux  http.ServeMux
+	opts    Options
+	mux     http.ServeMux
+	scrapes chan struct{} // holds one element for each request for /metrics that is in progress
 }
 
 func newHandler(o Options) *handler {
-	h := &handler{opts: o}
-	registry := prometheus.NewRegistry()
-	registry.MustRegister(o.Metrics, collectors.NewGoCollector(),
-		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	metrics := promhttp.HandlerFor(registry, promhttp.HandlerOpts{MaxRequestsInFlight: 4})
-
+	h := &handler{opts: o, scrapes: make(chan struct{}, maxScrapes)}
 	h.mux.HandleFunc("GET /healthz", h.health)
 	h.mux.HandleFunc("GET /readyz", h.ready)
-	h.mux.Handle("GET /metrics", h.guard(auth.Statistics, metrics.ServeHTTP))
+	h.mux.Handle("GET /metrics", h.guard(auth.Statistics, h.metrics))
 	h.mux.Handle("GET /api/v1/stats", h.guard(auth.Statistics, h.stats))
 	if o.Console != nil {
 		// "/{$}" matches only the root path. These patterns have no method, because the console
@@ -49,16 +44,8 @@ func newHandler(o Options) *handler {
 	} else {
 		h.mux.Handle("GET /{$}", h.guard(auth.Statistics, h.stats))
 	}
-	if o.DebugEndpoints {
-		for name, serve := range map[string]http.HandlerFunc{
-			"":        pprof.Index,
-			"cmdline": pprof.Cmdline,
-			"profile": pprof.Profile,
-			"symbol":  pprof.Symbol,
-			"trace":   pprof.Trace,
-		} {
-			h.mux.Handle("GET /debug/pprof/"+name, h.guard(auth.Administer, serve))
-		}
+	if o.Profiles != nil {
+		h.mux.Handle("GET /debug/pprof/", h.guard(auth.Administer, o.Profiles.ServeHTTP))
 	}
 	return h
 }
@@ -215,6 +202,39 @@ func Describe(s stats.State) string {
 	default:
 		return "loading"
 	}
+}
+
+// metrics serves /metrics in the Prometheus text format.
+func (h *handler) metrics(w http.ResponseWriter, r *http.Request) {
+	select {
+	case h.scrapes <- struct{}{}:
+		defer func() { <-h.scrapes }()
+	default:
+		http.Error(w, "too many requests for metrics are in progress; try again later", http.StatusServiceUnavailable)
+		return
+	}
+	var text bytes.Buffer
+	var err error
+	if h.opts.ProcessMetrics != nil {
+		err = h.opts.ProcessMetrics(&text)
+	}
+	for _, family := range h.opts.Metrics.Gather() {
+		_, encodeErr := expfmt.MetricFamilyToText(&text, family)
+		err = errors.Join(err, encodeErr)
+	}
+	if err != nil {
+		http.Error(w, "cannot collect the metrics: "+err.Error(), http.StatusInternalServerError)
+		return
+	}
+	w.Header().Set("Content-Type", string(expfmt.NewFormat(expfmt.TypeTextPlain)))
+	if !strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
+		w.Write(text.Bytes())
+		return
+	}
+	w.Header().Set("Content-Encoding", "gzip")
+	compressed := gzip.NewWriter(w)
+	compressed.Write(text.Bytes())
+	compressed.Close()
 }
 
 func (h *handler) stats(w http.ResponseWriter, _ *http.Request) {

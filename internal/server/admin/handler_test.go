@@ -11,6 +11,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
+	"github.com/prakashpandey/vegadb/internal/server/admin/process"
 )
 
 // These tests use fixtures from fake_test.go. busyNode returns fixed statistics for a node in a
@@ -118,7 +119,7 @@ func TestConsole_ReceivesTheAuthenticatedUser(t *testing.T) {
 
 func TestHandler_RejectsUnknownPathsAndMethods(t *testing.T) {
 	h := newHandler(options(busyNode()))
-	// The profile paths do not exist unless DebugEndpoints is set.
+	// The profile paths do not exist unless Options.Profiles is set.
 	for path, want := range map[string]int{"/nonsense": 404, "/debug/pprof/": 404, "/debug/pprof/heap": 404, "/healthz": 200, "/metrics": 200} {
 		if w := get(t, h, path, "", ""); w.Code != want {
 			t.Errorf("GET %s = %d, want %d", path, w.Code, want)
@@ -138,7 +139,7 @@ func TestHandler_RejectsUnknownPathsAndMethods(t *testing.T) {
 func TestHandler_RequiresAuthenticationExceptForHealthChecks(t *testing.T) {
 	o := options(busyNode())
 	o.Users = threeUsers(t)
-	o.DebugEndpoints = true
+	o.Profiles = process.Profiles()
 	o.Console = echoConsole{}
 	h := newHandler(o)
 	// Each user's password is its name. none sends no credentials, and wrong is an unknown user.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -16,6 +17,7 @@ import (
 
 const (
 	maxConnections = 128
+	maxScrapes     = 4 // concurrent requests for /metrics
 	maxHeaderBytes = 16 << 10
 
 	headerTimeout = 5 * time.Second
@@ -26,16 +28,19 @@ const (
 
 // Options configure the admin server.
 type Options struct {
-	State          func() stats.State
-	Stats          func() any    // returns the body of /api/v1/stats
-	Metrics        Collector     // exported along with the Go and process metrics
-	Console        Console       // the web console; if nil, / serves Stats instead
-	Hosts          []string      // allowed host names, besides localhost and IP addresses
-	Users          *auth.Users   // nil disables authentication
-	Limiter        *auth.Limiter // nil disables the limit on failed logins
-	DebugEndpoints bool          // whether to serve /debug/pprof
-	TLS            *tls.Config   // nil for plain HTTP
-	Logger         *slog.Logger
+	State   func() stats.State
+	Stats   func() any    // returns the body of /api/v1/stats
+	Metrics Collector     // served at /metrics
+	Console Console       // the web console; if nil, / serves Stats instead
+	Hosts   []string      // allowed host names, besides localhost and IP addresses
+	Users   *auth.Users   // nil disables authentication
+	Limiter *auth.Limiter // nil disables the limit on failed logins
+	TLS     *tls.Config   // nil for plain HTTP
+	Logger  *slog.Logger
+	// Profiles serves /debug/pprof/, and ProcessMetrics writes additional metrics in the Prometheus
+	// text format. Both are optional. The binaries take them from package process.
+	Profiles       http.Handler
+	ProcessMetrics func(io.Writer) error
 }
 
 // Console serves the web console, which consists of / and all paths under /console/.
