@@ -46,6 +46,8 @@ SHELLCHECK_VERSION = 0.11.0
 # `go test` succeeds even if no test matches. These wrappers turn that case into a failure.
 REQUIRE_TESTS = scripts/require-tests.sh
 TEST          = $(REQUIRE_TESTS) $(GO) test
+# The tests that use go-redis are in separate modules (see test/README.md). Example: $(call TEST_IN,embedded)
+TEST_IN       = $(REQUIRE_TESTS) $(GO) -C test/$(1) test
 
 INSTALLED  = $(DESTDIR)$(PREFIX)
 MONITORING = $(addprefix packaging/monitoring/,prometheus.yml vegadb-rules.yml grafana-dashboard.json)
@@ -123,10 +125,12 @@ lint: lint-web lint-shell ## Run gofmt, go vet, staticcheck, lint-web and lint-s
 	$(GO) vet ./...
 	$(GO) vet -tags invariants,mutants,long,memory,seaweedfs,scale ./...
 	$(GO) vet -tags faketime,mutants $(SIMULATED)
+	$(GO) -C test/embedded vet -tags long
 	$(GO) -C bench vet ./...
 	$(GO) -C examples/opentelemetry vet ./...
 	$(MAKE) staticcheck
 	$(GO) run $(STATICCHECK) -tags faketime,mutants,long $(SIMULATED)
+	cd test/embedded && $(GO) run $(STATICCHECK) -tags long
 	cd bench && $(GO) run $(STATICCHECK) ./...
 	GOOS=darwin GOARCH=arm64 $(GO) build ./...
 	GOOS=windows GOARCH=amd64 $(GO) build ./...
@@ -175,15 +179,18 @@ vulncheck: ## Check Go and the dependencies for known vulnerabilities.
 ##@ Everyday tests
 
 .PHONY: test-integration
+test-integration: INTEGRATION = -tags integration -timeout 20m $(if $(filter-out .,$(RUN)),-run '$(RUN)') $(ARGS)
+test-integration: MAIN_PACKAGES = $(filter-out ./test/embedded,$(PACKAGES))
 test-integration: ## Run all unit tests, including the slow ones, and test servers and binaries.
 ## Example: PACKAGES=./test/embedded RUN=Scan_
-	$(TEST) -tags integration $(if $(filter-out .,$(RUN)),-run '$(RUN)') $(ARGS) $(PACKAGES)
+	$(REQUIRE_TESTS) sh -ec "$(if $(MAIN_PACKAGES),$(GO) test $(INTEGRATION) $(MAIN_PACKAGES);) \
+		$(if $(filter ./... ./test/embedded,$(PACKAGES)),$(GO) -C test/embedded test $(INTEGRATION) .)"
 
 .PHONY: test-race
 test-race: ## Run the most concurrent packages under the race detector.
 ## Use RACE=./... for all packages. Requires a C compiler.
 	CGO_ENABLED=1 $(TEST) -race -tags invariants,integration -timeout 30m $(RACE)
-	CGO_ENABLED=1 $(TEST) -race -tags invariants,integration -run LargeValues ./test/embedded
+	CGO_ENABLED=1 $(call TEST_IN,embedded) -race -tags invariants,integration -run LargeValues
 	CGO_ENABLED=1 $(TEST) -race -tags invariants,integration -run 'Writers|Copies|Remaining|Concurren' ./internal/storage/store
 
 .PHONY: check
@@ -203,8 +210,9 @@ check-all: TIMED_TEST := ManyKeys_DelayNoWrite
 check-all: export RAPID_SEED := $(or $(RAPID_SEED),$(shell date +%s))
 check-all: check test-packaging test-container test-browser ## Run the pre-release checks with fresh seeds: check, test-packaging,
 ## test-container, test-browser, the long tests and the exercises.
-	$(TEST) -count=1 -timeout 1h -tags long -skip '$(TIMED_TEST)' ./...
-	$(TEST) -count=1 -timeout 1h -tags long -run '$(TIMED_TEST)' ./test/embedded
+	$(TEST) -count=1 -timeout 1h -tags long ./...
+	$(call TEST_IN,embedded) -count=1 -timeout 1h -tags long -skip '$(TIMED_TEST)'
+	$(call TEST_IN,embedded) -count=1 -timeout 1h -tags long -run '$(TIMED_TEST)'
 	$(GO) run ./sim/mutants/run $$(grep -oh 'mutants/run -v [a-z-]*' docs/tour.md lab/lessons/*.md | cut -d' ' -f3 | sort -u)
 	$(MAKE) sim SEEDS=200 WORKERS=2 ARGS="-tags invariants"
 
@@ -261,7 +269,7 @@ test-upgrade: ## Test a rolling upgrade from commit FROM, first with crashes, ne
 	git archive --output "$$dir/source.tar" $(FROM) && tar -xf "$$dir/source.tar" -C "$$dir" && \
 	(cd "$$dir" && CGO_ENABLED=0 $(GO) build -o . ./cmd/vega-server ./cmd/vega-client ./cmd/vega-router) && \
 	$(TEST) -tags long -count=1 -timeout 30m -v ./test/faults -run RollingUpgrade -older "$$dir/vega-server" -seed $(SEED) && \
-	$(TEST) -tags operations,upgrade -count=1 -timeout 30m -v ./test/operations -run Upgrade_ -older "$$dir"
+	$(call TEST_IN,operations) -tags operations,upgrade -count=1 -timeout 30m -v -run Upgrade_ -older "$$dir"
 
 .PHONY: test-browser
 test-browser: ## Test the console and every laboratory experiment in Chromium.
@@ -279,8 +287,8 @@ test-packaging: lint-chart ## Test the release files, the alerts in a real Prome
 	@command -v prometheus >/dev/null || { apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq prometheus; }
 	cd packaging/monitoring && promtool check config --syntax-only prometheus.yml && promtool test rules vegadb-rules-test.yml
 	$(TEST) -count=1 -tags prometheus ./packaging/monitoring
-	$(GO) vet -tags operations ./test/operations
-	$(TEST) -count=1 -timeout 30m -tags operations ./test/operations
+	$(GO) -C test/operations vet -tags operations
+	$(call TEST_IN,operations) -count=1 -timeout 30m -tags operations
 	$(GO) -C test/kubernetes vet ./...
 	$(GO) -C test/kubernetes test -count=1 -timeout 30m ./...
 
@@ -298,7 +306,7 @@ $(COMPOSE)/bin/docker-compose:
 test-container: $(REDIS)/bin/redis-server image-$(ENGINE) ## Build the container image, start it the way 13 public projects start Redis,
 ## and run the switching guide and the Compose files. Example: ENGINE=docker RUN=Compose_
 ## Requires root and micromamba, and Debian for the default ENGINE=podman.
-	$(TEST) -count=1 -timeout 30m -tags container $(ARGS) -v ./test/container -run '$(RUN)' -redis $(REDIS)/bin/redis-server \
+	$(call TEST_IN,container) -count=1 -timeout 30m -tags container $(ARGS) -v -run '$(RUN)' -redis $(REDIS)/bin/redis-server \
 		$(if $(filter podman,$(ENGINE)),-engine $(CONTAINERS)/podman -compose $(COMPOSE)/bin/docker-compose)
 
 .PHONY: image-podman image-docker
@@ -334,7 +342,7 @@ test-redis: $(REDIS)/bin/redis-server $(REDIS_7)/bin/redis-server ## Compare Veg
 ## Use NODES=3 to test a cluster. Requires micromamba.
 ## Examples: SEED=1234 CHECKS=1, RUN=Commands_
 	$(REQUIRE_TESTS) sh -c "\
-		REDIS_SERVER=$(REDIS)/bin/redis-server $(GO) test -count=1 -timeout 0 -tags redis -v ./test/differential -sequences $(CHECKS) -seed $(SEED) -nodes $(NODES) -run '$(RUN)' && \
+		REDIS_SERVER=$(REDIS)/bin/redis-server $(GO) -C test/differential test -count=1 -timeout 0 -tags redis -v -sequences $(CHECKS) -seed $(SEED) -nodes $(NODES) -run '$(RUN)' && \
 		REDIS_SERVER=$(REDIS_7)/bin/redis-server $(GO) test -count=1 -timeout 0 -tags redis ./internal/script -rapid.checks $(CHECKS) -nodes $(NODES) -run '$(RUN)'"
 
 $(OLD_SERVERS)/node:
@@ -349,7 +357,7 @@ test-migrate: $(OLD_SERVERS)/node ## Exchange KEYS keys with the Redis and Valke
 ## Options: CHECKS, SEED. Requires micromamba and npm.
 	for s in $(OLD); do test -d $(OLD_SERVERS)/$$s || micromamba create -y -q -p $(OLD_SERVERS)/$$s -c conda-forge $$s || exit 1; done
 	MIGRATE_SERVERS=$$(for s in $(OLD); do printf %s: $(OLD_SERVERS)/$$s/bin/$${s%%=*}; done) \
-	MIGRATE_NODE_MODULES=$(OLD_SERVERS)/node/node_modules $(TEST) -count=1 -timeout 0 -tags redis -v ./test/differential \
+	MIGRATE_NODE_MODULES=$(OLD_SERVERS)/node/node_modules $(call TEST_IN,differential) -count=1 -timeout 0 -tags redis -v \
 		-run '$(MIGRATE_TESTS)' -sequences $(CHECKS) -seed $(SEED) -keys $(KEYS) $(ARGS)
 
 .PHONY: test-encodings

@@ -1,7 +1,8 @@
 version: 2
 updates:
   - package-ecosystem: gomod
-    directories: [/, /bench, /examples/opentelemetry, /test/browser, /test/kubernetes, /test/programs]
+    directories: [/, /bench, /examples/opentelemetry, /test/browser, /test/container, /test/differential,
+      /test/embedded, /test/kubernetes, /test/operations, /test/programs]
     schedule:
       interval: weekly
     groups:

@@ -4,7 +4,6 @@ package app_test
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -14,91 +13,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// This file holds subtests of TestRouter_ServesARealCluster that use real client libraries, or many
+// This file holds subtests of TestRouter_ServesARealCluster that use the Go client, or many
 // clients at a time. The argument r is a running router, a proxy that forwards requests to a real
 // cluster. The cluster is emptied before each subtest. r.dial opens a raw Redis connection to the
 // router, on which Next returns the next reply as text and Want(reply, command) checks a command's
 // reply.
-
-// testGoRedis checks that go-redis works through the router with both RESP2 and RESP3. Retries are
-// disabled because the test counts increments, and a slow machine could otherwise cause one to be
-// sent twice.
-func testGoRedis(t *testing.T, r *testRouter) {
-	for name, open := range map[string]func() redis.UniversalClient{
-		"RESP2": func() redis.UniversalClient {
-			return redis.NewClient(&redis.Options{Addr: r.Addr(), Protocol: 2, MaxRetries: -1, ReadTimeout: waitLimit})
-		},
-		"RESP3": func() redis.UniversalClient {
-			return redis.NewClient(&redis.Options{Addr: r.Addr(), Protocol: 3, MaxRetries: -1, ReadTimeout: waitLimit})
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			c := open()
-			defer c.Close()
-			exerciseGoRedis(t, c)
-		})
-	}
-}
-
-// exerciseGoRedis runs basic commands, a function, a pipeline and a scan through c and checks the
-// results.
-func exerciseGoRedis(t *testing.T, c redis.UniversalClient) {
-	ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
-	defer cancel()
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	must(c.FlushAll(ctx).Err())
-	must(c.Set(ctx, "k", "v", time.Hour).Err())
-	if v, err := c.Get(ctx, "k").Result(); err != nil || v != "v" {
-		t.Fatalf(`GET = %q, %v; want "v"`, v, err)
-	}
-	must(c.FunctionLoadReplace(ctx, "#!lua name=strings\nredis.register_function('join', function(keys, args) return redis.call('GET', keys[1]) .. args[1] end)").Err())
-	if v, err := c.FCall(ctx, "join", []string{"k"}, "w").Text(); err != nil || v != "vw" {
-		t.Fatalf(`FCALL = %q, %v; want "vw"`, v, err)
-	}
-	if _, err := c.Get(ctx, "absent").Result(); !errors.Is(err, redis.Nil) {
-		t.Fatalf("GET of a missing key returned %v, want redis.Nil", err)
-	}
-	if ttl, err := c.TTL(ctx, "k").Result(); err != nil || ttl <= 0 || ttl > time.Hour {
-		t.Fatalf("TTL = %v, %v; want a positive duration of at most 1h", ttl, err)
-	}
-	results, err := c.Pipelined(ctx, func(p redis.Pipeliner) error {
-		for i := range 300 {
-			p.IncrBy(ctx, fmt.Sprintf("n%d", i%7), 1)
-		}
-		p.Get(ctx, "n0")
-		return nil
-	})
-	must(err)
-	// The 300 increments rotate over seven keys, so n0 receives 43 of them.
-	if got := results[300].(*redis.StringCmd).Val(); got != "43" {
-		t.Fatalf(`GET after pipelined INCRBY = %q, want "43"`, got)
-	}
-	keys := map[string]bool{}
-	for key := range c.Scan(ctx, 0, "n*", 3).Iterator().Vals(ctx) {
-		keys[key] = true
-	}
-	if len(keys) != 7 {
-		t.Fatalf("SCAN returned %v, want 7 keys", keys)
-	}
-	if n, err := c.DBSize(ctx).Result(); err != nil || n != 8 {
-		t.Fatalf("DBSIZE = %d, %v; want 8 (k and the seven counters)", n, err)
-	}
-	if _, err := c.Incr(ctx, "k").Result(); err == nil || err.Error() != "ERR value is not an integer or out of range" {
-		t.Fatalf(`INCR of a non-numeric value returned %v, want Redis's "not an integer" error`, err)
-	}
-}
 
 // testGoClient checks that the Go client gets the same results through the router as it does
 // directly from a node.

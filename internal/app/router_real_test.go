@@ -9,8 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/app"
 	"github.com/prakashpandey/vegadb/internal/base/config"
@@ -66,22 +64,16 @@ func TestRouter_ServesARealCluster(t *testing.T) {
 			}{
 				{"replies match a node, RESP2", func(t *testing.T, r *testRouter) { testRepliesMatchNode(t, r, "2") }},
 				{"replies match a node, RESP3", func(t *testing.T, r *testRouter) { testRepliesMatchNode(t, r, "3") }},
-				{"go-redis works", testGoRedis},
 				{"Go client results match a node", testGoClient},
 				{"session reads see earlier writes", testSessionReads},
 				{"concurrent clients on two routers", func(t *testing.T, _ *testRouter) {
 					testManyClients(t, routers)
 				}},
 				{"blocking commands", testBlockingCommands},
-				{"pipelined scripts", func(t *testing.T, r *testRouter) {
-					testPipelinedScripts(t, redis.NewClient(&redis.Options{Addr: r.Addr(), MaxRetries: -1, ReadTimeout: waitLimit}))
-				}},
-				{"pipelined scripts unknown to the nodes", func(t *testing.T, r *testRouter) {
-					testScriptsUnknownToNodes(t,
-						redis.NewClient(&redis.Options{Addr: r.Addr(), MaxRetries: -1, ReadTimeout: waitLimit}))
-				}},
+				{"pipelined scripts", func(t *testing.T, r *testRouter) { testPipelinedScripts(t, r.dial()) }},
+				{"pipelined scripts unknown to the nodes", testScriptsUnknownToNodes},
 				{"pipelined scripts sent directly to a node", func(t *testing.T, _ *testRouter) {
-					testPipelinedScripts(t, redis.NewClient(&redis.Options{Addr: addresses[0], MaxRetries: -1, ReadTimeout: waitLimit}))
+					testPipelinedScripts(t, resptest.Dial(t, addresses[0]))
 				}},
 				{"INFO counts the keys of all databases", testInfoKeyspace},
 				{"SCRIPT KILL reaches the nodes", testScriptKill},

@@ -11,9 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
-
-	"github.com/redis/go-redis/v9"
-	"github.com/redis/go-redis/v9/maintnotifications"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -36,20 +34,24 @@ func TestClients_FollowARealClusterThatMovesItsLeaders(t *testing.T) {
 	for _, policy := range []wal.SyncPolicy{wal.Always, wal.EverySec} {
 		bubble.Run(t, policy.String(), func(t *testing.T) {
 			nodes := harness.Cluster(t, harness.Options{Policy: policy}, listenOnBothPorts)
-			cluster := newClusterClient(t, nodes[1])
+			topology, _ := nodes[0].Server.Local.Topology()
 
 			counters := make([]clusterCounter, 4)
 			counting, stop := context.WithCancel(t.Context())
 			defer stop()
 			var clients sync.WaitGroup
 			for i := range counters {
+				cluster := map[string]*resptest.Client{}
+				for _, n := range topology.Nodes {
+					cluster[n.RedisClusterAddress] = resptest.Dial(t, n.RedisClusterAddress)
+				}
 				counters[i] = clusterCounter{key: fmt.Sprint("counter-", i), cluster: cluster,
-					node: dialRESP(nodes[i%3])}
+					leader: topology.Nodes[0].RedisClusterAddress, node: dialRESP(nodes[i%3])}
 				clients.Go(func() {
 					// Keep counting until the leaders have moved, and until at least one increment
 					// has succeeded.
 					for counting.Err() == nil || counters[i].value == 0 {
-						if err := counters[i].increment(t.Context()); err != nil {
+						if err := counters[i].increment(); err != nil {
 							t.Errorf("incrementing %s: %v", counters[i].key, err)
 							return
 						}
@@ -78,28 +80,13 @@ func listenOnBothPorts(h *harness.Harness) (client, redisCluster string) {
 	return h.Server.Addr().String(), addr.String()
 }
 
-// newClusterClient returns a go-redis client in cluster mode, which follows redirections.
-func newClusterClient(t *testing.T, h *harness.Harness) *redis.ClusterClient {
-	topology, _ := h.Server.Local.Topology()
-	c := redis.NewClusterClient(&redis.ClusterOptions{
-		Dialer:       bubble.Dialer(t),
-		Addrs:        []string{topology.Nodes[1].RedisClusterAddress},
-		MaxRedirects: 16,
-		PoolSize:     256,
-		// With maintenance notifications enabled, new connections can block on a mutex in go-redis,
-		// which stalls the simulated clock.
-		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
-	})
-	t.Cleanup(func() { c.Close() })
-	return c
-}
-
 // clusterCounter is a counter with a single writer, so the writer always knows what its value
 // should be.
 type clusterCounter struct {
 	key     string
-	value   int64
-	cluster *redis.ClusterClient
+	value   int
+	cluster map[string]*resptest.Client // connections to the Redis Cluster ports, by address
+	leader  string                      // address of the presumed leader
 	// node is a plain connection that does not follow redirections. A client that followed them
 	// could retry a rejected write after the read that was pipelined behind it.
 	node *resptest.Client
@@ -107,27 +94,49 @@ type clusterCounter struct {
 
 // increment runs INCR, and returns an error unless the counter grew by exactly one. If the server
 // reports an unknown outcome, it reloads the value instead.
-func (c *clusterCounter) increment(ctx context.Context) error {
-	n, err := c.cluster.Incr(ctx, c.key).Result()
-	switch {
-	case err != nil && strings.Contains(err.Error(), partition.ErrUnknownOutcome.Error()):
-		return c.reload(ctx)
-	case err != nil:
-		return err
-	case n != c.value+1:
-		return fmt.Errorf("INCR returned %d, want %d", n, c.value+1)
+func (c *clusterCounter) increment() error {
+	reply := c.atLeader("INCR")
+	if strings.Contains(reply, partition.ErrUnknownOutcome.Error()) {
+		return c.reload()
 	}
-	c.value = n
+	c.value++
+	if !resptest.Match(reply, c.value) {
+		return fmt.Errorf("INCR returned %q, want %d", reply, c.value)
+	}
 	return c.checkReadAfterWrite()
 }
 
 // reload reads the counter to find out whether an increment with an unknown outcome took effect.
-func (c *clusterCounter) reload(ctx context.Context) (err error) {
-	c.value, err = c.cluster.Get(ctx, c.key).Int64()
-	if errors.Is(err, redis.Nil) {
-		return nil
+func (c *clusterCounter) reload() error {
+	reply := c.atLeader("GET")
+	switch {
+	case resptest.Match(reply, fmt.Sprint(c.value+1)):
+		c.value++
+	case resptest.Match(reply, fmt.Sprint(c.value)), c.value == 0 && resptest.Match(reply, nil):
+	default:
+		return fmt.Errorf("GET returned %q, want %d or one more", reply, c.value)
 	}
-	return err
+	return nil
+}
+
+// atLeader runs a command on the counter's key. Like a Redis Cluster client, it follows redirections
+// and retries temporary errors.
+func (c *clusterCounter) atLeader(command string) (reply string) {
+	for range 100 {
+		reply = c.cluster[c.leader].Do(command, c.key)
+		switch words := strings.Fields(reply); words[0] {
+		case "-MOVED":
+			c.leader = words[2]
+		case "-TRYAGAIN", "-CLUSTERDOWN":
+			if strings.Contains(reply, partition.ErrUnknownOutcome.Error()) {
+				return reply
+			}
+		default:
+			return reply
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+	return reply
 }
 
 // checkReadAfterWrite sends SET and GET in one pipeline. If the node executes both, the read must

@@ -31,7 +31,9 @@ func readModule(root string) (files []sourceFile, err error) {
 		switch {
 		case err != nil || name == ".":
 			return err
-		case d.IsDir() && (skippedDir.MatchString(d.Name()) || isModule(filepath.Join(root, name))):
+		case d.IsDir() && skippedDir.MatchString(d.Name()):
+			return fs.SkipDir
+		case d.IsDir() && isModule(filepath.Join(root, name)) && !matches(goRedisModules, name):
 			return fs.SkipDir
 		case path.Ext(name) != ".go":
 			return nil
@@ -42,6 +44,10 @@ func readModule(root string) (files []sourceFile, err error) {
 	})
 	return files, err
 }
+
+// goRedisModules lists the test packages that are separate modules only because they import go-redis.
+// They follow the same rules as the main module.
+const goRedisModules = "test/container test/differential test/embedded test/operations"
 
 // skippedDir matches the names of directories that the go command ignores.
 var skippedDir = regexp.MustCompile(`^[._]|^testdata$`)

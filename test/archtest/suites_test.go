@@ -50,14 +50,8 @@ func defaultImports(t *testing.T) (codeImports, testImports map[string][]string)
 
 // The test follows the imports of each package's untagged tests transitively. A test binary that
 // reaches package app contains a complete server.
-func TestDefaultTests_LinkFewServersAndNoGoRedis(t *testing.T) {
+func TestDefaultTests_LinkFewServers(t *testing.T) {
 	codeImports, testImports := defaultImports(t)
-	// go test ./... also compiles the packages that have no tests.
-	for pkg, imports := range codeImports {
-		if slices.Contains(imports, "github.com/redis/go-redis/v9") {
-			t.Errorf("%s imports go-redis, which makes go test ./... compile it; use internal/tools/redis", pkg)
-		}
-	}
 	for pkg, imports := range testImports {
 		linked := map[string]bool{}
 		for queue := append(imports, pkg); len(queue) > 0; queue = queue[1:] {
@@ -66,12 +60,21 @@ func TestDefaultTests_LinkFewServersAndNoGoRedis(t *testing.T) {
 				queue = append(queue, codeImports[next]...)
 			}
 		}
-		if linked["github.com/redis/go-redis/v9"] {
-			t.Errorf("the tests of %s import go-redis; use resptest, or add the integration build tag", pkg)
-		}
 		if linked["internal/app"] && !matches(mayLinkAServer, pkg) {
 			t.Errorf("the tests of %s link a complete server; add the integration build tag", pkg)
 		}
+	}
+}
+
+// Go selects the highest version of a module that any dependency requires, even if only the tests of
+// that dependency use it. An application that adds vegadbtest must keep its own Redis client.
+func TestMainModule_RequiresNoRedisClient(t *testing.T) {
+	text, err := os.ReadFile(filepath.Join(root, "go.mod"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if line := regexp.MustCompile(`(?i).*(redis|redigo|valkey).*`).Find(text); line != nil {
+		t.Errorf("go.mod requires %s; use resptest, or move the test to test/embedded", line)
 	}
 }
 
@@ -112,7 +115,7 @@ func TestTierTags_OnlyAddTestFiles(t *testing.T) {
 
 var (
 	runFlag       = regexp.MustCompile(` -run[ =]'?([^' \n]+)`)
-	requiresTests = regexp.MustCompile(`\$\((TEST|REQUIRE_TESTS)\)|require-tests\.sh`)
+	requiresTests = regexp.MustCompile(`\$\((TEST\)|REQUIRE_TESTS\)|call TEST_IN,)|require-tests\.sh`)
 )
 
 // A -run pattern that matches no test passes silently, for example after a rename. Every command in

@@ -14,6 +14,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -30,6 +31,16 @@ func forEachPolicy(t *testing.T, test func(t *testing.T, node *vegadb.Node)) {
 				}
 			}))
 		})
+	}
+}
+
+func TestGoRedis_WorksThroughARouter(t *testing.T) {
+	t.Parallel()
+	for _, nodes := range [][]string{{vegadbtest.Start(t).Addr()}, startThreeNodes(t, 6).Addrs()} {
+		router := inprocess.StartRouter(t, nodes)
+		for _, protocol := range []int{2, 3} {
+			exerciseGoRedis(t, openRedis(t, &redis.Options{Addr: router.Addr(), Protocol: protocol}))
+		}
 	}
 }
 

@@ -117,7 +117,8 @@ func checkResults(t *testing.T, results []result, exceptions []exception) {
 // buildSuite compiles the library's tests, using the dependency versions in its own go.mod. It
 // returns the test binary and the directory to run it in.
 func buildSuite(t *testing.T) (program, dir string) {
-	output, err := exec.Command("go", "mod", "download", "-json", module).Output()
+	// Use the version that the other tests require.
+	output, err := exec.Command("go", "-C", "../embedded", "mod", "download", "-json", module).Output()
 	var download struct{ Dir string }
 	if err := cmp.Or(err, json.Unmarshal(output, &download)); err != nil {
 		t.Fatalf("download %s: %v\n%s", module, err, output)

@@ -114,13 +114,13 @@ func TestDev_RestartsWhileAnotherMemberIsDown(t *testing.T) {
 // Every Go example in docs/testing.md must appear verbatim in a test file, so that it is compiled
 // and run.
 func TestGuides_GoExamplesAreRealTests(t *testing.T) {
-	tests, err := os.ReadFile("../../vegadbtest/guide_test.go")
+	tests, err := os.ReadFile("../embedded/guide_test.go")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, block := range markdown.Read(t, "../../docs/testing.md") {
 		if block.Language == "go" && !strings.Contains(string(tests), strings.Join(block.Lines, "\n")) {
-			t.Errorf("docs/testing.md:%d: this example is not in vegadbtest/guide_test.go", block.Line)
+			t.Errorf("docs/testing.md:%d: this example is not in test/embedded/guide_test.go", block.Line)
 		}
 	}
 }

@@ -75,7 +75,16 @@ func (t *trials) test(m *mutants.Mutant) (output string, err error) {
 // runTest builds the test binary for a mutant's package at the path program, using the file
 // replacements in replace, and runs the mutant's test.
 func (t *trials) runTest(m *mutants.Mutant, program string, replace map[string]string) (string, error) {
-	overlay, err := json.Marshal(map[string]any{"Replace": replace})
+	// The build runs in the package's directory, which may be a module of its own.
+	root, err := os.Getwd()
+	if err != nil {
+		return "", err
+	}
+	absolute := map[string]string{}
+	for name, patched := range replace {
+		absolute[filepath.Join(root, name)] = patched
+	}
+	overlay, err := json.Marshal(map[string]any{"Replace": absolute})
 	if err != nil {
 		return "", err
 	}
@@ -84,7 +93,8 @@ func (t *trials) runTest(m *mutants.Mutant, program string, replace map[string]s
 	}
 	// Skip vet and debug information to speed up the build.
 	build := exec.Command("go", "test", "-c", "-vet=off", "-ldflags=-w", "-overlay", t.path("overlay.json"),
-		"-tags", m.Tag, "-o", program, m.Package)
+		"-tags", m.Tag, "-o", program)
+	build.Dir = m.Package
 	if output, err := build.CombinedOutput(); err != nil {
 		return string(output), fmt.Errorf("the build fails: %w", err)
 	}

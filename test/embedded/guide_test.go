@@ -1,6 +1,6 @@
 //go:build integration || long
 
-package vegadbtest_test
+package embedded
 
 // This file contains the examples from docs/testing.md, so that they are compiled and run. They use
 // go-redis, as an application would. A test in test/guides fails if an example on that page does

@@ -1,0 +1,17 @@
+module github.com/prakashpandey/vegadb/test/container
+
+go 1.26.0
+
+require (
+	github.com/redis/go-redis/v9 v9.24.1
+	golang.org/x/sys v0.50.0 // indirect
+)
+
+require (
+	github.com/cespare/xxhash/v2 v2.3.0 // indirect
+	go.uber.org/atomic v1.12.0 // indirect
+)
+
+require github.com/prakashpandey/vegadb v0.0.0
+
+replace github.com/prakashpandey/vegadb => ../..
