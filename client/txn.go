@@ -22,8 +22,9 @@ type Txn struct {
 	commands []byte // encoded arguments of VEGA COMMIT that follow the keys
 	args     int    // number of arguments in commands
 	results  []func(*reply)
-	conflict bool  // two reads returned different versions of the same key
-	err      error // error from the first invalid write
+	checks   []func(context.Context) error // see BeforeCommit
+	conflict bool                          // two reads returned different versions of the same key
+	err      error                         // error from the first invalid write
 }
 
 // A txnKey records how a transaction has used one key.
@@ -72,7 +73,7 @@ func (c *Client) Transact(ctx context.Context, fn func(tx *Txn) error) error {
 	var pause backoff.Pause
 	for {
 		tx := &Txn{c: c}
-		again, err := tx.end(ctx, fn(tx))
+		again, err := tx.end(ctx, tx.run(ctx, fn))
 		if !again {
 			return err
 		}
@@ -84,6 +85,24 @@ func (c *Client) Transact(ctx context.Context, fn func(tx *Txn) error) error {
 			})
 		}
 	}
+}
+
+// BeforeCommit registers check to be called after the transaction's function has returned nil.
+// check may use tx, and its error has the same effect as an error from that function.
+//
+// Use it to depend on a key that changes often. If a slow function read such a key at its start,
+// every attempt would conflict.
+func (tx *Txn) BeforeCommit(check func(ctx context.Context) error) {
+	tx.checks = append(tx.checks, check)
+}
+
+// run calls fn and then the checks that it has registered, and returns the first error.
+func (tx *Txn) run(ctx context.Context, fn func(tx *Txn) error) error {
+	err := fn(tx)
+	for i := 0; err == nil && i < len(tx.checks); i++ {
+		err = tx.checks[i](ctx)
+	}
+	return err
 }
 
 // txnBackoff bounds the delay before a transaction is retried after a conflict. It must not be

@@ -13,9 +13,10 @@ import (
 // transaction commits. A version of 0 requires that the key does not exist.
 //
 // If the version does not match, [Client.Transact] does not call the function again. Instead, it
-// returns [ErrVersionMismatch], and [Error.Version] holds the current version. For example,
-// requiring the version at which you acquired a lock ensures that the writes are applied only if no
-// other client has acquired the lock since.
+// returns [ErrVersionMismatch], and [Error.Version] holds the current version.
+//
+// To require that a lock of package recipes is still held, use the lock's Require method, because
+// renewals change the version of its key.
 func (tx *Txn) Require(key string, version uint64) {
 	k := tx.keyState(tx.c.storedKey(key))
 	tx.conflict = tx.conflict || (k.read && k.version != version)

@@ -24,6 +24,29 @@
 //	holder 1   token 33 ──────── paused ────────────────▶ write (33): rejected
 //	holder 2              token 34 ──▶ write (34): accepted
 //
-// If the protected data is stored in VegaDB, entry versions serve the same purpose: read the entry
-// while holding the lock, and write it back with client.IfVersion.
+// If the protected data is stored in VegaDB, write it in a transaction that calls [Lock.Require].
+//
+// Only [Lock.Release] and the TTL hand a lock to someone else. Canceling a context never does. A
+// holder that cannot renew its lock is told when a tenth of the TTL is left, provided that no
+// server's clock jumps ahead by more than that.
+//
+// # Keys
+//
+// A lock named N is the key N. Its value is a random ID, a space and [Options.Owner], as in every
+// earlier release. While callers wait, these keys exist too, and they expire if the callers crash:
+//
+//	N:{N}:lock:queue      a sorted set of the waiters' IDs, ordered by their tickets
+//	N:{N}:lock:waiter:ID  a waiter's lease, which it renews by checking the queue periodically
+//	N:{N}:lock:wake:ID    a list on which the waiter blocks between checks
+//
+// A semaphore has "permit" in place of "lock", and stores its permits under the same prefix.
+//
+// The queue provides fairness, and mutual exclusion never depends on it. A release wakes only the
+// first waiter, so a handover takes a constant number of requests. In addition, each waiter checks
+// the queue three times per TTL, where the TTL counts as at least 1 and at most 10 seconds. Waiters
+// that have crashed delay the others by at most that TTL, regardless of their number. In very long
+// queues, the checks are 2 ms apart for each waiter ahead, and the delay is three such intervals.
+//
+// The queue needs permission to run scripts. A user who only has GET, SET and DEL polls at least
+// once a second instead, and is not served in order.
 package recipes

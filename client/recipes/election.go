@@ -18,12 +18,15 @@ import (
 // fencing token.
 
 // Lead takes part in the leader election identified by key. It blocks until the caller is elected
-// and then calls work. The context passed to work is canceled when leadership is lost, and work
-// must then return. The term argument is a fencing token that increases with each new leader.
+// and then calls work. The context passed to work is canceled when leadership is lost or ctx is
+// done, and work must then return. Canceling ctx does not end the leadership before work has
+// returned. The term argument is a fencing token that increases with each new leader. To make a
+// transaction depend on the leadership, call [FromContext] and [Lock.Require].
 //
-// If leadership is lost, Lead waits for work to return and then campaigns again. If work returns
-// while the caller is still the leader, Lead steps down and returns work's result. If ctx is done,
-// Lead returns ctx's error.
+// If leadership is lost, Lead waits for work to return and then campaigns again, for as long as an
+// outage lasts. If work returns while the caller is still the leader, Lead steps down and returns
+// work's result, so work should retry its own requests. Lead also returns if ctx is done or an
+// error is permanent, as described for [Acquire].
 func Lead(
 	ctx context.Context,
 	db *client.Client,
@@ -36,9 +39,12 @@ func Lead(
 		if err != nil {
 			return err
 		}
-		err = work(l.Context(), l.Token())
-		lost := errors.Is(context.Cause(l.Context()), ErrLost)
-		l.Release()
+		lost := false
+		func() {
+			defer l.Release() // even if work panics
+			err = work(l.Context(), l.Token())
+			lost = errors.Is(context.Cause(l.Context()), ErrLost)
+		}()
 		if !lost || ctx.Err() != nil {
 			return errors.Join(err, ctx.Err())
 		}

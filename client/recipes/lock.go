@@ -1,21 +1,22 @@
 package recipes
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
 // Options configures a lock.
 type Options struct {
 	// TTL is how long the lock survives after its holder stops renewing it. The default is 10
 	// seconds. A shorter TTL lets others take over sooner after a crash, while a longer TTL
-	// tolerates longer failovers and pauses. It should be at least 3 seconds.
+	// tolerates longer failovers and pauses. It should be at least 3 seconds. It is rounded down to
+	// whole milliseconds, but to no less than one.
 	TTL time.Duration
 	// Owner is a human-readable name for the holder. It is stored with the lock and returned by
 	// Leader.
@@ -23,206 +24,183 @@ type Options struct {
 }
 
 func (o Options) ttl() time.Duration {
-	return cmp.Or(max(o.TTL, 0), 10*time.Second)
+	return max(cmp.Or(max(o.TTL, 0), 10*time.Second).Truncate(time.Millisecond), time.Millisecond)
 }
 
 // ErrLost is the cancellation cause of Lock.Context when the lock was lost rather than released,
-// because it could not be renewed in time, another client deleted it, or the cluster was replaced.
+// because it could not be renewed in time, another client deleted it, the client was closed, or the
+// cluster was replaced. It is also the error of a transaction that requires a lock that is no
+// longer held.
 var ErrLost = errors.New("the lock was lost")
 
 // Lock is a distributed lock that the caller has acquired. A background goroutine renews it until
-// it is released or lost. A Lock cannot be reused after that.
+// it is released or lost. A Lock cannot be reused after that. Its methods are safe for concurrent
+// use.
 type Lock struct {
-	db     *client.Client
-	key    string
-	value  []byte // random ID, a space, and Options.Owner
-	ttl    time.Duration
-	token  uint64
-	ctx    context.Context
-	cancel context.CancelCauseFunc
-	done   chan struct{} // closed when renew returns
-	// version is the last known version of the lock's entry. Once the lock is acquired, only the
-	// renew goroutine accesses it.
-	version uint64
+	claim *claim // not modified while the lock is held
+	token uint64
+
+	held       context.Context // canceled only when the lock is released or lost
+	cancelHeld context.CancelCauseFunc
+	work       context.Context // also canceled with the context that was passed to Acquire
+	cancelWork context.CancelCauseFunc
+	release    func() // runs only once
 }
 
-// Acquire blocks until it has acquired the lock at key, or until ctx is done. The lock is then
-// renewed automatically until Release is called or ctx is done. The lock is not fair: waiters do
-// not necessarily acquire it in arrival order.
+// Acquire blocks until it has acquired the lock at key. Waiters acquire the lock in the order in
+// which they arrived. Acquire keeps waiting through any outage, and fails only if ctx is done or
+// the error is permanent, such as [client.ErrPermission], [client.ErrClosed] or
+// [client.ErrClusterReplaced]. It then takes up to a second to leave the queue.
+//
+// The caller must call [Lock.Release]. Canceling ctx cancels [Lock.Context], which asks the work to
+// stop, but the lock is still renewed while the work finishes.
 func Acquire(ctx context.Context, db *client.Client, key string, o Options) (*Lock, error) {
-	return acquire(ctx, db, []string{key}, key, o)
+	return newClaim(db, keyPrefix(key, "lock"), []string{key}, o).acquire(ctx)
 }
 
-// TryAcquire is like Acquire but does not wait. If the lock is already held, it returns a nil Lock
-// and a nil error.
+// TryAcquire is like Acquire but makes only one attempt, which takes at most 10 seconds. If the
+// lock is held, or others are waiting for it, TryAcquire returns a nil Lock and a nil error.
 func TryAcquire(ctx context.Context, db *client.Client, key string, o Options) (*Lock, error) {
-	l := &Lock{db: db, key: key, ttl: o.ttl(), value: []byte(rand.Text() + " " + o.Owner)}
-	began := time.Now()
-	version, err := db.Put(ctx, key, l.value, client.IfAbsent(), client.WithTTL(l.ttl))
-	switch {
-	case errors.Is(err, client.ErrAlreadyExists):
-		return nil, nil
-	case errors.Is(err, client.ErrUnknownOutcome):
-		l.release() // in case the Put succeeded
-		return nil, err
-	case err != nil:
-		return nil, err
+	c := newClaim(db, keyPrefix(key, "lock"), []string{key}, o)
+	l, _, err := c.attempt(ctx, takeOnly)
+	if err != nil {
+		return nil, c.abandon(ctx, err)
 	}
-	// Every write to a key has a higher version than the one before, so the version that created
-	// the entry can serve as the fencing token.
-	l.token = version
-	l.version = version
-	l.done = make(chan struct{})
-	l.ctx, l.cancel = context.WithCancelCause(ctx)
-	go l.renew(began.Add(l.ttl))
 	return l, nil
 }
 
-// acquire blocks until it has acquired any one of the locks at keys. All keys must start with
-// prefix, which acquire watches to learn when a lock becomes free.
-func acquire(ctx context.Context, db *client.Client, keys []string, prefix string, o Options) (*Lock, error) {
-	var watcher *client.Watcher
-	for {
-		for _, key := range keys {
-			if l, err := TryAcquire(ctx, db, key, o); l != nil || err != nil {
-				return l, err
-			}
-		}
-		// Start watching, and then try again right away in case a lock was released before the
-		// watch began.
-		if watcher == nil {
-			var err error
-			if watcher, err = db.WatchPrefix(ctx, prefix); err != nil {
-				return nil, err
-			}
-			continue
-		}
-		if err := awaitRelease(ctx, watcher, o.ttl()); err != nil {
-			return nil, err
-		}
-	}
+// newLock starts renewing the permit that c has taken with a request that was sent after began.
+func newLock(ctx context.Context, c *claim, token uint64, began time.Time) *Lock {
+	l := &Lock{claim: c, token: token}
+	l.held, l.cancelHeld = context.WithCancelCause(context.WithoutCancel(ctx))
+	l.work, l.cancelWork = context.WithCancelCause(context.WithValue(ctx, lockKey{}, l))
+	var renewer sync.WaitGroup
+	l.release = sync.OnceFunc(func() {
+		l.end(context.Canceled)
+		renewer.Wait()
+		c.release(ctx, min(c.ttl, requestTimeout))
+	})
+	renewer.Go(func() { l.renew(began) })
+	return l
 }
 
-// awaitRelease blocks until a watched lock may have become free. Because the watch can miss a
-// change, it also returns nil after timeout.
-func awaitRelease(ctx context.Context, watcher *client.Watcher, timeout time.Duration) error {
-	waitCtx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	for c, err := range watcher.Changes(waitCtx) {
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		// A failed watch may have missed a release, so treat it like one and let the caller try
-		// again.
-		if err != nil || c.Type == client.Deleted || c.Type == client.Expired || c.Type == client.Cleared {
-			return nil
-		}
-	}
-	return ctx.Err()
+type lockKey struct{}
+
+// FromContext returns the lock from whose [Lock.Context] ctx is derived, or nil if there is none.
+// The function that [Lead] calls can use it to obtain the leader's lock.
+func FromContext(ctx context.Context) *Lock {
+	l, _ := ctx.Value(lockKey{}).(*Lock)
+	return l
 }
 
 // Token returns the lock's fencing token, which is greater than the token of every earlier holder.
 // The package documentation explains how to use it.
 func (l *Lock) Token() uint64 { return l.token }
 
-// Key returns the key under which the lock is stored.
-func (l *Lock) Key() string { return l.key }
+// Key returns the key under which the lock is stored. Every renewal changes the key's version, so
+// use [Lock.Require] rather than [client.Txn.Require] to make a transaction depend on the lock.
+func (l *Lock) Key() string { return l.claim.key }
 
-// Context returns a context that is canceled when the lock is released or lost. Use it for the work
-// that the lock protects. context.Cause reports why it was canceled.
-func (l *Lock) Context() context.Context { return l.ctx }
+// Context returns a context for the work that the lock protects. It is canceled when the lock is
+// released or lost, and when the context that was passed to Acquire is done. context.Cause reports
+// the reason.
+func (l *Lock) Context() context.Context { return l.work }
 
-// Release releases the lock so that others can acquire it immediately. If no server responds,
-// Release blocks for at most the TTL. Calling it again has no effect.
-func (l *Lock) Release() {
-	l.cancel(context.Canceled)
-	<-l.done
+// Done returns a channel that is closed when the lock is released or lost. Unlike [Lock.Context],
+// it does not depend on the context that was passed to Acquire, so work that continues during a
+// graceful shutdown can still learn that it must stop immediately.
+func (l *Lock) Done() <-chan struct{} { return l.held.Done() }
+
+// Require makes tx commit only if the lock is still held at that moment, no matter how often it has
+// been renewed. Otherwise, [client.Client.Transact] writes nothing and returns [ErrLost]. The
+// transaction must use the same database as the lock.
+func (l *Lock) Require(tx *client.Txn) {
+	// Read the lock as late as possible, because a renewal after the read causes a retry.
+	tx.BeforeCommit(func(ctx context.Context) error {
+		if l.held.Err() != nil {
+			return ErrLost
+		}
+		err := l.claim.checkValue(tx.Get(ctx, l.Key()))
+		if errors.Is(err, ErrLost) {
+			// Tell the holder now instead of at its next renewal, unless the read was stale.
+			if _, err := l.claim.readVersion(ctx); errors.Is(err, ErrLost) {
+				l.end(ErrLost)
+			}
+		}
+		return err
+	})
 }
 
-// renew extends the lock every third of its TTL until the lock's context is canceled, and then
-// releases it.
+// Release cancels [Lock.Context] and hands the lock to the next waiter. Call it only after the work
+// has stopped. If no server responds, Release blocks for the TTL or 10 seconds, whichever is less,
+// and leaves the lock to expire. Calling it again has no effect.
+func (l *Lock) Release() { l.release() }
+
+// end tells the holder that it no longer holds the lock, and stops the renewals.
+func (l *Lock) end(cause error) {
+	l.cancelWork(cause)
+	l.cancelHeld(cause)
+}
+
+// renew extends the lock every third of its TTL until it is released or lost. The lock was last
+// written by a request that was sent after renewed.
 //
-// If no renewal succeeds before expiry, renew declares the lock lost. The expiry time is measured
-// from just before the last successful write was sent. The server starts counting the TTL later, so
-// the holder always gives up the lock before the server expires it.
-func (l *Lock) renew(expiry time.Time) {
-	defer close(l.done)
-	defer l.release()
-	timer := time.NewTimer(l.ttl / 3)
-	defer timer.Stop()
-	for {
-		// Use a separate timer, so that the holder is notified at expiry even while this goroutine
-		// is blocked in a renewal.
-		expiryTimer := time.AfterFunc(time.Until(expiry), func() { l.cancel(ErrLost) })
-		select {
-		case <-l.ctx.Done():
-			expiryTimer.Stop()
-			return
-		case <-timer.C:
-		}
+// The server starts counting the TTL later than renewed. If no renewal succeeds, the holder is told
+// when a tenth of the TTL is still left, which allows for clock drift and for the work to stop.
+func (l *Lock) renew(renewed time.Time) {
+	ttl := l.claim.ttl
+	lifetime := ttl - ttl/10
+	// The timer also interrupts a renewal that is waiting for its reply.
+	expiry := time.AfterFunc(lifetime-time.Since(renewed), func() { l.end(ErrLost) })
+	defer expiry.Stop()
+	version := l.token
+	for delay := ttl/3 - time.Since(renewed); timeutil.Sleep(l.held, delay); {
 		began := time.Now()
-		attemptCtx, cancel := context.WithDeadline(l.ctx, expiry)
-		err := l.extend(attemptCtx)
+		ctx, cancel := context.WithDeadline(l.held, renewed.Add(lifetime))
+		var err error
+		version, err = l.extend(ctx, version)
 		cancel()
-		expiryTimer.Stop()
 		switch {
-		case errors.Is(err, ErrLost):
-			l.cancel(ErrLost)
-			return
-		case errors.Is(err, client.ErrClusterReplaced):
-			l.cancel(errors.Join(ErrLost, err))
-			return
 		case err == nil:
-			expiry = began.Add(l.ttl)
-			timer.Reset(l.ttl / 3)
+			renewed = began
+			expiry.Reset(lifetime - time.Since(renewed))
+			delay = ttl/3 - time.Since(renewed)
+		case errors.Is(err, ErrLost):
+			l.end(ErrLost)
+		case isClientDead(err):
+			l.end(errors.Join(ErrLost, err))
 		default:
-			// The error may be transient, so keep retrying until the lock expires.
-			timer.Reset(l.ttl / 20)
+			delay = ttl / 20
 		}
 	}
 }
 
-// extend resets the lock's TTL. It returns ErrLost if the entry has been deleted or now belongs to
-// another holder.
-func (l *Lock) extend(ctx context.Context) error {
-	version, err := l.db.Put(ctx, l.key, l.value, client.IfVersion(l.version), client.WithTTL(l.ttl))
-	if err == nil {
-		l.version = version
-		return nil
-	}
-	if !errors.Is(err, client.ErrVersionMismatch) {
-		return err
-	}
-	// The version also differs if an earlier renewal succeeded but its reply was lost, so check who
-	// owns the entry.
-	if owned, err := l.checkOwner(ctx); err != nil {
-		return err
-	} else if !owned {
-		return ErrLost
-	}
-	return l.extend(ctx)
-}
+// extendScript resets the TTL of KEYS[1] to ARGV[2] milliseconds if its value is ARGV[1].
+const extendScript = `return redis.call('GET', KEYS[1]) == ARGV[1] and redis.call('PEXPIRE', KEYS[1], ARGV[2])`
 
-// checkOwner reads the lock's entry and reports whether it still belongs to l. If it does,
-// checkOwner also refreshes l.version.
-func (l *Lock) checkOwner(ctx context.Context) (owned bool, err error) {
-	entry, err := l.db.GetEntry(ctx, l.key)
-	if errors.Is(err, client.ErrNotFound) {
-		return false, nil
-	}
-	owned = err == nil && bytes.Equal(entry.Value, l.value)
-	if owned {
-		l.version = entry.Version
-	}
-	return owned, err
-}
-
-// release deletes the entry if it still belongs to l. Errors are ignored because the entry expires
-// anyway.
-func (l *Lock) release() {
-	ctx, cancel := context.WithTimeout(context.Background(), l.ttl)
-	defer cancel()
-	if owned, err := l.checkOwner(ctx); err == nil && owned {
-		_, _ = l.db.Delete(ctx, l.key, client.IfVersion(l.version))
+// extend resets the lock's TTL. It takes and returns the last known version of the entry. It returns
+// ErrLost if the entry has been deleted or now belongs to another holder.
+func (l *Lock) extend(ctx context.Context, version uint64) (uint64, error) {
+	c := l.claim
+	for {
+		// A Put needs no permission to run scripts, and does not wait behind the waiters' scripts.
+		next, err := c.db.Put(ctx, c.key, []byte(c.value()), client.IfVersion(version), client.WithTTL(c.ttl))
+		switch {
+		case err == nil:
+			return next, nil
+		case errors.Is(err, client.ErrMemoryLimit): // a full node still accepts a new expiry
+			extended, err := c.db.Do(ctx, "EVAL", extendScript, 1, c.key, c.value(), c.ttl.Milliseconds())
+			if err == nil && extended != int64(1) {
+				err = ErrLost
+			}
+			return version, err
+		case !errors.Is(err, client.ErrVersionMismatch):
+			return version, err
+		}
+		// The version also differs after a renewal whose reply was lost, and after a restore.
+		if next, err = c.readVersion(ctx); err != nil {
+			return version, err
+		}
+		version = next
 	}
 }

@@ -3,18 +3,18 @@ package recipes
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"strconv"
 
 	"github.com/prakashpandey/vegadb/client"
 )
 
 // AcquireOneOf implements a counting semaphore. It blocks until it has acquired one of the n
-// permits of the semaphore identified by key, or until ctx is done. The caller returns the permit
-// with Lock.Release.
+// permits of the semaphore identified by key, and waits and fails in the same way as [Acquire]. The
+// caller returns the permit with Lock.Release. All callers should pass the same n.
 //
 // Each permit is a separate lock with its own key, which Lock.Key returns. For example, the key
-// "jobs" with n = 3 uses the locks "{jobs}:0", "{jobs}:1" and "{jobs}:2".
+// "jobs" with n = 2 uses the locks "jobs:{jobs}:permit:0" and "jobs:{jobs}:permit:1". The server
+// examines all n permits whenever one is acquired or released.
 //
 // At most n callers hold a permit at a time. However, a holder that is paused for longer than o.TTL
 // loses its permit, and may keep working briefly before it notices. Lock.Token, which increases
@@ -27,13 +27,10 @@ func AcquireOneOf(ctx context.Context, db *client.Client, key string, n int, o O
 		return nil, fmt.Errorf("recipes: a semaphore needs at least one permit, got %d: %w",
 			n, client.ErrInvalidArgument)
 	}
-	// The hash tag keeps all the permits in one partition.
-	prefix := "{" + key + "}:"
-	keys := make([]string, n)
-	// Try the permits in random order, so that callers do not all compete for the first one.
-	for i, permit := range rand.Perm(n) {
-		keys[i] = prefix + strconv.Itoa(permit)
+	prefix := keyPrefix(key, "permit")
+	permits := make([]string, n)
+	for i := range permits {
+		permits[i] = prefix + strconv.Itoa(i)
 	}
-	// acquire tries each key in turn. If all are taken, it watches prefix until one is released.
-	return acquire(ctx, db, keys, prefix, o)
+	return newClaim(db, prefix, permits, o).acquire(ctx)
 }

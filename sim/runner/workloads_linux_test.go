@@ -21,6 +21,11 @@ func TestWorkloads_EveryWorkloadMakesProgress(t *testing.T) {
 	)
 }
 
+func TestLocks_SurviveLongOutagesAndCancellations(t *testing.T) {
+	passUntil(t, 5, "-features outages,locks -outage-ms 40000",
+		"locks: fenced write", "locks: write rejected", "locks: wait canceled", "locks: held after cancellation")
+}
+
 // Frequent disk stalls keep scripts waiting while the only partition splits and their keys move.
 // The assertions are the simulator's own checks of the scripts workload, which mustPass requires to
 // pass for 5 seeds (20 in a long test run).

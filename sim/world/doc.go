@@ -159,6 +159,9 @@
 //	              and an idle worker takes no job after it has left.
 //	idle-workers  The same holds for hundreds of workers. If their node freezes or is isolated, they delay
 //	              a healthy worker by less than three seconds.
+//	locks         The locks, semaphores and elections of package recipes exclude other holders, even after
+//	              a context is canceled. Tokens increase, a transaction that requires a lock commits only
+//	              while it is held, and every waiter is served once the faults have ended.
 //	sorted        Sorted sets are linearizable.
 //	streams       A consumer group delivers each entry once, and keeps it pending until it is acknowledged.
 //	pubsub        A subscriber on any node or router receives every acknowledged message once and in

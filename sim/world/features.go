@@ -48,6 +48,7 @@ var outageFeatures = []feature{
 	{featureFeed, 8, ""},
 	{featureBackups, 12, ""},
 	{featureSearch, 8, ""},
+	{featureLocks, 4, ""},
 }
 
 // random returns the random stream for the named purpose. Streams are independent, so drawing more

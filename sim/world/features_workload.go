@@ -17,6 +17,7 @@ const (
 	featureDatabases    = "databases"
 	featureLanes        = "lanes"
 	featureQueues       = "queues"
+	featureLocks        = "locks"
 	featureSorted       = "sorted"
 	featureStreams      = "streams"
 	featurePubSub       = "pubsub"
@@ -83,4 +84,5 @@ var workloadFeatures = []feature{
 	// Compression is excluded by the features that rely on repetitive values of a known size to
 	// fill memory or disk.
 	{featureCompression, 3, "cache,retention,full-memory,outgrown,catch-up,auto-splits"},
+	{featureLocks, 7, "cache"}, // a cache may evict a lock
 }

@@ -67,6 +67,8 @@ func (w *World) startWorkloads(ctx context.Context) {
 		case featureQueues:
 			start(newObjects(w, name, queueModel, queueStep, readQueue))
 			start(newIdleWorkers(w, w.clients, nil))
+		case featureLocks:
+			start(newLocks(w))
 		case featureCompression:
 			start(newObjects(w, name, textModel, textStep, readText))
 		case featureSorted:

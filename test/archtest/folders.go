@@ -167,13 +167,14 @@ var mayImport = map[string]string{
 	"testkit/faultyserver": ". cli/servercmd command types node testkit/faultfs",
 	"sim/...":              testedProduct + "engine/search testkit/... sim/...",
 	"lab/...":              testedProduct + "testkit/... sim/... lab/...",
+	"examples/...":         "client/...",
 	"test/...":             "",
 	"scripts/...":          "",
 	"packaging/...":        "",
 }
 
 // testedProduct lists the production packages that test support code may import.
-const testedProduct = ". app client cluster/... command/... changelog/... node/... storage/... " +
+const testedProduct = ". app client/... cluster/... command/... changelog/... node/... storage/... " +
 	"recovery/... tools/... types/... "
 
 // belowEngine lists the packages that the engine and all of its execution strategies may import. A
