@@ -111,13 +111,17 @@ func (l *Lock) Context() context.Context { return l.work }
 // graceful shutdown can still learn that it must stop immediately.
 func (l *Lock) Done() <-chan struct{} { return l.held.Done() }
 
+// Err returns nil until [Lock.Done] is closed. It then returns an error that matches [ErrLost] if
+// the lock was lost, and context.Canceled if it was released.
+func (l *Lock) Err() error { return context.Cause(l.held) }
+
 // Require makes tx commit only if the lock is still held at that moment, no matter how often it has
 // been renewed. Otherwise, [client.Client.Transact] writes nothing and returns [ErrLost]. The
 // transaction must use the same database as the lock.
 func (l *Lock) Require(tx *client.Txn) {
 	// Read the lock as late as possible, because a renewal after the read causes a retry.
 	tx.BeforeCommit(func(ctx context.Context) error {
-		if l.held.Err() != nil {
+		if l.Err() != nil {
 			return ErrLost
 		}
 		err := l.claim.checkValue(tx.Get(ctx, l.Key()))

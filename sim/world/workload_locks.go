@@ -104,7 +104,7 @@ func (l *locks) hold(faulty context.Context, u *contender, lock *recipes.Lock) {
 	key := lock.Key()
 	// A holder gives up with a tenth of the TTL left, which allows for a small error of the clocks.
 	if previous := l.latest[key]; previous != nil && l.w.skew.total() < l.options.TTL/20 {
-		if l.exclusive[previous] && !isLost(previous) {
+		if l.exclusive[previous] && !errors.Is(previous.Err(), recipes.ErrLost) {
 			l.w.fail("%s has two holders, with the tokens %d and %d", key, previous.Token(), lock.Token())
 		}
 		if lock.Token() <= previous.Token() {
@@ -124,7 +124,7 @@ func (l *locks) hold(faulty context.Context, u *contender, lock *recipes.Lock) {
 		_, _ = u.client.Delete(ctx, key, client.IfVersion(lock.Token())) // may fail during faults
 	}
 	time.Sleep(u.upTo(3 * beat))
-	if lock.Context().Err() != nil && !isLost(lock) {
+	if lock.Context().Err() != nil && lock.Err() == nil {
 		l.w.countEvent("locks: held after cancellation")
 	}
 	err := u.client.Transact(ctx, func(tx *client.Txn) error {
@@ -138,16 +138,6 @@ func (l *locks) hold(faulty context.Context, u *contender, lock *recipes.Lock) {
 		u.served = u.served || l.w.faultsEnded
 	case errors.Is(err, recipes.ErrLost):
 		l.w.countEvent("locks: write rejected")
-	}
-}
-
-// isLost reports whether the holder of a lock that it has not released has been told of its loss.
-func isLost(lock *recipes.Lock) bool {
-	select {
-	case <-lock.Done():
-		return true
-	default:
-		return false
 	}
 }
 
