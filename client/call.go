@@ -15,6 +15,7 @@ type call struct {
 	*nodeclient.Call
 	receipt  *Receipt
 	previous *Previous
+	grace    time.Duration // see nodeclient.Client.DoWithGrace; zero for most calls
 }
 
 // begin returns a call with the given operation and key. The caller must pass it to release when
@@ -24,8 +25,12 @@ func (c *Client) begin(op wire.Op, key string) *call { return &call{Call: c.node
 func (c *Client) release(cl *call) { c.nodes.Release(cl.Call) }
 
 // do executes cl, retrying if necessary. The result is nil or an *Error.
-func (c *Client) do(ctx context.Context, cl *call) error {
-	err := c.nodes.Do(ctx, cl.Call)
+func (c *Client) do(ctx context.Context, cl *call) (err error) {
+	if cl.grace > 0 {
+		err = c.nodes.DoWithGrace(ctx, cl.Call, cl.grace)
+	} else {
+		err = c.nodes.Do(ctx, cl.Call)
+	}
 	if err == nil && cl.receipt != nil {
 		cl.receipt.fill(cl.Call)
 	}

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"hash/maphash"
@@ -8,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/base/backoff"
 	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/retry"
@@ -26,6 +27,7 @@ type collection struct {
 	key    string
 	opts   []Option
 	probes bool // send commands as probes; see popOrWait
+	pops   bool // a write returns the only copy of what it removes; see popGrace
 }
 
 func (c *Client) collection(key string, opts []Option) collection {
@@ -77,6 +79,10 @@ func runCommand[T any](
 	}
 	cl.setCommand(args)
 	v.c.nodes.RouteByKeys(cl.Call, args[1:1+keyCount(args)])
+	cl.LongPoll = opFlags&wire.CommandAwait != 0
+	if v.pops && cl.Req.Writes() {
+		cl.grace = popGrace
+	}
 	if err := v.c.do(ctx, cl); err != nil {
 		return value, err
 	}
@@ -126,9 +132,29 @@ func (cl *call) applyMatching(opts []Option) error {
 // new request, in case the server has died without closing the connection.
 const blockTimeout = 30 * time.Second
 
-// awaitPause is the delay before another blocking request. A server ends such a request shortly
-// before its deadline, and immediately while it is shutting down.
-const awaitPause = 10 * time.Millisecond
+// popGrace is how long a pop that is in flight continues after its context has ended.
+const popGrace = 2 * time.Second
+
+// waitPauses limits how often a waiting call repeats a request that has returned early without a
+// result, for example because the server is shutting down.
+var waitPauses = backoff.Bounds{First: 10 * time.Millisecond, Last: time.Second}
+
+// A pacer keeps a loop of waiting requests from spinning. The zero value is ready to use.
+type pacer struct {
+	pause backoff.Pause
+	last  time.Time // when the previous iteration began
+}
+
+// wait must be called before each iteration that follows one without a result. It sleeps if the
+// loop is repeating quickly, with exponential backoff, or until ctx is done.
+func (p *pacer) wait(ctx context.Context) {
+	if time.Since(p.last) < waitPauses.Last {
+		p.pause.Sleep(ctx, waitPauses)
+	} else {
+		p.pause.Reset()
+	}
+	p.last = time.Now()
+}
 
 // popOrWait executes a command that removes or reads elements. Without options, it simply runs
 // args.
@@ -156,13 +182,15 @@ func popOrWait[T any](
 			return zero, invalidArgument(args[0], v.c.userKey(v.key), o.unsupportedText())
 		}
 	}
+	v.pops = true
 	if len(opts) == 0 {
 		return runCommand(ctx, v, opFlags, parse, args)
 	}
 	v.probes = true
 	idle := &v.c.idleKeys
 	waits := idle.has(v.key)
-	for foundNothing := false; ; foundNothing = true {
+	var races pacer
+	for foundNothing := false; ; {
 		if waits {
 			if err := v.awaitElement(ctx, blocking, foundNothing); err != nil {
 				return zero, err
@@ -171,11 +199,21 @@ func popOrWait[T any](
 		// Options.Timeout must not apply here. The command may have removed an element just before
 		// a long failover, and giving up would lose that element.
 		attemptCtx, cancel := context.WithTimeout(ctx, retry.DefaultAges().Retry)
-		value, err := runCommand(attemptCtx, v, opFlags, parse, blocking)
+		foundNothing = false
+		value, err := runCommand(attemptCtx, v, opFlags, func(r *reply) T {
+			// An error reply can also match ErrNotFound, for example if a group does not exist.
+			isError := bytes.HasPrefix(r.rest, []byte("-"))
+			value := parse(r)
+			foundNothing = !isError && r.err != nil && errors.Is(r.err, ErrNotFound)
+			return value
+		}, blocking)
 		cancel()
 		idle.set(v.key, err != nil)
-		if !errors.Is(err, ErrNotFound) {
+		if !foundNothing && !keepsWaiting(ctx, err) {
 			return value, err
+		}
+		if waits { // the server reported an element, but this call did not receive it
+			races.wait(ctx)
 		}
 		waits = true
 	}
@@ -188,15 +226,23 @@ func (v collection) awaitElement(ctx context.Context, args []string, foundNothin
 		args = []string{"BLPOP", v.key, "0"}
 	}
 	// As a probe, the request also detects errors and keeps a stream's consumer from appearing idle.
+	polls := pacer{last: time.Now()}
 	for v.probes = !foundNothing; ; v.probes = true {
 		waitCtx, cancel := context.WithTimeout(ctx, blockTimeout)
 		found, err := runCommand(waitCtx, v, wire.CommandReads|wire.CommandAwait, asAvailable, args)
 		cancel()
-		if found || (err != nil && (ctx.Err() != nil || !errors.Is(err, ErrTimeout))) {
+		if found || (err != nil && !keepsWaiting(ctx, err)) {
 			return err
 		}
-		timeutil.Sleep(ctx, awaitPause)
+		polls.wait(ctx)
 	}
+}
+
+// keepsWaiting reports whether a waiting call should continue after one of its requests has failed
+// with err. The request must not have been executed, and the cluster must be able to recover by itself.
+func keepsWaiting(ctx context.Context, err error) bool {
+	mayRecover := isTransient(err) && !errors.Is(err, ErrNoSpace) // a full disk needs an operator
+	return ctx.Err() == nil && mayRecover && !errors.Is(err, ErrUnknownOutcome)
 }
 
 // asAvailable decodes the reply to a request that waits. It is 1 if an element is available, and 0

@@ -51,8 +51,11 @@ func (l List) PushRight(ctx context.Context, elements ...string) (int64, error) 
 // PopLeft removes and returns the first element. If the list is empty, it returns [ErrNotFound] or,
 // with the [WithWait] option, blocks until an element is available or ctx is done.
 //
-// Canceling the wait does not lose an element. If PopLeft returns [ErrUnknownOutcome], however, an
-// element may have been removed, or may still be removed when the network delivers the request.
+// If ctx ends while the request is in flight, PopLeft continues for up to two seconds, so that it
+// can return the element that the request has removed. If no reply arrives in that time, it returns
+// [ErrUnknownOutcome]. An element may then have been removed, or may still be removed when the
+// network delivers the request.
+//
 // Once a waiting call has found the list empty, the client sends only reads until the server
 // reports an element.
 func (l List) PopLeft(ctx context.Context, opts ...Option) (string, error) {

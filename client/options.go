@@ -37,7 +37,7 @@ type Options struct {
 
 	// Connections is the number of connections to open to each node, from 1 to 16. The default is
 	// 1, which lets the client combine the most requests into each network write. The connections
-	// are shared by all goroutines.
+	// are shared by all goroutines. Calls that wait, such as watches, share one more connection.
 	Connections int
 
 	// Timeout is the time limit for calls whose context has no deadline. The default is 5 seconds.
@@ -57,7 +57,8 @@ type Options struct {
 	// is reached, further calls block until replies arrive. A request larger than MaxInFlightBytes
 	// is sent once no other request is outstanding.
 	//
-	// MaxInFlight is capped at 65536 and at the limit that the server announces.
+	// MaxInFlight is capped at 65536 and at the limit that the server announces. Calls that wait
+	// (see [WithWait], [Watcher] and [Feed]) do not count toward either limit.
 	MaxInFlight      int
 	MaxInFlightBytes int
 
@@ -68,7 +69,7 @@ type Options struct {
 	// AddressMap optionally translates the address that a node advertises into the address that the
 	// client should dial. Use it when the two differ, for example because of port forwarding. If
 	// AddressMap is nil or returns the empty string, the client dials the advertised address.
-	// AddressMap is not applied to Addresses.
+	// AddressMap is not applied to Addresses, and is not needed for a node that one of them leads to.
 	AddressMap func(advertised string) string
 
 	// NoSessions disables sessions, which provide exactly-once writes. Without them, the client
@@ -304,8 +305,9 @@ func WithPageSize(entries int) Option {
 // WithWait makes a call block. [Client.Snapshot] waits until the snapshot is complete. Methods such
 // as [List.PopLeft] and [Group.Read] wait until an element is available or the context is done.
 //
-// While waiting for an element, these methods ignore [Options.Timeout]. They retry a request for up
-// to five minutes, so that an element is not lost during a long failover.
+// While waiting for an element, these methods ignore [Options.Timeout], and keep waiting through
+// any outage. They retry a request that may have taken an element for up to five minutes, so that
+// the element is not lost during a long failover.
 func WithWait() Option { return Option{kind: optWait, flag: wire.SnapshotWait} }
 
 // WithNode directs the request to a specific cluster node, identified by its ID or by its address

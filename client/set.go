@@ -75,8 +75,9 @@ func (s Set) Remove(ctx context.Context, members ...string) (int64, error) {
 }
 
 // Pop removes and returns a random member. It returns [ErrNotFound] if the set is empty.
+// Like [List.PopLeft], it continues briefly if ctx ends while the request is in flight.
 func (s Set) Pop(ctx context.Context) (string, error) {
-	return write(ctx, s.collection, asText, "SPOP", s.key)
+	return popOrWait(ctx, s.collection, nil, 0, asText, []string{"SPOP", s.key}, nil)
 }
 
 // combine executes the named command on this set and other sets in the same database.

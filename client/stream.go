@@ -49,11 +49,22 @@ func (s StreamReader) Newest(ctx context.Context, n int64) ([]StreamMessage, err
 }
 
 // After returns up to limit messages whose IDs are greater than id. Pass "0" to read from the
-// beginning of the stream.
+// beginning of the stream, or "$" to wait for messages that are added after the call begins.
 //
 // If there are no such messages, After returns [ErrNotFound] or, with the [WithWait] option, blocks
 // until a message arrives or ctx is done.
 func (s StreamReader) After(ctx context.Context, id string, limit int64, opts ...Option) ([]StreamMessage, error) {
+	// The call sends several requests, and the server would interpret "$" anew for each of them.
+	if id == "$" && len(opts) > 0 {
+		newest, err := s.Newest(ctx, 1)
+		if err != nil {
+			return nil, err
+		}
+		id = "0"
+		if len(newest) > 0 {
+			id = newest[0].ID
+		}
+	}
 	return popOrWait(ctx, s.collection, opts, wire.CommandReads, asRead,
 		[]string{"XREAD", "COUNT", formatInt(limit), "STREAMS", s.key, id},
 		[]string{"XREAD", "COUNT", formatInt(limit), "BLOCK", "0", "STREAMS", s.key, id})

@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -118,6 +117,10 @@ const (
 // watcher that reads too slowly or resumes too late fails with [ErrCompacted]. It has then missed
 // changes, and must start over by calling Watch and reading the keys again. The same applies after
 // [ErrOtherTimeline]. After [ErrClusterReplaced], it also needs a new Client.
+//
+// A partition has room for 65,536 watches on different keys or prefixes. A Watcher does not have to
+// be closed: near the limit, the cluster ends watches that no loop over [Watcher.Changes] has read
+// for 10 seconds. If there are none, Watch fails with [ErrBusy].
 func (c *Client) Watch(ctx context.Context, key string, opts ...Option) (*Watcher, error) {
 	return c.watch(ctx, &Watcher{c: c, key: c.storedKey(key)}, opts)
 }
@@ -165,7 +168,10 @@ func (c *Client) watch(ctx context.Context, w *Watcher, opts []Option) (*Watcher
 	if r := c.nodes.Routes(); w.prefix && r != nil && r.Partitions() > len(w.parts) {
 		return c.watch(ctx, w, opts)
 	}
-	return w, errors.Join(errs...)
+	if err := errors.Join(errs...); err != nil {
+		return nil, err
+	}
+	return w, nil
 }
 
 // begin instructs a partition to start retaining changes, and stores the starting position in p. It
@@ -264,30 +270,45 @@ func (w *Watcher) Changes(ctx context.Context) iter.Seq2[Change, error] {
 // permanent error occurs. It requests the next page only after the previous one has been received,
 // which bounds memory use when the consumer is slow.
 func (w *Watcher) fetch(ctx context.Context, part int, p watchedPartition, pages chan<- watchPage) {
-	for {
+	var polls pacer
+	for ctx.Err() == nil {
 		var reply wire.Response
 		page := watchPage{part: part}
 		page.err = w.request(ctx, p, 0, watchWait, &reply)
 		if isTransient(page.err) {
-			if !timeutil.Sleep(ctx, watchRetryPause) {
-				return
-			}
+			polls.wait(ctx)
 			continue
 		}
 		if page.err == nil {
 			page.timeline = changelog.Timeline(reply.Version)
 			page.next, page.changes, page.err = wire.DecodeWatchReply(reply.Body)
 		}
-		select {
-		case pages <- page:
-		case <-ctx.Done():
-			return
-		}
+		p.pos = page.next
+		p.timeline = page.timeline
+		w.handOver(ctx, p, page, pages)
 		if page.err != nil {
 			return
 		}
-		p.pos = page.next
-		p.timeline = page.timeline
+		if len(page.changes) == 0 {
+			polls.wait(ctx)
+		}
+	}
+}
+
+// handOver sends page on the pages channel, unless ctx is done first. While the consumer is busy, it
+// keeps sending requests from position p, so that the server does not consider the watch idle.
+func (w *Watcher) handOver(ctx context.Context, p watchedPartition, page watchPage, pages chan<- watchPage) {
+	for {
+		select {
+		case pages <- page:
+			return
+		case <-ctx.Done():
+			return
+		case <-time.After(watchWait):
+		}
+		if page.err == nil {
+			_ = w.request(ctx, p, 0, 0, new(wire.Response)) // the next poll reports any lasting error
+		}
 	}
 }
 

@@ -2,6 +2,12 @@
 # can connect to any node as if it were a single Redis server. From the host, use 127.0.0.1 with
 # port 6379, 6380 or 6381. From other services, use vega1:6379, vega2:6379 or vega3:6379.
 #
+# The Go client and vega-client connect to every node. From the host, give them all three addresses:
+#
+#   vega-client --addr 127.0.0.1:6379,127.0.0.1:6380,127.0.0.1:6381 cluster status
+#
+# To start and test the cluster:
+#
 #   docker compose -f packaging/compose-cluster.yaml up --detach --wait
 #   docker compose -f packaging/compose-cluster.yaml exec vega1 vega-client cluster status --wait
 #   docker compose -f packaging/compose-cluster.yaml kill vega1    # the other two keep serving

@@ -135,7 +135,7 @@ func TestNative_HandshakeDescribesTheCluster(t *testing.T) {
 	if h.Status != wire.OK || h.Version != 1 || h.ClusterID != "fake" || h.NodeID != r.Facts().Router.ID ||
 		// The client asked for pushes and sessions, but the router grants only sessions.
 		h.Features != wire.FeatureSessions ||
-		h.Limits.MaxValue != 1<<20 || h.Limits.MaxInFlight != 4096 || int64(h.TimeMs) < before || h.ServerVersion != vegadb.Build() {
+		h.Limits.MaxValue != 1<<20 || h.Limits.MaxInFlight != 1<<16 || int64(h.TimeMs) < before || h.ServerVersion != vegadb.Build() {
 		t.Errorf("server hello = %+v, want the cluster's ID and limits and the router's ID, time and build", h)
 	}
 	if c := r.native(); c.roundTrip(wire.Request{Op: wire.OpPing, ID: 3, Body: []byte("x")}).ID != 3 {

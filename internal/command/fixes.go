@@ -61,6 +61,9 @@ const (
 	// version, DUMP returns rdb.LongForm, and new requests in rdb.ShortForm are rejected before they
 	// are logged.
 	FixPayloads = Fix(clusterversion.V5)
+	// FixWatchLimit leaves the limit on watches to the leader, which ends only idle ones. Previously,
+	// a partition's 4,097th watch replaced the one that was due to expire first, even if it was in use.
+	FixWatchLimit = Fix(clusterversion.V5)
 )
 
 // In reports whether the fix applies to entries of cluster version v.

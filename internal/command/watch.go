@@ -14,6 +14,9 @@ type Watch struct {
 	Key    string
 	Prefix bool
 	Until  int64 // log time at which the watch expires, in Unix ms
+	// Ends makes the op end the watch instead, provided that the watch still expires at Until. It
+	// requires FixWatchLimit.
+	Ends bool
 }
 
 // AppendWatch appends an op that makes the group record the changes to the watched keys, starting
@@ -23,11 +26,14 @@ func AppendWatch(dst []byte, w Watch) []byte {
 	if w.Prefix {
 		flags = watchPrefix
 	}
+	if w.Ends {
+		flags |= watchEnds
+	}
 	dst = appendKey(dst, opWatch, flags, []byte(w.Key))
 	return appendNumber(dst, w.Until)
 }
 
-// WatchOf returns the watch that an entry starts or extends, and reports whether there is one.
+// WatchOf returns the watch that an entry starts, extends or ends, and reports whether there is one.
 func WatchOf(entry []byte) (w Watch, ok bool) {
 	if len(entry) <= HeaderBytes || entry[HeaderBytes] != opWatch {
 		return Watch{}, false // the common case, kept small enough to inline
@@ -38,7 +44,8 @@ func WatchOf(entry []byte) (w Watch, ok bool) {
 func decodeWatch(entry []byte) (w Watch, ok bool) {
 	var o op
 	ok = o.decodeSole(entry, opWatch)
-	return Watch{Key: string(o.key), Prefix: o.flags&watchPrefix != 0, Until: o.expireAt}, ok
+	w = Watch{Key: string(o.key), Prefix: o.flags&watchPrefix != 0, Until: o.expireAt, Ends: o.flags&watchEnds != 0}
+	return w, ok
 }
 
 // AppendForget appends an op that makes the group discard the copies of values that it retains for

@@ -2,6 +2,7 @@ package nodeclient
 
 import (
 	"cmp"
+	"context"
 	"encoding/binary"
 	"strings"
 	"unsafe"
@@ -53,6 +54,7 @@ type Call struct {
 	tokenGeneration uint64
 	Target          *Node    // if non-nil, the only node that may receive the call
 	SingleAttempt   bool     // try only once, on the current connection
+	LongPoll        bool     // the server may hold the request for a long time; see long_polls.go
 	Pin             *Conn    // if non-nil, the only connection that may be used
 	Dst             []byte   // buffer for the reply body; allocated if nil
 	detached        detached // used by Send, for which no goroutine waits on done
@@ -70,11 +72,14 @@ type Call struct {
 	cause          error
 
 	// State that is carried from one attempt to the next.
-	hint        *Node         // node to try next if there is no route for the call
-	rotation    uint32        // round-robin counter for choosing a replica
-	session     *session      // deduplicates retries of a write; nil if unused or the outcome is known
-	noSession   bool          // send without a session
-	outstanding []sentAttempt // earlier attempts of a session write whose replies may still arrive
+	hint         *Node         // node to try next if there is no route for the call
+	rotation     uint32        // round-robin counter for choosing a replica
+	session      *session      // deduplicates retries of a write; nil if unused or the outcome is known
+	noSession    bool          // send without a session
+	outstanding  []sentAttempt // earlier attempts of a session write whose replies may still arrive
+	redirectedTo *Node         // the leader that the last redirect named
+	// withoutGrace is the caller's own context in a call to DoWithGrace, and otherwise nil.
+	withoutGrace context.Context
 
 	// The call's state within its connection, guarded by the connection's mu.
 	state         callState
@@ -136,7 +141,10 @@ func (cl *Call) reset() {
 	cl.Target = nil
 	cl.Pin = nil
 	cl.SingleAttempt = false
+	cl.LongPoll = false
 	cl.hint = nil
+	cl.redirectedTo = nil
+	cl.withoutGrace = nil
 	cl.session = nil
 	cl.noSession = false
 	cl.outstanding = nil

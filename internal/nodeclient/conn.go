@@ -3,6 +3,7 @@ package nodeclient
 import (
 	"context"
 	"fmt"
+	"math"
 	"net"
 	"slices"
 	"sync"
@@ -55,6 +56,7 @@ type Conn struct {
 	inFlight      int      // number of slots in use
 	inFlightBytes int      // total size of the frames in flight
 	window        int      // upper limit for inFlight
+	windowBytes   int      // upper limit for inFlightBytes
 	waiting       callList // calls waiting for space in the window
 	err           error    // why the connection was closed; nil while it is open
 	session       *session // session for new writes; created on demand
@@ -93,6 +95,11 @@ const minMaxFrame = 1 << 10
 func newConn(l *link, nc net.Conn, hello wire.ServerHello, rest []byte) *Conn {
 	opts := &l.node.client.opts
 	window := opts.MaxInFlight
+	windowBytes := opts.MaxInFlightBytes
+	if l == l.node.longPolls { // only the server limits long polls
+		window = maxMaxInFlight
+		windowBytes = math.MaxInt
+	}
 	if hello.Limits.MaxInFlight > 0 {
 		window = min(window, int(min(hello.Limits.MaxInFlight, maxMaxInFlight)))
 	}
@@ -103,6 +110,7 @@ func newConn(l *link, nc net.Conn, hello wire.ServerHello, rest []byte) *Conn {
 		probes:        hello.Features&wire.FeatureProbe != 0,
 		clock:         retry.Clock{Ms: hello.TimeMs, At: time.Now()},
 		afterHello:    rest, window: window, wake: make(chan struct{}, 1), replyBudgetFreed: make(chan struct{})}
+	cn.windowBytes = windowBytes
 	cn.oldestReplied = noPosition
 	cn.probe.done = make(chan struct{}, 1)
 	cn.probe.Partition = AnyPartition
@@ -168,7 +176,7 @@ func (cn *Conn) fitsInWindow(cl *Call) bool {
 		return false
 	}
 	// A request that exceeds the byte limit on its own is admitted when nothing else is in flight.
-	return cn.inFlightBytes == 0 || cn.inFlightBytes+cl.bodySize() <= cn.link.node.client.opts.MaxInFlightBytes
+	return cn.inFlightBytes == 0 || cn.inFlightBytes+cl.bodySize() <= cn.windowBytes
 }
 
 // send assigns a slot to cl and queues its frame for the writer. cn.mu must be held, and the call

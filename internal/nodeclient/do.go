@@ -3,6 +3,7 @@ package nodeclient
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync"
 	"time"
 
@@ -34,6 +35,30 @@ func (c *Client) Do(ctx context.Context, cl *Call) error {
 	err := c.execute(ctx, cl)
 	end(err)
 	return err
+}
+
+// DoWithGrace is like Do, for a write whose reply is the only copy of the data that it removes. If
+// ctx ends while the write may have been executed, the call continues for up to the grace period,
+// and retries if necessary, in order to return that reply.
+func (c *Client) DoWithGrace(ctx context.Context, cl *Call, grace time.Duration) error {
+	if ctx.Done() == nil || ctx.Err() != nil {
+		return c.Do(ctx, cl)
+	}
+	extended, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	if deadline, ok := ctx.Deadline(); ok {
+		var stopTimer context.CancelFunc
+		extended, stopTimer = context.WithDeadline(extended, deadline.Add(grace))
+		defer stopTimer()
+	}
+	stop := context.AfterFunc(ctx, func() {
+		if ctx.Err() == context.Canceled { // a deadline has been extended above
+			time.AfterFunc(grace, cancel)
+		}
+	})
+	defer stop()
+	cl.withoutGrace = ctx
+	return c.Do(extended, cl)
 }
 
 // execute is like do, but does not notify the observer.
@@ -263,6 +288,9 @@ func (c *Client) Annotate(cl *Call, e *Error) error {
 		if e.Status == statusUnavailable && errors.Is(e.Cause, context.DeadlineExceeded) {
 			annotated.Message = wire.UnknownText(cl.unavailablePart() + " was unavailable until the deadline")
 		}
+	}
+	if leader := c.unreachableLeader(cl); leader != "" && cl.Node != cl.redirectedTo.address {
+		annotated.Message = strings.TrimPrefix(annotated.Message+leader, "; ")
 	}
 	return c.opts.ExportError(annotated)
 }

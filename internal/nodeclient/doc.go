@@ -21,7 +21,8 @@
 //
 // Start with call.go and do.go, which follow a call through its first attempt, and continue with
 // retry.go. The files conn.go, write.go and read.go implement a connection, node.go keeps it open,
-// routes.go selects the node, session.go numbers the writes, and sweep.go enforces timeouts.
+// routes.go selects the node, addresses.go selects its address, session.go numbers the writes, and
+// sweep.go enforces timeouts. The file long_polls.go keeps waiting calls apart from the others.
 //
 // A tool that holds a public client can send raw frames through it with [Of].
 package nodeclient

@@ -43,6 +43,7 @@ func (c *Client) Forward(ctx context.Context, partition int, req *wire.Request, 
 	}
 	cl := c.rawCall(partition, req)
 	defer c.Release(cl)
+	cl.LongPoll = IsLongPoll(req)
 	if req.Flags&wire.FlagTimeLimit == 0 {
 		cl.Req.Flags &^= wire.FlagDeadline
 	}
@@ -52,6 +53,9 @@ func (c *Client) Forward(ctx context.Context, partition int, req *wire.Request, 
 	}
 	if cl.Try.Outcome != retry.Replied || cl.OutcomeUnknown() {
 		return err
+	}
+	if cl.Try.Status == wire.NotLeader {
+		cl.text += c.unreachableLeader(cl)
 	}
 	cl.copyReply(reply)
 	return nil

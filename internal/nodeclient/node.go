@@ -27,15 +27,21 @@ import (
 // need it again. Any other node is removed.
 type Node struct {
 	client  *Client
-	address string // address to dial
-	links   []*link
-	seed    bool // listed in Options.Addresses
+	address string  // address to dial
+	links   []*link // for ordinary calls
+	seed    bool    // listed in Options.Addresses
+
+	longPolls      *link // see long_polls.go
+	startLongPolls sync.Once
 
 	publisher publisher
 
-	started    atomic.Bool // modified under client.mu
-	retired    atomic.Bool // modified under client.mu
-	inTopology bool        // part of the current topology; guarded by client.mu
+	started atomic.Bool // modified under client.mu
+	retired atomic.Bool // modified under client.mu
+	inUse   bool        // needed for the current topology; guarded by client.mu
+	// leadsToSeveral is set once a seed has led to two members at the same time, as a load balancer
+	// does. It is guarded by client.mu.
+	leadsToSeveral bool
 }
 
 // A link maintains one connection to a node. Its goroutine, run, establishes the connection, reads
@@ -56,11 +62,25 @@ func newNode(c *Client, address string) *Node {
 	n := &Node{client: c, address: address}
 	n.publisher.id = rand.Uint64()
 	for range c.opts.Connections {
-		l := &link{node: n, needed: make(chan struct{}, 1)}
-		l.ctx, l.cancel = context.WithCancel(context.Background())
-		n.links = append(n.links, l)
+		n.links = append(n.links, newLink(n))
 	}
+	n.longPolls = newLink(n)
 	return n
+}
+
+func newLink(n *Node) *link {
+	l := &link{node: n, needed: make(chan struct{}, 1)}
+	l.ctx, l.cancel = context.WithCancel(context.Background())
+	return l
+}
+
+// allLinks returns the ordinary links and the link for long polls.
+func (n *Node) allLinks() []*link { return append(slices.Clip(n.links), n.longPolls) }
+
+// use starts the node and keeps it from being retired. client.mu must be held.
+func (n *Node) use() {
+	n.inUse = true
+	n.startLocked()
 }
 
 // start begins connecting to the node, or reactivates it if it has been retired. It does nothing if
@@ -87,7 +107,7 @@ func (n *Node) startLocked() {
 		}
 	}
 	if n.retired.CompareAndSwap(true, false) {
-		for _, l := range n.links {
+		for _, l := range n.allLinks() {
 			timeutil.Signal(l.needed)
 		}
 	}
@@ -103,6 +123,13 @@ func (n *Node) retire() {
 
 // conns iterates over the node's open connections.
 func (n *Node) conns(yield func(*Conn) bool) {
+	if cn := n.longPolls.conn.Load(); cn == nil || yield(cn) {
+		n.ordinaryConns(yield)
+	}
+}
+
+// ordinaryConns is like conns, but omits the connection for long polls.
+func (n *Node) ordinaryConns(yield func(*Conn) bool) {
 	for _, l := range n.links {
 		if cn := l.conn.Load(); cn != nil && !yield(cn) {
 			return
@@ -145,11 +172,11 @@ func (n *Node) connectFirst(ctx context.Context) error {
 // firstAttempt reports whether the node's first link has finished an attempt to connect, and
 // returns the error if the attempt failed. If ctx is done, the attempt counts as failed.
 func (n *Node) firstAttempt(ctx context.Context) (finished bool, err error) {
-	l := n.links[0]
-	if l.conn.Load() != nil {
+	err = n.links[0].lastError()
+	if n.reachable() { // behind a load balancer, another link may have succeeded instead
 		return true, nil
 	}
-	if err = l.lastError(); err == nil && ctx.Err() != nil {
+	if err == nil && ctx.Err() != nil {
 		err = &Error{Op: "OPEN", Node: n.address, Status: statusTimeout, Cause: ctx.Err()}
 	}
 	return err != nil, err
@@ -157,7 +184,7 @@ func (n *Node) firstAttempt(ctx context.Context) (finished bool, err error) {
 
 // reachable reports whether the node has an open connection.
 func (n *Node) reachable() bool {
-	for range n.conns {
+	for range n.ordinaryConns {
 		return true
 	}
 	return false
@@ -166,7 +193,7 @@ func (n *Node) reachable() bool {
 // silent reports whether any of the node's connections is waiting for replies but has received
 // nothing for silentAfter.
 func (n *Node) silent() bool {
-	for cn := range n.conns {
+	for cn := range n.ordinaryConns {
 		if cn.silent.Load() {
 			return true
 		}
@@ -187,7 +214,7 @@ func (n *Node) health() retry.Health {
 
 // close stops the node's links and closes their connections.
 func (n *Node) close() {
-	for _, l := range n.links {
+	for _, l := range n.allLinks() {
 		l.cancel()
 		if cn := l.conn.Load(); cn != nil {
 			cn.fail(ErrClosed)
@@ -218,6 +245,9 @@ func (n *Node) linkOf(cl *Call) *link {
 	if cl.detached.to != nil {
 		return n.link(cl.detached.lane)
 	}
+	if cl.LongPoll {
+		return n.longPollLink(n.link(cl.lane))
+	}
 	return n.link(cl.lane)
 }
 
@@ -229,17 +259,31 @@ func (l *link) lastError() error {
 	return l.lastErr
 }
 
-// setConn stores the link's new connection, or the reason why it has none, and wakes all calls that
-// are waiting for a connection.
-func (l *link) setConn(cn *Conn, err error) {
+// setError records why the link has no connection.
+func (l *link) setError(err error) {
+	l.node.client.mu.Lock()
+	defer l.node.client.mu.Unlock()
+	l.setConnLocked(nil, err)
+}
+
+// setConnLocked stores the link's new connection, or the reason why it has none. It updates the
+// routes and wakes all calls that are waiting for a connection. client.mu must be held.
+func (l *link) setConnLocked(cn *Conn, err error) {
+	c := l.node.client
 	l.mu.Lock()
-	l.conn.Store(cn)
+	old := l.conn.Swap(cn)
 	l.lastErr = err
 	l.mu.Unlock()
-	l.node.client.notifyChange()
-	if cn != nil {
-		l.node.client.connected(cn)
+	if cn != nil && cn.pushes {
+		c.refreshSoon() // the client may have missed a topology push
 	}
+	if cn != nil && l.node.retired.Load() {
+		c.sweeper.notify()
+	}
+	if cn != old || l.node.seed {
+		c.reroute()
+	}
+	c.notifyChangeLocked()
 }
 
 // park blocks while the node is retired, until a call needs it again or it is removed.
@@ -259,14 +303,13 @@ func (l *link) run() {
 	for l.park(); l.ctx.Err() == nil; l.park() {
 		cn, err := l.dial()
 		if err != nil {
-			l.setConn(nil, err)
+			l.setError(err)
 			if found, ok := errors.AsType[*foreignError](err); ok {
 				l.node.client.checkReplaced(found)
 			}
 		} else {
-			l.setConn(cn, nil)
 			l.serve(cn)
-			l.setConn(nil, &Error{
+			l.setError(&Error{
 				Op:     "CONNECTION",
 				Node:   l.node.address,
 				Status: statusUnavailable,
@@ -287,7 +330,7 @@ func (l *link) run() {
 		case <-l.ctx.Done():
 		}
 	}
-	l.setConn(nil, ErrClosed)
+	l.setError(ErrClosed)
 }
 
 // serve runs the connection's reader and writer until the connection breaks. Both have finished by
@@ -304,7 +347,7 @@ func (l *link) serve(cn *Conn) {
 	<-writerDone
 }
 
-// dial establishes a connection and performs the handshake.
+// dial establishes a connection, performs the handshake and installs the connection in the link.
 func (l *link) dial() (*Conn, error) {
 	opts := &l.node.client.opts
 	ctx, cancel := context.WithTimeout(l.ctx, opts.DialTimeout)
@@ -336,11 +379,15 @@ func (l *link) dial() (*Conn, error) {
 	if err == nil && !stop() {
 		err = l.dialError(wire.Unavailable, context.Cause(ctx))
 	}
+	cn := newConn(l, nc, hello, rest)
+	if err == nil {
+		err = l.node.client.admit(cn)
+	}
 	if err != nil {
 		nc.Close()
 		return nil, err
 	}
-	return newConn(l, nc, hello, rest), nil
+	return cn, nil
 }
 
 // handshake sends the client's hello and reads the server's hello. It returns any bytes that were

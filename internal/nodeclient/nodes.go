@@ -64,34 +64,21 @@ func (c *Client) releaseRetired(n *Node) bool {
 	return true
 }
 
-// retireUnused retires the nodes that are no longer in the topology. It does nothing until at least
-// one node in the topology is reachable. c.mu must be held.
+// retireUnused retires the nodes that the topology no longer needs. It does nothing until at least
+// one of the other nodes is reachable. c.mu must be held.
 func (c *Client) retireUnused() {
 	if c.routes.Load() == nil {
 		return
 	}
 	all := *c.all.Load()
-	if !slices.ContainsFunc(all, func(n *Node) bool { return n.inTopology && n.reachable() }) {
+	if !slices.ContainsFunc(all, func(n *Node) bool { return n.inUse && n.reachable() }) {
 		return
 	}
 	for _, n := range all {
-		if !n.inTopology {
+		if !n.inUse {
 			n.retire()
 		}
 	}
-}
-
-// connected is called whenever a new connection has been established.
-func (c *Client) connected(cn *Conn) {
-	if cn.pushes {
-		c.refreshSoon() // the client may have missed a topology push
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if cn.link.node.retired.Load() {
-		c.sweeper.notify()
-	}
-	c.retireUnused()
 }
 
 // pick returns a seed node, for requests to a standalone server and for requests that any node can

@@ -73,6 +73,7 @@ func Open(ctx context.Context, opts Options) (*Client, error) {
 	if !c.firstTopology(ctx, c.seeds[first]) {
 		c.preferOtherSeed(ctx, first)
 	}
+	c.awaitSeeds(ctx)
 	return c, nil
 }
 
@@ -199,14 +200,8 @@ func (c *Client) changes() <-chan struct{} {
 	return c.changed
 }
 
-// notifyChange wakes all goroutines that are waiting on a channel returned by changes.
-func (c *Client) notifyChange() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.notifyChangeLocked()
-}
-
-// notifyChangeLocked is like notifyChange, but c.mu must be held.
+// notifyChangeLocked wakes all goroutines that are waiting on a channel returned by changes. c.mu
+// must be held.
 func (c *Client) notifyChangeLocked() {
 	close(c.changed)
 	c.changed = make(chan struct{})

@@ -30,29 +30,39 @@ func (c *Client) worthRetrying(cl *Call) bool {
 // or reaches its deadline.
 func (c *Client) retry(ctx context.Context, cl *Call, deadline time.Time) error {
 	hasDeadline := !deadline.IsZero()
+	withoutGrace := cmp.Or(cl.withoutGrace, ctx)
 	if !hasDeadline && cl.mayExpire {
 		// From here on, a timer enforces the rest of Options.Timeout instead of the sweeper.
 		cl.mayExpire = false
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, c.opts.Timeout-c.sweeper.spent(cl))
+		remaining := c.opts.Timeout - c.sweeper.spent(cl)
+		ctx, cancel = context.WithTimeout(ctx, remaining)
+		defer cancel()
+		withoutGrace, cancel = context.WithTimeout(withoutGrace, remaining)
 		defer cancel()
 	}
 	start := time.Now()
 	last := c.newLastRejection(ctx, cl, hasDeadline)
+	var pause backoff.Pause
 	for {
 		last.record(cl)
-		if err := c.pauseBeforeAttempt(ctx, cl, start); err != nil {
+		// A write that has certainly not been executed needs no grace period.
+		waitCtx := withoutGrace
+		if cl.OutcomeUnknown() {
+			waitCtx = ctx
+		}
+		if err := c.pauseBeforeAttempt(waitCtx, cl, start, &pause); err != nil {
 			return err
 		}
-		cn, err := c.connection(ctx, cl)
+		cn, err := c.connection(waitCtx, cl)
 		if err != nil {
 			return err
 		}
 		// If there is too little time left for another reply, wait for the deadline and report the
 		// last rejection.
 		if !last.beginAttempt(cl) {
-			<-ctx.Done()
-			return c.failure(cl, ctx.Err())
+			<-waitCtx.Done()
+			return c.failure(cl, waitCtx.Err())
 		}
 		if hasDeadline && !cl.setDeadline(deadline) {
 			cl.Try.Outcome = retry.TimedOut
@@ -76,9 +86,13 @@ func (c *Client) retry(ctx context.Context, cl *Call, deadline time.Time) error 
 }
 
 // pauseBeforeAttempt backs off before the next attempt of a call; start is the time at which
-// retrying began. It returns the call's final error if no further attempt should be made.
-func (c *Client) pauseBeforeAttempt(ctx context.Context, cl *Call, start time.Time) error {
+// retrying began, and pause holds the backoff of a long poll. It returns the call's final error if
+// no further attempt should be made.
+func (c *Client) pauseBeforeAttempt(ctx context.Context, cl *Call, start time.Time, pause *backoff.Pause) error {
 	wait, again := c.nextAttempt(cl)
+	if cl.LongPoll && wait > 0 {
+		wait = max(wait, pause.NextJittered(longPollPauses, rand.Uint64()))
+	}
 	switch {
 	case !again:
 		return c.failure(cl, nil)
@@ -135,6 +149,9 @@ func (c *Client) renewSession(cl *Call, noSession bool) {
 // is valid.
 var errPinnedConnLost = errors.New("the scan lost the connection on which its cursor is valid")
 
+// errTargetChanged is the error for a call to a specific node whose address has changed hands.
+var errTargetChanged = errors.New("the address now leads to a different node")
+
 var errClockJumped = errors.New("the server's clock has jumped")
 
 // clearSession removes the call from its session. It must not be called while an attempt is in
@@ -170,6 +187,10 @@ func (c *Client) mayResend(cl *Call, cn *Conn) bool {
 // fails if ctx is done, the client is closed, or the connection error is permanent.
 func (c *Client) connection(ctx context.Context, cl *Call) (*Conn, error) {
 	var poll backoff.Pause
+	pauses := retry.ElectPauses
+	if cl.LongPoll {
+		pauses = longPollPauses
+	}
 	for {
 		changed := c.changes()
 		n := c.route(cl)
@@ -178,6 +199,12 @@ func (c *Client) connection(ctx context.Context, cl *Call) (*Conn, error) {
 		if cl.Pin != nil && cn != cl.Pin {
 			cl.Try.Outcome = retry.LostUnsent
 			cl.cause = errPinnedConnLost
+			return nil, c.failure(cl, nil)
+		}
+		reachedOtherNode := cn != nil && cn.pushes && cl.Via != nil && cn.nodeID != cl.Via.nodeID
+		if reachedOtherNode && cl.Target != nil && n.seed {
+			cl.Try.Outcome = retry.LostUnsent
+			cl.cause = errTargetChanged
 			return nil, c.failure(cl, nil)
 		}
 		if cn != nil && cn.cause() == nil {
@@ -198,7 +225,7 @@ func (c *Client) connection(ctx context.Context, cl *Call) (*Conn, error) {
 		var pollTimer <-chan time.Time
 		if clustered { // the leader may have changed
 			c.refreshSoon()
-			pollTimer = time.After(poll.NextJittered(retry.ElectPauses, rand.Uint64()))
+			pollTimer = time.After(poll.NextJittered(pauses, rand.Uint64()))
 		}
 		select {
 		case <-changed:

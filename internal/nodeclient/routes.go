@@ -2,7 +2,6 @@ package nodeclient
 
 import (
 	"bytes"
-	"cmp"
 	"math/rand/v2"
 	"net"
 	"net/netip"
@@ -175,7 +174,7 @@ func (c *Client) setTopology(t *wire.Topology, slots *ring.Table, from *Conn) {
 	if isSingleServer(t, from) {
 		if old != nil { // the cluster has shrunk to a standalone server
 			for _, n := range *c.all.Load() {
-				n.inTopology = false
+				n.inUse = false
 				if !n.seed {
 					n.retire()
 				}
@@ -186,7 +185,7 @@ func (c *Client) setTopology(t *wire.Topology, slots *ring.Table, from *Conn) {
 			c.routes.Store(nil)
 		}
 	} else {
-		r := c.newRoutes(t, slots, from, old)
+		r := c.newRoutes(t, slots, c.chooseNodes(t), old)
 		if toks := c.tokens.Load(); toks == nil || toks.slots != r.slots {
 			c.tokens.Store(newTokens(r.slots, toks != nil))
 		}
@@ -234,27 +233,20 @@ func dialable(address string) bool {
 	return err != nil || !ip.IsUnspecified()
 }
 
-// newRoutes builds the routes for topology t and starts connecting to its nodes. If the old routes
-// have a more recent leader for a partition than t does, that leader is retained. c.mu must be
-// held.
-func (c *Client) newRoutes(t *wire.Topology, slots *ring.Table, from *Conn, old *Routes) *Routes {
-	for _, n := range *c.all.Load() {
-		n.inTopology = false
-	}
+// newRoutes builds the routes for topology t, whose members are reached through the given nodes. If
+// the old routes have a more recent leader for a partition than t does, that leader is retained.
+// c.mu must be held.
+func (c *Client) newRoutes(t *wire.Topology, slots *ring.Table, nodes []*Node, old *Routes) *Routes {
 	r := &Routes{
-		nodes: make([]*Node, len(t.Nodes)),
+		nodes: nodes,
 		parts: make([]retry.Partition[Node], len(t.Partitions)),
 		slots: slots,
 	}
 	inZone := make([]bool, len(t.Nodes))
 	for i := range t.Nodes {
 		inZone[i] = c.opts.Zone != "" && t.Nodes[i].Zone == c.opts.Zone
-		r.nodes[i] = c.nodeOf(&t.Nodes[i], from)
-		if r.nodes[i] != nil {
-			r.nodes[i].inTopology = true
-			r.nodes[i].startLocked()
-		}
 	}
+	isMember := func(n *Node) bool { return slices.Contains(nodes, n) }
 	for p := range r.parts {
 		part := &r.parts[p]
 		info := &t.Partitions[p]
@@ -275,29 +267,10 @@ func (c *Client) newRoutes(t *wire.Topology, slots *ring.Table, from *Conn, old 
 		}
 		part.Set(leader, info.Term, replicas, sameZone)
 		if old != nil && p < len(old.parts) {
-			part.KeepNewer(&old.parts[p], func(n *Node) bool { return n.inTopology }, (*Node).health)
+			part.KeepNewer(&old.parts[p], isMember, (*Node).health)
 		}
 	}
 	return r
-}
-
-// nodeOf returns the node for a topology entry, or nil if it cannot be dialed. c.mu must be held.
-func (c *Client) nodeOf(t *wire.TopologyNode, from *Conn) *Node {
-	if !dialable(t.Address) {
-		if t.ID == from.nodeID {
-			return from.link.node
-		}
-		return nil
-	}
-	return c.nodeAt(c.mapAddress(t.Address))
-}
-
-// mapAddress applies Options.AddressMap to an advertised address and returns the address to dial.
-func (c *Client) mapAddress(address string) string {
-	if c.opts.AddressMap == nil {
-		return address
-	}
-	return cmp.Or(c.opts.AddressMap(address), address)
 }
 
 // redirect handles a NOT_LEADER reply and reports whether the call can be retried on another node
@@ -306,13 +279,8 @@ func (c *Client) mapAddress(address string) string {
 func (c *Client) redirect(cl *Call, from *Node, address string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	var n *Node
-	if dialable(address) && !c.closed {
-		if n = c.nodeAt(c.mapAddress(address)); n != nil {
-			n.inTopology = true // assume so until the next topology arrives
-			n.startLocked()
-		}
-	}
+	n := c.leaderAt(address)
+	cl.redirectedTo = n
 	r := c.routes.Load()
 	dest := cl.destination()
 	if !r.has(dest) {

@@ -234,6 +234,13 @@ func (cn *Conn) checkSilence(elapsed time.Duration) {
 	if c := cn.link.node.client; becameSilent && c.routes.Load() != nil {
 		c.refreshSoon() // the leader may have changed
 	}
+	// Silence is normal for long polls. The node's health is judged by its other connections, which
+	// may be idle, so give them a request to reply to.
+	if n := cn.link.node; becameSilent && cn.link == n.longPolls {
+		for other := range n.ordinaryConns {
+			other.sendProbe()
+		}
+	}
 	switch {
 	case before < probeAfter && cn.silentFor >= probeAfter:
 		cn.sendProbe()

@@ -63,7 +63,7 @@ func (s *groupState) append(dst []byte) []byte {
 	dst = s.conf.Append(dst)
 	dst = s.sessions.append(dst)
 	// Encode nil watches as an empty set.
-	dst = cmp.Or(s.watches, &watches{watchIndex: newWatchIndex(nil)}).append(dst)
+	dst = cmp.Or(s.watches, &watches{}).append(dst)
 	dst = s.movedSlots.append(dst)
 	// high is zero until the group has applied a two-phase commit message.
 	if !s.participant.high.IsZero() {
@@ -122,16 +122,15 @@ func (s *watches) append(dst []byte) []byte {
 
 // watches decodes the output of watches.append.
 func (d *decoder) watches() *watches {
-	s := &watches{}
-	// Count reads the number of elements. Its argument is the minimum encoded size of one element,
-	// here a byte for each of seven fields.
-	all := make([]*keyWatch, d.Count(7))
+	s := newWatches()
 	type queued struct {
 		at wire.WatchPosition
 		w  *keyWatch
 	}
 	var queue []queued
-	for i := range all {
+	// Count reads the number of elements. Its argument is the minimum encoded size of one element,
+	// here a byte for each of seven fields.
+	for range d.Count(7) {
 		w := &keyWatch{}
 		w.Prefix = d.Byte() == 1
 		w.Key = string(d.Bytes())
@@ -152,7 +151,11 @@ func (d *decoder) watches() *watches {
 			queue = append(queue, queued{c.At, w})
 			s.bytes += len(body) + changeOverhead
 		}
-		all[i] = w
+		if s.lookup(w.Key, w.Prefix) != nil {
+			d.Fail()
+			return nil
+		}
+		s.insert(w)
 	}
 	// The queue lists the changes of all watches from oldest to newest, and decides which change is
 	// evicted next, so it must be identical on all replicas. Rebuild it by sorting by log position.
@@ -164,7 +167,7 @@ func (d *decoder) watches() *watches {
 	for _, q := range queue {
 		s.queue.Push(q.w)
 	}
-	s.setAll(all)
+	s.count = len(queue)
 	return s
 }
 

@@ -24,7 +24,7 @@ import (
 func (g *Group) OldestCopy() int64 {
 	oldest := int64(math.MaxInt64)
 	g.sessions.eachWithValue(func(_ *session, o *outcome) { oldest = min(oldest, o.at) })
-	if s := g.watches; s != nil && s.queue.Len() > 0 {
+	if s := g.watches; s != nil && s.count > 0 {
 		oldest = min(oldest, s.oldestTime())
 	}
 	return oldest
@@ -41,8 +41,8 @@ func (g *Group) forget(upTo int64) {
 			o.dropResults()
 		}
 	})
-	for s := g.watches; s != nil && s.queue.Len() > 0 && s.oldestTime() <= upTo; {
-		s.queue.Pop().drop(s)
+	for s := g.watches; s != nil && s.count > 0 && s.oldestTime() <= upTo; {
+		s.dropOldest()
 	}
 }
 
@@ -65,5 +65,5 @@ func mayHaveValue(reply []byte) bool {
 	return len(reply) > len("+OK\r\n") || (len(reply) > 0 && !bytes.HasSuffix(reply, []byte("\r\n")))
 }
 
-// oldestTime returns the log time of the oldest recorded change. The queue must not be empty.
-func (s *watches) oldestTime() int64 { return s.queue.Items()[0].changes.Items()[0].time }
+// oldestTime returns the log time of the oldest recorded change. There must be at least one.
+func (s *watches) oldestTime() int64 { return s.oldest().changes.Items()[0].time }

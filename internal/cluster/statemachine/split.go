@@ -123,7 +123,11 @@ func (g *Group) Narrowed(id uint32, lastSlot uint16, splits []command.Split) (*G
 // splitWatches removes the watches on keys that have moved. Each prefix watch instead receives a
 // change that names the new partition, so that its clients can continue there from this index.
 func (g *Group) splitWatches(s command.Split) {
-	g.watches.remove(func(w *keyWatch) bool { return !w.Prefix && g.movedSlots.beyond([]byte(w.Key)) })
+	for _, w := range g.watches.sorted() {
+		if !w.Prefix && g.movedSlots.beyond([]byte(w.Key)) {
+			g.watches.remove(w)
+		}
+	}
 	isPrefix := func(w *keyWatch) bool { return w.Prefix }
 	// In a ChangeSplit, Previous carries the new partition's number instead of a version.
 	c := wire.Change{Type: wire.ChangeSplit, At: wire.WatchPosition{Index: g.applied}, Previous: uint64(s.Into)}

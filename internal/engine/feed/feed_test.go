@@ -119,9 +119,12 @@ func TestWatch_WaitsForChangeOrShutdown(t *testing.T) {
 		// A write after two seconds ends the wait, and its value is returned.
 		time.AfterFunc(2*time.Second, func() { enginetest.Write(t, f.data, "SET k 1") })
 		f.expect(t, q, 2*time.Second, "1")
-		// A shutdown after three seconds also ends the wait, with no changes and no error.
+		// A shutdown after three seconds also ends the wait, with an error that makes the client pause.
 		time.AfterFunc(3*time.Second, f.drain)
-		f.expect(t, q, 3*time.Second)
+		began := time.Now()
+		if _, err := f.next(q); err != dataset.ErrShuttingDown || time.Since(began) != 3*time.Second {
+			t.Errorf("Watch returned %v after %v, want ErrShuttingDown after 3s", err, time.Since(began))
+		}
 	})
 }
 

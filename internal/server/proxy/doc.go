@@ -48,7 +48,7 @@
 //
 //   - At most MaxRequests client requests are in progress. A request counts once, regardless of how
 //     many partitions it uses. A connection's pending requests stop counting when one of them
-//     starts waiting for its turn.
+//     starts waiting for its turn. A native client's long polls do not count.
 //   - Clients never receive a status that redirects them to another node (NOT_LEADER, WRONG_EPOCH
 //     or NEEDS_COORDINATOR).
 //   - The user's permissions are checked in this process, because the nodes trust it. Scripts and

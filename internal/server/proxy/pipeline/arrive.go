@@ -256,6 +256,9 @@ type NativeRequest struct {
 	// MayBeLarge is set if the reply can contain stored values, and IsRead if the request can be
 	// repeated when its reply turns out to be too large.
 	MayBeLarge, IsRead bool
+	// IsLongPoll is set if the node may hold the request until something happens. Such a request is
+	// not counted as pending, because it would keep other requests waiting indefinitely.
+	IsLongPoll bool
 }
 
 // Delegate reports a request from a native client. It returns the call, so that the driver can
@@ -271,7 +274,12 @@ func (p *Pipeline) Delegate(now time.Time, in NativeRequest) *Call {
 		c.allowance = p.newAllowance()
 	}
 	p.load.isNative = true
-	p.load.pending++
+	c.allowance.isLongPoll = in.IsLongPoll
+	if in.IsLongPoll {
+		p.load.longPolls++
+	} else {
+		p.load.pending++
+	}
 	p.load.bytes += in.Bytes
 	p.startDelegated(c, in.AtRisk)
 	return c

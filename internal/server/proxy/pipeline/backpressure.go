@@ -32,17 +32,18 @@ import (
 // deadlock. The package documentation gives the full argument. See also docs/decisions/0168.
 
 const (
-	// maxPending and MaxNativePending limit the number of pending requests on a RESP connection and a
+	// maxPending and maxNativePending limit the number of pending requests on a RESP connection and a
 	// native connection, respectively.
 	maxPending       = 1024
-	MaxNativePending = 4096
+	maxNativePending = 4096
 )
 
 // load measures the pending requests of a connection.
 type load struct {
-	pending  int // requests that have been admitted and have not finished
-	bytes    int // total size of their calls
-	isNative bool
+	pending   int // requests that have been admitted and have not finished, except for long polls
+	longPolls int
+	bytes     int // total size of their calls
+	isNative  bool
 	// window limits the number of pending requests, based on the size of recent replies.
 	window request.Window
 }
@@ -54,16 +55,20 @@ type allowance struct {
 	share int
 	// hasTurn is set once it is the call's turn, after which its reply may have any size.
 	hasTurn bool
+	// isLongPoll exempts the call from the window. See NativeRequest.
+	isLongPoll bool
 }
 
-// Pending returns the number of requests that have been admitted and have not finished.
+// Pending returns the number of requests that have been admitted and have not finished, except for
+// long polls.
 func (p *Pipeline) Pending() int { return p.load.pending }
 
 // Full reports whether the driver must stop admitting requests, because they have filled the window
 // or occupy maxBytes.
 func (p *Pipeline) Full(maxBytes int64) bool {
 	// Finished replies count too, or they could pile up without limit behind one slow request.
-	return p.env.Unanswered() >= p.windowSize(p.env.ReplyBudget()) || int64(p.load.bytes) >= maxBytes
+	unanswered := p.env.Unanswered() - p.load.longPolls
+	return unanswered >= p.windowSize(p.env.ReplyBudget()) || int64(p.load.bytes) >= maxBytes
 }
 
 // RecordReply reports the size of a reply that the connection has produced.
@@ -79,7 +84,7 @@ func (p *Pipeline) ExpectedReplyBytes() int { return p.load.window.Largest }
 // windowSize returns the maximum number of pending requests for the given reply budget.
 func (p *Pipeline) windowSize(budget int64) int {
 	if p.load.isNative {
-		return p.load.window.Size(MaxNativePending, budget)
+		return p.load.window.Size(maxNativePending, budget)
 	}
 	return p.load.window.Size(maxPending, budget)
 }
@@ -93,7 +98,11 @@ func (p *Pipeline) countBytes(c *Call) {
 // unload removes a finished call from the load.
 func (p *Pipeline) unload(c *Call) {
 	l := &p.load
-	l.pending -= len(c.Members)
+	if c.allowance.isLongPoll {
+		l.longPolls--
+	} else {
+		l.pending -= len(c.Members)
+	}
 	l.bytes -= c.contents.bytes
 	// The next call may start before the driver has reported the size of each reply.
 	l.window.Largest = max(l.window.Largest, len(c.Result.Reply)/len(c.Members))
