@@ -129,11 +129,13 @@ func TestQueue_ServesWaitersInOrderWithAFewRequestsEach(t *testing.T) {
 }
 
 // Callers with short deadlines leave at every stage. If one left a permit or a place in the queue
-// behind, or swallowed a wake-up, the others would stall for seconds.
+// behind, or swallowed a wake-up, the others would stall for seconds. The callers use a router,
+// which adds steps at which a request can be interrupted.
 func TestQueue_CallersThatGiveUpDoNotDelayOthers(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		db := open(t)
+		router := inprocess.StartRouter(t, vegadbtest.StartCluster(t, 3).Addrs())
+		db := connect(t, router.Addr())
 		const permits = 2
 		var holders atomic.Int64
 		var wg sync.WaitGroup
