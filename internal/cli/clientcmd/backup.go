@@ -124,6 +124,7 @@ func (a *app) backup(ctx context.Context, job backupJob) error {
 	if err != nil {
 		return err
 	}
+	a.warnOfUnreachableLeaders(ctx, db)
 	job.options.Program = "vega-client " + version.Build()
 	job.options.Now = a.Now
 	show, stop := a.backupProgress("backed up")

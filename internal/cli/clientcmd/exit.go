@@ -163,6 +163,10 @@ func (a *app) explain(err error) explanation {
 		e.Message = fmt.Sprintf("cannot reach %s: %s", a.conn.address, rootCause(err))
 	}
 	e.Hint = errorHint(err, e.Exit)
+	if address := a.failedMember(err); address != "" && e.Exit == exitUnreachable {
+		e.Message = fmt.Sprintf("cannot reach %s, which a node advertises: %s", address, plainMessage(err))
+		e.Hint = advertisedHint
+	}
 	return e
 }
 

@@ -63,6 +63,7 @@ func (a *app) openFeed(ctx context.Context, from, since string) (*client.Feed, e
 	if err != nil {
 		return nil, err
 	}
+	a.warnOfUnreachableLeaders(ctx, db)
 	if from != "" {
 		return db.Feed(ctx, client.After(from))
 	}
