@@ -237,6 +237,8 @@ func (b *jobBatch) attemptAndCommit() error {
 	b.maxJobs = n
 	b.jobs = b.taken[:n]
 	b.outcomes = nil
+	// The attempt may have waited for other nodes. The next attempt rejects the outdated jobs.
+	again = again || slices.ContainsFunc(b.jobs, (*job).isOutdated)
 
 	err := b.commitAndTouch(again)
 	switch {
@@ -394,6 +396,9 @@ func (b *jobBatch) runJob(j *job) error {
 	ws.caller.User = b.runner.Users.Current(j.request.User)
 	if j.request.User != nil && ws.caller.User == nil {
 		return request.ErrUserRemoved
+	}
+	if j.isOutdated() {
+		return errOutdatedUsers
 	}
 	j.w.Buf = j.w.Buf[:0]
 	j.statistics = statistics{calls: j.statistics.calls[:0]}

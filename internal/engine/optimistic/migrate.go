@@ -60,6 +60,7 @@ func (c *Conn) Migrate(r *request.Request, target Target) (run func(*request.Rep
 func (j *job) newStep() *job {
 	step := &job{conn: j.conn, partition: j.partition, slot: j.slot, slots: j.slots, lane: j.lane}
 	step.scope = j.scope
+	step.epoch = j.epoch
 	step.request.Request = j.request.Request
 	return step
 }

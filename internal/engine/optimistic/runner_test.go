@@ -11,6 +11,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest"
@@ -109,6 +110,32 @@ func TestJob_RunsAgainAfterAConflict(t *testing.T) {
 		if value, _ := enginetest.Lookup(f.Dataset, "k"); got != ":10" || value != "10" || attempts != 2 {
 			t.Errorf("script returned %q and stored %s after %d attempts, want 10 after 2 attempts",
 				got, value, attempts)
+		}
+	})
+}
+
+// A node that was paused may accept a job from a user who has since been revoked. It finds out while
+// the job is running, and must not commit the job once it can reach the other nodes again.
+func TestJob_IsRejectedIfItsNodeHasMissedAChangeToTheUsers(t *testing.T) {
+	inBothModes(t, func(t *testing.T, f *fixture) {
+		if err := f.Users.Install("user ann on", 1); err != nil {
+			t.Fatal(err)
+		}
+		enginetest.Write(t, f.Dataset, "SET k 1")
+		f.onPing = func() {
+			late := []wire.ReplacedUsers{{Revision: 1, AgoMs: time.Minute.Milliseconds()}}
+			if err := f.Users.Learn(wire.UsersUpdate{Revision: 2, Document: "user bob on", Replaced: late}); err != nil {
+				t.Error(err)
+			}
+		}
+		f.start(t, f.eval(double, "k"))
+		got := f.next()
+		if value, _ := enginetest.Lookup(f.Dataset, "k"); !strings.Contains(got, "out of date") || value != "1" {
+			t.Errorf("the script returned %q and left the value %s, want a rejection and 1", got, value)
+		}
+		f.start(t, f.eval(double, "k"))
+		if got := f.next(); got != ":2" {
+			t.Errorf("the retry returned %q, want 2", got)
 		}
 	})
 }
