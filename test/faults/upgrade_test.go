@@ -315,10 +315,10 @@ func (u *upgrade) countThrough(ctx context.Context, router string) {
 				failed++
 				continue
 			}
-			if reply.Int <= last || reply.Int > last+failed+1 {
-				u.t.Errorf("the counter at %s went from %d to %d, with %d errors in between", router, last, reply.Int, failed)
+			if reply.N <= last || reply.N > last+failed+1 {
+				u.t.Errorf("the counter at %s went from %d to %d after %d errors", router, last, reply.N, failed)
 			}
-			last = reply.Int
+			last = reply.N
 			failed = 0
 		}
 	}
