@@ -207,12 +207,17 @@ func (w *Watcher) request(
 		Timeline:  uint32(p.timeline),
 		Key:       []byte(w.key),
 	}
+	// A request that does not wait is left to Options.Timeout if possible, which excludes the time
+	// spent behind other calls. That matters when a program starts thousands of watches together.
 	timeout := w.c.nodes.Timeout()
-	if timeout <= 0 {
-		timeout = watchTimeout
+	if _, hasDeadline := ctx.Deadline(); hasDeadline || wait > 0 || timeout <= 0 {
+		if timeout <= 0 {
+			timeout = watchTimeout
+		}
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, wait+timeout)
+		defer cancel()
 	}
-	ctx, cancel := context.WithTimeout(ctx, wait+timeout)
-	defer cancel()
 	req := wire.Request{Op: wire.OpWatch, OpFlags: flags, Body: body.Append(nil)}
 	err := w.c.nodes.Forward(ctx, p.number, &req, reply)
 	if err == nil && reply.Status != wire.OK {
