@@ -26,7 +26,7 @@ import (
 //
 // Each argument must be a string, a []byte, a number or a bool, which is sent as 1 or 0. The reply
 // is a string, int64, float64, bool, []any or map[string]any, or nil for a null reply. An error
-// reply is returned as an [*Error].
+// reply is returned as an [*Error]. An error inside an array is an element of that type.
 //
 // Scripts, and commands whose keys are at fixed argument positions, behave like the client's other
 // calls: they are retried until the deadline and take effect only once. Read or write options (see
@@ -38,22 +38,24 @@ import (
 // [ErrUnknownOutcome]. For a blocking command, pass a context whose deadline is later than the
 // command's own timeout.
 //
-// Because connections are shared, commands such as MULTI and SELECT, which change the state of a
-// connection, are rejected with [ErrInvalidArgument]. Subcommands that do so, such as CLIENT
-// TRACKING and VEGA CONSISTENCY, are not detected. Do not send them, because they affect only an
-// arbitrary connection.
+// Because connections are shared, commands that change or depend on the state of a connection are
+// rejected with [ErrInvalidArgument]. Examples are MULTI, SELECT, WAIT, CLIENT TRACKING and VEGA
+// CONSISTENCY.
+//
+// A script that fails keeps the writes that it made before the failure; see [Error.Effect]. To
+// avoid sending a script's source with every call, use a [Script].
 func (c *Client) Do(ctx context.Context, command string, args ...any) (any, error) {
 	words, opts, err := commandWords(command, args)
 	if err != nil {
 		return nil, err
 	}
-	name := strings.ToLower(command)
-	if positions := keyPositions(name, words); c.canSendNatively(name, positions) {
+	name := commandName(words)
+	if positions := keyPositions(name, words); len(positions) > 0 || isScript(name) {
 		return c.doNatively(ctx, name, words, positions, opts)
 	}
-	if alternative, ok := connectionCommands[name]; ok {
-		return nil, invalidArgument(command, "", "not supported because the client's connections "+
-			"are shared: use "+alternative)
+	if knownCommands[name].ownConnection {
+		return nil, invalidArgument(command, "", "not supported because the client's connections are "+
+			"shared: use Transact, Subscribe or an option such as WithConsistency instead")
 	}
 	if len(opts) > 0 {
 		return nil, invalidArgument(command, "", opts[0].unsupportedText())
@@ -68,6 +70,7 @@ func (c *Client) Do(ctx context.Context, command string, args ...any) (any, erro
 type commandShape struct {
 	first, last, step int
 	readOnly          bool
+	ownConnection     bool // the command makes sense only on a connection that is not shared
 }
 
 // byName inverts a table that groups command names by shape, returning a map from each name to its
@@ -82,15 +85,14 @@ func byName(lists map[commandShape][]string) map[string]commandShape {
 	return shapes
 }
 
-// connectionCommands lists the commands that Do rejects because they change the state of a
-// connection. Each name maps to the alternative that the error message suggests. It must not be
-// modified.
-var connectionCommands = map[string]string{
-	"multi": "Transact", "exec": "Transact", "discard": "Transact", "watch": "Transact", "unwatch": "Transact",
-	"subscribe": "Subscribe", "psubscribe": "SubscribePatterns", "ssubscribe": "a Redis client",
-	"unsubscribe": "Subscription.Close", "punsubscribe": "Subscription.Close", "sunsubscribe": "a Redis client",
-	"select": "Options.Database", "auth": "Options.Password", "hello": "Options", "reset": "Options",
-	"readonly": "WithConsistency", "readwrite": "WithConsistency", "monitor": "vega-client", "quit": "Close",
+// commandName returns the lowercase name under which knownCommands lists the command in words. A
+// subcommand has a name such as "client|tracking".
+func commandName(words []string) string {
+	name := strings.ToLower(words[0])
+	if _, isKnown := knownCommands[name]; isKnown || isScript(name) || len(words) < 2 {
+		return name
+	}
+	return name + "|" + strings.ToLower(words[1])
 }
 
 // invalidArgument returns the error for a call that the client rejects without sending it. The key
@@ -148,7 +150,7 @@ func formatArg(arg any) (word string, ok bool) {
 func keyPositions(name string, words []string) (positions []int) {
 	shape := knownCommands[name]
 	// Script commands have the form "EVAL script numkeys key... arg...", so the keys start at index 3.
-	if slices.Contains(scriptCommands, name) && len(words) > 2 {
+	if isScript(name) && len(words) > 2 {
 		n, _ := strconv.ParseUint(words[2], 10, 20) // the server will report an invalid number
 		shape = commandShape{first: 3, last: 2 + int(n), step: 1}
 	}
@@ -161,18 +163,21 @@ func keyPositions(name string, words []string) (positions []int) {
 	return positions
 }
 
-// canSendNatively reports whether a command can be sent over the native protocol, which requires
-// the client to know where its keys are.
-func (c *Client) canSendNatively(name string, positions []int) bool {
-	// The server infers a script's database from the prefix of its keys, so a script without keys
-	// can be sent natively only in database 0.
-	return len(positions) > 0 || (slices.Contains(scriptCommands, name) && c.prefix == "")
+// storeKeys adds the database prefix to the keys at the given positions in words. A script without
+// keys carries the prefix on its number of keys instead.
+func (c *Client) storeKeys(name string, words []string, positions []int) {
+	for _, pos := range positions {
+		words[pos] = c.storedKey(words[pos])
+	}
+	if len(positions) == 0 && isScript(name) && len(words) > 2 {
+		words[2] = c.storedKey(words[2])
+	}
 }
 
 // routeCommand records the command's script and keys in cl, so that the call can be routed to the
 // right node.
 func (c *Client) routeCommand(cl *call, name string, words []string, positions []int) {
-	if len(words) > 1 && slices.Contains(scriptCommands, name) {
+	if len(words) > 1 && isScript(name) {
 		c.nodes.RouteScript(cl.Call, nodeclient.ViewOf(words[1]))
 	}
 	if len(positions) < 2 {
@@ -192,9 +197,7 @@ func (c *Client) doNatively(
 ) (any, error) {
 	cl := c.begin(wire.OpCommand, "")
 	defer c.release(cl)
-	for _, pos := range positions {
-		words[pos] = c.storedKey(words[pos])
-	}
+	c.storeKeys(name, words, positions)
 	if len(positions) > 0 {
 		cl.Key = words[positions[0]]
 	}
@@ -202,17 +205,13 @@ func (c *Client) doNatively(
 	cl.setCommandFor(3, words)
 	if len(positions) == 0 {
 		cl.Tag = nil
-	} else if cl.Tag == nil {
-		// The tag is the key by which the call is routed. A nil tag means that there is no key, but
-		// the empty key belongs to a partition like any other.
-		cl.Tag = []byte{}
 	}
 	allowed := writeOptions
 	if knownCommands[name].readOnly {
 		cl.Req.OpFlags |= wire.CommandReads
 		allowed = readOptions
 	}
-	isReadOnlyScript := strings.HasSuffix(name, "_ro") && slices.Contains(scriptCommands, name)
+	isReadOnlyScript := strings.HasSuffix(name, "_ro") && isScript(name)
 	// A leader can serve a read under its lease without contacting the other replicas. It does so
 	// for a script only if the request specifies a consistency level, even if that level is the
 	// default.
@@ -232,6 +231,9 @@ func (c *Client) doNatively(
 	c.routeCommand(cl, name, words, positions)
 	if err := c.do(ctx, cl); err != nil {
 		return nil, err
+	}
+	if _, hasResult := cl.Result(); isScript(name) {
+		c.hasScriptResults.Store(hasResult)
 	}
 	reply, rest := goValue(cl.Dst)
 	if rest == nil {
@@ -282,11 +284,7 @@ func (c *Client) exchange(ctx context.Context, name string, words []string) (rep
 		}
 		return nil, rc.address, failed
 	}
-	if name == "client" || name == "vega" { // some subcommands change the connection's state
-		rc.close()
-	} else {
-		c.putRedisConn(rc)
-	}
+	c.putRedisConn(rc)
 	reply, _ = goValue(raw)
 	if failed, ok := reply.(*Error); ok {
 		if wire.UnknownText(failed.Message) == failed.Message { // the node received no reply from the leader

@@ -39,7 +39,11 @@ var update = flag.Bool("update", false, "regenerate knowncommands.go")
 func TestKnownCommands_MatchTheServer(t *testing.T) {
 	const shape = "{first: %d, last: %d, step: %d, readOnly: %v}"
 	names := map[string][]string{}
-	for _, s := range types.Table().All() {
+	for id := range types.Table().MaxID() + 1 {
+		s := types.Table().ByID(uint16(id))
+		if s == nil || len(s.Subs) > 0 {
+			continue
+		}
 		reads := s.Kind == command.KindRead || (s.Flags&command.FlagReadOnly != 0 && s.Kind == command.KindServer)
 		// Do can use the native protocol only for a non-blocking command whose keys are at fixed
 		// positions in the current database. Other commands are listed only if they are read-only,
@@ -48,6 +52,8 @@ func TestKnownCommands_MatchTheServer(t *testing.T) {
 			s.FindKeys == nil && s.FindPatterns == nil && s.TargetDatabase == nil && s.Variant == nil
 		var key string
 		switch {
+		case needsOwnConnection(s):
+			key = "{ownConnection: true}"
 		case native:
 			key = fmt.Sprintf(shape, s.FirstKey, s.LastKey, s.KeyStep, reads)
 		case reads:
@@ -55,7 +61,7 @@ func TestKnownCommands_MatchTheServer(t *testing.T) {
 		default:
 			continue
 		}
-		names[key] = append(names[key], fmt.Sprintf("%q,\n", s.Name))
+		names[key] = append(names[key], fmt.Sprintf("%q,\n", s.FullName()))
 	}
 	var lines []string
 	for key, list := range names {
@@ -74,6 +80,23 @@ func TestKnownCommands_MatchTheServer(t *testing.T) {
 		t.Errorf("knowncommands.go is out of date (read error: %v): run go test ./client -run "+
 			"KnownCommands -update", err)
 	}
+}
+
+// needsOwnConnection reports whether Do must reject a command. A new command whose scope is the
+// connection is rejected unless it is added to the list of commands that merely return information.
+func needsOwnConnection(s *command.Spec) bool {
+	informational := []string{
+		"ping", "echo", "acl|cat", "acl|genpass", "acl|whoami", "cluster|keyslot", "module|list",
+		"client|getname", "client|getredir", "client|id", "client|info", "client|trackinginfo",
+	}
+	name := s.FullName()
+	switch {
+	case s.Role == command.RoleControl, name == "monitor", name == "sync", name == "psync":
+		return true
+	case slices.Contains(informational, name), s.Name == "help", strings.HasPrefix(name, "command|"):
+		return false
+	}
+	return s.Scope == command.ScopeConnection
 }
 
 // openDatabase returns a client that uses the given database on the server at address.
@@ -142,10 +165,13 @@ func checkCommands(t *testing.T, address string, database int) {
 		{ErrWrongType, "INCR", []any{"user"}},
 		{ErrWrongType, "LMPOP", []any{1, "user", "LEFT"}},
 		{ErrUnsupported, "NONSENSE", nil},
-		// These are invalid because the key is missing, MULTI changes the connection's state, a
+		// These are invalid because the key is missing, the next four need their own connection, a
 		// time.Duration is not a valid argument, and DBSIZE accepts no options.
 		{ErrInvalidArgument, "GET", nil},
 		{ErrInvalidArgument, "MULTI", nil},
+		{ErrInvalidArgument, "vega", []any{"Consistency", "LINEARIZABLE"}},
+		{ErrInvalidArgument, "CLIENT", []any{"NO-TOUCH", "ON"}},
+		{ErrInvalidArgument, "WAIT", []any{1, 0}},
 		{ErrInvalidArgument, "EXPIRE", []any{"user", time.Second}},
 		{ErrInvalidArgument, "DBSIZE", []any{WithConsistency(Lease)}},
 	} {

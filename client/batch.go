@@ -67,9 +67,13 @@ func (b *Batch) Increment(key string, delta int64, opts ...Option) {
 	b.add(wire.OpIncrement, 0, &nodeclient.Call{Key: key, Delta: delta}, opts, optTTL|optExpireAt)
 }
 
-// Expire adds a write that sets the time to live of key. It accepts [IfNoExpiry], [IfExpiry],
-// [IfLater] and [IfEarlier].
+// Expire adds a write that sets the time to live of key, which must be positive. It accepts
+// [IfNoExpiry], [IfExpiry], [IfLater] and [IfEarlier].
 func (b *Batch) Expire(key string, ttl time.Duration, opts ...Option) {
+	if ttl <= 0 {
+		b.err = cmp.Or(b.err, invalidArgument(wire.OpExpire.Name(), key, invalidTTL))
+		return
+	}
 	b.add(wire.OpExpire, wire.WriteTTL, &nodeclient.Call{Key: key, Expiry: ttlMs(ttl)},
 		opts, optIfNoExpiry|optIfExpiry|optIfLater|optIfEarlier)
 }

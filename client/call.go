@@ -2,9 +2,9 @@ package client
 
 import (
 	"context"
-	"math"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/retry"
@@ -31,17 +31,37 @@ func (c *Client) do(ctx context.Context, cl *call) (err error) {
 	} else {
 		err = c.nodes.Do(ctx, cl.Call)
 	}
-	if err == nil && cl.receipt != nil {
+	if cl.receipt != nil && (err == nil || cl.Try.Decided()) {
 		cl.receipt.fill(cl.Call)
 	}
 	return err
 }
 
-// annotate returns a copy of e that describes cl; see nodeclient.Client.Annotate.
-func (c *Client) annotate(cl *call, e *Error) error { return c.nodes.Annotate(cl.Call, e.internal()) }
+// annotate returns the error for a call whose reply is the error e, or cannot be decoded. It adds
+// the call's details (see nodeclient.Client.Annotate) and its effect.
+func (c *Client) annotate(cl *call, e *Error) error {
+	annotated := c.nodes.Annotate(cl.Call, e.internal()).(*Error)
+	result, hasResult := cl.Result()
+	annotated.missingScript = result.Reason == wire.MissingScript && !annotated.Is(ErrUnknownOutcome)
+	switch {
+	case e.Status == statusProtocolError && cl.Req.Writes():
+		annotated.effect = Executed
+	case !isScript(cl.Name): // other commands validate their arguments before they change anything
+	case annotated.missingScript, result.Effect == wire.NotExecuted:
+	case hasResult && result.Effect == wire.Executed:
+		annotated.effect = Executed
+	// A server always stores the reply of a script that has written. It marks a reply that it has
+	// not stored with a retry delay.
+	case !cl.ReplyHas(wire.ReplyRetryAfter):
+		annotated.effect = MaybeExecuted
+	}
+	return annotated
+}
 
 // malformed returns the error for a reply whose body cannot be decoded.
-func (c *Client) malformed(cl *call, cause error) error { return c.nodes.Malformed(cl.Call, cause) }
+func (c *Client) malformed(cl *call, cause error) error {
+	return c.annotate(cl, &Error{Status: statusProtocolError, Cause: cause})
+}
 
 // doWith applies the caller's options to cl and executes it.
 func (c *Client) doWith(ctx context.Context, cl *call, opts []Option, allowed optionKind) error {
@@ -54,6 +74,7 @@ func (c *Client) doWith(ctx context.Context, cl *call, opts []Option, allowed op
 // apply applies opts to the request. It returns an error if an option is invalid or its kind is not
 // in allowed.
 func (cl *call) apply(opts []Option, allowed optionKind) error {
+	var expiry optionKind // kind of the option that controls the expiry
 	for i := range opts {
 		o := &opts[i]
 		if o.kind&allowed == 0 {
@@ -61,16 +82,28 @@ func (cl *call) apply(opts []Option, allowed optionKind) error {
 		}
 		cl.Req.OpFlags |= o.flag
 		switch o.kind {
-		case optTTL, optExpireAt:
-			if o.n == 0 {
-				return cl.invalidArgument("the TTL must be positive")
+		case optTTL, optExpireAt, optKeepTTL:
+			if expiry != 0 && expiry != o.kind {
+				return cl.invalidArgument("option " + o.kind.String() + " conflicts with " + expiry.String())
 			}
+			if o.kind == optTTL && o.n == 0 {
+				return cl.invalidArgument(invalidTTL)
+			}
+			if o.kind == optExpireAt && o.n == 0 { // never expires
+				cl.Req.OpFlags &^= wire.WriteExpireAt
+			}
+			expiry = o.kind
 			cl.Expiry = o.n
 		case optIfVersion:
 			cl.IfVersion = o.n
 		case optNode: // handled by applyAt
 		case optDatabase:
-			cl.Value = []byte{byte(min(o.n, math.MaxUint8))}
+			if o.n >= database.Count {
+				return cl.invalidArgument("the database must be between 0 and 15")
+			}
+			cl.Value = []byte{byte(o.n)}
+		case optAllDatabases:
+			cl.Value = nil
 		case optPrefix:
 			cl.Key = o.text
 		case optPageSize:
@@ -97,6 +130,9 @@ func (cl *call) apply(opts []Option, allowed optionKind) error {
 	}
 	return nil
 }
+
+// invalidTTL is the error message for a time to live that is zero or negative.
+const invalidTTL = "the TTL must be positive"
 
 // fillPrevious stores the previous entry in the variable passed to WithPrevious, if any. The server
 // includes that entry in its reply even when the write's condition was not met. It is missing only

@@ -90,7 +90,10 @@ func runCommand[T any](
 	if value = parse(&r); r.err != nil {
 		err = v.c.annotate(cl, r.err)
 	}
-	if v.txn != nil {
+	// A command that was rejected before it looked at the key has no version. Recording 0 would
+	// make every commit conflict.
+	sawKey := err == nil || cl.Version != 0 || errors.Is(err, ErrNotFound)
+	if v.txn != nil && sawKey {
 		v.txn.recordRead(v.key, cl.Version)
 	}
 	return value, err
@@ -102,7 +105,12 @@ func (cl *call) setCommand(args []string) { cl.setCommandFor(2, args) }
 // setCommandFor is like setCommand, but requests the reply in the given RESP version.
 func (cl *call) setCommandFor(respVersion uint8, args []string) {
 	cl.Name = args[0]
-	cl.Tag = nodeclient.ViewOf(cl.Key)
+	// The tag is the key by which the call is routed. A nil tag means that there is no key, but the
+	// empty key belongs to a partition like any other.
+	cl.Tag = []byte{}
+	if cl.Key != "" {
+		cl.Tag = nodeclient.ViewOf(cl.Key)
+	}
 	cl.Body = wire.AppendCommand(cl.Body[:0], respVersion, args)
 	cl.Value = cl.Body
 	cl.Dst = cl.Scratch[:0]

@@ -3,7 +3,6 @@ package client
 import (
 	"bytes"
 	"context"
-	"slices"
 	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
@@ -20,8 +19,9 @@ import (
 //	reply, err := c.DoRaw(ctx, [][]byte{[]byte("APPEND"), []byte("log"), []byte("x")}, false, 2)
 //
 // DoRaw supports only commands that operate on keys. Except in EVAL, FCALL and their variants,
-// args[1] must be a key; use [Client.DoKey] if it is not. Keys are sent exactly as given,
-// regardless of [Options.Database].
+// args[1] must be a key; use [Client.DoKey] if it is not. If [Options.Database] is not 0, it supports
+// only scripts and commands whose keys are at fixed positions, and returns [ErrInvalidArgument] for
+// others, such as XREAD.
 //
 // Set readOnly if the command does not modify data, which allows the client to retry it at any
 // time. The server rejects the call if readOnly is set for a command that can write. DoRaw accepts
@@ -56,6 +56,22 @@ func (c *Client) DoKey(
 	if respVersion != 2 && respVersion != 3 {
 		return nil, cl.invalidArgument("the RESP version must be 2 or 3")
 	}
+	if isScript(string(args[0])) {
+		cl.Name = string(args[0])
+	}
+	if c.prefix != "" {
+		words := resp.Words(args)
+		name := commandName(words)
+		positions := keyPositions(name, words)
+		if len(positions) == 0 && !isScript(name) {
+			return nil, cl.invalidArgument("the command's keys cannot be located, so it works only in database 0")
+		}
+		c.storeKeys(name, words, positions)
+		args = resp.Args(words...)
+		if key != nil {
+			key = append([]byte(c.prefix), key...)
+		}
+	}
 	cl.Tag = key
 	if c.nodes.Routes() != nil && len(args) > 2 {
 		c.routeRawCommand(cl, args)
@@ -72,7 +88,7 @@ func (c *Client) DoKey(
 // commands that have at most one key, which need no special routing.
 func (c *Client) routeRawCommand(cl *call, args [][]byte) {
 	name := strings.ToLower(string(args[0]))
-	if shape := knownCommands[name]; shape.first == shape.last && !slices.Contains(scriptCommands, name) {
+	if shape := knownCommands[name]; shape.first == shape.last && !isScript(name) {
 		return
 	}
 	words := resp.Words(args)
@@ -97,10 +113,6 @@ func (c *Client) doOnNode(ctx context.Context, op wire.Op, request []byte, opts 
 	return c.nodes.Ask(ctx, cl.Target, op, request)
 }
 
-// scriptCommands lists the commands whose arguments are a script, the number of keys, and the keys.
-// It must not be modified.
-var scriptCommands = []string{"eval", "evalsha", "fcall", "eval_ro", "evalsha_ro", "fcall_ro"}
-
 // routingKey returns the key by which DoRaw routes a command, or nil if the command declares no
 // keys.
 func routingKey(args [][]byte) []byte {
@@ -110,15 +122,12 @@ func routingKey(args [][]byte) []byte {
 	if len(args) < 2 {
 		return nil
 	}
-	for _, name := range scriptCommands {
-		if !bytes.EqualFold(args[0], nodeclient.ViewOf(name)) {
-			continue
-		}
-		// The arguments are "EVAL script numkeys key...", so the first key, if any, is at index 3.
-		if len(args) < 4 || string(args[2]) == "0" {
-			return nil
-		}
-		return args[3]
+	if !isScript(string(args[0])) {
+		return args[1]
 	}
-	return args[1]
+	// The arguments are "EVAL script numkeys key...", so the first key, if any, is at index 3.
+	if len(args) < 4 || string(args[2]) == "0" {
+		return nil
+	}
+	return args[3]
 }

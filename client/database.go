@@ -38,12 +38,9 @@ func (c *Client) storedKeys(keys []string) []string {
 }
 
 // inDatabase returns opts with an option prepended that restricts Count or Flush to
-// Options.Database. A WithDatabase option from the caller comes later and therefore takes
-// precedence.
+// Options.Database. A WithDatabase or WithAllDatabases option from the caller comes later and
+// therefore takes precedence.
 func (c *Client) inDatabase(opts []Option) []Option {
-	if c.prefix == "" {
-		return opts
-	}
 	return append([]Option{WithDatabase(c.opts.Database)}, opts...)
 }
 

@@ -28,9 +28,9 @@
 //
 //	name, err := c.Hash("user:1").Get(ctx, "name")
 //
-// [Client.Transact] runs an atomic transaction over values of any type. [Client.Do] executes Redis
-// commands that have no dedicated method, and [Client.Subscribe] receives messages published to
-// channels.
+// [Client.Transact] runs an atomic transaction over values of any type. A [Script] runs Lua on the
+// server, [Client.Do] executes Redis commands that have no dedicated method, and [Client.Subscribe]
+// receives messages published to channels.
 //
 // # Clusters
 //
@@ -49,7 +49,7 @@
 // [Client.Batch] and [Client.GetBatch] split their items by partition and send the parts in
 // parallel. The writes within one partition are atomic, but the batch as a whole is not.
 // [Client.Scan] visits the partitions one at a time. [Client.Count] and [Client.Flush] cover all
-// partitions.
+// partitions. All three apply only to [Options.Database].
 //
 // # Deadlines
 //
@@ -75,8 +75,9 @@
 //	}
 //
 // [ErrUnknownOutcome] means that a write was sent but no reply was received, so the write may or
-// may not have taken effect. After any other error, the write has not taken effect, with one
-// exception: a script that fails keeps the writes that it made before the failure, as in Redis.
+// may not have taken effect. After nearly every other error, the write has not taken effect. The
+// main exception is a script that fails, which keeps the writes that it made before the failure, as
+// in Redis. [Error.Effect] reports for any error whether the call was executed.
 //
 // # Retries
 //

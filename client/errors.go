@@ -9,6 +9,9 @@ import (
 
 // These errors classify the ways in which a call can fail. Calls return an [*Error] with further
 // details, so test for them with [errors.Is] rather than ==.
+//
+// A script can fail with any of these errors after it has written data. The statements below that
+// no data was changed do not apply to such a script; see [Error.Effect].
 var (
 	// ErrNotFound is returned when the key, or the requested element of its value, does not exist.
 	ErrNotFound = nodeclient.NewSentinel(wire.NotFound, "not found")
@@ -73,7 +76,7 @@ var (
 	// ErrCorrupt is returned when the server detects a checksum mismatch in its data.
 	ErrCorrupt = nodeclient.NewSentinel(wire.Corrupt, "stored data is corrupt")
 	// ErrInternal is returned when the request fails because of a bug or an unexpected failure in
-	// the server.
+	// the server. A write may have taken effect.
 	ErrInternal = nodeclient.NewSentinel(wire.Internal, "internal server error")
 	// ErrProtocol is returned when the server does not speak a version of the native protocol that
 	// this client supports, or sends a malformed reply.
@@ -115,6 +118,49 @@ type Error struct {
 	RetryAfter time.Duration
 	// Cause is the underlying error, if any, such as a context error, a network error or ErrClosed.
 	Cause error
+
+	effect        Effect // what the reply revealed beyond its status; see Client.annotate
+	missingScript bool   // the server has stated that it lacks the script of an EVALSHA
+}
+
+// Effect states whether a failed call was executed. See [Error.Effect].
+type Effect uint8
+
+const (
+	// NotExecuted means that the call changed nothing, so it is safe to retry.
+	NotExecuted Effect = iota
+	// Executed means that the server ran the call, and that any writes it made remain in effect. This
+	// is the case for a script that failed, even before its first write, and for a write whose reply
+	// could not be decoded.
+	Executed
+	// MaybeExecuted means that the call may have changed data, or may still do so.
+	MaybeExecuted
+)
+
+// String returns a description of the effect, such as "not executed".
+func (e Effect) String() string {
+	switch e {
+	case NotExecuted:
+		return "not executed"
+	case Executed:
+		return "executed"
+	}
+	return "maybe executed"
+}
+
+// Effect reports whether the failed call was executed. It is [MaybeExecuted] for
+// [ErrUnknownOutcome] and [ErrInternal], and [NotExecuted] for nearly all other errors.
+//
+// The exception is a script, which keeps the writes that it made before it failed, as in Redis. Its
+// error may match any of the Err variables, so only Effect tells a script that ran from one that
+// the server rejected. Until all nodes run release 0.5.0 or later, the server does not always
+// report the difference, and Effect then returns MaybeExecuted.
+func (e *Error) Effect() Effect {
+	isFromServer := e.Status < statusFirstOfClient
+	if isFromServer && wire.EffectOf(wire.Status(e.Status)) == wire.MaybeExecuted {
+		return MaybeExecuted
+	}
+	return e.effect
 }
 
 // Unwrap returns e.Cause, so that checks such as errors.Is(err, context.DeadlineExceeded) work.

@@ -48,8 +48,12 @@ func (c *Client) Expire(
 }
 
 // ExpireAt is like [Client.Expire], but sets key to expire at time t. A time in the past deletes
-// the entry.
+// the entry. The zero time means that the entry never expires, as in [Entry.ExpiresAt], so ExpireAt
+// then behaves like [Client.Persist].
 func (c *Client) ExpireAt(ctx context.Context, key string, t time.Time, opts ...Option) (version uint64, err error) {
+	if t.IsZero() {
+		return c.Persist(ctx, key, opts...)
+	}
 	return c.expire(ctx, key, WithExpireAt(t), opts)
 }
 
@@ -77,12 +81,15 @@ func (c *Client) GetAndExpire(
 	if err := cl.apply(opts, writeOptions); err != nil {
 		return nil, 0, err
 	}
+	if ttl <= 0 {
+		return nil, 0, invalidArgument("GETEX", key, invalidTTL)
+	}
 	cl.setCommand([]string{"GETEX", cl.Key, "PX", formatInt(int64(ttlMs(ttl)))})
 	if err := c.do(ctx, cl); err != nil {
 		return nil, 0, err
 	}
 	r := reply{rest: cl.Dst}
-	if value = []byte(asText(&r)); r.err != nil {
+	if value = asBytes(&r); r.err != nil {
 		return nil, 0, c.annotate(cl, r.err)
 	}
 	return value, cl.Version, nil

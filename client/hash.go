@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"slices"
 	"time"
 )
 
@@ -97,11 +98,23 @@ func (h Hash) Increment(ctx context.Context, field string, delta int64) (int64, 
 }
 
 // ExpireFields sets the given fields to expire after ttl, which is rounded up to a whole number of
-// milliseconds. To expire the whole hash, use [Client.Expire].
+// milliseconds and must be positive. It skips fields that do not exist, and returns [ErrNotFound] if
+// none of them does. To expire the whole hash, use [Client.Expire].
 func (h Hash) ExpireFields(ctx context.Context, ttl time.Duration, fields ...string) error {
-	_, err := write(ctx, h.collection, func(r *reply) []int64 { return listOf(r, asInt) },
-		withList(fields, "HPEXPIRE", h.key, formatInt(int64(ttlMs(ttl))), "FIELDS", formatInt(int64(len(fields))))...)
-	return err
+	if ttl <= 0 { // HPEXPIRE would delete the fields
+		return invalidArgument("HPEXPIRE", h.c.userKey(h.key), invalidTTL)
+	}
+	ms := formatInt(int64(ttlMs(ttl)))
+	return noResult(write(ctx, h.collection, asAnyExpiring,
+		withList(fields, "HPEXPIRE", h.key, ms, "FIELDS", formatInt(int64(len(fields))))...))
+}
+
+// asAnyExpiring parses the reply to HPEXPIRE, which has a positive number for each field that exists.
+func asAnyExpiring(r *reply) (none struct{}) {
+	if !slices.Contains(listOf(r, asBool), true) {
+		r.missing()
+	}
+	return none
 }
 
 // pairs flattens fields into a list of alternating names and values.

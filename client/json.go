@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -101,7 +102,7 @@ func (j JSON) Set(ctx context.Context, path string, value any) error {
 
 // Merge applies patch to the values selected by path as a JSON Merge Patch (RFC 7396). Unlike
 // [JSON.Set], it merges objects instead of replacing them, and a null in the patch removes the
-// corresponding member.
+// corresponding member. Merge returns [ErrNotFound] if the parent object does not exist.
 func (j JSON) Merge(ctx context.Context, path string, patch any) error {
 	return noResult(writeJSON(ctx, j, asStored, "JSON.MERGE", path, patch))
 }
@@ -133,17 +134,73 @@ func (tx *Txn) JSON(key string) TxnJSON { return TxnJSON{JSONReader{tx.collectio
 
 // queueJSON is like writeJSON, but queues the command in a transaction. An invalid path or value
 // makes the whole transaction fail.
+//
+// If the command finds nothing to modify, the transaction must fail too. The server aborts a
+// transaction only for an error reply, and the JSON commands report a missing value with a null.
+// They do return an error for a path in the legacy syntax, which is the same path without its "$".
+// queueJSON uses that syntax in whichever way leaves the command's result unchanged.
 func queueJSON[T any](j TxnJSON, parse func(*reply) T, name, path string, values ...any) *Later[T] {
 	args, err := j.request(name, path, values...)
-	j.txn.err = cmp.Or(j.txn.err, err)
+	if err != nil {
+		j.txn.err = cmp.Or(j.txn.err, err)
+		return &Later[T]{err: err}
+	}
+	legacyPath := cmp.Or(path[1:], ".")
+	singular := isSingular(path)
+	check := func(args ...string) { queueWrite(j.collection, (*reply).next, args...) }
+	switch name {
+	case "JSON.NUMINCRBY", "JSON.ARRAPPEND":
+		// With a legacy path, the reply describes the last value instead of the first. If they may
+		// differ, run a command that selects the same values but leaves them as they are.
+		switch {
+		case singular:
+			args[2] = legacyPath
+		case name == "JSON.NUMINCRBY":
+			check(name, j.key, legacyPath, "0")
+		default:
+			check("JSON.ARRTRIM", j.key, legacyPath, "0", "-1")
+		}
+	case "JSON.SET", "JSON.MERGE":
+		// These commands reply with a null in either syntax, but only for a singular path. The value
+		// is then still missing afterward.
+		if singular && path != "$" {
+			defer check("JSON.DEBUG", "MEMORY", j.key, legacyPath)
+		}
+	}
 	return queueWrite(j.collection, parse, args...)
 }
 
+// isSingular reports whether path can select at most one value. That is the case unless it contains
+// a wildcard, a filter, a list, a slice or "..". The result for an invalid path does not matter,
+// except that "$." must not be mistaken for the legacy path ".".
+func isSingular(path string) bool {
+	var quote byte // the quotation mark that ends the current name, or 0
+	inBrackets := false
+	for i := 1; i < len(path); i++ {
+		switch b := path[i]; {
+		case quote != 0 && b == '\\':
+			i++
+		case quote != 0 && b == quote:
+			quote = 0
+		case quote != 0:
+		case b == '\'', b == '"':
+			quote = b
+		case b == '[', b == ']':
+			inBrackets = b == '['
+		case b == '*', b == '?', b == ',', b == ':' && inBrackets, b == '.' && path[i-1] == '.':
+			return false
+		}
+	}
+	return path != "$."
+}
+
 // Set queues a write that replaces the values selected by path or adds a member to an object, like
-// [JSON.Set].
+// [JSON.Set]. If the parent object does not exist, the transaction fails with [ErrNotFound]. Unless
+// the path is "$", detecting this requires permission to run JSON.DEBUG MEMORY on the key.
 func (j TxnJSON) Set(path string, value any) { queueJSON(j, asStored, "JSON.SET", path, value) }
 
-// Merge queues a write that applies a JSON Merge Patch, like [JSON.Merge].
+// Merge queues a write that applies a JSON Merge Patch, like [JSON.Merge]. It fails in the same way
+// as [TxnJSON.Set].
 func (j TxnJSON) Merge(path string, patch any) { queueJSON(j, asStored, "JSON.MERGE", path, patch) }
 
 // Delete queues a write that removes the values selected by path. Its result is the number of
@@ -151,13 +208,15 @@ func (j TxnJSON) Merge(path string, patch any) { queueJSON(j, asStored, "JSON.ME
 func (j TxnJSON) Delete(path string) *Later[int64] { return queueJSON(j, asInt, "JSON.DEL", path) }
 
 // Increment queues a write that adds delta to every number selected by path. Its result is the new
-// value of the first number.
+// value of the first number. If the path selects no number, the transaction fails with
+// [ErrNotFound].
 func (j TxnJSON) Increment(path string, delta int64) *Later[json.Number] {
 	return queueJSON(j, asFirstSum, "JSON.NUMINCRBY", path, delta)
 }
 
 // Append queues a write that appends value to every array selected by path. Its result is the new
-// length of the first array.
+// length of the first array. If the path selects no array, the transaction fails with [ErrNotFound].
+// For a path that can select several values, detecting this requires permission to run JSON.ARRTRIM.
 func (j TxnJSON) Append(path string, value any) *Later[int64] {
 	return queueJSON(j, asFirstLength, "JSON.ARRAPPEND", path, value)
 }
@@ -171,8 +230,11 @@ func asStored(r *reply) (none struct{}) {
 }
 
 // asFirstLength parses an array of lengths and returns the first one that is not null. A null
-// stands for a selected value that is not an array.
+// stands for a selected value that is not an array. The reply for a legacy path is a single length.
 func asFirstLength(r *reply) int64 {
+	if bytes.HasPrefix(r.rest, []byte(":")) {
+		return asInt(r)
+	}
 	for _, length := range listOf(r, (*reply).next) {
 		if !length.Null {
 			return length.N
@@ -182,7 +244,7 @@ func asFirstLength(r *reply) int64 {
 	return 0
 }
 
-// asFirstSum parses JSON text such as [null,3] and returns the first number in it.
+// asFirstSum parses JSON text such as [null,3] or 3, and returns the first number in it.
 func asFirstSum(r *reply) json.Number {
 	for sum := range strings.SplitSeq(strings.Trim(asText(r), "[]"), ",") {
 		if sum != "null" && sum != "" {

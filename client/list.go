@@ -40,12 +40,21 @@ func (l ListReader) Range(ctx context.Context, from, to int64) ([]string, error)
 // PushLeft inserts elements at the left end of the list and returns the new length. The elements
 // are inserted one at a time, so the last argument ends up first in the list.
 func (l List) PushLeft(ctx context.Context, elements ...string) (int64, error) {
-	return write(ctx, l.collection, asInt, withList(elements, "LPUSH", l.key)...)
+	return write(ctx, l.collection, asInt, l.push("LPUSH", elements)...)
 }
 
 // PushRight appends elements to the right end of the list and returns the new length.
 func (l List) PushRight(ctx context.Context, elements ...string) (int64, error) {
-	return write(ctx, l.collection, asInt, withList(elements, "RPUSH", l.key)...)
+	return write(ctx, l.collection, asInt, l.push("RPUSH", elements)...)
+}
+
+// push returns the arguments of the named push command. Without elements, it returns LLEN instead,
+// which has the same reply.
+func (l ListReader) push(name string, elements []string) []string {
+	if len(elements) == 0 {
+		return []string{"LLEN", l.key}
+	}
+	return append([]string{name, l.key}, elements...)
 }
 
 // PopLeft removes and returns the first element. If the list is empty, it returns [ErrNotFound] or,
@@ -80,7 +89,7 @@ func (l List) PopLeftTo(ctx context.Context, dst string, opts ...Option) (string
 }
 
 // SetAt replaces the element at the given index. It returns [ErrInvalidArgument] if the index is
-// out of range.
+// out of range, and [ErrNotFound] if the key does not exist.
 func (l List) SetAt(ctx context.Context, index int64, element string) error {
 	return noResult(write(ctx, l.collection, asNothing, "LSET", l.key, formatInt(index), element))
 }

@@ -49,7 +49,7 @@ func (c *Client) observe(ctx context.Context, cl *nodeclient.Call) (end func(err
 		if err == nil && cl.Req.Op == wire.OpCommand && len(cl.Dst) > 0 && cl.Dst[0] == '-' {
 			r := reply{rest: cl.Dst}
 			r.next()
-			err = c.nodes.Annotate(cl, r.err.internal())
+			err = c.annotate(&call{Call: cl}, r.err)
 		}
 		o := Outcome{Node: cl.Node, Err: err}
 		if cl.Req.Flags&wire.FlagSession != 0 {

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/changelog"
@@ -22,6 +23,8 @@ type Client struct {
 	prefix   string          // key prefix for Options.Database
 	idle     chan *redisConn // idle Redis protocol connections for Do to reuse
 	idleKeys keySet          // keys whose last blocking call received no element
+	// hasScriptResults is set if the latest reply to a script stated whether the script ran.
+	hasScriptResults atomic.Bool
 }
 
 // These aliases let Client embed the handles, through which this module's tools reach its

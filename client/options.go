@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -28,8 +29,9 @@ type Options struct {
 	// Database selects one of the 16 numbered databases (0 to 15), as the SELECT command does for
 	// Redis clients. The default is 0.
 	//
-	// When Database is 0, Scan, WatchPrefix, Count and Flush cover all databases. Keys from the
-	// other databases then appear with a prefix, which is described in docs/protocol.md.
+	// The keys of databases 1 to 15 are stored with a prefix that begins with the bytes "\x00db", as
+	// described in docs/protocol.md. A client for database 0 sends its keys unchanged, so it can use
+	// that prefix to access the other databases.
 	Database int
 
 	// Name optionally identifies this client in the server's list of connections.
@@ -100,7 +102,8 @@ const (
 	Lease = Consistency(wire.Lease)
 	// SessionReads observe everything that this Client has already written or read.
 	SessionReads = Consistency(wire.SessionReads)
-	// BoundedReads return data that is no older than the age given to WithMaxStaleness.
+	// BoundedReads return data that is no older than the age given to WithMaxStaleness, or than zero
+	// without that option.
 	BoundedReads = Consistency(wire.Bounded)
 	// LocalReads return the current data of the replica that serves the read, however stale it may
 	// be.
@@ -180,6 +183,7 @@ const (
 	optNode
 	optDatabase
 	optAfter
+	optAllDatabases
 
 	readOptions  = optConsistency | optMaxStaleness | optReceipt
 	writeOptions = optDurability | optAcks | optReceipt
@@ -190,7 +194,8 @@ func (k optionKind) String() string {
 	names := [...]string{"WithTTL", "WithExpireAt", "KeepTTL", "IfAbsent", "IfPresent", "IfVersion",
 		"WithConsistency", "WithMaxStaleness", "WithDurability", "WithAcks", "WithReceipt", "WithPrefix",
 		"WithKeysOnly", "WithAllTypes", "WithoutLargeValues", "WithPageSize", "WithWait", "IfNoExpiry",
-		"IfExpiry", "IfLater", "IfEarlier", "WithPrevious", "WithNode", "WithDatabase", "After"}
+		"IfExpiry", "IfLater", "IfEarlier", "WithPrevious", "WithNode", "WithDatabase", "After",
+		"WithAllDatabases"}
 	for i, name := range names {
 		if k == 1<<i {
 			return name
@@ -209,7 +214,7 @@ func WithTTL(ttl time.Duration) Option {
 }
 
 // WithExpireAt is like [WithTTL], but sets the entry to expire at time t. A time in the past
-// deletes the entry.
+// deletes the entry. The zero time means that the entry never expires, as in [Entry.ExpiresAt].
 func WithExpireAt(t time.Time) Option {
 	return Option{kind: optExpireAt, flag: wire.WriteExpireAt, n: unixMs(t)}
 }
@@ -270,7 +275,8 @@ func WithDurability(d Durability) Option { return Option{kind: optDurability, n:
 // [Receipt.Acks] reports the level that was actually used.
 func WithAcks(a Acks) Option { return Option{kind: optAcks, n: uint64(a)} }
 
-// WithReceipt stores details about the call's execution in *r if the call succeeds.
+// WithReceipt stores details about the call's execution in *r if the call succeeds, or if it
+// fails only because the key does not exist or a condition is not met.
 func WithReceipt(r *Receipt) Option { return Option{kind: optReceipt, receipt: r} }
 
 // WithPrevious makes Put or Delete store the entry's previous state in *p. The state is stored even
@@ -318,6 +324,11 @@ func WithNode(node string) Option { return Option{kind: optNode, text: node} }
 // WithDatabase restricts Count or Flush to database n (0 to 15), overriding [Options.Database].
 func WithDatabase(n int) Option { return Option{kind: optDatabase, n: uint64(n)} }
 
+// WithAllDatabases makes Count or Scan cover all databases instead of [Options.Database]. Scan then
+// returns the keys in their stored form, in which the keys of databases 1 to 15 have a prefix, and
+// [WithPrefix] applies to that form.
+func WithAllDatabases() Option { return Option{kind: optAllDatabases} }
+
 // A Receipt describes how a call was executed. Request one with [WithReceipt]. If several nodes
 // took part in the call, the receipt describes only one of them.
 type Receipt struct {
@@ -349,10 +360,19 @@ func ttlMs(d time.Duration) uint64 {
 	return uint64((d-1)/time.Millisecond) + 1
 }
 
-// unixMs converts t to Unix milliseconds. The result is at least 1, because the protocol uses 0 to
-// mean "never expires". Rounding up an earlier time is harmless, since the result is still in the
-// past.
-func unixMs(t time.Time) uint64 { return uint64(max(t.UnixMilli(), 1)) }
+// unixMs converts t to Unix milliseconds. It returns 0, which means "never expires", only for the
+// zero time. Any other time before 1970 becomes 1, which is still in the past.
+func unixMs(t time.Time) uint64 {
+	if t.IsZero() {
+		return 0
+	}
+	return uint64(max(t.UnixMilli(), 1))
+}
+
+// hasOption reports whether opts contains an option of the given kind.
+func hasOption(opts []Option, kind optionKind) bool {
+	return slices.ContainsFunc(opts, func(o Option) bool { return o.kind == kind })
+}
 
 // unsupportedText returns the error message for passing o to a method that does not accept it.
 func (o *Option) unsupportedText() string {

@@ -95,6 +95,14 @@ func asText(r *reply) string {
 	return s
 }
 
+// asBytes is like asText, but returns a byte slice, which is nil after an error.
+func asBytes(r *reply) []byte {
+	if s := asText(r); r.err == nil {
+		return []byte(s)
+	}
+	return nil
+}
+
 func asFloat(r *reply) float64 {
 	f, err := strconv.ParseFloat(asText(r), 64)
 	if err != nil {
@@ -152,6 +160,11 @@ var commandStatus = []struct {
 	{"NOGROUP", wire.NotFound},
 	{"BUSYGROUP", wire.AlreadyExists},
 	{"ERR no such key", wire.NotFound},
+	{"ERR could not perform this operation on a key that doesn't exist", wire.NotFound},
+	{"ERR new objects must be created at the root", wire.NotFound},
+	{"ERR Path does not exist", wire.NotFound},
+	{"ERR wrong static path", wire.NotFound},
+	{"ERR numeric overflow", wire.Overflow},
 	{"ERR unknown", wire.Unsupported},
 	{"ERR value is not an integer", wire.NotInteger},
 	{"ERR hash value is not an integer", wire.NotInteger},
@@ -167,8 +180,8 @@ var commandStatus = []struct {
 	{"WRONGPASS", wire.Unauthenticated},
 }
 
-// commandError converts the text of an error reply to an *Error. A command that returns an error
-// reply has not changed any data.
+// commandError converts the text of an error reply to an *Error. The text determines only which
+// Err variable the error matches, and not whether the command was executed.
 func commandError(text string) *Error {
 	for _, known := range commandStatus {
 		if strings.HasPrefix(text, known.text) {

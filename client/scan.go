@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"iter"
+	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -15,7 +16,7 @@ const defaultPageSize = 1000
 // its cursor.
 const maxRestarts = 16
 
-// Scan returns an iterator over all entries, in no particular order:
+// Scan returns an iterator over all entries in [Options.Database], in no particular order:
 //
 //	for entry, err := range c.Scan(ctx, client.WithPrefix("user:")) {
 //		if err != nil {
@@ -31,11 +32,15 @@ const maxRestarts = 16
 // The iterator stops after yielding an error. The context applies to the whole scan, whereas
 // [Options.Timeout] applies separately to each page of results.
 //
-// Scan accepts [WithPrefix], [WithKeysOnly], [WithAllTypes], [WithoutLargeValues], [WithPageSize]
-// and the read options (see [Option]).
+// Scan accepts [WithPrefix], [WithKeysOnly], [WithAllTypes], [WithoutLargeValues], [WithPageSize],
+// [WithAllDatabases] and the read options (see [Option]).
 func (c *Client) Scan(ctx context.Context, opts ...Option) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		pos := scanPosition{}
+		prefix := c.prefix
+		if hasOption(opts, optAllDatabases) {
+			prefix = ""
+		}
 		for {
 			page, err := c.scanPage(ctx, &pos, opts)
 			if err != nil {
@@ -53,7 +58,7 @@ func (c *Client) Scan(ctx context.Context, opts ...Option) iter.Seq2[Entry, erro
 					break
 				}
 				entry := Entry{
-					Key:       c.userKey(string(e.Key)),
+					Key:       strings.TrimPrefix(string(e.Key), prefix),
 					Value:     e.Value,
 					Version:   e.Version,
 					ExpiresAt: expiryTime(e.ExpireAt),
@@ -115,10 +120,17 @@ func (c *Client) scanPageOnce(
 	defer c.release(cl)
 	cl.Cursor = pos.cursor
 	cl.Limit = defaultPageSize
-	if err := cl.apply(opts, readOptions|optPrefix|optKeysOnly|optAllTypes|optNoLarge|optPageSize); err != nil {
+	const allowed = readOptions | optPrefix | optKeysOnly | optAllTypes | optNoLarge | optPageSize | optAllDatabases
+	// A keys-only scan of one database is linearizable unless it names a level, if only the default.
+	cl.Req.Flags |= wire.FlagConsistency
+	cl.Req.Consistency = wire.ConsistencyDefault
+	if err := cl.apply(opts, allowed); err != nil {
 		return page, false, err
 	}
-	cl.Key = c.storedKey(cl.Key)
+	if !hasOption(opts, optAllDatabases) {
+		cl.Key = c.storedKey(cl.Key)
+		cl.Req.OpFlags |= wire.ScanOneDatabase
+	}
 	if pos.midPartition() {
 		cl.Pin = pos.via
 		cl.Partition = int(pos.cursor >> nodeclient.CursorBits)

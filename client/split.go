@@ -341,6 +341,8 @@ func (b *batchRun) decode(p *batchPart, moved []int) ([]int, error) {
 			}
 		case item.Status == wire.PermissionDenied:
 			r.denial = b.denial(i, cl.Node)
+		case b.op == wire.OpWriteBatch && wire.EffectOf(item.Status) == wire.MaybeExecuted:
+			b.fail(i, &Error{Op: b.op.Name(), Node: cl.Node, Status: r.Status})
 		case item.Status != wire.OK:
 		case b.isInt == nil:
 			r.Value = item.Body

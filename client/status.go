@@ -20,7 +20,11 @@ const (
 	statusProtocolError   = Status(wire.ProtocolError)
 )
 
-const statusCanceled = Status(nodeclient.StatusCanceled)
+const (
+	statusCanceled = Status(nodeclient.StatusCanceled)
+	// statusFirstOfClient is the lowest of the statuses that exist only in the client.
+	statusFirstOfClient Status = 0xFF00
+)
 
 // String returns the name under which the status is documented, such as "NOT_FOUND".
 func (s Status) String() string { return nodeclient.Status(s).String() }

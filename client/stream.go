@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"math"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -38,8 +39,12 @@ func (s StreamReader) Len(ctx context.Context) (int64, error) {
 }
 
 // Range returns up to limit messages whose IDs are between first and last, inclusive, oldest first.
-// The special IDs "-" and "+" refer to the beginning and the end of the stream.
+// The special IDs "-" and "+" refer to the beginning and the end of the stream. A negative limit
+// returns all matching messages.
 func (s StreamReader) Range(ctx context.Context, first, last string, limit int64) ([]StreamMessage, error) {
+	if limit < 0 {
+		limit = math.MaxInt64
+	}
 	return read(ctx, s.collection, asMessages, "XRANGE", s.key, first, last, "COUNT", formatInt(limit))
 }
 
@@ -49,12 +54,16 @@ func (s StreamReader) Newest(ctx context.Context, n int64) ([]StreamMessage, err
 }
 
 // After returns up to limit messages whose IDs are greater than id. Pass "0" to read from the
-// beginning of the stream, or "$" to wait for messages that are added after the call begins.
+// beginning of the stream, or "$" to wait for messages that are added after the call begins. The
+// limit must be positive.
 //
 // If there are no such messages, After returns [ErrNotFound] or, with the [WithWait] option, blocks
 // until a message arrives or ctx is done.
 func (s StreamReader) After(ctx context.Context, id string, limit int64, opts ...Option) ([]StreamMessage, error) {
-	// The call sends several requests, and the server would interpret "$" anew for each of them.
+	if err := s.checkLimit("XREAD", limit); err != nil {
+		return nil, err
+	}
+	// Waiting takes several requests, and each would resolve "$" to a later position.
 	if id == "$" && len(opts) > 0 {
 		newest, err := s.Newest(ctx, 1)
 		if err != nil {
@@ -70,8 +79,17 @@ func (s StreamReader) After(ctx context.Context, id string, limit int64, opts ..
 		[]string{"XREAD", "COUNT", formatInt(limit), "BLOCK", "0", "STREAMS", s.key, id})
 }
 
+// checkLimit returns an error unless limit is positive. The commands that read a stream would
+// otherwise return every message.
+func (v collection) checkLimit(command string, limit int64) error {
+	if limit <= 0 {
+		return invalidArgument(command, v.c.userKey(v.key), "the limit must be positive")
+	}
+	return nil
+}
+
 // Add appends a message with the given fields to the stream, and returns the ID that the server
-// assigned to it.
+// assigned to it. A message needs at least one field.
 func (s Stream) Add(ctx context.Context, fields map[string]string) (id string, err error) {
 	return write(ctx, s.collection, asText, append([]string{"XADD", s.key, "*"}, pairs(fields)...)...)
 }
@@ -113,11 +131,14 @@ func (g Group) Create(ctx context.Context, after string) error {
 }
 
 // Read returns up to limit messages that have not yet been delivered to any consumer in the group,
-// and assigns them to consumer, which can be any name.
+// and assigns them to consumer, which can be any name. The limit must be positive.
 //
 // If there are no such messages, Read returns [ErrNotFound] or, with the [WithWait] option, blocks
 // until a message arrives or ctx is done.
 func (g Group) Read(ctx context.Context, consumer string, limit int64, opts ...Option) ([]StreamMessage, error) {
+	if err := g.checkLimit("XREADGROUP", limit); err != nil {
+		return nil, err
+	}
 	return popOrWait(ctx, g.collection, opts, 0, asRead,
 		[]string{"XREADGROUP", "GROUP", g.name, consumer, "COUNT", formatInt(limit), "STREAMS", g.key, ">"},
 		[]string{
@@ -134,18 +155,41 @@ func (g Group) Ack(ctx context.Context, ids ...string) (int64, error) {
 
 // Claim takes up to limit messages that have gone unacknowledged for at least the idle duration,
 // reassigns them to consumer, and returns them. Use it to recover the messages of a consumer that
-// has died.
+// has died. The limit must be positive. The duration must not be negative, and is rounded up to a
+// whole number of milliseconds.
+//
+// Claim returns fewer than limit messages only if it has examined all unacknowledged messages. Each
+// request examines about ten for every message that is still wanted. If a request fails, Claim
+// returns the messages that it has already claimed along with the error.
 func (g Group) Claim(
 	ctx context.Context, consumer string, idle time.Duration, limit int64,
 ) ([]StreamMessage, error) {
-	return write(ctx, g.collection, func(r *reply) []StreamMessage {
+	if err := g.checkLimit("XAUTOCLAIM", limit); err != nil {
+		return nil, err
+	}
+	if idle < 0 {
+		return nil, invalidArgument("XAUTOCLAIM", g.c.userKey(g.key), "the idle time must not be negative")
+	}
+	const maxPerRequest = 1000
+	cursor := "0"
+	asPage := func(r *reply) []StreamMessage {
 		if n, _ := r.array(); n < 2 {
 			r.malformed()
-			return nil
 		}
-		asText(r) // skip the cursor
+		cursor = asText(r)
 		return asMessages(r)
-	}, "XAUTOCLAIM", g.key, g.name, consumer, formatInt(idle.Milliseconds()), "0", "COUNT", formatInt(limit))
+	}
+	var claimed []StreamMessage
+	for cursor != "0-0" && int64(len(claimed)) < limit {
+		count := min(limit-int64(len(claimed)), maxPerRequest)
+		page, err := write(ctx, g.collection, asPage,
+			"XAUTOCLAIM", g.key, g.name, consumer, formatInt(int64(ttlMs(idle))), cursor, "COUNT", formatInt(count))
+		if err != nil {
+			return claimed, err
+		}
+		claimed = append(claimed, page...)
+	}
+	return claimed, nil
 }
 
 func asMessages(r *reply) []StreamMessage { return listOf(r, asMessage) }

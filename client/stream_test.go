@@ -3,6 +3,7 @@
 package client_test
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -42,6 +43,27 @@ func TestStream_LimitAppliesWithWait(t *testing.T) {
 				if got, err := read(); err != nil || len(got) != 2 {
 					t.Fatalf("reading %s returned %d messages, %v, want 2", key, len(got), err)
 				}
+			}
+			must(t, <-added)
+		}
+	})
+}
+
+// Every request of a waiting call must use the position at which the call began.
+func TestStream_WaitsForAMessageAfterTheNewest(t *testing.T) {
+	t.Parallel()
+	eachTopology(t, func(t *testing.T, c *Client) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		s := c.Stream("events")
+		for _, text := range []string{"into an empty stream", "after another message"} {
+			added := make(chan error, 1)
+			time.AfterFunc(time.Second, func() {
+				_, err := s.Add(ctx, map[string]string{"text": text})
+				added <- err
+			})
+			if got, err := s.After(ctx, "$", 10, WithWait()); err != nil || len(got) != 1 || got[0].Fields["text"] != text {
+				t.Errorf("After($) = %v, %v, want only the message %q", got, err, text)
 			}
 			must(t, <-added)
 		}

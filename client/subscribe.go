@@ -33,7 +33,7 @@ type Subscription struct {
 	c       *Client
 	command []string
 	ctx     context.Context // canceled when the subscription or the client is closed
-	cancel  context.CancelFunc
+	cancel  context.CancelCauseFunc
 	rc      *redisConn  // nil while disconnected
 	detach  func() bool // unregisters the callback that closes rc when ctx is done
 }
@@ -78,7 +78,7 @@ func (c *Client) SubscribePatterns(ctx context.Context, patterns ...string) (*Su
 
 func (c *Client) subscribe(ctx context.Context, command []string) (*Subscription, error) {
 	s := &Subscription{c: c, command: command}
-	s.ctx, s.cancel = context.WithCancel(c.nodes.Context())
+	s.ctx, s.cancel = context.WithCancelCause(c.nodes.Context())
 	if err := s.connect(ctx); err != nil {
 		s.Close()
 		return nil, err
@@ -88,7 +88,9 @@ func (c *Client) subscribe(ctx context.Context, command []string) (*Subscription
 
 // Close cancels the subscription and closes its connection. Any loop over [Subscription.Messages]
 // ends without an error.
-func (s *Subscription) Close() { s.cancel() }
+func (s *Subscription) Close() { s.cancel(errUnsubscribed) }
+
+var errUnsubscribed = errors.New("the subscription is closed")
 
 // connect opens a connection and sends the subscribe command on it.
 func (s *Subscription) connect(ctx context.Context) error {
@@ -126,8 +128,8 @@ func (s *Subscription) withOp(err error) error {
 // yields a [Message] with Gap set.
 //
 // The iterator stops without an error when the subscription is closed. It yields an error and stops
-// if ctx is done, the server rejects the subscription, or the cluster has been replaced (see
-// [ErrClusterReplaced]).
+// if ctx is done, the server rejects the subscription, the client is closed, or the cluster has been
+// replaced (see [ErrClusterReplaced]).
 func (s *Subscription) Messages(ctx context.Context) iter.Seq2[Message, error] {
 	return func(yield func(Message, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)
@@ -135,10 +137,10 @@ func (s *Subscription) Messages(ctx context.Context) iter.Seq2[Message, error] {
 		defer context.AfterFunc(s.ctx, cancel)()
 		for {
 			message, err := s.next(ctx)
-			if errors.Is(context.Cause(s.ctx), ErrClusterReplaced) {
-				err = s.withOp(publicError(*s.c.nodes.ClosedError()))
-			} else if s.ctx.Err() != nil {
+			if cause := context.Cause(s.ctx); cause == errUnsubscribed {
 				return
+			} else if cause != nil {
+				err = s.withOp(publicError(*s.c.nodes.ClosedError()))
 			}
 			if !yield(message, err) || err != nil {
 				return

@@ -60,10 +60,11 @@ type txnKey struct {
 // again. For this reason, fn must not have side effects. If the conflicts continue until the
 // deadline, Transact returns [ErrTimeout]. When ctx has no deadline, [Options.Timeout] applies.
 //
-// If any write fails, for example with [ErrWrongType], none of the writes is applied. The only
-// error after which the transaction may have been committed is [ErrUnknownOutcome]. As with other
-// writes, a lost reply does not by itself cause that error, because the client retries the commit
-// and the cluster applies it only once.
+// If any write fails, for example with [ErrWrongType], none of the writes is applied. A pop from an
+// empty list is not a failure, and neither is deleting something that does not exist. To find out
+// whether a failed transaction may have been committed, as after [ErrUnknownOutcome], use
+// [Error.Effect]. As with other writes, a lost reply does not by itself cause an error, because the
+// client retries the commit and the cluster applies it only once.
 //
 // The keys may belong to any partitions, but in a cluster a transaction is faster if they all
 // belong to the same one. To ensure this, give the keys a common hash tag, such as "{shop}" above.
@@ -78,11 +79,9 @@ func (c *Client) Transact(ctx context.Context, fn func(tx *Txn) error) error {
 			return err
 		}
 		if !pause.Sleep(ctx, txnBackoff) {
-			return tx.annotate(&Error{
-				Status:  statusTimeout,
-				Cause:   ctx.Err(),
-				Message: "the transaction kept conflicting with writes from other clients",
-			})
+			failure := c.interrupted(ctx, nil)
+			failure.Message = "the transaction kept conflicting with writes from other clients"
+			return tx.annotate(failure)
 		}
 	}
 }
@@ -117,15 +116,17 @@ func (tx *Txn) end(ctx context.Context, result error) (again bool, err error) {
 	case tx.conflict:
 		err := tx.checkRequired(ctx)
 		return err == nil, err
-	case result != nil:
-		if len(tx.keys) > 1 { // inconsistent reads may have caused the error, so validate them
-			tx.commands = nil
-			tx.args = 0
-			tx.results = nil
-			committed, err := tx.commit(ctx)
-			again = err == nil && !committed
+	case result != nil && len(tx.keys) <= 1:
+		return false, result
+	case result != nil: // inconsistent reads may have caused the error, so validate them
+		tx.commands = nil
+		tx.args = 0
+		tx.results = nil
+		if committed, err := tx.commit(ctx); committed || err != nil {
+			return false, result
 		}
-		return again, result
+		err := tx.checkRequired(ctx)
+		return err == nil, err
 	case tx.err != nil:
 		return false, tx.err
 	case len(tx.keys) == 0, len(tx.keys) == 1 && len(tx.results) == 0 && !tx.keys[0].required:
@@ -261,8 +262,8 @@ type Later[T any] struct {
 }
 
 // Result returns the result of the write. It returns an error if the transaction has not been
-// committed. It returns [ErrNotFound] if the write found nothing to operate on, for example when
-// popping from an empty list; this does not cause the transaction to fail.
+// committed. It returns [ErrNotFound] for a pop from an empty list, which does not cause the
+// transaction to fail.
 func (l *Later[T]) Result() (T, error) { return l.value, l.err }
 
 var errNotCommitted = errors.New("vegadb: the transaction was not committed")

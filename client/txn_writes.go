@@ -32,6 +32,10 @@ func (tx *Txn) Get(ctx context.Context, key string) ([]byte, error) {
 		return nil, err
 	}
 	e, err := tx.c.GetEntry(ctx, key)
+	// The function may act on this error, so the key's version is needed. Only a command reports it.
+	if errors.Is(err, ErrWrongType) {
+		return read(ctx, tx.collection(key), asBytes, "GET", tx.c.storedKey(key))
+	}
 	if err == nil || errors.Is(err, ErrNotFound) {
 		tx.recordRead(tx.c.storedKey(key), e.Version)
 	}
@@ -115,13 +119,13 @@ func (tx *Txn) List(key string) TxnList { return TxnList{ListReader{tx.collectio
 // PushLeft queues a write that inserts elements at the left end of the list. Its result is the new
 // length.
 func (l TxnList) PushLeft(elements ...string) *Later[int64] {
-	return queueWrite(l.collection, asInt, withList(elements, "LPUSH", l.key)...)
+	return queueWrite(l.collection, asInt, l.push("LPUSH", elements)...)
 }
 
 // PushRight queues a write that appends elements to the right end of the list. Its result is the
 // new length.
 func (l TxnList) PushRight(elements ...string) *Later[int64] {
-	return queueWrite(l.collection, asInt, withList(elements, "RPUSH", l.key)...)
+	return queueWrite(l.collection, asInt, l.push("RPUSH", elements)...)
 }
 
 // PopLeft queues a write that removes the first element. Its result is that element, or

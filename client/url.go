@@ -41,7 +41,7 @@ var schemes = map[string]struct {
 //	db                   Options.Database; an alternative to the number in the path
 //	client_name          Options.Name
 //	connections          Options.Connections
-//	timeout              Options.Timeout, such as 500ms; -1s means no limit
+//	timeout              Options.Timeout, such as 500ms; 0 means the default, and -1s no limit
 //	dial_timeout         Options.DialTimeout
 //	max_in_flight        Options.MaxInFlight
 //	max_in_flight_bytes  Options.MaxInFlightBytes
@@ -85,7 +85,8 @@ func ParseURL(text string) (Options, error) {
 		return o, err
 	}
 	path, parameters, _ := strings.Cut(path, "?")
-	if number := strings.TrimPrefix(path, "/"); number != "" {
+	number := strings.TrimPrefix(path, "/")
+	if number != "" {
 		if err := o.setDatabase(number); err != nil {
 			return o, errURL("invalid path: %w, and parameters must follow a ?", err)
 		}
@@ -94,7 +95,11 @@ func ParseURL(text string) (Options, error) {
 	if err != nil {
 		return o, errURL("the query string is malformed")
 	}
-	return o, o.setParameters(values, scheme.tls)
+	if number != "" && values.Has("db") && values.Get("db") != number {
+		return o, errURL("the path and the parameter db name different databases")
+	}
+	err = o.setParameters(values, scheme.tls)
+	return o, err
 }
 
 // errURL returns an error for ParseURL. It wraps the reason, so that vega-client can print the

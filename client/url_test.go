@@ -73,6 +73,7 @@ func TestParseURL_ErrorsAreSpecificAndOmitThePassword(t *testing.T) {
 		// A duration needs a unit.
 		"vega://ann:s3cr3t@db?timeout=5":                   "timeout",
 		"vega://ann:s3cr3t@db?zone=a&zone=b":               "twice",
+		"vega://ann:s3cr3t@db/3?db=5":                      "different databases",
 		"vega://ann:s3cr3t@db?tls=maybe":                   "tls",
 		"vega://ann:s3cr3t@db?tls=false&tls_server_name=x": "contradicts",
 		"vega://ann:s3cr3t@db?tls_ca=/nowhere":             "/nowhere",

@@ -611,7 +611,7 @@ func TestAudit_NamesUserAndAddressOnEveryInterface(t *testing.T) {
 			}
 		}
 		for port, addr := range c.ports {
-			if err := c.open(addr, "ops").Flush(t.Context()); err != nil {
+			if err := c.open(addr, "ops").FlushAll(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 			wantLogged("FLUSH via "+port, "native.FLUSH")

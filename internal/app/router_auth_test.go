@@ -176,7 +176,7 @@ func TestAuth_NativeUsersMayDoWhatTheirRulesAllow(t *testing.T) {
 	if found != 2 {
 		t.Errorf("Scan() returned %d keys, want 2", found)
 	}
-	if got := status(app.Flush(t.Context())); got != "PERMISSION_DENIED" {
+	if got := status(app.FlushAll(t.Context())); got != "PERMISSION_DENIED" {
 		t.Errorf("Flush() = %s, want PERMISSION_DENIED", got)
 	}
 	_, err = app.DoRaw(t.Context(), [][]byte{[]byte("GET"), []byte("other")}, true, 2)

@@ -140,7 +140,7 @@ func exerciseGoClient(t *testing.T, c *client.Client) (out []string) {
 	record("delete", err, deleted)
 	topology, err := c.Topology(ctx)
 	record("topology", err, len(topology.Nodes), len(topology.Partitions) > 0)
-	record("flush", c.Flush(ctx))
+	record("flush", c.FlushAll(ctx))
 	count, err = c.Count(ctx)
 	record("count", err, count)
 	record("ping", c.Ping(ctx))

@@ -66,7 +66,8 @@ type Call struct {
 	Version        uint64
 	Reply          wire.Response // reply header; valid only if hasReplyFields is set
 	hasReplyFields bool          // whether the reply has header fields other than the version
-	result         wire.Result   // the result header, if the request is a FORWARD
+	result         wire.Result   // the result header; zero unless hasResult is set
+	hasResult      bool          // whether the reply is a wire.KindResult
 	text           string        // the server's error message
 	leader         string        // leader address from a NOT_LEADER reply
 	cause          error
@@ -114,6 +115,7 @@ const largeFrame = 16 << 10
 func (cl *Call) reset() {
 	cl.Req.Flags = 0
 	cl.Req.OpFlags = 0
+	cl.Req.ConsistencyArg = 0
 	cl.Req.Acks = 0
 	cl.Req.Durability = 0
 	cl.Key = ""
@@ -125,6 +127,7 @@ func (cl *Call) reset() {
 	cl.Dst = nil
 	cl.detached = detached{}
 	cl.result = wire.Result{}
+	cl.hasResult = false
 	cl.frame = nil
 	cl.cause = nil
 	cl.text = ""
@@ -178,6 +181,9 @@ func (cl *Call) repliedWith(status wire.Status) bool {
 func (cl *Call) ReplyHas(field wire.ReplyFlags) bool {
 	return cl.hasReplyFields && cl.Reply.Flags&field != 0
 }
+
+// Result returns the result header of the last reply, and reports whether the reply had one.
+func (cl *Call) Result() (wire.Result, bool) { return cl.result, cl.hasResult }
 
 // isBatch reports whether the call consists of multiple items, each with its own status.
 func (cl *Call) isBatch() bool { return cl.Req.Op == wire.OpWriteBatch || cl.Req.Op == wire.OpGetBatch }

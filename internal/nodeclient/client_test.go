@@ -464,7 +464,7 @@ func TestServerCalls_ReturnTheServersReplies(t *testing.T) {
 	if !reflect.DeepEqual(topology, want) {
 		t.Fatalf("Topology() = %+v, want %+v", topology, want)
 	}
-	must(t, c.Flush(ctx))
+	must(t, c.FlushAll(ctx))
 	if n, err := c.Count(ctx); n != 0 || err != nil {
 		t.Fatalf("Count() = %d, %v, want 0", n, err)
 	}

@@ -268,7 +268,7 @@ func TestCountAndFlush_CoverAllPartitions(t *testing.T) {
 		}
 		_, optErr := c.Count(ctx, WithTTL(time.Second))
 		wantErr(t, optErr, ErrInvalidArgument)
-		must(t, c.Flush(ctx))
+		must(t, c.FlushAll(ctx))
 		if n, err := c.Count(ctx); n != 0 || err != nil {
 			t.Errorf("Count() = %d, %v, want 0", n, err)
 		}
@@ -314,7 +314,7 @@ func TestFlush_IsRetriedOnlyIfBothServersSupportSessions(t *testing.T) {
 				}
 				return lost
 			}, nil)
-			if err := c.Flush(t.Context()); !errors.Is(err, test.want) || attempts.Load() != test.attempts {
+			if err := c.FlushAll(t.Context()); !errors.Is(err, test.want) || attempts.Load() != test.attempts {
 				t.Errorf("Flush() = %v after %d attempts, want %+v", err, attempts.Load(), test)
 			}
 		})

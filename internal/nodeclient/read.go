@@ -250,6 +250,7 @@ func (cl *Call) fill(frame []byte, r *wire.Response) error {
 	cl.Try.Status = r.Status
 	cl.Version = r.Version
 	cl.result = r.Result
+	cl.hasResult = r.Kind == wire.KindResult
 	cl.leader = ""
 	cl.hasReplyFields = r.Flags&^wire.ReplyVersion != 0
 	if cl.hasReplyFields {

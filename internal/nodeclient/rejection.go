@@ -32,6 +32,8 @@ func (cl *Call) innerStatus() wire.Status {
 		return wire.UnknownOutcome // the reply describes only this attempt
 	case cl.Req.Op != wire.OpCommand || !cl.Req.Writes() || !cl.Try.MayHaveExecuted:
 		return wire.OK
+	case cl.hasResult && !cl.ReplyHas(wire.ReplyRetryAfter):
+		return wire.OK // this is a script's stored reply, whatever error it contains
 	case isTransientError(cl.Dst):
 		return wire.UnknownOutcome // this attempt was rejected, but an earlier one may have been executed
 	case cl.ReplyHas(wire.ReplyRetryAfter):

@@ -348,7 +348,7 @@ func TestSessions_AreNumberedFromOneAndCarryTheServersTime(t *testing.T) {
 		}
 		_, err := c.Get(context.Background(), "0")
 		must(t, err)
-		must(t, c.Flush(context.Background()))
+		must(t, c.FlushAll(context.Background()))
 		// Six requests carry a session: the five puts and the flush, but not the read.
 		requests := seen()
 		for i, r := range requests {

@@ -42,7 +42,7 @@ func TestCount_CountsEachPartitionOnceDuringLeaderTransfers(t *testing.T) {
 			}
 		}()
 		for {
-			if n, err := db.Count(t.Context()); n != keys || err != nil {
+			if n, err := db.Count(t.Context(), client.WithAllDatabases()); n != keys || err != nil {
 				t.Errorf("Count = %d, want %d (error: %v)", n, keys, err)
 				<-done
 			}

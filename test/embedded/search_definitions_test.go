@@ -122,10 +122,10 @@ func TestDefinitions_AreHiddenFromClients(t *testing.T) {
 		if strings.Contains(got, "db0") || strings.Contains(got, "indexes") {
 			t.Errorf("RANDOMKEY or INFO keyspace shows the definitions: %q", got)
 		}
-		if n, err := db.Count(t.Context()); n != 0 || err != nil {
+		if n, err := db.Count(t.Context(), client.WithAllDatabases()); n != 0 || err != nil {
 			t.Errorf("native COUNT = %d, %v; want 0", n, err)
 		}
-		for e, err := range db.Scan(t.Context(), client.WithAllTypes()) {
+		for e, err := range db.Scan(t.Context(), client.WithAllDatabases(), client.WithAllTypes()) {
 			t.Errorf("native SCAN returned %q, %v; want nothing", e.Key, err)
 		}
 		expectAll(c, "SADD "+last+" indexes", "1")

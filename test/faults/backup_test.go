@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
@@ -71,7 +72,7 @@ func TestRestore_BuiltClientRestoresIntoAForeignClusterOnlyWhenAsked(t *testing.
 			"file; output: %s", code, output)
 	}
 	intact.write(t, dir)
-	if n, err := target.Client(t).Count(waitCtx(t)); err != nil || n != 0 {
+	if n, err := target.Client(t).Count(waitCtx(t), client.WithAllDatabases()); err != nil || n != 0 {
 		t.Errorf("after the failed restores, Count() = %d, %v; want 0", n, err)
 	}
 	if code, output := vegaClient(t, target, "restore", dir, "--into-other-cluster"); code != 0 {

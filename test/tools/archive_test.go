@@ -61,7 +61,7 @@ func TestArchive_RestoresAllDataOfALostSingleNode(t *testing.T) {
 		w.set("archive", archiveURL)
 		w.write("early")
 		// Flush sends FLUSHALL, which the archive records as an event.
-		must(0, w.db.Flush(t.Context()))
+		must(0, w.db.FlushAll(t.Context()))
 		w.awaitUploads()
 		vegadbtest.Stop(t, node)
 

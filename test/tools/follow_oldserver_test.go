@@ -150,7 +150,7 @@ func (o *fakeRedis) sync(args []string) string {
 	}
 	var file bytes.Buffer
 	w, _ := loader.NewWriter(&file, loader.RDB)
-	for e := range loader.Entries(o.data.Context(), o.data.db) {
+	for e := range loader.Entries(o.data.Context(), o.data.db, client.WithAllDatabases()) {
 		_ = w.Write(&loader.Record{Key: []byte(e.Key), Value: e.Value, Typed: e.Typed,
 			ExpireAt: max(e.ExpiresAt.UnixMilli(), 0)})
 	}

@@ -185,7 +185,7 @@ func recordRelease(t *testing.T) {
 
 func (w *archiveEnv) writeReleasedData(nodes ...*vegadb.Node) {
 	w.do("SET", "flushed", "1")
-	must(0, w.db.Flush(w.Context()))
+	must(0, w.db.FlushAll(w.Context()))
 	w.do("FUNCTION", "LOAD", archivedLibrary)
 	must(dial(w.T, nodes[0].Addr()).Do("ACL", "SETUSER", "shop", "on", ">password", "~shop:*", "+get"))
 	run(w.T, w.db, createIndex("released"))

@@ -184,10 +184,10 @@ func TestStage_ValueAppearsAtomicallyAfterAFailoverAndASplit(t *testing.T) {
 		sum := must(loader.Stage(key, longList(1200), func(args [][]byte) error {
 			err := send(t.Context(), db, args)
 			keys := 0
-			for _, err := range db.Scan(t.Context(), client.WithKeysOnly(), client.WithAllTypes()) {
+			for _, err := range db.Scan(t.Context(), client.WithAllDatabases(), client.WithKeysOnly(), client.WithAllTypes()) {
 				keys += must(1, err)
 			}
-			if n, all := run(t, db, words("LLEN", "jobs")), must(db.Count(t.Context())); n != int64(1) || all != 1 || keys != 1 {
+			if n, all := run(t, db, words("LLEN", "jobs")), must(db.Count(t.Context(), client.WithAllDatabases())); n != int64(1) || all != 1 || keys != 1 {
 				t.Errorf("before the install: LLEN = %v, %d keys counted, %d keys listed; want 1 of each",
 					n, all, keys)
 			}

@@ -91,7 +91,7 @@ func (a *app) dump(ctx context.Context, name string, f loader.Format, prefix str
 	}
 	total := int64(0) // stays 0 if unknown
 	if prefix == "" {
-		if total, err = db.Count(ctx); err != nil {
+		if total, err = db.Count(ctx, client.WithAllDatabases()); err != nil {
 			return err
 		}
 		if limit > 0 {
@@ -147,7 +147,7 @@ func (a *app) dumpEntries(
 		return progressText("entries", n, float64(n)/float64(max(total, 1)), total > 0, elapsed)
 	})
 	defer stop()
-	for e, err := range loader.Entries(ctx, db, client.WithPrefix(prefix)) {
+	for e, err := range loader.Entries(ctx, db, client.WithAllDatabases(), client.WithPrefix(prefix)) {
 		if err == nil {
 			err = out.Write(toRecord(&e))
 		}

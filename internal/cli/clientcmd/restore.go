@@ -152,7 +152,7 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 	// gone counts restored keys that have already disappeared. It is a lower bound, because the
 	// total also includes keys that existed before the restore.
 	var gone int64
-	if count, err := db.Count(ctx); err == nil {
+	if count, err := db.Count(ctx, client.WithAllDatabases()); err == nil {
 		gone = max(p.Loaded.Load()-count, 0)
 	}
 	return a.restoreSummary(dir, b.Libraries(), gone, &p, a.since(begin))
@@ -182,11 +182,11 @@ func checkRestoreAllowed(ctx context.Context, db *client.Client, b *backup.Backu
 		return nil
 	}
 	// The loop body runs only if the cluster holds at least one entry.
-	for _, err := range db.Scan(ctx, client.WithKeysOnly(), client.WithAllTypes(), client.WithPageSize(1)) {
+	for _, err := range db.Scan(ctx, client.WithAllDatabases(), client.WithKeysOnly(), client.WithPageSize(1)) {
 		if err != nil {
 			return err
 		}
-		n, err := db.Count(ctx)
+		n, err := db.Count(ctx, client.WithAllDatabases())
 		if err != nil {
 			return err
 		}

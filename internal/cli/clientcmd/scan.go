@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/protocol/glob"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
@@ -62,12 +61,7 @@ When followed by a cursor, scan runs the Redis command instead.`,
 			}
 			w := &entryWriter{app: a, out: bufio.NewWriterSize(a.Out, 64<<10), keys: !valuesOnly, values: !keysOnly}
 			w.jsonl, _ = loader.NewWriter(w.out, loader.JSONL) // JSONL is always supported
-			err = w.writeAll(loader.Entries(cmd.Context(), db, options...), limit, func(key []byte) bool {
-				// A client for database 0 also sees the keys of the other databases, which are
-				// stored with a prefix.
-				inOtherDatabase := a.conn.database == 0 && !database.Plain(key)
-				return !inOtherDatabase && compiled.Match(key)
-			})
+			err = w.writeAll(loader.Entries(cmd.Context(), db, options...), limit, compiled.Match)
 			return cmp.Or(err, w.out.Flush())
 		},
 	}

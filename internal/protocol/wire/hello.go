@@ -56,10 +56,14 @@ const (
 	FeaturePartitionCount Features = 1 << 8
 	// FeatureForward means that the server supports OpForward.
 	FeatureForward Features = 1 << 9
+	// FeatureScriptResults means that the reply to a script may be a KindResult frame, which states
+	// whether the script ran. A server sends such frames only from cluster version 5, so a client
+	// that has received one can expect them from every node.
+	FeatureScriptResults Features = 1 << 10
 
 	// AllFeatures is the set of features that this build supports: every bit up to and including
 	// the highest one above.
-	AllFeatures = FeatureForward<<1 - 1
+	AllFeatures = FeatureScriptResults<<1 - 1
 )
 
 // ClientHello is the first message that a client sends on a connection.

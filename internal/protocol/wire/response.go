@@ -23,7 +23,8 @@ const (
 	// KindTopology is an unsolicited frame with ID 0 whose body is a Topology. The server sends it
 	// only to clients that support FeaturePush.
 	KindTopology uint8 = 1
-	// KindResult is the reply to a FORWARD request. It is a KindReply frame with a Result.
+	// KindResult is a KindReply frame with a Result. It is the reply to a FORWARD request, or to a
+	// script (see FeatureScriptResults).
 	KindResult uint8 = 2
 )
 

@@ -28,6 +28,8 @@ type frameID struct {
 	command, reads, retryable bool
 	// forwarded is set, along with command, for a FORWARD request. Its reply is a wire.KindResult.
 	forwarded bool
+	// withResult is set for a script whose reply is also a wire.KindResult.
+	withResult bool
 	// isHistory is set for a HISTORY request, which reads past changes. The client tries several
 	// nodes until it finds one that holds the data, so a miss is not counted as a failure.
 	isHistory bool
@@ -93,12 +95,14 @@ func (s *frontEnd) finishFrame(id *frameID, head *wire.Response, start int) (fai
 	// A COMMAND has no field for an unrecorded reply. The protocol signals it with a retry delay.
 	if head.Result.Unrecorded && !id.forwarded {
 		head.Flags |= wire.ReplyRetryAfter
+		head.Result.Unrecorded = false
 	}
-	if head.Flags == 0 && id.epoch == 0 && !id.forwarded {
+	isResult := id.forwarded || id.withResult
+	if head.Flags == 0 && id.epoch == 0 && !isResult {
 		header = wire.BeginReply(scratch[:0], id.id, head.Status, head.Version)
 	} else {
 		head.Kind = wire.KindReply
-		if id.forwarded {
+		if isResult {
 			head.Kind = wire.KindResult
 			head.Result.Effect = max(head.Result.Effect, wire.EffectOf(head.Status))
 		}

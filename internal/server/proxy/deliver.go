@@ -46,6 +46,11 @@ func (f *call) setNativeReply() {
 	setReply(out.W, f.redact(f.reply.Body))
 	out.Head = f.reply
 	out.Head.Body = nil
+	// A client may rely on the reason to resend a script, so do not pass on one that was only
+	// guessed from the reply of an older node.
+	if f.req.Op == wire.OpCommand {
+		out.Head.Result.Reason = wire.NoReason
+	}
 }
 
 // setReplies writes the reply to each member of a RESP client's call. If the call failed, they all

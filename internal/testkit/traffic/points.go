@@ -24,7 +24,7 @@ func (w *Traffic) CheckUndo(db *client.Client, points int) {
 	t := w.t
 	ctx := w.t.Context()
 	t.Helper()
-	suite.EventuallySucceeds(t, func() error { return db.Flush(ctx) }) // an election may be in progress
+	suite.EventuallySucceeds(t, func() error { return db.FlushAll(ctx) }) // an election may be in progress
 	past, err := undo.Open(ctx, db)
 	if err != nil {
 		t.Fatal(err)

@@ -134,7 +134,7 @@ func newCallers(
 	if o.Dial == nil {
 		return nil, nil
 	}
-	size, err := c.Count(ctx)
+	size, err := c.Count(ctx, client.WithAllDatabases())
 	txns = NewTransactions(TransactionOptions{
 		Prefix: o.Workload.Prefix,
 		Lists:  o.Workload.Keys,

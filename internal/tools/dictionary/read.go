@@ -58,7 +58,7 @@ func (s *Sample) scanKeys(ctx context.Context, db *client.Client) error {
 	}
 	importer := command.NewImporter(types.Table(), clusterversion.Newest)
 	var restorer rdb.Restorer
-	for e, err := range loader.Entries(ctx, db) {
+	for e, err := range loader.Entries(ctx, db, client.WithAllDatabases()) {
 		value := &rdb.Value{Type: rdb.String, Text: e.Value}
 		if err == nil && e.Typed {
 			value, err = restorer.Restore(e.Value)

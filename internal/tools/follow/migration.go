@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
@@ -75,9 +76,9 @@ func (m *Migration) prepareTarget(ctx context.Context, shards []Shard) error {
 		return err
 	}
 	if m.Replace {
-		return m.Client.Flush(ctx)
+		return m.Client.FlushAll(ctx)
 	}
-	n, err := m.Client.Count(ctx)
+	n, err := m.Client.Count(ctx, client.WithAllDatabases())
 	if err == nil && n > 0 {
 		return errHasKeys(n)
 	}

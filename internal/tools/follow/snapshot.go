@@ -110,7 +110,7 @@ func (f *Follower) prepareTarget() error {
 	if err := f.reconnectIfLost(); err != nil {
 		return err
 	}
-	n, err := f.o.Client.Count(f.ctx)
+	n, err := f.o.Client.Count(f.ctx, client.WithAllDatabases())
 	switch {
 	case err != nil:
 		return err
@@ -120,7 +120,7 @@ func (f *Follower) prepareTarget() error {
 	case !f.owned && !f.o.Replace:
 		return errHasKeys(n)
 	default:
-		err = f.o.Client.Flush(f.ctx)
+		err = f.o.Client.FlushAll(f.ctx)
 	}
 	f.owned = true
 	return err
@@ -140,7 +140,7 @@ func (f *Follower) deleteSlots(db int) error {
 		b.Reset()
 		return err
 	}
-	for e, err := range f.o.Client.Scan(f.ctx, client.WithKeysOnly(), client.WithAllTypes()) {
+	for e, err := range f.o.Client.Scan(f.ctx, client.WithAllDatabases(), client.WithKeysOnly(), client.WithAllTypes()) {
 		if err != nil {
 			return err
 		}
@@ -162,7 +162,7 @@ func (f *Follower) deleteSlots(db int) error {
 // scanExpiries rebuilds the tracked expiration times by scanning VegaDB, after resuming from a
 // previous Follower's state.
 func (f *Follower) scanExpiries() error {
-	for e, err := range loader.Entries(f.ctx, f.o.Client) {
+	for e, err := range loader.Entries(f.ctx, f.o.Client, client.WithAllDatabases()) {
 		if err != nil {
 			return err
 		}

@@ -102,7 +102,7 @@ func (r *replica) sendSnapshot(ctx context.Context, psync bool) (n int64, deferr
 	if err := r.addMetadata(ctx, w); err != nil {
 		return 0, nil, err
 	}
-	for e, err := range loader.Entries(ctx, r.o.Client) {
+	for e, err := range loader.Entries(ctx, r.o.Client, client.WithAllDatabases()) {
 		if err != nil {
 			return n, nil, err
 		}

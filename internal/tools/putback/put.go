@@ -202,7 +202,7 @@ func (p *putter) eachKey(ctx context.Context, visit func(stored []byte) error) e
 		}
 		return visit(key.Stored())
 	}
-	for e, err := range p.db.Scan(ctx, client.WithKeysOnly(), client.WithAllTypes()) {
+	for e, err := range p.db.Scan(ctx, client.WithAllDatabases(), client.WithKeysOnly(), client.WithAllTypes()) {
 		if err == nil && p.Only.Has([]byte(e.Key)) {
 			err = visit([]byte(e.Key))
 		}
