@@ -7,6 +7,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/prakashpandey/vegadb"
 	. "github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
@@ -70,5 +71,28 @@ func TestDatabase_PrefixDoesNotAppearInErrors(t *testing.T) {
 		for _, err = range w.Changes(canceled) {
 		}
 		check("canceled watch", err)
+	})
+}
+
+// The stored keys of all databases begin with the empty prefix.
+func TestDatabase_ZeroDoesNotWatchOtherDatabases(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		ctx := t.Context()
+		address := vegadbtest.Start(t, func(c *vegadb.Config) { c.Partitions = 1 }).Addr()
+		c := openDatabase(t, address, 0)
+		other := openDatabase(t, address, 3)
+		for want, opts := range map[string][]Option{"zero": nil, "\x00db3three": {WithAllDatabases()}} {
+			w, err := c.WatchPrefix(ctx, "", opts...)
+			must(t, err)
+			wantReply(t, other, "OK", "SET", "three", 1)
+			wantReply(t, c, "OK", "SET", "zero", 1)
+			for change, err := range w.Changes(ctx) {
+				if change.Key != want {
+					t.Errorf("the first change is to %q, %v, want %q", change.Key, err, want)
+				}
+				break
+			}
+		}
 	})
 }

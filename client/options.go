@@ -324,9 +324,9 @@ func WithNode(node string) Option { return Option{kind: optNode, text: node} }
 // WithDatabase restricts Count or Flush to database n (0 to 15), overriding [Options.Database].
 func WithDatabase(n int) Option { return Option{kind: optDatabase, n: uint64(n)} }
 
-// WithAllDatabases makes Count or Scan cover all databases instead of [Options.Database]. Scan then
-// returns the keys in their stored form, in which the keys of databases 1 to 15 have a prefix, and
-// [WithPrefix] applies to that form.
+// WithAllDatabases makes Count, Scan or WatchPrefix cover all databases instead of
+// [Options.Database]. Keys and prefixes are then in their stored form, in which the keys of databases
+// 1 to 15 begin with a prefix that identifies the database.
 func WithAllDatabases() Option { return Option{kind: optAllDatabases} }
 
 // A Receipt describes how a call was executed. Request one with [WithReceipt]. If several nodes

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -69,6 +70,8 @@ type Watcher struct {
 	c      *Client
 	key    string
 	prefix bool
+	// allDatabases is set by WithAllDatabases.
+	allDatabases bool
 
 	mu    sync.Mutex
 	parts []watchedPartition // guarded by mu; grows when a partition splits
@@ -125,7 +128,8 @@ func (c *Client) Watch(ctx context.Context, key string, opts ...Option) (*Watche
 	return c.watch(ctx, &Watcher{c: c, key: c.storedKey(key)}, opts)
 }
 
-// WatchPrefix is like [Client.Watch], but watches all keys that begin with prefix.
+// WatchPrefix is like [Client.Watch], but watches all keys in [Options.Database] that begin with
+// prefix. A client for database 0 also accepts [WithAllDatabases].
 //
 // Changes within one partition are delivered in order, but there is no ordering between partitions.
 // Keys that share a hash tag, such as "{user7}", always belong to the same partition.
@@ -138,6 +142,10 @@ func (c *Client) WatchPrefix(ctx context.Context, prefix string, opts ...Option)
 func (c *Client) watch(ctx context.Context, w *Watcher, opts []Option) (*Watcher, error) {
 	after := ""
 	for i := range opts {
+		if opts[i].kind == optAllDatabases && w.prefix && c.prefix == "" {
+			w.allDatabases = true
+			continue
+		}
 		if opts[i].kind != optAfter {
 			return nil, invalidArgument(wire.OpWatch.Name(), w.errorKey(), opts[i].unsupportedText())
 		}
@@ -343,7 +351,7 @@ func (w *Watcher) yieldPage(page *watchPage, yield func(Change, error) bool) boo
 			pos = wire.WatchPosition{Index: c.At.Index + 1} // a log entry changes a key at most once
 		}
 		w.advance(page, pos)
-		if !yield(w.changeOf(&c), nil) {
+		if w.wants(&c) && !yield(w.changeOf(&c), nil) {
 			return false
 		}
 	}
@@ -353,6 +361,14 @@ func (w *Watcher) yieldPage(page *watchPage, yield func(Change, error) bool) boo
 	}
 	w.advance(page, page.next)
 	return true
+}
+
+// wants reports whether a change concerns the watched database. A prefix in database 0, such as the
+// empty one, can also match the stored keys of the other databases.
+func (w *Watcher) wants(c *wire.Change) bool {
+	watched, _ := database.Split([]byte(w.key))
+	changed, _ := database.Split(c.Key)
+	return changed == watched || w.allDatabases || c.Type == wire.ChangeClear
 }
 
 // changeOf converts a change from its wire form to its public form.

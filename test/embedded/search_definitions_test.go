@@ -103,7 +103,7 @@ func TestDefinitions_AreHiddenFromClients(t *testing.T) {
 		events.Send("PSUBSCRIBE __keyspace@*")
 		events.Receive()
 		db := inprocess.Open(t, client.Options{Addresses: []string{addr}})
-		watch, err := db.WatchPrefix(t.Context(), "")
+		watch, err := db.WatchPrefix(t.Context(), "", client.WithAllDatabases())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -29,7 +29,7 @@ import (
 // done. psync is false if the replica used the legacy SYNC command, which is not supported.
 func (r *replica) feed(ctx context.Context, psync bool) error {
 	start := time.Now()
-	watcher, err := r.o.Client.WatchPrefix(ctx, "")
+	watcher, err := r.o.Client.WatchPrefix(ctx, "", client.WithAllDatabases())
 	if err != nil {
 		return fmt.Errorf("watch all keys: %w", err)
 	}
