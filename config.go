@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/http"
 
+	"github.com/prakashpandey/vegadb/internal/app"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/base/version"
@@ -22,30 +23,22 @@ const Version = version.Release
 // place.
 func Build() string { return version.Build() }
 
+// Settings holds the settings that vega-server accepts, which are described in
+// docs/configuration.md.
+type Settings = config.Server
+
 // Config configures a node. Start from [DefaultConfig] and change the fields that you need.
 //
-// The embedded Server struct holds the same settings that vega-server accepts, which are described
-// in docs/configuration.md. The remaining fields are optional and connect the node to the program
+// The fields other than the embedded [Settings] are optional, and connect the node to the program
 // that embeds it.
 type Config struct {
-	config.Server
+	Settings
 	// Import optionally names a backup, an archive, or a Redis or Valkey snapshot file from which
 	// the node loads its initial data. It requires a new data directory.
 	Import string
 	// ImportTimeline selects the timeline to import when Import names an archive whose history has
 	// forked. If a choice is required, the error returned by Start lists the available timelines.
 	ImportTimeline string
-	// RedisFiles is recorded in the data directory when the directory is created. vega-server uses
-	// it to describe the Redis data files that it found, so that it can detect at a later startup
-	// that they have changed. Other programs should leave it nil.
-	RedisFiles []string
-	// DumpFile names the Redis snapshot file that SAVE and BGSAVE refresh after vega-server has
-	// taken over Redis's directory. Other programs should leave it nil.
-	DumpFile *dumpfile.Options
-	// ObjectStore opens the object storage location named by an s3:// URL. If it is nil, such URLs
-	// are rejected. vega-server supplies this function so that programs that embed a node do not
-	// have to link an S3 library.
-	ObjectStore func(ctx context.Context, url string) (backup.Folder, error)
 	// Profiles serves the paths under /debug/pprof/ of the admin API, to administrators only. It is
 	// required if DebugEndpoints is set, and is otherwise ignored. A program that imports
 	// net/http/pprof can pass http.DefaultServeMux. This package does not import it, because that
@@ -65,18 +58,14 @@ type Config struct {
 	OnShutdown func()
 	// OnSettings, if non-nil, is called with the previous and the new settings after a client has
 	// run CONFIG SET. If it returns an error, the change is rolled back.
-	OnSettings func(old, now *config.Server) error
+	OnSettings func(old, now *Settings) error
 	// OnRewrite implements CONFIG REWRITE by saving the current settings to the configuration file.
 	// If it is nil, the node behaves as if it had been started without a configuration file.
-	OnRewrite func(now *config.Server) error
+	OnRewrite func(now *Settings) error
 	// OnWaitForCluster, if non-nil, is called when a new node cannot complete its startup because
 	// it is waiting for the nodes listed in Join. It may be called more than once and must not
 	// block.
 	OnWaitForCluster func()
-	// Machine replaces the disk, the clock and the network for the simulations in this module. A
-	// simulation that supplies its own disk may also use settings outside their normal limits.
-	// Other programs should leave it nil, which selects the real implementations.
-	Machine *node.Machine
 	// MemoryBudget is the amount of memory, in bytes, that the whole process may use, including the
 	// program that embeds the node. The node treats it like a container's memory limit: it uses the
 	// budget to derive any limits that are left at their default values, and it delays or rejects
@@ -86,11 +75,44 @@ type Config struct {
 	// The node never changes the settings of the Go runtime, so the program should also set
 	// GOMEMLIMIT.
 	MemoryBudget int64
-	// Budget is used instead of MemoryBudget by vega-server and the simulator. Other programs
-	// should leave it nil.
+
+	wiring
+}
+
+// wiring holds the fields of Config that only this module's programs and tests set. They are not
+// part of the public API, and other modules cannot name their types.
+type wiring struct {
+	// RedisFiles is recorded in the data directory when the directory is created. vega-server uses
+	// it to describe the Redis data files that it found, so that it can detect at a later startup
+	// that they have changed.
+	RedisFiles []string
+	// DumpFile names the Redis snapshot file that SAVE and BGSAVE refresh after vega-server has
+	// taken over Redis's directory.
+	DumpFile *dumpfile.Options
+	// ObjectStore opens the object storage location named by an s3:// URL. If it is nil, such URLs
+	// are rejected. vega-server supplies this function so that programs that embed a node do not
+	// have to link an S3 library.
+	ObjectStore func(ctx context.Context, url string) (backup.Folder, error)
+	// Machine replaces the disk, the clock and the network for the simulations in this module. A
+	// simulation that supplies its own disk may also use settings outside their normal limits.
+	// Nil selects the real implementations.
+	Machine *node.Machine
+	// Budget is used instead of MemoryBudget by vega-server and the simulator.
 	Budget *footprint.Budget
+}
+
+// internal converts c to the form that package app accepts.
+func (c *Config) internal() app.Config {
+	return app.Config{
+		Server: c.Settings, Import: c.Import, ImportTimeline: c.ImportTimeline,
+		Logger: c.Logger, Profiles: c.Profiles, ProcessMetrics: c.ProcessMetrics,
+		OnFatal: c.OnFatal, OnShutdown: c.OnShutdown, OnSettings: c.OnSettings,
+		OnRewrite: c.OnRewrite, OnWaitForCluster: c.OnWaitForCluster,
+		MemoryBudget: c.MemoryBudget, Budget: c.Budget, Machine: c.Machine,
+		RedisFiles: c.RedisFiles, DumpFile: c.DumpFile, ObjectStore: c.ObjectStore,
+	}
 }
 
 // DefaultConfig returns the configuration that vega-server uses when it is run without flags: a
 // durable node that listens on 127.0.0.1:8342 and stores its data in ./vega-data.
-func DefaultConfig() Config { return Config{Server: config.Default()} }
+func DefaultConfig() Config { return Config{Settings: config.Default()} }

@@ -42,7 +42,7 @@ type DevCluster struct {
 type DevConfig struct {
 	// Node is the configuration template for every node. The cluster overrides the addresses and
 	// the data directory, and appends the node's number to the name, which gives node1, node2 and
-	// so on by default. If Node.Server is the zero value, the settings from DefaultConfig are used.
+	// so on by default. If Node.Settings is the zero value, the settings from DefaultConfig are used.
 	Node Config
 	// Dir is the directory in which the nodes' data directories (node1, node2 and so on) are
 	// created. Close leaves it in place. If Dir is empty, the cluster uses a temporary directory,
@@ -64,8 +64,8 @@ const devPortStep = 10
 // nodes that it has started and returns an error. Otherwise, the caller should call
 // [DevCluster.Close] when finished.
 func StartDevCluster(ctx context.Context, n int, cfg DevConfig) (*DevCluster, error) {
-	if cfg.Node.Server == (config.Server{}) {
-		cfg.Node.Server = config.Default()
+	if cfg.Node.Settings == (Settings{}) {
+		cfg.Node.Settings = config.Default()
 	}
 	c := &DevCluster{cfg: cfg, dir: cfg.Dir, stopped: map[int]*Node{}}
 	var err error

@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/app"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
@@ -104,7 +103,7 @@ func (c *cluster) start() (leader int, err error) {
 	for i, host := range hosts {
 		c.setCut(i, false)
 		c.processes[i] = c.network.Start(host)
-		settings := vegadb.DefaultConfig()
+		settings := app.Config{Server: config.Default()}
 		settings.Name = host
 		settings.Addr = host + clientPort
 		settings.PeerAddr = host + peerPort
@@ -117,7 +116,7 @@ func (c *cluster) start() (leader int, err error) {
 		settings.LogSegmentBytes = 8 << 20
 		settings.MaxValueBytes = 1 << 20
 		settings.Machine = &node.Machine{Network: c.processes[i], FS: vfs.NewMem()}
-		launching.Go(func() { c.nodes[i], errs[i] = app.Launch(app.Config(settings)) })
+		launching.Go(func() { c.nodes[i], errs[i] = app.Launch(settings) })
 	}
 	launching.Wait()
 	if err := errors.Join(errs[:]...); err != nil {

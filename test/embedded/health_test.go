@@ -95,7 +95,7 @@ func (m *machines) launch(i int) error {
 	if m.adjust != nil {
 		m.adjust(i, &c)
 	}
-	n, err := app.Launch(app.Config(c))
+	n, err := app.Launch(app.Config{Server: c.Settings, Import: c.Import, Logger: c.Logger, OnFatal: c.OnFatal, Machine: c.Machine})
 	m.nodes[i] = n
 	return err
 }

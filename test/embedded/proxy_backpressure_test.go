@@ -49,7 +49,7 @@ func startWithLargeValues(t *testing.T) (node, router string) {
 		// An LRU policy makes the followers forward their reads.
 		c.Eviction = "allkeys-lru"
 		c.MemoryLimit = 1 << 30
-		useSmallBuffers(&c.Server)
+		useSmallBuffers(&c.Settings)
 	})
 	node = cluster.Addrs()[0]
 	router = inprocess.StartRouter(t, cluster.Addrs(), func(r *config.Router) {

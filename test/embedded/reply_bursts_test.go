@@ -39,7 +39,7 @@ const (
 // configured with small buffers.
 func onEveryRoute(t *testing.T, test func(t *testing.T, addr string)) {
 	settings := func(c *vegadb.Config) {
-		useSmallBuffers(&c.Server)
+		useSmallBuffers(&c.Settings)
 		c.ProxyTimeout = time.Minute
 	}
 	bubble.Run(t, "standalone", func(t *testing.T) { test(t, vegadbtest.Start(t, settings).Addr()) })
@@ -164,7 +164,7 @@ func TestBursts_StalledReadersDelayNoSmallRequestAndAreClosed(t *testing.T) {
 func TestBursts_ABroadcastReachesEverySubscriber(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		addr := vegadbtest.Start(t, func(c *vegadb.Config) { useSmallBuffers(&c.Server) }).Addr()
+		addr := vegadbtest.Start(t, func(c *vegadb.Config) { useSmallBuffers(&c.Settings) }).Addr()
 		message := strings.Repeat("m", burstJobBytes)
 		var subscribers sync.WaitGroup
 		for range burstWorkers {

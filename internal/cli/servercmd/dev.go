@@ -66,7 +66,7 @@ func runDev(env *Env, c config.Server, dev devOptions) error {
 	// data.
 	budget := env.newBudget(&c, logger)
 	defer budget.Start(func() int64 { return int64(n) * c.HeapBytes() })()
-	cfg := vegadb.DevConfig{Port: port, Node: vegadb.Config{Server: c, Logger: logger, OnFatal: env.fatal}}
+	cfg := vegadb.DevConfig{Port: port, Node: vegadb.Config{Settings: c, Logger: logger, OnFatal: env.fatal}}
 	cfg.Node.Budget = budget
 	// Limit each node to an equal share of three quarters of the data that the process can hold.
 	cfg.Node.MemoryLimit = min(budget.CapDataLimit(c.MemoryLimit), budget.MaxData()/4*3/int64(n))
@@ -151,7 +151,7 @@ func startDevRouter(ctx context.Context, cluster *vegadb.DevCluster, cfg *vegadb
 	s := config.DefaultRouter()
 	s.Cluster = strings.Join(cluster.Addrs(), ",")
 	s.RequestTimeout = cfg.Node.ProxyTimeout
-	s.Front = cfg.Node.Server
+	s.Front = cfg.Node.Settings
 	s.Front.Addr = addr(devRouterOffset)
 	if s.Front.AdminAddr != "" {
 		s.Front.AdminAddr = addr(devRouterOffset + 1)

@@ -89,7 +89,7 @@ func TestRedisCommandLine_ChangesOnlyTheGivenSettings(t *testing.T) {
 		}
 		wantSettings, err := loadSettings(flags, imageDefaults, nil)
 		wantSettings.FitBuffers(commandline.ProcessMemory(w.ReadFile), config.GuessOrigins(&wantSettings))
-		if got := w.node.cfg.Server; err != nil || got != wantSettings {
+		if got := w.node.cfg.Settings; err != nil || got != wantSettings {
 			t.Errorf("%s: got the settings\n%swant %s (%v)", args, config.ServerTable().ChangedText(&got), want, err)
 		}
 	}

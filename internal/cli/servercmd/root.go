@@ -60,7 +60,7 @@ func Run(env *Env) int {
 		if env.hasRedisName() && !c.HasPeers() && p.Origins["redis-cluster-addr"] == config.FromDefault {
 			c.RedisClusterAddr = config.RedisClusterNone
 		}
-		cfg := vegadb.Config{Server: c, Import: *importPath, ImportTimeline: *timeline}
+		cfg := vegadb.Config{Settings: c, Import: *importPath, ImportTimeline: *timeline}
 		cfg.Logger, _ = commandline.NewLogger(env.Stderr, &c)
 		if err := redis.volume.plan(&cfg, redis.asRedis()); err != nil {
 			return err

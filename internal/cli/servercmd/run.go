@@ -33,7 +33,7 @@ type supervisor struct {
 // settings and the data to import, and from holds the settings' origins. file is the path of the
 // configuration file, or "" if there is none.
 func runServer(env *Env, cfg vegadb.Config, from config.Origins, file string) error {
-	c := cfg.Server
+	c := cfg.Settings
 	logger, level := commandline.NewLogger(env.Stderr, &c)
 	r := &supervisor{env: env, settings: c, logger: logger, shutdown: make(chan struct{}, 1)}
 	started := time.Now()
@@ -43,7 +43,7 @@ func runServer(env *Env, cfg vegadb.Config, from config.Origins, file string) er
 	var heap atomic.Int64
 	heap.Store(c.HeapBytes())
 	defer cfg.Budget.Start(heap.Load)()
-	cfg.Server = c
+	cfg.Settings = c
 	cfg.ObjectStore = s3.Open
 	cfg.Profiles = process.Profiles()
 	cfg.ProcessMetrics = process.WriteMetrics

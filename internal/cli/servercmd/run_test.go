@@ -282,7 +282,7 @@ func TestBanner_ShowsAddressesAndDurability(t *testing.T) {
 			c := config.Default()
 			tc.change(&c)
 			node := newFakeNode()
-			node.cfg.Server = c
+			node.cfg.Settings = c
 			node.cluster = &stats.Cluster{Replicas: 3, Members: make([]stats.Member, 1)}
 			if name == "member" {
 				// The second of the four members has the fake node's ID.
