@@ -340,6 +340,7 @@ func (b *Bus) step() (busy bool) {
 	if b.queues.bytes > 0 || len(b.outbox.records) > 0 || b.outbox.isolated {
 		b.activate()
 	}
+	b.releaseHeld()
 	b.checkSync()
 	if !b.o.Starting() {
 		b.refreshPeers()

@@ -315,6 +315,48 @@ func TestBus_ARouterNoticesThatAllNodesLostAMessage(t *testing.T) {
 	})
 }
 
+// A majority confirms a message and then restarts. The other nodes were lagging, so they accept the
+// next message without noticing the gap. The subscriber's server can reach only those nodes.
+func TestBus_DoesNotPullPastAMessageThatARestartedMajorityLost(t *testing.T) {
+	for name, at := range map[string]int{"node": 4, "router": 5} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newCluster(t, 1, 5, 1)
+				majority := []int{0, 1, 2}
+				c.subscribe(at)
+				for _, i := range majority {
+					c.refuseFor(time.Minute, at, i)
+				}
+				time.Sleep(2 * pullWait) // wait for the pulls that are in flight
+				for _, i := range majority {
+					c.cutLinks(i, 3, 4, 5)
+				}
+				if _, err := c.publish(0, "lost"); err != nil {
+					t.Fatalf("Publish: %v", err)
+				}
+				for _, i := range majority {
+					c.start(i)
+				}
+				c.heal()
+				time.Sleep(staleTimeout / 2)
+				if err := c.server(0).Fence(t.Context()); err != nil {
+					t.Fatalf("Fence after the restart: %v", err)
+				}
+				if _, err := c.publish(0, "past the gap"); err != nil {
+					t.Fatalf("Publish after the restart: %v", err)
+				}
+				time.Sleep(lossTimeout)
+				c.mu.Lock()
+				defer c.mu.Unlock()
+				if s := c.servers[at]; !s.disconnected || len(s.received) > 0 {
+					t.Errorf("the subscriber received %q (disconnected: %v), want no messages and a disconnect",
+						s.received, s.disconnected)
+				}
+			})
+		})
+	}
+}
+
 // The surviving node and a router have disconnected their subscribers during the outage. The
 // restarted nodes cannot have lost anything that the next subscribers are owed.
 func TestBus_KeepsSubscribersThatArriveRightAfterAMajorityHasRestarted(t *testing.T) {

@@ -46,6 +46,11 @@
 // a server that needs a record that no node can supply, or that sees a majority of the nodes
 // restart. This event is called a loss. The server disconnects its subscribers and then skips ahead.
 //
+// Nodes that restart forget their records, so later records may not list them as dependencies. A
+// server with subscribers that has not been in sync for staleTimeout (1 second) therefore rejects
+// pushes, and holds back pulled records until enough nodes to intersect every majority have shown
+// that they did not restart.
+//
 // # States
 //
 // As a receiver, a server is in one of three states. Only an open server confirms subscriptions,
@@ -79,6 +84,7 @@
 //	a long poll      a message                    pullWait        an empty reply
 //	an open server   being in sync                lossTimeout     loss
 //	an open server   a record that was discarded  staleTimeout    loss, if the gap blocks anything
+//	pulled records   nodes that did not restart   lossTimeout     loss
 //	a follower       the leader to send a chunk   takeoverTime    the follower sends it
 //	a chunk          other partitions             orderTimeout    it is sent out of order
 //	a chunk          another replica's chunks     orderTimeout    loss on all servers

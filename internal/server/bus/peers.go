@@ -55,6 +55,17 @@ type peers struct {
 	// repairAt is the earliest time for the next repair pull, from any node. It prevents the same
 	// missing record from being fetched from several nodes.
 	repairAt time.Duration
+	// held is the reply to a pull that is not yet safe to deliver, or nil. No other pull starts
+	// until it has been released.
+	held *pullReply
+}
+
+// A pullReply is a node's reply to a pull.
+type pullReply struct {
+	*wire.Exchange
+	from        *peer
+	filterEpoch int // peer.filterEpoch when the request was sent
+	receivedAt  time.Duration
 }
 
 // peer holds the state of the communication with one other node.
@@ -69,6 +80,9 @@ type peer struct {
 	joinedAt time.Duration
 	failing  bool // the last request failed
 	heardAt  time.Duration
+	// aliveAt is when this server sent the newest request that the node has replied to. Unlike
+	// heardAt, it proves that the node was still running at that time.
+	aliveAt time.Duration
 	// have and queued are the fields of the same names in the node's last reply.
 	have   []wire.Position
 	queued []wire.EntryPosition
@@ -108,6 +122,17 @@ func (b *Bus) nodeCount() int {
 }
 
 func (b *Bus) majority() int { return b.nodeCount()/2 + 1 }
+
+// quorum returns the smallest number of nodes that overlaps every majority. A node that has just
+// joined is counted only after the existing nodes have confirmed that nothing from before its
+// arrival is missing. Similarly, a node that has just left may still be part of a majority.
+func (b *Bus) quorum() int {
+	established := b.countNodes(func(p *peer) bool { return !b.open || p.joinedAt <= b.syncedAt })
+	if b.open && b.peers.shrunkAt > b.syncedAt {
+		established++
+	}
+	return (established + 1) / 2
+}
 
 // countNodes returns the number of nodes that satisfy a condition. If this server is a member, it
 // is always counted.
@@ -203,14 +228,7 @@ func (b *Bus) checkSync() {
 			p.status = nil
 		}
 	}
-	// quorum is the smallest number of nodes that overlaps every majority. A node that has just
-	// joined is counted only after the existing nodes have confirmed that nothing from before its
-	// arrival is missing. Similarly, a node that has just left may still be part of a majority.
-	established := b.countNodes(func(p *peer) bool { return !b.open || p.joinedAt <= b.syncedAt })
-	if b.open && b.peers.shrunkAt > b.syncedAt {
-		established++
-	}
-	quorum := (established + 1) / 2
+	quorum := b.quorum()
 	syncedAt := b.syncedAt
 	inSyncAt := func(at time.Duration) {
 		// A node that has restarted may have acknowledged records that it has since lost. It is
@@ -274,8 +292,10 @@ func (b *Bus) contactPeers() {
 		// behind means that p has reported records that still have not arrived. urgent means that
 		// this server needs a newer status from p than it has, and should not wait for the next
 		// heartbeat.
-		behind := p.status != nil && b.now-p.statusAt >= pullDelay && b.mayPull(p)
-		urgent := p.status == nil && !p.failing && p.syncedAt < max(b.listenSince, b.syncWantedAt, b.resumedAt)
+		behind := p.status != nil && b.now-p.statusAt >= pullDelay && b.mayPull(p) && ps.held == nil
+		isOutdated := p.status == nil && p.syncedAt < max(b.listenSince, b.syncWantedAt, b.resumedAt)
+		isAwaited := ps.held != nil && p.aliveAt < ps.held.receivedAt
+		urgent := !p.failing && (isOutdated || isAwaited)
 		due := b.now-p.polledAt >= heartbeatInterval || urgent
 		switch {
 		case p.polling || !b.active():
@@ -286,7 +306,7 @@ func (b *Bus) contactPeers() {
 			b.poll(p, wire.ExchangeStatus)
 		}
 	}
-	if b.o.Router && b.open && !ps.longPolling {
+	if b.o.Router && b.open && !ps.longPolling && ps.held == nil {
 		b.startLongPoll()
 	}
 }
@@ -395,25 +415,58 @@ func (b *Bus) pull(p *peer, flags uint64, done func()) {
 	epoch := p.filterEpoch
 	b.request(p, &request, 0, func(reply *wire.Exchange) {
 		done()
-		// If the epoch has changed, the node may have filtered its reply using outdated
-		// subscriptions.
-		if reply == nil || epoch != p.filterEpoch || !b.mayPull(p) {
+		if reply == nil {
 			return
 		}
-		for i := range reply.Records {
-			// A server that is still catching up for its first subscriber must not deliver old
-			// messages to it.
-			b.accept(&reply.Records[i], !b.open)
-		}
-		for _, position := range reply.Through {
-			b.advance(position)
-		}
-		if reply.Flags&wire.ExchangeGap != 0 {
-			b.handleGap(p, reply)
-		} else if b.o.Router && !b.open {
-			b.skipTo(reply) // a router does not retain records for others, so it need not fetch them
+		r := &pullReply{Exchange: reply, from: p, filterEpoch: epoch, receivedAt: b.now}
+		if b.mayDeliver(r) {
+			b.deliverPulled(r)
+		} else if b.peers.held == nil {
+			b.peers.held = r
 		}
 	})
+}
+
+// mayDeliver reports whether the records in r are safe to deliver. A server that may have a gap must
+// pull to get back in sync, but cannot rely on a single node. That node may have been lagging while
+// a majority confirmed a message and then restarted, in which case its later records do not depend
+// on the lost message. The server therefore waits until a quorum of the nodes is known to have kept
+// running until the reply arrived.
+func (b *Bus) mayDeliver(r *pullReply) bool {
+	keptRunning := func(p *peer) bool {
+		return p.restartedAt <= b.syncedAt && (p == r.from || p.aliveAt >= r.receivedAt)
+	}
+	return len(r.Records) == 0 || !b.mayHaveGap() || b.countNodes(keptRunning) >= b.quorum()
+}
+
+// releaseHeld delivers the held reply once that is safe. The wait ends after lossTimeout at the
+// latest, because a server that has disconnected its subscribers need not avoid gaps.
+func (b *Bus) releaseHeld() {
+	if r := b.peers.held; r != nil && b.mayDeliver(r) {
+		b.peers.held = nil
+		b.deliverPulled(r)
+	}
+}
+
+// deliverPulled delivers the records in r, and handles a gap if r reports one.
+func (b *Bus) deliverPulled(r *pullReply) {
+	// If the epoch has changed, the node may have filtered its reply using outdated subscriptions.
+	if r.filterEpoch != r.from.filterEpoch || !b.mayPull(r.from) {
+		return
+	}
+	for i := range r.Records {
+		// A server that is still catching up for its first subscriber must not deliver old messages
+		// to it.
+		b.accept(&r.Records[i], !b.open)
+	}
+	for _, position := range r.Through {
+		b.advance(position)
+	}
+	if r.Flags&wire.ExchangeGap != 0 {
+		b.handleGap(r.from, r.Exchange)
+	} else if b.o.Router && !b.open {
+		b.skipTo(r.Exchange) // a router does not retain records for others, so it need not fetch them
+	}
 }
 
 // handleGap is called when p has discarded records that this server asked for. Unless there is a
@@ -509,6 +562,7 @@ func (b *Bus) request(p *peer, request *wire.Exchange, size int, done func(reply
 		}
 		p.server = reply.Server
 		p.heardAt = b.now
+		p.aliveAt = max(p.aliveAt, sentAt)
 		p.have = reply.Have
 		p.queued = reply.Queued
 		// The node stops lagging once it has every record that was complete when the request was
