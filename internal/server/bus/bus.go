@@ -342,7 +342,11 @@ func (b *Bus) step() (busy bool) {
 	}
 	b.releaseHeld()
 	b.checkSync()
-	if !b.o.Starting() {
+	starting := b.o.Starting()
+	if starting || b.outbox.isolated || b.now-b.syncedAt > staleTimeout {
+		b.queues.stalledAt = b.now
+	}
+	if !starting {
 		b.refreshPeers()
 		b.sendTable()
 		b.sendLogged()

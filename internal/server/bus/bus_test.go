@@ -527,6 +527,67 @@ func TestApplied_ACommitAcrossPartitionsKeepsItsPlaceInBothLogs(t *testing.T) {
 	})
 }
 
+// An outage delays all chunks for longer than orderTimeout. Afterward, partition 0 must still wait
+// for partition 1, which is on another node and needs takeoverTime because it has no leader.
+func TestApplied_AnOutageDoesNotCountAsWaitingForAnotherPartition(t *testing.T) {
+	const outage = 2 * time.Second
+	for name, begin := range map[string]func(*cluster){
+		"unconfirmed users": func(c *cluster) {
+			for _, s := range c.servers {
+				locked(c, func() bool { s.readyAt = time.Now().Add(outage); return true })
+			}
+		},
+		"cut links": func(c *cluster) {
+			c.cutLinks(0, 1, 2)
+			c.cutLinks(1, 2)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newCluster(t, 1, 3, 0)
+				c.subscribe(0, 1, 2)
+				begin(c)
+				c.apply(0, 5, wire.Announcement{Token: 2 << 20, Part: 0, Parts: 2}, "both", 0)
+				time.Sleep(outage)
+				c.heal()
+				c.apply(1, 8, wire.Announcement{Token: 1 << 20, Parts: 1}, "before", 1)
+				c.apply(1, 9, wire.Announcement{Token: 2 << 20, Part: 1, Parts: 2}, "both", 1)
+				c.want([]string{"before", "both"}, 0, 1, 2)
+			})
+		})
+	}
+}
+
+// The commit "stuck" waits for a partition that never sends its mark. The commit "next" follows it in
+// partition 0, and must not overtake it just because partition 1 began to wait first.
+func TestApplied_AnUnavailablePartitionDoesNotReorderTheOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, 3, 0)
+		c.subscribe(0, 1, 2)
+		c.apply(1, 9, wire.Announcement{Token: 2 << 20, Part: 1, Parts: 2}, "next", 0)
+		time.Sleep(200 * time.Millisecond)
+		c.apply(0, 5, wire.Announcement{Token: 1 << 20, Part: 0, Parts: 2}, "stuck", 0)
+		c.apply(0, 6, wire.Announcement{Token: 2 << 20, Part: 0, Parts: 2}, "next", 0)
+		c.want([]string{"stuck", "next"}, 0, 1, 2)
+	})
+}
+
+// Partition 1 splits again before it has any messages of its own. Partition 2 must then follow the
+// messages of partition 0, however long those wait for a partition that never sends its mark.
+func TestSplit_TheOrderSurvivesASecondSplitAndALongWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, 3, 0)
+		c.leaders[2] = 1
+		c.subscribe(0, 1, 2)
+		c.apply(0, 5, wire.Announcement{Token: 1 << 20, Parts: 2}, "stuck", 1)
+		c.apply(0, 6, wire.Announcement{Token: 2 << 20, Parts: 1}, "parent", 1)
+		c.servers[1].Split(0, 1)
+		c.servers[1].Split(1, 2)
+		c.apply(2, 9, wire.Announcement{Token: 3 << 20, Parts: 1}, "grandchild", 1)
+		c.want([]string{"stuck", "parent", "grandchild"}, 0, 1, 2)
+	})
+}
+
 func TestSplit_TheNewPartitionFollowsTheMessagesOfItsParent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, 3, 0)

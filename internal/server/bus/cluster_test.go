@@ -50,6 +50,8 @@ type server struct {
 	// Until resumeAt, no call enters the bus. If frozen is set, its main loop stops too.
 	resumeAt time.Time
 	frozen   bool
+	// Until readyAt, Options.Starting returns true.
+	readyAt time.Time
 }
 
 // A subscriber listens to channel "c". It is owed the messages with numbers above after.
@@ -101,7 +103,7 @@ func (c *cluster) start(i int) {
 			if locked(c, func() bool { return s.frozen }) {
 				c.awaitResume(s)
 			}
-			return false
+			return locked(c, func() bool { return time.Now().Before(s.readyAt) })
 		},
 		LastApplied: func(func(int, uint64, uint64)) {},
 		Version:     func() clusterversion.Version { return clusterversion.Newest },

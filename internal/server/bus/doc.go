@@ -86,7 +86,7 @@
 //	an open server   a record that was discarded  staleTimeout    loss, if the gap blocks anything
 //	pulled records   nodes that did not restart   lossTimeout     loss
 //	a follower       the leader to send a chunk   takeoverTime    the follower sends it
-//	a chunk          other partitions             orderTimeout    it is sent out of order
+//	a chunk          other partitions             orderTimeout    it is sent out of order (see Bus.awaitsMarks)
 //	a chunk          another replica's chunks     orderTimeout    loss on all servers
 //	a huge chunk     a majority with memory       requestTimeout  loss on all servers
 //	a stopping node  other servers to be in sync  lingerTimeout   it stops anyway

@@ -44,7 +44,7 @@ const (
 	takeoverTime = 500 * time.Millisecond
 	// orderTimeout limits how long a chunk waits for the messages of other partitions or replicas. A
 	// limit is needed because they may be unavailable, and because a node loses its marks when it
-	// restarts.
+	// restarts. See Bus.awaitsMarks for how the time is counted.
 	orderTimeout = 2 * time.Second
 	// chunkBits is the number of bits in Record.Entry and Record.Mark that are used to number the
 	// chunks of one commit.
@@ -93,6 +93,8 @@ type queues struct {
 	byPartition map[int]*queue
 	bytes       int
 	usedAt      time.Duration
+	// stalledAt is the last time at which this node was unable to send or receive records.
+	stalledAt time.Duration
 	// expected maps the token of each commit that this node has started to the fence that its
 	// chunks must wait for. See Bus.Expect.
 	expected map[uint64]uint64
@@ -111,8 +113,8 @@ type queue struct {
 	awaitedAt time.Duration
 	// progressAt is the time at which a chunk last left the queue.
 	progressAt time.Duration
-	// follows is the last chunk that the parent partition had queued at the time of the split, or
-	// nil. This queue's chunks are sent after it.
+	// follows is the last chunk that was queued for this partition's keys before the split that
+	// created the partition, or nil. This queue's chunks are sent after it.
 	follows *chunk
 }
 
@@ -242,8 +244,11 @@ func (b *Bus) enqueue(a *inboxEntry) {
 		qs.byPartition[a.partition] = q
 	}
 	if a.parent != nil {
-		if parent := qs.byPartition[*a.parent]; parent != nil && len(parent.chunks) > 0 {
-			q.follows = parent.chunks[len(parent.chunks)-1]
+		if parent := qs.byPartition[*a.parent]; parent != nil {
+			q.follows = parent.follows // the parent may itself have split off a moment ago
+			if n := len(parent.chunks); n > 0 {
+				q.follows = parent.chunks[n-1]
+			}
 		}
 		return
 	}
@@ -365,8 +370,8 @@ func (b *Bus) sendChunk(partition int, q *queue) bool {
 	if q.sent == 0 && b.awaitsReplica(q) {
 		return false
 	}
-	mayWait := b.now-c.at < orderTimeout
-	if mayWait && q.follows != nil && !q.follows.dispatched {
+	// This wait needs no timeout, because this node sends that chunk itself if nobody else does.
+	if q.follows != nil && !q.follows.dispatched {
 		return false
 	}
 	if c.ownMark != 0 && !b.hasMark(c.ownMark) {
@@ -375,7 +380,7 @@ func (b *Bus) sendChunk(partition int, q *queue) bool {
 	r := c.record
 	if b.hasMark(r.Mark) { // another partition has already sent the messages
 		r = wire.Record{Entry: r.Entry}
-	} else if mayWait && slices.ContainsFunc(c.allMarks, func(mark uint64) bool { return !b.hasMark(mark) }) {
+	} else if b.awaitsMarks(c) {
 		return false
 	}
 	// Discarded chunks were never delivered, so tell the receivers that they missed messages.
@@ -384,6 +389,32 @@ func (b *Bus) sendChunk(partition int, q *queue) bool {
 	}
 	b.add(r)
 	return true
+}
+
+// awaitsMarks reports whether c must keep waiting for the marks of the other partitions of its commit.
+// It gives up only on a partition that appears to be unavailable.
+//
+// The wait starts over after this node has been stalled, because an outage delays the marks as much
+// as it delays c. It is twice as long for a mark that is in one of this node's own queues, since
+// that partition is available, and is at worst waiting out orderTimeout for a third one.
+func (b *Bus) awaitsMarks(c *chunk) bool {
+	waited := b.now - max(c.at, b.queues.stalledAt)
+	return slices.ContainsFunc(c.allMarks, func(mark uint64) bool {
+		if b.hasMark(mark) {
+			return false
+		}
+		return waited < orderTimeout || (waited < 2*orderTimeout && b.queues.holdsMark(mark))
+	})
+}
+
+// holdsMark reports whether mark is the ownMark of a queued chunk.
+func (qs *queues) holdsMark(mark uint64) bool {
+	for _, q := range qs.byPartition {
+		if slices.ContainsFunc(q.chunks, func(c *chunk) bool { return c.ownMark == mark }) {
+			return true
+		}
+	}
+	return false
 }
 
 // awaitsReplica reports whether the first chunk of q must wait, because another replica has earlier
