@@ -95,6 +95,11 @@ type View struct {
 	// PeerDeclines reports the same about another node.
 	Declines     bool
 	PeerDeclines func(node ring.NodeID) bool
+	// DiskStalled is set, along with Declines, while this node's disk is not responding.
+	DiskStalled bool
+	// PeerOnlyImpeded reports whether a node declines leadership only because it failed to commit
+	// earlier (see raftgroup.Host.Impeded). It is called only if DiskStalled is set.
+	PeerOnlyImpeded func(node ring.NodeID) bool
 	// CanReconfigure allows a node that declines leadership to keep moving a group's replicas when
 	// no other node can take over as leader.
 	CanReconfigure bool
@@ -346,7 +351,19 @@ func (d *driver) isRebalancing() bool {
 }
 
 // giveUpLeadership immediately transfers leadership to any replica that is able to lead.
-func (d *driver) giveUpLeadership() Action { return d.transferTo(d.firstAbleToLead(d.pl.Target)) }
+//
+// If there is none, a leader with a stalled disk settles for a node that is only impeded. An outage
+// can leave every node impeded for minutes, and the group could not serve writes in the meantime.
+// Leadership cannot bounce between the two, because a stalled node is never only impeded.
+func (d *driver) giveUpLeadership() Action {
+	to := d.firstAbleToLead(d.pl.Target, d.isWilling)
+	if to == 0 && d.v.DiskStalled {
+		to = d.firstAbleToLead(d.pl.Target, d.v.PeerOnlyImpeded)
+	}
+	return d.transferTo(to)
+}
+
+func (d *driver) isWilling(node ring.NodeID) bool { return !d.v.PeerDeclines(node) }
 
 // transferToPreferred transfers leadership to a replica that precedes the current leader in the
 // target. If the leader is not a voter in the target, any target replica qualifies.
@@ -378,18 +395,18 @@ func (d *driver) transferToPreferred() Action {
 	}
 
 	// Transferring an empty partition does not delay any requests, so it is not rate limited.
-	to := d.firstAbleToLead(preferred)
+	to := d.firstAbleToLead(preferred, d.isWilling)
 	if to != 0 && !empty && !d.transfers.take(d.now) {
 		return Action{}
 	}
 	return d.transferTo(to)
 }
 
-// firstAbleToLead returns the ID of the first candidate that can become leader now, or 0 if none
-// can.
-func (d *driver) firstAbleToLead(candidates []meta.Replica) uint64 {
+// firstAbleToLead returns the ID of the first candidate that can become leader now and whose node
+// is eligible, or 0 if there is none.
+func (d *driver) firstAbleToLead(candidates []meta.Replica, eligible func(ring.NodeID) bool) uint64 {
 	for _, r := range candidates {
-		if p := d.progress[r.ID]; p.CaughtUp && !p.Learner && !d.v.PeerDeclines(r.Node) {
+		if p := d.progress[r.ID]; p.CaughtUp && !p.Learner && eligible(r.Node) {
 			return r.ID
 		}
 	}

@@ -215,6 +215,27 @@ func TestMover_LeadershipGoesToThePreferredReplica(t *testing.T) {
 	s.expect(t, "node declines leadership", Action{Transfer: 2})
 }
 
+func TestMover_StalledLeaderFallsBackToAnImpededPeer(t *testing.T) {
+	s := newFixture([]int{1, 2, 3})
+	onlyImpeded := map[ring.NodeID]bool{node(2): true, node(3): true}
+	s.v.PeerOnlyImpeded = func(n ring.NodeID) bool { return onlyImpeded[n] }
+	s.v.Declines = true
+	s.declining[node(2)] = true
+	s.declining[node(3)] = true
+	s.expect(t, "all nodes are impeded", Action{})
+	s.v.DiskStalled = true
+	s.expect(t, "leader's disk is stalled too", Action{Transfer: 2})
+	s.progress(2).CaughtUp = false
+	s.expect(t, "first impeded peer is behind", Action{Transfer: 3})
+	s.progress(2).CaughtUp = true
+	delete(onlyImpeded, node(3))
+	delete(s.declining, node(3))
+	s.expect(t, "a later peer does not decline", Action{Transfer: 3})
+	s.declining[node(3)] = true
+	delete(onlyImpeded, node(2))
+	s.expect(t, "both peers decline for other reasons", Action{})
+}
+
 func TestMover_EmptyPartitionsGetTheirLeadersWithoutSpacing(t *testing.T) {
 	s := newFixture([]int{1, 2, 3})
 	s.pl.Target = target(2, 1, 3)

@@ -71,6 +71,10 @@ const (
 	// ReadsAtLeader reports Own.ReadsAtLeader to the peers. Like NotServing, it shares its bit with
 	// a local flag.
 	ReadsAtLeader = 1 << 11
+	// OnlyImpeded accompanies Declining if the local flag Impeded, whose bit it shares, is the only
+	// reason. Such a node may well be healthy again, so it can replace a leader whose disk is
+	// stalled. It is sent from cluster version 5.
+	OnlyImpeded = 1 << 14
 
 	// MemoryFlags is the mask of all flags that describe the node's memory.
 	MemoryFlags = OverMemory | Pressure | MemoryStep | RepliesFull

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
@@ -163,6 +164,27 @@ func TestGossip_PeersLearnOnlyThatANodeDeclinesAndNotWhy(t *testing.T) {
 				func() bool { return to.states.Flags(from.Leaders.Self()) == c.want })
 		}
 	})
+}
+
+func TestOwn_ReportsOnlyImpededWithoutAnotherReasonToDecline(t *testing.T) {
+	for _, c := range []struct {
+		version     clusterversion.Version
+		flags, want uint16
+	}{
+		{clusterversion.V5, 0, 0},
+		{clusterversion.V5, Impeded, Declining | OnlyImpeded},
+		{clusterversion.V5, Impeded | Pressure, Declining | OnlyImpeded | Pressure},
+		{clusterversion.V5, Impeded | DiskStalled, Declining},
+		{clusterversion.V5, Impeded | DiskFull, Declining | DiskFull},
+		{clusterversion.V5, Impeded | RolledBack, Declining},
+		{clusterversion.V4, Impeded, Declining},
+	} {
+		var own Own
+		own.flags.Store(uint32(c.flags))
+		if got := own.reported(c.version); got != c.want {
+			t.Errorf("reported(%d) with flags %#x = %#x, want %#x", c.version, c.flags, got, c.want)
+		}
+	}
 }
 
 func TestLeaders_HighestTermWins(t *testing.T) {

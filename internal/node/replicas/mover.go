@@ -64,6 +64,8 @@ func (s *schedule) begin(now time.Time, partitions int) bool {
 func (m *Mover) peerView() *reconfig.View {
 	return &reconfig.View{
 		Progress: m.Loop.Host().Progress, Declines: m.Own.DeclinesLeadership(), PeerDeclines: m.peerDeclinesLeadership,
+		DiskStalled:      m.Own.HasFlag(peers.DiskStalled),
+		PeerOnlyImpeded:  func(node ring.NodeID) bool { return m.Peers.HasFlag(node, peers.OnlyImpeded) },
 		CanReconfigure:   !m.Own.Impaired(),
 		Heard:            func(node ring.NodeID) bool { return !m.Peers.Silent(node) },
 		Corrupt:          m.Peers.IsCorrupt,
