@@ -45,13 +45,13 @@ func (l *scans) scan(ctx context.Context, pageSize int, pause time.Duration) err
 	return err
 }
 
-// scanAll returns all entries, indexed by key. The map removes duplicates, since a scan may return
-// an entry more than once.
+// scanAll returns the entries of all databases, indexed by stored key. The map removes duplicates,
+// since a scan may return an entry more than once.
 func scanAll(
 	ctx context.Context, db *client.Client, pageSize int, pause time.Duration,
 ) (map[string]client.Entry, error) {
 	got := map[string]client.Entry{}
-	for e, err := range db.Scan(ctx, client.WithPageSize(pageSize),
+	for e, err := range db.Scan(ctx, client.WithPageSize(pageSize), client.WithAllDatabases(),
 		client.WithAllTypes(), client.WithConsistency(client.Linearizable)) {
 		if err != nil {
 			return nil, err
