@@ -98,8 +98,9 @@ func (l *idleWorkers) check(ctx context.Context) {
 	pushed := map[string]bool{}
 	l.w.eventually(ctx, "waking the idle workers", func() (err error) {
 		for _, u := range l.workers {
-			// If the worker's node lost power, close the dead connection so that it opens a new one.
-			if u.redis != nil && u.redis.orphaned() {
+			// If the worker's node lost power, or closed the connection while the network was cut, TCP
+			// may take minutes to tell the worker. Close the dead connection so that it opens a new one.
+			if c := u.redis; c != nil && c.conn != nil && (c.orphaned() || simnet.ClosedByPeer(c.conn)) {
 				u.redis.close()
 			}
 			if key := u.key; key != "" && !pushed[key] {

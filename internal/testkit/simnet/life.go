@@ -33,6 +33,15 @@ func (c *conn) CloseWrite() error {
 	return nil
 }
 
+// ClosedByPeer reports whether the other end of a simulated connection has been closed, even if this
+// end has not been told yet.
+func ClosedByPeer(nc net.Conn) bool {
+	c := nc.(*conn)
+	c.host.net.mu.Lock()
+	defer c.host.net.mu.Unlock()
+	return c.peer != nil && c.peer.closed
+}
+
 // close closes the process's socket. The kernel still delivers any data that was already written,
 // unless there is unread input, in which case it sends a reset instead (RFC 2525, 2.17).
 func (c *conn) close() {
