@@ -1,7 +1,6 @@
 package client
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"hash/maphash"
@@ -207,15 +206,9 @@ func popOrWait[T any](
 		// Options.Timeout must not apply here. The command may have removed an element just before
 		// a long failover, and giving up would lose that element.
 		attemptCtx, cancel := context.WithTimeout(ctx, retry.DefaultAges().Retry)
-		foundNothing = false
-		value, err := runCommand(attemptCtx, v, opFlags, func(r *reply) T {
-			// An error reply can also match ErrNotFound, for example if a group does not exist.
-			isError := bytes.HasPrefix(r.rest, []byte("-"))
-			value := parse(r)
-			foundNothing = !isError && r.err != nil && errors.Is(r.err, ErrNotFound)
-			return value
-		}, blocking)
+		value, err := runCommand(attemptCtx, v, opFlags, parse, blocking)
 		cancel()
+		foundNothing = errors.Is(err, ErrNotFound)
 		idle.set(v.key, err != nil)
 		if !foundNothing && !keepsWaiting(ctx, err) {
 			return value, err

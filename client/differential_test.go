@@ -92,6 +92,21 @@ func TestTypedMethods_MatchTheirRedisCommands(t *testing.T) {
 	})
 }
 
+// Programs use such times to mean "never". Their milliseconds do not fit in an int64.
+func TestExpireAt_KeepsAnEntryWithAVeryDistantExpiry(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := openDatabase(t, vegadbtest.Start(t).Addr(), 0)
+		for _, never := range []time.Time{time.Unix(1<<62, 0), time.Unix(math.MaxInt64, 0)} {
+			_, err := c.Put(t.Context(), "k", nil, WithExpireAt(never))
+			must(t, err)
+			_, err = c.ExpireAt(t.Context(), "k", never)
+			must(t, err)
+			wantReply(t, c, int64(1), "EXISTS", "k")
+		}
+	})
+}
+
 // step runs one operation or one transaction, and then compares the keys that it used.
 func (m *comparison) step() {
 	op, key := m.operation()

@@ -15,6 +15,9 @@ import (
 var (
 	// ErrNotFound is returned when the key, or the requested element of its value, does not exist.
 	ErrNotFound = nodeclient.NewSentinel(wire.NotFound, "not found")
+	// ErrNoGroup is returned when a consumer group or its stream does not exist. It does not match
+	// ErrNotFound, with which Group.Read reports that there are no new messages.
+	ErrNoGroup = nodeclient.ErrNoGroup
 	// ErrAlreadyExists is returned when a write with IfAbsent finds that the key exists, and by
 	// Group.Create when the group exists.
 	ErrAlreadyExists = nodeclient.NewSentinel(wire.AlreadyExists, "already exists")

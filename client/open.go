@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"fmt"
+	"sync"
 	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
@@ -25,6 +26,7 @@ type Client struct {
 	idleKeys keySet          // keys whose last blocking call received no element
 	// hasScriptResults is set if the latest reply to a script stated whether the script ran.
 	hasScriptResults atomic.Bool
+	requireChecks    sync.Map // maps each keyVersion to the function that was passed to OnRequire
 }
 
 // These aliases let Client embed the handles, through which this module's tools reach its

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"crypto/tls"
+	"math"
 	"net"
 	"slices"
 	"time"
@@ -361,10 +362,16 @@ func ttlMs(d time.Duration) uint64 {
 }
 
 // unixMs converts t to Unix milliseconds. It returns 0, which means "never expires", only for the
-// zero time. Any other time before 1970 becomes 1, which is still in the past.
+// zero time. Any other time before 1970 becomes 1, which is still in the past. A time that is too
+// distant to be represented becomes the latest one that is, instead of wrapping around.
 func unixMs(t time.Time) uint64 {
-	if t.IsZero() {
+	switch seconds := t.Unix(); {
+	case t.IsZero():
 		return 0
+	case seconds < 0:
+		return 1
+	case seconds >= math.MaxInt64/1000:
+		return math.MaxInt64
 	}
 	return uint64(max(t.UnixMilli(), 1))
 }

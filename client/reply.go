@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -157,7 +158,7 @@ var commandStatus = []struct {
 	{"WRONGTYPE", wire.WrongType},
 	{"OOM", wire.MemoryLimit},
 	{"NOPERM", wire.PermissionDenied},
-	{"NOGROUP", wire.NotFound},
+	{"NOGROUP", wire.Status(nodeclient.StatusNoGroup)},
 	{"BUSYGROUP", wire.AlreadyExists},
 	{"ERR no such key", wire.NotFound},
 	{"ERR could not perform this operation on a key that doesn't exist", wire.NotFound},

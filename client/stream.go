@@ -66,6 +66,10 @@ func (s StreamReader) After(ctx context.Context, id string, limit int64, opts ..
 	// Waiting takes several requests, and each would resolve "$" to a later position.
 	if id == "$" && len(opts) > 0 {
 		newest, err := s.Newest(ctx, 1)
+		for attempts := new(pacer); keepsWaiting(ctx, err); {
+			attempts.wait(ctx)
+			newest, err = s.Newest(ctx, 1)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -113,6 +117,8 @@ func (s Stream) Delete(ctx context.Context, ids ...string) (int64, error) {
 //	messages, err := mailers.Read(ctx, "worker-1", 10, client.WithWait())
 //	...
 //	_, err = mailers.Ack(ctx, messages[0].ID)
+//
+// Read and Claim return [ErrNoGroup] if the group does not exist.
 type Group struct {
 	collection
 	name string

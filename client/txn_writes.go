@@ -15,14 +15,37 @@ import (
 // If the version does not match, [Client.Transact] does not call the function again. Instead, it
 // returns [ErrVersionMismatch], and [Error.Version] holds the current version.
 //
-// To require that a lock of package recipes is still held, use the lock's Require method, because
-// renewals change the version of its key.
+// The key and token of a lock from package recipes require that the lock is still held, provided
+// that the transaction's Client has acquired it. Prefer the lock's own Require method, which works
+// with any Client.
 func (tx *Txn) Require(key string, version uint64) {
+	if check, ok := tx.c.requireChecks.Load(keyVersion{key, version}); ok {
+		tx.BeforeCommit(func(ctx context.Context) error {
+			return check.(func(context.Context, *Txn) error)(ctx, tx)
+		})
+		return
+	}
 	k := tx.keyState(tx.c.storedKey(key))
 	tx.conflict = tx.conflict || (k.read && k.version != version)
 	k.read = true
 	k.required = true
 	k.version = version
+}
+
+type keyVersion struct {
+	key     string
+	version uint64
+}
+
+// OnRequire replaces the comparison that [Txn.Require] makes for one version of key with a call to
+// check, which runs as described for [Txn.BeforeCommit]. It applies to this client's transactions
+// until stop is called.
+//
+// It is meant for keys that are rewritten without changing their meaning. For example, every
+// renewal changes the version of a lock's key, but the holder's fencing token remains valid.
+func (c *Client) OnRequire(key string, version uint64, check func(context.Context, *Txn) error) (stop func()) {
+	c.requireChecks.Store(keyVersion{key, version}, check)
+	return func() { c.requireChecks.Delete(keyVersion{key, version}) }
 }
 
 // Get returns the value stored under key, or [ErrNotFound] if the key does not exist. In either

@@ -173,11 +173,17 @@ func TestWaitingCalls_SurviveAnOutageWithoutSpinning(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		path.down.Store(true)
+		time.Sleep(time.Second)
+		waiting.Go(func() {
+			if err := waitingCalls[1](ctx, c, "a"); err != nil {
+				t.Errorf("a stream read that began during the outage: %v", err)
+			}
+		})
 		time.Sleep(100 * time.Second)
 		path.down.Store(false)
 		time.Sleep(30 * time.Second)
 		if writes := path.writes.Load(); writes > 100 {
-			t.Errorf("three waiting calls wrote to the network %d times, want at most 100", writes)
+			t.Errorf("four waiting calls wrote to the network %d times, want at most 100", writes)
 		}
 		for kind := range waitingCalls {
 			must(t, wake(ctx, c, kind, "a"))
@@ -196,9 +202,12 @@ func TestWaitingCalls_ReturnPermanentErrors(t *testing.T) {
 		read := func(when string) {
 			before := path.writes.Load()
 			_, err := group.Read(ctx, "one", 1, WithWait())
-			if writes := path.writes.Load() - before; writes > 10 || !strings.Contains(fmt.Sprint(err), "NOGROUP") {
-				t.Errorf("%s, Read() = %v after %d network writes, want NOGROUP after a few", when, err, writes)
+			if writes := path.writes.Load() - before; writes > 10 || !errors.Is(err, ErrNoGroup) {
+				t.Errorf("%s, Read() = %v after %d network writes, want ErrNoGroup after a few", when, err, writes)
 			}
+		}
+		if _, err := group.Read(ctx, "one", 1); errors.Is(err, ErrNotFound) || !errors.Is(err, ErrNoGroup) {
+			t.Errorf("Read() without WithWait = %v, want ErrNoGroup rather than the error for no messages", err)
 		}
 		read("without a stream")
 		read("in a second call, which begins by waiting")

@@ -133,6 +133,9 @@ func (c *Client) Watch(ctx context.Context, key string, opts ...Option) (*Watche
 //
 // Changes within one partition are delivered in order, but there is no ordering between partitions.
 // Keys that share a hash tag, such as "{user7}", always belong to the same partition.
+//
+// The server treats the empty prefix of database 0 as a watch on all databases, and the client
+// filters the changes. Such a watch fails with [ErrCompacted] when another database is flushed.
 func (c *Client) WatchPrefix(ctx context.Context, prefix string, opts ...Option) (*Watcher, error) {
 	return c.watch(ctx, &Watcher{c: c, key: c.storedKey(prefix), prefix: true}, opts)
 }

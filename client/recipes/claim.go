@@ -18,7 +18,8 @@ type claim struct {
 	db      *client.Client
 	prefix  string   // prefix of the queue's keys
 	permits []string // keys of the permits
-	id      string
+	id      string   // identifies the caller in the queue
+	holder  string   // identifies the caller in a permit's value
 	owner   string
 	ttl     time.Duration
 	ticket  int64  // place in the queue, or 0 before the caller has waited
@@ -28,7 +29,10 @@ type claim struct {
 }
 
 func newClaim(db *client.Client, prefix string, permits []string, o Options) *claim {
-	return &claim{db: db, prefix: prefix, permits: permits, id: rand.Text(), owner: o.Owner, ttl: o.ttl()}
+	return &claim{
+		db: db, prefix: prefix, permits: permits,
+		id: rand.Text(), holder: rand.Text(), owner: o.Owner, ttl: o.ttl(),
+	}
 }
 
 // keyPrefix returns the prefix of the additional keys that a recipe of the given kind needs. It
@@ -40,9 +44,9 @@ func keyPrefix(name, kind string) string { return name + ":{" + name + "}:" + ki
 // holder will wake them.
 func (c *claim) value() string {
 	if c.unqueued {
-		return c.id + " " + c.owner
+		return c.holder + " " + c.owner
 	}
-	return "+" + c.id + " " + c.owner
+	return "+" + c.holder + " " + c.owner
 }
 
 const (
@@ -166,6 +170,8 @@ func (c *claim) attempt(ctx context.Context, a action) (*Lock, time.Duration, er
 	switch {
 	case errors.Is(err, ErrLost), err == nil && time.Since(began) > c.ttl/2:
 		c.release(ctx, abandonTimeout) // a caller that is always too slow must not block the others
+		// The network may deliver that release much later, when it must not match the next permit.
+		c.holder = rand.Text()
 		return nil, 0, fmt.Errorf("recipes: acquiring %q used up too much of its TTL of %v: %w",
 			c.key, c.ttl, client.ErrTimeout)
 	case err != nil:

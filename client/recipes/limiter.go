@@ -77,6 +77,9 @@ func (l Limiter) reserve(ctx context.Context, key string, n int, horizon time.Du
 
 // maxReservation is how far ahead Wait reserves permits. A caller that crashes or is canceled wastes
 // its reservation, so a longer time would let departed callers delay the others for longer.
+//
+// A caller that has not waited for its turn may reserve only half as far ahead. Otherwise, new
+// callers could take every permit just before the one whose turn it is.
 const maxReservation = time.Second
 
 // Wait blocks until it has acquired n permits for key. It keeps waiting through any outage, and
@@ -94,7 +97,10 @@ func (l Limiter) Wait(ctx context.Context, key string, n int) error {
 func (l Limiter) awaitReservation(ctx context.Context, key string, n int) (time.Duration, error) {
 	var pause backoff.Pause
 	for queued := false; ; {
-		horizon := maxReservation
+		horizon := maxReservation / 2
+		if queued {
+			horizon = maxReservation
+		}
 		if deadline, ok := ctx.Deadline(); ok {
 			horizon = min(horizon, max(time.Until(deadline), 0)).Truncate(time.Microsecond)
 		}
@@ -113,7 +119,7 @@ func (l Limiter) awaitReservation(ctx context.Context, key string, n int) (time.
 				defer turn.Release()
 			}
 		default:
-			timeutil.Sleep(ctx, wait-horizon/2)
+			timeutil.Sleep(ctx, wait-horizon*3/4)
 		}
 		if ctx.Err() != nil {
 			return 0, errors.Join(ctx.Err(), err)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
@@ -81,6 +82,7 @@ func newLock(ctx context.Context, c *claim, token uint64, began time.Time) *Lock
 		c.release(ctx, min(c.ttl, requestTimeout))
 	})
 	renewer.Go(func() { l.renew(began) })
+	context.AfterFunc(l.held, c.db.OnRequire(c.key, token, l.checkToken))
 	return l
 }
 
@@ -98,7 +100,7 @@ func FromContext(ctx context.Context) *Lock {
 func (l *Lock) Token() uint64 { return l.token }
 
 // Key returns the key under which the lock is stored. Every renewal changes the key's version, so
-// use [Lock.Require] rather than [client.Txn.Require] to make a transaction depend on the lock.
+// use [Lock.Require] to make a write depend on the lock.
 func (l *Lock) Key() string { return l.claim.key }
 
 // Context returns a context for the work that the lock protects. It is canceled when the lock is
@@ -120,19 +122,32 @@ func (l *Lock) Err() error { return context.Cause(l.held) }
 // transaction must use the same database as the lock.
 func (l *Lock) Require(tx *client.Txn) {
 	// Read the lock as late as possible, because a renewal after the read causes a retry.
-	tx.BeforeCommit(func(ctx context.Context) error {
-		if l.Err() != nil {
-			return ErrLost
+	tx.BeforeCommit(func(ctx context.Context) error { return l.check(ctx, tx) })
+}
+
+// check reads the lock in tx, and returns ErrLost unless it is still held.
+func (l *Lock) check(ctx context.Context, tx *client.Txn) error {
+	if l.Err() != nil {
+		return ErrLost
+	}
+	err := l.claim.checkValue(tx.Get(ctx, l.Key()))
+	if errors.Is(err, ErrLost) {
+		// Tell the holder now instead of at its next renewal, unless the read was stale.
+		if _, err := l.claim.readVersion(ctx); errors.Is(err, ErrLost) {
+			l.end(ErrLost)
 		}
-		err := l.claim.checkValue(tx.Get(ctx, l.Key()))
-		if errors.Is(err, ErrLost) {
-			// Tell the holder now instead of at its next renewal, unless the read was stale.
-			if _, err := l.claim.readVersion(ctx); errors.Is(err, ErrLost) {
-				l.end(ErrLost)
-			}
-		}
-		return err
-	})
+	}
+	return err
+}
+
+// checkToken is like check, for a transaction that has passed the lock's key and token to
+// [client.Txn.Require], and therefore expects that method's error.
+func (l *Lock) checkToken(ctx context.Context, tx *client.Txn) error {
+	err := l.check(ctx, tx)
+	if errors.Is(err, ErrLost) {
+		return fmt.Errorf("%w: %w", err, client.ErrVersionMismatch)
+	}
+	return err
 }
 
 // Release cancels [Lock.Context] and hands the lock to the next waiter. Call it only after the work

@@ -3,10 +3,13 @@
 package recipes_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -304,6 +307,83 @@ func TestRequire_CommitsOnlyWhileTheLockIsHeld(t *testing.T) {
 	})
 }
 
+func TestRequire_AcceptsTheTokenOfARenewedLock(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		db := open(t)
+		require := func(l *recipes.Lock) error {
+			return db.Transact(t.Context(), func(tx *client.Txn) error {
+				tx.Require(l.Key(), l.Token())
+				tx.Put("report", nil)
+				return nil
+			})
+		}
+		first := mustAcquire(t, db, "lock", longTTL)
+		time.Sleep(longTTL.TTL)
+		must(t, require(first))
+		_, err := db.Delete(t.Context(), "lock")
+		must(t, err)
+		must(t, require(mustAcquire(t, db, "lock", longTTL)))
+		for range 2 { // before and after the first holder has noticed
+			if err := require(first); !errors.Is(err, client.ErrVersionMismatch) {
+				t.Errorf("Transact() with a replaced holder's token = %v, want ErrVersionMismatch", err)
+			}
+		}
+	})
+}
+
+// A releaseDelayer dials connections that break when they send a release, and keeps those requests
+// for later. The first request that runs a script takes a given time.
+type releaseDelayer struct {
+	firstScript atomic.Int64 // in nanoseconds
+	delayed     chan func()  // each function delivers one request
+}
+
+type delayingConn struct {
+	net.Conn
+	*releaseDelayer
+}
+
+func (c delayingConn) Write(b []byte) (int, error) {
+	if regexp.MustCompile("[^']leave").Match(b) { // the argument, rather than the script's source
+		request := slices.Clone(b)
+		c.delayed <- func() { _, _ = c.Conn.Write(request) }
+		return 0, errors.New("cut by the test")
+	}
+	if bytes.Contains(b, []byte("EVAL")) {
+		time.Sleep(time.Duration(c.firstScript.Swap(0)))
+	}
+	return c.Conn.Write(b)
+}
+
+// Close only interrupts the client's reader, so that the delayed requests can still be delivered.
+func (c delayingConn) Close() error { return c.SetReadDeadline(time.Now()) }
+
+// The first attempt takes so long that the caller gives the lock back. The network delivers that
+// release only after the caller has acquired the lock again.
+func TestAcquire_IgnoresTheDelayedReleaseOfAnEarlierAttempt(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		addr := vegadbtest.Start(t).Addr()
+		o := recipes.Options{TTL: time.Second}
+		delayer := &releaseDelayer{delayed: make(chan func(), 1000)}
+		delayer.firstScript.Store(int64(o.TTL * 3 / 4))
+		db, err := client.Open(t.Context(), client.Options{
+			Addresses: []string{addr},
+			Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+				nc, err := bubble.Dialer(t)(ctx, network, address)
+				return delayingConn{nc, delayer}, err
+			},
+		})
+		must(t, err)
+		defer db.Close()
+		l := mustAcquire(t, db, "lock", o)
+		(<-delayer.delayed)()
+		time.Sleep(o.TTL)
+		must(t, l.Err())
+	})
+}
+
 func TestOutage_WarnsTheHolderAndKeepsTheWaiters(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -419,6 +499,29 @@ func TestLimiter_PacesManyWaitersWithAFewRequestsEach(t *testing.T) {
 		}
 		if n := requests.Load(); n > 1500 {
 			t.Errorf("100 waiters made %d requests, want at most 15 each", n)
+		}
+	})
+}
+
+// Each caller returns as soon as its permit is due. Those that are close enough to reserve their next
+// permit directly must not keep the others out.
+func TestLimiter_StarvesNoWaiter(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		l := recipes.Limiter{DB: open(t), Rate: 10, Per: time.Second, Burst: 1}
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		defer cancel()
+		permits := make([]int, 30)
+		var wg sync.WaitGroup
+		for i := range permits {
+			wg.Go(func() {
+				for l.Wait(ctx, "k", 1) == nil {
+					permits[i]++
+				}
+			})
+		}
+		if wg.Wait(); slices.Min(permits) < 8 {
+			t.Errorf("the callers received %v permits, want about 10 each", permits)
 		}
 	})
 }

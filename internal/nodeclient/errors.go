@@ -32,6 +32,7 @@ var (
 	ErrCanceled        error = &sentinel{StatusCanceled, "canceled"}
 	ErrClosed          error = &sentinel{statusClosed, "client is closed"}
 	ErrClusterReplaced error = &sentinel{statusClusterReplaced, "the cluster was replaced"}
+	ErrNoGroup         error = &sentinel{StatusNoGroup, "no such consumer group"}
 )
 
 // Error describes a failed call. Its fields have the same meaning as those of client.Error.
@@ -135,6 +136,7 @@ const (
 	statusClosed          Status = 0xFF00
 	StatusCanceled        Status = 0xFF01
 	statusClusterReplaced Status = 0xFF02
+	StatusNoGroup         Status = 0xFF03
 )
 
 // String returns the name under which the status is documented, such as "NOT_FOUND".
@@ -146,6 +148,8 @@ func (s Status) String() string {
 		return "CANCELED"
 	case statusClusterReplaced:
 		return "CLUSTER_REPLACED"
+	case StatusNoGroup:
+		return "NO_GROUP"
 	}
 	return wire.Status(s).Name()
 }
