@@ -27,6 +27,9 @@ type Client struct {
 	// hasScriptResults is set if the latest reply to a script stated whether the script ran.
 	hasScriptResults atomic.Bool
 	requireChecks    sync.Map // maps each keyVersion to the function that was passed to OnRequire
+
+	watchPolls atomic.Int64  // number of goroutines that are polling for a Watcher
+	largePages chan struct{} // semaphore for Watcher.requestLargePage
 }
 
 // These aliases let Client embed the handles, through which this module's tools reach its
@@ -53,6 +56,7 @@ func Open(ctx context.Context, opts Options) (*Client, error) {
 	}
 	c := &Client{
 		opts: opts, prefix: string(database.Prefix(opts.Database)), idle: make(chan *redisConn, maxIdleRedisConns),
+		largePages: make(chan struct{}, maxLargePages),
 	}
 	o := nodeclient.Options{
 		Addresses: opts.Addresses, Username: opts.Username, Password: opts.Password, TLS: opts.TLS,

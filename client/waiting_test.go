@@ -115,9 +115,10 @@ func TestWaitingCalls_DelayNoOtherCall(t *testing.T) {
 // A faultyPath dials connections on the test's network, counts their writes, and can delay replies
 // or fail.
 type faultyPath struct {
-	writes atomic.Int64
-	delay  atomic.Int64 // of each read, in nanoseconds
-	down   atomic.Bool  // dials fail, and reads lose their data
+	writes    atomic.Int64
+	delay     atomic.Int64 // of each read, in nanoseconds
+	byteDelay atomic.Int64 // of each byte that is read, in nanoseconds
+	down      atomic.Bool  // dials fail, and reads lose their data
 }
 
 type faultyConn struct {
@@ -151,7 +152,7 @@ func (c faultyConn) Write(b []byte) (int, error) {
 
 func (c faultyConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	time.Sleep(time.Duration(c.path.delay.Load()))
+	time.Sleep(time.Duration(c.path.delay.Load() + int64(n)*c.path.byteDelay.Load()))
 	if c.path.down.Load() {
 		return 0, errPathDown
 	}
@@ -262,6 +263,38 @@ func TestPop_ReturnsItsElementAfterTheContextEnds(t *testing.T) {
 			t.Errorf("without a connection, PopLeft() = %v after %v, want ErrCanceled after 100ms", err, elapsed)
 		}
 	})
+}
+
+// Sending the value to all watchers takes 30 seconds, which is longer than a watch request may take.
+func TestWatch_DeliversALargeValueToManyWatchersOnASlowNetwork(t *testing.T) {
+	for _, throughRouter := range []bool{false, true} {
+		bubble.Run(t, fmt.Sprint("router=", throughRouter), func(t *testing.T) {
+			address := vegadbtest.Start(t).Addr()
+			if throughRouter {
+				address = inprocess.StartRouter(t, []string{address}).Addr()
+			}
+			var path faultyPath
+			path.byteDelay.Store(1000)
+			c := path.open(t, address)
+			ctx, cancel := context.WithTimeout(t.Context(), 50*time.Second)
+			defer cancel()
+			var waiting sync.WaitGroup
+			var failures atomic.Int64
+			for range 300 {
+				waiting.Go(func() {
+					if waitingCalls[2](ctx, c, "a") != nil {
+						failures.Add(1)
+					}
+				})
+			}
+			time.Sleep(7 * time.Second) // the first requests did not expect so many others
+			_, err := c.Put(ctx, "key:a", make([]byte, 100_000))
+			must(t, err)
+			if waiting.Wait(); failures.Load() > 0 {
+				t.Errorf("%d watchers did not receive the value in time", failures.Load())
+			}
+		})
+	}
 }
 
 // Long keys reach the partition's limit with 7,800 watches instead of 65,536. The consumer of the

@@ -94,6 +94,14 @@ const (
 	watchTimeout = 10 * time.Second
 	// watchRetryPause is the delay before retrying after a transient failure.
 	watchRetryPause = 200 * time.Millisecond
+
+	// One write can wake all of a client's watchers. If each received a large value immediately, the
+	// replies would time out behind each other, and their retries would make the backlog grow. The
+	// waiting requests therefore share watchReplyBytes, but each may receive at least minWatchReply.
+	// Larger pages are requested separately, at most maxLargePages at a time.
+	watchReplyBytes = 16 << 20
+	minWatchReply   = 4 << 10
+	maxLargePages   = 4
 )
 
 // Watch starts watching key for changes:
@@ -189,24 +197,25 @@ func (c *Client) watch(ctx context.Context, w *Watcher, opts []Option) (*Watcher
 // then sends a second request whose only purpose is to learn the timeline.
 func (w *Watcher) begin(ctx context.Context, p *watchedPartition) error {
 	var reply wire.Response
-	if err := w.request(ctx, *p, wire.WatchBegin, 0, &reply); err != nil {
+	if err := w.request(ctx, *p, wire.Request{OpFlags: wire.WatchBegin}, 0, &reply); err != nil {
 		return err
 	}
 	// The Version field holds a log index in the reply to WatchBegin, and the timeline in the reply
 	// to any other WATCH request.
 	p.pos = wire.WatchPosition{Index: reply.Version + 1}
-	if w.request(ctx, *p, 0, 0, &reply) == nil { // a persistent error will resurface in Changes
+	if w.request(ctx, *p, wire.Request{}, 0, &reply) == nil { // a persistent error will resurface in Changes
 		p.timeline = changelog.Timeline(reply.Version)
 	}
 	return nil
 }
 
 // request sends a WATCH request to the leader of partition p and stores the response in *reply.
+// The caller supplies any flags in req.
 func (w *Watcher) request(
-	ctx context.Context, p watchedPartition, flags uint8, wait time.Duration, reply *wire.Response,
+	ctx context.Context, p watchedPartition, req wire.Request, wait time.Duration, reply *wire.Response,
 ) error {
 	if w.prefix {
-		flags |= wire.WatchPrefix
+		req.OpFlags |= wire.WatchPrefix
 		w.c.nodes.SearchPartition(ctx, p.number) // the partition may have just been split off
 	} else if r := w.c.nodes.Routes(); r != nil {
 		p.number = r.PartitionOf([]byte(w.key)) // a split may have moved the key
@@ -229,7 +238,8 @@ func (w *Watcher) request(
 		ctx, cancel = context.WithTimeout(ctx, wait+timeout)
 		defer cancel()
 	}
-	req := wire.Request{Op: wire.OpWatch, OpFlags: flags, Body: body.Append(nil)}
+	req.Op = wire.OpWatch
+	req.Body = body.Append(nil)
 	err := w.c.nodes.Forward(ctx, p.number, &req, reply)
 	if err == nil && reply.Status != wire.OK {
 		err = &Error{
@@ -286,11 +296,16 @@ func (w *Watcher) Changes(ctx context.Context) iter.Seq2[Change, error] {
 // permanent error occurs. It requests the next page only after the previous one has been received,
 // which bounds memory use when the consumer is slow.
 func (w *Watcher) fetch(ctx context.Context, part int, p watchedPartition, pages chan<- watchPage) {
+	w.c.watchPolls.Add(1)
+	defer w.c.watchPolls.Add(-1)
 	var polls pacer
 	for ctx.Err() == nil {
 		var reply wire.Response
 		page := watchPage{part: part}
-		page.err = w.request(ctx, p, 0, watchWait, &reply)
+		page.err = w.request(ctx, p, w.limitedRequest(), watchWait, &reply)
+		if errors.Is(page.err, ErrTooLarge) {
+			page.err = w.requestLargePage(ctx, p, &reply)
+		}
 		if isTransient(page.err) {
 			polls.wait(ctx)
 			continue
@@ -311,6 +326,22 @@ func (w *Watcher) fetch(ctx context.Context, part int, p watchedPartition, pages
 	}
 }
 
+// limitedRequest returns a request whose reply is limited to its share of watchReplyBytes.
+func (w *Watcher) limitedRequest() wire.Request {
+	share := max(watchReplyBytes/w.c.watchPolls.Load(), minWatchReply)
+	return wire.Request{Flags: wire.FlagReplyLimit, ReplyLimit: uint32(share)}
+}
+
+// requestLargePage requests the changes that did not fit in the reply to a limited request.
+func (w *Watcher) requestLargePage(ctx context.Context, p watchedPartition, reply *wire.Response) error {
+	select {
+	case w.c.largePages <- struct{}{}:
+		defer func() { <-w.c.largePages }()
+	case <-ctx.Done(): // the request fails without being sent
+	}
+	return w.request(ctx, p, wire.Request{}, 0, reply)
+}
+
 // handOver sends page on the pages channel, unless ctx is done first. While the consumer is busy, it
 // keeps sending requests from position p, so that the server does not consider the watch idle.
 func (w *Watcher) handOver(ctx context.Context, p watchedPartition, page watchPage, pages chan<- watchPage) {
@@ -323,7 +354,8 @@ func (w *Watcher) handOver(ctx context.Context, p watchedPartition, page watchPa
 		case <-time.After(watchWait):
 		}
 		if page.err == nil {
-			_ = w.request(ctx, p, 0, 0, new(wire.Response)) // the next poll reports any lasting error
+			// The next poll reports any lasting error.
+			_ = w.request(ctx, p, w.limitedRequest(), 0, new(wire.Response))
 		}
 	}
 }

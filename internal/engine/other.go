@@ -75,7 +75,7 @@ func (c *conn) executeQuery(r *request.Request, out *request.Reply) (task, error
 	case wire.OpMemory:
 		return e.scanMemory(r)
 	case wire.OpWatch:
-		return e.Watch(r.Query, c.client)
+		return e.Watch(r.Query, r.ReplyLimit, c.client)
 	case wire.OpHistory:
 		return e.History(r.Query, c.client)
 	}

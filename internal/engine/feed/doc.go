@@ -2,7 +2,7 @@
 // to the data.
 //
 //	feeds := feed.New(draining, data) // one per node
-//	run, err := feeds.Watch(query, client)
+//	run, err := feeds.Watch(query, 0, client)
 //	err = run(&reply) // blocks, so call it on a separate goroutine
 //
 // WATCH (watch.go) returns the changes to a key or key prefix after a given log position. If there
