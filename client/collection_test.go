@@ -38,7 +38,7 @@ type transcript struct{ got []string }
 // Err variable.
 func (s *transcript) record(results ...any) {
 	line := fmt.Sprint(results...)
-	for _, known := range []error{ErrNotFound, ErrWrongType, ErrNotInteger, ErrOverflow, ErrAlreadyExists, ErrInvalidArgument, ErrTimeout} {
+	for _, known := range []error{ErrNotFound, ErrNoGroup, ErrWrongType, ErrNotInteger, ErrOverflow, ErrAlreadyExists, ErrInvalidArgument, ErrTimeout} {
 		if err, ok := results[len(results)-1].(error); ok && errors.Is(err, known) {
 			line = known.Error()
 		}
@@ -211,7 +211,7 @@ func TestStream_MethodsRunTheirCommands(t *testing.T) {
 	s.record(events.Trim(ctx, 1))
 	s.record(fields(events.Group("none").Read(ctx, "one", 1)))
 	s.want(t, "<nil>", "vegadb: already exists", "vegadb: not found", "3 <nil>", "map[n:0]map[n:1]<nil>", "map[n:2]map[n:1]<nil>", "map[n:1]map[n:2]<nil>",
-		"map[n:0]map[n:1]<nil>", "map[n:2]<nil>", "vegadb: not found", "2 <nil>", "map[n:1]<nil>", "1 <nil>", "1 <nil>", "vegadb: not found")
+		"map[n:0]map[n:1]<nil>", "map[n:2]<nil>", "vegadb: not found", "2 <nil>", "map[n:1]<nil>", "1 <nil>", "1 <nil>", "vegadb: no such consumer group")
 }
 
 func TestPop_WaitsForAnElement(t *testing.T) {

@@ -158,6 +158,7 @@ var commandStatus = []struct {
 	{"WRONGTYPE", wire.WrongType},
 	{"OOM", wire.MemoryLimit},
 	{"NOPERM", wire.PermissionDenied},
+	{"ERR ACL failure in script", wire.PermissionDenied},
 	{"NOGROUP", wire.Status(nodeclient.StatusNoGroup)},
 	{"BUSYGROUP", wire.AlreadyExists},
 	{"ERR no such key", wire.NotFound},

@@ -47,6 +47,6 @@
 // that have crashed delay the others by at most that TTL, regardless of their number. In very long
 // queues, the checks are 2 ms apart for each waiter ahead, and the delay is three such intervals.
 //
-// The queue needs permission to run scripts. A user who only has GET, SET and DEL polls at least
-// once a second instead, and is not served in order.
+// The queue needs permission to run queue.lua and the commands in it. A user who only has GET, SET
+// and DEL polls at least once a second instead, and is not served in order.
 package recipes

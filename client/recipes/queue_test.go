@@ -260,6 +260,21 @@ func TestLock_ExcludesOldClientsAndUsersWithoutScripts(t *testing.T) {
 	})
 }
 
+// These users may start the queue's script, but not finish it.
+func TestLock_WorksWithoutSomeCommandsOfTheQueue(t *testing.T) {
+	t.Parallel()
+	for _, rules := range []string{"+@read +@write +@scripting", "+get +set +del +eval", "+@all -@list"} {
+		bubble.Run(t, rules, func(t *testing.T) {
+			db := inprocess.Open(t, addUser(t, vegadbtest.Start(t).Addr(), "~shop:* "+rules))
+			time.AfterFunc(time.Second, mustAcquire(t, db, "shop:lock", longTTL).Release)
+			began := time.Now()
+			if mustAcquire(t, db, "shop:lock", longTTL); time.Since(began) > 3*time.Second {
+				t.Errorf("the second holder waited for %v, want at most 3s", time.Since(began))
+			}
+		})
+	}
+}
+
 func TestLead_StaysLeaderUntilItsWorkReturns(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
