@@ -273,7 +273,7 @@ func TestCluster_ScansAndCountsCoverLedPartitions(t *testing.T) {
 	c := h.Connect()
 	scan := func() (keys int) {
 		for cursor := "0"; ; {
-			got := resptest.Strings(c.Try("SCAN " + cursor + " COUNT 7"))
+			got := resptest.Strings(c.Do("SCAN " + cursor + " COUNT 7"))
 			for _, field := range got {
 				if strings.HasPrefix(field, "{") {
 					keys++
@@ -286,7 +286,7 @@ func TestCluster_ScansAndCountsCoverLedPartitions(t *testing.T) {
 	}
 	check := func(what string, want int) {
 		t.Helper()
-		if got := c.Try("DBSIZE"); got != fmt.Sprintf(":%d\r\n", want) {
+		if got := c.Do("DBSIZE"); got != fmt.Sprintf(":%d\r\n", want) {
 			t.Errorf("%s: DBSIZE returned %q, want %d", what, got, want)
 		}
 		if got := strings.Count(c.Do("KEYS *"), "{"); got != want {

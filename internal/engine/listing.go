@@ -1,9 +1,16 @@
 package engine
 
 import (
+	"cmp"
+	"slices"
+	"sync"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
@@ -18,6 +25,9 @@ import (
 // executeListing executes a command that lists or counts keys, such as KEYS, SCAN or DBSIZE. It
 // returns a nil task if the reply is already complete.
 func (c *conn) executeListing(r *request.Request, out *request.Reply) (task, error) {
+	if c.engine.Clustered && r.FromReplicas && r.Level != wire.Local {
+		return c.engine.listLater(r, nil, c.listReplicas), nil
+	}
 	switch r.Commands[0].Spec.Tag {
 	case command.TagDBSize, command.TagRandomKey:
 		return c.afterPrepared(r, out, c.list)
@@ -63,6 +73,59 @@ func (c *conn) list(r *request.Request, out *request.Reply) error {
 	return dataset.ClientError(err, lister.Args.Slot)
 }
 
+// listReplicas is like list for a client that reads from replicas, but first waits until every
+// replica on this node reflects the writes that have been acknowledged.
+func (c *conn) listReplicas(r *request.Request, out *request.Reply) error {
+	e := c.engine
+	var replicas []*partition.Partition
+	// A replica that catches up may apply a split, and the new partition then needs a barrier too.
+	for slots := (*ring.Table)(nil); slots != e.Slots.Load(); {
+		slots = e.Slots.Load()
+		replicas = e.replicasToList()
+		// A maximum age of zero requires a ReadIndex round, which works on any kind of replica.
+		if err := e.awaitBarriers(replicas, wire.Bounded); err != nil {
+			return errReplicaBehind
+		}
+	}
+	if err := e.AwaitBatches(e.preparedWrites(r)...); err != nil {
+		return err
+	}
+	r.Now = e.Node.Now()
+	err := c.list(r, out)
+	// The listing skips a replica that was removed, or began to load a snapshot, in the meantime.
+	if slices.ContainsFunc(replicas, func(p *partition.Partition) bool { return !e.Leadership.HasReplica(p) }) {
+		return cmp.Or[error](err, errReplicaBehind)
+	}
+	return err
+}
+
+var errReplicaBehind = resp.NewError("CLUSTERDOWN",
+	"This node cannot confirm that all of its replicas are up to date; try again in a moment")
+
+// replicasToList returns the partitions that a listing after READONLY must cover. Clients regard a
+// node that leads nothing as a complete copy of its master, so on such a node they include the
+// replicas that are still loading.
+func (e *Engine) replicasToList() []*partition.Partition {
+	isMaster := slices.ContainsFunc(e.Present(), e.Leadership.Leads)
+	return slices.DeleteFunc(slices.Clone(e.Present()), func(p *partition.Partition) bool {
+		isExpected := !isMaster && p.Mode() == partition.ModeRaft
+		return !isExpected && !e.Leadership.HasReplica(p)
+	})
+}
+
+// awaitBarriers blocks until each of the partitions has passed a read barrier at the given level,
+// which confirms that its data is current. The barriers are requested concurrently, so that they
+// share one round of messages.
+func (e *Engine) awaitBarriers(partitions []*partition.Partition, level wire.Consistency) error {
+	errs := make([]error, len(partitions))
+	var barriers sync.WaitGroup
+	for i, p := range partitions {
+		barriers.Go(func() { _, errs[i] = partition.AwaitGrant(e.Ctx, e.Leadership, p, level, 0) })
+	}
+	barriers.Wait()
+	return cmp.Or(errs...)
+}
+
 // afterPrepared calls list once the cross-partition transactions that are currently prepared have
 // been resolved. If there are none, it calls list immediately and returns a nil task.
 func (c *conn) afterPrepared(r *request.Request, out *request.Reply, list lister) (task, error) {
@@ -93,14 +156,14 @@ func (e *Engine) listLater(r *request.Request, prepared []partition.PreparedTran
 }
 
 // preparedWrites returns the prepared cross-partition transactions whose writes could affect the
-// result of a listing. It returns nil if r may read from replicas, because such a listing is
-// allowed to be stale.
+// result of a listing. It returns nil if r reads from replicas at the Local level, because such a
+// listing is allowed to be stale.
 func (e *Engine) preparedWrites(r *request.Request) (prepared []partition.PreparedTransaction) {
-	if r.FromReplicas {
+	if r.FromReplicas && r.Level == wire.Local {
 		return nil
 	}
 	for _, p := range e.Present() {
-		if l := p.Locks(); l != nil && l.WritesAny() && e.Leadership.Leads(p) {
+		if l := p.Locks(); l != nil && l.WritesAny() && (r.FromReplicas || e.Leadership.Leads(p)) {
 			prepared = append(prepared, p.Prepared())
 		}
 	}

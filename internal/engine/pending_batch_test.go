@@ -95,7 +95,7 @@ func TestPendingBatch_BlocksOnlyRequestsOnItsKeys(t *testing.T) {
 			// early.
 			l.send("INCR #free; GET #absent; INCR #free; GET #b").WantNext(1, nil, 2, "old")
 			l.send(`EVAL "return redis.call('INCR', KEYS[1])" 1 #free`).WantNext(3)
-			l.send("READONLY; GET #a").WantNext("+OK", "old")
+			l.send("VEGA CONSISTENCY local; GET #a").WantNext("+OK", "old")
 			l.participate(&txn.Finish{Epoch: 1, ID: l.id, Commit: true})
 			waiting.WantNext(want...)
 		}

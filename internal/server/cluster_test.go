@@ -219,9 +219,11 @@ func TestReadLevel_IsSetPerConnection(t *testing.T) {
 	}{
 		{"VEGA CONSISTENCY", "lease", nil},
 		{"GET " + remoteKey, moved, []harness.ReadBarrier{{Partition: 1, Level: wire.Lease}}},
-		// READONLY selects local reads, which a follower can serve. Writes are still redirected.
+		// READONLY does not change the level.
 		{"READONLY", "+OK", nil},
-		{"VEGA CONSISTENCY", "local", nil},
+		{"VEGA CONSISTENCY", "lease", nil},
+		// A follower can serve local reads. Writes are still redirected.
+		{"VEGA CONSISTENCY local", "+OK", nil},
 		{"GET " + remoteKey, nil, []harness.ReadBarrier{{Partition: 1, Level: wire.Local}}},
 		{"GET " + noReplicaKey, "-CLUSTERDOWN " + partition.ErrNotHere.Error(),
 			[]harness.ReadBarrier{{Partition: 2, Level: wire.Local}}},

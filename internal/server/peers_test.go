@@ -189,7 +189,7 @@ func dialNative(t *testing.T, h *harness.Harness) (net.Conn, *bufio.Reader) {
 }
 
 // checkReadLevels reads a key from one node, first over the native protocol at each consistency
-// level and then over RESP with READONLY.
+// level and then over RESP at the local level.
 //
 // A local read returns whatever the node has applied. A session read must reflect a given log
 // index, and a bounded read must not be older than a given age. Linearizable and lease reads need
@@ -241,7 +241,7 @@ func checkReadLevels(t *testing.T, h *harness.Harness, key, want string) {
 	}
 
 	dialRESP(h).Pipelined(func(p *resptest.Pipeline) {
-		p.Want("+OK", "READONLY")
+		p.Want("+OK", "VEGA CONSISTENCY local")
 		p.Want(want, "GET", key)
 		p.Want("+PONG", "PING")
 	})

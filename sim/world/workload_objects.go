@@ -56,7 +56,9 @@ func (l *objects) current() *object {
 
 func (l *objects) run(ctx context.Context) {
 	l.start(ctx, l.w.newUser(l.name, 0), l.step)
-	l.start(ctx, l.w.newUser(l.name, 1), l.step)
+	u := l.w.newUser(l.name, 1)
+	u.replica = &redisConn{u: u, port: clusterPort, readOnly: true}
+	l.start(ctx, u, l.step)
 	l.start(ctx, l.w.newRedisUser(l.name, 2), l.step)
 }
 

@@ -29,6 +29,8 @@ type redisConn struct {
 	to    *machine
 	run   *processRun
 	dials int // number of connections opened so far
+	// readOnly makes each connection begin with READONLY.
+	readOnly bool
 }
 
 // useRedis makes u send its commands to the given port using the Redis protocol. It returns u.
@@ -40,6 +42,17 @@ func (u *user) useRedis(port string) *user {
 // newRedisUser returns a user that sends Redis commands to the nodes' client ports.
 func (w *World) newRedisUser(workload string, i int) *user {
 	return w.newUser(workload, i).useRedis(clientPort)
+}
+
+// readFromReplica sends a read to a node's Redis Cluster port after READONLY, as a cluster client
+// does if it is configured to read from replicas. It moves to another node after an error, and
+// occasionally without one.
+func (u *user) readFromReplica(ctx context.Context, args ...string) history.Reply {
+	reply := u.replica.do(ctx, args...)
+	if reply.Outcome != history.OK || u.rng.IntN(10) == 0 {
+		u.replica.close()
+	}
+	return reply
 }
 
 func (c *redisConn) connect(ctx context.Context) error {
@@ -54,10 +67,16 @@ func (c *redisConn) connect(ctx context.Context) error {
 		return errors.New("the node is down")
 	}
 	conn, err := c.u.network.DialContext(ctx, "tcp", c.to.at(c.port))
-	if err == nil {
-		c.conn = conn
-		c.in = resp.NewReplyReader(conn)
-		c.dials++
+	if err != nil {
+		return err
+	}
+	c.conn = conn
+	c.in = resp.NewReplyReader(conn)
+	c.dials++
+	if c.readOnly {
+		if err = errorOf(c.do(ctx, "readonly")); err != nil {
+			c.close()
+		}
 	}
 	return err
 }

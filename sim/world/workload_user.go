@@ -22,6 +22,8 @@ type user struct {
 	*worker
 	rng   *rand.Rand
 	redis *redisConn // nil if the user uses the Go client
+	// replica, if not nil, is a second Redis connection that receives half of the user's reads.
+	replica *redisConn
 	// lastValue is the number most recently returned by value. Each user has its own range.
 	lastValue int
 }
@@ -86,6 +88,9 @@ func (u *user) value() string {
 // send executes a Redis command in the partition that owns key. It uses the user's Redis connection
 // if there is one, and the Go client otherwise.
 func (u *user) send(ctx context.Context, key string, readOnly bool, args ...string) history.Reply {
+	if readOnly && u.replica != nil && u.rng.IntN(2) == 0 {
+		return u.readFromReplica(ctx, args...)
+	}
 	if u.redis != nil {
 		return u.redis.do(ctx, args...)
 	}

@@ -213,9 +213,10 @@ func TestUsers_NodeEnforcesAPasswordSetWhileItWasDown(t *testing.T) {
 		if health := c.health(n, "", ""); !strings.HasPrefix(health, "unavailable") {
 			t.Errorf("status = %s, want unavailable", health)
 		}
-		// A client may still ask for stale reads with READONLY, and sees only the data from before
-		// the password was set. It must be disconnected once the node learns of the password.
-		anonymous := c.expect(n.RedisClusterAddr(), "PING", "+PONG", "READONLY", "+OK", "GET k", "public")
+		// A client may still ask for stale reads, and sees only the data from before the
+		// password was set. It must be disconnected once the node learns of the password.
+		anonymous := c.expect(n.RedisClusterAddr(), "PING", "+PONG", "READONLY", "+OK", "GET k", "-LOADING",
+			"VEGA CONSISTENCY local", "+OK", "GET k", "public")
 
 		c.start(0)
 		if rest, err := io.ReadAll(anonymous); err != nil {

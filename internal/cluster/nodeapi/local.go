@@ -144,6 +144,9 @@ type Partitions interface {
 	// Leads reports whether this node is the partition's Raft leader.
 	Leads(partition int) bool
 	HasReplica(partition int) bool
+	// IsFollower reports whether this node has a readable replica of the partition, and knows that
+	// another node leads it or is about to.
+	IsFollower(partition int) bool
 	// LastApplied identifies the last entry that this node has applied. It does not block.
 	LastApplied(partition int) (index, term uint64)
 	// LogPosition returns the log position of the write that gave a key this version.

@@ -40,8 +40,7 @@ func clusterCommands() []*command.Spec {
 			Name: "readonly", Flags: immediate | command.FlagNoScript,
 			Categories: "connection", Since: "3.0.0", Complexity: "O(1)",
 			Scope: command.ScopeConnection, Role: command.RoleFrontEnd, Access: command.AccessRead,
-			Summary: "On the Redis Cluster port, allows stale reads from any replica, unless VEGA " +
-				"CONSISTENCY is set.",
+			Summary: "On the Redis Cluster port, lets a follower serve reads, at the same consistency level.",
 		},
 		{
 			Name: "readwrite", Like: "readonly",

@@ -31,8 +31,7 @@ type Listing struct {
 }
 
 var errGap = resp.NewError("CLUSTERDOWN",
-	"Some partitions have no known leader, so their keys would be missing; try again in a moment, or read "+
-		"from replicas (READONLY)")
+	"Some partitions have no known leader, so their keys would be missing; try again in a moment")
 
 // NewListing returns a Listing of the partitions that this node leads or, if fromReplicas is set,
 // of all partitions that have a replica on this node. If strict is set, the listing fails when it

@@ -2,6 +2,7 @@ package local
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
@@ -42,6 +43,7 @@ type Node interface {
 type Leadership interface {
 	Leads(p *partition.Partition) bool
 	HasReplica(p *partition.Partition) bool
+	Leader(p *partition.Partition) error
 }
 
 // TopologySource provides the cluster's topology, which lists the nodes and each partition's
@@ -104,6 +106,15 @@ type partitions struct {
 func (p *partitions) MaxPartitions() int            { return len(p.all) }
 func (p *partitions) Leads(partition int) bool      { return p.leadership.Leads(p.all[partition]) }
 func (p *partitions) HasReplica(partition int) bool { return p.leadership.HasReplica(p.all[partition]) }
+
+func (p *partitions) IsFollower(number int) bool {
+	if !p.HasReplica(number) {
+		return false
+	}
+	err := p.leadership.Leader(p.all[number])
+	_, knowsLeader := errors.AsType[*partition.NotLeaderError](err)
+	return knowsLeader || err == partition.ErrTransferring
+}
 
 func (p *partitions) LastApplied(partition int) (index, term uint64) {
 	return p.all[partition].LastApplied()

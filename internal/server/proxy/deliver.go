@@ -117,6 +117,7 @@ func setReply(w *resp.Writer, reply []byte) {
 // These errors are shared and must not be modified.
 var (
 	errEmptyReply   = resp.Err("the node's reply was empty")
+	errLeaderSilent = wire.NewError(wire.Unavailable, "the leader did not reply in time, so nothing was executed")
 	errQueryTimeout = resp.Err("Timeout limit was reached: the query exceeded the router's request-timeout, " +
 		"which applies regardless of its TIMEOUT")
 )
@@ -144,6 +145,9 @@ func (f *call) replyInRESP() []byte {
 		err = errQueryTimeout
 	case isQuery && (r.Status == wire.Unavailable || r.Status == wire.Loading):
 		err = request.ErrSearchIncomplete
+	// A cluster client retries CLUSTERDOWN, possibly on another node, but treats ERR as final.
+	case r.Status == wire.Timeout && f.Client.FromReplicas:
+		err = errLeaderSilent
 	default:
 		err = wire.NewError(r.Status, cmp.Or(r.Text, r.Status.Description()))
 	}

@@ -193,13 +193,17 @@ func (s *Service) CloseWaitingClients() {
 }
 
 // closeIfWaiting closes conn if its client is blocked or subscribed. Such a client sends no
-// commands, so closeIfIsolated would never be called for it.
+// commands, so closeIfIsolated would never be called for it. A blocked Redis Cluster client
+// only receives an error, after which it looks for another node by itself.
 func (s *Service) closeIfWaiting(conn *session.Session) {
 	front := frontEndOf(conn)
-	if front == nil || !needsDisconnect(conn) {
+	if front == nil {
 		return
 	}
 	switch b := front.blocked.Load(); {
+	case b != nil && conn.RedisCluster:
+		b.signal(eventIsolated)
+	case !needsDisconnect(conn):
 	case b != nil && !s.HasNode():
 		// A router waits out the outage, so that it never loses an element that was already popped.
 	case front.signalBlocked(eventIsolated): // an attempt in flight can still return an element

@@ -36,15 +36,12 @@ func handleVegaConsistency(s *frontEnd, cmd call) {
 }
 
 // readLevel returns the consistency level in effect for the connection's reads. If the client has
-// not chosen one, a connection that is served locally uses the server's default, or "local" if it
-// has sent READONLY. A connection whose requests are forwarded to other nodes reports "default".
+// not chosen one, a connection that is served locally uses the server's default. A connection
+// whose requests are forwarded to other nodes reports "default".
 func (s *frontEnd) readLevel() readLevel {
 	level := s.reads
 	if level.Level == wire.ConsistencyDefault && !s.conn.UsesProxy() {
 		level.Level, level.MaxAgeMs = request.DefaultLevel(s.settings())
-		if s.fromReplicas {
-			level.Level = wire.Local
-		}
 	}
 	return level
 }

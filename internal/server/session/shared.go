@@ -127,8 +127,8 @@ type Shared struct {
 	Hub          *pubsub.Hub
 	Bus          *bus.Bus
 	DiscoveryHub *pubsub.Hub // carries only Sentinel events
-	led          []bool      // which partitions this node led at the last CheckLeaders
-	ledSlots     *ring.Table // the slot table at that time
+	roles        []role      // this node's role in each partition at the last CheckLeaders
+	roleSlots    *ring.Table // the slot table at that time
 
 	Sessions    registry
 	rejectLog   metrics.LogLimiter // keeps rejected connections from flooding the log

@@ -88,8 +88,12 @@ func (p *Pipeline) RecordLocalRead(awaitsBarrier bool) {
 }
 
 // prefersLeader reports whether r is a lone read that this follower should forward. A client is assumed
-// not to pipeline if its previous request arrived alone. Large values are better read locally.
+// not to pipeline if its previous request arrived alone. Large values are better read locally, and
+// a client that has sent READONLY has chosen this node in order to relieve the leader.
 func (p *Pipeline) prefersLeader(r *request.Request) bool {
+	if r.FromReplicas {
+		return false
+	}
 	isAlone := p.reads.lastRequests == 1 && p.reads.requests == 0
 	if !isAlone || !needsNoCall(r) || r.Level > wire.Lease || p.load.window.Largest > request.PromptReplyBytes {
 		return false
