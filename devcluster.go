@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -125,6 +126,9 @@ func (c *DevCluster) Restart(i int) (*Node, error) {
 	if cfg.RedisClusterAddr != config.RedisClusterNone {
 		cfg.RedisClusterAddr = config.RedisClusterAuto
 	}
+	if host, _, err := net.SplitHostPort(cfg.TLSAddr); err == nil && i > 0 {
+		cfg.TLSAddr = net.JoinHostPort(host, "0") // only the first node can use the configured port
+	}
 	if i > 0 {
 		cfg.SentinelAddr = "" // only the first node can listen on this address
 		cfg.UnixSocket = ""   // the first node's socket serves all the data
@@ -160,6 +164,7 @@ func (c *DevCluster) withLastAddresses(i int, cfg Config) Config {
 		return cfg
 	}
 	cfg.Addr = last.Addr()
+	cfg.TLSAddr = last.TLSAddr()
 	cfg.AdminAddr = last.AdminAddr()
 	cfg.PeerAddr = cmp.Or(last.PeerAddr(), cfg.PeerAddr)
 	cfg.RedisClusterAddr = cmp.Or(last.RedisClusterAddr(), cfg.RedisClusterAddr)

@@ -27,6 +27,7 @@ type ports struct {
 
 	// certs maps a port name to its certificates. Ports that do not use TLS have no entry.
 	certs   map[string]*certs.Certificates
+	tlsAddr string       // empty if there is no second client port
 	adminLn net.Listener // nil if there is no admin port
 	admin   *admin.HTTP
 	server  *server.Server
@@ -42,8 +43,8 @@ const (
 	peerPort   = "peer"
 )
 
-// bind loads the client port's certificate, checks that the client port is available, and opens the
-// admin port. Doing this first lets a node detect these errors before it modifies anything on disk.
+// bind loads the client port's certificate, checks that the client ports are available, and opens
+// the admin port. Doing this first lets a node detect these errors before it modifies anything on disk.
 // If a later startup step fails, the caller must call unbind.
 func (p *ports) bind() (err error) {
 	c := p.settings
@@ -58,6 +59,11 @@ func (p *ports) bind() (err error) {
 	}
 	if err := p.probe(c.Addr); err != nil {
 		return fmt.Errorf("cannot serve clients on --addr %s: %w", c.Addr, err)
+	}
+	if c.TLSAddr != "" {
+		if err := p.probe(c.TLSAddr); err != nil {
+			return fmt.Errorf("cannot serve clients on --tls-addr %s: %w", c.TLSAddr, err)
+		}
 	}
 	if c.AdminAddr == "" {
 		return nil
@@ -86,7 +92,7 @@ func (p *ports) probe(addr string) error {
 }
 
 // serveClients fills in the options that nodes and routers share, and starts serving on the client
-// port.
+// ports.
 func (p *ports) serveClients(o server.Options) error {
 	o.Cluster = p.proxy
 	o.Network = p.network
@@ -96,7 +102,16 @@ func (p *ports) serveClients(o server.Options) error {
 		o.TLS = c.Config()
 	}
 	p.server = server.New(o)
-	return p.server.Start(p.settings.Addr)
+	if err := p.server.Start(p.settings.Addr); err != nil || p.settings.TLSAddr == "" {
+		return err
+	}
+	bound, err := p.server.StartTLS(p.settings.TLSAddr)
+	if err != nil {
+		err = fmt.Errorf("cannot serve clients on --tls-addr %s: %w", p.settings.TLSAddr, err)
+		return errors.Join(err, p.server.Stop(context.Background()))
+	}
+	p.tlsAddr = bound.String()
+	return nil
 }
 
 // serveAdmin fills in the options that nodes and routers share, and starts serving on the admin
@@ -129,6 +144,9 @@ func (p *ports) watchCertificates() (ctx context.Context) {
 
 // Addr returns the client port's address as host:port.
 func (p *ports) Addr() string { return p.server.Addr().String() }
+
+// TLSAddr returns the address of the second client port, which requires TLS, or "" if there is none.
+func (p *ports) TLSAddr() string { return p.tlsAddr }
 
 // AdminAddr returns the address of the admin HTTP API, or "" if it is disabled.
 func (p *ports) AdminAddr() string {

@@ -3,6 +3,7 @@
 package embedded
 
 import (
+	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -24,6 +25,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
@@ -144,6 +146,71 @@ func TestTLS_OptionalServesClientsWithAndWithoutIt(t *testing.T) {
 		if n := shards[0].Nodes[0]; n.Port == 0 || n.TLSPort != n.Port {
 			t.Errorf("CLUSTER SHARDS lists port %d and tls-port %d, want the same port twice", n.Port, n.TLSPort)
 		}
+	}
+}
+
+// With tls-addr, that port requires TLS and a certificate, and never refers a client to the other
+// ports, which do not use TLS.
+func TestTLS_SecondPortServesTheSameDataAsThePlainPort(t *testing.T) {
+	t.Parallel()
+	cert, key, pool := writeCertificate(t, t.TempDir(), "server and client")
+	pair, err := tls.LoadX509KeyPair(cert, key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	secure := &tls.Config{RootCAs: pool, Certificates: []tls.Certificate{pair}}
+	dialTLS := func(addr string, config *tls.Config) *resptest.Client {
+		conn, err := net.Dial("tcp", addr)
+		if err != nil {
+			t.Fatal(err)
+		}
+		config = config.Clone()
+		config.ServerName = "127.0.0.1"
+		return resptest.New(t, tls.Client(conn, config))
+	}
+	configure := func(c *vegadb.Config) {
+		c.TLSAddr = "127.0.0.1:0"
+		c.TLSCert = cert
+		c.TLSKey = key
+		c.TLSClientCA = cert
+	}
+	single := vegadbtest.Start(t, configure, func(c *vegadb.Config) { c.AdvertiseAddr = "localhost:1" })
+	member := vegadbtest.StartCluster(t, 2, configure).Nodes()[1]
+	for _, node := range []*vegadb.Node{single, member} {
+		plain := resptest.Dial(t, node.Addr())
+		plain.Want("+OK", "SET k v")
+		dialTLS(node.TLSAddr(), secure).Want("v", "GET k")
+		for name, c := range map[string]*resptest.Client{
+			"plaintext":      resptest.Dial(t, node.TLSAddr()),
+			"no certificate": dialTLS(node.TLSAddr(), &tls.Config{RootCAs: pool}),
+		} {
+			if reply := c.Do("GET k"); !resptest.Lost(reply) && !strings.Contains(reply, "requires TLS") {
+				t.Errorf("%s: GET at tls-addr returned %q, want a rejection", name, reply)
+			}
+		}
+
+		db, err := client.Open(t.Context(), client.Options{Addresses: []string{node.TLSAddr()}, TLS: secure,
+			Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
+				if addr != node.TLSAddr() {
+					t.Errorf("a native client of tls-addr dialed %s", addr)
+				}
+				return new(net.Dialer).DialContext(ctx, network, addr)
+			}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if value, err := db.Get(t.Context(), "k"); string(value) != "v" {
+			t.Errorf("native Get at tls-addr = %q, %v; want v", value, err)
+		}
+		db.Close()
+	}
+	const findMaster = "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster"
+	_, port, _ := net.SplitHostPort(single.TLSAddr())
+	dialTLS(single.TLSAddr(), secure).WantWords("localhost "+port, findMaster)
+	dialTLS(member.TLSAddr(), secure).Want("-ERR unknown command...", findMaster)
+	if shards := resptest.Dial(t, member.RedisClusterAddr()).Words("CLUSTER SHARDS"); !strings.Contains(shards, " port ") ||
+		strings.Contains(shards, "tls-port") {
+		t.Errorf("CLUSTER SHARDS = %q, want only plaintext ports", shards)
 	}
 }
 

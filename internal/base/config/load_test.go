@@ -77,6 +77,7 @@ func TestLoad_FlagsOverrideEnvironmentOverridesFileOverridesDefault(t *testing.T
 var requiredWith = map[string][]string{
 	"tls-cert":            {"tls-key", "k"},
 	"tls-key":             {"tls-cert", "c"},
+	"tls-addr":            {"tls-cert", "c", "tls-key", "k"},
 	"tls-optional":        {"tls-cert", "c", "tls-key", "k"},
 	"admin-tls":           {"tls-cert", "c", "tls-key", "k"},
 	"tls-client-ca":       {"tls-cert", "c", "tls-key", "k"},

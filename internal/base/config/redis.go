@@ -36,11 +36,28 @@ func derivedParameters() []derivedParameter {
 			return fmt.Sprintf("normal %d 0 0 slave 0 0 0 pubsub %[1]d 0 0", c.OutputLimit)
 		}, setOutputLimits},
 		{"bind", func(c *Server) string { host, _, _ := net.SplitHostPort(c.Addr); return host }, nil},
-		{"port", func(c *Server) string { _, port, _ := net.SplitHostPort(c.Addr); return port }, nil},
+		{"port", func(c *Server) string { plain, _ := c.RedisPorts(); return plain }, nil},
+		{"tls-port", func(c *Server) string { _, secure := c.RedisPorts(); return secure }, nil},
 		{"databases", fixed(strconv.Itoa(database.Count)), nil},
 		{"cluster-enabled", fixed("no"), nil},
 		{"import-mode", fixed("no"), setImportMode},
 	}
+}
+
+// RedisPorts returns the values of Redis's port and tls-port settings that describe this server. A
+// port that does not exist is "0".
+func (c *Server) RedisPorts() (plain, secure string) {
+	_, port, _ := net.SplitHostPort(c.Addr)
+	switch {
+	case c.TLSAddr != "":
+		_, secure, _ = net.SplitHostPort(c.TLSAddr)
+		return port, secure
+	case c.TLSOptional:
+		return port, port
+	case c.AddrRequiresTLS():
+		return "0", port
+	}
+	return port, "0"
 }
 
 var errInMemory = errors.New("this node was started with in-memory and cannot write to disk")

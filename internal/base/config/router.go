@@ -132,7 +132,7 @@ func clusterSettings(r *Router) []*SettingOf[Router] {
 // frontRows returns the settings that a router shares with a server, bound to Router.Front.
 func frontRows() []*SettingOf[Router] {
 	names := []string{
-		"addr", "admin-addr", "allow-no-auth",
+		"addr", "tls-addr", "admin-addr", "allow-no-auth",
 		"auth-failures-per-minute", "tls-cert", "tls-key", "tls-optional",
 		"tls-client-ca", "tls-min-version", "debug-endpoints",
 		"max-value-bytes", "max-connections", "max-connections-per-address", "max-query-bytes", "max-pipeline-bytes",

@@ -34,6 +34,7 @@ func TestRouter_DefaultsNeedOnlyTheCluster(t *testing.T) {
 var routerRequiredWith = map[string][]string{
 	"tls-cert":                {"--tls-key=k"},
 	"tls-key":                 {"--tls-cert=c"},
+	"tls-addr":                {"--tls-cert=c", "--tls-key=k"},
 	"tls-optional":            {"--tls-cert=c", "--tls-key=k"},
 	"tls-client-ca":           {"--tls-cert=c", "--tls-key=k"},
 	"output-limit":            {"--max-value-bytes=1MiB"},

@@ -43,6 +43,7 @@ type Server struct {
 	// Cluster.
 	RedisClusterAddr  string // RedisClusterAuto, RedisClusterNone or host:port
 	ProxyTimeout      time.Duration
+	TLSAddr           string // second client port, which requires TLS; empty disables it
 	SentinelAddr      string // empty disables the Sentinel port
 	SentinelNames     string // comma-separated
 	PeerAddr          string // PeerAuto, PeerNone or host:port

@@ -51,6 +51,13 @@ func listenSettings(c *Server) []*Setting {
 			value: stringValue{&c.Addr, "host:port"},
 		},
 		{
+			Name: "tls-addr", Example: "127.0.0.1:7005",
+			Help: "Second address for clients, which requires TLS. If it is set, addr does not use TLS",
+			Detail: "It requires `tls-cert`, and corresponds to Redis's `tls-port` when `port` is not 0. See " +
+				"[a TLS port beside a plain port](security.md#a-tls-port-beside-a-plain-port).",
+			value: stringValue{&c.TLSAddr, "host:port"},
+		},
+		{
 			Name: "redis-cluster-addr", Example: "127.0.0.1:7003",
 			Help: "Address for Redis Cluster clients, which connect to leaders directly. Use none to disable it",
 			Detail: "`auto` uses the port of `addr` plus 3, if that port is free. The same users, TLS " +
@@ -398,7 +405,7 @@ func securitySettings(c *Server) []*Setting {
 		{
 			Name: "tls-cert", Example: "/etc/vegadb/server.crt",
 			Help:   "PEM certificate chain that enables TLS for clients. It is reloaded when the file changes",
-			Detail: "Once it is set, plaintext connections are rejected unless `tls-optional` is also set.",
+			Detail: "Once it is set, `addr` rejects plaintext connections unless `tls-optional` or `tls-addr` is also set.",
 			value:  stringValue{&c.TLSCert, "file"},
 		},
 		{
@@ -410,14 +417,15 @@ func securitySettings(c *Server) []*Setting {
 			Name: "tls-optional", Example: "true",
 			Help: "Accept plaintext connections as well as TLS connections on the client ports. Requires tls-cert",
 			Detail: "Use this to [enable TLS without downtime](security.md#turn-on-tls-without-an-outage). " +
-				"It does not apply to `admin-addr` or `peer-addr`.",
+				"It does not apply to `tls-addr`, `admin-addr` or `peer-addr`.",
 			value: boolValue{&c.TLSOptional},
 		},
 		{
 			Name: "tls-client-ca", Example: "/etc/vegadb/clients.crt",
 			Help: "PEM file with the CA certificates used to verify clients. Setting it makes client " +
 				"certificates mandatory",
-			value: stringValue{&c.TLSClientCA, "file"},
+			Detail: "If `tls-addr` is set, it protects only that port.",
+			value:  stringValue{&c.TLSClientCA, "file"},
 		},
 		{
 			Name: "tls-min-version", Example: "1.2",

@@ -21,12 +21,14 @@ func (c *Server) HasPasswords() bool {
 // public address.
 //
 // This is also assumed for a node that joins a cluster, because it will receive the cluster's
-// users. The assumption does not hold if the node uses client certificates instead of passwords, or
-// if protected-mode is off and the admin port is not public.
+// users. The assumption does not hold if the node uses client certificates instead of passwords and
+// has no public plaintext port, or if protected-mode is off and the admin port is not public.
 func (c *Server) ExpectsPasswords() bool {
 	adminIsLocal, _ := isLoopbackAddr(c.AdminAddr)
 	loginOptional := c.Unprotected() && (adminIsLocal || c.AdminAddr == "")
-	inheritsUsers := c.Join != "" && c.TLSClientCA == "" && !loginOptional
+	addrIsLocal, _ := isLoopbackAddr(c.Addr)
+	usesCertificates := c.TLSClientCA != "" && (c.AddrRequiresTLS() || addrIsLocal)
+	inheritsUsers := c.Join != "" && !usesCertificates && !loginOptional
 	return c.HasPasswords() || inheritsUsers
 }
 

@@ -131,13 +131,17 @@ func (c *Server) AdminScheme() string {
 	return "http://"
 }
 
-// ClientTLS returns a phrase for the startup banner that describes the use of TLS on the client
-// ports. The phrase starts with a comma, or is empty if TLS is disabled.
+// AddrRequiresTLS reports whether Addr rejects plaintext connections. The Redis Cluster and Sentinel
+// ports always treat TLS in the same way as Addr.
+func (c *Server) AddrRequiresTLS() bool { return c.TLSCert != "" && c.TLSAddr == "" && !c.TLSOptional }
+
+// ClientTLS returns a phrase for the startup banner that describes the use of TLS on Addr. The
+// phrase starts with a comma, or is empty if Addr does not use TLS.
 func (c *Server) ClientTLS() string {
 	switch {
 	case c.TLSOptional:
 		return ", with or without TLS"
-	case c.TLSCert != "":
+	case c.AddrRequiresTLS():
 		return ", over TLS"
 	}
 	return ""
@@ -190,6 +194,8 @@ func (c *Server) checkFront() error {
 	case c.TLSClientCA != "" && c.TLSCert == "":
 		return errors.New("tls-client-ca: requires tls-cert and tls-key, because client certificates " +
 			"work only over TLS")
+	case c.TLSAddr != "" && c.TLSCert == "":
+		return errors.New("tls-addr: requires tls-cert and tls-key")
 	case c.TLSOptional && c.TLSCert == "":
 		return errors.New("tls-optional: requires tls-cert and tls-key")
 	case c.TLSOptional && c.TLSClientCA != "":
@@ -230,9 +236,14 @@ func (c *Server) checkExposure(hasPasswords bool, passwordFlags string) error {
 	}
 	// Client certificates and protected-mode do not apply to the admin port.
 	publicAdmin := hasPasswords || c.AllowNoAuth
-	publicData := publicAdmin || c.TLSClientCA != "" || c.Unprotected()
+	publicTLS := publicAdmin || c.Unprotected() || c.TLSClientCA != ""
+	// With tls-addr, the other data ports do not ask for a certificate.
+	publicData := publicAdmin || c.Unprotected() || (c.TLSClientCA != "" && c.TLSAddr == "")
 
 	err := checkPort("addr", c.Addr, publicData)
+	if c.TLSAddr != "" {
+		err = cmp.Or(err, checkPort("tls-addr", c.TLSAddr, publicTLS))
+	}
 	if c.RedisClusterAddr != RedisClusterAuto && c.RedisClusterAddr != RedisClusterNone {
 		err = cmp.Or(err, checkPort("redis-cluster-addr", c.RedisClusterAddr, publicData))
 	}
@@ -242,11 +253,26 @@ func (c *Server) checkExposure(hasPasswords bool, passwordFlags string) error {
 	if c.AdminAddr != "" {
 		err = cmp.Or(err, checkPort("admin-addr", c.AdminAddr, publicAdmin))
 	}
-	// Port 0 selects any free port, so two such addresses do not collide.
-	if _, port, _ := net.SplitHostPort(c.Addr); err == nil && port != "0" && c.Addr == c.AdminAddr {
-		return invalid("admin-addr", "is the same as addr (%s): use different ports", c.Addr)
+	return cmp.Or(err, c.checkDistinctAddresses())
+}
+
+// checkDistinctAddresses checks that no two ports are configured with the same address.
+func (c *Server) checkDistinctAddresses() error {
+	usedBy := map[string]string{}
+	for _, s := range []struct{ name, addr string }{
+		{"addr", c.Addr}, {"tls-addr", c.TLSAddr}, {"redis-cluster-addr", c.RedisClusterAddr},
+		{"sentinel-addr", c.SentinelAddr}, {"admin-addr", c.AdminAddr},
+	} {
+		// Port 0 selects any free port, so two such addresses do not collide.
+		if _, port, err := net.SplitHostPort(s.addr); err != nil || port == "0" {
+			continue
+		}
+		if other := usedBy[s.addr]; other != "" {
+			return invalid(s.name, "is the same as %s (%s): use different ports", other, s.addr)
+		}
+		usedBy[s.addr] = s.name
 	}
-	return err
+	return nil
 }
 
 // isWildcard reports whether the host in addr is a wildcard such as 0.0.0.0, which other machines

@@ -65,9 +65,48 @@ func TestValidate_PublicAddressRequiresPasswordOrAllowNoAuth(t *testing.T) {
 			c.TLSKey = "k"
 			c.TLSClientCA = "ca"
 		}, exposed},
+		{"tls-addr without a password", func(c *Server) { c.TLSAddr, c.TLSCert, c.TLSKey = ":1", "c", "k" }, exposed},
+		{"client certificates guard tls-addr", withCertifiedPort(func(*Server) {}), ""},
+		{"client certificates do not guard a plain addr", withCertifiedPort(func(c *Server) { c.Addr = ":2" }), exposed},
+		{"or a plain Redis Cluster port", withCertifiedPort(func(c *Server) { c.RedisClusterAddr = ":2" }), exposed},
 		{"TLS without a password", func(c *Server) { c.Addr, c.TLSCert, c.TLSKey = ":1", "c", "k" }, exposed},
 	} {
 		t.Run(tc.name, func(t *testing.T) { checkValidate(t, tc.change, tc.want) })
+	}
+}
+
+// withCertifiedPort extends change with a public tls-addr that requires client certificates.
+func withCertifiedPort(change func(*Server)) func(*Server) {
+	return func(c *Server) {
+		c.TLSAddr = ":1"
+		c.TLSCert = "c"
+		c.TLSKey = "k"
+		c.TLSClientCA = "ca"
+		change(c)
+	}
+}
+
+func TestRedisPorts_DescribeEachUseOfTLS(t *testing.T) {
+	for want, c := range map[[2]string]Server{
+		{"1", "0"}: {Addr: ":1"},
+		{"0", "1"}: {Addr: ":1", TLSCert: "c"},
+		{"1", "1"}: {Addr: ":1", TLSCert: "c", TLSOptional: true},
+		{"1", "2"}: {Addr: ":1", TLSCert: "c", TLSAddr: ":2"},
+	} {
+		if plain, secure := c.RedisPorts(); [2]string{plain, secure} != want {
+			t.Errorf("RedisPorts() = %s, %s; want %v", plain, secure, want)
+		}
+	}
+}
+
+// A joining node relies on the cluster's passwords if certificates leave a public port unprotected.
+func TestExpectsPasswords_IfAPlainPortIsPublic(t *testing.T) {
+	for addr, want := range map[string]bool{"127.0.0.1:2": false, "10.0.0.1:2": true} {
+		c := Server{Addr: addr, Join: "10.0.0.2:3"}
+		withCertifiedPort(func(*Server) {})(&c)
+		if got := c.ExpectsPasswords(); got != want {
+			t.Errorf("ExpectsPasswords() with addr %s = %v, want %v", addr, got, want)
+		}
 	}
 }
 
@@ -103,6 +142,8 @@ func TestValidate_RejectsInconsistentSettings(t *testing.T) {
 		{"port by name", func(c *Server) { c.Addr = "127.0.0.1:http" }, "65535"},
 		{"bad admin address", func(c *Server) { c.AdminAddr = "8343" }, "admin-addr"},
 		{"same port", func(c *Server) { c.AdminAddr = c.Addr }, "admin-addr"},
+		{"same TLS port", withCertifiedPort(func(c *Server) { c.TLSAddr = c.Addr }), "tls-addr: is the same as addr"},
+		{"tls-addr without a certificate", func(c *Server) { c.TLSAddr = "127.0.0.1:1" }, "tls-addr: requires"},
 		{"both on port 0", func(c *Server) { c.Addr, c.AdminAddr = "127.0.0.1:0", "127.0.0.1:0" }, ""},
 		{"no directory", func(c *Server) { c.DataDir = "" }, "data-dir"},
 		{"no directory in memory", func(c *Server) { c.DataDir, c.InMemory = "", true }, ""},

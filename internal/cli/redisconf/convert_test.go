@@ -106,9 +106,13 @@ func TestConvert_GivesSettingsVerdictsAndWarnings(t *testing.T) {
 		{tls + "port 0;tls-ca-cert-file ca;protected-mode no", "addr=0.0.0.0:6380 tls-cert=c tls-key=k tls-client-ca=ca tls-min-version=1.2", "ttt-t-", ""},
 		// Redis requires client certificates, which VegaDB cannot verify from a directory, so only
 		// loopback is open.
-		{tls + "tls-ca-cert-dir d;protected-mode no", "addr=127.0.0.1:6380 tls-cert=c tls-key=k tls-min-version=1.2",
+		{tls + "tls-ca-cert-dir d;protected-mode no", local + " tls-addr=127.0.0.1:6380 tls-cert=c tls-key=k tls-min-version=1.2",
 			"ttt!-", "clients do not need a certificate"},
-		{tls + "tls-auth-clients no;tls-protocols TLSv1.3;port 6379", "addr=127.0.0.1:6380 tls-cert=c tls-key=k", "ttt-t!", "6379 without TLS"},
+		{tls + "tls-auth-clients no;tls-protocols TLSv1.3;port 6380", "addr=127.0.0.1:6380 tls-cert=c tls-key=k", "!tt-t-", ""},
+		// Client certificates do not protect the plaintext port, which Redis opens by default.
+		{tls + "tls-ca-cert-file ca;tls-protocols TLSv1.3;protected-mode no",
+			"addr=0.0.0.0:6379 tls-addr=0.0.0.0:6380 protected-mode=no tls-cert=c tls-key=k tls-client-ca=ca",
+			"tttttt", "6379 accepts clients without TLS"},
 
 		// Users. ">p" sets the password p. requirepass is taken only if the default user has no
 		// password of its own.

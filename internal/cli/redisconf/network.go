@@ -9,9 +9,8 @@ import (
 )
 
 // This file converts the network directives of a redis.conf to VegaDB settings. Redis can listen on
-// several addresses, and on both a plaintext and a TLS port, whereas VegaDB has a single client
-// address. Where the two cannot be matched, the conversion chooses the more restrictive option,
-// usually loopback only.
+// several hosts, whereas each of VegaDB's ports has a single address. Where the two cannot be
+// matched, the conversion chooses the more restrictive option, usually loopback only.
 //
 // Each directive is a Line, whose verdict tells the user what happened: it was converted (Taken),
 // serves no purpose in VegaDB (NotNeeded), or cannot be honored (NotPossible). Lookups return a nil
@@ -26,7 +25,7 @@ const alwaysTCP = "VegaDB always has a TCP port: bind it to loopback, or protect
 // convertNetwork converts the directives for the address, TLS and the Unix socket. passwordless is
 // true if the default user does not need a password.
 func (c *converter) convertNetwork(passwordless bool) {
-	port, needsCertificate := c.convertPorts()
+	port, secondPort, needsCertificate := c.convertPorts()
 	socketLine, socket := c.stringValue("unixsocket", "")
 	if socketLine != nil {
 		c.applySetting(socketLine, "unix-socket", c.resolvePath(socket))
@@ -35,7 +34,7 @@ func (c *converter) convertNetwork(passwordless bool) {
 	if c.serving { // the server itself rejects an unprotected public address
 		line, mode := c.stringValue("protected-mode", c.Settings.ProtectedMode)
 		c.applySetting(line, "protected-mode", mode)
-		c.Settings.Addr = net.JoinHostPort(host, port)
+		c.listen(host, port, secondPort)
 		return
 	}
 	// Keep a public address only if Redis would have accepted the same remote clients. The empty
@@ -58,7 +57,7 @@ func (c *converter) convertNetwork(passwordless bool) {
 		bindLine.setVerdict(Taken, "the server listens only on loopback, because protected-mode rejects "+
 			"remote clients when there is no password")
 		protectedLine.setVerdict(Taken, "the server listens only on loopback")
-	case needsCertificate && c.Users == "":
+	case needsCertificate && secondPort == "" && c.Users == "":
 	case c.Users != "":
 		// With a users file, the server rejects remote clients without a password, regardless of
 		// protected-mode.
@@ -74,9 +73,17 @@ func (c *converter) convertNetwork(passwordless bool) {
 	if port == "" {
 		_, port, _ = net.SplitHostPort(config.Default().Addr)
 	}
-	c.Settings.Addr = net.JoinHostPort(host, port)
+	c.listen(host, port, secondPort)
 	if passwordless && !c.Settings.AllowNoAuth && !c.Settings.Unprotected() {
 		c.warn("the default user has no password, as in Redis: any program on this machine can connect as that user")
+	}
+}
+
+// listen sets addr, and also tls-addr unless secondPort is "".
+func (c *converter) listen(host, port, secondPort string) {
+	c.Settings.Addr = net.JoinHostPort(host, port)
+	if secondPort != "" {
+		c.Settings.TLSAddr = net.JoinHostPort(host, secondPort)
 	}
 }
 
@@ -100,30 +107,32 @@ func (c *converter) convertBind() (line *Line, host string) {
 	return line, host
 }
 
-// convertPorts returns the client port, or "" if Redis does not listen on TCP. If Redis has a TLS
-// port, that port takes precedence.
-func (c *converter) convertPorts() (port string, needsCertificate bool) {
+// convertPorts returns the port of addr, or "" if Redis does not listen on TCP. If Redis has both a
+// plaintext and a TLS port, the TLS port is returned as secondPort. needsCertificate reports whether
+// the TLS port requires client certificates.
+func (c *converter) convertPorts() (port, secondPort string, needsCertificate bool) {
 	_, current, _ := net.SplitHostPort(c.Settings.Addr)
 	plainLine, plainPort := c.port("port", current)
 	tlsLine, tlsPort := c.port("tls-port", "")
 	switch {
-	case tlsPort != "":
+	case tlsPort != "" && c.Settings.TLSAddr != "":
+		c.fail(tlsLine, "cannot be combined with tls-addr")
+		return plainPort, "", false
+	case tlsPort != "" && plainPort == "":
 		tlsLine.setVerdict(Taken, "addr uses port %s", tlsPort)
-		// The server must fail to start even if the plaintext port is only implied by Redis's
-		// default.
-		if c.serving && plainLine == nil {
-			plainLine = tlsLine
+		plainLine.setVerdict(NotNeeded, "addr requires TLS")
+		return tlsPort, "", c.convertTLS()
+	case tlsPort != "" && plainPort == tlsPort:
+		tlsLine.setVerdict(NotPossible, "port %s is also the plaintext port: set port to 0 or to another number", tlsPort)
+		plainLine.setVerdict(NotNeeded, "addr requires TLS")
+		return tlsPort, "", c.convertTLS()
+	case tlsPort != "":
+		tlsLine.setVerdict(Taken, "tls-addr uses port %s", tlsPort)
+		plainLine.setVerdict(Taken, "addr uses port %s", plainPort)
+		if plainLine == nil {
+			c.warn("port %s accepts clients without TLS, as in Redis; set port 0 to close it", plainPort)
 		}
-		if plainPort == "" {
-			plainLine.setVerdict(NotNeeded, "when TLS is enabled, all ports require it")
-		} else {
-			plainLine.setVerdict(NotPossible,
-				"VegaDB has a single client port: set port 0 and move these clients to port %s, where "+
-					"tls-optional can admit them without TLS", tlsPort)
-			c.warn("Redis listens on port %s without TLS, but VegaDB listens only on port %s with TLS",
-				plainPort, tlsPort)
-		}
-		return tlsPort, c.convertTLS()
+		return plainPort, tlsPort, c.convertTLS()
 	case plainPort == "":
 		plainLine.setVerdict(NotPossible, alwaysTCP)
 		c.warn("Redis has no TCP port, but VegaDB does, and unix-socket-mode does not protect it")
@@ -135,7 +144,7 @@ func (c *converter) convertPorts() (port string, needsCertificate bool) {
 			line.setVerdict(NotNeeded, "TLS is off without a tls-port")
 		}
 	}
-	return plainPort, false
+	return plainPort, "", false
 }
 
 // port returns the line and value of a port directive, or nil and fallback if the directive is

@@ -62,6 +62,9 @@ func run(env *Env, s config.Router) error {
 func writeBanner(w io.Writer, s *config.Router, r Router) {
 	fmt.Fprintf(w, "VegaDB router %s\n", version.Build())
 	fmt.Fprintf(w, "  data     %s (native protocol and RESP%s)\n", r.Addr(), s.Front.ClientTLS())
+	if a := r.TLSAddr(); a != "" {
+		fmt.Fprintf(w, "  tls      %s (native protocol and RESP, over TLS)\n", a)
+	}
 	if a := r.AdminAddr(); a != "" {
 		fmt.Fprintf(w, "  admin    http://%s\n", a)
 	}
@@ -71,7 +74,7 @@ func writeBanner(w io.Writer, s *config.Router, r Router) {
 	}
 	fmt.Fprintf(w, "  cluster  %s\n", cluster)
 	fmt.Fprintln(w, "  users    same as the cluster")
-	if _, port, err := net.SplitHostPort(r.Addr()); err == nil && s.Front.TLSCert == "" && s.ClusterUser == "" {
+	if _, port, err := net.SplitHostPort(r.Addr()); err == nil && !s.Front.AddrRequiresTLS() && s.ClusterUser == "" {
 		fmt.Fprintf(w, "Press Ctrl-C to stop. To connect:\n  redis-cli -p %s\n", port)
 	}
 }

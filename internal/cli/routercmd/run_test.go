@@ -71,6 +71,7 @@ func newTestEnv(args ...string) *testEnv {
 }
 
 func (w *testEnv) Addr() string                { return "127.0.0.1:8350" }
+func (w *testEnv) TLSAddr() string             { return "" }
 func (w *testEnv) AdminAddr() string           { return "127.0.0.1:8351" }
 func (w *testEnv) Reload() error               { w.reloads++; return w.reload }
 func (w *testEnv) Close(context.Context) error { return w.close() }

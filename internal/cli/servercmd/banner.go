@@ -17,6 +17,9 @@ func writeBanner(w io.Writer, c config.Server, node Node) {
 	fmt.Fprintf(w, "VegaDB %s\n", vegadb.Build())
 	overTLS := c.ClientTLS()
 	fmt.Fprintf(w, "  data     %s (native protocol and RESP%s)\n", node.Addr(), overTLS)
+	if a := node.TLSAddr(); a != "" {
+		fmt.Fprintf(w, "  tls      %s (native protocol and RESP, over TLS)\n", a)
+	}
 	if a := node.RedisClusterAddr(); a != "" {
 		fmt.Fprintf(w, "  cluster  %s (RESP%s, only for Redis Cluster clients)\n", a, overTLS)
 	}
@@ -93,7 +96,7 @@ func writeReady(w io.Writer, c config.Server, node Node, elapsed time.Duration) 
 		fmt.Fprintf(w, "Ready after %s with %s in %s.", elapsed.Round(time.Millisecond),
 			status.CountOf(facts.Node.Keys, "key"), status.CountOf(facts.Node.Partitions, "partition"))
 	}
-	if !open || c.TLSCert != "" {
+	if !open || c.AddrRequiresTLS() {
 		fmt.Fprint(w, " Press Ctrl-C to stop.\n")
 		return
 	}

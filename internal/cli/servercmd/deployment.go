@@ -1,6 +1,7 @@
 package servercmd
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"net"
@@ -89,15 +90,16 @@ func (d *deployment) checkClientCertificates(string) string {
 
 func (d *deployment) checkLoopback(string) string {
 	host, _, _ := net.SplitHostPort(d.settings.Addr) // the settings have been validated
-	return remedyUnless(config.IsLoopback(host), "add --bind 127.0.0.1")
+	tlsHost, _, _ := net.SplitHostPort(cmp.Or(d.settings.TLSAddr, d.settings.Addr))
+	return remedyUnless(config.IsLoopback(host) && config.IsLoopback(tlsHost), "add --bind 127.0.0.1")
 }
 
-// checkPort checks a variable that sets the plaintext client port. The variable is harmless if it
-// holds Redis's default port, or if the server uses TLS and so has no plaintext port.
+// checkPort checks a variable that sets a client port. The variable is harmless if it holds Redis's
+// default port, or if the server has no plaintext port.
 func (d *deployment) checkPort(port string) string {
-	isDefault := port == redisconf.DefaultPort
-	hasOnlyTLSPort := d.settings.TLSCert != ""
-	return remedyUnless(isDefault || hasOnlyTLSPort || strings.HasSuffix(d.settings.Addr, ":"+port), "add --port")
+	plain, secure := d.settings.RedisPorts()
+	isHarmless := port == redisconf.DefaultPort || d.settings.AddrRequiresTLS()
+	return remedyUnless(isHarmless || port == plain || port == secure, "add --port")
 }
 
 // checkCluster checks a variable that would make Redis a replica or a member of a cluster.

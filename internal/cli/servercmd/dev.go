@@ -191,6 +191,9 @@ func writeDevBanner(env *Env, c config.Server, dev devOptions, cluster *vegadb.D
 	w := env.Stdout
 	for _, node := range cluster.Nodes() {
 		fmt.Fprintf(w, "  %-8s %s", node.Facts().Node.Name, node.Addr())
+		if a := node.TLSAddr(); a != "" {
+			fmt.Fprintf(w, ", TLS %s", a)
+		}
 		if a := node.RedisClusterAddr(); a != "" {
 			fmt.Fprintf(w, ", Redis Cluster %s", a)
 		}

@@ -31,6 +31,7 @@ type Env struct {
 // Node is a running node. *vegadb.Node implements it.
 type Node interface {
 	Addr() string
+	TLSAddr() string
 	AdminAddr() string
 	PeerAddr() string
 	RedisClusterAddr() string

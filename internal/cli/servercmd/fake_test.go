@@ -62,6 +62,7 @@ func newFakeNode() *fakeNode {
 func (n *fakeNode) Addr() string             { return "127.0.0.1:8342" }
 func (n *fakeNode) AdminAddr() string        { return n.cfg.AdminAddr }
 func (n *fakeNode) PeerAddr() string         { return "127.0.0.1:8344" }
+func (n *fakeNode) TLSAddr() string          { return n.cfg.TLSAddr }
 func (n *fakeNode) RedisClusterAddr() string { return "127.0.0.1:8345" }
 
 func (n *fakeNode) Facts() stats.Facts {

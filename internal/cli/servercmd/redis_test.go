@@ -72,6 +72,8 @@ func TestRedisCommandLine_ChangesOnlyTheGivenSettings(t *testing.T) {
 		"--logfile|/var/log/redis.log|--replicaof|no|one": "",
 		"--port|0|--tls-port|1|--tls-cert-file|c|--tls-key-file|k|--tls-auth-clients|no": "addr=0.0.0.0:1 " +
 			"tls-cert=c tls-key=k tls-min-version=1.2",
+		"--port|2|--tls-port|1|--tls-cert-file|c|--tls-key-file|k|--tls-ca-cert-file|a": "addr=0.0.0.0:2 " +
+			"tls-addr=0.0.0.0:1 tls-cert=c tls-key=k tls-client-ca=a tls-min-version=1.2",
 		// "-" reads more settings from standard input (see inImage). They override the file, and
 		// flags override both.
 		"redis.conf|--daemonize|no|--timeout|9|--addr|[::]:1|-": "addr=[::]:1 memory-limit=1GiB requirepass=secret " +
@@ -107,7 +109,9 @@ func TestRedisCommandLine_RejectsUnsupportedArguments(t *testing.T) {
 		"--user|app|on|--users-file|f":                    "cannot be combined with users-file",
 		"--port|0|--unixsocket|/s":                        "always has a TCP port",
 		"--tls-port|1|--tls-cert-file|c|--tls-key-file|k": "needs tls-ca-cert-file",
-		"--tls-port|1|--tls-cert-file|c|--tls-key-file|k|--tls-auth-clients|no": "set port 0",
+		"--tls-port|6379|--tls-cert-file|c|--tls-key-file|k|--tls-auth-clients|no":                  "also the plaintext port",
+		"--port|0|--tls-port|1|--tls-addr|:2":                                                       "cannot be combined with tls-addr",
+		"--tls-port|1|--tls-cert-file|c|--tls-key-file|k|--tls-ca-cert-file|a|--protected-mode|yes": "no password is set",
 		"--rename-command|HELLO|":                    "every client may run hello",
 		"--dir|testdata/typo":                        "create the directory",
 		"--requirepass|a|secret":                     "--requirepass needs one value",

@@ -33,11 +33,13 @@ var (
 	errNoReplica = resp.NewError("NOGOODSLAVE", "No suitable replica to promote")
 	// errNoSentinel is returned when sentinel-names is empty. Disabling the command helps with
 	// tools that treat any server that replies to SENTINEL MASTERS as a sentinel.
-	errNoSentinel = resp.Err("unknown command 'sentinel': the sentinel-names setting is empty")
+	errNoSentinel        = resp.Err("unknown command 'sentinel': the sentinel-names setting is empty")
+	errSentinelOnTLSPort = resp.Err("unknown command 'sentinel' at tls-addr, because the nodes advertise " +
+		"only addr: use addr, sentinel-addr or a router")
 )
 
 // sentinelHandlers returns the handlers of the SENTINEL subcommands. All of them fail if
-// sentinel-names is empty.
+// sentinel-names is empty, or if they could direct a client of tls-addr to a plaintext port.
 func sentinelHandlers() map[string]handler {
 	handlers := map[string]handler{
 		"sentinel|failover":                forKnownMaster(handleFailover),
@@ -52,11 +54,14 @@ func sentinelHandlers() map[string]handler {
 	}
 	for name, h := range handlers {
 		handlers[name] = func(s *frontEnd, cmd call) {
-			if len(s.service.sentinelNames()) == 0 {
+			switch {
+			case len(s.service.sentinelNames()) == 0:
 				s.out.Error(errNoSentinel)
-				return
+			case s.conn.OnTLSPort && s.shared.Sentinel != nil:
+				s.out.Error(errSentinelOnTLSPort)
+			default:
+				h(s, cmd)
 			}
-			h(s, cmd)
 		}
 	}
 	return handlers
@@ -118,6 +123,9 @@ func sentinelViewOf(s *frontEnd) sentinelView {
 
 // ownClientAddr returns the address at which the client can reach this process's client port.
 func ownClientAddr(s *frontEnd) string {
+	if s.conn.OnTLSPort {
+		return s.conn.AdvertisedPort()
+	}
 	addr := s.conn.LocalAddr
 	if s.conn.RedisCluster || s.conn.Discovery {
 		addr = *s.shared.Addr.Load()

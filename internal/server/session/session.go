@@ -39,6 +39,7 @@ type Session struct {
 	LocalAddr    netip.AddrPort
 	RedisCluster bool // connected to the Redis Cluster port; see redis_cluster.go
 	Discovery    bool // connected to sentinel-addr, where logging in is not possible
+	OnTLSPort    bool // connected to tls-addr
 
 	// These fields are shared with other goroutines.
 

@@ -16,7 +16,7 @@ import (
 // node does not know its own address, Topology substitutes the address that the client connected
 // to.
 func (s *Session) Topology() (t *wire.Topology, version uint64) {
-	if s.Status.Proxied.Load() {
+	if s.Status.Proxied.Load() || s.OnTLSPort {
 		return s.proxyTopology(), 0
 	}
 	t, version = s.Shared.Local.Topology()
@@ -64,7 +64,7 @@ func (s *Session) RedisTopology() *wire.Topology {
 	t, _ := s.Shared.Local.Topology()
 	if len(t.Nodes) == 0 || t.Nodes[0].Address == "" { // a standalone node
 		t = s.proxyTopology()
-		t.Nodes[0].Address = s.advertisedRedisCluster()
+		t.Nodes[0].Address = cmp.Or(s.Shared.Live.Current().AdvertiseRedisClusterAddr, s.AdvertisedPort())
 		return t
 	}
 	shown := *t
@@ -98,15 +98,14 @@ func (s *Session) canRedirect() bool {
 	return !s.portMissing
 }
 
-// advertisedRedisCluster returns the Redis Cluster address to advertise to the client. This is the
-// address that the client connected to, unless the settings override it. An override is needed
-// behind NAT, where the node sees a different address than its clients do.
-func (s *Session) advertisedRedisCluster() string {
-	c := s.Shared.Live.Current()
+// AdvertisedPort returns the address to advertise for the port that the client connected to. Its
+// host comes from advertise-addr if that is set, which is needed behind NAT, where the node sees a
+// different address than its clients do.
+func (s *Session) AdvertisedPort() string {
 	addr := s.LocalAddr.String()
-	if host, _, err := net.SplitHostPort(c.AdvertiseAddr); err == nil {
+	if host, _, err := net.SplitHostPort(s.Shared.Live.Current().AdvertiseAddr); err == nil {
 		_, port, _ := net.SplitHostPort(addr)
 		addr = net.JoinHostPort(host, port)
 	}
-	return cmp.Or(c.AdvertiseRedisClusterAddr, addr)
+	return addr
 }
