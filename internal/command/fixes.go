@@ -64,13 +64,17 @@ const (
 	// FixWatchLimit leaves the limit on watches to the leader, which ends only idle ones. Previously,
 	// a partition's 4,097th watch replaced the one that was due to expire first, even if it was in use.
 	FixWatchLimit = Fix(clusterversion.V5)
+	// FixPaddedStreamIDs accepts a stream ID whose numbers have leading zeros, spaces or a plus sign.
+	// Previously, such an ID was invalid.
+	FixPaddedStreamIDs = Fix(clusterversion.V5)
 )
 
 // In reports whether the fix applies to entries of cluster version v.
 func (f Fix) In(v clusterversion.Version) bool { return clusterversion.Version(f) <= v }
 
-// Enforces is like Fixed, for a fix that only adds a limit. A command that stays within the limit
-// has the same effect in every version, so the change log can still record the command itself.
+// Enforces is like Fixed, for a fix that only adds a limit, or that only accepts another spelling of
+// an argument (see Respell). A command that succeeds has the same effect in every version, so the
+// change log can still record the command itself.
 func (c *Call) Enforces(fix Fix) bool {
 	return clusterversion.Version(fix) <= cmp.Or(c.ClusterVersion, clusterversion.Newest)
 }
@@ -80,3 +84,12 @@ func (c *Call) Enforces(fix Fix) bool {
 // record of recent changes, is always replayed with version 1 behavior, so it must then record
 // entire values instead of the command; see Effects.
 func (c *Call) Fixed(fix Fix) bool { return c.uses(clusterversion.Version(fix)) }
+
+// Respell replaces *arg, an element of c.Args, with an equivalent spelling that every release
+// accepts, so that the change log records that spelling. It does nothing during a read, whose
+// arguments belong to the caller.
+func (c *Call) Respell(arg *[]byte, plain []byte) {
+	if c.index != 0 {
+		*arg = plain
+	}
+}

@@ -104,8 +104,10 @@ func TestUpgrade_RaisesTheVersionAndReplaysEntriesOfBothVersions(t *testing.T) {
 		if err := loader.StoreIn(db, false)(t.Context(), records, func(_ int, err error) { t.Error(err) }); err != nil {
 			t.Fatal(err)
 		}
+		c.Want(resptest.Contains("Invalid stream ID"), "XADD padded 02 f v") // command.FixPaddedStreamIDs
 		upgrade()
 		c = resptest.Dial(t, cluster.Addrs()[1])
+		c.Want("1-0", "XADD padded 01 f v")
 		c.Want(resptest.Contains("Bad data format"), "RESTORE new 0", miscounted)
 		c.Want(resptest.Contains("Bad data format"), "RESTORE old 0", empty, "REPLACE")
 		c.Want("+OK", "RESTORE short 0", short)
@@ -113,7 +115,7 @@ func TestUpgrade_RaisesTheVersionAndReplaysEntriesOfBothVersions(t *testing.T) {
 		for i := range cluster.Nodes() {
 			restartNode(t, cluster, i) // replays entries from both versions
 			c := resptest.Dial(t, cluster.Addrs()[i])
-			expectEach(c, "VEGA CONSISTENCY LOCAL", "+OK", "SCARD old", ":1", "EXISTS new", ":0")
+			expectEach(c, "VEGA CONSISTENCY LOCAL", "+OK", "SCARD old", ":1", "EXISTS new", ":0", "XRANGE padded - +", "1-0")
 			for _, key := range []string{"long", "loaded", "short"} {
 				c.Want(string(short), "DUMP", key)
 			}

@@ -64,6 +64,10 @@ var newWrites = []newWrite{{
 	version: clusterversion.V5, name: "RESTORE of a set whose header counts 2 members instead of 1",
 	request: []string{"RESTORE", "KEY", "0", string(rdb.Seal([]byte("\x14\x0a\x0a\x00\x00\x00\x02\x00\x81a\x02\xff"), 11))},
 	read:    "SRANDMEMBER", before: "a", isFix: true, newError: "Bad data format",
+}, {
+	version: clusterversion.V5, name: "XADD of an ID with leading zeros",
+	request: []string{"XADD", "KEY", "01-01", "f", "v"},
+	read:    "TYPE", before: "none", after: "stream", isFix: true,
 }}
 
 // A newWrite is a write whose behavior depends on the cluster version.
@@ -400,7 +404,8 @@ func (u *upgrade) send(ctx context.Context, addr string, w *newWrite) (reply str
 	return reply
 }
 
-var unknownToOldBuild = regexp.MustCompile(`(?i)unknown (redis )?command|wrong number of arg|syntax error`)
+var unknownToOldBuild = regexp.MustCompile(
+	`(?i)unknown (redis )?command|wrong number of arg|syntax error|invalid stream ID`)
 
 // checkReplicas checks on every node that each key written by newWrites matches the reply that its
 // write received. It then compares the replicas with each other.

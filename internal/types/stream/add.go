@@ -18,13 +18,13 @@ var errStreamTop = resp.Err("The ID specified in XADD is equal or smaller than t
 // parseXAdd parses an XADD request into its options, its ID and the entry's fields. If the request
 // is invalid, it replies with an error and returns nil fields.
 func parseXAdd(c *command.Call) (t trimOptions, id newID, fields [][]byte) {
-	t, at, err := parseTrimming(c.Args, true)
+	t, at, err := parseTrimming(c, c.Args, true)
 	if err == nil && at == len(c.Args) {
 		parse.RejectArity(c)
 		return t, id, nil
 	}
 	if err == nil {
-		id, err = parseNewID(c.Args[at])
+		id, err = parseNewID(idArg(c, &c.Args[at]))
 	}
 	switch {
 	case err != nil:
@@ -174,7 +174,7 @@ func (n newID) resolve(last streamID, now int64) (streamID, *resp.Error) {
 // doXSetID executes XSETID, which sets the stream's last ID and, optionally, its count of entries
 // added and its highest deleted ID. It rejects values that contradict the stream's contents.
 func doXSetID(c *command.Call) {
-	id, err := parseStreamID(c.Args[2], 0)
+	id, err := parseStreamID(idArg(c, &c.Args[2]), 0)
 	var deleted streamID
 	added := int64(-1)
 	for i := 3; i < len(c.Args) && err == nil; i += 2 {
@@ -185,7 +185,7 @@ func doXSetID(c *command.Call) {
 				err = resp.Err("entries_added must be positive")
 			}
 		case word == "maxdeletedid" && hasValue:
-			if deleted, err = parseStreamID(c.Args[i+1], 0); err == nil && id.less(deleted) {
+			if deleted, err = parseStreamID(idArg(c, &c.Args[i+1]), 0); err == nil && id.less(deleted) {
 				err = resp.Err("The ID specified in XSETID is smaller than the provided max_deleted_entry_id")
 			}
 		default:

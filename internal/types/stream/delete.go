@@ -20,7 +20,7 @@ func doXDel(c *command.Call) {
 		c.W.Int(0)
 		return
 	}
-	ids, err := parseStreamIDs(c.Args[2:])
+	ids, err := parseStreamIDs(c, c.Args[2:])
 	if c.ReplyIfError(err) {
 		return
 	}
@@ -98,7 +98,7 @@ func deleteEntries(c *command.Call, args [][]byte, groupName []byte) {
 		}
 		return
 	}
-	ids, err := parseStreamIDs(args)
+	ids, err := parseStreamIDs(c, args)
 	if c.ReplyIfError(err) {
 		return
 	}

@@ -98,7 +98,7 @@ func doXGroupCreate(c *command.Call) {
 	last := s.last
 	if string(c.Args[4]) != "$" {
 		var err *resp.Error
-		last, err = parseStreamID(c.Args[4], 0)
+		last, err = parseStreamID(idArg(c, &c.Args[4]), 0)
 		if c.ReplyIfError(err) {
 			return
 		}
@@ -129,7 +129,7 @@ func doXGroupSetID(c *command.Call) {
 	g.read = min(o.read, g.added)
 	if string(c.Args[4]) != "$" {
 		var err *resp.Error
-		g.last, err = parseRangeBound(c.Args[4], false, 0)
+		g.last, err = parseRangeBound(idArg(c, &c.Args[4]), false, 0)
 		if c.ReplyIfError(err) {
 			return
 		}

@@ -31,7 +31,7 @@ func doXAck(c *command.Call) {
 		c.W.Int(0)
 		return
 	}
-	ids, err := parseStreamIDs(c.Args[3:])
+	ids, err := parseStreamIDs(c, c.Args[3:])
 	if c.ReplyIfError(err) {
 		return
 	}
@@ -86,7 +86,7 @@ func doXPending(c *command.Call) {
 	if !ok {
 		return
 	}
-	first, last, err := parseStreamRange(options[0], options[1])
+	first, last, err := parseStreamRange(idArg(c, &options[0]), idArg(c, &options[1]))
 	if c.ReplyIfError(err) {
 		return
 	}
@@ -238,14 +238,14 @@ func doXClaim(c *command.Call) {
 	var ids []streamID
 	options := c.Args[5:]
 	for len(options) > 0 {
-		id, err := parseStreamID(options[0], 0)
+		id, err := parseStreamID(idArg(c, &options[0]), 0)
 		if err != nil {
 			break
 		}
 		ids = append(ids, id)
 		options = options[1:]
 	}
-	force, last, err := t.parse(options, c.Now)
+	force, last, err := t.parse(c, options)
 	if c.ReplyIfError(err) {
 		return
 	}
@@ -284,7 +284,7 @@ func doXClaim(c *command.Call) {
 }
 
 // parse parses the options that follow the IDs in XCLAIM.
-func (t *claim) parse(options [][]byte, now int64) (force bool, last streamID, err *resp.Error) {
+func (t *claim) parse(c *command.Call, options [][]byte) (force bool, last streamID, err *resp.Error) {
 	number := func(i int, name string) (v int64) {
 		v, ok := resp.ParseInt(options[i])
 		if !ok {
@@ -301,7 +301,7 @@ func (t *claim) parse(options [][]byte, now int64) (force bool, last streamID, e
 			t.justID = true
 		case word == "idle" && hasValue:
 			i++
-			t.deliveredAt = now - number(i, "IDLE")
+			t.deliveredAt = c.Now - number(i, "IDLE")
 		case word == "time" && hasValue:
 			i++
 			t.deliveredAt = number(i, "TIME")
@@ -310,13 +310,13 @@ func (t *claim) parse(options [][]byte, now int64) (force bool, last streamID, e
 			t.deliveries = max(number(i, "RETRYCOUNT"), -1)
 		case word == "lastid" && hasValue:
 			i++
-			last, err = parseStreamID(options[i], 0)
+			last, err = parseStreamID(idArg(c, &options[i]), 0)
 		default:
 			err = resp.Errf("Unrecognized XCLAIM option '%s'", command.Quoted(options[i]))
 		}
 	}
-	if t.deliveredAt < 0 || t.deliveredAt > now { // not an error, because the client's clock may differ from ours
-		t.deliveredAt = now
+	if t.deliveredAt < 0 || t.deliveredAt > c.Now { // not an error, because the client's clock may differ from ours
+		t.deliveredAt = c.Now
 	}
 	return force, last, err
 }
@@ -330,7 +330,7 @@ func doXAutoClaim(c *command.Call) {
 	if !ok {
 		return
 	}
-	first, err := parseRangeStart(c.Args[5])
+	first, err := parseRangeStart(idArg(c, &c.Args[5]))
 	if c.ReplyIfError(err) {
 		return
 	}

@@ -265,7 +265,7 @@ func (x *idempotence) parse(args [][]byte) (used int, err *resp.Error) {
 // doXIdmpRecord executes XIDMPRECORD, which associates a request with an entry that already exists.
 func doXIdmpRecord(c *command.Call) {
 	r := request{c.Args[2], c.Args[3]}
-	id, err := parseStreamID(c.Args[4], 0)
+	id, err := parseStreamID(idArg(c, &c.Args[4]), 0)
 	switch {
 	case err != nil:
 	case len(r.producer) == 0:

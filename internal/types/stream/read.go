@@ -18,7 +18,7 @@ func doXRevRange(c *command.Call) { xrange(c, c.Args[3], c.Args[2], true) }
 // xrange executes XRANGE or, if backwards is true, XREVRANGE. first and last are the arguments that
 // hold the lower and upper bounds.
 func xrange(c *command.Call, first, last []byte, backwards bool) {
-	from, to, err := parseStreamRange(first, last)
+	from, to, err := parseStreamRange(idArg(c, &first), idArg(c, &last))
 	if c.ReplyIfError(err) {
 		return
 	}
@@ -223,7 +223,7 @@ func (r *streamRead) open(c *command.Call) (sources []streamSource, ok bool) {
 				return nil, false
 			}
 		}
-		if c.ReplyIfError(x.parse(r.ids[i])) {
+		if c.ReplyIfError(x.parse(idArg(c, &r.ids[i]))) {
 			return nil, false
 		}
 		x.claims = r.claims && x.new && !seen[x.stream]

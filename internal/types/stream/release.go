@@ -211,7 +211,7 @@ func doXNack(c *command.Call) {
 	var ids []streamID
 	err := r.parse(c.Args[3:])
 	if err == nil {
-		ids, err = parseStreamIDs(r.ids)
+		ids, err = parseStreamIDs(c, r.ids)
 	}
 	if c.ReplyIfError(err) {
 		return
