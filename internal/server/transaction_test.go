@@ -129,7 +129,33 @@ func checkTransactionControl(h *harness.Harness) {
 		p.Want("-ERR DISCARD without MULTI...", "DISCARD")
 	})
 
-	// RESET discards them too.
+	// An EXEC that is rejected ends the transaction, and unwatches the keys even without MULTI.
+	const rejected = "-EXECABORT Transaction discarded because of: wrong number of arguments for 'exec' command"
+	pipeline(h, func(p *resptest.Pipeline) {
+		p.Want("+OK", "MULTI")
+		p.Want("+QUEUED", "SELECT 1")
+		p.Want(rejected, "EXEC NOW")
+		p.Want("w", "GET s")
+		p.Want("+OK", "SELECT 2")
+		p.Want("+OK", "WATCH s")
+		p.Want("+OK", "SET s in-2")
+		p.Want(rejected, "exec NOW")
+		p.Want("+OK", "MULTI")
+		p.Want("+QUEUED", "GETDEL s")
+		p.Want([]any{"in-2"}, "EXEC")
+	})
+
+	// The other control commands only make the transaction fail if they are rejected.
+	for _, invalid := range []string{"DISCARD NOW", "MULTI NOW", "WATCH", "UNWATCH s", "RESET NOW"} {
+		pipeline(h, func(p *resptest.Pipeline) {
+			p.Want("+OK", "MULTI")
+			p.Want("-ERR wrong number...", invalid)
+			p.Want("+QUEUED", "SET s 1")
+			p.Want("-EXECABORT Transaction discarded because of previous errors.", "EXEC")
+		})
+	}
+
+	// RESET discards the queued commands too.
 	pipeline(h, func(p *resptest.Pipeline) {
 		p.Want("+OK", "MULTI")
 		p.Want("+QUEUED", "SET s 1")
@@ -224,4 +250,17 @@ func TestExec_RechecksPermissionsAndLimitsSize(t *testing.T) {
 		c.Want("+OK", "WATCH", key)
 	}
 	c.Want("-ERR the transaction is too large...", "WATCH", key)
+}
+
+func TestExec_FailsIfAControlCommandWasDenied(t *testing.T) {
+	c := harness.New(t, harness.Options{}).Connect()
+	c.Want("+OK", "ACL SETUSER app on >a ~* +@all -discard -watch")
+	c.Want("+OK", "AUTH app a")
+	for _, denied := range []string{"DISCARD", "WATCH k"} {
+		c.Want("+OK", "MULTI")
+		c.Want("+QUEUED", "SET k v")
+		c.Want("-NOPERM...", denied)
+		c.Want("-EXECABORT...", "EXEC")
+	}
+	c.Want(nil, "GET k")
 }

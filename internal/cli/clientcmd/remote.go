@@ -227,7 +227,8 @@ func (s *session) track(words []string, reply *resp.Value) error {
 	if spec, _ := specOf(words); spec != nil {
 		tag = spec.Tag
 	}
-	// An EXEC or DISCARD with the wrong number of arguments is rejected without being executed.
+	// DISCARD with the wrong number of arguments leaves the transaction open. Up to release 0.4.0,
+	// EXEC did too.
 	endsTransaction := (tag == command.TagExec || tag == command.TagDiscard) && !isArityError(reply)
 	switch {
 	case r.inMulti && endsTransaction:

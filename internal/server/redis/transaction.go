@@ -102,10 +102,12 @@ func (t *transaction) recycle() {
 	t.reset()
 }
 
-// dropTransaction discards the transaction without executing it, and restores the database that was
-// selected at MULTI.
+// dropTransaction discards the transaction without executing it, and unwatches all keys. If the
+// transaction was open, it restores the database that was selected at MULTI.
 func (s *frontEnd) dropTransaction() {
-	s.selectDatabase(s.transaction.database)
+	if s.transaction.open {
+		s.selectDatabase(s.transaction.database)
+	}
 	s.transaction.reset()
 }
 
@@ -127,7 +129,6 @@ func (s *frontEnd) queueCommand(spec *command.Spec, args [][]byte, err error) {
 		err = nil
 	}
 	if err != nil {
-		t.aborted = true
 		recordDenial(s, err, spec)
 		s.replyError(spec, err)
 		return
