@@ -7,6 +7,7 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
@@ -29,7 +30,7 @@ import (
 
 // A client that never reads must be disconnected once its unread push messages reach
 // MaxUnreadMessages. The limit has to hold for every kind of push, regardless of which queue or
-// buffer the messages are waiting in.
+// buffer the messages are waiting in. Until then, write-timeout must not apply.
 func TestAbsentClient_IsDisconnectedAt32MiBOfUnreadMessages(t *testing.T) {
 	t.Parallel()
 	large := strings.Repeat("x", 60_000)
@@ -65,6 +66,7 @@ func TestAbsentClient_IsDisconnectedAt32MiBOfUnreadMessages(t *testing.T) {
 				sent := 0
 				for ; !ses.Disconnecting.Load() && sent <= session.MaxUnreadMessages+kernelBytes; sent += len(large) {
 					sender.Exchange(test.cause)
+					h.Server.Reap(ses, h.Server.NowMs()+time.Hour.Milliseconds())
 					// Let the queue drain, because a full queue of invalidations would be collapsed
 					// into a single message.
 					if driver == "loops" && strings.Contains(test.listen, "TRACKING") {

@@ -519,7 +519,7 @@ func limitSettings(c *Server) []*Setting {
 		},
 		{
 			Name: "write-timeout", Example: "10s", Runtime: true,
-			Help:  "Timeout for sending replies to a client that has stopped reading",
+			Help:  "Timeout for sending replies to a client that has stopped reading. Does not apply to subscribers",
 			value: durationValue(&c.WriteTimeout, 100*time.Millisecond, maxDuration),
 		},
 		{

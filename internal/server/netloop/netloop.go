@@ -46,8 +46,8 @@ type Options struct {
 	TLSOptional bool
 	// PlainClients counts the open plaintext connections that were admitted because of TLSOptional.
 	PlainClients *atomic.Int64
-	// Settings provides the current values of output-limit, buffer-limit, handshake-timeout,
-	// write-timeout and tcp-keepalive.
+	// Settings provides the current values of output-limit, buffer-limit, handshake-timeout and
+	// tcp-keepalive.
 	Settings *config.Live
 	// Buffers tracks the memory used by all connections against buffer-limit.
 	Buffers *budget.Budget

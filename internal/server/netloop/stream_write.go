@@ -2,7 +2,6 @@ package netloop
 
 import (
 	"errors"
-	"os"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
@@ -119,15 +118,12 @@ func (l *streamConn) nextOutput(spare []byte, readerGone bool) (out []byte, last
 	return out, l.broken || (finished && l.unsent.len() == 0)
 }
 
-// send writes out to the client. It returns false if the connection must be closed.
+// send writes out to the client. It returns false if the connection must be closed. A write has no
+// deadline, because the host decides how long a client may stop reading, and then calls Close.
 func (l *streamConn) send(out []byte) bool {
-	c := l.driver.opts.Settings.Current()
 	for len(out) > 0 {
-		if c.WriteTimeout > 0 {
-			l.raw.SetWriteDeadline(time.Now().Add(c.WriteTimeout))
-		}
 		n, err := l.currentConn().Write(out[:min(len(out), streamWriteBytes)])
-		if closedLocally(err) || errors.Is(err, os.ErrDeadlineExceeded) {
+		if closedLocally(err) {
 			return false
 		}
 		// The client has disconnected, but the input that already arrived is still executed.

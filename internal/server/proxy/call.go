@@ -209,8 +209,8 @@ func (f *call) awaitTurn() {
 	// slots, so that a few clients that do not read cannot exhaust max-requests.
 	//
 	// Requests that are admitted later acquire slots as usual. Admission stops when the waiting request
-	// reaches the front of the reply queue, so they number at most one window, and write-timeout ends
-	// their wait if the client never reads.
+	// reaches the front of the reply queue, so they number at most one window. If the client never
+	// reads, write-timeout ends their wait, or a shortage of buffer memory if it is a subscriber.
 	c.holdSlots(0)
 	c.client.AwaitTurn(f.Members[0].Reply, func() {
 		c.readClocks()

@@ -55,6 +55,9 @@ func (m *UnreadMessages) Queue(size, memory int) bool {
 	return false
 }
 
+// unread reports whether any messages may be waiting for the client.
+func (m *UnreadMessages) unread() bool { return m.Queued.Load() > 0 || m.written.Load() > 0 }
+
 // exhaustsBuffers reports whether there is too little memory to queue another message of the given
 // size for a client that is backlog bytes behind. A client whose backlog fills half of the budget
 // is disconnected shortly before the server would start rejecting requests. Once the budget is

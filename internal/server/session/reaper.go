@@ -92,6 +92,9 @@ func (s *Shared) Reap(ses *Session, now int64) {
 		status.excusedMs.Store(now - status.OpenedAt) // logins are not possible yet
 	}
 	mayIdle := status.Subscribed.Load() || status.pending.Load() || ses.State.FromNode
+	// A client that receives messages may be busy for any length of time, as in Redis. It is limited
+	// by MaxUnreadMessages and by closeStalledReaders instead of write-timeout.
+	mayStall := status.Subscribed.Load() || ses.Messages.unread()
 	switch {
 	// Time that the server spends checking a password (hashing) or loading its users is not the
 	// client's fault, and excusedMs extends the deadline by that amount.
@@ -106,7 +109,7 @@ func (s *Shared) Reap(ses *Session, now int64) {
 		if !ses.Disconnecting.Swap(true) {
 			ses.Link.Disconnect() // already counted and logged
 		}
-	case timedOut(status.OutSince.Load(), c.WriteTimeout):
+	case timedOut(status.OutSince.Load(), c.WriteTimeout) && !mayStall:
 		s.Disconnect(ses, metrics.ClosedWriteTimeout, "replies were not read in time (write-timeout)")
 	case timedOut(status.LastActive.Load(), c.IdleTimeout) && !mayIdle:
 		s.Disconnect(ses, metrics.ClosedIdle, "idle (idle-timeout)")
