@@ -118,3 +118,26 @@ func TestWords_SplitAtPunctuationAndFoldCase(t *testing.T) {
 		}
 	}
 }
+
+// The expected stems are those of Snowball 2.2.
+func TestStem_KeepsNumbersAndUnifiesRussianSpellings(t *testing.T) {
+	for language, pairs := range map[string][]string{
+		"russian": {"чёрная", "черн", "черный", "черн", "ребёнок", "ребенок", "ёлки", "елк"},
+		"finnish": {"2000", "2000", "a100", "a100", "2011a", "2011a", "kaupassa", "kaupa", "kukka", "kuk"},
+		"danish":  {"hal9000", "hal9000", "space1999", "space1999", "bestemmelse", "bestem"},
+	} {
+		stemmer, _ := StemmerOf(language)
+		for pair := range slices.Chunk(pairs, 2) {
+			if got := stemmer.Stem(pair[0]); got != pair[1] {
+				t.Errorf("the %s stem of %q is %q, want %q", language, pair[0], got, pair[1])
+			}
+		}
+	}
+	for language, stemmer := range stemmers {
+		for _, word := range []string{"7", "11", "2000", "1999", "1000000", "model300", "x__"} {
+			if got := stemmer.Stem(word); got != word {
+				t.Errorf("the %s stem of %q is %q, want it unchanged", language, word, got)
+			}
+		}
+	}
+}

@@ -95,12 +95,14 @@ func AppendFolded(dst, text []byte) []byte {
 // A Stemmer implements the Snowball stemming algorithm for one language.
 type Stemmer func(*snowballstem.Env) bool
 
+// stemmers must not be modified. The library's rules predate Snowball 2.0, so keepingNumbers and
+// stemRussian add the corrections of that release that matter most.
 var stemmers = map[string]Stemmer{
 	"arabic":     arabic.Stem,
-	"danish":     danish.Stem,
+	"danish":     keepingNumbers(danish.Stem),
 	"dutch":      dutch.Stem,
 	"english":    english.Stem,
-	"finnish":    finnish.Stem,
+	"finnish":    keepingNumbers(finnish.Stem),
 	"french":     french.Stem,
 	"german":     german.Stem,
 	"hungarian":  hungarian.Stem,
@@ -109,11 +111,39 @@ var stemmers = map[string]Stemmer{
 	"norwegian":  norwegian.Stem,
 	"portuguese": portuguese.Stem,
 	"romanian":   romanian.Stem,
-	"russian":    russian.Stem,
+	"russian":    stemRussian,
 	"spanish":    spanish.Stem,
 	"swedish":    swedish.Stem,
 	"tamil":      tamil.Stem,
 	"turkish":    turkish.Stem,
+}
+
+// stemRussian treats ё as е, because writers use the two letters interchangeably.
+func stemRussian(env *snowballstem.Env) bool {
+	env.SetCurrent(strings.ReplaceAll(env.Current(), "ё", "е"))
+	return russian.Stem(env)
+}
+
+// keepingNumbers corrects a stemmer that shortens a double consonant at the end of a word, and takes
+// digits for consonants. Such a stemmer would turn 2000 into 200. The correction hides the repetition
+// behind an uppercase letter, which cannot occur in a folded word.
+func keepingNumbers(stem Stemmer) Stemmer {
+	const separator = "X"
+	return func(env *snowballstem.Env) bool {
+		var word strings.Builder
+		previous := rune(-1)
+		for _, r := range env.Current() {
+			if r == previous && !unicode.IsLetter(r) {
+				word.WriteString(separator)
+			}
+			word.WriteRune(r)
+			previous = r
+		}
+		env.SetCurrent(word.String())
+		ok := stem(env)
+		env.SetCurrent(strings.ReplaceAll(env.Current(), separator, ""))
+		return ok
+	}
 }
 
 // StemmerOf returns the stemmer for a language such as "english".
