@@ -86,10 +86,65 @@ func TestDefinitions_BelongToTheirDatabase(t *testing.T) {
 			"SELECT 0", "OK", "FT._LIST", "last", "FT.CURSOR READ last 1", "Cursor not found",
 			"MULTI", "OK", "FLUSHALL", "QUEUED", "DBSIZE", "QUEUED", "EXEC", "OK 0", "FT._LIST", "",
 			"MULTI", "OK", "FT.SEARCH idx *", "~transaction=False", "DISCARD", "OK",
-			`EVAL "return redis.call('FT._LIST')" 0`, "~not allowed from script",
+			`EVAL "return redis.call('FT.SEARCH', 'idx', '*')" 0`, "~not allowed from script",
 			"FT.SUGADD idx", "~FT.SUGADD is not supported by VegaDB",
 			"MODULE LIST", "~name search",
 		)
+	})
+}
+
+// hasIndex is a script that returns the name of the index ARGV[1], or the error of FT.INFO.
+const hasIndex = `"local info = redis.pcall('FT.INFO', ARGV[1]) return info.err or info[2]"`
+
+func TestScript_CanDescribeIndexes(t *testing.T) {
+	atNodeAndRouter(t, func(t *testing.T, addr, node string) {
+		const list = "return redis.call('FT._LIST')"
+		dialRESP3(t, node, "ACL SETUSER app on >a %R~doc:* db=0 +@search +eval +select")
+		expectAll(dialRESP3(t, addr),
+			"EVAL "+hasIndex+" 0 idx", "~no such index",
+			createIndex, "OK", "FT.ALIASADD al idx", "OK", "FT.CREATE all SCHEMA n NUMERIC", "OK",
+			"HSET doc:1 n 1", "1", "HSET doc:2 n 2", "1",
+			"EVAL "+hasIndex+" 1 a al", "idx", "EVAL_RO "+hasIndex+" 2 a b idx", "idx",
+			`EVAL "redis.call('INCR', 'a') return redis.call('FT.INFO', 'idx')[10]" 1 a`, "2", "GET a", "1",
+			"MULTI", "OK", `EVAL "`+list+`" 0`, "QUEUED", "EXEC", "idx all",
+			"SELECT 3", "OK", "FT.CREATE third SCHEMA n NUMERIC", "OK",
+			`EVAL "`+list+`" 0`, "third", "EVAL "+hasIndex+" 0 third", "third",
+			`EVAL "redis.call('SELECT', 0) return redis.call('FT.INFO', 'idx')[2]" 0`, "idx",
+			`EVAL "redis.call('FLUSHDB') `+list+`" 0`, "",
+		)
+		expectAll(logInAsApp(t, addr),
+			`EVAL "`+list+`" 0`, "idx", "EVAL "+hasIndex+" 0 idx", "idx",
+			"EVAL "+hasIndex+" 0 all", "~ACL failure in script",
+			`EVAL "redis.pcall('SELECT', 3) `+list+`" 0`, "idx",
+		)
+	})
+}
+
+// A script on the Redis Cluster port is confined to one partition, which may not store the definitions.
+func TestScript_CanDescribeIndexesOnTheRedisClusterPort(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startUnreplicated(t)
+		dialRESP3(t, cluster.Addrs()[0], createIndex)
+		for _, key := range strings.Fields("a b c d e f") {
+			expectAll(dialRESP3(t, cluster.RedisClusterAddrs()[leaderOf(t, cluster, key)]),
+				"EVAL "+hasIndex+" 1 "+key+" idx", "idx", "EVAL_RO "+hasIndex+" 1 "+key+" none", "~no such index",
+				`EVAL "redis.call('SET', KEYS[1], 1) return redis.call('FT._LIST')" 1 `+key, "idx")
+		}
+	})
+}
+
+// Some lock libraries select a database in every script. The key must be the same one as for a client
+// of that database, whichever partition stores it.
+func TestScript_SelectAppliesToDeclaredKeysInEveryPartition(t *testing.T) {
+	atNodeAndRouter(t, func(t *testing.T, addr, _ string) {
+		const lock = `EVAL "redis.call('SELECT', 0) return redis.call('SET', KEYS[1], 1, 'NX')" 1 `
+		inThree := dialRESP3(t, addr, "SELECT 3")
+		inZero := dialRESP3(t, addr)
+		for _, key := range strings.Fields("a b c d e f") {
+			expectAll(inThree, lock+key, "OK", "EXISTS "+key, "0")
+			expectAll(inZero, lock+key, "nil", "GET "+key, "1")
+		}
 	})
 }
 

@@ -64,7 +64,7 @@
 //	batch_bulk.go      extra time and larger entries for jobs that process a lot of data
 //	retries.go         client retries; keyless.go covers jobs without declared keys
 //	messages.go        PUBLISH inside a job
-//	script*.go         EVAL and FCALL, and aborting scripts
+//	script*.go         EVAL and FCALL, aborting scripts, and FT.INFO in scripts
 //	listing.go         KEYS, FLUSHDB and similar commands inside a job
 //	source_cluster.go  copying keys from any node
 //	commit_cluster.go  two-phase commit; delay.go handles unresponsive partitions

@@ -68,6 +68,10 @@ type search struct {
 
 	w    *resp.Writer // receives the reply for actionRows and actionSummary
 	keys [][]byte     // the result of actionKeys
+
+	// useDefinitions, if not nil, receives the index definitions. The search then ends without
+	// querying an index.
+	useDefinitions func(definitions.Set)
 }
 
 func (s *Service) newSearch(r *request.Request, client request.Client, a action) *search {
@@ -75,7 +79,7 @@ func (s *Service) newSearch(r *request.Request, client request.Client, a action)
 	q := subquery{
 		action: a, database: r.Database, kind: kindOf(cmd.Spec),
 		// Skip the command name and the index name.
-		args: resp.Words(cmd.Args[2:]),
+		args: resp.Words(cmd.Args[min(2, len(cmd.Args)):]),
 		// Keys are listed in order to delete them, and a write must not rely on a lease.
 		useLease: a != actionKeys && s.data.LeaderLevel(r) == wire.Lease,
 	}
@@ -122,6 +126,15 @@ func (s *Service) Keys(r *request.Request, client request.Client) ([][]byte, err
 	c := s.newSearch(r, client, actionKeys)
 	err := c.run(defaultTimeout)
 	return c.keys, err
+}
+
+// Definitions returns the current index definitions of the request's database, wherever they are
+// stored. The caller must not modify them.
+func (s *Service) Definitions(r *request.Request, client request.Client) (set definitions.Set, err error) {
+	c := s.newSearch(r, client, actionBarrier)
+	c.useDefinitions = func(current definitions.Set) { set = current }
+	err = c.run(defaultTimeout)
+	return set, err
 }
 
 // run executes rounds until one succeeds, one fails permanently, or the timeout expires.
@@ -191,7 +204,19 @@ func (c *search) round(ctx context.Context, action action, pause uint64) error {
 	if err := r.start(slots); err != nil {
 		return err
 	}
-	if err := r.resolve(c.command); err != nil {
+	fetched, err := r.fetchDefinitions(r.ctx, r.hasDefinitions())
+	if err != nil {
+		return err
+	}
+	set, err := r.definitionsOf(r.database, fetched)
+	if err != nil {
+		return err
+	}
+	if c.useDefinitions != nil {
+		c.useDefinitions(set)
+		return nil
+	}
+	if err := r.resolve(set, c.command); err != nil {
 		return err
 	}
 	if action == actionRows && len(r.remote) > 0 && r.request.NeedsStatistics() {
@@ -227,18 +252,13 @@ func (c *search) round(ctx context.Context, action action, pause uint64) error {
 	return nil
 }
 
-// resolve looks up the current index definition, checks the user's permissions, and parses the
+// resolve looks up the index definition in set, checks the user's permissions, and parses the
 // command.
-func (r *round) resolve(command *request.Request) error {
-	fetched, err := r.fetchDefinitions(r.ctx, r.hasDefinitions())
-	if err != nil {
-		return err
-	}
-	set, err := r.definitionsOf(r.database, fetched)
+func (r *round) resolve(set definitions.Set, command *request.Request) (err error) {
 	name := indexName(&command.Commands[0])
 	r.definition = set.Find(name)
 	if r.definition == nil {
-		return cmp.Or(err, definitions.Unknown(name))
+		return definitions.Unknown(name)
 	}
 	r.index, err = r.open(r.database, r.definition)
 	if err != nil {
