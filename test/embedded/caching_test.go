@@ -46,6 +46,28 @@ var cachingCases = map[string]cachingCase{
 		writer.WantWords("OK", "SET {a}last 1")
 		c.WantMessages("invalidate {a}changed", "invalidate {a}last")
 	},
+	// Some libraries do not track TTLs, and serve a cached key until the server invalidates it.
+	"a key expires without being accessed": func(t *testing.T, addr string, writer *resptest.Client) {
+		c := dialRESP3(t, addr, "CLIENT TRACKING ON")
+		writer.WantWords("OK", "SET fleeting v PX 1000")
+		time.Sleep(500 * time.Millisecond)
+		c.WantWords("v", "GET fleeting")
+		time.Sleep(2 * time.Second)
+		c.WantWords("PONG", "PING")
+		if !slices.Contains(c.Pushes, "invalidate fleeting") {
+			t.Errorf("1.5 s after the deadline, the messages are %q, want an invalidation", c.Pushes)
+		}
+	},
+	// Redis 8.8 and Valkey 9.1 do not send this invalidation.
+	"XACK changes a cached XPENDING": func(t *testing.T, addr string, writer *resptest.Client) {
+		expectAll(writer, "XGROUP CREATE jobs g 0 MKSTREAM", "OK", "XADD jobs 1-1 f v", "1-1",
+			"XREADGROUP GROUP g c STREAMS jobs >", "~1-1")
+		time.Sleep(time.Second) // let the invalidations for these writes pass
+		c := dialRESP3(t, addr, "CLIENT TRACKING ON")
+		c.WantWords("1 1-1 1-1 c 1", "XPENDING jobs g")
+		writer.WantWords("1", "XACK jobs g 1-1")
+		c.WantMessages("invalidate jobs")
+	},
 	"keys in all partitions": func(t *testing.T, addr string, writer *resptest.Client) {
 		c := dialRESP3(t, addr, "CLIENT TRACKING ON")
 		for i := range 16 {
