@@ -75,6 +75,7 @@ func newLock(ctx context.Context, c *claim, token uint64, began time.Time) *Lock
 	l := &Lock{claim: c, token: token}
 	l.held, l.cancelHeld = context.WithCancelCause(context.WithoutCancel(ctx))
 	l.work, l.cancelWork = context.WithCancelCause(context.WithValue(ctx, lockKey{}, l))
+	context.AfterFunc(l.held, c.db.OnRequire(c.key, token, l.checkToken))
 	var renewer sync.WaitGroup
 	l.release = sync.OnceFunc(func() {
 		l.end(context.Canceled)
@@ -82,7 +83,6 @@ func newLock(ctx context.Context, c *claim, token uint64, began time.Time) *Lock
 		c.release(ctx, min(c.ttl, requestTimeout))
 	})
 	renewer.Go(func() { l.renew(began) })
-	context.AfterFunc(l.held, c.db.OnRequire(c.key, token, l.checkToken))
 	return l
 }
 
