@@ -23,6 +23,7 @@ type claim struct {
 	owner   string
 	ttl     time.Duration
 	ticket  int64  // place in the queue, or 0 before the caller has waited
+	rank    int64  // number of waiters that were ahead at the last check
 	key     string // the permit that the caller holds or may hold, if known
 	// unqueued is set if the user is not allowed to use the queue, and has to poll.
 	unqueued bool
@@ -93,6 +94,12 @@ const (
 //go:embed queue.lua
 var queueScript string
 
+// checkInterval returns the usual time between a waiter's checks. Its lease lasts for two
+// intervals, and the next waiter notices its end within a third.
+func (c *claim) checkInterval() time.Duration {
+	return (min(max(c.ttl, time.Second), 10*time.Second) / 3).Truncate(time.Millisecond)
+}
+
 // runScript runs queueScript. It reports whether the caller now holds the permit c.key, and
 // otherwise how long a waiter may sleep before its next check.
 func (c *claim) runScript(ctx context.Context, a action) (taken bool, delay time.Duration, err error) {
@@ -100,8 +107,7 @@ func (c *claim) runScript(ctx context.Context, a action) (taken bool, delay time
 	for _, key := range c.permits {
 		args = append(args, key)
 	}
-	// A waiter's lease lasts for two intervals, and the next waiter notices its end within a third.
-	interval := min(max(c.ttl, time.Second), 10*time.Second) / 3
+	interval := c.checkInterval()
 	args = append(args, a, c.prefix, c.id, c.value(), c.ttl.Milliseconds(), interval.Milliseconds(), c.ticket)
 	reply, err := integers(c.db.Do(ctx, "EVAL", args...))
 	if err != nil {
@@ -112,11 +118,12 @@ func (c *claim) runScript(ctx context.Context, a action) (taken bool, delay time
 		return true, 0, nil
 	}
 	c.ticket = reply[1]
+	c.rank = reply[3]
 	return false, time.Duration(reply[2]) * time.Millisecond, nil
 }
 
 // integers converts the reply of queueScript.
-func integers(reply any, err error) (numbers [3]int64, _ error) {
+func integers(reply any, err error) (numbers [4]int64, _ error) {
 	elements, _ := reply.([]any)
 	if err == nil && len(elements) != len(numbers) {
 		err = fmt.Errorf("recipes: the queue script returned %v: %w", reply, client.ErrProtocol)
@@ -199,20 +206,60 @@ func (c *claim) acquire(ctx context.Context) (*Lock, error) {
 			if woken == nil {
 				woken = c.awaitWakeUp(waitCtx)
 			}
-			select {
-			case popErr := <-woken:
+			popEnded, popErr := c.awaitTurn(ctx, woken, delay)
+			if popEnded {
 				woken = nil
-				if popErr != nil { // the next attempt shows whether the error matters
-					pause.Sleep(ctx, retryBackoff)
-				}
-			case <-time.After(delay):
-			case <-ctx.Done():
+			}
+			if popErr != nil { // the next attempt shows whether the error matters
+				pause.Sleep(ctx, retryBackoff)
 			}
 		}
 		if ctx.Err() != nil {
 			return nil, c.abandon(ctx, err)
 		}
 	}
+}
+
+const (
+	// frontWaiters is the number of waiters that run queueScript for every check. A cluster commits
+	// the scripts of one queue one after another, so thousands of them would delay each handover.
+	frontWaiters = 32
+	// maxPlainChecks is the number of checks that the other waiters make between two scripts. They
+	// still need the script occasionally, because it removes crashed waiters behind them.
+	maxPlainChecks = 30
+)
+
+// awaitTurn waits until the caller should run queueScript again, or ctx is done. delay is the time
+// between checks. If it has received the result of the pop from woken, it returns that result.
+func (c *claim) awaitTurn(ctx context.Context, woken <-chan error, delay time.Duration) (popEnded bool, popErr error) {
+	for checks := 0; ; checks++ {
+		select {
+		case err := <-woken:
+			return true, err
+		case <-time.After(delay):
+		case <-ctx.Done():
+			return false, nil
+		}
+		isPolling := delay < c.checkInterval() // a permit is about to expire
+		if isPolling || checks == maxPlainChecks || !c.staysFarBack(ctx, 2*delay) {
+			return false, nil
+		}
+	}
+}
+
+// staysFarBack reports whether the caller is still behind the front of the queue, and has renewed
+// its lease without a script.
+func (c *claim) staysFarBack(ctx context.Context, lease time.Duration) bool {
+	if c.rank < frontWaiters {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	if _, err := c.db.Expire(ctx, c.prefix+"waiter:"+c.id, lease); err != nil {
+		return false
+	}
+	rank, err := c.db.SortedSet(c.prefix+"queue").Rank(ctx, c.id)
+	return err == nil && rank >= frontWaiters
 }
 
 // abandon cleans up after a call that ends without a Lock, and returns the call's error. err is the

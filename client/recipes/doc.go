@@ -44,8 +44,9 @@
 // The queue provides fairness, and mutual exclusion never depends on it. A release wakes only the
 // first waiter, so a handover takes a constant number of requests. In addition, each waiter checks
 // the queue three times per TTL, where the TTL counts as at least 1 and at most 10 seconds. Waiters
-// that have crashed delay the others by at most that TTL, regardless of their number. In very long
-// queues, the checks are 2 ms apart for each waiter ahead, and the delay is three such intervals.
+// that have crashed delay the others by at most that TTL, regardless of their number. If the first
+// 32 have all crashed, the delay is up to five checks instead of three, and the others may briefly
+// be served out of order. In very long queues, the checks are 2 ms apart for each waiter ahead.
 //
 // The queue needs permission to run queue.lua and the commands in it. A user who only has GET, SET
 // and DEL polls at least once a second instead, and is not served in order.

@@ -4,11 +4,13 @@
 -- holder of a lock may be the program that frees memory.
 --
 -- KEYS[1] is the queue, and the other keys are the permits. All times are in milliseconds.
--- The reply is {permit, ticket, delay}: the position of the permit that the caller now holds,
--- counted from 1, or else 0, the caller's ticket and the time until its next check.
+-- The reply is {permit, ticket, delay, rank}: the position of the permit that the caller now holds,
+-- counted from 1, or else 0, the caller's ticket, the time until its next check, and the number of
+-- waiters ahead of it.
 local queue = KEYS[1]
 local action, prefix, id, value, ttl = ARGV[1], ARGV[2], ARGV[3], ARGV[4], ARGV[5]
 local delay, ticket = tonumber(ARGV[6]), tonumber(ARGV[7])
+local callerRank = 0
 
 local function leaseKey(waiter) return prefix .. 'waiter:' .. waiter end
 local function wakeKey(waiter) return prefix .. 'wake:' .. waiter end
@@ -31,6 +33,12 @@ local function isAmongFirst(n)
   return false
 end
 
+-- extendQueue keeps the queue for at least as long as the caller's lease. Waiters far from the front
+-- rarely run this script, and learn from the queue's expiry that all those at the front have crashed.
+local function extendQueue()
+  if redis.call('PTTL', queue) < 2 * delay then redis.call('PEXPIRE', queue, 2 * delay) end
+end
+
 -- enqueue adds the caller to the queue or renews its lease. Tickets follow the clock, so that a
 -- waiter whose lease expired in an outage returns to its place even if the queue has been emptied.
 local function enqueue()
@@ -40,12 +48,11 @@ local function enqueue()
     ticket = math.max(now[1] * 1000 + math.floor(now[2] / 1000), last + 1)
   end
   redis.call('ZADD', queue, ticket, id)
-  local rank = redis.call('ZRANK', queue, id)
-  delay = math.max(delay, 2 * rank) -- thousands of waiters must not keep the server busy
-  local lease = 2 * delay
-  redis.call('SET', leaseKey(id), 'waiting', 'PX', lease)
-  if redis.call('PTTL', queue) < lease then redis.call('PEXPIRE', queue, lease) end
-  waiterAt(rank + 1) -- crashed waiters must not pile up while the lock stays with one holder
+  callerRank = redis.call('ZRANK', queue, id)
+  delay = math.max(delay, 2 * callerRank) -- thousands of waiters must not keep the server busy
+  redis.call('SET', leaseKey(id), 'waiting', 'PX', 2 * delay)
+  extendQueue()
+  waiterAt(callerRank + 1) -- crashed waiters must not pile up while the lock stays with one holder
 end
 
 -- wakeFirst wakes those of the first n waiters that have not been woken since their last check.
@@ -92,6 +99,7 @@ if action == 'wait' and not mine then
   if waiterAt(#free) == id then delay = math.min(delay, pollDelay) end
 elseif redis.call('ZREM', queue, id) == 1 then
   redis.call('DEL', leaseKey(id), wakeKey(id))
+  if mine then extendQueue() end
 end
 wakeFirst(#free)
-return {mine and mine - 1 or 0, ticket, delay}
+return {mine and mine - 1 or 0, ticket, delay, callerRank}

@@ -171,6 +171,49 @@ func TestQueue_CallersThatGiveUpDoNotDelayOthers(t *testing.T) {
 	})
 }
 
+// scriptCounter is a client.Observer that counts scripts.
+type scriptCounter struct{ atomic.Int64 }
+
+func (c *scriptCounter) Begin(_ context.Context, operation, _ string) func(client.Outcome) {
+	if operation == "EVAL" {
+		c.Add(1)
+	}
+	return nil
+}
+
+// A cluster commits the scripts of one queue one after another, so a handover would wait behind the
+// checks of all waiters. The front of the queue crashes, and the others must notice without its help.
+func TestQueue_WaitersFarBackRunFewScripts(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		addr := vegadbtest.Start(t).Addr()
+		var scripts scriptCounter
+		db := inprocess.Open(t, client.Options{Addresses: []string{addr}, Observer: &scripts})
+		dying := connect(t, addr)
+		o := recipes.Options{TTL: 3 * time.Second}
+		first := mustAcquire(t, dying, "lock", o)
+		var wg sync.WaitGroup
+		for range 50 {
+			wg.Go(func() { _, _ = recipes.Acquire(t.Context(), dying, "lock", o) })
+		}
+		time.Sleep(time.Second)
+		const waiters = 100
+		for range waiters {
+			wg.Go(func() { mustAcquire(t, db, "lock", o).Release() })
+		}
+		time.Sleep(4 * o.TTL)
+		if n := scripts.Load(); n > 2*waiters {
+			t.Errorf("%d waiters ran %d scripts while the lock was held", waiters, n)
+		}
+		first.Release()
+		dying.Close()
+		began := time.Now()
+		if wg.Wait(); time.Since(began) > 2*o.TTL {
+			t.Errorf("the remaining waiters took %v, want at most %v", time.Since(began), 2*o.TTL)
+		}
+	})
+}
+
 func TestQueue_ManyCrashedWaitersCostAtMostOneTTL(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
