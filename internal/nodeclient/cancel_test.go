@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"strings"
 	"sync"
 	"testing"
@@ -407,6 +408,25 @@ func TestTimeout_ClosesTheConnectionToASilentServer(t *testing.T) {
 		_, err = c.Get(context.Background(), "k")
 		wantErr(t, err, ErrNotFound)
 	}, func(o *Options) { o.Timeout = time.Hour })
+}
+
+// After an outage, all connections to a node may have stalled, including those that are idle.
+func TestTimeout_ReplacesAllStalledConnectionsTogether(t *testing.T) {
+	const connections = 3
+	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
+		time.Sleep(time.Minute) // let every connection open
+		s.mu.Lock()
+		stalled := maps.Clone(s.conns)
+		s.mu.Unlock()
+		s.setIntercept(func(session *fakeSession, _ *wire.Request) bool {
+			return stalled[session.nc] != nil
+		})
+		go func() { _, _ = c.Put(context.Background(), "k", nil) }() // uses only one connection
+		time.Sleep(2*nodeclient.ProbeAfter + 2*nodeclient.SilentAfter)
+		if got := s.accepted.Load(); got != 2*connections {
+			t.Errorf("the server accepted %d connections, want %d", got, 2*connections)
+		}
+	}, func(o *Options) { o.Timeout, o.Connections = time.Hour, connections })
 }
 
 func TestTimeout_CountsAPauseOfTheClientAsSilence(t *testing.T) {

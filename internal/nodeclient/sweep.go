@@ -234,11 +234,14 @@ func (cn *Conn) checkSilence(elapsed time.Duration) {
 	if c := cn.link.node.client; becameSilent && c.routes.Load() != nil {
 		c.refreshSoon() // the leader may have changed
 	}
-	// Silence is normal for long polls. The node's health is judged by its other connections, which
-	// may be idle, so give them a request to reply to.
-	if n := cn.link.node; becameSilent && cn.link == n.longPolls {
-		for other := range n.ordinaryConns {
-			other.sendProbe()
+	// The node's other connections may be idle, so give them a request to reply to. If they have
+	// stalled too, they are then replaced together rather than one after another. This also reveals
+	// the node's health if only long polls are waiting, for which silence is normal.
+	if becameSilent {
+		for other := range cn.link.node.conns {
+			if other != cn {
+				other.sendProbe()
+			}
 		}
 	}
 	switch {
