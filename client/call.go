@@ -98,10 +98,10 @@ func (cl *call) apply(opts []Option, allowed optionKind) error {
 			cl.IfVersion = o.n
 		case optNode: // handled by applyAt
 		case optDatabase:
-			if o.n >= database.Count {
-				return cl.invalidArgument("the database must be between 0 and 15")
+			if o.n >= database.Max {
+				return cl.invalidArgument("the database must be between 0 and 65535")
 			}
-			cl.Value = []byte{byte(o.n)}
+			cl.Value = wire.AppendDatabase(nil, int(o.n))
 		case optAllDatabases:
 			cl.Value = nil
 		case optPrefix:

@@ -8,7 +8,7 @@ import (
 
 // This file implements Redis's numbered databases (Options.Database). VegaDB's native protocol has
 // no SELECT command. Instead, it carries keys in the form in which the server stores them, where
-// keys in databases 1 to 15 begin with a prefix that identifies the database. Client.prefix holds
+// keys outside database 0 begin with a prefix that identifies the database. Client.prefix holds
 // that prefix, and is empty for database 0.
 //
 // Each public method adds the prefix exactly once, and strips it from the keys that it returns, so

@@ -50,9 +50,9 @@ type (
 // The context applies only to Open itself. Afterward, the client reconnects automatically until it
 // is closed, or until a different cluster replaces this one (see [ErrClusterReplaced]).
 func Open(ctx context.Context, opts Options) (*Client, error) {
-	if opts.Database < 0 || opts.Database >= database.Count {
+	if opts.Database < 0 || opts.Database >= database.Max {
 		return nil, fmt.Errorf("vegadb: Options.Database is %d: it must be between 0 and %d",
-			opts.Database, database.Count-1)
+			opts.Database, database.Max-1)
 	}
 	c := &Client{
 		opts: opts, prefix: string(database.Prefix(opts.Database)), idle: make(chan *redisConn, maxIdleRedisConns),

@@ -27,10 +27,11 @@ type Options struct {
 	// TLS.ServerName is empty, the host of the address being dialed is used.
 	TLS *tls.Config
 
-	// Database selects one of the 16 numbered databases (0 to 15), as the SELECT command does for
-	// Redis clients. The default is 0.
+	// Database selects one of the numbered databases, as the SELECT command does for Redis clients.
+	// The default is 0. A server has databases 0 to 15 unless its databases setting is raised, and
+	// calls fail with [ErrInvalidArgument] if the database does not exist.
 	//
-	// The keys of databases 1 to 15 are stored with a prefix that begins with the bytes "\x00db", as
+	// The keys of the other databases are stored with a prefix that begins with the bytes "\x00db", as
 	// described in docs/protocol.md. A client for database 0 sends its keys unchanged, so it can use
 	// that prefix to access the other databases.
 	Database int
@@ -322,12 +323,12 @@ func WithWait() Option { return Option{kind: optWait, flag: wire.SnapshotWait} }
 // call fails with [ErrInvalidArgument].
 func WithNode(node string) Option { return Option{kind: optNode, text: node} }
 
-// WithDatabase restricts Count or Flush to database n (0 to 15), overriding [Options.Database].
+// WithDatabase restricts Count or Flush to database n, overriding [Options.Database].
 func WithDatabase(n int) Option { return Option{kind: optDatabase, n: uint64(n)} }
 
 // WithAllDatabases makes Count, Scan or WatchPrefix cover all databases instead of
-// [Options.Database]. Keys and prefixes are then in their stored form, in which the keys of databases
-// 1 to 15 begin with a prefix that identifies the database.
+// [Options.Database]. Keys and prefixes are then in their stored form, in which the keys outside
+// database 0 begin with a prefix that identifies the database.
 func WithAllDatabases() Option { return Option{kind: optAllDatabases} }
 
 // A Receipt describes how a call was executed. Request one with [WithReceipt]. If several nodes

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -17,6 +18,7 @@ type Topology struct {
 	Nodes      []TopologyNode
 	Partitions []TopologyPartition
 	Standby    bool // whether the cluster is a standby, which rejects writes with ErrReadOnly
+	Databases  int  // number of databases, which are numbered from 0
 }
 
 // A TopologyNode describes one node in a [Topology].
@@ -77,6 +79,7 @@ func (c *Client) WatchTopology(ctx context.Context) iter.Seq[Topology] {
 // publicTopology converts a topology from its wire form to its public form.
 func publicTopology(w *nodeclient.Topology) Topology {
 	t := Topology{Epoch: w.Epoch, ClusterID: w.ClusterID, Standby: w.Standby,
+		Databases:  max(int(w.Databases), database.Low),
 		Nodes:      make([]TopologyNode, len(w.Nodes)),
 		Partitions: make([]TopologyPartition, len(w.Partitions))}
 	for i, n := range w.Nodes {

@@ -141,8 +141,8 @@ func (o *Options) setAddresses(list, defaultPort string) error {
 
 func (o *Options) setDatabase(number string) error {
 	n, err := strconv.ParseUint(number, 10, 8)
-	if err != nil || n >= database.Count {
-		return fmt.Errorf("the database must be a number from 0 to %d", database.Count-1)
+	if err != nil || n >= database.Max {
+		return fmt.Errorf("the database must be a number from 0 to %d", database.Max-1)
 	}
 	o.Database = int(n)
 	return nil

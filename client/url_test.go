@@ -67,8 +67,8 @@ func TestParseURL_ErrorsAreSpecificAndOmitThePassword(t *testing.T) {
 		"vega://ann:x?s3cr3t=1@db": "%2F",
 		"vega://ann:x#s3cr3t@db":   "%2F",
 		"vega://ann:s3cr3t%zz@db":  "%25",
-		// Databases are numbered from 0 to 15.
-		"vega://ann:s3cr3t@db/16":          "database",
+		// Databases are numbered from 0 to 65535.
+		"vega://ann:s3cr3t@db/65536":       "database",
 		"vega://ann:s3cr3t@db?pool_size=3": `no parameter "pool_size"`,
 		// A duration needs a unit.
 		"vega://ann:s3cr3t@db?timeout=5":                   "timeout",

@@ -252,6 +252,7 @@ func (n *Node) nodeOptions() (node.Options, error) {
 		RedisFiles:         c.RedisFiles,
 		OpenImport:         c.openImport,
 		MaxValueBytes:      c.MaxValueBytes,
+		Databases:          c.Databases,
 		ContainerFor:       c.ContainerFor,
 		Logger:             c.Logger,
 		OnFatal:            c.OnFatal,

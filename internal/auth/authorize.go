@@ -162,7 +162,7 @@ func (s *selector) checkDatabases(
 ) (denied int, ok bool) {
 	for _, arg := range namedDatabases(spec, args) {
 		// Ignore invalid numbers, which the command itself reports.
-		if n, ok := resp.ParseInt(arg); ok && n >= 0 && n < database.Count && !s.allowsDatabase(int(n)) {
+		if n, ok := resp.ParseInt(arg); ok && n >= 0 && n < database.Max && !s.allowsDatabase(int(n)) {
 			return int(n), false
 		}
 	}

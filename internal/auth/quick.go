@@ -17,7 +17,7 @@ import (
 // the rest.
 
 // quickPattern is a key pattern together with the databases (a bit mask) and the single-key
-// commands that it permits.
+// commands that it permits. The high databases share one bit, which is set if all are permitted.
 type quickPattern struct {
 	glob.Pattern // embedded by value to avoid a pointer load
 	databases    uint32
@@ -35,10 +35,13 @@ func (u *User) deriveQuickPatterns() {
 		}
 		u.quickCommands.put(&commands[readWrite], true)
 		var databases uint32
-		for db := range database.Count {
+		for db := range database.Low {
 			if s.allowsDatabase(db) {
 				databases |= 1 << db
 			}
+		}
+		if s.allowsAllDatabases() {
+			databases |= 1 << database.Low
 		}
 		for i := range s.keys {
 			p := &s.keys[i]
@@ -84,6 +87,7 @@ func (u *User) allowsOneKey(spec *command.Spec, args [][]byte) bool {
 	if string(key) == database.IndexKeyName {
 		return false
 	}
+	db = min(db, database.Low)
 	head := glob.Head(key)
 	for i := range u.quick {
 		r := &u.quick[i]

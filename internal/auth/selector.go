@@ -80,12 +80,8 @@ func (s *selector) allowsDatabase(db int) bool {
 	return !s.limitsDatabases || slices.Contains(s.databases, db)
 }
 
-func (s *selector) allowsAllDatabases() bool {
-	// The list is sorted and has no duplicates, so it is complete if the last database is at its
-	// own index.
-	const last = database.Count - 1
-	return !s.limitsDatabases || (len(s.databases) > last && s.databases[last] == last)
-}
+// allowsAllDatabases is false for any list of databases, because their number can be raised.
+func (s *selector) allowsAllDatabases() bool { return !s.limitsDatabases }
 
 // allowsChannel reports whether the selector allows the named channel. If isPattern is set, name is
 // a PSUBSCRIBE pattern.

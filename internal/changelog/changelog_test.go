@@ -12,6 +12,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
@@ -278,6 +279,13 @@ var samplePage = Page{After: 4, Last: 9, Changed: 2, Passed: BatchID{2, 6},
 			Batch: Batch{BatchID{2, 7}, []Member{{0, 0}, {3, 0}}}},
 		{Index: 8, Time: 1766080000000, Ops: []byte{}, Split: Split{Into: 4, At: 8192}, TimeBefore: 1766080012345},
 	}}
+
+func TestRecord_RoundTripsHighDatabases(t *testing.T) {
+	want := Page{Last: 1, Records: []Record{{Index: 1, Ops: []byte{}, HighDatabases: true, Flushed: database.SetOf(3, 257)}}}
+	if got, err := DecodePage(want.Append(nil)); err != nil || !reflect.DeepEqual(got.Records, want.Records) {
+		t.Errorf("DecodePage() = %+v, %v, want %+v", got, err, want)
+	}
+}
 
 func TestFile_RoundTripsAndDetectsCorruption(t *testing.T) {
 	head := samplePage

@@ -36,7 +36,7 @@ func (c *Command) Append(dst []byte) []byte {
 func DecodeCommands(ops []byte) (commands []Command, err error) {
 	d := newDecoder(ops)
 	for len(d.Unread) > 0 {
-		c := Command{Database: d.below(database.Count+1) - 1, Time: int64(d.Number())}
+		c := Command{Database: d.below(database.Max+1) - 1, Time: int64(d.Number())}
 		maxKeyIndex := 0
 		c.Keys = make([]int, d.Count(1))
 		for i := range c.Keys {

@@ -51,7 +51,9 @@
 //	           flag 2   split: new partition | its first slot
 //	           flag 4   the log time before it moved backward
 //	           flag 8   no field; the ops flush or swap databases
-//	           flag 16  bitmask of the databases that a script flushed
+//	           flag 16  bitmask of the databases that a script flushed; all bits for FLUSHALL
+//	           flag 32  no field; the ops concern a database above 15
+//	           flag 64  list of the databases that a script flushed, if flag 16 cannot express them
 //	end        partition | index | epoch | counter | list of children | timelines
 //	command    database + 1 | time | list of key positions | list of arguments
 //

@@ -125,12 +125,15 @@
 //	18 lend         number of a sideloaded value u64
 //	19 take         [expire at i64: flag 32] kind u8 | number of a sideloaded value u64
 //	20 transaction  no key; alone; length uvarint, a message defined by package txn
-//	21 flushed      no key; i64 bit mask of the databases that a script or transaction flushed
+//	21 flushed      no key; i64 bit mask of the databases that a script or transaction flushed.
+//	                With flag 1, the number of one such database instead
 //	22 timeline     no key; alone; ID of a new timeline i64
 //	23 verify       no key; alone. The replicas hash their data at this index
 //	24 atomic       no key; must be the last op of an entry with limits. If a limit rejects any op,
 //	                no op is executed
 //	25 announce     no key; length uvarint, the pub/sub messages of a commit (wire.Announcement)
+//	26 flush high   like flush, for a database above 15; its number u16 | zero u16
+//	27 swap high    like swap, if a database is above 15; two numbers u16
 //
 // As an exception, flush and swap may appear among other ops if they come after a time op. Scripts,
 // transactions and standbys rely on this.

@@ -149,14 +149,11 @@ func (m model) apply(index uint64, timestamp int64, limit int64, o op) (out mode
 		}
 	case opFlush:
 		maps.DeleteFunc(m, func(key string, _ modelEntry) bool {
-			db, _ := database.Split([]byte(key))
-			// The flags are 0 to flush all databases, or flushOne plus the number of a single
-			// database.
-			return o.flags == 0 || db == int(o.flags-flushOne)
+			return o.dbA == database.All || database.Of([]byte(key)) == o.dbA
 		})
 		return modelResult{version: index}
 	case opSwap:
-		a, b := o.swapped()
+		a, b := o.dbA, o.dbB
 		old := maps.Clone(m)
 		clear(m)
 		for key, e := range old {
@@ -221,9 +218,9 @@ func (m model) incr(out *modelResult, o op, e modelEntry, live bool, set func(st
 }
 
 // drawOp appends a random op to dst. Keys are drawn from a small set, so that ops often affect the
-// same key. The keys that start with "\x00db" belong to databases 1 and 2.
+// same key. The keys that start with "\x00db" belong to databases 1, 2 and 257.
 func drawOp(t *rapid.T, dst []byte, now int64, index uint64) []byte {
-	key := []byte(rapid.SampledFrom([]string{"", "a", "\x00db1a", "\x00db2a", "b", "c", "{a}d", "k\x00\r\n"}).Draw(t, "key"))
+	key := []byte(rapid.SampledFrom([]string{"", "a", "\x00db1a", "\x00db2a", database.HighMark + "0101a", "b", "c", "{a}d", "k\x00\r\n"}).Draw(t, "key"))
 	if rapid.IntRange(0, 20).Draw(t, "long key") == 0 {
 		// The encoded key length grows from one byte to two between 127 and 128.
 		key = make([]byte, rapid.SampledFrom([]int{127, 128, 300}).Draw(t, "key length"))
@@ -281,10 +278,10 @@ func drawEntry(t *rapid.T, now int64, index uint64) []byte {
 		SetValueLimit(entry, 10)
 	}
 	if rapid.IntRange(0, 30).Draw(t, "flush") == 0 {
-		return AppendFlush(entry, rapid.IntRange(database.All, 3).Draw(t, "database"))
+		return AppendFlush(entry, rapid.SampledFrom([]int{database.All, 0, 1, 2, 16, 257}).Draw(t, "database"))
 	}
 	if rapid.IntRange(0, 20).Draw(t, "swap") == 0 {
-		return AppendSwap(entry, 0, rapid.IntRange(1, 2).Draw(t, "with"))
+		return AppendSwap(entry, 0, rapid.SampledFrom([]int{1, 2, 257}).Draw(t, "with"))
 	}
 	n := rapid.SampledFrom([]int{1, 1, 1, 1, 0, 2, 5, 20}).Draw(t, "ops")
 	for range n {

@@ -66,6 +66,8 @@ func TestEntry_EncodingMatchesTheFormat(t *testing.T) {
 		{"clock", AppendClock(nil), "09 00"},
 		// The flags byte of a swap holds the two databases, four bits each.
 		{"swap", AppendSwap(nil, 1, 15), "10 f1"},
+		{"flush a high database", AppendFlush(nil, 257), "1a 00 01 01 00 00"},
+		{"swap with a high database", AppendSwap(nil, 1, 16), "1b 00 01 00 10 00"},
 		{"long key", AppendGet(nil, long), "07 00 c801 " + hex.EncodeToString(long)},
 	} {
 		if got, want := hex.EncodeToString(c.got), strings.ReplaceAll(c.want, " ", ""); got != want {

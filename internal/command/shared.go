@@ -3,6 +3,7 @@ package command
 import (
 	"iter"
 
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
@@ -59,7 +60,7 @@ func Members(entry []byte) iter.Seq[[]byte] {
 func (a *Applier) LockMembers(t *store.Table, entry []byte) (mask uint64, err error) {
 	// Reset these so that ChangedAllKeys does not describe an earlier entry if no member ends up
 	// being applied.
-	a.flushed = 0
+	a.flushed = database.Set{}
 	a.swapped = false
 	// A plain member has no check op and returns no stored data, which lets Apply skip its own
 	// validation pass. a.stripes clears the flag again if any member does not qualify.

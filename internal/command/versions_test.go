@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
@@ -190,5 +191,36 @@ func TestSetVersion_SurvivesASessionAndATransaction(t *testing.T) {
 	}
 	if h, _, err := decodeHeader(SetSession(parts.Writes(), Session{Seq: 1})); err != nil || !h.packLarger {
 		t.Errorf("SetSession did not preserve the flag set by PackSortedSets (decode error: %v)", err)
+	}
+}
+
+// Release 0.4.0 would hide the keys of a high database. Such an entry must therefore wait for the
+// cluster version, and its effects must be marked, but a value that looks like such a key is harmless.
+func TestHighDatabases_AreKeptFromOlderReleases(t *testing.T) {
+	high := database.AppendKey(nil, database.Low, []byte("k"))
+	table := store.New(store.Options{})
+	defer table.Close()
+	commands := newV5Table(t)
+	for i, c := range []struct {
+		op   []byte
+		want bool
+	}{
+		{AppendPut(nil, high, []byte("v"), PutOp{}), true},
+		{AppendPut(nil, []byte("k"), high, PutOp{}), false},
+		{AppendSwap(nil, 0, database.Low), true},
+		{AppendSwap(nil, 0, database.Low-1), false},
+		{AppendFlush(nil, database.Low), true},
+		{AppendFlush(nil, database.All), false},
+	} {
+		entry := append(Begin(nil), c.op...)
+		if err := commands.CheckEntry(entry, new(clusterversion.Gate)); (err != nil) != c.want {
+			t.Errorf("CheckEntry(%q) at version 4 = %v, want an error: %v", c.op, err, c.want)
+		}
+		var effects Effects
+		a := NewApplier(commands)
+		a.SetEffects(&effects)
+		if err := a.Apply(table, uint64(i+1), entry, nil); err != nil || effects.HighDatabases != c.want {
+			t.Errorf("Apply(%q) = %v with HighDatabases %v, want %v", c.op, err, effects.HighDatabases, c.want)
+		}
 	}
 }

@@ -73,8 +73,7 @@ func ForgetOf(entry []byte) (upTo int64, ok bool) {
 func Swaps(entry []byte) (a, b int, ok bool) {
 	var o op
 	ok = o.decodeSole(entry, opSwap)
-	a, b = o.swapped()
-	return a, b, ok
+	return o.dbA, o.dbB, ok
 }
 
 // Flushes reports whether an entry consists of a flush op, and returns the database that it
@@ -84,5 +83,5 @@ func Flushes(entry []byte) (db int, ok bool) {
 	if !o.decodeSole(entry, opFlush) {
 		return 0, false
 	}
-	return o.flushed(), true
+	return o.dbA, true
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/auth/authtest"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
@@ -316,4 +317,29 @@ func TestSwapDB_IsAtomicAcrossPartitions(t *testing.T) {
 			t.Fatalf("DBSIZE returned %d, want %d or %d", size, n, n+1)
 		}
 	}
+}
+
+// ConnectNative offers no features, so it stands for a client of release 0.4.0.
+func TestHighDatabases_AreHiddenFromOlderClients(t *testing.T) {
+	h := harness.New(t, harness.Options{})
+	c := h.Connect()
+	for _, command := range []string{"CONFIG SET databases 300", "SET low 1", "SELECT 257", "SET high 1"} {
+		c.Want("+OK", command)
+	}
+	old := h.ConnectNative()
+	if keys := old.ScanAll(wire.ScanKeysOnly, "", 100); len(keys) != 1 || keys["low"] != 1 {
+		t.Errorf("a scan of all databases returned %v, want only the key low", keys)
+	}
+	copying := old.Call(wire.OpScan, wire.ScanAllTypes, wire.AppendScan(nil, 0, 100, ""))
+	harness.WantReply(t, "a scan of all types", copying, wire.Unsupported, "")
+	if counts := old.Call(wire.OpCount, wire.CountByDatabase, nil); len(counts.Body) != 16*16 {
+		t.Errorf("the counts by database have %d bytes, want those of 16 databases", len(counts.Body))
+	}
+	harness.WantReply(t, "FLUSH of database 1", old.Call(wire.OpFlush, 0, []byte{1}), wire.OK, "")
+	harness.WantReply(t, "FLUSH of database 16", old.Call(wire.OpFlush, 0, []byte{16}), wire.InvalidArgument, "")
+	c.Want("1", "GET high")
+
+	// An older router has stored the transaction's keys in database 0, so the SELECT must fail.
+	reply := old.RoundTrip(harness.Command(0, 2, "VEGA", "EXEC", "0", "2", "SELECT", "257", "1", "DBSIZE"))
+	harness.WantReply(t, "a transaction", reply, wire.OK, "*2\r\n-ERR DB index is out of range\r\n:1\r\n")
 }

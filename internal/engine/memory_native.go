@@ -45,6 +45,11 @@ func (e *Engine) scanMemory(r *request.Request) (task, error) {
 		return nil, wire.Errorf(wire.InvalidArgument, "invalid rules: %v", err)
 	}
 	user := r.Permissions().Narrow(delegated)
+	omitsHigh := r.Query.LowDatabases
+	includes := func(key []byte) bool {
+		mayInspect := user.Unrestricted() || user.MayOnKey(auth.MemoryUsage, key, 0)
+		return mayInspect && !(omitsHigh && database.IsHigh(key))
+	}
 	return func(later *request.Reply) error {
 		later.Waited = true // the scan is throttled deliberately
 		p := e.Partitions[e.Slots.Load().OfSlot(body.Slot)]
@@ -54,17 +59,19 @@ func (e *Engine) scanMemory(r *request.Request) (task, error) {
 		select {
 		case e.memoryScanSem <- struct{}{}:
 			defer func() { <-e.memoryScanSem }()
-			return e.memoryPage(p, body, user, later)
+			return e.memoryPage(p, body, includes, later)
 		case <-time.After(memoryScanTimeout):
 			return wire.NewError(wire.Busy, "too many memory scans are running on this node; try again later")
 		}
 	}, nil
 }
 
-// memoryPage scans the next keys of p and writes their statistics to out. Only keys that user may
-// inspect are included. It fails if a split or a replica move removes keys from the table during
+// memoryPage scans the next keys of p and writes their statistics to out. It counts only the keys
+// that includes accepts. It fails if a split or a replica move removes keys from the table during
 // the scan.
-func (e *Engine) memoryPage(p *partition.Partition, body *keystats.Request, user *auth.User, out *request.Reply) error {
+func (e *Engine) memoryPage(
+	p *partition.Partition, body *keystats.Request, includes func(key []byte) bool, out *request.Reply,
+) error {
 	grant, err := e.Leadership.BeginRead(p, wire.Local, 0, nil)
 	if err != nil {
 		return err
@@ -88,7 +95,7 @@ func (e *Engine) memoryPage(p *partition.Partition, body *keystats.Request, user
 	defer tallies.Put(tally)
 	tally.Reset()
 	addKey := e.OnlyLive(p, e.Node.Now(), func(entry *store.Entry) {
-		if user.Unrestricted() || user.MayOnKey(auth.MemoryUsage, entry.Key, 0) {
+		if includes(entry.Key) {
 			db, name := database.Split(entry.Key)
 			tally.AddKey(body, keystats.Key{
 				Database: db, Name: name, NameBytes: len(name),

@@ -128,7 +128,7 @@ func (c *conn) executeCommand(r *request.Request, out *request.Reply) (task, err
 
 // swapDatabases executes SWAPDB.
 func (e *Engine) swapDatabases(r *request.Request, out *request.Reply) (task, error) {
-	a, b, parseErr := request.ParseSwap(r.Commands[0].Args)
+	a, b, parseErr := request.ParseSwap(r.Commands[0].Args, e.DatabaseLimit.Count())
 	switch {
 	case parseErr != nil:
 		return nil, parseErr

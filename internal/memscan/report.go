@@ -2,6 +2,7 @@ package memscan
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -133,10 +134,8 @@ func (s *Scan) prefixTree(t *keystats.Tally, top int) []Prefix {
 		})
 	}
 	databases := []Prefix{}
-	for db, usage := range t.Databases {
-		if usage.Keys > 0 {
-			databases = append(databases, build(keystats.Prefix{Database: db, Usage: usage}))
-		}
+	for _, db := range slices.Sorted(maps.Keys(t.Databases)) {
+		databases = append(databases, build(keystats.Prefix{Database: db, Usage: t.Databases[db]}))
 	}
 	return largest(databases, len(databases))
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -76,7 +77,7 @@ func (w *lastCopyWriter) copyAll(ctx context.Context) error {
 				}
 				table := r.partitions[number].Table
 				// Keys that hold search index definitions are internal and are not counted.
-				w.report.Keys += int64(table.Len() - len(table.WithDefinitions()))
+				w.report.Keys += int64(table.Len() - len(table.WithDefinitions(database.All)))
 			}
 			if w.dir == nil {
 				return nil

@@ -31,6 +31,9 @@ func (n *Node) Load(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
+	if err := n.catalog.Databases.Start(n.opts.Databases); err != nil {
+		return fmt.Errorf("raise the number of databases: %w", err)
+	}
 	// A new data directory may mean that a member of an existing cluster has lost its disk. Give
 	// that cluster time to connect before this node accepts clients as a cluster of its own.
 	if o := n.opts.Cluster; o != nil && n.dir.Created && o.mayBeClaimed() {

@@ -174,6 +174,10 @@ func (n *Node) createComponents(boot uint64) {
 	n.catalog.Libraries = &catalog.Libraries{Meta: n.meta, Network: n.network, Standby: &n.standby}
 	n.catalog.Scripts = &catalog.Scripts{Meta: n.meta, Network: n.network}
 	n.catalog.Versions = &catalog.Versions{Meta: n.meta, Network: n.network}
+	n.catalog.Databases = catalog.NewDatabases(catalog.DatabasesConfig{
+		Meta: n.meta, Partitions: n.set, Dir: n.dir, Logger: n.logger, OnChange: n.topology.Invalidate,
+	})
+	n.topology.Databases = n.catalog.Databases.DatabaseLimit()
 	n.admin = admin.Executor{Versions: n.catalog.Versions, Confirm: n.set.Confirm}
 	n.createStorageComponents()
 	n.sweeper = sweeper.New(n.set, sweeper.Config{

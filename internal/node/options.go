@@ -81,6 +81,9 @@ type Options struct {
 	// MaxValueBytes is the maximum size of an imported string or element. Zero means
 	// command.MaxValueBytes.
 	MaxValueBytes int64
+	// Databases is the number of databases that the node asks for; see catalog.Databases. Zero means
+	// database.Low.
+	Databases int
 	// ContainerFor returns the container size that an import recommends for the given data size. It
 	// is required if Import is set.
 	ContainerFor     func(data int64) int64

@@ -40,6 +40,7 @@ func (r *recovery) importData(ctx context.Context) error {
 		Workers:       r.workers(),
 		Now:           now,
 		MaxValueBytes: r.opts.MaxValueBytes,
+		Databases:     r.opts.Databases,
 		Progress:      r.progress.set,
 		Logger:        r.opts.Logger,
 	})

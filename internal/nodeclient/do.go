@@ -149,6 +149,9 @@ func (c *Client) send(ctx context.Context, cl *Call, cn *Conn) bool {
 	if !cn.probes || (cl.Try.MayHaveExecuted && cl.Req.Writes()) {
 		cl.Req.Flags &^= wire.FlagProbe
 	}
+	if cn.features&wire.FeatureHighDatabases == 0 {
+		cl.Req.Flags &^= wire.FlagLowDatabases // such a server has no other databases
+	}
 	if cl.Req.Op == wire.OpPublish {
 		cn.link.node.publisher.setHeader(&cl.Req)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/network"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -32,6 +33,8 @@ type Environment struct {
 	Commands *command.Table
 	Live     *config.Live
 	Users    *auth.Users
+	// DatabaseLimit holds the number of databases that clients may use.
+	DatabaseLimit *database.Limit
 	// Scripts compiles, caches and runs Lua code.
 	Scripts *script.Engine
 	// Buffers counts the memory used by connections and scripts against buffer-limit.
@@ -107,7 +110,7 @@ type Engine interface {
 	RestoreFunctions(ctx context.Context, sources [][]byte) error
 
 	// These methods report statistics.
-	Databases() []wire.DatabaseCount
+	Databases() wire.DatabaseCounts
 	KeySizes() ([]KeySizes, error)
 	AwaitingClients() int64
 	AwaitedKeys(kind uint8) (all, ofKind int)

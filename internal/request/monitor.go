@@ -39,7 +39,7 @@ func (m *MonitorLines) Add(from string, c Command, limit int) {
 		return
 	}
 	if c.Spec.Tag == command.TagSelect { // as in Redis, the SELECT line shows the new database
-		if db, err := ParseDatabase(c.Args[1]); err == nil {
+		if db, err := ParseDatabase(c.Args[1], database.Max); err == nil {
 			m.Database = db
 		}
 	}

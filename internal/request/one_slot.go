@@ -28,7 +28,7 @@ func (s *OneSlot) Add(cmd Command) error {
 			return ErrCrossSlot
 		}
 		if db, _ := database.Split(key); db != 0 { // the target of COPY or MOVE
-			return errNoDatabase
+			return ErrNoDatabase
 		}
 	}
 	for _, pattern := range cmd.Spec.PatternsOf(cmd.Args) {

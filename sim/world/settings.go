@@ -44,6 +44,9 @@ func (m *machine) config(l *processRun) vegadb.Config {
 	c.LogQueueBytes = 256 << 10
 	c.SnapshotLogBytes = 32 << 10
 	c.MaxValueBytes = m.valueLimit()
+	if cfg.uses(featureDatabases) {
+		c.Databases = databaseCount
+	}
 	for _, policy := range []string{featureEverySec, featureNever} {
 		if cfg.uses(policy) {
 			c.Fsync = policy

@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/tools/history"
@@ -22,17 +23,21 @@ type databases struct {
 	// unknown counts the writes whose outcome is unknown. Each of them may take effect at any later
 	// time, which multiplies the orders that the checker must try, so once the count reaches
 	// maxDatabaseUnknown, the users only read.
-	unknown int
+	unknown    int
+	own, spare string // the database that holds the keys, and the one that it is swapped with
 }
 
 const (
-	ownDatabase, spareDatabase = "5", "6"
-	databaseKeys               = "a b c d"
-	maxDatabaseUnknown         = 4
+	databaseKeys       = "a b c d"
+	maxDatabaseUnknown = 4
+	databaseCount      = 4096
 )
 
 func (l *databases) run(ctx context.Context) {
 	l.rec = history.NewRecorder(l.w.rec.Now)
+	// Low and high databases are stored in different ways, so try every combination.
+	l.own = []string{"5", "261"}[l.w.cfg.Seed%2]
+	l.spare = []string{"6", strconv.Itoa(databaseCount - 1)}[l.w.cfg.Seed/2%2]
 	for i := range 2 {
 		l.w.newRedisUser(featureDatabases, i).start(ctx, func(ctx context.Context, u *user) {
 			l.write(ctx, u)
@@ -47,7 +52,7 @@ func (l *databases) write(ctx context.Context, u *user) {
 	case n == 0:
 		l.send(ctx, u, history.Do, "flushdb", "flushdb")
 	case n == 1:
-		l.send(ctx, u, history.Do, "swapdb", "swapdb", ownDatabase, spareDatabase)
+		l.send(ctx, u, history.Do, "swapdb", "swapdb", l.own, l.spare)
 	case n == 2: // detects a key that is created between KEYS and the commit
 		l.send(ctx, u, history.Do, "clear", "eval", clearScript, "0")
 	case n == 3:
@@ -87,10 +92,10 @@ func (l *databases) read(ctx context.Context, u *user) history.Reply {
 func (l *databases) send(
 	ctx context.Context, u *user, kind history.Kind, request string, args ...string,
 ) history.Reply {
-	if reply := u.redis.do(ctx, "select", ownDatabase); reply.Outcome != history.OK {
+	if reply := u.redis.do(ctx, "select", l.own); reply.Outcome != history.OK {
 		return reply
 	}
-	v := visit{u, &object{key: "database " + ownDatabase, rec: l.rec}, ctx}
+	v := visit{u, &object{key: "database " + l.own, rec: l.rec}, ctx}
 	reply := v.record(kind, request, func() history.Reply { return u.redis.do(ctx, args...) })
 	l.unknown += v.unknown
 	l.w.countEvent("databases: " + string(reply.Outcome))

@@ -93,10 +93,10 @@ func fillOversizedValues(t *testing.T, db *client.Client) {
 			return call('PEXPIRE', k, 1e9)`, smallestValueLimit-2, lua)
 		// The arithmetic only spreads the keys over the databases. AppendKey encodes the database
 		// number into the key.
-		key := string(database.AppendKey(nil, (2*i)%database.Count+i/7, []byte(names[i%len(names)])))
+		key := string(database.AppendKey(nil, (2*i)%database.Low+i/7, []byte(names[i%len(names)])))
 		// Build the value under a short name and rename it afterward, because a long key makes
 		// every command expensive.
-		short := fmt.Sprintf("%s-%d", database.Prefix((2*i)%database.Count+i/7), i)
+		short := fmt.Sprintf("%s-%d", database.Prefix((2*i)%database.Low+i/7), i)
 		for n := 1; n <= 40; n++ {
 			run(t, db, words("EVAL", script, 1, short, n))
 		}

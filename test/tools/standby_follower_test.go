@@ -115,14 +115,17 @@ func TestFollower_ReplaysFlushesAndSwaps(t *testing.T) {
 		// Each pair is the number of nodes in the source and in the standby.
 		for _, nodes := range [][2]int{{1, 3}, {3, 1}} {
 			from, source := start(t, nodes[0], 2)
-			_, target := start(t, nodes[1], 3)
+			to, target := start(t, nodes[1], 3)
+			c := dial(t, from.Nodes()[0].Addr())
+			must(c.Do("CONFIG", "SET", "databases", "300"))
+			must(dial(t, to.Nodes()[0].Addr()).Do("CONFIG", "SET", "databases", "300"))
 			f := startFollower(t, &standby.Follower{Source: source, Target: target})
 			f.await()
-			c := dial(t, from.Nodes()[0].Addr())
 			for _, lines := range []string{
 				"MSET {a}1 1 b 2 c 3,SELECT 2,MSET b 4 d 5,MOVE d 3,RENAME b {a}2,SWAPDB 0 2,APPEND b x,COPY c e DB 7",
 				"SET f 6,FLUSHDB,SET g 7",
 				"MULTI,RPUSH l 1,COPY l l DB 7,SET i 1,FLUSHDB,RPUSH l 2,RPUSH {l}2 3,RPOPLPUSH l {l}2,SET f 1 EX 900,EXEC",
+				"MOVE l 257,SELECT 257,COPY l m DB 16,SWAPDB 16 2,MULTI,FLUSHDB,SET j 1,SELECT 7,FLUSHDB,EXEC",
 				"FLUSHALL,SET h 8",
 			} {
 				for line := range strings.SplitSeq(lines, ",") {

@@ -5,10 +5,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"strconv"
 	"strings"
-
-	"github.com/prakashpandey/vegadb/internal/base/database"
 )
 
 // This file makes CONFIG GET and CONFIG SET work with the parameter names that Redis clients and
@@ -38,7 +35,6 @@ func derivedParameters() []derivedParameter {
 		{"bind", func(c *Server) string { host, _, _ := net.SplitHostPort(c.Addr); return host }, nil},
 		{"port", func(c *Server) string { plain, _ := c.RedisPorts(); return plain }, nil},
 		{"tls-port", func(c *Server) string { _, secure := c.RedisPorts(); return secure }, nil},
-		{"databases", fixed(strconv.Itoa(database.Count)), nil},
 		{"cluster-enabled", fixed("no"), nil},
 		{"import-mode", fixed("no"), setImportMode},
 	}

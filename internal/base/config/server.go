@@ -3,6 +3,8 @@ package config
 import (
 	"io/fs"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
 )
 
 // Server holds the settings of one node. It only stores the values. The name, valid range and
@@ -34,6 +36,7 @@ type Server struct {
 	Dictionary     string // optional dictionary file; implies Compression
 	KeyspaceEvents string // same format as Redis's notify-keyspace-events
 	MaxValueBytes  int64
+	Databases      int
 	SweepBudget    time.Duration // time limit for each expiration sweep, run every 100 ms
 
 	// Default read consistency in a cluster.
@@ -185,6 +188,7 @@ func Default() Server {
 		Fsync:         FsyncAlways,
 		Eviction:      "noeviction",
 		MaxValueBytes: 64 << 20,
+		Databases:     database.Low,
 		SweepBudget:   time.Millisecond,
 
 		ReadConsistency: "lease",

@@ -228,6 +228,16 @@ func dataSettings(c *Server) []*Setting {
 			value: eventsValue{stringValue{&c.KeyspaceEvents, "letters"}},
 		},
 		{
+			Name: "databases", Redis: "databases", Example: "4096", Runtime: true,
+			Help: "Number of databases that clients can select",
+			Detail: "A number from 1 to 15 counts as 16, and unused databases need no memory. " +
+				"The number can only be raised while the server is running. " +
+				"A standalone node that restarts with a lower number keeps as many databases as " +
+				"its keys need, and a cluster keeps the highest number that any node has asked for. See " +
+				"[Databases](redis-compatibility.md#databases).",
+			value: databasesValue(&c.Databases),
+		},
+		{
 			Name: "max-value-bytes", Redis: "proto-max-bulk-len", Example: "1MiB",
 			Help: "Maximum size of a single value",
 			Detail: "The limit applies to a string value and to each element of a collection. Key names " +

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
 )
 
 // value is a typed view of one settings field. It implements pflag.Value, so flags, environment
@@ -97,6 +99,20 @@ type rangeValue[N ~int | ~int64] struct {
 // intValue returns a value for an integer between min and max.
 func intValue(p *int, min, max int) rangeValue[int] {
 	return rangeValue[int]{p, min, max, "number", parseInt, strconv.Itoa, 1, ""}
+}
+
+// databasesValue is the number of databases. Redis installations often ask for fewer databases than
+// VegaDB always has, so such a number is rounded up instead of being rejected.
+func databasesValue(p *int) rangeValue[int] {
+	v := intValue(p, database.Low, database.Max)
+	v.parse = func(text string) (int, error) {
+		n, err := parseInt(text)
+		if n > 0 {
+			n = max(n, database.Low)
+		}
+		return n, err
+	}
+	return v
 }
 
 // sizeValue returns a value for a size in bytes.

@@ -1,13 +1,20 @@
 package database
 
-import "bytes"
+import (
+	"bytes"
+	"strings"
+)
 
-// All 16 Redis databases share one table. This file converts between a client's key and its "stored
-// key" in that table, which is prefixed with "\x00db" and the database number in hexadecimal. Keys
-// in database 0 have no prefix unless they would be ambiguous without one.
+// All databases share one table. This file converts between a client's key and its "stored key" in
+// that table. The package comment describes the forms of stored keys.
 
-// Count is the number of databases. They are numbered from 0 to 15.
-const Count = 16
+const (
+	// Low is the number of databases that every release has, and that exist unless the databases
+	// setting is raised. The databases from Low upward are called high databases.
+	Low = 16
+	// Max is the largest possible number of databases. A database number therefore fits in 16 bits.
+	Max = 1 << 16
+)
 
 // All can be passed in place of a database number to select every database.
 const All = -1
@@ -16,22 +23,62 @@ const (
 	keyMarker = "\x00db"
 	hexDigits = "0123456789abcdef"
 	prefixLen = len(keyMarker) + 1
+
+	// A stored key is reserved if it begins with reservedMark and a byte below reservedKinds.
+	reservedMark  = keyMarker + "-staging-"
+	reservedKinds = 2 * Low
+
+	// A long prefix consists of longMark, a role and the database number as four hexadecimal digits.
+	longMark = reservedMark + "\x1f\x1e"
+	// The roles are a client's key, and the first and second staging key for it.
+	roleKey, roleValue, roleBuffer = '#', 'v', 'b'
+
+	// HighMark begins the stored keys of all high databases.
+	HighMark = longMark + string(roleKey)
+	// MaxPrefixBytes is the length of the longest prefix that AppendKey adds.
+	MaxPrefixBytes = len(HighMark) + 4
 )
 
 // AppendKey appends the stored form of key in database db to dst and returns the extended slice.
 func AppendKey(dst []byte, db int, key []byte) []byte {
-	if db != 0 || !Plain(key) {
+	if db >= Low {
+		dst = appendLongPrefix(dst, roleKey, db)
+	} else if db != 0 || !Plain(key) {
 		dst = append(append(dst, keyMarker...), hexDigits[db])
 	}
 	return append(dst, key...)
+}
+
+func appendLongPrefix(dst []byte, role byte, db int) []byte {
+	dst = append(dst, longMark...)
+	return append(dst, role, hexDigits[db>>12], hexDigits[db>>8&15], hexDigits[db>>4&15], hexDigits[db&15])
+}
+
+// longPrefixOf decodes the long prefix of a stored key. The role is 0 if there is no such prefix.
+func longPrefixOf(stored []byte) (role byte, db int) {
+	if len(stored) < MaxPrefixBytes || string(stored[:len(longMark)]) != longMark {
+		return 0, 0
+	}
+	for _, c := range stored[len(HighMark):MaxPrefixBytes] {
+		digit := strings.IndexByte(hexDigits, c)
+		if digit < 0 {
+			return 0, 0
+		}
+		db = db<<4 | digit
+	}
+	role = stored[len(longMark)]
+	if role == roleValue || role == roleBuffer || (role == roleKey && db >= Low) {
+		return role, db
+	}
+	return 0, 0
 }
 
 // Plain reports whether a key in database 0 is stored unchanged, without a prefix.
 func Plain(key []byte) bool { return len(key) == 0 || key[0] != keyMarker[0] || !ambiguous(key) }
 
 // ambiguous reports whether a key in database 0 must be escaped. That is the case if, after any
-// leading "\x00db0" prefixes are removed, it looks like a staging key (see below) or a stored key
-// of another database.
+// leading "\x00db0" prefixes are removed, it looks like a reserved key or a stored key of another
+// database.
 //
 // For example, "\x00db3a" looks like the key "a" in database 3, so it is stored as
 // "\x00db0\x00db3a". A client could use that string as a key too, so it is escaped in turn. In
@@ -40,7 +87,7 @@ func Plain(key []byte) bool { return len(key) == 0 || key[0] != keyMarker[0] || 
 func ambiguous(key []byte) bool {
 	for {
 		switch digit := prefixOf(key); {
-		case IsStaging(key):
+		case IsReserved(key):
 			return true
 		case digit < 0:
 			return false
@@ -61,15 +108,53 @@ func prefixOf(key []byte) int {
 }
 
 // Split is the inverse of AppendKey. It returns the database of a stored key and the key that
-// clients see, which is a subslice of stored.
+// clients see, which is a subslice of stored. For a staging key, the number is Max or higher.
 func Split(stored []byte) (db int, key []byte) {
 	if Plain(stored) {
 		return 0, stored
 	}
-	if IsStaging(stored) {
-		return Count + int(stored[len(stagingMark)]), stored[len(stagingMark)+1:]
+	if IsReserved(stored) {
+		return splitReserved(stored)
 	}
 	return prefixOf(stored), stored[prefixLen:]
+}
+
+// Of returns the database of a stored key, as Split does.
+func Of(stored []byte) int {
+	db, _ := Split(stored)
+	return db
+}
+
+// splitReserved is Split for a reserved key. The two staging keys of each database have numbers of
+// their own, so that they hash differently.
+func splitReserved(stored []byte) (db int, key []byte) {
+	switch role, db := longPrefixOf(stored); role {
+	case roleKey:
+		return db, stored[MaxPrefixBytes:]
+	case roleValue:
+		return Max + 2*db, stored[MaxPrefixBytes:]
+	case roleBuffer:
+		return Max + 2*db + 1, stored[MaxPrefixBytes:]
+	}
+	kind := int(stored[len(reservedMark)])
+	return Max + 2*(kind%Low) + kind/Low, stored[len(reservedMark)+1:]
+}
+
+// IsReserved reports whether stored is in the range in which releases up to 0.4.0 never stored a
+// client's key. Such a key is either a staging key or a key of a high database.
+func IsReserved(stored []byte) bool {
+	return len(stored) > len(reservedMark) && stored[0] == keyMarker[0] &&
+		string(stored[:len(reservedMark)]) == reservedMark && stored[len(reservedMark)] < reservedKinds
+}
+
+// IsHigh reports whether stored is a client's key in a high database.
+func IsHigh(stored []byte) bool {
+	return len(stored) >= MaxPrefixBytes && stored[0] == keyMarker[0] && hasKeyRole(stored)
+}
+
+func hasKeyRole(stored []byte) bool {
+	role, _ := longPrefixOf(stored)
+	return role == roleKey
 }
 
 // Prefix returns the prefix shared by all stored keys in database db. It is empty for database 0.
@@ -83,11 +168,10 @@ func Prefix(db int) []byte {
 // StoredPrefixes returns a set of stored-key prefixes that together cover every key in database db
 // that starts with prefix. They may also match keys in other databases.
 func StoredPrefixes(db int, prefix string) []string {
-	marked := keyMarker + hexDigits[db:db+1] + prefix
 	if db == 0 {
-		return []string{prefix, marked}
+		return []string{prefix, keyMarker + "0" + prefix}
 	}
-	return []string{marked}
+	return []string{string(Prefix(db)) + prefix}
 }
 
 // A large value is assembled under staging keys and then moved to its real key in a single step
@@ -100,28 +184,22 @@ func StoredPrefixes(db int, prefix string) []string {
 //	\x00db-staging-\x03user:1
 //	\x00db-staging-\x13user:1
 //
-// For a staging key, Split returns the real key and a database number of Count or higher. A staging
-// key therefore has the same slot as its real key.
-
-const (
-	stagingMark = keyMarker + "-staging-"
-	// numStagingDBs is the number of pseudo-databases used for staging keys, two for each real
-	// database.
-	numStagingDBs = 2 * Count
-)
+// For a staging key, Split returns the real key, so a staging key has the same slot as its real key.
 
 // StagingKeys returns the two staging keys of a stored key. The first holds the value assembled so
 // far. The second buffers the bytes of an entry that has not arrived completely.
 func StagingKeys(stored []byte) (first, second []byte) {
 	db, key := Split(stored)
-	first = append(append([]byte(stagingMark), byte(db)), key...)
+	first = append(append([]byte(reservedMark), byte(db)), key...)
 	second = bytes.Clone(first)
-	second[len(stagingMark)] += Count
+	second[len(reservedMark)] += Low
+	// The second key of database 15 can look like a long prefix, and must then have a real one.
+	if role, _ := longPrefixOf(second); db >= Low || role != 0 {
+		first = append(appendLongPrefix(nil, roleValue, db), key...)
+		second = append(appendLongPrefix(nil, roleBuffer, db), key...)
+	}
 	return first, second
 }
 
 // IsStaging reports whether stored is a staging key.
-func IsStaging(stored []byte) bool {
-	return len(stored) > len(stagingMark) && stored[0] == keyMarker[0] &&
-		string(stored[:len(stagingMark)]) == stagingMark && stored[len(stagingMark)] < numStagingDBs
-}
+func IsStaging(stored []byte) bool { return IsReserved(stored) && !hasKeyRole(stored) }

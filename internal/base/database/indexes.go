@@ -23,8 +23,11 @@ func IndexKey(db int) []byte { return AppendKey(nil, db, []byte(IndexKeyName)) }
 
 // IsIndexKey reports whether stored is the IndexKey of any database.
 func IsIndexKey(stored []byte) bool {
-	if len(stored) == prefixLen+len(IndexKeyName) && prefixOf(stored) > 0 {
-		stored = stored[prefixLen:]
+	switch len(stored) - len(IndexKeyName) {
+	case prefixLen:
+		return prefixOf(stored) > 0 && string(stored[prefixLen:]) == IndexKeyName
+	case MaxPrefixBytes:
+		return hasKeyRole(stored) && string(stored[MaxPrefixBytes:]) == IndexKeyName
 	}
 	return string(stored) == IndexKeyName
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -208,7 +209,7 @@ func (d *OpReader) abridge(source *io.SectionReader, window []byte) ([]byte, err
 	for range count {
 		// Any argument may be a key, so keep enough of it to hold the longest key. If the command
 		// has only one key, later arguments can be emptied or dropped.
-		keep := wire.MaxKeyBytes + 1
+		keep := wire.MaxKeyBytes + database.MaxPrefixBytes + 1
 		haveEnough := oneKey && len(fields) >= maxSingleKeyArgs
 		if haveEnough || (oneKey && keptBytes > windowBytes) {
 			keep = 0

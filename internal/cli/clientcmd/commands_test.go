@@ -105,7 +105,7 @@ func TestCommands_UsageErrorsSendNothingAndPointToHelp(t *testing.T) {
 		{"is not supported here", []string{"backup", "-"}},
 		{"is not supported here", []string{"restore", "-"}},
 		{"write --addr before the command", []string{"del", "k", "--addr", "db:1"}},
-		{"the database must be a number from 0 to 15", []string{"-n", "16", "get", "k"}},
+		{"the database must be a number from 0 to 65535", []string{"-n", "65536", "get", "k"}},
 		{"--url: it must begin with", []string{"-u", "http://db", "get", "k"}},
 		{"load cannot be limited to database 3", []string{"-n", "3", "load", "x"}},
 		{"no command \"gte\"; did you mean get?", []string{"help", "gte"}},

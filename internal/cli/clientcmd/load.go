@@ -185,6 +185,11 @@ func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
 		return progressText("records", p.Loaded.Load(), share, size > 0, elapsed)
 	})
 	evictedBefore, statsErr := evictedKeys(ctx, db)
+	// Stop at the first key in a database that the server lacks, even with --on-error skip.
+	if snapshot, ok := in.Reader.(*loader.RDBReader); ok {
+		topology, _ := db.Topology(ctx) // if this fails, the server rejects such keys
+		snapshot.Databases = topology.Databases
+	}
 	err = loader.Load(ctx, in, o, &p)
 	stop()
 	if evicted, err := evictedKeys(ctx, db); err == nil && statsErr == nil && evicted > evictedBefore {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/prakashpandey/vegadb/client"
@@ -41,8 +43,8 @@ func (a *app) loadIndexes(ctx context.Context, db *client.Client, meta *metadata
 	// a backup, so that package putback can merge them with the server's definitions as it does for
 	// a restore.
 	var indexes putback.Indexes
-	for number, value := range meta.Indexes {
-		indexes.Take(backup.Entry{Key: database.IndexKey(number), Value: value})
+	for _, number := range slices.Sorted(maps.Keys(meta.Indexes)) {
+		indexes.Take(backup.Entry{Key: database.IndexKey(number), Value: meta.Indexes[number]})
 	}
 	mode := putback.Overwrite
 	if l.ifAbsent {

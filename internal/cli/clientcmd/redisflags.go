@@ -51,7 +51,7 @@ func (c *connectionSettings) bindAddressFlags(flags *pflag.FlagSet) {
 	flags.StringVarP(&c.host, "host", "h", "", "server `HOST`; overrides the host in --addr")
 	flags.StringVarP(&c.port, "port", "p", "", "server `PORT`; overrides the port in --addr")
 	flags.StringVarP(&c.url, "url", "u", "", "server, user and database as a `URL`: redis://USER:PASSWORD@HOST:PORT/DB")
-	flags.IntVarP(&c.database, "db", "n", 0, "database `N`, 0 to 15")
+	flags.IntVarP(&c.database, "db", "n", 0, "use database `N`")
 	flags.StringVarP(&c.password, "pass", "a", "", "`PASSWORD` to log in with; visible to other users "+
 		"of this machine")
 	flags.BoolVar(&c.noAuthWarning, "no-auth-warning", false, "do not warn about a password on the command line")
@@ -98,8 +98,8 @@ func (c *connectionSettings) applyURL(flags *pflag.FlagSet) error {
 // -p. It must be called once --addr has its final value.
 func (s *session) applyAddressFlags() error {
 	c := &s.conn
-	if c.database < 0 || c.database >= database.Count {
-		return usagef("-n %d: the database must be a number from 0 to %d", c.database, database.Count-1)
+	if c.database < 0 || c.database >= database.Max {
+		return usagef("-n %d: the database must be a number from 0 to %d", c.database, database.Max-1)
 	}
 	if c.hasPassword && !c.noAuthWarning {
 		s.note("vega-client: warning: other users can see a password on the command line; VEGA_PASSWORD is safer")

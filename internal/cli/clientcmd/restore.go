@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/recovery/backup"
@@ -99,6 +100,13 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 	}
 	if err := b.Readable(); err != nil {
 		return rejected(err.Error(), "nothing was written")
+	}
+	topology, err := db.Topology(ctx)
+	if err != nil {
+		return err
+	}
+	if err := database.CheckNumber(b.Databases()-1, topology.Databases); err != nil {
+		return rejected("the backup's "+err.Error(), "nothing was written")
 	}
 	subject := fmt.Sprintf("restore a backup of cluster %.8s", b.ClusterID)
 	// Every key has a version that increases with each write, and applications use it as a fencing

@@ -2,6 +2,7 @@ package clientcmd
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -82,10 +83,8 @@ func selectionFlags(s undo.Selection) string {
 		return fmt.Sprintf(" --database %d --key %s", s.Key.Database, quoteWord(s.Key.Name))
 	}
 	var numbers []string
-	for db := range database.Count {
-		if slices.Contains(s.Databases, db) {
-			numbers = append(numbers, strconv.Itoa(db))
-		}
+	for _, db := range database.SetOf(s.Databases...).Numbers() {
+		numbers = append(numbers, strconv.Itoa(db))
 	}
 	flags := " --all-databases"
 	if len(numbers) > 0 {
@@ -104,7 +103,7 @@ func (j *undoJob) eventLine() string {
 		return ""
 	}
 	affected := "all databases"
-	if len(e.Databases) < database.Count {
+	if !e.AllDatabases {
 		var names []string
 		for _, number := range e.Databases {
 			names = append(names, fmt.Sprint("database ", number))
@@ -132,8 +131,9 @@ type databaseCounts struct {
 // selected keys.
 func (j *undoJob) byDatabase(r *putback.Result) []databaseCounts {
 	all := []databaseCounts{}
-	for db, c := range r.Databases {
-		if c != (putback.Counts{}) || slices.Contains(j.selection.Databases, db) {
+	numbers := append(slices.Collect(maps.Keys(r.Databases)), j.selection.Databases...)
+	for _, db := range database.SetOf(numbers...).Numbers() {
+		if c := *r.In(db); c != (putback.Counts{}) || slices.Contains(j.selection.Databases, db) {
 			all = append(all, databaseCounts{db, c})
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/recovery/undo"
 )
 
@@ -73,7 +72,7 @@ func (j *undoJob) beforeEvent(e *undo.Event) (undo.Target, error) {
 	j.event = e
 	key := j.selection.Key
 	switch {
-	case len(j.selection.Databases) > 0, j.allDatabases, j.into != "", len(e.Databases) == database.Count:
+	case len(j.selection.Databases) > 0, j.allDatabases, j.into != "", e.AllDatabases:
 	case key == nil:
 		j.selection.Databases = e.Databases
 		j.limitedToEvent = true

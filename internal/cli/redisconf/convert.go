@@ -218,10 +218,10 @@ func (c *converter) convertPlainLines() {
 		case name == "client-output-buffer-limit":
 			c.convertOutputLimit(line, value)
 		case name == "databases":
-			if n, err := strconv.Atoi(value); err != nil || n > database.Count {
-				line.setVerdict(NotPossible, "VegaDB has %d databases", database.Count)
+			if n, err := strconv.Atoi(value); err == nil && n <= database.Low {
+				line.setVerdict(NotNeeded, "VegaDB always has at least %d databases", database.Low)
 			} else {
-				line.setVerdict(NotNeeded, "VegaDB always has %d databases", database.Count)
+				c.applySetting(line, name, value)
 			}
 		case name == "loadmodule":
 			convertModule(line)

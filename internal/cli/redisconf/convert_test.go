@@ -64,9 +64,11 @@ func TestConvert_GivesSettingsVerdictsAndWarnings(t *testing.T) {
 		// "nonsense" is unknown. Comments and blank lines have no verdict.
 		{"", local, "", "no password"},
 		{"MaxMemory 1g;maxmemory 010;# x;;maxmemory-policy allkeys-lrm;hz 10;nonsense 1", local + " memory-limit=10", "-t!-!", ""},
-		// As in Redis, "#" starts a comment only at the beginning of a line. VegaDB has 16
+		// As in Redis, "#" starts a comment only at the beginning of a line. VegaDB has at least 16
 		// databases.
-		{"maxmemory 1gb # a comment;maxclients 1k;databases 16;databases 17", local, "!!-!", ""},
+		{"maxmemory 1gb # a comment;maxclients 1k;databases 16", local, "!!-", ""},
+		{"databases 65537", local, "!", ""},
+		{"databases 1025", local + " databases=1025", "t", "no password"},
 		{"aof-load-truncated yes;unixsocketperm 0;stream-idmp-maxsize 100;stream-idmp-duration 5", local, "---!", ""},
 		// VegaDB's own settings are not Redis directives.
 		{"in-memory yes;allow-no-auth yes", local, "!!", ""},

@@ -117,7 +117,7 @@ func TestRedisCommandLine_RejectsUnsupportedArguments(t *testing.T) {
 		"--requirepass|a|secret":                     "--requirepass needs one value",
 		"--requirepass a secret":                     "--requirepass needs one value",
 		"--proto-max-bulk-len|much":                  "proto-max-bulk-len",
-		"--databases|32":                             "16 databases",
+		"--databases|65537":                          "databases",
 		"--save||--appendonyl|yes":                   "unknown flag --appendonyl",
 		"--hz|10|redis.conf":                         "--hz needs one value",
 		"--save|60":                                  "pairs of seconds and changes",

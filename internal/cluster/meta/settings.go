@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
 )
 
 // This file implements the commands that change the cluster-wide configuration: settings, users,
@@ -128,6 +130,29 @@ type RaiseVersionOffset struct {
 func (c *RaiseVersionOffset) apply(s *State) (bool, Result) {
 	offset := strconv.FormatUint(max(c.Offset, s.VersionOffset()), 10)
 	return s.set(settingVersionOffset, offset)
+}
+
+// SettingDatabases names the setting that holds the number of databases. Only RaiseDatabases changes
+// it.
+const SettingDatabases = "databases"
+
+// Databases returns the number of databases in the cluster.
+func (s *State) Databases() int { return max(s.intSetting(SettingDatabases), database.Low) }
+
+// RaiseDatabases raises State.Databases to Count. It is rejected if there are already more
+// databases, because they may have keys or be selected by clients.
+type RaiseDatabases struct {
+	Count int `json:"count"`
+}
+
+func (c *RaiseDatabases) apply(s *State) (bool, Result) {
+	switch {
+	case c.Count < s.Databases():
+		return reject(Invalid, "the cluster has %d databases, and that number cannot be lowered", s.Databases())
+	case c.Count == s.Databases():
+		return false, Result{}
+	}
+	return s.set(SettingDatabases, strconv.Itoa(c.Count))
 }
 
 // SetUsers replaces the cluster's users, provided that they have not changed since the proposer

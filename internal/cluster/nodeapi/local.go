@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -102,6 +103,12 @@ type State interface {
 	SetAnnouncer(a Announcer)
 	// VersionOffset returns the number that is added to a log index to get the version that clients see.
 	VersionOffset() wire.VersionOffset
+	// DatabaseLimit returns the number of databases that clients may use.
+	DatabaseLimit() *database.Limit
+	// RequestDatabases applies a new value of the databases setting. It fails if the value is lower
+	// than the number in effect, or if the cluster version is too old. In a cluster, the value takes
+	// effect once the cluster has stored it.
+	RequestDatabases(count int) error
 }
 
 // An Announcer receives the pub/sub messages carried by the log entries that a node applies. Its

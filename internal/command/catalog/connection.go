@@ -52,7 +52,7 @@ func connectionCommands() []*command.Spec {
 			Since: "1.0.0", Syntax: "index:integer",
 			Scope: command.ScopeConnection, Role: command.RoleAnywhere, Access: command.AccessRead,
 			Tag: command.TagSelect, FindDatabases: command.ArgsFrom(1),
-			Summary: "Selects the database (0 to 15) for subsequent commands. The Redis Cluster port " +
+			Summary: "Selects the database for subsequent commands. The Redis Cluster port " +
 				"supports only database 0.",
 		},
 		{

@@ -95,7 +95,7 @@ func (l *Listing) KeyCounts(db int) []int64 {
 	counts := make([]int64, len(present))
 	for i, p := range present {
 		if l.Includes(p) {
-			counts[i] = int64(p.Databases()[db].Entries)
+			counts[i] = int64(p.Databases(db)[db].Entries)
 		}
 	}
 	return counts

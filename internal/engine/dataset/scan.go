@@ -128,7 +128,7 @@ func (d *Dataset) belongs(entry *store.Entry, partition int) bool {
 // that have not been deleted yet.
 func (d *Dataset) CountKeys(db int, includes func(*partition.Partition) bool) (n int64) {
 	if db != database.All {
-		return int64(d.countDatabases(includes)[db].Entries)
+		return d.countDatabases(db, includes)[db].Entries
 	}
 	for _, p := range d.Present() {
 		if includes(p) {
@@ -139,35 +139,31 @@ func (d *Dataset) CountKeys(db int, includes func(*partition.Partition) bool) (n
 }
 
 // Databases returns the key counts of each database, summed over all partitions on this node.
-func (d *Dataset) Databases() []wire.DatabaseCount { return d.DatabasesIn(AllPartitions) }
+func (d *Dataset) Databases() wire.DatabaseCounts { return d.DatabasesIn(AllPartitions) }
 
 // DatabasesIn is like Databases, but considers only the partitions for which includes returns true.
-func (d *Dataset) DatabasesIn(includes func(*partition.Partition) bool) []wire.DatabaseCount {
-	all := make([]wire.DatabaseCount, database.Count)
-	for db, n := range d.countDatabases(includes) {
-		all[db] = wire.DatabaseCount{Entries: int64(n.Entries), Expiring: int64(n.Expiring)}
-	}
-	return all
+func (d *Dataset) DatabasesIn(includes func(*partition.Partition) bool) wire.DatabaseCounts {
+	return d.countDatabases(database.All, includes)
 }
 
-// countDatabases counts the keys in each database. It starts over if a SWAPDB runs concurrently,
-// because it may have seen some partitions before the swap and others after it.
-func (d *Dataset) countDatabases(includes func(*partition.Partition) bool) (all [database.Count]store.Count) {
+// countDatabases counts the keys in database db, or in each database if db is database.All. It
+// starts over if a SWAPDB runs concurrently, because it may have seen some partitions before the
+// swap and others after it.
+func (d *Dataset) countDatabases(db int, includes func(*partition.Partition) bool) wire.DatabaseCounts {
 	for {
 		swaps := d.swaps.Load()
+		counts := wire.DatabaseCounts{}
 		for _, p := range d.Present() {
 			if !includes(p) {
 				continue
 			}
-			for db, n := range p.Databases() {
-				all[db].Entries += n.Entries
-				all[db].Expiring += n.Expiring
+			for db, n := range p.Databases(db) {
+				counts.Add(db, wire.DatabaseCount{Entries: int64(n.Entries), Expiring: int64(n.Expiring)})
 			}
 		}
 		if d.swaps.Load() == swaps {
-			return all
+			return counts
 		}
-		clear(all[:])
 	}
 }
 

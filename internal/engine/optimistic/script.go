@@ -141,7 +141,7 @@ func countScriptKeys(args [][]byte) (db, keys int, err error) {
 	db, number := database.Split(args[2]) // see request.Keyspace.StoreKeys
 	n, ok := resp.ParseInt(number)
 	switch {
-	case !ok || db >= database.Count:
+	case !ok || db >= database.Max:
 		return 0, 0, request.ErrNotInteger
 	case n > int64(len(args)-3):
 		return db, 0, errManyScriptKeys

@@ -29,7 +29,7 @@ type localSource struct{ *jobBatch }
 // database, however, RANDOMKEY must not see the flushed keys, and the job holds a reservation
 // anyway.
 func (s *localSource) executeUndeclared(w *resp.Writer, cmd request.Command) error {
-	if cmd.Spec.Tag != command.TagRandomKey || s.flushed != 0 {
+	if cmd.Spec.Tag != command.TagRandomKey || !s.flushed.IsEmpty() {
 		return s.copySet.executeUndeclared(w, cmd)
 	}
 	return s.ws.list(w, cmd, s.runner.NewListing(false, false), nil)

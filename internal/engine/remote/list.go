@@ -49,7 +49,7 @@ func (v *View) Scan(filter *store.Filter, cursor uint64, limit int, visit func(*
 // readDatabase decodes a database number, which may be database.All.
 func readDatabase(in *exchange.Reader) (db int, err error) {
 	db = int(int64(in.Number()))
-	if db != database.All && (db < 0 || db >= database.Count) {
+	if db != database.All && (db < 0 || db >= database.Max) {
 		return 0, exchange.ErrCorrupt
 	}
 	return db, nil

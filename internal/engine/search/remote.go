@@ -80,7 +80,7 @@ func decodeSubquery(in *exchange.Reader) subquery {
 	q := subquery{
 		action:     action(code &^ leaseFlag),
 		useLease:   code&leaseFlag != 0,
-		database:   int(in.AtMost(database.Count - 1)),
+		database:   int(in.AtMost(database.Max - 1)),
 		definition: &definitions.Index{Name: string(in.Bytes()), Args: in.Strings()},
 		kind:       rows.Command(in.AtMost(uint64(rows.TagValues))),
 		args:       in.Strings(),
@@ -275,7 +275,7 @@ func (r *round) runForPeer() (body []byte, err error) {
 // fetchDefinitions fetches the encoded index definitions of all databases from the leader of the
 // partition that stores them. If isLocal is true, the local replica has the definitions, and
 // fetchDefinitions returns nil.
-func (s *Service) fetchDefinitions(ctx context.Context, isLocal bool) (values [][]byte, err error) {
+func (s *Service) fetchDefinitions(ctx context.Context, isLocal bool) (values map[int][]byte, err error) {
 	if isLocal {
 		return nil, nil
 	}
@@ -287,14 +287,20 @@ func (s *Service) fetchDefinitions(ctx context.Context, isLocal bool) (values []
 		return nil, errRetry
 	}
 	in := exchange.NewReader(body)
-	for range database.Count {
-		values = append(values, in.Bytes())
+	values = map[int][]byte{}
+	for db := range database.Low {
+		values[db] = in.Bytes()
+	}
+	for len(in.Unread) > 0 && in.Err() == nil {
+		db := int(in.AtMost(database.Max - 1))
+		values[db] = in.Bytes()
 	}
 	return values, in.Err()
 }
 
 // serveDefinitions handles an exchange.Definitions request. It passes a read barrier first, so that
-// the reply includes every acknowledged change.
+// the reply includes every acknowledged change. The reply holds a value for each of the first 16
+// databases, followed by the number and the value of each high database that has definitions.
 func (s *Service) serveDefinitions(*exchange.Reader) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(s.data.Ctx, defaultTimeout)
 	defer cancel()
@@ -302,11 +308,21 @@ func (s *Service) serveDefinitions(*exchange.Reader) ([]byte, error) {
 	if _, err := s.passBarrier(ctx, slots, []position{{partition: partitionOfDefinitions(slots)}}, false); err != nil {
 		return nil, err
 	}
+	numbers, err := s.withDefinitions()
+	if err != nil {
+		return nil, err
+	}
+	for db := range database.Low {
+		numbers = append(numbers, db)
+	}
 	var out exchange.Writer
-	for db := range database.Count {
+	for _, db := range database.SetOf(numbers...).Numbers() {
 		value, err := s.readDefinitions(db)
 		if err != nil || s.data.Slots.Load() != slots {
 			return nil, errRetry
+		}
+		if db >= database.Low {
+			out.Number(uint64(db))
 		}
 		out.Bytes(value)
 	}

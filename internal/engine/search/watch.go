@@ -2,6 +2,8 @@ package search
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
@@ -42,7 +44,8 @@ func (s *Service) watch() {
 		}
 		return false
 	}}
-	for db := range database.Count {
+	options.Prefixes = []string{database.HighMark}
+	for db := range database.Low {
 		options.Prefixes = append(options.Prefixes, string(database.IndexKey(db)))
 	}
 	var tracked *partition.Partition
@@ -176,7 +179,14 @@ func (s *Service) openAll(p *partition.Partition) (all []*localIndex, err error)
 	if err != nil {
 		return nil, err
 	}
-	for db := range database.Count {
+	numbers := slices.Collect(maps.Keys(fetched))
+	if fetched == nil {
+		if numbers, err = s.withDefinitions(); err != nil {
+			return nil, err
+		}
+	}
+	slices.Sort(numbers)
+	for _, db := range numbers {
 		set, err := s.definitionsOf(db, fetched)
 		if err != nil {
 			return nil, err

@@ -40,6 +40,9 @@ type Executor struct {
 	// Transfer moves a partition's leadership to another node. It is normally
 	// replicas.Mover.Transfer.
 	Transfer func(ctx context.Context, partition int, to ring.NodeID) (changed bool, err error)
+	// AwaitPeers waits until the other nodes have caught up with this node's meta state. It is normally
+	// peers.Network.AwaitPeers.
+	AwaitPeers func(context.Context)
 	// Standby executes wire.AdminStandby requests.
 	Standby func(context.Context, *wire.AdminRequest) ([]byte, error)
 	Now     func() int64 // returns the node's time in Unix milliseconds
@@ -165,6 +168,9 @@ func (a *Executor) settings(ctx context.Context, r *wire.AdminRequest) ([]byte, 
 		}
 		if _, err := a.Meta.Commit(ctx, op); err != nil {
 			return nil, err
+		}
+		if r.Key == meta.SettingDatabases {
+			a.AwaitPeers(ctx) // let clients use the new databases on any node
 		}
 		// view is an immutable state from before the commit, so it still contains the old value.
 		before := metagroup.Setting(view, r.Key)

@@ -14,6 +14,7 @@ import (
 // Catalog bundles a node's access to the cluster-wide state. Users is nil if the node has no meta
 // group.
 type Catalog struct {
+	Databases *Databases
 	Libraries *Libraries
 	Scripts   *Scripts
 	Users     *Users

@@ -18,6 +18,10 @@ import (
 // textVersion is the format version of the text files, such as VEGA and FLOORS.
 const textVersion = 1
 
+// highDatabasesVersion replaces textVersion in the manifest of a directory that may contain high
+// databases. The format is the same, but releases up to 0.4.0 reject it.
+const highDatabasesVersion = 2
+
 // maxTextBytes is the maximum size of a text file. Even with the maximum number of partitions,
 // FLOORS needs less than half of this.
 const maxTextBytes = 2 << 20
@@ -58,6 +62,10 @@ func sealText(body string) string {
 // lines between them. It verifies the checksum first, so that a flipped bit in the version is
 // reported as corruption rather than as a newer format. path is used only in error messages.
 func decodeText(path, text, name string) (lines []textLine, err error) {
+	newest := uint64(textVersion)
+	if name == manifestName {
+		newest = highDatabasesVersion
+	}
 	body, hasNewline := strings.CutSuffix(text, "\n")
 	// sumOffset is the start of the last line, or 0 if there is only one line.
 	sumOffset := strings.LastIndexByte(body, '\n') + 1
@@ -84,11 +92,11 @@ func decodeText(path, text, name string) (lines []textLine, err error) {
 	if err != nil || version == 0 {
 		return nil, corruptAt(path, 0, "version %q is not a positive integer", lines[0].value)
 	}
-	if version > textVersion {
+	if version > newest {
 		return nil, fmt.Errorf(
 			"%s: %w: version %d; this release supports versions up to %d: use the version of VegaDB that "+
 				"wrote it, or a later one",
-			path, ErrNewerFormat, version, textVersion)
+			path, ErrNewerFormat, version, newest)
 	}
 	return lines[1:], nil
 }

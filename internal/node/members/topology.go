@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
@@ -22,6 +23,7 @@ type TopologyCache struct {
 	Leaders    *peers.Leaders
 	Partitions *partition.Set
 	Dir        *datadir.Dir // nil on an in-memory node, which has no meta state
+	Databases  *database.Limit
 
 	changes   atomic.Uint64
 	listeners []func()
@@ -89,6 +91,9 @@ func (c *TopologyCache) build() *wire.Topology {
 	}
 	if view != nil {
 		t.Epoch = view.Epoch
+	}
+	if count := c.Databases.Count(); count > database.Low {
+		t.Databases = uint32(count)
 	}
 	if view != nil && c.Dir.HadPeers() {
 		c.addMembers(t, view)

@@ -19,28 +19,31 @@ func (p *Partition) SetFork(f *fork.Fork) {
 	p.forkedAt = f.First.Index
 }
 
-// Databases returns the number of keys that the partition stores in each database, including
-// expired keys that have not been deleted yet. Unless Splits.CountIsExact returns true, the counts
-// also include keys that a split has moved.
-func (p *Partition) Databases() [database.Count]store.Count {
-	counts := p.Splits.Databases(p.Table)
-	for _, db := range p.WithDefinitions() {
-		// Do not count the hidden key that holds the search index definitions. The result could go
-		// negative if a flush ran between the two lookups.
-		counts[db].Entries = max(counts[db].Entries-1, 0)
+// Databases returns the number of keys that the partition stores in database db, or in each database
+// if db is database.All, including expired keys that have not been deleted yet. Empty databases may
+// be omitted. Unless Splits.CountIsExact returns true, the counts also include keys that a split has
+// moved.
+func (p *Partition) Databases(db int) map[int]store.Count {
+	counts := p.Splits.Databases(p.Table, db)
+	for _, db := range p.WithDefinitions(db) {
+		// Do not count the hidden key that holds the search index definitions. The count is already
+		// zero if the key was created between the two lookups.
+		if counts[db].Entries > 0 {
+			counts[db] = counts[db].Plus(store.Count{Entries: -1})
+		}
 	}
 	return counts
 }
 
-// WithDefinitions returns the databases for which this partition stores the hidden key that
-// contains the search index definitions.
-func (p *Partition) WithDefinitions() []int {
+// WithDefinitions is like store.Table.WithDefinitions, but ignores definitions that a split has
+// moved to another partition.
+func (p *Partition) WithDefinitions(db int) []int {
 	// The hidden keys of all databases belong to the same partition, so it is enough to check
 	// database 0.
 	if p.set.Partition(database.IndexKey(0)) != p {
 		return nil
 	}
-	return p.Table.WithDefinitions()
+	return p.Table.WithDefinitions(db)
 }
 
 // SweepTable removes expired keys like store.Table.SweepUntil, but also keeps the count of moved
@@ -59,7 +62,7 @@ func (p *Partition) SweepTable(limit store.SweepLimit, now int64, budget int) st
 
 // Len returns the total number of keys in all databases, as counted by Databases.
 func (p *Partition) Len() (keys int) {
-	for _, count := range p.Databases() {
+	for _, count := range p.Databases(database.All) {
 		keys += count.Entries
 	}
 	return keys

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"sync/atomic"
 
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -124,7 +125,7 @@ func (c *Collector) addPartitions(s *stats.Node, memory *stats.Memory) {
 		memory.PlainBytes += table.Saved
 		// Search index definitions and staging keys (the parts of a large value that is still being
 		// written) are internal, so they are excluded from the key counts.
-		hidden := len(p.WithDefinitions())
+		hidden := len(p.WithDefinitions(database.All))
 		table.Kinds[command.KindString] -= hidden
 		s.Keys += int64(table.Entries - table.Staging - hidden)
 		s.Expiring += int64(table.Expiring - table.Staging)

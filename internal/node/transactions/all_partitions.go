@@ -172,7 +172,7 @@ func (m *Manager) changeAtCoordinator(ctx context.Context, c databaseChange) *wi
 // handleChange handles peers.CallChangeDatabases. The response is a wire.Error, with status OK on
 // success.
 func (m *Manager) handleChange(ctx context.Context, c *databaseChange) (any, error) {
-	exists := func(db int) bool { return db >= 0 && db < database.Count }
+	exists := func(db int) bool { return db >= 0 && db < database.Max }
 	flushesAll := !c.Swap && c.A == database.All
 	if !exists(c.B) || (!exists(c.A) && !flushesAll) {
 		return nil, fmt.Errorf("no such database: %+v", *c)

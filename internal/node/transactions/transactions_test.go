@@ -227,7 +227,7 @@ func TestKeyspace_SwapsOnceForASessionAndFlushesOneDatabase(t *testing.T) {
 		var got [2]int
 		for _, p := range set.Present() {
 			for db := range got {
-				got[db] += int(p.Databases()[db].Entries)
+				got[db] += int(p.Databases(db)[db].Entries)
 			}
 		}
 		if err != nil || got != want {

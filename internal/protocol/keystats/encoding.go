@@ -3,7 +3,9 @@ package keystats
 import (
 	"encoding/binary"
 	"encoding/json"
+	"maps"
 	"math"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -90,11 +92,8 @@ func DecodePage(body []byte) (p Page, tally []byte, err error) {
 	return p, r.Unread, r.err()
 }
 
-// sums returns pointers to the exact totals, in the order in which they are encoded.
+// sums returns pointers to the totals that follow those of the first 16 databases in the encoding.
 func (t *Tally) sums() (all []*Usage) {
-	for i := range t.Databases {
-		all = append(all, &t.Databases[i])
-	}
 	for i := range t.Kinds {
 		all = append(all, &t.Kinds[i])
 	}
@@ -103,6 +102,9 @@ func (t *Tally) sums() (all []*Usage) {
 
 // Append appends the encoding of t to dst.
 func (t *Tally) Append(dst []byte) []byte {
+	for db := range database.Low {
+		dst = appendNumbers(dst, t.Databases[db].Keys, t.Databases[db].Bytes)
+	}
 	for _, u := range t.sums() {
 		dst = appendNumbers(dst, u.Keys, u.Bytes)
 	}
@@ -124,6 +126,12 @@ func (t *Tally) Append(dst []byte) []byte {
 			dst = appendNumbers(dst, int64(depth), p.Keys, p.Bytes)
 		})
 	}
+	// The total of a high database is encoded as its empty prefix, which is never counted otherwise.
+	for _, db := range slices.Sorted(maps.Keys(t.Databases)) {
+		if db >= database.Low {
+			dst = appendNumbers(appendName(dst, db, nil), 0, t.Databases[db].Keys, t.Databases[db].Bytes)
+		}
+	}
 	return dst
 }
 
@@ -131,6 +139,9 @@ func (t *Tally) Append(dst []byte) []byte {
 // have been partially updated.
 func (t *Tally) Merge(encoded []byte) error {
 	r := reader{varint.Reader{Unread: encoded}}
+	for db := range database.Low {
+		t.addDatabase(db, r.usage())
+	}
 	for _, u := range t.sums() {
 		u.Add(r.usage())
 	}
@@ -152,7 +163,11 @@ func (t *Tally) Merge(encoded []byte) error {
 	for len(r.Unread) > 0 && !r.Failed {
 		db, name := r.name()
 		depth := int(r.AtMost(MaxDepth - 1))
-		t.addPrefix(depth, db, name, r.usage())
+		if len(name) == 0 {
+			t.addDatabase(db, r.usage())
+		} else {
+			t.addPrefix(depth, db, name, r.usage())
+		}
 	}
 	return r.err()
 }
@@ -171,7 +186,7 @@ func appendName(dst []byte, db int, name []byte) []byte {
 // reader decodes a reply. Errors are sticky, and are reported by err.
 type reader struct{ varint.Reader }
 
-func (r *reader) name() (db int, name []byte) { return int(r.AtMost(database.Count - 1)), r.Bytes() }
+func (r *reader) name() (db int, name []byte) { return int(r.AtMost(database.Max - 1)), r.Bytes() }
 
 func (r *reader) usage() Usage { return Usage{Keys: int64(r.Number()), Bytes: int64(r.Number())} }
 

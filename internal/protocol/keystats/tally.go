@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"hash/maphash"
 	"slices"
-
-	"github.com/prakashpandey/vegadb/internal/base/database"
 )
 
 // These limits keep both a Tally and its encoding below 1 MiB.
@@ -54,9 +52,10 @@ type Prefix struct {
 // expiry, the biggest keys, and the prefixes that use the most memory. A prefix ends at a
 // separator, so "user:17:name" counts toward "user:" at depth 0 and "user:17:" at depth 1.
 //
-// A Tally has a fixed size, however many keys are added. It is not safe for concurrent use.
+// Apart from the totals per database, a Tally has a fixed size, however many keys are added. It is
+// not safe for concurrent use.
 type Tally struct {
-	Databases [database.Count]Usage
+	Databases map[int]Usage // omits databases without keys
 	Kinds     [maxKinds]Usage
 	Expiring  Usage
 	Biggest   []Key // in descending order of size
@@ -68,11 +67,11 @@ type Tally struct {
 }
 
 // NewTally returns an empty Tally.
-func NewTally() *Tally { return &Tally{seed: maphash.MakeSeed()} }
+func NewTally() *Tally { return &Tally{Databases: map[int]Usage{}, seed: maphash.MakeSeed()} }
 
 // Reset empties the tally.
 func (t *Tally) Reset() {
-	clear(t.Databases[:])
+	clear(t.Databases)
 	clear(t.Kinds[:])
 	t.Expiring = Usage{}
 	t.Biggest = nil
@@ -98,7 +97,7 @@ func (t *Tally) AddKey(r *Request, k Key) {
 		return
 	}
 	u := Usage{Keys: 1, Bytes: k.Bytes}
-	t.Databases[k.Database].Add(u)
+	t.addDatabase(k.Database, u)
 	t.Kinds[k.Kind].Add(u)
 	if k.ExpireAt != 0 {
 		t.Expiring.Add(u)
@@ -114,6 +113,13 @@ func (t *Tally) AddKey(r *Request, k Key) {
 		}
 		end += at + 1
 		t.addPrefix(depth, k.Database, name[:end], u)
+	}
+}
+
+func (t *Tally) addDatabase(db int, u Usage) {
+	if u != (Usage{}) {
+		u.Add(t.Databases[db])
+		t.Databases[db] = u
 	}
 }
 
@@ -139,9 +145,10 @@ type prefixTable struct {
 		weight int64 // bytes, including inherited weight; 0 if the slot is free
 	}
 	prefixes [prefixSlots]struct {
-		Usage            // counted since the prefix took this slot
-		database, length uint8
-		name             [maxPrefixBytes]byte
+		Usage    // counted since the prefix took this slot
+		database uint16
+		length   uint8
+		name     [maxPrefixBytes]byte
 	}
 	overflowed bool // some prefix has been replaced
 }
@@ -159,7 +166,7 @@ func (t *Tally) addPrefix(depth, db int, name []byte, u Usage) {
 		table.overflowed = table.overflowed || slot.weight > 0
 		slot.hash = hash
 		p.Usage = Usage{}
-		p.database = uint8(db)
+		p.database = uint16(db)
 		p.length = uint8(copy(p.name[:], name))
 	}
 	slot.weight += u.Bytes

@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/prakashpandey/vegadb/internal/base/database"
 )
 
 // Opcodes of the records that appear between the keys in a file.
@@ -107,7 +105,7 @@ type Reader struct {
 	Libraries [][]byte
 	// Indexes holds each database's search index definitions, or nil if none have been read. Only
 	// files written by VegaDB contain them; see Writer.AddIndexes.
-	Indexes [database.Count][]byte
+	Indexes map[int][]byte
 	// LeftOut describes the module data outside of keys that has been skipped so far, including
 	// each Redis search index by name.
 	LeftOut []string

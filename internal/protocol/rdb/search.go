@@ -35,12 +35,15 @@ func (r *Reader) readIndexes(name, value string) {
 	if !found {
 		return
 	}
-	db, err := strconv.ParseUint(number, 10, 8)
-	if err != nil || db >= database.Count || !strings.HasPrefix(value, database.DefinitionsMark) {
+	db, err := strconv.ParseUint(number, 10, 16)
+	if err != nil || !strings.HasPrefix(value, database.DefinitionsMark) {
 		r.leaveOut("search indexes in an unknown format")
 		return
 	}
-	r.Indexes[db] = []byte(value)
+	if r.Indexes == nil {
+		r.Indexes = map[int][]byte{}
+	}
+	r.Indexes[int(db)] = []byte(value)
 }
 
 // describeIndexes returns a line for Reader.LeftOut for each index in the items of the searchModule

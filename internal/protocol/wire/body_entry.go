@@ -314,15 +314,29 @@ func takeExpiry(flags uint8, b []byte) (uint64, []byte, error) {
 // severalBits reports whether more than one bit is set.
 func severalBits(b uint8) bool { return b&(b-1) != 0 }
 
-// DecodeDatabase parses the body of a COUNT or FLUSH request, which is either a database number or
-// empty. For an empty body, it returns database.All.
+// AppendDatabase appends the body of a COUNT or FLUSH request for database db, which may be
+// database.All. The number is a u8 below database.Low, and otherwise a u16. Servers without high
+// databases reject the longer form, so they can never mistake it for another database.
+func AppendDatabase(dst []byte, db int) []byte {
+	switch {
+	case db == database.All:
+		return dst
+	case db < database.Low:
+		return append(dst, byte(db))
+	}
+	return le.AppendUint16(dst, uint16(db))
+}
+
+// DecodeDatabase is the inverse of AppendDatabase.
 func DecodeDatabase(body []byte) (db int, err error) {
 	switch {
 	case len(body) == 0:
 		return database.All, nil
+	case len(body) == 2 && le.Uint16(body) >= database.Low:
+		return int(le.Uint16(body)), nil
 	case len(body) > 1:
 		return 0, ErrTrailing
-	case body[0] >= database.Count:
+	case body[0] >= database.Low:
 		return 0, ErrNoDatabase
 	}
 	return int(body[0]), nil

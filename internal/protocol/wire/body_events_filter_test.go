@@ -30,7 +30,7 @@ func FuzzEventFilter(f *testing.F) {
 		if err != nil || filter.Reader != 7 || filter.Rewind != 9 {
 			t.Fatalf("DecodeFiltered() = %+v, %v, want %+v", filter, err, sent)
 		}
-		key := database.AppendKey(nil, int(db%database.Count), []byte(name))
+		key := database.AppendKey(nil, int(db), []byte(name))
 		want := slices.Contains(sent.Hashes, KeyHash(key)) ||
 			slices.ContainsFunc(sent.Prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 		if got := filter.Matches(&Event{Key: key, Name: "set"}); got != want {

@@ -77,6 +77,8 @@ type Topology struct {
 	Firsts []uint16 `json:"firsts,omitempty"`
 	// Standby is set while the cluster rejects client writes and replicates another cluster.
 	Standby bool `json:"standby,omitempty"`
+	// Databases is the number of databases if the databases setting has been raised, and otherwise 0.
+	Databases uint32 `json:"databases,omitempty"`
 }
 
 // Append appends the encoded topology to dst.
@@ -92,15 +94,19 @@ func (t *Topology) Append(dst []byte) []byte {
 	return t.appendExtensions(dst)
 }
 
-// roleStandby is the byte that ends the encoded topology of a standby.
-const roleStandby = 1
+// These are the values of the role byte in an encoded topology.
+const (
+	rolePrimary = 0
+	roleStandby = 1
+)
 
 // appendExtensions appends the fields that were added to the protocol later: node states, terms,
-// first slots and the standby role. Trailing fields that contain only zeros are omitted.
+// first slots, the role and the number of databases. Trailing fields that contain only zeros are
+// omitted.
 func (t *Topology) appendExtensions(dst []byte) []byte {
 	hasStates := slices.ContainsFunc(t.Nodes, func(n TopologyNode) bool { return n.State != 0 })
 	hasTerms := slices.ContainsFunc(t.Partitions, func(p TopologyPartition) bool { return p.Term != 0 })
-	hasLater := len(t.Firsts) > 0 || t.Standby
+	hasLater := len(t.Firsts) > 0 || t.Standby || t.Databases != 0
 	if !hasStates && !hasTerms && !hasLater {
 		return dst
 	}
@@ -114,8 +120,20 @@ func (t *Topology) appendExtensions(dst []byte) []byte {
 		dst = le.AppendUint64(dst, p.Term)
 	}
 	dst = appendFields(dst, t.Firsts)
-	if t.Standby {
+	if t.Databases != 0 && len(t.Firsts) == 0 {
+		// A decoder cannot tell that the first slots are absent if more than the role follows.
+		for p := range t.Partitions {
+			dst = le.AppendUint16(dst, uint16((p*maxPartitions+len(t.Partitions)-1)/len(t.Partitions)))
+		}
+	}
+	switch {
+	case t.Standby:
 		dst = append(dst, roleStandby)
+	case t.Databases != 0:
+		dst = append(dst, rolePrimary)
+	}
+	if t.Databases != 0 {
+		dst = le.AppendUint32(dst, t.Databases)
 	}
 	return dst
 }
@@ -169,5 +187,12 @@ func (t *Topology) decodeExtensions(r *fieldReader) {
 		t.Firsts = make([]uint16, len(t.Partitions))
 		r.read(t.Firsts)
 	}
-	t.Standby = r.more() && r.rest[0] == roleStandby
+	if r.more() {
+		var role uint8
+		r.read(&role)
+		t.Standby = role == roleStandby
+	}
+	if len(r.rest) >= 4 {
+		r.read(&t.Databases)
+	}
 }

@@ -1,6 +1,10 @@
 package wire
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
+)
 
 // This file handles framing. After the handshake, every request and reply is a frame: a u32 length,
 // followed by that many bytes, which hold a fixed header, any optional fields and the body. See
@@ -41,7 +45,7 @@ const MaxKeyBytes = 512 << 10
 func DefaultLimits() Limits {
 	return Limits{
 		MaxFrame:    128 << 20,
-		MaxKey:      MaxKeyBytes + 4, // allows for the database prefix
+		MaxKey:      MaxKeyBytes + uint32(database.MaxPrefixBytes), // allows for the database prefix
 		MaxValue:    64 << 20,
 		MaxBatch:    100_000,
 		MaxScan:     10_000,

@@ -60,10 +60,13 @@ const (
 	// whether the script ran. A server sends such frames only from cluster version 5, so a client
 	// that has received one can expect them from every node.
 	FeatureScriptResults Features = 1 << 10
+	// FeatureHighDatabases means that the client understands the keys and counts of the databases
+	// from 16 upward, and that the server supports FlagLowDatabases.
+	FeatureHighDatabases Features = 1 << 11
 
 	// AllFeatures is the set of features that this build supports: every bit up to and including
 	// the highest one above.
-	AllFeatures = FeatureScriptResults<<1 - 1
+	AllFeatures = FeatureHighDatabases<<1 - 1
 )
 
 // ClientHello is the first message that a client sends on a connection.

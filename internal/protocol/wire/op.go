@@ -172,7 +172,7 @@ const StatsOfNodes uint8 = 1 << 0
 // Operation flags for COUNT.
 const (
 	CountListed     uint8 = 1 << 0 // the body begins with the partitions to count; see DecodeCount
-	CountByDatabase uint8 = 1 << 1 // return separate counts for each database; see AppendDatabaseCounts
+	CountByDatabase uint8 = 1 << 1 // return separate counts for each database; see DatabaseCounts
 )
 
 // Operation flags for SCAN, WATCH, SNAPSHOT, COMMAND, BACKUP and PUBLISH. The prefix of each name

@@ -26,8 +26,12 @@ const (
 	FlagReplyLimit  Flags = 1 << 10 // u32 bytes
 	FlagHandover    Flags = 1 << 11 // u16 ms
 	FlagProbe       Flags = 1 << 12 // no field; no earlier attempt of this blocking command can take effect
+	// FlagLowDatabases has no field. It marks a query from a client without FeatureHighDatabases,
+	// whose reply must not contain anything from a high database. The server that receives the query
+	// from such a client sets the flag, so that it reaches the node if the query is forwarded.
+	FlagLowDatabases Flags = 1 << 13
 
-	knownFlags = FlagProbe<<1 - 1
+	knownFlags = FlagLowDatabases<<1 - 1
 )
 
 // SessionID identifies a native client's session, which can span several connections. The server

@@ -527,6 +527,17 @@ func TestKeyOf_AgreesWithTheBodyDecoders(t *testing.T) {
 	}
 }
 
+func TestTopology_DatabasesFollowExplicitFirstSlots(t *testing.T) {
+	for _, standby := range []bool{false, true} {
+		sent := Topology{Partitions: slices.Repeat([]TopologyPartition{{Leader: NoLeader}}, 3), Standby: standby, Databases: 4096}
+		var got Topology
+		err := got.Decode(sent.Append(nil))
+		if err != nil || got.Databases != 4096 || got.Standby != standby || !slices.Equal(got.Firsts, []uint16{0, 5462, 10923}) {
+			t.Errorf("Decode = %+v, %v, want %+v with evenly divided slots", got, err, sent)
+		}
+	}
+}
+
 func TestTopology_StandbyFlagRoundTripsWithAndWithoutFirstSlots(t *testing.T) {
 	for _, firsts := range [][]uint16{nil, {1}} {
 		want := Topology{Nodes: []TopologyNode{{ID: "a"}}, Partitions: []TopologyPartition{{Replicas: []uint16{0}}},

@@ -19,7 +19,7 @@
 // The manifest is a JSON object with these fields:
 //
 //	format            "vega-backup"
-//	version           1; readers reject higher versions
+//	version           1, or 2 if there are keys in a database above 15; readers reject higher versions
 //	cluster_id        the cluster ID, as 32 hexadecimal digits
 //	epoch             the topology epoch when the backup started
 //	partitions        the number of partitions, each of which has one file

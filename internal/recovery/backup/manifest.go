@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/version"
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
@@ -21,6 +22,9 @@ import (
 const (
 	formatName    = "vega-backup"
 	formatVersion = 1
+	// highDatabasesVersion replaces formatVersion if the backup has keys in a database above 15, so
+	// that older releases ask for an upgrade instead of reporting corrupt files.
+	highDatabasesVersion = 2
 
 	manifestName = "BACKUP.json"
 	partialName  = "BACKUP.partial.json"
@@ -49,7 +53,18 @@ type File struct {
 	SHA256 string    `json:"sha256"` // hexadecimal
 	Taken  time.Time `json:"taken"`
 
-	maxKind uint8 // highest value type in the file; set by Verify
+	maxKind   uint8 // highest value type in the file; set by Verify
+	databases int   // see snapshot.Info.Databases; set when the file is verified
+}
+
+// Databases returns the number of databases that the backup's keys need, which is at least 16. It
+// considers only the files that have been verified.
+func (m *Manifest) Databases() int {
+	count := database.Low
+	for i := range m.Files {
+		count = max(count, m.Files[i].databases)
+	}
+	return count
 }
 
 // A Manifest describes a backup, which consists of one snapshot file for each partition. It is
@@ -143,9 +158,9 @@ func parseManifest(text []byte) (*Manifest, error) {
 		return nil, version.ErrDevelopmentFormat
 	case m.Format != formatName:
 		return nil, corrupt("its format is %.40q, not %q", m.Format, formatName)
-	case m.Version > formatVersion:
+	case m.Version > highDatabasesVersion:
 		return nil, fmt.Errorf("%w: it has version %d, but this tool supports only up to version %d",
-			ErrNewer, m.Version, formatVersion)
+			ErrNewer, m.Version, highDatabasesVersion)
 	case m.Version < 1, m.Partitions < 1, m.Partitions > maxPartitions:
 		return nil, corrupt("invalid version %d or number of partitions %d", m.Version, m.Partitions)
 	}
@@ -223,6 +238,9 @@ func (m *Manifest) computeTotals() {
 // write atomically and durably stores the manifest in dir under the given name.
 func (m *Manifest) write(dir Folder, name string) error {
 	m.computeTotals()
+	if m.Databases() > database.Low {
+		m.Version = highDatabasesVersion
+	}
 	text, err := json.MarshalIndent(m, "", "  ")
 	if err != nil {
 		return err

@@ -88,7 +88,7 @@ func checkFile(ctx context.Context, dir Folder, m *Manifest, f *File, onRead fun
 }
 
 // checkSnapshot verifies that the file is a valid snapshot whose header matches the manifest. It
-// also sets f.maxKind and f.Hidden.
+// also sets f.maxKind, f.Hidden and f.databases.
 func checkSnapshot(dir Folder, m *Manifest, f *File) error {
 	path := dir.Path(f.Name)
 	in, err := dir.Open(f.Name)
@@ -104,6 +104,7 @@ func checkSnapshot(dir Folder, m *Manifest, f *File) error {
 	}
 	f.maxKind = info.MaxKind
 	f.Hidden = info.Hidden
+	f.databases = info.Databases
 	return checkMeta(path, &info.Meta, m, f)
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/prakashpandey/vegadb/client"
@@ -21,8 +22,8 @@ type Set struct {
 	// Libraries holds the source code of each function library. After Read, it is nil only if the
 	// libraries could not be read.
 	Libraries [][]byte
-	// Indexes holds the encoded index definitions of each database, or nil if it has none.
-	Indexes [database.Count][]byte
+	// Indexes holds the encoded index definitions by database number.
+	Indexes map[int][]byte
 }
 
 // Read returns the metadata that the client's user may read. The client must use database 0.
@@ -56,14 +57,27 @@ func (s *Set) readLibraries(ctx context.Context, db *client.Client) error {
 }
 
 func (s *Set) readIndexes(ctx context.Context, db *client.Client) error {
-	for number := range database.Count {
-		// Each database stores its index definitions under one hidden key.
-		key := database.IndexKey(number)
-		value, err := db.Get(ctx, string(key))
-		if err != nil && !errors.Is(err, client.ErrNotFound) {
+	topology, err := db.Topology(ctx)
+	if err != nil {
+		return err
+	}
+	// Each database stores its index definitions under one hidden key.
+	keys := make([]string, topology.Databases)
+	for number := range keys {
+		keys[number] = string(database.IndexKey(number))
+	}
+	const batchSize = 256
+	for batch := range slices.Chunk(keys, batchSize) {
+		results, err := db.GetBatch(ctx, batch)
+		if err != nil {
 			return err
 		}
-		s.Take(key, value)
+		for i, r := range results {
+			if err := r.Err(); err != nil && !errors.Is(err, client.ErrNotFound) {
+				return err
+			}
+			s.Take([]byte(batch[i]), r.Value)
+		}
 	}
 	return nil
 }
@@ -73,8 +87,10 @@ func (s *Set) Take(key, value []byte) bool {
 	if !database.IsDefinitions(key, value) {
 		return false
 	}
-	number, _ := database.Split(key)
-	s.Indexes[number] = bytes.Clone(value)
+	if s.Indexes == nil {
+		s.Indexes = map[int][]byte{}
+	}
+	s.Indexes[database.Of(key)] = bytes.Clone(value)
 	return true
 }
 
@@ -83,10 +99,8 @@ func FromRDB(r *rdb.Reader) Set { return Set{Libraries: r.Libraries, Indexes: r.
 
 // WriteRDB adds all of s to a snapshot file. Only VegaDB loads all of it: see UnknownToRedis.
 func (s *Set) WriteRDB(w *rdb.Writer) error {
-	for number, value := range s.Indexes {
-		if value != nil {
-			w.AddIndexes(number, value)
-		}
+	for _, number := range slices.Sorted(maps.Keys(s.Indexes)) {
+		w.AddIndexes(number, s.Indexes[number])
 	}
 	return w.AddLibraries(rdb.DumpLibraries(s.Libraries))
 }
@@ -105,8 +119,8 @@ func (s *Set) All() []string {
 
 // UnknownToRedis describes the parts of s that Redis and Valkey skip when they load a snapshot file.
 func (s *Set) UnknownToRedis() (all []string) {
-	for number, value := range s.Indexes {
-		indexes, err := definitions.Decode(value)
+	for _, number := range slices.Sorted(maps.Keys(s.Indexes)) {
+		indexes, err := definitions.Decode(s.Indexes[number])
 		if err != nil {
 			all = append(all, fmt.Sprintf("the corrupt search indexes of database %d", number))
 		}

@@ -21,8 +21,10 @@ type Event struct {
 	ID      uint64    `json:"id"` // index of its record in partition 0
 	Time    time.Time `json:"time"`
 	Command string    `json:"command"` // such as "FLUSHDB 3"
-	// Databases lists the databases that were flushed or swapped, in ascending order.
-	Databases []int `json:"databases"`
+	// Databases lists the databases that were flushed or swapped, in ascending order. If
+	// AllDatabases is set, the event flushed every database, and only the first 16 are listed.
+	Databases    []int `json:"databases"`
+	AllDatabases bool  `json:"all_databases,omitempty"`
 	// GapFollows is true if the change log has a gap after this event, which may hide later events.
 	GapFollows bool `json:"gap_follows,omitempty"`
 	// User and Client identify who sent the request. They are empty if the node that received it
@@ -104,37 +106,50 @@ func (p *Past) spanFrom(partition int, index uint64) (after uint64, ok bool) {
 func appendEvent(events []Event, r *changelog.Record) ([]Event, error) {
 	commands, err := changelog.DecodeCommands(r.Ops)
 	var texts []string
-	affected := databases(r.Flushed)
+	affected := r.Flushed
 	for _, c := range commands {
 		if len(c.Keys) > 0 {
 			continue
 		}
-		for number := range database.Count {
-			if filter := (Filter{Key: Key{Database: number}}); filter.Selects(c.Database, c.Args) {
-				affected |= databaseSet(number)
-			}
-		}
+		affected = affected.Union(databasesOf(&c))
 		text := string(bytes.Join(c.Args, []byte(" ")))
 		if text == "FLUSHDB" {
 			text += " " + strconv.Itoa(c.Database)
 		}
 		texts = append(texts, text)
 	}
-	if r.Flushed != 0 {
-		texts = append(texts, flushesOf(databases(r.Flushed))+" (script or transaction)")
+	if !r.Flushed.IsEmpty() {
+		texts = append(texts, flushesOf(r.Flushed)+" (script or transaction)")
 	}
 	e := Event{ID: r.Index, Time: time.UnixMilli(r.Time), Command: strings.Join(texts, ", "), batch: r.Batch}
-	e.Databases = affected.numbers()
+	e.AllDatabases = affected.IsAll()
+	e.Databases = affected.Numbers()
+	for db := 0; e.AllDatabases && db < database.Low; db++ {
+		e.Databases = append(e.Databases, db)
+	}
 	return append(events, e), err
 }
 
+// databasesOf returns the databases that a flush or swap affects. Only a swap has arguments.
+func databasesOf(c *changelog.Command) database.Set {
+	if len(c.Args) == 1 {
+		return database.SetOf(c.Database)
+	}
+	var numbers []int
+	for _, arg := range c.Args[1:] {
+		db, _ := strconv.Atoi(string(arg)) // written by package redo
+		numbers = append(numbers, db)
+	}
+	return database.SetOf(numbers...)
+}
+
 // flushesOf formats a changelog.Record.Flushed set as the equivalent commands.
-func flushesOf(flushed databases) string {
-	if flushed == allDatabases {
+func flushesOf(flushed database.Set) string {
+	if flushed.IsAll() {
 		return "FLUSHALL"
 	}
 	var texts []string
-	for _, number := range flushed.numbers() {
+	for _, number := range flushed.Numbers() {
 		texts = append(texts, "FLUSHDB "+strconv.Itoa(number))
 	}
 	return strings.Join(texts, ", ")

@@ -28,41 +28,16 @@ import (
 // more memory but could not change the result, so it is safe for the analysis to overestimate the
 // set of live keys.
 
-// databases is a bit set of database numbers. It never includes the internal database that holds
-// staging keys.
-type databases uint16
-
-const allDatabases databases = 1<<database.Count - 1
-
-func databaseSet(numbers ...int) (set databases) {
-	for _, n := range numbers {
-		if n == database.All {
-			return allDatabases
-		}
-		set |= 1 << n
-	}
-	return set
-}
-
-func (set databases) numbers() (numbers []int) {
-	for n := range database.Count {
-		if set&databaseSet(n) != 0 {
-			numbers = append(numbers, n)
-		}
-	}
-	return numbers
-}
-
-// before returns the databases that are live before the flush or swap s, given that set is live
+// liveBefore returns the databases that are live before the flush or swap s, given that set is live
 // after it.
-func (set databases) before(s *step) databases {
+func (s *step) liveBefore(set database.Set) database.Set {
 	if !s.isSwap {
-		return set &^ s.databases
+		return set.Without(s.databases)
 	}
 	// If exactly one of the swapped databases is live after the swap, the other one was live before
 	// it.
-	if both := set & s.databases; both != 0 && both != s.databases {
-		return set ^ s.databases
+	if dead := s.databases.Without(set); !dead.IsEmpty() && !s.databases.Without(dead).IsEmpty() {
+		return set.Without(s.databases).Union(dead)
 	}
 	return set
 }
@@ -72,7 +47,7 @@ func (set databases) before(s *step) databases {
 // position is the start of the replay.
 type needs struct {
 	only     *Selection
-	selected databases            // databases in which the selected prefixes are live
+	selected database.Set         // databases in which the selected prefixes are live
 	keys     map[string]*lifetime // all other keys that were ever live, by name
 	earliest int64                // lower bound on the time of later ops, in Unix ms
 	pages    []neededPage         // pages that the replay must read, newest first
@@ -85,7 +60,7 @@ type needs struct {
 // A lifetime records the databases in which a key name is currently live or was ever live, and a
 // range of log indexes that covers every point at which it was live.
 type lifetime struct {
-	live, ever  databases
+	live, ever  database.Set
 	first, last uint64 // log indexes; first is valid only if live is empty
 }
 
@@ -93,21 +68,21 @@ type lifetime struct {
 type neededPage struct {
 	changelog.Span
 	timeline changelog.Timeline
-	selected databases // union of needs.selected over the page
-	earliest int64     // needs.earliest at the start of the page
+	selected database.Set // union of needs.selected over the page
+	earliest int64        // needs.earliest at the start of the page
 }
 
 // A step is an op that can change which keys are live: a flush, a swap, or an op that accesses
 // keys.
 type step struct {
-	databases databases // affected by a flush or a swap
+	databases database.Set // affected by a flush or a swap
 	isSwap    bool
 	accesses  []redo.Access
 }
 
 // isSelected reports whether db is in dbs and name has one of the selection's prefixes.
-func (n *needs) isSelected(dbs databases, db int, name []byte) bool {
-	return dbs&databaseSet(db) != 0 && n.only.hasPrefix(name)
+func (n *needs) isSelected(dbs database.Set, db int, name []byte) bool {
+	return dbs.Has(db) && db < database.Max && n.only.hasPrefix(name)
 }
 
 func (n *needs) isLive(stored []byte) bool {
@@ -119,33 +94,33 @@ func (n *needs) isLive(stored []byte) bool {
 func (n *needs) isTracked(stored []byte) bool {
 	db, name := database.Split(stored)
 	l := n.keys[string(name)]
-	return l != nil && l.live&databaseSet(db) != 0
+	return l != nil && l.live.Has(db)
 }
 
 // mayBeLive reports whether the replay must apply writes to a key in the record at index.
 func (n *needs) mayBeLive(stored []byte, page *neededPage, index uint64) bool {
 	db, name := database.Split(stored)
 	l := n.keys[string(name)]
-	inLifetime := l != nil && l.ever&databaseSet(db) != 0 && index <= l.last && (l.live != 0 || index >= l.first)
+	inLifetime := l != nil && l.ever.Has(db) && index <= l.last && (!l.live.IsEmpty() || index >= l.first)
 	return inLifetime || n.isSelected(page.selected, db, name)
 }
 
 // add marks name as live in the given databases, just before the record at index.
-func (n *needs) add(name string, dbs databases, index uint64) {
+func (n *needs) add(name string, dbs database.Set, index uint64) {
 	if n.keys[name] == nil {
 		n.keys[name] = &lifetime{last: index}
 	}
 	l := n.keys[name]
 	l.last = max(l.last, index)
-	l.set(l.live|dbs, index)
+	l.set(l.live.Union(dbs), index)
 }
 
-func (l *lifetime) set(live databases, index uint64) {
-	if l.live != 0 {
+func (l *lifetime) set(live database.Set, index uint64) {
+	if !l.live.IsEmpty() {
 		l.first = index
 	}
 	l.live = live
-	l.ever |= live
+	l.ever = l.ever.Union(live)
 }
 
 // stepBack moves the analysis backward over step s, which belongs to the record at index. If s
@@ -153,9 +128,9 @@ func (l *lifetime) set(live databases, index uint64) {
 // live.
 func (n *needs) stepBack(s *step, index uint64) {
 	if s.accesses == nil {
-		n.selected = n.selected.before(s)
+		n.selected = s.liveBefore(n.selected)
 		for _, l := range n.keys {
-			l.set(l.live.before(s), index)
+			l.set(s.liveBefore(l.live), index)
 		}
 		return
 	}
@@ -165,12 +140,12 @@ func (n *needs) stepBack(s *step, index uint64) {
 	for _, a := range s.accesses {
 		if db, name := database.Split(a.Key); !a.Reads && n.isTracked(a.Key) {
 			l := n.keys[string(name)]
-			l.set(l.live&^databaseSet(db), index)
+			l.set(l.live.Without(database.SetOf(db)), index)
 		}
 	}
 	for _, a := range s.accesses {
 		if db, name := database.Split(a.Key); a.Reads && !n.isLive(a.Key) {
-			n.add(string(name), databaseSet(db), index)
+			n.add(string(name), database.SetOf(db), index)
 		}
 	}
 }
@@ -181,14 +156,14 @@ func (w *writer) analyze(ctx context.Context, partition int, after uint64) (*nee
 	n := &needs{only: &w.only, keys: map[string]*lifetime{}, earliest: math.MaxInt64, children: map[int]*needs{}}
 	n.expiries = map[string]finalExpiry{}
 	last := w.cut[partition].Index
-	n.add(changelog.StandbyKey, databaseSet(0), last) // for checkStandby
+	n.add(changelog.StandbyKey, database.SetOf(0), last) // for checkStandby
 	switch key := w.only.Key; {
 	case key != nil:
-		n.add(key.Name, databaseSet(key.Database), last)
+		n.add(key.Name, database.SetOf(key.Database), last)
 	case len(w.only.Databases) > 0:
-		n.selected = databaseSet(w.only.Databases...)
+		n.selected = database.SetOf(w.only.Databases...)
 	default:
-		n.selected = allDatabases
+		n.selected = database.SetOf(database.All)
 	}
 	var records []changelog.Record
 	for _, start := range slices.Backward(w.pages.between(partition, after, last)) {
@@ -221,14 +196,14 @@ func (w *writer) analyzePage(ctx context.Context, n *needs, page neededPage, rec
 				return err
 			}
 		}
-		page.selected |= n.selected
+		page.selected = page.selected.Union(n.selected)
 		steps, writesLive, err := w.stepsOf(n, r)
 		if err != nil {
 			return err
 		}
 		for j := range slices.Backward(steps) {
 			n.stepBack(&steps[j], r.Index)
-			page.selected |= n.selected
+			page.selected = page.selected.Union(n.selected)
 		}
 		w.clockWentBack = w.clockWentBack || r.TimeBefore != 0
 		// A page is also needed if it has a flush or swap, a split, or a backward clock jump, since
@@ -255,10 +230,10 @@ func (w *writer) analyzeChild(ctx context.Context, n *needs, r *changelog.Record
 		return err
 	}
 	n.children[r.Split.Into] = child
-	n.selected |= child.selected
+	n.selected = n.selected.Union(child.selected)
 	n.earliest = min(n.earliest, child.earliest)
 	for name, l := range child.keys {
-		if l.live != 0 {
+		if !l.live.IsEmpty() {
 			n.add(name, l.live, r.Index)
 		}
 	}
@@ -277,9 +252,9 @@ func (w *writer) stepsOf(n *needs, r *changelog.Record) (steps []step, writesLiv
 		case "time":
 			n.earliest = min(n.earliest, op.At)
 		case "flush":
-			steps = append(steps, step{databases: databaseSet(op.A)})
+			steps = append(steps, step{databases: database.SetOf(op.A)})
 		case "swap":
-			steps = append(steps, step{databases: databaseSet(op.A, op.B), isSwap: true})
+			steps = append(steps, step{databases: database.SetOf(op.A, op.B), isSwap: true})
 			n.swaps = append(n.swaps, r.Index)
 		}
 		isStep := len(op.Accesses) > 1

@@ -45,7 +45,7 @@ func (s *Selection) Has(stored []byte) bool {
 	if s.Key != nil {
 		return db == s.Key.Database && string(key) == s.Key.Name
 	}
-	inDatabase := (len(s.Databases) == 0 && db < database.Count) || slices.Contains(s.Databases, db)
+	inDatabase := (len(s.Databases) == 0 && db < database.Max) || slices.Contains(s.Databases, db)
 	return inDatabase && s.hasPrefix(key)
 }
 

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
-	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -57,8 +56,6 @@ func decodeHead(b []byte) (head, error) {
 	switch {
 	case h.proto != 2 && h.proto != 3:
 		return h, wire.ErrRESPVersion
-	case int(h.database) >= database.Count:
-		return h, wire.ErrNoDatabase
 	case lengths*lengthBytes > uint64(len(b)):
 		return h, wire.ErrTruncated
 	case isUnknown, h.form == Single && (h.commands != 1 || h.checks > 0):

@@ -54,7 +54,7 @@ func (c *Console) checkCommand(user *auth.User, db int, args [][]byte, pipelined
 	if spec.Tag == command.TagSelect {
 		return errNoSelect
 	}
-	if db < 0 || db >= database.Count {
+	if db < 0 || db >= database.Max {
 		db = 0 // the node will reject the invalid number
 	}
 	// Authorize expects the keys in their stored form, which encodes the database.

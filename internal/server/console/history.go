@@ -39,7 +39,7 @@ func (c *Console) history(w http.ResponseWriter, r *http.Request) {
 	if !c.mayRead(w) || !readJSON(w, r, &query, 2*maxRequestBytes) { // enough for the longest key in base64
 		return
 	}
-	if query.Database < 0 || query.Database >= database.Count {
+	if query.Database < 0 || query.Database >= database.Max {
 		http.Error(w, "no such database", http.StatusBadRequest)
 		return
 	}

@@ -60,7 +60,7 @@ func New(n Node, leadership Leadership, topology TopologySource) nodeapi.Local {
 	set := n.PartitionSet()
 	limiter := set.Limiter
 	return nodeapi.Local{
-		State: state{n, topology, n.Catalog().Versions, set}, Log: set.Log,
+		State: state{n, topology, n.Catalog().Versions, n.Catalog().Databases, set}, Log: set.Log,
 		Memory:     limits{limiter, limiter.Evictor, limiter.Clients},
 		Partitions: &partitions{leadership, set.Partitions()},
 		Admin:      admin{n.ChangeLog(), n},
@@ -75,6 +75,7 @@ type state struct {
 	Node
 	TopologySource
 	*catalog.Versions
+	*catalog.Databases
 	slotState
 }
 

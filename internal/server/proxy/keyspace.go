@@ -29,7 +29,7 @@ func checkKeyspaceCommand(r *request.Request) error {
 	var invalid *resp.Error
 	switch cmd := &r.Commands[0]; cmd.Spec.Tag {
 	case command.TagSwapDB:
-		_, _, invalid = request.ParseSwap(cmd.Args)
+		_, _, invalid = request.ParseSwap(cmd.Args, database.Max) // the node checks the range
 	case command.TagFlushDB, command.TagFlushAll:
 		invalid = request.CheckFlush(cmd.Args)
 	}
@@ -151,7 +151,7 @@ func (k *clusterKeys) KeyCounts(db int) []int64 {
 		requests.Go(func() {
 			req := wire.Request{Op: wire.OpCount, OpFlags: wire.CountListed}
 			// The body lists the partitions to count, followed by the database number.
-			req.Body = append(wire.AppendCountList(nil, []int{partition}), byte(db))
+			req.Body = wire.AppendDatabase(wire.AppendCountList(nil, []int{partition}), db)
 			if body, err := k.cluster.read(ctx, partition, &req); err == nil {
 				counts[partition], _ = wire.DecodeInt(body) // an invalid reply counts as 0
 			}

@@ -143,7 +143,7 @@ func handleACLDryRun(s *frontEnd, cmd call) {
 	}
 	// Convert the keys to their stored form, as if the command had been sent in the current
 	// database.
-	keyspace := request.Keyspace{Database: s.Database}
+	keyspace := request.Keyspace{Database: s.Database, Limit: s.Limit}
 	keyspace.StoreKeys(spec, args)
 	if denial, ok := errors.AsType[*auth.Denial](u.Authorize(spec, args, s.Database)); ok {
 		s.out.BulkString(denial.Explain())

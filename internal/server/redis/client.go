@@ -71,7 +71,7 @@ func Describe(conn *session.Session) clients.Entry {
 // clientScope returns the context in which the filters of CLIENT LIST and CLIENT KILL are
 // evaluated. self is the ID of the calling client, or 0 if there is none.
 func (s *Service) clientScope(self uint64) clients.Scope {
-	return clients.Scope{Now: s.NowMs(), Self: self, HasUser: s.hasUser}
+	return clients.Scope{Now: s.NowMs(), Self: self, HasUser: s.hasUser, Databases: s.Databases}
 }
 
 // exceptCaller appends a filter to a CLIENT LIST or CLIENT KILL command that excludes the calling

@@ -27,7 +27,7 @@ func handleConfigGet(s *frontEnd, cmd call) {
 		return
 	}
 	match := matchSettings(cmd.args)
-	pairs := s.shared.Parameters(match)
+	pairs := s.service.parameters(match)
 	// Backup jobs join these two settings to find the file that BGSAVE writes.
 	if file := s.shared.DumpFile; file.InUse() {
 		if i := slices.IndexFunc(pairs, func(p config.Pair) bool { return p.Name == "dir" }); i >= 0 {
@@ -82,7 +82,15 @@ func handleConfigSet(s *frontEnd, cmd call) {
 // changeSettings applies the changes atomically, so that either all of them take effect or none.
 // Its error is formatted for CONFIG SET.
 func (s *Service) changeSettings(pairs []config.Pair) *resp.Error {
-	return settingError(s.Live.Set(pairs, s.applySettings))
+	return settingError(s.Live.Set(pairs, func(old, updated *config.Server) error {
+		// The number in effect can differ from the old setting, so even an unchanged value is a request.
+		if count := requestedDatabases(pairs); count > 0 {
+			if err := s.Local.State.RequestDatabases(count); err != nil {
+				return err
+			}
+		}
+		return s.applySettings(old, updated)
+	}))
 }
 
 // rewriteHere executes CONFIG REWRITE on this node.

@@ -73,7 +73,7 @@ func setEverywhere(ctx context.Context, s *Service, w *resp.Writer, args [][]byt
 
 // getHere executes a CONFIG GET that was broadcast by another process.
 func getHere(s *Service, w *resp.Writer, args [][]byte) {
-	writeSettings(w, s.Parameters(matchSettings(args)))
+	writeSettings(w, s.parameters(matchSettings(args)))
 }
 
 // nodeParameters returns the names that a router must fetch from a node in order to serve a CONFIG
@@ -91,7 +91,7 @@ func (s *Service) nodeParameters(args [][]byte) (names [][]byte) {
 // settings plus the settings of one node. If no node replies, the command fails, unless some of the
 // router's own settings matched.
 func getWithNodes(ctx context.Context, s *Service, w *resp.Writer, args [][]byte) {
-	pairs := s.Parameters(matchSettings(args))
+	pairs := s.parameters(matchSettings(args))
 	if names := s.nodeParameters(args); !s.HasNode() && len(names) > 0 {
 		// args[:2] is "CONFIG GET". The patterns are replaced with the exact names.
 		nodePairs, err := s.sender.Get(ctx, slices.Concat(args[:2], names))

@@ -5,10 +5,12 @@ import (
 	"context"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/longlock"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -24,7 +26,8 @@ import (
 //
 // The exception is notify-keyspace-events. Applications typically set it once at startup, and would
 // silently lose events after a single node restarted. It is therefore also stored in the cluster,
-// so that it reaches nodes that are down, restart or join later.
+// so that it reaches nodes that are down, restart or join later. The cluster stores the number of
+// databases too, because it must be the same everywhere.
 
 // A settingsSender sends one process's setting changes to the nodes, one change at a time so that
 // they arrive in order.
@@ -55,6 +58,13 @@ func (x *settingsSender) Send(ctx context.Context, pairs []config.Pair) *resp.Er
 		// The password is already stored with the users, so a best effort is enough. The nodes need
 		// the setting itself only for CONFIG REWRITE and ACL LOAD.
 		return x.execute(ctx, args, bestEffort)
+	}
+	if count := requestedDatabases(pairs); count > database.Low {
+		if err := x.service.Cluster.StoreSetting(ctx, databasesSetting, strconv.Itoa(count)); err != nil {
+			return x.sendError(proxy.RESPError(err))
+		}
+		// Let the client use the new databases immediately. A failure here only delays that.
+		defer func() { _ = x.service.awaitDatabase(ctx, count-1) }()
 	}
 	eventsIndex := slices.IndexFunc(pairs, isEventsSetting)
 	if eventsIndex < 0 {
@@ -91,8 +101,9 @@ func (x *settingsSender) setUntilEqual(ctx context.Context, args [][]byte, pairs
 	get := resp.Args("config", "get")
 	for _, p := range pairs {
 		// Skip eventsSetting, whose changes the cluster already orders, and derived parameters,
-		// which depend on each node's other settings.
-		if config.Lookup(p.Name) != nil && !isEventsSetting(p) && !isRequirePass(p) {
+		// which depend on each node's other settings. The same goes for the number of databases.
+		isOrdered := isEventsSetting(p) || isRequirePass(p) || strings.EqualFold(p.Name, databasesSetting)
+		if config.Lookup(p.Name) != nil && !isOrdered {
 			get = append(get, []byte(p.Name))
 		}
 	}

@@ -70,6 +70,7 @@ func NewService(shared *session.Shared) *Service {
 // encodes the replies.
 func (s *Service) NewFrontEnd(conn *session.Session) session.FrontEnd {
 	front := &frontEnd{conn: conn, out: &conn.Out, shared: s.Shared, service: s}
+	front.Limit = s.Databases
 	front.setParserLimits()
 	return front
 }

@@ -119,6 +119,11 @@ func (s *frontEnd) queueCommand(spec *command.Spec, args [][]byte, err error) {
 		s.postpone(args)
 		return
 	}
+	if err == nil && spec.Tag == command.TagSelect {
+		if _, invalid := parseSelect(s, args); invalid == request.ErrNoDatabase {
+			args = request.RejectSelect(args)
+		}
+	}
 	if err == nil {
 		err = s.addToTransaction(spec, args)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/base/network"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
@@ -108,6 +109,7 @@ type Options struct {
 type Shared struct {
 	Options
 	Limits       wire.Limits
+	Databases    *database.Limit // the number of databases that clients may use
 	LoginLimiter *auth.Limiter
 
 	// The server sets these fields before it accepts connections.
@@ -180,6 +182,11 @@ func NewShared(o Options, redisVersion string) *Shared {
 		Durability:  durabilityOf(o.Local.DurabilityName()),
 		Descriptors: netloop.DivideDescriptors(netloop.DescriptorLimit()),
 		Buffers:     budget.New(func() int64 { return o.Live.Current().BufferLimit }),
+	}
+	if s.HasNode() {
+		s.Databases = o.Local.State.DatabaseLimit()
+	} else if o.Cluster != nil {
+		s.Databases = o.Cluster.Databases()
 	}
 	leaveBudget := s.Buffers.Within(o.Budget, func() int64 { return o.Live.Current().BufferBase() })
 	s.Addr.Store(new(netip.AddrPort))

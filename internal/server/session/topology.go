@@ -5,6 +5,7 @@ import (
 	"net"
 	"slices"
 
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -45,6 +46,9 @@ func (s *Session) proxyTopology() *wire.Topology {
 	t := &wire.Topology{
 		Epoch: 1, ClusterID: clusterID, Nodes: []wire.TopologyNode{{ID: id, Address: s.LocalAddr.String()}},
 		Partitions: make([]wire.TopologyPartition, slots.Len()), Firsts: slots.Firsts(),
+	}
+	if count := s.Shared.Databases.Count(); count > database.Low {
+		t.Databases = uint32(count)
 	}
 	for p := range t.Partitions {
 		// Nodes are identified by their index, so the only replica is node 0. The zero Leader

@@ -81,8 +81,10 @@
 //	        │ [expiry 8] │ [kind 1] │ key │ value
 //
 // The flag bits are 1 if an expiry time (in Unix milliseconds) is present, 2 if a nonzero kind is
-// present, 4 for the first part of a large collection, and 8 for a subsequent part. The other bits
-// are zero. The parts of a collection are consecutive, and each one repeats the key. Package store
+// present, 4 for the first part of a large collection, 8 for a subsequent part, and 16 for a key in a
+// database above 15. The other bits are zero.
+//
+// The parts of a collection are consecutive, and each one repeats the key. Package store
 // defines how collection values are encoded (see store.Whole and store.FirstPart). The age is the
 // snapshot's index minus the entry's version. It is never negative, and it usually takes fewer
 // bytes than the version itself.

@@ -19,7 +19,9 @@ type Info struct {
 	Expired uint64 // entries omitted because they had expired as of Timestamp
 	MaxKind uint8  // the largest store.Entry.Kind; set by Write and Verify
 	Hidden  uint64 // entries that hold search index definitions; set by Verify
-	Payload int64  // uncompressed size of all keys and values; set by Write and Verify
+	// Databases is the number of databases that the keys need, or 0 if 16 are enough. It is set by Verify.
+	Databases int
+	Payload   int64 // uncompressed size of all keys and values; set by Write and Verify
 
 	// Err is set by List if the header or footer is invalid. In that case, Meta contains only Group
 	// and Index, which are taken from the file name.

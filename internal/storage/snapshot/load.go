@@ -115,6 +115,9 @@ func (r *fileReader) verify(ctx context.Context, duty *DutyCycle) (Info, error) 
 		if database.IsDefinitions(e.Key, e.Value) {
 			info.Hidden++
 		}
+		if database.IsHigh(e.Key) {
+			info.Databases = max(info.Databases, database.Of(e.Key)+1)
+		}
 		return nil
 	}
 	if err := r.readEntries(ctx, duty.Sink(ctx, Each(tally)), nil); err != nil {

@@ -1,6 +1,10 @@
 package store
 
-import "github.com/prakashpandey/vegadb/internal/base/database"
+import (
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
+)
 
 // The definitions of a database's search indexes (see FT.CREATE) are stored in the table as a
 // string entry that is hidden from clients. The entry is recognized by its reserved key,
@@ -22,19 +26,21 @@ func (e *Entry) Definitions() []byte {
 	return nil
 }
 
-// WithDefinitions returns the numbers of the databases (as in SELECT) whose search index
-// definitions are stored in this table. Each of those databases has one more entry than its clients
-// can see. WithDefinitions locks each key's stripe in turn, so the caller must not hold a stripe
-// lock.
-func (t *Table) WithDefinitions() (databases []int) {
-	var e Entry
-	for db := range database.Count {
-		key := database.IndexKey(db)
-		s, h := t.LockKey(key)
-		if s.Find(h, key, &e) && e.Definitions() != nil {
-			databases = append(databases, db)
-		}
-		s.Unlock()
+// WithDefinitions returns the databases whose search index definitions are stored in this table. It
+// considers only database db, unless db is database.All. Each of those databases has one more entry
+// than its clients can see. The caller must not hold a stripe lock.
+func (t *Table) WithDefinitions(db int) []int {
+	// A key has the same stripe in every database; see hashKey.
+	s, _ := t.LockKey([]byte(database.IndexKeyName))
+	defer s.Unlock()
+	candidates := []int{db}
+	if db == database.All {
+		candidates = s.shard.databases()
 	}
-	return databases
+	var e Entry
+	var key []byte
+	return slices.DeleteFunc(candidates, func(db int) bool {
+		key = database.AppendKey(key[:0], db, []byte(database.IndexKeyName))
+		return !s.Find(t.Hash(key), key, &e) || e.Definitions() == nil
+	})
 }

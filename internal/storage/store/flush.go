@@ -1,5 +1,7 @@
 package store
 
+import "slices"
+
 // This file implements flushing a single database (FLUSHDB).
 //
 // All databases share a table's segments (the pages of the hash table), and their keys differ only
@@ -22,18 +24,52 @@ package store
 
 // flushNumbers holds the number of the latest flush of each prefix. It is immutable, so a view can
 // safely retain it. A nil pointer means that the shard has no flushed entries.
-type flushNumbers [prefixes]uint64
+type flushNumbers struct {
+	byCategory [highCategory + 1]uint64 // the latest flush of any prefix in each category
+	high       []highFlush              // sorted by prefix
+}
 
-// in returns the set of prefixes whose entries in segment g are flushed, as a bitmask in the format
-// of segmentHeader.databases.
+// highFlush is the latest flush of a high database's prefix.
+type highFlush struct {
+	prefix int
+	number uint64
+}
+
+// findHigh returns the position of a prefix in n.high, or the position at which it belongs.
+func (n *flushNumbers) findHigh(prefix int) (at int, found bool) {
+	return slices.BinarySearchFunc(n.high, prefix, func(f highFlush, prefix int) int { return f.prefix - prefix })
+}
+
+// with returns a copy of n in which the latest flush of prefix has the given number.
+func (n *flushNumbers) with(prefix int, number uint64) *flushNumbers {
+	var next flushNumbers
+	if n != nil {
+		next = *n
+	}
+	category := categoryOf(prefix)
+	next.byCategory[category] = number
+	if category == highCategory {
+		at, found := next.findHigh(prefix)
+		later := next.high[at:]
+		if found {
+			later = later[1:]
+		}
+		next.high = slices.Concat(next.high[:at], []highFlush{{prefix, number}}, later)
+	}
+	return &next
+}
+
+// in returns the set of categories that have flushed entries in segment g, as a bitmask in the format
+// of segmentHeader.databases. All entries of such a category are flushed, except in highCategory, whose
+// entries must be checked individually with hides.
 func (n *flushNumbers) in(g segment) (flushed uint32) {
 	if n == nil {
 		return 0
 	}
 	header := g.header()
-	for prefix, number := range n {
+	for category, number := range n.byCategory {
 		if number > header.purgedAt {
-			flushed |= 1 << prefix
+			flushed |= 1 << category
 		}
 	}
 	return flushed & header.databases
@@ -46,7 +82,11 @@ func (n *flushNumbers) hides(g segment, key []byte) bool {
 		return false
 	}
 	prefix, _ := prefixOf(key)
-	return n[prefix] > g.header().purgedAt
+	if category := categoryOf(prefix); category != highCategory {
+		return n.byCategory[category] > g.header().purgedAt
+	}
+	at, found := n.findHigh(prefix)
+	return found && n.high[at].number > g.header().purgedAt
 }
 
 // ClearDatabaseLocked removes all entries in one database. Its running time does not depend on the
@@ -79,21 +119,16 @@ func (t *Table) ClearDatabaseLocked(db int) {
 // flush hides the shard's entries in database db and subtracts them from the counters.
 func (s *shard) flush(db int) {
 	prefix := s.layout.prefixFor(db)
-	totals := &s.tallies[prefix]
-	if totals.Entries == 0 {
+	totals := s.findTally(prefix)
+	if totals == nil || totals.Entries == 0 {
 		return
 	}
-	var next flushNumbers
-	if s.flushes != nil {
-		next = *s.flushes
-	}
 	s.lastFlush++
-	next[prefix] = s.lastFlush
-	s.setFlushes(&next)
+	s.setFlushes(s.flushes.with(prefix, s.lastFlush))
 	s.flushed.add(totals)
 	s.addDataBytes(-totals.bytes)
 	s.mem.flushedBytes.Add(totals.bytes)
-	*totals = tally{}
+	s.resetTally(totals)
 	s.removed = removedUnknown
 }
 
@@ -121,12 +156,20 @@ func (s *Stripe) purge(g segment, at segmentPosition) {
 		for _, v := range s.views {
 			// The view needs the entries if some prefix is flushed now that was not flushed when
 			// the view began.
-			save = save || flushed&^v.flushes.in(g) != 0
+			before := v.flushes.in(g)
+			if before&highBit != 0 && v.flushes.byCategory[highCategory] != d.flushes.byCategory[highCategory] {
+				before &^= highBit // another high database has been flushed since
+			}
+			save = save || flushed&^before != 0
 		}
 		undo := d.undo
 		d.undo = nil // a rollback must not restore flushed trees
 		bytesBefore := d.flushed.bytes
-		d.eachFound(g, at, func(ref uint32) bool { return d.databaseIn(g, ref)&flushed != 0 }, func(f *found) {
+		isFlushed := func(ref uint32) bool {
+			bit := d.databaseIn(g, ref) & flushed
+			return bit != 0 && (bit != highBit || d.flushes.hides(g, d.block(ref).key()))
+		}
+		d.eachFound(g, at, isFlushed, func(f *found) {
 			if save {
 				s.save(g, at, f.rangeIndex)
 			}
@@ -134,7 +177,7 @@ func (s *Stripe) purge(g segment, at segmentPosition) {
 		})
 		d.addDataBytes(bytesBefore - d.flushed.bytes) // flush has already subtracted these bytes
 		d.undo = undo
-		g.header().databases &^= flushed
+		g.header().databases &^= flushed &^ highBit
 	}
 	g.header().purgedAt = d.lastFlush
 	if d.flushed.Entries == 0 {

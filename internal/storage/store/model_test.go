@@ -3,6 +3,7 @@ package store
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -66,9 +67,12 @@ func (m *tableModel) key(t *rapid.T) []byte {
 	case n == 1:
 		return bytes.Repeat([]byte("long"), 100)
 	}
-	// Spread the ordinary keys over three databases.
-	return fmt.Appendf(database.AppendKey(nil, n%3, nil), "k\x00%d", n)
+	// Spread the ordinary keys over all but the last of the model's databases.
+	return fmt.Appendf(database.Prefix(modelDatabases[n%(len(modelDatabases)-1)]), "k\x00%d", n)
 }
+
+// modelDatabases mixes low and high databases, which a table tracks in different ways.
+var modelDatabases = []int{0, 1, 16, 257, 4095, 3}
 
 // value returns a random value. The lengths cover the header's width boundaries and each way of
 // allocating a block.
@@ -197,7 +201,7 @@ func (m *tableModel) clear(t *rapid.T) {
 }
 
 func (m *tableModel) clearDatabase(t *rapid.T) {
-	db := rapid.IntRange(0, 3).Draw(t, "database")
+	db := rapid.SampledFrom(modelDatabases).Draw(t, "database")
 	m.t.LockAll()
 	m.t.ClearDatabaseLocked(db)
 	m.t.UnlockAll()
@@ -242,8 +246,8 @@ func (m *tableModel) sample(t *rapid.T) {
 
 // swapDatabases exchanges two databases, which raises the versions of their entries.
 func (m *tableModel) swapDatabases(t *rapid.T) {
-	a := rapid.IntRange(0, 3).Draw(t, "a")
-	b := rapid.IntRange(0, 3).Draw(t, "b")
+	a := rapid.SampledFrom(modelDatabases).Draw(t, "a")
+	b := rapid.SampledFrom(modelDatabases).Draw(t, "b")
 	if m.scan != nil || a == b {
 		return // a swap would make a running scan see the other database's entries
 	}
@@ -401,7 +405,7 @@ func (m *tableModel) checkAll(t *rapid.T) {
 		t.Fatal(err)
 	}
 	var e Entry
-	var count [database.Count]Count
+	count := map[int]Count{}
 	for key, want := range m.want {
 		m.locked([]byte(key), func(s *Stripe, h uint64) {
 			if s.Find(h, []byte(key), &e) == m.expired(want.Meta) {
@@ -411,15 +415,29 @@ func (m *tableModel) checkAll(t *rapid.T) {
 			m.checkEntry(t, &e, m.want)
 		})
 		db, _ := database.Split([]byte(key))
-		count[db].Entries++
-		count[db].Expiring += hasExpiry(want.ExpireAt)
+		count[db] = count[db].Plus(Count{1, hasExpiry(want.ExpireAt)})
+	}
+	// A scan of one database must find all of its keys that have not expired, and nothing else.
+	db := rapid.SampledFrom(modelDatabases).Draw(t, "scanned database")
+	missing := maps.Clone(m.want)
+	maps.DeleteFunc(missing, func(key string, e modelEntry) bool { return database.Of([]byte(key)) != db || m.expired(e.Meta) })
+	for cursor, more := uint64(0), true; more; more = cursor != 0 {
+		cursor = m.t.ScanOnly(&Filter{Database: db}, cursor, 1000, func(e *Entry) {
+			if _, exists := m.want[string(e.Key)]; !exists || database.Of(e.Key) != db {
+				t.Fatalf("a scan of database %d returned %q", db, e.Key)
+			}
+			delete(missing, string(e.Key))
+		})
+	}
+	if len(missing) > 0 {
+		t.Fatalf("a scan of database %d missed %d keys", db, len(missing))
 	}
 	m.locked([]byte("absent"), func(s *Stripe, h uint64) {
 		if s.Find(h, []byte("absent"), &e) {
 			t.Fatal("Find found a key that was never stored")
 		}
 	})
-	if got := m.t.Databases(); got != count || m.t.Len() != len(m.want) {
+	if got := m.t.Databases(database.All); !maps.Equal(got, count) || m.t.Len() != len(m.want) {
 		t.Fatalf("Databases() = %v and Len() = %d, want %v and %d", got, m.t.Len(), count, len(m.want))
 	}
 }

@@ -117,8 +117,10 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, budget *scanBudget, e
 	// Skip the whole stripe, or the segment, if it has no entry that passes the filter.
 	filtered := f.Database != database.All
 	dbMask := ^uint32(0) // same format as segmentHeader.databases
+	prefix := database.All
 	if filtered {
-		dbMask = 1 << s.layout.prefixFor(f.Database)
+		prefix = s.layout.prefixFor(f.Database)
+		dbMask = 1 << categoryOf(prefix)
 		if s.countOf(f.Database).Entries == 0 {
 			f.Skipped++
 			_, end := s.stripeRange(int(cell >> (cellBits - s.bits)))
@@ -130,14 +132,17 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, budget *scanBudget, e
 		budget.ranges--
 		return at.end()
 	}
-	dbMask &^= s.flushes.in(g)
+	flushed := s.flushes.in(g)
+	dbMask &^= flushed &^ highBit
 	if g.header().databases&dbMask == 0 {
 		f.Skipped++
 		return at.end()
 	}
 
 	// If the segment mixes wanted and unwanted entries, each key's prefix has to be checked.
-	hasExcluded := g.header().databases&^dbMask != 0
+	// The high databases share one bit, so the mask alone cannot tell them apart.
+	mixesHigh := dbMask&highBit != 0 && (flushed&highBit != 0 || (filtered && len(s.highTallies) > 1))
+	hasExcluded := g.header().databases&^dbMask != 0 || mixesHigh
 	// As in Redis, a database with only a few keys should be returned in a single page. To achieve
 	// this, ranges are not charged to the budget if the whole segment fits in the page. The work is
 	// still bounded, because every such segment contains entries, and those are charged.
@@ -170,7 +175,7 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, budget *scanBudget, e
 					continue
 				}
 			}
-			if hasExcluded && databaseBit(s.block(ref).key())&dbMask == 0 {
+			if hasExcluded && s.excludes(g, s.block(ref).key(), prefix) {
 				f.Skipped++
 				continue
 			}
@@ -182,4 +187,11 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, budget *scanBudget, e
 		}
 	}
 	return at.end()
+}
+
+// excludes reports whether a scan of the given prefix, which may be database.All, must skip a key in
+// segment g.
+func (s *shard) excludes(g segment, key []byte, prefix int) bool {
+	own, _ := prefixOf(key)
+	return (prefix != database.All && own != prefix) || s.flushes.hides(g, key)
 }

@@ -119,6 +119,9 @@ func (f *Follower) examine(r *request) (keys []databaseKey, replayable bool, err
 	if r.changesNoData() {
 		return nil, known, nil
 	}
+	// MOVE and COPY may name a database that VegaDB lacks. They then fail, and the switch reports the
+	// missing keys.
+	keys = slices.DeleteFunc(keys, func(p databaseKey) bool { return p.db >= f.databases })
 	// SORT with BY or GET reads keys that are not among its arguments, and those keys may be stale
 	// or expired.
 	replayable = known && !r.inexact && !r.is("sort")
@@ -232,7 +235,7 @@ func (f *Follower) prepareSwap(u *unit) error {
 	}
 	a := databaseNumber(args[1])
 	b := databaseNumber(args[2])
-	if a < 0 || b < 0 {
+	if min(a, b) < 0 || max(a, b) >= f.databases {
 		return errFullResync
 	}
 	f.expiries.swap(a, b)

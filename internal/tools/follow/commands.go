@@ -53,11 +53,10 @@ func (r *request) otherDatabase() int {
 	return -1
 }
 
-// databaseNumber parses a database number. It returns -1 if the number is invalid or out of range
-// for VegaDB.
+// databaseNumber parses a database number. It returns -1 if the number is invalid.
 func databaseNumber(text []byte) int {
 	db, err := strconv.Atoi(string(text))
-	if err != nil || db < 0 || db >= database.Count {
+	if err != nil || db < 0 {
 		return -1
 	}
 	return db
@@ -83,18 +82,19 @@ type streamParser struct {
 	block  []byte // unparsed input; new data is appended in place
 	// slab is shared backing storage for the argument lists, which avoids an allocation per
 	// command.
-	slab     [][]byte
-	open     []request // commands since MULTI
-	offset   int64     // stream offset after the last command
-	database int
+	slab      [][]byte
+	open      []request // commands since MULTI
+	offset    int64     // stream offset after the last command
+	database  int
+	databases int // number of databases in VegaDB
 }
 
 const blockBytes = 256 << 10
 
 // newStreamParser returns a parser that starts at the given stream offset and database. The slice
 // first holds bytes that have already been read from in.
-func newStreamParser(in *spool, first []byte, offset int64, db int) *streamParser {
-	c := &streamParser{in: in, offset: offset, database: db}
+func newStreamParser(in *spool, first []byte, offset int64, db, databases int) *streamParser {
+	c := &streamParser{in: in, offset: offset, database: db, databases: databases}
 	c.parser.Limits = resp.DefaultLimits()
 	c.parser.Limits.MaxArgs = math.MaxInt32 // as in Redis; MaxQuery bounds the memory
 	c.block = append(make([]byte, 0, max(blockBytes, 2*len(first))), first...)
@@ -155,9 +155,10 @@ func (c *streamParser) request(wait time.Duration) (r request, ok bool, err erro
 		if r.is("select") && len(r.args) == 2 {
 			db := databaseNumber(r.args[1])
 			if db < 0 {
-				return r, false, fatalError{fmt.Errorf(
-					"the old server has keys in database %s, but VegaDB supports only databases 0 to %d",
-					r.args[1], database.Count-1)}
+				return r, false, cannotFollow(fmt.Errorf("it selects the invalid database %.32q", r.args[1]))
+			}
+			if err := database.CheckNumber(db, c.databases); err != nil {
+				return r, false, fatalError{fmt.Errorf("the old server has more databases than VegaDB: %w", err)}
 			}
 			c.database = db
 		}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"iter"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -170,12 +171,18 @@ func (c *comparison) compareSide(from *redis.Conn, sample int, compare func(keys
 	if err != nil {
 		return err
 	}
-	sizes, total, outOfRange := parseKeyspace(info.Bulk)
+	sizes := parseKeyspace(info.Bulk)
+	outOfRange, err := removeOutOfRange(sizes, c.vega, c.database)
+	if err != nil {
+		return err
+	}
 	c.result.Missing = append(c.result.Missing, outOfRange...)
-	for db, size := range sizes {
-		if size == 0 {
-			continue
-		}
+	var total int64
+	for _, size := range sizes {
+		total += size
+	}
+	for _, db := range slices.Sorted(maps.Keys(sizes)) {
+		size := sizes[db]
 		if err := c.selectDB(db); err != nil {
 			return err
 		}
@@ -207,25 +214,40 @@ func (c *comparison) selectDB(db int) error {
 	return nil
 }
 
-// parseKeyspace parses the key count of each database from INFO keyspace. Nonempty databases that
-// are out of range for VegaDB are returned in outOfRange. A Follower cannot always detect them,
-// because MOVE and COPY can write to them without a SELECT.
-func parseKeyspace(info []byte) (sizes [database.Count]int64, total int64, outOfRange []Omission) {
+// parseKeyspace parses the key count of each nonempty database from INFO keyspace.
+func parseKeyspace(info []byte) map[int]int64 {
+	sizes := map[int]int64{}
 	for line := range strings.Lines(string(info)) {
-		var db uint
+		var db int
 		var keys int64
-		switch n, _ := fmt.Sscanf(line, "db%d:keys=%d", &db, &keys); {
-		case n < 2:
-		case db < database.Count:
+		if n, _ := fmt.Sscanf(line, "db%d:keys=%d", &db, &keys); n == 2 && db >= 0 && keys > 0 {
 			sizes[db] = keys
-			total += keys
-		case keys > 0:
-			outOfRange = append(outOfRange,
-				omissionf("database %d has %d keys, but VegaDB supports only databases 0 to %d",
-					db, keys, database.Count-1))
 		}
 	}
-	return sizes, total, outOfRange
+	return sizes
+}
+
+// removeOutOfRange removes the databases that VegaDB does not have from sizes, and describes them. A
+// Follower cannot always detect them, because MOVE and COPY can write to them without a SELECT.
+// selected is the database that the connection to VegaDB uses.
+func removeOutOfRange(sizes map[int]int64, vega *redis.Conn, selected int) (outOfRange []Omission, err error) {
+	for _, db := range slices.Sorted(maps.Keys(sizes)) {
+		if db < database.Low {
+			continue
+		}
+		_, err = vega.Do("SELECT", strconv.Itoa(db))
+		if isErrorReply(err) {
+			outOfRange = append(outOfRange, omissionf(
+				"database %d has %d keys, but VegaDB cannot select it (%v): raise its databases setting", db, sizes[db], err))
+			delete(sizes, db)
+		} else if err != nil {
+			return nil, err
+		}
+		if _, err := vega.Do("SELECT", strconv.Itoa(selected)); err != nil {
+			return nil, err
+		}
+	}
+	return outOfRange, nil
 }
 
 // compareRandom picks n random keys and compares each distinct key once.

@@ -3,6 +3,7 @@ package follow
 import (
 	"errors"
 	"hash/maphash"
+	"maps"
 	"math"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
@@ -34,22 +35,16 @@ type expiries struct {
 	// times holds expiration times in Unix milliseconds, indexed by database and key hash. The time
 	// is negated for a hash with expiring fields, since changing the key's own TTL cannot postpone
 	// that time.
-	times [database.Count]map[uint64]int64
+	times map[int]map[uint64]int64
 }
 
 func newExpiries() expiries {
-	e := expiries{seed: maphash.MakeSeed()}
-	e.flush(database.All)
-	return e
+	return expiries{seed: maphash.MakeSeed(), times: map[int]map[uint64]int64{}}
 }
 
 // flush discards the times for one database, or for all of them if db is database.All.
 func (e *expiries) flush(db int) {
-	for i := range e.times {
-		if db == database.All || db == i {
-			e.times[i] = map[uint64]int64{}
-		}
-	}
+	maps.DeleteFunc(e.times, func(i int, _ map[uint64]int64) bool { return db == database.All || db == i })
 }
 
 func (e *expiries) swap(a, b int) { e.times[a], e.times[b] = e.times[b], e.times[a] }
@@ -59,6 +54,8 @@ func (e *expiries) get(p databaseKey) int64 { return e.times[p.db][maphash.Strin
 func (e *expiries) set(p databaseKey, at int64) {
 	if hash := maphash.String(e.seed, p.key); at == 0 {
 		delete(e.times[p.db], hash)
+	} else if e.times[p.db] == nil {
+		e.times[p.db] = map[uint64]int64{hash: at}
 	} else {
 		e.times[p.db][hash] = at
 	}

@@ -46,13 +46,14 @@ var errFullResync = errors.New("VegaDB needs a new full copy")
 //
 // Use [New] to create a Follower.
 type Follower struct {
-	o        Options
-	ctx      context.Context
-	id       string // source's replication ID; empty forces a full copy
-	owned    bool   // VegaDB's data was copied from this source
-	resumed  bool   // resuming a previous Follower's state
-	database int    // database selected in the stream at offset
-	offset   int64  // stream offset after the last handled unit
+	o         Options
+	ctx       context.Context
+	id        string // source's replication ID; empty forces a full copy
+	owned     bool   // VegaDB's data was copied from this source
+	resumed   bool   // resuming a previous Follower's state
+	database  int    // database selected in the stream at offset
+	databases int    // number of databases in VegaDB
+	offset    int64  // stream offset after the last handled unit
 	// A previous Follower may have executed any command up to the offset uncertainUntil, so the
 	// keys of those commands are repaired instead of replaying the commands.
 	uncertainUntil int64
@@ -151,6 +152,11 @@ func cannotFollow(err error) error {
 // resynchronization.
 func (f *Follower) follow() error {
 	f.status.phase.Store(Connecting)
+	topology, err := f.o.Client.Topology(f.ctx)
+	if err != nil {
+		return err
+	}
+	f.databases = topology.Databases
 	link, err := f.o.Source.Sync(f.ctx, f.id, f.offset)
 	if err != nil {
 		return sourceError(err)
@@ -184,7 +190,7 @@ func (f *Follower) follow() error {
 		}
 	}
 	f.status.phase.Store(Following)
-	return f.stream(newStreamParser(in, rest, f.offset, f.database))
+	return f.stream(newStreamParser(in, rest, f.offset, f.database, f.databases))
 }
 
 // acknowledge periodically reports to the source the offset that VegaDB has applied, so that a WAIT

@@ -122,7 +122,7 @@ func (o *omissions) lines(limit int) string {
 
 func parseOmission(line string) (o Omission, err error) {
 	_, err = fmt.Sscanf(line, "%d %q %q", &o.Database, &o.Key, &o.Reason)
-	if o.Database < noKey || o.Database >= database.Count {
+	if o.Database < noKey || o.Database >= database.Max {
 		err = cmp.Or(err, fmt.Errorf("there is no database %d", o.Database))
 	}
 	return o, err

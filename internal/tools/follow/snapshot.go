@@ -40,6 +40,7 @@ func (f *Follower) copySnapshot(link *redis.Link, in *spool) (rest []byte, err e
 		body = io.LimitReader(body, link.Size)
 	}
 	snapshot := loader.NewRDBReader(body)
+	snapshot.Databases = f.databases
 	o := f.o.Load
 	o.Name = "the snapshot of " + f.o.Source.Address
 	o.SkipBad = true

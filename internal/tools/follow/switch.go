@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"time"
 
@@ -99,7 +101,16 @@ func (s *switchOver) resetIdleTimes() (err error) {
 		}
 		return err
 	}
-	for db := 0; db < database.Count && err == nil; db++ {
+	// Visit the high databases only if they have keys.
+	info, _ := s.vega.Do("INFO", "keyspace") // optional
+	numbers := slices.Collect(maps.Keys(parseKeyspace(info.Bulk)))
+	for db := range database.Low {
+		numbers = append(numbers, db)
+	}
+	for _, db := range database.SetOf(numbers...).Numbers() {
+		if err != nil {
+			break
+		}
 		_, err = s.vega.Do("SELECT", strconv.Itoa(db))
 		if err == nil {
 			err = s.vega.Scan(touch)

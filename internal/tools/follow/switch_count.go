@@ -1,10 +1,11 @@
 package follow
 
 import (
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
@@ -21,7 +22,7 @@ func (s *switchOver) countKeys() error {
 	if n := infoField(stats.Bulk, "evicted_keys"); n != "" && n != "0" {
 		s.Missing = append(s.Missing, omissionf("VegaDB has evicted %s keys since it started: raise memory-limit", n))
 	}
-	var persistent [database.Count]int64
+	persistent := map[int]int64{}
 	// s.Fences holds a connection to each source primary. Their writes are paused at this point, so
 	// the counts can be added up.
 	for _, primary := range s.Fences {
@@ -29,13 +30,18 @@ func (s *switchOver) countKeys() error {
 		if err != nil {
 			return err
 		}
-		_, _, outOfRange := parseKeyspace(info.Bulk)
+		sizes := parseKeyspace(info.Bulk)
+		outOfRange, err := removeOutOfRange(sizes, s.vega, 0)
+		if err != nil {
+			return err
+		}
 		s.Missing = append(s.Missing, outOfRange...)
-		for db := range persistent {
+		for db := range sizes {
 			persistent[db] += persistentKeys(infoField(info.Bulk, "db"+strconv.Itoa(db)))
 		}
 	}
-	for db, want := range persistent {
+	for _, db := range slices.Sorted(maps.Keys(persistent)) {
+		want := persistent[db]
 		if want == 0 {
 			continue
 		}

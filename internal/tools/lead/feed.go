@@ -107,6 +107,7 @@ func (r *replica) sendSnapshot(ctx context.Context, psync bool) (n int64, deferr
 			return n, nil, err
 		}
 		db, key := database.Split([]byte(e.Key))
+		r.highestLoaded = max(r.highestLoaded, db)
 		payload := e.Value
 		if !e.Typed {
 			payload = rdb.Dump(&rdb.Value{Text: e.Value})
@@ -207,6 +208,11 @@ func (r *replica) sendCommands(list []client.Change, payloads [][]byte) error {
 	for i := range list {
 		c := &list[i]
 		db, key := database.Split([]byte(c.Key))
+		// A replica that lacks a database ignores its SELECT, and would apply the change to the previous
+		// database. It does not accept a snapshot with such a database.
+		if db >= database.Low && db > r.highestLoaded {
+			return fmt.Errorf("database %d is now in use, so the replica needs a new snapshot", db)
+		}
 		if db != r.database {
 			r.send("SELECT", strconv.Itoa(db))
 			r.database = db

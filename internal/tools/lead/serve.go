@@ -81,8 +81,9 @@ type replica struct {
 	// leftOut lists the metadata that could not be replicated, as last reported to the user.
 	leftOut []string
 	// database is the database that is currently selected on the replica.
-	database int
-	loaded   chan struct{} // signaled by REPLCONF ACK; capacity 1
+	database      int
+	highestLoaded int           // the highest database in the snapshot
+	loaded        chan struct{} // signaled by REPLCONF ACK; capacity 1
 }
 
 const (

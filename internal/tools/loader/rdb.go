@@ -12,6 +12,10 @@ import (
 
 // RDBReader reads records from a Redis or Valkey snapshot file.
 type RDBReader struct {
+	// Databases is the number of databases on the target server. A key in a higher database is an
+	// error. If it is zero, rejecting such keys is left to the server.
+	Databases int
+
 	// File gives access to the snapshot's contents other than keys, as far as they have been read.
 	// It is nil until the first call to Read.
 	File *rdb.Reader
@@ -43,9 +47,8 @@ func (r *RDBReader) Read(out *Record) (err error) {
 		}
 		return io.EOF
 	}
-	if f.Database >= database.Count {
-		return fmt.Errorf("at byte %d: key %.64q is in database %d, but VegaDB has only databases 0 to %d",
-			f.Offset, f.Key, f.Database, database.Count-1)
+	if err := database.CheckNumber(f.Database, cmp.Or(r.Databases, database.Max)); err != nil {
+		return fmt.Errorf("at byte %d: key %.64q: %w", f.Offset, f.Key, err)
 	}
 	r.key = database.AppendKey(r.key[:0], f.Database, f.Key)
 	*out = Record{Key: r.key, ExpireAt: f.ExpireAt, Offset: f.Offset}

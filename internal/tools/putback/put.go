@@ -50,7 +50,7 @@ type Counts struct {
 
 // Result summarizes what Put found and did.
 type Result struct {
-	Databases [database.Count]Counts
+	Databases map[int]*Counts // by database number; see In
 	// Kept lists up to MaxKept keys that were not restored because they already existed. The keys
 	// are in their stored form and are sorted.
 	Kept []string
@@ -68,11 +68,19 @@ func (r *Result) Total() (sum Counts) {
 	return sum
 }
 
-// countsFor returns the counts of the database that the stored key belongs to.
-func (r *Result) countsFor(stored []byte) *Counts {
-	db, _ := database.Split(stored)
-	return &r.Databases[db]
+// In returns the counts of database db, which it adds to r.Databases if necessary.
+func (r *Result) In(db int) *Counts {
+	if r.Databases[db] == nil {
+		if r.Databases == nil {
+			r.Databases = map[int]*Counts{}
+		}
+		r.Databases[db] = new(Counts)
+	}
+	return r.Databases[db]
 }
+
+// countsFor returns the counts of the database that the stored key belongs to.
+func (r *Result) countsFor(stored []byte) *Counts { return r.In(database.Of(stored)) }
 
 // MaxKept is the maximum length of Result.Kept.
 const MaxKept = 1000
@@ -232,8 +240,8 @@ func (p *putter) load(ctx context.Context, b *backup.Backup) error {
 	r := &p.result
 	// Keys that appeared after compare were counted as missing, so reclassify them.
 	for db, c := range late.Databases {
-		r.Databases[db].Missing -= c.Present
-		r.Databases[db].Present += c.Present
+		r.In(db).Missing -= c.Present
+		r.In(db).Present += c.Present
 	}
 	r.Kept = append(late.Kept, r.Kept...)
 	r.Kept = r.Kept[:min(len(r.Kept), MaxKept)]
@@ -248,13 +256,12 @@ func (p *putter) countGone(ctx context.Context) error {
 		found.countsFor(key).Present++
 		return nil
 	})
-	for db := range p.result.Databases {
-		c := &p.result.Databases[db]
+	for db, c := range p.result.Databases {
 		expected := c.Missing + c.Present
 		if p.Mode != Exact {
 			expected += c.Newer
 		}
-		c.Gone = max(expected-found.Databases[db].Present, 0)
+		c.Gone = max(expected-found.In(db).Present, 0)
 	}
 	return err
 }

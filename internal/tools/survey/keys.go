@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -33,10 +32,7 @@ func (s *survey) checkAllKeys(maxValue int64) error {
 		return nil
 	}
 	k := &keyCheck{survey: s, maxValue: maxValue, found: map[string]int{}}
-	for db := range database.Count {
-		if s.info["db"+strconv.Itoa(db)] == "" {
-			continue
-		}
+	for _, db := range s.usedDBs {
 		if err := k.checkDatabase(db); err != nil {
 			return fmt.Errorf("the types and sizes of all keys (%w)", err)
 		}

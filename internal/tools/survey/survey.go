@@ -44,7 +44,8 @@ type Type struct {
 type survey struct {
 	c         *redis.Conn
 	info      map[string]string
-	largestDB int // the database with the most keys
+	largestDB int   // the database with the most keys
+	usedDBs   []int // the databases that have keys, in ascending order
 	report    Report
 }
 
@@ -128,9 +129,8 @@ func (s *survey) reportWorks(format string, args ...any) {
 	s.report.Works = append(s.report.Works, fmt.Sprintf(format, args...))
 }
 
-// databases counts the keys in all databases, and reports any database that VegaDB does not have.
+// databases counts the keys in all databases, and reports whether VegaDB needs more databases.
 func (s *survey) databases() {
-	used := 0
 	maxKeys := int64(0)
 	for name, value := range s.info {
 		db, err := strconv.Atoi(strings.TrimPrefix(name, "db"))
@@ -144,11 +144,12 @@ func (s *survey) databases() {
 			maxKeys = keys
 			s.largestDB = db
 		}
-		used++
-		if db >= database.Count {
-			s.reportMissing("database %d has %d keys, but VegaDB has only databases 0 to %d",
-				db, keys, database.Count-1)
-		}
+		s.usedDBs = append(s.usedDBs, db)
+	}
+	slices.Sort(s.usedDBs)
+	used := len(s.usedDBs)
+	if used > 0 && s.usedDBs[used-1] >= database.Low {
+		s.reportMissing("%v", database.CheckNumber(s.usedDBs[used-1], database.Low))
 	}
 	// Kvrocks counts its keys only on request, and reports zero or a stale count until then.
 	key, _ := s.c.Do("RANDOMKEY")

@@ -98,6 +98,8 @@ func copyDatabase(args [][]byte) (db int, ok bool) {
 	return int(o.db), err == nil && o.db >= 0
 }
 
+var errNoDatabase = resp.Err("DB index is out of range")
+
 type copyOptions struct {
 	replace bool
 	db      int64 // destination database, or -1 for the source's database
@@ -115,8 +117,8 @@ func parseCopy(args [][]byte) (o copyOptions, err *resp.Error) {
 			if err != nil {
 				return o, err
 			}
-			if o.db < 0 || o.db >= database.Count {
-				return o, resp.Err("DB index is out of range")
+			if o.db < 0 || o.db >= database.Max {
+				return o, errNoDatabase
 			}
 		default:
 			return o, command.ErrSyntax
@@ -134,6 +136,11 @@ func doCopy(c *command.Call) {
 	}
 	from := c.Args[1]
 	to := c.Args[2]
+	// The destination is converted to its stored form in a high database only if that database exists.
+	if o.db >= database.Low && database.Of(to) != int(o.db) {
+		c.W.Error(errNoDatabase)
+		return
+	}
 	if bytes.Equal(from, to) {
 		c.W.Errf("source and destination objects are the same")
 		return

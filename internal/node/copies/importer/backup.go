@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
@@ -72,7 +73,7 @@ func (i *importRun) backupSink(sizes *entrySizes) snapshot.Sink {
 		}
 		sizes.stored.Add(size)
 		for _, e := range entries {
-			if err := command.CheckKey(e.Key); err != nil {
+			if err := cmp.Or(command.CheckKey(e.Key), database.CheckNumber(database.Of(e.Key), i.Databases)); err != nil {
 				return fmt.Errorf("key %.64q: %w", e.Key, err)
 			}
 			p := int(i.Slots.Of(e.Key))

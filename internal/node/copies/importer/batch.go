@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"sync"
@@ -112,10 +113,8 @@ func (i *importRun) fillBatches(
 		if r.Part <= 1 {
 			keys++
 		}
-		if r.Database >= database.Count {
-			return 0, fmt.Errorf("at byte %d: key %.64q is in database %d, but VegaDB supports only "+
-				"databases 0 to %d",
-				r.Offset, r.Key, r.Database, database.Count-1)
+		if err := database.CheckNumber(r.Database, i.Databases); err != nil {
+			return 0, fmt.Errorf("at byte %d: key %.64q: %w", r.Offset, r.Key, err)
 		}
 		key = database.AppendKey(key[:0], r.Database, r.Key)
 		p := i.Slots.Of(key)
@@ -155,9 +154,9 @@ func (i *importRun) fillBatches(
 // index key of its database. needsTables must be true if the file had no keys, in which case the
 // tables have not been created yet.
 func (w *worker) storeIndexes(r *rdb.Reader, needsTables bool) error {
-	for db, definitions := range r.Indexes {
-		if definitions == nil {
-			continue
+	for _, db := range slices.Sorted(maps.Keys(r.Indexes)) {
+		if err := database.CheckNumber(db, w.Databases); err != nil {
+			return fmt.Errorf("store the search indexes: %w", err)
 		}
 		if needsTables {
 			w.presize(0)
@@ -165,7 +164,7 @@ func (w *worker) storeIndexes(r *rdb.Reader, needsTables bool) error {
 		}
 		key := database.IndexKey(db)
 		t := w.tables[w.Slots.Of(key)]
-		value := &rdb.Value{Text: definitions}
+		value := &rdb.Value{Text: r.Indexes[db]}
 		if err := w.types.Store(t, t.Hash(key), key, value, store.Meta{Version: Index}, w.Now); err != nil {
 			return fmt.Errorf("store the search indexes of database %d: %w", db, err)
 		}

@@ -91,7 +91,7 @@ func TestRun_LeavesOutOnlyEvictableKeysThatDoNotFit(t *testing.T) {
 		if _, err := Run(t.Context(), sourceOf(test.groups), o); err != nil || o.Memory.Over() {
 			t.Fatalf("%s: Run() = %v with %d bytes of data, want at most %d", test.policy, err, o.Memory.Data(), limit)
 		}
-		var kept [database.Count]int
+		var kept [database.Low]int
 		for _, table := range tables {
 			table.Sample(store.Window{}.Next(1), false, func(c *store.Candidate) {
 				db, _ := database.Split(c.Key)

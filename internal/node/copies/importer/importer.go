@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
@@ -39,6 +40,8 @@ type Options struct {
 	// MaxValueBytes is the maximum size of a string or a collection element. Zero means
 	// command.MaxValueBytes.
 	MaxValueBytes int64
+	// Databases is the number of databases. Zero means database.Low.
+	Databases int
 	// Progress is called with the number of source bytes processed so far, possibly from several
 	// goroutines.
 	Progress func(done, total int64)
@@ -63,6 +66,7 @@ type importRun struct {
 // contain some of the keys.
 func Run(ctx context.Context, src *Source, o Options) (libraries [][]byte, err error) {
 	start := time.Now()
+	o.Databases = max(o.Databases, database.Low)
 	o.MaxValueBytes = cmp.Or(o.MaxValueBytes, command.MaxValueBytes)
 	i := &importRun{Options: o, tables: make([]*store.Table, o.Slots.Len())}
 	var keys int

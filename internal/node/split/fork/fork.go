@@ -4,7 +4,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
@@ -28,8 +27,8 @@ type Fork struct {
 	Restored bool
 
 	parent      *Parent
-	table       *store.Table                     // the parent's table
-	generations [database.Count]store.Generation // the table's generations at the split
+	table       *store.Table      // the parent's table
+	generations store.Generations // the table's generations at the split
 	usage       *store.Memory
 	// duplicateBytes is the size of the entries that are in both tables; see SetDuplicateBytes.
 	duplicateBytes int64

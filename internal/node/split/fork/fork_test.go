@@ -142,7 +142,8 @@ func TestParent_DoesNotCountMovedKeysWhileItDeletesThem(t *testing.T) {
 	defer table.Close()
 	defer child.Close()
 	moves := func(key []byte) bool { return ring.Slot(key) >= ring.Slots/2 }
-	var want [database.Count]store.Count
+	const high = 500
+	var want [high + 1]store.Count
 	version := uint64(1)
 	// Spread the keys over databases 0 to 2, and make every other key expire at time 1. want counts
 	// only the keys that stay in the parent.
@@ -162,8 +163,11 @@ func TestParent_DoesNotCountMovedKeysWhileItDeletesThem(t *testing.T) {
 		}
 	}
 	check := func() error {
-		if got := p.Databases(table); got != want {
-			return fmt.Errorf("Databases() = %v, want %v", got, want)
+		got := p.Databases(table, database.All)
+		for db := range want {
+			if got[db] != want[db] {
+				return fmt.Errorf("Databases() = %v, want %v in database %d", got, want[db], db)
+			}
 		}
 		return nil
 	}
@@ -181,7 +185,7 @@ func TestParent_DoesNotCountMovedKeysWhileItDeletesThem(t *testing.T) {
 		table.SwapLocked(a, b, version)
 		want[a], want[b] = want[b], want[a]
 	}
-	change(0, 5) // swap before a late copy has finished
+	change(0, high) // swap before a late copy has finished
 	if p.CountIsExact() {
 		t.Error("CountIsExact() = true before CountMoved, want false")
 	}
@@ -195,12 +199,12 @@ func TestParent_DoesNotCountMovedKeysWhileItDeletesThem(t *testing.T) {
 	}
 	steps := 0
 	err := errors.Join(check(), p.DropMoved(table, moves, func() error {
-		// Flush database 2 after the first batch of deletions, and swap databases 1 and 5 after
+		// Flush database 2 after the first batch of deletions, and swap databases 1 and 500 after
 		// every batch.
 		if steps++; steps == 1 {
 			change(2, 2)
 		}
-		change(1, 5)
+		change(1, high)
 		return check()
 	}))
 	p.EndSplit()

@@ -17,25 +17,26 @@ import (
 
 // Databases is like t.Databases, but excludes the keys that have moved to a child. The result is
 // accurate only if CountIsExact reports true.
-func (p *Parent) Databases(t *store.Table) [database.Count]store.Count {
+func (p *Parent) Databases(t *store.Table, db int) map[int]store.Count {
 	if !p.HasMovedKeys() {
-		return t.Databases()
+		return t.Databases(db)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for {
 		generations := t.Generations()
-		all := t.Databases()
+		all := t.Databases(db)
 		// Retry if FLUSHDB or SWAPDB ran while the counts were being read.
-		if t.Generations() != generations {
+		if !generations.Equal(t.Generations()) {
 			continue
 		}
-		for db, g := range generations {
+		for db, n := range all {
 			// The moved counts are negative if Fill deletes keys before CountMoved has run, so
 			// clamp them.
-			moved := p.moved[g]
-			all[db].Entries -= min(max(moved.Entries, 0), all[db].Entries)
-			all[db].Expiring -= min(max(moved.Expiring, 0), all[db].Expiring)
+			moved := p.moved[generations.Of(db)]
+			n.Entries -= min(max(moved.Entries, 0), n.Entries)
+			n.Expiring -= min(max(moved.Expiring, 0), n.Expiring)
+			all[db] = n
 		}
 		return all
 	}
@@ -53,11 +54,11 @@ func (p *Parent) CountIsExact() bool {
 // CountMoved records how many keys a split has moved. The child's table must contain all of them
 // and must not have been written to since.
 func (p *Parent) CountMoved(f *Fork, child *store.Table) {
-	counts := child.Databases()
+	counts := child.Databases(database.All)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for db, g := range f.generations {
-		p.changeCount(g, counts[db])
+	for db, n := range counts {
+		p.changeCount(f.generations.Of(db), n)
 	}
 	p.uncounted--
 }
@@ -67,8 +68,7 @@ func (p *Parent) changeCount(g store.Generation, delta store.Count) {
 	if p.moved == nil {
 		p.moved = map[store.Generation]store.Count{}
 	}
-	old := p.moved[g]
-	p.moved[g] = store.Count{Entries: old.Entries + delta.Entries, Expiring: old.Expiring + delta.Expiring}
+	p.moved[g] = p.moved[g].Plus(delta)
 }
 
 // Sweep is like t.SweepUntil, for a table that contains moved keys. When it removes an expired

@@ -115,10 +115,14 @@ export function table(columns, rows, { widths, cards, empty = 'No entries.' } = 
   );
 }
 
-// Creates a drop-down list of the numbered databases.
-export const databaseSelect = (onchange) =>
-  h(
-    'select',
-    { 'aria-label': 'Database', onchange },
-    Array.from({ length: 16 }, (_, n) => h('option', { value: n }, `database ${n}`)),
-  );
+// Creates a field for a database number. A server can have too many databases for a drop-down list.
+export const databaseField = (onchange) =>
+  h('input', {
+    type: 'number',
+    class: 'database',
+    min: 0,
+    max: 65535,
+    value: 0,
+    'aria-label': 'Database',
+    onchange,
+  });

@@ -2,7 +2,7 @@
 // starts a search.
 
 import { confirmAction, notify } from './dialog.js';
-import { databaseSelect, h, setChildren, table } from './dom.js';
+import { databaseField, h, setChildren, table } from './dom.js';
 import { pluralize, duration } from './format.js';
 import { historyOf } from './history.js';
 import { patternOf, pipeline, toBytes } from './redis.js';
@@ -26,7 +26,7 @@ const pattern = h('input', {
 });
 
 const type = h('select', { 'aria-label': 'Type', onchange: () => search() });
-const database = databaseSelect(() => search());
+const database = databaseField(() => search());
 const list = h('div', { class: 'card list' });
 const value = h('div', { class: 'card value' });
 const status = h('p', { class: 'none', role: 'status' });
@@ -57,7 +57,7 @@ export function open(page, [db, wanted]) {
           },
           pattern,
           type,
-          database,
+          h('label', {}, 'database ', database),
           h('button', { class: 'main' }, 'Search'),
         ),
       ),

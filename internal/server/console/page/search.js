@@ -1,7 +1,7 @@
 // The Search page. It lists a database's search indexes with their indexing progress, and lets the
 // user run queries.
 
-import { databaseSelect, h, setChildren, patchChildren, table } from './dom.js';
+import { databaseField, h, setChildren, patchChildren, table } from './dom.js';
 import { bytes, count, pluralize, percent } from './format.js';
 import { call, pairs, toBytes, readable, record } from './redis.js';
 import { poll } from './server.js';
@@ -9,7 +9,7 @@ import { state } from './state.js';
 
 const pageSize = 10;
 const maxValueLength = 200;
-const database = databaseSelect(() => {
+const database = databaseField(() => {
   selectIndex(undefined);
   refreshIndexes();
 });
@@ -61,7 +61,7 @@ export function open(page) {
   if (!page.contains(indexes)) {
     setChildren(
       page,
-      h('div', { class: 'bar' }, h('h1', {}, 'Search'), database),
+      h('div', { class: 'bar' }, h('h1', {}, 'Search'), h('label', {}, 'database ', database)),
       indexes,
       queryCard,
     );

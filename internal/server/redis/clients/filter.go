@@ -35,9 +35,10 @@ func (f *Filter) Matches(c *Entry) bool {
 
 // Scope is the context in which a filter is parsed and evaluated.
 type Scope struct {
-	Now     int64  // in Unix milliseconds
-	Self    uint64 // ID of the client that sent the command
-	HasUser func(name string) bool
+	Now       int64  // in Unix milliseconds
+	Self      uint64 // ID of the client that sent the command
+	HasUser   func(name string) bool
+	Databases *database.Limit
 	// badID is the error for an invalid client ID. Redis words it differently for CLIENT LIST and
 	// CLIENT KILL.
 	badID *resp.Error
@@ -89,7 +90,7 @@ func (x *Scope) parse(args [][]byte) (f Filter, err *resp.Error) {
 		case name == "id":
 			cond, consumed, err = x.parseIDs(args)
 		case name == "db":
-			cond, err = parseDatabaseCondition(strings.ToUpper(keyword), args[1])
+			cond, err = parseDatabaseCondition(strings.ToUpper(keyword), args[1], x.Databases.Count())
 		case name == "flags", name == "capa":
 			cond, err = parseLetters(name, negated, value)
 		default:
@@ -172,13 +173,13 @@ func (x *Scope) parseIDs(args [][]byte) (cond condition, consumed int, err *resp
 	return func(c *Entry) bool { return ids[c.ID] }, consumed, nil
 }
 
-func parseDatabaseCondition(name string, arg []byte) (condition, *resp.Error) {
+func parseDatabaseCondition(name string, arg []byte, count int) (condition, *resp.Error) {
 	db, ok := resp.ParseInt(arg)
 	switch {
 	case !ok:
 		return nil, resp.Errf("%s is not an integer or out of range", name)
-	case db < 0 || db >= database.Count:
-		return nil, resp.Errf("%s number should be between 0 and %d", name, database.Count-1)
+	case db < 0 || db >= int64(count):
+		return nil, resp.Errf("%s number should be between 0 and %d", name, count-1)
 	}
 	return func(c *Entry) bool { return c.Database == int(db) }, nil
 }
