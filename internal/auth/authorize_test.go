@@ -90,6 +90,10 @@ func TestAuthorize_MatchesRedis(t *testing.T) {
 			"GET a": "database get", "DBSIZE": "database dbsize", "EVAL s 0": "database eval", "PING": "ok",
 			"SELECT 1": "ok", "SELECT 3": "database 3", "SWAPDB 1 2": "ok", "FLUSHALL": "database flushall",
 		},
+		// The number of databases can be raised, so no list covers all of them.
+		"+@all ~* db=0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,300": {
+			"SELECT 300": "ok", "SELECT 257": "database 257", "MOVE a 16": "database 16", "FLUSHALL": "database flushall",
+		},
 		"+@all ~* db=0": {"GET a": "ok", "MOVE a 1": "database 1", "COPY a b DB 1": "database 1"},
 	} {
 		wantVerdicts(t, userWith(t, rules), verdicts)

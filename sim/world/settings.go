@@ -44,7 +44,7 @@ func (m *machine) config(l *processRun) vegadb.Config {
 	c.LogQueueBytes = 256 << 10
 	c.SnapshotLogBytes = 32 << 10
 	c.MaxValueBytes = m.valueLimit()
-	if cfg.uses(featureDatabases) {
+	if cfg.uses(featureDatabases) || m.w.receivesDatabases {
 		c.Databases = databaseCount
 	}
 	for _, policy := range []string{featureEverySec, featureNever} {

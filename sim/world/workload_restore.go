@@ -73,6 +73,7 @@ func (w *World) secondWorld(nodes, partitions int) *World {
 	second := newWorld(cfg)
 	second.result = w.result
 	second.restoring = true
+	second.receivesDatabases = w.cfg.uses(featureDatabases)
 	return second
 }
 

@@ -62,7 +62,9 @@ type World struct {
 	scenario *scenarioRun // nil if the run has no scenario
 
 	restoring bool // whether this is a second cluster that receives the data of the first
-	rewound   bool // whether the disks were rolled back, which invalidates the replicaChecker's state
+	// receivesDatabases is set if the data to restore may have keys in high databases.
+	receivesDatabases bool
+	rewound           bool // whether the disks were rolled back, which invalidates the replicaChecker's state
 	// blackoutsEnded is when the blackouts phase ended, or zero if it has not.
 	blackoutsEnded time.Time
 }

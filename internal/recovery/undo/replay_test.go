@@ -197,9 +197,11 @@ func TestReplay_SelectedKeysMatchTheFullState(t *testing.T) {
 		// In half of the rounds, records commit 30 ms after their ops ran, so that keys can expire
 		// in between.
 		j.lag = random.Int64N(2) * 30
+		// The keys are in the first two of these databases.
+		numbers := [][]int{{0, 1, 2}, {0, 257, 1}, {0, 1, 4095}}[round%3]
 		randomKey := func(partition int) string {
 			for {
-				key := string(Key{random.IntN(2), names[random.IntN(len(names))]}.Stored())
+				key := string(Key{numbers[random.IntN(2)], names[random.IntN(len(names))]}.Stored())
 				if j.partitionOf(key) == partition {
 					return key
 				}
@@ -217,10 +219,9 @@ func TestReplay_SelectedKeysMatchTheFullState(t *testing.T) {
 			case i == splitAt:
 				j.split()
 			case n < 2:
-				// Flush database 0, database 1, or all databases (-1).
-				j.applyToAll(command.AppendFlush(nil, random.IntN(3)-1))
+				j.applyToAll(command.AppendFlush(nil, []int{database.All, numbers[0], numbers[1]}[random.IntN(3)]))
 			case n < 6:
-				j.applyToAll(command.AppendSwap(nil, random.IntN(2), random.IntN(3)))
+				j.applyToAll(command.AppendSwap(nil, numbers[random.IntN(2)], numbers[random.IntN(3)]))
 			default:
 				partition := random.IntN(int(ring.Slots / j.splitAt))
 				j.commit(func() {
@@ -243,8 +244,8 @@ func TestReplay_SelectedKeysMatchTheFullState(t *testing.T) {
 		// Select everything, the keys that live for another 35 ms, one database, one prefix, and
 		// three single keys, given as {database, name}.
 		for _, only := range []Selection{
-			{}, {ExpiredBy: j.Now + 35}, {Databases: []int{1}}, {Prefixes: []string{"a"}},
-			{Key: &Key{0, "a"}}, {Key: &Key{1, "b"}}, {Key: &Key{0, "c"}},
+			{}, {ExpiredBy: j.Now + 35}, {Databases: numbers[1:2]}, {Prefixes: []string{"a"}},
+			{Key: &Key{0, "a"}}, {Key: &Key{numbers[1], "b"}}, {Key: &Key{0, "c"}},
 		} {
 			if err := j.replay(only, nil); err != nil {
 				t.Fatalf("round %d, selection %+v: %v", round, only, err)
