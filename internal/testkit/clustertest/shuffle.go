@@ -18,6 +18,11 @@ const (
 	frameHeader   = 8
 )
 
+// handshakeFrames is the number of initial frames that are never duplicated or reordered, because
+// their position gives them their meaning. Up to three compare the nodes' users, and the next one is
+// the greeting.
+const handshakeFrames = 4
+
 // A shuffler tests that nodes tolerate duplicated and reordered messages. It runs inside the proxy
 // between two nodes, and parses the byte stream of their connection into frames. While shuffling is
 // enabled on its link, it duplicates some frames and swaps others with their successors.
@@ -27,9 +32,7 @@ type shuffler struct {
 	buf       []byte
 	helloSent int    // number of hello bytes forwarded so far
 	held      []byte // a frame held back until after the next one
-	// handshakeDone is set once the first frame has been forwarded. That frame completes the
-	// handshake, so it is never duplicated or reordered.
-	handshakeDone bool
+	frames    int    // number of frames received so far
 }
 
 // newShuffler returns a shuffler for the connection whose hello begins with the given bytes, or nil
@@ -72,10 +75,10 @@ func (s *shuffler) process(b []byte) (out []byte) {
 func (s *shuffler) processFrame(out, frame []byte) []byte {
 	// A draw of 0 duplicates the frame, 1 holds it back, and any other value forwards it unchanged.
 	draw := 10
-	if s.handshakeDone && s.link.shuffling.Load() {
+	if s.frames >= handshakeFrames && s.link.shuffling.Load() {
 		draw = s.rng.IntN(10)
 	}
-	s.handshakeDone = true
+	s.frames++
 	switch {
 	// Append an extra copy here. The original is appended after the switch.
 	case draw == 0:
