@@ -37,17 +37,23 @@ func (n *Node) leadsTo(member *wire.TopologyNode) bool {
 }
 
 // admit installs cn as the connection of its link. It returns an error instead if the link belongs
-// to a seed whose other connections lead to a different member.
+// to a seed whose ordinary connections lead to a different member.
 func (c *Client) admit(cn *Conn) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := cn.link.node
 	for other := range n.conns {
-		if n.seed && cn.pushes && other.pushes && other.nodeID != cn.nodeID {
-			n.leadsToSeveral = true
-			return cn.link.dialError(wire.Unavailable,
-				fmt.Errorf("the address led to node %s, but now leads to node %s", other.nodeID, cn.nodeID))
+		if !n.seed || !cn.pushes || !other.pushes || other.nodeID == cn.nodeID {
+			continue
 		}
+		n.leadsToSeveral = true
+		err := fmt.Errorf("the address led to node %s, but now leads to node %s", other.nodeID, cn.nodeID)
+		if other.link != n.longPolls || n.memberID() != "" {
+			return cn.link.dialError(wire.Unavailable, err)
+		}
+		// Only the connection for long polls is left. It must give way, because it may be idle and
+		// would then never notice that its machine has been replaced.
+		c.wg.Go(func() { other.fail(err) })
 	}
 	cn.link.setConnLocked(cn, nil)
 	return nil

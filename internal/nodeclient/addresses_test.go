@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -13,6 +15,7 @@ import (
 	"time"
 
 	. "github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // A portTable stands between a client and a fakeCluster. It forwards each published address, such as
@@ -92,6 +95,28 @@ func TestAddresses_PublishedPortsFollowTheNodeIDs(t *testing.T) {
 			}
 		}, ports.options(3), func(o *Options) { o.Connections = connections })
 	}
+}
+
+// The ports change hands, and only the idle connections for long polls still lead to the old nodes.
+func TestAddresses_AnIdleConnectionDoesNotKeepOutTheNewNode(t *testing.T) {
+	ports := &portTable{nodeAt: sameNumber}
+	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
+		checkDirect(t, fc, c)
+		var ordinary []net.Conn
+		for p, s := range fc.nodes {
+			s.mu.Lock()
+			ordinary = slices.AppendSeq(ordinary, maps.Keys(s.conns))
+			s.mu.Unlock()
+			body := wire.WatchBody{Partition: uint32(p), WaitMs: 1, Key: []byte(fc.keyIn(p))}
+			_ = inner(c).Forward(t.Context(), p, &wire.Request{Op: wire.OpWatch, Body: body.Append(nil)}, new(wire.Response))
+		}
+		ports.forward(func(port int) int { return (port + 1) % 3 })
+		for _, nc := range ordinary {
+			nc.Close()
+		}
+		time.Sleep(5 * time.Second)
+		checkDirect(t, fc, c)
+	}, ports.options(3))
 }
 
 func TestAddresses_RedirectsUseThePublishedPorts(t *testing.T) {
