@@ -96,8 +96,8 @@ func ParseDatabase(number []byte, count int) (db int, err *resp.Error) {
 // it, so it must fail wherever it runs, even if that database exists there or by then.
 func RejectSelect(args [][]byte) [][]byte { return [][]byte{args[0], []byte("-1")} }
 
-// CheckDatabases returns an error if a native request uses a database that does not exist. Redis
-// clients are checked when they select a database instead.
+// CheckDatabases returns an error if a native request or an unwrapped envelope uses a database that
+// does not exist. For other requests, Redis clients are checked when they select a database.
 func (r *Request) CheckDatabases(limit *database.Limit) error {
 	highest := r.Database
 	note := func(stored []byte) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
@@ -103,6 +104,10 @@ func TestDatabases_LoweringTheSettingHidesNoKeys(t *testing.T) {
 		for _, round := range []func(c *resptest.Client){
 			func(c *resptest.Client) {
 				c.Want(outOfRange, "SELECT 16")
+				// An envelope names its databases without a SELECT command.
+				const missing = "-ERR database 16 is out of range..."
+				c.Want(missing, fmt.Sprintf("VEGA EXEC 0 3 SET %q v", database.AppendKey(nil, 16, []byte("k"))))
+				c.Want(missing, "VEGA AS RULES 2 user address SELECT 16 FT.CREATE i SCHEMA t TAG")
 				c.Want("+OK", "CONFIG SET databases 4096")
 				c.Want("-ERR CONFIG SET failed...", "CONFIG SET databases 4095")
 				c.Want("+OK", "SET k v")
