@@ -104,6 +104,26 @@ func fillOversizedValues(t *testing.T, db *client.Client) {
 	}
 }
 
+func TestPut_ChangesNothingIfADatabaseIsMissing(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		open := func(databases int) *client.Client {
+			node := vegadbtest.Start(t, func(c *vegadb.Config) { c.Databases = databases })
+			return inprocess.Open(t, client.Options{Addresses: []string{node.Addr()}})
+		}
+		from, to := open(300), open(100)
+		run(t, from, words("EVAL", "redis.call('SELECT', 299) return redis.call('SET', 'k', 'v')", 0))
+		run(t, to, words("SET", "newer", "v"))
+		_, err := putback.Put(t.Context(), to, backUp(t, from), putback.Options{Mode: putback.Exact, Now: time.Now})
+		if err == nil || !strings.Contains(err.Error(), "from 100 to at least 300") {
+			t.Errorf("Put returned %v, want an error that names the number of databases", err)
+		}
+		if _, err := to.Get(t.Context(), "newer"); err != nil {
+			t.Errorf("the failed Put deleted a key: %v", err)
+		}
+	})
+}
+
 func backUp(t *testing.T, db *client.Client) *backup.Backup {
 	t.Helper()
 	fs := vfs.NewMem()

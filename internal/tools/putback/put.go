@@ -120,6 +120,9 @@ func Put(ctx context.Context, db *client.Client, b *backup.Backup, o Options) (*
 	defer p.names.Close()
 	err := p.readNames(ctx, b)
 	if err == nil {
+		err = p.checkDatabases(ctx)
+	}
+	if err == nil {
 		err = p.compare(ctx)
 	}
 	if err == nil {
@@ -140,6 +143,7 @@ type putter struct {
 	names   *store.Table
 	result  Result
 	indexes Indexes // not counted as keys
+	highest int     // highest database with a selected key or index
 }
 
 func (p *putter) setName(key []byte, version uint64) {
@@ -160,12 +164,15 @@ func (p *putter) findName(key []byte) (inBackup, inCluster bool) {
 // and counts the expired keys.
 func (p *putter) readNames(ctx context.Context, b *backup.Backup) error {
 	for e, err := range b.All(ctx) {
-		switch {
-		case err != nil:
+		if err != nil {
 			return err
-		// Skip unselected keys and search index definitions, which Take saves so that they can be
-		// restored last.
-		case !p.Only.Has(e.Key), p.indexes.Take(e):
+		}
+		if !p.Only.Has(e.Key) {
+			continue
+		}
+		p.highest = max(p.highest, database.Of(e.Key))
+		switch {
+		case p.indexes.Take(e): // search index definitions are saved, and restored last
 		case e.ExpireAt != 0 && e.ExpireAt <= p.Now().UnixMilli():
 			p.result.countsFor(e.Key).Expired++
 		default:
@@ -173,6 +180,20 @@ func (p *putter) readNames(ctx context.Context, b *backup.Backup) error {
 		}
 	}
 	return nil
+}
+
+// checkDatabases returns an error unless the cluster has all the databases that are to be restored.
+// A standalone node drops emptied databases when it restarts with a lower setting, and Put must
+// not find that out after it has deleted or replaced keys.
+func (p *putter) checkDatabases(ctx context.Context) error {
+	if p.highest < database.Low {
+		return nil
+	}
+	topology, err := p.db.Topology(ctx)
+	if err != nil {
+		return err
+	}
+	return database.CheckNumber(p.highest, topology.Databases)
 }
 
 // compare scans the cluster to determine which of the backup's keys exist there. In Exact mode it
