@@ -168,9 +168,11 @@ func (c *converter) port(name, fallback string) (*Line, string) {
 func (c *converter) convertTLS() (needsCertificate bool) {
 	s := &c.Settings
 	file := func(directive, setting string, to *string) {
-		line, path := c.stringValue(directive, "")
-		*to = c.resolvePath(path)
-		line.setVerdict(Taken, "%s = %s", setting, *to)
+		// Without the directive, VegaDB's own setting stays in effect.
+		if line, path := c.stringValue(directive, ""); line != nil {
+			*to = c.resolvePath(path)
+			line.setVerdict(Taken, "%s = %s", setting, *to)
+		}
 	}
 	file("tls-cert-file", "tls-cert", &s.TLSCert)
 	file("tls-key-file", "tls-key", &s.TLSKey)

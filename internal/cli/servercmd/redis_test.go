@@ -74,6 +74,8 @@ func TestRedisCommandLine_ChangesOnlyTheGivenSettings(t *testing.T) {
 			"tls-cert=c tls-key=k tls-min-version=1.2",
 		"--port|2|--tls-port|1|--tls-cert-file|c|--tls-key-file|k|--tls-ca-cert-file|a": "addr=0.0.0.0:2 " +
 			"tls-addr=0.0.0.0:1 tls-cert=c tls-key=k tls-client-ca=a tls-min-version=1.2",
+		"--port|2|--tls-port|1|--tls-cert|c|--tls-key|k|--tls-client-ca|a": "addr=0.0.0.0:2 " +
+			"tls-addr=0.0.0.0:1 tls-cert=c tls-key=k tls-client-ca=a tls-min-version=1.2",
 		// "-" reads more settings from standard input (see inImage). They override the file, and
 		// flags override both.
 		"redis.conf|--daemonize|no|--timeout|9|--addr|[::]:1|-": "addr=[::]:1 memory-limit=1GiB requirepass=secret " +
