@@ -459,7 +459,7 @@ func TestServerCalls_ReturnTheServersReplies(t *testing.T) {
 	must(t, err)
 	// This is the fake server's fixed topology: two partitions, of which the second has no leader
 	// (-1).
-	want := Topology{Epoch: 1, ClusterID: "c", Nodes: []TopologyNode{{ID: "n", Address: s.address(), State: "active"}},
+	want := Topology{Epoch: 1, ClusterID: "c", Databases: 16, Nodes: []TopologyNode{{ID: "n", Address: s.address(), State: "active"}},
 		Partitions: []TopologyPartition{{Leader: 0, Replicas: []int{0}, LastSlot: 8191}, {Leader: -1, Replicas: []int{}, FirstSlot: 8192, LastSlot: 16383}}}
 	if !reflect.DeepEqual(topology, want) {
 		t.Fatalf("Topology() = %+v, want %+v", topology, want)
