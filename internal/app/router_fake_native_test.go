@@ -128,6 +128,9 @@ func (f *fakeProxyClient) executeOp(
 		out = wire.AppendInt(nil, 1)
 	case wire.OpPersist:
 		check(body)
+	case wire.OpTopology:
+		// Before a router rejects a database number, it asks whether the number has been raised.
+		out = new(wire.Topology).Append(nil)
 	default:
 		f.t.Errorf("unexpected operation %v was forwarded to the cluster", op)
 		return wire.Unsupported, 0, nil
