@@ -3,11 +3,13 @@ package redis
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
@@ -155,6 +157,17 @@ func parseSelect(s *frontEnd, args [][]byte) (db int, err *resp.Error) {
 		err = request.ErrClusterDatabase
 	}
 	return db, err
+}
+
+// deniesMissingDatabase reports whether err denies access to a database that does not exist. As in
+// Valkey, the client is then told that the number is out of range.
+func (s *frontEnd) deniesMissingDatabase(err error) bool {
+	denial, ok := errors.AsType[*auth.Denial](err)
+	if !ok || denial.Reason != auth.NoDatabase {
+		return false
+	}
+	db, err := strconv.Atoi(denial.Object)
+	return err == nil && db >= s.Limit.Count()
 }
 
 // selectDatabase sets the database for subsequent commands.
