@@ -103,7 +103,11 @@ func TestSubscriber_MaySendOnlyWhatRedisAllows(t *testing.T) {
 			return
 		}
 		c.Want(resptest.Any, "SUBSCRIBE __keyspace@0__:k")
-		c.Want("-ERR Can't execute...", exampleRequest(spec))
+		want := "-ERR Can't execute..."
+		if spec.FullName() == "exec" {
+			want = "-EXECABORT Transaction discarded because of: Can't execute..."
+		}
+		c.Want(want, exampleRequest(spec))
 	})
 }
 
