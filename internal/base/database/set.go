@@ -55,7 +55,8 @@ func (s Set) Without(t Set) Set {
 func (s Set) combine(t Set, keep func(inS, inT bool) bool) Set {
 	inverted := keep(s.inverted, t.inverted)
 	candidates := SetOf(slices.Concat(s.listed, t.listed)...).listed
-	return Set{slices.DeleteFunc(candidates, func(db int) bool { return keep(s.Has(db), t.Has(db)) == inverted }), inverted}
+	isUnlisted := func(db int) bool { return keep(s.Has(db), t.Has(db)) == inverted }
+	return Set{slices.DeleteFunc(candidates, isUnlisted), inverted}
 }
 
 // lowMask has the bits of all databases below Low.
