@@ -292,6 +292,13 @@ test-packaging: lint-chart ## Test the release files, the alerts in a real Prome
 	$(GO) -C test/kubernetes vet ./...
 	$(GO) -C test/kubernetes test -count=1 -timeout 30m ./...
 
+.PHONY: test-platforms
+test-platforms: ## Test the deb package in a virtual machine, and the server on other file
+## systems, processors and operating systems. Example: RUN=Package_
+## Requires Debian, root and micromamba, and installs everything else.
+	$(GO) vet -tags platforms ./test/platforms
+	FROM=$(FROM) $(TEST) -count=1 -timeout 0 -tags platforms -v ./test/platforms -run '$(RUN)' $(ARGS)
+
 .PHONY: test-kubernetes
 test-kubernetes: $(KUBE_TOOLS)/bin/helm ## Test the Helm chart under a verified workload, in new namespaces of a
 ## Kubernetes cluster with three machines. Requires micromamba.
