@@ -152,6 +152,7 @@ func Launch(cfg Config) (*Node, error) {
 		n.unbind()
 		return nil, err
 	}
+	cfg.Budget.Follow(n.node.Schedule())
 	if cfg.MemoryBudget > 0 {
 		n.stopBudget = cfg.Budget.Start(cfg.HeapBytes)
 	}
@@ -196,6 +197,7 @@ func (n *Node) open() error {
 		NewEngine:       func(env request.Environment) request.Engine { return engine.New(n.node, env) },
 		Live:            n.live,
 		Budget:          n.cfg.Budget,
+		Schedule:        n.node.Schedule(),
 		UserManager:     n.users,
 		ConfirmNodes:    confirmNodes,
 		Sentinel:        sentinel,

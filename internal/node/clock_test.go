@@ -87,7 +87,7 @@ func expiry(n *Node, key string) (at int64, found bool) {
 func sweepAll(n *Node) {
 	// Use a separate sweeper, because the node's own sweeper is running concurrently.
 	s := sweeper.New(n.set, sweeper.Config{
-		Clock: &n.now, Ticks: n.clock, Budget: n.opts.SweepBudget, Logger: n.logger,
+		Clock: &n.now, Schedule: n.schedule, Budget: n.opts.SweepBudget, Logger: n.logger,
 	})
 	for range 20 {
 		for _, p := range n.set.Present() {

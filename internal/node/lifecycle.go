@@ -50,13 +50,17 @@ func (n *Node) Load(ctx context.Context) error {
 	n.joining.Store(false)
 	n.spawn(n.sweeper.Run)
 	n.spawn(n.set.Limiter.Evictor.Run)
-	n.spawn(n.set.Limiter.Maintain)
+	n.wg.Go(func() { n.set.Limiter.Maintain(n.ctx, n.schedule) })
 	if n.network != nil {
 		n.loop.Do(n.gossip.Broadcast) // update the peers that connected while loading
 	}
 	if n.Clustered() {
 		n.spawn(n.status.AwaitReplicas)
 		n.spawn(n.sentinel.Run)
+	} else {
+		// Without peers, no heartbeats are due. No key is accessed during a rest, so all of it
+		// counts as idle time.
+		n.schedule.AllowRest(func(rested time.Duration) { n.set.Memory.AdvanceAccessTime(n.clock, rested) })
 	}
 	if n.dir != nil {
 		n.spawn(n.snapshots.Run)
@@ -68,7 +72,10 @@ func (n *Node) Load(ctx context.Context) error {
 // runPeriodicTasks performs the periodic tasks that run on the sweeper's goroutine.
 func (n *Node) runPeriodicTasks(now time.Time) {
 	n.backups.Expire(now) // close backups that no client is reading
-	n.set.Idle.Tick(n.clock)
+	if !n.schedule.Resting() {
+		n.set.Memory.AdvanceAccessTime(n.clock, 0)
+	}
+	n.set.Idle.Tick()
 	// Notify the peers when the idle-time setting, which directs reads to the leader, has changed.
 	if on := n.set.Idle.ReadsAtLeader(); n.own.ReadsAtLeader.Swap(on) != on {
 		n.loop.Do(n.gossip.Broadcast)

@@ -50,7 +50,8 @@ type Node struct {
 	defaultLayout     bool                   // whether the partition count was left at its default
 	firstVersion      clusterversion.Version // initial version if this node founds a cluster
 	now               monoclock.Clock
-	clock             timeutil.AlignedClock
+	clock             func() time.Duration // monotonic time since the node was opened
+	schedule          *timeutil.Schedule
 
 	dictionary        *compression.Dictionary // dictionary in use, or nil
 	dictionaryProblem string                  // why the dictionary file is unusable, if it is
@@ -204,6 +205,10 @@ func (n *Node) PartitionSet() *partition.Set { return n.set }
 
 // Now returns the node's time in Unix milliseconds. See partition.Set.Now.
 func (n *Node) Now() int64 { return n.now.Now() }
+
+// Schedule returns the schedule of the node's periodic work. A standalone node rests while it is
+// idle, so its server must call Touch before it executes requests.
+func (n *Node) Schedule() *timeutil.Schedule { return n.schedule }
 
 // Ago returns the cutoff time for deleting files that are older than age. See monoclock.Clock.Ago.
 func (n *Node) Ago(age time.Duration) int64 { return n.now.Ago(age) }

@@ -8,6 +8,7 @@ import (
 	"io"
 
 	"github.com/prakashpandey/vegadb/internal/base/monoclock"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -67,6 +68,7 @@ func Open(o Options) (*Node, error) {
 // newNode returns a Node that has its clocks and contexts, but no data directory or components yet.
 func newNode(o Options) *Node {
 	n := &Node{opts: o, logger: o.Logger, clock: o.stopwatch()}
+	n.schedule = timeutil.NewSchedule(n.clock)
 	n.now = monoclock.Clock{Wall: o.Clock, Elapsed: o.Elapsed, Start: o.Clock()}
 	n.progress.begin("opening")
 	n.ctx, n.cancel = context.WithCancel(context.Background())
@@ -181,7 +183,7 @@ func (n *Node) createComponents(boot uint64) {
 	n.admin = admin.Executor{Versions: n.catalog.Versions, Confirm: n.set.Confirm}
 	n.createStorageComponents()
 	n.sweeper = sweeper.New(n.set, sweeper.Config{
-		Clock: &n.now, Ticks: n.clock, Budget: o.SweepBudget, Logger: n.logger,
+		Clock: &n.now, Schedule: n.schedule, Budget: o.SweepBudget, Logger: n.logger,
 		EachRound: n.runPeriodicTasks,
 	})
 	n.status = status.Collector{

@@ -55,6 +55,9 @@ type Budget struct {
 	indexes  atomic.Int64
 	sockets  func() int64
 
+	servers  atomic.Int32                      // number of calls to Follow
+	schedule atomic.Pointer[timeutil.Schedule] // nil until Follow is called
+
 	mu      sync.Mutex
 	buffers []*func() int64 // one for each server in the process; guarded by mu
 

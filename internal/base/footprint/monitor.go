@@ -4,6 +4,8 @@ import (
 	"math"
 	"sync"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
 // The interval between samples depends on how close the process is to its limit.
@@ -60,7 +62,7 @@ func (b *Budget) Start(heapLimit func() int64) (stop func()) {
 			case <-quit:
 				return
 			case <-b.wake:
-			case <-time.After(m.nextInterval(s.Anonymous - last.Anonymous)):
+			case <-m.nextSample(s.Anonymous - last.Anonymous):
 			}
 			last = s
 		}
@@ -72,14 +74,27 @@ func (b *Budget) Start(heapLimit func() int64) (stop func()) {
 	}
 }
 
-// nextInterval returns the time to wait before the next sample, given the growth in resident memory
-// since the previous one.
-func (m *monitor) nextInterval(growth int64) time.Duration {
-	growsFast := growth > 64<<10 && m.Available() < safeMargin
-	if growsFast || m.Level() >= Short {
-		return busyInterval
+// Follow makes the monitor take its routine samples on a server's schedule, so that it rests
+// whenever the server does. If several servers share the Budget, the monitor never rests.
+func (b *Budget) Follow(s *timeutil.Schedule) {
+	if b != nil && b.servers.Add(1) == 1 {
+		b.schedule.Store(s)
 	}
-	return idleInterval
+}
+
+// nextSample returns a channel that fires when the next sample is due, given the growth in resident
+// memory since the previous one.
+func (m *monitor) nextSample(growth int64) <-chan time.Time {
+	schedule := m.schedule.Load()
+	grows := growth > 64<<10
+	short := m.Level() >= Short
+	if grows || short || m.servers.Load() > 1 {
+		schedule.Touch()
+	}
+	if short || (grows && m.Available() < safeMargin) {
+		return time.After(busyInterval)
+	}
+	return schedule.Next(idleInterval)
 }
 
 // update recomputes the footprint from a sample and the size of the tables when the sample was

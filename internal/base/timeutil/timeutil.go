@@ -85,14 +85,3 @@ func Parallel(ctx context.Context, count, limit int, do func(ctx context.Context
 	wg.Wait()
 	return context.Cause(ctx)
 }
-
-// AlignedClock returns the monotonic time since a node was opened. It is used to align all of the
-// node's periodic work, so that the goroutines wake up together. An idle node spends most of its
-// CPU time on wakeups, and would have a third more of them if each goroutine had its own ticker.
-type AlignedClock func() time.Duration
-
-// Next returns a channel that fires at the next multiple of period, or in one millisecond if that
-// is later.
-func (p AlignedClock) Next(period time.Duration) <-chan time.Time {
-	return time.After(max(period-p()%period, time.Millisecond))
-}

@@ -32,6 +32,7 @@ type Loop struct {
 	fx          Effects
 	groupCommit groupCommit
 	ticks       int64 // time of the host's last tick, in units of ticks
+	resting     bool  // whether Options.Schedule was resting in the previous iteration
 
 	// alarm wakes the loop at alarmAt, which is the latest result of Host.WakeAt.
 	alarm   *time.Timer
@@ -64,6 +65,7 @@ func NewLoop(o Options) *Loop {
 		began := time.Now()
 		o.Clock = func() time.Duration { return time.Since(began) }
 	}
+	o.Schedule = cmp.Or(o.Schedule, timeutil.NewSchedule(o.Clock))
 	l := &Loop{applied: make(chan *CommittedBatch)}
 	l.host = NewHost(o, 0)
 	l.o = &l.host.o
@@ -150,13 +152,16 @@ func (l *Loop) serve() error {
 // nextTick returns a channel that fires at the next tick, but no sooner than one millisecond from
 // now.
 func (l *Loop) nextTick() <-chan time.Time {
-	return timeutil.AlignedClock(l.o.Clock).Next(time.Duration(l.o.TickMs) * time.Millisecond)
+	return l.o.Schedule.Next(time.Duration(l.o.TickMs) * time.Millisecond)
 }
 
 // scheduleWakeUp arranges for the loop to wake up for pending work that no new event would trigger.
 func (l *Loop) scheduleWakeUp() {
 	if l.host.HasBatch() {
 		l.Wake()
+	}
+	if len(l.unsynced) > 0 {
+		l.o.Schedule.Touch() // ticks detect a stalled disk
 	}
 	if at := l.host.WakeAt(); at != 0 && at != l.alarmAt {
 		l.alarmAt = at
@@ -215,7 +220,10 @@ func (l *Loop) tick() {
 	for range min(due, MaxTicks) {
 		l.host.Tick()
 	}
-	l.host.counters.WorkerSkippedTicks += uint64(max(due-MaxTicks, 0))
+	if !l.resting { // ticks that are skipped during a rest do not indicate a stall
+		l.host.counters.WorkerSkippedTicks += uint64(max(due-MaxTicks, 0))
+	}
+	l.resting = l.o.Schedule.Resting()
 	l.ticks += due
 }
 

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -42,6 +43,9 @@ type Options struct {
 	// that they share wake-ups with other periodic work. The default is the time since NewLoop was
 	// called.
 	Clock func() time.Duration
+	// Schedule times the ticks, and must be aligned to Clock. It may rest only if no group has
+	// another member. If it is nil, the loop uses a Schedule of its own.
+	Schedule *timeutil.Schedule
 	// Wall returns the wall clock time, which is used to detect that the machine was suspended (see
 	// Instant). The default is time.Now.
 	Wall func() time.Time

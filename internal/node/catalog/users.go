@@ -75,7 +75,7 @@ func (u *Users) Run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-u.Clock.Next(time.Second):
+		case <-u.Schedule.Next(time.Second):
 		}
 		if isBehind(u.Meta.View(), u.Copy.Newest()) {
 			// Usually the replica is merely lagging. After an error, the next iteration tries

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
@@ -84,7 +85,7 @@ func listen(t *testing.T, addr string, cluster ring.NodeID, seeds ...string) *Me
 	c.Local = peers.Local{
 		Dir: dir, Loop: raftgroup.NewLoop(raftgroup.Options{}), Peers: peers.NewStates(), Own: new(peers.Own),
 		Leaders: peers.NewLeaders(dir.Node, 2), Logger: discard,
-		Clock: func() time.Duration { return time.Since(began) },
+		Schedule: timeutil.NewSchedule(func() time.Duration { return time.Since(began) }),
 	}
 	c.Meta = metagroup.New(c.Loop, rand.Reader, nowMs)
 	c.Network = peers.NewNetwork(meta.NodeInfo{ID: dir.Node, Boot: 1, Addr: "client-" + addr, Capacity: 1},

@@ -58,7 +58,7 @@ func (m *Member) Run(ctx context.Context, eachSecond func()) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-m.Clock.Next(joinPause):
+		case <-m.Schedule.Next(joinPause):
 		}
 		// Keep contactAt current, although the result is not needed here. If contact with the
 		// cluster is lost, look for peers at the --join addresses. Also resume accepting writes

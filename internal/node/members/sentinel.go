@@ -168,7 +168,7 @@ func (s *Sentinel) Run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-s.Clock.Next(controlInterval):
+		case <-s.Schedule.Next(controlInterval):
 		}
 		if !s.Dir.HadPeers() {
 			continue

@@ -52,7 +52,7 @@ func (m *Member) watchStarters(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-m.Clock.Next(starterPollInterval):
+		case <-m.Schedule.Next(starterPollInterval):
 		}
 		// Only the leader of the meta group (group 0) polls.
 		if leader, _ := m.Leaders.Get(0); leader != m.Network.Self() {

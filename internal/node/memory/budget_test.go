@@ -36,7 +36,7 @@ func TestLimiter_ShortBudgetDelaysThenRejectsOrEvictsAndRecovers(t *testing.T) {
 			n.Evictor.SetEviction(policy)
 			// Stop 1 MiB below the limit.
 			n.fill("key", limit-1<<20)
-			go n.Maintain(t.Context())
+			go n.Maintain(t.Context(), nil)
 			go n.Evictor.Run(t.Context())
 
 			// Use 512 KiB more than the budget has available.

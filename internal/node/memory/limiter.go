@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/footprint"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -316,15 +317,16 @@ const (
 // If the process budget remains short despite this, Maintain lowers the memory limit. A node with
 // an eviction policy then evicts keys, and any other node rejects writes. The limit is restored
 // once the shortage is over.
-func (l *Limiter) Maintain(ctx context.Context) {
+func (l *Limiter) Maintain(ctx context.Context, schedule *timeutil.Schedule) {
 	budget := l.Usage.Budget()
-	ticks := time.Tick(budgetTick)
+	tick := schedule.Next(budgetTick)
 	for shortTicks := 0; ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-l.Usage.Due():
-		case <-ticks:
+		case <-tick:
+			tick = schedule.Next(budgetTick)
 			l.Expiry.recordFlushes()
 			shortTicks++
 			if budget.Level() < footprint.Short {

@@ -52,12 +52,10 @@ func (t *IdleTimes) view() *meta.State {
 	return t.set.View()
 }
 
-// Tick advances the clock that idle times are measured with, and starts or stops the counting for
-// each partition. A single goroutine must call it several times per second. elapsed must be a
-// monotonic clock.
-func (t *IdleTimes) Tick(elapsed func() time.Duration) {
+// Tick starts or stops the counting for each partition. A single goroutine must call it
+// periodically.
+func (t *IdleTimes) Tick() {
 	s := t.set
-	s.Memory.AdvanceAccessTime(elapsed)
 	// The members need to confirm only once while the setting stays on.
 	t.confirmed = t.ReadsAtLeader() && (t.confirmed || t.allConfirmed())
 	wasCounting := t.counting

@@ -73,16 +73,16 @@ func HandleJSON[Request any](handle func(context.Context, *Request) (reply any, 
 // Local bundles the dependencies that most of a node's cluster components share: the node's
 // identity, its view of the cluster and its connections.
 type Local struct {
-	Dir     *datadir.Dir
-	Loop    *raftgroup.Loop
-	Meta    *metagroup.Replica
-	Network *Network
-	Gossip  *Gossip
-	Peers   *States
-	Leaders *Leaders
-	Own     *Own
-	Clock   timeutil.AlignedClock
-	Logger  *slog.Logger
+	Dir      *datadir.Dir
+	Loop     *raftgroup.Loop
+	Meta     *metagroup.Replica
+	Network  *Network
+	Gossip   *Gossip
+	Peers    *States
+	Leaders  *Leaders
+	Own      *Own
+	Schedule *timeutil.Schedule
+	Logger   *slog.Logger
 }
 
 // OnLoop runs f on the Raft loop, waits for it and returns its error. It returns nodeapi.ErrClosed

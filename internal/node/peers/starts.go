@@ -233,7 +233,7 @@ func (s *Starts) Run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 		case <-s.wake:
-		case <-s.Clock.Next(markInterval):
+		case <-s.Schedule.Next(markInterval):
 		}
 	}
 }

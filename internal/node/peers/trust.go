@@ -140,7 +140,7 @@ func (t *Trust) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-t.users.Updated():
-		case <-t.Clock.Next(trustInterval):
+		case <-t.Schedule.Next(trustInterval):
 		}
 		newest := t.users.Newest().Revision
 		// Peers that are not connected receive the users when they next connect.

@@ -55,10 +55,7 @@ func (s *Sweeper) sweepAll(deadline time.Time) (complete bool) {
 	began := s.Clock.Wall()
 	usage.ResetExpiry()
 	unfinished := slices.Clone(s.set.Present())
-	for i := range s.states {
-		s.states[i].keyLaps = 0
-		s.states[i].fieldLaps = 0
-	}
+	s.resetLaps()
 	for len(unfinished) > 0 {
 		if !usage.Over() || time.Now().After(deadline) {
 			return false
@@ -74,10 +71,8 @@ func (s *Sweeper) sweepAll(deadline time.Time) (complete bool) {
 		s.Sweep(p, began)
 		s.sweepFields(p)
 		// Sweep and sweepFields each examine a few entries, continuing from where they last
-		// stopped, and count a lap whenever they reach the end of the table. The first lap started
-		// in the middle of the table, so full coverage requires two. Until then, the partition
-		// returns to the queue.
-		if state := &s.states[p.Number]; min(state.keyLaps, state.fieldLaps) < 2 {
+		// stopped. The partition returns to the queue until they have covered the table.
+		if !s.states[p.Number].swept() {
 			unfinished = append(unfinished, p)
 		}
 		if s.foundFields {

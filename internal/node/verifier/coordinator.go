@@ -42,7 +42,7 @@ func (c *Coordinator) Run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-c.Clock.Next(checkEvery):
+		case <-c.Schedule.Next(checkEvery):
 		}
 		for c.active(ctx) && c.step(ctx) {
 		}

@@ -66,6 +66,7 @@ func (s *Shared) connectionsFit() bool {
 // Admit registers a new connection and returns its session. If the connection is rejected, Admit
 // returns nil and the reason.
 func (s *Shared) Admit(from, to netip.AddrPort, l Link) (*Session, metrics.CloseReason) {
+	s.Schedule.Touch()
 	c := s.Live.Current()
 	ses, reason := s.Sessions.Admit(from.Addr(), s.MaxConnections(c), c.MaxConnectionsPerAddress, func() *Session {
 		return s.newSession(l, from, to, &s.Counters)

@@ -202,7 +202,7 @@ func (s *Session) endPending(w *PendingReply) {
 func (s *Session) Complete(replies ...any) {
 	s.Refresh()
 	s.Status.LastActive.Store(s.Now)
-	s.Status.working.Store(true)
+	s.beginWork()
 	defer s.endWork()
 	for _, delivered := range replies {
 		s.receive(delivered.(*PendingReply))

@@ -68,6 +68,9 @@ func (s *Shared) RunReaper() {
 		s.ReapAll(s.NowMs())
 		s.CheckLeaders()
 		s.Rates.Update(&s.Counters)
+		if s.InFlight.Load() > s.CountBlocked() {
+			s.Schedule.Touch() // a long request is running in the background
+		}
 	}
 }
 
@@ -103,6 +106,7 @@ func (s *Shared) Reap(ses *Session, now int64) {
 		s.Disconnect(ses, metrics.ClosedHandshakeTimeout, "not authenticated in time (handshake-timeout)")
 	case status.working.Load(): // the client is waiting for the server, so no timeout applies
 		status.LastActive.Store(now)
+		s.Schedule.Touch()
 	case timedOut(status.frameSince.Load(), c.FrameTimeout):
 		s.Disconnect(ses, metrics.ClosedFrameTimeout, "a command was not fully received in time (frame-timeout)")
 	case status.finalError.Load() && timedOut(status.OutSince.Load(), finalErrorTimeout):

@@ -20,6 +20,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/base/network"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -48,6 +49,8 @@ type Options struct {
 	Cluster *proxy.Cluster
 	Live    *config.Live
 	Budget  *footprint.Budget // the process's memory budget; may be nil
+	// Schedule times the periodic work of the process, and is kept awake by requests. It may be nil.
+	Schedule *timeutil.Schedule
 	// Removal returns an error if the node has been removed from its cluster. It may be nil.
 	Removal func() error
 	// SinceLastProbe returns the time since this process last reached a working leader. If it is

@@ -25,10 +25,13 @@ func (m *Memory) AccessTime() AccessTime { return AccessTime(m.accessTime.Load()
 
 // AdvanceAccessTime advances the access clock by the time that has passed since the previous call.
 // elapsed must return a reading of a monotonic clock. AdvanceAccessTime must be called several
-// times per second, from a single goroutine.
-func (m *Memory) AdvanceAccessTime(elapsed func() time.Duration) {
+// times per second while keys are being accessed. After a longer pause, unused is the part of the
+// pause during which no key was accessed.
+func (m *Memory) AdvanceAccessTime(elapsed func() time.Duration, unused time.Duration) {
+	m.advanceMu.Lock()
+	defer m.advanceMu.Unlock()
 	if ticks := elapsed()/accessTick - m.advancedAt/accessTick; ticks > 0 {
-		m.accessTime.Add(uint32(min(ticks, maxAccessStep)))
+		m.accessTime.Add(uint32(min(ticks, maxAccessStep+unused/accessTick)))
 		// Read the clock again, because the goroutine may have been descheduled before the Add.
 		m.advancedAt = elapsed()
 	}

@@ -41,7 +41,7 @@ func TestAccessTime_NeverOverestimatesDespitePauses(t *testing.T) {
 				pause()
 				defer pause()
 				return now
-			})
+			}, 0)
 		}
 	})
 }
