@@ -89,9 +89,9 @@ func (n *flushNumbers) hides(g segment, key []byte) bool {
 	return found && n.high[at].number > g.header().purgedAt
 }
 
-// ClearDatabaseLocked removes all entries in one database. Its running time does not depend on the
-// number of entries in any database. Memory.Data drops immediately, although the memory is only
-// freed later, by Sweep. Views that are already open still see the entries.
+// ClearDatabaseLocked removes all entries in one database. Its running time is bounded, however many
+// entries the databases have. Memory.Data drops immediately, although the memory of a large database
+// is only freed later, by Sweep. Views that are already open still see the entries.
 //
 // The caller must hold the locks of all stripes.
 func (t *Table) ClearDatabaseLocked(db int) {
@@ -111,6 +111,7 @@ func (t *Table) ClearDatabaseLocked(db int) {
 		t.recordReset(db)
 		t.generations.renew(db)
 		for i := range t.stripes {
+			t.deleteIfFew(i, db)
 			t.stripes[i].shard.flush(db)
 		}
 	}

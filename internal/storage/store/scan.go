@@ -121,10 +121,15 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, budget *scanBudget, e
 	if filtered {
 		prefix = s.layout.prefixFor(f.Database)
 		dbMask = 1 << categoryOf(prefix)
-		if s.countOf(f.Database).Entries == 0 {
+		_, end := s.stripeRange(int(cell >> (cellBits - s.bits)))
+		t := s.findTally(prefix)
+		if t == nil || t.Entries == 0 {
 			f.Skipped++
-			_, end := s.stripeRange(int(cell >> (cellBits - s.bits)))
 			return end
+		}
+		f.Skipped += s.extendList(t, prefix, cell)
+		if t.list != nil && cell < t.list.until {
+			return s.scanList(t.list, prefix, cell, min(until, end, t.list.until), budget, e, fn)
 		}
 	}
 	g, at, ok := s.segmentAt(cell)
@@ -179,14 +184,19 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, budget *scanBudget, e
 				f.Skipped++
 				continue
 			}
-			s.entry(s.block(ref), e)
-			s.layout.translateEntry(e)
-			budget.entries--
-			budget.keyBytes -= len(e.Key)
-			fn(e)
+			s.visit(ref, budget, e, fn)
 		}
 	}
 	return at.end()
+}
+
+// visit passes an entry to the callback of a scan, and charges it to the budget.
+func (s *shard) visit(ref uint32, budget *scanBudget, e *Entry, fn func(e *Entry)) {
+	s.entry(s.block(ref), e)
+	s.layout.translateEntry(e)
+	budget.entries--
+	budget.keyBytes -= len(e.Key)
+	fn(e)
 }
 
 // excludes reports whether a scan of the given prefix, which may be database.All, must skip a key in
