@@ -67,3 +67,51 @@ func TestCollection_MemberMovesWithItsScore(t *testing.T) {
 	}
 	c.Discard()
 }
+
+// A large element stays at its address while its neighbors change, even if a view shares its node.
+func TestCollection_DoesNotCopyALargeNeighbor(t *testing.T) {
+	large := pattern(100_000)
+	for _, kind := range []uint8{KindList, KindHash, KindSet, KindSorted} {
+		table, _ := newTable(t, Options{})
+		key := []byte("k")
+		h := table.Hash(key)
+		edit := func(exists bool, change func(c *Collection)) (address *byte) {
+			s := table.Stripe(h)
+			s.Lock()
+			defer s.Unlock()
+			var c Collection
+			c.Open(s, h, key, kind, exists)
+			defer c.Close(Meta{Version: 1})
+			change(&c)
+			return &c.storedAt(0, &c.walk)[0]
+		}
+		want := edit(false, func(c *Collection) {
+			if kind == KindHash {
+				c.Add(Element{Key: key, Value: large, ExpireAt: 5})
+				c.SetExpiry(key, 6)
+			} else {
+				c.Add(Element{Key: large, Value: large})
+			}
+		})
+		if kind == KindHash && edit(true, func(c *Collection) { c.SetExpiry(key, 7) }) != want {
+			t.Error("changing the expiry time of a field moved its value")
+		}
+		view := table.NewView()
+		for i := range 8 {
+			small := Element{Key: counterKey(i), Score: float64(i - 4)}
+			got := edit(true, func(c *Collection) {
+				c.Add(small)
+				if kind == KindList {
+					c.Cut(1, 2)
+				} else {
+					c.Delete(small.Key)
+				}
+			})
+			if got != want {
+				t.Errorf("kind %d: adding and removing element %d moved its large neighbor", kind, i)
+			}
+		}
+		view.Close()
+		mustCheck(t, table)
+	}
+}

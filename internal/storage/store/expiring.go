@@ -33,11 +33,23 @@ func expiryOf(e []byte) int64 {
 // the expiry time.
 func (c *Collection) SetExpiry(field []byte, at int64) bool {
 	e, ok := c.Get(field)
-	if ok && e.ExpireAt != at {
-		c.recordFieldExpiry(at)
-		c.add(field, c.encodeElement(field, e.Value, uint64(at)))
+	if !ok || e.ExpireAt == at {
+		return ok
 	}
-	return ok
+	c.recordFieldExpiry(at)
+	if !c.large || e.ExpireAt == 0 || at == 0 {
+		c.add(field, c.encodeElement(field, e.Value, uint64(at)))
+		return true
+	}
+	// The element keeps its length, so overwrite the time instead of copying the value.
+	c.takeTrees()
+	x := byField.targetOf(field, 0)
+	c.main.find(&x, &c.p, false)
+	c.removeTime(field, e.ExpireAt)
+	c.main.own(&c.p)
+	le.PutUint64(c.main.elem(&c.p)[1:], uint64(at))
+	c.addTime(c.main.elem(&c.p))
+	return true
 }
 
 // mayExpire is a cheap check that reports whether the collection could contain expiring fields. A

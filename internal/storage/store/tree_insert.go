@@ -9,17 +9,33 @@ import "github.com/prakashpandey/vegadb/internal/base/prefetch"
 
 // own makes all nodes on a path safe to modify, by copying the shared ones from the root down.
 func (t *tree) own(p *path) {
+	t.ownInner(p)
+	if !t.log.mayChange(t.nodes, p.leaf) {
+		old := t.nodes.node(p.leaf)
+		ref, _ := t.copyLeaf(old, old.size(t.order))
+		t.drop(p.leaf)
+		t.repoint(p, p.depth, ref)
+	}
+}
+
+// ownInner is like own, but leaves the leaf alone. A leaf with a single element may be megabytes
+// long, so it must not be copied unless that element is modified.
+func (t *tree) ownInner(p *path) {
 	for d := range p.depth {
 		if s := &p.inner[d]; !t.log.mayChange(t.nodes, s.ref) {
 			s.ref = t.copyInner(s.ref)
 			t.repoint(p, d, s.ref)
 		}
 	}
-	if !t.log.mayChange(t.nodes, p.leaf) {
-		old := t.nodes.node(p.leaf)
-		ref, _ := t.copyLeaf(old, old.size(t.order))
+}
+
+// discardLeaf releases the path's leaf, whether or not it is shared. Its ancestors must not be
+// shared.
+func (t *tree) discardLeaf(p *path) {
+	if t.log.mayChange(t.nodes, p.leaf) {
+		t.free(p.leaf)
+	} else {
 		t.drop(p.leaf)
-		t.repoint(p, p.depth, ref)
 	}
 }
 
@@ -86,16 +102,25 @@ func (t *tree) add(p *path, delta int) {
 // number. The element must not alias the tree's memory.
 func (t *tree) insert(p *path, e []byte, tag uint8) {
 	if t.root == 0 {
-		ref, n := t.newNode(t.order.leafSize(1, t.order.sizeOf(e)))
-		n.insertInto(n, t.order, 0, e, tag)
-		t.root = ref
+		t.root = t.leafOf(e, tag)
 		t.count = 1
+		return
+	}
+	n := t.nodes.node(p.leaf)
+	size := t.order.leafSize(n.len()+1, n.used()+t.order.sizeOf(e))
+	if size > maxLeafSize && n.len() == 1 {
+		// Keep the leaf as it is, and put a new one before or after it.
+		t.ownInner(p)
+		t.add(p, 1)
+		parts := [2]uint32{p.leaf, p.leaf}
+		parts[p.pos] = t.leafOf(e, tag)
+		t.spread(p, p.depth, parts[:])
 		return
 	}
 	t.own(p)
 	t.add(p, 1)
-	n := t.nodes.node(p.leaf)
-	switch size := t.order.leafSize(n.len()+1, n.used()+t.order.sizeOf(e)); {
+	n = t.nodes.node(p.leaf)
+	switch {
 	case size > maxLeafSize:
 		t.split(p, e, tag)
 	case size <= n.blockBytes():
@@ -117,6 +142,13 @@ func (t *tree) insert(p *path, e []byte, tag uint8) {
 	}
 }
 
+// leafOf returns a new leaf that contains only e.
+func (t *tree) leafOf(e []byte, tag uint8) uint32 {
+	ref, n := t.newNode(t.order.leafSize(1, t.order.sizeOf(e)))
+	n.insertInto(n, t.order, 0, e, tag)
+	return ref
+}
+
 // split inserts an element into a leaf that is too full to hold it. The leaf is split in two, or in
 // three if the new element needs a leaf of its own in the middle.
 func (t *tree) split(p *path, e []byte, tag uint8) {
@@ -124,7 +156,7 @@ func (t *tree) split(p *path, e []byte, tag uint8) {
 	l := n.len()
 	// Give the element its own leaf if it is large, or if elements are arriving in order. In the
 	// latter case, this leaves the old leaf full instead of half empty.
-	alone := len(e) > maxLeafSize/2-minLeafSize || l == 1 || t.inOrder(p, e)
+	alone := len(e) > maxLeafSize/2-minLeafSize || t.inOrder(p, e)
 	// The old elements in the range [from, to) end up in the same leaf as the new element.
 	from := p.pos
 	to := p.pos
@@ -222,8 +254,8 @@ func (t *tree) atEdge(p *path) bool {
 }
 
 // spread replaces the node at the given depth of a path with one or more nodes, splitting the
-// parent if necessary. The old node must already have been freed, and its ancestors must not be
-// shared. spread invalidates the path.
+// parent if necessary. The old node must already have been freed, unless it is one of the parts.
+// Its ancestors must not be shared. spread invalidates the path.
 func (t *tree) spread(p *path, depth int, parts []uint32) {
 	if depth == 0 {
 		t.setRoot(parts)
@@ -303,18 +335,18 @@ func (t *tree) firstNumber(ref uint32) uint64 {
 // replace replaces the element at p with e, which must sort into the same position. It invalidates
 // p.
 func (t *tree) replace(p *path, e []byte, tag uint8) {
+	if t.nodes.node(p.leaf).len() == 1 && len(t.elem(p)) != len(e) {
+		t.ownInner(p)
+		ref := t.leafOf(e, tag)
+		t.discardLeaf(p)
+		t.repoint(p, p.depth, ref)
+		return
+	}
 	t.own(p)
 	n := t.nodes.node(p.leaf)
 	old := n.elem(t.order, p.pos)
 	if len(old) == len(e) {
 		copy(old, e)
-		return
-	}
-	if n.len() == 1 {
-		ref, o := t.newNode(t.order.leafSize(1, t.order.sizeOf(e)))
-		o.insertInto(o, t.order, 0, e, tag)
-		t.free(p.leaf)
-		t.repoint(p, p.depth, ref)
 		return
 	}
 	shorter := len(e) < len(old)

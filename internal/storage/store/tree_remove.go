@@ -7,15 +7,16 @@ package store
 
 // remove removes the element at p, and invalidates p.
 func (t *tree) remove(p *path) {
-	t.own(p)
-	t.add(p, -1)
-	n := t.nodes.node(p.leaf)
-	if n.len() == 1 {
-		t.free(p.leaf)
+	if t.nodes.node(p.leaf).len() == 1 {
+		t.ownInner(p)
+		t.add(p, -1)
+		t.discardLeaf(p)
 		t.removeChild(p, p.depth)
 		return
 	}
-	n.remove(t.order, p.pos, p.pos+1)
+	t.own(p)
+	t.add(p, -1)
+	t.nodes.node(p.leaf).remove(t.order, p.pos, p.pos+1)
 	t.fit(p)
 }
 
@@ -34,6 +35,10 @@ func (t *tree) fit(p *path) {
 	t.resizeLeaf(p, t.grownLeafSize(size))
 }
 
+// isOversized reports whether the path's leaf holds one element that exceeds maxLeafSize. Such a leaf
+// has no spare capacity to release.
+func (t *tree) isOversized(p *path) bool { return t.nodes.node(p.leaf).size(t.order) > maxLeafSize }
+
 // resizeLeaf moves the path's leaf, which must not be shared, to a block of size bytes.
 func (t *tree) resizeLeaf(p *path, size int) {
 	ref, _ := t.copyLeaf(t.nodes.node(p.leaf), size)
@@ -48,6 +53,9 @@ func (t *tree) trimLastLeaf(p *path) {
 		return
 	}
 	t.seek(int(t.count)-1, p)
+	if t.isOversized(p) {
+		return
+	}
 	t.own(p)
 	n := t.nodes.node(p.leaf)
 	if size := n.size(t.order); nodeClassOf(size) != n.class() {
@@ -187,8 +195,11 @@ func (t *tree) cut(from, to int) {
 	t.count -= uint32(to - from)
 	t.shorten()
 	for _, index := range [2]int{from, from - 1} { // shrink the leaves on both sides of the gap
-		if index >= 0 && index < int(t.count) {
-			t.seek(index, &p)
+		if index < 0 || index >= int(t.count) {
+			continue
+		}
+		t.seek(index, &p)
+		if !t.isOversized(&p) {
 			t.own(&p)
 			t.fit(&p)
 		}
