@@ -67,6 +67,13 @@ const (
 	// FixPaddedStreamIDs accepts a stream ID whose numbers have leading zeros, spaces or a plus sign.
 	// Previously, such an ID was invalid.
 	FixPaddedStreamIDs = Fix(clusterversion.V5)
+	// FixWorkCounts makes BITPOS, BITOP, LPOS and GEOSEARCH with ANY count only the work that they
+	// do instead of their worst case. It also lets differences and unions read small sets once,
+	// instead of looking up every member in each of them.
+	FixWorkCounts = Fix(clusterversion.V5)
+	// FixRandomFields makes HRANDFIELD draw again when it hits an expired field. Previously, it
+	// visited the whole hash, and made different random choices.
+	FixRandomFields = Fix(clusterversion.V5)
 )
 
 // In reports whether the fix applies to entries of cluster version v.

@@ -42,6 +42,7 @@ func newFilledExecutor(t *testing.T) *commandtest.Executor {
 	}
 	x.Line("XREADGROUP GROUP old alice STREAMS stream >")
 	x.Line("HSET hash f " + strings.Repeat(long, 10))
+	x.Line("SADD others" + numbered(" ", 500))
 	x.Line("PFADD sketch a b c")
 	x.Line("SET result before")
 	return x
@@ -99,8 +100,8 @@ func TestLimits_RejectAWriteOnEveryReplicaWithoutChangingData(t *testing.T) {
 		}},
 		{work, command.ErrWorkLimit, []string{
 			"ZUNIONSTORE result 50" + repeat(" sorted", 50), "ZINTERSTORE result 50" + repeat(" sorted", 50),
-			"ZDIFFSTORE result 50 sorted" + repeat(" none", 49), "SUNIONSTORE result" + repeat(" set", 50),
-			"SINTERSTORE result" + repeat(" set", 50), "SDIFFSTORE result set" + repeat(" none", 50),
+			"ZDIFFSTORE result 50 sorted" + repeat(" others", 49), "SUNIONSTORE result" + repeat(" set", 50),
+			"SINTERSTORE result" + repeat(" set", 50), "SDIFFSTORE result set" + repeat(" others", 50),
 			"GEOSEARCHSTORE result places BYPOLYGON 900" + repeat(" 12 51 14 51 13 53", 300),
 			"BITOP OR result" + repeat(" string", 50), "PFMERGE other" + repeat(" sketch", 100),
 			"SORT list BY none" + repeat(" GET none", 50) + " STORE result",
@@ -277,8 +278,9 @@ func TestLimits_AreSharedByAllCommandsInAnEntry(t *testing.T) {
 // the work limit, but the work adds up, so the last run must fail.
 func TestLimits_StopATransactionWithManyScans(t *testing.T) {
 	x := newFilledExecutor(t)
+	x.Line("SETBIT zeros 800000 0")
 	for _, line := range []string{
-		"LREM list 0 none", "LINSERT list BEFORE none x", "LPOS list none", "BITCOUNT string", "BITPOS string 1",
+		"LREM list 0 none", "LINSERT list BEFORE none x", "LPOS list none", "BITCOUNT string", "BITPOS zeros 1",
 		"LRANGE list 0 -1", "SORT_RO list ALPHA LIMIT 0 1", "ZINTERCARD 2 sorted sorted", "SINTERCARD 1 set",
 		"XPENDING stream old IDLE 5000 - + 10", "XAUTOCLAIM stream old bob 5000 0", "DUMP list",
 		"MEMORY USAGE list SAMPLES 0",

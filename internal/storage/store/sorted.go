@@ -252,10 +252,13 @@ func (c *Collection) membersByHash(from uint64, yield func(uint64, Element) bool
 	}
 }
 
-// Rank returns the index of a member in a sorted set.
+// Rank returns the index of a member in a set or sorted set.
 func (c *Collection) Rank(member []byte) (i int, ok bool) {
 	if !c.large {
-		return c.packed.find(byScore, member)
+		return c.packed.find(c.main.order, member)
+	}
+	if c.kind == KindSet {
+		return c.below(c.main.order.targetOf(member, 0))
 	}
 	score, ok := c.scoreOf(member)
 	if !ok {

@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
@@ -247,7 +248,10 @@ func (m *sortedMerge) result(c *command.Call) (found []scoredMember) {
 		return nil
 	}
 	slices.SortFunc(found, func(a, b scoredMember) int {
-		return cmp.Or(cmp.Compare(a.score, b.score), bytes.Compare(a.member, b.member))
+		if a.score != b.score {
+			return cmp.Compare(a.score, b.score)
+		}
+		return bytes.Compare(a.member, b.member)
 	})
 	return found
 }
@@ -269,7 +273,9 @@ func (m *sortedMerge) union(c *command.Call) (found []scoredMember) {
 			if !c.MayBorrow(command.MergedBytes + len(e.Key)) {
 				return nil
 			}
-			index[string(e.Key)] = len(found)
+			if i < len(m.sources)-1 { // nothing looks up the members of the last, largest source
+				index[string(e.Key)] = len(found)
+			}
 			found = append(found, scoredMember{e.Key, score})
 		}
 	}
@@ -280,10 +286,18 @@ func (m *sortedMerge) union(c *command.Call) (found []scoredMember) {
 // It calls yield for every member of the result, and stops early if yield returns false.
 func (m *sortedMerge) filter(c *command.Call, yield func(member []byte, score float64) bool) {
 	first := &m.sources[0]
-	for _, e := range first.From(0) {
+	visit := func(e store.Element, others []source) bool {
 		c.AddWork(1)
-		score, kept := m.lookUp(c, e.Key, orZero(first.score(e)))
-		if (kept && !yield(e.Key, score)) || c.Rejected() {
+		score, kept := m.lookUp(c, others, e.Key, orZero(first.score(e)))
+		return !kept || yield(e.Key, score)
+	}
+	if m.op == opDiff {
+		collectionOf := func(s source) *store.Collection { return s.Collection }
+		collection.Subtract(c, first.Collection, m.sources[1:], collectionOf, visit)
+		return
+	}
+	for _, e := range first.From(0) {
+		if !visit(e, m.sources[1:]) || c.Rejected() {
 			return
 		}
 	}
@@ -291,8 +305,8 @@ func (m *sortedMerge) filter(c *command.Call, yield func(member []byte, score fl
 
 // lookUp looks up a member of the first source in the other sources. It returns the member's
 // aggregated score and whether the member belongs in the result.
-func (m *sortedMerge) lookUp(c *command.Call, member []byte, score float64) (_ float64, kept bool) {
-	for _, other := range m.sources[1:] {
+func (m *sortedMerge) lookUp(c *command.Call, others []source, member []byte, score float64) (_ float64, kept bool) {
+	for _, other := range others {
 		if !c.MayWork(command.StepsOf(len(member))) {
 			return 0, false
 		}
@@ -332,21 +346,27 @@ func (op setOperation) store(c *command.Call) {
 	found := m.result(c)
 	z := c.Replace(c.Args[1], store.KindSorted)
 	for _, e := range found {
-		if !storeMember(c, z, e.member, e.score) {
+		if !mayStore(c, e.member) {
 			return
 		}
 	}
+	z.Fill(len(found), func(i int) store.Element { return store.Element{Key: found[i].member, Score: found[i].score} })
 	c.W.Count(len(found))
 }
 
 // storeMember adds a member to a sorted set that was returned by Call.Replace. It returns false if
 // the command has exceeded its limits.
 func storeMember(c *command.Call, z *store.Collection, member []byte, score float64) bool {
-	if !c.MayGrow(2*len(member) + command.ElementOverhead) { // each member is stored in two trees
+	if !mayStore(c, member) {
 		return false
 	}
 	z.SetScore(member, score)
 	return true
+}
+
+// mayStore counts a new member, which is stored in two trees, against the command's limits.
+func mayStore(c *command.Call, member []byte) bool {
+	return c.MayGrow(2*len(member) + command.ElementOverhead)
 }
 
 func doZInterCard(c *command.Call) {
