@@ -1,5 +1,3 @@
-// Package timeutil provides helpers for sleeping, running periodic and parallel work, and waking
-// goroutines.
 package timeutil
 
 import (
