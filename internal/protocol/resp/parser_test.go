@@ -157,6 +157,24 @@ func TestParser_OutcomeDoesNotDependOnChunking(t *testing.T) {
 	})
 }
 
+// The fast path decodes short lengths with arithmetic on whole words. It must agree with the slow
+// path, which parses the same input byte by byte, whichever byte of a header is wrong.
+func TestParser_FastPathAgreesOnEveryCorruptHeader(t *testing.T) {
+	for _, size := range []int{0, 9, 10, 99, 100} {
+		valid := fmt.Sprintf("*1\r\n$%d\r\n%s\r\n", size, strings.Repeat("0", size))
+		for at := range min(len(valid), 12) {
+			for b := range 256 {
+				input := []byte(valid)
+				input[at] = byte(b)
+				want := outcome(DefaultLimits(), input, 1) // an incomplete command takes the slow path
+				if got := outcome(DefaultLimits(), input); got != want {
+					t.Fatalf("parsing %q:\n%swant the result of the slow path:\n%s", input, got, want)
+				}
+			}
+		}
+	}
+}
+
 func TestParser_ReadsAMillionPipelinedCommandsInOneWrite(t *testing.T) {
 	const n = 1_000_000
 	one := encode([]byte("SET"), []byte("key:000000000001"), []byte("xxx"))
