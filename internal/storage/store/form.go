@@ -5,11 +5,15 @@ package store
 //
 //	bytes u64 │ main root u32 │ count u32 │ [members root u32] │ [saved i64] │ [far heap number u16]
 type roots struct {
-	bytes                int64 // total size of the nodes in both trees
-	saved                int64 // bytes saved by compressing the elements
-	main, count, members uint32
-	far                  uint16 // 0, or the number of another table's node heap; see far.go
+	bytes int64 // total size of the nodes in both trees
+	saved int64 // bytes saved by compressing the elements
+	// These fields are grouped so that the compiler can keep roots in registers, as with Meta.
+	treeRoots
+	far uint16 // 0, or the number of another table's node heap; see far.go
 }
+
+// treeRoots holds the roots of a collection's two trees, and the number of elements in the main tree.
+type treeRoots struct{ main, count, members uint32 }
 
 const (
 	maxRootsSize = 30
@@ -23,17 +27,23 @@ func readRoots(v []byte) (r roots) {
 	if len(v) >= savedAt+8 {
 		r.saved = int64(le.Uint64(v[savedAt:]))
 	}
+	r.far = farOf(v)
 	v = v[rootsAt:]
 	r.main = le.Uint32(v)
 	r.count = le.Uint32(v[4:])
 	if len(v) >= 12 {
 		r.members = le.Uint32(v[8:])
 	}
-	// All other fields are 4 or 8 bytes long, so two extra bytes must be the far heap number.
-	if len(v)%4 != 0 {
-		r.far = le.Uint16(v[len(v)-2:])
-	}
 	return r
+}
+
+// farOf returns readRoots(v).far.
+func farOf(v []byte) uint16 {
+	// All other fields are 4 or 8 bytes long, so two extra bytes must be the far heap number.
+	if len(v)%4 == 0 {
+		return 0
+	}
+	return le.Uint16(v[len(v)-2:])
 }
 
 // append appends the encoding of r to dst, omitting the optional fields that are not needed.
@@ -60,8 +70,15 @@ func treeBytes(value []byte, m *Meta) int64 {
 	if !m.tree {
 		return 0
 	}
-	return readRoots(value).bytes
+	return rootsBytes(value)
 }
+
+// rootsBytes returns readRoots(v).bytes.
+func rootsBytes(v []byte) int64 { return int64(le.Uint64(v)) }
+
+// holdsNoTrees reports whether the encoded roots v refer neither to a tree nor to another table's
+// node heap. That is their state after Collection.takeTrees, which clears all roots together.
+func holdsNoTrees(v []byte) bool { return le.Uint32(v[rootsAt:]) == 0 && farOf(v) == 0 }
 
 // each calls fn with the root of each non-empty tree.
 func (r *roots) each(fn func(ref uint32)) {

@@ -122,6 +122,10 @@ func firstEight(b []byte) (n uint64) {
 
 // compare returns -1, 0 or 1 depending on whether e sorts before, equal to or after the target.
 func (o order) compare(e []byte, t *target) int {
+	if o == byKey { // the sort number is derived from the key, and preserves its order
+		key, _ := cutKey(e)
+		return bytes.Compare(key, t.rest)
+	}
 	switch n := o.numberOf(e); {
 	case n < t.key:
 		return -1

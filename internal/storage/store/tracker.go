@@ -307,6 +307,24 @@ type prefixNode struct {
 	trackers []*Tracker // trackers with a prefix that ends at this node
 	labels   []byte     // labels[i] is the byte that leads to children[i]
 	children []*prefixNode
+	// starts is used only in the root. It has a bit for each byte that a matching key can start with.
+	starts [256 / 64]uint64
+}
+
+// mayMatch reports whether any tracker in the trie rooted at n may match key. n may be nil. Every
+// node has trackers for its own hidden keys, and this test spares other writes a walk of the trie.
+func (n *prefixNode) mayMatch(key []byte) bool {
+	return n != nil && (len(key) == 0 || n.starts[key[0]/64]>>(key[0]%64)&1 != 0)
+}
+
+// updateStarts recomputes n.starts.
+func (n *prefixNode) updateStarts() {
+	n.starts = [len(n.starts)]uint64{}
+	for label := range 256 {
+		if len(n.trackers) > 0 || n.child(byte(label)) != nil {
+			n.starts[label/64] |= 1 << (label % 64)
+		}
+	}
 }
 
 // maxTrieNodes limits the number of trie nodes per tracker, which bounds how long Track and Stop
@@ -359,6 +377,7 @@ func (t *Table) updateTrie(k *Tracker, update func(*prefixNode, string, *Tracker
 		depth := min(len(prefix), maxTrieNodes/len(k.Prefixes))
 		update(root, prefix[:depth], k)
 	}
+	root.updateStarts()
 	if len(t.trackers) == 0 {
 		root = nil
 	}

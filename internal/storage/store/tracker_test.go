@@ -68,6 +68,25 @@ func TestTracker_RecordsOnlyItsPrefixesAndKind(t *testing.T) {
 	}
 }
 
+func TestTracker_EmptyPrefixMatchesEveryKeyUntilItIsStopped(t *testing.T) {
+	table := New(Options{})
+	defer table.Close()
+	narrow := table.Track(TrackOptions{Prefixes: []string{"z"}, Kind: KindHash, Wanted: wantAll})
+	defer narrow.Stop()
+	wide := table.Track(TrackOptions{Prefixes: []string{""}, Kind: KindHash, Wanted: wantAll})
+	keys := []string{"", "0", "a", "z", "\xf0"}
+	for _, key := range keys {
+		setField(table, key, "1", Meta{})
+	}
+	if got := slices.Sorted(slices.Values(Cut(false, wide))); !slices.Equal(got, keys) {
+		t.Errorf("Cut = %q, want %q", got, keys)
+	}
+	wide.Stop()
+	if trie := table.stripes[0].trackers; trie.mayMatch([]byte("a")) || !trie.mayMatch([]byte("z")) {
+		t.Error("after Stop, the trie should match only keys that start with z")
+	}
+}
+
 func (n *prefixNode) size() int {
 	size := 1
 	for _, child := range n.children {

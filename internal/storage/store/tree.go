@@ -55,7 +55,20 @@ type path struct {
 	leaf   uint32
 	pos    int
 	lo, hi uint64 // the interval of sort numbers that the leaf covers
+
+	searches [2]searchHint // see lastSearch
 }
+
+// A searchHint is the position at which a search of an ordered leaf ended. The leaf may have changed
+// or been freed since then.
+type searchHint struct {
+	leaf uint32
+	pos  int
+}
+
+// lastSearch returns the hint from the previous search for a target like x. The top bit of a sort
+// number tells a stream's entries from its Side, and each of the two has its own hint.
+func (p *path) lastSearch(x *target) *searchHint { return &p.searches[x.key>>63] }
 
 // maxDepth exceeds the height of any tree, since a tree grows taller only when a root with
 // maxChildren children splits.
@@ -107,7 +120,7 @@ func (t *tree) descend(x *target, p *path) {
 	}
 	if t.order.hashed() {
 		prefetch.Lines(n.p, 3)
-	} else {
+	} else if p.leaf != p.lastSearch(x).leaf {
 		prefetch.Lines(n.p, firstLines)
 	}
 }
@@ -124,8 +137,18 @@ func (t *tree) findInLeaf(x *target, p *path, forInsert bool) (found bool) {
 	}
 	n := t.nodes.node(p.leaf)
 	if !t.order.hashed() {
-		n.prefetchFrom(t.order, 64*firstLines)
-		p.pos, found = n.search(t.order, x)
+		// Successive searches often end next to each other. For example, each XADD inserts an entry
+		// after the previous one, and reads and updates the same record of counters.
+		guess := -1
+		last := p.lastSearch(x)
+		if last.leaf == p.leaf {
+			guess = last.pos
+		} else {
+			n.prefetchFrom(t.order, 64*firstLines)
+		}
+		p.pos, found = n.search(t.order, x, guess)
+		last.leaf = p.leaf
+		last.pos = p.pos
 		return found
 	}
 	p.pos = n.findTag(t.order, x)
