@@ -287,8 +287,8 @@ func FuzzApply(f *testing.F) {
 		mustApply(t, table, 1, 0, AppendPut(nil, []byte("k"), []byte("1"), PutOp{}))
 		before := Fingerprint(table, 0)
 		var m0, m1 runtime.MemStats
-		runtime.ReadMemStats(&m0)
 		applier := NewApplier(theTable)
+		runtime.ReadMemStats(&m0)
 		err := applier.Apply(table, 2, entry, nil)
 		runtime.ReadMemStats(&m1)
 		if allocated, limit := m1.TotalAlloc-m0.TotalAlloc, uint64(20<<10+4*len(entry)); allocated > limit {

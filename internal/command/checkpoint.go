@@ -45,12 +45,8 @@ func (c *Call) check() {
 	}
 }
 
-// do calls Spec.Do, and recovers if a read is aborted by check.
-func (c *Call) do() {
-	if c.index != 0 {
-		c.spec.Do(c)
-		return
-	}
+// doRead calls Spec.Do for a read, and recovers if the read is aborted by check.
+func (c *Call) doRead() {
 	defer c.recoverAbortedRead()
 	if c.spec.LastKey == 1 && !c.spec.ShortRead { // each argument may be a lookup, as in HMGET
 		c.AddWork(len(c.Args))

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"bytes"
 	"encoding/binary"
 
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -63,17 +62,20 @@ type Estimator struct {
 	// can add a lot of memory, by causing a value to be decompressed.
 	Compresses bool
 
-	op        op
-	sizes     Sizes
-	lastPlain []byte // name of the last command that Plain accepted
+	op    op
+	sizes Sizes
 }
 
 // NewEstimator returns an Estimator that looks up the commands in entries in the given table.
 func NewEstimator(commands *Table) *Estimator { return &Estimator{op: op{commands: commands}} }
 
 // Plain reports whether a valid entry is known to be a single op that adds no more data than its
-// own length. It is a fast path that lets nearly every write skip the much slower Estimate.
-func (e *Estimator) Plain(entry []byte) bool {
+// own length. It is a fast path that lets nearly every write skip the much slower Estimate. source
+// is the entry's Source, or nil.
+func (e *Estimator) Plain(entry []byte, source *Source) bool {
+	if source != nil && source.Spec.Do != nil {
+		return e.plainCall(source.Spec)
+	}
 	start := HeaderBytes
 	if hasFlag(entry, entryHasSession) {
 		start += sessionBytes
@@ -88,15 +90,12 @@ func (e *Estimator) Plain(entry []byte) bool {
 	// Skip the op's code, flags and argument count to reach the command name.
 	_, size := binary.Uvarint(ops[2:])
 	name, _, ok := CutBytes(ops[2+max(size, 0):])
-	if !ok || bytes.Equal(name, e.lastPlain) {
-		return ok
-	}
-	spec := e.op.commands.Lookup(name)
-	if spec == nil || spec.Variant != nil || spec.Growth != nil || (e.Compresses && !spec.OneKey()) {
-		return false
-	}
-	e.lastPlain = append(e.lastPlain[:0], name...)
-	return true
+	return ok && e.plainCall(e.op.commands.Lookup(name))
+}
+
+// plainCall is like Plain, for a call of the given command, which may be nil.
+func (e *Estimator) plainCall(spec *Spec) bool {
+	return spec != nil && spec.Variant == nil && spec.Growth == nil && (!e.Compresses || spec.OneKey())
 }
 
 // smallPut is the largest value size for which it is not worth looking up the size of the value

@@ -195,8 +195,12 @@ func (c *Call) run(keepReply bool) {
 	if limited {
 		c.beginReply(keepReply)
 	}
-	if c.MayWork(0) { // earlier commands in the entry may have exhausted the limit
-		c.do()
+	switch {
+	case !c.MayWork(0): // earlier commands in the entry have exhausted the limit
+	case c.index == 0:
+		c.doRead()
+	default:
+		c.spec.Do(c)
 	}
 	if limited {
 		c.endReply(keepReply)
@@ -338,12 +342,7 @@ func limitsOf(entry []byte) Limits {
 func MayTakeLong(entry []byte) bool {
 	const large = 64 << 10
 	if IsShared(entry) {
-		for member := range Members(entry) {
-			if MayTakeLong(member) {
-				return true
-			}
-		}
-		return false
+		return anyMayTakeLong(entry)
 	}
 	if HasLimits(entry) || len(entry) > large {
 		return true
@@ -354,6 +353,16 @@ func MayTakeLong(entry []byte) bool {
 	}
 	first := entry[HeaderBytes]
 	return first == opCheck || first == opOnce || first == opTime || first == opTransaction
+}
+
+// anyMayTakeLong is MayTakeLong for a shared entry.
+func anyMayTakeLong(shared []byte) bool {
+	for member := range Members(shared) {
+		if MayTakeLong(member) {
+			return true
+		}
+	}
+	return false
 }
 
 // Hash fields can expire. An expired field is immediately invisible to all commands: reads skip it,

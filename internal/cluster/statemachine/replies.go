@@ -250,8 +250,9 @@ func (s *Sessions) replyStatus(id command.Session, count int, bytes int64) wire.
 // tick updates the limits from an entry and performs any cleanup that is due. It is called before
 // each entry that carries data, with the entry's log time.
 func (s *Sessions) tick(entry []byte, term uint64, timestamp int64) {
-	s.node = command.ReplyBudgetOf(entry)
+	s.node = command.ReplyBudget{}
 	if command.HasSessions(entry) || command.HasReplyBudget(entry) {
+		s.node = command.ReplyBudgetOf(entry)
 		// A nonzero maxValue records that sessions are in use, which enables the cleanup below.
 		s.maxValue = max(s.maxValue, 1)
 		if limit, ok := command.ValueLimit(entry); ok {

@@ -51,9 +51,9 @@ func (d *Dataset) Commit(s *Submission) (position uint64, err error) {
 	const maxRetries = 8 // other connections may refill the queue
 	for try := 0; ; try++ {
 		// A single entry that needs neither an up-front check nor a write lock can use the simpler
-		// Submit.
+		// SubmitPart.
 		if part := &s.Parts[0]; len(s.Parts) == 1 && !s.ChecksFirst && part.WriteLock == nil {
-			position, err = d.Submitter.Submit(part.Partition, s.Now, part.Entry, part.Sink)
+			position, err = d.Submitter.SubmitPart(s.Now, part)
 		} else {
 			position, err = d.Submitter.SubmitAtomic(d.Ctx, s.Parts, s.Sideloads)
 		}

@@ -16,12 +16,14 @@ import (
 // A write is executed by encoding it as a log entry, which is a fixed-size header followed by the
 // command, and committing that entry. The commit appends the entry to the log, applies it to the
 // data, and passes the result to a callback, the sink. The entry, its partition and the sink
-// together form a partition.Part.
+// together form a partition.Part. The part also refers to the parsed command, its source, so that
+// the node does not have to decode the entry that was just encoded.
 
 // shortcut holds the buffers that WriteOneKey reuses from one call to the next.
 type shortcut struct {
-	sink sink
-	part [1]partition.Part
+	sink   sink
+	source command.Source
+	part   [1]partition.Part
 	// header is a precomputed entry header, which is copied to the start of each entry. It is valid
 	// as long as the max-value-bytes setting equals maxValue.
 	header   [command.HeaderBytes]byte
@@ -42,6 +44,7 @@ func (writer *Writer) WriteOneKey(r *request.Request, route *dataset.Route, out 
 		command.SetValueLimit(command.Begin(s.header[:0]), maxValue)
 		s.maxValue = maxValue
 		part.Sink = &s.sink
+		part.Source = &s.source
 	}
 	part.Entry = buffers.Grow(part.Entry, encodedSize(cmd.Args))
 	entry, err := spec.Encode(append(part.Entry, s.header[:]...), cmd.Args, r.Now)
@@ -73,6 +76,11 @@ func (writer *Writer) WriteOneKey(r *request.Request, route *dataset.Route, out 
 	}
 	part.Partition = data.Partitions[number]
 	part.Entry = entry
+	s.source.Spec = spec
+	s.source.Args = cmd.Args
+	s.source.Hash = cmd.Hint.Hash
+	s.source.Hashed = cmd.Hint.Valid
 	out.Position, out.Err = data.Commit(&dataset.Submission{Now: r.Now, Parts: s.part[:]})
+	s.source.Args = nil // do not retain the client's input
 	part.Entry = buffers.Reset(entry, buffers.Small)
 }

@@ -176,9 +176,15 @@ func (l *Limiter) UnderPressure() bool {
 	if limit < MinLimit {
 		return false
 	}
+	if l.Usage.UnderPressure() || l.awaitsIndexes(0) {
+		return true
+	}
+	if !l.Usage.Over() {
+		return false
+	}
 	// Eviction counts as lagging once the data has passed the ceiling despite it.
-	evictionLags := l.Usage.Over() && l.Usage.Data() > Ceiling(l.Usage) && l.Evictor.CanEvict()
-	return l.Usage.UnderPressure() || l.awaitsExpiry() || evictionLags || l.awaitsIndexes(0)
+	evictionLags := l.Usage.Data() > Ceiling(l.Usage) && l.Evictor.CanEvict()
+	return evictionLags || l.awaitsExpiry()
 }
 
 // errFreeing delays a write while the evictor or table maintenance is behind.

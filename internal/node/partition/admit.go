@@ -67,16 +67,33 @@ func (s *Set) admitWriter(part *Part, writes []byte) error {
 
 // admit checks a write on a standalone node. Beyond admitWriter, it only has to check memory,
 // because the log itself rejects a record for which there is no space.
-func (w standaloneWriter) admit(parts []Part) error {
-	var growth command.Growth
+func (w standaloneWriter) admit(part *Part) error {
+	if err := w.admitWriter(part, part.Entry); err != nil {
+		return err
+	}
+	// Without an estimate, the limiter would object only to views that have exhausted the budget.
+	if !part.Partition.admission.NeedsEstimate(part.Entry, part.Source, 1) && !w.Memory.CancelsViews() {
+		return nil
+	}
+	return w.admitMemory([]Part{*part})
+}
+
+// admitAll is like admit, for a write with any number of parts.
+func (w standaloneWriter) admitAll(parts []Part) error {
 	for i := range parts {
-		p := parts[i].Partition
-		entry := parts[i].Entry
-		if err := w.admitWriter(&parts[i], entry); err != nil {
+		if err := w.admitWriter(&parts[i], parts[i].Entry); err != nil {
 			return err
 		}
-		if p.admission.NeedsEstimate(entry, len(parts)) {
-			p.admission.Estimate(&growth, p.Table, entry)
+	}
+	return w.admitMemory(parts)
+}
+
+// admitMemory checks that there is enough memory for all parts of a write together.
+func (w standaloneWriter) admitMemory(parts []Part) error {
+	var growth command.Growth
+	for _, part := range parts {
+		if p := part.Partition; p.admission.NeedsEstimate(part.Entry, part.Source, len(parts)) {
+			p.admission.Estimate(&growth, p.Table, part.Entry)
 		}
 	}
 	err := w.Limiter.Admit(growth)

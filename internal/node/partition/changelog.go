@@ -42,9 +42,14 @@ func (p *Partition) Track() *recorder.Track {
 // If the entry is part of an atomic write to several standalone partitions, p.joined lists the
 // parts of that write. The caller must hold p.mu or have exclusive access to p.
 func (p *Partition) applyAndRecord(index, term uint64, entry []byte, sink command.Sink) error {
-	e := &recorder.Entry{Index: index, Term: term, Payload: entry, Joined: p.joined}
+	joined := p.joined
 	p.joined = nil
-	return p.Track().Apply(p.group, p.Table, e, sink)
+	track := p.Track()
+	if track == nil { // saves a call on every write
+		return p.group.Apply(p.Table, index, term, entry, sink)
+	}
+	e := &recorder.Entry{Index: index, Term: term, Payload: entry, Joined: joined}
+	return track.Apply(p.group, p.Table, e, sink)
 }
 
 // advance calls statemachine.Group.Advance and advances the change log to match. The caller must

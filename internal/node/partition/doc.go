@@ -16,11 +16,11 @@
 //
 // # Replicated writes
 //
-//  1. The client's goroutine calls raftWriter.Submit (propose.go), which locks Partition.proposing
+//  1. The client's goroutine calls raftWriter.SubmitPart (propose.go), which locks Partition.proposing
 //     and calls admit to decide whether the write may enter the log. Any new limit on writes
 //     belongs there (admit.go).
 //  2. raftWriter.propose sets the entry's timestamp and adds the entry to the Raft loop's inbox.
-//     Submit then returns.
+//     SubmitPart then returns.
 //  3. The loop appends the entry to the log and sends it to the followers. The entry is committed
 //     once a majority of the replicas have stored it as durably as the fsync policy requires.
 //  4. On each replica, the loop calls machine.Apply (apply.go), which locks Partition.mu and
@@ -36,7 +36,7 @@
 //
 // # Standalone writes
 //
-// standaloneWriter.Submit locks Partition.mu, calls admit, appends the entry to the log, and
+// standaloneWriter.SubmitPart locks Partition.mu, calls admit, appends the entry to the log, and
 // applies it immediately (standalone.go). All of this takes microseconds. Persisting the log takes
 // much longer, so only the reply waits for it:
 //

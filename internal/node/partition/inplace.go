@@ -62,7 +62,7 @@ func (p *Partition) MayStoreReply(session command.Session, bytes int, now int64)
 // partition, but for entries whose operations the caller has already executed. It returns the
 // write's position in the log. The caller must have called LockStandalone for each part. If
 // SubmitApplied returns an error, none of the entries was logged, and the caller must undo the
-// operations.
+// operations. The parts must not have sinks.
 func (w *Writer) SubmitApplied(now int64, parts []Part) (pos uint64, err error) {
 	for i := range parts {
 		if err := w.set.admitWriter(&parts[i], nil); err != nil {
@@ -82,7 +82,7 @@ func (w *Writer) SubmitApplied(now int64, parts []Part) (pos uint64, err error) 
 		p := parts[i].Partition
 		// Advance the state machine past the entry without executing its operations again.
 		p.group.SetApplied(true)
-		err = p.applyPrepared(parts[i].Entry, nil)
+		err = p.applyPrepared(&parts[i])
 		p.group.SetApplied(false)
 	}
 	return pos, err

@@ -22,16 +22,17 @@ type raftWriter struct{ *Set }
 // errSeveralGroups indicates a bug in the caller.
 var errSeveralGroups = errors.New("a write to several Raft groups requires a transaction")
 
-// Submit implements sequencer. The position is always 0, because sink is notified only after the
-// write has been committed.
-func (w raftWriter) Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos uint64, err error) {
-	large := len(entry) > buffers.Small && p.Leads()
+// SubmitPart implements sequencer. The position is always 0, because the sink is notified only after
+// the write has been committed.
+func (w raftWriter) SubmitPart(now int64, part *Part) (pos uint64, err error) {
+	if len(part.Entry) <= buffers.Small || !part.Partition.Leads() {
+		return 0, w.submit(part, now, false)
+	}
 	// Copy a large entry before acquiring the lock, so that other writes do not have to wait for a
 	// copy of up to 64 MiB.
-	if large {
-		entry = buffers.Clone(entry)
-	}
-	return 0, w.submit(&Part{Partition: p, Entry: entry, Sink: sink}, now, large)
+	owned := *part
+	owned.Entry = buffers.Clone(part.Entry)
+	return 0, w.submit(&owned, now, true)
 }
 
 // SubmitAll implements sequencer. It accepts exactly one part.

@@ -20,26 +20,26 @@ import (
 // Partition.mu.
 type standaloneWriter struct{ *Set }
 
-// Submit implements sequencer.
-func (w standaloneWriter) Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos uint64, err error) {
-	// Set the fields one by one. A composite literal would be copied here, which stalls the
-	// processor.
-	var parts [1]Part
-	part := &parts[0]
-	part.Partition = p
-	part.Entry = entry
-	part.Sink = sink
-
+// SubmitPart implements sequencer.
+func (w standaloneWriter) SubmitPart(now int64, part *Part) (pos uint64, err error) {
+	p := part.Partition
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	err = w.admit(parts[:])
-	if err == nil {
+	err = w.admit(part)
+	if err == nil && p.needsTimeline() {
 		err = w.beginTimeline(part)
 	}
 	if err == nil {
-		pos, err = w.write(part, now)
+		pos, err = w.append(part, now)
 	}
-	p.recordOutcome(entry, err)
+	if err == nil {
+		if command.MayTakeLong(part.Entry) { // let Stalled detect the entry
+			p.raft.BeginApply(p.rec.Index, true)
+			defer p.raft.EndApply(p.group.LogTime())
+		}
+		err = p.applyPrepared(part)
+	}
+	p.recordOutcome(part.Entry, err)
 	return pos, err
 }
 
@@ -57,7 +57,7 @@ func (w standaloneWriter) SubmitAll(now int64, parts []Part) (pos uint64, err er
 			parts[i].Partition.mu.Unlock()
 		}
 	}()
-	if err := w.admit(parts); err != nil || len(parts) == 0 {
+	if err := w.admitAll(parts); err != nil || len(parts) == 0 {
 		return 0, err
 	}
 	return w.writeAll(parts, now)
@@ -71,20 +71,25 @@ func (p *Partition) needsTimeline() bool {
 	return p.set.Restarted && p.group.Timelines().Newest() != p.set.Timeline
 }
 
-// beginTimeline writes the entry that starts a new timeline, if one has to precede part. The
-// partition must be locked.
+// beginTimeline writes the entry that starts a new timeline, ahead of part. The partition must be
+// locked.
 func (w standaloneWriter) beginTimeline(part *Part) error {
 	p := part.Partition
-	if !p.needsTimeline() {
-		return nil
-	}
 	entry := command.AppendTimeline(command.Begin(nil), uint32(w.Timeline))
-	_, err := w.write(&Part{Partition: p, Entry: entry, Internal: part.Internal}, p.group.Timestamp())
-	return err
+	return w.writeBefore(part, entry, p.group.Timestamp())
 }
 
-// write appends one part to the log and applies it. The partition must be locked.
-func (w standaloneWriter) write(part *Part, now int64) (pos uint64, err error) {
+// writeBefore logs and applies a short entry that has to precede part. The partition must be locked.
+func (w standaloneWriter) writeBefore(part *Part, entry []byte, now int64) error {
+	before := &Part{Partition: part.Partition, Entry: entry, Internal: part.Internal}
+	if _, err := w.append(before, now); err != nil {
+		return err
+	}
+	return part.Partition.applyPrepared(before)
+}
+
+// append prepares one part and appends it to the log. The partition must be locked.
+func (w standaloneWriter) append(part *Part, now int64) (pos uint64, err error) {
 	p := part.Partition
 	p.prepare(now, part.Entry)
 	if w.Log.wal != nil {
@@ -95,11 +100,7 @@ func (w standaloneWriter) write(part *Part, now int64) (pos uint64, err error) {
 		}
 		p.positions.record(p.rec.Index, pos, part.Entry)
 	}
-	if command.MayTakeLong(part.Entry) { // let Stalled detect the entry
-		p.raft.BeginApply(p.rec.Index, true)
-		defer p.raft.EndApply(p.group.LogTime())
-	}
-	return pos, p.applyPrepared(part.Entry, part.Sink)
+	return pos, nil
 }
 
 // writeAll executes all parts atomically. They are appended as one log batch, and become visible to
@@ -107,14 +108,15 @@ func (w standaloneWriter) write(part *Part, now int64) (pos uint64, err error) {
 func (w standaloneWriter) writeAll(parts []Part, now int64) (pos uint64, err error) {
 	for _, part := range parts {
 		p := part.Partition
-		if err := w.beginTimeline(&part); err != nil {
-			return 0, err
+		if p.needsTimeline() {
+			if err := w.beginTimeline(&part); err != nil {
+				return 0, err
+			}
 		}
 		if p.group.LogTime().Ahead(now) {
 			// Moving the log time backward locks the whole table, so it has to be done in a
 			// separate entry.
-			clock := &Part{Partition: p, Entry: command.AppendClock(command.Begin(nil)), Internal: part.Internal}
-			if _, err := w.write(clock, now); err != nil {
+			if err := w.writeBefore(&part, command.AppendClock(command.Begin(nil)), now); err != nil {
 				return 0, err
 			}
 		}
@@ -149,7 +151,7 @@ func (w standaloneWriter) writeAll(parts []Part, now int64) (pos uint64, err err
 		defer endApplying(parts)
 	}
 	for i := 0; i < len(parts) && err == nil; i++ {
-		err = parts[i].Partition.applyPrepared(parts[i].Entry, parts[i].Sink)
+		err = parts[i].Partition.applyPrepared(&parts[i])
 	}
 	return pos, err
 }
@@ -223,13 +225,17 @@ func (p *Partition) prepare(now int64, entry []byte) {
 	}
 }
 
-// applyPrepared applies the entry that was last passed to prepare, once the log has accepted it.
-// p.mu must be held. An error has already been reported as fatal, and the write must not be
+// applyPrepared applies the part whose entry was last passed to prepare, once the log has accepted
+// it. p.mu must be held. An error has already been reported as fatal, and the write must not be
 // acknowledged.
-func (p *Partition) applyPrepared(entry []byte, sink command.Sink) error {
-	defer panics.Catch(func(cause error) { p.reportPanic(p.rec.Index, entry, cause) })
+func (p *Partition) applyPrepared(part *Part) error {
+	defer panics.Catch(func(cause error) { p.reportPanic(p.rec.Index, part.Entry, cause) })
+	entry := part.Entry
 	p.group.Accept(entry)
-	if err := p.applyAndRecord(p.rec.Index, p.group.Term(), entry, sink); err != nil {
+	p.group.SetSource(part.Source)
+	err := p.applyAndRecord(p.rec.Index, p.group.Term(), entry, part.Sink)
+	p.group.SetSource(nil)
+	if err != nil {
 		// This node encoded the entry itself, so a failure suggests that its memory is corrupt.
 		// Continuing could spread the corruption.
 		err = fmt.Errorf("partition %d: %w", p.Number, err)

@@ -183,21 +183,19 @@ func TestSubmit_StandaloneWriteIsAppliedImmediatelyAndDurableLater(t *testing.T)
 	}
 }
 
-func TestSubmit_StandaloneWriteDoesNotAllocate(t *testing.T) {
+func TestSubmitPart_StandaloneWriteDoesNotAllocate(t *testing.T) {
 	if invariants.Enabled {
 		return // invariant checks allocate
 	}
 	s := newSet(t)
-	p := s.all[0]
-	entry := incr("a")
-	o := newOutcome()
+	part := &Part{Partition: s.all[0], Entry: incr("a"), Sink: newOutcome()}
 	allocations := testing.AllocsPerRun(200, func() {
-		if _, err := s.Writer.Submit(p, s.Now(), entry, o); err != nil {
+		if _, err := s.Writer.SubmitPart(s.Now(), part); err != nil {
 			t.Fatal(err)
 		}
 	})
 	if allocations != 0 {
-		t.Errorf("Submit allocates %v times per write, want 0", allocations)
+		t.Errorf("SubmitPart allocates %v times per write, want 0", allocations)
 	}
 }
 

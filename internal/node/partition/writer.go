@@ -2,10 +2,12 @@ package partition
 
 import (
 	"sync/atomic"
+
+	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// Writer executes writes to the partitions of a Set. Its main methods, Submit and SubmitAll, come
-// from the embedded sequencer. Its methods are safe for concurrent use.
+// Writer executes writes to the partitions of a Set. Its main methods, SubmitPart and SubmitAll,
+// come from the embedded sequencer. Its methods are safe for concurrent use.
 type Writer struct {
 	sequencer // a standaloneWriter or a raftWriter; never changes
 	set       *Set
@@ -19,15 +21,15 @@ type Writer struct {
 // is one implementation for each kind of node: standaloneWriter (standalone.go) and raftWriter
 // (propose.go).
 type sequencer interface {
-	// Submit writes an entry, encoded by package command, to partition p. now is the node's current
-	// time (see Set.Now).
+	// SubmitPart writes an entry, encoded by package command, to a partition. now is the node's
+	// current time (see Set.Now). SubmitPart does not retain part.
 	//
-	// A standalone node applies the entry immediately, and passes the results to sink before Submit
+	// A standalone node applies the entry immediately, and passes the results to the sink before it
 	// returns. The caller must call FlushLog once it has submitted all the writes that it has
 	// ready, and must not send any reply that depends on this write until Log.Safe(pos) returns
 	// true.
 	//
-	// With Raft, Submit copies the entry and returns a pos of 0. Later, sink either receives the
+	// With Raft, SubmitPart copies the entry and returns a pos of 0. Later, the sink receives the
 	// results followed by a call to Done, or receives a call to Failed.
 	//
 	// The following errors mean that the write was not executed and never will be:
@@ -37,12 +39,12 @@ type sequencer interface {
 	//	wal.ErrClosed, ErrAddressClaimed, standby.ErrReadOnly           the node is not accepting writes
 	//	NoReplicasError                                                 p has too few voters
 	//
-	// If the log or the node has failed, Submit returns the cause of the failure, and the process
-	// is about to exit.
-	Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos uint64, err error)
+	// If the log or the node has failed, SubmitPart returns the cause of the failure, and the
+	// process is about to exit.
+	SubmitPart(now int64, part *Part) (pos uint64, err error)
 
-	// SubmitAll is like Submit, but for a write that spans several partitions. parts must contain
-	// one part per partition, in ascending order. With Raft, there must be exactly one part,
+	// SubmitAll is like SubmitPart, but for a write that spans several partitions. parts must
+	// contain one part per partition, in ascending order. With Raft, there must be exactly one part,
 	// because a write to several groups requires a transaction (see participant.go).
 	//
 	// The write is atomic. Either all parts reach the disk or none does, and a reader that locks
@@ -53,11 +55,19 @@ type sequencer interface {
 	SubmitAll(now int64, parts []Part) (pos uint64, err error)
 }
 
+// Submit is like SubmitPart, for an entry that needs none of a Part's options.
+func (w *Writer) Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos uint64, err error) {
+	return w.SubmitPart(now, &Part{Partition: p, Entry: entry, Sink: sink})
+}
+
 // A Part is the portion of a write that applies to one partition.
 type Part struct {
 	Partition *Partition
 	Entry     []byte // must not be shared, as each part has its own timestamp
 	Sink      Waiter
+	// Source, if not nil, is the request that Entry encodes. It saves a standalone node the work of
+	// decoding the entry again.
+	Source    *command.Source
 	WriteLock *WriteLock // optional; if no longer valid, the write fails with ErrCheckFailed
 	Replayed  bool       // whether a standby is replaying the write from its primary
 	// Internal marks an entry that the node itself has generated, such as an eviction. Such an

@@ -159,24 +159,33 @@ func handleClientReply(s *frontEnd, cmd call) {
 	}
 }
 
-// executeSilently executes a command and suppresses its reply. Messages and the confirmations of
-// the subscribe and unsubscribe commands are still sent.
-func (s *frontEnd) executeSilently(spec *command.Spec, args [][]byte, err error) {
-	prevMode := s.replyMode
+// silence holds the state from before a command whose reply is suppressed.
+type silence struct {
+	mode        replyMode
+	mark        int // length of the output
+	nonePending bool
+}
+
+// beginSilence starts suppressing the reply to a command, and returns the argument for endSilence.
+// Messages and the confirmations of the subscribe and unsubscribe commands are still sent.
+func (s *frontEnd) beginSilence(spec *command.Spec) silence {
+	before := silence{mode: s.replyMode, mark: len(s.out.Buf), nonePending: !s.hasPending()}
 	s.conn.Muted = spec == nil || !spec.Has(command.Subscribes)
-	// The reply can be truncated from the output only if no earlier replies are pending. Otherwise,
-	// they could be appended after mark, and this command gets a muted pending reply instead.
-	mark := len(s.out.Buf)
-	nonePending := !s.hasPending()
-	if prevMode == replySkip {
+	if s.replyMode == replySkip {
 		s.replyMode = replyOn
 	}
-	s.dispatch(spec, args, err)
+	return before
+}
+
+// endSilence discards the reply to the command that has been executed since beginSilence.
+func (s *frontEnd) endSilence(before silence) {
 	switch {
 	case s.conn.Postponed: // it will be executed later
-		s.replyMode = prevMode
-	case s.conn.Muted && nonePending:
-		s.out.Truncate(mark)
+		s.replyMode = before.mode
+	// The reply can be truncated from the output only if no earlier replies were pending. Otherwise,
+	// they could be appended after the mark, and the command has a muted pending reply instead.
+	case s.conn.Muted && before.nonePending:
+		s.out.Truncate(before.mark)
 	}
 	s.conn.Muted = false
 }

@@ -28,7 +28,7 @@ import (
 // database 0.
 
 // handleMove reports why a MOVE cannot be executed. Valid MOVE commands never get here, because
-// dispatch rewrites them as renames. Repeating the rewrite yields the error that made it fail.
+// execute rewrites them as renames. Repeating the rewrite yields the error that made it fail.
 func handleMove(s *frontEnd, cmd call) {
 	if s.conn.RedisCluster {
 		s.out.Errf("MOVE is not allowed in cluster mode")

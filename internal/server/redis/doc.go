@@ -5,7 +5,7 @@
 // Each server has one Service, which creates a session.FrontEnd for every RESP connection. A
 // command takes one of four paths through the front end (dispatch.go):
 //
-//	Consume ──▶ dispatch ─┬─▶ queueCommand   after MULTI; EXEC submits one Request (transaction.go)
+//	Consume ──▶ execute ──┬─▶ queueCommand   after MULTI; EXEC submits one Request (transaction.go)
 //	                      ├─▶ block          blocking commands: one Request per attempt (blocking.go)
 //	                      ├─▶ submit         all other data commands: one Request (request.go)
 //	                      └─▶ handler        CLIENT, INFO, ACL, CLUSTER, SUBSCRIBE, … (handlers.go)

@@ -15,13 +15,13 @@ import (
 
 var errStreamTop = resp.Err("The ID specified in XADD is equal or smaller than the target stream top item")
 
-// parseXAdd parses an XADD request into its options, its ID and the entry's fields. If the request
-// is invalid, it replies with an error and returns nil fields.
-func parseXAdd(c *command.Call) (t trimOptions, id newID, fields [][]byte) {
-	t, at, err := parseTrimming(c, c.Args, true)
+// parseXAdd parses an XADD request into its options t, its ID and the entry's fields. If the
+// request is invalid, it replies with an error and returns nil fields.
+func parseXAdd(c *command.Call, t *trimOptions) (id newID, fields [][]byte) {
+	at, err := t.parse(c, c.Args, true)
 	if err == nil && at == len(c.Args) {
 		parse.RejectArity(c)
-		return t, id, nil
+		return id, nil
 	}
 	if err == nil {
 		id, err = parseNewID(idArg(c, &c.Args[at]))
@@ -43,13 +43,14 @@ func parseXAdd(c *command.Call) (t trimOptions, id newID, fields [][]byte) {
 	default:
 		fields = c.Args[at+1:]
 	}
-	return t, id, fields
+	return id, fields
 }
 
 // doXAdd executes XADD. It appends the entry and then trims the stream if requested. If the request
 // is a retry of an idempotent request, it only replies with the ID of the original entry.
 func doXAdd(c *command.Call) {
-	t, requested, fields := parseXAdd(c)
+	var t trimOptions
+	requested, fields := parseXAdd(c, &t)
 	if fields == nil {
 		return
 	}
@@ -100,6 +101,9 @@ func doXAdd(c *command.Call) {
 // 1700000000000-0 f v. If exact is not nil, it holds exact trimming options, such as MAXLEN 10,
 // that replace the approximate ones in the request.
 func recordXAdd(c *command.Call, idmp *idempotence, exact [][]byte, id streamID, fields [][]byte) {
+	if !command.RecordsEffects(c) {
+		return
+	}
 	idPos := len(c.Args) - len(fields) - 1 // position of the ID
 	options := c.Args[2:idPos]
 	if exact != nil {

@@ -24,7 +24,8 @@ import (
 func TestStreamEntry_KeysSortInIDOrder(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		number := func() uint64 { return rapid.Uint64().Draw(t, "number") }
-		s := stream{entryFormat: entryFormat{hasBase: true, base: number()}}
+		var s stream
+		s.entryFormat = entryFormat{hasBase: true, base: number()}
 		for range 20 {
 			a := streamID{number(), number()}
 			for _, b := range []streamID{{number(), number()}, {a.Ms, number()}, {s.base, number()}} {

@@ -62,24 +62,30 @@ const streamBytes = 44
 // stream is an open stream. It wraps the collection of entries and caches the decoded sideStream
 // record. Changes to the cached fields are not stored until save is called.
 type stream struct {
-	*store.Collection
-	side         *store.Collection
-	call         *command.Call // nil if not opened by a command
-	exists       bool
-	last         streamID              // last ID generated or set
-	deleted      streamID              // highest ID deleted by XDEL
-	added        int64                 // total number of entries ever added
-	newest       uint32                // number of the most recently created group
-	scratch      []byte                // buffer for keys, initially backed by keyScratch
-	restored     *store.StreamElements // if not nil, buffers writes during a restore
+	streamState
 	keyScratch   [32]byte
 	valueScratch [streamBytes + 8 + maxShapeBytes]byte
-	entryFormat
 
 	// counter measures the size of replies. Its limit is 0, so it counts bytes without storing
 	// them.
 	counter      resp.Writer
 	counterLimit resp.Limit
+}
+
+// streamState is the part of a stream that open resets. It excludes the buffers, which are large
+// and need not be cleared.
+type streamState struct {
+	*store.Collection
+	side     *store.Collection
+	call     *command.Call // nil if not opened by a command
+	exists   bool
+	last     streamID              // last ID generated or set
+	deleted  streamID              // highest ID deleted by XDEL
+	added    int64                 // total number of entries ever added
+	newest   uint32                // number of the most recently created group
+	scratch  []byte                // buffer for keys, initially backed by keyScratch
+	restored *store.StreamElements // if not nil, buffers writes during a restore
+	entryFormat
 }
 
 // openStream opens the stream at key, which does not have to exist. If the key holds another type,
@@ -119,7 +125,7 @@ func streamOf(col *store.Collection) *stream { return new(stream).open(col) }
 // open resets s to refer to col and decodes the sideStream record. It reuses the buffers of s.
 func (s *stream) open(col *store.Collection) *stream {
 	shapes := s.shapes[:0]
-	*s = stream{counter: s.counter}
+	s.streamState = streamState{}
 	s.Collection = col
 	s.side = col.Side()
 	s.shapes = shapes

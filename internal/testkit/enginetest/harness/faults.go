@@ -32,14 +32,14 @@ func (h *Harness) InjectBusyLog() *BusyLog {
 	return log
 }
 
-// Submit implements dataset.Submitter.
-func (l *BusyLog) Submit(p *partition.Partition, now int64, entry []byte, sink partition.Waiter) (uint64, error) {
+// SubmitPart implements dataset.Submitter.
+func (l *BusyLog) SubmitPart(now int64, part *partition.Part) (uint64, error) {
 	// Count down After first. Because && short-circuits, Rejections starts counting down only when
 	// After is used up.
 	if l.After.Add(-1) < 0 && l.Rejections.Add(-1) >= 0 {
 		return 0, wal.ErrBusy
 	}
-	return l.Submitter.Submit(p, now, entry, sink)
+	return l.Submitter.SubmitPart(now, part)
 }
 
 // Clock is a fake clock that moves only when the test advances it.

@@ -202,8 +202,8 @@ func (p *Peer) signal() {
 	}
 }
 
-func (p *Peer) Submit(q *partition.Partition, now int64, entry []byte, sink partition.Waiter) (uint64, error) {
-	return p.SubmitAll(now, []partition.Part{{Partition: q, Entry: entry, Sink: sink}})
+func (p *Peer) SubmitPart(now int64, part *partition.Part) (uint64, error) {
+	return p.SubmitAll(now, []partition.Part{*part})
 }
 
 // SubmitAll queues a write, which stays pending until the test calls Commit or Fail.
