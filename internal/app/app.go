@@ -281,6 +281,7 @@ func (n *Node) nodeOptions() (node.Options, error) {
 func (n *Node) load(ctx context.Context) {
 	defer close(n.loaded)
 	began := time.Now()
+	n.watchers.Go(func() { n.followBudget(ctx) })
 	if network := n.node.Network(); network != nil {
 		network.Advertise(n.advertised(), n.advertisedRedisCluster(), n.AdminAddr())
 		network.AdvertiseSentinel(n.advertisedPort(n.sentinelAddr))
@@ -312,6 +313,26 @@ func (n *Node) load(ctx context.Context) {
 		n.logUsersAfterImport()
 	}
 	close(n.ready)
+}
+
+// followBudget adapts the node's limits whenever the system changes the process's memory.
+func (n *Node) followBudget(ctx context.Context) {
+	limiter := n.node.PartitionSet().Limiter
+	for {
+		ceiling, changed := n.cfg.Budget.Ceiling()
+		if changed == nil {
+			return
+		}
+		n.live.Refit(config.MemoryBelow(ceiling), func(updated *config.Server) {
+			limiter.SetMemoryLimit(updated.MemoryLimit)
+		})
+		limiter.Evictor.Wake()
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // majorityTimeout is how long a starting node waits to hear from a majority of the cluster. The

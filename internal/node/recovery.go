@@ -244,6 +244,9 @@ func (r *recovery) replayLog(ctx context.Context, o wal.Options, check func() er
 		err = r.memory.err()
 	}
 	if err == nil {
+		if r.set.Memory.Over() {
+			r.memory.budget.Stretch(0) // a running node needs more free memory than recovery does
+		}
 		return log, nil
 	}
 	if log != nil {

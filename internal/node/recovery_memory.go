@@ -23,7 +23,9 @@ import (
 //  2. It unloads the snapshots that the log has not needed yet. Each is reloaded just before the
 //     first entry that follows it. At every position in the log, recovery then holds no more data
 //     than the running node did.
-//  3. It concludes that the data does not fit. To determine how much memory is needed, it continues
+//  3. It stretches the budget toward the hard limit, because the node may have accepted its data
+//     under a larger budget.
+//  4. It concludes that the data does not fit. To determine how much memory is needed, it continues
 //     as a dry run, in which it discards all data whenever memory is full and adds up the discarded
 //     bytes.
 //
@@ -131,6 +133,10 @@ func (m *recoveryMemory) reserve(bytes int64) error {
 	defer m.freeing.Unlock()
 	target := bytes + m.budget.Headroom()/16 // a little extra, so that the next call can succeed immediately
 	if m.free(target) {
+		return nil
+	}
+	m.budget.Stretch(target + m.budget.Size()/8) // in large steps, because free is slow
+	if !m.isShort(target) {
 		return nil
 	}
 	m.discard(bytes)

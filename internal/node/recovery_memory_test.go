@@ -255,3 +255,32 @@ func TestRecovery_ReportsHowMuchMemoryItNeeds(t *testing.T) {
 		})
 	}
 }
+
+// A node whose ceiling has been lowered must still load data that fits below its hard limit. It is
+// then full, but has memory for requests and can catch up with leaders that are equally full.
+func TestRecovery_StretchesTheBudgetForExistingData(t *testing.T) {
+	bubble.Run(t, "", func(t *testing.T) {
+		o := smallOptions(vfs.NewMem(), wal.Never)
+		o.LogSegmentBytes = 1 << 20
+		n := open(t, o)
+		pushBacklog(firstBacklog, submitTo(t, n))
+		pushBacklog(secondBacklog, submitTo(t, n))
+		want := lengths(n)
+		closeNode(t, n)
+
+		o.Budget = footprint.NewBudget(1<<30, footprint.HostProcess{})
+		o.Budget.TrackCeiling(func() footprint.Ceiling { return footprint.Ceiling{Bytes: 60 << 20, Hard: 256 << 20} }, nil)
+		o.Budget.AddTables(o.Budget.Size() - backlogBytes)
+		n = open(t, o)
+		defer closeNode(t, n)
+		if got := lengths(n); !maps.Equal(got, want) {
+			t.Errorf("list lengths = %v, want %v", got, want)
+		}
+		if full, level := n.set.Limiter.Full(), o.Budget.Level(); !full || level != footprint.Ample {
+			t.Errorf("Full() = %v at level %d, want a full node with ample memory", full, level)
+		}
+		if err := n.set.Limiter.Follower.AdmitCommitted(jobBytes); err != nil {
+			t.Errorf("AdmitCommitted() = %v, want nil", err)
+		}
+	})
+}

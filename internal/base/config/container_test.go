@@ -97,3 +97,27 @@ func TestFitMemory_KeepsDataLimitsOutsideAContainer(t *testing.T) {
 		t.Errorf("BufferBase() = %d, want one eighth of the machine's memory", got)
 	}
 }
+
+// After a resize, the default memory-limit must be the one that a restart would choose, and a limit
+// that the user chose must remain.
+func TestRefit_ChangesOnlyTheDefaultMemoryLimit(t *testing.T) {
+	fitted := func(m Memory) Server {
+		c := Default()
+		c.FitMemory(m, originsOf(t, ServerTable()))
+		return c
+	}
+	live := NewLive(fitted(Memory{Bytes: 1 << 30}))
+	for _, m := range []Memory{{256 << 20, true}, {2 << 30, true}, {1 << 30, false}} {
+		live.Refit(m, func(*Server) {})
+		if got, want := live.Current(), fitted(m); got.MemoryLimit != want.MemoryLimit || !got.HasDefaultMemoryLimit() {
+			t.Errorf("after Refit(%+v), memory-limit = %d, want the default of %d", m, got.MemoryLimit, want.MemoryLimit)
+		}
+	}
+	if _, err := live.Set([]Pair{{"memory-limit", "100MiB"}}, nil); err != nil {
+		t.Fatal(err)
+	}
+	live.Refit(Memory{2 << 30, true}, func(*Server) {})
+	if got := live.Current().MemoryLimit; got != 100<<20 {
+		t.Errorf("after Refit, memory-limit = %d, want the 100 MiB that were set", got)
+	}
+}

@@ -1,11 +1,14 @@
 package config
 
+import "github.com/prakashpandey/vegadb/internal/base/footprint"
+
 // This file derives default limits from the memory available to the process, so that a server fits
 // in a small container without tuning. Limits that the user set explicitly are left alone; an
 // Origins map tells the two cases apart.
 
 const (
 	defaultBufferLimit = 1 << 30
+	bufferDivisor      = 8 // a server sets aside this fraction of its memory for client buffers
 
 	runtimeBytes  = 48 << 20 // Go heap of an empty, idle process, including slack for garbage
 	minQueueBytes = 4 << 20  // minimum size of a queue for messages between nodes
@@ -32,11 +35,20 @@ func (c *Server) HeapBytes() int64 {
 
 // Memory describes the memory that a process may use.
 type Memory struct {
-	// Bytes is the process's memory limit or, if it has none, the machine's physical memory.
+	// Bytes is the process's hard limit or, if it has none, the memory that the system gives it.
 	Bytes int64
 	// Dedicated is true if the size was chosen specifically for this process, as with a cgroup
 	// limit.
 	Dedicated bool
+}
+
+// MemoryBelow returns the Memory of a process that has the given ceiling. The size of a container
+// determines the defaults even if another limit is lower. The budget enforces that other limit.
+func MemoryBelow(c footprint.Ceiling) Memory {
+	if c.Dedicated {
+		return Memory{Bytes: c.Hard, Dedicated: true}
+	}
+	return Memory{Bytes: c.Bytes}
 }
 
 // FitMemory scales the limits that the user did not set to the memory available to the process. It
@@ -54,7 +66,16 @@ type Memory struct {
 func (c *Server) FitMemory(m Memory, from Origins) {
 	c.FitBuffers(m, from)
 	lowerDefault(&c.LogQueueBytes, from["log-queue-bytes"], max(m.Bytes/128, minQueueBytes))
-	if m.Dedicated && c.MemoryLimit == 0 {
+	if c.MemoryLimit == 0 {
+		c.fitMemoryLimit(m)
+		from["memory-limit"] = FromDefault // an explicit zero also selects the default
+	}
+}
+
+// fitMemoryLimit sets memory-limit to its default for m.
+func (c *Server) fitMemoryLimit(m Memory) {
+	c.MemoryLimit = 0
+	if m.Dedicated {
 		// Set aside memory for everything other than the data: a quarter of the total, or more in a
 		// small process.
 		reserved := max(m.Bytes/4, m.Bytes/5+50<<20)
@@ -65,8 +86,29 @@ func (c *Server) FitMemory(m Memory, from Origins) {
 			reserved += queuesInFlight * c.LogQueueBytes
 		}
 		c.MemoryLimit = max(m.Bytes-reserved, m.Bytes/8)
-		from["memory-limit"] = FromDefault // an explicit zero also selects the default
 	}
+	c.fittedMemoryLimit = c.MemoryLimit
+}
+
+// HasDefaultMemoryLimit reports whether memory-limit has the value that was derived from the
+// process's memory, as opposed to one that the user chose.
+func (c *Server) HasDefaultMemoryLimit() bool { return c.MemoryLimit == c.fittedMemoryLimit }
+
+// Refit adapts the default memory-limit and the clients' share of the memory after the memory of a
+// running process has changed, and then calls apply with the new settings. The limits on values and
+// replies do not change, because clients rely on them and may have stored values of that size.
+func (l *Live) Refit(m Memory, apply func(updated *Server)) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	updated := *l.current.Load()
+	if updated.HasDefaultMemoryLimit() {
+		updated.fitMemoryLimit(m)
+	}
+	if updated.bufferShare.Bytes > 0 {
+		updated.bufferShare.Bytes = m.Bytes / bufferDivisor
+	}
+	apply(&updated)
+	l.current.Store(&updated)
 }
 
 // ContainerFor returns the size of the smallest container, in steps of 16 MiB, whose default
@@ -88,8 +130,7 @@ func (c Server) ContainerFor(data int64) (bytes int64) {
 // FitBuffers performs the part of FitMemory that sizes the buffers for requests and replies. It may
 // be called again after the settings change.
 func (c *Server) FitBuffers(m Memory, from Origins) {
-	// A server sets aside one eighth of its memory for client buffers.
-	m.Bytes /= 8
+	m.Bytes /= bufferDivisor
 	c.fitBuffersInto(m, from)
 }
 

@@ -103,20 +103,22 @@ type Server struct {
 	OutputLimit              int64
 	BufferLimit              int64
 	bufferShare              Memory // see BufferBase
-	WorkLimit                int
-	HandshakeTimeout         time.Duration
-	FrameTimeout             time.Duration
-	WriteTimeout             time.Duration
-	IdleTimeout              time.Duration // 0 disables the timeout
-	BulkTimeout              time.Duration
-	BusyAfter                int // in milliseconds; 0 disables BUSY replies
-	SlowAfter                int // in microseconds; -1 disables SLOWLOG
-	SlowKept                 int // maximum number of SLOWLOG entries
-	LargeRequestBytes        int // -1 disables logging of large requests
-	LargeRequestsKept        int
-	LargeReplyBytes          int // -1 disables logging of large replies
-	LargeRepliesKept         int
-	TCPKeepalive             time.Duration // 0 disables keepalive probes
+	// fittedMemoryLimit is the default that was last derived for MemoryLimit, or zero.
+	fittedMemoryLimit int64
+	WorkLimit         int
+	HandshakeTimeout  time.Duration
+	FrameTimeout      time.Duration
+	WriteTimeout      time.Duration
+	IdleTimeout       time.Duration // 0 disables the timeout
+	BulkTimeout       time.Duration
+	BusyAfter         int // in milliseconds; 0 disables BUSY replies
+	SlowAfter         int // in microseconds; -1 disables SLOWLOG
+	SlowKept          int // maximum number of SLOWLOG entries
+	LargeRequestBytes int // -1 disables logging of large requests
+	LargeRequestsKept int
+	LargeReplyBytes   int // -1 disables logging of large replies
+	LargeRepliesKept  int
+	TCPKeepalive      time.Duration // 0 disables keepalive probes
 
 	// Process.
 	IOThreads       int    // 0 selects the default

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
@@ -48,8 +49,10 @@ const (
 //
 // All sizes are in bytes. A Budget is safe for concurrent use. A nil *Budget is unlimited.
 type Budget struct {
-	size     int64
 	process  Process
+	target   atomic.Int64 // the size that the ceiling allows
+	size     atomic.Int64 // target, or more while the budget is stretched
+	expected atomic.Int64 // see Expect
 	headroom atomic.Int64
 	tables   atomic.Int64
 	indexes  atomic.Int64
@@ -58,8 +61,16 @@ type Budget struct {
 	servers  atomic.Int32                      // number of calls to Follow
 	schedule atomic.Pointer[timeutil.Schedule] // nil until Follow is called
 
-	mu      sync.Mutex
-	buffers []*func() int64 // one for each server in the process; guarded by mu
+	readCeiling    func() Ceiling // nil if the ceiling is fixed
+	ceilingChanged func(Ceiling)
+
+	// mu guards the fields below it, and serializes changes to target, size and headroom.
+	mu          sync.Mutex
+	buffers     []*func() int64 // one for each server in the process
+	ceiling     Ceiling
+	resized     chan struct{} // closed and replaced when the ceiling changes
+	stretchedAt time.Time
+	dataLimit   int64 // see SetDataLimit
 
 	// The monitor updates the following fields after each sample.
 	nonTableBytes  atomic.Int64 // the footprint, excluding tables
@@ -71,13 +82,12 @@ type Budget struct {
 // NewBudget returns a budget for a process that has the given total amount of memory.
 func NewBudget(bytes int64, process Process) *Budget {
 	b := &Budget{
-		size:    max(bytes-overheadBytes-bytes/100, minSize),
 		process: process,
 		sockets: func() int64 { return 0 },
 		wake:    make(chan struct{}, 1),
 	}
-	b.bufferCapacity.Store(b.size)
-	b.SetDataLimit(0)
+	b.resize(Ceiling{Bytes: bytes, Hard: bytes})
+	b.bufferCapacity.Store(b.Size())
 	return b
 }
 
@@ -86,25 +96,32 @@ func (b *Budget) Size() int64 {
 	if b == nil {
 		return unlimited
 	}
-	return b.size
+	return b.size.Load()
 }
 
-// Report returns Size and Used for use in statistics. Both are zero for a nil Budget.
+// Report returns the size that the ceiling allows, even if the budget is stretched, and Used. Both
+// are zero for a nil Budget.
 func (b *Budget) Report() (size, used int64) {
 	if b == nil {
 		return 0, 0
 	}
-	return b.size, b.Used()
+	return b.target.Load(), b.Used()
 }
 
 // MaxData returns the largest amount of data that still leaves the process enough memory to
 // operate. The rest of the process does not grow in proportion to the data, so a large machine can
 // be filled almost completely.
 func (b *Budget) MaxData() int64 {
-	size := b.Size()
-	// Set aside one twelfth of the budget, but at least minHeadroom and at most 256 MiB plus 1%.
-	return size - max(minHeadroom, min(size/12, 256<<20+size/100))
+	size := int64(unlimited)
+	if b != nil {
+		size = b.target.Load()
+	}
+	return size - reserveOf(size)
 }
+
+// reserveOf returns the part of a budget that data may never use: one twelfth, but at least
+// minHeadroom and at most 256 MiB plus 1%.
+func reserveOf(size int64) int64 { return max(minHeadroom, min(size/12, 256<<20+size/100)) }
 
 // CapDataLimit returns the effective data limit for the given memory-limit setting, which is capped
 // at MaxData. In both the argument and the result, zero means no limit.
@@ -125,8 +142,17 @@ func (b *Budget) MinData() int64 { return max(b.Size()-b.reservedBuffers(), minS
 // selects that maximum.
 func (b *Budget) SetDataLimit(limit int64) {
 	if b != nil {
-		b.headroom.Store(min(b.size-min(limit, b.MaxData()), b.size/4))
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.dataLimit = limit
+		b.setHeadroom()
 	}
+}
+
+// setHeadroom recomputes the headroom. The caller must hold b.mu.
+func (b *Budget) setHeadroom() {
+	size := b.target.Load()
+	b.headroom.Store(min(size-min(b.dataLimit, b.MaxData()), size/4))
 }
 
 // Headroom returns the amount of memory that the data must leave free. It is at most a quarter of

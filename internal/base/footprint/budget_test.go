@@ -1,6 +1,10 @@
 package footprint
 
-import "testing"
+import (
+	"math/rand/v2"
+	"testing"
+	"time"
+)
 
 const mib = 1 << 20
 
@@ -74,5 +78,51 @@ func TestBufferCapacity_LendsOnlyMemoryUnusedByData(t *testing.T) {
 	m.update(Sample{}, 10*mib, unlimited)
 	if capacity := m.BufferCapacity(base); capacity >= buffers {
 		t.Errorf("after the data grew, BufferCapacity() = %d, want less than %d", capacity, buffers)
+	}
+}
+
+// The ceiling and the data change at random. The budget must follow the ceiling, exceed it only for
+// data that the node already had or stretched it for, and never exceed the hard limit.
+func TestBudget_FollowsTheCeilingAndStretchesOnlyForExistingData(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	ceiling := Ceiling{Bytes: 512 * mib, Hard: 1024 * mib}
+	m := monitor{Budget: NewBudget(unlimited, HostProcess{})}
+	m.TrackCeiling(func() Ceiling { return ceiling }, func(Ceiling) {})
+	now := time.Now()
+	for range 2000 {
+		old, changed := m.Ceiling()
+		before := m.Size()
+		hadFreeMemory := m.Available() >= 0
+		switch random.IntN(4) {
+		case 0:
+			ceiling.Bytes = (128 + random.Int64N(512)) * mib
+			ceiling.Hard = ceiling.Bytes + random.Int64N(2)*512*mib
+		case 1:
+			m.AddTables(-m.Used() / 4)
+		case 2: // writes that are exempt from the data limit
+			m.AddTables(max(m.Available(), 0) / 2)
+		case 3:
+			m.Stretch(0)
+			before = m.Size()
+			hadFreeMemory = true
+		}
+		now = now.Add(time.Hour)
+		m.followCeiling(now)
+		normal := NewBudget(ceiling.Bytes, HostProcess{})
+		hard := usable(ceiling.Hard)
+		if m.MaxData() != normal.MaxData() || m.Headroom() != normal.Headroom() {
+			t.Fatalf("%+v: MaxData() = %d, Headroom() = %d, want %d and %d",
+				ceiling, m.MaxData(), m.Headroom(), normal.MaxData(), normal.Headroom())
+		}
+		most := max(min(before, hard, m.Used()+reserveOf(before)), normal.Size())
+		if m.Size() < normal.Size() || m.Size() > most {
+			t.Fatalf("%+v: Size() = %d with %d bytes of data, want %d to %d", ceiling, m.Size(), m.Used(), normal.Size(), most)
+		}
+		if hadFreeMemory && before <= hard && old.Hard == ceiling.Hard && m.Used() < hard && m.Level() == Exhausted {
+			t.Fatalf("%+v: the budget is exhausted by %d bytes that fit below the hard limit", ceiling, m.Used())
+		}
+		if _, current := m.Ceiling(); (current != changed) != (old != ceiling) {
+			t.Fatalf("the ceiling went from %+v to %+v, but the notification says otherwise", old, ceiling)
+		}
 	}
 }

@@ -6,10 +6,11 @@
 //	defer stop()
 //	if b.Level() >= footprint.Short { … make the write wait … }
 //
-// A server derives its [Budget] from its cgroup's memory limit or, if there is none, from the
-// machine's physical memory. The simulator instead supplies a [Process] that returns simulated
-// measurements. Other processes in the same container or on the same machine are not taken into
-// account.
+// A server derives its [Budget] from the lowest limit that the system sets, its [Ceiling], and
+// follows that limit when it changes. If the node already has more data than the ceiling allows,
+// the budget stretches toward the hard limit until data is deleted (see [Budget.Stretch]). The
+// simulator instead supplies a [Process] that returns simulated measurements. Other processes in
+// the same container or on the same machine are not taken into account.
 //
 // The "footprint" is the resident memory of the tables that store the data, which live outside the
 // Go heap, plus the memory that the Go runtime needs. Tables report every change in their size. The

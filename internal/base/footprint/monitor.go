@@ -30,6 +30,9 @@ type monitor struct {
 	reserved int64 // size of buffers and indexes at the last garbage collection
 	// collectAfter is the earliest time for the next forced garbage collection.
 	collectAfter time.Time
+	// readAt is when the ceiling was last read, and usedAtRead was the footprint at that time.
+	readAt     time.Time
+	usedAtRead int64
 }
 
 // Start launches a goroutine that measures the process and adjusts Go's soft memory limit until
@@ -45,6 +48,7 @@ func (b *Budget) Start(heapLimit func() int64) (stop func()) {
 		var last Sample
 		var applied int64
 		for {
+			m.followCeiling(time.Now())
 			tables := b.tables.Load()
 			s := b.process.Measure()
 			// The tables may change size during the measurement. Use the larger reading, so that
@@ -131,7 +135,7 @@ func (m *monitor) update(s Sample, tables, heapLimit int64) int64 {
 	m.wakeAbove.Store(tables + indexes + margin/2)
 	// The heap may use the rest of the budget, minus a safety margin, but is never limited to less
 	// than it needs.
-	limit := min(heapLimit+indexes, m.size-tables-uncounted-sockets-2*margin)
+	limit := min(heapLimit+indexes, m.Size()-tables-uncounted-sockets-2*margin)
 	return max(limit, needed)
 }
 
@@ -146,7 +150,7 @@ func (m *monitor) maybeCollect(s Sample) bool {
 	// collection. If memory is merely tight and the live heap is large, collect only occasionally.
 	released := m.reserved - m.reservedBuffers() - m.indexes.Load()
 	releasedMuch := released > m.Headroom()/2
-	urgent := m.Level() >= Short || releasedMuch || s.Anonymous > m.size
+	urgent := m.Level() >= Short || releasedMuch || s.Anonymous > m.Size()
 	mayBeStale := s.Live-m.indexes.Load() > m.Headroom()/4 && m.Available() < m.Headroom()
 	if overdue < 0 || !(urgent || (mayBeStale && overdue > staleInterval)) {
 		return false

@@ -1,71 +1,108 @@
 package commandline
 
 import (
-	"math"
+	"iter"
 	"path"
 	"strconv"
 	"strings"
 )
 
-// CgroupMemory returns the lowest memory limit, in bytes, among this process's cgroup and its
-// ancestors, or 0 if none of them has a limit. It supports both cgroup v1 and v2.
-//
-// Inside a container, /proc/self/cgroup may report a path that exists only on the host, so missing
-// files are skipped.
-func CgroupMemory(readFile func(string) ([]byte, error)) int64 {
-	groups, err := readFile("/proc/self/cgroup")
-	if err != nil {
-		return 0 // not Linux
+// systemFiles reads the files in /proc and /sys. They exist only on Linux, and even there any of
+// them may be missing.
+type systemFiles func(name string) ([]byte, error)
+
+// text returns the contents of a file, or "" if it cannot be read.
+func (read systemFiles) text(name string) string {
+	text, _ := read(name)
+	return string(text)
+}
+
+// valueAfter returns the rest of the first line of text that starts with prefix, or "" if there is
+// no such line.
+func valueAfter(text, prefix string) string {
+	_, rest, _ := strings.Cut("\n"+text, "\n"+prefix)
+	value, _, _ := strings.Cut(rest, "\n")
+	return value
+}
+
+// numberAfter parses the result of valueAfter, and converts a size in kB to bytes. It returns 0 if
+// the value is not a number.
+func numberAfter(text, prefix string) int64 {
+	digits, inKiB := strings.CutSuffix(strings.TrimSpace(valueAfter(text, prefix)), " kB")
+	n, _ := strconv.ParseInt(digits, 10, 64)
+	if inKiB {
+		return n << 10
 	}
-	lowest := int64(math.MaxInt64)
-	for line := range strings.Lines(string(groups)) {
+	return n
+}
+
+// limit returns the cgroup limit that a file contains, or 0 if there is no limit. Cgroup v2 writes
+// "max" for no limit, and cgroup v1 writes a huge number.
+func (read systemFiles) limit(name string) int64 {
+	if bytes := numberAfter(read.text(name), ""); bytes < 1<<60 {
+		return bytes
+	}
+	return 0
+}
+
+// cgroupLayout holds the names that differ between cgroup v1 and v2.
+type cgroupLayout struct {
+	mount            string
+	max, high, usage string // files; cgroup v1 has no equivalent of high
+	statPrefix       string // of the keys in memory.stat that include the descendants
+}
+
+// cgroups yields the directories of this process's memory cgroup and of its ancestors. Inside a
+// container, some of them may exist only on the host.
+func (read systemFiles) cgroups() iter.Seq2[string, cgroupLayout] {
+	return func(yield func(string, cgroupLayout) bool) {
 		// Each line has the form "ID:controllers:path". Cgroup v1 has a line for the "memory"
 		// controller, and cgroup v2 has a single line with ID 0.
-		parts := strings.SplitN(strings.TrimSpace(line), ":", 3)
-		if len(parts) < 3 {
-			continue
+		groups := read.text("/proc/self/cgroup")
+		layout := cgroupLayout{"/sys/fs/cgroup", "memory.max", "memory.high", "memory.current", ""}
+		own := valueAfter(groups, "0::")
+		if _, rest, isV1 := strings.Cut(groups, ":memory:"); isV1 {
+			layout = cgroupLayout{"/sys/fs/cgroup/memory", "memory.limit_in_bytes", "", "memory.usage_in_bytes", "total_"}
+			own = valueAfter(rest, "")
 		}
-		root := "/sys/fs/cgroup"
-		file := "memory.max"
-		if parts[1] == "memory" {
-			root = "/sys/fs/cgroup/memory"
-			file = "memory.limit_in_bytes"
-		} else if parts[0] != "0" {
-			continue
+		if own == "" {
+			return
 		}
-		for dir := path.Clean("/" + parts[2]); ; dir = path.Dir(dir) {
-			// Cgroup v2 writes "max" for no limit, which fails to parse and is skipped.
-			text, err := readFile(path.Join(root, dir, file))
-			limit, parseErr := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
-			if err == nil && parseErr == nil && limit > 0 {
-				lowest = min(lowest, limit)
-			}
-			if dir == "/" {
-				break
-			}
+		dir := path.Clean("/" + own)
+		for yield(path.Join(layout.mount, dir), layout) && dir != "/" {
+			dir = path.Dir(dir)
 		}
 	}
-	if lowest > 1<<60 { // cgroup v1 reports "no limit" as a huge number
-		return 0
+}
+
+// FreeMemory returns how many more bytes this process can use before its cgroup, or any ancestor
+// cgroup, reaches 90% of its memory limit. The remaining 10% is headroom for other processes in the
+// cgroup, such as a server. The result is negative if usage is already above 90%.
+//
+// The page cache counts as free memory, but files in a tmpfs do not. If no cgroup has a limit,
+// limited is false.
+func FreeMemory(readFile func(string) ([]byte, error)) (free int64, limited bool) {
+	files := systemFiles(readFile)
+	for dir, layout := range files.cgroups() {
+		limit := files.limit(path.Join(dir, layout.max))
+		if limit == 0 {
+			continue
+		}
+		stat := files.text(path.Join(dir, "memory.stat"))
+		cache := numberAfter(stat, layout.statPrefix+"active_file ") + numberAfter(stat, layout.statPrefix+"inactive_file ")
+		used := numberAfter(files.text(path.Join(dir, layout.usage)), "") - cache
+		if bytes := limit - limit/10 - used; !limited || bytes < free {
+			free = bytes
+			limited = true
+		}
 	}
-	return lowest
+	return free, limited
 }
 
 // cgroupSockets returns a function that reports how many bytes the cgroup's socket buffers
 // currently use. Only cgroup v2 counts socket buffers against the memory limit, so on other systems
 // the function returns 0.
-func cgroupSockets(readFile func(string) ([]byte, error)) func() int64 {
-	// valueAfter returns the rest of the first line in file that starts with prefix, or "" if there
-	// is no such line.
-	valueAfter := func(file, prefix string) string {
-		text, _ := readFile(file)
-		_, rest, _ := strings.Cut("\n"+string(text), "\n"+prefix)
-		value, _, _ := strings.Cut(rest, "\n")
-		return value
-	}
-	stat := path.Join("/sys/fs/cgroup", valueAfter("/proc/self/cgroup", "0::"), "memory.stat")
-	return func() int64 {
-		bytes, _ := strconv.ParseInt(valueAfter(stat, "sock "), 10, 64)
-		return bytes
-	}
+func cgroupSockets(files systemFiles) func() int64 {
+	stat := path.Join("/sys/fs/cgroup", valueAfter(files.text("/proc/self/cgroup"), "0::"), "memory.stat")
+	return func() int64 { return numberAfter(files.text(stat), "sock ") }
 }

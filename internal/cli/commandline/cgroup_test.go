@@ -1,37 +1,65 @@
 package commandline
 
 import (
-	"io/fs"
+	"os"
+	"slices"
 	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/footprint"
 )
 
-// Each case supplies fake /proc and /sys/fs/cgroup files. A result of 0 means that there is no
-// limit.
-func TestCgroup_ReportsLowestMemoryLimit(t *testing.T) {
+// Each case supplies fake files, as pairs of a name and its contents. The machine has 4 GiB unless
+// the case says otherwise. The expected sizes are in MiB.
+func TestCeiling_IsTheLowestLimit(t *testing.T) {
+	const (
+		own, meminfo   = "/proc/self/cgroup", "/proc/meminfo"
+		v1, v2         = "/sys/fs/cgroup/memory/", "/sys/fs/cgroup/"
+		service        = "0::/db.slice/vega.service"
+		mib256, mib512 = "268435456", "536870912"
+		commit         = "MemTotal: 4194304 kB\nCommitLimit: 1048576 kB\nCommitted_AS: 409600 kB"
+	)
 	for name, c := range map[string]struct {
-		files map[string]string
-		want  int64
+		files       []string
+		bytes, hard int64
+		source      string
+		dedicated   bool
 	}{
-		"not Linux":            {nil, 0},
-		"no limit":             {map[string]string{"/proc/self/cgroup": "0::/\n", "/sys/fs/cgroup/memory.max": "max\n"}, 0},
-		"container, version 2": {map[string]string{"/proc/self/cgroup": "0::/\n", "/sys/fs/cgroup/memory.max": "2147483648\n"}, 2 << 30},
-		"systemd, lower limit on slice": {map[string]string{"/proc/self/cgroup": "0::/db.slice/vega-server.service\n",
-			"/sys/fs/cgroup/db.slice/vega-server.service/memory.max": "2147483648\n", "/sys/fs/cgroup/db.slice/memory.max": "1073741824\n"}, 1 << 30},
+		"no cgroup":           {nil, 3712, 4096, fromMachine, false},
+		"small machine":       {[]string{meminfo, "MemTotal:   524288 kB"}, 384, 512, fromMachine, false},
+		"no limit":            {[]string{own, "0::/", v2 + "memory.max", "max"}, 3712, 4096, fromMachine, false},
+		"no limit, version 1": {[]string{own, "4:memory:/", v1 + "memory.limit_in_bytes", "9223372036854771712"}, 3712, 4096, fromMachine, false},
+		"container":           {[]string{own, "0::/", v2 + "memory.max", mib512}, 512, 512, fromCgroupMax, true},
 		// /docker/abc exists only on the host, so the limit is found at the root of the mount.
-		"container, version 1, host path": {map[string]string{"/proc/self/cgroup": "4:memory:/docker/abc\n0::/docker/abc\n",
-			"/sys/fs/cgroup/memory/memory.limit_in_bytes": "536870912\n"}, 512 << 20},
-		// Cgroup v1 reports "no limit" as the largest int64, rounded down to a page.
-		"no limit, version 1": {map[string]string{"/proc/self/cgroup": "4:memory:/\n", "/sys/fs/cgroup/memory/memory.limit_in_bytes": "9223372036854771712\n"}, 0},
+		"container, version 1": {[]string{own, "4:memory:/docker/abc\n0::/docker/abc",
+			v1 + "memory.limit_in_bytes", mib512}, 512, 512, fromCgroupMax, true},
+		"container with its own meminfo": {[]string{own, "0::/", v2 + "memory.max", mib256,
+			meminfo, "MemTotal: 262144 kB"}, 256, 256, fromCgroupMax, true},
+		"limit above the machine": {[]string{own, "0::/", v2 + "memory.max", "8589934592"}, 3712, 4096, fromMachine, true},
+		"lower limit on the slice": {[]string{own, service, v2 + "db.slice/vega.service/memory.max", mib512,
+			v2 + "db.slice/memory.max", mib256}, 256, 256, fromCgroupMax, true},
+		"throttled slice": {[]string{own, service, v2 + "db.slice/vega.service/memory.max", mib512,
+			v2 + "db.slice/memory.high", mib256}, 256, 512, fromCgroupHigh, true},
+		"heuristic overcommit": {[]string{meminfo, commit, "/proc/sys/vm/overcommit_memory", "0"}, 3712, 4096, fromMachine, false},
+		// Of 1024 MiB, 256 are reserved, and 400 are committed, of which our resident pages are 100.
+		"strict overcommit": {[]string{meminfo, commit, "/proc/sys/vm/overcommit_memory", "2",
+			"/proc/self/status", "RssAnon:\t  102400 kB\nVmData:\t  204800 kB"}, 468, 4096, fromCommitLimit, false},
 	} {
-		got := CgroupMemory(func(name string) ([]byte, error) {
-			if text, ok := c.files[name]; ok {
-				return []byte(text), nil
-			}
-			return nil, fs.ErrNotExist
-		})
-		if got != c.want {
-			t.Errorf("%s: CgroupMemory() = %d, want %d", name, got, c.want)
+		files := map[string]string{meminfo: "MemTotal: 4194304 kB"}
+		for pair := range slices.Chunk(c.files, 2) {
+			files[pair[0]] = pair[1] + "\n"
 		}
+		got := readCeiling(func(name string) ([]byte, error) { return []byte(files[name]), nil })
+		want := footprint.Ceiling{Bytes: c.bytes << 20, Hard: c.hard << 20, Source: c.source, Dedicated: c.dedicated}
+		if got != want {
+			t.Errorf("%s: readCeiling() = %+v, want %+v", name, got, want)
+		}
+	}
+}
+
+func BenchmarkReadCeiling(b *testing.B) {
+	b.ReportAllocs()
+	for b.Loop() {
+		readCeiling(os.ReadFile)
 	}
 }
 

@@ -1,8 +1,9 @@
 package commandline
 
 import (
-	"fmt"
-	"strings"
+	"cmp"
+	"log/slog"
+	"path"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/footprint"
@@ -12,42 +13,110 @@ import (
 // system does not report it. At 1 TiB, it effectively imposes no limit.
 const assumedMemory = 1 << 40
 
-// ProcessMemory returns the amount of memory available to this process. This is the machine's
-// physical memory or, if it is lower, the cgroup's memory limit. Dedicated is set in the result if
-// the cgroup has a limit.
+// The values of footprint.Ceiling.Source.
+const (
+	fromMachine     = "the machine's memory minus a reserve for the system"
+	fromCgroupMax   = "the cgroup's memory limit (memory.max)"
+	fromCgroupHigh  = "the cgroup's throttling limit (memory.high)"
+	fromCommitLimit = "the commit limit under strict overcommit (vm.overcommit_memory=2)"
+)
+
+// ProcessMemory returns the memory from which the process derives its default limits.
 func ProcessMemory(readFile func(string) ([]byte, error)) config.Memory {
-	machine := machineMemory(readFile)
-	if limit := CgroupMemory(readFile); limit > 0 {
-		return config.Memory{Bytes: min(limit, machine), Dedicated: true}
-	}
-	return config.Memory{Bytes: machine}
+	return config.MemoryBelow(readCeiling(readFile))
 }
 
-// machineMemory returns the size of physical memory in bytes. On Linux it prefers /proc/meminfo to
-// a system call, because system containers such as LXC report the container's size in that file.
-func machineMemory(readFile func(string) ([]byte, error)) int64 {
-	text, _ := readFile("/proc/meminfo")
-	_, rest, _ := strings.Cut(string(text), "MemTotal:")
-	var kib int64
-	if _, err := fmt.Sscan(rest, &kib); err == nil && kib > 0 {
-		return kib << 10
+// readCeiling returns the lowest of the limits that the system sets for this process's memory.
+func readCeiling(files systemFiles) footprint.Ceiling {
+	// System containers such as LXC report the container's size in /proc/meminfo, so that file
+	// takes precedence over the system call.
+	meminfo := files.text("/proc/meminfo")
+	physical := footprint.PhysicalMemory()
+	machine := cmp.Or(numberAfter(meminfo, "MemTotal:"), physical, assumedMemory)
+	c := footprint.Ceiling{Bytes: machine - systemReserve(machine), Source: fromMachine, Hard: machine}
+	var hard, high int64 // zero means no limit
+	for dir, layout := range files.cgroups() {
+		hard = lowestLimit(hard, files.limit(path.Join(dir, layout.max)))
+		if layout.high != "" {
+			high = lowestLimit(high, files.limit(path.Join(dir, layout.high)))
+		}
 	}
-	if bytes := footprint.PhysicalMemory(); bytes > 0 {
-		return bytes
+	c.Hard = lowestLimit(machine, hard)
+	c.Dedicated = hard > 0
+	// If meminfo merely repeats a container's limit, the system lives outside that limit.
+	if isContainerSize := hard == machine && machine < physical; isContainerSize {
+		c.Bytes = machine
+		c.Source = fromCgroupMax
 	}
-	return assumedMemory
+	lower := func(limit int64, source string) {
+		if limit > 0 && limit < c.Bytes {
+			c.Bytes = limit
+			c.Source = source
+		}
+	}
+	lower(hard, fromCgroupMax)
+	lower(high, fromCgroupHigh)
+	lower(commitCeiling(files, meminfo), fromCommitLimit)
+	return c
 }
 
-// NewBudget returns a memory budget, which tracks the process's memory use against the m.Bytes that
-// are available to it. It is meant for a server or router that runs in its own process, as opposed
-// to being embedded in another program.
+// lowestLimit returns the lower of two limits, where zero means no limit.
+func lowestLimit(a, b int64) int64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
+
+// systemReserve returns the part of a machine's memory that is left to the kernel, the page cache
+// and other programs: a quarter of up to about 1 GiB, 384 MiB of 4 GiB, and 2.25 GiB of 64 GiB. It
+// does not depend on what is currently free, so equal machines hold equal amounts of data.
+func systemReserve(total int64) int64 { return min(total/4, 256<<20+total/32) }
+
+// commitCeiling returns the resident size at which the process would come too close to the commit
+// limit, or 0 if the kernel does not enforce that limit.
 //
-// The kernel counts socket buffers against a cgroup's limit, so if the process has its own limit,
-// the budget counts them too.
-func NewBudget(m config.Memory, readFile func(string) ([]byte, error)) *footprint.Budget {
-	budget := footprint.NewBudget(m.Bytes, footprint.OwnProcess())
-	if m.Dedicated { // otherwise the cgroup may be shared with other processes
-		budget.TrackSockets(cgroupSockets(readFile))
+// The kernel charges every writable private mapping, including pages that are never touched. The
+// ceiling therefore excludes the untouched part of our own mappings, in addition to the mappings of
+// other processes. The system's reserve allows for both to grow between two readings.
+func commitCeiling(files systemFiles, meminfo string) int64 {
+	const strict = 2
+	const step = 4 << 20 // smaller changes do not justify resizing the budget
+	limit := numberAfter(meminfo, "CommitLimit:")
+	if limit == 0 || numberAfter(files.text("/proc/sys/vm/overcommit_memory"), "") != strict {
+		return 0
 	}
+	status := files.text("/proc/self/status")
+	committed := max(numberAfter(meminfo, "Committed_AS:"), numberAfter(status, "VmData:"))
+	unavailable := committed - numberAfter(status, "RssAnon:")
+	return max((limit-systemReserve(limit)-unavailable)/step, 1) * step
+}
+
+// NewBudget returns a memory budget that follows the system's limits, and logs which of them
+// applies. It is meant for a server or router that runs in its own process, as opposed to being
+// embedded in another program.
+//
+// The kernel counts socket buffers against a cgroup's limits, so if the process has such a limit,
+// the budget counts them too.
+func NewBudget(readFile func(string) ([]byte, error), logger *slog.Logger) *footprint.Budget {
+	budget := footprint.NewBudget(assumedMemory, footprint.OwnProcess())
+	var logged footprint.Ceiling
+	log := func(message string, c footprint.Ceiling) {
+		logged = c
+		size, _ := budget.Report()
+		logger.Info(message, "source", c.Source, "ceiling", c.Bytes, "memory_budget", size)
+	}
+	budget.TrackCeiling(func() footprint.Ceiling { return readCeiling(readFile) }, func(c footprint.Ceiling) {
+		// The commit ceiling changes whenever any process maps memory, so log only large changes.
+		isNoise := c.Source == fromCommitLimit && logged.Source == fromCommitLimit &&
+			max(c.Bytes-logged.Bytes, logged.Bytes-c.Bytes) < logged.Bytes/4
+		if !isNoise {
+			log("the memory budget has changed", c)
+		}
+	})
+	initial, _ := budget.Ceiling()
+	log("the memory budget follows the system's lowest limit", initial)
+	sockets := cgroupSockets(readFile)
+	budget.TrackSockets(func() int64 {
+		if c, _ := budget.Ceiling(); c.Dedicated || c.Source == fromCgroupHigh {
+			return sockets()
+		}
+		return 0 // the cgroup may be shared with other processes
+	})
 	return budget
 }

@@ -19,7 +19,7 @@ import (
 // router.
 func run(env *Env, s config.Router) error {
 	logger, _ := commandline.NewLogger(env.Stderr, &s.Front)
-	budget := commandline.NewBudget(commandline.ProcessMemory(env.ReadFile), env.ReadFile)
+	budget := commandline.NewBudget(env.ReadFile, logger)
 	// Start the memory budget now, and defer the function that stops it.
 	defer budget.Start(s.HeapBytes)()
 	replaced := make(chan error, 1)

@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -148,10 +149,10 @@ func (w *testEnv) start() <-chan int {
 var errBoom = errors.New("boom")
 
 // wantOneLine checks that standard error is a single line from vega-server that contains all of
-// parts.
+// parts, apart from the log line about the memory budget.
 func wantOneLine(t *testing.T, w *testEnv, parts ...string) {
 	t.Helper()
-	text := w.err.String()
+	text := regexp.MustCompile(`.*memory_budget=.*\n`).ReplaceAllString(w.err.String(), "")
 	if !strings.HasPrefix(text, "vega-server: ") || strings.Count(text, "\n") != 1 || !strings.HasSuffix(text, "\n") {
 		t.Errorf(`stderr = %q, want a single line that starts with "vega-server: "`, text)
 	}

@@ -286,7 +286,7 @@ func TestStart_TakesTheBudgetFromTheMachineOutsideACgroup(t *testing.T) {
 		t.Fatalf("got exit code %d, want 0: %s", code, w.err.String())
 	}
 	cfg := w.node.cfg
-	if limit := cfg.Budget.CapDataLimit(cfg.MemoryLimit) >> 20; limit < 440 || limit > 480 {
-		t.Errorf("data limit = %d MiB on a 512 MiB machine, want 440 to 480 MiB", limit)
+	if limit := cfg.Budget.CapDataLimit(cfg.MemoryLimit) >> 20; limit < 320 || limit > 340 {
+		t.Errorf("data limit = %d MiB on a 512 MiB machine, want 320 to 340 MiB", limit)
 	}
 }

@@ -52,7 +52,7 @@ func rewriter(file string, start config.Server, from config.Origins) func(*confi
 		if err != nil {
 			return err
 		}
-		if from["memory-limit"] == config.FromDefault && c.MemoryLimit == start.MemoryLimit {
+		if from["memory-limit"] == config.FromDefault && current.HasDefaultMemoryLimit() {
 			// The file may set memory-limit to zero to request the computed limit. Preserve that
 			// zero.
 			c.MemoryLimit = 0

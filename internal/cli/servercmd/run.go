@@ -80,10 +80,9 @@ func runServer(env *Env, cfg vegadb.Config, from config.Origins, file string) er
 
 // newBudget returns the process's memory budget and logs the limits derived from it.
 func (env *Env) newBudget(c *config.Server, logger *slog.Logger) *footprint.Budget {
-	memory := commandline.ProcessMemory(env.ReadFile)
-	budget := commandline.NewBudget(memory, env.ReadFile)
-	if memory.Dedicated {
-		logger.Info("the default limits are derived from the cgroup's memory limit", "cgroup_limit", memory.Bytes,
+	budget := commandline.NewBudget(env.ReadFile, logger)
+	if ceiling, _ := budget.Ceiling(); ceiling.Dedicated {
+		logger.Info("the default limits are derived from the cgroup's memory limit", "cgroup_limit", ceiling.Hard,
 			"memory_limit", c.MemoryLimit, "max_value_bytes", c.MaxValueBytes)
 	}
 	if maxData := budget.MaxData(); c.MemoryLimit > maxData {

@@ -248,6 +248,10 @@ func (x *localIndex) ceiling() int64 {
 func (x *localIndex) handleNoMemory() {
 	usage := x.data.Memory
 	canEvict := x.data.Limiter.Evictor.CanEvict()
+	// The index may have fitted into a larger budget before the restart.
+	if x.mayHaveFitted() && !x.isEstablished && usage.Budget().Stretch(usage.Data()/8) {
+		return
+	}
 	if canEvict && !x.mayExceedLimit() && x.allowance == 0 {
 		// This is the first shortage on a cache. Let the index grow by up to a quarter of the
 		// evictable data, and try again.

@@ -91,7 +91,10 @@ func (in *FollowerAdmission) awaitsSplit(growth int64) bool {
 
 // Reserve sets aside memory for an accepted entry or snapshot. To release it, call Reserve again
 // with the negated amount.
-func (in *FollowerAdmission) Reserve(bytes int64) { in.reserved.Add(bytes) }
+func (in *FollowerAdmission) Reserve(bytes int64) {
+	in.reserved.Add(bytes)
+	in.usage.Budget().Expect(bytes)
+}
 
 // AdmitUncommitted decides whether to accept a new, uncommitted write that adds data. Its results
 // have the same meaning as in AdmitCommitted. The check is more lenient, because the leader has

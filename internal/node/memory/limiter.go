@@ -34,9 +34,9 @@ func Slack(limit int64) int64 { return limit / 32 }
 // Ceiling returns the size up to which a single large write may grow the data without relying on
 // eviction. It is 5/4 of the limit, or less if the process budget cannot accommodate that. It is
 // always at least twice the slack above the limit, so that a follower can catch up with a leader
-// that is full.
+// that is full. For the same reason, it rises with a stretched budget.
 func Ceiling(usage *store.Memory) int64 {
-	limit := usage.Limit()
+	limit := usage.StretchedLimit()
 	affordable := usage.Data() + usage.Budget().Available()
 	return min(max(affordable, limit+2*Slack(limit)), limit+limit/4)
 }

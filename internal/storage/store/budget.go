@@ -1,6 +1,8 @@
 package store
 
 import (
+	"cmp"
+
 	"github.com/prakashpandey/vegadb/internal/base/footprint"
 )
 
@@ -32,6 +34,13 @@ func (m *Memory) Budget() *footprint.Budget { return m.budget }
 
 // HighestLimit returns the data limit that applies when the budget is not short of memory.
 func (m *Memory) HighestLimit() int64 { return m.budget.CapDataLimit(m.configuredLimit.Load()) }
+
+// StretchedLimit is like Limit, but includes the memory by which the budget is stretched for data
+// that the node accepted earlier (see footprint.Budget.Stretch).
+func (m *Memory) StretchedLimit() int64 {
+	limit := m.Limit() + m.budget.Stretched()
+	return min(limit, cmp.Or(m.configuredLimit.Load(), limit))
+}
 
 // LimitedByBudget reports whether the current limit is imposed by the budget rather than by
 // SetLimit.
