@@ -84,14 +84,18 @@ build: ## Build vega-server, vega-client and vega-router in the current director
 
 # install does not depend on build, because Go is often missing from root's PATH.
 .PHONY: install
-install: ## Install the binaries, systemd units and example files. Run `make build` first.
+install: ## Install the binaries, systemd units and example files, and create the
+## service's user. Run `make build` first.
 ## Options: PREFIX (default /usr/local), DESTDIR.
 	@test -f vega-server -a -f vega-client -a -f vega-router || { echo "run make build first"; exit 1; }
-	install -d "$(INSTALLED)/bin" "$(INSTALLED)/lib/systemd/system" "$(INSTALLED)/share/doc/vegadb/monitoring"
+	install -d "$(INSTALLED)/bin" "$(INSTALLED)/lib/systemd/system" "$(INSTALLED)/lib/sysusers.d" "$(INSTALLED)/share/doc/vegadb/monitoring"
 	install -m 755 vega-server vega-client vega-router "$(INSTALLED)/bin"
 	install -m 644 packaging/*.service packaging/*.timer "$(INSTALLED)/lib/systemd/system"
 	install -m 644 packaging/*.conf packaging/*.toml packaging/users.acl "$(INSTALLED)/share/doc/vegadb"
 	install -m 644 $(MONITORING) "$(INSTALLED)/share/doc/vegadb/monitoring"
+	install -m 644 packaging/vegadb.sysusers "$(INSTALLED)/lib/sysusers.d/vegadb.conf"
+	@if [ -z "$(DESTDIR)" ] && [ "$$(id -u)" = 0 ] && command -v systemd-sysusers >/dev/null; then \
+		systemd-sysusers - <packaging/vegadb.sysusers; fi
 
 $(KUBE_TOOLS)/bin/helm:
 	micromamba create -y -q -p $(KUBE_TOOLS) -c conda-forge kubernetes-helm=4.2.0 kubernetes-client=1.34

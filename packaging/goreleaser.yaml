@@ -41,7 +41,7 @@ archives:
       - {src: docs, info: *document}
       - {src: "packaging/*.{toml,acl}", info: *document}
       - {src: &monitoring "packaging/monitoring/{prometheus.yml,vegadb-rules.yml,grafana-dashboard.json}", info: *document}
-      - {src: '{{ if eq .Os "linux" }}packaging/*.{service,timer,conf}{{ end }}', info: *document}
+      - {src: '{{ if eq .Os "linux" }}packaging/*.{service,timer,conf,sysusers}{{ end }}', info: *document}
   # The Helm chart, in the format of `helm package`.
   - id: chart
     meta: true
@@ -65,10 +65,15 @@ nfpms:
     homepage: https://github.com/prakashpandey/vegadb
     license: MIT
     mtime: "{{ .Env.DATE }}"
+    scripts:
+      postinstall: packaging/scripts/after-install.sh
+      preremove: packaging/scripts/before-remove.sh
+      postremove: packaging/scripts/after-remove.sh
     contents:
       - {dst: /etc/vegadb, type: dir}
       - {src: packaging/*.service, dst: /usr/lib/systemd/system/, file_info: &readable {mode: 0644}}
       - {src: packaging/*.timer, dst: /usr/lib/systemd/system/, file_info: *readable}
+      - {src: packaging/vegadb.sysusers, dst: /usr/lib/sysusers.d/vegadb.conf, file_info: *readable}
       - {src: packaging/vega-server-cluster.conf, dst: /usr/share/doc/vegadb/, file_info: *readable}
       - {src: packaging/users.acl, dst: /usr/share/doc/vegadb/, file_info: *readable}
       - {src: packaging/*.toml, dst: /usr/share/doc/vegadb/, file_info: *readable}

@@ -44,7 +44,7 @@ done
 wait $! || { tail bench.log; exit 1; }
 
 # Replace a dead node.
-ssh db3 'systemctl kill --signal KILL vega-server; systemctl stop vega-server; systemctl clean --what=state vega-server && systemctl start vega-server'
+ssh db3 'systemctl kill --signal KILL vega-server; systemctl stop vega-server; find /var/lib/vegadb/ -mindepth 1 -delete && systemctl start vega-server'
 vega-client cluster status --wait --within 2m
 test "$(vega-client get greeting)" = hello
 set +x

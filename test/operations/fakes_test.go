@@ -17,6 +17,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -31,6 +32,13 @@ import (
 var fakePrograms = map[string]func(args []string) error{
 	"ssh": ssh, "scp": scp, "systemctl": systemctl, "vega-server": foreground, "redis-cli": redisCLI,
 	"make": makeTarget,
+	// The services run as the test's user, so this only checks the arguments.
+	"systemd-sysusers": func(args []string) error {
+		if !slices.Equal(args, []string{"--inline", "u vegadb - VegaDB"}) {
+			return errors.New("the arguments differ from packaging/vegadb.sysusers")
+		}
+		return nil
+	},
 	"sudo": func(args []string) error { return run(exec.Command(args[0], args[1:]...)) },
 }
 

@@ -51,7 +51,7 @@ var steps = map[string]step{
 		p.sh(operator, `printf 'VEGA_ADDR=%s:8342\nVEGA_ADMIN_ADDR=\n' $OPS_ADDRESS > /etc/default/vega-server`)
 	}, after: func(p *player) {
 		p.sh(operator, "until vega-client --addr $OPS_ADDRESS:8342 set installed yes; do sleep 0.1; done")
-		p.sh(operator, "systemctl stop vega-server && systemctl clean --what=state vega-server")
+		p.sh(operator, "systemctl stop vega-server && rm -r /var/lib/vegadb")
 	}},
 	"Start and stop": {before: func(p *player) {
 		p.copy("packaging/vega-server.toml", "../etc/vegadb/vega-server.toml", func(text string) string { return p.w.translate(operator, text) })

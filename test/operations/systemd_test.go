@@ -103,9 +103,6 @@ func (w *world) systemctl(machine string, args []string) error {
 	if len(args) == 3 && args[0] == "enable" && args[1] == "--now" {
 		args = []string{"start", args[2]}
 	}
-	if len(args) == 3 && args[0] == "clean" && args[1] == "--what=state" {
-		return os.RemoveAll(filepath.Join(w.root(machine), "var/lib/vegadb"))
-	}
 	if len(args) != 2 {
 		return fmt.Errorf("the fake systemctl does not support %s", strings.Join(args, " "))
 	}

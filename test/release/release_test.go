@@ -60,7 +60,7 @@ func TestRelease_IsReproducibleInstallsAndRuns(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(root, "var/lib/dpkg/status"), nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	command(t, "dpkg", "--root="+root, "--install", globOne(t, "*.deb"))
+	command(t, "dpkg", "--root="+root, "--force-script-chrootless", "--install", globOne(t, "*.deb"))
 	for _, program := range []string{"server", "client", "router"} {
 		if got := command(t, filepath.Join(root, "usr/bin/vega-"+program), "version"); !strings.HasPrefix(got, "vega-"+program+" "+want+" (") {
 			t.Errorf("vega-%s version printed %q, want version %s", program, got, want)
@@ -81,7 +81,7 @@ func TestRelease_IsReproducibleInstallsAndRuns(t *testing.T) {
 		globOne(t, filepath.Join(root, "usr/share/doc/vegadb", example))
 	}
 	// Purging the package must leave nothing behind except dpkg's own database.
-	command(t, "dpkg", "--root="+root, "--purge", "vegadb")
+	command(t, "dpkg", "--root="+root, "--force-script-chrootless", "--purge", "vegadb")
 	filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
 		if err == nil && !entry.IsDir() && !strings.Contains(path, "var/lib/dpkg") {
 			t.Errorf("%s remains after the package was removed", path)

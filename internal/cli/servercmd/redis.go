@@ -109,6 +109,9 @@ func (r *redisStart) adjust(c *config.Server, from config.Origins) (err error) {
 	if err := r.chooseDirInImage(&updated, from); err != nil {
 		return err
 	}
+	if err := r.chooseDirInService(&updated, from); err != nil {
+		return err
+	}
 	r.chooseStorage(&updated, from["data-dir"] == config.FromDefault, c.InMemory)
 	*c = updated
 	return nil

@@ -62,12 +62,16 @@ func Run(env *Env) int {
 		}
 		cfg := vegadb.Config{Settings: c, Import: *importPath, ImportTimeline: *timeline}
 		cfg.Logger, _ = commandline.NewLogger(env.Stderr, &c)
+		file := p.Table.FilePath(cmd.Flags(), env.Environ)
+		if flag := cmd.Flags().Lookup("data-dir"); flag.Changed {
+			env.warnIfFlagHidesDir(flag.Value.String(), file, cfg.Logger)
+		}
 		if err := redis.volume.plan(&cfg, redis.asRedis()); err != nil {
-			return err
+			return env.explainInService(err)
 		}
 		serverEnv := *env
 		serverEnv.Launch = redis.launch
-		return runServer(&serverEnv, cfg, p.Origins, p.Table.FilePath(cmd.Flags(), env.Environ))
+		return env.explainInService(runServer(&serverEnv, cfg, p.Origins, file))
 	})
 	root.Flags().IntVar(&dev.nodes, "dev", 0,
 		"run a cluster with this many nodes in this process, on loopback addresses")
