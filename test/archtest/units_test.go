@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// unitProgram matches the executable in an Exec line of a systemd unit.
-var unitProgram = regexp.MustCompile(`(?m)^Exec\w+=(\S+)`)
+// unitProgram matches the executable in an Exec line of a systemd unit, after its prefixes.
+var unitProgram = regexp.MustCompile(`(?m)^Exec\w+=[-+]*(\S+)`)
 
 // The systemd units may run only VegaDB's own binaries and /bin/sh, because VegaDB's OS packages
 // declare no dependencies. A minimal Debian system does not even have /bin/kill.

@@ -87,8 +87,8 @@ func commitCeiling(files systemFiles, meminfo string) int64 {
 	return max((limit-systemReserve(limit)-unavailable)/step, 1) * step
 }
 
-// NewBudget returns a memory budget that follows the system's limits, and logs which of them
-// applies. It is meant for a server or router that runs in its own process, as opposed to being
+// NewBudget returns a memory budget that follows the system's limits, and logs when they
+// change. It is meant for a server or router that runs in its own process, as opposed to being
 // embedded in another program.
 //
 // The kernel counts socket buffers against a cgroup's limits, so if the process has such a limit,
@@ -96,21 +96,16 @@ func commitCeiling(files systemFiles, meminfo string) int64 {
 func NewBudget(readFile func(string) ([]byte, error), logger *slog.Logger) *footprint.Budget {
 	budget := footprint.NewBudget(assumedMemory, footprint.OwnProcess())
 	var logged footprint.Ceiling
-	log := func(message string, c footprint.Ceiling) {
-		logged = c
-		size, _ := budget.Report()
-		logger.Info(message, "source", c.Source, "ceiling", c.Bytes, "memory_budget", size)
-	}
 	budget.TrackCeiling(func() footprint.Ceiling { return readCeiling(readFile) }, func(c footprint.Ceiling) {
 		// The commit ceiling changes whenever any process maps memory, so log only large changes.
 		isNoise := c.Source == fromCommitLimit && logged.Source == fromCommitLimit &&
 			max(c.Bytes-logged.Bytes, logged.Bytes-c.Bytes) < logged.Bytes/4
 		if !isNoise {
-			log("the memory budget has changed", c)
+			logged = c
+			LogBudget(logger, budget)
 		}
 	})
-	initial, _ := budget.Ceiling()
-	log("the memory budget follows the system's lowest limit", initial)
+	logged, _ = budget.Ceiling()
 	sockets := cgroupSockets(readFile)
 	budget.TrackSockets(func() int64 {
 		if c, _ := budget.Ceiling(); c.Dedicated || c.Source == fromCgroupHigh {
@@ -119,4 +114,13 @@ func NewBudget(readFile func(string) ([]byte, error), logger *slog.Logger) *foot
 		return 0 // the cgroup may be shared with other processes
 	})
 	return budget
+}
+
+// LogBudget logs the size of the budget and the limit from which it is derived. Programs call it
+// once they have started, so that a failed start prints nothing but its error.
+func LogBudget(logger *slog.Logger, budget *footprint.Budget) {
+	c, _ := budget.Ceiling()
+	size, _ := budget.Report()
+	logger.Info("the memory budget follows the system's lowest limit",
+		"source", c.Source, "ceiling", c.Bytes, "memory_budget", size)
 }

@@ -30,6 +30,7 @@ func run(env *Env, s config.Router) error {
 	if err != nil {
 		return err
 	}
+	commandline.LogBudget(logger, budget)
 	if s.Front.LogFormat == "text" {
 		writeBanner(env.Stdout, &s, r)
 	} else {

@@ -69,6 +69,7 @@ func runServer(env *Env, cfg vegadb.Config, from config.Origins, file string) er
 		return err
 	}
 	r.node = node
+	commandline.LogBudget(logger, cfg.Budget)
 	if c.LogFormat == "text" {
 		writeBanner(env.Stdout, c, node)
 	} else {
