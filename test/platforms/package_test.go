@@ -157,7 +157,7 @@ func TestPackage_KeepsTheDataOnUpgradeAndRollback(t *testing.T) {
 	} {
 		m.step(t, c.name, fmt.Sprintf(`
 			%s
-			install -D -m 644 /dev/stdin /etc/vegadb/secret <<<a-secret-that-is-long-enough-for-a-test
+			install -D -m 644 /dev/stdin /etc/vegadb/secret <<<"$(printf %%064d 12345)"
 			join=127.0.0.1:8344,127.0.0.1:9344
 			printf 'VEGA_%%s\n' PEER_ADDR=127.0.0.1:8344 JOIN=$join CLUSTER_SECRET_FILE=/etc/vegadb/secret >/etc/default/vega-server
 			systemd-run --unit peer /root/old/usr/bin/vega-server --data-dir /root/peer --name peer --addr 127.0.0.1:9342 \
