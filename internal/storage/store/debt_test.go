@@ -2,7 +2,9 @@ package store
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"testing"
+	"unsafe"
 )
 
 // These tests cover CompactStep, which does one step of moving a table's entries together, so that
@@ -79,6 +81,52 @@ func wantCompact(t *testing.T, table *Table) {
 	if s := table.Stats(); s.Held+s.Dirty > s.Bytes+s.Bytes/8+minDebt {
 		t.Errorf("%d bytes are resident for %d bytes in use, want at most 1/8 plus minDebt more",
 			s.Held+s.Dirty, s.Bytes)
+	}
+}
+
+// largePages is a source for a system whose pages have the given size.
+type largePages struct {
+	source
+	size int
+}
+
+func (s largePages) systemPageSize() int { return s.size }
+
+// alloc aligns the memory as such a system would. It must be used with heapSource, whose free does
+// not need the original address.
+func (s largePages) alloc(n uintptr) unsafe.Pointer {
+	p := s.source.alloc(n + uintptr(s.size))
+	return unsafe.Add(p, -uintptr(p)%uintptr(s.size))
+}
+
+func (s largePages) discard(p unsafe.Pointer, n uintptr) bool {
+	return (uintptr(p)|n)%uintptr(s.size) == 0 && s.source.discard(p, n)
+}
+
+// A value of 100 kB fills 25 or more pages of 4 KiB, so its ends rarely coincide with the ends of
+// larger pages. Only the partial pages on either side of a remaining value may stay resident.
+func TestCompact_ReleasesMemoryWithAnyPageSize(t *testing.T) {
+	for _, src := range []source{defaultSource(), largePages{heapSource{}, 16 << 10}, largePages{heapSource{}, 64 << 10}} {
+		table, _ := newTable(t, Options{Stripes: 1, source: src})
+		rng := rand.New(rand.NewPCG(1, 2))
+		value := pattern(110_000)
+		for i := range 100 {
+			put(table, fmt.Sprint(i), value[:90_000+rng.IntN(20_000)], Meta{})
+		}
+		for _, i := range rng.Perm(100)[:80] {
+			del(table, fmt.Sprint(i))
+		}
+		before := checksumOfTable(table)
+		table.Compact()
+		compactUntilIdle(t, table)
+		mustCheck(t, table)
+		size := src.systemPageSize()
+		if got, limit := table.Stats().Dirty, int64(20*2*(size-pageSize)); got > limit {
+			t.Errorf("with %d-byte pages, %d free bytes are still resident, want at most %d", size, got, limit)
+		}
+		if checksumOfTable(table) != before {
+			t.Errorf("with %d-byte pages, compaction changed the remaining values", size)
+		}
 	}
 }
 

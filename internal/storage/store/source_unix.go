@@ -40,6 +40,10 @@ func (s mapSource) free(p unsafe.Pointer, n uintptr) {
 	}
 }
 
-// discard releases the physical memory behind some pages but keeps them mapped. It reports whether
-// it succeeded, which is possible only on Linux.
-func (mapSource) discard(p unsafe.Pointer, n uintptr) bool { return adviseUnneeded(p, n) }
+// discard releases the physical memory behind some pages but keeps them mapped.
+func (s mapSource) discard(p unsafe.Pointer, n uintptr) bool {
+	// The kernel would round a partial page up, and erase the live entries that follow the region.
+	return (uintptr(p)|n)%uintptr(s.systemPageSize()) == 0 && adviseUnneeded(p, n)
+}
+
+func (mapSource) systemPageSize() int { return unix.Getpagesize() }
