@@ -10,11 +10,11 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/app"
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/syserr"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -142,7 +142,7 @@ func (c *DevCluster) Restart(i int) (*Node, error) {
 	}
 	// Try the node's previous ports first, and fall back to free ports if one of them is in use.
 	node, err := Start(c.withLastAddresses(i, cfg))
-	if errors.Is(err, syscall.EADDRINUSE) && c.cfg.Port == 0 {
+	if syserr.Is(err, syserr.AddressInUse) && c.cfg.Port == 0 {
 		node, err = Start(cfg)
 	}
 	if err != nil {

@@ -59,3 +59,22 @@ func (t *Table) Grows(entry []byte) (grows bool) {
 	_ = eachOp(t, entry, func(o *op) { grows = grows || o.grows() })
 	return grows
 }
+
+// OnlyDeletes reports whether an entry changes keys in no other way than by removing data, as DEL,
+// HDEL, LPOP and FLUSHALL do. Such entries are admitted while the disk is full. It is stricter than
+// Grows, because frequent writes such as EXPIRE and XREADGROUP must not use up the little space
+// that remains. The entry must be valid.
+func (t *Table) OnlyDeletes(entry []byte) bool {
+	only := true
+	_ = eachOp(t, entry, func(o *op) {
+		switch o.code {
+		case opDelete, opFlush:
+		case opCall:
+			only = only && !o.grows() && o.spec.Overdraft == nil
+		case opGet, opCheck, opClock, opTime, opOnce, opTimeline, opAtomic, opFlushed, opAnnounce: // no key changes
+		default:
+			only = false
+		}
+	})
+	return only
+}

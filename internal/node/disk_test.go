@@ -185,9 +185,19 @@ func testFullDisk(t *testing.T, policy wal.SyncPolicy) {
 	if err := n.snapshots.Write(t.Context()); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("writing snapshots on a full disk returned %v, want ENOSPC", err)
 	}
-	for range 3 {
+	// Use up the rest of the space with small writes.
+	for write(t, n, put(n, "first", "value", command.PutOp{})) == nil {
+	}
+	for i := range 3 {
 		closeNode(t, n)
 		n = open(t, o)
+		key := fmt.Sprint("key-", i)
+		deletion := &mutation{ops: map[int][]byte{}, counts: map[int]int{}}
+		deletion.add(n, key, func(d []byte) []byte { return command.AppendDelete(d, []byte(key), command.DeleteOp{}) })
+		if err := write(t, n, deletion); err != nil {
+			t.Errorf("deletion after a restart on a full disk returned %v, want nil", err)
+		}
+		delete(model, key)
 		if got := contents(n); got != canonical(model) {
 			t.Errorf("after a restart on a full disk, node contains\n%s\nwant\n%s", got, canonical(model))
 		}

@@ -41,8 +41,13 @@ import (
 // while the leadership is moving or the node is busy. It also retries after an unknown outcome,
 // which can occur because a node with a full disk gives up its leaderships.
 func (c *testCluster) tryPut(key, value string) error {
+	return c.tryWrite(key, command.AppendPut(command.Begin(nil), []byte(key), []byte(value), command.PutOp{}))
+}
+
+// tryWrite is like tryPut, for any entry that writes to key.
+func (c *testCluster) tryWrite(key string, entry []byte) error {
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(5 * time.Millisecond) {
-		err := c.putOnce(key, value)
+		err := c.writeOnce(key, slices.Clone(entry))
 		var notLeader *partition.NotLeaderError
 		leaderChanging := errors.As(err, &notLeader) || errors.Is(err, partition.ErrNoLeader) ||
 			errors.Is(err, partition.ErrUnknownOutcome)
@@ -52,11 +57,10 @@ func (c *testCluster) tryPut(key, value string) error {
 	}
 }
 
-func (c *testCluster) putOnce(key, value string) error {
+func (c *testCluster) writeOnce(key string, e []byte) error {
 	n := c.leader(c.partitionOf(key))
 	p := n.set.Partition([]byte(key))
 	o := newOutcome()
-	e := command.AppendPut(command.Begin(nil), []byte(key), []byte(value), command.PutOp{})
 	if _, err := n.set.Writer.Submit(p, n.Now(), e, o); err != nil {
 		return err
 	}
@@ -161,6 +165,19 @@ func TestFullDisk_ClusterServesReadsAndRejectsWrites(t *testing.T) {
 				if err := c.tryPut(fmt.Sprint("refused-", i), "x"); !errors.Is(err, wal.ErrNoSpace) {
 					t.Fatalf("write on full disks returned %v, want ErrNoSpace", err)
 				}
+			}
+			// Deletions work until their share of the reserve is used up. After that they must be
+			// rejected too, and must have left enough space for the election below.
+			for i := 0; ; i++ {
+				key := fmt.Sprint("before-", i)
+				err := c.tryWrite(key, command.AppendDelete(command.Begin(nil), []byte(key), command.DeleteOp{}))
+				if i >= 10 && errors.Is(err, wal.ErrNoSpace) {
+					break
+				}
+				if err != nil {
+					t.Fatalf("deletion %d on full disks returned %v, want nil", i, err)
+				}
+				delete(want, key)
 			}
 			// One node restarts on its full disk and the others hold an election, which must store terms and votes.
 			dead := c.nodes[0]

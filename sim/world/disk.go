@@ -3,6 +3,7 @@
 package world
 
 import (
+	"errors"
 	"io"
 	"math/rand/v2"
 	"strconv"
@@ -23,8 +24,8 @@ type disk struct {
 	w     *World
 	rng   *rand.Rand
 	mem   *vfs.Mem
-	locks []io.Closer // file locks held by the running process
-	boots int         // number of power failures so far
+	open  map[io.Closer]bool // the running process's open files and locks
+	boots int                // number of power failures so far
 
 	slow       time.Duration // maximum additional latency of a sync
 	stallUntil time.Time     // syncs block until this time
@@ -45,7 +46,7 @@ type disk struct {
 }
 
 func newDisk(w *World, number int) *disk {
-	d := &disk{w: w, mem: vfs.NewMem(), rng: w.cfg.stream(streamDisk + uint64(number)<<32)}
+	d := &disk{w: w, mem: vfs.NewMem(), open: map[io.Closer]bool{}, rng: w.cfg.stream(streamDisk + uint64(number)<<32)}
 	d.fill(false)
 	return d
 }
@@ -77,8 +78,9 @@ func (d *disk) mount() vfs.FS {
 	return process{vfs.Inject(d.mem, d.before), d}
 }
 
-// process is one process's view of a disk. It tracks file locks, so that they can be released when
-// the process exits.
+// process is one process's view of a disk. It tracks open files and locks, so that they can be
+// closed when the process exits. An operation that Windows would reject fails the run, even if the
+// node ignores the error.
 type process struct {
 	vfs.FS
 	d *disk
@@ -87,25 +89,63 @@ type process struct {
 func (p process) Lock(name string) (io.Closer, error) {
 	lock, err := p.FS.Lock(name)
 	if err == nil {
-		p.d.locks = append(p.d.locks, lock)
+		p.d.open[lock] = true
 	}
 	return lock, err
+}
+
+func (p process) Create(name string) (vfs.File, error) { return p.track(p.FS.Create(name)) }
+
+func (p process) Open(name string) (vfs.File, error) { return p.track(p.FS.Open(name)) }
+
+func (p process) OpenReadWrite(name string) (vfs.File, error) {
+	return p.track(p.FS.OpenReadWrite(name))
+}
+
+func (p process) Remove(name string) error { return p.checkPortable(p.FS.Remove(name)) }
+
+func (p process) Rename(from, to string) error { return p.checkPortable(p.FS.Rename(from, to)) }
+
+func (p process) checkPortable(err error) error {
+	if errors.Is(err, vfs.ErrNotPortable) {
+		p.d.w.fail("%v", err)
+	}
+	return err
+}
+
+func (p process) track(f vfs.File, err error) (vfs.File, error) {
+	if err != nil {
+		return nil, p.checkPortable(err)
+	}
+	p.d.open[f] = true
+	return trackedFile{f, p.d}, nil
+}
+
+// trackedFile is a file that is listed in disk.open until it is closed.
+type trackedFile struct {
+	vfs.File
+	d *disk
+}
+
+func (f trackedFile) Close() error {
+	delete(f.d.open, f.File)
+	return f.File.Close()
 }
 
 // CacheID identifies the contents of the page cache. It changes with every power failure.
 func (p process) CacheID(string) string { return strconv.Itoa(p.d.boots) }
 
-func (d *disk) unlock() {
-	for _, lock := range d.locks {
-		lock.Close()
+func (d *disk) closeFiles() {
+	for f := range d.open {
+		f.Close()
 	}
-	d.locks = nil
+	clear(d.open)
 }
 
 // processExited is called when the process has exited. Data that the process wrote without syncing
 // normally survives in the page cache.
 func (d *disk) processExited() {
-	d.unlock()
+	d.closeFiles()
 	if d.failed { // the kernel discards pages that it failed to write
 		d.cutPower()
 	}
@@ -113,7 +153,7 @@ func (d *disk) processExited() {
 
 // cutPower simulates a power failure, in which unsynced data may be lost.
 func (d *disk) cutPower() {
-	d.unlock()
+	d.closeFiles()
 	if d.w.mayDiscard(d) {
 		d.mem = d.mem.CutPower(oldRand(d.rng.Int64()))
 	}

@@ -8,12 +8,11 @@ import (
 	"fmt"
 	"math/rand"
 	"net"
-	"syscall"
 	"time"
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/base/footprint"
-	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/base/syserr"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
@@ -125,11 +124,11 @@ func (m *machine) fatal(proc *processRun, err error) {
 		m.w.scenario.fatal(m, err)
 		return
 	}
-	diskFull := errors.Is(err, syscall.ENOSPC) || errors.Is(err, wal.ErrNoSpace)
+	diskFull := syserr.Is(err, syserr.NoSpace) || errors.Is(err, wal.ErrNoSpace)
 	switch {
 	// These exits are expected: after an injected disk error, or during startup without disk space
 	// or file descriptors.
-	case m.disk.failed, !proc.ready && diskFull, vfs.OutOfDescriptors(err) && !proc.ready:
+	case m.disk.failed, !proc.ready && diskFull, syserr.Is(err, syserr.OutOfDescriptors) && !proc.ready:
 	case errors.Is(err, node.ErrPendingTransaction): // resolved by a later start with a peer address
 	case m.disk.corrupted && !proc.ready:
 		m.w.countEvent("corrupt disk rejected")

@@ -5,7 +5,8 @@ import (
 	"io/fs"
 	"net"
 	"os"
-	"syscall"
+
+	"github.com/prakashpandey/vegadb/internal/base/syserr"
 )
 
 // ListenUnix listens on a Unix socket with the given file permissions. Closing the listener removes
@@ -16,7 +17,7 @@ func ListenUnix(path string, mode fs.FileMode) (*net.UnixListener, error) {
 		conn, err := net.Dial("unix", path)
 		if err == nil {
 			conn.Close()
-		} else if errors.Is(err, syscall.ECONNREFUSED) {
+		} else if syserr.Is(err, syserr.ConnectionRefused) {
 			os.Remove(path) // if this fails, net.ListenUnix reports a clearer error
 		}
 	}

@@ -204,6 +204,7 @@ func TestCrash_MayUndoUnsyncedRemove(t *testing.T) {
 	must(t, f.Sync())
 	must(t, m.SyncDir("/d"))
 	must(t, m.SyncDir("/"))
+	must(t, f.Close())
 	must(t, m.Remove("/d/a"))
 	// The removal was not synced, so the strictest crash brings the file back.
 	if got := readFile(t, m.CrashClone(nil), "/d/a"); got != "contents" {
@@ -341,6 +342,9 @@ func TestMem_EnforcesSizeLimit(t *testing.T) {
 	if _, err := f.WriteAt(make([]byte, 900), 0); err != nil {
 		t.Fatalf("WriteAt within allocated space = %v, want success", err)
 	}
+	must(t, f.Close())
+	f, err = m.Open("/a")
+	must(t, err)
 	must(t, m.Remove("/a"))
 	// A removed file occupies its space until the last handle is closed.
 	if m.Used() != 900 {

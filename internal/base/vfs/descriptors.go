@@ -2,17 +2,11 @@ package vfs
 
 import (
 	"context"
-	"errors"
 	"os"
-	"syscall"
 	"time"
-)
 
-// OutOfDescriptors reports whether err means that the process or the system has too many open
-// files. This condition is temporary and does not indicate a disk failure.
-func OutOfDescriptors(err error) bool {
-	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
-}
+	"github.com/prakashpandey/vegadb/internal/base/syserr"
+)
 
 const (
 	shortageTimeout = 5 * time.Second
@@ -23,8 +17,8 @@ const (
 // files.
 func openFile(name string, flag int) (f *os.File, err error) {
 	for start := time.Now(); ; time.Sleep(shortagePause) {
-		f, err = os.OpenFile(name, flag, filePerm)
-		if !OutOfDescriptors(err) || time.Since(start) > shortageTimeout {
+		f, err = openOnce(name, flag)
+		if !syserr.Is(err, syserr.OutOfDescriptors) || time.Since(start) > shortageTimeout {
 			return f, err
 		}
 	}
@@ -62,7 +56,7 @@ func (p descriptorWaiter) SyncDir(dir string) (err error) {
 // shouldRetry reports whether an operation that returned err should be retried. If so, it pauses
 // briefly before returning.
 func (p descriptorWaiter) shouldRetry(err error) bool {
-	if !OutOfDescriptors(err) || p.ctx.Err() != nil {
+	if !syserr.Is(err, syserr.OutOfDescriptors) || p.ctx.Err() != nil {
 		return false
 	}
 	time.Sleep(shortagePause)

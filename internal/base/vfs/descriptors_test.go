@@ -8,6 +8,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/syserr"
 )
 
 // The test lowers the open file limit to zero and restores it shortly afterward. Create must retry
@@ -24,7 +26,7 @@ func TestOpen_WaitsForADescriptor(t *testing.T) {
 	}
 	defer syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit)
 	name := filepath.Join(t.TempDir(), "file")
-	if _, err := os.Create(name); !OutOfDescriptors(err) {
+	if _, err := os.Create(name); !syserr.Is(err, syserr.OutOfDescriptors) {
 		t.Fatalf("os.Create with a descriptor limit of 0 = %v, want too many open files", err)
 	}
 	time.AfterFunc(10*shortagePause, func() { syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit) })

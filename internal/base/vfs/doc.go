@@ -34,6 +34,19 @@
 // This model guarantees less than current journaling file systems do, so code that is correct under
 // it is also correct on them.
 //
+// # Portability
+//
+// Unix allows several operations that Windows does not. [Mem] rejects them with [ErrNotPortable],
+// so that tests and simulations find them on every platform:
+//
+//   - removing or renaming a file that is locked or open for writing,
+//   - renaming a file over one that is open,
+//   - renaming a directory that contains an open file,
+//   - syncing a file that is open only for reading, and
+//   - creating a name that contains one of the characters <>:"|?*, or ends in a period or a space.
+//
+// A file that is open only for reading may be removed or renamed, and remains readable.
+//
 // # Limitations
 //
 // The interface does not support permissions, links or memory mapping, because VegaDB does not need

@@ -1,6 +1,9 @@
 package vfs
 
-import "io"
+import (
+	"cmp"
+	"io"
+)
 
 // Kind identifies a type of file system or file operation.
 type Kind uint8
@@ -195,8 +198,6 @@ func (f *injectFile) Allocate(off, n int64) error {
 }
 
 func (f *injectFile) Close() error {
-	if err := f.runHook(OpClose, 0, 0); err != nil {
-		return err
-	}
-	return f.File.Close()
+	// As with close(2), the file is closed even if the call fails.
+	return cmp.Or(f.runHook(OpClose, 0, 0), f.File.Close())
 }

@@ -1,6 +1,8 @@
 package vfs
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -114,6 +116,9 @@ func (m *Mem) Create(name string) (File, error) {
 		}
 		return m.open(old, name, true), nil
 	}
+	if err := checkName(base); err != nil {
+		return nil, pathError("create", name, err)
+	}
 	n := &memNode{}
 	m.change(link{dir, base, n})
 	return m.open(n, name, true), nil
@@ -141,6 +146,9 @@ func (m *Mem) openExisting(name string, write bool) (File, error) {
 
 func (m *Mem) open(n *memNode, name string, write bool) File {
 	n.open++
+	if write {
+		n.writers++
+	}
 	return &memFile{fs: m, node: n, name: name, write: write}
 }
 
@@ -157,6 +165,9 @@ func (m *Mem) Remove(name string) error {
 	}
 	if d, ok := dir.entries[base].(*memDir); ok && len(visibleNames(sortedKeys(d.entries))) > 0 {
 		return pathError("remove", name, syscall.ENOTEMPTY)
+	}
+	if err := checkMovable(dir.entries[base]); err != nil {
+		return pathError("remove", name, err)
 	}
 	m.change(link{dir, base, nil})
 	return nil
@@ -185,6 +196,12 @@ func (m *Mem) Rename(oldname, newname string) error {
 	if to.entries[newbase] == child {
 		return nil
 	}
+	if err := cmp.Or(checkMovable(child), checkName(newbase)); err != nil {
+		return pathError("rename", oldname, err)
+	}
+	if isOpen(to.entries[newbase]) {
+		return pathError("rename", newname, notPortable("the file to be replaced is open"))
+	}
 	m.change(link{to, newbase, child}, link{from, oldbase, nil})
 	return nil
 }
@@ -200,6 +217,9 @@ func (m *Mem) MkdirAll(dir string) error {
 	for _, part := range split(dir) {
 		switch next := current.entries[part].(type) {
 		case nil:
+			if err := checkName(part); err != nil {
+				return pathError("mkdir", dir, err)
+			}
 			d := newMemDir()
 			m.change(link{current, part, d})
 			current = d
@@ -261,15 +281,15 @@ func (m *Mem) Lock(name string) (io.Closer, error) {
 	if held {
 		return nil, fmt.Errorf("lock %s: %w", name, ErrLocked)
 	}
-	if _, err := m.Stat(name); err != nil {
-		f, err := m.Create(name)
-		if err != nil {
-			m.unlock(key)
-			return nil, err
-		}
-		f.Close()
+	f, err := m.OpenReadWrite(name)
+	if errors.Is(err, os.ErrNotExist) {
+		f, err = m.Create(name)
 	}
-	return &memLock{fs: m, key: key}, nil
+	if err != nil {
+		m.unlock(key)
+		return nil, err
+	}
+	return &memLock{fs: m, key: key, file: f}, nil
 }
 
 func (m *Mem) unlock(key string) {
@@ -281,11 +301,15 @@ func (m *Mem) unlock(key string) {
 type memLock struct {
 	fs   *Mem
 	key  string
+	file File
 	once sync.Once
 }
 
 func (l *memLock) Close() error {
-	l.once.Do(func() { l.fs.unlock(l.key) })
+	l.once.Do(func() {
+		l.file.Close()
+		l.fs.unlock(l.key)
+	})
 	return nil
 }
 

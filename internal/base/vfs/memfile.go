@@ -16,6 +16,7 @@ type memNode struct {
 	pending  []memWrite // changes since the last Sync, oldest first
 	links    int        // number of current directory entries for the file
 	open     int        // number of open handles
+	writers  int        // number of those handles that permit writing
 	released bool       // the file was deleted and its space released
 }
 
@@ -183,6 +184,9 @@ func (f *memFile) writeAt(p []byte, off int64) error {
 
 func (f *memFile) Sync() error {
 	return f.use("sync", false, func() error {
+		if !f.write {
+			return notPortable("the file is open only for reading")
+		}
 		f.node.sync()
 		return nil
 	})
@@ -219,6 +223,9 @@ func (f *memFile) Close() error {
 	return f.use("close", false, func() error {
 		f.closed = true
 		f.node.open--
+		if f.write {
+			f.node.writers--
+		}
 		f.fs.release(f.node)
 		return nil
 	})

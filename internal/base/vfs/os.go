@@ -32,7 +32,7 @@ func (osFS) OpenReadWrite(name string) (File, error) {
 }
 
 func (osFS) Remove(name string) error {
-	err := os.Remove(name)
+	err := remove(name)
 	// ErrExist means that name is a non-empty directory. It can still be removed if it contains
 	// only incidental files, such as .DS_Store, which List omits.
 	if !errors.Is(err, os.ErrExist) {
@@ -45,10 +45,10 @@ func (osFS) Remove(name string) error {
 	for _, e := range entries {
 		_ = os.Remove(filepath.Join(name, e.Name())) // on failure, the final Remove fails too
 	}
-	return os.Remove(name)
+	return remove(name)
 }
 
-func (osFS) Rename(oldname, newname string) error { return os.Rename(oldname, newname) }
+func (osFS) Rename(oldname, newname string) error { return rename(oldname, newname) }
 
 func (osFS) MkdirAll(dir string) error { return os.MkdirAll(dir, dirPerm) }
 

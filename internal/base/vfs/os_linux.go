@@ -2,7 +2,6 @@ package vfs
 
 import (
 	"errors"
-	"fmt"
 	"os"
 
 	"golang.org/x/sys/unix"
@@ -24,22 +23,5 @@ func syncData(f *os.File) error {
 		if !errors.Is(err, unix.EINTR) {
 			return &os.PathError{Op: "fdatasync", Path: f.Name(), Err: err}
 		}
-	}
-}
-
-// allocate implements File.Allocate with fallocate.
-func allocate(f *os.File, off, n int64) error {
-	fd := int(f.Fd())
-	for {
-		err := unix.Fallocate(fd, 0, off, n)
-		switch {
-		case err == nil:
-			return nil
-		case errors.Is(err, unix.EINTR):
-			continue
-		case errors.Is(err, unix.EOPNOTSUPP), errors.Is(err, unix.ENOSYS):
-			return fmt.Errorf("allocate %s: %w", f.Name(), errors.ErrUnsupported)
-		}
-		return &os.PathError{Op: "fallocate", Path: f.Name(), Err: err}
 	}
 }

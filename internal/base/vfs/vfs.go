@@ -8,6 +8,10 @@ import (
 // ErrLocked is returned by [FS.Lock] when another process holds the lock.
 var ErrLocked = errors.New("locked by another process")
 
+// ErrCopyOnWrite is returned by [File.Allocate] for a file whose blocks cannot be overwritten in
+// place, and which has to be replaced with a new file to change that.
+var ErrCopyOnWrite = errors.New("the file is copy-on-write")
+
 // FS is a file system. Paths use the platform's syntax, and all methods are safe for concurrent
 // use. Operations on a file that does not exist return an error that matches os.ErrNotExist.
 type FS interface {
@@ -18,9 +22,11 @@ type FS interface {
 	// OpenReadWrite opens an existing file for reading and writing.
 	OpenReadWrite(name string) (File, error)
 	// Remove removes a file or an empty directory. A directory is empty if List returns no names
-	// for it.
+	// for it. The file must not be open for writing.
 	Remove(name string) error
-	// Rename atomically renames a file, replacing any existing file with the new name.
+	// Rename atomically renames a file, replacing any existing file with the new name. The file
+	// must not be open for writing, and the file that it replaces must not be open at all. A
+	// directory can be renamed only while none of its files is open.
 	Rename(oldname, newname string) error
 	// MkdirAll creates a directory and its parents. It is not an error if the directory exists.
 	MkdirAll(dir string) error
@@ -60,7 +66,7 @@ type File interface {
 	io.Closer
 	// Sync makes the file's contents and size durable, like fdatasync. It does not sync the file's
 	// directory entry, which requires [FS.SyncDir]. If Sync fails, the state of the data on disk is
-	// unknown, even if a later call succeeds.
+	// unknown, even if a later call succeeds. The file must be open for writing.
 	Sync() error
 	// Truncate changes the size of the file. If the file grows, the new bytes read as zeros.
 	Truncate(size int64) error
@@ -69,6 +75,10 @@ type File interface {
 	// unchanged, and bytes that were never written read as zeros. If the file system cannot reserve
 	// blocks, the error matches errors.ErrUnsupported, and the caller can write zeros to achieve
 	// the same effect.
+	//
+	// On btrfs, Allocate also disables copy-on-write, which is possible only while a file is empty.
+	// For an existing file that has it enabled, Allocate reserves the blocks and then returns
+	// [ErrCopyOnWrite].
 	Allocate(off, n int64) error
 	// BypassCache switches WriteAt to direct I/O, which bypasses the page cache, if the file system
 	// supports it. This saves CPU time when every write is synced and the data is not read back.

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"testing"
 )
@@ -41,6 +42,46 @@ func TestImplementations_Agree(t *testing.T) {
 				check(t, fs, dir)
 			})
 		}
+	}
+}
+
+// On Windows, this test also checks that the real file system rejects the same operations.
+func TestMem_RejectsWhatWindowsRejects(t *testing.T) {
+	check := func(t *testing.T, fs FS, dir string) {
+		path := func(name string) string { return filepath.Join(dir, name) }
+		must(t, fs.MkdirAll(path("d")))
+		writeFile(t, fs, path("closed"), "x")
+		writeFile(t, fs, path("d/read"), "x")
+		reader, err := fs.Open(path("d/read"))
+		must(t, err)
+		defer reader.Close()
+		writer, err := fs.Create(path("written"))
+		must(t, err)
+		defer writer.Close()
+		lock, err := fs.Lock(path("locked"))
+		must(t, err)
+		defer lock.Close()
+		_, createErr := fs.Create(path("why?"))
+		errs := map[string]error{
+			"removing a file that is open for writing": fs.Remove(path("written")),
+			"renaming a file that is open for writing": fs.Rename(path("written"), path("new")),
+			"removing a locked file":                   fs.Remove(path("locked")),
+			"replacing an open file":                   fs.Rename(path("closed"), path("d/read")),
+			"creating a file with an invalid name":     createErr,
+		}
+		if _, isMem := fs.(*Mem); isMem { // Wine, unlike Windows, allows these
+			errs["syncing a file that is open for reading"] = reader.Sync()
+			errs["renaming a directory with an open file"] = fs.Rename(path("d"), path("e"))
+		}
+		for operation, err := range errs {
+			if err == nil {
+				t.Errorf("%s succeeded on %T, want an error", operation, fs)
+			}
+		}
+	}
+	check(t, NewMem(), "/")
+	if runtime.GOOS == "windows" {
+		check(t, OS(), t.TempDir())
 	}
 }
 
@@ -185,7 +226,11 @@ func checkRemoveOpen(t *testing.T, fs FS, dir string) {
 	writeFile(t, fs, name, "kept")
 	f, err := fs.Open(name)
 	must(t, err)
-	must(t, fs.Remove(name))
+	must(t, fs.Rename(name, name+"2"))
+	must(t, fs.Remove(name+"2"))
+	if names, err := fs.List(dir); len(names) > 0 || err != nil {
+		t.Errorf("while the removed file is open, List() = %v, %v, want no names", names, err)
+	}
 	b := make([]byte, 4)
 	if _, err := f.ReadAt(b, 0); err != nil || string(b) != "kept" {
 		t.Errorf(`ReadAt on a removed file read %q, %v, want "kept"`, b, err)

@@ -11,10 +11,10 @@ import (
 	"net"
 	"regexp"
 	"strings"
-	"syscall"
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/network"
+	"github.com/prakashpandey/vegadb/internal/base/syserr"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -266,7 +266,7 @@ func errorHint(err error, code int) string {
 		if errors.Is(err, resp.ErrClosedByServer) { // closed before the first reply
 			return "if the server uses TLS, add --tls or --tls-ca"
 		}
-		if errors.Is(err, syscall.ECONNRESET) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		if syserr.Is(err, syserr.ConnectionReset) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 			return "the server closed the connection: is this the client port (default 8342) rather than " +
 				"the peer or metrics port?"
 		}
@@ -297,7 +297,7 @@ func (a *app) report(err error) int {
 	switch {
 	case errors.As(err, &silent):
 		return silent.code
-	case errors.Is(err, syscall.EPIPE) && !errors.As(err, new(*net.OpError)):
+	case syserr.Is(err, syserr.BrokenPipe) && !errors.As(err, new(*net.OpError)):
 		// A broken pipe to the server is a real failure, and is reported below.
 		return exitOK // the reader closed our output, as in "scan | head"
 	}

@@ -47,7 +47,8 @@ func TestConfigRewrite_ReplacesTheFileBehindALink(t *testing.T) {
 	if err != nil || string(text) != want {
 		t.Errorf("reading the rewritten file returned %q, %v, want %q", text, err, want)
 	}
-	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o640 {
+	hasModes := runtime.GOOS != "windows"
+	if info, err := os.Stat(file); err != nil || (hasModes && info.Mode().Perm() != 0o640) {
 		t.Errorf("the rewritten file has mode %v (error %v), want 0640", info.Mode(), err)
 	}
 	if files, _ := os.ReadDir(dir); len(files) != 2 {

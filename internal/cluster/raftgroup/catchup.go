@@ -11,7 +11,7 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/prakashpandey/vegadb/internal/base/fifo"
-	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/base/syserr"
 )
 
 // This file lets a lagging follower catch up from the leader's on-disk log instead of from a
@@ -237,7 +237,7 @@ func (h *Host) LogWasRead(q *LogRead) {
 			c.stop()
 		case c.probing || from != c.sent+1:
 			// The follower's position changed during the read, so the result is discarded.
-		case vfs.OutOfDescriptors(e.err):
+		case syserr.Is(e.err, syserr.OutOfDescriptors):
 			// Running out of file descriptors is temporary, so retry later instead of sending a
 			// snapshot.
 			c.readAt = h.now + h.electionMs()

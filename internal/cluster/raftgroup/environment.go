@@ -79,9 +79,10 @@ type DiskMonitor interface {
 	// particular proposal is too large for the remaining log space. Returning an error rejects the
 	// proposal. The error should be wal.ErrBusy if another node could accept the proposal.
 	NoSpace(group uint32, doesNotFit bool) error
-	// Full is called when the disk becomes full and when it stops being full. freeBytes is the
-	// space that remains for the log.
-	Full(full bool, freeBytes int64)
+	// Full is called when the disk becomes full and when it stops being full. acceptsDeletions is
+	// true if it is full but has space for proposals with Deletes set, and Full is also called when
+	// that changes. freeBytes is the space that remains for the log.
+	Full(full, acceptsDeletions bool, freeBytes int64)
 	// Stalled is called when the disk has been unresponsive for StallTimeout, and again when it
 	// recovers.
 	Stalled(stalled bool)
@@ -103,5 +104,5 @@ func (unsupervised) RoutingError(uint32) error  { return ErrNotLeader }
 func (unsupervised) Changed(uint32)             {}
 func (unsupervised) Maintain()                  {}
 func (unsupervised) NoSpace(uint32, bool) error { return wal.ErrNoSpace }
-func (unsupervised) Full(bool, int64)           {}
+func (unsupervised) Full(bool, bool, int64)     {}
 func (unsupervised) Stalled(bool)               {}

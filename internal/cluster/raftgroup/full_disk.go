@@ -24,6 +24,9 @@ import (
 //     group commands. Log truncation also depends on the second half, because it rewrites the hard
 //     states and may need a meta group entry. A node that spent this half on writes could never
 //     truncate its log, and would remain full forever.
+//   - Deletions may use the first quarter of the reserve, because they make the snapshots smaller.
+//     A node tells the others whether any of that quarter is left. The second quarter leaves space
+//     for the deletions that are in flight when it runs out.
 //   - A write is accepted only if the log has space for its record. Checking at append time would
 //     be too late, because Raft already depends on the record by then. One iteration can accept
 //     many writes, so each write claims its space up front.
@@ -67,11 +70,16 @@ func (w *logWriter) checkSpace() {
 		needed = w.reserve
 	}
 	full := w.HasBacklog() || (limited && (free < needed || w.NowMs() < w.fullUntil))
-	if full != w.full {
+	acceptsDeletions := full && !w.HasBacklog() && w.freeBytes > w.keptFromDeletions()
+	if full != w.full || acceptsDeletions != w.acceptsDeletions {
 		w.full = full
-		w.disk.Full(full, free+reserveLeft)
+		w.acceptsDeletions = acceptsDeletions
+		w.disk.Full(full, acceptsDeletions, w.freeBytes)
 	}
 }
+
+// keptFromDeletions returns the size of the part of the reserve that deletions may not use.
+func (w *logWriter) keptFromDeletions() int64 { return w.reserve / 4 * 3 }
 
 // claim reserves log space for entries with the given payload sizes, so that their records can be
 // appended later in this iteration and still leave keep bytes free. It blocks while the log
@@ -148,6 +156,9 @@ func (w *logWriter) admit(p *Proposal) error {
 	// Essential entries may use the reserve, so they are admitted even when the disk is full.
 	if w.host.traits(p.Group, p.Entry).Essential {
 		return nil
+	}
+	if p.Deletes {
+		return w.claim(w.keptFromDeletions(), len(p.Entry))
 	}
 	err := w.claim(w.reserve, len(p.Entry))
 	noSpace := errors.Is(err, wal.ErrNoSpace)

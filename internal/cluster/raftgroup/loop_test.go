@@ -77,9 +77,9 @@ func (w *fakeEnv) NoSpace(_ uint32, doesNotFit bool) error {
 	w.record("no space, lacks %v", doesNotFit)
 	return w.rejectWith
 }
-func (w *fakeEnv) Full(full bool, _ int64) { w.record("full %v", full) }
-func (w *fakeEnv) Stalled(stalled bool)    { w.record("stalled %v", stalled) }
-func (w *fakeEnv) Maintain()               { w.record("maintain") }
+func (w *fakeEnv) Full(full, _ bool, _ int64) { w.record("full %v", full) }
+func (w *fakeEnv) Stalled(stalled bool)       { w.record("stalled %v", stalled) }
+func (w *fakeEnv) Maintain()                  { w.record("maintain") }
 func (w *fakeEnv) SendParts(to ring.NodeID, _ ...[]byte) bool {
 	w.record("send %d", to[0])
 	return true

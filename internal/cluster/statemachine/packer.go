@@ -120,7 +120,7 @@ func Classify(entry []byte) raftgroup.Traits {
 	return raftgroup.Traits{
 		Exclusive: splits,
 		// Locks also block reads, so a Finish or Fence must not wait for disk space. There can be
-		// only a few of them, because no new transaction is prepared while the disk is full.
+		// only a few of them, because a full disk limits the transactions that are prepared.
 		Essential: isMessage && !txn.IsPrepare(message),
 		// Urgent entries are sent to all followers without delay. The coordinator reads the keys
 		// for its next transaction from its local replica, which may be a follower.

@@ -10,10 +10,10 @@ import (
 	"log/slog"
 	"net"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/base/syserr"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
@@ -84,7 +84,7 @@ func (t *Transport) serve(c *conn) {
 		t.failures.add(from)
 		// Don't log connections that close without sending anything. Port scanners and load
 		// balancer health checks do this routinely, and some of them reset the connection.
-		hungUp := err == io.EOF || errors.Is(err, syscall.ECONNRESET)
+		hungUp := err == io.EOF || syserr.Is(err, syserr.ConnectionReset)
 		if !hungUp && t.ctx.Err() == nil && t.logLimiter.allow("handshake "+from) {
 			t.log.Warn("handshake on the peer port failed",
 				"from", c.RemoteAddr(), "error", err)

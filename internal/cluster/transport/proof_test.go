@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -232,7 +233,8 @@ func TestSecret_FileIsCreatedOnceAndValidated(t *testing.T) {
 			t.Errorf("call %d: CreateSecret() = %v, %v, want %v, nil", i, created, err, want)
 		}
 	}
-	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
+	hasModes := runtime.GOOS != "windows"
+	if info, err := os.Stat(path); err != nil || (hasModes && info.Mode().Perm() != 0o600) {
 		t.Errorf("Stat() of the secret file = %v, %v, want mode 0600", info, err)
 	}
 	secret, err := ReadSecret(path)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -207,7 +208,7 @@ func TestDirectory_DetectsEveryBitFlipAndTruncationOfATextFile(t *testing.T) {
 		mustReject := func(what string, b []byte) {
 			writeAll(t, fs, path, b)
 			if _, err := Open(fs, testDir, testWant(0, 1)); !errors.Is(err, ErrCorrupt) ||
-				!strings.Contains(err.Error(), path) {
+				!strings.Contains(err.Error(), filepath.Clean(path)) {
 				t.Errorf("%s, %s: Open error = %v, want a corruption error that includes the path", file, what, err)
 			}
 		}

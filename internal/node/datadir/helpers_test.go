@@ -30,7 +30,7 @@ import (
 // groups have separate snapshots but share one write-ahead log. A group's low watermark is the
 // index up to which its log may have been truncated, so recovery must reach at least that index.
 
-const testDir = "/srv/vega"
+var testDir = filepath.FromSlash("/srv/vega")
 
 func check(t testing.TB, err error) {
 	t.Helper()

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"maps"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -299,7 +300,7 @@ func TestCheck_ReportsCorruptionAndChangesNothing(t *testing.T) {
 					r.Verdict, r.Startable, r.Applied, c.verdict, !c.unrepairable)
 			}
 			for _, s := range c.wantText {
-				if !strings.Contains(reportText(&r), s) {
+				if !strings.Contains(filepath.ToSlash(reportText(&r)), s) {
 					t.Errorf("the report does not contain %q", s)
 				}
 			}
@@ -356,7 +357,7 @@ func TestRepair_MakesTheDirectoryStartableAndDeletesNothing(t *testing.T) {
 func assertNothingDeleted(t *testing.T, before, after map[string]string) {
 	t.Helper()
 	for path, content := range before {
-		if strings.HasSuffix(path, "/") || strings.HasSuffix(path, "/FLOORS") || content == "" {
+		if strings.HasSuffix(path, "/") || filepath.Base(path) == "FLOORS" || content == "" {
 			continue
 		}
 		found := false

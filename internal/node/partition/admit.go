@@ -155,7 +155,7 @@ func (w raftWriter) admit(part *Part) (err error) {
 	if writes == nil {
 		return nil
 	}
-	if err := w.Writer.spaceFor(p, false); err != nil {
+	if err := w.admitToDisk(part, writes); err != nil {
 		return err
 	}
 	p.admitted, err = p.admission.AdmitProposal(p.Table, writes)
@@ -221,6 +221,36 @@ func (w raftWriter) tooLarge(entry []byte) bool {
 		return size > wal.FormatRecordBytes-prepareBytes
 	}
 	return size-min(command.OnceBytes(entry), limit) > limit || size > wal.FormatRecordBytes
+}
+
+// admitToDisk returns an error if the replicas do not have enough disk space for a write.
+func (w raftWriter) admitToDisk(part *Part, writes []byte) error {
+	if !w.Own.HasFlag(peers.DiskFull) && !w.Peers.AnyHasFlag(peers.DiskFull) {
+		return nil
+	}
+	p := part.Partition
+	if isClientWrite(writes, part.Sink) && w.Commands.OnlyDeletes(writes) {
+		part.deletesOnFullDisk = w.hasSpaceForDeletions(p)
+	}
+	if part.deletesOnFullDisk {
+		return nil
+	}
+	return w.Writer.spaceFor(p, false)
+}
+
+// hasSpaceForDeletions reports whether this node and a quorum of p's voters can store a deletion.
+// An entry that a quorum cannot store must not be proposed, because it would also prevent the next
+// leader from serving reads.
+func (s *Set) hasSpaceForDeletions(p *Partition) bool {
+	disks := raftgroup.Disks{
+		Self: s.Leaders.Self(),
+		Full: s.Own.HasFlag(peers.DiskFull) && !s.Own.AcceptsDeletions.Load(),
+		PeerFull: func(node ring.NodeID) bool {
+			flags := s.Peers.Flags(node)
+			return flags&(peers.DiskFull|peers.AcceptsDeletions) == peers.DiskFull || s.Peers.Silent(node)
+		},
+	}
+	return disks.WriteError(p.raft.Configuration()) == nil
 }
 
 // spaceFor returns an error if the replicas do not have enough disk space for a write to p (see

@@ -95,13 +95,23 @@ func (l *Log) DurabilityName() string {
 
 // append appends the records as one log batch. The write's first part determines the limits: an
 // internal entry may use the log's reserved space, and a large one may exceed the usual record
-// size.
+// size. If the disk is full, a deletion may use part of the reserved space too.
 func (l *Log) append(first *Part, records ...*wal.Record) (pos uint64, err error) {
 	switch {
 	case first.Internal:
 		return l.wal.AppendReserved(records...)
 	case first.Large:
-		return l.wal.AppendLarge(records...)
+		pos, err = l.wal.AppendLarge(records...)
+	default:
+		pos, err = l.wal.Append(records...)
 	}
-	return l.wal.Append(records...)
+	if err != wal.ErrNoSpace {
+		return pos, err
+	}
+	for _, record := range records {
+		if !first.Partition.set.Commands.OnlyDeletes(record.Payload) {
+			return 0, err
+		}
+	}
+	return l.wal.AppendDeletion(records...)
 }

@@ -71,6 +71,7 @@ func (w raftWriter) propose(part *Part, now int64, owned bool) error {
 		p.admission.Reserve(p.admitted, entry, now)
 	}
 	proposal := raftgroup.Proposal{Group: GroupID(p.Number), Entry: entry, Owned: owned, Waiter: part.Sink}
+	proposal.Deletes = part.deletesOnFullDisk
 	// The leader may acknowledge a write before it is committed if the client asked for that and
 	// the result is known in advance.
 	if early, ok := part.Sink.(LeaderWaiter); ok && early.LeaderAcks() && command.Unconditional(entry) {

@@ -2,9 +2,8 @@ package partition
 
 import (
 	"context"
-	"errors"
-	"syscall"
 
+	"github.com/prakashpandey/vegadb/internal/base/syserr"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -66,7 +65,7 @@ func (w *Writer) SubmitAtomic(ctx context.Context, parts []Part, loads []*Sidelo
 			return err
 		})
 	}
-	if errors.Is(err, syscall.ENOSPC) {
+	if syserr.Is(err, syserr.NoSpace) {
 		err = wal.ErrNoSpace
 	}
 	return pos, err

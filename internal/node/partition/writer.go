@@ -77,4 +77,8 @@ type Part struct {
 	// Large allows a write on a standalone node to exceed Config.MaxRecordBytes. The caller must
 	// have reserved the memory for it.
 	Large bool
+
+	// deletesOnFullDisk is set by raftWriter.admit for a deletion that may use the log's reserved
+	// space.
+	deletesOnFullDisk bool
 }

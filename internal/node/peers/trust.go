@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"syscall"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/syserr"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -226,5 +226,5 @@ func isAbsent(err error) bool {
 	if rejected, ok := errors.AsType[*transport.RejectedError](err); ok {
 		return rejected.Code == transport.WrongNode || rejected.Code == transport.OwnAddress
 	}
-	return errors.Is(err, syscall.ECONNREFUSED)
+	return syserr.Is(err, syserr.ConnectionRefused)
 }

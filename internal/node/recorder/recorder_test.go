@@ -350,3 +350,25 @@ func TestFlush_KeepsTheBuffersUntilThePartitionIsIdle(t *testing.T) {
 		}
 	}
 }
+
+// The file is open while it is synced, so it can be deleted only afterward.
+func TestSeal_DeletesAFileThatWasTrimmedDuringItsSync(t *testing.T) {
+	var g *rig
+	g = newRig(t, vfs.NewMem(), func(o *Options) {
+		o.FS = vfs.Inject(o.FS, func(op vfs.Op) error {
+			if op.Kind == vfs.OpSync {
+				g.track.io.Lock()
+				defer g.track.io.Unlock()
+				if err := g.track.remove(g.track.files[0]); err != nil {
+					t.Errorf("remove() during the sync = %v, want nil", err)
+				}
+			}
+			return nil
+		})
+	})
+	g.put(1, []byte("value"))
+	g.track.Seal(t.Context())
+	if names, err := g.fs.List(g.Dir); len(names) > 0 || err != nil {
+		t.Errorf("after Seal, List() = %v, %v, want no files", names, err)
+	}
+}

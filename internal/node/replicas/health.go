@@ -50,9 +50,12 @@ func (s *Supervisor) checkProgress() {
 // Full is called with true when this node's disk becomes full, and with false when space is
 // available again. It notifies the peers and schedules an early maintenance pass, in which
 // leadership can move.
-func (s *Supervisor) Full(full bool, freeBytes int64) {
+func (s *Supervisor) Full(full, acceptsDeletions bool, freeBytes int64) {
 	s.Logger.Debug("disk space", "full", full, "freeBytes", freeBytes) // package status logs the warning
-	s.Gossip.SetFlag(peers.DiskFull, full)
+	s.Own.AcceptsDeletions.Store(acceptsDeletions)
+	if changed := s.Gossip.SetFlag(peers.DiskFull, full); !changed {
+		s.Gossip.Broadcast() // only acceptsDeletions has changed
+	}
 	s.Mover.schedule.soon.Store(true)
 }
 

@@ -3,9 +3,9 @@ package snapshots
 import (
 	"errors"
 	"math"
-	"syscall"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/syserr"
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
@@ -57,7 +57,7 @@ func (p *roundBackoff) expired(nowMs int64) bool {
 func (p *roundBackoff) roundEnded(nowMs int64, err error, logFull bool) (again bool) {
 	p.futileRounds++
 	p.freeAtFailure = math.MaxUint64
-	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+	if syserr.Is(err, syserr.NoSpace) {
 		p.freeAtFailure, _ = p.freeBytes()
 	}
 	switch {

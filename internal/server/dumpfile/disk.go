@@ -11,9 +11,9 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"syscall"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/syserr"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 )
 
@@ -56,7 +56,7 @@ func (f *File) probe() error {
 	if err == nil {
 		return errors.Join(file.Close(), f.FS.Remove(name))
 	}
-	if missing && (errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS)) {
+	if missing && (errors.Is(err, fs.ErrPermission) || syserr.Is(err, syserr.ReadOnly)) {
 		return errUnused
 	}
 	return err

@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-const testDir = "/data/snapshots"
+var testDir = filepath.FromSlash("/data/snapshots")
 
 // sliceSource is a Source backed by a slice. Like a real view, it overwrites the entries returned
 // by Next on the following call, which exposes callers that retain them. It returns at most seven

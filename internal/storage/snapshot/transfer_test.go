@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"reflect"
 	"runtime"
 	"slices"
@@ -294,7 +295,7 @@ func TestTransfer_BeforePublishErrorPreventsPublishing(t *testing.T) {
 		if !bytes.Equal(readFile(t, fs.CrashClone(nil), testDir+"/"+names[0]), file) {
 			t.Error("the file's contents are not durable when BeforePublish is called")
 		}
-		if info.Path != testDir+"/"+names[0] || !bytes.Equal(info.State, sent.State) || info.Entries != 5 {
+		if info.Path != filepath.Join(testDir, names[0]) || !bytes.Equal(info.State, sent.State) || info.Entries != 5 {
 			t.Errorf("BeforePublish was called with %+v, want the temporary path, the state and 5 entries", info)
 		}
 		return errRejected

@@ -134,9 +134,9 @@
 //
 // A segment's blocks are allocated before the segment is used, so there is always space for an
 // accepted append. When the disk is full, [Log.Append] leaves the last part of the allocated space
-// for [Log.AppendReserved], and [Log.FreeBytes] reports how much remains. The log also keeps
-// Options.SpareBytes of the disk free for other files, such as snapshots. Before it gives up on
-// creating a segment, it calls Options.FreeDiskSpace to reclaim space.
+// for [Log.AppendDeletion] and [Log.AppendReserved], and [Log.FreeBytes] reports how much remains.
+// The log also keeps Options.SpareBytes of the disk free for other files, such as snapshots. Before
+// it gives up on creating a segment, it calls Options.FreeDiskSpace to reclaim space.
 //
 // # Assumptions about the disk
 //
@@ -147,9 +147,10 @@
 //     its new value, and for the neighbors' bytes the two are equal. Writes reach the disk in whole
 //     4 KiB blocks, from the page cache or, under policy Always, through direct I/O.
 //   - Renames are atomic, and a directory's entries are durable once the directory has been synced.
-//   - Overwriting allocated blocks does not require additional space. Copy-on-write file systems
-//     violate this assumption, so a write to them may fail when the disk is full. The process then
-//     exits, and no acknowledged write is lost.
+//   - Overwriting allocated blocks does not require additional space. On btrfs, the log disables
+//     copy-on-write for its files to make this true. ZFS, APFS and blocks that are shared with a
+//     file system snapshot violate the assumption, so a write may fail when the disk is full. The
+//     process then exits, and no acknowledged write is lost.
 //
 // If the very last batch written before a crash decays, it is indistinguishable from a torn write
 // and is discarded.

@@ -6,6 +6,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/syserr"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
@@ -145,7 +146,7 @@ func (l *Log) addSegment(number uint64, size int64) (worked bool, err error) {
 	if err == nil {
 		l.bypassCache(s.f)
 	}
-	full := isNoSpace(err) || vfs.OutOfDescriptors(err)
+	full := syserr.Is(err, syserr.NoSpace) || syserr.Is(err, syserr.OutOfDescriptors)
 	if err != nil && !full {
 		return false, fmt.Errorf("prepare log: %w", err)
 	}
@@ -211,10 +212,6 @@ func (l *Log) checkSpare(size int64) error {
 	return fmt.Errorf("%d bytes are free, but %d are reserved for snapshots: %w", free, spare, syscall.ENOSPC)
 }
 
-func isNoSpace(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
-}
-
 // zeroingHelps reports whether zeroing ahead makes the log faster. Zeroing saves one file system
 // journal commit per sync, but causes every byte to be written twice, which is a net loss for large
 // batches. l.mu must be held.
@@ -261,6 +258,11 @@ func (l *Log) zeroAhead() (worked bool, err error) {
 	l.mu.Lock()
 	next, ahead := l.nextZeros()
 	needed := l.zeroingHelps() && !l.closing && next.seg != nil && ahead < l.zeroTarget()
+	if needed {
+		// Prevent the segment from being truncated for as long as it is open here.
+		l.zeroing = zeroRange{seg: next.seg}
+		defer l.endZeroing()
+	}
 	l.mu.Unlock()
 	if !needed {
 		return false, nil
@@ -269,7 +271,7 @@ func (l *Log) zeroAhead() (worked bool, err error) {
 	// per descriptor. If the descriptor were shared, the sync below could consume an error that the
 	// writer needs to see, and the writer would then acknowledge lost data.
 	f, err := l.o.FS.OpenReadWrite(next.seg.name)
-	if vfs.OutOfDescriptors(err) {
+	if syserr.Is(err, syserr.OutOfDescriptors) {
 		// Zeroing is optional, and the next write wakes this goroutine to try again.
 		return false, nil
 	}
@@ -291,20 +293,21 @@ func (l *Log) zeroAhead() (worked bool, err error) {
 	err = writeZeros(f, next.from, next.to, l.zeros)
 	l.mu.Lock()
 	next.seg.zeroed = next.to
-	// The zeros are written, so let writers proceed. Keep seg set until the sync has finished,
-	// which prevents the segment from being truncated.
+	// The zeros are written, so let writers proceed.
 	l.zeroing = zeroRange{seg: next.seg}
 	l.zeroed.Broadcast()
 	l.mu.Unlock()
 	if err == nil {
 		err = f.Sync()
 	}
-	err = errors.Join(err, f.Close())
-	l.mu.Lock()
-	l.zeroing = zeroRange{}
-	l.mu.Unlock()
-	if err != nil {
+	if err := errors.Join(err, f.Close()); err != nil {
 		return false, fmt.Errorf("write zeros ahead in the log: %w", err)
 	}
 	return true, nil
+}
+
+func (l *Log) endZeroing() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.zeroing = zeroRange{}
 }

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/prakashpandey/vegadb/internal/base/syserr"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
@@ -57,7 +58,7 @@ func (l *Log) load(replay func(Record) error) error {
 // createFirstSegment initializes a new log by creating segment 1.
 func (l *Log) createFirstSegment() error {
 	s, err := createSegment(l.o.FS, l.o.Dir, 1, l.o.SegmentBytes, l.o.Clock())
-	if isNoSpace(err) {
+	if syserr.Is(err, syserr.NoSpace) {
 		return fmt.Errorf("%w: %w", ErrNoSpace, err)
 	}
 	if err != nil {
@@ -110,6 +111,7 @@ func (l *Log) discardTorn(w *walk) error {
 // adopt initializes the log from the segments that the walk found. It syncs the segments that are
 // not known to be durable, and keeps open the ones that will be written to.
 func (l *Log) adopt(w *walk) error {
+	anyCopyOnWrite := false
 	for i, found := range slices.Concat(w.kept, w.later) {
 		s := &segment{
 			identity: found.identity, name: found.name, capacity: found.size, zeroed: found.end,
@@ -134,9 +136,11 @@ func (l *Log) adopt(w *walk) error {
 			s.close()
 			continue
 		}
-		if err := l.allocateBlocks(s, found.end); err != nil {
+		copyOnWrite, err := l.allocateBlocks(s, found.end)
+		if err != nil {
 			return err
 		}
+		anyCopyOnWrite = anyCopyOnWrite || copyOnWrite
 		l.bypassCache(s.f)
 	}
 	l.tailIndex = len(w.kept) - 1
@@ -146,21 +150,26 @@ func (l *Log) adopt(w *walk) error {
 	// durable or synced above.
 	l.syncedSeq = w.next - 1
 	l.endsInMark = w.marked
+	if anyCopyOnWrite {
+		return l.replaceCopyOnWrite()
+	}
 	return nil
 }
 
 // allocateBlocks allocates the blocks of a segment that will be written to, because a file that was
 // copied may be sparse. If the disk is full, the segment is treated as ending at offset end, and
-// the log starts out waiting for space.
-func (l *Log) allocateBlocks(s *segment, end int64) error {
-	err := s.f.Allocate(0, s.capacity)
+// the log starts out waiting for space. It reports whether the file is copy-on-write.
+func (l *Log) allocateBlocks(s *segment, end int64) (copyOnWrite bool, err error) {
+	err = s.f.Allocate(0, s.capacity)
 	switch {
 	case err == nil, errors.Is(err, errors.ErrUnsupported):
-		return nil
-	case isNoSpace(err):
+		return false, nil
+	case errors.Is(err, vfs.ErrCopyOnWrite):
+		return true, nil
+	case syserr.Is(err, syserr.NoSpace):
 		s.capacity = end
 		l.noSpace = true
-		return nil
+		return false, nil
 	}
-	return fmt.Errorf("prepare log: %w", err)
+	return false, fmt.Errorf("prepare log: %w", err)
 }

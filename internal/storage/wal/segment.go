@@ -56,9 +56,7 @@ func segmentNumber(base string) (uint64, bool) {
 	return n, err == nil && n > 0
 }
 
-// createSegment creates an empty segment and allocates all of its blocks. The file is renamed into
-// place only after its header and size are durable, and the new name is durable when createSegment
-// returns. An invalid header therefore always indicates corruption, never an interrupted creation.
+// createSegment creates an empty segment and allocates all of its blocks.
 func createSegment(fs vfs.FS, dir string, number uint64, size int64, now time.Time) (*segment, error) {
 	var salt [8]byte
 	rand.Read(salt[:]) // never fails
@@ -68,10 +66,27 @@ func createSegment(fs vfs.FS, dir string, number uint64, size int64, now time.Ti
 		capacity: size,
 		zeroed:   headerBytes,
 	}
+	err := s.createFile(fs, size, func(f vfs.File) error {
+		_, err := f.WriteAt(header{identity: s.identity, created: now.UnixMilli()}.encode(), 0)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// createFile creates or replaces the segment's file, and opens it as s.f. It allocates size bytes,
+// and calls fill to write the contents.
+//
+// The file is renamed into place only after its contents and size are durable, and the new name is
+// durable when createFile returns. An invalid header therefore always indicates corruption, never
+// an interrupted creation.
+func (s *segment) createFile(fs vfs.FS, size int64, fill func(vfs.File) error) error {
 	tmp := s.name + tmpSuffix
 	f, err := fs.Create(tmp)
 	if err != nil {
-		return nil, fmt.Errorf("create log segment: %w", err)
+		return fmt.Errorf("create log segment: %w", err)
 	}
 	err = f.Allocate(0, size)
 	if errors.Is(err, errors.ErrUnsupported) {
@@ -80,7 +95,7 @@ func createSegment(fs vfs.FS, dir string, number uint64, size int64, now time.Ti
 		err = writeZeros(f, headerBytes, size, make([]byte, zeroChunkBytes))
 	}
 	if err == nil {
-		_, err = f.WriteAt(header{identity: s.identity, created: now.UnixMilli()}.encode(), 0)
+		err = fill(f)
 	}
 	if err == nil {
 		err = f.Sync()
@@ -90,16 +105,16 @@ func createSegment(fs vfs.FS, dir string, number uint64, size int64, now time.Ti
 		err = fs.Rename(tmp, s.name)
 	}
 	if err == nil {
-		err = fs.SyncDir(dir)
+		err = fs.SyncDir(filepath.Dir(s.name))
 	}
 	if err == nil {
 		s.f, err = fs.OpenReadWrite(s.name)
 	}
 	if err != nil {
 		_ = fs.Remove(tmp) // best effort; Open removes leftover files
-		return nil, fmt.Errorf("prepare log segment %s: %w", s.name, err)
+		return fmt.Errorf("prepare log segment %s: %w", s.name, err)
 	}
-	return s, nil
+	return nil
 }
 
 // writeZeros overwrites the range [from, to) of f with zeros. The zeros argument is a zero-filled

@@ -34,6 +34,7 @@ func (l *Log) sync(all bool, started time.Time) error {
 	newest := l.syncing[n-1]
 	pos := newest.lastPos
 	seq := newest.lastSeq
+	beginsSegment := newest.firstSeq > l.syncedSeq
 	l.mu.Unlock()
 
 	var took time.Duration
@@ -49,13 +50,13 @@ func (l *Log) sync(all bool, started time.Time) error {
 	}
 	// Update the moving average, giving the new sample a weight of 1/8.
 	if avg := l.syncTime.Load(); avg == 0 {
-		l.syncTime.Store(int64(took))
+		l.syncTime.Store(max(int64(took), 1)) // a coarse clock may not have advanced
 	} else {
 		l.syncTime.Add((int64(took) - avg) / 8)
 	}
 	l.publish(pos, seq, took)
-	// In either case, at least one of the synced segments was full.
-	if n > 1 || !all {
+	// In either case, a segment that was still open is now full and durable.
+	if beginsSegment || !all {
 		l.closeFullSegments()
 	}
 	return nil

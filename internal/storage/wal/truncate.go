@@ -162,6 +162,9 @@ func (l *Log) TruncateBefore(first uint64) (removed int, err error) {
 		if s == nil || s.number >= first || l.truncationBlocked() {
 			return removed, nil
 		}
+		// The sync that made s removable may not have closed it yet, and Windows cannot remove a
+		// file that is open for writing.
+		l.closeFullSegments()
 		if err := l.removeDurably(s.name); err != nil {
 			return removed, fmt.Errorf("truncate log: %w", err)
 		}
@@ -186,7 +189,6 @@ func (l *Log) removeFromList(s *segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	invariants.Check(l.segments[0] == s && l.tailIndex > 0, "segment %d is not the oldest", s.number)
-	s.close()
 	l.segments = slices.Clone(l.segments[1:])
 	l.tailIndex--
 	l.diskIsTight = false

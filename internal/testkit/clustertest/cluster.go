@@ -28,6 +28,7 @@ type Options struct {
 	Fsync      string      // fsync policy; default "always"
 	Network    NetworkKind // default Direct
 	DiskBytes  int64       // if positive, each node has its own disk of this size
+	FileSystem string      // the type of those disks: "ext4" (the default), "xfs" or "btrfs"
 	Faulty     bool        // build the servers with package faultfs to inject disk and clock faults
 	// Sessions makes clients use sessions to retry writes safely. Without sessions, a write whose
 	// reply is lost has an unknown outcome.
@@ -177,7 +178,7 @@ func (c *Cluster) newNode() (*Node, error) {
 	n.DataDir = filepath.Join(n.dir, "data")
 	if c.options.DiskBytes > 0 {
 		var err error
-		n.disk, err = newDisk(n.dir, c.options.DiskBytes)
+		n.disk, err = newDisk(n.dir, cmp.Or(c.options.FileSystem, "ext4"), c.options.DiskBytes)
 		if err != nil {
 			return nil, err
 		}

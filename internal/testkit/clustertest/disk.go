@@ -12,11 +12,12 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/syserr"
 )
 
-// A disk is a loop-mounted ext4 file system for a single node, which a test can fill or freeze.
+// A disk is a loop-mounted file system for a single node, which a test can fill or freeze.
 type disk struct {
 	dir     string // the mount point
 	ballast string // path of the file that fill creates
@@ -30,9 +31,9 @@ type disk struct {
 // which sweepMounts uses to find abandoned mounts.
 const mountPrefix = "vegadb-disk-"
 
-// newDisk creates a file system of roughly the given size and mounts it in a subdirectory of
-// parent.
-func newDisk(parent string, size int64) (*disk, error) {
+// newDisk creates a file system of the given kind and of roughly the given size, and mounts it in a
+// subdirectory of parent.
+func newDisk(parent, kind string, size int64) (*disk, error) {
 	sweepMounts()
 	image := filepath.Join(parent, "disk.img")
 	dir := filepath.Join(parent, mountPrefix+strconv.Itoa(os.Getpid()))
@@ -40,9 +41,12 @@ func newDisk(parent string, size int64) (*disk, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Do not reserve blocks for root, and initialize everything now rather than in the background.
-	err = runCommand("mkfs.ext4", "-q", "-m", "0", "-E", "lazy_itable_init=0,lazy_journal_init=0", image)
-	if err != nil {
+	args := []string{"-q", image}
+	if kind == "ext4" {
+		// Do not reserve blocks for root, and initialize everything now rather than in the background.
+		args = append(args, "-m", "0", "-E", "lazy_itable_init=0,lazy_journal_init=0")
+	}
+	if err := runCommand("mkfs."+kind, args...); err != nil {
 		return nil, err
 	}
 	return &disk{dir: dir, ballast: filepath.Join(dir, "ballast")}, runCommand("mount", "-o", "loop", image, dir)
@@ -80,12 +84,12 @@ func (d *disk) fill() error {
 	for size := 1 << 20; size >= 1; {
 		if _, err := f.Write(make([]byte, size)); err == nil {
 			continue
-		} else if !errors.Is(err, syscall.ENOSPC) {
+		} else if !syserr.Is(err, syserr.NoSpace) {
 			return err
 		}
 		size /= 4
 	}
-	if err := f.Sync(); err != nil && !errors.Is(err, syscall.ENOSPC) {
+	if err := f.Sync(); err != nil && !syserr.Is(err, syserr.NoSpace) {
 		return err
 	}
 	return nil

@@ -80,6 +80,9 @@ func replayProcess(disk vfs.FS, in *gob.Decoder) error {
 		var r record
 		err := in.Decode(&r)
 		if err == io.EOF || err == io.ErrUnexpectedEOF { // a kill may have torn the last record
+			for _, file := range files {
+				file.Close() // most are already closed
+			}
 			return nil
 		}
 		file := files[r.File]
@@ -89,7 +92,9 @@ func replayProcess(disk vfs.FS, in *gob.Decoder) error {
 		if err != nil {
 			return fmt.Errorf("replay the journal: %w", err)
 		}
-		files[r.File] = file
+		if file != nil {
+			files[r.File] = file
+		}
 	}
 }
 

@@ -257,6 +257,7 @@ func TestCut_TearsWritesButNotRenames(t *testing.T) {
 		_, err = tmp.WriteAt([]byte("new"), 0)
 		must(err)
 		must(tmp.Sync())
+		must(tmp.Close())
 		must(s.SyncDir(root))
 		// Make the directory entry of "big" durable, but leave its 2048 bytes unsynced.
 		big, err := s.Create(filepath.Join(root, "big"))
@@ -266,7 +267,6 @@ func TestCut_TearsWritesButNotRenames(t *testing.T) {
 		must(err)
 		// Rename "tmp" over "final" without syncing the directory, and then cut the power.
 		must(s.Rename(filepath.Join(root, "tmp"), filepath.Join(root, "final")))
-		must(tmp.Close())
 		must(big.Close())
 		must(Cut(root, oldrand.New(oldrand.NewSource(seed))))
 		all := contents(t, vfs.OS(), root, map[string]string{})

@@ -34,8 +34,6 @@ func (r *record) execute(disk vfs.FS, file *vfs.File) (err error) {
 	switch f := *file; r.Kind {
 	case vfs.OpCreate:
 		*file, err = disk.Create(r.Name)
-	case vfs.OpOpen:
-		*file, err = disk.Open(r.Name)
 	case opOpenReadWrite:
 		*file, err = disk.OpenReadWrite(r.Name)
 	case vfs.OpRemove:
@@ -54,6 +52,8 @@ func (r *record) execute(disk vfs.FS, file *vfs.File) (err error) {
 		err = f.Allocate(r.Off, r.Size)
 	case vfs.OpSync:
 		err = f.Sync()
+	case vfs.OpClose:
+		err = f.Close()
 	case opBypassCache:
 		f.BypassCache()
 	}
@@ -120,8 +120,7 @@ func (j *journal) open(kind vfs.Kind, name string) (vfs.File, error) {
 	return f, nil
 }
 
-// The following vfs.FS methods must be journaled. Open is included because a file that was opened
-// for reading can still be synced.
+// The following vfs.FS methods must be journaled.
 
 func (j *journal) Remove(name string) error     { return j.doPathOp(vfs.OpRemove, name, "") }
 func (j *journal) Rename(from, to string) error { return j.doPathOp(vfs.OpRename, from, to) }
@@ -129,7 +128,6 @@ func (j *journal) MkdirAll(dir string) error    { return j.doPathOp(vfs.OpMkdir,
 func (j *journal) SyncDir(dir string) error     { return j.doPathOp(vfs.OpSyncDir, dir, "") }
 
 func (j *journal) Create(name string) (vfs.File, error)        { return j.open(vfs.OpCreate, name) }
-func (j *journal) Open(name string) (vfs.File, error)          { return j.open(vfs.OpOpen, name) }
 func (j *journal) OpenReadWrite(name string) (vfs.File, error) { return j.open(opOpenReadWrite, name) }
 
 // CacheID returns an ID that changes whenever a new journal is started. It cannot be derived from
@@ -189,6 +187,9 @@ func (f *journaledFile) Allocate(off, n int64) error {
 
 // Sync implements [vfs.File].
 func (f *journaledFile) Sync() error { return f.do(record{Kind: vfs.OpSync}) }
+
+// Close implements [vfs.File].
+func (f *journaledFile) Close() error { return f.do(record{Kind: vfs.OpClose}) }
 
 // BypassCache implements [vfs.File].
 func (f *journaledFile) BypassCache() {

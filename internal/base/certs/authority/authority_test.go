@@ -120,7 +120,7 @@ func TestAuthority_ReplacesOnlyExpiringOrInvalidCertificates(t *testing.T) {
 		}
 		for _, c := range all {
 			if c.New {
-				files = append(files, c.File)
+				files = append(files, filepath.ToSlash(c.File))
 			}
 		}
 		return files
