@@ -22,3 +22,23 @@ jobs:
         with:
           go-version: "1.26"
       - run: .ci/run
+
+  # Runs the README's test command on the other platforms, and with the two newest Go releases.
+  # These jobs have not run on GitHub yet.
+  platforms:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [ubuntu-latest, ubuntu-24.04-arm, macos-latest, windows-latest]
+        go: [oldstable, stable]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 45
+    env:
+      GOTOOLCHAIN: local # fail rather than switch to another release
+      RAPID_SEED: "1"
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
+        with:
+          go-version: ${{ matrix.go }}
+      - run: go test ./...
