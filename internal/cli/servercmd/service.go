@@ -7,9 +7,9 @@ import (
 	"io/fs"
 	"log/slog"
 	"path/filepath"
-	"syscall"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/syserr"
 )
 
 // serviceDirVariable names the default data directory of the systemd service. The unit does not set
@@ -50,7 +50,7 @@ func (r *redisStart) chooseDirInService(c *config.Server, from config.Origins) e
 // explainInService adds advice to a startup error that the systemd service's sandbox or user may
 // have caused.
 func (env *Env) explainInService(err error) error {
-	isDenied := errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS)
+	isDenied := errors.Is(err, fs.ErrPermission) || syserr.Is(err, syserr.ReadOnly)
 	standard := env.variable(serviceDirVariable)
 	if !isDenied || standard == "" {
 		return err
