@@ -40,6 +40,7 @@ const sumBytes = 8
 // AppendStaged appends the encoding of one record of an exported value to dst, in the format that
 // VEGA STAGE expects.
 func AppendStaged(dst []byte, e *store.Entry) []byte {
+	e.Load()
 	return AppendBytes(append(dst, e.Kind, e.Part), e.Value)
 }
 

@@ -37,7 +37,7 @@ func dumpTables(h *harness.Harness) map[string]string {
 		for entries := view.Next(nil); len(entries) > 0; entries = view.Next(entries[:0]) {
 			for _, e := range entries {
 				all[string(e.Key)] += fmt.Sprintf("kind %d version %d expires %d %q", e.Kind, e.Version,
-					e.ExpireAt, e.Value)
+					e.ExpireAt, e.Blob().AppendTo(nil, 0, e.Blob().Len()))
 			}
 		}
 		view.Close()

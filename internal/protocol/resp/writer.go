@@ -2,6 +2,7 @@ package resp
 
 import (
 	"math"
+	"slices"
 	"strconv"
 )
 
@@ -49,6 +50,17 @@ func (w *Writer) Bulk(b []byte) {
 		buf = w.Buf
 	}
 	w.Buf = append(append(buf, b...), '\r', '\n')
+}
+
+// BulkFunc is like Bulk for a string of n bytes that is not available in one piece. appendTo must
+// append exactly those bytes to its argument. It is not called if they exceed the limit.
+func (w *Writer) BulkFunc(n int, appendTo func(dst []byte) []byte) {
+	if w.mayNotFit(n) && w.growOrSkip(headerSize(int64(n))+n+2) {
+		return
+	}
+	w.header('$', int64(n))
+	w.Buf = appendTo(slices.Grow(w.Buf, n+2))
+	w.crlf()
 }
 
 // BulkString is like Bulk, but takes a string.

@@ -231,7 +231,8 @@ func (w *writer) checkStandby(table *store.Table) error {
 		ahead.Round(time.Millisecond))
 }
 
-// filteredView is a table view that returns only the entries for which keep returns true.
+// filteredView is a table view that returns only the entries for which keep returns true. Their
+// values are loaded, which costs nothing because the table is not being written.
 type filteredView struct {
 	*store.TableView
 	keep func(*store.Entry) bool
@@ -245,6 +246,7 @@ func (f filteredView) Next(dst []store.Entry) []store.Entry {
 		}
 		kept := dst[:0]
 		for i := range dst {
+			dst[i].Load()
 			if f.keep(&dst[i]) {
 				kept = append(kept, dst[i])
 			}

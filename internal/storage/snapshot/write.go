@@ -222,7 +222,7 @@ func (w *fileWriter) addAll(src Source) error {
 				continue
 			}
 			w.maxKind = max(w.maxKind, e.Kind)
-			w.payload += int64(len(e.Key) + len(e.Value))
+			w.payload += int64(len(e.Key)) + e.Bytes()
 			if err := w.add(e); err != nil {
 				return err
 			}

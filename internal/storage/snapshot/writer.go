@@ -102,7 +102,8 @@ func (w *fileWriter) add(e *store.Entry) error {
 		return w.addLarge(e)
 	}
 	w.raw = append(w.raw, e.Key...)
-	w.raw = append(w.raw, e.Value...)
+	value := e.Blob()
+	w.raw = value.AppendTo(w.raw, 0, value.Len())
 	return nil
 }
 
@@ -110,8 +111,8 @@ func (w *fileWriter) add(e *store.Entry) error {
 // (the flags, lengths and metadata that precede the key) must already be in raw.
 func (w *fileWriter) addLarge(e *store.Entry) error {
 	kind := uint8(kindFirst)
-	for _, part := range [2][]byte{e.Key, e.Value} {
-		for len(part) > 0 {
+	for _, part := range [2]store.Blob{store.BlobOf(e.Key), e.Blob()} {
+		for at := 0; at < part.Len(); {
 			remaining := blockHeaderBytes + MaxBlockBytes - len(w.raw)
 			if remaining == 0 {
 				if err := w.flush(kind); err != nil {
@@ -120,9 +121,9 @@ func (w *fileWriter) addLarge(e *store.Entry) error {
 				kind = kindContinued
 				continue
 			}
-			n := min(remaining, len(part))
-			w.raw = append(w.raw, part[:n]...)
-			part = part[n:]
+			end := min(at+remaining, part.Len())
+			w.raw = part.AppendTo(w.raw, at, end)
+			at = end
 		}
 	}
 	return w.flush(kind)

@@ -16,25 +16,29 @@ type Blob struct {
 	sharers []*overlay
 }
 
+// BlobOf returns read access to bytes that are not in a table.
+func BlobOf(bytes []byte) Blob { return Blob{bytes: bytes} }
+
 // Blob returns read access to the value of an entry, which must be of a blob kind. A compressed
 // value is decompressed on every call, so use Bytes if only the length is needed.
 func (e *Entry) Blob() Blob { return Blob{bytes: e.plain(), overlay: e.overlay} }
 
-// Long reports whether the value is a blob larger than 32 KiB. Pin, PutShared and Undo share the
-// memory of such a value instead of copying it.
+// Long reports whether the value is a blob larger than 32 KiB. Views, Pin, PutShared and Undo
+// share the memory of such a value instead of copying it.
 func (e *Entry) Long() bool { return len(e.Value) > longBlob }
 
 // Overlaid reports whether the entry's value is stored in an overlay, which is the case for a copy
-// of a Long value made by Pin or PutShared.
+// of a Long value made by a view, Pin or PutShared.
 func (e *Entry) Overlaid() bool { return e.overlay != nil }
 
 // Load makes e.Value valid and reports whether it succeeded. It is required in two cases:
 //
 //   - The value is compressed. Load decompresses it, and the result is valid for as long as the
 //     entry is.
-//   - The value is Long and the entry comes from Pin or PutShared. Load may have to copy the value,
-//     so prefer Blob. It returns false if the memory for the copy is not available. The caller must
-//     not hold any stripe locks other than those of the table that contains the copy.
+//   - The value is Long and the entry comes from a view, Pin or PutShared. Either Load or the
+//     next write to the original may have to copy the whole value, so prefer Blob. Load returns
+//     false if the memory for the copy is not available, which never happens for a view. The caller
+//     must not hold any stripe locks other than those of the table that contains the copy.
 func (e *Entry) Load() bool { return (e.overlay == nil && e.coder == nil) || e.load() }
 
 // load is the slow path of Load, kept separate so that Load can be inlined.
@@ -66,6 +70,15 @@ func (b Blob) Read(from, to int) []byte {
 		return b.overlay.read(from, to)
 	}
 	return b.bytes[from:to]
+}
+
+// AppendTo appends the bytes in the range [from, to) to dst. Unlike Read, it never needs a
+// temporary copy, and never makes a writer copy the whole blob.
+func (b Blob) AppendTo(dst []byte, from, to int) []byte {
+	if b.overlay != nil {
+		return b.overlay.appendTo(dst, from, to)
+	}
+	return append(dst, b.bytes[from:to]...)
 }
 
 // Byte returns the byte at offset at, or 0 if the offset is past the end.

@@ -1,8 +1,6 @@
 package store
 
 import (
-	"slices"
-
 	"github.com/zeebo/xxh3"
 
 	"github.com/prakashpandey/vegadb/internal/base/varint"
@@ -41,6 +39,7 @@ type checksum struct {
 	pause func() error
 	sum   uint64
 	seed  uint64 // ties the next element to its key, and to its position if order matters
+	chunk []byte // buffer for a part of a blob
 }
 
 func (c *checksum) expired(at int64) bool { return at != 0 && at <= c.now }
@@ -56,9 +55,11 @@ func (c *checksum) addEntry(e *Entry) error {
 	}
 	switch {
 	case IsBlob(e.Kind):
-		for chunk := range slices.Chunk(e.Value, partBytes) {
-			c.addElement(e.Kind, chunk)
-			if len(chunk) < partBytes {
+		blob := e.Blob()
+		for at := 0; at < blob.Len(); at += partBytes {
+			c.chunk = blob.AppendTo(c.chunk[:0], at, min(at+partBytes, blob.Len()))
+			c.addElement(e.Kind, c.chunk)
+			if len(c.chunk) < partBytes {
 				break
 			}
 			if err := c.pause(); err != nil {

@@ -13,6 +13,7 @@ import (
 // entry followed by NextPart entries, and these must be loaded in order. Load returns an error if
 // the value is malformed.
 func (t *Table) Load(e *Entry) error {
+	e.Load()
 	s, h := t.LockKey(e.Key)
 	defer s.Unlock()
 	return s.Load(h, e)
@@ -30,6 +31,9 @@ const LoadBatchSize = 2048
 // counters would constantly bounce between CPU caches, and two goroutines would be no faster than
 // one.
 func (t *Table) LoadAll(entries []Entry) error {
+	for i := range entries {
+		entries[i].Load()
+	}
 	var lists stripeLists
 	for batch := range slices.Chunk(entries, LoadBatchSize) {
 		for pendingStripes := lists.fill(t, batch); pendingStripes != 0; {
@@ -105,7 +109,7 @@ func (s *Stripe) loadList(l *stripeLists, first int16, entries []Entry) error {
 }
 
 // Load is like Table.Load for a caller that has locked the stripe. h is the hash of the entry's
-// key.
+// key. If e is Overlaid, the caller must call its Load method first.
 func (s *Stripe) Load(h uint64, e *Entry) error {
 	// While this is set, the hash table splits its pages slightly later, so that the loaded table
 	// is no larger than the original (see shouldSplit).

@@ -18,8 +18,8 @@ import (
 // therefore always shows the blob as it was when the overlay was created, plus the owner's own
 // writes.
 //
-// Overlays are used for the values that scripts copy (PutShared), for long reads (Pin) and by the
-// Undo log.
+// Overlays are used for the values that scripts copy (PutShared), for long reads (Pin), for views
+// and by the Undo log.
 type overlay struct {
 	original []byte
 	// These fields locate the original's block. stripe is nil if the stripe stays locked for the
@@ -56,27 +56,31 @@ const (
 // cannot change before the overlay is closed.
 func newOverlay(s *Stripe, e *Entry, admit func(int) bool, counters ...*Memory) *overlay {
 	o := &overlay{original: e.Value, length: len(e.Value), admit: admit, counters: counters}
-	if s == nil {
-		return o
+	if s != nil {
+		f, _ := s.shard.find(s.table.Hash(e.Key), e.Key)
+		o.share(s, s.shard, f.ref)
 	}
-	d := s.shard
-	f, _ := d.find(s.table.Hash(e.Key), e.Key)
+	return o
+}
+
+// share makes writers preserve the pages of the original, which is in the block ref of the shard d.
+// The shard belongs to the locked stripe s, or did so until the table was cleared.
+func (o *overlay) share(s *Stripe, d *shard, ref uint32) {
 	o.stripe = s
 	o.shard = d
-	o.ref = f.ref
+	o.ref = ref
 	o.counters = append(o.counters, d.mem)
 	// Keep both the block and its shard alive, even if the key is deleted or the table is cleared.
-	d.pin(f.ref)
+	d.pin(ref)
 	d.refCount++
 	if d.sharers == nil {
 		d.sharers = map[uint32][]*overlay{}
 	}
-	d.sharers[f.ref] = append(d.sharers[f.ref], o)
-	return o
+	d.sharers[ref] = append(d.sharers[ref], o)
 }
 
 // stopSharing stops writers from modifying the original's block in place. The next writer copies
-// the whole block instead, as it would if a view were reading it. The stripe must be locked.
+// the whole block instead. The stripe must be locked.
 func (o *overlay) stopSharing() {
 	sharers := o.shard.sharers
 	sharers[o.ref] = slices.DeleteFunc(sharers[o.ref], func(other *overlay) bool { return other == o })
@@ -90,6 +94,10 @@ func (o *overlay) stopSharing() {
 // memory in total than one copy of the whole blob, they all stop sharing, which forces the writer
 // to make that copy instead.
 func (s *shard) limitSharing(ref uint32, changes int) {
+	// A single overlay never holds much more than one copy, so small writes can keep sharing.
+	if len(s.sharers[ref]) <= 1 && changes <= longBlob {
+		return
+	}
 	copied := 0
 	for _, o := range s.sharers[ref] {
 		o.mu.Lock()
@@ -203,12 +211,17 @@ func (o *overlay) read(from, to int) []byte {
 	if to-from > longBlob && o.admit != nil && !o.admit(to-from) {
 		return nil
 	}
-	bytes := make([]byte, to-from)
-	o.eachPart(from, to, func(at int, part []byte) bool {
-		copy(bytes[at-from:], part)
+	return o.appendTo(make([]byte, 0, to-from), from, to)
+}
+
+// appendTo implements Blob.AppendTo.
+func (o *overlay) appendTo(dst []byte, from, to int) []byte {
+	dst = slices.Grow(dst, to-from) // writers must not wait for an allocation
+	o.eachPart(from, to, func(_ int, part []byte) bool {
+		dst = append(dst, part...)
 		return true
 	})
-	return bytes
+	return dst
 }
 
 // freezeOriginal reports whether the original still equals the overlay, and if so, ensures that the

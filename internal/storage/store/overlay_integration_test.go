@@ -5,6 +5,7 @@ package store
 import (
 	"bytes"
 	"math/rand/v2"
+	"sync"
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
@@ -90,5 +91,73 @@ func compareOverlays(t *testing.T, mem *Memory) {
 	}
 	if mem.Used() != 0 || mem.Data() != 0 {
 		t.Errorf("after Close: Used() = %d, Data() = %d, want 0 and 0", mem.Used(), mem.Data())
+	}
+}
+
+// This test reads several views while another goroutine edits, replaces and deletes the blobs, and
+// rolls some of its changes back. Each view must return the blobs as they were when it was opened.
+func TestOverlay_ViewsAreIsolatedFromConcurrentEdits(t *testing.T) {
+	withAndWithoutCompression(t, func(t *testing.T, mem *Memory) {
+		table := New(Options{Memory: mem, Stripes: 1, source: heapSource{}})
+		s := table.Stripe(0)
+		keys := [][]byte{[]byte("a"), []byte("b"), []byte("c")}
+		rng := rand.New(rand.NewPCG(1, 2))
+		var readers sync.WaitGroup
+		for round := range suite.Size(60, 3000) {
+			view := table.NewView()
+			want := map[string]blobState{}
+			s.Lock()
+			for _, key := range keys {
+				if state := blobStateOf(s, table.Hash(key), key); state.found {
+					want[string(key)] = state
+				}
+			}
+			s.Unlock()
+			start := make(chan struct{})
+			readers.Go(func() {
+				defer view.Close()
+				<-start
+				checkBlobs(t, rand.New(rand.NewPCG(uint64(round), 0)), view, want)
+			})
+			const changes = 8
+			startAfter := rng.IntN(changes)
+			for i := range changes {
+				key := keys[rng.IntN(len(keys))]
+				var u Undo
+				s.Lock()
+				if rng.IntN(4) == 0 {
+					u.Save(s, table.Hash(key), key)
+				}
+				changeBlob(rng, s, table.Hash(key), key)
+				u.Restore()
+				s.Unlock()
+				if i == startAfter {
+					close(start)
+				}
+			}
+			if round%3 == 2 {
+				readers.Wait()
+			}
+		}
+		readers.Wait()
+		table.Close()
+		if mem.Used() != 0 || mem.Data() != 0 {
+			t.Errorf("after Close: Used() = %d, Data() = %d, want 0 and 0", mem.Used(), mem.Data())
+		}
+	})
+}
+
+// checkBlobs reads a view to its end, and compares its values with want.
+func checkBlobs(t *testing.T, rng *rand.Rand, view *TableView, want map[string]blobState) {
+	for batch := view.Next(nil); len(batch) > 0; batch = view.Next(batch) {
+		for _, e := range batch {
+			if got := readBlob(rng, e); string(got) != string(want[string(e.Key)].value) {
+				t.Errorf("the view's value of %q (%d bytes) differs from the value when it was opened", e.Key, len(got))
+			}
+			delete(want, string(e.Key))
+		}
+	}
+	if len(want) > 0 {
+		t.Errorf("the view lacks %d keys", len(want))
 	}
 }

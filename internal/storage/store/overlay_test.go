@@ -54,6 +54,36 @@ func TestOverlay_IsIsolatedFromInPlaceWrites(t *testing.T) {
 	}
 }
 
+// Small edits must copy only a few pages for a view, both before the view reaches the blob and
+// while its reader is in the middle of it.
+func TestOverlay_ViewCopiesOnlyEditedPages(t *testing.T) {
+	const length = 1 << 20
+	table, mem := newTable(t, Options{Stripes: 1})
+	withKey(table, "k", func(s *Stripe, h uint64, key []byte) { s.Put(h, key, make([]byte, length), Meta{Version: 1}) })
+	view := table.NewView()
+	defer view.Close()
+	before := mem.Used()
+	edit := func(at int) {
+		withKey(table, "k", func(s *Stripe, h uint64, key []byte) {
+			s.WriteAt(h, key, at, []byte{1}, Meta{Version: 2})
+			s.Append(h, key, []byte{1}, Meta{Version: 3})
+			s.Edit(h, key, 0, PageBytes, Meta{Version: 4}).Write(at+5000, []byte{1})
+			s.SetMeta(h, key, Meta{Version: 5, ExpireAt: 1 << 50})
+		})
+	}
+	edit(0)
+	e := view.Next(nil)[0]
+	got := e.Blob().AppendTo(nil, 0, length/2)
+	edit(length/2 + 1)
+	got = e.Blob().AppendTo(got, length/2, e.Blob().Len())
+	if !bytes.Equal(got, make([]byte, length)) || e.Version != 1 || e.ExpireAt != 0 {
+		t.Errorf("the view returned %d bytes at version %d, want the original %d zeros", len(got), e.Version, length)
+	}
+	if grown := mem.Used() - before; grown > length/4 {
+		t.Errorf("small edits during a view used %d bytes, want much less than the value's %d", grown, length)
+	}
+}
+
 // Reading a long range of a modified overlay requires a copy, which Options.Admit can deny. Short
 // reads must work regardless.
 func TestOverlay_NeedsPermissionToCopyALongPart(t *testing.T) {

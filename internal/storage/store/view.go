@@ -21,8 +21,8 @@ import (
 // returns each range exactly once and in its original state, either from the queue or from the
 // walk.
 //
-// Large values are not copied. A large block is pinned instead, which forces a writer to move the
-// entry to a new block. For a large collection, the view takes a reference to the roots, which
+// Large values are not copied. For a long blob, the view creates an overlay, into which writers
+// copy the pages that they modify. For a large collection, it takes a reference to the roots, which
 // forces writers to copy the nodes that they modify.
 //
 // Next drains the queues before it continues the walk, so a view holds on to only those entries
@@ -60,11 +60,12 @@ type stripeView struct {
 	end     uint64
 	queue   []entryBuffer
 	spare   entryBuffer
+	blobs   map[uint32]*Entry // by ref: the long blobs in the view's buffers, each with an overlay
 }
 
 // entryBuffer is a buffer of saved entries, allocated outside the Go heap. Each entry consists of a
 // length, a ref and a copy of that many bytes from the start of the entry's block. A length of 0
-// means that the block was pinned instead of copied.
+// means that the entry is in stripeView.blobs instead.
 type entryBuffer struct {
 	p         unsafe.Pointer // nil if the entries were moved to the Spill
 	size      int
@@ -141,7 +142,8 @@ func (i *TableView) staysComplete() bool {
 
 // Next appends the next few entries to dst[:0] and returns the result, which is empty at the end of
 // the view. The entries are valid until the next call to Next or Close. A large collection is
-// returned in parts (see Entry.Part).
+// returned in parts (see Entry.Part). A blob of more than 32 KiB is Overlaid, so its bytes must be
+// read with Entry.Blob or Entry.Load.
 func (i *TableView) Next(dst []Entry) []Entry {
 	dst = dst[:0]
 	for len(dst) == 0 {
@@ -214,6 +216,9 @@ func (v *stripeView) release() {
 	}
 	v.stripe.Lock()
 	defer v.stripe.Unlock()
+	for _, e := range v.blobs { // these were in spilled buffers that could not be read back
+		e.overlay.release()
+	}
 	v.free(v.spare)
 	v.view.table.drop(v.shard)
 }
@@ -319,7 +324,7 @@ func (v *stripeView) take(g segment, at segmentPosition, rangeIndex int) (bytes 
 	return bytes
 }
 
-// put appends one entry to the queue, pinning its block or retaining its trees if it is large. It
+// put appends one entry to the queue, sharing its block or retaining its trees if it is large. It
 // returns the number of bytes appended.
 func (v *stripeView) put(ref uint32) int {
 	b := v.shard.block(ref)
@@ -330,10 +335,10 @@ func (v *stripeView) put(ref uint32) int {
 		r.each(nodes.retain)
 		// If the nodes are in another table's heap, keep that heap mapped until unpin.
 		v.shard.useFar(nodes)
-	} else if h.blockClass() >= firstRun && !h.compressed {
+	} else if h.valueLen > longBlob && !h.compressed {
 		// Compressed values are always copied, so that the size of a buffer bounds how much is
 		// decompressed at a time.
-		v.shard.pin(ref)
+		v.shareBlob(ref)
 		n = 0
 	}
 	w := v.extend(savedHeaderLen + n)
@@ -341,6 +346,20 @@ func (v *stripeView) put(ref uint32) int {
 	le.PutUint32(w[4:], ref)
 	copy(w[savedHeaderLen:], b.bytes(0, n))
 	return len(w)
+}
+
+// shareBlob adds the long blob in the given block to v.blobs. The key stays in the block, where it
+// never moves (see flagsFor).
+func (v *stripeView) shareBlob(ref uint32) {
+	e := new(Entry)
+	v.shard.entry(v.shard.block(ref), e)
+	e.overlay = newOverlay(nil, e, nil)
+	e.overlay.share(v.stripe, v.shard, ref)
+	e.Value = nil
+	if v.blobs == nil {
+		v.blobs = map[uint32]*Entry{}
+	}
+	v.blobs[ref] = e
 }
 
 // extend reserves n bytes at the end of the queue, starting a new buffer if necessary, and returns
@@ -396,7 +415,7 @@ func (v *stripeView) decode(b entryBuffer, dst []Entry, large *flattener) []Entr
 				dst = dst[:len(dst)-1]
 			}
 		} else {
-			v.decodePinned(ref.ref, e)
+			v.decodeShared(ref.ref, e)
 		}
 	}
 	return dst
@@ -418,11 +437,10 @@ func (v *stripeView) decodeCopy(b block, e *Entry) {
 	}
 }
 
-// decodePinned fills e from a pinned block. The block itself is immutable, so the lock is needed
-// only to read the chunk table.
-func (v *stripeView) decodePinned(ref uint32, e *Entry) {
+// decodeShared fills e with an entry that shareBlob saved.
+func (v *stripeView) decodeShared(ref uint32, e *Entry) {
 	v.stripe.Lock()
-	v.shard.entry(v.shard.block(ref), e)
+	*e = *v.blobs[ref]
 	v.stripe.Unlock()
 	v.layout.translateEntry(e)
 }
@@ -441,14 +459,15 @@ func (b entryBuffer) next(at int) (savedRef, int) {
 	return r, at + savedHeaderLen + int(r.n)
 }
 
-// unpin releases the pinned blocks and trees that a buffer refers to. The stripe must be locked.
+// unpin releases the overlays and trees that a buffer refers to. The stripe must be locked.
 func (v *stripeView) unpin(b entryBuffer) {
 	if b.p == nil {
 		return
 	}
 	for r, at := b.next(0); at > 0; r, at = b.next(at) {
 		if r.n == 0 {
-			v.shard.unpin(r.ref)
+			v.blobs[r.ref].overlay.release()
+			delete(v.blobs, r.ref)
 			continue
 		}
 		trees := block{unsafe.Add(b.p, at-int(r.n))}.roots()

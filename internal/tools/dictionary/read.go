@@ -49,6 +49,9 @@ func (s *Sample) scanKeys(ctx context.Context, db *client.Client) error {
 		view := table.NewView()
 		sink := s.sink(ctx)
 		for batch := view.Next(make([]store.Entry, 0, 64)); len(batch) > 0 && err == nil; batch = view.Next(batch) {
+			for i := range batch {
+				batch[i].Load()
+			}
 			err = sink(batch)
 		}
 		view.Close()

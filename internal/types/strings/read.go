@@ -17,14 +17,14 @@ func doGetRange(c *command.Call) {
 	case err != nil:
 		c.W.Error(err)
 	case e == nil:
-		c.ReplyValue(nil)
+		c.W.Bulk(nil)
 	case e.Kind != command.KindString:
 		c.W.Error(command.ErrWrongType)
 	case isReversed(first, last):
-		c.ReplyValue(nil)
+		c.W.Bulk(nil)
 	default:
 		from, to := clampRange(first, last, e.Bytes())
-		c.ReplyValue(e.Blob().Read(int(from), int(to)))
+		c.ReplyValue(e, from, to)
 	}
 }
 
@@ -43,11 +43,11 @@ func clampRange(first, last, n int64) (from, to int64) {
 }
 
 func doGet(c *command.Call) {
-	switch e := c.Entry(c.Args[1]); {
+	switch e := c.Peek(c.Args[1]); {
 	case e == nil:
 		c.W.Null()
 	case e.Kind == command.KindString:
-		c.ReplyValue(e.Value)
+		c.ReplyValue(e, 0, e.Bytes())
 	default:
 		c.W.Error(command.ErrWrongType)
 	}
@@ -57,8 +57,8 @@ func doGet(c *command.Call) {
 func doMGet(c *command.Call) {
 	c.W.Array(len(c.Args) - 1)
 	for _, key := range c.Args[1:] {
-		if e := c.Entry(key); e != nil && e.Kind == command.KindString {
-			c.W.Bulk(e.Value)
+		if e := c.Peek(key); e != nil && e.Kind == command.KindString {
+			c.ReplyValue(e, 0, e.Bytes())
 		} else {
 			c.W.Null()
 		}
