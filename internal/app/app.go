@@ -181,6 +181,7 @@ func (n *Node) open() error {
 	// actual number.
 	n.cfg.Partitions = n.node.PartitionSet().Slots().Load().Len()
 	n.live = config.NewLive(n.cfg.Server)
+	n.allowLargestValue(&n.cfg.Server)
 	var confirmNodes func(context.Context, uint64) (unconfirmed, stopped []string)
 	var sentinel nodeapi.Sentinel
 	if n.node.Clustered() {
@@ -204,7 +205,7 @@ func (n *Node) open() error {
 		Removal:         n.removal,
 		SinceLastProbe:  n.node.Status().SinceLastProbe,
 		Shutdown:        n.cfg.OnShutdown,
-		SettingsChanged: n.cfg.OnSettings,
+		SettingsChanged: n.settingsChanged,
 		RewriteSettings: n.cfg.OnRewrite,
 		Facts:           facts,
 		CollectSlow:     n.collectSlow,
@@ -231,6 +232,22 @@ func (n *Node) open() error {
 }
 
 // nodeOptions translates the configuration into options for the data layer.
+// settingsChanged is called for each CONFIG SET, which fails if it returns an error.
+func (n *Node) settingsChanged(old, updated *config.Server) error {
+	if n.cfg.OnSettings != nil {
+		if err := n.cfg.OnSettings(old, updated); err != nil {
+			return err
+		}
+	}
+	n.allowLargestValue(updated)
+	return nil
+}
+
+// allowLargestValue lets the log accept a write of max-value-bytes.
+func (n *Node) allowLargestValue(c *config.Server) {
+	n.node.PartitionSet().AllowEntries(maxRecordBytes(c, c.MaxValueBytes))
+}
+
 func (n *Node) nodeOptions() (node.Options, error) {
 	c := &n.cfg
 	o := node.Options{
@@ -241,7 +258,7 @@ func (n *Node) nodeOptions() (node.Options, error) {
 		MemoryLimit:        c.MemoryLimit,
 		Budget:             c.Budget,
 		DictionaryFile:     c.Dictionary,
-		MaxRecordBytes:     maxRecordBytes(&c.Server),
+		MaxRecordBytes:     maxRecordBytes(&c.Server, c.OrdinaryValueBytes()),
 		LogSegmentBytes:    c.LogSegmentBytes,
 		LogQueueBytes:      c.LogQueueBytes,
 		SnapshotLogBytes:   c.SnapshotLogBytes,
@@ -253,7 +270,7 @@ func (n *Node) nodeOptions() (node.Options, error) {
 		Import:             c.Import,
 		RedisFiles:         c.RedisFiles,
 		OpenImport:         c.openImport,
-		MaxValueBytes:      c.MaxValueBytes,
+		MaxValueBytes:      max(c.MaxValueBytes, config.Default().MaxValueBytes),
 		Databases:          c.Databases,
 		ContainerFor:       c.ContainerFor,
 		Logger:             c.Logger,

@@ -77,13 +77,12 @@ func durability(fsync string) wal.SyncPolicy {
 
 // maxRecordBytes returns the size limit for a single atomic write to the write-ahead log, which is
 // stored in files called segments. The limit is about half a segment, but always large enough for a
-// maximum-size value plus its key and some overhead. If necessary, the log enlarges its segments
-// and its queue to fit such a record.
+// value of the given size plus its key and some overhead.
 //
 // For example, with 64 MiB segments the limit is 31 MiB if values are at most 1 MiB, and 65 MiB if
 // values can be 64 MiB.
-func maxRecordBytes(c *config.Server) int64 {
-	return max(min(c.LogSegmentBytes/2-segmentOverhead, wal.FormatRecordBytes), c.MaxValueBytes+recordOverhead)
+func maxRecordBytes(c *config.Server, valueBytes int64) int64 {
+	return max(min(c.LogSegmentBytes/2-segmentOverhead, wal.FormatRecordBytes), valueBytes+recordOverhead)
 }
 
 const (

@@ -20,7 +20,7 @@ func TestLogRecords_HoldTheLargestValueAndStayWithinTheFormat(t *testing.T) {
 		// values that are larger than a segment.
 		{1 << 20, 1 << 10}, {64 << 20, 64 << 20}, {1 << 20, 512 << 20}, {4 << 30, 1 << 20}, {4 << 30, 512 << 20},
 	} {
-		got := maxRecordBytes(&config.Server{LogSegmentBytes: tc.segment, MaxValueBytes: tc.value})
+		got := maxRecordBytes(&config.Server{LogSegmentBytes: tc.segment}, tc.value)
 		if got < tc.value+recordOverhead || got > wal.FormatRecordBytes {
 			t.Errorf("maxRecordBytes(segment size %d, max value size %d) = %d, want enough for the largest "+
 				"value but at most wal.FormatRecordBytes", tc.segment, tc.value, got)

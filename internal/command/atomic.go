@@ -63,6 +63,7 @@ func (o *op) mayExceedLimits() bool {
 var limitErrors = [...]*resp.Error{
 	ErrReplyLimit, ErrBufferLimit, ErrGrowthLimit, ErrWorkLimit,
 	ErrStringTooLarge, ErrDocumentTooLarge, ErrFilterTooLarge, errKeyTooLarge, errValueTooLarge, errExpands,
+	errStringTooLargeInRedis,
 }
 
 // LimitError returns the limit error that a command's RESP reply contains, or nil if the command
@@ -152,6 +153,9 @@ func (a *Applier) measure(t *store.Table, index uint64, entry []byte) (bytes int
 			exceeded = cmp.Or(exceeded, ErrStringTooLarge)
 		}
 	}))
+	if exceeded == ErrStringTooLarge && !FixValueLimitError.In(VersionOf(entry)) {
+		exceeded = errStringTooLargeInRedis
+	}
 	return bytes, exceeded
 }
 

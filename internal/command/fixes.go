@@ -74,6 +74,9 @@ const (
 	// FixRandomFields makes HRANDFIELD draw again when it hits an expired field. Previously, it
 	// visited the whole hash, and made different random choices.
 	FixRandomFields = Fix(clusterversion.V5)
+	// FixValueLimitError names max-value-bytes in the error for a string that is too large. Replicas
+	// store replies and compare limit errors by their text, so they must all switch at once.
+	FixValueLimitError = Fix(clusterversion.V5)
 )
 
 // In reports whether the fix applies to entries of cluster version v.

@@ -169,7 +169,7 @@ func (n *Node) createComponents(boot uint64) {
 		n.splitMeter = traffic.NewSplitMeter(parts, c.SplitPeriod)
 		n.splitMeter.RequestCost = c.RequestCost
 		n.set.RecordTime = n.splitMeter.RecordTime
-		n.transactions = transactions.NewManager(transactions.Config{Config: parts, MaxRecordBytes: o.MaxRecordBytes})
+		n.transactions = transactions.NewManager(parts)
 		n.topology.OnTopology(n.transactions.TopologyChanged)
 	}
 	n.keyspace = &transactions.Keyspace{Partitions: n.set, Cluster: n.transactions, Rand: o.Rand}

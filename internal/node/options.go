@@ -87,7 +87,7 @@ type Options struct {
 	// ContainerFor returns the container size that an import recommends for the given data size. It
 	// is required if Import is set.
 	ContainerFor     func(data int64) int64
-	MaxRecordBytes   int64 // maximum size of a log record, and thus of an atomic write
+	MaxRecordBytes   int64 // maximum size of a log record; see also partition.Set.AllowEntries
 	LogSegmentBytes  int64
 	LogQueueBytes    int64
 	SnapshotLogBytes int64 // snapshot when the log exceeds both this and the data size

@@ -477,11 +477,8 @@ func TestValidation_OversizedRequestsAreNotSent(t *testing.T) {
 	}
 	c := open(t, s)
 	ctx := context.Background()
-	// Exceed each limit in turn: the key length, the value length, the batch length and the frame
-	// size.
+	// Exceed each limit in turn: the key length, the batch length and the frame size.
 	_, err := c.Get(ctx, "01234567890")
-	wantErr(t, err, ErrTooLarge)
-	_, err = c.Put(ctx, "k", make([]byte, 101))
 	wantErr(t, err, ErrTooLarge)
 	_, err = c.GetBatch(ctx, []string{"a", "b", "c", "d"})
 	wantErr(t, err, ErrTooLarge)
@@ -494,8 +491,9 @@ func TestValidation_OversizedRequestsAreNotSent(t *testing.T) {
 	if n := s.requests.Load(); n != 0 {
 		t.Fatalf("the server received %d requests, want 0", n)
 	}
-	// A key and a value that are exactly at their limits are accepted.
-	_, err = c.Put(ctx, "0123456789", make([]byte, 100))
+	// A key that is exactly at its limit is sent. So is a longer value, because the server's limit on
+	// values may have been raised.
+	_, err = c.Put(ctx, "0123456789", make([]byte, 101))
 	must(t, err)
 }
 

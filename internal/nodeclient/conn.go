@@ -367,16 +367,12 @@ func (cn *Conn) cause() error {
 // checkLimits reports whether the request is within the server's size limits. If it is not,
 // checkLimits stores in cl the same outcome that the server would have returned.
 func (cn *Conn) checkLimits(cl *Call) bool {
-	// Check the key, the value, the whole request and the number of batch items in turn, stopping
-	// at the first that exceeds its limit.
+	// Check the key, the whole request and the number of batch items in turn, stopping at the first
+	// that exceeds its limit. The value is left to the server, whose limit may have been raised since
+	// the handshake.
 	size := uint64(len(cl.Key))
 	limit := cn.limits.MaxKey
 	subject := "key"
-	if size <= uint64(limit) && cl.Req.Op == wire.OpPut && !cl.Raw {
-		size = uint64(len(cl.Value))
-		limit = cn.limits.MaxValue
-		subject = "value"
-	}
 	if size <= uint64(limit) {
 		size = uint64(cl.bodySize()) + maxHeader
 		limit = cn.limits.MaxFrame

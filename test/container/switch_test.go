@@ -152,7 +152,7 @@ func TestMemory_AdviceInTheErrorWorks(t *testing.T) {
 	for _, test := range []struct {
 		memory           string
 		keys, valueBytes int
-	}{{"64m", 22_000, 1000}, {"256m", 187_000, 1000}, {"512m", 1, 24 << 20}, {"64m", 2, 30 << 20}} {
+	}{{"64m", 22_000, 1000}, {"256m", 187_000, 1000}, {"512m", 1, 70 << 20}, {"64m", 2, 30 << 20}} {
 		volume := snapshotVolume(t, test.keys, test.valueBytes)
 		failed := run(t, "--memory "+test.memory+volume)
 		failed.wantFailure("import /data/dump.rdb")

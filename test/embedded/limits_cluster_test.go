@@ -3,12 +3,16 @@
 package embedded
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 // onMachines provides three machines on a simulated network and clock. m.adjust edits each node's
@@ -69,4 +73,56 @@ func TestExec_LimitAbortsTheTransactionOnEveryReplica(t *testing.T) {
 			c.WantNext(3, len(value), nil, "1")
 		}
 	})
+}
+
+// CONFIG SET raises max-value-bytes on every node, for connections that are already open, and beyond
+// the size for which the logs were set up. A node that restarts with its old limit keeps the values.
+func TestMaxValueBytes_CanBeRaisedWithoutARestart(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.adjust = func(_ int, c *vegadb.Config) {
+			c.MaxValueBytes = 64 << 10
+			c.LogSegmentBytes = 4 << 20
+		}
+		m.form()
+		const size = 3 << 20
+		lastBit := fmt.Sprintf("SETBIT bits %d 1", 8*size-1)
+		c := resptest.Dial(t, addrOf(1), "SETRANGE text 65535 x")
+		for _, rejected := range []string{lastBit, "APPEND text x", "SETRANGE text 65536 x"} {
+			if got := c.Do(rejected); !strings.Contains(got, "max-value-bytes") {
+				t.Errorf("%s returned %q, want an error that names max-value-bytes", rejected, got)
+			}
+		}
+		resptest.Dial(t, addrOf(2), "CONFIG SET max-value-bytes 3MiB")
+		c.SendAll(lastBit, "SET text "+strings.Repeat("v", size))
+		c.WantNext(0, "+OK")
+
+		m.kill(0)
+		if err := m.launch(0); err != nil {
+			t.Fatal(err)
+		}
+		m.awaitReady(0)
+		local := resptest.Dial(t, addrOf(0), "VEGA CONSISTENCY local")
+		suite.Eventually(t, "the restarted node has both values", func() bool {
+			return local.Int("STRLEN text") == size && local.Int("STRLEN bits") == size
+		})
+	})
+}
+
+// A standalone node must also log the larger writes, including those of a connected Go client.
+func TestMaxValueBytes_CanBeRaisedOnAStandaloneNode(t *testing.T) {
+	n := vegadbtest.Start(t, func(c *vegadb.Config) {
+		c.InMemory = false
+		c.DataDir = t.TempDir()
+		c.LogSegmentBytes = 4 << 20
+		c.MaxValueBytes = 64 << 10
+	})
+	db := inprocess.Open(t, client.Options{Addresses: []string{n.Addr()}})
+	value := make([]byte, 3<<20)
+	if _, err := db.Put(t.Context(), "k", value); err == nil || !strings.Contains(err.Error(), "max-value-bytes") {
+		t.Errorf("Put() of a value above the limit = %v, want an error that names max-value-bytes", err)
+	}
+	resptest.Dial(t, n.Addr(), "CONFIG SET max-value-bytes 3MiB")
+	if _, err := db.Put(t.Context(), "k", value); err != nil {
+		t.Errorf("Put() after raising the limit = %v, want success", err)
+	}
 }

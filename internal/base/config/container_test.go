@@ -33,8 +33,9 @@ func originsOf[T any](t *testing.T, table *Table[T], args ...string) Origins {
 // log-queue-bytes, all in MiB. These are the limits documented in docs/sizing.md.
 func TestFitMemory_GivesTheDocumentedLimits(t *testing.T) {
 	for container, want := range map[int64][5]int64{
-		256:   {154, 32, 16, 8, 4},
-		512:   {359, 64, 32, 16, 4},
+		256:   {154, 32, 16, 16, 4},
+		512:   {359, 64, 32, 32, 4},
+		1024:  {768, 128, 64, 64, 8},
 		2048:  {1536, 256, 128, 64, 16},
 		16384: {12288, 1024, 256, 64, 64},
 	} {
@@ -78,6 +79,23 @@ func TestFitMemory_KeepsSettingsAndStaysValid(t *testing.T) {
 					t.Errorf("%v in %d MiB: FitMemory changed %s to %s, want the explicit value to be kept",
 						args, container>>20, s.Name, s.Get(&fitted))
 				}
+			}
+		}
+	}
+}
+
+// A derived output-limit must not prevent raising max-value-bytes, but an explicit one is kept.
+func TestLive_RaisesMaxValueBytesInAContainer(t *testing.T) {
+	for _, args := range [][]string{nil, {"--output-limit", "80MiB"}} {
+		c, err := loadSettings(ServerTable(), args, nil, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.FitMemory(Memory{Bytes: 512 << 20, Dedicated: true}, originsOf(t, ServerTable(), args...))
+		live := NewLive(c)
+		for _, size := range []string{"90MiB", "100MiB"} {
+			if _, err := live.Set([]Pair{{"max-value-bytes", size}}, nil); (err == nil) != (args == nil) {
+				t.Errorf("%v: raising max-value-bytes to %s returned %v", args, size, err)
 			}
 		}
 	}

@@ -61,6 +61,7 @@ func (l *Live) Set(pairs []Pair, apply func(old, updated *Server) error) (name s
 		}
 		name = p.Name
 	}
+	updated.refitOutputLimit()
 	if err := updated.Validate(); err != nil {
 		return name, err
 	}

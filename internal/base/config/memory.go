@@ -12,6 +12,12 @@ const (
 
 	runtimeBytes  = 48 << 20 // Go heap of an empty, idle process, including slack for garbage
 	minQueueBytes = 4 << 20  // minimum size of a queue for messages between nodes
+
+	// valuesPerShare is the number of values of the default maximum size that fit in a server's share
+	// of memory for client buffers. It is lower than requestCopies because the largest values usually
+	// grow through small requests, as bitmaps do. A request that carries a whole value of that size
+	// has to borrow memory that the data is not using.
+	valuesPerShare = 2
 )
 
 // HeapBytes returns the maximum memory that the Go runtime may need with these settings. Stored
@@ -58,7 +64,7 @@ func MemoryBelow(c footprint.Ceiling) Memory {
 // adjusts limits that are visible to clients. The data may then use 60% of 256 MiB, 70% of 512 MiB,
 // or 75% of 1 GiB or more, and somewhat less in a cluster. For example, a standalone node in a 512
 // MiB container allows 359 MiB of data, 64 MiB of client buffers, a 4 MiB log queue, and values of
-// up to 16 MiB.
+// up to 32 MiB.
 //
 // A machine's physical memory does not express any such intent. Without dedicated memory, the data
 // may therefore grow as far as the process-wide budget allows (see package footprint), and the
@@ -131,29 +137,57 @@ func (c Server) ContainerFor(data int64) (bytes int64) {
 // be called again after the settings change.
 func (c *Server) FitBuffers(m Memory, from Origins) {
 	m.Bytes /= bufferDivisor
-	c.fitBuffersInto(m, from)
+	// The default size of a value gives way to lower limits that the user set, down to the size that
+	// the share can hold on its own.
+	allowed := min(c.BufferLimit/requestCopies, min(c.OutputLimit, c.MaxQueryBytes)-queryOverheadBytes)
+	maxValue := max(min(m.Bytes/valuesPerShare, allowed), m.Bytes/requestCopies)
+	c.fitBuffersInto(m, maxValue, from)
 }
 
 // FitMemory is the router's equivalent of Server.FitMemory. A router stores no data, so it gives
 // half of its memory to client buffers.
 func (r *Router) FitMemory(m Memory, from Origins) {
 	m.Bytes /= 2
-	r.Front.fitBuffersInto(m, from)
+	r.Front.fitBuffersInto(m, m.Bytes/requestCopies, from)
 }
 
 // fitBuffersInto sizes the client buffers to fit in m, the part of the process's memory that is set
-// aside for them. If the memory is dedicated, it also lowers the default limits on the size of a
-// value and of a connection's replies. The buffers hold up to requestCopies copies of a value while
-// it is being written, and the reply limit must fit the largest value plus its protocol overhead.
-func (c *Server) fitBuffersInto(m Memory, from Origins) {
+// aside for them. If the memory is dedicated, it also lowers the default of max-value-bytes to
+// maxValue, and the default of output-limit to a size that still fits the largest value.
+func (c *Server) fitBuffersInto(m Memory, maxValue int64, from Origins) {
 	if m.Dedicated {
-		lowerDefault(&c.MaxValueBytes, from["max-value-bytes"], m.Bytes/requestCopies)
+		lowerDefault(&c.MaxValueBytes, from["max-value-bytes"], maxValue)
 		lowerDefault(&c.OutputLimit, from["output-limit"], max(m.Bytes/2, c.MaxValueBytes+queryOverheadBytes))
+		if from["max-value-bytes"] == FromDefault {
+			c.fittedValueBytes = c.MaxValueBytes
+		}
+		if from["output-limit"] == FromDefault {
+			c.fittedOutputLimit = c.OutputLimit
+		}
 	}
 	c.bufferShare = Memory{}
 	if from["buffer-limit"] == FromDefault {
 		c.bufferShare = m
 	}
+}
+
+// refitOutputLimit lets an output-limit that was derived from the container's size follow a higher
+// max-value-bytes, as it would have at startup.
+func (c *Server) refitOutputLimit() {
+	if c.OutputLimit == c.fittedOutputLimit {
+		c.OutputLimit = max(c.OutputLimit, min(c.MaxValueBytes+queryOverheadBytes, Default().OutputLimit))
+		c.fittedOutputLimit = c.OutputLimit
+	}
+}
+
+// OrdinaryValueBytes returns the size of the largest value for which client buffers and the log's
+// queue are provisioned. It equals max-value-bytes, except that it may be lower if that setting
+// has a container's default (see valuesPerShare).
+func (c *Server) OrdinaryValueBytes() int64 {
+	if share := c.bufferShare.Bytes; share > 0 && c.MaxValueBytes == c.fittedValueBytes {
+		return min(c.MaxValueBytes, share/requestCopies)
+	}
+	return c.MaxValueBytes
 }
 
 // BufferBase returns the memory guaranteed to clients, even if stored data has to shrink to provide
@@ -167,7 +201,7 @@ func (c *Server) BufferBase() int64 {
 		return c.BufferLimit
 	}
 	if c.bufferShare.Dedicated { // the operator may have raised these limits
-		share = max(share, c.OutputLimit, requestCopies*c.MaxValueBytes)
+		share = max(share, c.OutputLimit, requestCopies*c.OrdinaryValueBytes())
 	}
 	return min(c.BufferLimit, share)
 }

@@ -103,8 +103,10 @@ type Server struct {
 	OutputLimit              int64
 	BufferLimit              int64
 	bufferShare              Memory // see BufferBase
-	// fittedMemoryLimit is the default that was last derived for MemoryLimit, or zero.
+	// The fitted fields hold the defaults that were last derived from the process's memory, or zero.
 	fittedMemoryLimit int64
+	fittedValueBytes  int64
+	fittedOutputLimit int64
 	WorkLimit         int
 	HandshakeTimeout  time.Duration
 	FrameTimeout      time.Duration

@@ -238,10 +238,11 @@ func dataSettings(c *Server) []*Setting {
 			value: databasesValue(&c.Databases),
 		},
 		{
-			Name: "max-value-bytes", Redis: "proto-max-bulk-len", Example: "1MiB",
+			Name: "max-value-bytes", Redis: "proto-max-bulk-len", Example: "1MiB", Runtime: true,
 			Help: "Maximum size of a single value",
 			Detail: "The limit applies to a string value and to each element of a collection. Key names " +
-				"are limited to 512 KiB. Each node enforces the limit only for its own clients.",
+				"are limited to 512 KiB. In a container below 1 GiB, [the default is lower](sizing.md#large-values). " +
+				"Values that already exceed the limit are kept.",
 			value: sizeValue(&c.MaxValueBytes, 1<<10, 512<<20),
 		},
 		{

@@ -24,6 +24,9 @@ features VegaDB does not support, which behave differently, how much memory the 
 and how long the initial copy will take. The command changes nothing and does not need a VegaDB
 server.
 
+Values are checked against a limit of 64 MiB. In a container below 1 GiB, VegaDB's default limit
+is only 1/16 of the container's memory, so pass that size to --max-value-bytes.
+
 For a cluster, the address of any one node is enough, and a report is printed for each primary.
 The exit code is 4 if any report lists something as "missing".`,
 		Example: `  vega-client survey redis://old:6379`,

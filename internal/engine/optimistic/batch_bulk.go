@@ -160,11 +160,11 @@ func (b *jobBatch) waiveDeadline() {
 	}
 }
 
-// ordinaryBytes returns the maximum size of an entry or reply that contains a single value. The
-// node's queues are designed for that size, so no memory has to be reserved for it.
+// ordinaryBytes returns the maximum size of an entry or reply that contains a single ordinary value.
+// The node's queues are designed for that size, so no memory has to be reserved for it.
 func (e *Runner) ordinaryBytes() int {
 	const overhead = 1 << 20
-	return int(e.MaxValueBytes()) + overhead
+	return int(e.Live.Current().OrdinaryValueBytes()) + overhead
 }
 
 // finalEntries is like entries, but is used when no more jobs will run on the batch's copies. If

@@ -29,7 +29,7 @@ func (v *View) Move(value *store.Entry, encode func() []byte) ([]byte, error) {
 		return nil, ErrValueTooLarge
 	}
 	entry := encode()
-	if limit := v.client.data.Node.Transactions().MaxRecordBytes; limit > 0 && int64(len(entry)) > limit {
+	if limit := v.client.data.Set.MaxEntryBytes(); limit > 0 && int64(len(entry)) > limit {
 		return nil, ErrValueTooLarge
 	}
 	v.movedBytes += len(entry)

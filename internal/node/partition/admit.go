@@ -150,6 +150,10 @@ func (w raftWriter) admit(part *Part) (err error) {
 	if w.tooLarge(writes) {
 		return wal.ErrTooLarge
 	}
+	if w.lacksMemoryFor(writes) {
+		return wal.BusyError("the write is too large for the free memory; try again, add memory, or write " +
+			"the value in parts")
+	}
 	p.admitted = memory.Reservation{}
 	// A two-phase commit message without writes skips the disk space and memory checks.
 	if writes == nil {
@@ -206,13 +210,13 @@ func isClientWrite(writes []byte, sink Waiter) bool {
 	return writes != nil && sink != nil && !watches
 }
 
-// tooLarge reports whether an entry exceeds MaxRecordBytes. A stored reply may add up to the same
+// tooLarge reports whether an entry exceeds MaxEntryBytes. A stored reply may add up to the same
 // amount again, because a script can both write and return a value of the maximum size. The commit
 // of a job (a script or transaction) is limited only by the log's format, because its memory has
 // been reserved on all replicas (see transactions.Manager.ReserveMemory).
 func (w raftWriter) tooLarge(entry []byte) bool {
 	size := int64(len(entry))
-	limit := w.MaxRecordBytes
+	limit := w.MaxEntryBytes()
 	if size <= limit || limit <= 0 {
 		return false
 	}
@@ -251,6 +255,19 @@ func (s *Set) hasSpaceForDeletions(p *Partition) bool {
 		},
 	}
 	return disks.WriteError(p.raft.Configuration()) == nil
+}
+
+// lacksMemoryFor reports whether an entry that is larger than the queues were sized for has to wait
+// for memory. A follower holds several copies of an entry while it receives, logs and applies it. The
+// leader's free memory stands in for the followers', which store the same data. A job has already
+// reserved the memory for its commit on all replicas.
+func (w raftWriter) lacksMemoryFor(entry []byte) bool {
+	const copies = 4
+	size := int64(len(entry))
+	if size <= w.MaxRecordBytes || w.MaxRecordBytes <= 0 || w.Commands.IsCommit(entry) {
+		return false
+	}
+	return w.Limiter.Usage.Budget().Available() < copies*size
 }
 
 // spaceFor returns an error if the replicas do not have enough disk space for a write to p (see

@@ -116,8 +116,8 @@ func StatusOf(err error) (status wire.Status, text string, ok bool) {
 		return wire.NoSpace, "no disk space for the log; reads still work, and writes will resume when " +
 			"space is available", true
 	case errors.Is(err, wal.ErrTooLarge):
-		return wire.TooLarge, "the write exceeds the maximum size of a log record; split it, or restart " +
-			"with a higher log-segment-bytes (the maximum is half of that setting, up to 1 GiB)", true
+		return wire.TooLarge, "the write exceeds the maximum size of a log record; split it, or raise " +
+			"max-value-bytes or log-segment-bytes (the maximum is the former or half of the latter, up to 1 GiB)", true
 	case errors.Is(err, wal.ErrClosed):
 		return wire.ShuttingDown, "the server is shutting down", true
 	case errors.Is(err, memory.ErrLimit):

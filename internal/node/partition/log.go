@@ -2,6 +2,7 @@ package partition
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -17,6 +18,7 @@ type Log struct {
 	persistent bool
 	policy     wal.SyncPolicy
 	fatal      func(doing string, err error)
+	set        *Set
 }
 
 // Attach sets the write-ahead log once recovery has opened it. It must be called before
@@ -100,7 +102,7 @@ func (l *Log) append(first *Part, records ...*wal.Record) (pos uint64, err error
 	switch {
 	case first.Internal:
 		return l.wal.AppendReserved(records...)
-	case first.Large:
+	case first.Large, slices.ContainsFunc(records, l.needsRaisedLimit):
 		pos, err = l.wal.AppendLarge(records...)
 	default:
 		pos, err = l.wal.Append(records...)
@@ -115,3 +117,16 @@ func (l *Log) append(first *Part, records ...*wal.Record) (pos uint64, err error
 	}
 	return l.wal.AppendDeletion(records...)
 }
+
+// needsRaisedLimit reports whether a record is allowed only because of Set.AllowEntries.
+func (l *Log) needsRaisedLimit(r *wal.Record) bool {
+	size := int64(len(r.Payload))
+	return size > l.set.MaxRecordBytes && size <= l.set.MaxEntryBytes()
+}
+
+// AllowEntries permits entries of the given size, even if it exceeds Config.MaxRecordBytes, for
+// which the log's segments and queue were sized. Each call replaces the previous one.
+func (s *Set) AllowEntries(bytes int64) { s.allowedEntryBytes.Store(bytes) }
+
+// MaxEntryBytes returns the current maximum size of an entry, or 0 if there is no limit.
+func (s *Set) MaxEntryBytes() int64 { return max(s.MaxRecordBytes, s.allowedEntryBytes.Load()) }

@@ -55,7 +55,7 @@ func newManager(t *testing.T) *Manager {
 	set.SetReady(true)
 	t.Cleanup(set.CloseTables)
 	network := peers.NewNetwork(meta.NodeInfo{ID: self}, replica, states, set.Ready, set.Ready)
-	return NewManager(Config{Config: traffic.Config{Partitions: set, Meta: replica, Leaders: leaders, Network: network}})
+	return NewManager(traffic.Config{Partitions: set, Meta: replica, Leaders: leaders, Network: network})
 }
 
 // recordingService is a LeaderService that records its calls.

@@ -42,7 +42,7 @@ var (
 	ErrTrailing       = &Error{InvalidArgument, "body has extra bytes at the end"}
 	ErrNoDatabase     = &Error{InvalidArgument, "database number is out of range"}
 	ErrKeyTooLarge    = &Error{TooLarge, "key exceeds the size limit"}
-	ErrValueTooLarge  = &Error{TooLarge, "value exceeds the size limit"}
+	ErrValueTooLarge  = &Error{TooLarge, "value is longer than max-value-bytes"}
 	ErrBatchTooLarge  = &Error{TooLarge, "batch has too many items"}
 	ErrConflict       = &Error{InvalidArgument, "request has conflicting options"}
 	ErrNeedsExpiry    = &Error{InvalidArgument, "exactly one of TTL and expire-at is required"}

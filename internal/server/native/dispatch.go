@@ -25,6 +25,7 @@ import (
 // Consume executes the complete frames at the start of data and returns the number of bytes
 // consumed. It stops early if the session is paused or closing.
 func (s *frontEnd) Consume(data []byte) int {
+	s.limits.MaxValue = uint32(s.shared.Live.Current().MaxValueBytes)
 	n := 0
 	for n < len(data) && !s.conn.Paused && !s.conn.Closing && !s.conn.PauseIfOutputFull() {
 		if !s.handshakeDone {
@@ -272,7 +273,7 @@ func (s *frontEnd) runPrefetched(data []byte) (consumed int) {
 func (s *frontEnd) decodeForPrefetch(op *request.Op, frame []byte) {
 	var req wire.Request
 	isGetOrPut := req.Decode(frame) == nil && (req.Op == wire.OpGet || req.Op == wire.OpPut)
-	if !isGetOrPut || decodeOp(op, req.Op, req.OpFlags, req.Body, s.limits) != nil {
+	if !isGetOrPut || decodeOp(op, req.Op, req.OpFlags, req.Body, &s.limits) != nil {
 		*op = request.Op{}
 	}
 }

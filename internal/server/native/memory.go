@@ -25,12 +25,12 @@ func (s *frontEnd) requestCost(req *wire.Request) int {
 		cost += forward.CountItems(req.Body) * session.ArgBytes
 	case wire.OpGetBatch:
 		var keys wire.Keys
-		if keys.Decode(req.Body, s.limits) == nil {
+		if keys.Decode(req.Body, &s.limits) == nil {
 			cost += keys.Len() * session.ArgBytes
 		}
 	case wire.OpWriteBatch:
 		var items wire.WriteItems
-		if items.Decode(req.Body, s.limits) == nil {
+		if items.Decode(req.Body, &s.limits) == nil {
 			cost += items.Len() * session.ItemBytes
 		}
 	}

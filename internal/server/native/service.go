@@ -61,5 +61,5 @@ func NewService(shared *session.Shared, broadcaster Broadcaster, onTopology func
 
 // NewFrontEnd returns the front end for a session whose client has started a native handshake.
 func (s *Service) NewFrontEnd(conn *session.Session) session.FrontEnd {
-	return &frontEnd{conn: conn, out: &conn.Out, limits: &s.Limits, shared: s.Shared, service: s}
+	return &frontEnd{conn: conn, out: &conn.Out, limits: s.Limits, shared: s.Shared, service: s}
 }

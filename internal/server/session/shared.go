@@ -328,7 +328,8 @@ func (s *Shared) newSession(l Link, from, to netip.AddrPort, traffic *metrics.Co
 	return ses
 }
 
-// nativeLimits returns the limits that the native handshake announces.
+// nativeLimits returns the limits that the native handshake announces. MaxFrame keeps its value from
+// startup, because a client closes its connection if a reply exceeds the size that it was told.
 func nativeLimits(c *config.Server) wire.Limits {
 	l := wire.DefaultLimits()
 	l.MaxValue = uint32(c.MaxValueBytes)

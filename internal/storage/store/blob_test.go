@@ -1,6 +1,9 @@
 package store
 
-import "testing"
+import (
+	"testing"
+	"unsafe"
+)
 
 // A blob (a string or a Bloom filter) holds arbitrary bytes, so no method may try to decode it as a
 // collection, such as a hash or a list. For each blob type (kind), this test stores bytes that are
@@ -39,5 +42,43 @@ func TestBlob_IsNeverReadAsACollection(t *testing.T) {
 				kind, c.Len(), e.Exceeds(0, 0), e.AppendValue(nil), value)
 		}
 		s.Unlock()
+	}
+}
+
+// dataRecorder is a source of memory that records the highest value of Memory.Data at any time when
+// a mapping is freed, which is when a moved value exists twice.
+type dataRecorder struct {
+	heapSource
+	mem     *Memory
+	highest *int64
+}
+
+func (r dataRecorder) free(p unsafe.Pointer, size uintptr) {
+	*r.highest = max(*r.highest, r.mem.Data())
+	r.heapSource.free(p, size)
+}
+
+// A concurrent write would be rejected at the memory limit if a long blob were counted twice while it
+// moves to a larger block or to another key.
+func TestBlob_CountsOnceWhileItMoves(t *testing.T) {
+	const length = 4 << 20
+	var highest int64
+	mem := NewMemory(0)
+	table := New(Options{Memory: mem, Stripes: 1, source: dataRecorder{mem: mem, highest: &highest}})
+	defer table.Close()
+	for range 16 {
+		withKey(table, "a", func(s *Stripe, h uint64, key []byte) { s.Append(h, key, make([]byte, length/16), Meta{}) })
+		if highest > mem.Data()+length/16 {
+			t.Fatalf("Data() reached %d while a blob grew to about %d bytes", highest, mem.Data())
+		}
+	}
+	withKey(table, "a", func(s *Stripe, h uint64, key []byte) {
+		var e Entry
+		s.Find(h, key, &e)
+		s.PutCopy(table.Hash([]byte("b")), []byte("b"), &e, Meta{})
+		s.Delete(h, key)
+	})
+	if highest > length*5/4 || mem.Data() < length {
+		t.Errorf("Data() reached %d during a rename and is now %d, want about %d", highest, mem.Data(), length)
 	}
 }

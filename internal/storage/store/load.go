@@ -122,6 +122,7 @@ func (s *Stripe) Load(h uint64, e *Entry) error {
 		if !IsBlob(e.Kind) && !packed(e.Value).valid(e.Kind) {
 			return fmt.Errorf("store: the value of key %.100q is corrupt", e.Key)
 		}
+		s.deferLong(e) // a staged value is loaded from a buffer in the same table
 		s.Put(h, e.Key, e.Value, m)
 		s.recordFieldExpiry(h, e.Key, e.firstFieldExpiry())
 		return nil

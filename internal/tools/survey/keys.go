@@ -27,6 +27,8 @@ type keyCheck struct {
 // checkAllKeys checks the type and size of every key. It skips the check if maxValue is 0 or the
 // number of keys is unknown.
 func (s *survey) checkAllKeys(maxValue int64) error {
+	s.reportDiffers("a string or element is limited to max-value-bytes, which defaults to 64 MiB, " +
+		"or to 1/16 of the memory in a container below 1 GiB")
 	if maxValue == 0 || s.report.Keys < 0 {
 		s.reportDiffers("not checked: the types and sizes of all keys")
 		return nil

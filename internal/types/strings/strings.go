@@ -95,7 +95,7 @@ func doSetRange(c *command.Call) {
 	case len(part) == 0:
 		c.W.Count(old.Len())
 	case offset > c.MaxValue-int64(len(part)):
-		c.W.Error(command.ErrStringTooLarge)
+		c.W.Error(c.StringTooLarge())
 	case c.MayExtend(old, offset+int64(len(part))):
 		length := max(int64(old.Len()), offset+int64(len(part)))
 		c.WriteAt(c.Args[1], int(offset), part)

@@ -201,7 +201,7 @@ func (i *importRun) discard() {
 	i.needs.discarded += max(before-i.Memory.Data(), 1)
 }
 
-// checkLength records a string or element that exceeds max-value-bytes, which makes the import
+// checkLength records a string or element that exceeds MaxValueBytes, which makes the import
 // fail. It returns an error only if no value of that setting is large enough.
 func (i *importRun) checkLength(key []byte, length int64) error {
 	if length <= i.MaxValueBytes {
