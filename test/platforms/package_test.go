@@ -85,6 +85,7 @@ func TestPackage_ServesAsAnAdministratorExpects(t *testing.T) {
 		{"rpm", rpm + " --upgrade --replacepkgs new.rpm", rpm + " --erase vegadb"},
 	} {
 		m.step(t, "removal of the "+format.name, format.install+`
+			echo 'cluster = "127.0.0.1:8342"' >/etc/vegadb/vega-router.toml
 			systemctl enable --now vega-server vega-router vega-backup.timer
 			pid=$(service MainPID)
 			`+format.install+`
@@ -99,7 +100,7 @@ func TestPackage_ServesAsAnAdministratorExpects(t *testing.T) {
 }
 
 // rpm runs the rpm tool on Debian, whose own packages are not in its database.
-const rpm = "rpm --force-debian --nodeps"
+const rpm = "rpm --nodeps"
 
 // cutPowerWhileCounting increments the key "counter" until it has cut the machine's power, and
 // returns the last value that the server acknowledged.
