@@ -68,7 +68,7 @@ func checkFullDisk(t *testing.T, c *clustertest.Cluster) {
 			conn := resptest.Dial(t, c.Node(1).Addr)
 			defer conn.Close()
 			if got := resptest.Format(conn.Do(command...)); !strings.HasPrefix(got, want) {
-				return fmt.Errorf("%.40s returned %.200s, want %s", fmt.Sprint(command), got, want)
+				return fmt.Errorf("%.40s returned %.200s, want %s", fmt.Sprintf("%v", command), got, want)
 			}
 			return nil
 		})
