@@ -175,6 +175,14 @@ func (u *User) MayWrite() bool {
 	return u != nil && (u.all || u.writes) && (u.also == nil || u.also.MayWrite())
 }
 
+// MayWriteEveryKey reports whether the user may modify any key in any database. Such a user can
+// already disrupt all other clients, so limits that protect them from it serve no purpose.
+func (u *User) MayWriteEveryKey() bool {
+	return u.allows(func(s *selector) bool {
+		return s.allowsPrefix(nil, UseWrite) && s.allowsAllDatabases() && s.allowsAnyWrite()
+	})
+}
+
 // SeesKey reports whether the user may learn that a stored key exists, for example through KEYS.
 func (u *User) SeesKey(stored []byte) bool {
 	// Passing 0 accepts a pattern with either read or write permission.

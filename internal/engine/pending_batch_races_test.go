@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -19,6 +20,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/engine/remote"
 	"github.com/prakashpandey/vegadb/internal/engine/reserve"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -220,6 +222,61 @@ func TestListing_DoesNotBlockWritesWhileWaitingForAPartition(t *testing.T) {
 		}
 		earlier.End()
 		suite.Eventually(t, "the listing acquires its reservation", reserved.Load)
+	})
+}
+
+// Slow jobs reserve the same keys in several partitions. If two of them each obtained a part of the
+// keys, they would wait for each other until their leases expired.
+func TestReservation_SlowJobsDoNotWaitForEachOtherInACycle(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		servers := newCluster(t)
+		client := remote.NewClient(servers[0].Engine.Dataset, func() {})
+		began := time.Now()
+		var jobs sync.WaitGroup
+		for range 6 {
+			jobs.Go(func() {
+				view := client.NewView(discardWorkspace{})
+				defer view.End()
+				for range 15 {
+					view.Begin()
+					keys := map[int][]string{0: {"a"}, 1: {"b"}, 2: {"c"}}
+					view.Reserve(&remote.LockRequest{Keys: keys, Slow: true, MayWrite: true})
+					time.Sleep(time.Millisecond)
+				}
+			})
+		}
+		jobs.Wait()
+		if took := time.Since(began); took >= reserve.Longest {
+			t.Errorf("the jobs took %v of simulated time, want less than %v", took, reserve.Longest)
+		}
+	})
+}
+
+// An eviction is logged despite a reservation. It must not invalidate a long listing, whereas the
+// loss of the reservation must.
+func TestListing_SurvivesAnEviction(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		servers := newCluster(t)
+		view := remote.NewClient(servers[0].Engine.Dataset, func() {}).NewView(discardWorkspace{})
+		defer view.End()
+		for _, duration := range []time.Duration{time.Second, 2 * reserve.Longest} {
+			view.Begin()
+			all := map[int][]string{}
+			for number := range view.Slots.Len() {
+				all[number] = nil
+			}
+			view.Reserve(&remote.LockRequest{Keys: all, Whole: true, Slow: true, MayWrite: true, Renewable: true})
+			for _, s := range servers {
+				s.Engine.Set.Evict([]memory.Victim{{Partition: 1, Key: []byte("a"), Version: 1}})
+			}
+			time.Sleep(duration)
+			confirmation, err := view.Confirm(nil, true, wire.Linearizable)
+			if want := duration < reserve.Longest; err != nil || confirmation.Current != want {
+				t.Errorf("after %v, Confirm() = %v, %v; want %v", duration, confirmation.Current, err, want)
+			}
+		}
 	})
 }
 

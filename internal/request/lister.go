@@ -68,6 +68,8 @@ type Lister struct {
 	// PageMayGrow reports whether there is enough memory and time for a scan page to grow to the
 	// given size.
 	PageMayGrow func(bytes int) bool
+	// Found, if not nil, is called for each matching key, without its database prefix.
+	Found func(key []byte)
 	// Caller provides the user, the selected database and the current time.
 	Caller
 	// Args holds the parsed arguments. Source may use them to visit fewer entries.
@@ -133,6 +135,9 @@ func (l *Lister) step(cursor *uint64, limit int, found func(key []byte)) error {
 	for _, to := range l.ends {
 		if key := l.buf[from:to]; l.Args.Glob.Match(key) {
 			found(key)
+			if l.Found != nil {
+				l.Found(key)
+			}
 		}
 		from = to
 	}

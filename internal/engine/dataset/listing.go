@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -94,7 +95,11 @@ func (l *Listing) KeyCounts(db int) []int64 {
 	present := l.data.Present()
 	counts := make([]int64, len(present))
 	for i, p := range present {
-		if l.Includes(p) {
+		switch {
+		case !l.Includes(p):
+		case db == database.All:
+			counts[i] = int64(p.Len())
+		default:
 			counts[i] = int64(p.Databases(db)[db].Entries)
 		}
 	}

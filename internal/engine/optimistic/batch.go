@@ -111,6 +111,9 @@ type batchState struct {
 	// clusterSource ever waits for other nodes.
 	waitedBefore time.Duration
 	jobEnd       time.Time // when the previous job finished running
+	// waitedForPartitions is how long the running job has waited for other jobs' reservations before
+	// it could list keys. That time does not count as running time.
+	waitedForPartitions time.Duration
 
 	jobs     []*job          // jobs of the last attempt, which commit together
 	outcomes []commitOutcome // one per log entry of that commit
@@ -121,6 +124,7 @@ type batchState struct {
 	reservations *reserve.Table
 	keys         *reserve.Keys
 	partitions   *reserve.Partitions
+	progress     listingProgress
 }
 
 // A committer implements the steps of jobBatch.runAttempts that depend on where the keys are
@@ -408,6 +412,7 @@ func (b *jobBatch) runJob(j *job) error {
 	ws.applier.SetCheckpoint(b)
 	b.jobStart = time.Now()
 	b.waitedBefore = b.cluster.Waited
+	b.waitedForPartitions = 0
 	if b.runner.replyFromFirstPartition(j) {
 		return errReplyWritten
 	}

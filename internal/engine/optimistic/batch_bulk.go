@@ -54,11 +54,12 @@ const (
 // a side effect, it marks the batch as a bulk job once the job qualifies.
 //
 // The allowance grows only when the job processes more stored data, so an endless loop is still
-// aborted. A job receives no extra time if its user has read-only access, or if it blocks writes to
-// other keys by listing keys.
+// aborted. A job receives no extra time if its user has read-only access, or if it lists keys and may
+// not renew its reservation.
 func (b *jobBatch) extraTime() time.Duration {
 	j := b.taken[0]
-	if !b.leftLane || b.listed || j.listsKeys || !j.request.Permissions().MayWrite() {
+	lists := b.listed || j.listsKeys
+	if !b.leftLane || (lists && !j.renewsListing) || !j.request.Permissions().MayWrite() {
 		return 0
 	}
 	if b.ws.job == j {
@@ -68,9 +69,11 @@ func (b *jobBatch) extraTime() time.Duration {
 		input := b.copied + int64(j.request.Size())
 		received := min(int64(b.ws.scriptUsage.received), input)
 		work := min(int64(b.ws.memory.held())+received, luaExpansion*input)
-		j.timeAllowance = max(j.timeAllowance, time.Duration(work)*timePerByte)
+		j.timeAllowance = max(j.timeAllowance, time.Duration(work)*timePerByte+b.progress.scanTime())
 	}
-	if running := b.runner.bulkJobs.Load(); !b.isBulk && j.timeAllowance >= minBulkTime && running < maxBulkJobs {
+	// A job that lists keys is exempt from maxBulkJobs, because the others may be waiting for it.
+	running := b.runner.bulkJobs.Load()
+	if !b.isBulk && j.timeAllowance >= minBulkTime && (running < maxBulkJobs || lists) {
 		b.isBulk = b.runner.bulkJobs.CompareAndSwap(running, running+1)
 	}
 	if !b.isBulk {
@@ -89,7 +92,7 @@ func (b *jobBatch) extraTime() time.Duration {
 func (b *jobBatch) restartEarly() bool {
 	const firstKeys = 64
 	j := b.ws.job
-	if !b.isBulk || j.scope != Coordinated || j.conflicts > 0 || b.ws.writes == 0 {
+	if !b.isBulk || b.listed || j.scope != Coordinated || j.conflicts > 0 || b.ws.writes == 0 {
 		return false
 	}
 	if !slices.ContainsFunc(b.used[:min(len(b.used), firstKeys)], b.hasNewerVersion) {

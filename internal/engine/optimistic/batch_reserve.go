@@ -127,6 +127,7 @@ func (b *jobBatch) releasePartitions() {
 		b.partitions = nil
 	}
 	b.listed = false
+	b.progress = listingProgress{}
 }
 
 // checkReservation returns errPostponed if the running job is about to write a key that another job

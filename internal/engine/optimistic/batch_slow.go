@@ -112,7 +112,7 @@ func (b *jobBatch) checkStopSince(began time.Time) error {
 // which may contain an element of a large collection whose size was not apparent when the key was
 // copied.
 func (b *jobBatch) endCommand(reply []byte) {
-	if len(b.used) > 0 {
+	if len(b.used) > 0 || b.listed {
 		b.ws.allowForValue(len(reply))
 		b.ws.scriptUsage.received += len(reply)
 	}

@@ -151,7 +151,8 @@ func (s *localSource) compareVersions() (conflict error) {
 		k := &s.used[i]
 		l := k.Partition.Locks()
 		pending := l != nil && l.Writes([]byte(k.key))
-		if pending || dataset.LiveVersion(k.KeyLocation, []byte(k.key), &s.ws.entry, s.ws.now) != k.version {
+		changed := pending || dataset.LiveVersion(k.KeyLocation, []byte(k.key), &s.ws.entry, s.ws.now) != k.version
+		if changed && s.mustCheck(k) {
 			conflict = errConflict
 		}
 	})
@@ -174,6 +175,7 @@ func (s *localSource) reserveAfter(conflict error, p *partition.Partition) error
 	}
 	conflicts, err := s.countConflict()
 	switch {
+	case s.listed: // the next attempt keeps the partitions reserved
 	case err == nil && s.isBulk:
 		err = s.reserveUsedKeys(p)
 	case conflicts >= reservePartitionsAfter:

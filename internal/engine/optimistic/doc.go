@@ -66,6 +66,7 @@
 //	messages.go        PUBLISH inside a job
 //	script*.go         EVAL and FCALL, aborting scripts, and FT.INFO in scripts
 //	listing.go         KEYS, FLUSHDB and similar commands inside a job
+//	progress.go        how long such a job may keep other writes waiting
 //	source_cluster.go  copying keys from any node
 //	commit_cluster.go  two-phase commit; delay.go handles unresponsive partitions
 //	replay.go          the job with which a standby applies another cluster's writes
@@ -85,8 +86,8 @@
 //     time.
 //   - If a command in a script or transaction exceeds a limit, or the reply does, the whole job is
 //     aborted.
-//   - A commit checks every key that its jobs used, except for keys in a database that they had
-//     already flushed. Correctness does not depend on reservations, except for jobs that list keys.
+//   - A commit checks every key that its jobs used, except for some keys that they used after
+//     listing or flushing keys (see mustCheck). Correctness does not depend on reservations, except for jobs that list keys.
 //   - A batch takes effect only if all batches that were in flight before it have taken effect.
 //   - A job's memory is always charged before it is allocated (workspace_memory.go).
 //

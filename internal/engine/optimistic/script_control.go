@@ -64,7 +64,11 @@ func (s *Scripts) checkStop(b *jobBatch, since time.Time) error {
 	if client.Closed.Load() || j.conn.gone.Load() {
 		return errAbandoned
 	}
-	took := now.Sub(since) - b.extraTime()
+	// A job that has lost the reservation for its listing can no longer commit.
+	if b.listed && b.source.listingExpired() {
+		return errors.New(reserve.ErrTooLong.Text)
+	}
+	took := now.Sub(since) - b.extraTime() - b.waitedForPartitions
 	b.waiveDeadline()
 	pastDeadline := !j.deadline.IsZero() && now.After(j.deadline)
 	if pastDeadline || (j.timeLimit > 0 && took > j.timeLimit) {

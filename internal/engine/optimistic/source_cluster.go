@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/remote"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -94,7 +96,7 @@ func (s *clusterSource) fetch(k *usedKey, key []byte) error {
 	switch {
 	case err != nil:
 	case !local:
-		k.version, k.expireAt, err = s.Copy(k.Partition.Number, k.key, s.ws.now)
+		err = s.fetchRemote(k)
 	default:
 		err = s.AwaitUnlocked(k.Partition, key)
 		if err == nil {
@@ -102,6 +104,20 @@ func (s *clusterSource) fetch(k *usedKey, key []byte) error {
 		}
 	}
 	return s.endAttempt(err)
+}
+
+// fetchRemote copies a key for which there is no usable local replica.
+func (s *clusterSource) fetchRemote(k *usedKey) (err error) {
+	if s.ws.deletes {
+		if listed, err := s.CopyListed(k.key); listed {
+			// The version is never checked (see usedKey.blind), and only has to show that the key
+			// exists.
+			k.version = 1
+			return err
+		}
+	}
+	k.version, k.expireAt, err = s.Copy(k.Partition.Number, k.key, s.ws.now)
+	return err
 }
 
 // Find implements source. It replaces a placeholder with the real value, because a command that
@@ -251,6 +267,17 @@ func (s *clusterSource) reserveAll(request.Command) error {
 
 // listingExpired implements keyScanner.
 func (s *clusterSource) listingExpired() bool { return s.Overdue(false) }
+
+// renewListing implements keyScanner.
+func (s *clusterSource) renewListing(d time.Duration) { s.Renew(d) }
+
+// recordListed implements keyScanner.
+func (s *clusterSource) recordListed(key []byte) {
+	ws := s.ws
+	if !ws.readOnly && !ws.readOnlyUser {
+		_ = ws.charge(s.RecordListed(database.AppendKey(nil, ws.Database, key))) // an error aborts the job
+	}
+}
 
 // scan implements keyScanner.
 func (s *clusterSource) scan(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) (next uint64) {

@@ -1,6 +1,8 @@
 package optimistic
 
 import (
+	"time"
+
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -30,22 +32,37 @@ type localSource struct{ *jobBatch }
 // anyway.
 func (s *localSource) executeUndeclared(w *resp.Writer, cmd request.Command) error {
 	if cmd.Spec.Tag != command.TagRandomKey || !s.flushed.IsEmpty() {
-		return s.copySet.executeUndeclared(w, cmd)
+		return s.jobBatch.executeUndeclared(w, cmd)
 	}
-	return s.ws.list(w, cmd, s.runner.NewListing(false, false), nil)
+	return s.ws.newLister(s.runner.NewListing(false, false), nil).Execute(w, cmd)
 }
 
 // beginListing reserves the given partition, or all partitions if it is nil, so that scan and count
 // can read their keys.
 func (s *localSource) beginListing(only *partition.Partition) error {
-	if !s.listed {
-		if err := s.reservePartitions(only); err != nil {
-			return s.ws.endAttempt(err)
-		}
-		s.listed = true
+	if s.listed {
+		return nil
+	}
+	began := time.Now()
+	if err := s.reservePartitions(only); err != nil {
+		return s.ws.endAttempt(err)
+	}
+	s.waitedForPartitions = time.Since(began)
+	s.listed = true
+	// A job that follows others in its batch starts over on its own if it is slow. A job that runs
+	// again under the same reservation continues its progress.
+	if s.running == 0 && s.ws.job.renewsListing && s.progress.began.IsZero() {
+		s.progress = newListingProgress()
+		s.partitions.Renew(s.reservations.Longest())
 	}
 	return nil
 }
+
+// renewListing implements keyScanner.
+func (s *localSource) renewListing(d time.Duration) { s.partitions.Renew(d) }
+
+// recordListed implements keyScanner. It does nothing, because local keys are cheap to look up.
+func (s *localSource) recordListed([]byte) {}
 
 // listingExpired implements keyScanner. It reports whether the reservation has timed out.
 func (s *localSource) listingExpired() bool { return s.partitions.Expired() }

@@ -62,6 +62,7 @@
 //	request          fields                                         reply
 //	AwaitReservable  –                                              – (once the whole partition can be reserved)
 //	Reserve          owner, lease ms, whole, slow, key…             index, clock, all rejected, rejected key…
+//	Renew            owner, index, ms                               index, if no client has written since the given index
 //	Release          owner                                          –
 //	Fetch            max bytes, key…                                index, (state, version, expiry, kind, parts)…
 //	Confirm          idle, unchanged, index, slot, (key, version)…  index, all changed, position of a changed key…
@@ -72,4 +73,7 @@
 //	Count            database                                       keys
 //	IdleTimes        barrier, (key, touch)…                         seconds…
 //	Execute          see View.send                                  see Outcome.read
+//
+// A Reserve request for a whole partition has no keys. From cluster version 5, it may end with a
+// flag that makes the leader renew the reservation immediately.
 package remote

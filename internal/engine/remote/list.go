@@ -30,7 +30,9 @@ func (v *View) Scan(filter *store.Filter, cursor uint64, limit int, visit func(*
 		var out exchange.Writer
 		out.Number(uint64(int64(filter.Database)))
 		out.Number(cursor)
-		out.Int(limit)
+		// Every page costs a round trip, so the pages grow as the scan goes on. A script that loops
+		// over SCAN with the default COUNT would otherwise need one for every ten keys.
+		out.Int(max(limit, min(v.scanned/4, request.LongStep)))
 		// If the request fails, a cursor of 0 ends the scan. The same happens if Open failed,
 		// because callLeaders also rejects a stalled partition.
 		cursor = 0
@@ -38,12 +40,39 @@ func (v *View) Scan(filter *store.Filter, cursor uint64, limit int, visit func(*
 		err = v.callLeaders(exchange.List, requests, v.timeout, func(_ int, in *exchange.Reader) {
 			cursor = in.Number()
 			for in.More() {
+				v.scanned++
 				visit(&store.Entry{Key: in.Bytes(), Kind: uint8(in.Number()), ExpireAt: int64(in.Number())})
 			}
 		})
 		return cursor
 	})
 	return next, err
+}
+
+// listedKeyBytes is the memory that RecordListed uses per key, excluding the key's name.
+const listedKeyBytes = 48
+
+// RecordListed remembers that Scan has found a key, so that the job can delete it without a round
+// trip to its leader; see CopyListed. It returns the memory that this takes, in bytes.
+func (v *View) RecordListed(key []byte) (bytes int) {
+	if v.stateOf(v.Slots.Of(key)).local || v.listed[string(key)] {
+		return 0
+	}
+	if v.listed == nil {
+		v.listed = map[string]bool{}
+	}
+	v.listed[string(key)] = true
+	return listedKeyBytes + len(key)
+}
+
+// CopyListed replaces Copy for a key that is about to be deleted. If the key was passed to
+// RecordListed, it adds an empty string to the workspace and returns true. The key's version remains
+// unknown, so only the reservation of its partition shows that the key has not changed.
+func (v *View) CopyListed(key string) (ok bool, err error) {
+	if !v.listed[key] {
+		return false, nil
+	}
+	return true, v.put(key, &fetchedValue{exists: true, parts: []store.Entry{{Part: store.Whole}}}, 0)
 }
 
 // readDatabase decodes a database number, which may be database.All.

@@ -95,10 +95,14 @@ type View struct {
 	owner uint64 // identifies the View's reservations on the leaders
 	// slowSince is the time at which a slow job obtained its reservation, plus LockRequest.Extra.
 	// It is zero for other jobs.
-	slowSince        time.Time
-	brief            bool   // whether reserve.Brief applies to that reservation
-	releaseSemaphore func() // nil unless set by limitSemaphore
-	movedBytes       int    // total size of the entries returned by Move
+	slowSince       time.Time
+	brief           bool        // whether reserve.Brief applies to that reservation
+	renewedUntil    time.Time   // see Renew
+	semaphoreExpiry *time.Timer // nil unless set by acquireSemaphore
+	movedBytes      int         // total size of the entries returned by Move
+
+	scanned int             // number of keys that Scan has received from other nodes
+	listed  map[string]bool // see RecordListed
 }
 
 // partitionState holds a View's state for one partition.
@@ -150,10 +154,15 @@ func (v *View) Begin() {
 // Extend increases the attempt's timeout for a job that has been granted extraTime. Such a job
 // sends large requests, and retrying it would take seconds. An extended attempt also waits for
 // lagging local replicas, because the alternative is a round trip for every key.
-func (v *View) Extend(extraTime time.Duration) {
-	extra := min(extraTime/16, MaxDelay)
+func (v *View) Extend(extraTime time.Duration) { v.extendTimeout(min(extraTime/16, MaxDelay)) }
+
+// extendTimeout raises the part of the timeout that has been added to extra.
+func (v *View) extendTimeout(extra time.Duration) {
+	if extra <= v.extra {
+		return
+	}
 	// Make Open reconsider the partitions whose local replicas it has skipped.
-	if v.extra == 0 && extra > 0 {
+	if v.extra == 0 {
 		for _, s := range v.partitions {
 			s.opened = s.local
 		}
@@ -344,6 +353,9 @@ const voteTimeoutFactor = 4
 // indexes in it, using 0 for an index that is unknown. It returns ErrStalled, ErrValueTooLarge, or
 // an error from transactions.Manager.Commit.
 func (v *View) Commit(parts []partition.Part, listed bool, indexes []uint64) error {
+	if listed {
+		v.skipEvictions()
+	}
 	b := coordinator.TxnBatch{AllKeys: listed, AwaitsFinish: indexes != nil, Timeout: voteTimeoutFactor * v.timeout}
 	b.Owner = v.owner
 	b.Parts = make([]coordinator.Part, len(parts))

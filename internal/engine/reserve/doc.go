@@ -14,5 +14,5 @@
 //
 // Reservations exist only in the memory of a partition's leader, and expire after five seconds plus
 // Keys.Extra. Because a partition reservation also delays writes to unrelated keys, it expires
-// within 200 ms once a write is waiting for it.
+// within 200 ms once a write is waiting for it, unless its owner keeps renewing it.
 package reserve

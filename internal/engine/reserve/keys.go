@@ -16,7 +16,7 @@ const (
 	// Longest is the maximum duration of a reservation, not including Keys.Extra.
 	Longest = 5 * time.Second
 	// Brief is the limit that applies instead of Longest to a partition reservation once a write is
-	// waiting. It also applies to keys reserved by a read-only user.
+	// waiting, unless it has been renewed. It also applies to keys reserved by a read-only user.
 	Brief = 200 * time.Millisecond
 )
 
@@ -24,8 +24,9 @@ const (
 // modified.
 var ErrTooLong = resp.Errf(
 	"nothing was written: a script or transaction that lists keys or runs into conflicts blocks other "+
-		"writes, so it must finish within %v (%v if it delays writes to other keys or its user is "+
-		"read-only); work on large amounts of data is allowed up to bulk-timeout longer",
+		"writes, so it must finish within %v, or up to bulk-timeout longer while it makes progress on "+
+		"large amounts of data; it may delay writes to other keys for only %v, unless it lists keys "+
+		"in order to write and its user may write every key",
 	Longest, Brief)
 
 // Table holds the reservations on one node. A job (a script or transaction) runs without locks, and
@@ -37,6 +38,9 @@ type Table struct {
 	data    *dataset.Dataset
 	wake    func()
 	longest atomic.Int64 // in nanoseconds
+	// heldLongAt is the last time at which a renewed partition reservation was found to have lasted
+	// for more than maxGap, in Unix nanoseconds.
+	heldLongAt atomic.Int64
 
 	active atomic.Int32 // len(keys), so that most writes can skip mu
 	mu     sync.Mutex
@@ -56,6 +60,9 @@ func New(data *dataset.Dataset, wake func()) *Table {
 
 // SetLongest overrides Longest for this Table. It is intended for tests.
 func (t *Table) SetLongest(d time.Duration) { t.longest.Store(int64(d)) }
+
+// Longest returns the constant Longest, unless SetLongest has overridden it.
+func (t *Table) Longest() time.Duration { return time.Duration(t.longest.Load()) }
 
 // Keys is a reservation for a set of keys. It is granted when no earlier reservation includes any
 // of the same keys. Granting in arrival order rules out both deadlock and starvation.
@@ -148,8 +155,12 @@ func (t *Table) HasKeysOf(partition *partition.Partition) bool {
 	return slices.ContainsFunc(t.keys, func(k *Keys) bool { return k.Partition == partition && !k.Ended() })
 }
 
-// HasExtraTime reports whether any reservation has a nonzero Keys.Extra.
+// HasExtraTime reports whether writes may be waiting for longer than Longest. That is the case if a
+// reservation has a nonzero Keys.Extra, or if renewals have recently kept a partition reserved.
 func (t *Table) HasExtraTime() bool {
+	if time.Since(time.Unix(0, t.heldLongAt.Load())) < 2*maxGap {
+		return true
+	}
 	if !t.Active() {
 		return false
 	}
@@ -199,7 +210,7 @@ func (t *Table) tryToGrant(i int) (granted bool) {
 		return false
 	}
 	k.since = time.Now()
-	k.timer = time.AfterFunc(time.Duration(t.longest.Load())+k.Extra, func() {
+	k.timer = time.AfterFunc(t.Longest()+k.Extra, func() {
 		k.expired.Store(true)
 		k.Release()
 	})

@@ -14,16 +14,23 @@ import (
 // Partitions is a reservation that blocks all other writes to one partition in a cluster, or to all
 // partitions on a standalone node. A job (a script or transaction) needs one to list keys, or if it
 // keeps conflicting even with its keys reserved. Because it delays unrelated writes, it expires
-// within Brief once a write is waiting, and after Longest in any case.
+// within Brief once a write is waiting, and after Longest in any case. Renew postpones both limits.
 type Partitions struct {
 	*partition.WriteLock
 	Partition *partition.Partition // nil on a standalone node
 
-	deadline time.Time
-	timer    atomic.Pointer[time.Timer]
-	expired  atomic.Bool
-	end      func() // releases the lock and semaphore; idempotent
+	table   *Table
+	began   time.Time
+	renewed atomic.Int64 // time from began until the renewals run out, in nanoseconds
+	timer   atomic.Pointer[time.Timer]
+	ended   atomic.Bool
+	expired atomic.Bool
+	end     func() // releases the lock and semaphore; idempotent
 }
+
+// maxGap is the longest time for which a partition is left to its writers between two reservations.
+// It is enough for the waiting writes to finish, and a longer pause would only delay the next job.
+const maxGap = time.Second
 
 // ErrReserved is returned by AddPartitions if it gave up waiting for another job's reservation.
 var ErrReserved = errors.New("another job has reserved the partition")
@@ -72,9 +79,9 @@ func (t *Table) AddPartitions(
 		<-semaphore
 		return nil, err
 	}
-	longest := time.Duration(t.longest.Load())
-	p := &Partitions{WriteLock: lock, Partition: target, deadline: began.Add(longest)}
+	p := &Partitions{WriteLock: lock, Partition: target, table: t, began: began}
 	p.end = sync.OnceFunc(func() {
+		p.ended.Store(true)
 		// Release reports whether any write had to wait. If none did, the next reservation may
 		// start immediately.
 		if !lock.Release() {
@@ -82,24 +89,47 @@ func (t *Table) AddPartitions(
 			return
 		}
 		// Writes were blocked. Delay the next reservation for as long as this one lasted, so that
-		// other writers get at least half of the time.
-		time.AfterFunc(time.Since(began)+2*dataset.RetryDelay, func() { <-semaphore })
+		// a series of brief reservations leaves other writers at least half of the time.
+		time.AfterFunc(min(time.Since(began), maxGap)+2*dataset.RetryDelay, func() { <-semaphore })
 	})
-	p.checkAfter(min(Brief, longest))
+	p.checkAfter(min(Brief, t.Longest()))
 	return p, nil
 }
 
-// checkAfter polls the reservation at the given interval, and expires it if a write is waiting or
-// the deadline has passed.
+// checkAfter polls the reservation at the given interval, and expires it if it has reached its
+// time limit.
 func (p *Partitions) checkAfter(interval time.Duration) {
 	p.timer.Store(time.AfterFunc(interval, func() {
-		if !p.Wanted() && time.Now().Before(p.deadline) {
+		held := time.Since(p.began)
+		renewed := p.Remaining() > 0
+		if renewed && held > maxGap {
+			p.table.heldLongAt.Store(time.Now().UnixNano())
+		}
+		if renewed || (!p.Wanted() && held < p.table.Longest()) {
 			p.checkAfter(interval)
 			return
 		}
 		p.expired.Store(true)
 		p.end()
 	}))
+}
+
+// Renew keeps the reservation for at least d from now, even if writes are waiting. It has no effect
+// on a reservation that has ended.
+func (p *Partitions) Renew(d time.Duration) {
+	until := int64(time.Since(p.began) + d)
+	for old := p.renewed.Load(); old < until && !p.renewed.CompareAndSwap(old, until); {
+		old = p.renewed.Load()
+	}
+}
+
+// Remaining returns the time until the renewals run out. It is not positive if they have run out or
+// the reservation has ended.
+func (p *Partitions) Remaining() time.Duration {
+	if p.ended.Load() {
+		return 0
+	}
+	return time.Duration(p.renewed.Load()) - time.Since(p.began)
 }
 
 // Expired reports whether the reservation ended because it reached its time limit.

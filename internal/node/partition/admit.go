@@ -59,10 +59,15 @@ func (s *Set) admitWriter(part *Part, writes []byte) error {
 	// The writer has lost its lock, so the keys that it read may have changed.
 	case part.WriteLock != nil && !part.WriteLock.protects(p):
 		return ErrCheckFailed
-	case part.WriteLock != p.writeLock && !part.Internal:
+	case part.WriteLock == p.writeLock, part.Internal:
+		return nil
+	// No client is waiting for an entry without a result callback, such as the removal of expired
+	// keys, so it must not shorten the lock.
+	case part.Sink == nil:
+		return ErrWriteLocked
+	default:
 		return p.writeLock.rejectWrite()
 	}
-	return nil
 }
 
 // admit checks a write on a standalone node. Beyond admitWriter, it only has to check memory,

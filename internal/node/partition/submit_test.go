@@ -75,7 +75,7 @@ func TestAdmit_RejectedWriteIsNeitherAppliedNorProposed(t *testing.T) {
 		{"a standby", func(s *Set) {
 			s.Standby.Update(&meta.State{Settings: []meta.Setting{{Key: meta.SettingStandby, Value: "on"}}})
 		}, standby.ErrReadOnly},
-		{"partition is write-locked", func(s *Set) { s.Writer.LockWrites(t.Context(), s.all[:1]) }, errWriteLocked},
+		{"partition is write-locked", func(s *Set) { s.Writer.LockWrites(t.Context(), s.all[:1]) }, ErrWriteLocked},
 		{"no leader", func(s *Set) { fakeRaftReplica(s, false) }, ErrNoLeader},
 		{"proposal queue is full", func(s *Set) { fakeRaftReplica(s, true); s.QueueBytes = 0 }, wal.ErrBusy},
 		{"entry is too large", func(s *Set) { fakeRaftReplica(s, true); s.MaxRecordBytes = 8 }, wal.ErrTooLarge},

@@ -94,7 +94,7 @@ func (w *Writer) lastProposed(ctx context.Context, p *Partition) (uint64, error)
 // Covers reports whether p is one of the lock's partitions.
 func (l *WriteLock) Covers(p *Partition) bool { return slices.Contains(l.partitions, p) }
 
-// Wanted reports whether another write has had to wait for the lock.
+// Wanted reports whether a client's write has had to wait for the lock.
 func (l *WriteLock) Wanted() bool { return l.wanted.Load() }
 
 // Valid reports whether the owner has been the only writer since LockWrites. A WriteLock becomes
@@ -103,6 +103,19 @@ func (l *WriteLock) Valid() bool {
 	valid := true
 	l.eachLocked(func(p *Partition) { valid = valid && l.protects(p) })
 	return valid
+}
+
+// Index waits for the entries that have been proposed to the lock's Raft group, and returns the
+// last applied index. If ok is true, no client has written between LockWrites and that index,
+// although the node may have logged entries of its own, such as evictions.
+func (l *WriteLock) Index(ctx context.Context) (index uint64, ok bool) {
+	p := l.partitions[0]
+	if l.set.Writer.AwaitProposed(ctx, p) != nil {
+		return 0, false
+	}
+	index = p.Complete()
+	// The term is stored before the index, so it reveals any entry from a later leader.
+	return index, p.raft.appliedTerm.Load() == l.term && l.Valid()
 }
 
 // protects is like Valid, but checks a single partition, which must be locked.
@@ -129,13 +142,14 @@ func (l *WriteLock) eachLocked(f func(*Partition)) {
 	}
 }
 
-const errWriteLocked = wal.BusyError("a script or transaction has locked the partition; try again in a moment")
+// ErrWriteLocked is returned for a write to a partition that another writer has locked.
+const ErrWriteLocked = wal.BusyError("a script or transaction has locked the partition; try again in a moment")
 
 // rejectWrite records that the lock is wanted, and returns the error for a write that does not come
 // from the owner.
 func (l *WriteLock) rejectWrite() error {
 	l.wanted.Store(true)
-	return errWriteLocked
+	return ErrWriteLocked
 }
 
 // WriteLocked reports whether p has a WriteLock.
