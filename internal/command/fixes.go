@@ -64,6 +64,10 @@ const (
 	// FixWatchLimit leaves the limit on watches to the leader, which ends only idle ones. Previously,
 	// a partition's 4,097th watch replaced the one that was due to expire first, even if it was in use.
 	FixWatchLimit = Fix(clusterversion.V5)
+	// FixCostBounds makes Applier.Bound account for every op, and for only the elements that an op can
+	// reach. Previously, the bound ignored the long replies of commands such as INCRBYFLOAT, so a limit
+	// could reject one command of an atomic entry without rejecting the others.
+	FixCostBounds = Fix(clusterversion.V5)
 	// FixPaddedStreamIDs accepts a stream ID whose numbers have leading zeros, spaces or a plus sign.
 	// Previously, such an ID was invalid.
 	FixPaddedStreamIDs = Fix(clusterversion.V5)

@@ -6,8 +6,6 @@ import (
 	"cmp"
 	"fmt"
 	"math"
-	"os"
-	"regexp"
 	"runtime"
 	"runtime/debug"
 	"slices"
@@ -19,7 +17,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/command/commandtest"
-	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
@@ -81,39 +78,6 @@ func largeValues(t *testing.T) (x *commandtest.Executor, keys []string) {
 		do("RENAME %s original:%[1]s", key)
 	}
 	return x, keys
-}
-
-// workRequests parses the requests in testdata/work.txt. Text in angle brackets is repeated 20,000
-// times, with % replaced by a counter.
-func workRequests(t *testing.T, x *commandtest.Executor) (all [][][]byte) {
-	text, err := os.ReadFile("testdata/work.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	repeat := func(part string) string {
-		var b strings.Builder
-		for i := range 20_000 {
-			b.WriteString(" " + strings.ReplaceAll(strings.Trim(part, " <>"), "%", fmt.Sprint(i+1)))
-		}
-		return b.String()
-	}
-	for line := range strings.Lines(regexp.MustCompile(` <.*>`).ReplaceAllStringFunc(string(text), repeat)) {
-		names, rest, _ := strings.Cut(strings.TrimSpace(line), " ")
-		if names == "" || names == "#" {
-			continue
-		}
-		// A line may begin with several comma-separated command names that share its arguments.
-		for name := range strings.SplitSeq(names, ",") {
-			args := words(name + " " + rest)
-			// In RESTORE key ttl payload:NAME, replace the last argument with a dump of the value
-			// NAME.
-			if _, key, ok := strings.Cut(rest, "payload:"); ok {
-				args[3] = []byte(resptest.Words(x.Line("DUMP original:" + key)))
-			}
-			all = append(all, args)
-		}
-	}
-	return all
 }
 
 // threadTime returns the CPU time used by the calling thread. Unlike wall time, it is barely
@@ -207,7 +171,7 @@ func TestWork_BoundsTheTimeOfEveryCommand(t *testing.T) {
 	// VEGA MOVE. The last two only copy the data in their own request, which has a binary form that
 	// cannot be written in a text file.
 	tested := map[string]bool{"object|freq": true, "move": true, "vega|stage": true, "vega|install": true}
-	for _, args := range workRequests(t, x) {
+	for _, args := range workRequests(t, x, 20_000) {
 		name := fmt.Sprintf("%.30q", args[:min(len(args), 7)])
 		spec, err := table.Resolve(args)
 		if err != nil {

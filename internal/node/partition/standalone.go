@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -132,12 +133,12 @@ func (w standaloneWriter) writeAll(parts []Part, now int64) (pos uint64, err err
 	}
 	// Check the limits before logging anything. Recovery applies each part independently, so it
 	// could not reject the write as a whole.
-	var replyBytes int64
-	for _, part := range parts {
-		exceeded := part.Partition.group.CheckLimits(part.Partition.Table, part.Entry, &replyBytes)
-		if exceeded != nil {
-			return 0, exceeded
-		}
+	exceeded := checkLimits(parts, &command.ReplyTotal{})
+	if exceeded == command.ErrReplyLimit {
+		exceeded = checkLimits(parts, &command.ReplyTotal{Exact: true})
+	}
+	if exceeded != nil {
+		return 0, exceeded
 	}
 	pos, err = w.appendAll(parts)
 	if err != nil {
@@ -265,4 +266,15 @@ func join(parts []Part) {
 	for i := range parts {
 		parts[i].Partition.joined = first.members
 	}
+}
+
+// checkLimits returns the error of the first limit that the parts would exceed, or nil. Their tables
+// must be locked.
+func checkLimits(parts []Part, total *command.ReplyTotal) *resp.Error {
+	for _, part := range parts {
+		if exceeded := part.Partition.group.CheckLimits(part.Partition.Table, part.Entry, total); exceeded != nil {
+			return exceeded
+		}
+	}
+	return nil
 }

@@ -20,6 +20,7 @@ func blockingCommands() []*command.Spec {
 	return []*command.Spec{
 		{
 			Name: "blpop", Flags: flags, KeyFlags: "RW access delete", LastKey: -2,
+			Reach: command.ReachEnds.Always,
 			Since: "2.0.0", Complexity: "O(N) where N is the number of keys", Syntax: "key... timeout",
 			Summary: "Pops an element from the head of the first non-empty list and returns it with the " +
 				"list's key. Blocks until an element is available.",

@@ -35,6 +35,7 @@ func moreStringCommands() []*command.Spec {
 		},
 		{
 			Name: "incrbyfloat", Flags: command.FastGrowingWrite,
+			Reach:    command.ReachFloat.Always,
 			KeyFlags: "RW access update",
 			Since:    "2.6.0", Syntax: "key increment:double",
 			Summary: "Increments a key's numeric value by a floating-point amount.",

@@ -16,6 +16,7 @@ func popCommands() []*command.Spec {
 	return []*command.Spec{
 		{
 			Name: "zpopmin", Flags: command.FastWrite, KeyFlags: "RW access delete",
+			Reach:     command.ReachEnds.Always,
 			Unbounded: command.UnboundedWithCount,
 			Since:     "5.0.0", Complexity: complexity, Syntax: "key [count]",
 			Summary:     "Removes and returns the members with the lowest scores.",
@@ -29,6 +30,7 @@ func popCommands() []*command.Spec {
 		},
 		{
 			Name:     "zmpop",
+			Reach:    command.ReachEnds.Always,
 			Flags:    command.FlagWrite,
 			KeySpecs: []command.KeySpec{command.KeysCounted(1, "RW access delete")},
 			Since:    "7.0.0",

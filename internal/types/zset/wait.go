@@ -15,6 +15,7 @@ func blockingCommands() []*command.Spec {
 	return []*command.Spec{
 		{
 			Name:       "bzpopmin",
+			Reach:      command.ReachEnds.Always,
 			Flags:      flags | command.FlagFast,
 			KeyFlags:   "RW access delete",
 			LastKey:    -2,
