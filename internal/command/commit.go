@@ -3,7 +3,12 @@ package command
 import (
 	"slices"
 
+	"github.com/klauspost/compress/s2"
+
+	"github.com/prakashpandey/vegadb/internal/base/buffers"
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/base/compression"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // Commit builds the log entry that commits scripts or transactions which the leader has executed
@@ -51,10 +56,50 @@ func (c *Commit) Check(key []byte, version uint64) {
 // Once makes the commit conditional on the Raft group not having executed the client write
 // identified by s before. If the commit succeeds, the group stores the RESP reply so that it can be
 // returned to a retry.
+//
+// A large reply is compressed, because sending it to every replica and writing it to their logs can
+// cost several times as much as the request itself.
 func (c *Commit) Once(s Session, reply []byte) {
 	SetOnce(c.entry)
-	c.entry = AppendOnce(c.entry, s, reply)
 	c.count++
+	// MayBeFollowed must be able to read an error.
+	if CompressesReply(len(reply)) && reply[0] != '-' && VersionOf(c.entry) >= clusterversion.V5 {
+		size := compression.EncodeBufferLen(len(reply))
+		buffer := buffers.Get(size)[:size]
+		defer buffers.Put(buffer)
+		block := compression.Try(func(dst []byte) []byte { return s2.Encode(dst, reply) }, buffer)
+		if block != nil && compression.SavesEnough(len(block), len(reply)) {
+			flagsAt := len(c.entry) + 1
+			c.entry = AppendOnce(c.entry, s, block)
+			c.entry[flagsAt] |= byte(onceCompressed)
+			return
+		}
+	}
+	c.entry = AppendOnce(c.entry, s, reply)
+}
+
+// maxCompressedReply limits the memory that a replica needs for a reply beyond the size of its entry.
+const maxCompressedReply = 4 << 20
+
+// CompressesReply reports whether Commit.Once tries to compress a reply of the given size.
+func CompressesReply(bytes int) bool { return bytes >= 16<<10 && bytes <= maxCompressedReply }
+
+// Decompress calls use with r, after converting a ResultCompressed to a ResultReply. The result is
+// valid only during that call. A reply that cannot be decompressed counts as omitted.
+func Decompress(r *Result, use func(*Result)) {
+	if r.Kind != ResultCompressed {
+		use(r)
+		return
+	}
+	if size, err := s2.DecodedLen(r.Bytes); err == nil && size <= maxCompressedReply {
+		buffer := buffers.Get(size)[:size]
+		defer buffers.Put(buffer)
+		if reply, err := s2.Decode(buffer, r.Bytes); err == nil {
+			use(&Result{Kind: ResultReply, Bytes: reply})
+			return
+		}
+	}
+	use(&Result{Status: wire.UnknownOutcome, Kind: ResultOmitted})
 }
 
 // Execute appends count encoded ops, given without an entry header. now is the time, in Unix

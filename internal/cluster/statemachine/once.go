@@ -117,7 +117,7 @@ func (s *Sessions) recordAll(entry []byte, timestamp int64) {
 		}
 		if record, isNew := s.begin(id, validAt, 1, nil); isNew {
 			s.recording.at = timestamp
-			record.Result(0, r)
+			command.Decompress(r, func(r *command.Result) { record.Result(0, r) })
 			s.end()
 		}
 	})

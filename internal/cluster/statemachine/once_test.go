@@ -2,8 +2,11 @@ package statemachine
 
 import (
 	"encoding/binary"
+	"math/rand/v2"
+	"strings"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -73,6 +76,38 @@ func TestSession_EntryContainingARetryIsNotExecuted(t *testing.T) {
 	}
 	if _, isNew := g.OutcomeAt(write(3), 0); !isNew {
 		t.Error("write 3 was recorded as executed, but its entry was not executed")
+	}
+}
+
+// A large reply is compressed in the log, but only if that helps and all nodes can read it.
+func TestSession_ReturnsTheOriginalOfACompressedReply(t *testing.T) {
+	const now, size = 1_800_000_000_000, 100_000
+	noise := make([]byte, size)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
+	text := []byte(strings.Repeat("$3\r\nabc\r\n", size/9))
+	for _, c := range []struct {
+		reply      []byte
+		version    clusterversion.Version
+		compressed bool
+	}{{text, clusterversion.V5, true}, {text, clusterversion.V4, false}, {noise, clusterversion.V5, false}} {
+		table := store.New(store.Options{})
+		defer table.Close()
+		g := NewGroup(types.Table(), 1, State{})
+		id := command.Session{Seq: 1}
+		binary.BigEndian.PutUint64(id.ID[:], now)
+		commit := command.NewCommit(size, c.version)
+		commit.Once(id, c.reply)
+		commit.Execute(now, nil, 0)
+		entry := commit.Entry()
+		command.SetTimestamp(entry, now)
+		if err := g.Apply(table, 1, 1, entry, nil); err != nil {
+			t.Fatal(err)
+		}
+		r, _ := g.OutcomeAt(id, 0)
+		if string(r.Bytes) != string(c.reply) || r.Kind != command.ResultReply || (len(entry) < size/2) != c.compressed {
+			t.Errorf("version %d: an entry of %d bytes stored a reply of %d bytes; want the original, and compressed = %v",
+				c.version, len(entry), len(r.Bytes), c.compressed)
+		}
 	}
 }
 
