@@ -128,6 +128,11 @@ func TestExec_OutputLimitIsSharedAcrossPartitions(t *testing.T) {
 		t.Errorf("EXEC returned %d bytes (%.100q), want an output-limit error within %d bytes",
 			len(got), got, limit)
 	}
+	// With 30 fields, the upper bounds of the replies exceed the limit, but the replies do not.
+	request = strings.ReplaceAll(request, "FIELDS 50"+strings.Repeat(" f", 20), "FIELDS 30")
+	if got := c.Exchange(request + "EXEC\r\n"); strings.Count(got, "$1000\r\n") != 60 {
+		t.Errorf("EXEC returned %.100q, want 60 values", got)
+	}
 }
 
 func TestBackpressure_OneReplyCannotExceedTheOutputLimit(t *testing.T) {
