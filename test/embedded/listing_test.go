@@ -26,8 +26,8 @@ type cacheFlush struct {
 
 const cacheKeys = 200
 
-// run fills the cache and runs the script with the given command. The script first reads the key
-// "data", which earns it extra time, and after listing the keys it pauses for each of pauses. One
+// run fills the cache and runs the script with the given command. The script first reads the keys
+// "data*", which earn it extra time, and after listing the keys it pauses for each of pauses. One
 // key expires during the first pause. run returns the reply, and how long a concurrent write waited.
 func (f cacheFlush) run(eval string, writes bool, pauses ...time.Duration) (reply string, waited time.Duration) {
 	mset := "MSET"
@@ -36,7 +36,7 @@ func (f cacheFlush) run(eval string, writes bool, pauses ...time.Duration) (repl
 	}
 	f.other.WantWords("OK", mset)
 	f.other.WantWords("1", "PEXPIRE cache:1 500")
-	line := eval + ` "redis.call('GET', ARGV[1]) local at, found = '0', {} ` +
+	line := eval + ` "for i = 0, 15 do redis.call('GET', ARGV[1] .. i) end local at, found = '0', {} ` +
 		`repeat local page = redis.call('SCAN', at, 'MATCH', 'cache:*') at = page[1] ` +
 		`for _, k in ipairs(page[2]) do found[#found+1] = k end until at == '0' ` +
 		`for i = 2, #ARGV do redis.call('LLEN', ARGV[i]) end `
@@ -72,12 +72,16 @@ func TestListing_BlocksWritesWhileItMakesProgress(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"many partitions", "router"} {
 		bubble.Run(t, kind, func(t *testing.T) {
-			addr, tag := "", "{a}"
+			var node, addr string
+			tag := "{a}"
 			if kind == "router" {
 				c := startSharded(t, 2, withSlowKeys(t))
-				addr, tag = inprocess.StartRouter(t, c.Addrs()).Addr(), c.tag(0)
+				node = c.Addrs()[0]
+				addr = inprocess.StartRouter(t, c.Addrs()).Addr()
+				tag = c.tag(0)
 			} else {
-				addr = startPort(t, kind, tag, withSlowKeys(t))
+				node = startPort(t, kind, tag, withSlowKeys(t))
+				addr = node
 			}
 			f := cacheFlush{t: t, script: dialRESP3(t, addr), other: dialRESP3(t, addr), tag: tag}
 			wantAborted := func(situation string, maxWait time.Duration, eval string, pauses ...time.Duration) {
@@ -93,7 +97,9 @@ func TestListing_BlocksWritesWhileItMakesProgress(t *testing.T) {
 			const slack = 2 * time.Second // for the router's backoff
 			wantAborted("without extra time", reserve.Longest+slack, "EVAL", step, step, step)
 
-			f.other.WantWords("8000001", "SETRANGE "+tag+"data 8000000 x") // earns 8 seconds
+			for i := range 16 { // 8 MB in all, which earns 8 seconds
+				f.other.WantWords("500001", fmt.Sprint("SETRANGE ", tag, "data", i, " 500000 x"))
+			}
 			reply, waited := f.run("EVAL", true, step, step, step)
 			if reply != fmt.Sprint(cacheKeys) || waited < 3*step {
 				t.Errorf("the script returned %q and a write waited for %v, want %d and at least %v",
@@ -106,7 +112,8 @@ func TestListing_BlocksWritesWhileItMakesProgress(t *testing.T) {
 			if reply, _ := f.run("EVAL_RO", false, step); reply != fmt.Sprint(cacheKeys) {
 				t.Errorf("while a key expired, the read-only script returned %q, want %d", reply, cacheKeys)
 			}
-			f.other.WantWords("OK", "ACL SETUSER cache on >secret +@all ~cache:* %R~*")
+			dialRESP3(t, node).WantWords("OK", "ACL SETUSER cache on >secret +@all ~cache:* %R~*")
+			time.Sleep(5 * time.Second) // simulated time, in which the router learns of the user
 			f.script.WantWords("OK", "AUTH cache secret")
 			wantAborted("restricted user", 3*reserve.Brief, "EVAL", step)
 		})

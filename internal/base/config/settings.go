@@ -514,7 +514,7 @@ func limitSettings(c *Server) []*Setting {
 			Name: "bulk-timeout", Example: "5m", Runtime: true,
 			Help: "Maximum extra time granted to a script or transaction that processes a large amount of data",
 			Detail: "A script or transaction is granted about one extra second per MiB of data that it " +
-				"uses, and per 50,000 keys that it scans. This time is added to `proxy-timeout` and to " +
+				"uses, and per 10,000 keys that it scans. This time is added to `proxy-timeout` and to " +
 				"the five seconds that other writes will wait for it.",
 			value: durationValue(&c.BulkTimeout, 0, 10*time.Minute),
 		},

@@ -135,6 +135,7 @@ func (c *clusterCommitter) delayBlockedJobs(rejected *remote.Rejection) {
 			}
 			j.delay = retry
 			j.rejections++
+			j.timeouts = 0 // the partitions have responded, and the job may have to ask for a long time
 			j.slow = j.slow || j.rejections >= maxRejections
 		case !delayed.precedes(j):
 			return true

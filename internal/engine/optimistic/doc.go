@@ -87,7 +87,8 @@
 //   - If a command in a script or transaction exceeds a limit, or the reply does, the whole job is
 //     aborted.
 //   - A commit checks every key that its jobs used, except for some keys that they used after
-//     listing or flushing keys (see mustCheck). Correctness does not depend on reservations, except for jobs that list keys.
+//     listing or flushing keys (see mustCheck). Correctness does not depend on reservations,
+//     except for jobs that list keys.
 //   - A batch takes effect only if all batches that were in flight before it have taken effect.
 //   - A job's memory is always charged before it is allocated (workspace_memory.go).
 //

@@ -24,7 +24,7 @@ import (
 const (
 	// timePerScannedKey is the extra time that a job is allowed for each key that it scans. It is
 	// many times the usual cost, to allow for several passes, a busy machine and a slow network.
-	timePerScannedKey = 20 * time.Microsecond
+	timePerScannedKey = 100 * time.Microsecond
 	// renewEvery is the minimum interval between renewals, each of which may send a message to every
 	// leader.
 	renewEvery = 250 * time.Millisecond
@@ -63,25 +63,16 @@ func (b *jobBatch) recordScan(n int) {
 
 // recordProgress renews the batch's reservation if it is renewable and a renewal is due.
 func (b *jobBatch) recordProgress() {
-	p := &b.progress
-	if p.began.IsZero() || time.Since(p.renewed) < renewEvery {
-		return
+	if p := &b.progress; !p.began.IsZero() && time.Since(p.renewed) >= renewEvery {
+		b.renewWithinAllowance(0)
 	}
-	// Count again whenever the count limits the job, because a leader may have failed to reply.
-	if p.scanned > p.stored {
-		p.stored = 0
-		for _, n := range b.source.KeyCounts(database.All) {
-			p.stored += n
-		}
-	}
-	b.renewWithinAllowance(0)
 }
 
-// renewForCommit renews the batch's reservation for the duration of a large commit, during which the
-// job cannot report its progress.
-func (b *jobBatch) renewForCommit() {
-	if p := &b.progress; !p.began.IsZero() && time.Since(p.began) >= renewEvery {
-		b.renewWithinAllowance(time.Duration(b.ws.memory.held()) * timePerByte)
+// renewForStep renews the batch's reservation before a step that processes the given number of bytes
+// and cannot report its progress, such as a commit.
+func (b *jobBatch) renewForStep(bytes int) {
+	if d := time.Duration(bytes) * timePerByte; d >= renewEvery && !b.progress.began.IsZero() {
+		b.renewWithinAllowance(d)
 	}
 }
 
@@ -89,6 +80,13 @@ func (b *jobBatch) renewForCommit() {
 // time that the job has earned.
 func (b *jobBatch) renewWithinAllowance(additional time.Duration) {
 	p := &b.progress
+	// Count again whenever the count limits the job, because a leader may have failed to reply.
+	if p.scanned > p.stored {
+		p.stored = 0
+		for _, n := range b.source.KeyCounts(database.All) {
+			p.stored += n
+		}
+	}
 	p.renewed = time.Now()
 	remaining := b.extraTime() - p.renewed.Sub(p.began)
 	if d := b.runner.reservations.Longest() + min(additional, remaining); d > 0 {

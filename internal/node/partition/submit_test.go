@@ -228,8 +228,13 @@ func TestWriteLock_AdmitsOnlyOwnerUntilReleased(t *testing.T) {
 		t.Fatal(err)
 	}
 	submit := func(held *WriteLock) error {
-		_, err := s.Writer.SubmitAll(s.Now(), []Part{{Partition: s.all[0], Entry: incr("a"), WriteLock: held}})
+		part := Part{Partition: s.all[0], Entry: incr("a"), Sink: newOutcome(), WriteLock: held}
+		_, err := s.Writer.SubmitAll(s.Now(), []Part{part})
 		return err
+	}
+	// The node's own entries have no result callback, and do not count as waiting writes.
+	if _, err := s.Writer.Submit(s.all[0], s.Now(), incr("a"), nil); err != ErrWriteLocked || lock.Wanted() {
+		t.Errorf("without a sink: got %v and Wanted() = %v, want ErrWriteLocked and false", err, lock.Wanted())
 	}
 	// Release returns true because another write had to wait for the lock.
 	if owner, stranger := submit(lock), submit(nil); owner != nil || !errors.Is(stranger, wal.ErrBusy) || !lock.Release() {
