@@ -93,8 +93,8 @@ func TestMaxValueBytes_CanBeRaisedWithoutARestart(t *testing.T) {
 			}
 		}
 		resptest.Dial(t, addrOf(2), "CONFIG SET max-value-bytes 3MiB")
-		c.SendAll(lastBit, "SET text "+strings.Repeat("v", size))
-		c.WantNext(0, "+OK")
+		c.Want(0, lastBit)
+		c.Want("+OK", "SET", "text", strings.Repeat("v", size))
 
 		m.kill(0)
 		if err := m.launch(0); err != nil {
