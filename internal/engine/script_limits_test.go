@@ -73,7 +73,7 @@ func TestKeys_InAReadOnlyUsersScriptBlocksWritesOnlyBriefly(t *testing.T) {
 		writer.Want("+OK", "SET k v")
 		return len(reader.Delivered) > 0
 	})
-	if got := reader.Pushed(); !strings.Contains(got, "its user is read-only") {
+	if got := reader.Pushed(); !strings.Contains(got, "may delay writes to other keys for only 200ms") {
 		t.Errorf("the read-only user's script returned %s, want it to be aborted for blocking writes", got)
 	}
 }
