@@ -437,6 +437,19 @@ bench-peers: $(if $(SERVER),,build) ## Benchmark VegaDB against Redis, Valkey an
 	$(GO) -C bench run ./cmd/compare --rows '$(ROWS)' --rounds $(ROUNDS) --libraries $(PROGRAMS) \
 		--server $(abspath $(or $(SERVER),vega-server)) $(ARGS)
 
+# Neither build uses a profile, because an outdated profile would put the working tree at a
+# disadvantage.
+.PHONY: bench-regression
+bench-regression: ## Compare the CPU time of the working tree with that of the last release, or
+## of commit FROM, on eight core workloads (five minutes). Fails if one has
+## regressed. Example: FROM=main ARGS="--only GET"
+	@dir="$$(mktemp -d)"; trap 'rm -rf "$$dir"' EXIT; \
+	git archive --output "$$dir/source.tar" $(FROM) && tar -xf "$$dir/source.tar" -C "$$dir" && \
+	CGO_ENABLED=0 $(GO) -C "$$dir" build -trimpath -o before ./cmd/server && \
+	CGO_ENABLED=0 $(GO) build -trimpath -o "$$dir/after" ./cmd/server && \
+	$(GO) -C bench run ./cmd/compare --regression --server "$$dir/after" --against "$$dir/before" \
+		--rounds 4 --each 1.5s $(ARGS)
+
 .PHONY: bench-cluster
 bench-cluster: ## Run only the three-node benchmarks of bench-peers.
 	$(MAKE) bench-peers ROWS=quorum-writes,linearizable-reads,limiter,queue,queue-slow-disk,cluster-jobs,failover,pipelined-writes,pipelined-reads,follower,12-partitions

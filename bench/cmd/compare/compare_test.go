@@ -197,3 +197,21 @@ func TestQueue_DetectsALostJob(t *testing.T) {
 		t.Error("checkJobs() = nil after a waiting job was removed, want an error")
 	}
 }
+
+func TestChange_NeedsAgreementAndMoreThanTheTolerance(t *testing.T) {
+	before := slices.Repeat(series{100}, 8)
+	for _, c := range []struct {
+		after series
+		want  string
+	}{
+		{series{105, 104, 106, 105, 103, 107, 90, 105}, worse}, // one round was disturbed
+		{series{101, 102, 101, 102, 100, 101, 130, 99}, equal},
+		{series{80, 81, 79, 80, 82, 80, 101, 80}, better},
+		{series{90, 120, 95, 110, 104, 104, 85, 115}, inconclusive},
+		{series{90, 110, 95, 108, 100, 100, 85, 115}, inconclusive}, // could hide a regression
+	} {
+		if got := changeOf(c.after, before).verdict(); got != c.want {
+			t.Errorf("the verdict for %v against 100 is %q, want %q", []float64(c.after), got, c.want)
+		}
+	}
+}

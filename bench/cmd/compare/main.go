@@ -6,6 +6,7 @@
 //	make bench-sweep ARGS="--only ZADD"                run matching cases of the sweep (sweep.txt)
 //	make bench-peers ARGS=--update-docs                also write the results to the docs
 //	make bench-peers ROWS=guide ARGS="--against FILE"  compare with another vega-server binary
+//	make bench-regression                              compare the working tree with the last release
 //	make bench-guide                                   measure and regenerate docs/performance.md
 //
 // # Terms
@@ -78,6 +79,8 @@ func main() {
 	names := flag.String("rows", "all", `comma-separated list of rows to run, or "all" or "guide"`)
 	list := flag.Bool("list", false, "list the rows and exit")
 	redraw := flag.Bool("redraw", false, "regenerate the pages from the saved results and exit")
+	regression := flag.Bool("regression", false, "compare CPU time with the build given by --against, "+
+		"on a few core workloads, and fail if it has risen")
 	flag.StringVar(&b.cgroup, "cgroup", "", "create cgroups under this `directory` (default: the current cgroup)")
 	flag.IntVar(&b.rounds, "rounds", 5, "number of rounds per test; each server runs once per round")
 	flag.DurationVar(&b.roundTime, "each", 3*time.Second, "how long each server runs in each round")
@@ -113,7 +116,13 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := b.run(ctx, *names); err != nil {
+	var err error
+	if *regression {
+		err = b.runRegression(ctx)
+	} else {
+		err = b.run(ctx, *names)
+	}
+	if err != nil {
 		log.Fatal(err)
 	}
 }
@@ -346,13 +355,17 @@ func (b *bench) runTests(ctx context.Context, r row, tests []test, sides []*side
 			log.Printf("%s: round %d of %d", r.name, first+1, b.roundsOf(r))
 		}
 		for i, t := range tests {
-			for offset := range sides {
-				j := (first + offset) % len(sides)
-				runtime.GC() // do not charge one client library for another's garbage
-				samples, err := rounds[i][j]()
-				if err != nil {
-					return nil, fmt.Errorf("%s: %s: %w", t.desc, sides[j].name, err)
-				}
+			var measured [][]sample
+			var err error
+			if r.together {
+				measured, err = measureTogether(rounds[i])
+			} else {
+				measured, err = measureInTurn(rounds[i], sides, first)
+			}
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", t.desc, err)
+			}
+			for j, samples := range measured {
 				for k, sample := range samples {
 					if sample.value == 0 {
 						return nil, fmt.Errorf("%s completed no work in a round; increase --each", sides[j].name)
@@ -370,6 +383,20 @@ func (b *bench) runTests(ctx context.Context, r row, tests []test, sides []*side
 		}
 	}
 	return slices.Concat(results...), nil
+}
+
+// measureInTurn runs one round on each side, starting with the side numbered first, and returns each
+// side's samples.
+func measureInTurn(rounds []round, sides []*side, first int) (samples [][]sample, err error) {
+	samples = make([][]sample, len(sides))
+	for offset := range sides {
+		j := (first + offset) % len(sides)
+		runtime.GC() // do not charge one client library for another's garbage
+		if samples[j], err = rounds[j](); err != nil {
+			return nil, fmt.Errorf("%s: %w", sides[j].name, err)
+		}
+	}
+	return samples, nil
 }
 
 // prepareTest returns a function that measures one round of a test on a side. The guide's tests

@@ -29,6 +29,8 @@ type row struct {
 	ranked       bool // sort by worst ratio, and publish only the first ten results
 	// fresh makes each measurement start its own servers, so that only one side runs at a time.
 	fresh bool
+	// together runs each round on all sides at the same time; see regression.go.
+	together bool
 	// roundTime, if not 0, estimates how long one side takes for one round of a test. It is set for
 	// tests that do a fixed amount of work, and limits them to three rounds.
 	roundTime time.Duration
