@@ -36,7 +36,7 @@ func convert(text string, extraFiles ...string) (*Result, error) {
 		},
 		Glob: func(pattern string) ([]string, error) {
 			return slices.DeleteFunc(slices.Sorted(maps.Keys(files)), func(name string) bool {
-				matches, _ := path.Match(pattern, name)
+				matches, _ := path.Match(filepath.ToSlash(pattern), name)
 				return !matches
 			}), nil
 		},
@@ -128,6 +128,7 @@ func TestConvert_GivesSettingsVerdictsAndWarnings(t *testing.T) {
 			continue
 		}
 		settings, verdicts := summary(r)
+		settings = strings.ReplaceAll(settings, `\\`, "/") // the quoted path separator of Windows
 		if settings != test.settings || verdicts != test.verdicts || !strings.Contains(strings.Join(r.Warnings, ""), test.warning) {
 			t.Errorf("converting %s: settings, verdicts and warnings are\n%s, %s, %q; want\n%s, %s, %q",
 				test.text, settings, verdicts, r.Warnings, test.settings, test.verdicts, test.warning)

@@ -3,6 +3,7 @@ package redisconf
 import (
 	"bytes"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 )
@@ -87,7 +88,8 @@ func (c *converter) include(line *Line, depth int) (err error) {
 
 // resolvePath resolves a path as Redis would, relative to the most recent "dir" directive.
 func (c *converter) resolvePath(path string) string {
-	if path == "" || filepath.IsAbs(path) {
+	// On Windows, IsAbs also requires a drive letter.
+	if path == "" || filepath.IsAbs(path) || os.IsPathSeparator(path[0]) {
 		return path
 	}
 	return filepath.Join(c.Dir, path)

@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"sync"
@@ -119,7 +120,7 @@ func newTestEnv(args ...string) *testEnv {
 		Process: commandline.Process{
 			Args: args, Stdin: strings.NewReader(""), Stdout: &w.out, Stderr: &w.err, Signals: w.signals,
 			ReadFile: func(path string) ([]byte, error) {
-				if text, ok := w.files[path]; ok {
+				if text, ok := w.files[filepath.ToSlash(path)]; ok {
 					return []byte(text), nil
 				}
 				if path == "/proc/meminfo" { // large enough for all defaults

@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -134,6 +135,9 @@ func TestOtherImages_CauseOnlyAWarningOutsideTheImage(t *testing.T) {
 // does not ignore a Redis snapshot there and, unless it runs in memory or imports from the volume,
 // stores its own data on the volume.
 func TestOtherImages_VolumeMustBeInUse(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("a mount table cannot contain Windows paths")
+	}
 	for name, c := range map[string]struct {
 		mount, dataDir, importing string // the other image's data directory is /other/data
 		hasDump, inMemory, starts bool

@@ -2,6 +2,7 @@ package servercmd
 
 import (
 	"net"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -68,7 +69,7 @@ func TestRedisCommandLine_ChangesOnlyTheGivenSettings(t *testing.T) {
 		"--bind|127.0.0.1|-::1":                           "addr=127.0.0.1:6379",
 		"--addr|10.0.0.1:1|--port|2":                      "addr=10.0.0.1:2",
 		"--dir|testdata":                                  "data-dir=testdata",
-		"--aclfile|users.acl|--dir|testdata":              "data-dir=testdata users-file=testdata/users.acl",
+		"--aclfile|users.acl|--dir|testdata":              "data-dir=testdata users-file=" + filepath.Join("testdata", "users.acl"),
 		"--logfile|/var/log/redis.log|--replicaof|no|one": "",
 		"--port|0|--tls-port|1|--tls-cert-file|c|--tls-key-file|k|--tls-auth-clients|no": "addr=0.0.0.0:1 " +
 			"tls-cert=c tls-key=k tls-min-version=1.2",

@@ -24,7 +24,11 @@ func TestConfigRewrite_ReplacesTheFileBehindALink(t *testing.T) {
 	if err := os.WriteFile(file, []byte("max-connections = 9 # few\n"), 0o640); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Symlink(file, link); err != nil && runtime.GOOS == "windows" {
+	err := os.Symlink(file, link)
+	if err == nil {
+		_, err = os.Lstat(link) // Wine reports success without creating the link
+	}
+	if err != nil && runtime.GOOS == "windows" {
 		t.Skip("creating symbolic links on Windows requires a privilege:", err)
 	} else if err != nil {
 		t.Fatal(err)
