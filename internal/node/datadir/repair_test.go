@@ -300,7 +300,7 @@ func TestCheck_ReportsCorruptionAndChangesNothing(t *testing.T) {
 					r.Verdict, r.Startable, r.Applied, c.verdict, !c.unrepairable)
 			}
 			for _, s := range c.wantText {
-				if !strings.Contains(filepath.ToSlash(reportText(&r)), s) {
+				if !strings.Contains(filepath.ToSlash(reportText(&r)), filepath.ToSlash(s)) {
 					t.Errorf("the report does not contain %q", s)
 				}
 			}
