@@ -54,7 +54,7 @@ func TestWindows_TruncatesTheLog(t *testing.T) {
 				return resptest.Format(conn.Do("SET", "key", strings.Repeat("v", 400_000))) == "OK"
 			})
 		}
-		conn.Want(resptest.OK, "SAVE")
+		conn.Want("+OK", "SAVE")
 	}
 	if _, err := os.Stat(filepath.Join(n.DataDir, "log", "0000000000000001.wal")); !os.IsNotExist(err) {
 		t.Errorf("after six snapshots, Stat of the first log segment = %v, want it to be deleted", err)
