@@ -32,7 +32,7 @@ func TestARM64_ReplicasEqualThoseOnAMD64(t *testing.T) {
 		conn := resptest.Dial(t, c.Node(1).Addr)
 		for i := range 100 {
 			for _, write := range computingWrites(rng) {
-				if reply := resptest.Format(conn.Do(write...)); strings.HasPrefix(reply, "-") {
+				if reply := conn.Do(write...); strings.HasPrefix(reply, "-") || resptest.Lost(reply) {
 					t.Fatalf("%v returned %s", write, reply)
 				}
 			}
