@@ -32,6 +32,7 @@ var masks = []struct {
 	{regexp.MustCompile(`\d+ replicas? moved`), "N replicas moved"},
 	{regexp.MustCompile(`: \d[\d,]* per second`), ": N per second"},
 	{regexp.MustCompile(`^(db\d \d.* (active|down)) .*$`), "$1 …"}, // per-node statistics
+	{regexp.MustCompile(`uses \d+% of a core`), "uses N% of a core"},
 	{regexp.MustCompile(`(led by) db\d`), "$1 NODE"},
 }
 
