@@ -65,7 +65,7 @@ func handleConfigSet(s *frontEnd, cmd call) {
 		wasTimed := s.conn.Meter.TimesEach()
 		began := time.Now()
 		err = s.service.acceptSettings(pairs)
-		s.setParserLimits() // for the rest of the pipeline
+		s.setParserLimits()                        // for the rest of the pipeline
 		if !wasTimed && s.conn.Meter.TimesEach() { // apply the new slow log threshold to this command too
 			logIfSlow(s, cmd.spec, cmd.args, time.Since(began))
 		}
