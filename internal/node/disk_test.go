@@ -204,6 +204,9 @@ func testFullDisk(t *testing.T, policy wal.SyncPolicy) {
 		if err := write(t, n, put(n, "refused", strings.Repeat("x", 7000), command.PutOp{})); !errors.Is(err, wal.ErrNoSpace) {
 			t.Errorf("write after a restart on a full disk returned %v, want ErrNoSpace", err)
 		}
+		if got := n.set.Writer.RejectedNoSpace.Load() + n.log.Stats().RejectedNoSpace; got != 1 {
+			t.Errorf("%d writes were counted as rejected, want 1, because the deletion succeeded", got)
+		}
 	}
 	disk.SetLimit(math.MaxInt64)
 	// Now that there is space, writes must succeed again without a restart.

@@ -157,8 +157,9 @@ func (w *logWriter) admit(p *Proposal) error {
 	if w.host.traits(p.Group, p.Entry).Essential {
 		return nil
 	}
-	if p.Deletes {
-		return w.claim(w.keptFromDeletions(), len(p.Entry))
+	// A deletion that does not fit is rejected like any other write, so another node may take over.
+	if p.Deletes && w.claim(w.keptFromDeletions(), len(p.Entry)) == nil {
+		return nil
 	}
 	err := w.claim(w.reserve, len(p.Entry))
 	noSpace := errors.Is(err, wal.ErrNoSpace)

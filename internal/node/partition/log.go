@@ -101,22 +101,22 @@ func (l *Log) DurabilityName() string {
 func (l *Log) append(first *Part, records ...*wal.Record) (pos uint64, err error) {
 	switch {
 	case first.Internal:
-		return l.wal.AppendReserved(records...)
+		pos, err = l.wal.AppendReserved(records...)
 	case first.Large, slices.ContainsFunc(records, l.needsRaisedLimit):
 		pos, err = l.wal.AppendLarge(records...)
 	default:
 		pos, err = l.wal.Append(records...)
 	}
-	if err != wal.ErrNoSpace {
-		return pos, err
+	if err == wal.ErrNoSpace && !slices.ContainsFunc(records, l.doesMoreThanDelete) {
+		pos, err = l.wal.AppendDeletion(records...)
 	}
-	for _, record := range records {
-		if !first.Partition.set.Commands.OnlyDeletes(record.Payload) {
-			return 0, err
-		}
+	if err == wal.ErrNoSpace {
+		l.set.Writer.RejectedNoSpace.Add(1)
 	}
-	return l.wal.AppendDeletion(records...)
+	return pos, err
 }
+
+func (l *Log) doesMoreThanDelete(r *wal.Record) bool { return !l.set.Commands.OnlyDeletes(r.Payload) }
 
 // needsRaisedLimit reports whether a record is allowed only because of Set.AllowEntries.
 func (l *Log) needsRaisedLimit(r *wal.Record) bool {

@@ -12,8 +12,8 @@ type Writer struct {
 	sequencer // a standaloneWriter or a raftWriter; never changes
 	set       *Set
 
-	// RejectedBusy and RejectedNoSpace count the writes to Raft groups that were rejected because
-	// the queue was full and because the disks were full, respectively.
+	// RejectedBusy counts the writes to Raft groups that were rejected because the queue was full.
+	// RejectedNoSpace counts the writes, also on a standalone node, that a full disk has rejected.
 	RejectedBusy, RejectedNoSpace atomic.Uint64
 }
 

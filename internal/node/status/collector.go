@@ -112,7 +112,7 @@ func (c *Collector) Stats() stats.Facts {
 	node.Unusable = unusable(f.ChangeLog, c.archive(), standbyStatus)
 	if c.Log != nil {
 		f.Log = c.Log.Stats()
-		f.Log.RejectedNoSpace += c.Partitions.Writer.RejectedNoSpace.Load()
+		f.Log.RejectedNoSpace = c.Partitions.Writer.RejectedNoSpace.Load()
 	}
 	return f
 }

@@ -184,10 +184,9 @@ func (m *writeMonitor) diskIsFull() bool {
 	if m.Log == nil {
 		return false
 	}
-	log := m.Log.Stats()
 	// NoSpace alone is not enough, because the current log segment continues to accept writes for a
 	// while.
-	return log.NoSpace && log.RejectedNoSpace > 0
+	return m.Log.Stats().NoSpace && m.Partitions.Writer.RejectedNoSpace.Load() > 0
 }
 
 // quorumLost reports whether any partition has no leader or too few voters. It returns false while

@@ -36,15 +36,14 @@ type Log struct {
 	mu sync.Mutex // held only briefly, and never during I/O
 
 	// The queue of records waiting to be written, and its statistics. Guarded by mu.
-	pos             uint64         // position of the last Append
-	open            *recordBatch   // the batch being filled, or nil
-	ready           []*recordBatch // sealed batches waiting for a writer, oldest first
-	free            []*recordBatch // written batches kept for reuse
-	queued          int64          // bytes of records appended but not yet written
-	rejectedBusy    uint64
-	rejectedNoSpace uint64
-	records         uint64
-	recordBytes     uint64
+	pos          uint64         // position of the last Append
+	open         *recordBatch   // the batch being filled, or nil
+	ready        []*recordBatch // sealed batches waiting for a writer, oldest first
+	free         []*recordBatch // written batches kept for reuse
+	queued       int64          // bytes of records appended but not yet written
+	rejectedBusy uint64
+	records      uint64
+	recordBytes  uint64
 
 	// The segments, oldest first: the full segments, then the tail (the segment being appended to),
 	// then the segments prepared in advance. Guarded by mu.
@@ -280,7 +279,6 @@ func (l *Log) Stats() stats.Log {
 	s.QueueBytes = l.queued
 	s.RejectedBusy = l.rejectedBusy
 	s.NoSpace = l.noSpace
-	s.RejectedNoSpace = l.rejectedNoSpace
 	s.Segments = len(l.segments)
 	for i, seg := range l.segments {
 		s.DiskBytes += seg.capacity
