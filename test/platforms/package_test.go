@@ -45,6 +45,10 @@ func TestPackage_ServesAsAnAdministratorExpects(t *testing.T) {
 			test "$(redis get counter)" -ge %d
 			echo "result: %[1]d writes were acknowledged, and $(redis get counter) survived"`, acknowledged))
 	})
+	m.step(t, "a user chosen by a drop-in", `
+		printf '[Service]\nUser=daemon\n' | dropin
+		systemctl restart vega-server
+		test "$(stat -c %U /var/lib/vegadb/VEGA) $(redis get greeting)" = 'daemon hello'`)
 	m.step(t, "archive", `
 		install -d -o vegadb -g vegadb -m 700 /srv/vegadb
 		dropin <<<'`+guideBlock(t, "install.md", "[Unit]")+`'

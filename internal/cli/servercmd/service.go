@@ -27,12 +27,18 @@ func (r *redisStart) chooseDirInService(c *config.Server, from config.Origins) e
 	if standard == "" || from["data-dir"] == config.FromFlag || r.result.Dir != "" {
 		return nil
 	}
-	if from["data-dir"] == config.FromDefault {
+	if from["data-dir"] == config.FromDefault || c.DataDir == "" {
 		c.DataDir = standard
 		from["data-dir"] = config.FromEnv
 	}
 	if c.InMemory {
 		return nil
+	}
+	// A directory that cannot be read, for example because the unit failed to change its owner, may
+	// hold data too.
+	_, err := r.env.FS.List(standard)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && c.DataDir != standard {
+		return fmt.Errorf("cannot check whether this service has data in %s: %w", standard, err)
 	}
 	chosen := dataDirIn(r.env.FS, c.DataDir, false)
 	private := filepath.Join(filepath.Dir(standard), "private", filepath.Base(standard))

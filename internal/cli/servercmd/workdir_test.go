@@ -27,6 +27,8 @@ func TestService_NeverIgnoresASettingOrExistingData(t *testing.T) {
 		{"vega-server", "", "data" + ownFile, `"DIR/data"`},
 		{"vega-server", "", "private/data" + ownFile, "has data in DIR/private/data"},
 		{"vega-server", "VEGA_DATA_DIR=DIR/other", "", `"DIR/other"`},
+		{"vega-server", "VEGA_DATA_DIR=DIR/other", "data", "cannot check"}, // DIR/data cannot be listed
+		{"vega-server", "VEGA_DATA_DIR=", "data" + ownFile, `"DIR/data"`},
 		{"vega-server", "VEGA_DATA_DIR=DIR/data/", "data" + ownFile, `"DIR/data/"`},
 		{"vega-server", "VEGA_DATA_DIR=DIR/other", "data" + ownFile, "has data in DIR/data"},
 		{"vega-server", "VEGA_DATA_DIR=DIR/other", "data" + ownFile + "other" + ownFile, "has data in DIR/data"},
