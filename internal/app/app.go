@@ -335,15 +335,21 @@ func (n *Node) load(ctx context.Context) {
 // followBudget adapts the node's limits whenever the system changes the process's memory.
 func (n *Node) followBudget(ctx context.Context) {
 	limiter := n.node.PartitionSet().Limiter
+	followMemory(ctx, n.cfg.Budget, func(m config.Memory) {
+		n.live.Refit(m, func(updated *config.Server) { limiter.SetMemoryLimit(updated.MemoryLimit) })
+		limiter.Evictor.Wake()
+	})
+}
+
+// followMemory calls refit with the process's memory, now and after every change, until ctx is
+// canceled. It does nothing if the budget has a fixed size.
+func followMemory(ctx context.Context, budget *footprint.Budget, refit func(config.Memory)) {
 	for {
-		ceiling, changed := n.cfg.Budget.Ceiling()
+		ceiling, changed := budget.Ceiling()
 		if changed == nil {
 			return
 		}
-		n.live.Refit(config.MemoryBelow(ceiling), func(updated *config.Server) {
-			limiter.SetMemoryLimit(updated.MemoryLimit)
-		})
-		limiter.Evictor.Wake()
+		refit(config.MemoryBelow(ceiling))
 		select {
 		case <-changed:
 		case <-ctx.Done():

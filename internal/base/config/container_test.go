@@ -116,6 +116,20 @@ func TestFitMemory_KeepsDataLimitsOutsideAContainer(t *testing.T) {
 	}
 }
 
+// In a container that was shrunk, clients must not keep the share that they had in the larger one.
+func TestRefit_ShrinksTheClientsShare(t *testing.T) {
+	large, small := Memory{4 << 30, true}, Memory{256 << 20, true}
+	server, router := Default(), DefaultRouter()
+	server.FitMemory(large, originsOf(t, ServerTable()))
+	router.FitMemory(large, originsOf(t, RouterTable(), "--cluster=127.0.0.1:8342"))
+	liveServer, liveRouter := NewLive(server), NewLive(router.Front)
+	liveServer.Refit(small, func(*Server) {})
+	liveRouter.RefitRouter(small)
+	if s, r := liveServer.Current().BufferBase(), liveRouter.Current().BufferBase(); s != 32<<20 || r != 128<<20 {
+		t.Errorf("BufferBase() = %d on a server and %d on a router, want 32 MiB and 128 MiB", s, r)
+	}
+}
+
 // After a resize, the default memory-limit must be the one that a restart would choose, and a limit
 // that the user chose must remain.
 func TestRefit_ChangesOnlyTheDefaultMemoryLimit(t *testing.T) {

@@ -9,6 +9,7 @@ import "github.com/prakashpandey/vegadb/internal/base/footprint"
 const (
 	defaultBufferLimit = 1 << 30
 	bufferDivisor      = 8 // a server sets aside this fraction of its memory for client buffers
+	routerDivisor      = 2 // the same for a router, which stores no data
 
 	runtimeBytes  = 48 << 20 // Go heap of an empty, idle process, including slack for garbage
 	minQueueBytes = 4 << 20  // minimum size of a queue for messages between nodes
@@ -104,14 +105,25 @@ func (c *Server) HasDefaultMemoryLimit() bool { return c.MemoryLimit == c.fitted
 // running process has changed, and then calls apply with the new settings. The limits on values and
 // replies do not change, because clients rely on them and may have stored values of that size.
 func (l *Live) Refit(m Memory, apply func(updated *Server)) {
+	l.resizeShare(m.Bytes/bufferDivisor, func(updated *Server) {
+		if updated.HasDefaultMemoryLimit() {
+			updated.fitMemoryLimit(m)
+		}
+		apply(updated)
+	})
+}
+
+// RefitRouter is the router's equivalent of Refit.
+func (l *Live) RefitRouter(m Memory) { l.resizeShare(m.Bytes/routerDivisor, func(*Server) {}) }
+
+// resizeShare sets the clients' share of the memory, unless buffer-limit was set. It lets apply make
+// further changes before it publishes the settings.
+func (l *Live) resizeShare(bytes int64, apply func(updated *Server)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	updated := *l.current.Load()
-	if updated.HasDefaultMemoryLimit() {
-		updated.fitMemoryLimit(m)
-	}
 	if updated.bufferShare.Bytes > 0 {
-		updated.bufferShare.Bytes = m.Bytes / bufferDivisor
+		updated.bufferShare.Bytes = bytes
 	}
 	apply(&updated)
 	l.current.Store(&updated)
@@ -147,7 +159,7 @@ func (c *Server) FitBuffers(m Memory, from Origins) {
 // FitMemory is the router's equivalent of Server.FitMemory. A router stores no data, so it gives
 // half of its memory to client buffers.
 func (r *Router) FitMemory(m Memory, from Origins) {
-	m.Bytes /= 2
+	m.Bytes /= routerDivisor
 	r.Front.fitBuffersInto(m, m.Bytes/requestCopies, from)
 }
 
@@ -201,7 +213,11 @@ func (c *Server) BufferBase() int64 {
 		return c.BufferLimit
 	}
 	if c.bufferShare.Dedicated { // the operator may have raised these limits
-		share = max(share, c.OutputLimit, requestCopies*c.OrdinaryValueBytes())
+		share = max(share, requestCopies*c.OrdinaryValueBytes())
+		// The default does not count, because it may date from before the container was shrunk.
+		if c.OutputLimit != c.fittedOutputLimit {
+			share = max(share, c.OutputLimit)
+		}
 	}
 	return min(c.BufferLimit, share)
 }
