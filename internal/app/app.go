@@ -231,7 +231,6 @@ func (n *Node) open() error {
 	return nil
 }
 
-// nodeOptions translates the configuration into options for the data layer.
 // settingsChanged is called for each CONFIG SET, which fails if it returns an error.
 func (n *Node) settingsChanged(old, updated *config.Server) error {
 	if n.cfg.OnSettings != nil {
@@ -248,6 +247,7 @@ func (n *Node) allowLargestValue(c *config.Server) {
 	n.node.PartitionSet().AllowEntries(maxRecordBytes(c, c.MaxValueBytes))
 }
 
+// nodeOptions translates the configuration into options for the data layer.
 func (n *Node) nodeOptions() (node.Options, error) {
 	c := &n.cfg
 	o := node.Options{

@@ -84,6 +84,31 @@ func TestFitMemory_KeepsSettingsAndStaysValid(t *testing.T) {
 	}
 }
 
+// A container's default max-value-bytes exceeds what its queues were sized for. Concurrent writes of
+// that size would exhaust a replica's memory unless they reserved their copies.
+func TestReplicationBytes_CountsOnlyTheExcessOfAValueInACluster(t *testing.T) {
+	cluster := []string{"--join", "a:1", "--allow-no-auth"}
+	for _, test := range []struct {
+		args          []string
+		request, want int64 // in MiB
+	}{
+		{cluster, 32, 0},
+		{cluster, 64, 192},
+		{cluster, 200, 192},
+		{append(cluster, "--max-value-bytes", "64MiB"), 64, 0},
+		{nil, 64, 0},
+	} {
+		c, err := loadSettings(ServerTable(), test.args, nil, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.FitMemory(Memory{Bytes: 1 << 30, Dedicated: true}, originsOf(t, ServerTable(), test.args...))
+		if got := c.ReplicationBytes(test.request << 20); got != test.want<<20 {
+			t.Errorf("%+v: ReplicationBytes() = %d", test, got)
+		}
+	}
+}
+
 // A derived output-limit must not prevent raising max-value-bytes, but an explicit one is kept.
 func TestLive_RaisesMaxValueBytesInAContainer(t *testing.T) {
 	for _, args := range [][]string{nil, {"--output-limit", "80MiB"}} {

@@ -202,6 +202,19 @@ func (c *Server) OrdinaryValueBytes() int64 {
 	return c.MaxValueBytes
 }
 
+// ReplicationBytes returns the memory that a request of the given size must reserve for the copies
+// that a leader makes of its value: two for Raft, and one each for the write-ahead log, the change
+// log, the table and a lagging follower. A node is provisioned for these copies up to
+// OrdinaryValueBytes, so only the excess counts.
+func (c *Server) ReplicationBytes(requestBytes int64) int64 {
+	const copies = 6
+	excess := min(requestBytes, c.MaxValueBytes) - c.OrdinaryValueBytes()
+	if excess <= 0 || !c.HasPeers() {
+		return 0
+	}
+	return copies * excess
+}
+
 // BufferBase returns the memory guaranteed to clients, even if stored data has to shrink to provide
 // it. The limits on caches and stored replies are derived from it. It equals buffer-limit if that
 // was set, and a fraction of the process's memory otherwise.

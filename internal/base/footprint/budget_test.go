@@ -56,6 +56,18 @@ func TestMonitor_CountsReservationsOnceAndIgnoresGarbage(t *testing.T) {
 	}
 }
 
+// A request with a large value copies it into a table in one step, so the heap's garbage must leave
+// space for the value. Such a request reserves at least three times its size.
+func TestMonitor_LeavesSpaceForTheValuesOfLargeRequests(t *testing.T) {
+	const value = 64 * mib
+	m := monitor{Budget: NewBudget(1024*mib, HostProcess{})}
+	m.SetDataLimit(768 * mib)
+	m.TrackBuffers(func() int64 { return 2 * 3 * value })
+	if limit := m.update(Sample{}, 0, unlimited); limit+2*value > m.Size() {
+		t.Errorf("the heap limit of %d MiB leaves no space for the values of two requests", limit/mib)
+	}
+}
+
 // Buffers may borrow the memory that the data is not using, but their capacity must shrink when the
 // data grows. The base is the amount that they may use even at the data's expense. Borrowing beyond
 // it must stop before the level becomes Short, at which writes have to wait.

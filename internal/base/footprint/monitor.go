@@ -134,8 +134,9 @@ func (m *monitor) update(s Sample, tables, heapLimit int64) int64 {
 	m.bufferCapacity.Store(buffers + (m.Available()+margin)/5*4)
 	m.wakeAbove.Store(tables + indexes + margin/2)
 	// The heap may use the rest of the budget, minus a safety margin, but is never limited to less
-	// than it needs.
-	limit := min(heapLimit+indexes, m.Size()-tables-uncounted-sockets-2*margin)
+	// than it needs. The margin grows with the buffers, because large requests allocate and store
+	// their values in steps that are too large for the collector and this monitor to react in time.
+	limit := min(heapLimit+indexes, m.Size()-tables-uncounted-sockets-2*margin-buffers/2)
 	return max(limit, needed)
 }
 

@@ -12,9 +12,9 @@ import (
 // little memory.
 
 // requestCost estimates the memory, in bytes, that a native request uses while it is in progress.
-// It adds the overhead per argument or item to session.RequestCost.
+// It adds the overhead per argument or item to session.Shared.RequestCost.
 func (s *frontEnd) requestCost(req *wire.Request) int {
-	cost := session.RequestCost(len(req.Body), 1)
+	cost := s.shared.RequestCost(len(req.Body), 1)
 	switch req.Op { // a malformed body is rejected later, so ignore it here
 	case wire.OpCommand:
 		var args wire.CommandArgs

@@ -39,8 +39,14 @@ const (
 
 // RequestCost returns the memory that a request of the given size and argument count needs in
 // addition to the input buffer. This covers a copy of its arguments and its encoding for the log or
-// for another node.
-func RequestCost(size, args int) int { return 2*size + args*ArgBytes }
+// for another node. A very large request also pays for its replication.
+func (s *Shared) RequestCost(size, args int) int {
+	cost := 2*size + args*ArgBytes
+	if size > freeBytes {
+		cost += int(s.Live.Current().ReplicationBytes(int64(size)))
+	}
+	return cost
+}
 
 // Needed measures the session's buffers and returns the total that should currently be charged.
 func (m *Memory) Needed() int {

@@ -55,8 +55,7 @@ func (v *stripeView) spillLast() {
 
 // load returns a queued buffer, first reading it back into memory if it was spilled. If the read
 // fails, load cancels the view and returns an empty buffer. Any large collections that the lost
-// entries
-// refer to then remain allocated until the table is cleared.
+// entries refer to then remain allocated until the table is cleared.
 func (v *stripeView) load(b entryBuffer) entryBuffer {
 	if b.p != nil {
 		return b
