@@ -176,7 +176,7 @@ func (l *longRead) runWhenBuffersAllow(r *request.Request) {
 	for l.out.Err == request.ErrBuffersShort && l.checkStop() == nil && ctx.Err() == nil {
 		l.releaseSemaphore()
 		// Randomize the pause so that concurrent reads do not collide again.
-		if timeutil.Sleep(ctx, rand.N(maxRetryPause)) && l.account.AwaitBuffers(ctx, l.memory.denied) {
+		if timeutil.Sleep(ctx, rand.N(maxRetryPause)) && l.account.AwaitBuffers(ctx, l.memory.denied, nil) {
 			l.out.Err = nil
 			l.runCommands(r)
 		}

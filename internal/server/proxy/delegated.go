@@ -46,17 +46,18 @@ func (f *call) awaitMemory() {
 	c := f.conn
 	deadline := f.Deadline
 	c.cluster.Start(taskFunc(func() {
-		c.awaitMemory(c.ctx, f.dropped, deadline)
+		c.awaitMemory(c.ctx, f.dropped, &f.charged, deadline)
 		c.post(f)
 	}))
 }
 
-// awaitMemory blocks until this process has the memory for a reply of the given size. It gives up
-// silently at the deadline, and leaves it to the next step to report the timeout.
-func (c *ConnBackend) awaitMemory(ctx context.Context, bytes int, deadline time.Time) {
-	if c.client.ReplyMustWait(bytes) {
+// awaitMemory blocks until this process has the memory for a reply of the given size, and reserves
+// it in *charged unless charged is nil. It gives up silently at the deadline, and leaves it to the
+// next step to report the timeout.
+func (c *ConnBackend) awaitMemory(ctx context.Context, bytes int, charged *int, deadline time.Time) {
+	if c.client.ReplyMustWait(bytes) || bytes > 0 {
 		ctx, cancel := context.WithDeadline(ctx, deadline)
 		defer cancel()
-		c.client.AwaitBuffers(ctx, bytes)
+		c.client.AwaitBuffers(ctx, bytes, charged)
 	}
 }

@@ -146,15 +146,25 @@ func (c backendClient) ReplyMustWait(bytes int) bool {
 	return mustWait
 }
 
-func (c backendClient) AwaitBuffers(ctx context.Context, bytes int) bool {
+func (c backendClient) AwaitBuffers(ctx context.Context, bytes int, charged *int) bool {
+	shouldGiveUp := func() bool { return c.s.hasLeft() || ctx.Err() != nil }
+	reserve := func() {
+		if charged != nil && !shouldGiveUp() {
+			c.s.ChargeOutput(charged, bytes)
+		}
+	}
 	if !c.s.Shared.ReplyMustWait(bytes) {
+		reserve()
 		return true
 	}
 	ready := make(chan struct{}, 1)
-	shouldGiveUp := func() bool { return c.s.hasLeft() || ctx.Err() != nil }
-	c.s.Shared.enqueueForBuffers(bufferWaiter{
-		bytes: bytes, shouldGiveUp: shouldGiveUp, wake: func() { timeutil.Signal(ready) },
-	})
+	// Reserve the memory on the queue's goroutine. On a busy machine, the queue could otherwise
+	// promise the same memory many times before the first waiter has run.
+	wake := func() {
+		reserve()
+		timeutil.Signal(ready)
+	}
+	c.s.Shared.enqueueForBuffers(bufferWaiter{bytes: bytes, shouldGiveUp: shouldGiveUp, wake: wake})
 	<-ready
 	return !shouldGiveUp()
 }

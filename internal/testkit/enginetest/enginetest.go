@@ -204,6 +204,6 @@ func (c *Client) Take(n int) bool                                      { return 
 func (c *Client) Give(n int)                                           { c.Account.Give(n) }
 func (*Client) ChargeOutput(*int, int)                                 {}
 func (*Client) ReplyMustWait(int) bool                                 { return false }
-func (*Client) AwaitBuffers(context.Context, int) bool                 { return true }
+func (*Client) AwaitBuffers(context.Context, int, *int) bool           { return true }
 func (*Client) CountCalls(*command.Spec, uint64, uint64, []byte, bool) {}
 func (*Client) CurrentUser() *auth.User                                { return auth.Everybody() }
