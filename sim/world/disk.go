@@ -75,36 +75,29 @@ func (d *disk) mount() vfs.FS {
 	d.failed = false
 	d.noDescriptors = false
 	d.snapshotted = map[int]bool{}
-	return process{vfs.Inject(d.mem, d.before), d}
+	return process{trackedFS{vfs.Inject(d.mem, d.before), d}, d}
 }
 
-// process is one process's view of a disk. It tracks open files and locks, so that they can be
-// closed when the process exits. An operation that Windows would reject fails the run, even if the
-// node ignores the error.
+// process is one process's view of a disk. An operation that Windows would reject fails the run,
+// even if the node ignores the error.
 type process struct {
 	vfs.FS
 	d *disk
 }
 
-func (p process) Lock(name string) (io.Closer, error) {
-	lock, err := p.FS.Lock(name)
-	if err == nil {
-		p.d.open[lock] = true
-	}
-	return lock, err
-}
+func (p process) Create(name string) (vfs.File, error) { return p.checkOpen(p.FS.Create(name)) }
 
-func (p process) Create(name string) (vfs.File, error) { return p.track(p.FS.Create(name)) }
-
-func (p process) Open(name string) (vfs.File, error) { return p.track(p.FS.Open(name)) }
+func (p process) Open(name string) (vfs.File, error) { return p.checkOpen(p.FS.Open(name)) }
 
 func (p process) OpenReadWrite(name string) (vfs.File, error) {
-	return p.track(p.FS.OpenReadWrite(name))
+	return p.checkOpen(p.FS.OpenReadWrite(name))
 }
 
 func (p process) Remove(name string) error { return p.checkPortable(p.FS.Remove(name)) }
 
 func (p process) Rename(from, to string) error { return p.checkPortable(p.FS.Rename(from, to)) }
+
+func (p process) checkOpen(f vfs.File, err error) (vfs.File, error) { return f, p.checkPortable(err) }
 
 func (p process) checkPortable(err error) error {
 	if errors.Is(err, vfs.ErrNotPortable) {
@@ -113,12 +106,35 @@ func (p process) checkPortable(err error) error {
 	return err
 }
 
-func (p process) track(f vfs.File, err error) (vfs.File, error) {
-	if err != nil {
-		return nil, p.checkPortable(err)
+// trackedFS lists the files and locks that a process opens in disk.open, so that they are closed
+// when the process exits. The file system need not be the machine's own.
+type trackedFS struct {
+	vfs.FS
+	d *disk
+}
+
+func (t trackedFS) Lock(name string) (io.Closer, error) {
+	lock, err := t.FS.Lock(name)
+	if err == nil {
+		t.d.open[lock] = true
 	}
-	p.d.open[f] = true
-	return trackedFile{f, p.d}, nil
+	return lock, err
+}
+
+func (t trackedFS) Create(name string) (vfs.File, error) { return t.track(t.FS.Create(name)) }
+
+func (t trackedFS) Open(name string) (vfs.File, error) { return t.track(t.FS.Open(name)) }
+
+func (t trackedFS) OpenReadWrite(name string) (vfs.File, error) {
+	return t.track(t.FS.OpenReadWrite(name))
+}
+
+func (t trackedFS) track(f vfs.File, err error) (vfs.File, error) {
+	if err != nil {
+		return nil, err
+	}
+	t.d.open[f] = true
+	return trackedFile{f, t.d}, nil
 }
 
 // trackedFile is a file that is listed in disk.open until it is closed.

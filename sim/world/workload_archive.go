@@ -41,7 +41,7 @@ const (
 
 // openStore returns the value of Config.ObjectStore for m.
 func (l *archives) openStore(m *machine) func(context.Context, string) (backup.Folder, error) {
-	disk := vfs.Inject(l.store, func(vfs.Op) error {
+	disk := vfs.Inject(trackedFS{l.store, m.disk}, func(vfs.Op) error {
 		time.Sleep(l.upTo(3 * time.Millisecond)) // give faults a chance to occur during an upload
 		if l.denied == m {
 			return syscall.EACCES
