@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -469,6 +471,43 @@ func TestTimeout_ChecksAnIdleConnectionAfterAPause(t *testing.T) {
 				t.Errorf("stalled = %v: the server accepted %d connections, want %d", stalled, got, want)
 			}
 		})
+	}
+}
+
+// monitoredConn is a network.MonitoredConn whose path recovers when the test says so.
+type monitoredConn struct {
+	net.Conn
+	recovered *atomic.Bool
+}
+
+func (c monitoredConn) PathRecovered() bool { return c.recovered.Swap(false) }
+
+// When the path recovers from an outage, a stalled connection must be replaced promptly, and a healthy
+// one must survive.
+func TestTimeout_ChecksAConnectionWhenItsPathRecovers(t *testing.T) {
+	var recovered atomic.Bool
+	monitor := func(o *Options) {
+		dial := o.Dial
+		o.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+			nc, err := dial(ctx, network, address)
+			return monitoredConn{nc, &recovered}, err
+		}
+	}
+	for stalled, want := range map[bool]int{false: 1, true: 2} {
+		bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
+			s.setIntercept(func(*fakeSession, *wire.Request) bool { return stalled && s.accepted.Load() == 1 })
+			recovered.Store(true)
+			began := time.Now()
+			_, err := c.Get(context.Background(), "k")
+			wantErr(t, err, ErrNotFound)
+			if took := time.Since(began); took > 2*nodeclient.SilentAfter {
+				t.Errorf("stalled = %v: Get() took %v, want about %v at most", stalled, took, nodeclient.SilentAfter)
+			}
+			time.Sleep(time.Minute)
+			if got := int(s.accepted.Load()); got != want {
+				t.Errorf("stalled = %v: the server accepted %d connections, want %d", stalled, got, want)
+			}
+		}, monitor)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/buffers"
+	"github.com/prakashpandey/vegadb/internal/base/network"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/retry"
@@ -45,6 +46,8 @@ type Conn struct {
 	probes        bool        // the server supports wire.FlagProbe
 	clock         retry.Clock // the server's clock, as reported in its hello
 	afterHello    []byte      // bytes that were read beyond the end of the handshake
+
+	monitored network.MonitoredConn // the dialed connection, or nil if its path is not monitored
 
 	mu            sync.Mutex
 	out           []byte   // small frames waiting for the writer

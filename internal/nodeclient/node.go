@@ -380,6 +380,7 @@ func (l *link) dial() (*Conn, error) {
 		err = l.dialError(wire.Unavailable, context.Cause(ctx))
 	}
 	cn := newConn(l, nc, hello, rest)
+	cn.monitored, _ = raw.(network.MonitoredConn)
 	if err == nil {
 		err = l.node.client.admit(cn)
 	}

@@ -199,10 +199,16 @@ func (cn *Conn) expire(now uint32, elapsed time.Duration) (busy bool) {
 	if needsPing || (extended && cn.silentFor >= min(silentAfter, client.opts.Timeout)/2) {
 		cn.sendProbe()
 	}
+	// An outage of the path can stall the connection just as one during a long pause can, so the
+	// server gets the same short time to show that the connection still works.
+	if cn.monitored != nil && cn.monitored.PathRecovered() {
+		elapsed = max(elapsed, 2*probeAfter)
+	}
 	// Data that arrived before a long pause says nothing about the connection now. An idle connection
 	// may have stalled too, so it is checked before a call has to wait for it.
 	if elapsed >= probeAfter {
 		cn.lastSeen = cn.reads.Load()
+		cn.sendProbe() // the reply to an earlier PING may just have been disregarded
 		busy = true
 	}
 	if busy {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/base/network"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
@@ -161,6 +162,27 @@ func TestFrames_FlowAgainAfterAPeerRestartsAtAnotherAddress(t *testing.T) {
 	sendUntilReceived(t, restarted, a, "back")
 	// Node 1 must see node 2 connect with its new boot ID.
 	a.waitFor(t, "2 up 2", 1)
+}
+
+func TestDialRequests_ReportsEachRecoveryOfTheMainConnectionOnce(t *testing.T) {
+	b := newAddrBook()
+	a := startNode(t, b, 1)
+	z := startNode(t, b, 2, func(o *Options) { o.Requests = func(net.Conn) {} })
+	c, err := a.DialRequests(t.Context(), z.id)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	monitored := c.(network.MonitoredConn)
+	sendUntilReceived(t, a, z, "before")
+	if monitored.PathRecovered() {
+		t.Error("the first main connection was reported as a recovery")
+	}
+	z.Close()
+	sendUntilReceived(t, a, startNode(t, b, 2, withBoot(2)), "after")
+	if first, second := monitored.PathRecovered(), monitored.PathRecovered(); !first || second {
+		t.Errorf("PathRecovered() = %v and then %v, want true and then false", first, second)
+	}
 }
 
 // A node that is backing off after a failed dial, here for an hour, redials as soon as the peer

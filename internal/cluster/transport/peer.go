@@ -33,6 +33,8 @@ type peer struct {
 	epoch context.Context // used only by run; the oldest Options.Epoch that a queued frame can belong to
 
 	version atomic.Uint32 // protocol version of the last handshake, or 0 before the first
+	// recoveries counts how often the main connection has been established after a failure.
+	recoveries atomic.Uint32
 
 	sentFrames, sentBytes, receivedFrames, receivedBytes, dropped atomic.Uint64
 
@@ -156,6 +158,9 @@ func (p *peer) discardEndedEpoch() {
 func (p *peer) up(addr string) {
 	p.queue.setLimit(p.t.limits.QueueBytes)
 	p.mu.Lock()
+	if p.lastErr != "" {
+		p.recoveries.Add(1)
+	}
 	p.connected = true
 	p.addr = addr
 	p.lastErr = ""
