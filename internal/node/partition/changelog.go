@@ -44,12 +44,11 @@ func (p *Partition) Track() *recorder.Track {
 func (p *Partition) applyAndRecord(index, term uint64, entry []byte, sink command.Sink) error {
 	joined := p.joined
 	p.joined = nil
-	track := p.Track()
-	if track == nil { // saves a call on every write
+	if p.set.Recorder == nil { // saves two calls on every write
 		return p.group.Apply(p.Table, index, term, entry, sink)
 	}
 	e := &recorder.Entry{Index: index, Term: term, Payload: entry, Joined: joined}
-	return track.Apply(p.group, p.Table, e, sink)
+	return p.Track().Apply(p.group, p.Table, e, sink)
 }
 
 // advance calls statemachine.Group.Advance and advances the change log to match. The caller must
