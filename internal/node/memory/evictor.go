@@ -157,10 +157,19 @@ func (e *Evictor) Victims(tables []*store.Table, need, now int64) []Victim {
 	for p, t := range tables {
 		sources[p] = Source{Number: p, Table: t, Leads: true, Protects: func([]byte) bool { return false }}
 	}
-	if policy := e.policy.Load(); policy == nil || !e.sample.refill(policy, sources, need, now) {
-		return nil
+	policy := e.policy.Load()
+	// Earlier evictions may have emptied the part of the hash space that a sample covers. The caller
+	// gives up if it receives no victims, so move on to the following parts.
+	const maxSamples = 64
+	for range maxSamples {
+		if policy == nil || !e.sample.refill(policy, sources, need, now) {
+			break
+		}
+		if victims := e.sample.choose(need, e.usage.Limit(), 0); len(victims) > 0 {
+			return victims
+		}
 	}
-	return e.sample.choose(need, e.usage.Limit(), 0)
+	return nil
 }
 
 // CanEvict reports whether a write can expect eviction to free memory.
