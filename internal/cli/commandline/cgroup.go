@@ -59,18 +59,23 @@ func (read systemFiles) cgroups() iter.Seq2[string, cgroupLayout] {
 		// Each line has the form "ID:controllers:path". Cgroup v1 has a line for the "memory"
 		// controller, and cgroup v2 has a single line with ID 0.
 		groups := read.text("/proc/self/cgroup")
-		layout := cgroupLayout{"/sys/fs/cgroup", "memory.max", "memory.high", "memory.current", ""}
-		own := valueAfter(groups, "0::")
-		if _, rest, isV1 := strings.Cut(groups, ":memory:"); isV1 {
-			layout = cgroupLayout{"/sys/fs/cgroup/memory", "memory.limit_in_bytes", "", "memory.usage_in_bytes", "total_"}
-			own = valueAfter(rest, "")
+		walk := func(own string, layout cgroupLayout) (more bool) {
+			if own == "" {
+				return true
+			}
+			for dir := path.Clean("/" + own); yield(path.Join(layout.mount, dir), layout); dir = path.Dir(dir) {
+				if dir == "/" {
+					return true
+				}
+			}
+			return false
 		}
-		if own == "" {
-			return
-		}
-		dir := path.Clean("/" + own)
-		for yield(path.Join(layout.mount, dir), layout) && dir != "/" {
-			dir = path.Dir(dir)
+		v1 := cgroupLayout{"/sys/fs/cgroup/memory", "memory.limit_in_bytes", "", "memory.usage_in_bytes", "total_"}
+		v2 := cgroupLayout{"/sys/fs/cgroup", "memory.max", "memory.high", "memory.current", ""}
+		// A system can list both versions, so look for limits in both.
+		_, afterV1, _ := strings.Cut(groups, ":memory:")
+		if walk(valueAfter(afterV1, ""), v1) {
+			walk(valueAfter(groups, "0::"), v2)
 		}
 	}
 }
