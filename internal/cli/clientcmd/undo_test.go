@@ -194,6 +194,7 @@ func TestUndo_AuditLogHasTheTargetTimeAndTheSelection(t *testing.T) {
 	w.run(t, "-n", "3", "set", "a", "secret")
 	w.run(t, "-n", "3", "flushdb")
 	w.run(t, "set", "unit price", "secret")
+	time.Sleep(2 * time.Millisecond) // --to rejects the millisecond of the flush
 	const timeFormat = "2006-01-02T15:04:05.000Z"
 	now := time.Now().UTC().Format(timeFormat)
 	timestamp := regexp.MustCompile(`\d{4}-\S+Z`)
