@@ -194,8 +194,9 @@ func (p *Pipeline) hasTimeForAttempt(c *Call) bool {
 	// An interrupted attempt could pop a large element that no client ever receives.
 	case r.Reason == wire.ReplyBudget:
 		return left > timeout/4
-	// The next attempt may take as long, for example if it waits for the same lock.
-	case r.Status == wire.Unavailable && c.phase == replied:
+	// The next attempt may take as long, for example if it waits for the same lock. That does not
+	// matter during a bulk job, because the attempt's timeout will be extended.
+	case r.Status == wire.Unavailable && c.phase == replied && p.extraWait(c) == 0:
 		rejectedAfter = p.now.Sub(c.attempts.sentAt)
 	}
 	return left > retry.TimeForReply(timeout, rejectedAfter)
