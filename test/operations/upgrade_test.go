@@ -32,15 +32,19 @@ import (
 //
 // The cluster consists of db1 to db3 at 10.0.0.1 to 10.0.0.3. The standby, a read-only copy of the
 // cluster for disaster recovery, is a single node at 10.1.0.2. Backups are restored into another
-// single node at 10.1.0.1.
+// single node at 10.1.0.1. A router runs on the application's machine, at 10.0.0.4.
+
+// entryPoints lists the addresses of the cluster's nodes and of its router.
+var entryPoints = []string{"10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4"}
 
 var older = flag.String("older", "", "path to a checkout of an older release, with its three binaries built")
 
 // The test starts a cluster of an older release and follows docs/upgrade.md while clients write
-// orders (see orderLoad) and publish and subscribe on every node. It upgrades the standby, then
-// upgrades two nodes, rolls them back, and finally upgrades all nodes. Afterward, the cluster, a
-// restore of its archive (the continuous backup), and its standby must each contain every
-// acknowledged order and a complete search index.
+// orders (see orderLoad) and publish and subscribe on every node and on a router. It upgrades the
+// router and the standby, then upgrades two nodes, rolls them back, and finally upgrades all nodes.
+// No subscriber may miss a message at any time. Afterward, the cluster, a restore of its archive
+// (the continuous backup), and its standby must each contain every acknowledged order and a
+// complete search index.
 func TestUpgrade_FollowingTheGuideLosesNothing(t *testing.T) {
 	if *older == "" {
 		t.Fatal("-older is missing: run make test-upgrade")
@@ -51,18 +55,21 @@ func TestUpgrade_FollowingTheGuideLosesNothing(t *testing.T) {
 	p.clone()
 	load := p.startLoad()
 	defer load.messages.Stop()
+	p.expectProgress("before the upgrade", load)
 
 	// The guide's first commands take a backup with the old client and then install the new
 	// release.
 	p.sh(operator, strings.Join(p.find("Rolling upgrade", "sh").Lines, "\n"))
+	p.upgradeRouter()
 	p.upgradeStandby()
+	p.expectProgress("with the router and the standby upgraded", load)
 	p.upgradeTwoNodesAndRollBack(load)
 	p.sh(operator, p.upgradeCommands())
 	p.sh(operator, fmt.Sprintf("vega-client cluster status --wait | grep 'cluster version %d'", clusterversion.Newest))
 	p.expectProgress("after the upgrade", load)
 
-	// The delivery guarantee now holds during failures too, even for the subscribers on db1, which
-	// subscribed before the cluster version increased.
+	// The delivery guarantee holds during failures too, even for the subscribers on db1 and on the
+	// router, which subscribed before the cluster version increased.
 	for _, n := range []string{"3", "2"} {
 		p.w.kill("db" + n)
 		p.startAndWait("db"+n, "10.0.0."+n)
@@ -71,9 +78,15 @@ func TestUpgrade_FollowingTheGuideLosesNothing(t *testing.T) {
 	acknowledged := load.stop()
 
 	// The cluster must have equal replicas, and must still have the user named "added" that
-	// startOlderRelease created.
+	// startOlderRelease created. The user "shop" must still be restricted to its own keys.
 	p.sh(operator, "vega-client cluster verify")
 	p.sh(operator, "vega-client cluster users | grep added")
+	for _, address := range entryPoints {
+		err := p.connect(address, "shop").Get(t.Context(), "key-1").Err()
+		if !redis.HasErrorPrefix(err, "NOPERM") {
+			t.Errorf("GET of another user's key on %s returned %v, want NOPERM", address, err)
+		}
+	}
 	p.expectOrders("the cluster", "10.0.0.1", acknowledged)
 	p.expectIndex("the cluster", "10.0.0.2")
 
@@ -102,7 +115,7 @@ func (p *player) playSection(heading string) {
 }
 
 // startOlderRelease starts a cluster of an older release, with users, data in four partitions,
-// a search index, an archive and a standby.
+// a search index, an archive, a standby and a router.
 func (p *player) startOlderRelease() {
 	for _, name := range []string{"Makefile", "packaging", "vega-server", "vega-client", "vega-router"} {
 		p.link(name, filepath.Join(*older, name))
@@ -129,7 +142,34 @@ func (p *player) startOlderRelease() {
 	p.startSingleNode("standby", "10.1.0.2")
 	p.startFollower()
 	p.t.Cleanup(func() { p.stopFollower(home) })
-	p.logStatus("before the upgrade")
+	p.startRouter()
+}
+
+// startRouter starts the installed router as a service on the application's machine.
+func (p *player) startRouter() {
+	p.sh(operator, `vega-server certs certs app=10.0.0.4
+scp /usr/local/bin/vega-router app:/usr/local/bin/
+scp /usr/local/lib/systemd/system/vega-router.service app:/etc/systemd/system/
+scp certs/app/* certs/ca.crt ops.password app:/etc/vegadb/
+files=$(ssh app echo /etc/vegadb)
+ssh app 'cat > /etc/vegadb/vega-router.toml' <<END
+cluster = "10.0.0.1:8342,10.0.0.2:8342"
+cluster-user = "ops"
+cluster-password-file = "$files/ops.password"
+cluster-tls-ca = "$files/ca.crt"
+tls-cert = "$files/server.crt"
+tls-key = "$files/server.key"
+addr = "10.0.0.4:8342"
+admin-addr = ""
+END
+ssh app systemctl start vega-router
+until vega-client --addr 10.0.0.4:8342 ping; do sleep 0.1; done`)
+}
+
+// upgradeRouter runs the guide's upgrade loop for the router.
+func (p *player) upgradeRouter() {
+	p.sh(operator, strings.ReplaceAll(p.upgradeCommandsFor(app), "vega-server", "vega-router"))
+	p.sh(operator, "ssh app cat /usr/local/bin/vega-router | cmp - vega-router")
 }
 
 // upgradeCommands returns the guide's script that upgrades each node in a loop and then compares
@@ -168,24 +208,23 @@ func (p *player) upgradeTwoNodesAndRollBack(load *orderLoad) {
 	p.expectProgress("after the rollback", load)
 }
 
-// expectProgress waits for new orders to be acknowledged, and checks that a search on each node
-// finds all of them. It also checks the messages that are published in the meantime. It ignores
-// earlier messages, because restarts can lose them until every node has been upgraded.
+// expectProgress waits for new orders and messages, and checks that a search on each entry point
+// finds all of the orders. It also checks the delivery of all messages so far.
 func (p *player) expectProgress(when string, load *orderLoad) {
 	ctx, cancel := context.WithTimeout(p.t.Context(), waitLimit)
 	defer cancel()
-	load.messages.Forget()
 	want := load.count() + 100
+	wantMessages := load.messages.Sent() + 300
 	p.w.must(clustertest.Poll(ctx, func() error {
 		if got := load.count(); got < want {
 			return fmt.Errorf("%s: %d orders acknowledged, want %d", when, got, want)
 		}
-		if got := load.messages.Sent(); got < 300 {
-			return fmt.Errorf("%s: %d messages sent, want 300", when, got)
+		if got := load.messages.Sent(); got < wantMessages {
+			return fmt.Errorf("%s: %d messages sent, want %d", when, got, wantMessages)
 		}
 		return nil
 	}))
-	for _, address := range []string{"10.0.0.1", "10.0.0.2", "10.0.0.3"} {
+	for _, address := range entryPoints {
 		if got := p.countIndexed(address); got < int64(want) {
 			p.t.Errorf("%s: a search on %s found %d orders, want at least %d", when, address, got, want)
 		}
@@ -194,8 +233,8 @@ func (p *player) expectProgress(when string, load *orderLoad) {
 	p.logStatus(when)
 }
 
-// expectMessages checks that the subscribers have received the messages that were published since
-// the start of the most recent call to expectProgress.
+// expectMessages checks that the subscribers have received every message, unless they were
+// disconnected.
 func (p *player) expectMessages(when string, load *orderLoad) {
 	summary, err := load.messages.Check()
 	if err != nil {
@@ -252,9 +291,9 @@ func (p *player) connect(address, user string) *redis.Client {
 	return c
 }
 
-// An orderLoad runs one client per node. Each transaction stores an order and appends the order's
-// number to a list, which is usually in another partition. Each node also has a publisher and a
-// subscriber.
+// An orderLoad runs one client per entry point. Each transaction stores an order and appends the
+// order's number to a list, which is usually in another partition. Each entry point also has a
+// publisher and a subscriber.
 type orderLoad struct {
 	messages *pubsubtest.Workload
 	t        *testing.T
@@ -270,7 +309,7 @@ func (p *player) startLoad() *orderLoad {
 	ctx, cancel := context.WithCancel(p.t.Context())
 	l := &orderLoad{t: p.t, cancel: cancel}
 	var nodes []*plainredis.Server
-	for _, address := range []string{"10.0.0.1", "10.0.0.2", "10.0.0.3"} {
+	for _, address := range entryPoints {
 		ops := p.connect(address, "ops").Options()
 		nodes = append(nodes, &plainredis.Server{
 			Address: ops.Addr, Username: ops.Username, Password: ops.Password, TLS: ops.TLSConfig,
@@ -280,7 +319,7 @@ func (p *player) startLoad() *orderLoad {
 		l.done.Go(func() {
 			for ctx.Err() == nil {
 				l.order(c)
-				time.Sleep(20 * time.Millisecond) // leave CPU time for the five servers
+				time.Sleep(20 * time.Millisecond) // leave CPU time for the servers
 			}
 		})
 	}
