@@ -392,8 +392,9 @@ func (r *fileReader) handlePiece(at int64, bh blockHeader, body []byte, scratch 
 	if _, err := decodeEntry(r.large, r.h.Index, e); err != nil {
 		return corrupt(r.path, at, "%v", err)
 	}
-	// Do not retain the buffer, which may be as big as the largest value.
+	// Do not retain the buffer, which may be as big as the largest value. The entry points into it.
 	r.large = nil
+	defer clear(scratch[:1])
 	r.count(e)
 	return sink(scratch[:1])
 }
