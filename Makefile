@@ -333,8 +333,9 @@ test-s3: $(SEAWEED)/bin/weed ## Test backups and the archive against SeaweedFS, 
 	WEED=$(SEAWEED)/bin/weed $(TEST) -count=1 -tags seaweedfs -v ./internal/recovery/backup/s3
 
 .PHONY: endurance
-endurance: $(if $(SERVER),,build) ## Run three nearly full containers under load and faults for an hour, and
-## check for data loss and resource leaks. Requires Linux, root and loop devices.
+endurance: $(if $(SERVER),,build) ## Run six nearly full nodes and two routers under load for an hour, with
+## outages of a minute. Check for data loss, resource leaks and features that do not recover.
+## Requires Linux, root and loop devices. Uses the vega-router that is next to the server.
 ## Examples: SERVER=path/to/vega-server, ARGS="--for 10m --rate 50"
 	$(GO) -C bench run ./cmd/endurance --server $(abspath $(or $(SERVER),vega-server)) $(ARGS)
 

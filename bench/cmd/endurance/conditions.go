@@ -16,11 +16,11 @@ import (
 // error unless every node is nearly full of compressed data, uses the intended GOMAXPROCS, and is
 // separated from its peers by the intended delay. The cluster must be healthy.
 func (r *run) checkConditions(ctx context.Context, db *client.Client) error {
-	for i, n := range r.cluster.Nodes() {
+	for _, n := range r.servers[:nodes] {
 		var s sample
 		var stored, plain float64
 		err := r.retry(ctx, "conditions", func() (err error) {
-			info := r.direct[i].InfoMap(ctx, "memory")
+			info := n.redis.InfoMap(ctx, "memory")
 			// A missing field is parsed as zero, which fails the check below.
 			stored, _ = strconv.ParseFloat(info.Item("Memory", "used_memory_dataset"), 64)
 			plain, _ = strconv.ParseFloat(info.Item("Memory", "used_memory_plain"), 64)

@@ -13,6 +13,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/prakashpandey/vegadb/client"
 )
 
 const (
@@ -33,8 +35,8 @@ type documents struct {
 	// versions holds the last acknowledged version of each document. Each element is accessed only
 	// by the document's writer.
 	versions []int
-	// reads counts, for each node, the reads that it served and the reads that failed.
-	reads [nodes]struct{ served, failed atomic.Int64 }
+	// reads counts, for each server, the reads that it served and the reads that failed.
+	reads [nodes + routers]struct{ served, failed atomic.Int64 }
 }
 
 // writeDocument is a script that writes a new version of a document and returns the previous
@@ -60,26 +62,30 @@ func body(number, version int) (b []byte) {
 	return append(b, strings.Repeat("padding ", len(b)/8)...)
 }
 
-func write(ctx context.Context, c redis.Scripter, number, version int) *redis.Cmd {
-	return c.Eval(ctx, writeDocument, []string{key(number)},
-		version, number, title(number, version), body(number, version))
+// writeArgs returns the arguments of the EVAL command that writes a document.
+func writeArgs(number, version int) []any {
+	return []any{writeDocument, 1, key(number), version, number, title(number, version), body(number, version)}
 }
 
 // fill creates the search index and adds documents until the nodes are nearly full.
-func (d *documents) fill(ctx context.Context) error {
-	const batch = 10 * groupSize
+func (d *documents) fill(ctx context.Context, db *client.Client) error {
+	const batch = 40 * groupSize
 	err := d.redis.Do(ctx, "FT.CREATE", "docs", "PREFIX", 1, "doc:",
 		"SCHEMA", "number", "NUMERIC", "SORTABLE", "title", "TEXT").Err()
 	for full := false; err == nil && !full; {
-		// After each batch, read the memory usage and the limit from one node's metrics.
+		// After each batch, read the memory usage and the limit from the fullest node's metrics.
 		var s sample
 		err = d.retry(ctx, "fill", func() (err error) {
-			pipe := d.redis.Pipeline()
+			// The Go client sends concurrent writes directly to their leaders, in batches.
+			var writes errgroup.Group
 			for i := range batch {
-				write(ctx, pipe, len(d.versions)+i, 1)
+				writes.Go(func() error {
+					_, err := db.Do(ctx, "EVAL", writeArgs(len(d.versions)+i, 1)...)
+					return err
+				})
 			}
-			if _, err = pipe.Exec(ctx); err == nil {
-				s, err = takeSample(ctx, d.cluster.Node(sparedNode))
+			if err = writes.Wait(); err == nil {
+				s, err = d.sampleFullestNode(ctx)
 			}
 			return err
 		})
@@ -93,8 +99,21 @@ func (d *documents) fill(ctx context.Context) error {
 	return err
 }
 
+func (d *documents) sampleFullestNode(ctx context.Context) (fullest sample, err error) {
+	for _, n := range d.servers[:nodes] {
+		s, err := takeSample(ctx, n)
+		if err != nil {
+			return nil, err
+		}
+		if fullest == nil || s.fullness() > fullest.fullness() {
+			fullest = s
+		}
+	}
+	return fullest, nil
+}
+
 // keepUpdating rewrites random documents that belong to the given writer until the run ends. It reads
-// each document back from a random node, and runs a search after every third write.
+// each document back from a random server, and runs a search after every third write.
 func (d *documents) keepUpdating(ctx context.Context, writer int) {
 	rng := rand.New(rand.NewPCG(d.seed, uint64(writer)))
 	d.repeat(ctx, writers*d.interval(), func(i int) error {
@@ -104,7 +123,7 @@ func (d *documents) keepUpdating(ctx context.Context, writer int) {
 		if err := d.update(ctx, number); err != nil {
 			return err
 		}
-		d.check(d.readBack(ctx, rng.IntN(nodes), number))
+		d.check(d.readBack(ctx, rng.IntN(len(d.servers)), number))
 		if i%3 == 0 {
 			return d.search(ctx, group)
 		}
@@ -112,12 +131,12 @@ func (d *documents) keepUpdating(ctx context.Context, writer int) {
 	})
 }
 
-// readBack checks that the node with the given index returns the last acknowledged version of a
-// document at the default consistency level. The node may be down or isolated, so it is allowed to
+// readBack checks that the server with the given index returns the last acknowledged version of a
+// document at the default consistency level. The server may be down or isolated, so it is allowed to
 // fail instead.
 func (d *documents) readBack(ctx context.Context, index, number int) error {
-	node := d.direct[index]
-	got, err := node.HGet(ctx, key(number), "version").Int()
+	s := d.servers[index]
+	got, err := s.redis.HGet(ctx, key(number), "version").Int()
 	if err != nil && !errors.Is(err, redis.Nil) {
 		d.counts.add("failed reads", 1)
 		d.reads[index].failed.Add(1)
@@ -126,19 +145,19 @@ func (d *documents) readBack(ctx context.Context, index, number int) error {
 	d.counts.add("reads", 1)
 	d.reads[index].served.Add(1)
 	if want := d.versions[number]; got != want {
-		return fmt.Errorf("stale read: %v returned version %d of %s, want %d", node, got, key(number), want)
+		return fmt.Errorf("stale read: %v returned version %d of %s, want %d", s, got, key(number), want)
 	}
 	return nil
 }
 
-// checkAvailability returns an error if a node failed most of its reads, because readBack could not
-// have detected stale reads on such a node.
+// checkAvailability returns an error if a server failed most of its reads, because readBack could not
+// have detected stale reads on such a server.
 func (d *documents) checkAvailability() (err error) {
 	for i := range d.reads {
 		served := d.reads[i].served.Load()
 		failed := d.reads[i].failed.Load()
 		if served <= failed {
-			err = errors.Join(err, fmt.Errorf("node %d served %d reads and failed %d", i+1, served, failed))
+			err = errors.Join(err, fmt.Errorf("%s served %d reads and failed %d", d.servers[i], served, failed))
 		}
 	}
 	return err
@@ -150,7 +169,8 @@ func (d *documents) update(ctx context.Context, number int) error {
 	acknowledged := d.versions[number]
 	var found int
 	err := d.retry(ctx, "update", func() (err error) {
-		found, err = write(ctx, d.redis, number, acknowledged+1).Int()
+		command := append([]any{"EVAL"}, writeArgs(number, acknowledged+1)...)
+		found, err = d.redis.Do(ctx, command...).Int()
 		return err
 	})
 	if err != nil {

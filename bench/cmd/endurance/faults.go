@@ -6,17 +6,27 @@ import (
 	"fmt"
 	"log"
 	"math/rand/v2"
+	"os"
+	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-// This file injects faults into the soak test's three-node cluster, and checks that the cluster
-// recovers. It uses three helpers from run.go: repeat calls a function periodically until the
-// test's time is up, retry calls a function until it succeeds or five minutes have passed, and
-// check records a failure without stopping the test.
+// This file injects faults into the soak test's cluster, and checks that the cluster recovers.
+
+const (
+	faultLength  = 8 * time.Second
+	outageLength = time.Minute
+	// healLimit is how long healing a fault may take, for example until restarted nodes are ready.
+	healLimit           = 2 * time.Minute
+	faultsPerComparison = 7
+)
 
 // sparedNode is the number of the last node, which is never restarted or drained, because doing so
 // would hide a resource leak.
@@ -27,39 +37,152 @@ func restartable(_ context.Context, c *clustertest.Cluster, rng *rand.Rand) (*cl
 	return c.Node(1 + rng.IntN(sparedNode-1)), nil
 }
 
-// injectFaults cycles through the kinds of fault until the run ends. After each fault, it waits for
-// the cluster to recover.
-func (r *run) injectFaults(ctx context.Context) {
-	const duration = 8 * time.Second
-	faults := []clustertest.Fault{
-		clustertest.Kill(restartable, duration),
-		clustertest.Pause(clustertest.AnyNode, duration),
-		clustertest.Isolate(clustertest.AnyNode, duration),
+// minorFaults returns the faults that leave every partition with a majority.
+func minorFaults() []clustertest.Fault {
+	return []clustertest.Fault{
+		clustertest.Kill(restartable, faultLength),
+		clustertest.Pause(clustertest.AnyNode, faultLength),
+		clustertest.Isolate(clustertest.AnyNode, faultLength),
 		// Move the leadership of a random partition to a random replica.
 		clustertest.Transfer(),
 		// Shut a node down gracefully, and restart it without any delay.
 		clustertest.Terminate(restartable, 0),
-		clustertest.StalledDisk(clustertest.AnyNode, duration),
-		// Break the link between two nodes, both of which can still reach the third.
-		clustertest.Triangle(clustertest.AnyNode, duration),
-		{Name: "drain", For: duration, Inject: drain},
+		clustertest.StalledDisk(clustertest.AnyNode, faultLength),
+		// Break the link between two nodes, both of which can still reach the others.
+		clustertest.Triangle(clustertest.AnyNode, faultLength),
+		{Name: "drain", For: faultLength, Inject: drain},
+		clustertest.Kill(restartable, outageLength),
 	}
-	r.repeat(ctx, r.faultEvery, func(i int) error {
-		// Look for crashes first, because a fault that restarts a node would hide one.
-		r.restartCrashedNodes()
-		// Consecutive seeds select consecutive faults. A Nemesis is the fault injector. With a
-		// Count of 1, it injects the fault once and then heals it.
-		seed := r.seed + uint64(i)
-		next := faults[seed%uint64(len(faults))]
-		nemesis := clustertest.Nemesis{Seed: seed, Faults: []clustertest.Fault{next}, Count: 1}
-		_, err := nemesis.Run(ctx, r.cluster)
-		r.counts.add("faults", 1)
-		if errors.Is(err, context.DeadlineExceeded) {
-			log.Printf("fault injection timed out, which is not yet a failure: %v", err)
-			err = nil
+}
+
+// outages returns the faults that leave the cluster without a majority of its nodes.
+func outages() []clustertest.Fault {
+	const majority = nodes/2 + 1
+	return []clustertest.Fault{
+		onSeveral(clustertest.Kill, majority, sparedNode-1),
+		// To the routers and the clients, this looks like a network that drops all packets.
+		onSeveral(clustertest.Pause, nodes, nodes),
+		onSeveral(clustertest.Isolate, majority, nodes),
+		onSeveral(clustertest.Kill, sparedNode-1, sparedNode-1),
+		clustertest.Split(outageLength),
+		onSeveral(clustertest.Pause, majority, nodes),
+		onSeveral(clustertest.StalledDisk, majority, nodes),
+		onSeveral(clustertest.Isolate, nodes, nodes),
+	}
+}
+
+// onSeveral returns an outage that injects the same kind of fault into count random nodes whose
+// numbers are at most last.
+func onSeveral(kind func(clustertest.Pick, time.Duration) clustertest.Fault, count, last int) clustertest.Fault {
+	inject := func(ctx context.Context, c *clustertest.Cluster, rng *rand.Rand) (_ clustertest.Heal, err error) {
+		var heals []clustertest.Heal
+		for _, i := range rng.Perm(last)[:count] {
+			pick := func(context.Context, *clustertest.Cluster, *rand.Rand) (*clustertest.Node, error) {
+				return c.Node(i + 1), nil
+			}
+			heal, injectErr := kind(pick, outageLength).Inject(ctx, c, rng)
+			heals = append(heals, heal)
+			err = errors.Join(err, injectErr)
 		}
-		return errors.Join(err, r.awaitRecovery(ctx))
-	})
+		// Heal the nodes concurrently, because a restarted node is not ready without a majority.
+		return func(ctx context.Context) error {
+			var group errgroup.Group
+			for _, heal := range heals {
+				group.Go(func() error { return heal(ctx) })
+			}
+			return group.Wait()
+		}, err
+	}
+	name := fmt.Sprintf("%s (%d nodes)", kind(nil, 0).Name, count)
+	return clustertest.Fault{Name: name, For: outageLength, Inject: inject}
+}
+
+// injectFaults alternates between outages and minor faults until the run ends, and records a history
+// across each of them. It then prints how long each feature needed to recover from the outages.
+func (r *run) injectFaults(ctx context.Context) error {
+	r.checkFeatures(ctx, "before the first fault")
+	times := recoveryTimes{}
+	rng := rand.New(rand.NewPCG(r.seed, 0))
+	// The last fault must be over while the workloads are still running.
+	lastStart := r.length - r.calm - outageLength - recoveryLimit
+	for i := 0; time.Since(r.began) < lastStart && ctx.Err() == nil; i++ {
+		recording, stopRecording := context.WithCancel(ctx)
+		var history sync.WaitGroup
+		history.Go(func() { r.check(r.checkHistory(recording, i)) })
+		isOutage := i%2 == 0
+		faults := minorFaults()
+		if isOutage {
+			faults = outages()
+		}
+		// The seed determines where the cycle through the faults starts.
+		f := faults[(r.seed+uint64(i/2))%uint64(len(faults))]
+		if timeutil.Sleep(ctx, r.calm) {
+			r.faulty.Store(true)
+			healing := r.inject(ctx, f, isOutage, rng)
+			took := r.checkFeatures(ctx, "after "+f.Name)
+			if isOutage {
+				took["(restarting the nodes)"] = healing
+				for feature, d := range took {
+					times[feature] = append(times[feature], d)
+				}
+			}
+			r.check(r.awaitRecovery(ctx))
+			r.faulty.Store(false)
+		}
+		stopRecording()
+		history.Wait()
+		// Also compare the replicas during the run, because a snapshot from the leader could repair
+		// a divergent replica before the final comparison. This needs a long time without faults.
+		if (i+1)%faultsPerComparison == 0 {
+			r.check(r.compareReplicas(ctx))
+		}
+	}
+	times.print(os.Stdout)
+	// An outage and a minor fault normally take about three minutes together.
+	if got, want := r.counts.get("outages"), max(1, int(r.length/(5*time.Minute))); got < want {
+		return fmt.Errorf("the run had %d outages, want at least %d", got, want)
+	}
+	return nil
+}
+
+// inject injects a fault for exactly its duration, heals it, and returns how long healing took.
+func (r *run) inject(ctx context.Context, f clustertest.Fault, isOutage bool, rng *rand.Rand) time.Duration {
+	// Look for crashes first, because a fault that restarts a node would hide one.
+	r.restartCrashedNodes()
+	r.cluster.Event("%s", f.Name)
+	heal, err := f.Inject(ctx, r.cluster, rng)
+	switch {
+	case errors.Is(err, context.DeadlineExceeded):
+		log.Printf("fault injection timed out, which is not yet a failure: %v", err)
+	case err != nil:
+		r.check(fmt.Errorf("%s: %w", f.Name, err))
+	case isOutage:
+		r.holdOutage(ctx, f)
+	default:
+		timeutil.Sleep(ctx, f.For)
+		r.counts.add("minor faults", 1)
+	}
+	began := time.Now()
+	if heal != nil {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), healLimit)
+		defer cancel()
+		r.check(heal(ctx))
+	}
+	r.cluster.Event("%s healed", f.Name)
+	return time.Since(began)
+}
+
+// holdOutage waits for the duration of an outage. It counts the outage only if a write to all
+// partitions fails in the middle of it.
+func (r *run) holdOutage(ctx context.Context, f clustertest.Fault) {
+	end := time.Now().Add(f.For)
+	timeutil.Sleep(ctx, f.For/2)
+	if writeEverywhere(ctx, r.servers[nodes].redis, "outage", 1) == nil {
+		r.check(fmt.Errorf("a write to all partitions succeeded during %s", f.Name))
+	} else {
+		r.counts.add("outages", 1)
+	}
+	timeutil.Sleep(ctx, time.Until(end))
 }
 
 // restartCrashedNodes records a failure for each node that has crashed, and restarts the node.
@@ -107,7 +230,7 @@ func (r *run) compareReplicas(ctx context.Context) error {
 				return nil
 			case v.Round < started.Round:
 				return errors.New("verification is still running")
-			case len(v.Checked) < nodes:
+			case len(v.Checked) < replicas:
 				// Make the next attempt start a new verification round.
 				started.Round = 0
 				return fmt.Errorf("partition %d has unchecked replicas: %v", p.Number, v.Unchecked)
@@ -118,8 +241,8 @@ func (r *run) compareReplicas(ctx context.Context) error {
 	})
 }
 
-// drain is a fault that makes a node give up its replicas. When the fault is healed, the node
-// copies them back from the leaders.
+// drain is a fault that makes a node start to give up its replicas, although the other nodes are
+// nearly full. When the fault is healed, the node takes its share back.
 func drain(ctx context.Context, c *clustertest.Cluster, rng *rand.Rand) (clustertest.Heal, error) {
 	id, err := c.Node(1 + rng.IntN(sparedNode-1)).ID()
 	if err != nil {

@@ -71,3 +71,14 @@ func (r *run) runJobs(ctx context.Context) error {
 		return nil
 	})
 }
+
+// awaitJob is the probe for the job queue. It waits until the worker runs another job.
+func (r *run) awaitJob(ctx context.Context, _ int64) error {
+	before := r.counts.get("jobs")
+	return persist(ctx, func() error {
+		if r.counts.get("jobs") == before {
+			return errors.New("no job has run")
+		}
+		return nil
+	})
+}

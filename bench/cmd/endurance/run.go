@@ -32,9 +32,14 @@ const (
 type run struct {
 	options
 	cluster *clustertest.Cluster
-	redis   *redis.Client   // connects to random nodes
-	direct  []*redis.Client // one client for each node; they do not retry
-	began   time.Time       // when the nodes were filled and the workloads started
+	servers []*server     // the nodes in order, followed by the routers
+	redis   *redis.Client // connects to random servers
+	native  []goClients   // one Go client for the nodes, and one for the routers
+	began   time.Time     // when the nodes were filled and the workloads started
+
+	probes []probe     // not modified after the workloads have started
+	round  int64       // the number of times that the probes have run
+	faulty atomic.Bool // true from the start of a fault until the cluster has recovered
 
 	counts   tally // completed work, by kind
 	retries  tally // retried calls, by error
@@ -94,6 +99,12 @@ func (t *tally) add(name string, n int) {
 		t.counts = map[string]int{}
 	}
 	t.counts[name] += n
+}
+
+func (t *tally) get(name string) int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.counts[name]
 }
 
 func (t *tally) String() string { return t.join(", ") }

@@ -16,9 +16,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-// This file detects resource leaks. It samples each node's memory, disk space, file descriptors and
-// goroutines throughout the run, and fails the run if any of them keeps growing. Resources that a
-// restart would reset are checked only on the spared node, which is never restarted.
+// This file detects resource leaks. It samples each server's memory, disk space, file descriptors
+// and goroutines between the faults, and fails the run if any of them keeps growing. Resources that
+// a restart would reset are checked only on the routers and the spared node, which are never
+// restarted.
 
 const (
 	// These values are computed from the files in the data directory.
@@ -34,7 +35,7 @@ const (
 )
 
 // resources lists the resources whose usage must level off. The run is divided into thirds. The
-// first third is ignored, because caches and the history are still filling up. A node's median
+// first third is ignored, because caches and the history are still filling up. A server's median
 // usage in the last third may exceed its median in the second third only by a small allowance.
 // Medians are compared rather than peaks, because peaks depend on the injected faults and on other
 // load on the machine.
@@ -48,7 +49,7 @@ var resources = []struct {
 	durable      bool    // survives a restart, so it is checked on all nodes
 }{
 	// For example, resident memory may grow by 5% or 16 MiB, whichever is more, and is checked only
-	// on the spared node.
+	// on the routers and the spared node.
 	{residentBytes, 0.05, 16 << 20, false},
 	{"go_memstats_heap_inuse_bytes", 0.10, 16 << 20, false},
 	{usedBytes, 0.02, 4 << 20, true},
@@ -59,19 +60,19 @@ var resources = []struct {
 	{goroutines, 0.10, 8, false},
 }
 
-// sample holds a node's metrics at one point in time.
+// sample holds a server's metrics at one point in time.
 type sample map[string]float64
 
 func (s sample) fullness() float64 { return s[usedBytes] / s[limitBytes] }
 
-func takeSample(ctx context.Context, n *clustertest.Node) (sample, error) {
+func takeSample(ctx context.Context, from *server) (sample, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	page, err := clustertest.Fetch(ctx, n.Admin+"/metrics")
+	page, err := clustertest.Fetch(ctx, from.admin+"/metrics")
 	if err != nil {
 		return nil, err
 	}
-	s := sampleFiles(n.DataDir)
+	s := sampleFiles(from.dataDir)
 	for line := range strings.Lines(string(page)) {
 		var name string
 		var value float64
@@ -102,16 +103,17 @@ func sampleFiles(dir string) sample {
 	return s
 }
 
-// series identifies the samples of one resource on one node during one third (0 to 2) of the run.
+// series identifies the samples of one resource on one server during one third (0 to 2) of the run.
 type series struct {
-	resource    string
-	node, third int
+	resource string
+	server   *server
+	third    int
 }
 
 // usage holds all samples taken during the run.
 type usage map[series][]float64
 
-// watchUsage samples all nodes periodically and logs a progress line every minute. When the run
+// watchUsage samples all servers periodically and logs a progress line every minute. When the run
 // ends, it checks the resources for growth.
 func (r *run) watchUsage(ctx context.Context) error {
 	const samplesPerMinute = 12
@@ -119,23 +121,27 @@ func (r *run) watchUsage(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintln(file, "second,node,resource,value")
+	fmt.Fprintln(file, "second,server,resource,value")
 	used := usage{}
 	var spared sample
 	r.repeat(ctx, time.Minute/samplesPerMinute, func(i int) error {
 		elapsed := time.Since(r.began)
-		for _, n := range r.cluster.Nodes() {
+		for _, n := range r.servers {
+			// Almost half of the run is spent in faults, which would make the medians erratic.
+			if r.faulty.Load() {
+				break
+			}
 			s, err := takeSample(ctx, n)
 			if err != nil {
-				continue // the node is down or paused
+				continue // a fault has just begun
 			}
-			if n.Number == sparedNode {
+			if n.number == sparedNode {
 				spared = s
 			}
 			for _, resource := range resources {
-				at := series{resource.name, n.Number, int(3 * elapsed / r.length)}
+				at := series{resource.name, n, int(3 * elapsed / r.length)}
 				used[at] = append(used[at], s[resource.name])
-				fmt.Fprintf(file, "%.0f,%d,%s,%.0f\n", elapsed.Seconds(), n.Number, resource.name, s[resource.name])
+				fmt.Fprintf(file, "%.0f,%s,%s,%.0f\n", elapsed.Seconds(), n, resource.name, s[resource.name])
 			}
 		}
 		if (i+1)%samplesPerMinute == 0 {
@@ -144,7 +150,7 @@ func (r *run) watchUsage(ctx context.Context) error {
 		}
 		return nil
 	})
-	return errors.Join(used.check(os.Stdout), file.Close())
+	return errors.Join(used.check(os.Stdout, r.servers), file.Close())
 }
 
 func (s sample) String() string {
@@ -154,33 +160,39 @@ func (s sample) String() string {
 
 // check prints a table of resource usage. It returns an error for each resource that grew beyond
 // its allowance or has no samples.
-func (u usage) check(out io.Writer) (err error) {
-	fmt.Fprintf(out, "%-34s %4s %12s %12s %12s %12s\n",
-		"median", "node", "first third", "second third", "last third", "allowed")
+func (u usage) check(out io.Writer, servers []*server) (err error) {
+	fmt.Fprintf(out, "%-34s %-8s %12s %12s %12s %12s\n",
+		"median", "server", "first third", "second third", "last third", "allowed")
 	for _, r := range resources {
 		label := strings.Replace(r.name, "_bytes", " (MiB)", 1)
 		unit := 1.0
 		if label != r.name {
 			unit = 1 << 20
 		}
-		// Use the spared node's usage as a minimum baseline. The other nodes may have unusually low
-		// usage in the second third, because a restart postpones snapshots.
-		// Thirds are numbered from 0, so 1 is the second third and 2 is the last.
-		baseline := median(u[series{r.name, sparedNode, 1}])
-		for node := 1; node <= nodes; node++ {
-			if !r.durable && node != sparedNode {
+		for _, s := range servers {
+			checked := s.isSpared()
+			if r.durable {
+				checked = !s.isRouter()
+			}
+			if !checked {
 				continue
 			}
-			first := median(u[series{r.name, node, 0}])
-			second := median(u[series{r.name, node, 1}])
-			last := median(u[series{r.name, node, 2}])
+			first := median(u[series{r.name, s, 0}])
+			second := median(u[series{r.name, s, 1}])
+			last := median(u[series{r.name, s, 2}])
+			baseline := second
+			if !s.isSpared() {
+				// Use the spared node's usage as a minimum baseline. The other nodes may have
+				// unusually low usage in the second third, because a restart postpones snapshots.
+				baseline = median(u[series{r.name, servers[sparedNode-1], 1}])
+			}
 			allowed := max(second, baseline) + max(r.share*baseline, r.least)
-			fmt.Fprintf(out, "%-34s %4d %12.0f %12.0f %12.0f %12.0f\n",
-				label, node, first/unit, second/unit, last/unit, allowed/unit)
+			fmt.Fprintf(out, "%-34s %-8s %12.0f %12.0f %12.0f %12.0f\n",
+				label, s, first/unit, second/unit, last/unit, allowed/unit)
 			if second == 0 || last == 0 {
-				err = errors.Join(err, fmt.Errorf("%s on node %d: no samples", r.name, node))
+				err = errors.Join(err, fmt.Errorf("%s on %s: no samples", r.name, s))
 			} else if last > allowed {
-				err = errors.Join(err, fmt.Errorf("%s on node %d: grew beyond the allowed limit", r.name, node))
+				err = errors.Join(err, fmt.Errorf("%s on %s: grew beyond the allowed limit", r.name, s))
 			}
 		}
 	}
@@ -188,7 +200,7 @@ func (u usage) check(out io.Writer) (err error) {
 }
 
 // median returns the median of values, or 0 if there are none. It sorts values in place.
-func median(values []float64) float64 {
+func median[T float64 | time.Duration](values []T) T {
 	if len(values) == 0 {
 		return 0
 	}

@@ -67,7 +67,7 @@ func (d *Daemon) Await(ctx context.Context, ready func() error) error {
 	defer cancel()
 	return Poll(ctx, func() error {
 		if d.process.Ended() {
-			return Stop(fmt.Errorf("%v has exited:\n%s", d.Command, tailLog(d.Dir, logLines)))
+			return Stop(fmt.Errorf("%v has exited:\n%s", d.Command, d.Log(logLines)))
 		}
 		return ready()
 	})
@@ -78,6 +78,9 @@ func (d *Daemon) Kill() { d.process.kill() }
 
 // Pid returns the ID of the current or most recent process.
 func (d *Daemon) Pid() int { return d.process.cmd.Process.Pid }
+
+// Log returns the last lines of the server's output.
+func (d *Daemon) Log(lines int) string { return tailLog(d.Dir, lines) }
 
 // Close kills the server and deletes its files.
 func (d *Daemon) Close() error {
