@@ -457,9 +457,9 @@ bench-cluster: ## Run only the three-node benchmarks of bench-peers.
 
 .PHONY: bench-guide
 bench-guide: ## Regenerate the results and charts in docs/performance.md and the README.
-## Takes about 45 minutes, and requires root because it uses cgroups.
-## To measure it in parts: SERVER=path/to/vega-server ARGS="--rows guide-zones"
-	$(MAKE) bench-peers ROWS=guide ARGS="--update-docs $(ARGS)"
+## Takes about 45 minutes.
+## To measure it in parts: SERVER=path/to/vega-server ROWS='guide-memory-*'
+	$(MAKE) bench-peers ROWS='$(if $(filter all,$(ROWS)),guide,$(ROWS))' ARGS="--update-docs $(ARGS)"
 
 .PHONY: bench-sweep
 bench-sweep: ## Compare every command family with Redis at several sizes, and list the

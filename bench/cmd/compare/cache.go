@@ -101,26 +101,65 @@ func cacheRows() []row {
 // massExpiry measures how long an idle server takes to remove 90% of a million keys that all expire
 // at the same time.
 func massExpiry(ctx context.Context, b *bench, s *side) (round, error) {
-	keys := b.scaled(1_000_000)
+	e := newExpiry(b, s, 1_000_000)
 	return func() ([]sample, error) {
-		deadline := time.Now().Add(4 * b.roundTime)
-		c := commands{fill: fmt.Sprint(setKey, " PXAT ", deadline.UnixMilli()), keyspace: keys}
-		if err := c.prepare(ctx, b, s); err != nil {
+		if err := e.prepare(ctx); err != nil {
 			return nil, err
 		}
-		if time.Now().After(deadline) {
-			return nil, errors.New("the keys expired before all of them were written; increase --each")
-		}
-		timeutil.Sleep(ctx, time.Until(deadline))
-		err := clustertest.Poll(ctx, func() error {
-			size, err := s.do(ctx, "DBSIZE") // includes expired keys that have not been removed yet
-			if err == nil && size.N > int64(keys/10) {
-				return fmt.Errorf("%d keys remain", size.N)
-			}
-			return err
-		})
-		return []sample{{seconds, time.Since(deadline).Seconds()}}, err
+		err := e.await(ctx, e.keys/10)
+		return []sample{{seconds, time.Since(e.deadline).Seconds()}}, err
 	}, nil
+}
+
+// An expiry makes many keys of one side expire at the same time. It can be repeated.
+type expiry struct {
+	side      *side
+	keys      int           // number of keys that expire
+	otherKeys int           // number of keys that stay
+	lead      time.Duration // time allowed for writing the keys
+	deadline  time.Time
+}
+
+func newExpiry(b *bench, s *side, keys int) *expiry {
+	return &expiry{side: s, keys: b.scaled(keys), lead: 2 * b.roundTime}
+}
+
+// prepare writes the keys, and returns one second before they expire. The deadline has to be chosen
+// before the first write, so prepare starts over if the writes take longer than it expected.
+func (e *expiry) prepare(ctx context.Context) error {
+	value := strings.Repeat("v", valueBytes)
+	for range 5 {
+		began := time.Now()
+		e.deadline = began.Add(e.lead + time.Second)
+		at := fmt.Sprint(e.deadline.UnixMilli())
+		err := e.side.write(ctx, e.keys, func(key int) []string {
+			return []string{"SET", fmt.Sprintf("ttl:%012d", key), value, "PXAT", at}
+		})
+		if err != nil {
+			return err
+		}
+		spare := time.Until(e.deadline) - time.Second
+		e.lead = time.Since(began) * 3 / 2
+		if spare > 0 {
+			timeutil.Sleep(ctx, spare)
+			return e.side.checkKeys(ctx, e.otherKeys+e.keys)
+		}
+	}
+	return errors.New("the keys kept expiring before all of them were written")
+}
+
+// await waits until the server has removed all but the given number of the expired keys.
+func (e *expiry) await(ctx context.Context, remaining int) error {
+	timeutil.Sleep(ctx, time.Until(e.deadline))
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
+	return clustertest.Poll(ctx, func() error {
+		size, err := e.side.do(ctx, "DBSIZE") // includes expired keys that have not been removed yet
+		if n := int(size.N) - e.otherKeys; n > remaining {
+			return fmt.Errorf("%d expired keys remain", n)
+		}
+		return err
+	})
 }
 
 // trace simulates a cache client. It reads keys with a Zipf distribution and stores each key that

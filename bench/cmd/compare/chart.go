@@ -17,12 +17,21 @@ type chart struct {
 }
 
 var charts = []chart{
-	{"throughput-node.svg", "Single-node throughput (higher is better)", "-node|-synced", []metric{rate}},
-	{"throughput-cluster.svg", "Three-node throughput (higher is better)", "-cluster", []metric{rate}},
+	{"throughput-node.svg", "Single-node throughput (higher is better)", "guide-(node|synced)", []metric{rate}},
+	{"throughput-cluster.svg", "Three-node throughput (higher is better)", "guide-cluster", []metric{rate}},
+	{"scaling.svg", "Estimated capacity with one core per node, without pipelining (higher is better)",
+		"scaling-plain", []metric{capacity}},
+	{"scaling-pipelined.svg", "Estimated capacity with one core per node, with pipelining (higher is better)",
+		"scaling-pipelined", []metric{capacity}},
 	{"zones.svg", "Median latency (lower is better) and job throughput (higher is better)", "-zones",
 		[]metric{medianLatency, rate}},
 	{"tail-latency.svg", "99th percentile latency (lower is better)", "", []metric{tailLatency}},
-	{"capacity.svg", "Data that fits in 1 GiB (higher is better)", "", []metric{capacity}},
+	{"events-node.svg", "99.9th percentile latency during background work, on one node (lower is better)",
+		"events-node", []metric{readTail, writeTail}},
+	{"events-cluster.svg", "99.9th percentile latency during background work, on three nodes (lower is better)",
+		"events-cluster", []metric{readTail, writeTail}},
+	{"memory.svg", "Resident memory for 512 MiB of keys and values (lower is better)", "",
+		[]metric{steadyMemory, peakMemory}},
 	{"compression.svg", "Throughput with compression (higher is better)", "-compression", []metric{rate}},
 	{"restart.svg", "Time and traffic of a restart (lower is better)", "-restart", []metric{seconds, traffic}},
 }
@@ -32,10 +41,11 @@ const subtitle = "Bars show medians, and whiskers and numbers show the range of 
 
 // Layout dimensions, in pixels.
 const (
-	chartWidth, margin       = 900, 24
+	chartWidth, margin       = 1000, 24
 	headerHeight, footHeight = 76, 36
 	groupPadding, barSpacing = 10, 19
-	barLeft, barWidth        = 380, 200
+	barLeft, barWidth        = 330, 150
+	verdictRight             = 860
 )
 
 // chartStyle is the charts' style sheet. A chart draws its own background, because the theme of the
@@ -50,7 +60,7 @@ text { font: 12px -apple-system, "Segoe UI", Helvetica, Arial, sans-serif; fill:
 .title { font-size: 19px; font-weight: 600 } .work { font-size: 14px; font-weight: 600 }
 .faint, .equal { fill: var(--faint) } .end { text-anchor: end } .whisker { stroke: var(--ink) }
 .worse { fill: var(--worse); font-weight: 600 } .better { fill: var(--better); font-weight: 600 }
-.VegaDB { fill: #3b82f6 } .compressed { fill: #8fb8fa } .Redis { fill: #d9695f } .Valkey { fill: #8b95a5 }
+.bar { fill: #3b82f6 } .compressed { fill: #8fb8fa } .Redis { fill: #d9695f } .Valkey { fill: #8b95a5 }
 </style>
 `
 
@@ -67,20 +77,24 @@ func (c *canvas) bar(y int, class string, values series, scale float64) int {
 	width := func(v float64) int { return max(int(v/scale*barWidth), 1) }
 	low := barLeft + width(slices.Min(values))
 	high := barLeft + width(slices.Max(values))
-	fmt.Fprintf(c, `<rect x="%d" y="%d" width="%d" height="14" rx="2" class="%s"/>`+"\n",
+	fmt.Fprintf(c, `<rect x="%d" y="%d" width="%d" height="14" rx="2" class="bar %s"/>`+"\n",
 		barLeft, y, width(values.median()), class)
 	fmt.Fprintf(c, `<path d="M%d %dv8m0-4H%dm0-4v8" fill="none" class="whisker"/>`+"\n", low, y+3, high)
 	return high
 }
 
-// draw renders the chart as an SVG document, using the results that have one of its metrics.
+// shows reports whether the result has one of the chart's metrics.
+func (c chart) shows(r result) bool { return slices.Contains(c.metrics, r.Metric) }
+
+// draw renders the chart as an SVG document, using the results that it shows.
 func (c chart) draw(results []result, footer string) string {
 	var body canvas
 	body.text(margin, 38, "title", c.title)
 	body.text(margin, 60, "faint", subtitle)
+	body.text(chartWidth-margin, 60, "faint end", "Ratio per round: median (range)")
 	y := headerHeight
 	for _, r := range results {
-		if slices.Contains(c.metrics, r.Metric) {
+		if c.shows(r) {
 			body.group(y, r)
 			y += 2*groupPadding + len(r.Sides)*barSpacing
 		}
@@ -94,12 +108,16 @@ func (c chart) draw(results []result, footer string) string {
 `, chartWidth, height, c.title, chartStyle, chartWidth-1, height-1, body.String())
 }
 
-// group draws the bars for one result. Each of VegaDB's bars is followed by its verdict.
+// group draws the bars for one result. Each of VegaDB's bars is followed by its verdict and
+// its ratio to the peer that the verdict names.
 func (c *canvas) group(top int, r result) {
 	fmt.Fprintf(c, `<path d="M%d %d.5H%d" class="card"/>`+"\n", margin, top, chartWidth-margin)
 	// r.Work has the form "Three nodes: SET, 50 clients".
 	nodes, work, _ := strings.Cut(r.Work, ": ")
 	work, details, _ := strings.Cut(work, ", ")
+	if qualifier := r.Metric.qualifier(); qualifier != "" {
+		nodes += " · " + qualifier
+	}
 	c.text(margin, top+26, "work", strings.ToUpper(work[:1])+work[1:])
 	c.text(margin, top+44, "faint", nodes)
 	c.text(margin, top+60, "faint", details)
@@ -113,9 +131,10 @@ func (c *canvas) group(top int, r result) {
 		c.text(barLeft-8, baseline, "faint end", s.Name)
 		end := c.bar(y, s.Name, s.Values, scale)
 		c.text(end+6, baseline, "value", s.Values.String()+r.Metric.suffix())
-		if isVega(s.Name) {
-			verdict, class, _ := r.against(s.Values)
-			c.text(chartWidth-margin, baseline, "end "+class, verdict)
+		if !isPeer(s.Name) {
+			compared := r.against(s.Values)
+			c.text(verdictRight, baseline, "end "+compared.verdict(), compared.String())
+			c.text(chartWidth-margin, baseline, "faint end", compared.spread())
 		}
 	}
 }

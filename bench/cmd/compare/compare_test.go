@@ -3,12 +3,15 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
+	"math/rand/v2"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/tools/redis"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -17,40 +20,51 @@ import (
 // rounds, and a row is a named group of tests. A target is a limit on VegaDB's result, either
 // absolute or as a ratio to the best peer's.
 
-func TestVerdict_IsEqualUnlessOneSideWinsEveryRound(t *testing.T) {
+func TestComparison_IsEqualOnlyIfTheRoundsDisagreeAndTheMedianIsClose(t *testing.T) {
+	hundred := slices.Repeat(series{100}, 5)
 	for _, c := range []struct {
 		metric       metric
 		ours, theirs series
 		want         string
 	}{
-		// The ranges overlap only because the machine's speed changed between the rounds.
-		{rate, series{11, 15, 20}, series{18, 25, 28}, "1.6× worse"},
-		{rate, series{1, 2, 3}, series{3, 4, 3}, "equal"},
-		{rate, series{4, 5, 6}, series{1, 2, 9}, "equal"},
-		{rate, series{1, 2, 3}, series{4, 5, 6}, "2.5× worse"},
-		{rate, series{40, 50, 60}, series{1, 2, 3}, "25× better"},
-		{medianLatency, series{1, 2, 3}, series{4, 5, 6}, "2.5× better"},
-		{medianLatency, series{103}, series{100}, "1.03× worse"},
+		// The ranges 11,000–20,000 and 18,000–28,000 overlap only because the machine's speed changed
+		// between the rounds. Redis won every round.
+		{rate, series{11e3, 15e3, 20e3}, series{18e3, 25e3, 28e3}, "1.6× worse than Redis, 0.61 (0.60–0.71)"},
+		{rate, series{40, 50, 60}, series{1, 2, 3}, "25× better than Redis, 25 (20–40)"},
+		{medianLatency, series{1, 2, 3}, series{4, 5, 6}, "2.5× better than Redis, 0.40 (0.25–0.50)"},
+		// A small difference counts if every round shows it.
+		{medianLatency, series{103, 101, 104, 103, 102}, hundred, "1.03× worse than Redis, 1.03 (1.01–1.04)"},
+		{steadyMemory, series{1002}, series{1000}, "1.002× worse than Redis, 1.00 (1.00–1.00)"},
+		// The rounds disagree, so the median decides.
+		{rate, series{60, 95, 109, 120, 150}, hundred, "equal to Redis, 1.09 (0.60–1.50)"},
+		{rate, series{60, 90, 92, 95, 101}, hundred, "equal to Redis, 0.92 (0.60–1.01)"},
+		{rate, hundred, hundred, "equal to Redis, 1.00 (1.00–1.00)"},
+		{rate, series{60, 95, 111, 120, 150}, hundred, "1.11× better than Redis (3 of 5 rounds), 1.11 (0.60–1.50)"},
+		{rate, series{40, 45, 50, 55, 101}, hundred, "2.0× worse than Redis (4 of 5 rounds), 0.50 (0.40–1.01)"},
+		{cpu, series{40, 45, 50, 55, 100}, hundred, "2.0× better than Redis (4 of 5 rounds), 0.50 (0.40–1.00)"},
 	} {
-		if got, _ := c.metric.verdict(c.ours, c.theirs); got != c.want {
-			t.Errorf("verdict(%v, %v) in %s = %q, want %q", c.ours, c.theirs, c.metric, got, c.want)
+		compared := comparison{"Redis", c.metric, c.ours.over(c.theirs)}
+		if got := compared.String() + ", " + compared.spread(); got != c.want {
+			t.Errorf("%v against %v %s is %q, want %q", []float64(c.ours), []float64(c.theirs), c.metric, got, c.want)
 		}
 	}
 }
 
-func TestAgainst_IsNotBetterWhileAnyPeerIsEqual(t *testing.T) {
-	ours := series{5, 6}
-	r := result{"GET", rate, []sideResult{{vegaName, ours}, {"steady", series{4, 4}}, {"noisy", series{1, 6}}}}
-	if got, _, _ := r.against(ours); got != "equal to noisy" {
-		t.Errorf("against(%v) = %q, want \"equal to noisy\"", ours, got)
-	}
-}
-
-func TestAgainst_IsNotEqualWhileAnyPeerIsBetter(t *testing.T) {
-	ours := series{2, 2, 2}
-	r := result{"GET", rate, []sideResult{{vegaName, ours}, {"steady", series{4, 4, 4}}, {"noisy", series{1, 5, 9}}}}
-	if got, _, _ := r.against(ours); got != "2.0× worse than steady" {
-		t.Errorf("against(%v) = %q, want \"2.0× worse than steady\"", ours, got)
+func TestAgainst_ChoosesTheLeastFavorablePeer(t *testing.T) {
+	ours := series{100, 100, 100}
+	for _, c := range []struct {
+		steady, noisy series
+		want          string
+	}{
+		{series{97, 97, 97}, series{50, 95, 101}, "equal to noisy"},
+		{series{80, 80, 80}, series{40, 50, 101}, "2.0× better than noisy (2 of 3 rounds)"},
+		{series{103, 103, 103}, series{50, 108, 150}, "1.03× worse than steady"},
+		{series{103, 103, 103}, series{50, 200, 300}, "2.0× worse than noisy (2 of 3 rounds)"},
+	} {
+		r := result{"GET", rate, []sideResult{{vegaName, ours}, {"steady", c.steady}, {"noisy", c.noisy}}}
+		if got := r.against(ours).String(); got != c.want {
+			t.Errorf("the verdict against %v and %v is %q, want %q", c.steady, c.noisy, got, c.want)
+		}
 	}
 }
 
@@ -77,9 +91,9 @@ func TestTableLines_CheckTargetsAgainstTheRival(t *testing.T) {
 		metric  metric
 		sides   []sideResult
 		targets targets
-		want    string // the end of the line
+		want    string // the end of the first line
 	}{
-		{rate, sides, targets{rate: {ratio: 1}}, "high: 4.00 (2.0× worse) | ≥ 1 × high: **missed** |"},
+		{rate, sides, targets{rate: {ratio: 1}}, "2.0× worse than high, 0.50 (0.50–0.50) | ≥ 1 × high: **missed** |"},
 		{rate, sides, targets{rate: {ratio: 0.5}}, "| ≥ 0.5 × high: met |"},
 		{rate, withEtcd, targets{rate: {ratio: 8}}, "| ≥ 8 × etcd: met |"},
 		{cpu, sides, targets{cpu: {ratio: 1}}, "| ≤ 1 × low: **missed** |"},
@@ -87,8 +101,9 @@ func TestTableLines_CheckTargetsAgainstTheRival(t *testing.T) {
 		{cpu, sides, targets{rate: {ratio: 1}}, ") |  |"},
 	} {
 		r := row{tests: []test{{desc: "GET", targets: c.targets}}}
-		if got := r.tableLines([]result{{"GET", c.metric, c.sides}}, true); !strings.HasSuffix(got, c.want+"\n") {
-			t.Errorf("tableLines() = %swant suffix %s", got, c.want)
+		got, _, _ := strings.Cut(r.tableLines([]result{{"GET", c.metric, c.sides}}, true), "\n")
+		if !strings.HasSuffix(got, c.want) {
+			t.Errorf("tableLines() begins with %s, want suffix %s", got, c.want)
 		}
 	}
 }
@@ -106,15 +121,14 @@ func TestRunTests_InterleavesTestsAndRotatesSides(t *testing.T) {
 	b := bench{rounds: 2}
 	sides := []*side{{name: "a"}, {name: "b"}}
 	results, err := b.runTests(t.Context(), row{name: "guide-test"}, []test{counting, counting}, sides)
-	// The first four calls are the warm-up. Side a then makes calls 5 and 10 for the first test,
-	// and calls 7 and 12 for the second.
-	if err != nil || order != "abab"+"abab"+"baba" || !slices.Equal(results[0].side("a"), series{5, 10}) {
-		t.Fatalf("runTests ran the sides in order %q and returned %v, %v; want order ababababbaba and the "+
-			"values 5 and 10 for the first test and side", order, results, err)
+	// Side a makes calls 1 and 6 for the first test, and calls 3 and 8 for the second.
+	if err != nil || order != "abab"+"baba" || !slices.Equal(results[0].side("a"), series{1, 6}) {
+		t.Fatalf("runTests ran the sides in order %q and returned %v, %v; want order ababbaba and the "+
+			"values 1 and 6 for the first test and side", order, results, err)
 	}
 	// The geometric mean of the two tests is computed separately for each round.
-	if got := geometricMeans("", results)[0].side("a").String(); got != "5.9–11.0" { // √(5 × 7) and √(10 × 12)
-		t.Errorf("geometric mean = %s, want 5.9–11.0", got)
+	if got := geometricMeans("", results)[0].side("a").String(); got != "1.7–6.9" { // √(1 × 3) and √(6 × 8)
+		t.Errorf("geometric mean = %s, want 1.7–6.9", got)
 	}
 }
 
@@ -198,6 +212,38 @@ func TestQueue_DetectsALostJob(t *testing.T) {
 	}
 }
 
+// A result must not be published unless the event took place while the bystanders were measured.
+func TestExpireKeys_FailsIfTheKeysExpiredBeforeTheMeasurement(t *testing.T) {
+	s := &side{addrs: [3]string{vegadbtest.Start(t).Addr()}}
+	e := expireKeys(&bench{}, s)
+	e.prepare = nil // the deadline stays in the past
+	samples, err := s.observe(t.Context(), e, 1)
+	if err == nil || !strings.Contains(err.Error(), "before the measurement") {
+		t.Errorf("observe() = %v, %v, want an error about the keys' deadline", samples, err)
+	}
+}
+
+// Each BLPOP stalls its connection for three turns. A closed loop would send fewer requests, and
+// would report about the same latency for each of them.
+func TestOpenLoop_ChargesAStallToEveryRequestThatWasDue(t *testing.T) {
+	const turn = bystanderConnections * bystanderInterval
+	server := &redis.Server{Address: vegadbtest.Start(t).Addr(), Timeout: time.Minute}
+	l, err := startOpenLoop(t.Context(), server, func(*rand.Rand) []string {
+		return []string{"BLPOP", "empty", fmt.Sprint(3 * turn.Seconds())}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	all, err := l.finish(time.Now().Add(2 * turn))
+	if err != nil || len(all) < 2*bystanderConnections {
+		t.Fatalf("finish() returned %d latencies and %v, want two for each connection", len(all), err)
+	}
+	// A connection's second request waits for two turns, and then takes three turns itself.
+	if want := 4.5 * turn.Seconds() * 1000; slices.Max(all) < want {
+		t.Errorf("the highest latency is %.0f ms, want at least %.0f", slices.Max(all), want)
+	}
+}
+
 func TestChange_NeedsAgreementAndMoreThanTheTolerance(t *testing.T) {
 	before := slices.Repeat(series{100}, 8)
 	for _, c := range []struct {
@@ -205,7 +251,7 @@ func TestChange_NeedsAgreementAndMoreThanTheTolerance(t *testing.T) {
 		want  string
 	}{
 		{series{105, 104, 106, 105, 103, 107, 90, 105}, worse}, // one round was disturbed
-		{series{101, 102, 101, 102, 100, 101, 130, 99}, equal},
+		{series{101, 102, 101, 102, 100, 101, 130, 99}, noRegression},
 		{series{80, 81, 79, 80, 82, 80, 101, 80}, better},
 		{series{90, 120, 95, 110, 104, 104, 85, 115}, inconclusive},
 		{series{90, 110, 95, 108, 100, 100, 85, 115}, inconclusive}, // could hide a regression

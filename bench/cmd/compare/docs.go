@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -14,18 +15,15 @@ import (
 
 // draw regenerates everything under the repository's root directory.
 func (g guide) draw(root string) (err error) {
-	footer := "Not measured yet."
-	method := footer + "\n"
+	method := notMeasured + "\n"
 	build := ""
 	if len(g.Rows) > 0 {
 		// The guide names the release. Only the page for contributors names the exact build.
-		release := regexp.MustCompile(`\d[^ +]*`).FindString(g.Origin.Version)
 		build = fmt.Sprintf("The exact build was `%s`.\n", strings.TrimSpace(g.Origin.Version))
-		footer = fmt.Sprintf("VegaDB %s, %s on %s", release, g.Origin.Peers, g.Origin.Machine)
-		method = g.method(footer)
+		method = g.method()
 	}
 	for _, c := range charts {
-		svg := c.draw(g.results(c.rows), footer)
+		svg := c.draw(g.results(c.rows), g.footer(c))
 		err = errors.Join(err, os.WriteFile(root+"/docs/performance/"+c.file, []byte(svg), 0o644))
 	}
 	page := root + "/docs/performance.md"
@@ -49,10 +47,45 @@ func (g guide) results(pattern string) (results []result) {
 	return results
 }
 
-// method describes how the results were measured. versions names the servers and the machine.
-func (g guide) method(versions string) string {
-	text := fmt.Sprintf("We measured %s, on %s. Each throughput and latency test ran for %d rounds of about %g s "+
-		"per server.", versions, g.Date, g.Origin.Rounds, g.Origin.Each.Seconds())
+const notMeasured = "Not measured yet."
+
+// conditions names the servers, the machine and the days on which the given rows were measured.
+func (g guide) conditions(rows []string) string {
+	var dates []string
+	for _, name := range rows {
+		dates = append(dates, g.Dates[name])
+	}
+	when := "on " + slices.Min(dates)
+	if slices.Min(dates) != slices.Max(dates) {
+		when = fmt.Sprintf("from %s to %s", slices.Min(dates), slices.Max(dates))
+	}
+	release := regexp.MustCompile(`\d[^ +]*`).FindString(g.Origin.Version)
+	return fmt.Sprintf("VegaDB %s, %s on %s, %s", release, g.Origin.Peers, g.Origin.Machine, when)
+}
+
+// footer describes how the results in one chart were measured.
+func (g guide) footer(c chart) string {
+	var rows []string
+	rounds := 0
+	for _, r := range guideRows() {
+		results := g.Rows[r.name]
+		if regexp.MustCompile(c.rows).MatchString(r.name) && slices.ContainsFunc(results, c.shows) {
+			rows = append(rows, r.name)
+			rounds = len(results[0].Sides[0].Values)
+		}
+	}
+	if len(rows) == 0 {
+		return notMeasured
+	}
+	return fmt.Sprintf("%d rounds of a run with %s", rounds, g.conditions(rows))
+}
+
+// method describes how the results were measured.
+func (g guide) method() string {
+	text := fmt.Sprintf("We measured %s. Each test ran for %d rounds of about %g s per server, except that "+
+		"the tests of scaling, background work, memory and restarts ran for %d rounds of their own length.",
+		g.conditions(slices.Collect(maps.Keys(g.Rows))), g.Origin.Rounds, g.Origin.Each.Seconds(),
+		min(g.Origin.Rounds, fewRounds))
 	for _, r := range g.results("") {
 		if r.Metric == roundTrip {
 			var all series
@@ -105,14 +138,19 @@ var headlines = []struct {
 	{"2 ms apart: GET at a follower", distantNodes + "GET at a follower", medianLatency, vegaName, true},
 	{"2 ms apart: SET", distantNodes + "SET,", medianLatency, vegaName, false},
 	{"2 ms apart: BullMQ jobs", distantNodes + "BullMQ", rate, vegaName, false},
-	{"Data per GiB with compression: JSON", oneNode + "JSON", capacity, compressedName, false},
-	{"Data per GiB with compression: 1,400 random bytes", oneNode + "incompressible", capacity, compressedName, false},
+	{"One node: slow GETs during mass expiry", oneNode + "mass expiry", readTail, vegaName, false},
+	{"Three nodes: slow SETs during a snapshot", threeNodes + "snapshot", writeTail, vegaName, false},
+	{"One node: memory for small values", oneNode + "small values", steadyMemory, vegaName, false},
+	{"One node: memory for JSON", oneNode + "JSON", steadyMemory, vegaName, false},
+	{"One node: memory for JSON, with compression", oneNode + "JSON", steadyMemory, compressedName, false},
+	{"Three nodes: peak memory for 4 kB values", threeNodes + "larger values", peakMemory, vegaName, false},
 }
 
 // summary returns the Markdown table of headline results for the README or the performance guide.
-// Each verdict is followed by the range of VegaDB's ratio to the named peer in the single rounds.
+// Each verdict is followed by the median and the range of VegaDB's ratio to the named peer.
 func (g guide) summary(forReadme bool) string {
-	table := "| | VegaDB | Redis | Valkey | VegaDB is | Ratio in each round |\n|---|--:|--:|--:|---|--:|\n"
+	table := "| | VegaDB | Redis | Valkey | VegaDB is | Ratio: median (range) |\n" +
+		"|---|--:|--:|--:|---|--:|\n"
 	results := g.results("")
 	for _, h := range headlines {
 		if forReadme && !h.inReadme {
@@ -129,9 +167,8 @@ func (g guide) summary(forReadme bool) string {
 		for _, name := range []string{h.side, redisRelease.name, valkeyRelease.name} {
 			table += " | " + results[i].side(name).String() + h.metric.suffix()
 		}
-		ours := results[i].side(h.side)
-		verdict, _, peer := results[i].against(ours)
-		table += fmt.Sprintf(" | %s | %s |\n", verdict, ours.over(peer.Values))
+		compared := results[i].against(results[i].side(h.side))
+		table += fmt.Sprintf(" | %s | %s |\n", compared, compared.spread())
 	}
 	return table
 }

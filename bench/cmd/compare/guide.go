@@ -25,7 +25,7 @@ const guideFile = "/bench/guide.json"
 // the same binary, machine and settings.
 type guide struct {
 	Origin origin
-	Date   string
+	Dates  map[string]string // the day on which each row was measured
 	Rows   map[string][]result
 }
 
@@ -86,7 +86,7 @@ func openGuide(root string, o origin, rows []row) (guide, error) {
 		return guide{}, fmt.Errorf("cannot mix results from different builds, machines or round settings; "+
 			"to start over, use --rows guide or delete %s\nsaved: %v\nnow:   %v", guideFile[1:], saved.Origin, o)
 	}
-	return guide{Origin: o, Date: time.Now().UTC().Format(time.DateOnly), Rows: map[string][]result{}}, nil
+	return guide{Origin: o, Dates: map[string]string{}, Rows: map[string][]result{}}, nil
 }
 
 // missingRows returns the comma-separated names of the guide's rows that have not been measured.

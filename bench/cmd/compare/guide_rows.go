@@ -88,12 +88,16 @@ func guideRows() []row {
 			pipelined(oneNode+"GET of JSON documents", getKey, setJSON),
 			pipelined(oneNode+"SET of JSON documents", setJSON, setJSON),
 		}},
-		capacityRow("guide-fill-json", oneNode+"JSON documents, about 1.4 kB on average", 0, true, anyOrder),
-		capacityRow("guide-fill-random", oneNode+"incompressible values, 1,400 bytes", 0, true, randomBytes(1400)),
-		capacityRow("guide-fill-small", oneNode+"small values, 100 bytes", 0, false, randomBytes(100)),
-		capacityRow("guide-fill-replicated", threeNodes+"larger values, 4,000 bytes", 2, false, randomBytes(4000)),
-		{name: "guide-restart", setup: restarts, fresh: true, roundTime: 80 * time.Second, tests: []test{
-			{desc: distantNodes + "restart of a replica, 2 GiB of data, 1,000 writes per second", load: restartReplica},
+		memoryRow("guide-memory-json", oneNode+"JSON documents, about 1.4 kB on average", 0, true, anyOrder),
+		memoryRow("guide-memory-random", oneNode+"incompressible values, 1,400 bytes", 0, true, randomBytes(1400)),
+		memoryRow("guide-memory-small", oneNode+"small values, 100 bytes", 0, false, randomBytes(100)),
+		memoryRow("guide-memory-cluster", threeNodes+"larger values, 4,000 bytes", 2, false, randomBytes(4000)),
+		eventsRow("guide-events-node", oneNode, setup{fsync: "always"}),
+		eventsRow("guide-events-cluster", threeNodes, cluster),
+		scalingRow("guide-scaling-plain", 1),
+		scalingRow("guide-scaling-pipelined", 16),
+		{name: "guide-restart", setup: restarts, roundTime: 30 * time.Second, tests: []test{
+			{desc: distantNodes + "restart of a replica, 1 GiB of data, 1,000 writes per second", load: restartReplica},
 		}},
 	}
 }

@@ -43,7 +43,7 @@ func TestGuide_NeverMixesBuilds(t *testing.T) {
 	root := copyOfDocs(t)
 	rows := guideRows()
 	first := guide{Origin: origin{SHA256: "first"}, Rows: map[string][]result{
-		rows[0].name: {{"One node: GET", rate, []sideResult{{vegaName, series{1}}}}},
+		rows[0].name: {{"One node: GET", rate, []sideResult{{vegaName, series{1}}, {"Redis", series{1}}}}},
 	}}
 	if err := first.publish(root); err != nil {
 		t.Fatal(err)
@@ -60,6 +60,21 @@ func TestGuide_NeverMixesBuilds(t *testing.T) {
 	}
 	if g, err := openGuide(root, second, rows); err != nil || len(g.Rows) != 0 {
 		t.Errorf("openGuide with another build and all rows returned %v, %v, want no saved rows", g.Rows, err)
+	}
+}
+
+func TestGuide_DatesEachChartByItsOwnRows(t *testing.T) {
+	sides := []sideResult{{vegaName, series{1, 2, 3}}}
+	g := guide{
+		Rows:  map[string][]result{"guide-node": {{"", rate, sides}}, "guide-restart": {{"", seconds, sides}}},
+		Dates: map[string]string{"guide-node": "2030-01-01", "guide-restart": "2030-01-02"},
+	}
+	footer := g.footer(chart{metrics: []metric{seconds}})
+	if !strings.HasPrefix(footer, "3 rounds") || !strings.HasSuffix(footer, "on 2030-01-02") {
+		t.Errorf("footer() = %q, want the rounds and the date of guide-restart", footer)
+	}
+	if method := g.method(); !strings.Contains(method, "from 2030-01-01 to 2030-01-02") {
+		t.Errorf("method() = %q, want both dates", method)
 	}
 }
 
@@ -80,10 +95,10 @@ func TestHeadlines_EachSelectOneTest(t *testing.T) {
 func TestChart_ShowsRangesAndALongerLatencyAsWorse(t *testing.T) {
 	sides := []sideResult{{vegaName, series{4, 5, 10}}, {"Redis", series{2, 2, 2}}, {"Valkey", series{3, 3, 3}}}
 	svg := chart{metrics: []metric{medianLatency}}.draw([]result{{threeNodes + "GET", medianLatency, sides}}, "")
-	// The largest value, 10 ms, is 200 pixels to the right of the bars' left edge at 380.
+	// The largest value, 10 ms, is 150 pixels to the right of the bars' left edge at 330.
 	for _, want := range []string{
-		">4.0–10.0 ms<", `worse">2.5× worse than Redis<`,
-		`width="100" height="14" rx="2" class="VegaDB"`, `"M460 91v8m0-4H580m`,
+		">4.0–10.0 ms<", `worse">2.5× worse than Redis<`, ">2.5 (2.0–5.0)<",
+		`width="75" height="14" rx="2" class="bar VegaDB"`, `"M390 91v8m0-4H480m`,
 	} {
 		if !strings.Contains(svg, want) {
 			t.Errorf("the chart does not contain %s:\n%s", want, svg)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -36,13 +35,8 @@ func memory(ctx context.Context, b *bench, s *side) (round, error) {
 			return nil, err
 		}
 		timeutil.Sleep(ctx, b.roundTime) // let hash tables finish resizing in the background
-		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", server.Pid()))
-		if err != nil {
-			return nil, err
-		}
-		var virtual, resident int // in pages
-		_, err = fmt.Sscan(string(text), &virtual, &resident)
-		return []sample{{bytesPerEntry, float64(resident*os.Getpagesize()) / float64(entries)}}, err
+		resident, err := s.residentBytes("VmRSS")
+		return []sample{{bytesPerEntry, resident / float64(entries)}}, err
 	}, nil
 }
 
@@ -62,26 +56,24 @@ func restart(ctx context.Context, b *bench, s *side) (round, error) {
 		if err := server.Start(ctx); err != nil {
 			return nil, err
 		}
-		size, err := s.do(ctx, "DBSIZE")
-		if err == nil && size.N != int64(entries) {
-			err = fmt.Errorf("found only %d of %d entries after the restart", size.N, entries)
-		}
+		err := s.checkKeys(ctx, entries)
 		return []sample{{seconds, time.Since(began).Seconds()}}, err
 	}, err
 }
 
-// restartReplica measures how long a replica with 2 GiB of data needs after a crash until it serves
+// restartReplica measures how long a replica with 1 GiB of data needs after a crash until it serves
 // current data again, and how much traffic this causes. Writes continue throughout. The replica
 // takes a snapshot shortly before the crash, and stays down for five seconds.
 func restartReplica(ctx context.Context, b *bench, s *side) (round, error) {
-	cfg := records(b.scaled(2<<20), 1024-16) // 1 KiB per record, including the key
+	cfg := records(b.scaled(1<<20), 1024-16) // 1 KiB per record, including the key
 	library, err := s.fill(ctx, cfg)
 	if err != nil {
 		return nil, err
 	}
-	if size, err := s.do(ctx, "DBSIZE"); err != nil || size.N != cfg.Records {
-		return nil, errors.Join(err, fmt.Errorf("only %d of %d records were stored", size.N, cfg.Records))
+	if err := errors.Join(s.checkKeys(ctx, int(cfg.Records)), s.awaitIdle(ctx)); err != nil {
+		return nil, err
 	}
+	process := s.replica
 	replica := &redis.Server{Address: s.addrs[atReplica], Timeout: 5 * time.Minute}
 	// awaitReplica waits until the replica has applied all writes that were acknowledged so far.
 	awaitReplica := func(ctx context.Context) error {
@@ -129,11 +121,11 @@ func restartReplica(ctx context.Context, b *bench, s *side) (round, error) {
 			}
 			return nil
 		})
-		s.replica.Kill()
+		process.Kill()
 		timeutil.Sleep(ctx, 5*time.Second)
 		before := linkBytes()
 		began := time.Now()
-		err := errors.Join(s.replica.Start(ctx), awaitReplica(ctx))
+		err := errors.Join(process.Start(ctx), awaitReplica(ctx))
 		samples := []sample{{seconds, time.Since(began).Seconds()}, {traffic, float64(linkBytes()-before) / (1 << 20)}}
 		cancel()
 		return samples, errors.Join(err, writer.Wait())

@@ -20,6 +20,9 @@
 //
 // # Measurement
 //
+// The two sides of a comparison are divided round by round, and the verdict follows from the median
+// and the range of these ratios (result.go).
+//
 // Load is generated either by valkey-benchmark (commands.go) or by package workload through a
 // client library (libraries.go). CPU time and memory usage are read from the Linux kernel, in the
 // same way for every server.
@@ -50,8 +53,6 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
 // bench holds the options and state of one benchmark run.
@@ -63,7 +64,6 @@ type bench struct {
 	server, against string
 	dir, libraries  string
 	profiles        string
-	cgroup          string
 	updateDocs      bool
 	only            regexp.Regexp
 
@@ -76,19 +76,20 @@ const repository = ".."
 
 func main() {
 	var b bench
-	names := flag.String("rows", "all", `comma-separated list of rows to run, or "all" or "guide"`)
+	names := flag.String("rows", "all", `comma-separated list of rows to run, which may contain *, or "all" or "guide"`)
 	list := flag.Bool("list", false, "list the rows and exit")
 	redraw := flag.Bool("redraw", false, "regenerate the pages from the saved results and exit")
 	regression := flag.Bool("regression", false, "compare CPU time with the build given by --against, "+
 		"on a few core workloads, and fail if it has risen")
-	flag.StringVar(&b.cgroup, "cgroup", "", "create cgroups under this `directory` (default: the current cgroup)")
 	flag.IntVar(&b.rounds, "rounds", 5, "number of rounds per test; each server runs once per round")
 	flag.DurationVar(&b.roundTime, "each", 3*time.Second, "how long each server runs in each round")
 	flag.BoolVar(&b.quick, "quick", false, "use a tenth of the data and time (for trial runs only)")
-	flag.StringVar(&b.server, "server", repository+"/vega-server", "vega-server binary to measure")
+	flag.StringVar(&b.server, "server", repository+"/vega-server",
+		"vega-server binary to measure; vega-client and vega-router must be in the same directory")
 	flag.StringVar(&b.against, "against", "", "compare with this vega-server instead of the peers; pass "+
 		"the same binary to measure noise")
-	flag.StringVar(&b.dir, "dir", "results", "directory for peer binaries and server data (not on tmpfs)")
+	flag.StringVar(&b.dir, "dir", repository+"/dist/bench",
+		"directory for peer binaries and server data (not on tmpfs)")
 	flag.StringVar(&b.libraries, "libraries", repository+"/dist/programs",
 		"directory in which to install asynq and BullMQ")
 	flag.StringVar(&b.profiles, "server-profiles", "", "write CPU profiles to this directory and skip the peers")
@@ -128,7 +129,7 @@ func main() {
 }
 
 // run measures the rows selected by names and prints their results. A failed row does not stop the
-// run, and all errors are returned together.
+// run. Its error is logged immediately, and the returned error names all rows that failed.
 func (b *bench) run(ctx context.Context, names string) (failures error) {
 	rows, err := chooseRows(names)
 	if err != nil {
@@ -160,10 +161,12 @@ func (b *bench) run(ctx context.Context, names string) (failures error) {
 		}
 		if err == nil && b.updateDocs {
 			b.guide.Rows[r.name] = results
+			b.guide.Dates[r.name] = time.Now().UTC().Format(time.DateOnly)
 			err = b.guide.publish(repository)
 		}
 		if err != nil { // continue with the remaining rows
-			failures = errors.Join(failures, fmt.Errorf("%s: %w", r.name, err))
+			log.Printf("%s failed: %v", r.name, err)
+			failures = errors.Join(failures, fmt.Errorf("%s failed; see the error above", r.name))
 		}
 		if ctx.Err() != nil {
 			break
@@ -180,27 +183,26 @@ func (b *bench) estimate(rows ...row) (sum time.Duration) {
 	for _, r := range rows {
 		rounds := b.roundsOf(r)
 		if r.roundTime == 0 {
-			rounds += 2 // for the warm-up, and for starting the servers and the load generator
+			rounds++ // for starting the servers, loading the data and warming up
 		}
 		sum += time.Duration(len(r.tests)*len(b.products(r))*rounds) * cmp.Or(r.roundTime, b.roundTime)
 	}
 	return sum.Round(time.Second)
 }
 
+// chooseRows returns the rows that match a comma-separated list of names. A name can contain the
+// wildcard *.
 func chooseRows(names string) (chosen []row, err error) {
-	all := allRows()
-	switch names {
-	case "all":
-		return all, nil
-	case "guide":
-		return guideRows(), nil
-	}
 	for name := range strings.SplitSeq(names, ",") {
-		i := slices.IndexFunc(all, func(r row) bool { return r.name == name })
-		if i < 0 {
+		pattern := cmp.Or(map[string]string{"all": "*", "guide": "guide-*"}[name], name)
+		matches := slices.DeleteFunc(allRows(), func(r row) bool {
+			matched, _ := filepath.Match(pattern, r.name) // a malformed pattern matches nothing
+			return !matched
+		})
+		if len(matches) == 0 {
 			return nil, fmt.Errorf("unknown row %q; use --list to see the available rows", name)
 		}
-		chosen = append(chosen, all[i])
+		chosen = append(chosen, matches...)
 	}
 	return chosen, nil
 }
@@ -218,7 +220,7 @@ func (b *bench) prepare(ctx context.Context) (err error) {
 	if b.quick {
 		b.roundTime /= 10
 	}
-	for _, path := range []*string{&b.dir, &b.libraries} {
+	for _, path := range []*string{&b.dir, &b.libraries, &b.server} {
 		if *path, err = filepath.Abs(*path); err != nil {
 			return err
 		}
@@ -254,9 +256,12 @@ func (b *bench) scaled(n int) int {
 	return n
 }
 
+// fewRounds limits the rounds of a row that has its own roundTime.
+const fewRounds = 3
+
 func (b *bench) roundsOf(r row) int {
 	if r.roundTime > 0 {
-		return min(b.rounds, 3)
+		return min(b.rounds, fewRounds)
 	}
 	return b.rounds
 }
@@ -265,12 +270,14 @@ func (b *bench) roundsOf(r row) int {
 // to the usual peers, which do not run with --against or --server-profiles.
 func (b *bench) hasTargets() bool { return b.against == "" && b.profiles == "" }
 
-// products returns the products that a row compares, starting with VegaDB.
+// products returns the products that a row compares.
 func (b *bench) products(r row) []product {
 	products := []product{b.vega(vegaName, b.server)}
 	switch {
 	case !b.hasTargets():
 		return append(products, b.peers...) // empty unless --against was given
+	case r.scaling:
+		return b.clusterSizes()
 	case r.onlyRedis:
 		return append(products, b.peers[0])
 	case r.withEtcd:
@@ -290,13 +297,6 @@ func (b *bench) products(r row) []product {
 func (b *bench) runRow(ctx context.Context, r row) (results []result, err error) {
 	ctx, cancel := context.WithCancel(ctx) // stops the proxies
 	defer cancel()
-	if r.setup.inContainers {
-		r.setup.cgroups, err = clustertest.NewCgroups(b.cgroup, containerBytes)
-		if err != nil {
-			return nil, err
-		}
-		defer func() { err = errors.Join(err, r.setup.cgroups.Close()) }()
-	}
 	tests := slices.DeleteFunc(slices.Clone(r.tests), func(t test) bool { return !b.only.MatchString(t.desc) })
 	if len(tests) == 0 {
 		return nil, nil
@@ -399,8 +399,7 @@ func measureInTurn(rounds []round, sides []*side, first int) (samples [][]sample
 	return samples, nil
 }
 
-// prepareTest returns a function that measures one round of a test on a side. The guide's tests
-// first run a round that is not recorded, to warm up the servers.
+// prepareTest returns a function that measures one round of a test on a side.
 func (b *bench) prepareTest(ctx context.Context, r row, t test, s *side) (round, error) {
 	if r.fresh {
 		return func() (_ []sample, err error) {
@@ -420,9 +419,6 @@ func (b *bench) prepareTest(ctx context.Context, r row, t test, s *side) (round,
 		return nil, err
 	}
 	measure, err := t.load(ctx, b, s)
-	if err == nil && r.inGuide() {
-		_, err = measure()
-	}
 	return func() ([]sample, error) {
 		if err := s.findLeader(ctx); err != nil { // the leader may have changed since the last round
 			return nil, err

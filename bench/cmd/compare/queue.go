@@ -201,13 +201,15 @@ var workersProgram string
 // for jobs.
 func blockedWorkers(ctx context.Context, b *bench, s *side) (round, error) {
 	_, err := output(ctx, programs+"/install.sh", b.libraries)
-	return printedRate(ctx, b.libraries+"/tools/bin/node", "-e", workersProgram,
+	return b.printedRate(ctx, b.libraries+"/tools/bin/node", "-e", workersProgram,
 		b.libraries, "redis://"+s.addrs[atLeader], fmt.Sprint(b.roundTime.Milliseconds())), err
 }
 
 // printedRate returns a round that runs a command and parses its output as operations per second.
-func printedRate(ctx context.Context, command ...string) round {
+func (b *bench) printedRate(ctx context.Context, command ...string) round {
 	return func() ([]sample, error) {
+		ctx, cancel := context.WithTimeout(ctx, b.roundTime+2*time.Minute)
+		defer cancel()
 		out, err := output(ctx, command...)
 		if err != nil {
 			return nil, err
@@ -225,7 +227,7 @@ func jobs(library string, at port) load {
 		if err == nil {
 			_, err = output(ctx, "go", "-C", programs, "build", "-o", b.dir+"/jobs")
 		}
-		return printedRate(ctx, b.dir+"/jobs", "--tools", b.libraries, "--addr", s.addrs[at],
+		return b.printedRate(ctx, b.dir+"/jobs", "--tools", b.libraries, "--addr", s.addrs[at],
 			"--rate", b.roundTime.String(), library), err
 	}
 }

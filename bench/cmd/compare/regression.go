@@ -129,8 +129,11 @@ func changeOf(after, before series) change {
 	return change{low: ratios[quarter], median: ratios.median(), high: ratios[len(ratios)-1-quarter]}
 }
 
-// inconclusive is the verdict for a change whose rounds disagree too much.
-const inconclusive = "inconclusive; repeat on a quieter machine"
+// The verdicts for a change that is neither better nor worse.
+const (
+	inconclusive = "inconclusive; repeat on a quieter machine" // the rounds disagree too much
+	noRegression = "no regression"
+)
 
 // verdict classifies a change in CPU time. It is better or worse only if the median exceeds the
 // tolerance and at least three quarters of the rounds agree about the direction.
@@ -143,5 +146,5 @@ func (c change) verdict() string {
 	case c.median > tolerance, c.high > tolerance*tolerance:
 		return inconclusive
 	}
-	return equal
+	return noRegression
 }

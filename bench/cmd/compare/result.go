@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -25,19 +26,30 @@ const (
 	heldData      metric = "MB of values"
 	medianLatency metric = "ms (median)"
 	tailLatency   metric = "ms (p99)"
-	capacity      metric = "MiB of data" // keys and values that fit in a container
-	traffic       metric = "MiB sent"    // to and from one server
+	readTail      metric = "ms (GET p99.9)"
+	writeTail     metric = "ms (SET p99.9)"
+	maxLatency    metric = "ms (slowest request)"
+	steadyMemory  metric = "MiB (steady)" // resident memory of the largest server
+	peakMemory    metric = "MiB (peak)"
+	traffic       metric = "MiB sent" // to and from one server
 	roundTrip     metric = "ms per round trip"
+	capacity      metric = "op/s (estimate)" // if each node had one core; see scaling.go
 )
 
 func (m metric) higherIsBetter() bool { return m == rate || m == capacity }
 
 // suffix returns the metric's unit in its shortest form, to be appended to a number.
 func (m metric) suffix() string {
-	if m == rate {
+	if m == rate || m == capacity {
 		return "/s"
 	}
 	return " " + strings.Fields(string(m))[0]
+}
+
+// qualifier returns the part of the unit that is in parentheses, such as "peak", or "".
+func (m metric) qualifier() string {
+	_, text, _ := strings.Cut(string(m), "(")
+	return strings.TrimSuffix(text, ")")
 }
 
 type sample struct {
@@ -48,8 +60,8 @@ type sample struct {
 // targets maps a metric to its target.
 type targets map[metric]target
 
-// target is the worst acceptable median. The limit applies either to the ratio between VegaDB and
-// its rival (see result.rival), or to VegaDB's absolute result.
+// target is the worst acceptable median. The limit applies either to the ratios between VegaDB and
+// its rival in each round (see result.rival), or to VegaDB's absolute results.
 type target struct{ ratio, absolute float64 }
 
 // series holds one value per round.
@@ -82,9 +94,6 @@ func (s series) String() string {
 	return text(low) + "–" + text(high)
 }
 
-// The verdicts of a comparison.
-const equal, better, worse = "equal", "better", "worse"
-
 // over returns the ratio of s to other in each round. The sides of one round run seconds apart, so
 // these paired ratios cancel most of the changes in the machine's speed.
 func (s series) over(other series) (ratios series) {
@@ -94,28 +103,88 @@ func (s series) over(other series) (ratios series) {
 	return ratios
 }
 
-// verdict compares two series of the metric round by round. They are equal unless the same one was
-// better in every round. In that case the text gives the median ratio, as in "2.5× worse". class is
-// the text's last word.
-func (m metric) verdict(ours, theirs series) (text, class string) {
-	ratios := ours.over(theirs)
-	if consistent := slices.Min(ratios) > 1 || slices.Max(ratios) < 1; !consistent {
-		return equal, equal
+// The verdicts of a comparison.
+const equal, better, worse = "equal", "better", "worse"
+
+// equalWithin is the largest factor by which two results can differ and still be called equal.
+const equalWithin = 1.1
+
+// A comparison relates one of VegaDB's results to a peer's, round by round.
+type comparison struct {
+	peer   string
+	metric metric
+	ratios series // VegaDB's value divided by the peer's in the same round
+}
+
+// advantage converts a ratio to a factor that is above 1 if VegaDB was better.
+func (c comparison) advantage(ratio float64) float64 {
+	if c.metric.higherIsBetter() {
+		return ratio
 	}
-	ratio := ratios.median()
-	class = worse
-	if (ratio > 1) == m.higherIsBetter() {
-		class = better
+	return 1 / ratio
+}
+
+// factor returns by how many times the two sides differ in the median round. It is at least 1.
+func (c comparison) factor() float64 { return max(c.ratios.median(), 1/c.ratios.median()) }
+
+// agreeing returns the number of rounds that had the same winner as the median. A tie has no winner.
+func (c comparison) agreeing() (rounds int) {
+	for _, ratio := range c.ratios {
+		if ratio != 1 && (ratio > 1) == (c.ratios.median() > 1) {
+			rounds++
+		}
 	}
-	ratio = max(ratio, 1/ratio)
+	return rounds
+}
+
+func (c comparison) isUnanimous() bool { return c.agreeing() == len(c.ratios) }
+
+// verdict returns equal only if the rounds disagree about the winner and the median ratio is within
+// 10%. Otherwise, the median decides between better and worse.
+func (c comparison) verdict() string {
+	switch {
+	case !c.isUnanimous() && c.factor() <= equalWithin:
+		return equal
+	case c.advantage(c.ratios.median()) > 1:
+		return better
+	}
+	return worse
+}
+
+// String describes the verdict, as in "equal to Redis" or "2.5× worse than Redis". If the rounds
+// disagree about a difference that is too large to be called equal, it adds how many of them support
+// the verdict, as in "1.3× worse than Redis (4 of 5 rounds)".
+func (c comparison) String() string {
+	if c.verdict() == equal {
+		return "equal to " + c.peer
+	}
 	decimals := 1
 	switch {
-	case ratio < 1.1:
+	case c.factor() < 1.01:
+		decimals = 3
+	case c.factor() < 1.2:
 		decimals = 2
-	case ratio >= 10:
+	case c.factor() >= 10:
 		decimals = 0
 	}
-	return fmt.Sprintf("%.*f× %s", decimals, ratio, class), class
+	text := fmt.Sprintf("%.*f× %s than %s", decimals, c.factor(), c.verdict(), c.peer)
+	if !c.isUnanimous() {
+		text += fmt.Sprintf(" (%d of %d rounds)", c.agreeing(), len(c.ratios))
+	}
+	return text
+}
+
+// spread formats the median and the range of the ratios, as in "0.60 (0.55–0.77)". It accompanies
+// every published verdict.
+func (c comparison) spread() string {
+	text := func(ratio float64) string {
+		decimals := max(1-int(math.Floor(math.Log10(ratio))), 0) // two significant digits
+		if ratio >= 1 && ratio < 2 {
+			decimals = 2
+		}
+		return fmt.Sprintf("%.*f", decimals, ratio)
+	}
+	return fmt.Sprintf("%s (%s–%s)", text(c.ratios.median()), text(slices.Min(c.ratios)), text(slices.Max(c.ratios)))
 }
 
 // sideResult holds one side's measurements of one metric.
@@ -124,12 +193,12 @@ type sideResult struct {
 	Values series
 }
 
-// result holds all measurements of one metric in one test. It corresponds to one line in the
-// results table, and to one group of bars in a chart.
+// result holds all measurements of one metric in one test. It corresponds to one group of bars
+// in a chart.
 type result struct {
 	Work   string // the test's description, as in "Three nodes: SET, 50 clients"
 	Metric metric
-	Sides  []sideResult // VegaDB comes first
+	Sides  []sideResult // VegaDB comes first, except in the scaling rows
 }
 
 // side returns the measurements of the named side.
@@ -137,45 +206,51 @@ func (r result) side(name string) series {
 	return r.Sides[slices.IndexFunc(r.Sides, func(s sideResult) bool { return s.Name == name })].Values
 }
 
-// rival returns the peer against which VegaDB is judged. This is etcd if it took part, and
-// otherwise the peer with the best median. Without peers, it is VegaDB itself.
-func (r result) rival() sideResult {
-	best := r.Sides[0]
+// comparisons compares ours with each of the peers.
+func (r result) comparisons(ours series) (all []comparison) {
 	for _, s := range r.Sides {
-		isBetter := (s.Values.median() > best.Values.median()) == r.Metric.higherIsBetter()
-		switch {
-		case s.Name == etcdName:
-			return s
-		case !isVega(s.Name) && (isVega(best.Name) || isBetter):
-			best = s
+		if isPeer(s.Name) {
+			all = append(all, comparison{s.Name, r.Metric, ours.over(s.Values)})
 		}
 	}
-	return best
+	return all
 }
 
-// against is like metric.verdict, but compares ours with a peer and names it, as in "equal to
-// Redis". That peer is normally the rival. A noisy rival must not flatter VegaDB, so a result
-// counts as better only if no peer's is equal, and as equal only if no peer's is better.
-func (r result) against(ours series) (text, class string, peer sideResult) {
-	peer = r.rival()
-	text, class = r.Metric.verdict(ours, peer.Values)
-	for _, s := range r.Sides {
-		otherText, other := r.Metric.verdict(ours, s.Values)
-		isLessFavorable := (class == better && other == equal) || (class == equal && other == worse)
-		if isLessFavorable && !isVega(s.Name) {
-			text = otherText
-			class = other
-			peer = s
+// byAdvantage orders comparisons from the least to the most favorable median.
+func byAdvantage(a, b comparison) int {
+	return cmp.Compare(a.advantage(a.ratios.median()), b.advantage(b.ratios.median()))
+}
+
+// rival returns the comparison that VegaDB's targets apply to. Its peer is etcd if etcd took part,
+// and otherwise the peer with the best median ratio. Without peers, the ratio is 1.
+func (r result) rival() comparison {
+	all := r.comparisons(r.Sides[0].Values)
+	if len(all) == 0 {
+		return comparison{vegaName, r.Metric, series{1}}
+	}
+	if i := slices.IndexFunc(all, func(c comparison) bool { return c.peer == etcdName }); i >= 0 {
+		return all[i]
+	}
+	return slices.MinFunc(all, byAdvantage)
+}
+
+// against returns the least favorable comparison of ours with a peer, for the places that have room
+// for only one verdict. The verdict counts before the median, so that a noisy peer cannot hide that
+// VegaDB lost every round against a steady one.
+func (r result) against(ours series) comparison {
+	rank := func(c comparison) int {
+		if c.verdict() == better && c.isUnanimous() {
+			return 3
 		}
+		return slices.Index([]string{worse, equal, better}, c.verdict())
 	}
-	if class == equal {
-		return text + " to " + peer.Name, class, peer
-	}
-	return text + " than " + peer.Name, class, peer
+	return slices.MinFunc(r.comparisons(ours), func(a, b comparison) int {
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), byAdvantage(a, b))
+	})
 }
 
-// ratio returns VegaDB's median divided by its rival's.
-func (r result) ratio() float64 { return r.Sides[0].Values.median() / r.rival().Values.median() }
+// ratio returns the median ratio between VegaDB and its rival.
+func (r result) ratio() float64 { return r.rival().ratios.median() }
 
 // geometricMeans returns the geometric means of the tests' throughput and CPU time.
 func geometricMeans(work string, all []result) (means []result) {
@@ -211,7 +286,7 @@ func (t target) check(r result) string {
 	if t.ratio > 0 {
 		value = r.ratio()
 		limit = t.ratio
-		text = fmt.Sprint(limit, " × ", r.rival().Name)
+		text = fmt.Sprint(limit, " × ", r.rival().peer)
 	}
 	sign := "≤ "
 	isMet := value <= limit
@@ -225,27 +300,35 @@ func (t target) check(r result) string {
 	return sign + text + ": **missed**"
 }
 
-const tableHeader = "| Row | Workload | VegaDB | The others, and how VegaDB compares | Target |\n" +
+const tableHeader = "| Row | Workload | VegaDB | " +
+	"Each peer's result, the verdict, and the ratio's median (range) | Target |\n" +
 	"| --- | --- | --- | --- | --- |\n"
 
-// tableLines formats a row's results as the lines that follow tableHeader. The targets are checked
-// only if withTargets is true.
+// tableLines formats a row's results as the lines that follow tableHeader, with one line for each
+// configuration of VegaDB. The targets are checked only if withTargets is true.
 func (r row) tableLines(results []result, withTargets bool) (lines string) {
 	for _, result := range results {
-		ours := result.Sides[0].Values
-		var others []string
-		for _, other := range result.Sides[1:] {
-			verdict, _ := result.Metric.verdict(ours, other.Values)
-			others = append(others, fmt.Sprintf("%s: %s (%s)", other.Name, other.Values, verdict))
-		}
 		var checked string
 		for _, t := range append(r.tests, r.mean) {
 			if t.desc == result.Work && withTargets {
 				checked = t.targets[result.Metric].check(result)
 			}
 		}
-		lines += fmt.Sprintf("| `%s` | %s | %s %s | %s | %s |\n",
-			r.name, result.Work, ours, result.Metric, strings.Join(others, "; "), checked)
+		for _, s := range result.Sides {
+			if isPeer(s.Name) {
+				continue
+			}
+			ours := fmt.Sprint(s.Values, " ", result.Metric)
+			if s.Name != vegaName {
+				ours = s.Name + ": " + ours
+			}
+			var others []string
+			for _, c := range result.comparisons(s.Values) {
+				others = append(others, fmt.Sprintf("%s %s: %s, %s", c.peer, result.side(c.peer), c, c.spread()))
+			}
+			lines += fmt.Sprintf("| `%s` | %s | %s | %s | %s |\n",
+				r.name, result.Work, ours, strings.Join(others, "<br>"), checked)
+		}
 	}
 	return lines
 }

@@ -26,13 +26,15 @@ type row struct {
 	withoutRedis bool
 	onlyRedis    bool // do not run Valkey
 	compressed   bool // also run VegaDB with compression
+	scaling      bool // compare VegaDB clusters of several sizes with each other, and with no other peer
 	ranked       bool // sort by worst ratio, and publish only the first ten results
-	// fresh makes each measurement start its own servers, so that only one side runs at a time.
+	// fresh makes each measurement start its own servers.
 	fresh bool
-	// together runs each round on all sides at the same time; see regression.go.
+	// together runs each round on all sides at the same time. It suits only metrics that do not
+	// depend on having the machine to oneself.
 	together bool
 	// roundTime, if not 0, estimates how long one side takes for one round of a test. It is set for
-	// tests that do a fixed amount of work, and limits them to three rounds.
+	// tests that do not last as long as --each specifies, and limits them to three rounds.
 	roundTime time.Duration
 	// baseline, if not empty, is the name of an additional peer that the targets are checked
 	// against. This peer is the same VegaDB build, but with one partition and, if the load supports
@@ -50,7 +52,8 @@ type test struct {
 	targets targets
 }
 
-// load prepares a side for a test, and returns a function that measures one round on that side.
+// load prepares a side for a test, warms it up if necessary, and returns a function that measures
+// one round on that side.
 type load func(context.Context, *bench, *side) (round, error)
 
 // round runs a workload once and returns one sample per metric.

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
@@ -29,7 +30,7 @@ import (
 // setup describes the server configuration for a row. All sides are given the same durability
 // before they acknowledge a write, except that Redis and Valkey do not wait for their replicas.
 type setup struct {
-	fsync string // "always", or empty to write nothing to disk
+	fsync string // "always", "everysec", or empty to write nothing to disk
 	// snapshots makes the servers restart from a snapshot. Redis then runs without an append-only
 	// file, which it would otherwise load instead of the snapshot. VegaDB still writes its log, and
 	// syncs it every second.
@@ -42,19 +43,19 @@ type setup struct {
 	// distant connects the servers through links that add linkDelay in each direction. Clients are
 	// not delayed.
 	distant bool
-	// inContainers limits each server's memory to containerBytes. VegaDB derives its own data limit
-	// from this, and Redis's maxmemory is set to three quarters of it.
-	inContainers bool
-	cgroups      *clustertest.Cgroups // set by runRow if inContainers is true
+	nodes   int // VegaDB's node count, if it is more than three
+	// yielding gives the servers a lower priority than the load generator, and keeps them from
+	// preempting each other. Requests then queue up at every server, as they would at saturation.
+	yielding bool
 }
 
 const linkDelay = time.Millisecond
 
-// prefix returns the wrapper command, if any, that limits a server's memory or slows down its
+// prefix returns the wrapper command, if any, that lowers a server's priority or slows down its
 // syncs.
 func (u setup) prefix() []string {
-	if u.inContainers {
-		return slices.Clone(u.cgroups.Prefix)
+	if u.yielding {
+		return strings.Fields("nice -n 15 chrt --batch 0")
 	}
 	if u.syncDelay == 0 {
 		return nil
@@ -76,7 +77,12 @@ const (
 // The names of the sides that the code needs to recognize.
 const vegaName, compressedName, etcdName = "VegaDB", "VegaDB compressed", "etcd"
 
-func isVega(name string) bool { return name == vegaName || name == compressedName }
+// isPeer reports whether the named side serves as a yardstick, rather than receiving a verdict. In
+// the scaling rows, the only peer is the smallest cluster.
+func isPeer(name string) bool {
+	isLargerCluster := strings.HasSuffix(name, " nodes") && name != clusterName(3)
+	return name != vegaName && name != compressedName && !isLargerCluster
+}
 
 // side is the set of running servers for one product in a comparison.
 type side struct {
@@ -89,6 +95,11 @@ type side struct {
 	// to the other servers.
 	replica      clustertest.Process
 	replicaLinks []*clustertest.Link
+
+	programs string // directory of the server's binary, which also holds the product's tools
+	// prepareCluster sets the routers' addresses, and the share of a core that each idle node uses.
+	routers   []string
+	idleCores []float64
 
 	cluster *clustertest.Cluster            // nil unless the product is VegaDB
 	library func() (workload.Target, error) // connects using the product's fastest Go client
@@ -110,6 +121,44 @@ func (s *side) close() (err error) {
 // do sends a command to the leader.
 func (s *side) do(ctx context.Context, args ...string) (resp.Value, error) {
 	return (&redis.Server{Address: s.addrs[atLeader], Timeout: 5 * time.Minute}).Do(ctx, args...)
+}
+
+// write sends n commands to the leader, in pipelines of about 1 MiB. command returns the arguments
+// of the command with the given number. It must be safe to execute a command twice.
+func (s *side) write(ctx context.Context, n int, command func(int) []string) error {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
+	defer cancel()
+	c, err := (&redis.Server{Address: s.addrs[atLeader], Timeout: time.Minute}).Dial(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	for first, end := 0, 0; first < n && err == nil; first = end {
+		err = clustertest.Poll(ctx, func() error {
+			for end = first; end < n && c.Buffered() < 1<<20; end++ {
+				c.Send(command(end)...)
+			}
+			_, err := c.AwaitReplies(end - first)
+			if _, rejected := errors.AsType[resp.ServerError](err); err == nil || rejected {
+				return err // retry a rejected pipeline, for example after a slow disk caused a timeout
+			}
+			return clustertest.Stop(err)
+		})
+		// Keep Redis from spending memory on buffers for lagging replicas.
+		if err == nil && s.cluster == nil {
+			_, err = c.Do("WAIT", fmt.Sprint(len(s.processes)-1), "0")
+		}
+	}
+	return err
+}
+
+// checkKeys returns an error unless the leader has exactly the given number of keys.
+func (s *side) checkKeys(ctx context.Context, want int) error {
+	size, err := s.do(ctx, "DBSIZE")
+	if err == nil && size.N != int64(want) {
+		return fmt.Errorf("the server has %d keys instead of %d", size.N, want)
+	}
+	return err
 }
 
 // flushAll deletes all keys and returns a connection to the leader. The connection is closed when
@@ -142,17 +191,43 @@ func (s *side) checkSyncDelay(ctx context.Context, delay time.Duration) error {
 	return nil
 }
 
-// cpuTime returns the total user and system CPU time of the side's servers.
-func (s *side) cpuTime() (sum time.Duration, err error) {
+// cpuTimes returns the user and system CPU time of each of the side's servers.
+func (s *side) cpuTimes() (all []time.Duration, err error) {
 	for _, p := range s.processes {
 		// Read the process's CPU clock, because the times in /proc have a resolution of only 10 ms.
 		// As in clock_getcpuclockid(3), the clock ID is the complemented process ID followed by
 		// three bits for the clock type, where 2 selects the scheduler's precise accounting.
 		var used unix.Timespec
 		err = errors.Join(err, unix.ClockGettime(int32(^p.Pid()<<3|2), &used))
-		sum += time.Duration(used.Nano())
+		all = append(all, time.Duration(used.Nano()))
+	}
+	return all, err
+}
+
+// cpuTime returns the sum of cpuTimes.
+func (s *side) cpuTime() (sum time.Duration, err error) {
+	all, err := s.cpuTimes()
+	for _, used := range all {
+		sum += used
 	}
 	return sum, err
+}
+
+// awaitIdle waits until the side's servers use less than a tenth of a core, so that their background
+// work does not disturb the next measurement.
+func (s *side) awaitIdle(ctx context.Context) error {
+	const interval = 200 * time.Millisecond
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
+	return clustertest.Poll(ctx, func() error {
+		before, beforeErr := s.cpuTime()
+		timeutil.Sleep(ctx, interval)
+		after, afterErr := s.cpuTime()
+		if after-before > interval/10 {
+			return errors.New("the servers are still busy")
+		}
+		return errors.Join(beforeErr, afterErr)
+	})
 }
 
 // withCPU returns a round that runs work and reports its throughput and the servers' CPU time per
@@ -186,6 +261,7 @@ func onlyCPU(measure round) round {
 func (b *bench) vega(name, program string, flags ...string) product {
 	return func(ctx context.Context, u setup, s *side) error {
 		s.name = name
+		s.programs = filepath.Dir(program)
 		o := clustertest.Options{
 			Server: program, Dir: b.dir, Prefix: u.prefix(), ServerDefaults: true, Standalone: u.replicas == 0,
 			Partitions: u.partitions, Fsync: cmp.Or(u.fsync, "everysec"),
@@ -202,7 +278,7 @@ func (b *bench) vega(name, program string, flags ...string) product {
 			o.Network = clustertest.Proxied
 		}
 		if !o.Standalone {
-			o.Nodes = 3
+			o.Nodes = max(u.nodes, 3)
 		}
 		c, err := clustertest.Open(ctx, o)
 		if err != nil {
@@ -318,20 +394,18 @@ func (s *side) addDaemons(dir string, n int) (all []*clustertest.Daemon, err err
 func (b *bench) redis(r release) product {
 	return func(ctx context.Context, u setup, s *side) error {
 		s.name = r.name
+		s.programs = r.installDir(b.dir) + "/bin"
 		servers, err := s.addDaemons(b.dir, 1+u.replicas)
 		if err != nil {
 			return err
 		}
 		primary := servers[0]
 		for _, d := range servers {
-			d.Command = append(u.prefix(), r.installDir(b.dir)+"/bin/"+r.server,
+			d.Command = append(u.prefix(), s.programs+"/"+r.server,
 				"--bind", "127.0.0.1", "--port", fmt.Sprint(d.Port), "--dir", d.Dir, "--loglevel", "warning",
 				"--save", "", "--auto-aof-rewrite-percentage", "0", "--repl-diskless-sync-delay", "0")
 			if u.fsync != "" {
 				d.Command = append(d.Command, "--appendonly", "yes", "--appendfsync", u.fsync)
-			}
-			if u.inContainers {
-				d.Command = append(d.Command, "--maxmemory", fmt.Sprint(containerBytes/4*3))
 			}
 			port := primary.Port
 			if u.distant {
