@@ -139,11 +139,12 @@ func (e *expiry) prepare(ctx context.Context) error {
 			return err
 		}
 		spare := time.Until(e.deadline) - time.Second
-		e.lead = time.Since(began) * 3 / 2
 		if spare > 0 {
+			e.lead = time.Since(began) * 3 / 2
 			timeutil.Sleep(ctx, spare)
 			return e.side.checkKeys(ctx, e.otherKeys+e.keys)
 		}
+		e.lead = 2 * time.Since(began)
 	}
 	return errors.New("the keys kept expiring before all of them were written")
 }
