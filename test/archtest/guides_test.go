@@ -17,6 +17,8 @@ var (
 
 func TestGuides_NameReleasesInsteadOfCommits(t *testing.T) {
 	for page, text := range readPages(t, "README.md", "CHANGELOG.md", "docs/*.md") {
+		// The changelog's last section is the one place that maps releases to commits.
+		text, _, _ = strings.Cut(text, "\n## Release commits\n")
 		prose := codeBlock.ReplaceAllString(text, "")
 		for _, match := range hexWord.FindAllStringSubmatch(prose, -1) {
 			word := match[1]
