@@ -63,15 +63,23 @@ func (read systemFiles) cgroups() iter.Seq2[string, cgroupLayout] {
 			if own == "" {
 				return true
 			}
-			for dir := path.Clean("/" + own); yield(path.Join(layout.mount, dir), layout); dir = path.Dir(dir) {
+			dir := path.Clean("/" + own)
+			for yield(path.Join(layout.mount, dir), layout) {
 				if dir == "/" {
 					return true
 				}
+				dir = path.Dir(dir)
 			}
 			return false
 		}
-		v1 := cgroupLayout{"/sys/fs/cgroup/memory", "memory.limit_in_bytes", "", "memory.usage_in_bytes", "total_"}
-		v2 := cgroupLayout{"/sys/fs/cgroup", "memory.max", "memory.high", "memory.current", ""}
+		v1 := cgroupLayout{
+			mount: "/sys/fs/cgroup/memory", statPrefix: "total_",
+			max: "memory.limit_in_bytes", usage: "memory.usage_in_bytes",
+		}
+		v2 := cgroupLayout{
+			mount: "/sys/fs/cgroup",
+			max:   "memory.max", high: "memory.high", usage: "memory.current",
+		}
 		// A system can list both versions, so look for limits in both.
 		_, afterV1, _ := strings.Cut(groups, ":memory:")
 		if walk(valueAfter(afterV1, ""), v1) {
@@ -94,7 +102,8 @@ func FreeMemory(readFile func(string) ([]byte, error)) (free int64, limited bool
 			continue
 		}
 		stat := files.text(path.Join(dir, "memory.stat"))
-		cache := numberAfter(stat, layout.statPrefix+"active_file ") + numberAfter(stat, layout.statPrefix+"inactive_file ")
+		cache := numberAfter(stat, layout.statPrefix+"active_file ")
+		cache += numberAfter(stat, layout.statPrefix+"inactive_file ")
 		used := numberAfter(files.text(path.Join(dir, layout.usage)), "") - cache
 		if bytes := limit - limit/10 - used; !limited || bytes < free {
 			free = bytes

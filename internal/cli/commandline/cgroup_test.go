@@ -32,6 +32,10 @@ func TestCeiling_IsTheLowestLimit(t *testing.T) {
 		// /docker/abc exists only on the host, so the limit is found at the root of the mount.
 		"container, version 1": {[]string{own, "4:memory:/docker/abc\n0::/docker/abc",
 			v1 + "memory.limit_in_bytes", mib512}, 512, 512, fromCgroupMax, true},
+		"both versions, lower in version 1": {[]string{own, "4:memory:/\n0::/",
+			v1 + "memory.limit_in_bytes", mib256, v2 + "memory.max", mib512}, 256, 256, fromCgroupMax, true},
+		"both versions, lower in version 2": {[]string{own, "4:memory:/\n0::/",
+			v1 + "memory.limit_in_bytes", mib512, v2 + "memory.max", mib256}, 256, 256, fromCgroupMax, true},
 		"container with its own meminfo": {[]string{own, "0::/", v2 + "memory.max", mib256,
 			meminfo, "MemTotal: 262144 kB"}, 256, 256, fromCgroupMax, true},
 		"limit above the machine": {[]string{own, "0::/", v2 + "memory.max", "8589934592"}, 3712, 4096, fromMachine, true},
