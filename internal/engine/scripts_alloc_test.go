@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
@@ -15,7 +16,12 @@ import (
 // in batches. This path must not allocate for each script. The test sends pipelines of 200 scripts
 // to an in-process node and checks the average. It is excluded from race builds, in which sync.Pool
 // randomly discards items.
-func TestLane_DoesNotAllocatePerScript(t *testing.T) {
+//
+// The clock is fake, because a script that a busy machine interrupts would count as slow, and its
+// lane would then allocate another interpreter.
+func TestLane_DoesNotAllocatePerScript(t *testing.T) { bubble.Test(t, testLaneAllocations) }
+
+func testLaneAllocations(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	// p replaces Raft. Make it commit entries without the test's help.
 	p.AutoComplete(t, rand.New(rand.NewPCG(1, 2)))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
@@ -152,6 +153,9 @@ func TestJob_FindsAKeyIdleUnlessAnotherClientUsesIt(t *testing.T) {
 		for rival, want := range map[string]string{"SET {k}inbox x": ":1", "SETNX k unchanged": ":0"} {
 			enginetest.Write(t, f.Dataset, "SET k 1")
 			time.Sleep(3 * time.Second)
+			// The node may have begun to rest, which stops the clock for idle times. Wake it, as a
+			// server does before each request.
+			f.Node.(*node.Node).Schedule().Touch()
 			f.onPing = func() {
 				// Run the rival only during the first attempt.
 				f.onPing = func() {}
