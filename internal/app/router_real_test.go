@@ -6,12 +6,15 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/app"
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
@@ -89,6 +92,49 @@ func TestRouter_ServesARealCluster(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The router has memory for only a few of these replies, so it discards the others as they arrive and
+// fetches them again. Clients of both protocols must still receive their own values.
+func TestRouter_RepeatsLargeReadsThatDoNotFit(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		r := startRealRouter(t, []string{vegadbtest.Start(t).Addr()}, func(s *config.Router) {
+			s.Front.MaxValueBytes = 1 << 20
+			s.Front.OutputLimit = 2 << 20
+			s.Front.BufferLimit = 8 << 20
+		})
+		db, err := client.Open(t.Context(), client.Options{Dial: bubble.Dialer(t), Addresses: []string{r.Addr()}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer db.Close()
+		keys := strings.Split("abcdefghijklmnop", "")
+		valueOf := func(key string) string { return strings.Repeat(key, 1_000_000) }
+		var conns []*resptest.Client
+		for _, key := range keys {
+			if _, err := db.Put(t.Context(), key, []byte(valueOf(key))); err != nil {
+				t.Fatal(err)
+			}
+			conns = append(conns, r.dial())
+		}
+		var reads sync.WaitGroup
+		for i, key := range keys {
+			conns[i].Send("GET " + key)
+			reads.Go(func() {
+				if got, err := db.Get(t.Context(), key); err != nil || string(got) != valueOf(key) {
+					t.Errorf("Get(%q) = %.20q, %v, want its value", key, got, err)
+				}
+			})
+			reads.Go(func() {
+				time.Sleep(time.Second)
+				if got := conns[i].Next(); got != valueOf(key) {
+					t.Errorf("GET %s = %.20q, want its value", key, got)
+				}
+			})
+		}
+		reads.Wait()
+	})
 }
 
 // startRealRouter starts a router in front of the nodes at addresses and waits until it is ready.

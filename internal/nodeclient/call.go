@@ -57,6 +57,7 @@ type Call struct {
 	LongPoll        bool     // the server may hold the request for a long time; see long_polls.go
 	Pin             *Conn    // if non-nil, the only connection that may be used
 	Dst             []byte   // buffer for the reply body; allocated if nil
+	reserver        Reserver // may be nil
 	detached        detached // used by Send, for which no goroutine waits on done
 
 	// The outcome, which is written by the goroutine that completes the call.
@@ -125,6 +126,7 @@ func (cl *Call) reset() {
 	cl.spansPartitions = false
 	cl.Value = nil
 	cl.Dst = nil
+	cl.reserver = nil
 	cl.detached = detached{}
 	cl.result = wire.Result{}
 	cl.hasResult = false

@@ -43,6 +43,7 @@ func (c *Client) Forward(ctx context.Context, partition int, req *wire.Request, 
 	}
 	cl := c.rawCall(partition, req)
 	defer c.Release(cl)
+	cl.reserver, _ = ctx.Value(reserverKey{}).(Reserver)
 	cl.LongPoll = IsLongPoll(req)
 	if req.Flags&wire.FlagTimeLimit == 0 {
 		cl.Req.Flags &^= wire.FlagDeadline

@@ -5,8 +5,10 @@ import (
 	"context"
 	. "github.com/prakashpandey/vegadb/client"
 	"reflect"
+	"runtime"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/nodeclient"
@@ -152,6 +154,48 @@ func TestForwardToAll_RetriesTheInventoryOfARestartedNode(t *testing.T) {
 		must(t, err)
 		if want := [][]byte{{0}, {1}}; !reflect.DeepEqual(replies, want) {
 			t.Errorf("ForwardToAll() with a dead node = %v, want %v", replies, want)
+		}
+	})
+}
+
+// reserver is a nodeclient.Reserver with a fixed decision. It records the size that it was asked for.
+type reserver struct {
+	accepts bool
+	bytes   int
+}
+
+func (r *reserver) ReserveReply(bytes int) bool {
+	r.bytes += bytes
+	return r.accepts
+}
+
+// A proxy can bound its memory only if the client allocates no more than the proxy has reserved. A
+// discarded reply must not affect the next one.
+func TestForward_AllocatesOnlyWhatWasReserved(t *testing.T) {
+	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
+		const slack = 1 << 20
+		value := bytes.Repeat([]byte("value"), 1<<20)
+		encoded := make([]byte, 0, len(value)+slack)
+		s.setIntercept(func(fs *fakeSession, r *wire.Request) bool {
+			fs.nc.Write(wire.AppendReply(encoded, r.ID, wire.OK, 7, value))
+			return true
+		})
+		for _, want := range [][]byte{nil, value, nil, value} {
+			r := &reserver{accepts: want != nil}
+			ctx := nodeclient.WithReserver(t.Context(), r)
+			var reply wire.Response
+			var before, after runtime.MemStats
+			runtime.ReadMemStats(&before)
+			must(t, inner(c).Forward(ctx, 0, &wire.Request{Op: wire.OpGet, Body: []byte("k")}, &reply))
+			synctest.Wait()
+			runtime.ReadMemStats(&after)
+			if r.bytes != len(value) || reply.Version != 7 || !bytes.Equal(reply.Body, want) {
+				t.Errorf("Forward() asked for %d bytes and stored %d at version %d, want %d, %d and 7",
+					r.bytes, len(reply.Body), reply.Version, len(value), len(want))
+			}
+			if got := int(after.TotalAlloc - before.TotalAlloc); got > len(want)+slack {
+				t.Errorf("Forward() allocated %d bytes, although %d were reserved", got, len(want))
+			}
 		}
 	})
 }

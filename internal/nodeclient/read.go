@@ -14,12 +14,18 @@ import (
 // matches each reply to its call through the slot named by the request ID (see conn), and wakes the
 // callers. Replies are processed in batches, so that the connection's lock is acquired once for
 // many replies.
+//
+// A frame that is larger than maxKeptBuffer is read into a buffer of its own, which then becomes the
+// reply without being copied. If nobody wants the reply, it is discarded as it arrives. The reader
+// therefore holds no significant memory that a Reserver has not agreed to.
 
 const (
 	readBuffer = 64 << 10
 	// maxRepliesPerLock is the maximum number of replies that the reader processes each time it
 	// acquires the connection's lock.
 	maxRepliesPerLock = 64
+	slotIndexMask     = 1<<16 - 1
+	lengthSize        = wire.FrameOverhead - wire.HeaderSize // of the field that precedes a frame
 )
 
 // errUnexpectedReply is the reason for closing a connection on which the server has sent a reply
@@ -32,6 +38,7 @@ type reader struct {
 	buf       []byte
 	start     int // offset of the first unprocessed byte in buf
 	end       int
+	skip      int // bytes of a discarded frame that have yet to arrive
 	frames    [maxRepliesPerLock][]byte
 	calls     [maxRepliesPerLock]*Call
 	scratch   wire.Response
@@ -56,7 +63,10 @@ func (cn *Conn) read() {
 			cn.reads.Add(1)
 		}
 		r.replied = false
-		r.ensureSpace()
+		if err := r.ensureSpace(); err != nil {
+			cn.fail(err)
+			return
+		}
 		n, err := cn.nc.Read(r.buf[r.end:])
 		r.end += n
 		if n > 0 {
@@ -74,10 +84,13 @@ func (cn *Conn) read() {
 }
 
 // ensureSpace makes sure that the buffer has free space for the next read. It moves an incomplete
-// frame to the front, and doubles the buffer if it is still full. Memory use therefore depends on
-// the number of bytes that have actually arrived, rather than on the frame length that the peer
-// announces.
-func (r *reader) ensureSpace() {
+// frame to the front, and replaces the buffer if it is still full.
+func (r *reader) ensureSpace() error {
+	if r.end-r.start == len(r.buf) {
+		if err := r.growOrDiscard(); err != nil {
+			return err
+		}
+	}
 	switch {
 	case r.start == r.end:
 		r.start = 0
@@ -89,13 +102,75 @@ func (r *reader) ensureSpace() {
 		r.end = copy(r.buf, r.buf[r.start:r.end])
 		r.start = 0
 	}
-	if r.end == len(r.buf) {
-		r.buf = append(r.buf, make([]byte, len(r.buf))...)
+	return nil
+}
+
+// growOrDiscard handles an incomplete frame that fills the whole buffer.
+//
+// Unless a Reserver has set aside memory for the frame, the buffer only doubles. Memory use then
+// depends on the number of bytes that have actually arrived, rather than on the frame length that
+// the peer announces.
+func (r *reader) growOrDiscard() error {
+	size := int(wire.FrameSize(r.buf))
+	capacity := min(2*len(r.buf), max(size, maxKeptBuffer))
+	if frame := r.buf[lengthSize:]; size > maxKeptBuffer && wire.IsReply(frame[0]) {
+		if err := r.scratch.Decode(frame); err != nil {
+			return fmt.Errorf("invalid reply: %w", err)
+		}
+		header := frame[:len(frame)-len(r.scratch.Body)]
+		wanted, reserved := r.cn.reserveReply(r.scratch.ID, size-lengthSize-len(header))
+		if !wanted {
+			r.skip = size - len(r.buf)
+			r.start = r.end
+			r.frames[0] = header
+			return r.complete(1)
+		}
+		if reserved {
+			capacity = size
+		}
 	}
+	grown := make([]byte, capacity, capacity+maxHeader) // a proxy adds its own header in place
+	copy(grown, r.buf)
+	r.buf = grown
+	r.scratch = wire.Response{} // it points into the old buffer
+	return nil
+}
+
+// reserveReply reports whether the caller of the request with the given ID wants a reply body of
+// the given size, and whether it has reserved the memory.
+func (cn *Conn) reserveReply(id uint32, bytes int) (wanted, reserved bool) {
+	cn.mu.Lock() // prevents a timeout from completing the call in the meantime
+	defer cn.mu.Unlock()
+	s := cn.slotOf(id)
+	switch {
+	case s == nil || s.call == nil:
+		return false, false
+	case s.call.reserver == nil:
+		return true, false
+	}
+	reserved = s.call.reserver.ReserveReply(bytes)
+	return reserved, reserved
+}
+
+// slotOf returns the slot of the outstanding request with the given ID, or nil if there is no such
+// request. cn.mu must be held.
+func (cn *Conn) slotOf(id uint32) *slot {
+	// A request ID holds the slot's index in its low 16 bits and the slot's generation in its high
+	// 16 bits.
+	index := int(id & slotIndexMask)
+	if index >= len(cn.slots) || !cn.slots[index].inUse || cn.slots[index].generation != uint16(id>>16) {
+		return nil
+	}
+	return &cn.slots[index]
 }
 
 // consume processes all complete frames in the buffer.
 func (r *reader) consume() error {
+	if n := min(r.skip, r.end-r.start); n > 0 {
+		r.skip -= n
+		r.start += n
+		r.replied = true
+	}
 	for {
 		count := 0
 		for count < maxRepliesPerLock {
@@ -105,6 +180,9 @@ func (r *reader) consume() error {
 			}
 			if n == 0 {
 				break
+			}
+			if len(frame) > maxKeptBuffer {
+				frame = r.buf[lengthSize:] // the same bytes, but with the buffer's spare capacity
 			}
 			r.frames[count] = frame
 			r.start += n
@@ -189,17 +267,15 @@ func (r *reader) claim(frame []byte) (*Call, error) {
 		return nil, nil
 	}
 	r.replied = true
-	// A request ID holds the slot's index in its low 16 bits and the slot's generation in its high
-	// 16 bits.
-	index := id & 0xFFFF
-	if int(index) >= len(cn.slots) || !cn.slots[index].inUse || cn.slots[index].generation != uint16(id>>16) {
+	claimed := cn.slotOf(id)
+	if claimed == nil {
 		return nil, cn.unexpectedReply(frame)
 	}
-	cl := cn.slots[index].call
-	if write := cn.slots[index].abandoned; write != nil {
-		r.abandoned = append(r.abandoned, write)
+	cl := claimed.call
+	if claimed.abandoned != nil {
+		r.abandoned = append(r.abandoned, claimed.abandoned)
 	}
-	cn.freeSlot(index)
+	cn.freeSlot(id & slotIndexMask)
 	if cl == nil {
 		return nil, nil
 	}
@@ -265,6 +341,8 @@ func (cl *Call) fill(frame []byte, r *wire.Response) error {
 	// Statuses from InvalidArgument upward are errors, whose body is the error message.
 	case r.Status >= wire.InvalidArgument:
 		cl.text = string(r.Body)
+	case len(frame) > maxKeptBuffer && len(r.Body) > cap(cl.Dst):
+		cl.Dst = r.Body // the frame has its own buffer, which the reader does not reuse
 	case cl.Dst == nil:
 		cl.Dst = append([]byte{}, r.Body...) // unlike make, append does not zero the memory first
 	default:

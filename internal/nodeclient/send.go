@@ -40,6 +40,22 @@ type Receiver interface {
 	Receive(outcome retry.Outcome, err error)
 }
 
+// A Reserver accounts for the memory of a large reply before that memory is allocated. Send uses its
+// Receiver if that is also a Reserver, and Forward uses the one in its context (see WithReserver).
+type Reserver interface {
+	// ReserveReply is called when a large reply begins to arrive, with the size of its body. If it
+	// returns false, the body is discarded, and the request completes with only the reply's header.
+	// It is called with a connection's lock held, so it must neither block nor use the Client.
+	ReserveReply(bytes int) bool
+}
+
+type reserverKey struct{}
+
+// WithReserver returns a context that makes Forward consult r about a large reply.
+func WithReserver(ctx context.Context, r Reserver) context.Context {
+	return context.WithValue(ctx, reserverKey{}, r)
+}
+
 // detached holds the additional state of a call made by Send, whose outcome is delivered to a
 // receiver instead of a waiting goroutine.
 type detached struct {
@@ -67,11 +83,12 @@ func (d *detached) isAbandoned() bool {
 
 // Send makes one attempt to send req, and reports the outcome by calling to.Receive, possibly before
 // Send returns. The caller must not access req or reply until then. The header of req is sent
-// unchanged, and the reply body is appended to reply.Body[:0]. After NOT_LEADER, reply.Leader is set
-// only if there is another node to try immediately.
+// unchanged, and the reply body is stored in reply.Body if it fits. After NOT_LEADER, reply.Leader is
+// set only if there is another node to try immediately.
 func (c *Client) Send(a Attempt, req *wire.Request, reply *wire.Response, to Receiver) {
 	cl := c.rawCall(a.Partition, req)
 	cl.Dst = reply.Body[:0]
+	cl.reserver, _ = to.(Reserver)
 	cl.noSession = true
 	cl.detached = detached{client: c, to: to, reply: reply, lane: a.Lane, abandon: a.Abandon, inOrder: a.InOrder}
 	cl.Try.AtLeader = a.AtLeader

@@ -63,6 +63,9 @@ type Reply struct {
 	// Pooled is set if W.Buf came from package buffers and the backend keeps no reference to it.
 	// The session then returns the buffer to the pool once the reply is in the output.
 	Pooled bool
+	// Unshared is set if nothing else refers to W.Buf. The session may then use it as its output
+	// buffer, and reuse it afterward.
+	Unshared bool
 	// Owner is the object that Done notifies. It is set by Client.Defer.
 	Owner interface{ Deliver() }
 }

@@ -174,22 +174,33 @@ func (f *call) setResult() {
 	}
 }
 
-// chargeReply charges a large reply against buffer-limit until it is passed to the connection. If
-// there is not enough memory, the reply to a read is discarded and the read is retried later. The
-// reply to a write is always kept.
-func (f *call) chargeReply() {
+// ReserveReply implements nodeclient.Reserver. It charges a large reply against buffer-limit until it
+// is passed to the connection. If there is not enough memory, the reply to a read is discarded and the
+// read is retried later. The reply to a write is always kept.
+func (f *call) ReserveReply(size int) bool {
 	client := f.conn.client
-	size := len(f.reply.Body)
 	isLargeRead := size > request.PromptReplyBytes && f.IsRepeatableRead()
 	isCharged := f.charged >= size // already charged by the local engine or by perform
-	switch {
-	case isLargeRead && !isCharged && client.ReplyMustWait(size):
-		f.dropReply()
-		f.err = request.ErrBuffersShort
+	if isLargeRead && !isCharged && client.ReplyMustWait(size) {
 		f.dropped = size
-	case size > request.SmallReplyBytes || f.charged > 0:
+		return false
+	}
+	if size > request.SmallReplyBytes || f.charged > 0 {
 		client.ChargeOutput(&f.charged, size)
 	}
+	return true
+}
+
+// chargeReply accounts for the reply to an attempt that has ended. It turns a reply that was discarded,
+// whether now or while it was arriving, into a failure.
+func (f *call) chargeReply() {
+	if f.dropped == 0 && f.ReserveReply(len(f.reply.Body)) {
+		return
+	}
+	dropped := f.dropped
+	f.dropReply()
+	f.err = request.ErrBuffersShort
+	f.dropped = dropped
 }
 
 // dropReply discards the outcome of the last attempt and releases its memory charge.

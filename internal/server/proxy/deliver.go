@@ -27,10 +27,13 @@ func (f *call) deliver() {
 		f.setReplies()
 	}
 	runs := f.runs
-	f.dropReply() // the session charges for the replies from here on
+	// The session takes over the charge, and releases it once the reply is in the output.
+	f.Members[0].Reply.Charged += f.charged
+	f.charged = 0
 	for _, member := range f.Members {
 		c.pipeline.RecordReply(len(member.Reply.W.Buf))
 		member.Reply.Runs = runs
+		member.Reply.Unshared = len(f.Members) == 1
 		c.client.Complete(member.Reply)
 	}
 	f.recycle()

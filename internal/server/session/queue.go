@@ -329,10 +329,15 @@ func (q *ReplyQueue) takeTurn() {
 	}
 }
 
-// maxCopiedReply is the largest reply that emit copies into an empty output buffer. A larger reply
-// becomes the output buffer instead, because copying it would delay the other connections on the
-// event loop.
-const maxCopiedReply = 4 << 20
+// becomesOutput reports whether emit should replace the empty output buffer out with the reply's own
+// buffer, instead of copying the reply.
+func (w *PendingReply) becomesOutput(out []byte) bool {
+	const large, huge = 256 << 10, 4 << 20
+	size := len(w.Buf.Buf)
+	// Copying a huge reply would delay the other connections on the event loop. Copying a large one
+	// into a new buffer would double its memory until the next garbage collection.
+	return size > huge || (size > large && size > cap(out) && w.Reply.Unshared)
+}
 
 // emit moves a finished reply to the output and frees the PendingReply. start is the offset in the
 // output at which the reply begins. An in-order read has already written its reply there.
@@ -342,7 +347,7 @@ func (s *Session) emit(w *PendingReply, start int) {
 		s.FrontEnd.DropReply(w)
 	} else {
 		s.NoteReply(&w.Reply)
-		if len(s.Out.Buf) == 0 && len(w.Buf.Buf) > maxCopiedReply {
+		if len(s.Out.Buf) == 0 && w.becomesOutput(s.Out.Buf) {
 			s.Out.Buf, w.Buf.Buf = w.Buf.Buf, nil
 		}
 		s.Out.Raw(w.Buf.Buf)
