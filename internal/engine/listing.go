@@ -69,6 +69,7 @@ func (c *conn) list(r *request.Request, out *request.Reply) error {
 	}
 	lister := e.NewLister(listing, r.Caller, c.client)
 	lister.PageMayGrow = func(bytes int) bool { return request.ListingFits(c.client, bytes) }
+	lister.ReservesSteps = true
 	err := lister.Execute(out.W, *cmd)
 	return dataset.ClientError(err, lister.Args.Slot)
 }

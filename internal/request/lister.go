@@ -2,6 +2,7 @@ package request
 
 import (
 	"cmp"
+	"errors"
 	"math"
 	"math/rand/v2"
 	"runtime"
@@ -33,6 +34,8 @@ const (
 	// freePartitions is the number of partition boundaries that a SCAN may cross without those
 	// steps counting against its step limit. If COUNT is larger, it is used instead.
 	freePartitions = 64
+	// freeStepBytes is the total size of the keys that a step may copy without reserving memory.
+	freeStepBytes = 64 << 10
 )
 
 // KeySource supplies the keys for a Lister. It may represent a node's tables, a running script's
@@ -68,6 +71,9 @@ type Lister struct {
 	// PageMayGrow reports whether there is enough memory and time for a scan page to grow to the
 	// given size.
 	PageMayGrow func(bytes int) bool
+	// ReservesSteps makes KEYS and long scans charge for each step before they take it. Set it if any
+	// number of them can run at the same time, unless Remote is set.
+	ReservesSteps bool
 	// Found, if not nil, is called for each matching key, without its database prefix.
 	Found func(key []byte)
 	// Caller provides the user, the selected database and the current time.
@@ -81,7 +87,12 @@ type Lister struct {
 	comparedBytes int    // total size of the keys matched against the pattern so far
 	buf           []byte // concatenated keys that have not been matched yet
 	ends          []int  // end offset of each key in buf
+	reserved      int    // bytes that a step may copy in addition to freeStepBytes
+	remaining     int    // bytes that the current step may still copy; negative if it needs more
 }
+
+// errNoMemoryForStep means that a step was not taken, because its keys could not be charged.
+var errNoMemoryForStep = errors.New("no memory for the next keys")
 
 // Execute runs cmd and writes its reply to w. If it returns an error, it has not written a reply.
 func (l *Lister) Execute(w *resp.Writer, cmd Command) error {
@@ -118,19 +129,50 @@ func (l *Lister) visit(e *store.Entry) {
 	case a.OneSlot && ring.Slot(e.Key) != a.Slot:
 	case a.Type != nil && !strings.EqualFold(string(a.Type), l.Commands.TypeName(e.Kind)):
 	default:
-		l.buf = append(l.buf, key...)
-		l.ends = append(l.ends, len(l.buf))
+		l.remaining -= len(key)
+		if l.remaining >= 0 {
+			l.buf = append(l.buf, key...)
+			l.ends = append(l.ends, len(l.buf))
+		}
+	}
+}
+
+// copyKeys visits approximately limit entries, copies their keys to l.buf, and advances the cursor.
+//
+// If reserves is set, it charges for the keys before it copies them. Their size is not known in
+// advance, and memory cannot be charged while a table is locked. A step that needs more than was
+// reserved is therefore repeated.
+func (l *Lister) copyKeys(cursor *uint64, limit int, reserves bool) error {
+	for visited := l.visited; ; l.visited = visited {
+		l.buf = l.buf[:0]
+		l.ends = l.ends[:0]
+		l.remaining = math.MaxInt
+		if reserves {
+			if l.list.Charge(l.Account, l.reserved, 0) != nil {
+				l.reserved = 0
+				return errNoMemoryForStep
+			}
+			l.remaining = freeStepBytes + l.reserved
+		}
+		next := l.Source.Walk(&l.filter, *cursor, limit, l.visit)
+		if l.remaining >= 0 {
+			*cursor = next
+			return nil
+		}
+		l.reserved += freeStepBytes - l.remaining
 	}
 }
 
 // step visits approximately limit entries, advances the cursor, and calls found for each key that
-// matches the pattern.
-func (l *Lister) step(cursor *uint64, limit int, found func(key []byte)) error {
+// matches the pattern. For reserves, see copyKeys.
+func (l *Lister) step(cursor *uint64, limit int, reserves bool, found func(key []byte)) error {
 	maxStep := KeyStep
 	if l.Remote || l.Args.Count > maxShortScanCount {
 		maxStep = LongStep
 	}
-	*cursor = l.Source.Walk(&l.filter, *cursor, min(limit, maxStep), l.visit)
+	if err := l.copyKeys(cursor, min(limit, maxStep), reserves && l.ReservesSteps); err != nil {
+		return err
+	}
 	from := 0
 	for _, to := range l.ends {
 		if key := l.buf[from:to]; l.Args.Glob.Match(key) {
@@ -142,8 +184,6 @@ func (l *Lister) step(cursor *uint64, limit int, found func(key []byte)) error {
 		from = to
 	}
 	l.comparedBytes += len(l.buf)
-	l.buf = l.buf[:0]
-	l.ends = l.ends[:0]
 	return l.Source.Failure()
 }
 
@@ -158,7 +198,10 @@ func (l *Lister) walk(cursor uint64, found func(key []byte), more func(next uint
 				return err
 			}
 		}
-		failure := l.step(&cursor, math.MaxInt, found)
+		failure := l.step(&cursor, math.MaxInt, true, found)
+		if failure == errNoMemoryForStep {
+			return ErrBuffersFull
+		}
 		err := cmp.Or(failure, l.list.Charge(l.Account, 0, l.OutputLimit))
 		if err != nil || cursor == 0 || !more(cursor) {
 			return err
@@ -238,12 +281,16 @@ func (l *Lister) page(onePartition bool) (next uint64, err error) {
 	freeCrossings := max(count, freePartitions)
 	for stepSize := count; steps > 0; {
 		from, before := next, l.list
-		if err := l.step(&next, min(count-*examined, stepSize), l.list.Add); err != nil {
+		// A scan must make progress even on a full node, so its smallest page needs no reservation.
+		mayUndo := from != l.Args.Cursor || stepSize > 1
+		reserves := mayUndo && count > maxShortScanCount
+		err := l.step(&next, min(count-*examined, stepSize), reserves, l.list.Add)
+		if err != nil && err != errNoMemoryForStep {
 			return 0, err
 		}
 		// If the page has become too large, undo the step. Return the keys from earlier steps if
 		// there were any, and otherwise start over with one entry per step.
-		if !l.pageFits() && (from != l.Args.Cursor || stepSize > 1) {
+		if (err != nil || !l.pageFits()) && mayUndo {
 			l.list.N = before.N
 			l.list.encoded = before.encoded
 			if from != l.Args.Cursor {
@@ -299,7 +346,7 @@ func (l *Lister) randomKey(w *resp.Writer) error {
 		if visited+l.filter.Skipped >= maxVisited || (keys != nil && visited >= freePartitions*sample) {
 			break
 		}
-		err = l.step(&cursor, sample, found)
+		err = l.step(&cursor, sample, false, found)
 		if cursor == 0 {
 			wraps++
 		}
@@ -334,7 +381,7 @@ func (l *Lister) randomCursor() (uint64, error) {
 	// replace its offset.
 	start := uint64(partition) << CursorBits
 	cursor := start
-	err := l.step(&cursor, 1, func([]byte) {})
+	err := l.step(&cursor, 1, false, func([]byte) {})
 	if cursor&startedBit == 0 || CursorPartition(cursor) != partition { // the step reached the partition's end
 		return start, err
 	}

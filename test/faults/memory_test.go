@@ -27,10 +27,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// These tests check that no request can push a server's resident memory above the bound that
-// docs/sizing.md gives operators. That bound, called "the formula" below, is twice memory-limit,
-// plus the heap that the other settings allow, plus an allowance for the program itself. The peak
-// is read from the kernel's VmHWM counter for the server process.
+// These tests check that no request can push a server's resident memory above the bound that its
+// settings imply. That bound, called "the formula" below, is twice memory-limit, plus the heap that
+// the other settings allow, plus an allowance for the program itself. The peak is
+// read from the kernel's VmHWM counter for the server process.
 //
 // The requests come from memory_requests_test.go. fillKey stores element, a 500 KB string, under a
 // key, and amplifyingRequests builds small requests that refer to it many times or pass huge
@@ -265,6 +265,7 @@ func checkManyClients(t *testing.T, m *measuredServer) {
 		"large replies":     repeatCommand(2, append([]string{"HMGET", "{m}hash"}, repeatWord(14, "a")...)...),
 		"replies to writes": repeatCommand(4, "GETEX", "{m}string", "PERSIST"),
 		"key lists":         repeatCommand(2, "KEYS", "*"),
+		"long scans":        repeatCommand(2, "SCAN", "0", "COUNT", "5000"),
 		"open transactions": append(repeatCommand(1, "MULTI"), repeatCommand(3, "SET", "k", element)...),
 		"replies to transactions": slices.Concat(repeatCommand(1, "MULTI"), repeatCommand(14, get...),
 			repeatCommand(1, "EXEC")),
