@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"weak"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -409,4 +410,22 @@ func TestBatch_HoldsLocksUntilAllOpsAreApplied(t *testing.T) {
 	if len(l.locked) != 20 || slices.Contains(l.locked, false) {
 		t.Errorf("stripe locked at each result = %v, want true for all 20 results", l.locked)
 	}
+}
+
+// Each partition has an Applier, which may stay idle for a long time after a large write.
+func TestApplier_DoesNotRetainALargeEntry(t *testing.T) {
+	entry := AppendPut(Begin(nil), []byte("k"), make([]byte, 1<<20), PutOp{})
+	SetCount(entry, 1)
+	retained := weak.Make(&entry[0])
+	a := NewApplier(theTable)
+	table := store.New(store.Options{})
+	defer table.Close()
+	if err := a.Apply(table, 1, entry, nil); err != nil {
+		t.Fatal(err)
+	}
+	runtime.GC()
+	if retained.Value() != nil {
+		t.Error("the entry is still reachable after Apply")
+	}
+	runtime.KeepAlive(a)
 }

@@ -3,6 +3,7 @@ package footprint
 import (
 	"math/rand/v2"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -137,4 +138,31 @@ func TestBudget_FollowsTheCeilingAndStretchesOnlyForExistingData(t *testing.T) {
 			t.Fatalf("the ceiling went from %+v to %+v, but the notification says otherwise", old, ceiling)
 		}
 	}
+}
+
+// countingProcess is a Process whose garbage collections find nothing to free.
+type countingProcess struct {
+	HostProcess
+	cycles uint64
+}
+
+func (p *countingProcess) Collect(bool) { p.cycles++ }
+
+// A large live heap may consist of copies that have since become garbage, and an idle process would
+// not notice that. If the heap really is that large, the monitor must not keep collecting.
+func TestMonitor_VerifiesALargeLiveHeapOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		process := &countingProcess{cycles: 1}
+		m := monitor{Budget: NewBudget(1024*mib, process)}
+		m.SetDataLimit(768 * mib)
+		for range 100 {
+			s := Sample{Live: 256 * mib, Cycles: process.cycles}
+			m.update(s, 0, unlimited)
+			m.maybeCollect(s)
+			time.Sleep(idleInterval)
+		}
+		if forced := process.cycles - 1; forced != 1 {
+			t.Errorf("the monitor forced %d collections, want 1", forced)
+		}
+	})
 }

@@ -30,6 +30,10 @@ type monitor struct {
 	reserved int64 // size of buffers and indexes at the last garbage collection
 	// collectAfter is the earliest time for the next forced garbage collection.
 	collectAfter time.Time
+	// collectedAt is when the monitor noticed the last garbage collection, and verifiedCycle is the
+	// number of the last one that it forced only to verify the size of the live heap.
+	collectedAt   time.Time
+	verifiedCycle uint64
 	// readAt is when the ceiling was last read, and usedAtRead was the footprint at that time.
 	readAt     time.Time
 	usedAtRead int64
@@ -117,6 +121,7 @@ func (m *monitor) update(s Sample, tables, heapLimit int64) int64 {
 	// beyond them is added below.
 	if s.Cycles != m.cycles {
 		m.cycles = s.Cycles
+		m.collectedAt = time.Now()
 		m.reserved = buffers + indexes
 	}
 	// Allow 25% for garbage, since the collector would otherwise run continuously.
@@ -145,6 +150,7 @@ func (m *monitor) update(s Sample, tables, heapLimit int64) int64 {
 // and a stale Sample.Live would keep the writes waiting.
 func (m *monitor) maybeCollect(s Sample) bool {
 	const minInterval, staleInterval = 50 * time.Millisecond, 5 * time.Second
+	const quietInterval = time.Second
 	start := time.Now()
 	overdue := start.Sub(m.collectAfter)
 	// Collect promptly if memory is short or many buffers have been released since the last
@@ -152,9 +158,16 @@ func (m *monitor) maybeCollect(s Sample) bool {
 	released := m.reserved - m.reservedBuffers() - m.indexes.Load()
 	releasedMuch := released > m.Headroom()/2
 	urgent := m.Level() >= Short || releasedMuch || s.Anonymous > m.Size()
-	mayBeStale := s.Live-m.indexes.Load() > m.Headroom()/4 && m.Available() < m.Headroom()
-	if overdue < 0 || !(urgent || (mayBeStale && overdue > staleInterval)) {
+	isLarge := s.Live-m.indexes.Load() > m.Headroom()/4
+	mayBeStale := isLarge && m.Available() < m.Headroom()
+	// The last collection may have seen the copies of a large write, which would keep the next such
+	// write from being admitted. Once the process has become quiet, measure one more time.
+	needsVerifying := isLarge && s.Cycles != m.verifiedCycle && start.Sub(m.collectedAt) > quietInterval
+	if overdue < 0 || !(urgent || needsVerifying || (mayBeStale && overdue > staleInterval)) {
 		return false
+	}
+	if needsVerifying {
+		m.verifiedCycle = s.Cycles + 1
 	}
 	m.process.Collect(true)
 	// Spend at most a fifth of the time on forced collections.

@@ -482,3 +482,14 @@ func TestLog_SurvivesConcurrentUseOfEverything(t *testing.T) {
 		})
 	}
 }
+
+// A batch that is too large for reuse must not keep its buffer alive through the free list.
+func TestLog_DoesNotRetainALargeBatch(t *testing.T) {
+	l := &Log{free: []*recordBatch{new(recordBatch)}, segments: []*segment{{}}}
+	l.openBatch()
+	l.open.buf = make([]byte, maxFreeBuffer+1)
+	l.recycle(l.open)
+	if b := l.free[:1][0]; b != nil && b.buf != nil {
+		t.Errorf("the free list still refers to a buffer of %d bytes", cap(b.buf))
+	}
+}
