@@ -121,7 +121,7 @@ func (r *run) injectFaults(ctx context.Context) error {
 			healing := r.inject(ctx, f, isOutage, rng)
 			took := r.checkFeatures(ctx, "after "+f.Name)
 			if isOutage {
-				took["(restarting the nodes)"] = healing
+				took["(ending the outage, including restarts)"] = healing
 				for feature, d := range took {
 					times[feature] = append(times[feature], d)
 				}
@@ -241,8 +241,9 @@ func (r *run) compareReplicas(ctx context.Context) error {
 	})
 }
 
-// drain is a fault that makes a node start to give up its replicas, although the other nodes are
-// nearly full. When the fault is healed, the node takes its share back.
+// drain is a fault that makes a node give up its replicas. The other nodes have no room for them, so
+// they exceed their memory limits and reject writes. The fault is therefore healed only when the
+// node has taken its share back.
 func drain(ctx context.Context, c *clustertest.Cluster, rng *rand.Rand) (clustertest.Heal, error) {
 	id, err := c.Node(1 + rng.IntN(sparedNode-1)).ID()
 	if err != nil {
@@ -250,8 +251,12 @@ func drain(ctx context.Context, c *clustertest.Cluster, rng *rand.Rand) (cluster
 	}
 	// Start the drain now, and return a function that heals the fault by undoing it.
 	return func(ctx context.Context) error {
-		return clustertest.Poll(ctx, func() error {
+		err := clustertest.Poll(ctx, func() error {
 			return c.Command(ctx, wire.AdminRequest{Op: wire.AdminUndrain, Node: id}, nil)
 		})
+		if err != nil {
+			return err
+		}
+		return c.WaitSettled(ctx)
 	}, c.Command(ctx, wire.AdminRequest{Op: wire.AdminDrain, Node: id}, nil)
 }

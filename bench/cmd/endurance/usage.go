@@ -40,7 +40,7 @@ const (
 // Medians are compared rather than peaks, because peaks depend on the injected faults and on other
 // load on the machine.
 //
-// Snapshots are created and deleted in cycles of about 275 MiB, and faults shift the timing of
+// Snapshots are created and deleted in cycles of about 100 MiB, and faults shift the timing of
 // these cycles, so the median snapshot size may vary by one cycle. A single leaked snapshot is
 // still detected through the age of the oldest snapshot.
 var resources = []struct {
@@ -53,7 +53,7 @@ var resources = []struct {
 	{residentBytes, 0.05, 16 << 20, false},
 	{"go_memstats_heap_inuse_bytes", 0.10, 16 << 20, false},
 	{usedBytes, 0.02, 4 << 20, true},
-	{snapshotBytes, 0, 300 << 20, true},
+	{snapshotBytes, 0, 120 << 20, true},
 	{snapshotAge, 0.50, 60, true},
 	{otherFileBytes, 0.10, 64 << 20, true},
 	{"process_open_fds", 0.10, 8, false},

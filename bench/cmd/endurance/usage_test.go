@@ -11,7 +11,7 @@ import (
 // samples for one resource on one server.
 //
 // Goroutines may grow by 10%, and are checked only on the servers that are never restarted.
-// Snapshots may grow by one cycle of 275 MiB, but not by two.
+// Snapshots may grow by one cycle of 100 MiB, but not by two.
 func TestUsage_FailsForGrowthAndForMissingSamples(t *testing.T) {
 	var servers []*server
 	for i := range nodes {
@@ -38,8 +38,8 @@ func TestUsage_FailsForGrowthAndForMissingSamples(t *testing.T) {
 		{goroutines, servers[0], []float64{9000}, "<nil>"},
 		// Files survive restarts, so they are checked on every node. Their allowance is 64 MiB.
 		{otherFileBytes, servers[0], []float64{100 << 20}, "other_file_bytes on node 1: grew beyond the allowed limit"},
-		{snapshotBytes, servers[0], []float64{275 << 20}, "<nil>"},
-		{snapshotBytes, servers[0], []float64{550 << 20}, "snapshot_bytes on node 1: grew beyond the allowed limit"},
+		{snapshotBytes, servers[0], []float64{100 << 20}, "<nil>"},
+		{snapshotBytes, servers[0], []float64{200 << 20}, "snapshot_bytes on node 1: grew beyond the allowed limit"},
 		// A snapshot that is never deleted ages by 20 minutes in each third of a one-hour run.
 		{snapshotAge, servers[1], []float64{1000 + 20*60}, "oldest_snapshot_seconds on node 2: grew beyond the allowed limit"},
 	} {
