@@ -99,7 +99,8 @@ func (h *history) checkSubscriber(s *subscriber, end int) error {
 		case received[id]:
 			return fmt.Errorf("received message %d (%s) twice", id, forms[m.form].name)
 		case id < last[m.publisher]:
-			return fmt.Errorf("received message %d (%s) after message %d", id, forms[m.form].name, last[m.publisher])
+			return fmt.Errorf("received message %d (%s) after message %d; it subscribed before message %d",
+				id, forms[m.form].name, last[m.publisher], s.first)
 		}
 		received[id] = true
 		last[m.publisher] = id
