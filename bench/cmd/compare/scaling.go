@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log"
 	"maps"
 	"slices"
 	"strings"
@@ -40,7 +41,7 @@ func (b *bench) clusterSizes() (products []product) {
 		products = append(products, func(ctx context.Context, u setup, s *side) error {
 			u.nodes = nodes
 			u.partitions = defaultPartitions[nodes]
-			return b.vega(clusterName(nodes), b.server)(ctx, u, s)
+			return b.vega(clusterName(nodes), b.server, "--proxy-timeout=1m")(ctx, u, s)
 		})
 	}
 	return products
@@ -102,10 +103,10 @@ func estimateCapacity(u setup, cfg workload.Config, connect clientKind) load {
 			return nil, err
 		}
 		s.closers = append(s.closers, target)
-		_, err = runWorkload(ctx, target, cfg) // fills the client's connection pool
+		_, err = workload.Run(ctx, target, cfg) // fills the client's connection pool
 		cfg.Warmup = warmUp
 		cfg.Duration = b.roundTime / 2
-		return func() ([]sample, error) {
+		return retried(s, func() ([]sample, error) {
 			ctx, cancel := context.WithTimeout(ctx, b.roundTime+2*time.Minute)
 			defer cancel()
 			if err := s.cluster.WaitSettled(ctx); err != nil { // an election may have moved a leader
@@ -134,7 +135,20 @@ func estimateCapacity(u setup, cfg workload.Config, connect clientKind) load {
 				busiest = max(busiest, used-idle)
 			}
 			return []sample{{capacity, float64(run.Ops) / busiest}}, nil
-		}, err
+		}), err
+	}
+}
+
+// retried returns a round that tries measure up to three times. With thirty nodes on one machine, a
+// node can be starved for long enough to cause an election, in which requests may fail.
+func retried(s *side, measure round) round {
+	return func() ([]sample, error) {
+		samples, err := measure()
+		for retries := 0; err != nil && retries < 2; retries++ {
+			log.Printf("%s: repeating a measurement that failed: %v", s.name, err)
+			samples, err = measure()
+		}
+		return samples, err
 	}
 }
 
@@ -150,7 +164,7 @@ func (s *side) prepareCluster(ctx context.Context, b *bench, u setup) error {
 			return err
 		}
 		s.closers = append(s.closers, d)
-		d.Command = append(u.prefix(), s.programs+"/vega-router", "--addr", d.Addr,
+		d.Command = append(u.prefix(), s.programs+"/vega-router", "--addr", d.Addr, "--request-timeout=1m",
 			"--admin-addr", fmt.Sprint("127.0.0.1:", d.Port+1), "--cluster", strings.Join(s.cluster.Addrs(), ","))
 		if err := d.Start(ctx); err != nil {
 			return err
