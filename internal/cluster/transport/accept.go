@@ -275,8 +275,11 @@ func (t *Transport) admit(h hello) (*peer, *RejectedError) {
 	}
 	t.mu.Lock()
 	p := t.peerLocked(h.from)
+	closed := t.closed
 	t.mu.Unlock()
 	switch {
+	case closed:
+		return nil, reject(Busy, "this node is shutting down")
 	case p == nil:
 		return nil, reject(Busy, "this node already knows %d nodes, which is its limit", t.limits.Peers)
 	case p.stalePeer(h.boot):
