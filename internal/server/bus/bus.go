@@ -140,8 +140,8 @@ type Bus struct {
 	timedOut bool
 	// firstEntries holds, for each partition, the position of the first Raft log entry that had not
 	// been applied when the server became open. Messages from earlier entries predate its
-	// subscribers and are discarded. The nodes may send such messages again if all of them have
-	// restarted.
+	// subscribers and are discarded. A node that has restarted may send such messages again, because
+	// it replays its log.
 	firstEntries logPositions
 	// syncedAt is the last time at which the server is known to have been in sync. Every record
 	// that was complete before then has been delivered here.

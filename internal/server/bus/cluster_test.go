@@ -52,7 +52,11 @@ type server struct {
 	frozen   bool
 	// Until readyAt, Options.Starting returns true.
 	readyAt time.Time
+	// applied holds the last applied log entry of each partition.
+	applied map[int]logEntry
 }
+
+type logEntry struct{ index, term uint64 }
 
 // A subscriber listens to channel "c". It is owed the messages with numbers above after.
 type subscriber struct {
@@ -94,7 +98,7 @@ func (c *cluster) intN(n int) int       { return locked(c, func() int { return c
 
 // start starts server i. If the server is already running, start simulates a restart.
 func (c *cluster) start(i int) {
-	s := &server{subscriber: &subscriber{disconnected: true}}
+	s := &server{subscriber: &subscriber{disconnected: true}, applied: map[int]logEntry{}}
 	s.Bus = New(Options{
 		Router:  i >= c.nodes,
 		Buffers: budget.New(func() int64 { return bufferBytes }),
@@ -105,9 +109,15 @@ func (c *cluster) start(i int) {
 			}
 			return locked(c, func() bool { return time.Now().Before(s.readyAt) })
 		},
-		LastApplied: func(func(int, uint64, uint64)) {},
-		Version:     func() clusterversion.Version { return clusterversion.Newest },
-		Self:        func() string { return strconv.Itoa(i) },
+		LastApplied: func(visit func(partition int, index, term uint64)) {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			for partition, last := range s.applied {
+				visit(partition, last.index, last.term)
+			}
+		},
+		Version: func() clusterversion.Version { return clusterversion.Newest },
+		Self:    func() string { return strconv.Itoa(i) },
 		Members: func(context.Context) (wire.Members, error) {
 			c.awaitResume(s)
 			return locked(c, func() wire.Members { return c.members[i] }), nil
@@ -267,6 +277,7 @@ func (c *cluster) apply(partition int, index uint64, a wire.Announcement, payloa
 	a.Messages = []wire.Message{message(payload)}
 	term := locked(c, func() uint64 { return c.term })
 	for _, i := range nodes {
+		locked(c, func() bool { c.servers[i].applied[partition] = logEntry{index, term}; return true })
 		if err := c.server(i).Applied(partition, index, term, a.Append(nil)); err != nil {
 			c.t.Fatalf("Applied: %v", err)
 		}

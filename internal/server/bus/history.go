@@ -197,7 +197,9 @@ func (b *Bus) accept(r *wire.Record, silently bool) {
 	// one log entry, and so may each partition of a cross-partition commit.
 	isDuplicate := h.hasMark(r.Mark)
 	if r.Entry.Seq != 0 {
-		isDuplicate = isDuplicate || h.entries.covers(r.Entry) || r.Entry.Before(b.firstEntries[r.Entry.Partition])
+		// Until the server is open, firstEntries is incomplete, and every entry predates its subscribers.
+		isOld := !b.open || r.Entry.Before(b.firstEntries[r.Entry.Partition])
+		isDuplicate = isDuplicate || isOld || h.entries.covers(r.Entry)
 		h.entries.merge(r.Entry)
 	}
 	if r.Mark != 0 {

@@ -83,6 +83,8 @@ type peer struct {
 	// aliveAt is when this server sent the newest request that the node has replied to. Unlike
 	// heardAt, it proves that the node was still running at that time.
 	aliveAt time.Duration
+	// positionsAt is when this server sent the newest request whose reply went into Bus.firstEntries.
+	positionsAt time.Duration
 	// have and queued are the fields of the same names in the node's last reply.
 	have   []wire.Position
 	queued []wire.EntryPosition
@@ -252,7 +254,7 @@ func (b *Bus) checkSync() {
 	switch {
 	case !b.listening():
 		b.open = false
-	case !b.open && b.syncedAt >= max(b.listenSince, b.resumedAt):
+	case !b.open && b.syncedAt >= max(b.listenSince, b.resumedAt) && b.knowsFirstEntries():
 		b.open = true
 		b.openFor = 0
 		b.timedOut = false
@@ -270,6 +272,17 @@ func (b *Bus) checkSync() {
 	if o := &b.outbox; o.isolated {
 		o.isolated = b.countNodes(func(p *peer) bool { return p.heardAt > o.failedAt }) < b.majority()
 	}
+}
+
+// knowsFirstEntries reports whether enough nodes have contributed to firstEntries. A quorum is not
+// enough, because it may include neither a replica of some partition nor a node that remembers its
+// messages. This rarely delays a subscription, whose confirmation waits for the same nodes.
+func (b *Bus) knowsFirstEntries() bool {
+	reported := func(p *peer) bool { return p.positionsAt >= b.listenSince }
+	isAwaited := func(p *peer) bool {
+		return !reported(p) && !p.failing && !p.lagging && b.now-b.listenSince < lagTimeout
+	}
+	return b.countNodes(reported) >= b.majority() && !slices.ContainsFunc(b.peers.all, isAwaited)
 }
 
 // contactPeers starts all pushes, pulls and heartbeats that are due.
@@ -295,7 +308,8 @@ func (b *Bus) contactPeers() {
 		behind := p.status != nil && b.now-p.statusAt >= pullDelay && b.mayPull(p) && ps.held == nil
 		isOutdated := p.status == nil && p.syncedAt < max(b.listenSince, b.syncWantedAt, b.resumedAt)
 		isAwaited := ps.held != nil && p.aliveAt < ps.held.receivedAt
-		urgent := !p.failing && (isOutdated || isAwaited)
+		lacksPositions := b.listening() && !b.open && p.positionsAt < b.listenSince
+		urgent := !p.failing && (isOutdated || isAwaited || lacksPositions)
 		due := b.now-p.polledAt >= heartbeatInterval || urgent
 		switch {
 		case p.polling || !b.active():
@@ -557,8 +571,13 @@ func (b *Bus) request(p *peer, request *wire.Exchange, size int, done func(reply
 				p.restartedAt = b.now
 			}
 		}
-		if !b.open && sentAt >= b.listenSince {
+		if !b.open && sentAt >= b.listenSince && request.Flags&wire.ExchangeStatus != 0 {
+			p.positionsAt = sentAt
 			b.firstEntries.merge(reply.Applied...)
+			for _, delivered := range reply.Entries {
+				delivered.Seq++
+				b.firstEntries.merge(delivered)
+			}
 		}
 		p.server = reply.Server
 		p.heardAt = b.now
