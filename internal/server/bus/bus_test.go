@@ -2,6 +2,7 @@ package bus
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -534,6 +535,52 @@ func TestApplied_AMessageThatNoNodeCanReceiveDoesNotBlockLaterOnes(t *testing.T)
 		c.want([]string{"next"}, 1, 3)
 		if len(c.subscribers) != 4 {
 			t.Errorf("%d subscribers have connected, want both to have reconnected", len(c.subscribers))
+		}
+	})
+}
+
+func TestConfirm_APausedNodeDelaysTheFirstSubscriberOnlyOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, 3, 0)
+		c.cutLinks(2, 0, 1)
+		start := time.Now()
+		c.subscribe(0)
+		if took := time.Since(start); took > time.Second {
+			t.Errorf("subscribing took %v, want less than a second", took)
+		}
+	})
+}
+
+// A node that is catching up skips a router's subscription, and then acknowledges it. The router's
+// pull was sent before the subscription was complete, so it still names the old table.
+func TestServe_DoesNotFilterAPullByATableWhoseChangeWasSkipped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const router, routerStream, publisherStream = 11, 13, 15
+		node := newCluster(t, 1, 3, 0).server(0)
+		serve := func(request wire.Exchange) (reply wire.Exchange) {
+			body, _, err := node.Serve(t.Context(), request.Append(nil))
+			if err := errors.Join(err, reply.Decode(body)); err != nil {
+				t.Fatal(err)
+			}
+			return reply
+		}
+		empty := wire.Record{Position: wire.Position{Stream: routerStream, Seq: 1}, Server: router, Table: 1}
+		empty.Flags = wire.RecordOfRouter | wire.RecordTableBegins | wire.RecordTableEnds
+		change := wire.Record{Position: wire.Position{Stream: routerStream, Seq: 2}, Server: router, Table: 2}
+		change.Subscriptions = []wire.Subscription{{Kind: wire.KindChannel, Name: []byte("c"), Count: 1}}
+		published := wire.Record{Position: wire.Position{Stream: publisherStream, Seq: 1}}
+		published.Messages = []wire.Message{message("m")}
+
+		serve(wire.Exchange{Server: router, Records: []wire.Record{empty}})
+		node.lock()
+		node.skip(change.Position)
+		node.unlock()
+		serve(wire.Exchange{Server: router, Table: 1, Records: []wire.Record{change}})
+		serve(wire.Exchange{Records: []wire.Record{published}})
+		pull := wire.Exchange{Server: router, Table: 1, Have: []wire.Position{change.Position}}
+		pull.Flags = wire.ExchangePull | wire.ExchangeFilter
+		if reply := serve(pull); len(reply.Records) != 1 {
+			t.Errorf("the pull returned %d records and passed %v, want the message", len(reply.Records), reply.Through)
 		}
 	})
 }

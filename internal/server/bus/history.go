@@ -231,6 +231,10 @@ func (b *Bus) skip(to wire.Position) {
 	if !b.history.covers(to) {
 		b.advance(to)
 		b.discardUpTo(to)
+		// A stream does not reveal its sender, so any router could be affected.
+		for _, t := range b.tables.byServer {
+			t.mayBeOutdated = t.isRouter
+		}
 	}
 }
 

@@ -259,6 +259,10 @@ func (b *Bus) checkSync() {
 		b.openFor = 0
 		b.timedOut = false
 		b.firstEntries.merge(b.appliedEntries()...)
+		for _, p := range b.peers.all {
+			// Do not wait a second time, for the subscription's record, for a node that has not replied.
+			p.lagging = p.lagging || p.positionsAt < b.listenSince
+		}
 		b.forgetLostRecords()
 	case !b.open:
 		b.timedOut = b.timedOut || b.now-b.listenSince > lossTimeout

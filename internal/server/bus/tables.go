@@ -205,6 +205,15 @@ type table struct {
 	// last discarded record that the router may have wanted. It is nil until the table is complete.
 	pulled, discarded vector
 	pulledAt          time.Duration
+	// mayBeOutdated is set when this node skips records, because they may have changed the table. The
+	// router would not notice in time, since a node acknowledges the records that it has skipped.
+	mayBeOutdated bool
+}
+
+// isCurrent reports whether t is complete and includes every change up to the given version, as well
+// as those that this node has acknowledged. t may be nil.
+func (t *table) isCurrent(version uint64) bool {
+	return t != nil && t.complete && t.version >= version && !t.mayBeOutdated
 }
 
 // isPulling reports whether the table belongs to a router that receives its messages from this node.
@@ -326,11 +335,10 @@ func (ts *tables) drop(shouldDrop func(*table) bool) {
 }
 
 // heardFrom postpones the expiry of the sender's table and returns the table. It returns nil
-// instead if the table is missing or incomplete, or if it is older than the version that the sender
-// knows to be complete.
+// instead if the table is not current, which makes the sender send it again.
 func (ts *tables) heardFrom(in *wire.Exchange, now time.Duration) *table {
 	t := ts.byServer[in.Server]
-	if t == nil || !t.complete || t.version < in.Table {
+	if !t.isCurrent(in.Table) {
 		return nil
 	}
 	t.heardAt = now
@@ -341,7 +349,7 @@ func (ts *tables) heardFrom(in *wire.Exchange, now time.Duration) *table {
 // needs all records, or when in any doubt about its subscriptions.
 func (ts *tables) filterOf(in *wire.Exchange) *table {
 	t := ts.byServer[in.Server]
-	if in.Flags&wire.ExchangeFilter == 0 || t == nil || !t.complete || t.version < in.Table {
+	if in.Flags&wire.ExchangeFilter == 0 || !t.isCurrent(in.Table) {
 		return nil
 	}
 	return t
