@@ -109,10 +109,12 @@ func (s *subscription) violation(m *message) string {
 			silence += runningTick
 		}
 	}
+	// A fault that follows soon after the acknowledgment can delay the message too.
+	staysCalm := m.calm && s.calmAt > m.ackedAt+calmSilenceLimit
 	switch {
 	case s.isOwed(m) && i < 0 && overtaking >= 0:
 		return fmt.Sprintf("4, no gap: %v is missing, but %v arrived", m, earlier[overtaking])
-	case s.isOwed(m) && (silence > silenceLimit || (m.calm && silence > calmSilenceLimit)):
+	case s.isOwed(m) && (silence > silenceLimit || (staysCalm && silence > calmSilenceLimit)):
 		return fmt.Sprintf("5, no silent loss: the connection stayed open for %v without %v", silence, m)
 	case i < 0:
 	case slices.ContainsFunc(s.got[i+1:], func(d delivery) bool { return d.message == m }):

@@ -57,6 +57,7 @@ type subscription struct {
 	beganAt, confirmedAt time.Duration
 	leftAt               time.Duration   // when the subscriber closed the connection itself, or zero
 	repliedAt            time.Duration   // when it last received the reply to a script, or zero
+	calmAt               time.Duration   // the last tick at which the cluster was still healthy
 	ticks                []time.Duration // one per runningTick while it was open and its server was running
 	got                  []delivery
 }
@@ -299,6 +300,9 @@ func (l *messages) listen(ctx, request context.Context, u *user, server *machine
 			awaitsDisk := len(l.w.present()) == 1 && time.Now().Before(l.w.present()[0].disk.stallUntil)
 			if !c.run.paused && !awaitsDisk {
 				s.ticks = append(s.ticks, l.w.rec.Now())
+			}
+			if l.calm() {
+				s.calmAt = l.w.rec.Now()
 			}
 		}
 	}()
