@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -84,8 +85,13 @@ func (osFS) Lock(name string) (io.Closer, error) {
 		f.Close()
 		return nil, fmt.Errorf("lock %s: %w", name, err)
 	}
-	return f, nil
+	return osLock{f}, nil
 }
+
+// osLock is a file on which this process holds a lock.
+type osLock struct{ file *os.File }
+
+func (l osLock) Close() error { return cmp.Or(unlockFile(l.file), l.file.Close()) }
 
 // osFile adapts an *os.File to the File interface.
 type osFile struct {

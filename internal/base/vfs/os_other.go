@@ -11,5 +11,7 @@ import (
 // directory.
 func lockFile(*os.File) error { return errors.ErrUnsupported }
 
+func unlockFile(*os.File) error { return errors.ErrUnsupported }
+
 // syncDir does nothing. It exists so that the package compiles on platforms such as WebAssembly.
 func syncDir(string) error { return nil }

@@ -20,6 +20,10 @@ func lockFile(f *os.File) error {
 	return err
 }
 
+// unlockFile releases the lock on f. Closing f is not enough, because a child process shares the
+// open file from the moment it is forked until it executes its program.
+func unlockFile(f *os.File) error { return unix.Flock(int(f.Fd()), unix.LOCK_UN) }
+
 // syncDir calls fsync on a directory, which makes changes to its entries durable.
 func syncDir(dir string) error {
 	d, err := openFile(dir, os.O_RDONLY)

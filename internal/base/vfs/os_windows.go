@@ -100,6 +100,9 @@ func (osFS) Free(dir string) (free uint64, err error) {
 	return free, nil
 }
 
+// unlockFile does nothing, because child processes do not share the handle.
+func unlockFile(*os.File) error { return nil }
+
 // lockFile locks the first byte of f. The lock is released when the handle is closed.
 func lockFile(f *os.File) error {
 	// The arguments 0, 1, 0 are a reserved field and the low and high halves of the length. The
