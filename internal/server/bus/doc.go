@@ -55,6 +55,8 @@
 //
 // As a receiver, a server is in one of three states. Only an open server confirms subscriptions,
 // so only an open server owes messages to anyone. In the other states it may skip any record.
+// Before it opens, it also asks the nodes which log entries predate its subscribers. It needs replies
+// from a majority, and waits up to lagTimeout for the others (see Bus.knowsFirstEntries).
 //
 //	         SUBSCRIBE                   in sync
 //	idle ───────────────▶ catching up ───────────▶ open
