@@ -144,7 +144,10 @@ func (l *messages) graceful() bool {
 	// A restart can leave too few nodes with a history if it coincides with a change of the members.
 	losesHistory := c.uses(featureMembers) && (c.uses(featureSingle) || c.uses(featureRolling))
 	disturbs := losesHistory || c.uses(featureAddresses) || c.uses(featureLongEntries)
-	return c.Faults == "none" && l.faults() == l.faultsBefore && !disturbs
+	// Overlapping bursts can exhaust a node's buffers. It then closes the connections of other
+	// servers too, and falls behind as if it were unreachable.
+	overloaded := c.sendsBursts() && l.w.buffersRanOut
+	return c.Faults == "none" && l.faults() == l.faultsBefore && !disturbs && !overloaded
 }
 
 // calm reports whether the run has so far been free of anything that would justify an error, a delay

@@ -15,6 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 	"github.com/prakashpandey/vegadb/sim/seeded"
@@ -35,6 +36,7 @@ type World struct {
 	result         *Result
 	replicaChecker *replicaChecker
 	faultsEnded    bool
+	buffersRanOut  bool // whether a server has closed a connection because of buffer-limit
 
 	workloads workloads
 	skew      skew
@@ -308,6 +310,9 @@ func (l *logHandler) Enabled(_ context.Context, level slog.Level) bool {
 func (l *logHandler) Handle(_ context.Context, r slog.Record) error {
 	l.w.observer.logged(&r)
 	l.w.countAutoSplit(&r)
+	if attribute(&r, "reason").String() == metrics.ClosedBufferLimit.String() {
+		l.w.buffersRanOut = true
+	}
 	line := fmt.Sprintf("%11.6f %-5v%s %s", time.Since(l.w.began).Seconds(), r.Level, l.attrs, r.Message)
 	for a := range r.Attrs {
 		line += " " + a.String()
