@@ -274,6 +274,12 @@ func (l *messages) listen(ctx, request context.Context, u *user, server *machine
 	}
 	defer c.close()
 	command := pick(u.rng, [][]string{{"subscribe", "news"}, {"psubscribe", "n*"}, {"ssubscribe", "news"}})
+	// A node cannot tell whether a burst that it has discarded matches a router's new channel, so such
+	// a subscription may disconnect the router's subscribers. Keep to one channel, to check rule 6 there.
+	keepsChannel := server == l.router && l.w.cfg.sendsBursts() && l.graceful()
+	if keepsChannel {
+		command = []string{"subscribe", "news"}
+	}
 	s := &subscription{server: server, sharded: command[0] == "ssubscribe", beganAt: l.w.rec.Now()}
 	sendsScripts := c.port != clusterPort && u.rng.IntN(8) == 0
 	if sendsScripts && c.do(request, "hello", "3").Outcome != history.OK {
@@ -290,7 +296,7 @@ func (l *messages) listen(ctx, request context.Context, u *user, server *machine
 		go c.overlapScripts()
 	}
 	// A subscriber that leaves is replaced, so limit their number in a long run.
-	leaves := u.rng.IntN(3) == 0 && len(l.subscriptions) < 100
+	leaves := u.rng.IntN(3) == 0 && len(l.subscriptions) < 100 && !keepsChannel
 	lifetime := u.upTo(5 * time.Second)
 	go func() {
 		defer c.close()

@@ -316,6 +316,29 @@ func TestBus_ARouterNoticesThatAllNodesLostAMessage(t *testing.T) {
 	})
 }
 
+// The router's pulls are held up until a burst has replaced the history of all nodes. Its subscriber
+// must stay connected, even if the router changes its subscriptions just before or after the burst.
+// The seed determines whether a pull or the change reaches a node first.
+func TestBus_ABurstNearASubscriptionKeepsARoutersSubscribers(t *testing.T) {
+	for seed := range uint64(20) {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, seed, 3, 1)
+			c.subscribe(0)
+			time.Sleep(2 * lossTimeout) // a node that has just started assumes that all routers pull from it
+			c.subscribe(3)
+			c.cutLinks(3, 0, 1, 2)
+			time.Sleep(2 * pullWait) // wait for the router's last pull to finish
+			if _, err := c.publish(0, "before"); err != nil {
+				t.Fatalf("Publish: %v", err)
+			}
+			c.burst(0)
+			c.heal()
+			c.server(3).Subscribe(wire.KindChannel, "c")
+			c.want([]string{"before"}, 3)
+		})
+	}
+}
+
 // A majority confirms a message and then restarts. The other nodes were lagging, so they accept the
 // next message without noticing the gap. The subscriber's server can reach only those nodes.
 func TestBus_DoesNotPullPastAMessageThatARestartedMajorityLost(t *testing.T) {

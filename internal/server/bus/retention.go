@@ -124,10 +124,12 @@ func (b *Bus) discardUpTo(to wire.Position) {
 
 // applyTable applies a record that carries another server's subscriptions.
 func (b *Bus) applyTable(r *wire.Record) {
+	// If this node is lagging, a subscription to a new topic may have been confirmed before it arrived
+	// here, so the router may want any record that has already been discarded. A standalone node
+	// cannot lag.
+	mayWantMore := !b.o.Standalone && b.tables.byServer[r.Server].gainsTopic(r.Subscriptions)
 	t := b.tables.apply(r, b.now)
-	// If this node is lagging, a subscription may have been confirmed before it arrived here, so the
-	// router may want any record that has already been discarded. A standalone node cannot lag.
-	if t == nil || !t.isRouter || !t.complete || (b.o.Standalone && t.discarded != nil) {
+	if t == nil || !t.isRouter || !t.complete || (t.discarded != nil && !mayWantMore) {
 		return
 	}
 	t.discarded = vector{}

@@ -1,6 +1,7 @@
 package bus
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -229,6 +230,13 @@ func (t *table) wants(r *wire.Record) bool {
 	return r.Flags&wire.RecordAfterLoss != 0
 }
 
+// gainsTopic reports whether changes subscribe to a topic that t lacks. t may be nil.
+func (t *table) gainsTopic(changes []wire.Subscription) bool {
+	return slices.ContainsFunc(changes, func(s wire.Subscription) bool {
+		return s.Count > 0 && (t == nil || t.topics[topic{s.Kind, string(s.Name)}] == 0)
+	})
+}
+
 // usable returns the most recent complete version of t, or nil if there is none.
 func (t *table) usable() *table {
 	if t == nil || t.complete {
@@ -295,6 +303,11 @@ func (ts *tables) apply(r *wire.Record, now time.Duration) *table {
 		t = &table{
 			isRouter: r.Flags&wire.RecordOfRouter != 0, previous: t.usable(), heardAt: now,
 			topics: map[topic]uint64{}, patterns: map[string]*glob.Pattern{},
+		}
+		// A burst may arrive before the router's next pull reveals which node it uses. Until then,
+		// every node has to spare the records that the router wants.
+		if t.isRouter {
+			t.pulledAt = now
 		}
 		ts.byServer[r.Server] = t
 	}
