@@ -192,6 +192,7 @@ func New(o Options) *Bus {
 	b.own.counts = map[topic]uint64{}
 	b.own.changed = map[topic]bool{}
 	b.queues.byPartition = map[int]*queue{}
+	b.queues.payloads = map[uint64]*payload{}
 	b.queues.expected = map[uint64]uint64{}
 	return b
 }

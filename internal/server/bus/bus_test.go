@@ -551,10 +551,49 @@ func TestApplied_AMessageThatNoNodeCanReceiveDoesNotBlockLaterOnes(t *testing.T)
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, 3, 1)
 		c.subscribe(1, 3)
-		c.apply(0, 7, wire.Announcement{Token: 1 << 20, Parts: 1}, strings.Repeat("x", bufferBytes), 0, 1, 2)
+		c.apply(0, 7, wire.Announcement{Token: 1 << 20, Parts: 1}, strings.Repeat("x", bufferBytes*3/4), 0, 1, 2)
 		time.Sleep(5 * time.Second)
 		c.subscribe(1, 3)
 		c.apply(0, 8, wire.Announcement{Token: 2 << 20, Parts: 1}, "next", 0, 1, 2)
+		c.want([]string{"next"}, 1, 3)
+		if len(c.subscribers) != 4 {
+			t.Errorf("%d subscribers have connected, want both to have reconnected", len(c.subscribers))
+		}
+	})
+}
+
+// A copy of the message for each partition would exhaust the buffers of every node.
+func TestApplied_TheMessagesOfACommitOnManyPartitionsAreQueuedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const parts = 24
+		c := newCluster(t, 1, 3, 1)
+		c.subscribe(1, 3)
+		payload := strings.Repeat("x", bufferBytes/16)
+		for part := range parts {
+			c.apply(part, 7, wire.Announcement{Token: 1 << 20, Part: uint64(part), Parts: parts}, payload, 0, 1, 2)
+		}
+		c.want([]string{payload}, 1, 3)
+		time.Sleep(2 * historyAge)
+		for i := range c.nodes {
+			if used := c.server(i).o.Buffers.Used(); used > 16<<10 {
+				t.Errorf("node %d still uses %d bytes of buffers", i, used)
+			}
+		}
+	})
+}
+
+// The queued messages leave no node with the memory to receive any of them.
+func TestApplied_QueuesThatExhaustTheBuffersDoNotBlockLaterMessages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, 3, 1)
+		c.subscribe(1, 3)
+		for partition := range 24 {
+			a := wire.Announcement{Token: uint64(partition+2) << 20, Parts: 1}
+			c.apply(partition, 7, a, strings.Repeat("x", bufferBytes/16), 0, 1, 2)
+		}
+		time.Sleep(5 * time.Second)
+		c.subscribe(1, 3)
+		c.apply(0, 8, wire.Announcement{Token: 1 << 20, Parts: 1}, "next", 0, 1, 2)
 		c.want([]string{"next"}, 1, 3)
 		if len(c.subscribers) != 4 {
 			t.Errorf("%d subscribers have connected, want both to have reconnected", len(c.subscribers))

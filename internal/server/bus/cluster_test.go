@@ -131,7 +131,8 @@ func (c *cluster) start(i int) {
 			if err := c.travel(ctx, i, to); err != nil {
 				return nil, err
 			}
-			if len(body) > bufferBytes/2 {
+			buffers := c.server(to).o.Buffers
+			if len(body) > bufferBytes/2 || buffers.Used() > buffers.Capacity() {
 				return nil, errors.New("out of buffer memory")
 			}
 			reply, _, err := c.server(to).Serve(ctx, body)

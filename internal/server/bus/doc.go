@@ -91,6 +91,7 @@
 //	a chunk          other partitions             orderTimeout    it is sent out of order (see Bus.awaitsMarks)
 //	a chunk          another replica's chunks     orderTimeout    loss on all servers
 //	a huge chunk     a majority with memory       requestTimeout  loss on all servers
+//	overfull queues  a majority                   requestTimeout  their messages become a loss
 //	a stopping node  other servers to be in sync  lingerTimeout   it stops anyway
 //	a table          its server's next request    lossTimeout     it is discarded
 //

@@ -35,6 +35,8 @@ const (
 	dependencyWait = 100 * time.Millisecond
 	// recentEntries is the minimum number of entries that a recentMap retains.
 	recentEntries = 1 << 15
+	// recordBytes is the approximate memory used by an empty record.
+	recordBytes = 256
 )
 
 // history tracks the records that a server has delivered. It is used to detect duplicates, to check
@@ -106,8 +108,8 @@ func seqOf(positions []wire.Position, stream uint64) uint64 {
 
 // sizeOf estimates the memory that r uses, in bytes.
 func sizeOf(r *wire.Record) int {
-	// Allow 256 bytes of fixed overhead, and 24 bytes (one wire.Position) per dependency.
-	size := 256 + 24*len(r.After)
+	// Allow 24 bytes (one wire.Position) per dependency.
+	size := recordBytes + 24*len(r.After)
 	for i := range r.Messages {
 		size += r.Messages[i].Size()
 	}

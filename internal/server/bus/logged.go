@@ -91,8 +91,10 @@ type inboxEntry struct {
 // that the bus has not yet delivered to it.
 type queues struct {
 	byPartition map[int]*queue
-	bytes       int
-	usedAt      time.Duration
+	// payloads holds the messages of the queued chunks, by Record.Mark.
+	payloads map[uint64]*payload
+	bytes    int
+	usedAt   time.Duration
 	// stalledAt is the last time at which this node was unable to send or receive records.
 	stalledAt time.Duration
 	// expected maps the token of each commit that this node has started to the fence that its
@@ -118,10 +120,18 @@ type queue struct {
 	follows *chunk
 }
 
+// A payload holds the messages of a chunk. The partitions of a cross-partition commit all queue the
+// same messages, so their chunks share one copy.
+type payload struct {
+	messages []wire.Message
+	bytes    int
+	chunks   int // the number of chunks that use it
+}
+
 // A chunk is a portion of a commit's messages that is small enough for one record.
 type chunk struct {
 	record wire.Record
-	bytes  int
+	bytes  int // the size of record, including its shared payload
 	at     time.Duration
 	// fence is the number of the first fence (see Bus.fence) that started after the client sent its
 	// request. The chunk is not sent until that fence is complete, which orders it after the
@@ -273,17 +283,51 @@ func (b *Bus) enqueue(a *inboxEntry) {
 			}
 		}
 		q.chunks = append(q.chunks, c)
-		qs.bytes += c.bytes
-		b.o.Buffers.Add(c.bytes)
+		b.chargeQueues(recordBytes)
+		b.shareMessages(c)
 	}
 	qs.usedAt = b.now
+}
+
+// chargeQueues accounts for a change of n bytes in the size of the queues.
+func (b *Bus) chargeQueues(n int) {
+	b.queues.bytes += n
+	b.o.Buffers.Add(n)
+}
+
+// shareMessages makes a new chunk use the payload for its mark, which it creates if necessary.
+func (b *Bus) shareMessages(c *chunk) {
+	p := b.queues.payloads[c.record.Mark]
+	if p == nil {
+		p = &payload{messages: c.record.Messages, bytes: c.bytes - recordBytes}
+		b.queues.payloads[c.record.Mark] = p
+		b.chargeQueues(p.bytes)
+	}
+	p.chunks++
+	c.record.Messages = p.messages
+}
+
+// releaseMessages removes the messages from c, if it still has them, and frees them unless another
+// chunk uses them.
+func (b *Bus) releaseMessages(c *chunk) {
+	if c.record.Messages == nil {
+		return
+	}
+	c.record.Messages = nil
+	c.bytes = recordBytes
+	p := b.queues.payloads[c.record.Mark]
+	p.chunks--
+	if p.chunks == 0 {
+		delete(b.queues.payloads, c.record.Mark)
+		b.chargeQueues(-p.bytes)
+	}
 }
 
 // dequeue removes the first chunk of q and releases its memory.
 func (b *Bus) dequeue(q *queue) {
 	c := q.chunks[0]
-	b.queues.bytes -= c.bytes
-	b.o.Buffers.Give(c.bytes)
+	b.releaseMessages(c)
+	b.chargeQueues(-recordBytes)
 	*c = chunk{dispatched: true}
 	q.chunks = q.chunks[1:]
 	q.sent = max(q.sent-1, 0)
@@ -311,22 +355,25 @@ func (qs *queues) rewind() {
 	}
 }
 
-// discardIfTooLarge is called when a majority has not accepted r in time. If the nodes are responding
-// and r holds a single huge message from the log, they probably have no memory for it. Sending it
-// again and again would block all later messages, so its chunk becomes a notice of loss.
-func (b *Bus) discardIfTooLarge(r *outgoing) {
+// discardBlocking is called when a majority has not accepted r in time. It turns the chunks that may
+// be the cause into notices of loss, because sending them again and again would block all later
+// messages. There are two such cases:
+//
+//   - The nodes are responding, and r holds a single huge message, for which they probably have no
+//     memory.
+//   - The queues exceed their limit. Other replicas hold the same chunks, which may leave them without
+//     the memory to receive the very records that would empty their queues.
+func (b *Bus) discardBlocking(r *outgoing) {
 	responding := b.countNodes(func(p *peer) bool { return b.now-p.heardAt < staleTimeout })
-	q := b.queues.byPartition[int(r.Entry.Partition)]
-	if r.bytes < 2*pushBytes || responding < b.majority() || q == nil || q.sent == 0 {
-		return
-	}
-	if c := q.chunks[0]; c.record.Entry == r.Entry {
-		c.record.Messages = nil
-		c.record.Flags |= wire.RecordAfterLoss
-		freed := c.bytes - sizeOf(&c.record)
-		c.bytes -= freed
-		b.queues.bytes -= freed
-		b.o.Buffers.Give(freed)
+	isTooLarge := r.bytes >= 2*pushBytes && responding >= b.majority()
+	isOverfull := b.queues.bytes > b.limit()
+	for _, q := range b.queues.byPartition {
+		for _, c := range q.chunks {
+			if isOverfull || (isTooLarge && c.record.Entry == r.Entry) {
+				b.releaseMessages(c)
+				c.record.Flags |= wire.RecordAfterLoss
+			}
+		}
 	}
 }
 

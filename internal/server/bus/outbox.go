@@ -303,7 +303,7 @@ func (b *Bus) complete() {
 		// The record is not complete yet. Records complete in order, so later ones must wait too.
 		if !b.peers.known || acks < b.majority() || pending > 0 || !r.counted {
 			if b.now-progressAt > requestTimeout {
-				b.discardIfTooLarge(r)
+				b.discardBlocking(r)
 				b.fail()
 			}
 			return
