@@ -24,7 +24,7 @@
 //     order of maps, and the case that a select statement chooses.
 //   - A garbage collection runs to completion while the goroutine that triggered it is suspended,
 //     and does not affect scheduling. As a result, adding log output to a program does not change
-//     the run.
+//     the run, provided that its timestamps are taken under [IgnoreClockReads].
 //   - The environment, the process ID, the host name and the number of CPUs (one) are constant.
 //
 // # Restrictions

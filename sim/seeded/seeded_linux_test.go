@@ -81,7 +81,7 @@ func TestSeeded_SeedsDiffer(t *testing.T) {
 }
 
 // Debugging a failure often means rerunning it with more logging. The extra allocations trigger
-// additional garbage collections, which must not change the run.
+// additional garbage collections, and the timestamps read the clock. Neither may change the run.
 func TestSeeded_GarbageCollectionsDoNotChangeTheRun(t *testing.T) {
 	for seed := range suite.Size[uint64](1, 5) {
 		if quiet, noisy := run(t, seed, "everything"), run(t, seed, "noise"); quiet != noisy {

@@ -304,10 +304,13 @@ type logHandler struct {
 }
 
 func (l *logHandler) Enabled(_ context.Context, level slog.Level) bool {
+	// Logging reads the clock, which must not make a verbose run differ. Handle undoes the setting.
+	seeded.IgnoreClockReads(l.w.cfg.Verbose && level < slog.LevelInfo)
 	return l.w.cfg.Verbose || level >= slog.LevelInfo
 }
 
 func (l *logHandler) Handle(_ context.Context, r slog.Record) error {
+	defer seeded.IgnoreClockReads(false)
 	l.w.observer.logged(&r)
 	l.w.countAutoSplit(&r)
 	if attribute(&r, "reason").String() == metrics.ClosedBufferLimit.String() {

@@ -25,6 +25,8 @@ var seeded struct {
 
 	reads  int    // number of clock reads since the last goroutine switch
 	timers uint32 // number of timers created so far
+	// ignoresReads keeps clock reads from being counted, at most until the next goroutine switch.
+	ignoresReads bool
 
 	// interrupted is the goroutine that the current garbage collection suspended. The goroutines
 	// that the collection wakes up run before it resumes.
@@ -119,6 +121,7 @@ func seededPick(pp *p) {
 			// Each goroutine switch takes up to about 2 µs of simulated time.
 			faketime += int64(r & 2047)
 			seeded.reads = 0
+			seeded.ignoresReads = false
 			seeded.maps = seededNext(&r)
 			return
 		}
@@ -201,11 +204,17 @@ func seededIdle() bool {
 // goroutine switches, so a loop that polls the clock without yielding would never finish. To
 // prevent that, each read after the first 1,000 advances the clock by a microsecond.
 func seededClock() {
+	if seeded.ignoresReads {
+		return
+	}
 	seeded.reads++
 	if seeded.reads > 1000 {
 		faketime += 1000
 	}
 }
+
+//go:linkname seededIgnoreReads
+func seededIgnoreReads(ignore bool) { seeded.ignoresReads = ignore }
 
 // seededMachine is the runtime state of a Machine. A goroutine's machine is stored in its profiler
 // labels field, because new goroutines inherit that field from their parent.

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/prakashpandey/vegadb/sim/seeded"
 )
 
 // A record accumulates a hash of all the events in a run.
@@ -29,12 +31,17 @@ func (r *record) add(event ...any) {
 // then prints a hash of all events.
 func everything() { run(func() {}) }
 
-// noise is like everything, but generates extra garbage in each step, as a program with verbose
-// logging would.
+// noise is like everything, but generates extra garbage and reads the clock in each step, as a
+// program with verbose logging would.
 func noise() {
 	run(func() {
 		_ = fmt.Sprint(make([]byte, 3000))
 		garbage()
+		seeded.IgnoreClockReads(true)
+		for range 1100 {
+			_ = time.Now()
+		}
+		seeded.IgnoreClockReads(false)
 	})
 }
 
