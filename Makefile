@@ -308,7 +308,7 @@ test-kubernetes: $(KUBE_TOOLS)/bin/helm ## Test the Helm chart under a verified 
 ## Kubernetes cluster with three machines. Requires micromamba.
 ## Example: CONTEXT=kind-kind IMAGE=vegadb:test
 	PATH="$(KUBE_TOOLS)/bin:$$PATH" FROM=$(FROM) test/kubernetes/run.sh
-	PATH="$(KUBE_TOOLS)/bin:$$PATH" FROM=$(FROM) test/kubernetes/aliases.sh
+	PATH="$(KUBE_TOOLS)/bin:$$PATH" test/kubernetes/aliases.sh
 
 $(COMPOSE)/bin/docker-compose:
 	micromamba create -y -q -p $(COMPOSE) -c conda-forge docker-compose

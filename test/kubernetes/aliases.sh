@@ -2,6 +2,9 @@
 # Tests a release that includes the chart twice under different aliases, and checks that the
 # recovery tools work in pods with little memory. Run it with `make test-kubernetes`. See common.sh
 # for the environment variables.
+
+# Release 0.3.0 had the last chart that ignored aliases. Upgrading from it must not rename a database.
+FROM=491695903
 # shellcheck source=test/kubernetes/common.sh
 source "$(dirname "$0")/common.sh"
 
@@ -21,7 +24,7 @@ write_parent() {
 }
 upgrade() { helm upgrade shop "$work/shop" --reset-then-reuse-values --wait --timeout 10m "$@" >/dev/null; }
 
-step "install an alias with the last release's chart"
+step "install an alias with the chart of release 0.3.0"
 write_parent "$old_chart" cache
 helm install shop "$work/shop" --wait --timeout 10m \
 	--set "cache.image.repository=${OLD_IMAGE:-$IMAGE},cache.replicaCount=1,cache.extraArgs={--eviction=allkeys-lru}" >/dev/null
