@@ -15,7 +15,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 	"github.com/prakashpandey/vegadb/sim/seeded"
@@ -313,7 +312,7 @@ func (l *logHandler) Handle(_ context.Context, r slog.Record) error {
 	defer seeded.IgnoreClockReads(false)
 	l.w.observer.logged(&r)
 	l.w.countAutoSplit(&r)
-	if attribute(&r, "reason").String() == metrics.ClosedBufferLimit.String() {
+	if attribute(&r, "reason").String() == "buffer_limit" {
 		l.w.buffersRanOut = true
 	}
 	line := fmt.Sprintf("%11.6f %-5v%s %s", time.Since(l.w.began).Seconds(), r.Level, l.attrs, r.Message)
