@@ -3,6 +3,7 @@ package request
 import (
 	"cmp"
 	"errors"
+	"hash/maphash"
 	"math"
 	"math/rand/v2"
 	"runtime"
@@ -71,8 +72,8 @@ type Lister struct {
 	// PageMayGrow reports whether there is enough memory and time for a scan page to grow to the
 	// given size.
 	PageMayGrow func(bytes int) bool
-	// ReservesSteps makes KEYS and long scans charge for each step before they take it. Set it if any
-	// number of them can run at the same time, unless Remote is set.
+	// ReservesSteps makes a listing charge for each step before it copies the keys. It applies to KEYS,
+	// long scans and all remote listings. Set it if any number of them can run at the same time.
 	ReservesSteps bool
 	// Found, if not nil, is called for each matching key, without its database prefix.
 	Found func(key []byte)
@@ -92,23 +93,29 @@ type Lister struct {
 }
 
 // errNoMemoryForStep means that a step was not taken, because its keys could not be charged.
+// Execute reports it as ErrBuffersFull.
 var errNoMemoryForStep = errors.New("no memory for the next keys")
 
 // Execute runs cmd and writes its reply to w. If it returns an error, it has not written a reply.
-func (l *Lister) Execute(w *resp.Writer, cmd Command) error {
+func (l *Lister) Execute(w *resp.Writer, cmd Command) (err error) {
 	l.filter.Database = l.Database
 	defer l.list.Release(l.Account)
 	switch cmd.Spec.Tag {
 	case command.TagKeys:
-		return l.keys(w, cmd.Args)
+		err = l.keys(w, cmd.Args)
 	case command.TagScan:
-		return l.scan(w, cmd.Args)
+		err = l.scan(w, cmd.Args)
 	case command.TagClusterScan:
-		return l.clusterScan(w, cmd.Args)
+		err = l.clusterScan(w, cmd.Args)
 	case command.TagRandomKey:
-		return l.randomKey(w)
+		err = l.randomKey(w)
+	default:
+		err = l.listSlot(w, cmd.Args)
 	}
-	return l.listSlot(w, cmd.Args)
+	if err == errNoMemoryForStep {
+		return ErrBuffersFull
+	}
+	return err
 }
 
 // Sees reports whether an entry is visible to the caller, which means that it is in the selected
@@ -137,11 +144,22 @@ func (l *Lister) visit(e *store.Entry) {
 	}
 }
 
+// Expect announces that the current call to Walk will visit keys with a total size of at most the
+// given number of bytes. A remote source calls it when a page has arrived, so that the keys can be
+// charged without fetching the page again.
+func (l *Lister) Expect(bytes int) {
+	missing := bytes - l.remaining
+	if missing > 0 && l.list.Charge(l.Account, l.reserved+missing, 0) == nil {
+		l.reserved += missing
+		l.remaining += missing
+	}
+}
+
 // copyKeys visits approximately limit entries, copies their keys to l.buf, and advances the cursor.
 //
 // If reserves is set, it charges for the keys before it copies them. Their size is not known in
 // advance, and memory cannot be charged while a table is locked. A step that needs more than was
-// reserved is therefore repeated.
+// reserved is therefore repeated, unless the source has called Expect.
 func (l *Lister) copyKeys(cursor *uint64, limit int, reserves bool) error {
 	for visited := l.visited; ; l.visited = visited {
 		l.buf = l.buf[:0]
@@ -199,9 +217,6 @@ func (l *Lister) walk(cursor uint64, found func(key []byte), more func(next uint
 			}
 		}
 		failure := l.step(&cursor, math.MaxInt, true, found)
-		if failure == errNoMemoryForStep {
-			return ErrBuffersFull
-		}
 		err := cmp.Or(failure, l.list.Charge(l.Account, 0, l.OutputLimit))
 		if err != nil || cursor == 0 || !more(cursor) {
 			return err
@@ -283,7 +298,8 @@ func (l *Lister) page(onePartition bool) (next uint64, err error) {
 		from, before := next, l.list
 		// A scan must make progress even on a full node, so its smallest page needs no reservation.
 		mayUndo := from != l.Args.Cursor || stepSize > 1
-		reserves := mayUndo && count > maxShortScanCount
+		// A short local scan never waits, so only a few of them hold a page at any time.
+		reserves := mayUndo && (l.Remote || count > maxShortScanCount)
 		err := l.step(&next, min(count-*examined, stepSize), reserves, l.list.Add)
 		if err != nil && err != errNoMemoryForStep {
 			return 0, err
@@ -333,20 +349,28 @@ func (l *Lister) pageFits() bool {
 // databases or that the user may not see.
 func (l *Lister) randomKey(w *resp.Writer) error {
 	const maxVisited, sample = 1 << 20, 16
-	var keys []string
+	// Keys can be long, so keep only the chosen one (reservoir sampling), and the others' hashes.
+	var chosen []byte
+	var seen []uint64
+	seed := maphash.MakeSeed()
 	found := func(key []byte) {
-		if !slices.Contains(keys, string(key)) { // the walk may wrap around and revisit keys
-			keys = append(keys, string(key))
+		hash := maphash.Bytes(seed, key)
+		if slices.Contains(seen, hash) { // the walk may wrap around and revisit keys
+			return
+		}
+		seen = append(seen, hash)
+		if rand.IntN(len(seen)) == 0 {
+			chosen = append(chosen[:0], key...)
 		}
 	}
 	cursor, err := l.randomCursor()
 	// The walk starts in the middle, so it has covered every key only after reaching the end twice.
-	for visited, wraps := 0, 0; err == nil && len(keys) < sample && wraps < 2; visited += sample {
+	for visited, wraps := 0, 0; err == nil && len(seen) < sample && wraps < 2; visited += sample {
 		// Once some key has been found, settle for a smaller sample after freePartitions steps.
-		if visited+l.filter.Skipped >= maxVisited || (keys != nil && visited >= freePartitions*sample) {
+		if visited+l.filter.Skipped >= maxVisited || (seen != nil && visited >= freePartitions*sample) {
 			break
 		}
-		err = l.step(&cursor, sample, false, found)
+		err = l.step(&cursor, sample, l.Remote, found)
 		if cursor == 0 {
 			wraps++
 		}
@@ -354,10 +378,10 @@ func (l *Lister) randomKey(w *resp.Writer) error {
 	switch {
 	case err != nil:
 		return err
-	case keys == nil:
+	case seen == nil:
 		w.Null()
 	default:
-		w.BulkString(keys[rand.IntN(len(keys))])
+		w.Bulk(chosen)
 	}
 	return nil
 }

@@ -14,20 +14,24 @@ import (
 type longKeys struct {
 	KeySource
 	limit, charged int
+	beforeWalk     func(bytes int)
 	afterWalk      func()
 }
 
 func (k *longKeys) Walk(_ *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) uint64 {
-	const keys = 100
+	const keys, keyBytes = 100, 50_000
 	end := min(cursor+uint64(limit), keys)
+	k.beforeWalk(int(end-cursor) * keyBytes)
 	for range end - cursor {
-		visit(&store.Entry{Key: bytes.Repeat([]byte("k"), 50_000)})
+		visit(&store.Entry{Key: bytes.Repeat([]byte("k"), keyBytes)})
 	}
 	k.afterWalk()
 	return end % keys
 }
 
 func (k *longKeys) Failure() error { return nil }
+
+func (k *longKeys) KeyCounts(int) []int64 { return []int64{0} }
 
 func (k *longKeys) Give(n int) { k.charged -= n }
 
@@ -55,7 +59,7 @@ func TestLister_ChargesForKeysBeforeCopyingThem(t *testing.T) {
 		{keys, 0, 0, ErrBuffersFull},
 		{scan, 0, 1, nil},
 	} {
-		source := &longKeys{limit: test.limit}
+		source := &longKeys{limit: test.limit, beforeWalk: func(int) {}}
 		l := &Lister{
 			Source: source, Account: source, OutputLimit: 1 << 30, ReservesSteps: true,
 			Slots: func() *ring.Table { return slots }, PageMayGrow: func(int) bool { return true },
@@ -68,6 +72,44 @@ func TestLister_ChargesForKeysBeforeCopyingThem(t *testing.T) {
 		if err := l.Execute(new(resp.Writer), test.cmd); err != test.wantErr || l.list.N != test.want {
 			t.Errorf("%s with %d free bytes listed %d keys and returned %v, want %d and %v",
 				test.cmd.Args, test.limit, l.list.N, err, test.want, test.wantErr)
+		}
+	}
+}
+
+// A remote listing holds its keys while it waits for the next page, so even a short one must charge
+// for them. Doing so must not cost a second request for the same page.
+func TestLister_ChargesForEveryRemotePage(t *testing.T) {
+	scan := Command{Spec: &command.Spec{Tag: command.TagScan}, Args: resp.Args("SCAN", "0", "COUNT", "50")}
+	random := Command{Spec: &command.Spec{Tag: command.TagRandomKey}, Args: resp.Args("RANDOMKEY")}
+	for _, test := range []struct {
+		cmd                        Command
+		limit, wantKeys, wantPages int
+		wantErr                    error
+	}{
+		{scan, 1 << 30, 50, 1, nil},
+		{scan, 0, 1, 2, nil},
+		{random, 0, 0, 2, ErrBuffersFull},
+	} {
+		source := &longKeys{limit: test.limit}
+		l := &Lister{
+			Source: source, Account: source, OutputLimit: 1 << 30, Remote: true, ReservesSteps: true,
+			PageMayGrow: func(int) bool { return true },
+		}
+		pages := 0
+		source.beforeWalk = l.Expect
+		source.afterWalk = func() {
+			pages++
+			if len(l.buf) > source.charged+64<<10 {
+				t.Errorf("%s copied %d bytes, but charged only %d", test.cmd.Args, len(l.buf), source.charged)
+			}
+		}
+		err := l.Execute(new(resp.Writer), test.cmd)
+		if err != test.wantErr || l.list.N != test.wantKeys || pages != test.wantPages {
+			t.Errorf("%s with %d free bytes: got %d keys from %d pages and error %v, want %d, %d and %v",
+				test.cmd.Args, test.limit, l.list.N, pages, err, test.wantKeys, test.wantPages, test.wantErr)
+		}
+		if source.charged != 0 {
+			t.Errorf("%s left %d bytes charged", test.cmd.Args, source.charged)
 		}
 	}
 }

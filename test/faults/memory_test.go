@@ -234,14 +234,13 @@ func TestMemory_StaysBelowTheFormulaWithManyClients(t *testing.T) {
 	t.Run("single node", func(t *testing.T) { checkManyClients(t, startMeasured(t, 1)) })
 	// Few writes are executed, so the part of the formula that is specific to clusters stays
 	// unused.
-	if *lasting > 0 {
-		t.Run("cluster", func(t *testing.T) { checkManyClients(t, startMeasured(t, 3)) })
-	}
+	t.Run("cluster", func(t *testing.T) { checkManyClients(t, startMeasured(t, 3)) })
 }
 
 // checkManyClients applies one kind of memory-intensive load at a time from many connections that
 // never read their replies. The server must stay within the formula and keep serving another
-// client's small requests.
+// client's small requests. In a cluster, a load's requests can outlast its connections, so a peak
+// may be reported for the next load in alphabetical order.
 func checkManyClients(t *testing.T, m *measuredServer) {
 	clients := 60
 	if *lasting > 0 {
@@ -266,6 +265,8 @@ func checkManyClients(t *testing.T, m *measuredServer) {
 		"replies to writes": repeatCommand(4, "GETEX", "{m}string", "PERSIST"),
 		"key lists":         repeatCommand(2, "KEYS", "*"),
 		"long scans":        repeatCommand(2, "SCAN", "0", "COUNT", "5000"),
+		"short scans":       repeatCommand(2, "SCAN", "0", "COUNT", "1000"),
+		"random keys":       repeatCommand(2, "RANDOMKEY"),
 		"open transactions": append(repeatCommand(1, "MULTI"), repeatCommand(3, "SET", "k", element)...),
 		"replies to transactions": slices.Concat(repeatCommand(1, "MULTI"), repeatCommand(14, get...),
 			repeatCommand(1, "EXEC")),

@@ -65,7 +65,8 @@ func (f *call) executeCommand(ctx context.Context, w *resp.Writer) error {
 	// request-timeout to each page.
 	slots := c.Slots()
 	lister := &request.Lister{
-		Remote: true, Caller: caller, Account: c.client, Slots: func() *ring.Table { return slots },
+		Remote: true, ReservesSteps: true,
+		Caller: caller, Account: c.client, Slots: func() *ring.Table { return slots },
 		Commands: c.proxy.Commands, OutputLimit: c.proxy.Live.Current().OutputLimit,
 		PageMayGrow: func(bytes int) bool { return request.ListingFits(c.client, bytes) },
 	}
@@ -118,6 +119,7 @@ func (k *clusterKeys) Walk(_ *store.Filter, cursor uint64, limit int, visit func
 	req.Body = wire.AppendScan(nil, cursor, uint32(limit), k.prefix())
 	var body []byte
 	body, k.err = k.cluster.read(ctx, request.CursorPartition(cursor), &req)
+	k.lister.Expect(len(body))
 	var page wire.ScanPage
 	if k.err == nil {
 		k.err = page.Decode(wire.ScanKeysOnly, body)
