@@ -187,6 +187,9 @@ func (l *messages) publish(ctx context.Context, u *user) {
 	}
 	if l.w.cfg.sendsBursts() && u.rng.IntN(40) == 0 {
 		l.w.countEvent("pubsub: burst")
+		if c.to != l.router && l.calm() && u.rng.IntN(2) == 0 {
+			l.delayRouter()
+		}
 		for range burstBuffers / 4 / usualLimit {
 			pipeline = resp.AppendCommand(pipeline, []string{"publish", "burst", strings.Repeat("x", usualLimit)})
 			awaited = append(awaited, nil)
@@ -204,6 +207,20 @@ func (l *messages) publish(ctx context.Context, u *user) {
 		} else if m != nil && m.form == "command" && l.calm() {
 			l.w.fail("pubsub rule 8, no needless error: %v returned %+v", m, received)
 		}
+	}
+}
+
+// delayRouter briefly delays the router's requests, so that a burst replaces the nodes' whole
+// history between two of its pulls. The delay is far below every timeout, and is not a fault.
+func (l *messages) delayRouter() {
+	const delay = 50 * time.Millisecond
+	// The router's first subscription adds a new channel, which is not protected from a burst.
+	if !slices.ContainsFunc(l.subscriptions, func(s *subscription) bool { return s.server == l.router }) {
+		return
+	}
+	l.w.countEvent("pubsub: burst during a router's delay")
+	for _, m := range l.w.present() {
+		time.AfterFunc(delay, l.w.changePath(l.router.address, m.address, simnet.Path{Latency: delay}))
 	}
 }
 
