@@ -43,7 +43,7 @@ func (s *Shared) recordClose(ses *Session, reason metrics.CloseReason, err error
 		return // QUIT is normal, so it is not logged
 	}
 	s.Logger.Info("connection closed",
-		"remote", ses.RemoteAddr, "client", ses.ID, "reason", reason.String(), "err", err)
+		"remote", FormatAddr(ses.RemoteAddr), "client", ses.ID, "reason", reason.String(), "err", err)
 }
 
 // recordEnd counts a connection that was closed without a call to recordClose.

@@ -162,7 +162,7 @@ func (s *Shared) NoteSlow(ses *Session, c metrics.LoggedCommand, took time.Durat
 	}
 	if skipped, ok := s.SlowLog.MayLog(c.At); ok { // omit the arguments, which may be secret
 		s.Logger.Warn("slow command", "command", c.Command, "took", took.Round(time.Millisecond),
-			"client", ses.ID, "remote", ses.RemoteAddr, "others_not_logged", skipped)
+			"client", ses.ID, "remote", FormatAddr(ses.RemoteAddr), "others_not_logged", skipped)
 	}
 }
 
