@@ -97,6 +97,17 @@ func (c *shardedCluster) Forward(ctx context.Context, p int, req *wire.Request, 
 	return err
 }
 
+// advanceClock shifts the times of a node's events by d. The feeds read the origin with their locks
+// held, so it takes all of them.
+func advanceClock(node *Hub, d time.Duration) {
+	feeds := &node.feeds
+	for i := range feeds.all {
+		feeds.all[i].mu.Lock()
+		defer feeds.all[i].mu.Unlock()
+	}
+	feeds.origin = feeds.origin.Add(-d)
+}
+
 // write changes a stored key on both nodes.
 func (c *shardedCluster) write(key string) {
 	c.lastVersion++
@@ -217,7 +228,7 @@ func runCachingClients(t *testing.T, seed uint64) {
 		func() { // the clocks of the nodes jump relative to the router's, in either direction
 			synctest.Wait()
 			for _, node := range cluster.nodes {
-				node.feeds.origin = node.feeds.origin.Add(time.Duration(rng.IntN(3)-1) * time.Second)
+				advanceClock(node, time.Duration(1-rng.IntN(3))*time.Second)
 			}
 		},
 		func() { cluster.write(strings.Repeat("x", maxFeedBytes)) }, // overflows a feed
@@ -278,7 +289,7 @@ func runCachingClients(t *testing.T, seed uint64) {
 // the key is not in the filter yet. The client must still receive an invalidation promptly.
 func TestRelay_RewindsToAChangeThatWasSkipped(t *testing.T) {
 	shiftClock := func(d time.Duration) func(*testing.T, *shardedCluster) {
-		return func(_ *testing.T, c *shardedCluster) { c.nodes[0].feeds.origin = c.nodes[0].feeds.origin.Add(-d) }
+		return func(_ *testing.T, c *shardedCluster) { advanceClock(c.nodes[0], d) }
 	}
 	addPrefix := func(prefix string) func(*testing.T, *shardedCluster) {
 		return func(t *testing.T, c *shardedCluster) {
