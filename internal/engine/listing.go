@@ -2,6 +2,7 @@ package engine
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"sync"
 
@@ -153,6 +154,30 @@ func (e *Engine) listLater(r *request.Request, prepared []partition.PreparedTran
 			saved.Now = e.Node.Now()
 		}
 		return list(&saved.Request, later)
+	}
+}
+
+// whenReplyFits returns a task that runs list and charges for its reply. If the buffers are too full
+// for the reply, the task discards it, waits for memory and runs list again.
+func (c *conn) whenReplyFits(list task) task {
+	return func(later *request.Reply) error {
+		ctx, cancel := context.WithTimeout(context.Background(), request.MaxBufferWait)
+		defer cancel()
+		for {
+			if err := list(later); err != nil {
+				return err
+			}
+			size := len(later.W.Buf)
+			if size <= later.Charged || request.ListingFits(c.client, size) {
+				c.client.ChargeOutput(&later.Charged, size)
+				return nil
+			}
+			later.W.Buf = nil
+			c.client.ChargeOutput(&later.Charged, 0)
+			if !c.client.AwaitBuffers(ctx, size, &later.Charged) {
+				return request.ErrBuffersFull
+			}
+		}
 	}
 }
 

@@ -34,9 +34,11 @@ func (c *conn) executeOther(r *request.Request, out *request.Reply) (pending boo
 	if background == nil {
 		return false
 	}
+	if r.MayListFewerKeys() {
+		background = c.whenReplyFits(background)
+	}
 	later := c.client.Defer()
 	slot := c.plan.Slot
-	isScan := r.IsScan()
 	later.Step = taskStep{c}
 	c.engine.Background.Go(func() {
 		start := time.Now()
@@ -47,7 +49,7 @@ func (c *conn) executeOther(r *request.Request, out *request.Reply) (pending boo
 		later.Runs = request.Runs{Count: 1, Time: time.Since(start)}
 		// Count the reply against the buffer limit. If the buffers are full, a large reply is
 		// replaced with an error.
-		later.ChargeListing(c.client, isScan)
+		later.ChargeListing(c.client)
 		later.Done()
 	})
 	return true

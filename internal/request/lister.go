@@ -93,29 +93,23 @@ type Lister struct {
 }
 
 // errNoMemoryForStep means that a step was not taken, because its keys could not be charged.
-// Execute reports it as ErrBuffersFull.
 var errNoMemoryForStep = errors.New("no memory for the next keys")
 
 // Execute runs cmd and writes its reply to w. If it returns an error, it has not written a reply.
-func (l *Lister) Execute(w *resp.Writer, cmd Command) (err error) {
+func (l *Lister) Execute(w *resp.Writer, cmd Command) error {
 	l.filter.Database = l.Database
 	defer l.list.Release(l.Account)
 	switch cmd.Spec.Tag {
 	case command.TagKeys:
-		err = l.keys(w, cmd.Args)
+		return l.keys(w, cmd.Args)
 	case command.TagScan:
-		err = l.scan(w, cmd.Args)
+		return l.scan(w, cmd.Args)
 	case command.TagClusterScan:
-		err = l.clusterScan(w, cmd.Args)
+		return l.clusterScan(w, cmd.Args)
 	case command.TagRandomKey:
-		err = l.randomKey(w)
-	default:
-		err = l.listSlot(w, cmd.Args)
+		return l.randomKey(w)
 	}
-	if err == errNoMemoryForStep {
-		return ErrBuffersFull
-	}
-	return err
+	return l.listSlot(w, cmd.Args)
 }
 
 // Sees reports whether an entry is visible to the caller, which means that it is in the selected
@@ -217,6 +211,9 @@ func (l *Lister) walk(cursor uint64, found func(key []byte), more func(next uint
 			}
 		}
 		failure := l.step(&cursor, math.MaxInt, true, found)
+		if failure == errNoMemoryForStep {
+			return ErrBuffersFull
+		}
 		err := cmp.Or(failure, l.list.Charge(l.Account, 0, l.OutputLimit))
 		if err != nil || cursor == 0 || !more(cursor) {
 			return err
@@ -348,7 +345,8 @@ func (l *Lister) pageFits() bool {
 // gap in the table. It gives up after skipping about a million entries that belong to other
 // databases or that the user may not see.
 func (l *Lister) randomKey(w *resp.Writer) error {
-	const maxVisited, sample = 1 << 20, 16
+	const maxVisited = 1 << 20
+	sample := 16
 	// Keys can be long, so keep only the chosen one (reservoir sampling), and the others' hashes.
 	var chosen []byte
 	var seen []uint64
@@ -370,8 +368,11 @@ func (l *Lister) randomKey(w *resp.Writer) error {
 		if visited+l.filter.Skipped >= maxVisited || (seen != nil && visited >= freePartitions*sample) {
 			break
 		}
-		err = l.step(&cursor, sample, l.Remote, found)
-		if cursor == 0 {
+		err = l.step(&cursor, sample, l.Remote && sample > 1, found)
+		if err == errNoMemoryForStep { // settle for the first key, which needs no reservation
+			err = nil
+			sample = 1
+		} else if cursor == 0 {
 			wraps++
 		}
 	}
@@ -404,8 +405,8 @@ func (l *Lister) randomCursor() (uint64, error) {
 	// partition's hash table. Take one step to obtain a cursor that contains the tag, and then
 	// replace its offset.
 	start := uint64(partition) << CursorBits
-	cursor := start
-	err := l.step(&cursor, 1, false, func([]byte) {})
+	cursor := l.Source.Walk(&l.filter, start, 1, func(*store.Entry) {})
+	err := l.Source.Failure()
 	if cursor&startedBit == 0 || CursorPartition(cursor) != partition { // the step reached the partition's end
 		return start, err
 	}

@@ -84,17 +84,19 @@ func TestLister_ChargesForEveryRemotePage(t *testing.T) {
 	for _, test := range []struct {
 		cmd                        Command
 		limit, wantKeys, wantPages int
-		wantErr                    error
 	}{
-		{scan, 1 << 30, 50, 1, nil},
-		{scan, 0, 1, 2, nil},
-		{random, 0, 0, 2, ErrBuffersFull},
+		{scan, 1 << 30, 50, 1},
+		// Without memory, both commands discard a large page and settle for a single key.
+		{scan, 0, 1, 2},
+		{random, 0, 1, 3},
 	} {
 		source := &longKeys{limit: test.limit}
 		l := &Lister{
 			Source: source, Account: source, OutputLimit: 1 << 30, Remote: true, ReservesSteps: true,
 			PageMayGrow: func(int) bool { return true },
 		}
+		keys := 0
+		l.Found = func([]byte) { keys++ }
 		pages := 0
 		source.beforeWalk = l.Expect
 		source.afterWalk = func() {
@@ -104,9 +106,9 @@ func TestLister_ChargesForEveryRemotePage(t *testing.T) {
 			}
 		}
 		err := l.Execute(new(resp.Writer), test.cmd)
-		if err != test.wantErr || l.list.N != test.wantKeys || pages != test.wantPages {
-			t.Errorf("%s with %d free bytes: got %d keys from %d pages and error %v, want %d, %d and %v",
-				test.cmd.Args, test.limit, l.list.N, pages, err, test.wantKeys, test.wantPages, test.wantErr)
+		if err != nil || keys != test.wantKeys || pages != test.wantPages {
+			t.Errorf("%s with %d free bytes: got %d keys from %d pages and error %v, want %d keys from %d pages",
+				test.cmd.Args, test.limit, keys, pages, err, test.wantKeys, test.wantPages)
 		}
 		if source.charged != 0 {
 			t.Errorf("%s left %d bytes charged", test.cmd.Args, source.charged)

@@ -56,14 +56,15 @@ func ParseScan(args [][]byte) (s Scan, err *resp.Error) {
 	return s, err
 }
 
-// IsScan reports whether r is a single SCAN or CLUSTERSCAN command, with any COUNT. Unlike KEYS,
-// these commands return a cursor, so they can end a page early if memory is short.
-func (r *Request) IsScan() bool {
+// MayListFewerKeys reports whether r is a single RANDOMKEY, or a SCAN or CLUSTERSCAN with any COUNT.
+// Unlike KEYS, these commands can settle for one key if memory is short. If even that does not fit,
+// they wait like a read of a large value instead of failing.
+func (r *Request) MayListFewerKeys() bool {
 	if r.Form != Single {
 		return false
 	}
 	tag := r.FirstSpec().Tag
-	return tag == command.TagScan || tag == command.TagClusterScan
+	return tag == command.TagScan || tag == command.TagClusterScan || tag == command.TagRandomKey
 }
 
 // IsLongScan reports whether the arguments of SCAN or CLUSTERSCAN specify such a large COUNT that

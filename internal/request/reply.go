@@ -117,9 +117,9 @@ func ListingFits(client Client, bytes int) bool {
 
 // ChargeListing is like Charge, but for a read-only request whose reply size was not known in
 // advance, such as KEYS. If the buffers are full, it replaces a large reply with ErrBuffersFull.
-// Scan pages are exempt, because a scan checks ListingFits as its page grows.
-func (r *Reply) ChargeListing(client Client, isScan bool) {
-	if !isScan && !ListingFits(client, len(r.W.Buf)) {
+// A reply for which the memory has already been charged is always kept.
+func (r *Reply) ChargeListing(client Client) {
+	if len(r.W.Buf) > r.Charged && !ListingFits(client, len(r.W.Buf)) {
 		r.W.Buf = nil
 		r.Err = ErrBuffersFull
 	}

@@ -24,6 +24,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
@@ -237,16 +238,15 @@ func TestMemory_StaysBelowTheFormulaWithManyClients(t *testing.T) {
 	t.Run("cluster", func(t *testing.T) { checkManyClients(t, startMeasured(t, 3)) })
 }
 
+var fewClients = regexp.MustCompile(`connected_clients:\d\r`)
+
 // checkManyClients applies one kind of memory-intensive load at a time from many connections that
 // never read their replies. The server must stay within the formula and keep serving another
-// client's small requests. In a cluster, a load's requests can outlast its connections, so a peak
-// may be reported for the next load in alphabetical order.
+// client's small requests.
 func checkManyClients(t *testing.T, m *measuredServer) {
 	clients := 60
 	if *lasting > 0 {
-		// buffer-limit allows 682 connections, but connections from earlier loads may still be
-		// closing.
-		clients = 200
+		clients = 200 // buffer-limit allows 682
 	}
 	m.run(append(fillKey("{m}string"), fillKey("{m}hash")...)...)
 	get := []string{"GET", "{m}string"}
@@ -255,19 +255,29 @@ func checkManyClients(t *testing.T, m *measuredServer) {
 	for i := range 60 {
 		m.run([]string{"SET", key + strconv.Itoa(i), ""})
 	}
+	// Even a single key can be too large to hold for every client at once.
+	for i := range 3 {
+		if m.run([]string{"SELECT", "1"}, []string{"SET", element + strconv.Itoa(i), ""}) != 2 {
+			t.Fatal(*m.lastError.Load())
+		}
+	}
+	onLongest := func(words ...string) [][]string { return [][]string{{"SELECT", "1"}, words, words} }
 	repeatCommand := func(n int, words ...string) [][]string { return slices.Repeat([][]string{words}, n) }
 	repeatWord := func(n int, word string) []string { return slices.Repeat([]string{word}, n) }
 	const script = "local t = {} for i = 1, 40 do t[i] = ('x'):rep(1e5) end return t"
 	// Each entry lists the requests that every connection sends.
 	loads := map[string][][]string{
-		"unread replies":    repeatCommand(40, get...),
-		"large replies":     repeatCommand(2, append([]string{"HMGET", "{m}hash"}, repeatWord(14, "a")...)...),
-		"replies to writes": repeatCommand(4, "GETEX", "{m}string", "PERSIST"),
-		"key lists":         repeatCommand(2, "KEYS", "*"),
-		"long scans":        repeatCommand(2, "SCAN", "0", "COUNT", "5000"),
-		"short scans":       repeatCommand(2, "SCAN", "0", "COUNT", "1000"),
-		"random keys":       repeatCommand(2, "RANDOMKEY"),
-		"open transactions": append(repeatCommand(1, "MULTI"), repeatCommand(3, "SET", "k", element)...),
+		"unread replies":         repeatCommand(40, get...),
+		"large replies":          repeatCommand(2, append([]string{"HMGET", "{m}hash"}, repeatWord(14, "a")...)...),
+		"replies to writes":      repeatCommand(4, "GETEX", "{m}string", "PERSIST"),
+		"key lists":              repeatCommand(2, "KEYS", "*"),
+		"long scans":             repeatCommand(2, "SCAN", "0", "COUNT", "5000"),
+		"short scans":            repeatCommand(2, "SCAN", "0", "COUNT", "1000"),
+		"random keys":            repeatCommand(2, "RANDOMKEY"),
+		"short scans, long keys": onLongest("SCAN", "0"),
+		"long scans, long keys":  onLongest("SCAN", "0", "COUNT", "5000"),
+		"random long keys":       onLongest("RANDOMKEY"),
+		"open transactions":      append(repeatCommand(1, "MULTI"), repeatCommand(3, "SET", "k", element)...),
 		"replies to transactions": slices.Concat(repeatCommand(1, "MULTI"), repeatCommand(14, get...),
 			repeatCommand(1, "EXEC")),
 		"watched keys": repeatCommand(20, "WATCH", key),
@@ -300,6 +310,13 @@ func checkManyClients(t *testing.T, m *measuredServer) {
 		for _, conn := range conns {
 			conn.Close()
 		}
+		// Requests can outlast their connections, and must not be blamed on the next load.
+		suite.Eventually(t, "the connections are closed", func() bool {
+			info := m.send([]string{"INFO", "clients"})
+			defer info.Close()
+			reply, _ := info.TryReceive()
+			return fewClients.MatchString(reply)
+		})
 		m.check(name)
 	}
 }

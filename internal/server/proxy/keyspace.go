@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/glob"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -70,12 +71,14 @@ func (f *call) executeCommand(ctx context.Context, w *resp.Writer) error {
 		Commands: c.proxy.Commands, OutputLimit: c.proxy.Live.Current().OutputLimit,
 		PageMayGrow: func(bytes int) bool { return request.ListingFits(c.client, bytes) },
 	}
-	lister.Source = &clusterKeys{ctx: ctx, cluster: c.cluster, lister: lister, level: caller.Level}
+	lister.Source = &clusterKeys{
+		ctx: ctx, cluster: c.cluster, client: c.client, charged: &f.charged, lister: lister, level: caller.Level,
+	}
 	if err := lister.Execute(w, cmd); err != nil {
 		return err
 	}
-	// A scan checks the free memory itself, as its page grows.
-	if cmd.Spec.Tag != command.TagScan && !request.ListingFits(c.client, len(w.Buf)) {
+	// A scan checks the free memory itself, as its page grows, and a random key fits in its last page.
+	if cmd.Spec.Tag == command.TagKeys && !request.ListingFits(c.client, len(w.Buf)) {
 		return request.ErrBuffersFull
 	}
 	return nil
@@ -98,9 +101,13 @@ func (c *ConnBackend) publish(ctx context.Context, w *resp.Writer, cmd request.C
 type clusterKeys struct {
 	ctx     context.Context
 	cluster *Cluster
+	client  request.Client
 	lister  *request.Lister
 	level   wire.Consistency
 	err     error
+	// charged is the call's charge for its reply. Until the reply exists, it covers the latest page.
+	charged *int
+	dropped int // size of the latest page if it was discarded for lack of memory
 }
 
 // Walk fetches one page of keys. It always queries the leader, regardless of the connection's
@@ -118,7 +125,7 @@ func (k *clusterKeys) Walk(_ *store.Filter, cursor uint64, limit int, visit func
 	}
 	req.Body = wire.AppendScan(nil, cursor, uint32(limit), k.prefix())
 	var body []byte
-	body, k.err = k.cluster.read(ctx, request.CursorPartition(cursor), &req)
+	body, k.err = k.fetch(ctx, request.CursorPartition(cursor), &req)
 	k.lister.Expect(len(body))
 	var page wire.ScanPage
 	if k.err == nil {
@@ -133,6 +140,34 @@ func (k *clusterKeys) Walk(_ *store.Filter, cursor uint64, limit int, visit func
 		}
 	}
 	return page.NextCursor
+}
+
+// fetch requests a page. Like the reply to any other read, a large page that arrives while the buffers
+// are full is discarded, and requested again once there is memory for it.
+func (k *clusterKeys) fetch(ctx context.Context, partition int, req *wire.Request) ([]byte, error) {
+	ctx = nodeclient.WithReserver(ctx, k)
+	for {
+		k.dropped = 0
+		body, err := k.cluster.read(ctx, partition, req)
+		if err != nil || k.dropped == 0 {
+			return body, err
+		}
+		k.client.ChargeOutput(k.charged, 0) // listings must not wait for each other's pages
+		if !k.client.AwaitBuffers(ctx, k.dropped, k.charged) {
+			return nil, request.ErrBuffersFull
+		}
+	}
+}
+
+// ReserveReply implements nodeclient.Reserver.
+func (k *clusterKeys) ReserveReply(size int) bool {
+	if size > *k.charged && k.client.ReplyMustWait(size) {
+		k.dropped = size
+		return false
+	}
+	k.dropped = 0
+	k.client.ChargeOutput(k.charged, size)
+	return true
 }
 
 func (k *clusterKeys) Failure() error { return k.err }
