@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -284,5 +285,74 @@ func (n *startingNode) requestEveryPage() {
 			n.t.Errorf("%s during recovery = %d %.200q, want no stored data and a node that is not ready",
 				request, reply.StatusCode, body)
 		}
+	}
+}
+
+// absentSeed is a network on which every connection attempt fails until answers is set. It then leads
+// to the admin port, which is not a valid seed.
+type absentSeed struct {
+	network.Network
+	adminAddr string
+	listeners int
+	answers   atomic.Bool
+}
+
+func (s *absentSeed) Listen(address string, keepAlive net.KeepAliveConfig) (net.Listener, error) {
+	ln, err := s.Network.Listen(address, keepAlive)
+	s.listeners++
+	if s.listeners == 2 && err == nil { // the first listener only probes the client port
+		s.adminAddr = ln.Addr().String()
+	}
+	return ln, err
+}
+
+func (s *absentSeed) Dial(ctx context.Context, _ string, keepAlive net.KeepAliveConfig) (net.Conn, error) {
+	if !s.answers.Load() {
+		return nil, io.ErrClosedPipe
+	}
+	return s.Network.Dial(ctx, s.adminAddr, keepAlive)
+}
+
+// A new node may wait for its seeds indefinitely, before it has a data directory or any users. A
+// supervisor must be able to tell it from a process that hangs.
+func TestLaunch_AnswersHealthChecksWhileItWaitsForItsSeeds(t *testing.T) {
+	t.Parallel()
+	cfg := app.Config{Server: config.Default()}
+	cfg.Addr = "127.0.0.1:0"
+	cfg.PeerAddr = "127.0.0.1:0"
+	cfg.DataDir = t.TempDir()
+	cfg.ClusterSecretFile = filepath.Join(t.TempDir(), "secret")
+	if err := os.WriteFile(cfg.ClusterSecretFile, []byte(strings.Repeat("ab", 32)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cfg.AdminAddr = "127.0.0.1:0"
+	cfg.Join = "127.0.0.1:1" // see absentSeed
+	seed := &absentSeed{Network: network.OS()}
+	cfg.Machine = &node.Machine{Network: seed}
+	client := &http.Client{Timeout: 20 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+	get := func(path string) string {
+		reply, err := client.Get("http://" + seed.adminAddr + path)
+		if err != nil {
+			return err.Error()
+		}
+		defer reply.Body.Close()
+		body, _ := io.ReadAll(reply.Body)
+		return fmt.Sprint(reply.StatusCode, " ", strings.TrimSpace(string(body)))
+	}
+	cfg.OnWaitForCluster = sync.OnceFunc(func() {
+		const joining = "503 joining the cluster"
+		for path, want := range map[string]string{"/healthz": "200 ok", "/readyz": joining, "/metrics": joining} {
+			if got := get(path); got != want {
+				t.Errorf("GET %s = %s, want %s", path, got, want)
+			}
+		}
+		// End the wait.
+		seed.answers.Store(true)
+	})
+	if _, err := app.Launch(cfg); err == nil || !strings.Contains(err.Error(), "cannot join a cluster") {
+		t.Fatalf("Launch() = %v, want a failure to join", err)
+	}
+	if got := get("/healthz"); got == "200 ok" {
+		t.Error("the admin port is still open after Launch has failed")
 	}
 }

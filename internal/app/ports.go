@@ -2,6 +2,7 @@ package app
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -13,6 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/network"
 	"github.com/prakashpandey/vegadb/internal/base/version"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/server"
 	"github.com/prakashpandey/vegadb/internal/server/admin"
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
@@ -72,13 +74,20 @@ func (p *ports) bind() (err error) {
 	if err != nil {
 		return fmt.Errorf("cannot serve HTTP on --admin-addr %s: %w", c.AdminAddr, err)
 	}
+	var adminTLS *tls.Config
+	if c.AdminTLS {
+		adminTLS = p.certs[clientPort].ConfigForAnyClient()
+	}
+	p.admin = admin.Serve(p.adminLn, adminTLS, p.logger, stats.State{Joining: c.Join != ""})
 	return nil
 }
 
-// unbind closes the admin listener opened by bind.
+// unbind closes the admin port opened by bind, without waiting for its clients.
 func (p *ports) unbind() {
-	if p.adminLn != nil {
-		p.adminLn.Close()
+	if p.admin != nil {
+		ctx, cancel := context.WithCancel(context.Background())
+		cancel()
+		p.admin.Close(ctx)
 	}
 }
 
@@ -114,8 +123,8 @@ func (p *ports) serveClients(o server.Options) error {
 	return nil
 }
 
-// serveAdmin fills in the options that nodes and routers share, and starts serving on the admin
-// port if there is one.
+// serveAdmin fills in the options that nodes and routers share, and starts serving all paths of the
+// admin port if there is one.
 func (p *ports) serveAdmin(o admin.Options) {
 	if p.adminLn == nil {
 		return
@@ -125,11 +134,7 @@ func (p *ports) serveAdmin(o admin.Options) {
 	if !p.settings.DebugEndpoints {
 		o.Profiles = nil
 	}
-	o.Logger = p.logger
-	if p.settings.AdminTLS {
-		o.TLS = p.certs[clientPort].ConfigForAnyClient()
-	}
-	p.admin = admin.Serve(p.adminLn, o)
+	p.admin.Attach(o)
 }
 
 // watchCertificates starts goroutines that watch the certificate files for changes. The returned

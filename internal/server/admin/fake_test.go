@@ -2,7 +2,6 @@ package admin
 
 import (
 	"fmt"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -91,7 +90,7 @@ func get(t *testing.T, h http.Handler, path, name, password string, header ...st
 // options returns Options that serve the statistics of s, without authentication or a console.
 func options(s Source) Options {
 	return Options{State: s.State, Stats: func() any { return s.Facts() }, Metrics: NodeMetrics(s),
-		ProcessMetrics: process.WriteMetrics, Logger: slog.New(slog.DiscardHandler)}
+		ProcessMetrics: process.WriteMetrics}
 }
 
 // threeUsers returns the users ann (admin), wes (read-write) and rea (read-only). Each user's

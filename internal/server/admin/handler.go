@@ -30,6 +30,14 @@ type handler struct {
 	scrapes chan struct{} // holds one element for each request for /metrics that is in progress
 }
 
+// newStartupHandler returns a handler for a process that has neither statistics nor users yet.
+func newStartupHandler(state stats.State) *handler {
+	h := &handler{opts: Options{State: func() stats.State { return state }}}
+	h.mux.HandleFunc("GET /healthz", h.health)
+	h.mux.HandleFunc("/", h.ready) // responds with 503 Service Unavailable
+	return h
+}
+
 func newHandler(o Options) *handler {
 	h := &handler{opts: o, scrapes: make(chan struct{}, maxScrapes)}
 	h.mux.HandleFunc("GET /healthz", h.health)

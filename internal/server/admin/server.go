@@ -35,8 +35,6 @@ type Options struct {
 	Hosts   []string      // allowed host names, besides localhost and IP addresses
 	Users   *auth.Users   // nil disables authentication
 	Limiter *auth.Limiter // nil disables the limit on failed logins
-	TLS     *tls.Config   // nil for plain HTTP
-	Logger  *slog.Logger
 	// Profiles serves /debug/pprof/, and ProcessMetrics writes additional metrics in the Prometheus
 	// text format. Both are optional. The binaries take them from package process.
 	Profiles       http.Handler
@@ -52,41 +50,47 @@ type Console interface {
 
 // HTTP is a running admin server.
 type HTTP struct {
-	server *http.Server
-	done   chan struct{} // closed when server.Serve has returned
-	err    error         // set before done is closed
+	server  *http.Server
+	handler atomic.Pointer[handler]
+	done    chan struct{} // closed when server.Serve has returned
+	err     error         // set before done is closed
 }
 
-// Serve starts serving on ln in the background and returns immediately. Call Close to stop the
-// server and close ln.
-func Serve(ln net.Listener, o Options) *HTTP {
-	h := &HTTP{
-		server: &http.Server{
-			Handler:           newHandler(o),
-			ReadHeaderTimeout: headerTimeout,
-			ReadTimeout:       readTimeout,
-			WriteTimeout:      writeTimeout,
-			IdleTimeout:       idleTimeout,
-			MaxHeaderBytes:    maxHeaderBytes,
-			ConnState:         limitConnections(),
-			ErrorLog:          slog.NewLogLogger(o.Logger.Handler(), slog.LevelDebug),
-		},
-		done: make(chan struct{}),
+// Serve starts serving on ln in the background and returns immediately. It uses plain HTTP if config
+// is nil. Until Attach is called, it answers only health checks, and reports the given state. Call
+// Close to stop the server and close ln.
+func Serve(ln net.Listener, config *tls.Config, logger *slog.Logger, starting stats.State) *HTTP {
+	h := &HTTP{done: make(chan struct{})}
+	h.handler.Store(newStartupHandler(starting))
+	h.server = &http.Server{
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			h.handler.Load().ServeHTTP(w, r)
+		}),
+		ReadHeaderTimeout: headerTimeout,
+		ReadTimeout:       readTimeout,
+		WriteTimeout:      writeTimeout,
+		IdleTimeout:       idleTimeout,
+		MaxHeaderBytes:    maxHeaderBytes,
+		ConnState:         limitConnections(),
+		ErrorLog:          slog.NewLogLogger(logger.Handler(), slog.LevelDebug),
 	}
 
-	if o.TLS != nil {
-		ln = tls.NewListener(ln, o.TLS)
+	if config != nil {
+		ln = tls.NewListener(ln, config)
 	}
 	go func() {
 		defer close(h.done)
 		err := h.server.Serve(ln)
 		if !errors.Is(err, http.ErrServerClosed) {
 			h.err = err
-			o.Logger.Error("the admin server stopped unexpectedly", "error", err)
+			logger.Error("the admin server stopped unexpectedly", "error", err)
 		}
 	}()
 	return h
 }
+
+// Attach makes the server serve all paths, with the data from o.
+func (h *HTTP) Attach(o Options) { h.handler.Store(newHandler(o)) }
 
 // Close stops accepting connections and waits for active requests to finish. When ctx is done, it
 // closes any connections that remain.

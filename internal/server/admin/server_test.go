@@ -3,12 +3,15 @@ package admin
 import (
 	"context"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"testing"
 	"time"
 
 	"go.uber.org/goleak"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
 // serve starts an admin server on a free local port, and returns the server and its address.
@@ -18,7 +21,9 @@ func serve(t *testing.T, o Options) (*HTTP, string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return Serve(ln, o), ln.Addr().String()
+	h := Serve(ln, nil, slog.New(slog.DiscardHandler), stats.State{})
+	h.Attach(o)
+	return h, ln.Addr().String()
 }
 
 func TestServe_RespondsUntilClosedAndDoesNotLeakGoroutines(t *testing.T) {
