@@ -16,6 +16,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/spf13/pflag"
 
@@ -297,6 +298,16 @@ func checkManyClients(t *testing.T, m *measuredServer) {
 	for _, name := range slices.Sorted(maps.Keys(loads)) {
 		conns := make([]net.Conn, clients)
 		var sending sync.WaitGroup
+		// Pause the server briefly, so that it finds many requests at once, as it does on a busy machine.
+		if err := m.node.Pause(); err != nil {
+			t.Fatal(err)
+		}
+		sending.Go(func() {
+			time.Sleep(200 * time.Millisecond)
+			if err := m.node.Resume(); err != nil {
+				t.Error(err)
+			}
+		})
 		for i := range conns {
 			sending.Go(func() { conns[i] = m.send(loads[name]...) })
 		}

@@ -77,6 +77,11 @@ func (f *call) executeLocally() {
 	a.out.Err = e.backend.Admit(r)
 	if a.out.Err != nil || !e.backend.Execute(r, &a.out) {
 		a.out.Step = nil
+		// Account for a large reply now. Many other connections may execute their requests before this
+		// one receives its post.
+		if size := len(a.body.Buf); size > request.SmallReplyBytes && !f.ReserveReply(size) {
+			a.body.Buf = nil
+		}
 		c.post(f)
 	}
 	// Do not pin the call's memory.
