@@ -16,6 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 	"github.com/prakashpandey/vegadb/internal/types"
+	"github.com/prakashpandey/vegadb/sim/seeded"
 )
 
 // maxEvents is the maximum number of events recorded in a run. Further events are discarded.
@@ -57,7 +58,13 @@ func (w *World) observe() {
 	w.net.Tap(o.segment)
 }
 
-func (o *observer) now() time.Duration { return time.Since(o.w.began) }
+// now returns the time since the run began. The read is not counted, because it could otherwise advance
+// the clock.
+func (o *observer) now() time.Duration {
+	seeded.IgnoreClockReads(true)
+	defer seeded.IgnoreClockReads(false)
+	return time.Since(o.w.began)
+}
 
 // add records an event at the current time. place is the number of the node or client, or 0 for the
 // whole cluster.
