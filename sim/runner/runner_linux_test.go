@@ -96,14 +96,9 @@ func TestSplit_EveryKindOfAutomaticSplitSurvivesFaults(t *testing.T) {
 	// With a high request rate, it must also split because of size and load.
 	const flags = "-partitions 1 -faults kill,links -features auto-splits"
 	passUntil(t, suite.Size(2, 5), flags+",zones -nodes 6", "split for balance")
-	busy := mustPass(t, suite.Size(1, 20), flags+" -nodes 4 -rate 200")
-	// Only a long test run, with its 20 seeds, checks these reasons. In a short run, the slice is
-	// empty.
-	for _, reason := range []string{"size", "load"}[:suite.Size(0, 2)] {
-		if busy.Events["split for "+reason] == 0 {
-			t.Errorf("no partition was split because of its %s, want at least one:\n%v", reason, &busy)
-		}
-	}
+	passUntil(t, suite.Size(10, 20), flags+" -nodes 4 -rate 200", "split for size")
+	// A split for load needs an idle node, which is rare after splits for balance.
+	passUntil(t, suite.Size(10, 20), flags+" -nodes 3 -rate 200", "split for load")
 }
 
 func TestSplit_DoesNotStallRequests(t *testing.T) {
