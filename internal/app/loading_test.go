@@ -288,13 +288,13 @@ func (n *startingNode) requestEveryPage() {
 	}
 }
 
-// absentSeed is a network on which every connection attempt fails until answers is set. It then leads
+// absentSeed is a network on which every connection attempt fails until reachable is set. It then leads
 // to the admin port, which is not a valid seed.
 type absentSeed struct {
 	network.Network
 	adminAddr string
 	listeners int
-	answers   atomic.Bool
+	reachable atomic.Bool
 }
 
 func (s *absentSeed) Listen(address string, keepAlive net.KeepAliveConfig) (net.Listener, error) {
@@ -307,7 +307,7 @@ func (s *absentSeed) Listen(address string, keepAlive net.KeepAliveConfig) (net.
 }
 
 func (s *absentSeed) Dial(ctx context.Context, _ string, keepAlive net.KeepAliveConfig) (net.Conn, error) {
-	if !s.answers.Load() {
+	if !s.reachable.Load() {
 		return nil, io.ErrClosedPipe
 	}
 	return s.Network.Dial(ctx, s.adminAddr, keepAlive)
@@ -347,7 +347,7 @@ func TestLaunch_AnswersHealthChecksWhileItWaitsForItsSeeds(t *testing.T) {
 			}
 		}
 		// End the wait.
-		seed.answers.Store(true)
+		seed.reachable.Store(true)
 	})
 	if _, err := app.Launch(cfg); err == nil || !strings.Contains(err.Error(), "cannot join a cluster") {
 		t.Fatalf("Launch() = %v, want a failure to join", err)

@@ -369,7 +369,7 @@ func (l *Lister) randomKey(w *resp.Writer) error {
 			break
 		}
 		err = l.step(&cursor, sample, l.Remote && sample > 1, found)
-		if err == errNoMemoryForStep { // settle for the first key, which needs no reservation
+		if err == errNoMemoryForStep { // take the first key, which does not need a reservation
 			err = nil
 			sample = 1
 		} else if cursor == 0 {

@@ -256,7 +256,7 @@ func checkManyClients(t *testing.T, m *measuredServer) {
 	for i := range 60 {
 		m.run([]string{"SET", key + strconv.Itoa(i), ""})
 	}
-	// Even a single key can be too large to hold for every client at once.
+	// Even a single key can be too large to hold for all clients concurrently.
 	for i := range 3 {
 		if m.run([]string{"SELECT", "1"}, []string{"SET", element + strconv.Itoa(i), ""}) != 2 {
 			t.Fatal(*m.lastError.Load())
@@ -298,7 +298,7 @@ func checkManyClients(t *testing.T, m *measuredServer) {
 	for _, name := range slices.Sorted(maps.Keys(loads)) {
 		conns := make([]net.Conn, clients)
 		var sending sync.WaitGroup
-		// Pause the server briefly, so that it finds many requests at once, as it does on a busy machine.
+		// Pause the server briefly, so that it reads many requests in one batch, as on a busy machine.
 		if err := m.node.Pause(); err != nil {
 			t.Fatal(err)
 		}

@@ -23,7 +23,7 @@
 //   - Apart from the console and profiles, no response contains a key, a value or a password.
 //   - Slow and idle connections are closed, and at most maxConnections are open at a time.
 //
-// Health checks are answered from the moment that the port is open, because a new node may wait for
+// Health checks are served from the moment that the port is open, because a new node may wait for
 // its peers indefinitely. Until the process has started, all other paths respond like /readyz.
 //
 // /healthz deliberately ignores the state of the disk and the memory limit. Otherwise a supervisor

@@ -57,7 +57,7 @@ type HTTP struct {
 }
 
 // Serve starts serving on ln in the background and returns immediately. It uses plain HTTP if config
-// is nil. Until Attach is called, it answers only health checks, and reports the given state. Call
+// is nil. Until Attach is called, it serves only health checks, and reports the given state. Call
 // Close to stop the server and close ln.
 func Serve(ln net.Listener, config *tls.Config, logger *slog.Logger, starting stats.State) *HTTP {
 	h := &HTTP{done: make(chan struct{})}
