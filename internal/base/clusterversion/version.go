@@ -5,7 +5,7 @@ package clusterversion
 //
 // Each build supports the versions from Oldest to Newest, and a cluster runs at the highest version
 // that all of its members support. This makes rolling upgrades possible: while nodes are upgraded
-// from release 0.4.0 to 0.5.0, all of them keep using V4, and they switch to V5 only after the last
+// from release 0.5.0 to 0.6.0, all of them keep using V5, and they switch to V6 only after the last
 // node has been upgraded.
 type Version = uint8
 
@@ -16,6 +16,7 @@ const (
 	V3 Version = 3 // release 0.3.0
 	V4 Version = 4 // release 0.4.0
 	V5 Version = 5 // release 0.5.0
+	V6 Version = 6 // release 0.6.0
 )
 
 const (
@@ -25,7 +26,7 @@ const (
 	// OldestRelease names the release that introduced Oldest, for error messages.
 	OldestRelease = "0.4.0"
 	// Newest is the highest version that this build supports.
-	Newest = V5
+	Newest = V6
 	// Released is the version of the latest published release. Its meaning must never change,
 	// because deployed nodes and their logs depend on it. It is lower than Newest while the next
 	// release is in development.
