@@ -306,3 +306,12 @@ func TestRandom_UsesAll48BitsOfItsSeed(t *testing.T) {
 		t.Errorf("48 single-bit seeds produced %d distinct results, want 48", len(results))
 	}
 }
+
+func TestConcat_JoinsMoreValuesThanOneCallTakes(t *testing.T) {
+	for _, n := range []int{maxOperands, maxOperands + 1, 2 * maxOperands, 190} {
+		got := evaluate(New(Options{}), "return #('x'"+strings.Repeat(" .. 'x'", n-1)+")")
+		if want := fmt.Sprintf(":%d\r\n", n); got != want {
+			t.Errorf("the length of %d joined characters is %q, want %q", n, got, want)
+		}
+	}
+}

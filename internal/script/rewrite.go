@@ -2,6 +2,7 @@ package script
 
 import (
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -204,7 +205,8 @@ func (r *rewriter) concat(e *ast.StringConcatOpExpr) ast.Expr {
 	args = append(args, r.expr(rest))
 	for len(args) > maxOperands { // split the chain, because a call has a limited number of registers
 		at := len(args) - maxOperands
-		args = append(args[:at], call(e, concatName, args[at:]...))
+		tail := call(e, concatName, slices.Clone(args[at:])...)
+		args = append(args[:at], tail)
 	}
 	return call(e, concatName, args...)
 }
