@@ -128,7 +128,7 @@ function draw() {
       h('li', { class: 'bad' }, r),
     ),
     (cluster.notes ?? []).map((note) => h('li', {}, note)),
-    rights.administrator && !rights.admin && h('li', {}, state.live.advice),
+    rights.administrator && !rights.admin && h('li', {}, known.live.advice),
     !cluster.reasons &&
       !cluster.notes &&
       cluster.nodes.length > 1 &&
