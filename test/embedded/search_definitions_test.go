@@ -57,16 +57,14 @@ func expectAll(c *resptest.Client, pairs ...string) {
 	}
 }
 
-func TestSearch_ReturnsLargeJSONIntegersFromATemporaryIndex(t *testing.T) {
+func TestSearch_ReturnsLargeJSONIntegers(t *testing.T) {
 	atNodeAndRouter(t, func(t *testing.T, addr, _ string) {
 		c := dialRESP3(t, addr)
 		// The ID exceeds 2^53, so a conversion to float64 would change its digits.
 		c.Want("+OK", "JSON.SET", "a", "$", `{"t":"fox","id":8301034833169298414}`)
 		c.Want("+OK", "JSON.SET", "b", "$", `{"t":"dog","id":9}`)
-		expectAll(c, "FT.CREATE i ON JSON TEMPORARY 1 INDEXALL ENABLE SCHEMA $t TEXT $.id AS id NUMERIC", "OK")
-		// The index must still work after the one second given to TEMPORARY.
-		time.Sleep(2 * time.Second)
 		expectAll(c,
+			"FT.CREATE i ON JSON INDEXALL ENABLE SCHEMA $t TEXT $.id AS id NUMERIC", "OK",
 			"FT.SEARCH i fox RETURN 1 $t", "~fox",
 			"FT.SEARCH i fox RETURN 1 $.id", "~8301034833169298414",
 			"FT.SEARCH i fox SORTBY id RETURN 1 id", "~8301034833169298414",
@@ -79,6 +77,7 @@ func TestDefinitions_BelongToTheirDatabase(t *testing.T) {
 	atNodeAndRouter(t, func(t *testing.T, addr, _ string) {
 		expectAll(dialRESP3(t, addr),
 			createIndex, "OK", createIndex, "Index already exists",
+			"FT.CREATE brief TEMPORARY 1 SCHEMA t TEXT", "~not supported",
 			"FT.CREATE bad ON JSON SCHEMA $.[ AS a TAG", "~Invalid JSONPath",
 			"SELECT 15", "OK", "FT._LIST", "", "FT.CREATE last SCHEMA t TEXT", "OK",
 			"SWAPDB 0 15", "OK", "FT._LIST", "idx", "FLUSHDB", "OK", "FT._LIST", "",

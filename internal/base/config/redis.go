@@ -10,7 +10,9 @@ import (
 
 // This file makes CONFIG GET and CONFIG SET work with the parameter names that Redis clients and
 // tools expect. There are three kinds: aliases of VegaDB settings, derived parameters whose values
-// are computed from the settings, and tuning parameters that are accepted but ignored.
+// are computed from the settings, and tuning parameters that are accepted but ignored. A parameter
+// that decides what is stored, kept or deleted is never ignored. If VegaDB cannot change it, it is a
+// derived parameter that accepts only the value in effect.
 
 // derivedParameter describes a Redis parameter that has no corresponding VegaDB setting. CONFIG GET
 // reports a value that is either constant or computed from the settings.
@@ -37,6 +39,8 @@ func derivedParameters() []derivedParameter {
 		{"tls-port", func(c *Server) string { _, secure := c.RedisPorts(); return secure }, nil},
 		{"cluster-enabled", fixed("no"), nil},
 		{"import-mode", fixed("no"), setImportMode},
+		streamBlockLimit("stream-node-max-entries", 100),
+		streamBlockLimit("stream-node-max-bytes", 4096),
 	}
 }
 
@@ -58,17 +62,39 @@ func (c *Server) RedisPorts() (plain, secure string) {
 
 var errInMemory = errors.New("this node was started with in-memory and cannot write to disk")
 
-// setAppendOnly handles CONFIG SET appendonly. It accepts "no" but ignores it, because clients are
-// not allowed to turn durability off.
+// ErrDurable is returned for an attempt to turn off the log of a node that has one.
+var ErrDurable = errors.New("unsupported value: this node logs every write to disk unless it is " +
+	"started with in-memory")
+
+// setAppendOnly handles CONFIG SET appendonly. It accepts only the value in effect, because a node
+// cannot start or stop its log while it runs.
 func setAppendOnly(c *Server, text string) error {
 	var on bool
 	if err := (boolValue{&on}).Set(text); err != nil {
 		return err
 	}
-	if on && c.InMemory {
+	switch {
+	case on && c.InMemory:
 		return errInMemory
+	case !on && !c.InMemory:
+		return ErrDurable
 	}
 	return nil
+}
+
+// streamBlockLimit describes a limit on the blocks of a Redis stream. Approximate trimming deletes
+// whole blocks, so the limit decides which entries are kept. All replicas must delete the same
+// entries, so VegaDB supports only Redis's default, limit.
+func streamBlockLimit(name string, limit int64) derivedParameter {
+	get := func(*Server) string { return fmt.Sprint(limit) }
+	set := func(_ *Server, text string) error {
+		if n, err := ParseSize(text); err != nil || n != limit {
+			return fmt.Errorf("unsupported value: trimming with ~ always assumes %d; to control which "+
+				"entries are kept, trim without ~", limit)
+		}
+		return nil
+	}
+	return derivedParameter{name, get, set}
 }
 
 // setSave handles CONFIG SET save. It validates the snapshot schedule and then ignores it, because
@@ -160,10 +186,8 @@ func tuningParameters() []Pair {
 		{"set-max-listpack-entries", "128"},
 		{"set-max-listpack-value", "64"},
 		{"list-compress-depth", "0"},
-		{"stream-node-max-entries", "100"},
 		{"hll-sparse-max-bytes", "3000"},
 		{"sanitize-dump-payload", "yes"},
-		{"stream-node-max-bytes", "4096"},
 		{"maxmemory-samples", "5"},
 		{"lfu-log-factor", "10"},
 		{"lfu-decay-time", "1"},

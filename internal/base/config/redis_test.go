@@ -56,8 +56,8 @@ func TestSet_AcceptsRedisParametersAndReportsEffectiveValues(t *testing.T) {
 		before           Server
 		name, text, want string // want is empty if Set should fail
 	}{
-		// Clients cannot turn durability off, so setting "no" succeeds but reads back as "yes".
-		{Default(), "appendonly", "no", "yes"},
+		{Default(), "appendonly", "yes", "yes"},
+		{Default(), "appendonly", "no", ""},
 		{Default(), "appendonly", "perhaps", ""},
 		{inMemory, "appendonly", "no", "no"},
 		{inMemory, "appendonly", "yes", ""},
@@ -67,6 +67,10 @@ func TestSet_AcceptsRedisParametersAndReportsEffectiveValues(t *testing.T) {
 		// Tuning parameters are ignored and always report a fixed value.
 		{Default(), "maxmemory-samples", "10", "5"},
 		{Default(), "import-mode", "yes", ""},
+		{Default(), "stream-node-max-entries", "100", "100"},
+		{Default(), "stream-node-max-entries", "10", ""},
+		{Default(), "stream-node-max-bytes", "4kb", "4096"},
+		{Default(), "stream-node-max-bytes", "0", ""},
 		{Default(), "commandlog-execution-slower-than", "5", "5"},
 		// All clients share one output limit, 256 MiB by default, which this parameter can only
 		// raise. The limit for replicas is ignored.

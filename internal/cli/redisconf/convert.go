@@ -2,6 +2,7 @@ package redisconf
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -190,6 +191,10 @@ var logLevels = map[string]string{
 	"debug": "debug", "verbose": "debug", "notice": "info", "warning": "warn", "nothing": "error",
 }
 
+// bytewiseLocales lists the values of locale-collate that order strings as VegaDB does. The empty
+// value, Redis's default, selects the locale of the environment. The slice must not be modified.
+var bytewiseLocales = []string{"", "c", "posix", "c.utf-8", "c.utf8"}
+
 // convertPlainLines converts the directives that do not depend on any other directive.
 func (c *converter) convertPlainLines() {
 	for _, line := range c.Lines {
@@ -209,6 +214,15 @@ func (c *converter) convertPlainLines() {
 			line.setVerdict(NotPossible, "use XCFGSET to set it for each stream")
 		case strings.HasPrefix(name, "bf-"):
 			line.setVerdict(NotPossible, fixedBloomDefaults)
+		case strings.HasPrefix(name, "stream-node-"):
+			line.setVerdict(NotNeeded, "it is the default")
+			if err := config.SetParameter(new(config.Server), name, value); err != nil {
+				line.setVerdict(NotPossible, "%v", cmp.Or(errors.Unwrap(err), err))
+			}
+		case name == "locale-collate" && slices.Contains(bytewiseLocales, strings.ToLower(value)):
+			line.setVerdict(NotNeeded, "SORT and scripts compare bytes")
+		case name == "locale-collate":
+			line.setVerdict(NotPossible, "SORT and scripts always compare bytes: remove the setting")
 		case listed(sameMeaning, name):
 			c.applySetting(line, name, value)
 		case name == "loglevel":
@@ -231,7 +245,9 @@ func (c *converter) convertPlainLines() {
 		}
 	}
 	// If a directive is repeated, c.last marks all but its last line as replaced.
-	for name := range strings.FieldsSeq(sameMeaning + " loglevel availability-zone databases") {
+	const others = " loglevel availability-zone databases locale-collate stream-node-max-bytes " +
+		"stream-node-max-entries"
+	for name := range strings.FieldsSeq(sameMeaning + others) {
 		c.last(name)
 	}
 	for name := range unsupported {

@@ -70,6 +70,9 @@ func TestConvert_GivesSettingsVerdictsAndWarnings(t *testing.T) {
 		{"databases 65537", local, "!", ""},
 		{"databases 1025", local + " databases=1025", "t", "no password"},
 		{"aof-load-truncated yes;unixsocketperm 0;stream-idmp-maxsize 100;stream-idmp-duration 5", local, "---!", ""},
+		// These directives change which entries are trimmed and how scripts order strings.
+		{"stream-node-max-entries 5;stream-node-max-entries 100;stream-node-max-bytes 4kb;locale-collate ''", local, "----", ""},
+		{"stream-node-max-entries 5;stream-node-max-bytes 0;locale-collate de_DE.UTF-8", local, "!!!", ""},
 		// VegaDB's own settings are not Redis directives.
 		{"in-memory yes;allow-no-auth yes", local, "!!", ""},
 		{"daemonize no;daemonize yes;logfile '';replicaof a 1;repl-timeout 3", local, "-!-!-", ""},

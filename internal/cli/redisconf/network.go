@@ -191,6 +191,11 @@ func (c *converter) convertTLS() (needsCertificate bool) {
 	} else {
 		line.setVerdict(NotPossible, "a certificate does not authenticate a user: users need passwords")
 	}
+	for _, name := range []string{"tls-replication", "tls-cluster"} {
+		if line, encrypts := c.boolValue(name, "no"); encrypts && s.HasPeers() && s.PeerTLSCert == "" {
+			line.setVerdict(NotPossible, "traffic between nodes is encrypted only with peer-tls-cert")
+		}
+	}
 
 	authLine, mode := c.stringValue("tls-auth-clients", "yes")
 	if strings.EqualFold(mode, "no") || strings.EqualFold(mode, "optional") {

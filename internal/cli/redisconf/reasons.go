@@ -49,9 +49,10 @@ var unsupported = map[string]string{
 	"mptcp":                      "there is no setting for Multipath TCP",
 }
 
-// unneeded lists the directives that serve no purpose in VegaDB, grouped by reason. The names are
-// spelled out because a pattern such as append* would also match a misspelling of appendonly. The
-// slice must not be modified.
+// unneeded lists the directives that serve no purpose in VegaDB, grouped by reason. A directive
+// belongs here only if ignoring it neither exposes data nor changes what is stored, kept or deleted.
+// The names are spelled out because a pattern such as append* would also match a misspelling of
+// appendonly. The slice must not be modified.
 var unneeded = []struct{ reason, names string }{
 	{"it is for Redis's replication", `
 		bind-source-addr dual-channel-replication-enabled masterauth masteruser min-replicas-max-lag
@@ -101,7 +102,6 @@ var unneeded = []struct{ reason, names string }{
 	{"buffer-limit bounds the memory of all clients", "maxmemory-clients"},
 	{"CONFIG SET cannot change file paths", "enable-protected-configs"},
 	{"VegaDB always identifies itself as Redis", "extended-redis-compatibility"},
-	{"SORT compares bytes", "locale-collate"},
 	{"VegaDB's statistics are always on, and have fixed limits", `
 		key-memory-histograms latency-tracking-info-percentiles slowlog-entry-max-argc
 		slowlog-entry-max-string-len`},
@@ -130,9 +130,10 @@ var unneeded = []struct{ reason, names string }{
 const converted = `
 	aclfile appenddirname appendfilename appendfsync appendonly availability-zone bf-error-rate
 	bf-expansion-factor bf-initial-size bind client-output-buffer-limit databases dbfilename dir
-	include loadmodule loglevel port protected-mode rename-command requirepass save
-	stream-idmp-duration stream-idmp-maxsize tls-auth-clients tls-auth-clients-user tls-ca-cert-dir
-	tls-ca-cert-file tls-cert-file tls-key-file tls-port tls-protocols unixsocket user`
+	include loadmodule locale-collate loglevel port protected-mode rename-command requirepass save
+	stream-idmp-duration stream-idmp-maxsize stream-node-max-bytes stream-node-max-entries
+	tls-auth-clients tls-auth-clients-user tls-ca-cert-dir tls-ca-cert-file tls-cert-file tls-key-file
+	tls-port tls-protocols unixsocket user`
 
 // harmless lists the unsupported directives that a server ignores with a warning instead of
 // failing. Ignoring them affects neither data nor access control.

@@ -53,7 +53,7 @@ func TestChange_MatchesRedis(t *testing.T) {
 		{"ft.create a SCHEMA n NUMERIC", ""},
 		{"ft.create b SCHEMA t TEXT", ""},
 		{"ft.create a SCHEMA other TEXT", "Index already exists"},
-		{"ft.create c TEMPORARY SCHEMA t TEXT", "needs an integer"},
+		{"ft.create c TEMPORARY 60 SCHEMA t TEXT", "not supported"},
 		{"ft.create c INDEXALL SCHEMA t TEXT", "ENABLE, DISABLE"},
 		{"ft.create c SCHEMA", "at least one field"},
 		{"ft.create c PREFIX 1 secret: SCHEMA n TAG", "refused"},
@@ -95,14 +95,14 @@ func TestChange_MatchesRedis(t *testing.T) {
 	}
 }
 
-// Arguments are stored in the form that schema.Normalize returns. The options TEMPORARY and
-// INDEXALL are removed, but not where those words are a prefix or a field name. In a JSON index, a
-// path such as $t is rewritten to $.t.
+// Arguments are stored in the form that schema.Normalize returns. The option INDEXALL is removed,
+// but the name of an option can still be a prefix or a field name. In a JSON index, a path such as
+// $t is rewritten to $.t.
 func TestChange_StoresBackwardCompatibleArguments(t *testing.T) {
 	var value []byte
 	for _, line := range []string{
-		"ft.create h temporary 60 PREFIX 2 TEMPORARY 1 INDEXALL enable SCHEMA $t TEXT INDEXALL TAG",
-		"ft.create j SCORE_FIELD $s ON JSON TEMPORARY 1 SCHEMA $t TEXT $u.v AS u TAG $[0] TAG",
+		"ft.create h PREFIX 2 TEMPORARY 1 INDEXALL enable SCHEMA $t TEXT INDEXALL TAG",
+		"ft.create j SCORE_FIELD $s ON JSON SCHEMA $t TEXT $u.v AS u TAG $[0] TAG",
 		"ft.alter h SCHEMA ADD $n NUMERIC",
 		"ft.alter j SCHEMA ADD $n NUMERIC",
 	} {

@@ -12,7 +12,10 @@
 //
 // # Unsupported options
 //
-// Parse rejects options that VegaDB does not implement, such as FILTER and PHONETIC. It accepts
+// Parse rejects options that VegaDB does not implement, such as FILTER and TEMPORARY. It accepts
 // options that only tune how Redis stores an index, such as NOOFFSETS and INITIAL_CAP. It does not
 // validate JSONPaths.
+//
+// Stored definitions are parsed too, so Parse must accept everything that [Normalize] has returned
+// in any release. No release has stored TEMPORARY.
 package schema

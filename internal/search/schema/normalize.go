@@ -24,9 +24,9 @@ func (s *Schema) rewrite(a *Arguments, r rewrite) {
 }
 
 // Normalize returns the arguments of FT.CREATE in the form in which they are stored. It removes
-// TEMPORARY and INDEXALL, which have no effect, and converts JSONPaths with StandardPath. Every
-// release interprets the normalized form in the same way, so clients can safely use these spellings
-// during a rolling upgrade or before a rollback.
+// INDEXALL, which has no effect, and converts JSONPaths with StandardPath. Every release interprets
+// the normalized form in the same way, so clients can safely use these spellings during a rolling
+// upgrade or before a rollback.
 func Normalize(args []string) ([]string, error) {
 	s, err := Parse(args)
 	if err != nil {

@@ -69,9 +69,9 @@ func (s *Schema) parseOption(a *Arguments) {
 		}
 	case "NOOFFSETS", "NOHL", "NOFIELDS", "NOFREQS", "MAXTEXTFIELDS":
 		s.Options = append(s.Options, option)
-	case "TEMPORARY": // ignored; the index never expires
-		a.Int(option, 0, math.MaxInt)
-		s.rewrite(a, rewrite{count: 2})
+	case "TEMPORARY":
+		a.Failf("TEMPORARY in FT.CREATE is not supported by VegaDB: set an expiry on the documents, " +
+			"or delete them with FT.DROPINDEX and its DD option")
 	case "INDEXALL": // ignored; every index tracks all of its documents
 		oneOf(a, option, "ENABLE", "DISABLE")
 		s.rewrite(a, rewrite{count: 2})

@@ -43,6 +43,32 @@ func TestParse_ReadsOptionsAndFields(t *testing.T) {
 	}
 }
 
+// Every FT.CREATE option of Redis 8.8 must either fail or change the schema. The exceptions only
+// tune how Redis stores an index, so ignoring them neither keeps nor deletes any document.
+func TestParse_IgnoresOnlyTuningOptions(t *testing.T) {
+	plain, err := parse("SCHEMA t TEXT")
+	if err != nil {
+		t.Fatal(err)
+	}
+	tuning := []string{"NOOFFSETS", "NOHL", "NOFIELDS", "MAXTEXTFIELDS", "INDEXALL ENABLE"}
+	others := []string{
+		"ON JSON", "PREFIX 1 a", "FILTER @t", "LANGUAGE german", "LANGUAGE_FIELD l", "SCORE 0.5",
+		"SCORE_FIELD s", "PAYLOAD_FIELD p", "TEMPORARY 1", "STOPWORDS 1 a", "SKIPINITIALSCAN", "NOFREQS",
+	}
+	for _, option := range slices.Concat(tuning, others) {
+		s, err := parse(option + " SCHEMA t TEXT")
+		if err == nil {
+			s.rewrites = nil
+			if !slices.Contains(s.Options, "NOFREQS") { // the only flag that the index reads
+				s.Options = nil
+			}
+		}
+		if got, want := reflect.DeepEqual(s, plain), slices.Contains(tuning, option); got != want {
+			t.Errorf("Parse(%s) ignores the option: %v (error %v), want %v", option, got, err, want)
+		}
+	}
+}
+
 // WEIGHT is an option of TEXT fields, but it cannot follow SORTABLE. In that position, "weight" is
 // the name of the next field.
 func TestParse_OptionsEndAtSortable(t *testing.T) {

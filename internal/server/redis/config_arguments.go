@@ -53,7 +53,8 @@ func checkSettings(pairs []config.Pair) *resp.Error {
 		if s := config.Lookup(p.Name); s != nil && !s.Runtime {
 			return settingError(p.Name, config.ErrFixed)
 		}
-		if err := config.SetParameter(&scratch, p.Name, p.Value); err != nil {
+		err := config.SetParameter(&scratch, p.Name, p.Value)
+		if err != nil && !errors.Is(err, config.ErrDurable) { // the node may run in memory
 			return settingError(p.Name, err)
 		}
 	}
