@@ -57,6 +57,7 @@
 // newer than the cluster version, and Table.CheckEntry rejects a newer op. Commands use
 // Call.IsOption and Call.Fixed to execute an old entry exactly as the old release did; fixes.go
 // lists these legacy behaviors. Entries that a node generates for its own purposes stay at version 1.
+// So do the entries that replay recorded changes, in which each call carries its own version.
 //
 // # Entry format
 //
@@ -113,8 +114,8 @@
 //	8 flush         no key; alone. With flag 16, flushes only the database in the lower 4 flag bits
 //	9 clock         no key; [time i64: flag 32, see AppendForget]. Advances log time and changes no key
 //	10 check        [if version u64: flag 4]
-//	11 call         no key field; argument count uvarint, length-prefixed arguments of a Spec.Do command,
-//	                [random seed u64: flag 1]
+//	11 call         no key field; [cluster version u8: flag 2] argument count uvarint,
+//	                length-prefixed arguments of a Spec.Do command, [random seed u64: flag 1]
 //	12 time         no key; time i64 at which the following ops are evaluated
 //	13 store        [expire at i64: flag 32] kind u8 | length uvarint, value
 //	14 once         no key; session ID, sequence and acked as in the header | length uvarint, reply.

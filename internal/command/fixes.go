@@ -1,10 +1,6 @@
 package command
 
-import (
-	"cmp"
-
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
-)
+import "github.com/prakashpandey/vegadb/internal/base/clusterversion"
 
 // Fix identifies a change in the behavior of an existing write command. Replicas and crash recovery
 // execute writes from the log, so a release that simply changed a command would compute different
@@ -89,14 +85,11 @@ func (f Fix) In(v clusterversion.Version) bool { return clusterversion.Version(f
 // Enforces is like Fixed, for a fix that only adds a limit, or that only accepts another spelling of
 // an argument (see Respell). A command that succeeds has the same effect in every version, so the
 // change log can still record the command itself.
-func (c *Call) Enforces(fix Fix) bool {
-	return clusterversion.Version(fix) <= cmp.Or(c.ClusterVersion, clusterversion.Newest)
-}
+func (c *Call) Enforces(fix Fix) bool { return fix.In(c.version()) }
 
-// Fixed reports whether the fix applies to this call. Call it only at the point where the old and
-// new behaviors actually differ, because a true result has a cost. The change log, the on-disk
-// record of recent changes, is always replayed with version 1 behavior, so it must then record
-// entire values instead of the command; see Effects.
+// Fixed reports whether the fix applies to this call. For a fix that is older than VersionedCalls,
+// call it only at the point where the old and new behaviors actually differ. Below that version, a
+// true result makes the change log record entire values instead of the command; see Effects.
 func (c *Call) Fixed(fix Fix) bool { return c.uses(clusterversion.Version(fix)) }
 
 // Respell replaces *arg, an element of c.Args, with an equivalent spelling that every release

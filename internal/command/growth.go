@@ -87,9 +87,10 @@ func (e *Estimator) Plain(entry []byte, source *Source) bool {
 	if ops[0] != opCall {
 		return ops[0] != opAppend || !e.Compresses
 	}
-	// Skip the op's code, flags and argument count to reach the command name.
-	_, size := binary.Uvarint(ops[2:])
-	name, _, ok := CutBytes(ops[2+max(size, 0):])
+	// Skip the op's head and its argument count to reach the command name.
+	args := ops[min(argsOffset(OpFlags(ops[1])), len(ops)):]
+	_, size := binary.Uvarint(args)
+	name, _, ok := CutBytes(args[max(size, 0):])
 	return ok && e.plainCall(e.op.commands.Lookup(name))
 }
 

@@ -80,7 +80,7 @@ func (c *Call) RecordsSteps() bool { return c.steps != nil }
 func (c *Call) RecordCommand(key []byte, args [][]byte) {
 	s := c.steps
 	st := step{start: len(s.bytes), keyEnd: len(s.bytes) + len(key)}
-	s.bytes = AppendCall(Begin(append(s.bytes, key...)), args)
+	s.bytes = appendArgs(c.beginRecordedCall(Begin(append(s.bytes, key...))), args)
 	st.end = len(s.bytes)
 	s.steps = append(s.steps, st)
 }

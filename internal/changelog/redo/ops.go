@@ -3,6 +3,7 @@ package redo
 import (
 	"bufio"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -175,8 +176,11 @@ func (d *OpReader) readOp(source *io.SectionReader) error {
 		if window, err = d.in.Peek(size); err != nil && err != io.EOF {
 			return err
 		}
-		if d.decode(window) == nil {
-			_, err := d.in.Discard(int(d.op.Size))
+		switch err := d.decode(window); {
+		case err == nil:
+			_, err = d.in.Discard(int(d.op.Size))
+			return err
+		case errors.Is(err, command.ErrNewer):
 			return err
 		}
 	}

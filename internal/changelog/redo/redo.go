@@ -11,7 +11,8 @@ import (
 // An Applier rebuilds the state of a partition by replaying change log records onto its table (its
 // in-memory key-value store), one at a time. A record lists the changes that one log entry made, as
 // encoded ops such as "put this value". Log entries use the same encoding, so the Applier only has
-// to prepend an entry header and execute the result with the same code that a replica uses.
+// to prepend an entry header and execute the result with the same code that a replica uses. The
+// header has cluster version 1, which applies to the calls that do not carry a version.
 type Applier struct {
 	applier *command.Applier
 	effect  command.Effect

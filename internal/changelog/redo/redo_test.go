@@ -9,6 +9,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/changelog/redo"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -94,9 +95,16 @@ func TestEffects_AreCommandsWithoutConditions(t *testing.T) {
 	}
 }
 
-// The change log is replayed with version 1 behavior, which would misread this RESTORE command.
+// A call without a version is replayed with version 1 behavior, which would misread this RESTORE.
 func TestEffects_OfARestoreInShortFormReplayCorrectly(t *testing.T) {
+	for _, version := range []clusterversion.Version{clusterversion.V5, clusterversion.V6} {
+		replayRestoreInShortForm(t, version)
+	}
+}
+
+func replayRestoreInShortForm(t *testing.T, version clusterversion.Version) {
 	x := commandtest.New(t, types.Table(), 2)
+	x.Version = version
 	x.Line("XADD s 1 f " + strings.Repeat("x", 16378) + " status ok")
 	want := valueOf(t, x, "s")
 	var e command.Effects
@@ -106,7 +114,7 @@ func TestEffects_OfARestoreInShortFormReplayCorrectly(t *testing.T) {
 	replayed := commandtest.New(t, types.Table(), 2)
 	err := replayed.Commands.Apply(replayed.Data, 1, append(command.Begin(nil), e.Ops...), nil)
 	if err != nil || !valueOf(t, replayed, "k").Equal(want) {
-		t.Errorf("the replayed stream differs from the restored one (error: %v)", err)
+		t.Errorf("at version %d, the replayed stream differs from the restored one (error: %v)", version, err)
 	}
 }
 

@@ -2,6 +2,7 @@ package remote
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -80,6 +81,8 @@ const (
 	shortSteps = 100_000
 	// slowStepTime is added to a slow job's timeout for each step that work-limit allows.
 	slowStepTime = time.Microsecond
+	// unlimitedSteps is the number of steps that the timeout allows for a job without a work limit.
+	unlimitedSteps = 1 << 28
 )
 
 // send executes a command on the leader given by r. If the command turns out to be long-running,
@@ -113,7 +116,7 @@ func (v *View) send(c *Command, r *route) (*Outcome, error) {
 	// Allow more time for larger values, counting at most 4 MiB.
 	timeout := v.timeout + exchange.TravelTime(min(size, smallBytes<<4))
 	if c.slowID != 0 {
-		timeout += time.Duration(c.Limits.Work) * slowStepTime
+		timeout += time.Duration(cmp.Or(c.Limits.Work, unlimitedSteps)) * slowStepTime
 	}
 	requests := map[int]exchange.Writer{r.partition: out}
 	err := v.callLeaders(exchange.Execute, requests, timeout, func(_ int, in *exchange.Reader) { o.read(in) })

@@ -30,6 +30,8 @@
 //   - If the source's change log has a gap, the Follower fails and leaves the standby unchanged.
 //     The same happens if the source has lost writes that the standby already applied, which shows
 //     as a change log on a different timeline.
+//   - If the standby lacks memory or disk space, or runs an older release than a write needs, the
+//     Follower reports that and waits. It fails if it cannot decode a newer release's write itself.
 //   - A promoted cluster stays promoted, unless a Follower with Replace set is started after the
 //     promotion.
 //   - After a promotion, new key versions are higher than any version issued by the source
