@@ -60,8 +60,8 @@ type Feed struct {
 //
 // The feed delivers every write that begins after Feed returns. Each write is delivered exactly
 // once and in its entirety, even if nodes fail or partitions move or split. To resume from a saved
-// [Feed.Position] instead, pass the [After] option. The user must have permission to run GET and
-// DUMP on all keys.
+// [Feed.Position] instead, pass the [After] option. The user must have permission to run SYNC, and
+// GET and DUMP on all keys.
 //
 // The nodes retain changes for the duration given by the history setting (one hour by default),
 // whether or not any program reads them. A feed that needs older changes fails with [ErrCompacted].

@@ -122,7 +122,8 @@ const (
 // the key after calling Watch, and skip all changes up to and including the version that you read.
 //
 // To resume an earlier watch, pass the [After] option with a saved [Watcher.Position] or with the
-// version of an entry.
+// version of an entry. Unless the user may read a [Feed], changes that were made before this user
+// began to watch are not available.
 //
 // The cluster retains the changes to watched keys for 10 minutes, up to 8 MiB per partition. A
 // watcher that reads too slowly or resumes too late fails with [ErrCompacted]. It has then missed
@@ -137,7 +138,8 @@ func (c *Client) Watch(ctx context.Context, key string, opts ...Option) (*Watche
 }
 
 // WatchPrefix is like [Client.Watch], but watches all keys in [Options.Database] that begin with
-// prefix. A client for database 0 also accepts [WithAllDatabases].
+// prefix. A client for database 0 also accepts [WithAllDatabases]. The user needs permission to run
+// both GET and SCAN.
 //
 // Changes within one partition are delivered in order, but there is no ordering between partitions.
 // Keys that share a hash tag, such as "{user7}", always belong to the same partition.

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -23,6 +24,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/auth/authtest"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/tools/redis"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -299,6 +301,50 @@ func TestLock_ExcludesOldClientsAndUsersWithoutScripts(t *testing.T) {
 		}
 		if took := time.Since(began); took > 20*time.Second {
 			t.Errorf("40 handovers took %v, so a release went unnoticed", took)
+		}
+	})
+}
+
+func TestRecipes_NeedOnlyTheDocumentedRules(t *testing.T) {
+	t.Parallel()
+	guide, err := os.ReadFile("../../docs/recipes.md")
+	must(t, err)
+	rules := regexp.MustCompile("```acl\n(.*)\n").FindSubmatch(guide)[1]
+	bubble.Test(t, func(t *testing.T) {
+		addr := vegadbtest.Start(t).Addr()
+		db := inprocess.Open(t, addUser(t, addr, string(rules)))
+		o := recipes.Options{TTL: time.Second}
+		// There are enough candidates to form a long queue, and each has to renew its lock.
+		var wg sync.WaitGroup
+		for range 40 {
+			wg.Go(func() {
+				err := recipes.Lead(t.Context(), db, "shop:leader", o, func(ctx context.Context, _ uint64) error {
+					time.Sleep(o.TTL / 2)
+					return db.Transact(ctx, func(tx *client.Txn) error {
+						recipes.FromContext(ctx).Require(tx)
+						tx.Put("shop:report", nil)
+						return nil
+					})
+				})
+				if err != nil {
+					t.Errorf("Lead() = %v", err)
+				}
+			})
+		}
+		wg.Wait()
+		permit, err := recipes.AcquireOneOf(t.Context(), db, "shop:exports", 3, o)
+		must(t, err)
+		permit.Release()
+		limiter := recipes.Limiter{DB: db, Rate: 5, Per: time.Minute}
+		_, err = limiter.Allow(t.Context(), "shop:logins", 1)
+		must(t, err)
+		// The recipes fall back to polling after a denial, so only the log reveals a missing rule.
+		server := redis.Server{Address: addr, Timeout: time.Minute, Dialer: bubble.Dialer(t)}
+		conn, err := server.Dial(t.Context())
+		must(t, err)
+		defer conn.Close()
+		if log, err := conn.Do("ACL", "LOG"); len(log.Elements) > 0 || err != nil {
+			t.Errorf("ACL LOG = %v, %v; want no entries", log, err)
 		}
 	})
 }

@@ -466,6 +466,7 @@ func TestPermissions_AreTheSameForEveryNativeOperation(t *testing.T) {
 			wire.OpRouter:   roleAdmin,
 			wire.OpExchange: roleAdmin,
 			wire.OpForward:  roleAdmin,
+			wire.OpHistory:  roleAdmin,
 		}
 		for port, addr := range c.ports {
 			for _, u := range testUsers {
@@ -476,10 +477,7 @@ func TestPermissions_AreTheSameForEveryNativeOperation(t *testing.T) {
 					err := nodeclient.Of(db).Forward(t.Context(), 0, &wire.Request{Op: op}, &reply)
 					text := fmt.Sprint(string(reply.Body), err)
 					gotDenied := strings.Contains(text,
-						"User "+u.name+" has no permissions to run the 'native."+op.Name()+"'") &&
-						// HISTORY also requires access to all keys, which is a separate check that
-						// follows the role check.
-						!strings.Contains(text, "on all keys")
+						"User "+u.name+" has no permissions to run the 'native."+op.Name()+"'")
 					if gotDenied != (u.role < minRole[op]) {
 						t.Errorf("%s by user %s on the %s = %v %q, %v; want denied = %v",
 							op, u.name, port, reply.Status, reply.Body, err, u.role < minRole[op])
@@ -519,13 +517,13 @@ func TestRejections_NativeAndConsoleErrorsNameTheCause(t *testing.T) {
 					"each to succeed", port, written, writeErr, read, readErr)
 			}
 			for want, err := range map[string]error{
-				`(user shop may not run 'native.GET' on the key "other")`:                                               getErr,
-				`(user shop may not run 'native.PUT' on the key "other")`:                                               putErr,
-				`user shop may not run 'native.DELETE' on the key "second"`:                                             written[1].Err(),
-				`user shop may not run 'native.GET' on the key "second"`:                                                read[1].Err(),
-				`(user shop may not run 'native.PUBLISH' on the channel "other")`:                                       publishErr,
-				`(user shop may not run 'native.WATCH' on the key "sho*")`:                                              raw(wire.OpWatch, wire.WatchPrefix, watch),
-				"User shop has no permissions to run the 'native.HISTORY' command (it needs +get and +dump on all keys": raw(wire.OpHistory, 0, nil),
+				`(user shop may not run 'native.GET' on the key "other")`:                          getErr,
+				`(user shop may not run 'native.PUT' on the key "other")`:                          putErr,
+				`user shop may not run 'native.DELETE' on the key "second"`:                        written[1].Err(),
+				`user shop may not run 'native.GET' on the key "second"`:                           read[1].Err(),
+				`(user shop may not run 'native.PUBLISH' on the channel "other")`:                  publishErr,
+				`(user shop may not run 'native.WATCH' on the key "sho*")`:                         raw(wire.OpWatch, wire.WatchPrefix, watch),
+				"User shop has no permissions to run the 'native.HISTORY' command (it needs +sync": raw(wire.OpHistory, 0, nil),
 			} {
 				if text := fmt.Sprint(err); !strings.Contains(text, want) || !strings.Contains(text, "PERMISSION_DENIED") {
 					t.Errorf("on the %s: error = %s, want PERMISSION_DENIED containing %s", port, text, want)
@@ -533,7 +531,7 @@ func TestRejections_NativeAndConsoleErrorsNameTheCause(t *testing.T) {
 			}
 		}
 		browser := &http.Client{Transport: &http.Transport{DialContext: bubble.Dialer(t)}}
-		for _, path := range []string{"/console/admin", "/console/backup", "/console/history"} {
+		for _, path := range []string{"/console/admin", "/console/backup"} {
 			reply, err := browser.Post("http://shop:shop@"+c.follower.AdminAddr()+path, "application/json", strings.NewReader("{}"))
 			if err != nil {
 				t.Fatal(err)

@@ -34,6 +34,7 @@ const (
 	Count
 	Flush
 	Snapshot
+	Sync
 	Statistics
 	Monitor
 	SlowLog
@@ -58,7 +59,7 @@ var actionCommands = [...]struct {
 	Increment: {"incrby", readWrite}, Expire: {"expire", UseWrite}, Persist: {"persist", UseWrite},
 	Scan: {name: "scan"}, Count: {name: "dbsize"}, Flush: {name: "flushall"}, Snapshot: {name: "bgsave"},
 	Statistics: {name: "info"}, Monitor: {name: "monitor"}, Administer: {name: "acl|setuser"},
-	SlowLog: {name: "slowlog|get"},
+	SlowLog: {name: "slowlog|get"}, Sync: {name: "sync"},
 	Publish: {name: "publish"}, PublishSharded: {name: "spublish"},
 	Subscribe: {name: "subscribe"}, SubscribePattern: {name: "psubscribe"}, SubscribeSharded: {name: "ssubscribe"},
 }

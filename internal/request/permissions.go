@@ -108,8 +108,8 @@ func ActionOf(op wire.Op) auth.Action {
 	switch op {
 	case wire.OpGet, wire.OpGetBatch, wire.OpWatch:
 		return auth.Get
-	case wire.OpHistory: // reveals values of all types
-		return auth.Dump
+	case wire.OpHistory:
+		return auth.Sync
 	case wire.OpPut, wire.OpWriteBatch:
 		return auth.Set
 	case wire.OpDelete:
@@ -149,24 +149,49 @@ func ScanShows(user *auth.User, flags uint8, key []byte, typed bool) bool {
 }
 
 // authorizeWatch returns an error unless user may read every key that a native WATCH (which waits
-// for changes to a key or prefix) or HISTORY (which reads past changes) could reveal. Here, a nil
-// user is one that has been deleted.
-func authorizeWatch(user *auth.User, op wire.Op, key []byte, isPrefix bool) error {
+// for changes to a key or prefix) could reveal. A watch on a prefix also reveals the keys' names.
+func authorizeWatch(user *auth.User, key []byte, isPrefix bool) error {
+	name := NameOf(wire.OpWatch)
 	switch {
-	case user == nil:
-		return ErrUserRemoved
-	case isPrefix && !user.MayOnPrefix(auth.Get, key):
-		return user.DenyKey(NameOf(op), []byte(string(key)+"*"))
 	case !isPrefix && !user.MayOnKey(auth.Get, key, 0):
-		return user.DenyKey(NameOf(op), key)
+		return user.DenyKey(name, key)
+	case isPrefix && !user.MayOnPrefix(auth.Get, key):
+		return user.DenyKey(name, []byte(string(key)+"*"))
+	case isPrefix && !user.MayOnPrefix(auth.Scan, key):
+		denial := user.Deny(name, auth.Scan)
+		denial.Needs += " to watch a prefix"
+		return denial
 	}
 	return nil
+}
+
+// MayReadPast reports whether user may read values that have been overwritten or deleted. Like a
+// Redis replica, such a user receives every write to every key, so this requires SYNC.
+func MayReadPast(user *auth.User) bool {
+	return user.May(auth.Sync) && user.MayOnPrefix(auth.Get, nil) && user.MayOnPrefix(auth.Dump, nil)
+}
+
+// AuthorizeHistory returns an error unless user may read the change log.
+func AuthorizeHistory(user *auth.User) error {
+	if MayReadPast(user) {
+		return nil
+	}
+	denial := user.Deny(NameOf(wire.OpHistory), auth.Sync)
+	denial.Needs += ", and +get and +dump on all keys in all databases"
+	return denial
 }
 
 // MayStillWatch rechecks a client's permission to read a key or prefix after its native WATCH or
 // HISTORY request has waited, since the permissions may have changed in the meantime.
 func MayStillWatch(client Client, op wire.Op, key []byte, isPrefix bool) error {
-	return authorizeWatch(client.CurrentUser(), op, key, isPrefix)
+	switch user := client.CurrentUser(); {
+	case user == nil:
+		return ErrUserRemoved
+	case op == wire.OpHistory:
+		return AuthorizeHistory(user)
+	default:
+		return authorizeWatch(user, key, isPrefix)
+	}
 }
 
 // AuthorizeMemoryScan returns an error unless user may both list keys and query their memory usage.

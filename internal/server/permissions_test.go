@@ -166,8 +166,8 @@ func TestWatch_HidesChangesAfterPermissionIsRevoked(t *testing.T) {
 	h := newAuthHarness(t, harness.Options{})
 	c := connectNativeAs(h, "viewer")
 	body := wire.WatchBody{Key: []byte("k"), WaitMs: 30_000}
-	c.Call(wire.OpWatch, wire.WatchBegin, body.Append(nil))
-	body.From.Index = 2 // just after the entry that started the watch
+	begun := c.Call(wire.OpWatch, wire.WatchBegin, body.Append(nil))
+	body.From.Index = begun.Version + 1 // just after the entry that started the watch
 	c.TryRaw(string((&wire.Request{ID: 9, Op: wire.OpWatch, Body: body.Append(nil)}).Append(nil)))
 	suite.Eventually(t, "the watch is waiting", func() bool {
 		waiting, _, _ := h.Engine.FeedStats()

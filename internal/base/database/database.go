@@ -35,6 +35,8 @@ const (
 
 	// HighMark begins the stored keys of all high databases.
 	HighMark = longMark + string(roleKey)
+	// StagingPrefix begins the first staging key of every key in database 0.
+	StagingPrefix = reservedMark + "\x00"
 	// MaxPrefixBytes is the length of the longest prefix that AppendKey adds.
 	MaxPrefixBytes = len(HighMark) + 4
 )

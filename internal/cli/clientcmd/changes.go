@@ -29,8 +29,8 @@ func (a *app) changesCommand() *cobra.Command {
 Without a key, the transactions of all databases are printed as Redis commands. In a pipe, each
 command is one line of tab-separated fields: the transaction number, the database and the
 arguments. With --json, each transaction is one line. By default, the nodes retain these changes
-for an hour, and an administrator can start in the past with --since. Combined with --since, a key
-or prefix selects the commands that modify it, as in the history command.
+for an hour, and you can start in the past with --since. Combined with --since, a key or prefix
+selects the commands that modify it, as in the history command.
 
 Otherwise, a key or prefix is watched. In a pipe, each change is one line of tab-separated fields:
 the type (created, modified, deleted, expired or cleared), the key and the value. The cluster

@@ -128,12 +128,13 @@ func (g *Group) splitWatches(s command.Split) {
 			g.watches.remove(w)
 		}
 	}
-	isPrefix := func(w *keyWatch) bool { return w.Prefix }
+	// Both partitions keep the reader marks unchanged, because a mark does not reveal its key's slot.
+	isPrefix := func(w *keyWatch) bool { return w.Prefix && !w.isReaderMark() }
 	// In a ChangeSplit, Previous carries the new partition's number instead of a version.
 	c := wire.Change{Type: wire.ChangeSplit, At: wire.WatchPosition{Index: g.applied}, Previous: uint64(s.Into)}
 	body := c.Append(nil)
 	for _, w := range g.watches.sorted() {
-		if w.Prefix {
+		if isPrefix(w) {
 			g.watches.push(w, change{c.At, g.appliedTime, body})
 		}
 	}

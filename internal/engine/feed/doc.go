@@ -20,6 +20,8 @@
 //     the request fails with wire.Compacted.
 //   - The caller checks the user's permissions before a request starts, and this package checks
 //     them again after every wait.
+//   - From cluster version 6, a user who may not read the change log receives only the changes
+//     that were made since that user began to watch.
 //   - A waiting request is charged to its client's memory account, and waits for at most 30
 //     seconds.
 //   - A large record is never loaded into memory in full, unless it consists of a single op; see

@@ -70,6 +70,19 @@ func (w *WatchBody) Decode(body []byte, lim *Limits) error {
 	return CheckKey(w.Key, lim)
 }
 
+// AppendWatchReader appends a reader to an encoded WatchBody.
+func AppendWatchReader(body []byte, reader uint64) []byte { return le.AppendUint64(body, reader) }
+
+// DecodeWithReader is like Decode for a request with the WatchReader flag, whose body ends with a
+// u64 that identifies the user of a proxy's client. Proxies set the flag from cluster version 6.
+func (w *WatchBody) DecodeWithReader(body []byte, lim *Limits) (reader uint64, err error) {
+	end := len(body) - 8
+	if end < 0 {
+		return 0, ErrTruncated
+	}
+	return le.Uint64(body[end:]), w.Decode(body[:end], lim)
+}
+
 // ChangeType describes what happened to a key. The values are part of the protocol and must not
 // change.
 type ChangeType uint8

@@ -22,7 +22,7 @@ const (
 	OpScan     Op = 3
 	OpCount    Op = 4
 	OpWatch    Op = 5 // see WatchBody
-	OpHistory  Op = 6 // see HistoryBody; requires permission to read all keys
+	OpHistory  Op = 6 // see HistoryBody; requires permission to read the past of all keys
 	OpMemory   Op = 7 // see package keystats
 
 	OpPut        Op = 32
@@ -71,7 +71,7 @@ var ops = [256]struct {
 	OpGetBatch: {"GETBATCH", 0},
 	OpScan:     {"SCAN", ScanKeysOnly | ScanAllTypes | ScanNoLarge | ScanOneDatabase | scanKind},
 	OpCount:    {"COUNT", CountListed | CountByDatabase},
-	OpWatch:    {"WATCH", WatchPrefix | WatchBegin | WatchEvents | WatchFilter},
+	OpWatch:    {"WATCH", WatchPrefix | WatchBegin | WatchEvents | WatchFilter | WatchReader},
 	OpHistory:  {"HISTORY", allFlags},
 	OpMemory:   {"MEMORY", 0},
 
@@ -191,6 +191,7 @@ const (
 
 	WatchEvents  uint8 = 1 << 2 // return this node's keyspace events for a partition; see Events
 	WatchFilter  uint8 = 1 << 3 // with WatchEvents, the body ends with an EventFilter
+	WatchReader  uint8 = 1 << 4 // the body ends with a reader; see WatchBody.DecodeWithReader
 	SnapshotWait uint8 = 1 << 0 // reply when the snapshot is complete instead of when it starts
 	CommandReads uint8 = 1 << 0 // the command is read-only
 	CommandAwait uint8 = 1 << 1 // wait until the command would find data, but do not execute it
@@ -241,16 +242,17 @@ const (
 	// HistoryEvents restricts the page to database flushes and swaps.
 	HistoryEvents uint8 = 1 << 4
 
-	// The next two flags require administrator permissions, and are used together with HistoryHere.
+	// The next two flags are used together with HistoryHere.
 	HistoryInventory uint8 = 1 << 5 // return a changelog.Inventory as JSON
 	// HistoryBase returns a piece of a base snapshot that a BaseRequest describes.
 	HistoryBase uint8 = 1 << 6
 
-	// HistoryUndo marks a request made by undo, and requires administrator permissions. It allows a
-	// page to contain records that are older than the history setting, because undo starts from a
-	// base snapshot that precedes its target time.
+	// HistoryUndo marks a request made by undo. It allows a page to contain records that are older
+	// than the history setting, because undo starts from a base snapshot that precedes its target
+	// time.
 	//
-	// Combined with HistoryInventory, it begins or releases a retention hold; see HoldRequest.
+	// Combined with HistoryInventory, it begins or releases a retention hold; see HoldRequest. A hold
+	// that is not read-only requires administrator permissions.
 	HistoryUndo uint8 = 1 << 7
 )
 

@@ -49,7 +49,7 @@ type Past struct {
 }
 
 // Open queries all nodes of a cluster for the base snapshots and records that they hold. The user
-// must be an administrator.
+// must have permission to read the change log.
 func Open(ctx context.Context, db *client.Client) (*Past, error) {
 	p, err := OpenForKey(ctx, db)
 	if err != nil {

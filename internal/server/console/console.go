@@ -21,6 +21,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/keystats"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/admin"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
@@ -183,6 +184,7 @@ func addressOf(r *http.Request) netip.AddrPort {
 type Permissions struct {
 	User          string `json:"user"`
 	Administrator bool   `json:"administrator"` // according to the ACL, regardless of the console setting
+	History       bool   `json:"history"`       // may read the change log
 	Read          bool   `json:"read"`          // may browse keys and run read commands
 	Write         bool   `json:"write"`         // may run write commands
 	Admin         bool   `json:"admin"`         // may change the cluster
@@ -196,6 +198,7 @@ func (c *Console) permissions(user *auth.User) Permissions {
 	return Permissions{
 		User:          user.Name,
 		Administrator: user.MayAdmin(),
+		History:       request.MayReadPast(user),
 		Read:          access != config.ConsoleNone,
 		Write:         access == config.ConsoleWrite && user.MayWrite(),
 		Admin:         access == config.ConsoleWrite && user.MayAdmin(),

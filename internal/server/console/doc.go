@@ -24,7 +24,7 @@
 //	POST /console/admin         executes an admin request of the native protocol
 //	POST /console/consequences  describes what such a request would do, without executing it
 //	POST /console/backup        downloads a tar archive of the whole cluster
-//	POST /console/history       lists the most recent changes to a key (administrators only)
+//	POST /console/history       lists the most recent changes to a key (see request.MayReadPast)
 //
 // # Cluster-wide data
 //

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
@@ -24,14 +23,7 @@ type historyRequest struct {
 // on-disk record of recent writes. Only one search runs at a time, and a search stops when the
 // browser cancels its request.
 func (c *Console) history(w http.ResponseWriter, r *http.Request) {
-	user := userOf(r)
-	// The user must be an administrator, and must also be allowed to read every key, because the
-	// change log contains the values of all keys.
-	denial := request.AuthorizeHistory(user)
-	if !user.MayAdmin() {
-		denial = user.Deny(r.URL.Path, auth.Administer)
-	}
-	if denial != nil {
+	if denial := request.AuthorizeHistory(userOf(r)); denial != nil {
 		http.Error(w, denial.Error(), http.StatusForbidden)
 		return
 	}

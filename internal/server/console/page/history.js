@@ -51,8 +51,8 @@ export function historyOf(database, key) {
       );
     }
   }
-  if (state.live.rights.administrator) draw(button('Show history', load));
-  else draw(null, note('Only administrators can view the history.'));
+  if (state.live.rights.history) draw(button('Show history', load));
+  else draw(null, note('Viewing the history requires permission to run SYNC and to read all keys.'));
   return root;
 }
 
