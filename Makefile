@@ -4,7 +4,6 @@
 # `##` on a target's line describes the target, and the `##` lines below it add details.
 
 GO          ?= go
-STATICCHECK ?= honnef.co/go/tools/cmd/staticcheck@v0.8.2
 GOVULNCHECK ?= golang.org/x/vuln/cmd/govulncheck@v1.11.0
 # COMMIT is empty if the working tree has uncommitted changes. In that case, a binary identifies
 # itself by its checksum.
@@ -37,11 +36,13 @@ PROGRAMS    ?= $(CURDIR)/dist/programs
 KUBE_TOOLS  ?= $(CURDIR)/dist/kube-tools
 ACTIONLINT  ?= $(CURDIR)/dist/actionlint
 BIOME       ?= $(CURDIR)/dist/biome-$(BIOME_VERSION)
+STATICCHECK ?= $(CURDIR)/dist/staticcheck-$(STATICCHECK_VERSION)
 SHELLCHECK  ?= $(CURDIR)/dist/shellcheck-$(SHELLCHECK_VERSION)
 
 # These versions are exact, because a new release can format code differently or add warnings.
-BIOME_VERSION      = 2.4.10
-SHELLCHECK_VERSION = 0.11.0
+BIOME_VERSION       = 2.4.10
+SHELLCHECK_VERSION  = 0.11.0
+STATICCHECK_VERSION = v0.8.2
 
 # `go test` succeeds even if no test matches. These wrappers turn that case into a failure.
 REQUIRE_TESTS = scripts/require-tests.sh
@@ -55,10 +56,6 @@ MONITORING = $(addprefix packaging/monitoring/,prometheus.yml vegadb-rules.yml g
 # The race detector is slow, so by default it runs only on packages whose goroutines share memory.
 RACE ?= ./client ./internal/nodeclient ./internal/engine ./internal/server ./internal/server/session ./internal/server/proxy/... ./internal/server/netloop ./internal/server/console ./internal/server/pubsub ./internal/storage/wal ./internal/cluster/transport \
        ./internal/base/buffers ./internal/base/timerslack ./internal/base/vfs ./internal/node/recorder
-
-# These packages contain files that are compiled only for the simulator, so the linters check them
-# with the simulator's build tag.
-SIMULATED = ./sim/... ./lab/... ./internal/cluster/raftgroup ./internal/cluster/statemachine
 
 SHELL_SCRIPTS = .ci/run $(shell find . -name '*.sh' -not -path './dist/*' -not -path '*/node_modules/*')
 
@@ -123,34 +120,22 @@ release: ## Write the archives, deb, rpm, Helm chart, SBOM and checksums to dist
 ##@ Lint and format
 
 .PHONY: lint
-lint: lint-web lint-shell ## Run gofmt, go vet, staticcheck, lint-web and lint-shell, and cross-compile
-## for macOS and Windows. Requires micromamba.
-	./scripts/format.sh
-	$(GO) vet ./...
-	$(GO) vet -tags invariants,mutants,long,memory,seaweedfs,scale ./...
-	$(GO) vet -tags faketime,mutants $(SIMULATED)
-	$(GO) -C test/embedded vet -tags long
-	$(GO) -C bench vet ./...
-	$(GO) -C examples/opentelemetry vet ./...
-	$(MAKE) staticcheck
-	$(GO) run $(STATICCHECK) -tags faketime,mutants,long $(SIMULATED)
-	cd test/embedded && $(GO) run $(STATICCHECK) -tags long
-	cd bench && $(GO) run $(STATICCHECK) ./...
-	GOOS=darwin GOARCH=arm64 $(GO) build ./...
-	GOOS=windows GOARCH=amd64 $(GO) build ./...
+lint: lint-web lint-shell lint-go ## Run lint-web, lint-shell and lint-go, as .ci/run does. Requires micromamba.
 
-# Package world is skipped because most of it appears unused without the simulator's build tag.
-# The lint target checks it with that tag.
-.PHONY: staticcheck
-staticcheck: ## Run staticcheck on the main module and its tests.
-	$(GO) run $(STATICCHECK) -tags long $$($(GO) list ./... | grep -v '/sim/world$$')
+$(STATICCHECK)/staticcheck:
+	GOBIN=$(STATICCHECK) $(GO) install honnef.co/go/tools/cmd/staticcheck@$(STATICCHECK_VERSION)
+
+.PHONY: lint-go
+lint-go: $(STATICCHECK)/staticcheck ## Run gofmt, go vet and staticcheck on all modules, build tags and platforms.
+	scripts/lint-go.sh $<
 
 $(BIOME)/bin/biome:
 	micromamba create -y -q -p $(BIOME) -c conda-forge biome=$(BIOME_VERSION)
 
 .PHONY: lint-web
-lint-web: $(BIOME)/bin/biome ## Check JavaScript and CSS formatting with Biome. Requires micromamba.
-	$(BIOME)/bin/biome format
+lint-web: $(BIOME)/bin/biome ## Lint the JavaScript and CSS, and check their formatting, with Biome.
+## Requires micromamba.
+	$(BIOME)/bin/biome check --error-on-warnings
 
 .PHONY: format-web
 format-web: $(BIOME)/bin/biome ## Format the JavaScript and CSS with Biome. Requires micromamba.
@@ -194,13 +179,16 @@ test-integration: ## Run all unit tests, including the slow ones, and test serve
 test-race: ## Run the most concurrent packages under the race detector.
 ## Use RACE=./... for all packages. Requires a C compiler.
 	CGO_ENABLED=1 $(TEST) -race -tags invariants,integration -timeout 30m $(RACE)
+	CGO_ENABLED=1 $(TEST) -race -tags invariants,integration ./internal/app -run 'TestFailover_|TestRouter_ServesARealCluster|TestPipeline_|TestStream_|TestBundle_'
 	CGO_ENABLED=1 $(call TEST_IN,embedded) -race -tags invariants,integration -run LargeValues
 	CGO_ENABLED=1 $(TEST) -race -tags invariants,integration -run 'Writers|Copies|Remaining|Concurren' ./internal/storage/store
 
 .PHONY: check
 check: lint test-race ## Run lint, test-race, the tests with assertions, the other modules' tests
-## and 200 simulated clusters, all with fixed seeds.
-## Run it in addition to test-integration.
+## and 200 simulated clusters, all with fixed seeds, and cross-compile
+## for macOS and Windows. Run it in addition to test-integration.
+	GOOS=darwin GOARCH=arm64 $(GO) build ./...
+	GOOS=windows GOARCH=amd64 $(GO) build ./...
 	$(TEST) -tags invariants,long ./internal/storage/... ./internal/cluster/... ./internal/node
 	$(GO) -C bench test -count=1 ./...
 	$(GO) -C examples/opentelemetry test ./...
@@ -279,28 +267,23 @@ test-upgrade: ## Test a rolling upgrade from commit FROM, first with crashes, ne
 test-browser: ## Test the console and every laboratory experiment in Chromium.
 ## Installs Chromium if it is missing, which requires Debian and root.
 	@command -v chromium >/dev/null || command -v google-chrome >/dev/null || { apt-get update -q && apt-get install -q -y --no-install-recommends chromium; }
-	$(GO) -C test/browser vet ./...
 	$(GO) -C test/browser test -count=1 -timeout 30m ./...
 
 .PHONY: test-packaging
 test-packaging: lint-chart ## Test the release files, the alerts in a real Prometheus, every command in
 ## the operations guides, and the Kubernetes pods.
 ## Requires Debian, root, iproute2 and micromamba.
-	$(GO) vet -tags release ./test/release
 	$(TEST) -count=1 -timeout 30m -tags release ./test/release
 	@command -v prometheus >/dev/null || { apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq prometheus; }
 	cd packaging/monitoring && promtool check config --syntax-only prometheus.yml && promtool test rules vegadb-rules-test.yml
 	$(TEST) -count=1 -tags prometheus ./packaging/monitoring
-	$(GO) -C test/operations vet -tags operations
 	$(call TEST_IN,operations) -count=1 -timeout 30m -tags operations
-	$(GO) -C test/kubernetes vet ./...
 	$(GO) -C test/kubernetes test -count=1 -timeout 30m ./...
 
 .PHONY: test-platforms
 test-platforms: ## Test the deb package in a virtual machine, and the server on other file
 ## systems, processors and operating systems. Example: RUN=Package_
 ## Requires Debian, root and micromamba, and installs everything else.
-	$(GO) vet -tags platforms ./test/platforms
 	FROM=$(FROM) $(TEST) -count=1 -timeout 0 -tags platforms -v ./test/platforms -run '$(RUN)' $(ARGS)
 
 .PHONY: test-kubernetes

@@ -20,7 +20,7 @@ jobs:
         with:
           go-version: "1.26"
       - uses: mamba-org/setup-micromamba@v2
-      - run: make lint lint-workflows lint-chart
+      - run: make lint-workflows lint-chart # .ci/run includes the other linters
 
   govulncheck:
     runs-on: ubuntu-latest

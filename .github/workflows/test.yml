@@ -21,6 +21,7 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26"
+      - uses: mamba-org/setup-micromamba@v2
       - run: .ci/run
 
   # Runs the README's test command on the other platforms, and with the two newest Go releases.

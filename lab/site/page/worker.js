@@ -31,7 +31,7 @@ simulator.then(
   () => postMessage({ failed: true }),
 );
 
-onmessage = async ({ data: { id, order } }) => {
+self.onmessage = async ({ data: { id, order } }) => {
   try {
     const module = await simulator;
     const startTime = performance.now();
