@@ -4,5 +4,6 @@
 //	text := jsonescape.Append(nil, '\n')           // `\n`
 //	r, size := jsonescape.Decode([]byte(`\u00e9`)) // 'é', 6
 //
-// The caller decides which characters need to be escaped.
+// The caller decides which characters need to be escaped. For output that may reach a terminal,
+// [NewEncoder] escapes every control character.
 package jsonescape

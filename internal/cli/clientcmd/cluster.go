@@ -175,7 +175,7 @@ func (a *app) sendChange(ctx context.Context, request wire.AdminRequest, changed
 		return err
 	}
 	if a.json {
-		return a.printf("%s\n", text)
+		return a.printJSON(text)
 	}
 	message, wantDetails := strings.CutSuffix(changedText, ":")
 	switch {

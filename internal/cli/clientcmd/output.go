@@ -42,8 +42,11 @@ func keyFields(key string) map[string]any {
 // only control characters and backslashes, plus all non-ASCII bytes if b is not valid UTF-8.
 func appendEscaped(dst, b []byte) []byte {
 	text := utf8.Valid(b)
-	for _, c := range b {
-		isControl := c < ' ' || c == 0x7F
+	inC1 := false // the previous byte began a control character between U+0080 and U+009F
+	for at, c := range b {
+		beginsC1 := text && c == 0xC2 && b[at+1] <= 0x9F
+		isControl := c < ' ' || c == 0x7F || beginsC1 || inC1
+		inC1 = beginsC1
 		// Tab, newline, carriage return and backslash have short escapes, whose letters are at the
 		// same index in the string below.
 		switch i := strings.IndexByte("\t\n\r\\", c); {

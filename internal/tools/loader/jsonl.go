@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"github.com/prakashpandey/vegadb/internal/base/jsonescape"
 )
 
 // jsonRecord is one line of the jsonl format, which stores one key per line as a JSON object:
@@ -215,8 +217,7 @@ type jsonlWriter struct {
 
 func newJSONLWriter(w io.Writer) *jsonlWriter {
 	j := &jsonlWriter{w: bufio.NewWriterSize(w, 64<<10)}
-	j.enc = json.NewEncoder(j.w)
-	j.enc.SetEscapeHTML(false)
+	j.enc = jsonescape.NewEncoder(j.w)
 	return j
 }
 

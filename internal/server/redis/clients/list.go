@@ -91,6 +91,11 @@ func (c *Entry) Line(now int64) string {
 	if unsent > 0 {
 		chunks = 1
 	}
+	// Unlike the other fields, a user name may contain characters that control a terminal.
+	user := c.User
+	if user != "" {
+		user = resp.OneLine(user)
+	}
 	return fmt.Sprintf(
 		"id=%d addr=%s laddr=%s fd=-1 name=%s age=%d idle=%d flags=%s "+
 			"capa=%s db=%d sub=%d psub=%d ssub=%d multi=%d watch=%d "+
@@ -101,7 +106,7 @@ func (c *Entry) Line(now int64) string {
 		(now-c.OpenedAt)/1000, max(now-c.LastActive, 0)/1000, c.flags(), c.capabilities(), c.Database,
 		c.Subscriptions[pubsub.Channel], c.Subscriptions[pubsub.Pattern],
 		c.Subscriptions[pubsub.Sharded], c.Queued.Load(), c.Watched.Load(),
-		unread, transaction, chunks, unsent, unread+unsent+transaction, name, c.User, c.Redirect, c.RESP,
+		unread, transaction, chunks, unsent, unread+unsent+transaction, name, user, c.Redirect, c.RESP,
 		c.LibName, c.LibVersion, c.In.Load(), c.Out.Load(), c.Calls.Load(), c.Protocol)
 }
 
