@@ -49,6 +49,15 @@ func (s *SettingOf[T]) Type() string { return s.bind(new(T)).Type() }
 // same value.
 func (s *SettingOf[T]) Get(c *T) string { return s.bind(c).String() }
 
+// HoldsSecret reports whether the setting's value in c is a password, or a URL that may contain one.
+func (s *SettingOf[T]) HoldsSecret(c *T) bool {
+	value := s.Get(c)
+	if _, isPassword := s.bind(c).(passwordValue); isPassword {
+		return value != ""
+	}
+	return strings.Contains(value, "://") && strings.ContainsAny(value, "@?")
+}
+
 // Set parses text and stores the value in c. If text is invalid, c is left unchanged and the error
 // names the setting and the values it accepts. Set does not check for conflicts with other
 // settings, which is the job of Validate.

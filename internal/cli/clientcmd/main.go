@@ -21,7 +21,7 @@ func Main() int {
 	// an error. Otherwise the signal would kill the process with a different exit code.
 	signal.Ignore(syscall.SIGPIPE)
 	return Run(context.Background(), &Env{
-		Args: os.Args[1:], In: os.Stdin, Out: os.Stdout, Err: os.Stderr,
+		Args: commandline.TakeArgs(), In: os.Stdin, Out: os.Stdout, Err: os.Stderr,
 		InTerminal: isTerminal(os.Stdin), OutTerminal: isTerminal(os.Stdout), ErrTerminal: isTerminal(os.Stderr),
 		Getenv: os.Getenv, Width: terminalWidth, Now: time.Now, Seed: rand.Uint64,
 		ReadPassword: readPassword, NewLineEditor: newLineEditor, Interruptible: interruptibleBySignal,

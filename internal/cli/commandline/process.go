@@ -21,12 +21,13 @@ type Process struct {
 }
 
 // OS returns the Process for the current process. It also installs signal handlers, so after the
-// call SIGINT, SIGTERM and SIGHUP are delivered to Signals instead of terminating the process.
+// call SIGINT, SIGTERM and SIGHUP are delivered to Signals instead of terminating the process. It
+// calls TakeArgs, so it must be called only once.
 func OS() Process {
 	signals := make(chan os.Signal, 4)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	return Process{
-		Args: os.Args[1:], Environ: os.Environ(), Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr,
+		Args: TakeArgs(), Environ: os.Environ(), Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr,
 		ReadFile: os.ReadFile, Signals: signals,
 	}
 }

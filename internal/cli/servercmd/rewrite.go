@@ -1,6 +1,7 @@
 package servercmd
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 
@@ -17,6 +18,9 @@ import (
 // (see config.Server.FitMemory). These are written to the file only if a client has changed them
 // since. Otherwise, a limit that was computed for a 1 GiB container would become an explicit
 // setting, and would remain in force after a move to a larger container.
+//
+// A secret that came from the environment is never saved, because the operator has chosen to keep
+// it out of the file. If another secret is saved, the file stops being readable by everyone.
 func rewriter(file string, start config.Server, from config.Origins) func(*config.Server) error {
 	if file == "" {
 		return nil
@@ -58,6 +62,14 @@ func rewriter(file string, start config.Server, from config.Origins) func(*confi
 			c.MemoryLimit = 0
 			defaults.MemoryLimit = 0
 		}
+		inFile := defaults
+		if _, err := config.ServerTable().ApplyFile(&inFile, file, old); err != nil {
+			return err
+		}
+		savesSecret, err := withholdSecrets(&c, &start, &inFile, from)
+		if err != nil {
+			return err
+		}
 		text, err := config.ServerTable().Rewrite(file, old, defaults, &c)
 		if err != nil || string(text) == string(old) {
 			return err
@@ -66,6 +78,26 @@ func rewriter(file string, start config.Server, from config.Origins) func(*confi
 		if err != nil {
 			return err
 		}
-		return vfs.ReplaceOSFile(path, text, info.Mode().Perm())
+		mode := info.Mode().Perm()
+		if savesSecret {
+			mode &^= 0o007
+		}
+		return vfs.ReplaceOSFile(path, text, mode)
 	}
+}
+
+// withholdSecrets replaces each secret in c that came from the environment with the value that the
+// file already has. It reports whether c still has a secret that is new to the file.
+func withholdSecrets(c, start, inFile *config.Server, from config.Origins) (savesSecret bool, err error) {
+	for _, s := range config.Settings() {
+		value := s.Get(c)
+		switch {
+		case !s.HoldsSecret(c) || value == s.Get(inFile):
+		case from[s.Name] == config.FromEnv && value == s.Get(start):
+			err = errors.Join(err, s.Set(c, s.Get(inFile)))
+		default:
+			savesSecret = true
+		}
+	}
+	return savesSecret, err
 }

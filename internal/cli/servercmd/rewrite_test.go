@@ -62,3 +62,28 @@ func TestConfigRewrite_ReplacesTheFileBehindALink(t *testing.T) {
 		t.Error("rewriter() without a configuration file returned a function, want nil")
 	}
 }
+
+func TestConfigRewrite_NeverSavesASecretFromTheEnvironment(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "vega.toml")
+	const old = "requirepass = \"in-file\"\n"
+	if err := os.WriteFile(file, []byte(old), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	start := config.Default()
+	start.RequirePass = "in-environment"
+	start.OTLPEndpoint = "https://user:in-environment@127.0.0.1"
+	from := config.GuessOrigins(&start)
+	from["requirepass"] = config.FromEnv
+	from["otlp-endpoint"] = config.FromEnv
+	current := start
+	for _, want := range []string{old, "requirepass = \"by-command\"\n"} {
+		err := rewriter(file, start, from)(&current)
+		if text, _ := os.ReadFile(file); err != nil || string(text) != want {
+			t.Errorf("the file contains %q (%v), want %q", text, err, want)
+		}
+		current.RequirePass = "by-command"
+	}
+	if info, err := os.Stat(file); err != nil || (runtime.GOOS != "windows" && info.Mode()&0o007 != 0) {
+		t.Errorf("the file with the new password is %v (%v), want no access for others", info, err)
+	}
+}
