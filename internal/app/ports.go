@@ -131,6 +131,8 @@ func (p *ports) serveAdmin(o admin.Options) {
 	}
 	o.Hosts = p.settings.AdminNames()
 	o.Limiter = p.server.LoginLimiter
+	o.RequireTLS = p.settings.AddrRequiresTLS()
+	o.RequireCertificate = o.RequireTLS && p.settings.TLSClientCA != ""
 	if !p.settings.DebugEndpoints {
 		o.Profiles = nil
 	}

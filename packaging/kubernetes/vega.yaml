@@ -105,6 +105,7 @@ spec:
             - --users-file=/secrets/users.acl
             - --tls-cert=/secrets/server.crt
             - --tls-key=/secrets/server.key
+            - --admin-tls=true
             - --peer-tls-cert=/secrets/peer.crt
             - --peer-tls-key=/secrets/peer.key
             - --peer-tls-ca=/secrets/peers-ca.crt
@@ -124,12 +125,12 @@ spec:
             - {name: peers, containerPort: 8344}
             - {name: redis-cluster, containerPort: 8345}
           livenessProbe:
-            httpGet: {path: /healthz, port: admin, scheme: HTTP}
+            httpGet: {path: /healthz, port: admin, scheme: HTTPS}
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
-            httpGet: {path: /readyz, port: admin, scheme: HTTP}
+            httpGet: {path: /readyz, port: admin, scheme: HTTPS}
             periodSeconds: 2
             timeoutSeconds: 2
           # Delay the shutdown, because new connections keep arriving until every machine has removed the

@@ -2,6 +2,7 @@ package kubernetes
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -127,11 +128,14 @@ func (p *pod) waitReady() {
 	}
 	ctx, cancel := context.WithTimeout(p.net.t.Context(), waitLimit)
 	defer cancel()
+	// The kubelet does not verify the certificate.
+	transport := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}
+	url := fmt.Sprintf("%s://%s:%d%s", probe.Scheme, p.address, port, probe.Path)
 	err := clustertest.Poll(ctx, func() error {
 		if p.program.Ended() {
 			return clustertest.Stop(fmt.Errorf("the process has exited"))
 		}
-		reply, err := (&http.Client{Timeout: time.Second}).Get(fmt.Sprintf("http://%s:%d%s", p.address, port, probe.Path))
+		reply, err := (&http.Client{Timeout: time.Second, Transport: transport}).Get(url)
 		if err != nil {
 			return err
 		}

@@ -110,13 +110,17 @@ func (c *Certificates) Config() *tls.Config {
 	}
 }
 
-// ConfigForAnyClient is like Config but never requests a client certificate, even if a client CA is
-// configured.
+// ConfigForAnyClient is like Config, but also accepts clients without a certificate if a client CA
+// is configured.
 func (c *Certificates) ConfigForAnyClient() *tls.Config {
 	return &tls.Config{
 		MinVersion: c.current.Load().MinVersion,
-		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
-			return &c.current.Load().Certificates[0], nil
+		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+			config := c.current.Load().Clone()
+			if config.ClientCAs != nil {
+				config.ClientAuth = tls.VerifyClientCertIfGiven
+			}
+			return config, nil
 		},
 	}
 }

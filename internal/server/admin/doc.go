@@ -18,6 +18,7 @@
 //   - If users are configured, every path except /healthz and /readyz requires HTTP basic
 //     authentication as a user who may run INFO. Profiles require an administrator, because they
 //     expose memory contents. Failed logins count toward the same limit as on the client port.
+//   - The console and profiles require TLS and a client certificate if the client port does.
 //   - Every path except /healthz and /readyz rejects host names that have not been configured.
 //     Otherwise a web page could read the responses through DNS rebinding.
 //   - Apart from the console and profiles, no response contains a key, a value or a password.

@@ -47,13 +47,14 @@ func newHandler(o Options) *handler {
 	if o.Console != nil {
 		// "/{$}" matches only the root path. These patterns have no method, because the console
 		// also accepts requests that change the cluster.
-		h.mux.Handle("/{$}", h.guardWithUser(auth.Statistics, o.Console.ServeUser))
-		h.mux.Handle("/console/", h.guardWithUser(auth.Statistics, o.Console.ServeUser))
+		console := h.guardData(h.guardWithUser(auth.Statistics, o.Console.ServeUser))
+		h.mux.Handle("/{$}", console)
+		h.mux.Handle("/console/", console)
 	} else {
 		h.mux.Handle("GET /{$}", h.guard(auth.Statistics, h.stats))
 	}
 	if o.Profiles != nil {
-		h.mux.Handle("GET /debug/pprof/", h.guard(auth.Administer, o.Profiles.ServeHTTP))
+		h.mux.Handle("GET /debug/pprof/", h.guardData(h.guard(auth.Administer, o.Profiles.ServeHTTP)))
 	}
 	return h
 }
@@ -65,6 +66,26 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	header.Set("X-Content-Type-Options", "nosniff")
 	header.Set("Content-Security-Policy", "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'")
 	h.mux.ServeHTTP(w, r)
+}
+
+// guardData wraps next, which exposes data, so that it serves only connections that are as well
+// protected as the client port. It runs before the login, so a browser does not ask for a password.
+func (h *handler) guardData(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		remote, _ := netip.ParseAddrPort(r.RemoteAddr) // zero if the address is unknown
+		hasCertificate := r.TLS != nil && len(r.TLS.VerifiedChains) > 0
+		// If certificates are the only credentials, the console is limited to statistics instead.
+		usesPasswords := h.opts.Users != nil && h.opts.Users.Anonymous(netip.Addr{}) == nil
+		switch {
+		case h.opts.RequireCertificate && usesPasswords && !hasCertificate:
+			http.Error(w, "like the client port, this page requires a client certificate: set admin-tls, "+
+				"and install the certificate in your browser", http.StatusForbidden)
+		case h.opts.RequireTLS && r.TLS == nil && !remote.Addr().Unmap().IsLoopback():
+			http.Error(w, "like the client port, this page requires TLS: set admin-tls", http.StatusForbidden)
+		default:
+			next.ServeHTTP(w, r)
+		}
+	})
 }
 
 // guard wraps next so that it serves only requests that use an allowed host name and come from a

@@ -1,6 +1,8 @@
 package admin
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -19,6 +21,41 @@ import (
 // h, path, user, password, header...) sends a GET request, without credentials if user is empty.
 // threeUsers defines "rea" (read-only), "wes" (read-write) and "ann" (administrator), whose
 // passwords are their names.
+
+func TestConsole_IsAsWellProtectedAsTheClientPort(t *testing.T) {
+	encrypted := &tls.ConnectionState{}
+	verified := &tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{nil}}
+	for _, test := range []struct {
+		needsCertificate bool
+		from, path       string
+		state            *tls.ConnectionState
+		want             int
+	}{
+		{false, "10.0.0.9:1", "/", nil, 403},
+		{false, "10.0.0.9:1", "/debug/pprof/", nil, 403},
+		{false, "10.0.0.9:1", "/metrics", nil, 200},
+		{false, "127.0.0.1:1", "/", nil, 200},
+		{false, "10.0.0.9:1", "/", encrypted, 200},
+		{true, "127.0.0.1:1", "/console/keys", encrypted, 403},
+		{true, "10.0.0.9:1", "/console/keys", verified, 200},
+	} {
+		o := options(busyNode())
+		o.Users = threeUsers(t)
+		o.Console = echoConsole{}
+		o.Profiles = process.Profiles()
+		o.RequireTLS = true
+		o.RequireCertificate = test.needsCertificate
+		r := httptest.NewRequest("GET", "http://localhost"+test.path, nil)
+		r.RemoteAddr = test.from
+		r.TLS = test.state
+		r.SetBasicAuth("ann", "ann")
+		w := httptest.NewRecorder()
+		newHandler(o).ServeHTTP(w, r)
+		if w.Code != test.want {
+			t.Errorf("%+v: the status is %d", test, w.Code)
+		}
+	}
+}
 
 func TestReadyz_Returns503WithProgressUntilReady(t *testing.T) {
 	for _, tc := range []struct {

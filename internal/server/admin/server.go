@@ -35,6 +35,9 @@ type Options struct {
 	Hosts   []string      // allowed host names, besides localhost and IP addresses
 	Users   *auth.Users   // nil disables authentication
 	Limiter *auth.Limiter // nil disables the limit on failed logins
+	// RequireTLS and RequireCertificate describe the client port. They apply to the console and to
+	// profiles, which expose data. Loopback connections need TLS only for a certificate.
+	RequireTLS, RequireCertificate bool
 	// Profiles serves /debug/pprof/, and ProcessMetrics writes additional metrics in the Prometheus
 	// text format. Both are optional. The binaries take them from package process.
 	Profiles       http.Handler

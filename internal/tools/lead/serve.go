@@ -11,12 +11,14 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/netip"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
@@ -35,6 +37,7 @@ func Serve(ctx context.Context, l net.Listener, o Options) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(ctx, func() { _ = l.Close() })()
+	limiter := auth.NewLimiter(failuresPerMinute, time.Now, nil)
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	for {
@@ -48,7 +51,7 @@ func Serve(ctx context.Context, l net.Listener, o Options) error {
 		wg.Go(func() {
 			r := &replica{
 				o: &o, conn: conn, w: bufio.NewWriterSize(deadlineWriter{conn}, 256<<10),
-				loaded: make(chan struct{}, 1),
+				limiter: limiter, loaded: make(chan struct{}, 1),
 			}
 			err := r.serve(ctx)
 			switch {
@@ -70,6 +73,7 @@ type replica struct {
 	o             *Options
 	conn          net.Conn
 	w             *bufio.Writer
+	limiter       *auth.Limiter
 	authenticated bool
 	// valkey is true for Valkey 9 or later, which has its own encoding for hashes with expiring
 	// fields.
@@ -90,6 +94,8 @@ const (
 	// timeout is how long a replica may go without sending or reading before it is disconnected.
 	timeout   = 60 * time.Second
 	pingEvery = 5 * time.Second
+	// failuresPerMinute limits the failed logins from one address, as a server does by default.
+	failuresPerMinute = 30
 )
 
 // serve reads and handles the replica's commands until the connection fails or ctx is done. Once
@@ -143,7 +149,7 @@ func (r *replica) command(ctx context.Context, cancel context.CancelCauseFunc, a
 		return nil
 	case is("auth"):
 		// The command is AUTH [username] password. The username is ignored.
-		r.authenticated = subtle.ConstantTimeCompare(args[len(args)-1], []byte(r.o.Password)) == 1
+		r.authenticated = r.login(args[len(args)-1])
 		if !r.authenticated {
 			reply = "-WRONGPASS invalid username-password pair or user is disabled.\r\n"
 		}
@@ -165,6 +171,16 @@ func (r *replica) command(ctx context.Context, cancel context.CancelCauseFunc, a
 		return err
 	}
 	return r.w.Flush()
+}
+
+// login reports whether password is correct, and the replica's address is not locked out.
+func (r *replica) login(password []byte) bool {
+	remote, _ := netip.ParseAddrPort(r.conn.RemoteAddr().String()) // zero if the address is unknown
+	if r.limiter.Take(remote.Addr()) != nil || subtle.ConstantTimeCompare(password, []byte(r.o.Password)) != 1 {
+		return false
+	}
+	r.limiter.Refund(remote.Addr())
+	return true
 }
 
 // parseReplconf parses the name/value pairs of a REPLCONF command. Valkey announces its version

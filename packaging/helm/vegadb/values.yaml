@@ -62,6 +62,7 @@ auth:
   user: default
 
 tls:
+  # Use TLS on the client ports, and HTTPS for the console, metrics and health checks.
   enabled: false
   # An existing Secret that contains the certificates. The server certificate must be valid for
   # NAME.NAMESPACE.svc and *.NAME-nodes.NAMESPACE.svc.
@@ -134,8 +135,7 @@ undo:
 networkPolicy: {}
 
 metrics:
-  # Creates a ServiceMonitor for the Prometheus Operator. If tls.enabled is set, this also enables
-  # HTTPS on the admin port.
+  # Creates a ServiceMonitor for the Prometheus Operator.
   serviceMonitor:
     enabled: false
     interval: 30s

@@ -10,8 +10,7 @@
 {{- $port := .Values.service.port -}}
 {{- $tls := .Values.tls -}}
 {{- $compression := .Values.compression | default dict -}}
-{{- $adminTLS := and $tls.enabled .Values.metrics.serviceMonitor.enabled -}}
-{{- $scheme := $adminTLS | ternary "HTTPS" "HTTP" -}}
+{{- $scheme := $tls.enabled | ternary "HTTPS" "HTTP" -}}
 {{- $byZone := eq .Values.topologySpread.topologyKey "topology.kubernetes.io/zone" -}}
 {{ include "vegadb.pod" . }}
 {{- with .Values.affinity }}
@@ -58,6 +57,7 @@ containers:
       {{- if $tls.enabled }}
       - --tls-cert=/secrets/{{ $tls.serverPublicKey }}
       - --tls-key=/secrets/{{ $tls.serverKey }}
+      - --admin-tls=true
       {{- end }}
       {{- if and $tls.enabled $tls.optional }}
       - --tls-optional=true
@@ -68,9 +68,6 @@ containers:
       - --peer-tls-ca=/secrets/peers-ca.crt
       {{- else }}
       - --cluster-secret-file=/secrets/cluster-secret
-      {{- end }}
-      {{- if $adminTLS }}
-      - --admin-tls=true
       {{- end }}
       {{- if .Values.sentinel.enabled }}
       - --sentinel-addr=0.0.0.0:{{ .Values.sentinel.port }}
