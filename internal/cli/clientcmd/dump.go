@@ -1,6 +1,7 @@
 package clientcmd
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -13,12 +14,22 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
+	"github.com/prakashpandey/vegadb/internal/recovery/backup"
+	"github.com/prakashpandey/vegadb/internal/recovery/metadata"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
 
+// dumpFlags selects the entries of a dump.
+type dumpFlags struct {
+	prefix string
+	limit  int64 // 0 means no limit
+	live   bool  // scan the keys instead of reading a snapshot
+}
+
 func (a *app) dumpCommand() *cobra.Command {
-	var format, prefix string
-	var limit int64
+	var format string
+	var flags dumpFlags
 	cmd := &cobra.Command{
 		Use:   "dump FILE",
 		Short: "Export entries to a JSONL or RDB file",
@@ -31,8 +42,9 @@ the name ends in .gz or .zst, the file is compressed.
 An RDB file also includes function libraries and search indexes, although only VegaDB loads
 the indexes. With JSONL or --prefix, both are omitted, and the command lists what it skipped.
 
-The file appears only once it is complete. Entries that are written while the dump is running
-may or may not be included. For a consistent snapshot, use vega-client backup.`,
+The dump shows one consistent moment, and the file appears only once it is complete. Like a
+backup, this requires an administrator. Other users can add --live, but such a dump may miss
+a key that is renamed meanwhile, or include only part of a transaction.`,
 		Example: `  vega-client dump backup.jsonl.gz
   vega-client dump users.jsonl --prefix user:
   vega-client dump - | jq -r .key
@@ -53,13 +65,14 @@ may or may not be included. For a consistent snapshot, use vega-client backup.`,
 			if err := checkLocalPaths(args[0]); err != nil && args[0] != "-" {
 				return err
 			}
-			return a.dump(cmd.Context(), args[0], f, prefix, limit)
+			return a.dump(cmd.Context(), args[0], f, flags)
 		},
 	}
 	cmd.Flags().StringVar(&format, "format", "auto",
 		"`FORMAT`: jsonl, rdb, valkey (RDB for Valkey 9), or auto to choose by file name")
-	cmd.Flags().StringVar(&prefix, "prefix", "", "dump only keys that start with `PREFIX`")
-	cmd.Flags().Int64Var(&limit, "limit", 0, "stop after `N` entries")
+	cmd.Flags().StringVar(&flags.prefix, "prefix", "", "dump only keys that start with `PREFIX`")
+	cmd.Flags().Int64Var(&flags.limit, "limit", 0, "stop after `N` entries")
+	cmd.Flags().BoolVar(&flags.live, "live", false, "scan the keys while they change, instead of taking a snapshot")
 	return cmd
 }
 
@@ -82,20 +95,34 @@ func dumpFormat(name, file string) (loader.Format, error) {
 	return f, nil
 }
 
-// dump writes up to limit entries with the given prefix to the named file, or to standard output if
-// name is "-". A limit of 0 means no limit. On failure, the partial file is discarded.
-func (a *app) dump(ctx context.Context, name string, f loader.Format, prefix string, limit int64) error {
+// dumpAttempts is how often a dump to a file starts if leader changes interrupt it.
+const dumpAttempts = 5
+
+// dump writes the selected entries to the named file, or to standard output if name is "-".
+func (a *app) dump(ctx context.Context, name string, f loader.Format, flags dumpFlags) error {
+	for attempt := 1; ; attempt++ {
+		err := a.dumpOnce(ctx, name, f, flags)
+		// Standard output cannot be rewound, so a second attempt would repeat entries.
+		if !errors.Is(err, backup.ErrInterrupted) || name == "-" || attempt == dumpAttempts {
+			return err
+		}
+		a.informf("a leader has changed, so the dump starts over")
+	}
+}
+
+// dumpOnce makes one attempt at a dump. On failure, the partial file is discarded.
+func (a *app) dumpOnce(ctx context.Context, name string, f loader.Format, flags dumpFlags) error {
 	db, err := a.db(ctx)
 	if err != nil {
 		return err
 	}
 	total := int64(0) // stays 0 if unknown
-	if prefix == "" {
+	if flags.prefix == "" {
 		if total, err = db.Count(ctx, client.WithAllDatabases()); err != nil {
 			return err
 		}
-		if limit > 0 {
-			total = min(total, limit)
+		if flags.limit > 0 {
+			total = min(total, flags.limit)
 		}
 	}
 	var out *loader.Output
@@ -107,11 +134,11 @@ func (a *app) dump(ctx context.Context, name string, f loader.Format, prefix str
 	if err != nil {
 		return err
 	}
-	if err := a.dumpMetadata(ctx, db, out, prefix == ""); err != nil {
-		return errors.Join(err, out.Abort())
-	}
 	begin := a.Now()
-	n, err := a.dumpEntries(ctx, db, out, prefix, limit, total)
+	n, meta, err := a.dumpEntries(ctx, db, out, flags, total)
+	if err == nil {
+		err = a.dumpMetadata(out, &meta, flags.prefix == "")
+	}
 	if err != nil {
 		return errors.Join(err, out.Abort())
 	}
@@ -136,29 +163,100 @@ func (a *app) dump(ctx context.Context, name string, f loader.Format, prefix str
 		fmt.Sprintf("dumped %s to %s", countOf(n, "entry"), name), "")
 }
 
-// dumpEntries copies the matching entries to out and returns how many it wrote. total is the
-// expected number, for the progress bar, or 0 if unknown.
+// errLimitReached stops a dump that has as many entries as --limit allows.
+var errLimitReached = errors.New("the limit has been reached")
+
+// dumpEntries copies the selected entries to out, and returns their number and the metadata. total
+// is the expected number, for the progress bar, or 0 if unknown.
 func (a *app) dumpEntries(
-	ctx context.Context, db *client.Client, out loader.Writer, prefix string, limit, total int64,
-) (int64, error) {
+	ctx context.Context, db *client.Client, out loader.Writer, flags dumpFlags, total int64,
+) (n int64, meta metadata.Set, err error) {
 	var done atomic.Int64
 	stop := a.statusLine().update(func(elapsed time.Duration) string {
 		n := done.Load()
 		return progressText("entries", n, float64(n)/float64(max(total, 1)), total > 0, elapsed)
 	})
-	defer stop()
+	read := readSnapshot
+	if flags.live {
+		read = readLive
+	}
+	err = read(ctx, db, flags.prefix, &meta, func(r *loader.Record) error {
+		if err := out.Write(r); err != nil {
+			return err
+		}
+		if done.Add(1) == flags.limit {
+			return errLimitReached
+		}
+		return nil
+	})
+	stop()
+	isPartial := errors.Is(err, errLimitReached)
+	if err != nil && !isPartial {
+		return 0, meta, a.suggestLive(err, flags.live)
+	}
+	if flags.live || isPartial { // only a complete snapshot provides the metadata
+		var unread []string
+		meta, unread = metadata.Read(ctx, db)
+		a.noteEach("left out: %s", unread)
+	}
+	return done.Load(), meta, nil
+}
+
+// readSnapshot calls write for each entry with the given prefix in a consistent snapshot, and adds
+// the snapshot's metadata to meta.
+func readSnapshot(
+	ctx context.Context, db *client.Client, prefix string, meta *metadata.Set, write func(*loader.Record) error,
+) error {
+	// A snapshot includes expired keys that have not been deleted yet. The server's time is read
+	// before the snapshot, so a key that was still alive in it is never skipped.
+	offer, _ := nodeclient.Of(db).Offer()
+	manifest, err := backup.Scan(ctx, db, backup.Options{}, func(e backup.Entry) error {
+		isMetadata := !e.Typed && meta.Take(e.Key, e.Value)
+		hasExpired := e.ExpireAt != 0 && e.ExpireAt <= int64(offer.ClockMs)
+		if isMetadata || hasExpired || !bytes.HasPrefix(e.Key, []byte(prefix)) {
+			return nil
+		}
+		return write(&loader.Record{
+			Key: e.Key, Value: e.Value, Version: e.Version, Typed: e.Typed, ExpireAt: e.ExpireAt,
+		})
+	})
+	if err == nil {
+		meta.Libraries = manifest.LibrarySources()
+	}
+	return err
+}
+
+// readLive is like readSnapshot, but scans the keys while they change, and finds no metadata.
+func readLive(
+	ctx context.Context, db *client.Client, prefix string, _ *metadata.Set, write func(*loader.Record) error,
+) error {
 	for e, err := range loader.Entries(ctx, db, client.WithAllDatabases(), client.WithPrefix(prefix)) {
 		if err == nil {
-			err = out.Write(toRecord(&e))
+			err = write(toRecord(&e))
 		}
 		if err != nil {
-			return done.Load(), err
-		}
-		if done.Add(1) == limit {
-			break
+			return err
 		}
 	}
-	return done.Load(), nil
+	return nil
+}
+
+// suggestLive adds a hint to err if it means that this user or server cannot take a snapshot.
+func (a *app) suggestLive(err error, live bool) error {
+	const alternative = "add --live to scan the keys instead, which can miss keys that change meanwhile"
+	e := a.explain(err)
+	switch {
+	case live:
+		return err
+	case errors.Is(err, client.ErrPermission):
+		e.Hint = "only an administrator can dump a consistent snapshot; " + alternative
+	case errors.Is(err, client.ErrUnsupported), errors.Is(err, client.ErrNoSpace),
+		errors.Is(err, client.ErrMemoryLimit):
+		e.Hint = "the server cannot provide a consistent snapshot; " + alternative
+	default:
+		return err
+	}
+	return &e
 }
 
 // printSummary prints the final summary of a dump or load of n records. With --json, it prints

@@ -100,12 +100,10 @@ func (a *app) loadFunctions(ctx context.Context, libraries [][]byte, replace boo
 
 // dumpMetadata writes the search indexes and function libraries to a dump, and prints a notice for
 // everything that the dump omits. They are written only if allKeys is set.
-func (a *app) dumpMetadata(ctx context.Context, db *client.Client, out *loader.Output, allKeys bool) (err error) {
-	meta, unread := metadata.Read(ctx, db)
-	a.noteEach("left out: %s", unread)
+func (a *app) dumpMetadata(out *loader.Output, meta *metadata.Set, allKeys bool) (err error) {
 	stored := false
 	if allKeys {
-		stored, err = out.AddMetadata(&meta)
+		stored, err = out.AddMetadata(meta)
 	}
 	if stored {
 		a.noteEach("only VegaDB loads %s from this file; Redis and Valkey skip it", meta.UnknownToRedis())

@@ -51,7 +51,7 @@ func TestMetadata_EveryCopyKeepsItOrWarns(t *testing.T) {
 			r.want(t, exitOK, "~", `~left out: the function library "one"`)
 		}
 		// A user without admin permissions cannot read the index definitions.
-		from.run(t, "--user", "app", "-a", "any", "dump", file).want(t, exitOK, "", "~left out: any search indexes")
+		from.run(t, "--user", "app", "-a", "any", "dump", "--live", file).want(t, exitOK, "", "~left out: any search indexes")
 		// A complete RDB dump includes both. Loading it must preserve the target's existing index,
 		// named "own".
 		for _, format := range []string{"valkey", "rdb"} {

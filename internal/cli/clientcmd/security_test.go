@@ -18,6 +18,7 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"unicode"
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
@@ -96,6 +97,40 @@ func TestTLS_IsVerified(t *testing.T) {
 	// Conversely, a TLS client must not fall back to plaintext.
 	plain := serve(t)
 	plain.run(t, "--tls-ca", cert, "--timeout", "3s", "get", "k").want(t, exitUnreachable, "", "~cannot reach")
+}
+
+// Each command must stop before it connects or listens.
+func TestLead_RequiresAsMuchProtectionAsItsSource(t *testing.T) {
+	for _, test := range []struct{ variable, args, want string }{
+		{"VEGA_PASSWORD", "lead 127.0.0.1:0", "~set REDISCLI_AUTH"},
+		{"", "-u redis://ann:secret@127.0.0.1:1 lead localhost:0", "~set REDISCLI_AUTH"},
+		{"", "lead :0", "~set REDISCLI_AUTH"},
+		{"REDISCLI_AUTH", "--tls lead :0", "~add --listen-cert"},
+	} {
+		w := testEnv{env: map[string]string{"VEGA_ADDR": "127.0.0.1:1", test.variable: "secret"}}
+		w.run(t, strings.Fields(test.args)...).want(t, exitUsage, "", test.want)
+	}
+}
+
+func TestOutput_CannotControlATerminal(t *testing.T) {
+	const text = "a\u009b2J\x1b\x7fé\u00a9"
+	w := serve(t)
+	w.run(t, "set", text, text).want(t, exitOK, "OK\n", "")
+	w.run(t, "hset", "hash", text, text).want(t, exitOK, "1\n", "")
+	w.run(t, "acl", "setuser", text, "on", "nopass", "+@all").want(t, exitOK, "OK\n", "")
+	isControl := func(r rune) bool { return unicode.IsControl(r) && r != '\n' && r != '\t' }
+	for _, args := range [][]string{
+		{"scan"}, {"--json", "scan"}, {"dump", "-"}, {"--json", "get", text}, {"--json", "hgetall", "hash"},
+		{"--json", "cluster", "users"}, {"--user", text, "-a", "any", "client", "list"},
+	} {
+		if out := w.run(t, args...).out; strings.ContainsFunc(out, isControl) || !strings.Contains(out, "é©") {
+			t.Errorf("%q printed %q, want the text with only its control characters escaped", args, out)
+		}
+	}
+	copied := serve(t)
+	copied.stdin = w.run(t, "dump", "-").out
+	copied.run(t, "load", "-", "--format", "jsonl").want(t, exitOK, "", "~")
+	copied.run(t, "hget", "hash", text).want(t, exitOK, text+"\n", "")
 }
 
 func writeFile(t testing.TB, name, text string, mode os.FileMode) {

@@ -44,11 +44,14 @@ func serveAdmin(s *frontEnd, req *wire.Request) error {
 	return nil
 }
 
-// servedByProxy reports whether req is one of the ADMIN operations that are also available on a
+// servedByProxy reports whether req is one of the operational requests that are also available on a
 // proxied connection, such as one to a router, which presents the cluster as a single server. These
-// let a client restore and verify data, read the results in the cluster status, and list slow
-// requests.
+// let a client back up, restore and verify data, read the results in the cluster status, and list
+// slow requests.
 func servedByProxy(req *wire.Request) bool {
+	if req.Op == wire.OpBackup {
+		return true
+	}
 	var r wire.AdminRequest
 	if req.Op != wire.OpAdmin || r.Decode(req.Body) != nil {
 		return false

@@ -1,6 +1,7 @@
 package native
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -42,10 +43,16 @@ func serveBackup(s *frontEnd, req *wire.Request) error {
 	if err := body.Decode(req.OpFlags, req.Body); err != nil {
 		return err
 	}
+	partitions := s.shared.PartitionCount()
+	backUp := s.service.backUp
+	if s.conn.UsesProxy() {
+		partitions = s.conn.Backend.Slots().Len()
+		backUp = s.service.forwardBackup
+	}
 	// Splitting a partition creates a new one with the next number, so a number just past the last
 	// known partition may be valid. That is possible only in a cluster, which is what HasProxy
 	// checks.
-	switch excess := int(body.Partition) - s.shared.PartitionCount(); {
+	switch excess := int(body.Partition) - partitions; {
 	case excess >= 0 && excess < 2 && s.shared.HasProxy():
 		return errPartitionUnknown
 	case excess >= 0:
@@ -70,7 +77,7 @@ func serveBackup(s *frontEnd, req *wire.Request) error {
 			ctx, cancel = context.WithTimeout(ctx, deadline)
 			defer cancel()
 		}
-		err := s.service.backUp(ctx, w, &body, flags)
+		err := backUp(ctx, w, &body, flags)
 		backupGone = errors.Is(err, nodeapi.ErrBackupGone)
 		switch {
 		case backupGone:
@@ -116,13 +123,31 @@ func (s *Service) backUp(ctx context.Context, w *resp.Writer, body *wire.BackupB
 	return err
 }
 
+// forwardBackup is like backUp, but lets the partition's leader execute the request.
+func (s *Service) forwardBackup(ctx context.Context, w *resp.Writer, body *wire.BackupBody, flags uint8) error {
+	if flags == 0 {
+		body.MaxBytes = s.pieceLimit(body)
+	}
+	var reply wire.Response
+	req := wire.Request{Op: wire.OpBackup, OpFlags: flags, Body: body.Append(nil)}
+	if err := s.Cluster.Forward(ctx, int(body.Partition), &req, &reply); err != nil {
+		return err
+	}
+	if reply.Status == wire.NotFound {
+		return nodeapi.ErrBackupGone
+	}
+	w.Buf = append(w.Buf, reply.Body...)
+	return reply.Err()
+}
+
+// pieceLimit returns the maximum number of file bytes in the reply to body.
+func (s *Service) pieceLimit(body *wire.BackupBody) uint32 {
+	return min(s.Limits.MaxFrame-wire.BackupPieceOverhead, maxBackupPiece, cmp.Or(body.MaxBytes, maxBackupPiece))
+}
+
 // readBackup writes one piece of a partition's backup file to w.
 func (s *Service) readBackup(ctx context.Context, w *resp.Writer, body *wire.BackupBody) error {
-	limit := int(min(s.Limits.MaxFrame-wire.BackupPieceOverhead, maxBackupPiece))
-	if body.MaxBytes > 0 {
-		limit = int(min(uint32(limit), body.MaxBytes))
-	}
-	buf := make([]byte, limit)
+	buf := make([]byte, s.pieceLimit(body))
 	info, n, err := s.Local.Backups.Read(ctx, body.Token, int(body.Partition), int64(body.Offset), buf)
 	if err != nil {
 		return err

@@ -23,7 +23,7 @@ const (
 // maxMemoryFileBytes or would not fit in the container's free memory. The error value is shared and
 // must not be modified.
 var ErrTooLargeForMemory = wire.NewError(wire.Unsupported,
-	wire.InMemoryNodeText+" cannot copy such a large partition: use vega-client dump")
+	wire.InMemoryNodeText+" cannot copy such a large partition: use vega-client dump --live")
 
 // writeInMemory encodes entries as a snapshot file in memory and returns a reader for it. It is the
 // equivalent of Disk.OpenForBackup for a node without a disk. The file may use only a share of the
