@@ -86,8 +86,8 @@ type wiring struct {
 	// it to describe the Redis data files that it found, so that it can detect at a later startup
 	// that they have changed.
 	RedisFiles []string
-	// DumpFile names the Redis snapshot file that SAVE and BGSAVE refresh after vega-server has
-	// taken over Redis's directory.
+	// DumpFile names the Redis snapshot file that vega-server keeps up to date when it runs in
+	// Redis's place.
 	DumpFile *dumpfile.Options
 	// ObjectStore opens the object storage location named by an s3:// URL. If it is nil, such URLs
 	// are rejected. vega-server supplies this function so that programs that embed a node do not

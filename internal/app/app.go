@@ -173,6 +173,9 @@ func (n *Node) open() error {
 	if err != nil {
 		return err
 	}
+	if err := n.checkSchedule(&n.cfg.Server); err != nil {
+		return errors.Join(err, n.node.Close())
+	}
 	if !n.cfg.InMemory {
 		n.users.Attach(n.node.Catalog().Users)
 	}
@@ -209,7 +212,7 @@ func (n *Node) open() error {
 		RewriteSettings: n.cfg.OnRewrite,
 		Facts:           facts,
 		CollectSlow:     n.collectSlow,
-		WriteRDB:        n.writeRDB,
+		WriteRDB:        n.sendRDB,
 		DumpFile:        n.dumpFile,
 		Traces:          n.traces,
 		TraceEvery:      n.cfg.TraceEvery,
@@ -233,6 +236,9 @@ func (n *Node) open() error {
 
 // settingsChanged is called for each CONFIG SET, which fails if it returns an error.
 func (n *Node) settingsChanged(old, updated *config.Server) error {
+	if err := n.checkSchedule(updated); err != nil {
+		return err
+	}
 	if n.cfg.OnSettings != nil {
 		if err := n.cfg.OnSettings(old, updated); err != nil {
 			return err
@@ -307,11 +313,11 @@ func (n *Node) load(ctx context.Context) {
 	if n.loadErr != nil {
 		return
 	}
+	if n.dumpFile != nil {
+		n.dumpFile.Open()
+	}
 	if n.archiver != nil {
 		n.archiver.Start()
-	}
-	if n.dumpFile != nil {
-		go n.dumpFile.Prepare()
 	}
 	n.logger.Debug("ready", "keys", n.node.Status().Stats().Node.Keys,
 		"took", time.Since(began).Round(time.Millisecond))
@@ -468,7 +474,7 @@ func (n *Node) Close(ctx context.Context) error {
 		<-n.loaded
 		n.dumpFile.Close()
 		n.node.HandOver(ctx)
-		err := n.ports.Close(ctx)
+		err := errors.Join(n.ports.Close(ctx), n.dumpFile.CheckFinal())
 		if n.archiver != nil {
 			n.archiver.Stop()
 		}

@@ -1,11 +1,15 @@
 package app
 
 import (
+	"cmp"
 	"context"
 	"io"
+	"time"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/version"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 	"github.com/prakashpandey/vegadb/internal/recovery/metadata"
 	"github.com/prakashpandey/vegadb/internal/server/dumpfile"
@@ -38,10 +42,9 @@ func (n *Node) backup(ctx context.Context, w io.Writer) error {
 	return err
 }
 
-// writeRDB writes the cluster's contents to w in Redis's RDB format, for clients that download it
-// with SYNC and for the dump file. If withEntries is false, it writes only the function libraries.
-// It implements server.Options.WriteRDB.
-func (n *Node) writeRDB(ctx context.Context, w io.Writer, withEntries bool) error {
+// writeRDB writes the cluster's contents to w, for clients that download an RDB file with SYNC and
+// for the dump file. If withEntries is false, it writes only the function libraries.
+func (n *Node) writeRDB(ctx context.Context, w *rdb.Writer, withEntries bool) error {
 	db, err := n.connectCluster(ctx, "sync")
 	if err != nil {
 		return err
@@ -60,16 +63,65 @@ func (n *Node) writeRDB(ctx context.Context, w io.Writer, withEntries bool) erro
 	return backup.WriteRDB(ctx, db, w, withEntries)
 }
 
-// newDumpFile returns the file that SAVE and BGSAVE refresh, or nil if there is none.
+// sendRDB implements server.Options.WriteRDB.
+func (n *Node) sendRDB(ctx context.Context, w io.Writer, withEntries bool) error {
+	return n.writeRDB(ctx, rdb.NewWriter(w), withEntries)
+}
+
+// newDumpFile returns Redis's snapshot file, or nil if the node does not keep one.
 func (n *Node) newDumpFile() *dumpfile.File {
 	if n.cfg.DumpFile == nil {
 		return nil
 	}
+	id, _ := n.node.Identity()
 	return dumpfile.New(*n.cfg.DumpFile, dumpfile.Node{
+		ID:        id,
 		Snapshots: n.node.Snapshots(),
 		Clustered: n.node.Clustered(),
-		Export:    func(ctx context.Context, w io.Writer) error { return n.writeRDB(ctx, w, true) },
-		Applied:   n.node.Snapshots().Applied,
-		Logger:    n.logger,
+		Export:    func(ctx context.Context, w *rdb.Writer) error { return n.writeRDB(ctx, w, true) },
+		Writes:    n.countWrites,
+		Schedule:  func() []config.SavePoint { return n.live.Current().SavePoints() },
+		Patience:  n.exportPatience,
+		HoldWrites: func(ctx context.Context, own int64) (resume func(), drained bool) {
+			return n.server.HoldWrites(ctx, own) // n.server is set before this runs
+		},
+		Logger: n.logger,
 	})
+}
+
+// countWrites implements dumpfile.Node.Writes.
+func (n *Node) countWrites() dumpfile.Writes {
+	writes := dumpfile.Writes{Entries: n.node.Snapshots().Applied()}
+	if writes.Entries > 0 { // the partitions are not accessible during recovery
+		for _, p := range n.node.PartitionSet().Present() {
+			writes.Extra += p.Table.ExtraChanges()
+			writes.Flushes += p.Table.FlushAlls()
+		}
+	}
+	return writes
+}
+
+// exportPatience implements dumpfile.Node.Patience. An export produces no output until the node has
+// written a temporary snapshot, which takes longer for more data.
+func (n *Node) exportPatience() time.Duration {
+	const slowDisk = 10 << 20 // bytes per second
+	c := n.live.Current()
+	rate := min(slowDisk, cmp.Or(c.SnapshotRate, slowDisk))
+	return c.ShutdownTimeout + time.Duration(n.node.Status().Stats().Memory.PlainBytes/rate)*time.Second
+}
+
+// checkSchedule clears the save setting of a node that does not write Redis's snapshot file, so
+// that CONFIG GET does not report a schedule that has no effect. Such a node's log has every write.
+// An in-memory node would lose the data instead, so it returns an error.
+func (n *Node) checkSchedule(c *config.Server) error {
+	switch {
+	case c.Save == "", n.cfg.DumpFile != nil && !n.node.Clustered():
+		return nil
+	case c.InMemory:
+		return &config.ValueError{Setting: "save", Err: config.ErrInMemory}
+	}
+	n.logger.Warn("the save setting is ignored, because only a standalone server in Redis's place " +
+		"writes dump.rdb; the log has every write")
+	c.Save = ""
+	return nil
 }

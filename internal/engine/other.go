@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/engine/functions"
@@ -85,8 +86,20 @@ func (c *conn) executeQuery(r *request.Request, out *request.Reply) (task, error
 	db := r.Query.Database
 	session := idempotencyKeyOf(r)
 	return e.inEpoch(func(ctx context.Context, _ *request.Reply) error {
-		return e.Node.Keyspace().Flush(ctx, db, session)
+		return e.flush(ctx, db, session)
 	}), nil
+}
+
+// flush deletes the keys of one database, or of all of them.
+func (e *Engine) flush(ctx context.Context, db int, session *command.Session) error {
+	err := e.Node.Keyspace().Flush(ctx, db, session)
+	if err == nil && db == database.All {
+		select {
+		case <-e.Host.FlushedAll():
+		case <-ctx.Done(): // the flush has taken effect nevertheless
+		}
+	}
+	return err
 }
 
 // inEpoch wraps work in a task whose context is canceled if this node discovers that it has been
@@ -122,7 +135,7 @@ func (c *conn) executeCommand(r *request.Request, out *request.Reply) (task, err
 		}
 		return e.inEpoch(func(ctx context.Context, later *request.Reply) error {
 			later.W.OK()
-			return e.Node.Keyspace().Flush(ctx, db, nil)
+			return e.flush(ctx, db, nil)
 		}), nil
 	}
 	return c.executeListing(r, out)

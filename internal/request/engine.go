@@ -74,6 +74,9 @@ type Host interface {
 	// the commit identified by token. If token is 0, it waits for the messages in all entries that
 	// this node has applied.
 	AwaitMessages(token uint64, done func(error))
+	// FlushedAll is called after all databases have been flushed. It does not block. The channel is
+	// closed once the server has done what the reply to FLUSHALL should wait for.
+	FlushedAll() <-chan struct{}
 	// ReportsMisses reports whether keymiss notifications are enabled. If they are not, KeyMissed,
 	// which publishes them, has no effect.
 	ReportsMisses() bool

@@ -14,6 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 	"github.com/prakashpandey/vegadb/internal/recovery/undo"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
@@ -144,7 +145,7 @@ func TestIndexes_DoNotAppearAsKeysInTheFeedOrADump(t *testing.T) {
 			break
 		}
 		var dump bytes.Buffer
-		must(0, backup.WriteRDB(t.Context(), n.db, &dump, true))
+		must(0, backup.WriteRDB(t.Context(), n.db, rdb.NewWriter(&dump), true))
 		if bytes.Contains(dump.Bytes(), []byte(database.IndexKeyName)) {
 			t.Errorf("the dump contains the index definitions as a key: %q", dump.Bytes())
 		}

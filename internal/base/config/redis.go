@@ -29,7 +29,6 @@ func derivedParameters() []derivedParameter {
 	return []derivedParameter{
 		// Each row holds the name, the getter and the setter.
 		{"appendonly", func(c *Server) string { return boolValue{new(!c.InMemory)}.redis() }, setAppendOnly},
-		{"save", fixed(""), setSave},
 		{"client-output-buffer-limit", func(c *Server) string {
 			// Each client class is followed by its hard limit, soft limit and seconds, as in Redis.
 			return fmt.Sprintf("normal %d 0 0 slave 0 0 0 pubsub %[1]d 0 0", c.OutputLimit)
@@ -60,7 +59,8 @@ func (c *Server) RedisPorts() (plain, secure string) {
 	return port, "0"
 }
 
-var errInMemory = errors.New("this node was started with in-memory and cannot write to disk")
+// ErrInMemory is the reason for rejecting a setting that needs a disk.
+var ErrInMemory = errors.New("this node was started with in-memory and cannot write to disk")
 
 // ErrDurable is returned for an attempt to turn off the log of a node that has one.
 var ErrDurable = errors.New("unsupported value: this node logs every write to disk unless it is " +
@@ -75,7 +75,7 @@ func setAppendOnly(c *Server, text string) error {
 	}
 	switch {
 	case on && c.InMemory:
-		return errInMemory
+		return ErrInMemory
 	case !on && !c.InMemory:
 		return ErrDurable
 	}
@@ -95,19 +95,6 @@ func streamBlockLimit(name string, limit int64) derivedParameter {
 		return nil
 	}
 	return derivedParameter{name, get, set}
-}
-
-// setSave handles CONFIG SET save. It validates the snapshot schedule and then ignores it, because
-// the log already records every write.
-func setSave(c *Server, text string) error {
-	words := strings.Fields(text)
-	switch {
-	case len(words)%2 != 0 || slices.ContainsFunc(words, func(w string) bool { return !isDigits(w) }):
-		return errors.New("must be pairs of seconds and changes")
-	case len(words) > 0 && c.InMemory:
-		return errInMemory
-	}
-	return nil
 }
 
 // setOutputLimits handles CONFIG SET client-output-buffer-limit, whose value consists of groups of

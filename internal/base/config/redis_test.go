@@ -61,7 +61,8 @@ func TestSet_AcceptsRedisParametersAndReportsEffectiveValues(t *testing.T) {
 		{Default(), "appendonly", "perhaps", ""},
 		{inMemory, "appendonly", "no", "no"},
 		{inMemory, "appendonly", "yes", ""},
-		{inMemory, "save", "60 1", ""},
+		{Default(), "save", "60  1", "60 1"},
+		{Default(), "save", "0 1", ""},
 		{Default(), "save", "60", ""},
 		{Default(), "tcp-keepalive", "60", "60"},
 		// Tuning parameters are ignored and always report a fixed value.

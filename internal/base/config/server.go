@@ -71,6 +71,7 @@ type Server struct {
 	SnapshotLogBytes   int64
 	SnapshotKeep       int
 	SnapshotRate       int64         // bytes per second; 0 means no limit
+	Save               string        // schedule for Redis's snapshot file; see SavePoints
 	History            time.Duration // change log retention; 0 disables recording
 	HistoryDiskPercent int
 

@@ -107,7 +107,7 @@ func listenSettings(c *Server) []*Setting {
 			Name: "admin-addr", Example: "127.0.0.1:7001",
 			Help: `HTTP address for health checks, metrics and statistics. Use "" to disable it`,
 			Detail: "As with `addr`, a non-loopback address requires passwords or `allow-no-auth`. " +
-				"`tls-client-ca` and `protected-mode` do not apply to this port.",
+				"`tls-client-ca` and `protected-mode` do not replace them on this port.",
 			value: stringValue{&c.AdminAddr, "host:port"},
 		},
 		{
@@ -389,6 +389,14 @@ func logSettings(c *Server) []*Setting {
 			value: sizeValue(&c.SnapshotRate, 64<<10, maxSize).orZero("none"),
 		},
 		{
+			Name: "save", Redis: "save", Example: "3600 1 60 10000", Runtime: true,
+			Help: "When to write dump.rdb for Redis tools, as pairs of seconds and changes",
+			Detail: "The log keeps every write regardless of this setting. A server that " +
+				"[replaces Redis](replace-redis.md#backup-jobs) uses Redis's default schedule. A cluster " +
+				"member never writes the file.",
+			value: scheduleValue{stringValue{&c.Save, "schedule"}},
+		},
+		{
 			Name: "history", Example: "24h",
 			Help: "How long to keep committed changes on disk. Use 0 to disable recording",
 			Detail: "The change feed and undo read this history, and cannot go back any further. Use the " +
@@ -445,9 +453,10 @@ func securitySettings(c *Server) []*Setting {
 		},
 		{
 			Name: "admin-tls", Example: "true",
-			Help:   "Serve HTTPS on admin-addr, using tls-cert and tls-key",
-			Detail: "Health checks must then use HTTPS too. Client certificates are not required on this port.",
-			value:  boolValue{&c.AdminTLS},
+			Help: "Serve HTTPS on admin-addr, using tls-cert and tls-key",
+			Detail: "Health checks must then use HTTPS too. Only the console and profiles " +
+				"[can require a client certificate](security.md#the-console).",
+			value: boolValue{&c.AdminTLS},
 		},
 		{
 			Name: "debug-endpoints", Example: "true",

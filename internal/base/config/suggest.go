@@ -16,7 +16,7 @@ var riskySettings = []string{"in-memory", "allow-no-auth", "protected-mode", "de
 // redisSettings maps Redis settings that are not aliases of a VegaDB setting to the closest
 // equivalent. An empty value means that there is no equivalent, so nothing is suggested.
 var redisSettings = map[string]string{
-	"appendonly": "fsync", "save": "snapshot-log-bytes", "bind": "addr", "port": "addr",
+	"appendonly": "fsync", "bind": "addr", "port": "addr",
 	"replicaof": "join", "slaveof": "join",
 	"tls-cert-file": "tls-cert", "tls-key-file": "tls-key", "tls-ca-cert-file": "tls-client-ca",
 	"client-output-buffer-limit": "output-limit", "memory": "memory-limit",

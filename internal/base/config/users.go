@@ -51,8 +51,8 @@ func userSettings(c *Server) []*Setting {
 			Help: "Password for the default user",
 			Detail: "The password is treated as part of the users file, unless that file sets its own " +
 				"password for `default`. `CONFIG SET requirepass` changes the password across the whole " +
-				"cluster. Other users on the machine can see command-line flags, so prefer the " +
-				"configuration file or an environment variable.",
+				"cluster. The server erases the password from the process list at startup, but it is " +
+				"visible until then, so prefer the configuration file or an environment variable.",
 			value: passwordValue{stringValue{&c.RequirePass, "password"}},
 		},
 		{

@@ -41,12 +41,10 @@ func (s *Stop) Run(reason string, close func(context.Context) error) error {
 	s.Logger.Info("stopping", "because", reason, "timeout", s.Timeout.String())
 	ctx, cancel := context.WithTimeout(context.Background(), s.Timeout)
 	defer cancel()
-	closed := make(chan error, 1)
-	go func() { closed <- close(ctx) }()
 	limit := s.Timeout + closeAllowance
-	deadline := time.After(limit)
-	start := time.Now()
-	for {
+	err := UntilSecondSignal(s.Signals, func(context.Context) error {
+		closed := make(chan error, 1)
+		go func() { closed <- close(ctx) }()
 		select {
 		case err := <-closed:
 			if err != nil {
@@ -54,12 +52,35 @@ func (s *Stop) Run(reason string, close func(context.Context) error) error {
 			}
 			s.Logger.Info("stopped")
 			return nil
-		case sig := <-s.Signals:
-			if sig != syscall.SIGHUP && time.Since(start) >= DuplicateSignalWindow {
-				return errors.New("exiting immediately after a second signal; " + s.SignalNote)
-			}
-		case <-deadline:
+		case <-time.After(limit):
 			return fmt.Errorf("shutdown did not finish within %s; exiting anyway%s", limit, s.TimeoutNote)
+		}
+	})
+	if errors.Is(err, ErrSecondSignal) {
+		return fmt.Errorf("%w; %s", err, s.SignalNote)
+	}
+	return err
+}
+
+// ErrSecondSignal means that the user does not want to wait for a graceful shutdown.
+var ErrSecondSignal = errors.New("exiting immediately after a second signal")
+
+// UntilSecondSignal runs a step of a shutdown and returns its result. If another shutdown signal
+// arrives first, it cancels the step's context and returns ErrSecondSignal without waiting.
+func UntilSecondSignal(signals <-chan os.Signal, step func(context.Context) error) error {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	done := make(chan error, 1)
+	go func() { done <- step(ctx) }()
+	start := time.Now()
+	for {
+		select {
+		case err := <-done:
+			return err
+		case sig := <-signals:
+			if sig != syscall.SIGHUP && time.Since(start) >= DuplicateSignalWindow {
+				return ErrSecondSignal
+			}
 		}
 	}
 }

@@ -30,7 +30,7 @@ type CommandLine struct {
 
 // dependentFlags lists the flags that vega-server also defines, but whose meaning depends on other
 // directives.
-const dependentFlags = "dir bind port appendfsync aclfile unixsocket unixsocketperm proto-max-bulk-len"
+const dependentFlags = "dir bind port save appendfsync aclfile unixsocket unixsocketperm proto-max-bulk-len"
 
 // Take extracts the Redis flags from args and returns the remaining arguments. These include
 // vega-server's own flags, as defined by serverFlags, which Take normalizes from Redis's syntax.

@@ -82,6 +82,7 @@ func TestDirectives_ConvertedOnesGetASpecificVerdict(t *testing.T) {
 	// These directives would reject the value "1", which is used for all others.
 	values := map[string]string{
 		"appendonly": "no", "appendfsync": "always", "protected-mode": "yes", "save": "1 1", "rename-command": "get ''",
+		"shutdown-on-sigint": "save", "shutdown-on-sigterm": "nosave now",
 	}
 	for name := range strings.FieldsSeq(converted) {
 		value, ok := values[name]

@@ -39,6 +39,10 @@ type Result struct {
 	// These fields locate Redis's data files. Dir is empty unless a directive sets it, and the
 	// other names are relative to Dir.
 	Dir, SnapshotFile, AppendFile, AppendDir string
+
+	// OnInterrupt and OnTerminate hold the lowercase options of SHUTDOWN, such as "nosave", that
+	// apply when the server receives SIGINT or SIGTERM.
+	OnInterrupt, OnTerminate []string
 }
 
 const (
@@ -116,6 +120,8 @@ func Convert(path string, o Options) (*Result, error) {
 	c := &converter{opts: o, host: "0.0.0.0"}
 	c.Settings = config.Default()
 	c.Settings.Addr = "127.0.0.1:" + DefaultPort
+	// A firewall that was set up for Redis's port would not cover a second one.
+	c.Settings.RedisClusterAddr = config.RedisClusterNone
 	if err := c.read(path, 0); err != nil {
 		return nil, err
 	}
@@ -290,21 +296,11 @@ func (c *converter) convertDurability() {
 	c.AppendDir = c.fileName("appenddirname", "appendonlydir")
 	aofLine, hasLog := c.boolValue("appendonly", "no")
 	saves := c.all("save")
-	hasSnapshots := true
-	for _, line := range saves {
-		// Whether save lines accumulate or replace each other, only the last line determines
-		// whether the schedule ends up empty.
-		schedule := strings.Trim(line.joined(), `"' `)
-		hasSnapshots = schedule != ""
-		if err := config.SetParameter(new(config.Server), "save", schedule); err != nil {
-			c.fail(line, "needs pairs of seconds and changes")
-		}
-	}
-	for _, line := range c.Lines {
-		if strings.HasPrefix(line.Name, "shutdown-on-") && listed(strings.ToLower(line.joined()), "save") {
-			hasSnapshots = true
-		}
-	}
+	schedule := c.schedule(saves)
+	c.OnInterrupt = c.shutdownOptions("shutdown-on-sigint")
+	c.OnTerminate = c.shutdownOptions("shutdown-on-sigterm")
+	savesOnSignal := slices.Contains(c.OnInterrupt, "save") || slices.Contains(c.OnTerminate, "save")
+	hasSnapshots := len(saves) == 0 || schedule != "" || savesOnSignal
 	if wantsDisk := hasLog || (hasSnapshots && len(saves) > 0); wantsDisk && c.Settings.InMemory {
 		// Blame the first save line, or the appendonly line if there is none.
 		c.fail(cmp.Or(append(saves, aofLine)...), "requires data on disk, but in-memory is set: remove one of them")
@@ -316,6 +312,7 @@ func (c *converter) convertDurability() {
 	dirLine := c.last("dir")
 	if !hasLog && !hasSnapshots {
 		c.Settings.InMemory = true
+		c.Settings.Save = ""
 		for _, line := range append(saves, aofLine) {
 			line.setVerdict(Taken, "in-memory = true")
 		}
@@ -326,8 +323,7 @@ func (c *converter) convertDurability() {
 	}
 	aofLine.setVerdict(NotNeeded, "every write goes to the log")
 	for _, line := range saves {
-		line.setVerdict(NotNeeded, "every write goes to the log, and snapshots are triggered by its size "+
-			"(snapshot-log-bytes)")
+		c.applySetting(line, "save", schedule)
 	}
 	c.applySetting(fsyncLine, "fsync", policy)
 	switch c.Settings.Fsync {
@@ -342,6 +338,41 @@ func (c *converter) convertDurability() {
 		c.applySetting(dirLine, "data-dir", filepath.Join(c.Dir, Subdirectory))
 		dirLine.Reason += "; use --import on first startup to load Redis's snapshot"
 	}
+}
+
+// schedule returns the value of the save setting. As in Redis, each line adds to the schedule, and
+// an empty line clears it.
+func (c *converter) schedule(saves []*Line) (schedule string) {
+	for _, line := range saves {
+		pairs := strings.Trim(line.joined(), `"' `)
+		if err := config.SetParameter(new(config.Server), "save", pairs); err != nil {
+			c.fail(line, "needs pairs of seconds and changes")
+		}
+		if pairs == "" {
+			schedule = ""
+		}
+		schedule = strings.TrimSpace(schedule + " " + pairs)
+	}
+	return schedule
+}
+
+// shutdownOptions returns the options of a shutdown-on-sigint or shutdown-on-sigterm directive.
+func (c *converter) shutdownOptions(directive string) []string {
+	line := c.last(directive)
+	if line == nil {
+		return nil
+	}
+	options := strings.Fields(strings.ToLower(line.joined()))
+	isUnknown := func(option string) bool { return !listed("default save nosave now force safe failover", option) }
+	conflicts := slices.Contains(options, "save") && slices.Contains(options, "nosave")
+	if conflicts || slices.ContainsFunc(options, isUnknown) {
+		c.fail(line, "needs default, or options of SHUTDOWN such as save, nosave and force")
+	}
+	line.setVerdict(NotNeeded, "the log has every write, and the save setting decides about dump.rdb")
+	if c.serving {
+		line.setVerdict(Taken, "it decides whether the signal writes the snapshot file")
+	}
+	return options
 }
 
 // fileName returns the value of a directive that names one of Redis's files, or fallback if the

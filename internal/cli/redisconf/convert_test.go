@@ -89,8 +89,8 @@ func TestConvert_GivesSettingsVerdictsAndWarnings(t *testing.T) {
 
 		// Durability. The server runs in memory only if both the append-only file and snapshots are
 		// off.
-		{"appendonly yes;save ''", local, "--", ""},
-		{"save '';save 60 1;dir /d", local + " data-dir=/d/vega-data", "--t", ""},
+		{"appendonly yes;save ''", local, "-t", ""},
+		{"save '';save 60 1;dir /d", local + " data-dir=/d/vega-data save=60 1", "ttt", ""},
 		{"save 60 1;save '';appendfsync no", local + " in-memory=true", "tt-", "durability is off"},
 		{"appendfsync everysec", local + " fsync=everysec", "t", "last second of acknowledged writes"},
 		{"appendonly yes;appendfsync no", local + " fsync=never", "-t", "any number"},
@@ -130,6 +130,10 @@ func TestConvert_GivesSettingsVerdictsAndWarnings(t *testing.T) {
 			t.Errorf("converting %s returned %v, want no error", test.text, err)
 			continue
 		}
+		if r.Settings.RedisClusterAddr != config.RedisClusterNone {
+			t.Errorf("converting %s opens the Redis Cluster port, want only Redis's ports", test.text)
+		}
+		r.Settings.RedisClusterAddr = config.RedisClusterAuto
 		settings, verdicts := summary(r)
 		settings = strings.ReplaceAll(settings, `\\`, "/") // the quoted path separator of Windows
 		if settings != test.settings || verdicts != test.verdicts || !strings.Contains(strings.Join(r.Warnings, ""), test.warning) {

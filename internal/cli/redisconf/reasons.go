@@ -86,7 +86,7 @@ var unneeded = []struct{ reason, names string }{
 		aof-load-truncated aof-rewrite-cpulist aof-rewrite-incremental-fsync aof-timestamp-enabled
 		aof-use-rdb-preamble aof_rewrite_cpulist no-appendfsync-on-rewrite rdb-del-sync-files
 		rdb-key-save-delay rdb-save-incremental-fsync rdb-version-check rdbchecksum rdbcompression
-		shutdown-on-sigint shutdown-on-sigterm bgsave-default-method forkless-infrastructure-enabled`},
+		bgsave-default-method forkless-infrastructure-enabled`},
 	{"it is for Redis's BACKUP command; vega-client backup replaces it", "backup-sealed-ttl backupdirname"},
 	{"VegaDB limits its script cache itself", "maxmemory-scripts"},
 	{"it is specific to the Redis process", `
@@ -131,9 +131,9 @@ const converted = `
 	aclfile appenddirname appendfilename appendfsync appendonly availability-zone bf-error-rate
 	bf-expansion-factor bf-initial-size bind client-output-buffer-limit databases dbfilename dir
 	include loadmodule locale-collate loglevel port protected-mode rename-command requirepass save
-	stream-idmp-duration stream-idmp-maxsize stream-node-max-bytes stream-node-max-entries
-	tls-auth-clients tls-auth-clients-user tls-ca-cert-dir tls-ca-cert-file tls-cert-file tls-key-file
-	tls-port tls-protocols unixsocket user`
+	shutdown-on-sigint shutdown-on-sigterm stream-idmp-duration stream-idmp-maxsize
+	stream-node-max-bytes stream-node-max-entries tls-auth-clients tls-auth-clients-user
+	tls-ca-cert-dir tls-ca-cert-file tls-cert-file tls-key-file tls-port tls-protocols unixsocket user`
 
 // harmless lists the unsupported directives that a server ignores with a warning instead of
 // failing. Ignoring them affects neither data nor access control.

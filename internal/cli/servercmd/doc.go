@@ -14,8 +14,9 @@
 //   - An error is printed to standard error as a single line that starts with "vega-server: ", and
 //     the exit code is 1. In that case, nothing has been changed.
 //   - SIGTERM and SIGINT shut the server down gracefully, with exit code 0. This takes at most
-//     shutdown-timeout plus the time needed to flush the log to disk. A second signal terminates
-//     the server immediately.
+//     shutdown-timeout plus the time needed to flush the log to disk and, in Redis's place, to
+//     write dump.rdb. The exit code is 1 if that file is due but cannot be written. A second signal
+//     terminates the server immediately.
 //   - SIGHUP reloads the users file and the TLS certificates. It never stops the server.
 //   - Standard output contains only the output that was requested. Logs, progress and errors go to
 //     standard error.

@@ -3,10 +3,12 @@
 package servercmd
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"runtime"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -16,11 +18,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// noSchedule makes a durable server write the file only when a client asks for it.
+const noSchedule = "--save --appendonly yes"
+
 // takenOver returns a volume in which a server has imported k = old and then set k to new.
 func takenOver(t *testing.T) testVolume {
 	v := newVolume(t)
 	v.write("dump.rdb", snapshot("old", library), 0)
-	v.expect("", "SET k new", "exit 0, reply OK")
+	v.expect(noSchedule, "SET k new", "exit 0, reply OK")
 	return v
 }
 
@@ -57,7 +62,7 @@ func awaitInfo(t *testing.T, c *resptest.Client, field string) {
 func TestDumpFile_BackupJobCopiesCurrentData(t *testing.T) {
 	v := takenOver(t)
 	var last int
-	v.session("", func(c *resptest.Client) {
+	v.session(noSchedule, func(c *resptest.Client) {
 		c.WantWords("dir "+v.dir+" dbfilename dump.rdb", "CONFIG", "GET", "dir", "dbfilename")
 		c.Do("BGREWRITEAOF") // a snapshot of the server's own is not a save
 		awaitInfo(t, c, "aof_rewrite_in_progress:0")
@@ -80,7 +85,7 @@ func TestDumpFile_BackupJobCopiesCurrentData(t *testing.T) {
 		c.Do("SELECT", 0)
 		c.Do("SET", "k", "newest")
 	})
-	v.session("", func(c *resptest.Client) {
+	v.session(noSchedule, func(c *resptest.Client) {
 		c.Want(last, "LASTSAVE")
 		c.WantWords("newest", "GET", "k")
 	})
@@ -108,7 +113,7 @@ func TestDumpFile_IsWrittenOnlyWhereRedisWouldBeExpected(t *testing.T) {
 		{old, "", "--in-memory", "reply OK", true},
 		{old, "", peers, "a cluster member does not write this file, so it holds old data", false},
 		{old, snapshot("odd", library), "", "is new or has changed", false},
-		{"", "", "--dir DIR", "reply OK", false},
+		{"", "", "--dir DIR", "reply OK", true},
 		{"", "", "--dbfilename dump.rdb", "reply OK", true},
 		{"", export, "", "reply OK", false},
 		{"", export, "--dir DIR", "reply OK", true},
@@ -117,7 +122,7 @@ func TestDumpFile_IsWrittenOnlyWhereRedisWouldBeExpected(t *testing.T) {
 		if test.first != "" {
 			v.write("dump.rdb", test.first, 0)
 		}
-		v.expect("", "SET k new", "reply OK")
+		v.expect(noSchedule, "SET k new", "reply OK")
 		if test.later != "" {
 			v.write("dump.rdb", test.later, 0)
 		}
@@ -128,6 +133,102 @@ func TestDumpFile_IsWrittenOnlyWhereRedisWouldBeExpected(t *testing.T) {
 			t.Errorf("%+v: refreshed = %v", test, refreshed)
 		}
 	}
+}
+
+// The expectations match Redis 8.8. Each server has set k to "unsaved" before it gets the commands,
+// and then receives SIGTERM.
+func TestDumpFile_IsWrittenAtShutdownWhenRedisWouldWriteIt(t *testing.T) {
+	for _, test := range []struct {
+		args, commands string
+		written        bool
+	}{
+		{"--dir DIR", "PING", true},
+		{"--dir DIR", "SHUTDOWN", true},
+		{"--dir DIR", "SHUTDOWN NOSAVE", false},
+		{"--dir DIR", `CONFIG SET save ""`, false},
+		{"--shutdown-on-sigterm nosave", "PING", false},
+		{"--save --appendonly yes", "PING", false},
+		{"--save", "SHUTDOWN", false},
+		{"--save", "SHUTDOWN SAVE", true},
+		{"--save", `CONFIG SET save "900 1"`, true},
+		{"", "PING", false}, // not in Redis's place
+	} {
+		v := newVolume(t)
+		v.session(test.args, func(c *resptest.Client) {
+			c.Do("SET", "k", "unsaved")
+			c.SendAll(test.commands)
+			_, _ = c.TryReceive() // SHUTDOWN has no reply
+		})
+		if written := strings.Contains(v.read("dump.rdb"), "unsaved"); written != test.written {
+			t.Errorf("%+v: written = %v", test, written)
+		}
+	}
+}
+
+func TestDumpFile_FollowsTheScheduleAndFlushAll(t *testing.T) {
+	v := newVolume(t)
+	var full atomic.Bool
+	v.fs = vfs.Inject(v.fs, func(op vfs.Op) error {
+		if op.Kind == vfs.OpWrite && full.Load() {
+			return syscall.ENOSPC
+		}
+		return nil
+	})
+	has := func(text string) bool { return strings.Contains(v.read("dump.rdb"), text) }
+	got := v.run("--save 1 3", func(addr string) string {
+		c := resptest.Dial(t, addr)
+		defer c.Close()
+		c.Do("SADD", "set", "first", "second", "third") // three changes
+		awaitInfo(t, c, "rdb_saves:1")
+		if !has("third") {
+			t.Error("the scheduled save lacks the write")
+		}
+		if c.Do("FLUSHALL"); has("third") {
+			t.Error("FLUSHALL has replied, but the file still has the data")
+		}
+		c.DoAll("SET k fourth", "SAVE", `CONFIG SET save "900 1"`, "MULTI", "FLUSHALL", "EXEC")
+		suite.Eventually(t, "a FLUSHALL in a transaction is saved", func() bool { return !has("fourth") })
+		awaitInfo(t, c, "rdb_changes_since_last_save:0")
+
+		full.Store(true)
+		last := c.Int("LASTSAVE")
+		c.DoAll("SET k fifth", `CONFIG SET save "1 1"`)
+		awaitInfo(t, c, "rdb_last_bgsave_status:err")
+		c.Want(last, "LASTSAVE")
+		c.Want("-ERR Errors trying to SHUTDOWN. Check logs.", "SHUTDOWN")
+		c.Want("+OK", "SET", "k", "sixth")
+		return "done"
+	})
+	if !strings.HasPrefix(got, "exit 1,") || !strings.Contains(got, "the RDB file holds old data") {
+		t.Errorf("SIGTERM with a full disk: got %s, want exit code 1 and the reason", got)
+	}
+	full.Store(false)
+	v.session("--dir DIR", func(c *resptest.Client) { awaitInfo(t, c, "rdb_changes_since_last_save:2") })
+	if !has("sixth") || v.read("temp-*") != "" {
+		t.Error("want the last write in the file, and no temporary file")
+	}
+}
+
+func TestDumpFile_HasEveryWriteThatWasAcknowledgedBeforeShutdown(t *testing.T) {
+	v := newVolume(t)
+	var acknowledged atomic.Int64
+	var writers sync.WaitGroup
+	v.run("--dir DIR", func(addr string) string {
+		for range 4 {
+			c := resptest.Dial(t, addr)
+			writers.Go(func() {
+				for strings.HasPrefix(c.Do("INCR", "k"), ":") {
+					acknowledged.Add(1)
+				}
+			})
+		}
+		suite.Eventually(t, "the writers are running", func() bool { return acknowledged.Load() > 20 })
+		return ""
+	})
+	writers.Wait()
+	restored := newVolume(t)
+	restored.write("dump.rdb", v.read("dump.rdb"), 0)
+	restored.expect("", "GET k", fmt.Sprintf("reply %d,", acknowledged.Load()))
 }
 
 // From the chosen step on, no operation reaches the disk, which leaves it as a crash would.
@@ -144,7 +245,7 @@ func TestDumpFile_SurvivesACrashAtEveryStep(t *testing.T) {
 			}
 			return nil
 		})
-		crashing.session("", func(c *resptest.Client) {
+		crashing.session(noSchedule, func(c *resptest.Client) {
 			c.Do("SET", "k", "new")
 			saved = c.Do("SAVE") == "+OK\r\n"
 			if !saved {
@@ -183,7 +284,7 @@ func TestDumpFile_HungDiskBlocksNeitherSnapshotsNorShutdown(t *testing.T) {
 		awaitInfo(t, c, "aof_rewrite_in_progress:0")
 		c.Want("+Background saving cancelled", "BGSAVE", "CANCEL")
 		awaitInfo(t, c, "rdb_last_bgsave_status:err")
-		c.Send("SHUTDOWN", "SAVE")
+		c.Send("SHUTDOWN", "SAVE", "FORCE")
 		c.WantClosed()
 	})
 }

@@ -45,7 +45,7 @@ func TestOtherImages_VariableBlocksStartupUnlessInEffectOrIgnored(t *testing.T) 
 		{"REDIS_PASSWORD_FILE=/password", "", "--requirepass|hunter2"},
 		{"REDIS_PASSWORD_FILE=/unreadable", "", "--requirepass|hunter2"},
 		{"ALLOW_EMPTY_PASSWORD=no", "", "--requirepass|hunter2"},
-		{"REDIS_ARGS=--save 60 1 --requirepass '--hunter2 x'", "", "--requirepass|--hunter2 x"},
+		{"REDIS_ARGS=--save 60 1 --requirepass '--hunter2 x'", "", "--requirepass|--hunter2 x|--save|60|1"},
 		{"REDIS_ARGS=--user app on >hunter2", "--requirepass|x", "--user app on >hunter2"},
 		{"REDIS_EXTRA_FLAGS=--maxmemory 1gb", "--requirepass|x", "--maxmemory=1024mb"},
 		{"REDIS_ARGS=--appendfsync always", "--appendfsync|everysec", "--appendfsync=always"},

@@ -94,6 +94,9 @@ func TestRedisCommandLine_ChangesOnlyTheGivenSettings(t *testing.T) {
 		}
 		wantSettings, err := loadSettings(flags, imageDefaults, nil)
 		wantSettings.FitBuffers(commandline.ProcessMemory(w.ReadFile), config.GuessOrigins(&wantSettings))
+		// Another test covers the settings whose defaults differ in Redis's place.
+		wantSettings.Save = w.node.cfg.Save
+		wantSettings.RedisClusterAddr = w.node.cfg.RedisClusterAddr
 		if got := w.node.cfg.Settings; err != nil || got != wantSettings {
 			t.Errorf("%s: got the settings\n%swant %s (%v)", args, config.ServerTable().ChangedText(&got), want, err)
 		}
@@ -238,15 +241,23 @@ func TestRedisCommandLine_MovesOnlyTheDefaultAdminPortIfItIsTaken(t *testing.T) 
 	}
 }
 
-func TestRedisName_DisablesRedisClusterPortUnlikePortFlag(t *testing.T) {
-	for name, wantClosed := range map[string]bool{"redis-server": true, "vega-server": false} {
-		w := inImage("--port|7000")
-		w.Name = name
+func TestRedisStart_OpensNoSecondClientPortAndSavesLikeRedis(t *testing.T) {
+	const peers = "|--join|a:1|--cluster-secret-file|s|--advertise-addr|b:1"
+	for _, test := range []struct{ name, args, clusterAddr, save string }{
+		{"redis-server", "--requirepass|x", "none", config.RedisSaveSchedule},
+		{"vega-server", "--port|7000", "none", config.RedisSaveSchedule},
+		{"vega-server", "redis.conf|--daemonize|no|--save|60|1", "none", "900 1 60 1"},
+		{"vega-server", "--save||--appendonly|yes|--redis-cluster-addr|auto", "auto", ""},
+		{"vega-server", "--port|7000" + peers, "auto", ""},
+		{"vega-server", "--requirepass|x", "auto", ""},
+	} {
+		w := inImage(test.args)
+		w.Name = test.name
 		if code := w.launch(); code != 0 {
-			t.Fatalf("%s: exit code = %d, want 0; stderr: %s", name, code, w.err.String())
+			t.Fatalf("%+v: exit code = %d, want 0; stderr: %s", test, code, w.err.String())
 		}
-		if closed := w.node.cfg.RedisClusterAddr == config.RedisClusterNone; closed != wantClosed {
-			t.Errorf("%s --port 7000: Redis Cluster port disabled = %t, want %t", name, closed, wantClosed)
+		if c := w.node.cfg; c.RedisClusterAddr != test.clusterAddr || c.Save != test.save {
+			t.Errorf("%+v: redis-cluster-addr = %q and save = %q", test, c.RedisClusterAddr, c.Save)
 		}
 	}
 }

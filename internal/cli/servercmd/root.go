@@ -54,10 +54,9 @@ func Run(env *Env) int {
 		if dev.router {
 			return errors.New("--router requires --dev; for any other cluster, run vega-router")
 		}
-		// A standalone Redis listens on only one port, and another server may need the port that we
-		// would open for Redis Cluster clients. Only the binary's name disables that port. Flags
-		// such as --port do not, because release 0.1.0 also accepts them and opens both ports.
-		if env.hasRedisName() && !c.HasPeers() && p.Origins["redis-cluster-addr"] == config.FromDefault {
+		// A standalone Redis listens on only one port. A firewall that was set up for it would not
+		// cover the port for Redis Cluster clients, and another server may need that port.
+		if redis.asRedis() && !c.HasPeers() && p.Origins["redis-cluster-addr"] == config.FromDefault {
 			c.RedisClusterAddr = config.RedisClusterNone
 		}
 		cfg := vegadb.Config{Settings: c, Import: *importPath, ImportTimeline: *timeline}
@@ -66,12 +65,12 @@ func Run(env *Env) int {
 		if flag := cmd.Flags().Lookup("data-dir"); flag.Changed {
 			env.warnIfFlagHidesDir(flag.Value.String(), file, cfg.Logger)
 		}
-		if err := redis.volume.plan(&cfg, redis.asRedis()); err != nil {
+		if err := redis.volume.plan(&cfg, p.Origins, redis.asRedis()); err != nil {
 			return env.explainInService(err)
 		}
 		serverEnv := *env
 		serverEnv.Launch = redis.launch
-		return env.explainInService(runServer(&serverEnv, cfg, p.Origins, file))
+		return env.explainInService(runServer(&serverEnv, cfg, p.Origins, file, redis.result))
 	})
 	root.Flags().IntVar(&dev.nodes, "dev", 0,
 		"run a cluster with this many nodes in this process, on loopback addresses")

@@ -15,8 +15,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cli/commandline"
+	"github.com/prakashpandey/vegadb/internal/cli/redisconf"
 	"github.com/prakashpandey/vegadb/internal/recovery/backup/s3"
 	"github.com/prakashpandey/vegadb/internal/server/admin/process"
+	"github.com/prakashpandey/vegadb/internal/server/dumpfile"
 )
 
 // supervisor manages a node from its launch until it has shut down.
@@ -27,15 +29,20 @@ type supervisor struct {
 	node         Node
 	shutdown     chan struct{} // signaled when a client sends SHUTDOWN
 	earlySignals []os.Signal   // signals that arrived during the launch
+	redis        *redisconf.Result
+	dumpFile     *dumpfile.File // set by the launch; nil unless the server runs in Redis's place
 }
 
 // runServer runs a node until a signal, a SHUTDOWN command or a failure stops it. cfg holds the
 // settings and the data to import, and from holds the settings' origins. file is the path of the
-// configuration file, or "" if there is none.
-func runServer(env *Env, cfg vegadb.Config, from config.Origins, file string) error {
+// configuration file, or "" if there is none. redis holds the converted Redis arguments.
+func runServer(env *Env, cfg vegadb.Config, from config.Origins, file string, redis *redisconf.Result) error {
 	c := cfg.Settings
 	logger, level := commandline.NewLogger(env.Stderr, &c)
-	r := &supervisor{env: env, settings: c, logger: logger, shutdown: make(chan struct{}, 1)}
+	r := &supervisor{env: env, settings: c, logger: logger, shutdown: make(chan struct{}, 1), redis: redis}
+	if cfg.DumpFile != nil {
+		cfg.DumpFile.OnCreate = func(f *dumpfile.File) { r.dumpFile = f }
+	}
 	started := time.Now()
 	cfg.Budget = env.newBudget(&c, logger)
 	// The budget's goroutine reads the heap limit from heap, which OnSettings updates when settings
@@ -143,10 +150,9 @@ func (r *supervisor) loop(started time.Time) error {
 	progress := newProgressLine(r.env.Stderr, r.env.Terminal(r.env.Stderr), r.logger)
 	defer progress.end()
 	for _, sig := range r.earlySignals {
-		if sig != syscall.SIGHUP {
-			return r.stop(sig.String())
+		if stopped, err := r.handle(sig); stopped {
+			return err
 		}
-		commandline.Reload(r.logger, r.node.Reload)
 	}
 	for {
 		select {
@@ -167,19 +173,53 @@ func (r *supervisor) loop(started time.Time) error {
 		case sig := <-r.env.Signals:
 			if sig != syscall.SIGHUP {
 				progress.end()
-				return r.stop(sig.String())
 			}
-			commandline.Reload(r.logger, r.node.Reload)
+			if stopped, err := r.handle(sig); stopped {
+				return err
+			}
 		}
 	}
 }
+
+// handle acts on a signal, and reports whether it has stopped the node.
+//
+// Redis keeps running if it cannot write its snapshot file, because it would lose data. That
+// applies here only to an in-memory node. Any other node stops, and reports the outdated file in
+// its exit code, instead of waiting to be killed.
+func (r *supervisor) handle(sig os.Signal) (stopped bool, err error) {
+	if sig == syscall.SIGHUP {
+		commandline.Reload(r.logger, r.node.Reload)
+		return false, nil
+	}
+	options := r.redis.OnTerminate
+	if sig == syscall.SIGINT {
+		options = r.redis.OnInterrupt
+	}
+	// The time for this save depends on the amount of data, so shutdown-timeout does not include it.
+	err = commandline.UntilSecondSignal(r.env.Signals, func(ctx context.Context) error {
+		return r.dumpFile.SaveForShutdown(ctx, options, 0)
+	})
+	if errors.Is(err, commandline.ErrSecondSignal) {
+		return true, fmt.Errorf("%w; the RDB file holds old data, but %s", err, durabilityNote)
+	}
+	if err != nil && r.settings.InMemory {
+		r.logger.Error("the server keeps running, because its data is not saved; to discard the data, " +
+			"send SHUTDOWN NOSAVE")
+		return false, nil
+	}
+	if err != nil {
+		err = fmt.Errorf("the data directory has every write, but the RDB file holds old data: %w", err)
+	}
+	return true, errors.Join(err, r.stop(sig.String()))
+}
+
+const durabilityNote = "writes acknowledged with fsync always are on disk"
 
 // stop shuts the node down gracefully. A second signal makes it return immediately.
 func (r *supervisor) stop(reason string) error {
 	s := commandline.Stop{
 		Timeout: r.settings.ShutdownTimeout, Signals: r.env.Signals, Logger: r.logger,
-		SignalNote:  "writes acknowledged with fsync always are on disk",
-		TimeoutNote: "; writes acknowledged with fsync always are on disk",
+		SignalNote: durabilityNote, TimeoutNote: "; " + durabilityNote,
 	}
 	return s.Run(reason, r.node.Close)
 }

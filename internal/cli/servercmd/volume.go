@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cli/redisconf"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
@@ -102,8 +103,9 @@ func (v *volume) isDataFile(path string) bool {
 //	new or none     a snapshot with the latest data        import it, or fail if the node has peers
 //	new or none     anything else                          fail
 //
-// asRedis reports whether the server was started under Redis's name or with Redis arguments.
-func (v *volume) plan(c *vegadb.Config, asRedis bool) error {
+// from holds the origins of the settings, and asRedis reports whether the server was started under
+// Redis's name or with Redis arguments.
+func (v *volume) plan(c *vegadb.Config, from config.Origins, asRedis bool) error {
 	// As in Redis, the directory named by the dir setting must exist. Otherwise a typo would look
 	// like data loss.
 	if _, err := os.Stat(v.names.Dir); err != nil && v.names.Dir != "" {
@@ -143,8 +145,10 @@ func (v *volume) plan(c *vegadb.Config, asRedis bool) error {
 	if !used {
 		recorded = c.RedisFiles
 	}
-	if err := v.planSaves(c, asRedis, len(files) > 0, recorded); err != nil {
-		return err
+	if asRedis || len(files)+len(recorded) > 0 || (c.Save != "" && !c.InMemory) {
+		if err := v.planSaves(c, from, recorded); err != nil {
+			return err
+		}
 	}
 	if (used && !c.InMemory) || len(files) == 0 || c.Import != "" {
 		return nil
@@ -159,6 +163,9 @@ func (v *volume) plan(c *vegadb.Config, asRedis bool) error {
 			v.snapshot())
 	}
 	c.Import = v.snapshot()
+	if c.DumpFile != nil {
+		c.DumpFile.Importing = true
+	}
 	return nil
 }
 
@@ -190,17 +197,17 @@ func (v *volume) compareWithFirstStart(
 	return nil
 }
 
-// planSaves sets c.DumpFile if backup jobs may expect SAVE to write Redis's snapshot file. The file
-// is always written if the directory has held Redis's files, or if dbfilename is set. Any other
-// server that was started as Redis refreshes the file only if it exists.
-func (v *volume) planSaves(c *vegadb.Config, asRedis, hasFiles bool, recorded []string) error {
-	isNamed := slices.ContainsFunc(v.names.Lines, func(l *redisconf.Line) bool { return l.Name == "dbfilename" })
-	create := isNamed || hasFiles || len(recorded) > 0
-	if v.names.SnapshotFile == "" || (!create && !asRedis) {
+// planSaves makes the server write Redis's snapshot file, on Redis's default schedule unless the
+// save setting has been given.
+func (v *volume) planSaves(c *vegadb.Config, from config.Origins, recorded []string) error {
+	if v.names.SnapshotFile == "" {
 		return nil
 	}
+	if from["save"] == config.FromDefault && !c.InMemory && !c.HasPeers() {
+		c.Save = config.RedisSaveSchedule
+	}
 	path, err := filepath.Abs(v.snapshot())
-	c.DumpFile = &dumpfile.Options{FS: v.fs, Path: path, Imported: recorded, InMemory: c.InMemory, Create: create}
+	c.DumpFile = &dumpfile.Options{FS: v.fs, Path: path, Imported: recorded, InMemory: c.InMemory}
 	return err
 }
 

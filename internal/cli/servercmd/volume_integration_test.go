@@ -11,5 +11,5 @@ func TestVolume_SettingsThatRemoveThePasswordBlockStartup(t *testing.T) {
 	const app = "--user app on nopass +@all"
 	v.expect(app+" --requirepass secret", "PING", "exit 0")
 	// Restarting without --requirepass would leave the default user open, so startup must fail.
-	v.expect(app, "PING", "exit 1, reply , vega-server: the default user has a password")
+	v.expect(app, "PING", "vega-server: the default user has a password")
 }

@@ -32,3 +32,12 @@ func IsExport(in io.ReaderAt) bool {
 	signature := string(head[:signatureBytes])
 	return signature == "REDIS0010" || signature == "VALKEY080"
 }
+
+// positionAux names the auxiliary field that AddPosition writes.
+const positionAux = "vegadb-position"
+
+// AddPosition records, before the first key, which of a node's writes the file is known to include.
+// The text is returned in Reader.Position. Redis and Valkey skip it.
+func (w *Writer) AddPosition(position string) {
+	w.write(appendText(appendText([]byte{opAux}, []byte(positionAux)), []byte(position)))
+}

@@ -77,6 +77,8 @@ type Reader struct {
 	// SavedAt is the time at which the server started writing the file, in Unix seconds, or 0 if
 	// unknown. It is set by the first call to Next.
 	SavedAt int64
+	// Position is the argument of Writer.AddPosition, if any. It is set by the first call to Next.
+	Position string
 
 	// The following fields describe the current key after Next has returned true.
 	Key      []byte // valid until the next call to Next
@@ -425,8 +427,11 @@ func (r *Reader) readRecord(code uint8) error {
 			return ErrAppendOnly
 		}
 		r.readIndexes(name, value)
-		if name == "ctime" {
+		switch name {
+		case "ctime":
 			r.SavedAt, _ = strconv.ParseInt(value, 10, 64)
+		case positionAux:
+			r.Position = value
 		}
 	case opDatabase:
 		r.Database = int(min(d.length(), math.MaxInt32))

@@ -3,7 +3,6 @@ package backup
 import (
 	"context"
 	"errors"
-	"io"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -29,6 +28,7 @@ func Scan(ctx context.Context, db Cluster, o Options, fn func(Entry) error) (*Ma
 	return t.scanAll(ctx, &delivered, func(ctx context.Context, in snapshot.File, f *File) error {
 		return walk(ctx, in, t.m, f, func(e Entry) error {
 			delivered = true
+			e.Version = t.m.VersionOffset.Version(e.Version) // as clients see it
 			return fn(e)
 		})
 	})
@@ -88,11 +88,10 @@ func (t *taker) scan(ctx context.Context, partition int, read readFile) (*File, 
 	return f, nil
 }
 
-// WriteRDB writes a consistent snapshot of the cluster to out in Redis's RDB format. If entries is
+// WriteRDB writes a consistent snapshot of the cluster to w in Redis's RDB format. If entries is
 // false, the file contains only the function libraries. After an error, the output is either empty
 // or missing its end marker.
-func WriteRDB(ctx context.Context, db Cluster, out io.Writer, entries bool) error {
-	w := rdb.NewWriter(out)
+func WriteRDB(ctx context.Context, db Cluster, w *rdb.Writer, entries bool) error {
 	t := newTaker(db, nil, Options{})
 	var meta metadata.Set
 	var err error

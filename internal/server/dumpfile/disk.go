@@ -13,7 +13,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/syserr"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 )
 
@@ -37,29 +36,52 @@ func IsDisposable(path string) bool {
 	return err == nil && (info.Size() == 0 || rdb.IsExport(f))
 }
 
-// errUnused is the result of a probe if there is no file and none is to be written.
-var errUnused = errors.New("the file is not in use")
+// These errors are the results of a probe on a cluster member, without and with a file.
+var (
+	errUnused    = errors.New("the file is not in use")
+	errClustered = errors.New("a cluster member does not write this file, so it holds old data: move it " +
+		"away, and take backups with vega-client backup or redis-cli --rdb")
+)
 
 // probe returns an error if a save is certain to fail, so that BGSAVE can report it in its reply.
 func (f *File) probe() error {
-	_, err := f.FS.Stat(f.Path)
-	missing := errors.Is(err, fs.ErrNotExist)
-	switch {
-	case missing && (f.Clustered || !f.Create):
-		return errUnused
-	case f.Clustered:
-		return errors.New("a cluster member does not write this file, so it holds old data: move it " +
-			"away, and take backups with vega-client backup or redis-cli --rdb")
+	if f.Clustered {
+		if _, err := f.FS.Stat(f.Path); errors.Is(err, fs.ErrNotExist) {
+			return errUnused
+		}
+		return errClustered
 	}
 	name := f.temporary() + ".probe"
 	file, err := f.FS.Create(name)
-	if err == nil {
-		return errors.Join(file.Close(), f.FS.Remove(name))
+	if err != nil {
+		return err
 	}
-	if missing && (errors.Is(err, fs.ErrPermission) || syserr.Is(err, syserr.ReadOnly)) {
-		return errUnused
+	return errors.Join(file.Close(), f.FS.Remove(name))
+}
+
+// positionFormat formats the position of an export: the node's ID and Writes.Entries.
+const positionFormat = "%s %d"
+
+// includedEntries returns how many of the node's applied log entries the file says that it includes.
+func (f *File) includedEntries(applied uint64) (entries uint64) {
+	file, err := os.Open(f.Path)
+	if err != nil {
+		return 0
 	}
-	return err
+	defer file.Close()
+	const headerBytes = 256
+	r, err := rdb.NewReader(io.NewSectionReader(file, 0, headerBytes))
+	if err != nil {
+		return 0
+	}
+	r.Next() // parses the header fields
+	var id string
+	_, _ = fmt.Sscanf(r.Position, positionFormat, &id, &entries) // other files have no position
+	// A file can be ahead of the log if a power failure has undone some writes.
+	if id != f.ID || entries > applied {
+		return 0
+	}
+	return entries
 }
 
 // temporary returns the path of the temporary file. Its prefix is the one that Redis uses, which
@@ -68,24 +90,24 @@ func (f *File) temporary() string {
 	return filepath.Join(filepath.Dir(f.Path), "temp-"+filepath.Base(f.Path))
 }
 
-// Prepare removes the temporary file of an interrupted save, and copies the imported file if the
-// disk has plenty of space for it. It should be called once, on its own goroutine, after the data
-// has been loaded.
-func (f *File) Prepare() {
+// prepare removes the temporary file of an interrupted save, and copies the imported file if the
+// disk has plenty of space for it.
+func (f *File) prepare() {
 	// The next save repeats both steps and reports any error.
 	_ = f.runDetached(f.ctx, f.writing, func() error {
 		_ = f.FS.Remove(f.temporary())
 		info, _ := f.FS.Stat(f.Path)
 		free, _ := f.FS.Free(filepath.Dir(f.Path))
-		if f.Clustered || len(f.Imported) == 0 || free/4 < uint64(info.Size) {
+		if len(f.Imported) == 0 || free/4 < uint64(info.Size) {
 			return nil
 		}
 		return f.keepOriginal(f.ctx)
 	})
 }
 
-// refresh replaces the file with a new export, and returns its modification time.
-func (f *File) refresh(ctx context.Context) (time.Time, error) {
+// refresh replaces the file with a new export, which includes at least the given writes, and
+// returns its modification time.
+func (f *File) refresh(ctx context.Context, writes Writes) (time.Time, error) {
 	var savedAt time.Time
 	err := f.runDetached(ctx, f.writing, func() error {
 		// Avoid reading the whole of a file that an earlier save has written.
@@ -95,7 +117,9 @@ func (f *File) refresh(ctx context.Context) (time.Time, error) {
 			}
 		}
 		return f.replace(ctx, f.Path, func(w io.Writer) error {
-			if err := f.Export(ctx, w); err != nil {
+			out := rdb.NewWriter(w)
+			out.AddPosition(fmt.Sprintf(positionFormat, f.ID, writes.Entries))
+			if err := f.Export(ctx, out); err != nil {
 				return err
 			}
 			// The file's time must equal LASTSAVE, which is read from it after a restart.

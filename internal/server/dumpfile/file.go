@@ -4,16 +4,17 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io"
 	"log/slog"
 	"os"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
@@ -27,21 +28,35 @@ type Options struct {
 	// InMemory means that the node has no record of its first startup, so any file that VegaDB did
 	// not write counts as imported.
 	InMemory bool
-	// Create makes a save write the file even if it does not exist.
-	Create bool
+	// Importing means that this startup loads the data from the file.
+	Importing bool
+	// OnCreate, if not nil, receives the File when the node creates it.
+	OnCreate func(*File)
 }
 
 // Node is the node whose data a File exports.
 type Node struct {
+	ID        string
 	Snapshots nodeapi.Snapshots
 	Clustered bool
-	Export    func(context.Context, io.Writer) error
-	Applied   func() uint64 // counts the log entries that the node has applied
-	Logger    *slog.Logger
+	Export    func(context.Context, *rdb.Writer) error
+	Writes    func() Writes
+	Schedule  func() []config.SavePoint
+	// Patience returns how long a save that clients or a shutdown wait for may write nothing.
+	Patience func() time.Duration
+	// HoldWrites is server.Server.HoldWrites.
+	HoldWrites func(ctx context.Context, own int64) (resume func(), drained bool)
+	Logger     *slog.Logger
 }
 
-// A File writes Redis's snapshot file after the node's own snapshots. Its methods are safe for
-// concurrent use.
+// Writes counts a node's writes so far.
+type Writes struct {
+	Entries uint64 // applied log entries, including the entries before a restart
+	Extra   uint64 // store.Table.ExtraChanges, since startup
+	Flushes uint64 // store.Table.FlushAlls, since startup
+}
+
+// A File keeps Redis's snapshot file up to date. Its methods are safe for concurrent use.
 type File struct {
 	Options
 	Node
@@ -52,24 +67,50 @@ type File struct {
 	checking chan struct{} // held during a check
 	saving   chan struct{} // held during a save
 	writing  chan struct{} // held while the temporary file is in use
+	stopping chan struct{} // held during SaveForShutdown
 	written  atomic.Int64  // total bytes written, which shows progress
+	wake     chan struct{} // signaled by FlushedAll; capacity 1
 
-	mu         sync.Mutex
-	inUse      bool               // guarded by mu
-	status     stats.Snapshot     // guarded by mu
-	applied    uint64             // guarded by mu; the result of Applied before the last export
-	cancelSave context.CancelFunc // guarded by mu; nil between saves
+	mu      sync.Mutex
+	inUse   bool           // guarded by mu
+	loaded  bool           // guarded by mu; set by Open
+	status  stats.Snapshot // guarded by mu
+	saved   Writes         // guarded by mu; the writes that the file is known to include
+	running *save          // guarded by mu; nil between saves
+	flushed chan struct{}  // guarded by mu; see FlushedAll; nil unless a flush waits for its save
+	final   finalSave      // guarded by mu
 }
+
+// A save is one attempt to replace the file.
+type save struct {
+	kind
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+	began  time.Time
+}
+
+// A kind tells who has asked for a save.
+type kind int
+
+const (
+	bySave     kind = iota // SAVE
+	byBGSave               // BGSAVE
+	bySchedule             // the save setting
+	byEvent                // FLUSHALL or a shutdown
+)
+
+var errHung = errors.New("the disk does not respond")
 
 // ErrBusy is returned by Start while a save is running.
 var ErrBusy = resp.Err("Background save already in progress")
 
-// New returns a File, and warns that the file on disk is not updated automatically. The caller must
-// hold the lock on the data directory.
+// New returns a File. The caller must hold the lock on the data directory, and call Open once the
+// data has been loaded.
 func New(o Options, n Node) *File {
+	slot := func() chan struct{} { return make(chan struct{}, 1) }
 	f := &File{
-		Options: o, Node: n, inUse: o.Create && !n.Clustered,
-		checking: make(chan struct{}, 1), saving: make(chan struct{}, 1), writing: make(chan struct{}, 1),
+		Options: o, Node: n, inUse: !n.Clustered,
+		checking: slot(), saving: slot(), writing: slot(), stopping: slot(), wake: slot(),
 	}
 	f.ctx, f.stop = context.WithCancel(context.Background())
 	if info, err := os.Stat(f.Path); err == nil {
@@ -80,13 +121,13 @@ func New(o Options, n Node) *File {
 			f.status.LastOK = now
 		}
 	}
-	switch {
-	case f.inUse && f.Clustered:
+	if f.inUse && f.Clustered {
+		f.status.LastError = errClustered.Error()
 		f.Logger.Warn("a cluster member does not update this file, so SAVE and BGSAVE fail while it "+
 			"exists; change your backup jobs to use vega-client backup", "file", f.Path)
-	case f.inUse:
-		f.Logger.Warn("only SAVE and BGSAVE update this file, and Redis's append-only files are never "+
-			"updated: a backup job that just copies the files gets old data", "file", f.Path)
+	}
+	if o.OnCreate != nil {
+		o.OnCreate(f)
 	}
 	return f
 }
@@ -109,7 +150,7 @@ func (f *File) Check(ctx context.Context) error {
 	if f == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, 5*time.Second, errors.New("the disk does not respond"))
+	ctx, cancel := context.WithTimeoutCause(ctx, 5*time.Second, errHung)
 	defer cancel()
 	err := f.runDetached(ctx, f.checking, f.probe)
 	f.mu.Lock()
@@ -158,28 +199,17 @@ func (f *File) runDetached(ctx context.Context, slot chan struct{}, work func() 
 }
 
 // Write waits for any running save, whose file may lack recent writes, and then performs a new one.
-func (f *File) Write(ctx context.Context) error {
+func (f *File) Write(ctx context.Context) error { return f.saveInTurn(ctx, bySave) }
+
+// saveInTurn waits for any running save, and then performs a new one.
+func (f *File) saveInTurn(ctx context.Context, k kind) error {
 	select {
 	case f.saving <- struct{}{}:
-		return f.save(f.begin(ctx), false)
+		return f.perform(f.begin(ctx, k))
 	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-// WriteBeforeShutdown is like Write, but gives up once nothing has been written for the duration
-// patience. A failure is only logged, because it must not prevent the shutdown.
-func (f *File) WriteBeforeShutdown(ctx context.Context, patience time.Duration) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	go func() {
-		defer cancel()
-		for last := f.written.Load(); timeutil.Sleep(ctx, patience) && f.written.Load() > last; {
-			last = f.written.Load()
-		}
-	}()
-	if f.Check(ctx) == nil && f.InUse() && f.Write(ctx) != nil {
-		f.Logger.Error("shutting down without a current RDB file", "file", f.Path)
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		return f.fail(context.Cause(ctx))
 	}
 }
 
@@ -188,48 +218,54 @@ func (f *File) WriteBeforeShutdown(ctx context.Context, patience time.Duration) 
 func (f *File) Start() error {
 	select {
 	case f.saving <- struct{}{}:
-		go f.save(f.begin(f.ctx), true) // Status reports the result
+		go f.perform(f.begin(f.ctx, byBGSave)) // Status reports the result
 		return nil
 	default:
 		return ErrBusy
 	}
 }
 
-// begin returns the context for a save, which Cancel cancels. The caller must hold f.saving.
-func (f *File) begin(ctx context.Context) context.Context {
+// begin registers a save, so that it can be canceled. The caller must hold f.saving.
+func (f *File) begin(ctx context.Context, k kind) *save {
+	s := &save{kind: k, began: time.Now()}
+	s.ctx, s.cancel = context.WithCancelCause(ctx)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	ctx, f.cancelSave = context.WithCancel(ctx)
-	return ctx
+	f.running = s
+	return s
 }
 
-// save writes the node's snapshots and then the file, records the result, and releases f.saving. If
-// background is true, it makes sure that LASTSAVE changes.
-func (f *File) save(ctx context.Context, background bool) error {
-	began := time.Now()
-	snapshotErr := f.Snapshots.Write(ctx)
+// perform writes the file, records the result, and releases f.saving.
+func (f *File) perform(s *save) error {
+	var snapshotErr error
+	if s.kind == bySave || s.kind == byBGSave {
+		snapshotErr = f.Snapshots.Write(s.ctx)
+	}
 	if errors.Is(snapshotErr, nodeapi.ErrNotPersistent) {
 		snapshotErr = nil
 	}
-	if background {
-		// LASTSAVE counts whole seconds, and falls back to the server's start time.
-		nextSecond := cmp.Or(f.Status().LastOK, began).Truncate(time.Second).Add(time.Second)
-		timeutil.Sleep(ctx, min(time.Until(nextSecond), time.Second))
+	if s.kind == byBGSave {
+		// LASTSAVE must change. It counts whole seconds, and falls back to the server's start time.
+		nextSecond := cmp.Or(f.Status().LastOK, s.began).Truncate(time.Second).Add(time.Second)
+		timeutil.Sleep(s.ctx, min(time.Until(nextSecond), time.Second))
 	}
-	applied := f.Applied()
-	savedAt, err := f.refresh(ctx)
+	writes := f.Writes()
+	savedAt, err := f.refresh(s.ctx, writes)
 
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.cancelSave()
-	f.cancelSave = nil
+	s.cancel(nil)
+	f.running = nil
 	<-f.saving // under the lock, so that a client that sees the result can start the next save
-	if err != nil {
+	switch {
+	case err != nil && context.Cause(s.ctx) == errSuperseded:
+		return nil
+	case err != nil:
 		return f.fail(err)
 	}
-	f.applied = applied
+	f.saved = writes
 	f.status = stats.Snapshot{
-		Written: f.status.Written + 1, LastOK: savedAt, LastDurationSeconds: savedAt.Sub(began).Seconds(),
+		Written: f.status.Written + 1, LastOK: savedAt, LastDurationSeconds: savedAt.Sub(s.began).Seconds(),
 	}
 	return snapshotErr
 }
@@ -238,10 +274,10 @@ func (f *File) save(ctx context.Context, background bool) error {
 func (f *File) Cancel() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.cancelSave != nil {
-		f.cancelSave()
+	if f.running != nil {
+		f.running.cancel(nil)
 	}
-	return f.Snapshots.Cancel() || f.cancelSave != nil
+	return f.Snapshots.Cancel() || f.running != nil
 }
 
 // Status describes the saves of the file. It also reports a failure of the node's own snapshots.
@@ -254,13 +290,31 @@ func (f *File) Status() stats.Snapshot {
 	return status
 }
 
-// Unsaved returns the number of log entries since the last save. Until the first save after
-// startup, it counts all entries, because the file's contents are unknown.
-func (f *File) Unsaved() uint64 {
-	applied := f.Applied()
+// RunningSeconds returns the age of the running save. It returns -1 if there is none, or if f is
+// nil.
+func (f *File) RunningSeconds() int64 {
+	if f == nil {
+		return -1
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return applied - min(applied, f.applied)
+	if f.running == nil {
+		return -1
+	}
+	return int64(time.Since(f.running.began).Seconds())
+}
+
+// Unsaved returns the number of changes that the file may lack. Like Redis, it counts each key and
+// element that a write changes. It also counts the writes that change nothing.
+func (f *File) Unsaved() uint64 {
+	now := f.Writes()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	entries := now.Entries - min(now.Entries, f.saved.Entries)
+	if entries == 0 {
+		return 0 // a write that was rolled back may have added to Extra
+	}
+	return entries + now.Extra - min(now.Extra, f.saved.Extra)
 }
 
 // Close cancels all work, and waits up to a second for the temporary file to be removed. It does

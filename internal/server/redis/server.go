@@ -12,8 +12,8 @@ import (
 
 // This file implements SAVE, BGSAVE and BGREWRITEAOF, and provides the values for LASTSAVE, TIME
 // and the uptime. The server persists data in a write-ahead log and in snapshots, so all three
-// commands write snapshots of the local node. If the server has taken over Redis's directory, SAVE
-// and BGSAVE also refresh Redis's snapshot file (see package dumpfile).
+// commands write snapshots of the local node. If the server runs in Redis's place, SAVE and BGSAVE
+// also refresh Redis's snapshot file (see package dumpfile).
 
 // A saver is what SAVE and its related commands act on: the node's snapshots or the dump file.
 type saver interface {

@@ -2,9 +2,12 @@ package redis
 
 import (
 	"context"
+	"errors"
+	"maps"
 	"slices"
 	"strings"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -14,12 +17,10 @@ import (
 // handleShutdown executes SHUTDOWN, which stops the process in the same way as SIGTERM.
 //
 // Acknowledged writes are already safe, so SAVE only writes a snapshot to speed up the next
-// startup, and NOSAVE skips it. As in Redis, the server keeps running if SAVE fails, unless FORCE
-// is given. An in-memory node would otherwise lose the data that it was asked to save. FAILOVER
-// needs no special handling, because a node always transfers leadership of its partitions before it
-// stops.
-//
-// SAVE also refreshes the dump file if one is in use, but the server stops even if that fails.
+// startup, and NOSAVE skips it. A server in Redis's place also writes the dump file when Redis
+// would. As in Redis, the server keeps running if a save fails, unless FORCE is given. An in-memory
+// node would otherwise lose the data that it was asked to save. FAILOVER needs no special handling,
+// because a node always transfers leadership of its partitions before it stops.
 func handleShutdown(s *frontEnd, cmd call) {
 	options := map[string]bool{}
 	for _, arg := range cmd.args[1:] {
@@ -34,18 +35,27 @@ func handleShutdown(s *frontEnd, cmd call) {
 		s.out.Error(err)
 		return
 	}
+	stops := false // after an error, the connection stays open
 	s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) error {
+		file := s.shared.DumpFile
 		if options["save"] {
-			if err := s.shared.Local.Snapshots.Checkpoint(ctx); err != nil && !options["force"] {
+			err := s.shared.Local.Snapshots.Checkpoint(ctx)
+			hasOnlyFile := errors.Is(err, nodeapi.ErrNotPersistent) && file.InUse()
+			if err != nil && !hasOnlyFile && !options["force"] {
 				return err
 			}
-			if s.shared.DumpFile.InUse() {
-				s.shared.DumpFile.WriteBeforeShutdown(ctx, s.shared.Live.Current().ShutdownTimeout)
-			}
 		}
+		if file.SaveForShutdown(ctx, slices.Collect(maps.Keys(options)), 1) != nil {
+			return resp.Err("Errors trying to SHUTDOWN. Check logs.")
+		}
+		stops = true
 		s.shared.Shutdown()
 		return nil
-	}, func() { s.conn.Fail(metrics.ClosedShutdown, nil) })
+	}, func() {
+		if stops {
+			s.conn.Fail(metrics.ClosedShutdown, nil)
+		}
+	})
 }
 
 // checkShutdown returns an error if a SHUTDOWN with the given options must not stop the process.

@@ -16,6 +16,8 @@ const pausePollInterval = 10 * time.Millisecond
 type ClientPause struct {
 	mu      sync.Mutex // serializes calls to Start
 	current atomic.Pointer[pausePeriod]
+	held    atomic.Bool
+	waiting atomic.Int64
 }
 
 type pausePeriod struct {
@@ -38,22 +40,28 @@ func (p *ClientPause) Start(d time.Duration, all bool) {
 	p.current.Store(&next)
 }
 
+// Hold pauses or resumes writes on the server's own behalf. It is independent of Start and End.
+func (p *ClientPause) Hold(on bool) { p.held.Store(on) }
+
+// Waiting returns the number of clients that wait for a pause to end.
+func (p *ClientPause) Waiting() int64 { return p.waiting.Load() }
+
 // End implements CLIENT UNPAUSE.
 func (p *ClientPause) End() { p.current.Store(nil) }
 
 // Possible is a cheap check for the hot path that reports whether a pause may be in effect. It
 // keeps returning true after a pause has expired, until State notices the expiration.
-func (p *ClientPause) Possible() bool { return p.current.Load() != nil }
+func (p *ClientPause) Possible() bool { return p.current.Load() != nil || p.held.Load() }
 
 // State reports whether a pause is in effect, and whether it applies to reads as well as writes.
 func (p *ClientPause) State() (active, all bool) {
 	period := p.current.Load()
 	if period == nil {
-		return false, false
+		return p.held.Load(), false
 	}
 	if !time.Now().Before(period.until) {
 		p.current.CompareAndSwap(period, nil)
-		return false, false
+		return p.held.Load(), false
 	}
 	return true, period.all
 }
@@ -68,6 +76,7 @@ func (s *Session) WaitForUnpause() error {
 	if !s.waitsForUnpause {
 		s.waitsForUnpause = true
 		s.Shared.BlockedClients.Add(1) // as in Redis
+		s.Shared.Pause.waiting.Add(1)
 	}
 	s.ResumeAfter(pausePollInterval)
 	return nil
@@ -78,6 +87,7 @@ func (s *Session) EndWaitForUnpause() {
 	if s.waitsForUnpause {
 		s.waitsForUnpause = false
 		s.Shared.BlockedClients.Add(-1)
+		s.Shared.Pause.waiting.Add(-1)
 	}
 }
 

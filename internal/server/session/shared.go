@@ -96,7 +96,7 @@ type Options struct {
 	// entries is false, the file contains only the function libraries. WriteRDB is required on a
 	// node.
 	WriteRDB func(ctx context.Context, out io.Writer, entries bool) error
-	// DumpFile is Redis's snapshot file. It is nil unless the node runs in Redis's directory.
+	// DumpFile is Redis's snapshot file. It is nil unless the node runs in Redis's place.
 	DumpFile *dumpfile.File
 	// Traces receives spans for slow commands, for commands that clients ask to trace, and for one
 	// in every TraceEvery other commands. If TraceEvery is zero, other commands are not sampled. If

@@ -102,6 +102,7 @@ func (t *Table) ClearDatabaseLocked(db int) {
 		total += d.liveEntries()
 		inDatabase += d.countOf(db).Entries
 	}
+	t.CountChanges(inDatabase)
 	switch inDatabase {
 	case 0:
 	case total:

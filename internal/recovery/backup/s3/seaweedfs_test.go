@@ -25,6 +25,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 	"github.com/prakashpandey/vegadb/internal/testkit/testports"
 	"github.com/prakashpandey/vegadb/vegadbtest"
@@ -199,7 +200,7 @@ func TestFolder_KeepsBackupsInSeaweedFS(t *testing.T) {
 	t.Run("a new node imports a backup or an RDB file", func(t *testing.T) {
 		dir := w.folder(t, "import")
 		w.take(t, dir, backup.Options{})
-		err := dir.Put("dump.rdb", func(out io.Writer) error { return backup.WriteRDB(t.Context(), w.db, out, true) })
+		err := dir.Put("dump.rdb", func(out io.Writer) error { return backup.WriteRDB(t.Context(), w.db, rdb.NewWriter(out), true) })
 		if err != nil {
 			t.Fatal(err)
 		}
