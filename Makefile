@@ -340,6 +340,12 @@ test-redis: $(REDIS)/bin/redis-server $(REDIS_7)/bin/redis-server ## Compare Veg
 		REDIS_SERVER=$(REDIS)/bin/redis-server $(GO) -C test/differential test -count=1 -timeout 0 -tags redis -v -sequences $(CHECKS) -seed $(SEED) -nodes $(NODES) -run '$(RUN)' && \
 		REDIS_SERVER=$(REDIS_7)/bin/redis-server $(GO) test -count=1 -timeout 0 -tags redis ./internal/script -rapid.checks $(CHECKS) -nodes $(NODES) -run '$(RUN)'"
 
+.PHONY: test-lua
+test-lua: $(REDIS)/bin/redis-server ## Compare the Lua compiler with Redis 8.8 on scripts that push every construct
+## past its limits, and on CHECKS generated programs. Requires micromamba. Example: SEED=1234
+	REDIS_SERVER=$(REDIS)/bin/redis-server $(TEST) -count=1 -timeout 0 -tags redis ./internal/script \
+		-rapid.checks $(CHECKS) -rapid.seed $(SEED) -run 'TestShapes_MatchRedis|TestStatements_MatchRedis'
+
 $(OLD_SERVERS)/node:
 	npm install --silent --no-audit --no-fund --prefix $@ ioredis@6.2.0
 

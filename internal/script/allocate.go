@@ -1,6 +1,10 @@
 package script
 
-import lua "github.com/yuin/gopher-lua"
+import (
+	"sync"
+
+	lua "github.com/yuin/gopher-lua"
+)
 
 // This file contains the helpers that native functions (Lua functions implemented in Go) use to
 // create Lua values. Their receiver L is the running Lua state. A native function pushes its
@@ -106,3 +110,11 @@ func metered(f function) lua.LGFunction {
 		return results
 	}
 }
+
+// arrayLimit bounds the array part of a table. gopher-lua extends the array part up to the largest
+// index, so with its default limit, t[60000000] = 1 would allocate a gigabyte. Indexes beyond the
+// limit are stored in the hash part, which tableLength and the table library take into account.
+const arrayLimit = 1 << 16
+
+// limitArrays installs arrayLimit in gopher-lua, where it is a process-wide setting.
+var limitArrays = sync.OnceFunc(func() { lua.MaxArrayIndex = arrayLimit })

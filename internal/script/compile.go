@@ -3,7 +3,6 @@ package script
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"sort"
 	"strconv"
 	"strings"
@@ -24,8 +23,8 @@ const scriptName = "user_script"
 // the chunk. The methods line and locate map that index back to the real line and function.
 type chunk struct {
 	name  string               // shown in error messages
-	proto *lua.FunctionProto   // the main function, after linking
-	funcs []*lua.FunctionProto // all functions in the chunk, before linking
+	proto *lua.FunctionProto   // the main function
+	funcs []*lua.FunctionProto // all functions in the chunk
 	first []int                // index of each function's first instruction
 	lines []int32              // source line of each instruction
 
@@ -36,25 +35,28 @@ type chunk struct {
 	// slowInstructions is set if a single instruction may be expensive, because the code can extend
 	// a large array or may contain long string constants.
 	slowInstructions bool
+	// longestConcat is the largest number of operands in a chain such as a .. b .. c.
+	longestConcat int
 }
 
 // nameMark is the prefix of every source name that is passed to the VM.
 const nameMark = "\x00script"
 
-// compile turns source into a chunk in four steps. It parses the source with gopher-lua, the Lua
-// interpreter that this package builds on. It rewrites the syntax tree to avoid constructs that
-// gopher-lua evaluates differently from Lua 5.1, and compiles the tree to bytecode. Finally, it
-// links the bytecode, which replaces lookups of library functions such as redis.call with
-// constants.
+// compile turns source into a chunk. It parses the source with gopher-lua, the Lua interpreter that
+// this package builds on, and generates bytecode from the syntax tree (see emit.go).
 //
 // The number identifies the chunk among those loaded in one VM. The script itself is chunk 0.
 func compile(source, name string, number int, l linker) (c *chunk, err error) {
 	defer func() {
-		// gopher-lua's compiler panics when the source exceeds one of its limits. Recovering is
-		// safe because the compiler does not touch shared state.
-		if r := recover(); r != nil {
+		// Recovering from any panic is safe, because a compilation does not touch shared state.
+		switch r := recover().(type) {
+		case nil:
+		case *lua.CompileError:
 			c = nil
-			err = fmt.Errorf("%s: cannot compile: %v", name, r)
+			err = fmt.Errorf("%s:%d: %s", name, r.Line, r.Message)
+		default:
+			c = nil
+			err = fmt.Errorf("%s: cannot compile: internal error: %v", name, r)
 		}
 	}()
 	// Precompiled Lua chunks start with the escape character.
@@ -65,40 +67,27 @@ func compile(source, name string, number int, l linker) (c *chunk, err error) {
 	if err != nil {
 		return nil, explainSyntax(name, source, err)
 	}
-	tree, err = rewriteChunk(tree, source)
-	if err != nil {
-		return nil, explainSyntax(name, source, err)
-	}
-	proto, err := lua.Compile(tree, nameMark+strconv.Itoa(number))
-	if err != nil {
-		return nil, explainSyntax(name, source, err)
-	}
 	c = &chunk{name: name, sealedGlobals: l.helpersOnly, slowInstructions: len(source) > 4*longString}
-	// rewriteChunk wrapped the script in a function, which is the only one nested directly in
-	// proto.
-	main := proto.FunctionPrototypes[0]
-	c.index(main)
-	c.proto = l.link(main)
+	shared := &compiler{
+		linker: l, chunk: c, source: nameMark + strconv.Itoa(number), visible: map[string]*variable{},
+	}
+	c.proto = shared.newGenerator(nil).body(tree, 1+strings.Count(source, "\n"))
 	return c, nil
 }
 
 // These constants are upper bounds, in bytes, on what the parser and compiler allocate for each
 // element of the source. TestCompileCost_CoversTheCompiler verifies them.
 const (
+	fixedCost      = 16 << 10
 	sourceByteCost = 6
 	tokenCost      = 600
-	functionCost   = 24 << 10
-	blockCost      = 3 << 10
+	functionCost   = 1 << 10
 )
-
-// blockTokens identify the statements to which the rewriter may add temporary variables or scope
-// markers.
-var blockTokens = []int{'=', parse.TDo, parse.TRepeat, parse.TIn, parse.TThen}
 
 // compileCost returns an upper bound on the memory needed to compile source. It stops counting once
 // the total exceeds limit.
 func compileCost(source string, limit int) int {
-	cost := 2*functionCost + sourceByteCost*len(source)
+	cost := fixedCost + sourceByteCost*len(source)
 	scanner := parse.NewScanner(strings.NewReader(source), "")
 	lexer := new(parse.Lexer)
 	for cost <= limit {
@@ -106,76 +95,12 @@ func compileCost(source string, limit int) int {
 		switch {
 		case err != nil, token.Type == parse.EOF:
 			return cost
-		case token.Type == parse.TFunction, token.Type == parse.TBreak:
-			// The rewriter may add a dummy function to a loop that contains a break, so a break
-			// costs as much as a function.
+		case token.Type == parse.TFunction:
 			cost += functionCost
-		case slices.Contains(blockTokens, token.Type):
-			cost += blockCost
 		}
 		cost += tokenCost
 	}
 	return cost
-}
-
-// fixConstructors repairs the bytecode of table constructors. Each SETLIST instruction stores the
-// next block of 50 elements. Its operand A is the table's register, B is the number of elements,
-// and C is the block number. For example, a list of 120 elements needs blocks 1, 2 and 3.
-//
-// gopher-lua emits the wrong block number when a named field or a call follows a multiple of 50
-// elements, and for blocks above 511. fixConstructors therefore counts the blocks of each table
-// itself. It replaces a redundant instruction with filler, a no-op that the linker removes.
-func fixConstructors(p *lua.FunctionProto) {
-	// The C operand occupies 9 bits, starting at bit 9 of the instruction.
-	const maxC = 0x1ff
-	var stored [256]int // SETLIST count so far, indexed by the table's register
-	for pc, inst := range instructions(p) {
-		a := argA(inst)
-		b := argB(inst)
-		c := argC(inst)
-		switch op := opcode(inst); {
-		case op == lua.OP_NEWTABLE:
-			stored[a] = 0
-			if c == 0 {
-				p.Code[pc] |= 1 << 9 // allocate a small map instead of one for 32 fields
-			}
-		case op != lua.OP_SETLIST:
-		case c == 0: // the block number is in the next word
-			stored[a]++
-			p.Code[pc+1] = uint32(stored[a])
-		case c == stored[a] && b != 0: // duplicates the previous SETLIST
-			p.Code[pc] = filler
-		default:
-			stored[a]++
-			p.Code[pc] = instruction(op, a, min(stored[a], maxC)<<9|b)
-		}
-	}
-}
-
-// index adds p and its nested functions to the chunk. It repairs their bytecode and replaces their
-// line numbers with instruction indexes, as described for chunk.
-func (c *chunk) index(p *lua.FunctionProto) {
-	endScopes(p)
-	fixConstructors(p)
-	for _, inst := range instructions(p) {
-		c.sealedGlobals = c.sealedGlobals || opcode(inst) == lua.OP_SETGLOBAL
-		c.slowInstructions = c.slowInstructions || opcode(inst) == lua.OP_SETTABLE
-	}
-	c.funcs = append(c.funcs, p)
-	c.first = append(c.first, len(c.lines))
-	for pc, line := range p.DbgSourcePositions {
-		p.DbgSourcePositions[pc] = len(c.lines)
-		c.lines = append(c.lines, int32(line))
-	}
-	// The compiler preallocates a thousand instructions per function. Cloning the slices releases
-	// the unused capacity.
-	p.Code = slices.Clone(p.Code)
-	p.Constants = slices.Clone(p.Constants)
-	p.DbgLocals = slices.Clone(p.DbgLocals)
-	p.DbgCalls = nil
-	for _, f := range p.FunctionPrototypes {
-		c.index(f)
-	}
 }
 
 // line returns the source line of an instruction.
@@ -205,7 +130,7 @@ func (c *chunk) locate(instruction int) (*lua.FunctionProto, int) {
 func (c *chunk) size() int {
 	n := 500 + 4*cap(c.lines)
 	for _, f := range c.funcs {
-		n += 1600 + 16*cap(f.Code) + 64*cap(f.Constants)
+		n += 400 + 16*cap(f.Code) + 64*cap(f.Constants)
 		n += 56*cap(f.DbgLocals) + 16*cap(f.DbgUpvalues)
 		for _, constant := range f.Constants {
 			if text, ok := constant.(lua.LString); ok {
@@ -219,13 +144,11 @@ func (c *chunk) size() int {
 	return n
 }
 
-// explainSyntax rewords a parser or compiler error to match Lua's message as closely as possible.
+// explainSyntax rewords a parser error to match Lua's message as closely as possible.
 func explainSyntax(name, source string, err error) error {
 	lastLine := 1 + strings.Count(strings.TrimRight(source, "\n"), "\n")
 	var parsed *parse.Error
-	var compiled *lua.CompileError
-	switch {
-	case errors.As(err, &parsed):
+	if errors.As(err, &parsed) {
 		line := parsed.Pos.Line
 		token := parsed.Token
 		if line == parse.EOF {
@@ -235,8 +158,6 @@ func explainSyntax(name, source string, err error) error {
 		message := strings.TrimSpace(parsed.Message)
 		message = strings.Replace(message, "unterminated", "unfinished", 1)
 		return fmt.Errorf("%s:%d: %s near '%s'", name, line, message, token)
-	case errors.As(err, &compiled):
-		return fmt.Errorf("%s:%d: %s", name, compiled.Line, compiled.Message)
 	}
 	return fmt.Errorf("%s:%d: %w", name, lastLine, err)
 }

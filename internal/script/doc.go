@@ -22,19 +22,22 @@
 //
 // # How a script is executed
 //
-//	source ──parse──▶ syntax tree ──rewrite, compile──▶ bytecode ──link──▶ gopher-lua's VM
+//	source ──gopher-lua's parser──▶ syntax tree ──code generator──▶ bytecode ──▶ gopher-lua's VM
 //
 // The interpreter is github.com/yuin/gopher-lua. It differs from Lua 5.1 in small ways that would
 // silently produce wrong results, for example when converting 1e15 to a string, or evaluating "010"
 // + 1 or string.format("%5.1f"). This package corrects those differences:
 //
-//   - rewrite.go replaces the affected operators with calls to the helpers in operators.go.
-//   - statements.go replaces statements that gopher-lua miscompiles, such as a, b = b, a.
+//   - The code generator, which emit.go introduces, replaces gopher-lua's, which miscompiles
+//     statements such as a, b = b, a and has lower limits than Lua. It translates the affected
+//     operators into calls to the helpers in operators.go.
 //   - lib_*.go reimplement all library functions. They were written from the Lua 5.1 reference
 //     manual and the documentation of each library, and are checked against a real Redis.
-//   - link.go resolves the names of those functions to constants at compile time.
 //   - errors.go translates the VM's error messages into Lua's wording, including variable names
-//     (names.go, scopes.go).
+//     (names.go).
+//
+// While a cluster still has nodes that would crash on a piece of code, that code is rejected
+// (upgrade.go).
 //
 // # Invariants
 //

@@ -56,17 +56,3 @@ func TestRun_LongArraysKeepTheirLength(t *testing.T) {
 		t.Errorf("a script with large integer keys replied %q, want [0 3]", got)
 	}
 }
-
-func TestRun_RejectsDeeplyNestedSource(t *testing.T) {
-	e := New(Options{})
-	for _, source := range []string{
-		"return " + strings.Repeat("not ", 1e5) + "1",
-		"return " + strings.Repeat("{", 1e5) + strings.Repeat("}", 1e5),
-		strings.Repeat("do ", 5e4) + strings.Repeat("end ", 5e4),
-		"return 1" + strings.Repeat(" + 1", 1e5),
-	} {
-		if _, err := e.Load(source); err == nil || !strings.HasPrefix(err.Error(), "ERR Error compiling script (new function): user_script:1: ") {
-			t.Errorf("Load(%.30s…) returned %v, want a compile error in line 1", source, err)
-		}
-	}
-}

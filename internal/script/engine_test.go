@@ -258,12 +258,15 @@ func FuzzScript(f *testing.F) {
 	} {
 		f.Add(source)
 	}
+	for _, s := range shapes {
+		f.Add(s.script(3))
+	}
 	e := New(Options{MaxMemory: 8 << 20})
 	f.Fuzz(func(t *testing.T, source string) {
 		s, err := e.Load(source)
 		if err != nil {
-			if !strings.HasPrefix(err.Error(), "ERR ") {
-				t.Errorf("Load failed with %v, want an error that starts with ERR", err)
+			if !strings.HasPrefix(err.Error(), "ERR ") || strings.Contains(err.Error(), "cannot compile: internal") {
+				t.Errorf("Load failed with %v, want an ERR reply that is not an internal error", err)
 			}
 			return
 		}
@@ -304,14 +307,5 @@ func TestRandom_UsesAll48BitsOfItsSeed(t *testing.T) {
 	}
 	if len(results) != 48 {
 		t.Errorf("48 single-bit seeds produced %d distinct results, want 48", len(results))
-	}
-}
-
-func TestConcat_JoinsMoreValuesThanOneCallTakes(t *testing.T) {
-	for _, n := range []int{maxOperands, maxOperands + 1, 2 * maxOperands, 190} {
-		got := evaluate(New(Options{}), "return #('x'"+strings.Repeat(" .. 'x'", n-1)+")")
-		if want := fmt.Sprintf(":%d\r\n", n); got != want {
-			t.Errorf("the length of %d joined characters is %q, want %q", n, got, want)
-		}
 	}
 }

@@ -209,7 +209,7 @@ func (o operands) typeError(verb string, operand int, v lua.LValue) string {
 }
 
 // badOperand raises a type error for operand n (counting from 1) of the operator that the running
-// function implements. That function is either a helper that the rewriter substituted for the
+// function implements. That function is either a helper that the compiler substituted for the
 // operator, or a string metamethod.
 func (L thread) badOperand(verb string, n int, v lua.LValue) {
 	c, instruction, ok := L.site(1)

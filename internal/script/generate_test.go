@@ -10,18 +10,9 @@ import (
 	"pgregory.net/rapid"
 )
 
-// gen generates random Lua code for the differential tests in redis_test.go, which run the code in
-// both Redis and the engine and compare the replies. Its methods return Lua source text: number
-// returns a numeric literal, text returns a string literal, and so on. The code is always
-// syntactically valid, but may fail at run time, in which case the errors are compared.
-//
-// All randomness comes from the property testing library rapid, which automatically shrinks a
-// failing input.
-type gen struct{ *rapid.T }
-
-func (g gen) intn(n int) int { return rapid.IntRange(0, n-1).Draw(g.T, "n") }
-
-func (g gen) pick(s ...string) string { return rapid.SampledFrom(s).Draw(g.T, "s") }
+// This file generates expressions and programs for the differential tests in redis_test.go. The
+// methods of gen return Lua source text: number returns a numeric literal, text returns a string
+// literal, and so on.
 
 func (g gen) number() string {
 	switch g.intn(8) {

@@ -60,6 +60,14 @@ var (
 	resultsOffset  = fieldOf(frameField.Type.Elem(), "NRet").Offset
 )
 
+var constantTextsOffset = fieldOf(reflect.TypeFor[lua.FunctionProto](), "stringConstants").Offset
+
+// constantTexts returns a pointer to the list from which the VM reads the names of globals and
+// fields. It has one element for each of the function's constants.
+func constantTexts(p *lua.FunctionProto) *[]string {
+	return (*[]string)(unsafe.Add(unsafe.Pointer(p), constantTextsOffset))
+}
+
 func fieldOf(t reflect.Type, name string) reflect.StructField {
 	f, ok := t.FieldByName(name)
 	if !ok {

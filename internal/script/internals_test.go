@@ -25,6 +25,10 @@ func TestInternals_MatchTheLibrary(t *testing.T) {
 	if got := fieldOf(reflect.TypeFor[lua.LState](), "uvcache").Type; got != reflect.TypeFor[*lua.Upvalue]() {
 		t.Errorf("LState.uvcache has type %v, want *lua.Upvalue", got)
 	}
+	texts := fieldOf(reflect.TypeFor[lua.FunctionProto](), "stringConstants")
+	if texts.Type != reflect.TypeFor[[]string]() {
+		t.Errorf("FunctionProto.stringConstants has type %v, want []string", texts.Type)
+	}
 	if got := fieldOf(frameField.Type.Elem(), "NRet").Type; got != reflect.TypeFor[int]() {
 		t.Errorf("the call frame's NRet has type %v, want int", got)
 	}

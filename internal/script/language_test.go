@@ -1,9 +1,8 @@
-//go:build redis
-
 package script
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -12,16 +11,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-// TestStatements_MatchRedis runs generated code in both Redis and the engine and compares the
-// results. The code concentrates on variables, closures and table constructors, where a compiler is
-// most likely to make register allocation mistakes.
-func TestStatements_MatchRedis(t *testing.T) {
-	// The template's first %s receives the generated statements, and the second receives an
-	// optional statement that is likely to raise an error, so that error messages are compared too.
-	// The Lua function note appends a description of its arguments to log, which is the script's
-	// reply. Closures that are stored in the table "later" are called at the end, to check the
-	// variables that they captured.
-	const template = `local u, t, log, later = 'u', {x = 'x', 7, 8}, {}, {}
+// gen generates random Lua code. The code is always syntactically valid, but may fail at run time,
+// in which case the tests compare the errors. All randomness comes from the property testing
+// library rapid, which automatically shrinks a failing input.
+type gen struct{ *rapid.T }
+
+func (g gen) intn(n int) int { return rapid.IntRange(0, n-1).Draw(g.T, "n") }
+
+func (g gen) pick(s ...string) string { return rapid.SampledFrom(s).Draw(g.T, "s") }
+
+// statementsTemplate surrounds generated statements. Its four parameters are the two parts of a
+// padding, the statements, and a last statement that may raise an error. The Lua function note
+// appends a description of its arguments to log, which is the script's reply. Closures that are
+// stored in the table "later" are called at the end, to check the variables that they captured.
+const statementsTemplate = `local u, t, log, later = 'u', {x = 'x', 7, 8}, {}, {}
 local function show(v)
 	if type(v) ~= 'table' then return type(v) == 'function' and 'f' or tostring(v) end
 	local r = tostring(rawget(v, 'x') and type(v.x))
@@ -33,8 +36,8 @@ end
 local function note(...) log[#log + 1] = select('#', ...) .. show((...)) return ... end
 local function none() end
 local function three() return 1, false, 3 end
-local function main(o, p, ...)
-	local a, b, c = 1, false, 'c'
+%s local function main(o, p, ...)
+	%s local a, b, c = 1, false, 'c'
 	%s
 	local d, e, f, g, h = 11, 12, 13, 14, 15
 	%s
@@ -43,16 +46,49 @@ local function main(o, p, ...)
 end
 main(nil, 5, 'v', 'w')
 return log`
-	// The harness uses RESP2, and b.replies runs a script on both sides.
-	b := newDiffHarness(t, 2)
+
+// A padding is code without any effect that brings a function close to the compiler's thresholds.
+type padding struct{ beforeFunction, inFunction string }
+
+// padding returns code that occupies upvalues, constants and registers. It leaves enough of Lua's
+// 60 upvalues and 200 local variables for the generated statements.
+func (g gen) padding() padding {
+	around := func(thresholds ...int) int {
+		return rapid.SampledFrom(thresholds).Draw(g.T, "threshold") - g.intn(20)
+	}
+	upvalues := numbered(around(20, 50), "up#", ", ")
+	return padding{
+		beforeFunction: "local up0" + strings.TrimSuffix(", "+upvalues, ", "),
+		inFunction: "none(" + upvalues + ") none({" + numbered(around(20, 256, 512), "#.5", ", ") + "}) " +
+			numbered(around(20, 64, 128, 140), "local pad#", " "),
+	}
+}
+
+// statements returns a function that builds a script with the given padding. The script
+// concentrates on variables, closures and table constructors, where a compiler is most likely to
+// make register allocation mistakes.
+func (g gen) statements() func(padding) string {
+	statements := g.repeated(1, 4, "\n", func() string { return g.block(2) })
+	last := g.pick("", "", "", g.variable()+".x.y = 1", "d = e + "+g.variable(), g.variable()+"()",
+		"d = #"+g.variable(), "d = 'x' .. "+g.variable(), "d, "+g.variable()+".x = 1, 2")
+	return func(p padding) string {
+		return fmt.Sprintf(statementsTemplate, p.beforeFunction, p.inFunction, statements, last)
+	}
+}
+
+// paddingDependent matches the parts of an error that depend on the padding: the script's digest,
+// and the name of a field, which Lua reports only if it is among the first 256 constants.
+var paddingDependent = regexp.MustCompile(`script: [0-9a-f]{40}|(field|method) '[^']*'`)
+
+func TestStatements_DoNotDependOnTheSizeOfTheirFunction(t *testing.T) {
+	e := New(Options{})
 	property.Check(t, func(t *rapid.T) {
-		g := gen{t}
-		failingStatement := g.pick("", "", "", g.variable()+".x.y = 1", "d = e + "+g.variable(), g.variable()+"()",
-			"d = #"+g.variable(), "d = 'x' .. "+g.variable(), "d, "+g.variable()+".x = 1, 2")
-		source := fmt.Sprintf(template, g.repeated(1, 4, "\n", func() string { return g.block(2) }), failingStatement)
-		if redis, ours := b.replies(source, nil); !equivalent(redis, ours) {
-			t.Fatalf("the replies differ for\n%s\nRedis %q\nours  %q",
-				source[strings.Index(source, "local a, b"):], redis, ours)
+		script := gen{t}.statements()
+		padded := script(gen{t}.padding())
+		want := paddingDependent.ReplaceAllString(evaluate(e, script(padding{})), "")
+		got := paddingDependent.ReplaceAllString(evaluate(e, padded), "")
+		if got != want || strings.Contains(got, "Error compiling") {
+			t.Fatalf("the replies differ or are syntax errors for\n%s\npadded %q\nplain  %q", padded, got, want)
 		}
 	})
 }
@@ -94,8 +130,7 @@ func (g gen) term(depth int) string {
 		return g.pick("show("+inner()+") .. show("+inner()+")", "#show("+inner()+") % 3", "-#show("+inner()+") + 1")
 	case 6:
 		fields := g.repeated(0, 3, ", ", func() string { return g.pick("", "", "x = ", "[101] = ") + inner() })
-		// Sometimes start with 49 or 50 elements. The compiler stores elements in blocks of 50, and
-		// gopher-lua has bugs at that boundary (see fixConstructors).
+		// Sometimes start with 49 or 50 elements. The compiler stores elements in blocks of 50.
 		return "{" + strings.Repeat("0, ", []int{0, 0, 0, 49, 50}[g.intn(5)]) + fields + "}"
 	}
 	return inner()

@@ -408,7 +408,8 @@ func baseLoad(L thread) int {
 
 // load compiles source and pushes the resulting function, or nil and an error message.
 func (L thread) load(source, name string) int {
-	L.reserve(compileCost(source, L.meter.limit))
+	// compileCost may stop counting only at a cost that reserve is certain to reject.
+	L.reserve(compileCost(source, L.meter.measureAt()))
 	c, err := compile(source, chunkName(name), len(L.chunks), linker{natives: L.natives})
 	if err != nil {
 		return L.pushAll(lua.LNil, lua.LString(err.Error()))

@@ -26,7 +26,13 @@ func heapBytes() (live, total int) {
 // compileCost estimates from the source text how much memory compilation will allocate. The
 // estimate must be an upper bound for every kind of statement.
 func TestCompileCost_CoversTheCompiler(t *testing.T) {
-	shared := newNatives()
+	var sources []string
+	for _, s := range shapes {
+		// Skip deep nesting, for which the total includes each stack that the parser has outgrown.
+		if s.limit == 0 {
+			sources = append(sources, s.script(2000))
+		}
+	}
 	for _, piece := range []string{
 		"a=1 ", "f()", "f''", "f{}", "a=#b ", "a=b..c ", "a=b%c ", "a=-b ",
 		"a=b<c ", "a=b and c or d ", "a.b.c=d ", "a:b()",
@@ -35,14 +41,17 @@ func TestCompileCost_CoversTheCompiler(t *testing.T) {
 		"a,b=c ", "a=b or c ", "a.b,c[d]=e ", "for k in a do f(function() end) break end ", "if a then local b else f() end ",
 		"a='" + strings.Repeat("x", 5000) + "'",
 	} {
-		source := strings.Repeat(piece, 500)
+		sources = append(sources, strings.Repeat(piece, 500))
+	}
+	shared := newNatives()
+	for _, source := range sources {
 		_, before := heapBytes()
 		if _, err := compile(source, "test", 0, linker{natives: shared}); err != nil {
-			t.Fatalf("compiling 500 copies of %q failed: %v", piece, err)
+			t.Fatalf("compiling %.200q failed: %v", source, err)
 		}
 		_, after := heapBytes()
 		if cost := compileCost(source, 1<<30); after-before > cost {
-			t.Errorf("compiling %.30q allocated %d bytes, want at most compileCost() = %d", piece, after-before, cost)
+			t.Errorf("compiling %.200q allocated %d bytes, want at most compileCost() = %d", source, after-before, cost)
 		}
 	}
 }

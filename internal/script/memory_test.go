@@ -33,13 +33,23 @@ func (b *testBudget) Give(n int)         { b.used -= n }
 func TestLoad_RejectsSourceThatNeedsTooMuchMemory(t *testing.T) {
 	budget := &testBudget{limit: 2 << 20}
 	e := New(Options{MaxMemory: 4 << 20, Budget: budget})
-	// Compiling 100 functions exceeds the 2 MiB budget, and compiling 200 also exceeds MaxMemory.
-	for functions, want := range map[int]error{10: nil, 100: errTestBudget, 200: ErrMemory} {
+	// Compiling 700 functions exceeds the 2 MiB budget, and compiling 1,400 also exceeds MaxMemory.
+	for functions, want := range map[int]error{10: nil, 700: errTestBudget, 1400: ErrMemory} {
 		source := strings.Repeat("f(function() end) ", functions)
 		if _, err := e.Load(source); !errors.Is(err, want) || budget.used != 0 {
 			t.Errorf("Load with %d functions returned %v and left %d bytes charged, want %v and 0",
 				functions, err, budget.used, want)
 		}
+	}
+}
+
+func TestLoadString_IsChargedInFullIfTheLimitWasRaised(t *testing.T) {
+	e := New(Options{MaxMemory: 1 << 20})
+	err := e.Run(&resp.Writer{Proto: 2}, load(t, e, "loadstring(('f() '):rep(1e5))"), Input{
+		MemoryLimit: func(base int) int { return 8 * base },
+	})
+	if !errors.Is(err, ErrMemory) {
+		t.Errorf("compiling 100,000 calls within 8 MiB returned %v, want ErrMemory", err)
 	}
 }
 

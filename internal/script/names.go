@@ -23,7 +23,11 @@ func argC(inst uint32) int   { return int(inst>>9) & 0x1ff }
 func argBx(inst uint32) int  { return int(inst & 0x3ffff) }
 func argSbx(inst uint32) int { return argBx(inst) - 0x3ffff>>1 }
 
-const maxBx = 0x3ffff
+// These are the largest values of the operands C and Bx.
+const (
+	maxC  = 0x1ff
+	maxBx = 0x3ffff
+)
 
 // instruction encodes an instruction. To set the B and C operands, pass C<<9 | B as bx.
 func instruction(op, a, bx int) uint32 { return uint32(op)<<26 | uint32(a)<<18 | uint32(bx) }
@@ -54,7 +58,7 @@ const constantBit = 1 << 8
 // instruction pc. For example, it returns ("field", "x") for t.x. It returns empty strings for an
 // unnamed value, such as the result of an addition.
 func describe(p *lua.FunctionProto, pc, register int) (kind, name string) {
-	if local := localName(p, pc, register); local != "" && !strings.HasPrefix(local, temporaryPrefix) {
+	if local := localName(p, pc, register); local != "" {
 		if local[0] == '(' { // internal to the VM, such as a loop limit
 			return "", ""
 		}
@@ -74,6 +78,16 @@ func describe(p *lua.FunctionProto, pc, register int) (kind, name string) {
 		}
 	case lua.OP_GETGLOBAL:
 		return "global", p.Constants[argBx(inst)].String()
+	case lua.OP_LOADK:
+		if p.Constants[argBx(inst)].Type() != lua.LTFunction {
+			break
+		}
+		// The compiler has embedded a native function; see generator.native.
+		library, name, _ := strings.Cut((*constantTexts(p))[argBx(inst)], ".")
+		if library == "" {
+			return "global", name
+		}
+		return "field", name
 	case lua.OP_GETUPVAL:
 		return "upvalue", p.DbgUpvalues[argB(inst)]
 	case lua.OP_GETTABLE, lua.OP_GETTABLEKS:
@@ -124,8 +138,13 @@ func lastWrite(p *lua.FunctionProto, pc, register int) int {
 		writes := a == register
 		switch opcode(inst) {
 		case lua.OP_SETGLOBAL, lua.OP_SETUPVAL, lua.OP_SETTABLE, lua.OP_SETTABLEKS, lua.OP_EQ, lua.OP_LT, lua.OP_LE,
-			lua.OP_TEST, lua.OP_RETURN, lua.OP_SETLIST, lua.OP_CLOSE, lua.OP_NOP:
+			lua.OP_TEST, lua.OP_RETURN, lua.OP_CLOSE:
 			writes = false
+		case lua.OP_SETLIST:
+			writes = false
+			if argC(inst) == 0 { // followed by the block number
+				i++
+			}
 		case lua.OP_JMP:
 			writes = false
 			// Follow a forward jump, unless it would skip past pc.

@@ -7,14 +7,24 @@ import (
 )
 
 // This file implements the operators that the interpreter, gopher-lua, evaluates differently from
-// Lua 5.1. Before a script is compiled, the rewriter (rewrite.go) replaces those operators with
-// calls to the helpers below. For example, a % b becomes a call to modulo. Short table constructors
-// are replaced too, so that their tables come from L.arena, a block of memory that is reused from
-// one script to the next.
+// Lua 5.1. The compiler translates those operators into calls to the helpers below. For example,
+// a % b becomes a call to modulo. Short table constructors become calls too, so that their tables
+// come from L.arena, a block of memory that is reused from one script to the next.
 //
 // Each helper finds its operands on the stack of the Lua state L, numbered from 1, pushes its
 // result and returns 1. reserve and work charge memory and CPU time to the script. badOperand
 // raises Lua's type error for the operand with the given number, and does not return.
+
+// These are the names of the helperFunctions.
+const (
+	concatName = "concat"
+	moduloName = "modulo"
+	powerName  = "power"
+	lengthName = "length"
+	boundName  = "bound"
+	listName   = "list"
+	recordName = "record"
+)
 
 var helperFunctions = map[string]function{
 	concatName: concat, moduloName: modulo, lengthName: length, boundName: bound,

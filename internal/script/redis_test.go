@@ -25,7 +25,7 @@ import (
 )
 
 // These tests compare the engine with a real redis-server, version 7.2 or later. Run them with
-// "make test-redis".
+// "make test-redis" for Redis 7.2, and with "make test-lua" for Redis 8.8.
 
 // A diffHarness runs each script in both Redis and the engine, so that a test can compare the
 // replies. The engine has no data of its own. Its redis.call commands are sent to database 1 of the
@@ -168,6 +168,46 @@ func (b *diffHarness) compareExpressions(t *testing.T) {
 					t.Fatalf("the replies differ for\n%s\nRedis %q\nours  %q", source, redis, ours)
 				}
 			})
+		})
+	}
+}
+
+// TestStatements_MatchRedis compares generated statements with Redis, both in a small function and
+// in one that is close to the compiler's thresholds.
+func TestStatements_MatchRedis(t *testing.T) {
+	b := newDiffHarness(t, 2)
+	property.Check(t, func(t *rapid.T) {
+		script := gen{t}.statements()
+		plain := script(padding{})
+		if redis, ours := b.replies(plain, nil); !equivalent(redis, ours) {
+			t.Fatalf("the replies differ for\n%s\nRedis %q\nours  %q", plain, redis, ours)
+		}
+		padded := script(gen{t}.padding())
+		redis, ours := b.replies(padded, nil)
+		if !equivalent(paddingDependent.ReplaceAllString(redis, ""), paddingDependent.ReplaceAllString(ours, "")) {
+			t.Fatalf("the replies differ for\n%s\nRedis %q\nours  %q", padded, redis, ours)
+		}
+	})
+}
+
+// TestShapes_MatchRedis checks the table of shapes against Redis, which must return the size of
+// each script up to the shape's limit and reject the larger ones. It also compares every size up to
+// 520 with the engine.
+func TestShapes_MatchRedis(t *testing.T) {
+	b := newDiffHarness(t, 2)
+	for _, s := range shapes {
+		t.Run(s.name, func(t *testing.T) {
+			sizes := slices.Clone(s.large)
+			for n := range 520 {
+				sizes = append(sizes, n+1)
+			}
+			for _, n := range sizes {
+				redis, ours := b.replies(s.script(n), nil)
+				if s.accepts(n) != (redis == fmt.Sprintf(":%d\r\n", n)) {
+					t.Fatalf("at size %d, Redis replied %.200q, but the shape's limit is %d", n, redis, s.limit)
+				}
+				s.check(t, n, ours)
+			}
 		})
 	}
 }

@@ -2,207 +2,254 @@ package script
 
 import (
 	"slices"
-	"strconv"
 
 	lua "github.com/yuin/gopher-lua"
 	"github.com/yuin/gopher-lua/ast"
 )
 
-// This file works around statements that the Lua interpreter, gopher-lua, miscompiles. For example,
-// a, b = b, a sets both variables to the value of b. The rewriter, which edits the syntax tree
-// before it is compiled, replaces such statements with equivalent, simpler ones that use temporary
-// variables:
-//
-//	do local t1, t2 = b, a; b = t2; a = t1 end
-//
-// The methods replace, exprs and bound (rewrite.go) rewrite the expressions within a statement.
+// This file contains the part of the code generator that translates statements.
 
-// temporaryPrefix is the prefix of every temporary variable's name. Error messages skip such
-// variables and name the source of their value instead.
-const temporaryPrefix = "(temporary "
+// A loop collects the break statements of a loop that is being generated.
+type loop struct {
+	base   int // register of the first variable that is declared in the loop
+	breaks []int
+	outer  *loop
+}
 
-// stmts rewrites a list of statements in place. A statement that declares variables in a nested
-// block is bracketed with dummy variables, from which the true end of each variable's scope is
-// later recovered for error messages (see scopes.go).
-func (r *rewriter) stmts(list []ast.Stmt) {
-	defer func() { r.depth-- }()
-	if !r.enter() {
-		return
-	}
-	for i, s := range list {
-		locals := r.locals
-		list[i] = r.stmt(s)
-		if _, declares := s.(*ast.LocalAssignStmt); declares {
-			r.locals++
-		} else if r.locals > locals || list[i] != s {
-			list[i] = markScope(list[i])
-		}
+func (g *generator) statements(list []ast.Stmt) {
+	for _, s := range list {
+		g.statement(s)
 	}
 }
 
-// stmt rewrites s and returns the statement to use in its place.
-func (r *rewriter) stmt(s ast.Stmt) ast.Stmt {
+// block generates statements in a scope of their own, which begins with the given variables.
+func (g *generator) block(list []ast.Stmt, variables ...string) {
+	base := g.top()
+	g.declare(variables...)
+	g.statements(list)
+	g.closeUpvalues(base)
+	g.forget(base)
+}
+
+func (g *generator) statement(s ast.Stmt) {
+	g.enter(s)
+	defer g.leave()
 	switch s := s.(type) {
 	case *ast.AssignStmt:
-		r.exprs(s.Lhs)
-		r.exprs(s.Rhs)
-		return rewriteAssignment(s)
+		g.assign(s.Lhs, s.Rhs)
 	case *ast.LocalAssignStmt:
-		r.exprs(s.Exprs)
-		hideFromInitializer(s)
-	case *ast.FuncCallStmt:
-		r.replace(&s.Expr)
-	case *ast.DoBlockStmt:
-		r.stmts(s.Stmts)
-	case *ast.WhileStmt:
-		r.replace(&s.Condition)
-		return r.loop(s, &s.Stmts)
-	case *ast.RepeatStmt:
-		r.replace(&s.Condition)
-		return r.loop(s, &s.Stmts)
-	case *ast.IfStmt:
-		r.replace(&s.Condition)
-		r.stmts(s.Then)
-		r.stmts(s.Else)
-	case *ast.NumberForStmt:
-		s.Init = r.bound(s.Init)
-		s.Limit = r.bound(s.Limit)
-		s.Step = r.bound(s.Step)
-		return r.loop(s, &s.Stmts)
-	case *ast.GenericForStmt:
-		r.exprs(s.Exprs)
-		return r.loop(rewriteGenericFor(s), &s.Stmts)
-	case *ast.BreakStmt:
-		r.breaks = true
+		// The parser sets the last line only for "local function f", whose body can refer to f.
+		if s.LastLine() != 0 {
+			g.declare(s.Names...)
+			g.place(g.expression(s.Exprs[0], g.top()), g.top()-1)
+			return
+		}
+		g.exactly(len(s.Names), s.Exprs, g.top())
+		g.declare(s.Names...)
 	case *ast.FuncDefStmt:
-		r.function(s.Func)
+		g.define(s)
+	case *ast.FuncCallStmt:
+		g.multiple(s.Expr, g.top(), 0)
+	case *ast.DoBlockStmt:
+		g.block(s.Stmts)
+	case *ast.IfStmt:
+		g.ifChain(s)
+	case *ast.WhileStmt, *ast.RepeatStmt, *ast.NumberForStmt, *ast.GenericForStmt:
+		g.loop = &loop{base: g.top(), outer: g.loop}
+		g.loopStatement(s)
+		g.forget(g.loop.base)
+		g.land(g.loop.breaks...)
+		g.loop = g.loop.outer
+	case *ast.BreakStmt:
+		if g.loop == nil {
+			g.fail("no loop to break")
+		}
+		g.closeUpvalues(g.loop.base)
+		g.loop.breaks = append(g.loop.breaks, g.jump())
 	case *ast.ReturnStmt:
-		r.exprs(s.Exprs)
-	case *ast.LabelStmt, *ast.GotoStmt:
-		if r.err == nil {
-			r.err = &lua.CompileError{Line: s.Line(), Message: "goto is not supported: Lua 5.1 does not have it"}
+		g.returnValues(s.Exprs)
+	default:
+		g.fail("goto is not supported: Lua 5.1 does not have it")
+	}
+}
+
+// A target is the left-hand side of an assignment. For a table field, object and key are the
+// operands that hold the table and the key.
+type target struct {
+	ast.Expr
+	object, key int
+}
+
+// assign generates an assignment. As in Lua, it evaluates the tables and keys on the left, then the
+// values, and finally assigns from right to left.
+func (g *generator) assign(left, right []ast.Expr) {
+	free := g.top()
+	g.use(free + len(left) - 1) // rejects a long list before the searches below
+	// hold preserves an operand until the end of the assignment. In "t[i], i = 1, 2", the variable
+	// i changes before it is used as the key, so it must be copied.
+	hold := func(operand int) int {
+		if slices.ContainsFunc(left, func(e ast.Expr) bool { return g.isLocal(e, operand) }) {
+			g.place(inRegister(operand), free)
+			operand = free
+		}
+		free = above(operand, free)
+		return operand
+	}
+	targets := make([]target, len(left))
+	for i, e := range left {
+		targets[i].Expr = e
+		if field, ok := e.(*ast.AttrGetExpr); ok {
+			targets[i].object = hold(g.register(g.expression(field.Object, free), free))
+			targets[i].key = hold(g.operand(g.expression(field.Key, free), free))
 		}
 	}
-	return s
-}
-
-// A block is a do … end statement that is being built to replace another statement.
-type block struct {
-	ast.DoBlockStmt
-	temporaries int
-}
-
-func newBlock(at ast.Stmt) *block {
-	b := new(block)
-	copyPosition(at, b)
-	return b
-}
-
-func (b *block) add(s ast.Stmt) {
-	copyPosition(b, s)
-	b.Stmts = append(b.Stmts, s)
-}
-
-// declare adds a declaration of n temporary variables that are initialized from values, and returns
-// the variables.
-func (b *block) declare(n int, values ...ast.Expr) []ast.Expr {
-	declaration := &ast.LocalAssignStmt{Exprs: values}
-	variables := make([]ast.Expr, n)
-	for i := range variables {
-		b.temporaries++
-		name := &ast.IdentExpr{Value: temporaryPrefix + strconv.Itoa(b.temporaries) + ")"}
-		copyPosition(b, name)
-		declaration.Names = append(declaration.Names, name.Value)
-		variables[i] = name
-	}
-	b.add(declaration)
-	return variables
-}
-
-// rewriteAssignment rewrites s so that all expressions are evaluated before any variable is
-// changed. This is necessary because gopher-lua uses a local variable on the left-hand side as a
-// scratch register.
-func rewriteAssignment(s *ast.AssignStmt) ast.Stmt {
-	if len(s.Lhs) == 1 && len(s.Rhs) == 1 {
-		// Clear the flag that parentheses set to truncate a call to one value. Otherwise, the call
-		// could overwrite the locals that follow the target.
-		setSingle(s.Rhs[0], false)
-		_, toName := s.Lhs[0].(*ast.IdentExpr)
-		// A single assignment needs a temporary only if it assigns an "and" or "or" expression to a
-		// variable.
-		if _, logical := s.Rhs[0].(*ast.LogicalOpExpr); !toName || !logical {
-			return s
-		}
-	}
-	b := newBlock(s)
-	for _, target := range s.Lhs {
-		if field, ok := target.(*ast.AttrGetExpr); ok {
-			field.Object = b.declare(1, field.Object)[0]
-			if _, constant := field.Key.(*ast.StringExpr); !constant {
-				field.Key = b.declare(1, field.Key)[0]
-			}
-		}
-	}
-	values := b.declare(len(s.Lhs), s.Rhs...)
-	for i := len(s.Lhs) - 1; i >= 0; i-- { // assign from right to left, as Lua does
-		b.add(&ast.AssignStmt{Lhs: s.Lhs[i : i+1], Rhs: values[i : i+1]})
-	}
-	return &b.DoBlockStmt
-}
-
-// hideFromInitializer prevents "local f = function" from being compiled as "local function f", in
-// which the body can see f. The two forms can be distinguished because the parser sets the last
-// line only for the second one.
-func hideFromInitializer(s *ast.LocalAssignStmt) {
-	if len(s.Exprs) != 1 || s.LastLine() != 0 {
+	if len(left) == 1 && len(right) == 1 {
+		g.store(targets[0], g.expression(right[0], free), free)
 		return
 	}
-	if _, ok := s.Exprs[0].(*ast.FunctionExpr); ok {
-		// gopher-lua treats the statement as "local function" only if it has exactly one value, so
-		// add a second, unused one.
-		extra := &ast.NilExpr{}
-		copyPosition(s, extra)
-		s.Exprs = append(s.Exprs, extra)
+	g.exactly(len(left), right, free)
+	for i, t := range slices.Backward(targets) {
+		g.store(t, inRegister(free+i), free+len(left))
 	}
 }
 
-// rewriteGenericFor rewrites a generic for loop so that all three control values are initialized.
-// Unless the values come from a single call, gopher-lua initializes only as many as the loop has
-// variables.
-func rewriteGenericFor(s *ast.GenericForStmt) ast.Stmt {
-	if c, ok := s.Exprs[0].(*ast.FuncCallExpr); ok && len(s.Exprs) == 1 && !c.AdjustRet {
-		return s
-	}
-	b := newBlock(s)
-	s.Exprs = b.declare(3, s.Exprs...)
-	b.add(s)
-	return &b.DoBlockStmt
+// isLocal reports whether e names the local variable in the given register.
+func (g *generator) isLocal(e ast.Expr, register int) bool {
+	name, ok := e.(*ast.IdentExpr)
+	return ok && register < g.top() && g.visible[name.Value] == g.locals[register]
 }
 
-// loop rewrites the body of a loop. gopher-lua does not close the upvalues of inner blocks at a
-// break. A loop that contains both a break and a function is therefore wrapped in a block with a
-// dummy upvalue, which forces all upvalues to be closed at the end of that block:
-//
-//	do local t; if false then t = function() return t end end; LOOP end
-func (r *rewriter) loop(s ast.Stmt, body *[]ast.Stmt) ast.Stmt {
-	outer := r.breaks
-	closures := r.closures
-	r.breaks = false
-	r.locals++
-	r.stmts(*body)
-	// gopher-lua computes the wrong target for a backward jump that lands on another jump, so start
-	// the body with a dummy declaration.
-	*body = slices.Insert(*body, 0, mark(s, loopMark))
-	needed := r.breaks && r.closures > closures
-	r.breaks = outer
-	if !needed {
-		return s
+// store assigns a result to a target.
+func (g *generator) store(t target, r result, at int) {
+	g.line = t.Line()
+	if field, ok := t.Expr.(*ast.AttrGetExpr); ok {
+		g.setField(t.object, t.key, isString(field.Key), g.operand(r, at))
+		return
 	}
-	b := newBlock(s)
-	variable := b.declare(1)
-	use := &ast.FunctionExpr{ParList: &ast.ParList{}, Stmts: []ast.Stmt{&ast.ReturnStmt{Exprs: variable}}}
-	never := &ast.AssignStmt{Lhs: variable, Rhs: []ast.Expr{use}}
-	b.add(&ast.IfStmt{Condition: &ast.FalseExpr{}, Then: []ast.Stmt{never}})
-	b.add(s)
-	return &b.DoBlockStmt
+	name := t.Expr.(*ast.IdentExpr).Value
+	switch v := g.visible[name]; {
+	case v == nil:
+		g.chunk.sealedGlobals = true
+		g.emitBx(lua.OP_SETGLOBAL, g.register(r, at), g.constant(lua.LString(name)))
+	case v.owner == g:
+		g.place(r, v.register)
+	default:
+		g.emit(lua.OP_SETUPVAL, g.register(r, at), g.upvalue(v), 0)
+	}
+}
+
+// define generates a function statement as an assignment. For example, "function t:f(x)" means
+// "t.f = function(self, x)".
+func (g *generator) define(s *ast.FuncDefStmt) {
+	name := s.Name.Func
+	if name == nil {
+		key := &ast.StringExpr{Value: s.Name.Method}
+		key.SetLine(s.Line())
+		name = &ast.AttrGetExpr{Object: s.Name.Receiver, Key: key}
+		name.SetLine(s.Line())
+		s.Func.ParList.Names = slices.Insert(s.Func.ParList.Names, 0, "self")
+	}
+	g.assign([]ast.Expr{name}, []ast.Expr{s.Func})
+}
+
+// ifChain generates an if statement. The parser represents each elseif as an if statement within
+// the else block. Following them in a loop keeps a long chain from counting as deep nesting.
+func (g *generator) ifChain(s *ast.IfStmt) {
+	var exits []int
+	for {
+		ifFalse := g.jumpIf(s.Condition, false, g.top(), nil)
+		g.block(s.Then)
+		if len(s.Else) > 0 {
+			exits = append(exits, g.jump())
+		}
+		g.land(ifFalse...)
+		if len(s.Else) != 1 {
+			break
+		}
+		next, ok := s.Else[0].(*ast.IfStmt)
+		if !ok {
+			break
+		}
+		s = next
+	}
+	g.block(s.Else)
+	g.land(exits...)
+}
+
+// loopStatement generates any of the four kinds of loops. A for loop keeps its state in three
+// hidden variables, whose names are not valid identifiers.
+func (g *generator) loopStatement(s ast.Stmt) {
+	base := g.top()
+	start := g.next()
+	switch s := s.(type) {
+	case *ast.WhileStmt:
+		g.loop.breaks = g.jumpIf(s.Condition, false, base, nil)
+		g.block(s.Stmts)
+		g.aim(start, g.jump())
+	case *ast.RepeatStmt:
+		g.statements(s.Stmts) // the condition can see the variables of the body
+		again := g.jumpIf(s.Condition, false, g.top(), nil)
+		if g.hasCaptured(base) {
+			g.closeUpvalues(base)
+			g.loop.breaks = append(g.loop.breaks, g.jump())
+			g.land(again...)
+			g.closeUpvalues(base)
+			again = []int{g.jump()}
+		}
+		g.aim(start, again...)
+	case *ast.NumberForStmt:
+		for i, e := range []ast.Expr{s.Init, s.Limit, s.Step} {
+			g.bound(e, base+i)
+		}
+		g.declare("(for index)", "(for limit)", "(for step)")
+		g.line = s.Line()
+		prepare := g.emitBx(lua.OP_FORPREP, base, 0)
+		g.block(s.Stmts, s.Name)
+		g.land(prepare)
+		g.line = s.Line()
+		g.aim(prepare+1, g.emitBx(lua.OP_FORLOOP, base, 0))
+	case *ast.GenericForStmt:
+		g.exactly(3, s.Exprs, base)
+		g.declare("(for generator)", "(for state)", "(for control)")
+		g.use(g.top() + 2) // the VM copies the three variables in order to call the generator
+		prepare := g.jump()
+		g.block(s.Stmts, s.Names...)
+		g.land(prepare)
+		g.line = s.Line()
+		g.emit(lua.OP_TFORLOOP, base, 0, len(s.Names))
+		g.aim(prepare+1, g.jump())
+	}
+}
+
+// bound generates the start, limit or step of a numeric for loop. The step may be nil. Unlike the
+// VM, Lua accepts a numeric string here, so a helper converts anything but a constant number.
+func (g *generator) bound(e ast.Expr, at int) {
+	r := constantResult(lua.LNumber(1))
+	if e != nil {
+		r = g.expression(e, at)
+	}
+	if _, ok := r.constant.(lua.LNumber); ok {
+		g.place(r, at)
+		return
+	}
+	g.place(r, at+1)
+	g.callHelper(boundName, at, 1)
+}
+
+func (g *generator) returnValues(list []ast.Expr) {
+	at := g.top()
+	if len(list) != 1 {
+		g.emit(lua.OP_RETURN, at, g.list(list, at)+1, 0)
+		return
+	}
+	switch call, isCall := list[0].(*ast.FuncCallExpr); {
+	case !expands(list[0]):
+		g.emit(lua.OP_RETURN, g.register(g.expression(list[0], at), at), 2, 0)
+		return
+	case isCall:
+		g.emit(lua.OP_TAILCALL, at, g.prepareCall(call, at)+1, 0)
+	default:
+		g.multiple(list[0], at, lua.MultRet)
+	}
+	g.emit(lua.OP_RETURN, at, 0, 0)
 }
