@@ -50,11 +50,18 @@ const (
 // LoadLibrary compiles a library and runs its top-level code, which registers the functions. The
 // text of a returned error is a complete error reply, including the error code.
 func (e *Engine) LoadLibrary(source string) (*Library, error) {
-	return e.loadLibrary(source, e.options.Budget)
+	l, err := e.loadLibrary(source, e.options.Budget)
+	if err != nil {
+		return nil, err
+	}
+	if err := e.checkVersion(l.Functions[0].chunk); err != nil { // all functions share one chunk
+		return nil, fmt.Errorf("ERR Error compiling function: %w", err)
+	}
+	return l, nil
 }
 
 // ReloadLibrary is like LoadLibrary, but for a library that has already been accepted. It bypasses
-// the budget, so that memory pressure cannot make the load fail.
+// the budget and the cluster version, so that neither can make the load fail.
 func (e *Engine) ReloadLibrary(source string) (*Library, error) {
 	return e.loadLibrary(source, unlimited{})
 }

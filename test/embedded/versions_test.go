@@ -122,3 +122,30 @@ func TestUpgrade_RaisesTheVersionAndReplaysEntriesOfBothVersions(t *testing.T) {
 		}
 	})
 }
+
+// A node of release 0.5.0 crashes when it compiles a chain of more than 50 concatenated values.
+func TestUpgrade_HoldsBackLuaThatCrashesOldNodes(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		script := func(values int) string { return "return 'x'" + strings.Repeat(" .. 'x'", values-1) }
+		library := func(values int) string {
+			return "#!lua name=l\nredis.register_function('f', function() " + script(values) + " end)"
+		}
+		cluster, upgrade := startMixedCluster(t)
+		for _, address := range cluster.Addrs()[1:] {
+			c := resptest.Dial(t, address)
+			rejected := resptest.Contains("needs cluster version 6")
+			c.Want(rejected, "EVAL", script(51), "1", "k")
+			c.Want(rejected, "SCRIPT LOAD", script(51))
+			c.Want(rejected, "FUNCTION LOAD REPLACE", library(51))
+			c.Want(rejected, "FUNCTION RESTORE", rdb.DumpLibraries([][]byte{[]byte(library(51))}), "FLUSH")
+			c.Want(strings.Repeat("x", 50), "EVAL", script(50), "1", "k")
+			c.Want("l", "FUNCTION LOAD REPLACE", library(50))
+		}
+		upgrade()
+		c := resptest.Dial(t, cluster.Addrs()[1])
+		c.Want(strings.Repeat("x", 51), "EVAL", script(51), "1", "k")
+		c.Want("l", "FUNCTION LOAD REPLACE", library(51))
+		c.Want(strings.Repeat("x", 51), "FCALL f 0")
+	})
+}

@@ -18,11 +18,13 @@ import (
 
 // ClusterVersion returns the cluster version that all nodes support, to the best of this process's
 // knowledge.
-func (s *Shared) ClusterVersion() clusterversion.Version {
+func (s *Shared) ClusterVersion() clusterversion.Version { return s.versionGate().Current() }
+
+func (s *Shared) versionGate() *clusterversion.Gate {
 	if s.HasNode() && s.HasProxy() {
-		return s.Cluster.Version().Current()
+		return s.Cluster.Version()
 	}
-	return s.NodesVersion.Current()
+	return s.NodesVersion
 }
 
 // Starting reports whether this process is a node that has not yet caught up with the current state

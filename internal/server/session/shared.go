@@ -205,10 +205,11 @@ func NewShared(o Options, redisVersion string) *Shared {
 	s.Users.OnChange(func() { s.CloseRevoked(nil) })
 	s.Scripts = script.New(script.Options{
 		Version: redisVersion, MaxMemory: script.DefaultMaxMemory, IdleVMs: script.Concurrency(),
-		Budget:       compileBudget{s},
-		CacheBytes:   func() int { return script.CodeBytes(s.Buffers.Base()) },
-		CacheChanged: s.Buffers.Add,
-		Flushes:      s.ScriptFlushes,
+		Budget:         compileBudget{s},
+		CacheBytes:     func() int { return script.CodeBytes(s.Buffers.Base()) },
+		CacheChanged:   s.Buffers.Add,
+		Flushes:        s.ScriptFlushes,
+		ClusterVersion: s.versionGate,
 	})
 	s.proxies = proxy.Proxy{
 		Cluster: o.Cluster, Commands: s.Commands, Live: s.Live, Scripts: s.Scripts, Limits: s.Limits,
