@@ -148,6 +148,7 @@ var mayImport = map[string]string{
 	// The subcommands of vega-client.
 	"tools/...":     belowTools,
 	"tools/putback": belowTools + "search/definitions",
+	"tools/lead":    belowTools + "auth",
 	"tools/standby": belowTools + "auth",
 	"tools/survey":  belowTools + "command/syntax",
 

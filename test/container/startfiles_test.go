@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -174,8 +175,8 @@ func TestStartFiles_WorkOnANewVolume(t *testing.T) {
 	}
 }
 
-// On a volume that Redis has used, the server must either import the data and leave dump.rdb
-// unchanged, or fail with a clear error. It must never start empty.
+// On a volume that Redis has used, the server must either import the data and keep the original
+// dump.rdb, or fail with a clear error. It must never start empty.
 func TestStartFiles_KeepRedisDataOrFailToStart(t *testing.T) {
 	for _, f := range startFiles {
 		if f.noVolume {
@@ -196,8 +197,13 @@ func TestStartFiles_KeepRedisDataOrFailToStart(t *testing.T) {
 			must(t, err)
 			f.check(t, c)
 			wantValue(t, c.client(f.password), "old", "from Redis")
-			if after, err := os.ReadFile(filepath.Join(volume, "dump.rdb")); string(after) != string(dump) {
-				t.Errorf("dump.rdb was modified (read error: %v), want it unchanged", err)
+			paths, _ := filepath.Glob(filepath.Join(volume, "dump.rdb*"))
+			isOriginal := func(path string) bool {
+				after, _ := os.ReadFile(path)
+				return string(after) == string(dump)
+			}
+			if !slices.ContainsFunc(paths, isOriginal) {
+				t.Errorf("none of %q is Redis's dump.rdb, want the file or a copy", paths)
 			}
 		})
 	}

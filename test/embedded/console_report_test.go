@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -207,11 +208,11 @@ func TestConsole_SlowLogShowsKeysOfCommandsThatReplyImmediately(t *testing.T) {
 	}
 }
 
-func TestConsole_IsServedOverHTTPSWithoutAClientCertificate(t *testing.T) {
+func TestConsole_RequiresAClientCertificateIfTheClientPortDoes(t *testing.T) {
 	dir := t.TempDir()
 	ca, err := authority.Open(dir, time.Now())
 	if err == nil {
-		err = ca.Node("db", []string{"127.0.0.1"})
+		err = errors.Join(ca.Node("db", []string{"127.0.0.1"}), ca.Client("rea"))
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -227,16 +228,31 @@ func TestConsole_IsServedOverHTTPSWithoutAClientCertificate(t *testing.T) {
 	if err != nil || !roots.AppendCertsFromPEM(pem) {
 		t.Fatal(err)
 	}
-	secure := http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true}}
-	// HTTPS requires a password, and plain HTTP is a bad request even with one.
-	for urlPrefix, want := range map[string]int{"https://rea:rea@": 200, "https://": 401, "http://rea:rea@": 400} {
-		response, err := secure.Get(urlPrefix + b.node.AdminAddr() + "/console/live")
+	pair, err := tls.LoadX509KeyPair(filepath.Join(dir, "clients", "rea.crt"), filepath.Join(dir, "clients", "rea.key"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, test := range []struct {
+		prefix, path string
+		certificates []tls.Certificate
+		want         int
+	}{
+		{"https://rea:rea@", "/console/live", []tls.Certificate{pair}, 200},
+		{"https://", "/console/live", []tls.Certificate{pair}, 401},
+		{"https://rea:rea@", "/console/live", nil, 403},
+		{"https://rea:rea@", "/metrics", nil, 200},
+		{"http://rea:rea@", "/console/live", nil, 400},
+	} {
+		config := &tls.Config{RootCAs: roots, Certificates: test.certificates}
+		secure := http.Client{Transport: &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}}
+		response, err := secure.Get(test.prefix + b.node.AdminAddr() + test.path)
 		if err != nil {
 			t.Fatal(err)
 		}
 		response.Body.Close()
-		if response.StatusCode != want {
-			t.Errorf("GET with the URL prefix %s: status %d, want %d", urlPrefix, response.StatusCode, want)
+		if response.StatusCode != test.want {
+			t.Errorf("GET %s…%s with %d certificates: status %d, want %d",
+				test.prefix, test.path, len(test.certificates), response.StatusCode, test.want)
 		}
 	}
 }

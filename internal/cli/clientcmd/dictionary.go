@@ -10,11 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/tools/dictionary"
 )
 
@@ -127,39 +125,13 @@ func (a *app) readEntries(ctx context.Context, from string, sample *dictionary.S
 	return sample.ReadBackup(ctx, b)
 }
 
-// readServer feeds all entries on the server into sample. A router does not serve backups, so in
-// that case readServer looks up the addresses of the nodes and connects to them directly.
+// readServer feeds all entries on the server into sample.
 func (a *app) readServer(ctx context.Context, sample *dictionary.Sample) error {
 	db, err := a.db(ctx)
 	if err != nil {
 		return err
 	}
-	scanErr := sample.ReadCluster(ctx, db)
-	if !errors.Is(scanErr, client.ErrUnsupported) {
-		return scanErr
-	}
-	cluster, err := a.clusterStatus(ctx)
-	if err != nil {
-		return scanErr
-	}
-	options, err := a.options(a.timeout)
-	if err != nil {
-		return err
-	}
-	options.Addresses = nil
-	for _, n := range cluster.Status.Nodes {
-		if n.Addr != "" && n.State != wire.NodeRemoved {
-			options.Addresses = append(options.Addresses, n.Addr)
-		}
-	}
-	nodes, err := client.Open(ctx, options)
-	if err != nil {
-		return fmt.Errorf("a router cannot send the data, and its nodes at %v cannot be used from here "+
-			"(%s); run this command on a machine that can reach the nodes, or use --from",
-			options.Addresses, plainMessage(err))
-	}
-	defer nodes.Close()
-	return sample.ReadCluster(ctx, nodes)
+	return sample.ReadCluster(ctx, db)
 }
 
 // finishDictionary prints the report and, if file is not empty, writes the dictionary to it.

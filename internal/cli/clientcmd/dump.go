@@ -14,7 +14,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
-	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 	"github.com/prakashpandey/vegadb/internal/recovery/metadata"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
@@ -207,13 +206,9 @@ func (a *app) dumpEntries(
 func readSnapshot(
 	ctx context.Context, db *client.Client, prefix string, meta *metadata.Set, write func(*loader.Record) error,
 ) error {
-	// A snapshot includes expired keys that have not been deleted yet. The server's time is read
-	// before the snapshot, so a key that was still alive in it is never skipped.
-	offer, _ := nodeclient.Of(db).Offer()
-	manifest, err := backup.Scan(ctx, db, backup.Options{}, func(e backup.Entry) error {
+	manifest, err := backup.Scan(ctx, db, backup.Options{SkipExpired: true}, func(e backup.Entry) error {
 		isMetadata := !e.Typed && meta.Take(e.Key, e.Value)
-		hasExpired := e.ExpireAt != 0 && e.ExpireAt <= int64(offer.ClockMs)
-		if isMetadata || hasExpired || !bytes.HasPrefix(e.Key, []byte(prefix)) {
+		if isMetadata || !bytes.HasPrefix(e.Key, []byte(prefix)) {
 			return nil
 		}
 		return write(&loader.Record{

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/recovery/metadata"
@@ -24,9 +25,14 @@ var ErrInterrupted = errors.New("a leader changed during the transfer: try again
 // delivered, it returns ErrInterrupted.
 func Scan(ctx context.Context, db Cluster, o Options, fn func(Entry) error) (*Manifest, error) {
 	t := newTaker(db, nil, o)
+	// The server's time is read before the snapshot, so a key that was alive in it is never skipped.
+	offer, _ := nodeclient.Of(db).Offer()
 	delivered := false
 	return t.scanAll(ctx, &delivered, func(ctx context.Context, in snapshot.File, f *File) error {
 		return walk(ctx, in, t.m, f, func(e Entry) error {
+			if o.SkipExpired && e.ExpireAt != 0 && e.ExpireAt <= int64(offer.ClockMs) {
+				return nil
+			}
 			delivered = true
 			e.Version = t.m.VersionOffset.Version(e.Version) // as clients see it
 			return fn(e)

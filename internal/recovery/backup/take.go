@@ -40,6 +40,8 @@ type Options struct {
 	// RetryTimeout is how long Take keeps retrying a partition that is unavailable, for example
 	// during an election. The default is one minute.
 	RetryTimeout time.Duration
+	// SkipExpired makes Scan omit the expired keys that the nodes have not deleted yet.
+	SkipExpired bool
 	// Program is the name and version of the calling tool, which is recorded in the manifest.
 	Program string
 	// Progress is called after each downloaded piece. Calls are never concurrent.
