@@ -61,6 +61,9 @@ func TestDump_ShowsOneMomentBesideRenamesAndTransactions(t *testing.T) {
 			for job := range dumpedJobs {
 				set = append(set, fmt.Sprintf("job:%d:0", job), job)
 			}
+			for i := range 3000 { // so that reading the data takes several requests
+				set = append(set, fmt.Sprint("other:", i), strings.Repeat("x", 100))
+			}
 			c.Want("+OK", set...)
 			ctx, stop := context.WithCancel(t.Context())
 			var worker sync.WaitGroup
