@@ -263,6 +263,16 @@ test-upgrade: ## Test a rolling upgrade from commit FROM, first with crashes, ne
 	$(TEST) -tags long -count=1 -timeout 30m -v ./test/faults -run RollingUpgrade -older "$$dir/vega-server" -seed $(SEED) && \
 	$(call TEST_IN,operations) -tags operations,upgrade -count=1 -timeout 30m -v -run Upgrade_ -older "$$dir"
 
+.PHONY: record-formats
+record-formats: ## Record the files in test/formats with the binaries of commit RELEASE.
+## FROM is the release before it. Example: RELEASE=c19f1b398 RUN=Node
+	@test -n "$(RELEASE)" || { echo "set RELEASE to the tag or commit of a release"; exit 1; }
+	@dir="$$(mktemp -d)"; trap 'rm -rf "$$dir"' EXIT; \
+	build() { mkdir "$$dir/$$1" && git archive --output "$$dir/source.tar" $$2 && tar -xf "$$dir/source.tar" -C "$$dir/$$1" && \
+		CGO_ENABLED=0 $(GO) -C "$$dir/$$1" build -trimpath -pgo=off -o . ./cmd/vega-server ./cmd/vega-client; }; \
+	build release $(RELEASE) && build previous $(FROM) && \
+	$(TEST) -tags integration,record -count=1 -v ./test/formats -run '^TestRecord_$(RUN)' -binaries "$$dir/release" -previous "$$dir/previous"
+
 .PHONY: test-browser
 test-browser: ## Test the console and every laboratory experiment in Chromium.
 ## Installs Chromium if it is missing, which requires Debian and root.

@@ -16,7 +16,7 @@ staticcheck=$1
 # Both linters compile every dependency, and that takes most of the time. The first configuration is
 # therefore the one that .ci/run tests, so that the tests reuse its compiled code. The last four
 # share nothing with the tests, so they turn off the optimizer.
-system_tests=container,goredis,memory,operations,platforms,prometheus,redis,release,seaweedfs,upgrade,valkey
+system_tests=container,goredis,memory,operations,platforms,prometheus,record,redis,release,seaweedfs,upgrade,valkey
 configurations=(
 	"all integration,simulator"
 	"all long,scale"

@@ -19,6 +19,11 @@ func TestGuides_NameReleasesInsteadOfCommits(t *testing.T) {
 	for page, text := range readPages(t, "README.md", "CHANGELOG.md", "docs/*.md") {
 		// The changelog's last section is the one place that maps releases to commits.
 		text, _, _ = strings.Cut(text, "\n## Release commits\n")
+		// The section on formats lists the commit of each format version.
+		if before, formats, found := strings.Cut(text, "\n### Formats\n"); found {
+			_, after, _ := strings.Cut(formats, "\n## ")
+			text = before + after
+		}
 		prose := codeBlock.ReplaceAllString(text, "")
 		for _, match := range hexWord.FindAllStringSubmatch(prose, -1) {
 			word := match[1]

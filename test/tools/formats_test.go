@@ -5,7 +5,6 @@ package tools
 import (
 	"archive/zip"
 	"context"
-	"flag"
 	"os"
 	"path/filepath"
 	"strings"
@@ -19,7 +18,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/recovery/undo"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/types"
-	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 // This file checks that the current build can read the files that earlier releases wrote.
@@ -29,13 +27,10 @@ import (
 // and w.write(v) sets the keys "a" and "b" to v. must(v, err) returns v and panics on an error;
 // must(0, err) checks a lone error.
 
-// releasedFiles is a directory with one zip file per release, which every later build must be able
-// to read (see "Formats" in docs/architecture.md). Each zip file contains the data directories of a
-// single node and of a cluster, a backup, and an archive. Never re-record the file of a published
-// release.
+// releasedFiles is a directory with one zip file for each release up to 0.5.0, recorded by a build
+// from shortly before that release. Each zip file contains the data directories of a single node and
+// of a cluster, a backup, and an archive. Later releases are recorded only in test/formats.
 const releasedFiles = "testdata/releases"
-
-var recordFormats = flag.Bool("record-formats", false, "record this version's files in "+releasedFiles)
 
 // releasedValues are written twice, once before a snapshot and once after it, so that both the
 // snapshot and the log contain them. KEY is replaced by the key.
@@ -59,9 +54,6 @@ var releasedValues = []struct{ key, write, read, reply string }{
 // read, and checks that all of releasedValues are there.
 func TestFormats_FilesOfEachReleaseAreRead(t *testing.T) {
 	t.Parallel()
-	if *recordFormats {
-		bubble.Run(t, "record", recordRelease)
-	}
 	releases := must(filepath.Glob(releasedFiles + "/*.zip"))
 	if len(releases) == 0 {
 		t.Fatal("no release is recorded in", releasedFiles)
@@ -107,7 +99,7 @@ func TestFormats_FilesOfEachReleaseAreRead(t *testing.T) {
 
 // On a machine with more than eight CPUs, release 0.3.0 gave a standalone node 16 partitions by
 // default. The zip file contains the data directory of such a node, which was killed after it had
-// executed the commands in writeReleasedData. It must open without a partitions setting.
+// executed the writes of releasedValues. It must open without a partitions setting.
 func TestFormats_StandaloneDirectoryWith16PartitionsIsRead(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -129,7 +121,7 @@ func TestFormats_StandaloneDirectoryWith16PartitionsIsRead(t *testing.T) {
 	})
 }
 
-// expectReleasedValues checks the keys and the function library that writeReleasedData wrote.
+// expectReleasedValues checks the keys and the function library that every recording contains.
 func (w *archiveEnv) expectReleasedValues() {
 	for _, prefix := range []string{"snapshot:", "log:"} {
 		for _, v := range releasedValues {
@@ -158,52 +150,6 @@ func (w *archiveEnv) expectReleasedNode(address string) {
 	if len(events) != 1 || events[0].Command != "FLUSHALL" {
 		w.Errorf("change log events = %+v, want one FLUSHALL", events)
 	}
-}
-
-// recordRelease writes this version's zip file to releasedFiles. It runs only with -record-formats.
-func recordRelease(t *testing.T) {
-	dir := t.TempDir()
-	w := archiveEnvIn(t, dir)
-	single := w.start(dir+"/single", smallLog)
-	w.writeReleasedData(single)
-	vegadbtest.Stop(t, single)
-
-	cluster := w.startClusterIn(dir + "/cluster")
-	w.set("archive", archiveURL)
-	w.writeReleasedData(cluster.Nodes()...)
-	must(backup.Take(t.Context(), w.db, backup.Local(vfs.OS(), dir+"/backup"), backup.Options{}))
-	w.awaitUploads()
-	must(0, cluster.Close(t.Context()))
-
-	must(0, os.MkdirAll(releasedFiles, 0o755))
-	file := must(os.Create(releasedFiles + "/" + strings.TrimSuffix(vegadb.Version, "-dev") + ".zip"))
-	files := zip.NewWriter(file)
-	must(0, files.AddFS(os.DirFS(dir)))
-	must(0, files.Close())
-	must(0, file.Close())
-}
-
-func (w *archiveEnv) writeReleasedData(nodes ...*vegadb.Node) {
-	w.do("SET", "flushed", "1")
-	must(0, w.db.FlushAll(w.Context()))
-	w.do("FUNCTION", "LOAD", archivedLibrary)
-	must(dial(w.T, nodes[0].Addr()).Do("ACL", "SETUSER", "shop", "on", ">password", "~shop:*", "+get"))
-	run(w.T, w.db, createIndex("released"))
-	w.writeReleasedValues("snapshot:")
-	time.Sleep(time.Second) // let the followers apply the writes (simulated time)
-	for _, n := range nodes {
-		must(0, n.Snapshot(w.Context()))
-	}
-	w.writeReleasedValues("log:")
-}
-
-func (w *archiveEnv) writeReleasedValues(prefix string) {
-	for _, v := range releasedValues {
-		w.do(strings.Fields(strings.ReplaceAll(v.write, "KEY", prefix+v.key))...)
-	}
-	const largeList = "for i = 1, 40 do redis.call('RPUSH', KEYS[1], string.rep('x', 1000) .. i) end"
-	w.do("EVAL", largeList, "1", prefix+"large")
-	w.write(prefix) // a transaction across partitions
 }
 
 // archiveEnvIn returns a fixture whose archive is stored under dir.

@@ -39,6 +39,7 @@ func (a *app) openBoth(
 		return nil, nil, err
 	}
 	o.TLS = cmp.Or(config, o.TLS)
+	o.Dial = a.Dial
 	if target, err = a.db(ctx); err != nil {
 		return nil, nil, err
 	}
