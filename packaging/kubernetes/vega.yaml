@@ -105,7 +105,6 @@ spec:
             - --users-file=/secrets/users.acl
             - --tls-cert=/secrets/server.crt
             - --tls-key=/secrets/server.key
-            - --admin-tls=true
             - --peer-tls-cert=/secrets/peer.crt
             - --peer-tls-key=/secrets/peer.key
             - --peer-tls-ca=/secrets/peers-ca.crt
@@ -119,6 +118,7 @@ spec:
             - {name: VEGA_TLS_CA, value: /secrets/ca.crt}
             - {name: VEGA_TLS_SERVER_NAME, value: vega.$(NAMESPACE).svc}
             - {name: VEGA_ADDR, value: "127.0.0.1:8342"} # for vega-client in `kubectl exec`
+            - {name: VEGA_ADMIN_TLS, value: "true"} # a variable, so that `vega-server health` sees it too
           ports:
             - {name: clients, containerPort: 8342}
             - {name: admin, containerPort: 8343}

@@ -31,7 +31,7 @@ renders replicaCount=1 --addr=0.0.0.0:6379
 renders image.registry=host:5000,image.tag=20300131 '"host:5000/vegadb:20300131"'
 renders image.repository=host/vegadb:1.2 '"host/vegadb:1.2"'
 renders $tls,tls.peers=false --cluster-secret-file
-renders $tls 'admin-tls=true'
+renders $tls 'VEGA_ADMIN_TLS'
 renders $tls,metrics.serviceMonitor.enabled=true 'scheme: https'
 renders sentinel.enabled=true --sentinel-addr=0.0.0.0:26379
 renders compression.enabled=true --compression=true

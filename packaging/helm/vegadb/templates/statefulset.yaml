@@ -57,7 +57,6 @@ containers:
       {{- if $tls.enabled }}
       - --tls-cert=/secrets/{{ $tls.serverPublicKey }}
       - --tls-key=/secrets/{{ $tls.serverKey }}
-      - --admin-tls=true
       {{- end }}
       {{- if and $tls.enabled $tls.optional }}
       - --tls-optional=true
@@ -94,6 +93,9 @@ containers:
       {{- end }}
       {{- include "vegadb.clientEnv" . | nindent 6 }}
       - {name: VEGA_ADDR, value: "127.0.0.1:{{ $port }}"} # for vega-client in `kubectl exec`
+      {{- if $tls.enabled }}
+      - {name: VEGA_ADMIN_TLS, value: "true"} # a variable, so that `vega-server health` sees it too
+      {{- end }}
       {{- with .Values.extraEnv }}
       {{- toYaml . | nindent 6 }}
       {{- end }}
