@@ -17,7 +17,7 @@ var (
 
 func TestGuides_NameReleasesInsteadOfCommits(t *testing.T) {
 	for page, text := range readPages(t, "README.md", "CHANGELOG.md", "docs/*.md") {
-		// The changelog's last section is the one place that maps releases to commits.
+		// The changelog's last section maps releases to commits.
 		text, _, _ = strings.Cut(text, "\n## Release commits\n")
 		// The section on formats lists the commit of each format version.
 		if before, formats, found := strings.Cut(text, "\n### Formats\n"); found {

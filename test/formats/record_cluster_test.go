@@ -26,8 +26,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
-// The last steps race against the coordinator, which aborts the transaction after 200 ms, so on a busy machine, the checks
-// at the end may ask for another attempt.
+// If one of the checks fails, record again. The last steps race against the coordinator, which aborts
+// the transaction after 200 ms, and the partitions' leader may not lead the meta group.
 func TestRecord_Cluster(t *testing.T) {
 	r := record(t, "cluster")
 	cluster := r.startCluster(clustertest.Options{Nodes: 3, Partitions: 2, Network: clustertest.Proxied},
@@ -41,6 +41,8 @@ func TestRecord_Cluster(t *testing.T) {
 		leader = must(cluster.Leader(t.Context(), 0))
 		return leader == must(cluster.Leader(t.Context(), 1))
 	})
+	status := must(leader.Status(t.Context()))
+	r.require(status.Meta.Leader == status.Node, "a node that also leads the meta group")
 	follower, lagging := cluster.Others(leader)[0], cluster.Others(leader)[1]
 	nodes := map[string]*clustertest.Node{"leader": leader, "follower": follower, "lagging": lagging}
 	c := contents{Queries: r.writeBase(leader), PeerAddrs: peerAddrs(t, nodes)}
