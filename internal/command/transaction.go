@@ -2,6 +2,7 @@ package command
 
 import (
 	"errors"
+	"math"
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -159,7 +160,16 @@ func (a *Applier) CheckPasses(t *store.Table, check KeyVersion, timestamp int64)
 // Touches reports whether an entry may read or modify any key for which match returns true.
 // Flushes, swaps, splits and commands with key patterns count as touching every key. Touches
 // returns false for an invalid entry.
-func (a *Applier) Touches(entry []byte, match func(key []byte) bool) (touches bool) {
+func (a *Applier) Touches(entry []byte, match func(key []byte) bool) bool {
+	return a.touches(entry, match, false)
+}
+
+// MayWrite is like Touches, but ignores checks and read-only commands.
+func (a *Applier) MayWrite(entry []byte, match func(key []byte) bool) bool {
+	return a.touches(entry, match, true)
+}
+
+func (a *Applier) touches(entry []byte, match func(key []byte) bool, onlyWrites bool) (touches bool) {
 	h, ops, err := decodeHeader(entry)
 	o := &a.op
 	for i := uint32(0); i < h.count && err == nil && !touches; i++ {
@@ -167,6 +177,7 @@ func (a *Applier) Touches(entry []byte, match func(key []byte) bool) (touches bo
 		switch {
 		// A watch op names a key or prefix, but neither reads nor modifies its value.
 		case err != nil, o.code == opWatch:
+		case onlyWrites && o.onlyReads():
 		case o.changesAllKeys(), o.code == opSplit, o.code == opCall && len(o.spec.PatternsOf(o.args)) > 0:
 			return true
 		default:
@@ -174,6 +185,25 @@ func (a *Applier) Touches(entry []byte, match func(key []byte) bool) (touches bo
 		}
 	}
 	return touches
+}
+
+// onlyReads reports whether the op is a check or calls a read-only command.
+func (o *op) onlyReads() bool {
+	return o.code == opCheck || (o.code == opCall && o.spec.Kind == KindRead)
+}
+
+// FailChecks changes the checks in an entry so that they fail when it is applied.
+func (t *Table) FailChecks(entry []byte) {
+	o := op{commands: t}
+	h, ops, err := decodeHeader(entry)
+	for i := uint32(0); i < h.count && err == nil; i++ {
+		var rest []byte
+		if rest, err = o.decode(ops); err == nil && o.code == opCheck {
+			// The op ends with the required version, and no key has the highest one.
+			le.PutUint64(ops[len(ops)-len(rest)-8:], math.MaxUint64)
+		}
+		ops = rest
+	}
 }
 
 // changesAllKeys reports whether the op is a flush or a swap.

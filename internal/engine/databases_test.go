@@ -221,14 +221,14 @@ func checkSwapDB(h *harness.Harness) {
 		p.Want("-ERR DB index is out of range...", "SWAPDB 0 16")
 	})
 
-	// SWAPDB does not trigger WATCH for a key that is missing from both databases.
+	// After SWAPDB, the server cannot prove that a watched key has stayed absent.
 	h.Connect().Pipelined(func(p *resptest.Pipeline) {
 		p.Want("+OK", "SELECT 9")
 		p.Want("+OK", "WATCH absent")
 		p.Want("+OK", "SWAPDB 9 10")
 		p.Want("+OK", "MULTI")
 		p.Want("+QUEUED", "PING")
-		p.Want([]any{"+PONG"}, "EXEC")
+		p.Want("*-1", "EXEC")
 	})
 
 	// SWAPDB does trigger WATCH for a key that exists.

@@ -1,6 +1,7 @@
 package raftgroup
 
 import (
+	"iter"
 	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -45,8 +46,9 @@ type Gate interface {
 	// Admit is called on the leader with the proposals that have arrived since the previous call,
 	// if any. It returns the proposals to append now, which may include previously delayed ones,
 	// and the proposals that have waited too long and must fail with reason. The gate holds on to
-	// the rest. Admit is called at least once per tick.
-	Admit(arrived []Proposal, nowMs int64) (admitted, expired []Proposal, reason error)
+	// the rest. Admit is called at least once per tick, and after entries have been applied.
+	// unapplied yields all earlier entries that have been admitted but not applied yet.
+	Admit(arrived []Proposal, unapplied iter.Seq[[]byte], nowMs int64) (admitted, expired []Proposal, reason error)
 	// Reset removes and returns the delayed proposals. It is called when the term ends, so admitted
 	// proposals that Appended has not reported may never be appended.
 	Reset() (delayed []Proposal)

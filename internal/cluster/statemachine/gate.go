@@ -1,6 +1,7 @@
 package statemachine
 
 import (
+	"iter"
 	"math"
 	"slices"
 
@@ -36,7 +37,8 @@ const MaxLockWaitMs = 4000
 const noIndex = math.MaxUint64
 
 // LockGate implements raftgroup.Gate for a partition. It delays the leader's proposals that
-// conflict with a cross-partition transaction. It must be used only from the Raft loop.
+// conflict with a cross-partition transaction, or whose Guard cannot be evaluated yet. It must be
+// used only from the Raft loop.
 type LockGate struct {
 	locks   *PublishedLocks
 	applier *command.Applier // used to extract the keys of proposals
@@ -46,14 +48,19 @@ type LockGate struct {
 	// none. Writes that follow it in the log may be rejected.
 	splitAt uint64
 
-	admitted []raftgroup.Proposal // result of the current call to Admit
-	delayed  []delayedProposal    // in arrival order
+	unapplied iter.Seq[[]byte]     // argument of the current call to Admit
+	admitted  []raftgroup.Proposal // result of the current call to Admit
+	delayed   []delayedProposal    // in arrival order
 	// streams and sessions hold the streams (see StreamWaiter) and idempotency keys of the delayed
 	// proposals. Later proposals that depend on them are delayed too, which preserves their order.
 	streams  map[any]struct{}
 	sessions map[sessionWrite]struct{}
 	// awaited lists the transactions that were open when delayed was last examined.
 	awaited []txn.ID
+	// guards holds the guards of the delayed proposals that are waiting for earlier entries to be
+	// applied. guardsAreDue is set if an entry has been applied since they were last examined.
+	guards       []Guard
+	guardsAreDue bool
 }
 
 type loggedMessage struct {
@@ -86,11 +93,15 @@ func (g *LockGate) HasReleased() bool { return len(g.delayed) > 0 && len(g.openT
 // in admitted, for the caller to append, along with any delayed proposals that no longer have to
 // wait. Proposals that have waited for MaxLockWaitMs are returned in expired, and the caller fails
 // them with reason, which is ErrLocked.
-func (g *LockGate) Admit(arrived []raftgroup.Proposal, nowMs int64) (admitted, expired []raftgroup.Proposal, reason error) {
-	allPass := len(arrived) == 0 || (!g.mayBeLocked() && !slices.ContainsFunc(arrived, isMessage))
+func (g *LockGate) Admit(
+	arrived []raftgroup.Proposal, unapplied iter.Seq[[]byte], nowMs int64,
+) (admitted, expired []raftgroup.Proposal, reason error) {
+	isSpecial := func(p raftgroup.Proposal) bool { return isMessage(p) || isGuarded(p) }
+	allPass := len(arrived) == 0 || (!g.mayBeLocked() && !slices.ContainsFunc(arrived, isSpecial))
 	if allPass && len(g.delayed) == 0 {
 		return arrived, nil, nil // the common case
 	}
+	g.unapplied = unapplied
 	open := g.openTransactions()
 	expired = g.expire(open, nowMs)
 	g.release(open)
@@ -159,7 +170,8 @@ func (g *LockGate) openTransactions() (open []*Locks) {
 	return open
 }
 
-// release reconsiders the delayed proposals if any transaction has finished since the last call.
+// release reconsiders the delayed proposals if any transaction has finished since the last call, or
+// if their guards are due.
 func (g *LockGate) release(open []*Locks) {
 	anyFinished := slices.ContainsFunc(g.awaited, func(id txn.ID) bool {
 		return !slices.ContainsFunc(open, func(l *Locks) bool { return l.ID == id })
@@ -168,15 +180,15 @@ func (g *LockGate) release(open []*Locks) {
 	for _, l := range open {
 		g.awaited = append(g.awaited, l.ID)
 	}
-	if anyFinished {
+	if anyFinished || g.guardsAreDue {
 		for _, p := range g.takeDelayed() {
 			g.admit(p, open)
 		}
 	}
 }
 
-// admit adds p to the admitted proposals, unless it conflicts with an open transaction or must
-// follow a proposal that is already delayed. In that case it delays p.
+// admit adds p to the admitted proposals, unless it conflicts with an open transaction, must
+// follow a proposal that is already delayed, or has an unsettled guard. In that case it delays p.
 func (g *LockGate) admit(p delayedProposal, open []*Locks) {
 	if g.streams == nil {
 		g.streams = map[any]struct{}{}
@@ -188,7 +200,8 @@ func (g *LockGate) admit(p delayedProposal, open []*Locks) {
 	}
 	_, follows := g.streams[stream]
 	locked := func(l *Locks) bool { return l.blocks(g.applier, p.Entry) }
-	if !follows && !usesSession(g.sessions, p.Entry) && !slices.ContainsFunc(open, locked) {
+	follows = follows || usesSession(g.sessions, p.Entry) || g.followsGuard(p.Entry)
+	if !follows && !slices.ContainsFunc(open, locked) && g.settleGuard(p.Proposal) {
 		g.admitted = append(g.admitted, p.Proposal)
 		return
 	}
@@ -205,6 +218,8 @@ func (g *LockGate) takeDelayed() []delayedProposal {
 	g.delayed = nil
 	clear(g.streams)
 	clear(g.sessions)
+	g.guards = nil
+	g.guardsAreDue = false
 	return delayed
 }
 
@@ -256,6 +271,7 @@ func (g *LockGate) Appended(index uint64, entry []byte) {
 // Applied discards the tracked messages up to and including index.
 func (g *LockGate) Applied(index uint64) {
 	g.tail = slices.DeleteFunc(g.tail, func(m loggedMessage) bool { return m.index <= index })
+	g.guardsAreDue = len(g.guards) > 0
 	if index >= g.splitAt {
 		g.splitAt = 0
 	}

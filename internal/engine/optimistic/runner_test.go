@@ -50,7 +50,7 @@ func inBothModes(t *testing.T, test func(*testing.T, *fixture)) {
 			data := open(t)
 			f := &fixture{Host: data.Host, client: enginetest.NewClient(data)}
 			data.Host = f
-			f.Runner = New(data, func([]request.Check) {}, nil)
+			f.Runner = New(data, nil)
 			f.conn = f.Connect(f.client, f.client.Finish)
 			t.Cleanup(func() {
 				data.Background.Wait()

@@ -19,9 +19,6 @@
 // reading the keys and before sending the reply, the reader checks that the barrier is still valid.
 // A read also waits while one of its keys is locked by a cross-partition transaction (locked.go).
 //
-// The package also provides Absences, which lets WATCH detect that a missing key was created and
-// then deleted again.
-//
 // # Invariants
 //
 //   - A command or transaction sees all its keys as of a single point in time. GETBATCH and SCAN
@@ -37,5 +34,5 @@
 // A reader may be used only by its connection's goroutine. The node completes barriers from its own
 // goroutines while holding readBarrier.mu. Each long read runs on a goroutine in
 // Dataset.Background. Stripes are locked in partition order, and always before the locks in
-// Absences.
+// dataset.Absences.
 package read

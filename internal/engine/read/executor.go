@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"math/rand/v2"
+	"strconv"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -247,6 +248,25 @@ func (x *executor) probe(r *request.Request, cmd *request.Command) {
 	x.version = 0
 }
 
+// watch writes the reply to VEGA VERSION on behalf of WATCH, using absence tokens for the keys that
+// do not exist. The caller must hold the keys' stripe locks. watch may release them briefly: the
+// versions do not have to come from a single point in time, because EXEC compares each one again.
+func (x *executor) watch(keys [][]byte) {
+	w := x.out.W
+	w.Array(len(keys))
+	for i, key := range keys {
+		if (i+1)%command.KeysPerLock == 0 {
+			x.locks.Pause()
+		}
+		_, _, found := x.Find(key, &x.entry)
+		version := x.call.VersionOffset.Version(x.version)
+		if !found {
+			version = x.service.Absences.Issue(key)
+		}
+		w.BulkString(strconv.FormatUint(version, 10))
+	}
+}
+
 // runTransaction checks a transaction's watched keys and then executes its commands. The reply and
 // work limits apply to the transaction as a whole.
 func (x *executor) runTransaction(r *request.Request) {
@@ -255,7 +275,7 @@ func (x *executor) runTransaction(r *request.Request) {
 	x.counts = false
 	for _, check := range r.Checks {
 		x.Find(check.Key, &x.entry)
-		if x.call.VersionOffset.Version(x.version) != check.Version {
+		if x.call.VersionOffset.Version(x.version) != x.service.Absences.Expected(check) {
 			// A watched key has changed, so EXEC aborts with a null reply.
 			w.NullArray()
 			return

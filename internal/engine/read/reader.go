@@ -10,7 +10,6 @@ import (
 // Service holds the state that is shared by all readers on a node. It is safe for concurrent use.
 type Service struct {
 	*dataset.Dataset
-	Absences Absences
 
 	replies replyStats
 
@@ -23,16 +22,13 @@ type Service struct {
 	longStepSemaphore chan struct{}
 }
 
-// New returns the read Service for a node. The caller must call Absences.Stop when the node shuts
-// down.
+// New returns the read Service for a node.
 func New(data *dataset.Dataset) *Service {
-	s := &Service{
+	return &Service{
 		Dataset:           data,
 		longReadSemaphore: make(chan struct{}, max(2, runtime.GOMAXPROCS(0)/2)),
 		longStepSemaphore: make(chan struct{}, max(2, runtime.GOMAXPROCS(0)/4)),
 	}
-	s.Absences.init(data.Set.Observation())
-	return s
 }
 
 // Reader executes one client's reads directly on the tables, without first confirming that they are

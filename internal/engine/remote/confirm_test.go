@@ -39,7 +39,7 @@ func TestConfirm_RejectsAListingFromBeforeASplit(t *testing.T) {
 	p := new(partition.Partition)
 	p.SetGroup(statemachine.NewGroup(nil, 1, statemachine.State{Index: 7}))
 	set := &partition.Set{Reader: new(partition.Reader)}
-	leader := NewService(&dataset.Dataset{Node: idleLeader{}, Leadership: idleLeader{}, Set: set, Slots: &slots}, nil, nil)
+	leader := NewService(&dataset.Dataset{Node: idleLeader{}, Leadership: idleLeader{}, Set: set, Slots: &slots}, nil)
 	// The leader has two partitions. A check that was built from the old, single-partition slot
 	// table must be rejected even though its index, 7, matches.
 	for partitions, wantRejected := range map[int]bool{1: true, 2: false} {

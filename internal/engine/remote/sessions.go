@@ -136,13 +136,8 @@ func (v *View) ResolveAbsenceTokens(checks []*request.Check) error {
 func (s *Service) resolveAbsenceTokens(
 	_ context.Context, _ *partition.Partition, in *exchange.Reader, out *exchange.Writer,
 ) error {
-	var checks []request.Check
 	for in.More() {
-		checks = append(checks, request.Check{Key: in.Bytes(), Version: in.Number()})
-	}
-	s.resolveTokens(checks)
-	for _, check := range checks {
-		out.Number(check.Version)
+		out.Number(s.data.Absences.Expected(request.Check{Key: in.Bytes(), Version: in.Number()}))
 	}
 	return nil
 }

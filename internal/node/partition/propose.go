@@ -72,6 +72,7 @@ func (w raftWriter) propose(part *Part, now int64, owned bool) error {
 	}
 	proposal := raftgroup.Proposal{Group: GroupID(p.Number), Entry: entry, Owned: owned, Waiter: part.Sink}
 	proposal.Deletes = part.deletesOnFullDisk
+	proposal.Condition = part.Guard
 	// The leader may acknowledge a write before it is committed if the client asked for that and
 	// the result is known in advance.
 	if early, ok := part.Sink.(LeaderWaiter); ok && early.LeaderAcks() && command.Unconditional(entry) {

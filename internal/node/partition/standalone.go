@@ -26,6 +26,7 @@ func (w standaloneWriter) SubmitPart(now int64, part *Part) (pos uint64, err err
 	p := part.Partition
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	w.evaluateGuard(part)
 	err = w.admit(part)
 	if err == nil && p.needsTimeline() {
 		err = w.beginTimeline(part)
@@ -51,6 +52,7 @@ func (w standaloneWriter) SubmitAll(now int64, parts []Part) (pos uint64, err er
 		invariants.Check(i == 0 || parts[i-1].Partition.Number < parts[i].Partition.Number,
 			"parts must be sorted by partition number")
 		parts[i].Partition.mu.Lock()
+		w.evaluateGuard(&parts[i])
 	}
 	defer func() {
 		for i := range parts {
@@ -62,6 +64,14 @@ func (w standaloneWriter) SubmitAll(now int64, parts []Part) (pos uint64, err er
 		return 0, err
 	}
 	return w.writeAll(parts, now)
+}
+
+// evaluateGuard makes the checks of part fail if its guard does not hold. The partition must be
+// locked, so that no other write can come between the guard and the entry.
+func (w standaloneWriter) evaluateGuard(part *Part) {
+	if part.Guard != nil && !part.Guard.Holds() {
+		w.Commands.FailChecks(part.Entry)
+	}
 }
 
 // needsTimeline reports whether p's next standalone entry must start a new timeline. Timelines

@@ -3,6 +3,7 @@ package partition
 import (
 	"sync/atomic"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
@@ -60,6 +61,9 @@ func (w *Writer) Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos
 	return w.SubmitPart(now, &Part{Partition: p, Entry: entry, Sink: sink})
 }
 
+// Guard is the condition of a Part that some absent keys have not been written.
+type Guard = statemachine.Guard
+
 // A Part is the portion of a write that applies to one partition.
 type Part struct {
 	Partition *Partition
@@ -70,6 +74,8 @@ type Part struct {
 	Source    *command.Source
 	WriteLock *WriteLock // optional; if no longer valid, the write fails with ErrCheckFailed
 	Replayed  bool       // whether a standby is replaying the write from its primary
+	// Guard, if not nil, makes the entry's checks fail unless it holds when the entry is ordered.
+	Guard Guard
 	// Internal marks an entry that the node itself has generated, such as an eviction. Such an
 	// entry may use the log's reserved space, because it helps to free space, and it is not blocked
 	// by a WriteLock.

@@ -303,7 +303,7 @@ func (r *Receiver) load(info snapshot.Info, done *atomic.Int64) error {
 	s.SetNewest(m.Group, m.Index)
 	r.Clock.Reached(m.Timestamp)
 	if o := p.Table.Observer(); o != nil {
-		o.Cleared()
+		o.Swapped()
 	}
 	s.Logger.Debug("installed a snapshot", "partition", p.Number, "index", m.Index, "entries", p.Table.Len())
 	if err := s.prune(m.Group, s.Keep); err != nil {

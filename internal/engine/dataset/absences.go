@@ -1,0 +1,212 @@
+package dataset
+
+import (
+	"hash/maphash"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+const (
+	// A token is tracked exactly until about absenceShards × absencesPerGeneration (131,072) other
+	// absent keys are being watched, which is twice as many as one transaction may watch. With both
+	// generations full, the tokens use about 9 MiB.
+	absenceShards         = 64
+	absencesPerGeneration = 2048
+	// absenceBuckets is the number of groups of keys whose latest write a shard records.
+	absenceBuckets = 128
+	// absenceLifetime is how long tokens are retained after the most recent WATCH of an absent key.
+	absenceLifetime = 10 * time.Minute
+)
+
+// Absences lets WATCH detect that an absent key was created and then deleted again (the ABA
+// problem). Comparing versions is not enough, because the key's version is 0 both before and after.
+//
+// For an absent key, WATCH therefore receives an absence token instead of version 0, and the next
+// write to the key revokes the token. EXEC proceeds only if the token still holds, which proves that
+// this node has applied no write to the key. A token that this node cannot vouch for, such as one
+// from before a failover, does not hold. The client then starts over with a new WATCH.
+//
+// A write can also come between that check and the transaction's own log entry. The entry therefore
+// carries an AbsenceGuard, which is evaluated when the entry takes its place in the log.
+type Absences struct {
+	observation *store.Observation
+	seed        maphash.Seed
+	active      atomic.Bool // whether writes are being observed; written only while mu is held
+	shards      [absenceShards]absenceShard
+
+	mu     sync.Mutex // acquired before any shard's mutex
+	expiry *time.Timer
+}
+
+// absenceShard tracks the tokens for a subset of the keys. Tokens are issued in increasing order,
+// and only those in the range (revokedUpTo, last] can hold.
+type absenceShard struct {
+	mu sync.Mutex
+	// recent and older map the hash of a key to its token, until the key is written. To bound the
+	// memory, a full recent replaces older.
+	recent, older map[uint64]uint64
+	// writtenAfter holds the value of last at the latest write to any key in each bucket. It vouches
+	// for a token that has been dropped from the maps, unless a neighboring key was written.
+	writtenAfter *[absenceBuckets]uint64
+	revokedUpTo  uint64
+	last         uint64
+}
+
+// init prepares a for use. Each shard starts at a random token, so that tokens issued by another
+// process are almost certain to fall outside its range.
+func (a *Absences) init(o *store.Observation) {
+	a.observation = o
+	a.seed = maphash.MakeSeed()
+	for i := range a.shards {
+		s := &a.shards[i]
+		s.last = request.FirstAbsenceToken + rand.Uint64N(request.FirstAbsenceToken/2)
+		s.revokedUpTo = s.last
+	}
+}
+
+// lock locks the shard for key and returns it along with the rest of the key's hash.
+func (a *Absences) lock(key []byte) (s *absenceShard, hash uint64) {
+	hash = maphash.Bytes(a.seed, key)
+	s = &a.shards[hash%absenceShards]
+	s.mu.Lock()
+	return s, hash / absenceShards
+}
+
+// Issue returns the token for an absent key, creating one if necessary. The caller must hold the
+// key's stripe lock.
+func (a *Absences) Issue(key []byte) (token uint64) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.active.Load() {
+		a.expiry.Reset(absenceLifetime)
+	} else {
+		a.active.Store(true)
+		a.observation.Interest(1)
+		a.expiry = time.AfterFunc(absenceLifetime, a.Stop)
+	}
+	s, hash := a.lock(key)
+	defer s.mu.Unlock()
+	if token, ok := s.recent[hash]; ok {
+		return token
+	}
+	token, ok := s.older[hash]
+	if !ok {
+		s.last++
+		token = s.last
+	}
+	if s.writtenAfter == nil {
+		s.writtenAfter = new([absenceBuckets]uint64)
+	}
+	if s.recent == nil || len(s.recent) == absencesPerGeneration {
+		s.older = s.recent
+		s.recent = map[uint64]uint64{}
+	}
+	s.recent[hash] = token
+	return token
+}
+
+// Revoke invalidates the token of the changed key, if there is one. It must be called after every
+// change, while the key's stripe is still locked.
+func (a *Absences) Revoke(c *store.Change) {
+	// Removals are ignored, because the key may have expired before the WATCH and only now be
+	// removed from the table.
+	if !a.active.Load() || c.Gone {
+		return
+	}
+	s, hash := a.lock(c.Key)
+	defer s.mu.Unlock()
+	if s.writtenAfter != nil {
+		delete(s.recent, hash)
+		delete(s.older, hash)
+		s.writtenAfter[hash%absenceBuckets] = s.last
+	}
+}
+
+// RevokeAll invalidates all tokens. It must be called when keys appear without being reported one by
+// one, as after SWAPDB or when a snapshot is installed.
+func (a *Absences) RevokeAll() {
+	for i := range a.shards {
+		s := &a.shards[i]
+		s.mu.Lock()
+		s.recent = nil
+		s.older = nil
+		s.writtenAfter = nil
+		s.revokedUpTo = s.last
+		s.mu.Unlock()
+	}
+}
+
+// Holds reports whether this node can prove that it has applied no write to the key since it issued
+// the absence token in check.
+func (a *Absences) Holds(check request.Check) bool {
+	s, hash := a.lock(check.Key)
+	defer s.mu.Unlock()
+	token := check.Version
+	if token <= s.revokedUpTo || token > s.last {
+		return false
+	}
+	return s.recent[hash] == token || s.older[hash] == token || s.writtenAfter[hash%absenceBuckets] < token
+}
+
+// Expected returns the version that the key in check must have. That is 0 for an absence token that
+// still holds. Any other token is returned unchanged, and matches no version.
+func (a *Absences) Expected(check request.Check) uint64 {
+	if check.HasAbsenceToken() && a.Holds(check) {
+		return 0
+	}
+	return check.Version
+}
+
+// Stop revokes all tokens and stops observing changes, so that writes no longer pay for reporting
+// their keys.
+func (a *Absences) Stop() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if !a.active.Load() {
+		return
+	}
+	a.RevokeAll()
+	a.expiry.Stop()
+	a.active.Store(false)
+	a.observation.Interest(-1)
+}
+
+// AbsenceGuard is the partition.Guard of a log entry whose transactions have watched absent keys.
+type AbsenceGuard struct {
+	absences *Absences
+	checks   []request.Check
+	keys     map[string]bool
+}
+
+// Guard makes part depend on the absence token in check, if there is one.
+func (a *Absences) Guard(part *partition.Part, check request.Check) {
+	if !check.HasAbsenceToken() {
+		return
+	}
+	if part.Guard == nil {
+		part.Guard = &AbsenceGuard{absences: a, keys: map[string]bool{}}
+	}
+	g := part.Guard.(*AbsenceGuard)
+	key := string(check.Key) // the request's buffers may be reused before the guard is evaluated
+	g.checks = append(g.checks, request.Check{Key: []byte(key), Version: check.Version})
+	g.keys[key] = true
+}
+
+// HasKey implements partition.Guard.
+func (g *AbsenceGuard) HasKey(key []byte) bool { return g.keys[string(key)] }
+
+// Holds implements partition.Guard.
+func (g *AbsenceGuard) Holds() bool {
+	for _, check := range g.checks {
+		if !g.absences.Holds(check) {
+			return false
+		}
+	}
+	return true
+}
