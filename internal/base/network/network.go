@@ -31,3 +31,11 @@ func (osNetwork) Dial(ctx context.Context, address string, keepAlive net.KeepAli
 	dialer := net.Dialer{KeepAliveConfig: keepAlive}
 	return dialer.DialContext(ctx, "tcp", address)
 }
+
+// TryWriter is implemented by connections that can write without blocking; see WithRawCalls.
+type TryWriter interface {
+	// TryWrite writes as much of p as the socket accepts immediately, and returns the number of
+	// bytes. It ignores deadlines, and leaves errors to be reported by the next Read or Write. It
+	// must not be called concurrently with Write.
+	TryWrite(p []byte) (n int)
+}

@@ -31,6 +31,7 @@ func WithRawCalls(c net.Conn) net.Conn {
 	r := &rawConn{Conn: tcp, socket: socket}
 	r.in.attempt = r.in.read
 	r.out.attempt = r.out.write
+	r.writeOnce = func(fd uintptr) { r.out.write(fd) }
 	return r
 }
 
@@ -43,6 +44,8 @@ type rawConn struct {
 	net.Conn
 	socket  syscall.RawConn
 	in, out transfer
+	// writeOnce is the callback of TryWrite, bound once.
+	writeOnce func(fd uintptr)
 }
 
 // transfer holds the state of the read or write in progress. It is embedded in the connection so
@@ -71,6 +74,18 @@ func (c *rawConn) Read(p []byte) (int, error) {
 // Write implements net.Conn.
 func (c *rawConn) Write(p []byte) (int, error) {
 	return c.run(&c.out, "write", c.socket.Write, p)
+}
+
+// TryWrite implements TryWriter.
+func (c *rawConn) TryWrite(p []byte) (n int) {
+	t := &c.out
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.buf = p
+	t.n = 0
+	_ = c.socket.Control(c.writeOnce) // fails only if the connection is closed
+	t.buf = nil
+	return t.n
 }
 
 // run reads or writes p. The await function calls t.attempt each time the socket is ready, until

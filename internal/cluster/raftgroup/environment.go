@@ -10,8 +10,8 @@ import (
 )
 
 // Environment holds the external dependencies of a Loop. Only Log and Transport are required.
-// Except for the LogReader methods, the loop calls all dependencies on its own goroutine, so they
-// must never wait for the loop.
+// Except for the LogReader methods, the dependencies are called while the loop's state is locked, so
+// they must never wait for the loop.
 type Environment struct {
 	Log       Log
 	Transport Transport

@@ -18,14 +18,18 @@ import (
 // the Ready loop of an etcd/raft application: it feeds events to its Host and executes the
 // resulting Effects. See Loop.iterate in propose.go.
 //
-// Any goroutine may call the Inbox methods, as well as NowMs, Now, Stats, ReadBytes and Durable.
-// Host, Record, HasBacklog and ProposeMeta may be called only on the loop goroutine, for example
-// through Inbox.Do.
+// Any goroutine may call the Inbox methods, as well as ReadNow, NowMs, Now, Stats, ReadBytes and
+// Durable. Host, Record, HasBacklog and ProposeMeta may be called only on the loop goroutine, for
+// example through Inbox.Do.
 type Loop struct {
 	Inbox
 	logWriter
 	env  Environment
 	stop <-chan struct{}
+
+	// stateMu guards the host and all fields below. The goroutine that runs the loop holds it except
+	// while it waits for events, so that others can borrow the state then (see inline.go).
+	stateMu sync.Mutex
 
 	taken       requests   // input for the current iteration
 	unadmitted  []Proposal // suffix of taken.proposals not yet passed to a group
@@ -67,6 +71,7 @@ func NewLoop(o Options) *Loop {
 	}
 	o.Schedule = cmp.Or(o.Schedule, timeutil.NewSchedule(o.Clock))
 	l := &Loop{applied: make(chan *CommittedBatch)}
+	l.stateMu.Lock() // until Run waits for the first event
 	l.host = NewHost(o, 0)
 	l.o = &l.host.o
 	l.reserve = LogReserve(o.SegmentBytes, o.Partitions)
@@ -127,17 +132,26 @@ func (l *Loop) run() {
 // serve runs one iteration for each wake-up or tick. It returns wal.ErrClosed once stop is closed.
 func (l *Loop) serve() error {
 	for tick := l.nextTick(); ; {
+		var applied *CommittedBatch
+		stopped := false
+		l.stateMu.Unlock()
 		select {
 		case <-l.wake:
 		case <-tick:
 			tick = l.nextTick()
-		case b := <-l.applied:
+		case applied = <-l.applied:
+		case <-l.stop:
+			stopped = true
+		}
+		l.stateMu.Lock()
+		if stopped {
+			return wal.ErrClosed
+		}
+		if applied != nil {
 			l.detached--
-			if err := l.host.Applied(b); err != nil {
+			if err := l.host.Applied(applied); err != nil {
 				return err
 			}
-		case <-l.stop:
-			return wal.ErrClosed
 		}
 		began := time.Now()
 		if err := l.iterate(); err != nil {
@@ -194,6 +208,21 @@ func (l *Loop) shutdown() {
 		l.host.Remove(l.host.order[0].group)
 	}
 	close(l.done)
+}
+
+// readClocks passes the current time to the host.
+func (l *Loop) readClocks() {
+	l.host.PreciseNow(l.o.Clock())
+	l.host.SetClocks(Instant{l.host.now, l.o.Wall().UnixMilli()})
+}
+
+// startTakenReads passes the taken reads to their groups.
+func (l *Loop) startTakenReads() {
+	for _, r := range l.taken.reads {
+		l.read(r)
+	}
+	// Clear the reads so that rejectRequests cannot complete them a second time.
+	l.taken.reads = emptied(l.taken.reads)
 }
 
 // read passes a read to its group.

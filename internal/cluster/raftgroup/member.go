@@ -1,7 +1,6 @@
 package raftgroup
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"math"
@@ -132,7 +131,7 @@ func (m *Member) Leader() ring.NodeID {
 
 // Receive delivers a frame that another member sent through its Transport (see Inbox.Receive). It
 // copies the frame, because package transport reuses its buffers.
-func (m *Member) Receive(from ring.NodeID, frame []byte) { m.loop.Receive(from, bytes.Clone(frame)) }
+func (m *Member) Receive(from ring.NodeID, frame []byte) { m.loop.Receive(from, frame) }
 
 // Close fails any pending calls and closes the log. It must be called only once.
 func (m *Member) Close() error {

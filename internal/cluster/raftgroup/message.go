@@ -307,10 +307,16 @@ func isUrgent(b []byte) bool {
 
 // onlyHeartbeats reports whether frame consists entirely of heartbeats and heartbeat responses that
 // do not confirm reads.
-func onlyHeartbeats(frame []byte) bool {
+func onlyHeartbeats(frame []byte) bool { return allMessages(frame, isHeartbeat) }
+
+// onlyRounds reports whether frame consists entirely of read rounds.
+func onlyRounds(frame []byte) bool { return allMessages(frame, isRound) }
+
+// allMessages reports whether frame is well formed and each of its encoded messages matches.
+func allMessages(frame []byte, matches func(message []byte) bool) bool {
 	for len(frame) > 4 {
 		size := uint64(le.Uint32(frame))
-		if size > uint64(len(frame)-4) || !isHeartbeat(frame[4:4+size]) {
+		if size > uint64(len(frame)-4) || !matches(frame[4:4+size]) {
 			return false
 		}
 		frame = frame[4+size:]

@@ -78,7 +78,11 @@ func (h *Host) Read(group uint32, w Waiter) bool {
 		r.reads.since = h.now
 	}
 	r.reads.unassigned = append(r.reads.unassigned, w)
-	r.markDirty()
+	if r.role == raft.StateLeader {
+		r.startReads() // a host round does not involve the Raft library
+	} else {
+		r.markDirty()
+	}
 	return true
 }
 

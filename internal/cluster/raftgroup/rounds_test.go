@@ -3,11 +3,14 @@ package raftgroup
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
 // These tests cover read rounds (see rounds.go), in which a leader asks the other voters to confirm
@@ -370,7 +373,7 @@ func TestReadRound_IsSharedByAllGroupsAndReads(t *testing.T) {
 }
 
 // A leader of three needs only one confirmation, so it saves messages by asking only the voter that
-// responded first. After a tick, it asks all voters again.
+// responded first. After a tick, or if that voter falls silent, it asks all voters again.
 func TestReadRound_PrefersTheFastestVotersWhileTheyRespond(t *testing.T) {
 	b := newLeader(t, voters(3))
 	b.read()
@@ -391,9 +394,14 @@ func TestReadRound_PrefersTheFastestVotersWhileTheyRespond(t *testing.T) {
 	if requests = b.takeRounds(); !slices.Equal(nodesOf(requests), []int{3}) {
 		t.Fatalf("requests were sent to nodes %v, want [3]", nodesOf(requests))
 	}
-	b.runTicks(50) // node 3 does not respond
+	// Node 3 does not respond. The host must ask to be woken, and then turn to all voters.
+	if at := b.h.WakeAt(); at == 0 || at > b.now+hedgeMs {
+		t.Fatalf("WakeAt() = %d at time %d, want at most %d ms later", at, b.now, hedgeMs)
+	}
+	b.advanceClock(hedgeMs)
+	b.work()
 	if requests = b.takeRounds(); !slices.Equal(nodesOf(requests), []int{2, 3}) {
-		t.Fatalf("after a tick without a response, requests were sent to nodes %v, want [2 3]", nodesOf(requests))
+		t.Fatalf("after node 3 fell silent, requests were sent to nodes %v, want [2 3]", nodesOf(requests))
 	}
 	if b.confirm(requests[0]); !w.done {
 		t.Error("the read did not complete after node 2 confirmed it")
@@ -410,6 +418,40 @@ func TestReadRound_PrefersTheFastestVotersWhileTheyRespond(t *testing.T) {
 	b.read()
 	if requests = b.takeRounds(); !slices.Equal(nodesOf(requests), []int{2, 3}) {
 		t.Errorf("one tick later, requests were sent to nodes %v, want [2 3]", nodesOf(requests))
+	}
+}
+
+// Whichever voters stop responding, and whenever they do, a read completes within hedgeMs as long as
+// a majority responds immediately.
+func TestReadRound_SilentVotersDelayNoReadBeyondTheHedge(t *testing.T) {
+	rng := rand.New(rand.NewPCG(suite.Seed(t), 0))
+	for _, size := range []int{3, 5} {
+		b := newLeader(t, voters(3))
+		b.r.conf = voters(size)
+		var silent []int
+		for range 500 {
+			if rng.IntN(4) == 0 {
+				silent = rng.Perm(size - 1)[:rng.IntN(size/2+1)] // node numbers, minus 2
+			}
+			b.advanceClock(rng.Int64N(3))
+			began := b.now
+			for w := b.read(); !w.done; b.work() {
+				requests := b.takeRounds()
+				for _, i := range rng.Perm(len(requests)) {
+					if !slices.Contains(silent, requests[i].to-2) {
+						b.confirm(requests[i])
+					}
+				}
+				if len(requests) > 0 {
+					continue
+				}
+				at := b.h.WakeAt()
+				if at <= b.now || at > began+hedgeMs {
+					t.Fatalf("with %d voters, a read from time %d waits at time %d until %d", size, began, b.now, at)
+				}
+				b.advanceClock(at - b.now)
+			}
+		}
 	}
 }
 

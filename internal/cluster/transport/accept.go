@@ -185,8 +185,9 @@ func (c *conn) acceptHello(delay time.Duration) (hello, error) {
 // sendHelloReply accepts the hello and completes the handshake on the accepting side. When it
 // returns without an error, the connection is ready for use.
 func (c *conn) sendHelloReply(h hello) error {
+	c.version = min(c.t.newest(), h.highest)
 	reply := helloReply{
-		version: min(c.t.newest(), h.highest),
+		version: c.version,
 		node:    c.t.options.Node,
 		cluster: c.t.options.Cluster,
 		boot:    c.t.options.Boot,

@@ -22,11 +22,13 @@ type conn struct {
 	net.Conn          // used for reads and writes
 	raw      net.Conn // the underlying TCP connection
 	t        *Transport
+	version  uint8 // the negotiated protocol version of an accepted connection
 	// proof authenticates messages with the cluster secret, and is nil if no secret is configured.
 	// It is set during the handshake, and afterward used only by the goroutine that sends or reads
 	// a reply.
 	proof   *proof
 	writeMu sync.Mutex
+	frame   []byte // guarded by writeMu; scratch space for trySend
 
 	// member is the ID of the remote node once the connection has passed Options.Introduce, and
 	// zero until then. It is guarded by t.mu.
@@ -50,6 +52,9 @@ func (t *Transport) track(raw net.Conn) *conn {
 // release closes the connection and unregisters it from the transport.
 func (c *conn) release() {
 	c.abort()
+	c.writeMu.Lock() // wait for trySend
+	c.frame = nil
+	c.writeMu.Unlock()
 	c.t.mu.Lock()
 	defer c.t.mu.Unlock()
 	delete(c.t.conns, c)
@@ -65,6 +70,10 @@ func (c *conn) abort() { c.raw.Close() }
 func (c *conn) send(b []byte) error {
 	c.writeMu.Lock()
 	defer c.writeMu.Unlock()
+	return c.sendLocked(b)
+}
+
+func (c *conn) sendLocked(b []byte) error {
 	for piece := range slices.Chunk(b, writePiece) {
 		if err := c.SetWriteDeadline(time.Now().Add(c.t.limits.Write)); err != nil {
 			return err
@@ -74,6 +83,30 @@ func (c *conn) send(b []byte) error {
 		}
 	}
 	return nil
+}
+
+// trySend sends a frame on the calling goroutine, without blocking. It returns false if it has sent
+// nothing, because the connection is busy or does not support this.
+func (c *conn) trySend(parts [][]byte) bool {
+	w, ok := c.Conn.(network.TryWriter)
+	if !ok || !c.writeMu.TryLock() {
+		return false
+	}
+	c.frame = appendFrame(c.frame[:0], parts...)
+	n := w.TryWrite(c.frame)
+	if n == 0 || n == len(c.frame) {
+		c.writeMu.Unlock()
+		return n > 0
+	}
+	// The socket buffer is full. Nothing else may be written until the frame is complete. This
+	// goroutine ends with the write deadline or the connection, and release waits for it.
+	go func() {
+		defer c.writeMu.Unlock()
+		if c.sendLocked(c.frame[n:]) != nil {
+			c.abort()
+		}
+	}()
+	return true
 }
 
 // frames returns a reader for the connection's frames. The reader fails if a payload exceeds

@@ -50,8 +50,9 @@
 //
 // Every snapshot and every call uses a connection of its own. Urgent frames, such as heartbeats,
 // also use a separate connection so that they are not delayed by a large value (see
-// [Transport.SendUrgent]). They may therefore overtake ordinary frames. The urgent connection
-// exists only while the main connection to the peer is up.
+// [Transport.SendUrgent]). They may therefore overtake other frames. The urgent connection
+// exists only while the main connection to the peer is up. Unlike the main connection, it also
+// carries responses in the opposite direction.
 //
 // Each side sends at least one message every Limits.Keepalive, and closes the connection if it has
 // received nothing for Limits.Idle. Both sides therefore detect a failure even if it affects only
@@ -105,6 +106,9 @@
 // connection's purpose (→ is sent by the dialing side, ← by the accepting side):
 //
 //	frames    → a greeting or a keepalive, then opaque data    ← keepalives only
+//
+//	urgent    → as for frames                                  ← keepalives, and opaque data
+//	                                                             from version 6
 //
 //	snapshot  → i64 body size (-1 if unknown), header          ← keepalives, then at any time
 //	          → u8 1, piece of the body (zero or more)           u8 0 (accepted), or

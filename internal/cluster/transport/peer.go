@@ -24,7 +24,11 @@ type peer struct {
 	node  ring.NodeID
 	queue queue
 	// urgent holds frames that must not wait behind those in queue; see urgent.go.
-	urgent  queue
+	urgent queue
+	// dialedUrgent is the urgent connection to the peer, once its greeting has been sent. replyOn is
+	// the urgent connection from the peer, while the Handler is processing one of its frames.
+	dialedUrgent, replyOn atomic.Pointer[conn]
+
 	dialNow chan struct{} // capacity 1; tells run to skip its backoff because the peer is alive
 
 	exited chan struct{} // guarded by t.mu; closed when the most recent run goroutine exits
@@ -125,7 +129,13 @@ func (p *peer) connectAndSend(ctx context.Context, addr string) (lasted time.Dur
 	urgentCtx, stopUrgent := context.WithCancel(ctx)
 	var urgent sync.WaitGroup
 	urgent.Go(func() { p.runUrgent(urgentCtx, addr) })
-	err = p.stream(ctx, c, &p.queue)
+	// The remote side sends only keepalives. A maximum payload size of 0 makes anything else an error.
+	err = p.stream(ctx, c, &p.queue, func() (err error) {
+		for frames := c.frames(0, p.t.limits.Idle); err == nil; {
+			_, err = frames.next()
+		}
+		return err
+	})
 	stopUrgent()
 	urgent.Wait()
 	return time.Since(start), err
@@ -195,18 +205,14 @@ func (p *peer) failed(addr string, err error) (wasConnected bool) {
 	return wasConnected
 }
 
-// stream sends the frames in q over c until ctx is done or the connection fails.
-func (p *peer) stream(ctx context.Context, c *conn, q *queue) error {
+// stream sends the frames in q over c until ctx is done or the connection fails. Meanwhile, read must
+// consume the input until it fails, which detects a dead connection.
+func (p *peer) stream(ctx context.Context, c *conn, q *queue, read func() error) error {
 	defer context.AfterFunc(ctx, c.abort)()
-	// The remote side sends only keepalives. Read them in order to detect a dead connection.
 	var readErr error
 	readDone := make(chan struct{})
 	p.t.tasks.Go(func() {
-		// A maximum payload size of 0 makes anything but a keepalive an error.
-		frames := c.frames(0, p.t.limits.Idle)
-		for readErr == nil {
-			_, readErr = frames.next()
-		}
+		readErr = read()
 		close(readDone)
 		c.abort() // interrupt any write in progress
 	})
@@ -229,6 +235,11 @@ func (p *peer) write(c *conn, q *queue, stop <-chan struct{}) error {
 	// is alive; see confirmBoot.
 	if err := c.send(appendFrame(nil, greeting)); err != nil {
 		return err
+	}
+	isMain := q == &p.queue
+	if !isMain {
+		p.dialedUrgent.Store(c)
+		defer p.dialedUrgent.Store(nil)
 	}
 	timer := time.NewTimer(p.t.keepaliveEvery())
 	defer timer.Stop()
@@ -254,7 +265,7 @@ func (p *peer) write(c *conn, q *queue, stop <-chan struct{}) error {
 
 		case <-timer.C:
 			q.trim()
-			if isMain := q == &p.queue; isMain && p.unused() {
+			if isMain && p.unused() {
 				return errUnused
 			}
 			interval := p.t.keepaliveEvery()
@@ -271,13 +282,16 @@ func (p *peer) write(c *conn, q *queue, stop <-chan struct{}) error {
 
 // sendChunks writes the chunks returned by queue.take to the connection.
 func (c *conn) sendChunks(chunks []chunk) error {
+	// A frame may span chunks, so keep trySend from writing between them.
+	c.writeMu.Lock()
+	defer c.writeMu.Unlock()
 	for _, chunk := range chunks {
 		chunk.seal()
-		if err := c.send(chunk.b); err != nil {
+		if err := c.sendLocked(chunk.b); err != nil {
 			return err
 		}
 		for _, part := range chunk.large {
-			if err := c.send(part); err != nil {
+			if err := c.sendLocked(part); err != nil {
 				return err
 			}
 		}

@@ -1,10 +1,12 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 
 	"github.com/prakashpandey/vegadb/internal/base/backoff"
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
@@ -13,10 +15,18 @@ import (
 // enough to trigger an election. Urgent frames therefore use a separate connection. It exists only
 // while the main connection is up, and only the main connection determines whether a peer counts as
 // connected and whether frames are reported as lost.
+//
+// Every linearizable read waits for an exchange of urgent frames, so two shortcuts make it cheap. A
+// small frame is written by the goroutine that sends it, if that does not block. And a frame that the
+// Handler sends in response to an urgent frame returns on the same connection, where it doubles as
+// the TCP acknowledgment.
 
 // urgentBytes limits the size of each peer's urgent queue. Urgent frames are small, and Raft
 // resends any that are dropped.
 const urgentBytes = 4 << 20
+
+// directBytes is the size of the largest frame that may bypass the queue.
+const directBytes = 16 << 10
 
 // SendUrgent is like SendParts, for a small frame that must not wait behind ordinary frames and may
 // overtake them. It falls back to the main connection if the urgent connection is down or its queue
@@ -24,10 +34,26 @@ const urgentBytes = 4 << 20
 func (t *Transport) SendUrgent(to ring.NodeID, parts ...[]byte) bool {
 	p := t.knownPeer(to)
 	size := sizeOf(parts)
-	if p != nil && size > 0 && size <= urgentBytes && p.urgent.add(size, parts) == added {
-		return true
+	if p != nil && size > 0 && size <= urgentBytes {
+		if p.trySendUrgent(size, parts) || p.urgent.add(size, parts) == added {
+			return true
+		}
 	}
 	return t.SendParts(to, parts...)
+}
+
+// trySendUrgent sends a small frame without queueing it, and reports whether that was possible.
+func (p *peer) trySendUrgent(size int, parts [][]byte) bool {
+	c := p.dialedUrgent.Load()
+	if c == nil || size > directBytes || p.urgent.size() > 0 {
+		return false
+	}
+	if !cmp.Or(p.replyOn.Load(), c).trySend(parts) {
+		return false
+	}
+	p.sentFrames.Add(1)
+	p.sentBytes.Add(uint64(frameHeader + size))
+	return true
 }
 
 // runUrgent maintains the urgent connection to the peer, redialing it after failures, until ctx is
@@ -35,10 +61,10 @@ func (t *Transport) SendUrgent(to ring.NodeID, parts ...[]byte) bool {
 func (p *peer) runUrgent(ctx context.Context, addr string) {
 	t := p.t
 	for ctx.Err() == nil {
-		c, _, err := t.open(ctx, addr, p.node, purposeUrgent)
+		c, reply, err := t.open(ctx, addr, p.node, purposeUrgent)
 		if err == nil {
 			p.urgent.start(urgentBytes)
-			err = p.stream(ctx, c, &p.urgent)
+			err = p.stream(ctx, c, &p.urgent, func() error { return p.receiveResponses(c, reply.boot) })
 			c.release()
 			p.urgent.stop()
 			p.discard(&p.urgent)
@@ -55,6 +81,10 @@ func (p *peer) runUrgent(ctx context.Context, addr string) {
 // receiveUrgent is the receive loop of an urgent connection. It passes frames to the Handler as
 // long as the sending process also has a main connection, and discards them otherwise.
 func (p *peer) receiveUrgent(c *conn, boot uint64) error {
+	var replyOn *conn
+	if c.version >= clusterversion.V6 {
+		replyOn = c
+	}
 	frames := c.frames(urgentBytes, p.t.limits.Idle)
 	for first := true; ; first = false {
 		frame, err := frames.next()
@@ -65,15 +95,28 @@ func (p *peer) receiveUrgent(c *conn, boot uint64) error {
 			return err
 		}
 		if len(frame) > 0 {
-			p.receivedFrames.Add(1)
-			p.deliverUrgent(boot, frame)
+			p.deliverUrgent(boot, frame, replyOn)
+		}
+	}
+}
+
+// receiveResponses is the receive loop of an urgent connection that this node has dialed.
+func (p *peer) receiveResponses(c *conn, boot uint64) error {
+	for frames := c.frames(directBytes, p.t.limits.Idle); ; {
+		frame, err := frames.next()
+		if err != nil {
+			return err
+		}
+		if len(frame) > 0 {
+			p.deliverUrgent(boot, frame, nil)
 		}
 	}
 }
 
 // deliverUrgent passes an urgent frame to the Handler if the sending process is between its PeerUp
-// and PeerDown calls. Otherwise it discards the frame.
-func (p *peer) deliverUrgent(boot uint64, frame []byte) {
+// and PeerDown calls. Otherwise it discards the frame. Responses use replyOn, unless it is nil.
+func (p *peer) deliverUrgent(boot uint64, frame []byte, replyOn *conn) {
+	p.receivedFrames.Add(1)
 	p.mu.Lock()
 	in := p.in
 	p.mu.Unlock()
@@ -85,7 +128,9 @@ func (p *peer) deliverUrgent(boot uint64, frame []byte) {
 	in.urgentMu.Lock()
 	defer in.urgentMu.Unlock()
 	if in.up {
+		p.replyOn.Store(replyOn)
 		p.t.options.Handler.Frame(p.node, frame)
+		p.replyOn.Store(nil)
 	}
 }
 

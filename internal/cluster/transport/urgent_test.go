@@ -2,7 +2,9 @@ package transport
 
 import (
 	"bytes"
+	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -54,6 +56,42 @@ func TestUrgentFrames_DoNotWaitBehindOthers(t *testing.T) {
 	}
 	release()
 	z.waitFor(t, "behind", 1)
+}
+
+// Small urgent frames bypass the queue, and responses return on the connection of their request. When
+// the receiver pauses, the socket buffers fill up in the middle of a frame, and later frames are
+// queued. Every frame must still arrive intact.
+func TestUrgentFrames_ArriveIntactWhetherQueuedOrNot(t *testing.T) {
+	b := newAddrBook()
+	a := startNode(t, b, 1)
+	z := startNode(t, b, 2)
+	sendUntilReceived(t, a, z, "first")
+	sendUntilReceived(t, z, a, "first")
+	suite.Eventually(t, "both urgent connections", func() bool {
+		return a.knownPeer(z.id).dialedUrgent.Load() != nil && z.knownPeer(a.id).dialedUrgent.Load() != nil
+	})
+	const frames = 600
+	rng := rand.New(rand.NewPCG(suite.Seed(t), 0))
+	var sent, echoed atomic.Int64
+	allSent := make(chan struct{})
+	z.frames(func(from ring.NodeID, frame []byte) {
+		if frame[0] == 0 {
+			<-allSent
+			z.SendUrgent(from, frame)
+		}
+	})
+	a.frames(func(_ ring.NodeID, frame []byte) {
+		if frame[0] == 0 {
+			echoed.Add(int64(len(frame)))
+		}
+	})
+	for range frames {
+		size := 1 + rng.IntN(directBytes)
+		a.SendUrgent(z.id, make([]byte, size))
+		sent.Add(int64(size))
+	}
+	close(allSent)
+	suite.Eventually(t, "the echo of every frame", func() bool { return echoed.Load() == sent.Load() })
 }
 
 // isOpen reports whether q accepts frames. An urgent queue does so only while its connection is up.

@@ -51,9 +51,9 @@ type ReadGroup struct {
 }
 
 // Submit passes the collected reads to the Raft loop and empties the group. If the loop has
-// stopped, they fail with wal.ErrClosed.
+// stopped, they fail with wal.ErrClosed. Submit may call the waiters of these and other reads.
 func (g *ReadGroup) Submit() {
-	if len(g.reads) > 0 && !g.loop.Read(g.reads...) {
+	if len(g.reads) > 0 && !g.loop.ReadNow(g.reads...) {
 		for _, read := range g.reads {
 			read.Waiter.Failed(wal.ErrClosed)
 		}
