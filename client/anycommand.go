@@ -223,10 +223,9 @@ func (c *Client) doNatively(
 	if err := cl.apply(opts, allowed); err != nil {
 		return nil, err
 	}
-	// Only leaders run scripts, so the weaker levels that followers serve do not apply. Weaker
-	// levels have higher values, so min raises them to Lease.
+	// Only leaders run scripts, so the weaker levels that followers serve do not apply.
 	if isReadOnlyScript {
-		cl.Req.Consistency = min(cl.Req.Consistency, wire.Lease)
+		cl.Req.Consistency = cl.Req.Consistency.AtLeader()
 	}
 	c.routeCommand(cl, name, words, positions)
 	if err := c.do(ctx, cl); err != nil {

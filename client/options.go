@@ -257,7 +257,7 @@ func IfLater() Option { return Option{kind: optIfLater, flag: wire.ExpireIfLater
 func IfEarlier() Option { return Option{kind: optIfEarlier, flag: wire.ExpireIfEarlier} }
 
 // WithConsistency sets the consistency level of a read. Without this option, the server's
-// read-consistency setting applies, which defaults to [Lease].
+// read-consistency setting applies, which defaults to [Linearizable].
 func WithConsistency(c Consistency) Option { return Option{kind: optConsistency, n: uint64(c)} }
 
 // WithMaxStaleness performs a read at the [BoundedReads] level, accepting data that is at most age

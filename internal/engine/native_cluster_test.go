@@ -263,7 +263,7 @@ func TestNative_ReceiptsReportTheGuaranteesProvided(t *testing.T) {
 		t.Errorf("two PUTs returned %+v and %+v, want term 1, quorum acks and increasing indexes", first, second)
 	}
 	// Each requested level maps to the level that the receipt must report.
-	for level, want := range map[wire.Consistency]wire.Consistency{wire.ConsistencyDefault: wire.Lease,
+	for level, want := range map[wire.Consistency]wire.Consistency{wire.ConsistencyDefault: wire.Linearizable,
 		wire.Linearizable: wire.Linearizable,
 		wire.Lease:        wire.Lease, wire.SessionReads: wire.SessionReads, wire.Bounded: wire.Bounded,
 		wire.Local: wire.Local} {

@@ -182,7 +182,7 @@ func TestReadBarrier_ForwardedSessionReadSeesAllCommittedWrites(t *testing.T) {
 	c := h.ConnectNative()
 	c.Session.State.FromNode = true
 	c.Session.Input(harness.Frame(1, wire.OpGet, 0, []byte(h.KeyIn(0))))
-	if barriers := p.TakeBarriers(); !slices.Equal(barriers, []harness.ReadBarrier{{Partition: 0, Level: wire.Lease}}) {
+	if barriers := p.TakeBarriers(); !slices.Equal(barriers, []harness.ReadBarrier{{Partition: 0, Level: wire.Linearizable}}) {
 		t.Errorf("requested the barriers %v, want one at the lease level", barriers)
 	}
 }
@@ -218,6 +218,7 @@ func TestReadBarrier_LeaseIsCheckedAgainAfterAPause(t *testing.T) {
 	// output.
 	h.Preload(key, 2<<20)
 	p.Change(func() { p.HasLease = true })
+	c.Try("VEGA CONSISTENCY lease")
 	c.Session.Input([]byte(resptest.Commands("STRLEN "+key, "GET "+key, "STRLEN "+key)))
 	wantReadBarriers(p, t, 0)
 	h.Clock.Advance(time.Second)

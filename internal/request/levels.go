@@ -34,14 +34,15 @@ func DefaultLevel(c *config.Server) (level wire.Consistency, arg uint64) {
 // ForwardedLevel returns the consistency level that a server uses when it acts as a proxy,
 // forwarding a read to another node for a client that has not chosen a level.
 //
-// This is normally the server's own default, as returned by DefaultLevel. For two levels, it
-// returns wire.ConsistencyDefault instead, which leaves the choice to the leader:
-//   - wire.Lease, because the leader's own setting may forbid lease reads.
-//   - wire.SessionReads, because a proxy tracks log indexes only for clients that have chosen that
-//     level explicitly.
+// This is normally the server's own default, as returned by DefaultLevel. In three cases, it returns
+// wire.ConsistencyDefault instead, which leaves the choice to the leader:
+//   - On a router, which has no default of its own.
+//   - For wire.Lease, because the leader's own setting may forbid lease reads.
+//   - For wire.SessionReads, because a proxy tracks log indexes only for clients that have chosen
+//     that level explicitly.
 func ForwardedLevel(c *config.Server) (level wire.Consistency, arg uint64) {
 	level, arg = DefaultLevel(c)
-	if level == wire.Lease || level == wire.SessionReads {
+	if c.ReadConsistency == "" || level == wire.Lease || level == wire.SessionReads {
 		return wire.ConsistencyDefault, 0
 	}
 	return level, arg

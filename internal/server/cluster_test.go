@@ -217,11 +217,11 @@ func TestReadLevel_IsSetPerConnection(t *testing.T) {
 		want     any
 		asked    []harness.ReadBarrier
 	}{
-		{"VEGA CONSISTENCY", "lease", nil},
-		{"GET " + remoteKey, moved, []harness.ReadBarrier{{Partition: 1, Level: wire.Lease}}},
+		{"VEGA CONSISTENCY", "linearizable", nil},
+		{"GET " + remoteKey, moved, []harness.ReadBarrier{{Partition: 1, Level: wire.Linearizable}}},
 		// READONLY does not change the level.
 		{"READONLY", "+OK", nil},
-		{"VEGA CONSISTENCY", "lease", nil},
+		{"VEGA CONSISTENCY", "linearizable", nil},
 		// A follower can serve local reads. Writes are still redirected.
 		{"VEGA CONSISTENCY local", "+OK", nil},
 		{"GET " + remoteKey, nil, []harness.ReadBarrier{{Partition: 1, Level: wire.Local}}},
@@ -237,7 +237,7 @@ func TestReadLevel_IsSetPerConnection(t *testing.T) {
 		// Return to the server's default level, which CONFIG SET changes below.
 		{"READWRITE", "+OK", nil},
 		{"VEGA CONSISTENCY default", "+OK", nil},
-		{"GET " + remoteKey, moved, []harness.ReadBarrier{{Partition: 1, Level: wire.Lease}}},
+		{"GET " + remoteKey, moved, []harness.ReadBarrier{{Partition: 1, Level: wire.Linearizable}}},
 		{"CONFIG SET read-consistency bounded read-max-age 2s", "+OK", nil},
 		{"GET " + remoteKey, nil, []harness.ReadBarrier{{Partition: 1, Level: wire.Bounded, Arg: 2000}}},
 		{"CONFIG SET read-consistency linearizable", "+OK", nil},

@@ -142,8 +142,8 @@ func TestClusterCommands_ShowTheTopology(t *testing.T) {
 		t.Errorf("HELLO = %q, want mode cluster", got)
 	}
 	if got := c.Try("VEGA INFO"); !strings.Contains(got, "epoch:7\r\n") ||
-		!strings.Contains(got, "consistency:lease\r\n") {
-		t.Errorf("VEGA INFO = %q, want epoch:7 and consistency:lease", got)
+		!strings.Contains(got, "consistency:linearizable\r\n") {
+		t.Errorf("VEGA INFO = %q, want epoch:7 and consistency:linearizable", got)
 	}
 }
 

@@ -37,8 +37,8 @@ var papers = []Paper{
 				"sends with its next request, and a node that has not reached that position does not serve " +
 				"the read. It is not enough for reading the latest value, because another client may have " +
 				"changed the value since. The leader serves those reads, after confirming that it is still " +
-				"the leader. For a **linearizable** read, it checks with a majority. For a **lease** read, " +
-				"which is the default, it relies on a promise that a majority made within the last 0.2 seconds.",
+				"the leader. For a **linearizable** read, which is the default, it checks with a majority. " +
+				"For a **lease** read, it relies on a promise that a majority made within the last 0.2 seconds.",
 		},
 		Mutants: []string{"lease-ignores-commit"},
 		Puzzles: []string{

@@ -26,14 +26,12 @@ func partition() *Experiment {
 			"overloaded computer might. The others elect a new leader, and Ana raises the price from 10 to " +
 			"12. When node 1 resumes, it still believes that it is the leader. Ben's app asks it for **the " +
 			"latest** price.",
-		Suppose: "Suppose that the leader checks with a majority before each read. By default, it may rely " +
-			"on a recent confirmation instead.",
 		Question: "Which price does node 1 give Ben?",
 		Options:  []string{"10", "12", "none"},
 		Answer:   "none",
 		Corner:   "Before it serves a read, the leader",
 		Rows:     []string{"asks a majority", "checks its clock (a **lease**)", "does not check"},
-		Tags:     []Tag{Choice, Product, Unsafe},
+		Tags:     []Tag{Product, Choice, Unsafe},
 		Cols:     []string{"2.4 s after the partition", "0.05 s after"},
 		Run: lab.Order{
 			Seed: 7, Nodes: 3, People: []string{"Ana", "Ben"}, Key: "price", FromMs: 90,

@@ -36,7 +36,7 @@ func readLevels() *Experiment {
 			"“any replica”", "“at most 0.2 s old”", "“no older than what I have seen”",
 			"“the latest”", "“the latest”, without trusting a clock",
 		},
-		Tags: []Tag{Choice, Choice, Choice, Product, Choice},
+		Tags: []Tag{Choice, Choice, Choice, Choice, Product},
 		Cols: []string{"Ben asks", "Ana asks"},
 		Run: lab.Order{
 			Seed: 7, Nodes: 3, People: []string{"Ana", "Ben"}, Key: "status", FromMs: 90,
@@ -113,7 +113,7 @@ func readLevels() *Experiment {
 		},
 		Moral: "No read can be fresh, fast and available during a partition all at the same time, so " +
 			"VegaDB lets you choose for each read. The five rows correspond to the read levels **local**, " +
-			"**bounded**, **session**, **lease** and **linearizable**. The default is **lease**.",
+			"**bounded**, **session**, **lease** and **linearizable**. The default is **linearizable**.",
 		Code: []Source{{"internal/node/partition/raftstate.go", "RaftState.Begin", "decides who may serve a read"}},
 		Read: []Link{
 			{"The guarantees of each read level", "docs/consistency.md"},

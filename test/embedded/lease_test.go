@@ -10,6 +10,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
@@ -27,22 +28,22 @@ import (
 // a forwarding server at routerAddr. createIndex is an FT.CREATE command for the search index idx.
 
 // A leader that holds a lease can serve reads without first confirming its leadership with a
-// quorum. By default every kind of read must use the lease, whichever server the client connects
-// to. The exceptions are writes, transactions after WATCH, and reads for which the client or the
-// server's configuration requires linearizability.
+// quorum. If the nodes are configured for it, every kind of read must use the lease, whichever server
+// the client connects to. The exceptions are writes, transactions after WATCH, and reads for which
+// the client or the receiving node requires linearizability.
 func TestLease_ServesAllReadsUnlessLinearizableIsRequested(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		strict := -1 // index of the node configured for linearizable reads
 		m.adjust = func(i int, c *vegadb.Config) {
 			c.Partitions = 1
 			c.Eviction = "allkeys-lru" // so that followers forward their reads
-			if i == strict {
-				c.ReadConsistency = "linearizable"
+			if i != strict {
+				c.ReadConsistency = "lease"
 			}
 		}
 		m.form()
 		first := m.leaderOfB()
-		// Restart one follower with linearizable reads as its default.
+		// Restart one follower with the default level.
 		strict = (first + 2) % 3
 		m.kill(strict)
 		if err := m.launch(strict); err != nil {
@@ -104,7 +105,15 @@ func TestLease_ServesAllReadsUnlessLinearizableIsRequested(t *testing.T) {
 					"lease only without options", level, got, err)
 			}
 		}
-		check(router, "CONFIG SET read-consistency linearizable", false, reads...)
+		// A session read must see the client's own writes, whatever the clocks do.
+		for _, addr := range []string{leader, follower, router} {
+			check(addr, "VEGA CONSISTENCY session", false, reads...)
+		}
+		// With the default level everywhere, nothing relies on a lease.
+		resptest.Dial(t, router).Want("+OK", "CONFIG SET read-consistency "+config.Default().ReadConsistency)
+		for _, addr := range []string{leader, follower, router} {
+			check(addr, "PING", false, reads...)
+		}
 	})
 }
 

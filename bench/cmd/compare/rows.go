@@ -148,8 +148,6 @@ func manyGroups() setup { return setup{fsync: "always", replicas: 2, partitions:
 
 func clusterRows() []row {
 	twoReplicas := setup{fsync: "always", replicas: 2}
-	noLease := twoReplicas
-	noLease.readLevel = "linearizable"
 	oneGroup := setup{fsync: "always", replicas: 1, partitions: 1}
 	slowDisks := oneGroup
 	slowDisks.syncDelay = 20 * time.Millisecond
@@ -164,7 +162,7 @@ func clusterRows() []row {
 		{name: "quorum-writes", setup: twoReplicas, withEtcd: true, tests: []test{{
 			"quorum writes of 100 B, 1,000 callers, fsync always", writes.load, targets{rate: {ratio: 8}},
 		}}},
-		{name: "linearizable-reads", setup: noLease, withEtcd: true, tests: []test{{
+		{name: "linearizable-reads", setup: twoReplicas, withEtcd: true, tests: []test{{
 			"linearizable reads (Redis and Valkey: from the primary), 1,000 callers", reads.load,
 			targets{rate: {ratio: 18}},
 		}}},

@@ -37,6 +37,7 @@ type Router struct {
 // set.
 func DefaultRouter() Router {
 	r := Router{Front: Default(), ClusterConnections: 2, RequestTimeout: 5 * time.Second, MaxRequests: 16384}
+	r.Front.ReadConsistency = "" // a router leaves the default level to the nodes
 	r.Front.Addr = "127.0.0.1:8350"
 	r.Front.AdminAddr = "127.0.0.1:8351"
 	return r

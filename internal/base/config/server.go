@@ -40,7 +40,7 @@ type Server struct {
 	SweepBudget    time.Duration // time limit for each expiration sweep, run every 100 ms
 
 	// Default read consistency in a cluster.
-	ReadConsistency string        // one of ReadLevels
+	ReadConsistency string        // one of ReadLevels; empty on a router
 	ReadMaxAge      time.Duration // maximum staleness of bounded reads
 
 	// Cluster.
@@ -196,7 +196,7 @@ func Default() Server {
 		Databases:     database.Low,
 		SweepBudget:   time.Millisecond,
 
-		ReadConsistency: "lease",
+		ReadConsistency: "linearizable",
 		ReadMaxAge:      time.Second,
 
 		PeerAddr: PeerAuto, RedisClusterAddr: RedisClusterAuto,

@@ -246,7 +246,7 @@ func dataSettings(c *Server) []*Setting {
 			value: sizeValue(&c.MaxValueBytes, 1<<10, 512<<20),
 		},
 		{
-			Name: "read-consistency", Example: "linearizable", Runtime: true,
+			Name: "read-consistency", Example: "lease", Runtime: true,
 			Help: "Default consistency level for reads in a cluster",
 			Detail: "A connection or an individual request can choose a different [level](consistency.md). " +
 				"`lease` relies on clocks, while `linearizable` does not. Reads on a single node are " +

@@ -100,6 +100,8 @@ type barrier struct {
 	group   *partition.ReadGroup
 	grant   partition.ReadGrant
 	result  chan error // receives exactly one value
+	// caughtUpTerm is the replica's Partition.CaughtUpTerm from before the barrier was requested.
+	caughtUpTerm uint64
 }
 
 // beginBarrier requests a read barrier without waiting for it. The caller must submit group, whose
@@ -107,7 +109,7 @@ type barrier struct {
 func beginBarrier(
 	data *dataset.Dataset, p *partition.Partition, level wire.Consistency, arg uint64, group *partition.ReadGroup,
 ) *barrier {
-	b := &barrier{data: data, replica: p, group: group, result: make(chan error, 1)}
+	b := &barrier{data: data, replica: p, group: group, result: make(chan error, 1), caughtUpTerm: p.CaughtUpTerm()}
 	var err error
 	b.grant, err = data.Leadership.BeginRead(p, level, arg, b)
 	// The values were read before the barrier was requested, so the grant can be rechecked
@@ -125,17 +127,27 @@ func (b *barrier) ReadGroup() *partition.ReadGroup { return b.group }
 func (b *barrier) Done()                           { b.result <- nil }
 func (b *barrier) Failed(err error)                { b.result <- err }
 
+// wait blocks until the barrier has succeeded or failed. It must be called only once.
+func (b *barrier) wait(ctx context.Context) error {
+	select {
+	case err := <-b.result:
+		return err
+	case <-ctx.Done():
+		return partition.NoLeaderError(b.replica.Number)
+	}
+}
+
 // run waits for the barrier and then compares the keys with the barrier's replica. The caller must
 // discard the result if a snapshot has replaced the replica's data in the meantime.
-func (c *check) run(ctx context.Context, b *barrier) (result checkResult, err error) {
-	select {
-	case err = <-b.result:
-	case <-ctx.Done():
-		err = partition.NoLeaderError(b.replica.Number)
+func (c *check) run(ctx context.Context, b *barrier) (checkResult, error) {
+	if err := b.wait(ctx); err != nil {
+		return checkResult{}, err
 	}
-	if err != nil {
-		return result, err
-	}
+	return c.compare(ctx, b)
+}
+
+// compare is the part of run that follows the wait.
+func (c *check) compare(ctx context.Context, b *barrier) (result checkResult, err error) {
 	// A transaction that is already prepared may have been acknowledged to its client, so the read
 	// must wait for it. A transaction that is prepared later is ordered after the read.
 	p := b.replica

@@ -27,6 +27,11 @@
 // either step, a node that leads several of the partitions receives their requests in one message
 // (see exchange.Exchange.StartAll), and its barriers also share a round.
 //
+// A leader that has applied all committed entries compares the versions first, and waits for its
+// barrier afterward. If the barrier succeeds in the same term, the data was current when it was
+// compared. A node that leads all the partitions therefore needs one round trip, however busy the
+// keys are.
+//
 // # Busy keys
 //
 // A key that changes during every round trip would fail every check. However, the keys in one

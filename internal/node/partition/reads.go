@@ -249,6 +249,19 @@ func (p *Partition) ConfirmedSince(mark ReadMark) bool {
 	return p.raft.Leads() && p.raft.shared.FreshAt.Monotonic() > int64(mark)
 }
 
+// CaughtUpTerm returns the current term if this node leads p and has applied every entry that it
+// knows to be committed, and 0 otherwise. If a later ReadIndex round succeeds and the term is still
+// the same, then p's table already reflected every acknowledged write at the time of this call.
+func (p *Partition) CaughtUpTerm() uint64 {
+	r := &p.raft
+	term := r.Term()
+	// A new leader knows the commit index only once it has applied an entry of its own term.
+	if !r.Leads() || r.appliedTerm.Load() != term || r.shared.Commit.Load() > r.Applied() {
+		return 0
+	}
+	return term
+}
+
 // LedForMs returns how long this node has continuously led p's Raft group, or 0 if it is not the
 // leader.
 func (p *Partition) LedForMs() int64 {

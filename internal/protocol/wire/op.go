@@ -283,6 +283,19 @@ const (
 	Local        Consistency = 5
 )
 
+// AtLeader returns the level for a read at level c that only the leader can serve. The levels that
+// tolerate stale data allow a lease. SessionReads does not, because its guarantee is independent of
+// clocks.
+func (c Consistency) AtLeader() Consistency {
+	switch c {
+	case SessionReads:
+		return Linearizable
+	case Bounded, Local:
+		return Lease
+	}
+	return c
+}
+
 // AtFollower is an argument for the Linearizable level that allows a follower to serve the read.
 // Only a node's own proxy may use it.
 const AtFollower = 1<<64 - 1

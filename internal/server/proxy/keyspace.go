@@ -52,9 +52,7 @@ func (f *call) executeCommand(ctx context.Context, w *resp.Writer) error {
 	defer cancel()
 	switch cmd.Spec.Tag {
 	case command.TagDBSize:
-		// Smaller consistency levels are stronger, so min selects at least wire.Lease, at which the
-		// leaders do the counting.
-		n, err := c.cluster.connected().Count(limited, caller.Database, min(caller.Level, wire.Lease))
+		n, err := c.cluster.connected().Count(limited, caller.Database, caller.Level.AtLeader())
 		w.Int(n)
 		return err
 	case command.TagFlushDB, command.TagFlushAll:

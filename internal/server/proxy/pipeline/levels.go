@@ -5,8 +5,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// This file chooses the consistency level of each call. Smaller values of wire.Consistency are
-// stronger levels, so min raises a weak level.
+// This file chooses the consistency level of each call.
 
 // levelOf returns the consistency level for a client's reads. A client that uses client-side caching
 // must not get stale reads, because a follower could return an old value after the leader's
@@ -14,7 +13,7 @@ import (
 func levelOf(r *request.Request) wire.Consistency {
 	mayUseFollower := r.Level != wire.ConsistencyDefault && r.Level != wire.Lease
 	if r.AtLeader {
-		return min(r.Level, wire.Lease)
+		return r.Level.AtLeader()
 	}
 	if r.Tracker != nil && mayUseFollower {
 		return wire.Linearizable
@@ -41,7 +40,7 @@ func (c *Call) setLevel(r *request.Request) {
 // applies if the call turns out to be read-only.
 func (c *Call) requireLeader() {
 	c.ReadOnly = false
-	c.Level = min(c.contents.level, wire.Lease)
+	c.Level = c.contents.level.AtLeader()
 	c.LevelArg = 0
 }
 
