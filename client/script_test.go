@@ -8,10 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/prakashpandey/vegadb"
 	. "github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
-	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/vegadbtest"
@@ -26,33 +23,20 @@ func (l *operationLog) Begin(_ context.Context, operation, _ string) func(Outcom
 }
 
 // The scripts in this test increment a counter and then return an error that imitates the server.
-// Each call must run its script exactly once, and its error must admit that the script ran. A cluster
-// at version 4 cannot report whether a script ran, so it must always receive the source.
+// Each call must run its script exactly once, and its error must admit that the script ran.
 func TestScript_RunsOnceAndReportsThatItRan(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		current := startCluster(t, 3).Addrs()
-		old := startCluster(t, 3, func(c *vegadb.Config) {
-			c.Machine = &node.Machine{Network: bubble.Network(t), Adjust: func(o *node.Options) {
-				o.Cluster.NewestVersion = clusterversion.V4
-			}}
-		}).Addrs()
-		for _, server := range []struct {
-			name, address string
-			effect        Effect
-		}{
-			{"node", vegadbtest.Start(t).Addr(), Executed},
-			{"cluster", current[0], Executed},
-			{"router", inprocess.StartRouter(t, current).Addr(), Executed},
-			{"version 4", old[0], MaybeExecuted},
-			{"router at version 4", inprocess.StartRouter(t, old).Addr(), MaybeExecuted},
+		for name, address := range map[string]string{
+			"node": vegadbtest.Start(t).Addr(), "cluster": current[0], "router": inprocess.StartRouter(t, current).Addr(),
 		} {
-			bubble.Step(t, server.name, func(t *testing.T) { checkScripts(t, server.address, server.effect) })
+			bubble.Step(t, name, func(t *testing.T) { checkScripts(t, address) })
 		}
 	})
 }
 
-func checkScripts(t *testing.T, address string, effect Effect) {
+func checkScripts(t *testing.T, address string) {
 	ctx := t.Context()
 	var log operationLog
 	c := inprocess.Open(t, Options{Addresses: []string{address}, Database: 3, Observer: &log})
@@ -64,14 +48,13 @@ func checkScripts(t *testing.T, address string, effect Effect) {
 		for _, text := range []string{"NOSCRIPT No matching script. Please use EVAL.", "NOSCRIPT x", "BUSY x", "OOM x"} {
 			log = nil
 			_, err := script.Run(ctx, c, keys, text)
-			if e, ok := err.(*Error); !ok || e.Message != text || e.Effect() != effect {
-				t.Fatalf("Run() with keys %q returned %v, want the error %q with the effect %q", keys, err, text, effect)
+			if e, ok := err.(*Error); !ok || e.Message != text || e.Effect() != Executed {
+				t.Fatalf("Run() with keys %q returned %v, want the error %q from a script that ran", keys, err, text)
 			}
 			runs++
 		}
-		want := map[Effect]string{Executed: "EVALSHA", MaybeExecuted: "EVAL"}[effect]
-		if !slices.Equal(log, []string{want}) {
-			t.Errorf("the last call with keys %q sent %q, want only %s", keys, log, want)
+		if !slices.Equal(log, []string{"EVALSHA"}) {
+			t.Errorf("the last call with keys %q sent %q, want only EVALSHA", keys, log)
 		}
 		wantReply(t, c, fmt.Sprint(runs), "GET", "n")
 	}
@@ -79,9 +62,8 @@ func checkScripts(t *testing.T, address string, effect Effect) {
 		t.Errorf("RunRO() = %v, %v, want %d", reply, err, runs)
 	}
 	_, err := c.Do(ctx, "EVALSHA", NewScript("never sent").Hash(), 1, "n")
-	want := map[Effect]Effect{Executed: NotExecuted, MaybeExecuted: MaybeExecuted}[effect]
-	if e := wantErr(t, err, ErrInvalidArgument); e.Effect() != want {
-		t.Errorf("a missing script was %v, want %v", e.Effect(), want)
+	if e := wantErr(t, err, ErrInvalidArgument); e.Effect() != NotExecuted {
+		t.Errorf("a missing script was %v, want not executed", e.Effect())
 	}
 	_, err = c.Do(ctx, "LPUSH", "n", "x")
 	if e := wantErr(t, err, ErrWrongType); e.Effect() != NotExecuted {
@@ -96,6 +78,7 @@ func TestScript_ReportsItsErrorAfterALostReply(t *testing.T) {
 	must(t, err)
 	defer c.Close()
 	script := NewScript("redis.call('INCR', KEYS[1]) return redis.error_reply(ARGV[1])")
+	_, _ = script.Run(t.Context(), c, []string{"other"}, "ERR this call loads the script")
 	for _, text := range []string{"BUSY x", "NOSCRIPT No matching script. Please use EVAL."} {
 		dropper.text.Store(&text)
 		_, err := script.Run(t.Context(), c, []string{"n"}, text)

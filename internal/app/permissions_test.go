@@ -213,12 +213,6 @@ func (c *securedCluster) interfaces(user string) map[string]sendFunc {
 		all[port+", MULTI"] = func(args []string) string { return send(args, []string{"MULTI"}, args, []string{"EXEC"}) }
 		all[port+", script"] = func(args []string) string { return send(args, inScript(args)) }
 		all[port+", VEGA EXEC"] = func(args []string) string { return send(args, vegaExec("EXEC", args)) }
-		// VEGA AS runs a command on behalf of a user. Here its two values are the user's name and a
-		// client address, with no rules, which claims unrestricted access. That claim must not
-		// raise the sender's own permissions.
-		all[port+", VEGA AS"] = func(args []string) string {
-			return send(args, append([]string{"VEGA", "AS", "rules", "2", user, "127.0.0.1:1"}, vegaExec("COMMIT", args)...))
-		}
 		db := c.open(addr, user)
 		native := func(args []string) string {
 			reply, err := db.DoRaw(c.t.Context(), asBytes(args), false, 2)
@@ -562,8 +556,7 @@ func TestConsole_ChangesNothingInReadMode(t *testing.T) {
 			"doctor", "replicas", "slaves", "lastsave", "no-evict", "ft._list"}
 		eachRequest(t, "key", func(spec *command.Spec, args []string, _ bool) {
 			modifies := requiredRole(spec) > roleReader && !slices.Contains(readOnlyAdmin, spec.Name)
-			for _, request := range [][]string{args, vegaExec("EXEC", args), vegaExec("COMMIT", args), inScript(args),
-				append([]string{"VEGA", "AS", "rules", "3", "app", "-", authtest.Writer("")}, inScript(args)...)} {
+			for _, request := range [][]string{args, vegaExec("EXEC", args), vegaExec("COMMIT", args), inScript(args)} {
 				wantErr := "the console is read-only"
 				if request[0] == "monitor" { // not allowed in any mode
 					wantErr = "a separate connection"

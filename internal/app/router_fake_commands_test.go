@@ -3,15 +3,18 @@
 package app_test
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/request/forward"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
@@ -20,46 +23,48 @@ import (
 // it applies to the map f.data. It also fails the test if the router sends a command to the wrong
 // partition (shard); f.slots.Of returns the partition that owns a key.
 //
-// The router forwards Redis commands in the body of a COMMAND request of the native binary
-// protocol. A bundle is a group of pipelined commands that it sends as a single VEGA EXEC command.
-// For example, GET a and SET b 1 become:
-//
-//	VEGA EXEC 0 2 GET a 3 SET b 1
-//
-// The 0 is the number of watched keys, and each command is preceded by its number of words.
+// The router forwards Redis commands in FORWARD requests (see package forward), and uses COMMAND
+// requests for the polls of blocking commands.
 
-// commandArgs decodes the body of a COMMAND request into its arguments and RESP version.
-func commandArgs(t testing.TB, req *wire.Request) (args []string, proto int) {
-	var in wire.CommandArgs
-	if err := in.Decode(req.Body); err != nil {
-		t.Errorf("cannot decode COMMAND request: %v", err)
-		return nil, 2
-	}
-	for {
-		arg, ok, err := in.Next()
-		if err != nil {
-			t.Errorf("cannot decode COMMAND argument: %v", err)
+// decodeCommands returns the commands in a FORWARD or COMMAND request and their RESP version.
+// inTransaction is set for a transaction, and for a bundle of pipelined commands.
+func decodeCommands(t testing.TB, req *wire.Request) (commands [][]string, proto int, inTransaction bool) {
+	if req.Op == wire.OpCommand {
+		var in wire.CommandArgs
+		headErr := in.Decode(req.Body)
+		args, err := in.AppendAll(nil)
+		if err := cmp.Or(headErr, err); err != nil {
+			t.Errorf("cannot decode a COMMAND request: %v", err)
 		}
-		if !ok {
-			return args, int(in.RESPVersion)
-		}
-		args = append(args, string(arg))
+		return [][]string{resp.Words(args)}, int(in.RESPVersion), false
 	}
+	decoder := forward.Decoder{Commands: types.Table(), Users: auth.NewUsers(types.Table(), false)}
+	var r request.Request
+	proto, err := decoder.Decode(&r, req.Body)
+	if err != nil {
+		t.Errorf("cannot decode a FORWARD request: %v", err)
+	}
+	for _, cmd := range r.Commands {
+		commands = append(commands, resp.Words(cmd.Args))
+	}
+	return commands, proto, r.Form != request.Single
 }
 
-// command executes a COMMAND request, which contains either a single Redis command or a bundle of
+// firstCommand returns the arguments of the first command in a request.
+func firstCommand(t testing.TB, req *wire.Request) []string {
+	commands, _, _ := decodeCommands(t, req)
+	return commands[0]
+}
+
+// command executes a request that contains either a single Redis command or a bundle of
 // them, and returns the RESP reply. It also checks that the router flagged the request correctly as
 // a read or a write. f.mu must be held.
 func (f *fakeProxyClient) command(partition int, req *wire.Request) []byte {
-	_, proto := commandArgs(f.t, req)
-	commands, inTransaction := commandsOf(f.t, req)
+	commands, proto, inTransaction := decodeCommands(f.t, req)
 	var replies [][]byte
 	writes := slices.ContainsFunc(commands, func(args []string) bool { return !isRead(args) })
 	queries := strings.Fields("FT.SEARCH FT.AGGREGATE FT.HYBRID FT.TAGVALS FT.CURSOR FT.INFO")
-	isQuery := func(arg string) bool { return slices.Contains(queries, arg) }
-	// Search queries count as reads. Look at all the arguments, because the router wraps a query in
-	// VEGA AS, the command that runs another command on behalf of a user.
-	if len(commands) == 1 && slices.ContainsFunc(commands[0], isQuery) {
+	if len(commands) == 1 && slices.Contains(queries, commands[0][0]) {
 		writes = false
 	}
 	// Requests flagged with CommandJob are sent as writes even if they only read.
@@ -105,24 +110,6 @@ func (f *fakeProxyClient) spans(args []string) bool {
 		}
 	}
 	return false
-}
-
-// commandsOf returns the commands in a request. If the request is a VEGA EXEC transaction, it
-// returns the commands inside it and sets inTransaction.
-func commandsOf(t testing.TB, req *wire.Request) (commands [][]string, inTransaction bool) {
-	args, _ := commandArgs(t, req)
-	if len(args) < 3 || args[0] != "vega" || args[1] != "exec" {
-		return [][]string{args}, false
-	}
-	// The format is VEGA EXEC numkeys [key version]... [count argument...]... Skip the first three
-	// words and the watched keys, and then read one counted command at a time.
-	keys, _ := strconv.Atoi(args[2])
-	for args = args[3+2*keys:]; len(args) > 0; {
-		n, _ := strconv.Atoi(args[0])
-		commands = append(commands, args[1:1+n])
-		args = args[1+n:]
-	}
-	return commands, true
 }
 
 // execute runs a single Redis command against the fake's data. f.mu must be held.

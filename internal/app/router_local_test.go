@@ -171,9 +171,9 @@ func TestScan_ReturnsEachMatchingKeyOnce(t *testing.T) {
 	c.Want("-ERR syntax error", "SCAN 0 COUNT 0")
 	c.Want("-ERR value is not an integer or out of range", "SCAN 0 COUNT x")
 	c.Want("-ERR syntax error", "SCAN 0 MATCH")
-	// startOf(p) is the cursor for the start of partition p. The partitions are numbered 0 to 15,
-	// so this cursor is past the end.
-	c.Want([]any{"0", []any{}}, fmt.Sprintf("SCAN %d", startOf(16)))
+	// This is the cursor for the start of partition 16 (see request/cursor.go). The partitions are
+	// numbered 0 to 15, so it is past the end.
+	c.Want([]any{"0", []any{}}, fmt.Sprintf("SCAN %d", 1<<45|16<<19|1<<8))
 	c.Want(1000, "DBSIZE")
 	c.Send("KEYS user:*")
 	if keys := strings.Fields(strings.Trim(c.Next(), "[]")); len(keys) != 500 {

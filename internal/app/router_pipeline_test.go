@@ -208,8 +208,8 @@ func newBlocker() *blocker {
 func (b *blocker) install(f *fakeProxyClient, shouldBlock func(args []string) bool) {
 	f.before = func(ctx context.Context, _ int, req *wire.Request, _ *wire.Response) (bool, error) {
 		commands := [][]string{{req.Op.Name()}}
-		if req.Op == wire.OpCommand {
-			commands, _ = commandsOf(f.t, req)
+		if req.Op.HasCommands() {
+			commands, _, _ = decodeCommands(f.t, req)
 		}
 		if !slices.ContainsFunc(commands, shouldBlock) {
 			return false, nil

@@ -229,7 +229,7 @@ func testInfoKeyspace(t *testing.T, r *testRouter) {
 	}
 }
 
-// A router wraps scripts, transactions, searches and pipelines in envelopes such as VEGA AS. The
+// A router wraps scripts, transactions, searches and pipelines in FORWARD requests. The
 // node's statistics must name the commands that the client sent.
 func TestRouter_NodeCountsTheCommandsInsideEnvelopes(t *testing.T) {
 	t.Parallel()

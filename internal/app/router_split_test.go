@@ -12,8 +12,7 @@ import (
 
 // A router is a proxy that accepts Redis commands and forwards them to a cluster over VegaDB's
 // native binary protocol, whose replies carry a status. The router must translate each failure
-// status into an error code that Redis clients understand. Redirects in particular must not reach
-// the client, which is meant to talk only to the router.
+// status into an error code that Redis clients understand.
 func TestMultiKeyCommands_ClusterFailuresMapToRedisErrors(t *testing.T) {
 	f := newFakeProxyClient(t)
 	var status wire.Status
@@ -39,10 +38,6 @@ func TestMultiKeyCommands_ClusterFailuresMapToRedisErrors(t *testing.T) {
 		// Ordinary replies and errors pass through unchanged.
 		{wire.OK, "+fine\r\n", nil, "+fine"},
 		{wire.OK, "-ERR no\r\n", nil, "-ERR no"},
-		// A redirect would reveal a node's address, so it becomes an error that the client can
-		// retry.
-		{wire.OK, "-MOVED 1 10.0.0.1:8342\r\n", nil, "-TRYAGAIN the key's partition is moving; nothing was executed"},
-		{wire.OK, "-ASK 1 10.0.0.1:8342\r\n", nil, "-TRYAGAIN the key's partition is moving; nothing was executed"},
 		{wire.OK, "", nil, "-ERR the node's reply was empty"},
 		// A native status becomes the matching Redis error code, followed by the cluster's message.
 		{wire.Busy, "full", nil, "-BUSY full"},

@@ -134,16 +134,19 @@ func TestBundle_CombinesAlternatingReadsAndWrites(t *testing.T) {
 func TestBundle_RejectedReadsAreResentSeparately(t *testing.T) {
 	for reason, rejection := range map[string]wire.Response{
 		"an invalid read": {Status: wire.InvalidArgument},
-		"a split":         {Status: request.ErrOnePartition.Status, Body: []byte(request.ErrOnePartition.Text)},
+		"a split":         {Status: request.ErrOnePartition.Status, Result: wire.Result{Reason: wire.SeveralPartitions}},
 		"a large reply":   {Status: wire.TooLarge},
 		// In this reply the first read succeeds, and the second exceeds the size limit that the
 		// bundle shares.
-		"the output limit": {Body: []byte("*2\r\n$1\r\nv\r\n-" + command.ErrReplyLimit.Error() + "\r\n")},
+		"the output limit": {
+			Result: wire.Result{Reason: wire.ReplyLimit},
+			Body:   []byte("*2\r\n$1\r\nv\r\n-" + command.ErrReplyLimit.Error() + "\r\n"),
+		},
 	} {
 		f := newFakeProxyClient(t)
 		var rejected atomic.Int64
 		f.before = func(_ context.Context, _ int, req *wire.Request, reply *wire.Response) (bool, error) {
-			_, bundled := commandsOf(t, req)
+			_, _, bundled := decodeCommands(t, req)
 			if bundled {
 				rejected.Add(1)
 				*reply = rejection
@@ -188,7 +191,7 @@ func TestPipeline_HasNoHolesAfterAFailure(t *testing.T) {
 	for _, status := range []wire.Status{wire.UnknownOutcome, wire.Unavailable, wire.Timeout} {
 		f := newFakeProxyClient(t)
 		f.before = func(_ context.Context, _ int, req *wire.Request, reply *wire.Response) (bool, error) {
-			if args, _ := commandArgs(t, req); args[0] != "GETSET" {
+			if args := firstCommand(t, req); args[0] != "GETSET" {
 				return false, nil
 			}
 			reply.Status = status
@@ -217,8 +220,8 @@ func TestPipeline_HasNoHolesAfterAFailure(t *testing.T) {
 func TestPipeline_RejectedWritesAreResentSeparately(t *testing.T) {
 	f := newFakeProxyClient(t)
 	f.before = func(_ context.Context, _ int, req *wire.Request, reply *wire.Response) (bool, error) {
-		args, _ := commandArgs(t, req)
-		if slices.Contains(args, "APPEND") {
+		commands, _, _ := decodeCommands(t, req)
+		if slices.Contains(slices.Concat(commands...), "APPEND") {
 			reply.Status = wire.MemoryLimit
 			reply.Body = []byte("full")
 		}
@@ -261,7 +264,7 @@ func TestExec_ReturnsNilIfAWatchedPartitionHasNoLeader(t *testing.T) {
 		// WATCH reads the key's version, which succeeds with 7. The transaction itself finds the
 		// partition unavailable, and the nil reply tells the client to retry as it would after a
 		// conflict.
-		if args, _ := commandArgs(t, req); args[1] == "version" {
+		if args := firstCommand(t, req); args[1] == "version" {
 			reply.Body = []byte("*1\r\n$1\r\n7\r\n")
 		} else {
 			reply.Status = wire.Unavailable

@@ -27,7 +27,7 @@ import (
 
 // errOldCluster rejects a server whose cluster has not reached clusterversion.Oldest.
 var errOldCluster = errors.New("this router requires that all VegaDB nodes run release " +
-	clusterversion.OldestRelease + " or later; upgrade the nodes to that release first")
+	clusterversion.OldestRelease + " or later; " + clusterversion.SkipAdvice)
 
 // introduce runs on every new connection to a node, before any client request is sent on it. It
 // sends the router's ID and its current revision of the users, and records the node's latest users

@@ -62,7 +62,7 @@ func TestRules_AllowExactlyTheirCommandsOnEveryInterface(t *testing.T) {
 		if suite.Long {
 			bits = 9
 		}
-		alwaysAllowed := []string{"info", "multi", "exec", "eval", "vega|as", "vega|exec",
+		alwaysAllowed := []string{"info", "multi", "exec", "eval", "vega|exec",
 			"vega|commit", "auth", "hello", "quit", "reset"}
 		// User n is allowed the non-administrative commands whose ID has bit n/2 equal to n%2. For
 		// example, user 0 has the even IDs and user 1 the odd ones.

@@ -8,7 +8,8 @@ import (
 // ACL rules may name commands and categories that exist in Redis 8.8 or Valkey 9.1 but not in
 // VegaDB. Such rules are accepted and have no effect, so that ACL files written for those servers
 // can be loaded. Any other unknown name is an error, because it could be a typo in a rule that was
-// meant to forbid something.
+// meant to forbid something. The list also has vega|as, which stored users and ACL files of releases up
+// to 0.5.0 may name.
 
 const absentNames = `
 	@array @cms @cuckoo @tdigest @timeseries @topk @vectorset debug failover pfdebug pfselftest
@@ -20,7 +21,7 @@ const absentNames = `
 	cluster|delslots cluster|delslotsrange cluster|failover cluster|flushslot cluster|flushslots
 	cluster|forget cluster|getslotmigrations cluster|meet cluster|migrateslots cluster|migration
 	cluster|replicate cluster|reset cluster|saveconfig cluster|set-config-epoch cluster|setslot
-	cluster|syncslots`
+	cluster|syncslots vega|as`
 
 // absentModules lists the command prefixes of the modules bundled with Redis 8.
 const absentModules = "_ft cf cms ft search tdigest timeseries topk ts"

@@ -100,7 +100,7 @@ func (r rejection) denial(user string, spec *command.Spec, args [][]byte) *Denia
 // and the channels, in that order, and returns the first failure.
 func (s *selector) check(spec *command.Spec, args [][]byte, db int) rejection {
 	var keys command.KeyList
-	// VEGA EXEC and VEGA AS wrap other commands, whose keys are checked separately.
+	// VEGA EXEC and VEGA COMMIT wrap other commands, whose keys are checked separately.
 	if spec.Kind != command.KindEngine || spec.Parent == nil {
 		keys = spec.KeysOf(args)
 	}

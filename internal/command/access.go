@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"strings"
-
-	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
 // Access classifies a command by what it can affect. It determines which commands are written to
@@ -55,21 +53,6 @@ func (a Access) Changes() bool { return a != AccessRead && a != AccessInspect }
 // CheckedAs returns the command whose ACL rules apply to s. That is s itself unless
 // Spec.PermissionsOf is set.
 func (s *Spec) CheckedAs() *Spec { return cmp.Or(s.checkedAs, s) }
-
-// WrappedCommandIndex returns the index at which the wrapped command starts in the arguments of
-// VEGA AS, or 0 if the arguments are invalid. VEGA AS runs another command with a given user's
-// permissions. Its fourth argument is the number of further arguments that come before that
-// command.
-func WrappedCommandIndex(args [][]byte) int {
-	// A request starts with headerArgs fixed arguments, and the wrapped command has at least
-	// minWrapped.
-	const headerArgs, minWrapped = 4, 3
-	n, ok := resp.ParseInt(args[headerArgs-1])
-	if !ok || n < 0 || n > int64(len(args)-headerArgs-minWrapped) {
-		return 0
-	}
-	return headerArgs + int(n)
-}
 
 // redisCategories lists the ACL categories that are built into Redis, in Redis's order.
 const redisCategories = `keyspace read write set sortedset list hash string bitmap hyperloglog geo

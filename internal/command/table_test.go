@@ -112,26 +112,3 @@ func TestNewTable_RejectsAnInvalidType(t *testing.T) {
 		}
 	}
 }
-
-// VEGA AS is an internal command that runs another command under the given ACL rules. Because the
-// slices of key positions are shared between requests, finding the keys of a script wrapped in VEGA
-// AS must not shift the positions in place. Otherwise, the next plain EVAL would report the wrong
-// key.
-func TestKeysOf_WrappedScriptDoesNotAffectLaterScripts(t *testing.T) {
-	// In the first request, "rules 1 k" is a list of one word, and the wrapped command starts at
-	// "eval". The second is padded with arguments so that a shifted position would still be in
-	// range.
-	for _, line := range []string{"vega as rules 1 k eval source 1 key", "eval source 1 key other a b c d"} {
-		var args [][]byte
-		for _, arg := range strings.Fields(line) {
-			args = append(args, []byte(arg))
-		}
-		spec, err := theTable.Resolve(args)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if keys := spec.KeysOf(args); keys.Len() != 1 || string(keys.At(0)) != "key" {
-			t.Errorf(`KeysOf(%s) returned %d keys, starting with %q, want only "key"`, line, keys.Len(), keys.At(0))
-		}
-	}
-}

@@ -75,7 +75,6 @@ const (
 	TagFTTagValues
 
 	// Commands that are specific to VegaDB.
-	TagVegaAs
 	TagVegaCommit
 	TagVegaReplay
 	TagVegaVersion

@@ -339,7 +339,7 @@ func TestHighDatabases_AreHiddenFromOlderClients(t *testing.T) {
 	harness.WantReply(t, "FLUSH of database 16", old.Call(wire.OpFlush, 0, []byte{16}), wire.InvalidArgument, "")
 	c.Want("1", "GET high")
 
-	// An older router has stored the transaction's keys in database 0, so the SELECT must fail.
-	reply := old.RoundTrip(harness.Command(0, 2, "VEGA", "EXEC", "0", "2", "SELECT", "257", "1", "DBSIZE"))
+	// A transaction cannot select a database that does not exist.
+	reply := old.RoundTrip(harness.Command(0, 2, "VEGA", "EXEC", "0", "2", "SELECT", "300", "1", "DBSIZE"))
 	harness.WantReply(t, "a transaction", reply, wire.OK, "*2\r\n-ERR DB index is out of range\r\n:1\r\n")
 }

@@ -1,8 +1,6 @@
 package request
 
 import (
-	"strconv"
-
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -56,10 +54,3 @@ func (r *Request) AuthorizeIndex(prefixes []string) error {
 	}
 	return nil
 }
-
-// CursorReadID is the name of an option of FT.CURSOR READ, in which a proxy of release 0.4.0 passes
-// the equivalent of Options.ReadID.
-const CursorReadID = "READID"
-
-// FormatReadID returns the value of the CursorReadID option that is equivalent to an Options.ReadID.
-func FormatReadID(id uint64) string { return strconv.FormatUint(id, 16) }

@@ -107,7 +107,6 @@ func TestDatabases_LoweringTheSettingHidesNoKeys(t *testing.T) {
 				// An envelope names its databases without a SELECT command.
 				const missing = "-ERR database 16 is out of range..."
 				c.Want(missing, fmt.Sprintf("VEGA EXEC 0 3 SET %q v", database.AppendKey(nil, 16, []byte("k"))))
-				c.Want(missing, "VEGA AS RULES 2 user address SELECT 16 FT.CREATE i SCHEMA t TAG")
 				c.Want("+OK", "CONFIG SET databases 4096")
 				c.Want("-ERR CONFIG SET failed...", "CONFIG SET databases 4095")
 				c.Want("+OK", "SET k v")

@@ -13,7 +13,6 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/internal/auth/authtest"
 	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
@@ -73,11 +72,8 @@ func (r *retrier) send(sequence int, args ...string) string {
 }
 
 // keylessIncrements returns requests that increment keys with the given prefix without declaring
-// them. Besides plain EVAL, it uses the wrappers in which a proxy forwards a script: VEGA AS (on
-// behalf of a user) and VEGA EXEC (in a transaction).
-//
-// In VEGA AS, "rules 3" announces three values: the user's name, the client's address and the ACL
-// rules. In VEGA EXEC, "0 4" means no watched keys, followed by a command of four words.
+// them. In VEGA EXEC, which is a transaction, "0 4" means no watched keys, followed by a command of
+// four words.
 func keylessIncrements(prefix string) (requests [][]string) {
 	const incr = "return redis.call('INCR', ARGV[1])"
 	const random = "return redis.call('INCR', ARGV[1] .. math.random(1e9))"
@@ -86,7 +82,6 @@ func keylessIncrements(prefix string) (requests [][]string) {
 		requests = append(requests,
 			[]string{"EVAL", incr, "0", key + "eval"},
 			[]string{"EVAL", random, "0", key + "random"},
-			[]string{"VEGA", "AS", "rules", "3", "app", "-", authtest.Writer(""), "EVAL", incr, "0", key + "as"},
 			[]string{"VEGA", "EXEC", "0", "4", "EVAL", random, "0", key + "exec"})
 	}
 	return requests

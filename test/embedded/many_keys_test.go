@@ -116,7 +116,7 @@ func (k manyKeys) arguments(name string) []any {
 
 // withoutManyKeys lists the commands that do not need their own large request.
 var withoutManyKeys = []string{
-	"evalsha", "evalsha_ro", "fcall", "fcall_ro", "vega|as", // run like EVAL
+	"evalsha", "evalsha_ro", "fcall", "fcall_ro", // run like EVAL
 	"sort", "sort_ro", "georadius", "georadiusbymember", // take at most two keys
 	"migrate",                    // runs like a script and needs a second server
 	"ssubscribe", "sunsubscribe", // add or remove their channels one at a time

@@ -353,15 +353,15 @@ func TestClientPause_StopsNativeWritesAtNodesAndRouters(t *testing.T) {
 func TestHello_RejectsOnlyRoutersOfOldReleases(t *testing.T) {
 	t.Parallel()
 	addr := vegadbtest.Start(t).Addr()
-	// These are the feature bits that release 0.3.0 sends in its handshake.
-	const featuresOf030 = 0b1111111
+	// These are the feature bits that release 0.4.0 sends in its handshake.
+	const featuresOf040 = 0b111111111
 	for name, want := range map[string]wire.Status{"app": wire.OK, wire.RouterName: wire.UnsupportedVersion} {
 		conn, err := net.Dial("tcp", addr)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1, Features: featuresOf030, ClientName: name}
+		hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1, Features: featuresOf040, ClientName: name}
 		_, _ = conn.Write(hello.Append(nil)) // a failure shows up in the read below
 		// The status is the first byte after the preamble.
 		reply := make([]byte, wire.HelloPreamble+1)

@@ -16,7 +16,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/request/forward"
-	"github.com/prakashpandey/vegadb/internal/request/forward/legacy"
 	"github.com/prakashpandey/vegadb/internal/script"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
@@ -29,7 +28,7 @@ import (
 
 // controlTexts returns the errors and internal commands that proxies and nodes have ever reacted to.
 func controlTexts() []string {
-	texts := []string{"MOVED 1 10.0.0.1:8342", "ASK 1 10.0.0.1:8342", "ERR exec", "VEGA AS rules", "VEGA exec 0", "ERR READID"}
+	texts := []string{"MOVED 1 10.0.0.1:8342", "ASK 1 10.0.0.1:8342", "ERR exec", "VEGA exec 0"}
 	for _, err := range []error{
 		request.ErrNoScript, command.ErrReplyLimit, command.ErrWorkLimit, command.ErrBufferLimit, request.ErrOutOfMemory,
 		request.ErrKeyReserved, request.ErrHandover, request.ErrPushPending, request.ErrOnePartition, request.ErrTryAgain,
@@ -111,8 +110,7 @@ func newCall(form forward.Form, sequence uint64, lines ...string) *forward.Call 
 	return c
 }
 
-// The first attempt of each call is made in the format of release 0.4.0, and the second one after the
-// cluster has been upgraded.
+// The second attempt of each call is made after the cluster version has been raised.
 func TestForwarding_RetryAcrossAnUpgradeRunsOnce(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -124,24 +122,23 @@ func TestForwarding_RetryAcrossAnUpgradeRunsOnce(t *testing.T) {
 			newCall(forward.Transaction, 3, "INCR n", "GET n"),
 			newCall(forward.Bundle, 4, "INCR n", "INCR n"),
 		}
-		send := func(c *forward.Call, op wire.Op, body []byte) []byte {
+		send := func(c *forward.Call) []byte {
 			var req wire.Request
 			var reply wire.Response
 			c.SetHeader(&req)
-			req.Op = op
-			req.Body = body
+			req.Body = c.Encode()
 			if err := proxy.Forward(t.Context(), 0, &req, &reply); err != nil || reply.Status != wire.OK {
-				t.Fatalf("%v of call %d returned %v %q, %v", op, c.Key.Sequence, reply.Status, reply.Body, err)
+				t.Fatalf("call %d returned %v %q, %v", c.Key.Sequence, reply.Status, reply.Body, err)
 			}
 			return reply.Body
 		}
 		var replies [][]byte
 		for _, c := range calls {
-			replies = append(replies, send(c, wire.OpCommand, legacy.Encode(nil, c)))
+			replies = append(replies, send(c))
 		}
 		upgrade()
 		for i, c := range calls {
-			if got := send(c, wire.OpForward, c.Encode()); !bytes.Equal(got, replies[i]) {
+			if got := send(c); !bytes.Equal(got, replies[i]) {
 				t.Errorf("the retry of call %d returned %q, want %q", i+1, got, replies[i])
 			}
 		}
@@ -170,25 +167,6 @@ func TestForwarding_RetryLearnsWhetherItsScriptWasMissing(t *testing.T) {
 					t.Errorf("attempt %d of call %d returned %q for reason %d, %v; want NOSCRIPT for reason %d",
 						attempt+1, c.Key.Sequence, reply.Body, reply.Result.Reason, err, want)
 				}
-			}
-		}
-	})
-}
-
-// Only a proxy of release 0.4.0 can mark a bundle by spelling EXEC in lowercase.
-func TestTransaction_OfANativeClientIsAtomicHoweverItIsSpelled(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		cluster := startThreeNodes(t, 1)
-		// A bundle would be rejected, because its replies are too large.
-		value := strings.Repeat("x", 2*request.MaxBundleReplyBytes)
-		resptest.Dial(t, cluster.Addrs()[0]).Want("+OK", "SET", "a", value)
-		for _, addr := range []string{cluster.Addrs()[0], inprocess.StartRouter(t, cluster.Addrs()).Addr()} {
-			body := wire.AppendCommand(nil, 2, strings.Fields("vega exec 0 2 GET a 2 INCR n"))
-			var reply wire.Response
-			err := openProxyClient(t, []string{addr}).Forward(t.Context(), 0, &wire.Request{Op: wire.OpCommand, Body: body}, &reply)
-			if err != nil || !bytes.Contains(reply.Body, []byte(value)) {
-				t.Errorf("the transaction at %s returned %v %.80q, %v; want the value", addr, reply.Status, reply.Body, err)
 			}
 		}
 	})

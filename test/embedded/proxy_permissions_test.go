@@ -20,10 +20,8 @@ import (
 )
 
 // Each node has two ports. The client port (Addr) serves all keys like a single Redis server, and
-// the Redis Cluster port follows the rules of Redis Cluster. VEGA AS and VEGA EXEC are the wrappers
-// in which nodes forward commands: the first runs a command under the ACL rules that it carries,
-// and the second runs commands as a transaction. A client must not gain permissions by sending them
-// itself.
+// the Redis Cluster port follows the rules of Redis Cluster. VEGA EXEC runs commands as a
+// transaction. A client must not gain permissions by sending it.
 //
 // c.Want(reply, command) sends a command and checks its reply. In the expected reply, "+" marks a
 // status, "-" an error, and a trailing "..." a prefix. writeCertificate creates a self-signed
@@ -133,7 +131,6 @@ func TestPorts_EnforceAuthenticationPermissionsAndTLS(t *testing.T) {
 		{"viewer", `EVAL "return redis.call('GET', KEYS[1])" 1 shop:1`, "x"},
 		{"viewer", `EVAL "return redis.call('SET', KEYS[1], 'y')" 1 shop:1`, "-ERR ACL failure in script"},
 		{"viewer", `EVAL "return redis.call('SET', 'other', 'x')" 0`, "-ERR ACL failure in script"},
-		{"shop", `VEGA AS rules 3 app - "~* +@all" EVAL "return redis.call('GET', 'other')" 0`, "-ERR ACL failure in script"},
 		{"shop", "VEGA EXEC 0 3 SET other x", "-NOPERM"},
 	} {
 		reply := dial(node.Addr(), q.user).Do(q.command)

@@ -3,6 +3,7 @@
 package embedded
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,7 +11,10 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request/forward"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/vegadbtest"
@@ -161,10 +165,6 @@ func TestSearchCursor_BelongsToItsUserAndExpires(t *testing.T) {
 
 		next = expectPage(admin, exportItems+" MAXIDLE 500", "b0/0", "b1/1")
 		expectAll(dialRESP3(t, addr, "AUTH open any"), next, "Cursor not found")
-		// Naming the owner in VEGA AS, which forwards a command on a user's behalf, must not give
-		// access to the cursor.
-		expectAll(admin, "ACL SETUSER app +vega|as", "OK")
-		expectAll(logInAsApp(t, node), "VEGA AS RULES 2 default 127.0.0.1:1 SELECT 0 "+next, "Cursor not found")
 		time.Sleep(600 * time.Millisecond) // simulated time
 		expectAll(admin, next, "Cursor not found")
 	})
@@ -203,16 +203,32 @@ func TestSearchCursor_ExportsMoreThanItsLimitsAndSkipsNoRows(t *testing.T) {
 		// Nine rows of 500 KB are too large for one reply. The failed read must not advance the
 		// cursor.
 		expectAll(c, next+" COUNT 9", "~-limit")
-		// Discard this page, as if the reply had been lost on its way to a router. Retrying with
-		// the same READID must return the page again.
-		readPage(c, next+" READID lost")
-		for next += " READID lost"; next != ""; {
+		// Discard this page, as if the reply had been lost on its way to a router. A retry with the
+		// same read ID must return the page again.
+		proxy := openProxyClient(t, []string{node.Addr()})
+		var replies [2]wire.Response
+		for i := range replies {
+			call := newCall(forward.Single, 0, next)
+			call.Key = forward.Key{}
+			call.ReadID = 1
+			call.Caller.User = auth.Everybody()
+			var req wire.Request
+			call.SetHeader(&req)
+			req.Body = call.Encode()
+			if err := proxy.Forward(t.Context(), 0, &req, &replies[i]); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if !bytes.Equal(replies[0].Body, replies[1].Body) || len(replies[0].Body) < 1_000_000 {
+			t.Fatalf("a read returned %.80q and its retry %.80q, want the same two rows", replies[0].Body, replies[1].Body)
+		}
+		for next != "" {
 			var page []string
 			page, next = readPage(c, next)
 			rows = append(rows, page...)
 		}
-		if len(rows) != 20 {
-			t.Errorf("the export has %d rows, want 20", len(rows))
+		if len(rows) != 18 {
+			t.Errorf("the other pages have %d rows, want 18", len(rows))
 		}
 	})
 }

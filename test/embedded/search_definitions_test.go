@@ -243,7 +243,6 @@ func TestDefinitions_RequirePermissionToReadTheWholePrefix(t *testing.T) {
 			"FT.DROPINDEX wide", "~NOPERM",
 			"FT.SEARCH wide *", "~NOPERM", "FT.AGGREGATE wide *", "~NOPERM", "FT.INFO wide", "~NOPERM",
 			"FT.SEARCH idx *", "~total_results 0", "FT.DROPINDEX idx DD", "~NOPERM", "FT.DROPINDEX own DD", "OK",
-			"VEGA AS RULES 2 a b SELECT 1 FT._LIST", "~NOPERM",
 		)
 	})
 }

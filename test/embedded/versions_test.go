@@ -6,7 +6,6 @@ import (
 	"context"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -15,12 +14,10 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/node"
-	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
-	"github.com/prakashpandey/vegadb/internal/tools/loader"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -88,37 +85,17 @@ func TestUpgrade_RaisesTheVersionAndReplaysEntriesOfBothVersions(t *testing.T) {
 		if got := versionOf(t, cluster); got != int(clusterversion.Oldest) {
 			t.Fatalf("before the upgrade, the cluster version is %d, want %d", got, clusterversion.Oldest)
 		}
-		// These payloads test command.FixPayloads. The set's header counts two members instead of one.
-		miscounted := rdb.Seal([]byte("\x14\x0a\x0a\x00\x00\x00\x02\x00\x81a\x02\xff"), 11)
-		c := resptest.Dial(t, cluster.Addrs()[1])
-		c.Want("1-0", "XADD s 1-0 f", strings.Repeat("x", 16378), "status", "ok")
-		long := []byte(c.Words("DUMP s"))
-		short := rdb.WithForm(long, rdb.ShortForm)
-		c.Want("+OK", "RESTORE old 0", miscounted)
-		c.Want("+OK", "RESTORE long 0", long)
-		empty := rdb.Dump(&rdb.Value{Type: rdb.Set})
-		c.Want("+OK", "RESTORE new 0", empty)
-		c.Want(resptest.Contains("needs cluster version 5"), "RESTORE short 0", short)
-		db := inprocess.Open(t, client.Options{Addresses: cluster.Addrs()})
-		records := []loader.Record{{Key: []byte("loaded"), Value: short, Typed: true}}
-		if err := loader.StoreIn(db, false)(t.Context(), records, func(_ int, err error) { t.Error(err) }); err != nil {
-			t.Fatal(err)
-		}
-		c.Want(resptest.Contains("Invalid stream ID"), "XADD padded 02 f v") // command.FixPaddedStreamIDs
+		// A transaction across partitions logs its steps as calls, which carry a version after the
+		// upgrade.
+		const writes = "EVAL \"for i = 1, 8 do redis.call('RPUSH', 'from', i) redis.call('RPOPLPUSH', 'from', i) end return 1\" 0"
+		resptest.Dial(t, cluster.Addrs()[1]).Want(1, writes)
 		upgrade()
-		c = resptest.Dial(t, cluster.Addrs()[1])
-		c.Want("1-0", "XADD padded 01 f v")
-		c.Want(resptest.Contains("Bad data format"), "RESTORE new 0", miscounted)
-		c.Want(resptest.Contains("Bad data format"), "RESTORE old 0", empty, "REPLACE")
-		c.Want("+OK", "RESTORE short 0", short)
+		resptest.Dial(t, cluster.Addrs()[1]).Want(1, writes)
 
 		for i := range cluster.Nodes() {
 			restartNode(t, cluster, i) // replays entries from both versions
 			c := resptest.Dial(t, cluster.Addrs()[i])
-			expectEach(c, "VEGA CONSISTENCY LOCAL", "+OK", "SCARD old", ":1", "EXISTS new", ":0", "XRANGE padded - +", "1-0")
-			for _, key := range []string{"long", "loaded", "short"} {
-				c.Want(string(short), "DUMP", key)
-			}
+			expectEach(c, "VEGA CONSISTENCY LOCAL", "+OK", "EXISTS from", ":0", "LLEN 1", ":2", "LLEN 8", ":2")
 		}
 	})
 }

@@ -217,9 +217,8 @@ func (t *Transport) checkHello(h hello) *RejectedError {
 	switch {
 	case h.highest < clusterversion.Oldest:
 		return reject(WrongVersion,
-			"the connecting node runs a release older than %[1]s, which cannot share a cluster with the "+
-				"node it dialed; upgrade every node to %[1]s first, or stop all nodes and upgrade them together",
-			clusterversion.OldestRelease)
+			"the connecting node runs a release older than %s, which cannot share a cluster with the "+
+				"node it dialed; %s", clusterversion.OldestRelease, clusterversion.SkipAdvice)
 	case h.highest < t.oldest():
 		return reject(WrongVersion,
 			"the connecting node supports peer protocol versions %d to %d, but the cluster requires "+
@@ -228,8 +227,8 @@ func (t *Transport) checkHello(h hello) *RejectedError {
 	case h.lowest > t.newest():
 		return reject(WrongVersion,
 			"the connecting node supports peer protocol versions %d to %d, but the node it dialed supports "+
-				"only %d to %d; upgrade the older node first, using an intermediate release",
-			h.lowest, h.highest, t.oldest(), t.newest())
+				"only %d to %d; %s",
+			h.lowest, h.highest, t.oldest(), t.newest(), clusterversion.SkipAdvice)
 	case h.from.IsZero() || !servesPurpose:
 		return reject(BadRequest, "the hello has no node ID or an unsupported purpose")
 	// The boot ID is chosen at random when a process starts, so it distinguishes this process from

@@ -52,8 +52,9 @@ type RejectedError struct {
 
 func (e *RejectedError) Error() string {
 	text := fmt.Sprintf("%s rejected the connection (%s): %s", e.Addr, e.Code, e.Text)
-	if e.Code == WrongVersion { // an older node cannot know which release it needs
-		text += " (this build needs peers of release " + clusterversion.OldestRelease + " or later)"
+	if e.Code == WrongVersion { // an older node cannot know which release this one needs
+		text += " (this build needs peers of release " + clusterversion.OldestRelease +
+			" or later; if a peer is older, " + clusterversion.SkipAdvice + ")"
 	}
 	return text
 }

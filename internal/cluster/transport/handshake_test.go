@@ -38,9 +38,9 @@ func TestHandshake_EveryRejectionIncludesItsReason(t *testing.T) {
 		text   string
 	}{
 		"a version from the future": {func(h *hello) { h.lowest, h.highest = clusterversion.Newest+1, 99 },
-			WrongVersion, "upgrade the older node first"},
-		"a version that is too old": {func(h *hello) { h.lowest, h.highest = 1, 2 }, WrongVersion,
-			"upgrade every node to 0.4.0 first"},
+			WrongVersion, "stop all nodes and routers"},
+		"a version that is too old": {func(h *hello) { h.lowest, h.highest = 3, 4 }, WrongVersion,
+			"stop all nodes and routers"},
 		"no node ID":                   {func(h *hello) { h.from = ring.NodeID{} }, BadRequest, "node ID"},
 		"an unknown purpose":           {func(h *hello) { h.purpose = 9 }, BadRequest, "purpose"},
 		"frames without a receiver ID": {func(h *hello) { h.to = ring.NodeID{} }, BadRequest, "expected"},
@@ -503,7 +503,7 @@ func TestHandshake_NodeBelowTheAgreedVersionIsAskedToUpgrade(t *testing.T) {
 	// support.
 	newer.Send(older.id, []byte("hello"))
 	suite.Eventually(t, "the newer node's hello to be rejected", func() bool {
-		return strings.Contains(newer.peerStats(older.id).LastError, "upgrade the older node first")
+		return strings.Contains(newer.peerStats(older.id).LastError, "stop all nodes and routers")
 	})
 	if older.all() != "" || newer.all() != "" {
 		t.Errorf("the Handlers were called despite the version mismatch:\n%s\n%s", older.all(), newer.all())

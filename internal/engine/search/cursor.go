@@ -150,7 +150,7 @@ func (c *search) parseCursor() (isDelete bool, err error) {
 	a.Next("the index")
 	r := cursorRequest{owner: c.cursorOwner(), key: rand.Text()}
 	if id := c.command.ReadID; id != 0 {
-		r.key = request.FormatReadID(id)
+		r.key = strconv.FormatUint(id, 16)
 	}
 	r.id, err = strconv.ParseUint(a.Next("the cursor"), 10, 64)
 	if err != nil {
@@ -164,8 +164,6 @@ func (c *search) parseCursor() (isDelete bool, err error) {
 			// redis-py may send this option. As in Redis, it is ignored, and only the MAXIDLE of
 			// FT.AGGREGATE applies.
 			a.Int(option, 0, math.MaxInt32)
-		case request.CursorReadID:
-			r.key = fmt.Sprintf("%.64s", a.Next(option))
 		default:
 			a.Failf("Unknown argument `%.100s`", option)
 		}

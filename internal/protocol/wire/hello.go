@@ -57,8 +57,7 @@ const (
 	// FeatureForward means that the server supports OpForward.
 	FeatureForward Features = 1 << 9
 	// FeatureScriptResults means that the reply to a script may be a KindResult frame, which states
-	// whether the script ran. A server sends such frames only from cluster version 5, so a client
-	// that has received one can expect them from every node.
+	// whether the script ran.
 	FeatureScriptResults Features = 1 << 10
 	// FeatureHighDatabases means that the client understands the keys and counts of the databases
 	// from 16 upward, and that the server supports FlagLowDatabases.

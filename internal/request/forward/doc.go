@@ -6,18 +6,17 @@
 // effect, and why not. Keys, values and replies are only carried along, so nothing that a user
 // stores or that a script returns can change how a request is forwarded.
 //
-// A call reaches a node in one of three ways, and the node's engine sees the same request.Request in
+// A call reaches a node in one of two ways, and the node's engine sees the same request.Request in
 // each case:
 //
 //	on this node      Call.Fill ──────────────────────────────────────────▶ engine
 //	on another node   Call.Encode ──── FORWARD ───▶ Decoder.Decode ───────▶ engine
-//	on release 0.4.0  legacy.Encode ── COMMAND ───▶ request.Request.Unwrap ▶ engine
 //
 // # Format
 //
-// FORWARD is an operation of the native protocol, and is used from cluster version 5. Each call is
-// one frame with its own ID, so one write to a socket can hold the calls of many clients for many
-// partitions, and the results return in any order. The frame's header holds whatever may differ
+// FORWARD is an operation of the native protocol. Each call is one frame with its own ID, so one
+// write to a socket can hold the calls of many clients for many partitions,
+// and the results return in any order. The frame's header holds whatever may differ
 // between the attempts of a call, such as its idempotency key, predecessor and deadline (see
 // wire.Request). The body stays the same. It starts with a fixed-size head that holds all counts:
 //

@@ -14,7 +14,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/request/forward"
-	"github.com/prakashpandey/vegadb/internal/request/forward/legacy"
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
@@ -63,14 +62,14 @@ func describe(r *request.Request) string {
 }
 
 // The engine must not be able to tell how a call has reached it.
-func TestCall_BecomesTheSameRequestLocallyRemotelyAndAtAnOldNode(t *testing.T) {
+func TestCall_BecomesTheSameRequestLocallyAndRemotely(t *testing.T) {
 	users := auth.NewUsers(types.Table(), false)
 	decoder := forward.Decoder{Commands: types.Table(), Users: users}
 	property.Check(t, func(t *rapid.T) {
 		c := drawCall(t, users)
 		var header wire.Request
 		c.SetHeader(&header)
-		var local, remote, old request.Request
+		var local, remote request.Request
 		c.Fill(&local, &header)
 
 		remote.SetFrame(&header)
@@ -81,20 +80,6 @@ func TestCall_BecomesTheSameRequestLocallyRemotelyAndAtAnOldNode(t *testing.T) {
 		}
 		if remote.Database != c.Caller.Database || remote.NoTouch != c.Caller.NoTouch {
 			t.Fatalf("decoded database %d and no-touch %v, want %+v", remote.Database, remote.NoTouch, c.Caller)
-		}
-
-		var body wire.CommandArgs
-		_ = body.Decode(legacy.Encode(nil, c))
-		args, _ := body.AppendAll(nil)
-		spec, _ := types.Table().Resolve(args)
-		old.SetFrame(&header)
-		old.Commands = []request.Command{{Spec: spec, Args: args}}
-		if !spec.IsScript() {
-			err = old.Unwrap(types.Table(), users)
-			old.Bundled = legacy.MarksBundle(spec, args)
-		}
-		if err != nil || describe(&old) != describe(&local) {
-			t.Fatalf("an old node decoded %s, %v; want %s", describe(&old), err, describe(&local))
 		}
 	})
 }
@@ -138,38 +123,6 @@ func FuzzDecode(f *testing.F) {
 			t.Errorf("CountItems = %d for a body of %d bytes", items, len(data))
 		}
 	})
-}
-
-func TestInterpret_FindsTheConditionsInTheReplyOfAnOldNode(t *testing.T) {
-	const limit = "ERR the values exceed output-limit: request fewer keys at once"
-	bundle := forward.Call{Form: forward.Bundle, Options: forward.Options{ReadOnly: true}}
-	bundle.Add(nil, commandsOf("GET a", "GET b"))
-	scripts := forward.Call{Form: forward.Bundle}
-	scripts.Add(nil, commandsOf("EVAL_RO return 1 a", "GET b"))
-	writes := forward.Call{Form: forward.Bundle}
-	writes.Add(nil, commandsOf("INCR a", "GET b"))
-	script := forward.Call{Options: forward.Options{WantsScriptCalls: true, WantsUsedKeys: true}}
-	script.Add(nil, commandsOf("EVALSHA digest 0"))
-	for _, tc := range []struct {
-		call   *forward.Call
-		status wire.Status
-		body   string
-		want   wire.Result
-	}{
-		{&bundle, wire.OK, "*2\r\n:1\r\n-" + limit + "\r\n", wire.Result{Reason: wire.ReplyLimit}},
-		{&bundle, wire.OK, fmt.Sprintf("*2\r\n:1\r\n$%d\r\n-%s\r\n", len(limit)+1, limit), wire.Result{}},
-		{&bundle, wire.OK, "-ERR no\r\n", wire.Result{Effect: wire.NotExecuted}},
-		{&scripts, wire.OK, "-" + limit + "\r\n", wire.Result{Effect: wire.NotExecuted}},
-		{&writes, wire.OK, "-ERR no\r\n", wire.Result{}},
-		{&bundle, wire.Busy, string(request.ErrHandover), wire.Result{Reason: wire.Handover}},
-		{&script, wire.OK, "-NOSCRIPT no\r\n", wire.Result{Reason: wire.MissingScript}},
-		{&script, wire.OK, ":1\r\n$1\r\nx\r\n*-1\r\n", wire.Result{ScriptCallBytes: 7, UsedKeyBytes: 5}},
-	} {
-		reply := wire.Response{Status: tc.status, Body: []byte(tc.body)}
-		if legacy.Interpret(tc.call, &reply); reply.Result != tc.want {
-			t.Errorf("Interpret(%q) = %+v, want %+v", tc.body, reply.Result, tc.want)
-		}
-	}
 }
 
 // A version check reveals whether a key has changed, so the sender must be allowed to see the key.

@@ -8,7 +8,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/request/forward"
-	"github.com/prakashpandey/vegadb/internal/request/forward/legacy"
 	"github.com/prakashpandey/vegadb/internal/retry"
 	"github.com/prakashpandey/vegadb/internal/server/proxy/pipeline"
 )
@@ -18,12 +17,9 @@ import (
 // owns the action's state until it posts the call.
 type call struct {
 	pipeline.Call
-	conn   *ConnBackend
-	action pipeline.ActionKind // the latest action
-	// isLegacy is set if the call uses the format of release 0.4.0. The format is chosen once, because
-	// a reply that was stored for one attempt must make sense to the next.
-	isLegacy bool
-	isNative bool // the client speaks the native protocol
+	conn     *ConnBackend
+	action   pipeline.ActionKind // the latest action
+	isNative bool                // the client speaks the native protocol
 	// work executes the delegated call of a native client. It sets reply, or returns an error.
 	work func(ctx context.Context, f *call) error
 
@@ -63,7 +59,6 @@ func (c *ConnBackend) newCall() *call {
 	f := callPool.Get().(*call)
 	f.conn = c
 	f.Caller.Address = c.address
-	f.isLegacy = !c.cluster.supportsForward()
 	return f
 }
 
@@ -162,10 +157,6 @@ func (f *call) setResult() {
 			r.Effect = wire.MaybeExecuted
 		}
 		return
-	}
-	// A native client can send commands too, but its other requests have nothing to interpret.
-	if f.req.Op == wire.OpCommand {
-		legacy.Interpret(&f.Call.Call, &f.reply)
 	}
 	r.Set(&f.reply)
 	// A fresh session is rejected only if this server is wrong about the cluster's clock.

@@ -9,7 +9,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/request/forward"
-	"github.com/prakashpandey/vegadb/internal/request/forward/legacy"
 )
 
 // This file turns the final result of a call into the replies to its members.
@@ -49,11 +48,6 @@ func (f *call) setNativeReply() {
 	setReply(out.W, f.redact(f.reply.Body))
 	out.Head = f.reply
 	out.Head.Body = nil
-	// A client may rely on the reason to resend a script, so do not pass on one that was only
-	// guessed from the reply of an older node.
-	if f.req.Op == wire.OpCommand {
-		out.Head.Result.Reason = wire.NoReason
-	}
 }
 
 // setReplies writes the reply to each member of a RESP client's call. If the call failed, they all
@@ -135,8 +129,6 @@ func (f *call) replyInRESP() []byte {
 	switch {
 	case r.Status == wire.OK && len(r.Reply) == 0:
 		err = errEmptyReply
-	case r.Status == wire.OK && f.isLegacy:
-		return legacy.ClientReply(&f.Call.Call, r.Reply)
 	case r.Status == wire.OK:
 		return r.Reply
 	case f.Delegated && f.err != nil:

@@ -145,8 +145,7 @@ func (s *source) peek() (state uint32) {
 		return sourceIdle
 	}
 	// The leader has found an element, or has rejected the peek. In the latter case, the attempt
-	// either reports the same error or takes the place of the peek, which release 0.4.0 does not
-	// support.
+	// either reports the same error or takes the place of the peek.
 	return sourceReady
 }
 

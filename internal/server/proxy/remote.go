@@ -5,7 +5,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/request/forward/legacy"
 	"github.com/prakashpandey/vegadb/internal/retry"
 	"github.com/prakashpandey/vegadb/internal/server/proxy/pipeline"
 )
@@ -31,12 +30,6 @@ func (f *call) send() {
 
 // encodeBody sets the operation and body of the call's frame.
 func (f *call) encodeBody() {
-	if f.isLegacy {
-		f.body = legacy.Encode(f.body, &f.Call.Call)
-		f.req.Op = wire.OpCommand
-		f.req.Body = f.body
-		return
-	}
 	f.req.Op = wire.OpForward
 	f.req.Body = f.Encode()
 }

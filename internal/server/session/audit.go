@@ -35,7 +35,7 @@ func (l *Login) AuditOperation(name, subject string) {
 	}
 }
 
-// logAudit writes an audit line. If a node or router forwarded the request with VEGA AS, claimed
+// logAudit writes an audit line. If a node or router forwarded the request, claimed
 // identifies the original client; otherwise it is nil. logAudit is safe for concurrent use.
 func (l *Login) logAudit(name, subject string, claimed *request.Origin) {
 	shared := l.session.Shared
@@ -47,7 +47,7 @@ func (l *Login) logAudit(name, subject string, claimed *request.Origin) {
 	user, remote := l.sender()
 	if claimed == nil {
 		attrs = append(attrs, "user", user, "remote", remote)
-	} else { // any administrator can send VEGA AS, so log the sender too
+	} else { // any administrator can send FORWARD, so log the sender too
 		attrs = append(attrs, "user", auditText(claimed.User), "remote", auditText(claimed.Address),
 			"via_user", user, "via", remote)
 	}
