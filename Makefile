@@ -11,7 +11,7 @@ COMMIT      := $(shell test -z "$$(git status --porcelain 2>/dev/null)" && git r
 STAMP       ?= -X github.com/prakashpandey/vegadb/internal/base/version.commit=$(COMMIT)
 PGO         ?= packaging/vega-server.pgo
 TIME        ?= 30s
-FROM        ?= 1f031e249
+FROM        ?= c19f1b398
 PREFIX      ?= /usr/local
 ARGS        ?=
 RUN         ?= .
@@ -256,7 +256,7 @@ test-large: ## Restart, pause, replace, grow and back up three 3 GiB nodes under
 .PHONY: test-upgrade
 test-upgrade: ## Test a rolling upgrade from commit FROM, first with crashes, new commands
 ## and a rollback, and then by following docs/upgrade.md.
-## Example: FROM=1f031e249. Requires Linux, root and iproute2.
+## Example: FROM=c19f1b398. Requires Linux, root and iproute2.
 	@dir="$$(mktemp -d)"; trap 'rm -rf "$$dir"' EXIT; \
 	git archive --output "$$dir/source.tar" $(FROM) && tar -xf "$$dir/source.tar" -C "$$dir" && \
 	(cd "$$dir" && CGO_ENABLED=0 $(GO) build -o . ./cmd/vega-server ./cmd/vega-client ./cmd/vega-router) && \

@@ -231,9 +231,6 @@ func (c *Client) doNatively(
 	if err := c.do(ctx, cl); err != nil {
 		return nil, err
 	}
-	if _, hasResult := cl.Result(); isScript(name) {
-		c.hasScriptResults.Store(hasResult)
-	}
 	reply, rest := goValue(cl.Dst)
 	if rest == nil {
 		return nil, c.malformed(cl, resp.ErrMalformed)

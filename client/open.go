@@ -19,14 +19,12 @@ import (
 type Client struct {
 	rawHandle
 	historyHandle
-	nodes    *nodeclient.Client
-	opts     Options
-	prefix   string          // key prefix for Options.Database
-	idle     chan *redisConn // idle Redis protocol connections for Do to reuse
-	idleKeys keySet          // keys whose last blocking call received no element
-	// hasScriptResults is set if the latest reply to a script stated whether the script ran.
-	hasScriptResults atomic.Bool
-	requireChecks    sync.Map // maps each keyVersion to the function that was passed to OnRequire
+	nodes         *nodeclient.Client
+	opts          Options
+	prefix        string          // key prefix for Options.Database
+	idle          chan *redisConn // idle Redis protocol connections for Do to reuse
+	idleKeys      keySet          // keys whose last blocking call received no element
+	requireChecks sync.Map        // maps each keyVersion to the function that was passed to OnRequire
 
 	watchPolls atomic.Int64  // number of goroutines that are polling for a Watcher
 	largePages chan struct{} // semaphore for Watcher.requestLargePage

@@ -37,8 +37,7 @@ func (s *Script) Hash() string { return s.hash }
 //
 // Run normally sends only the script's hash, and sends the source if the server does not have the
 // script. The user must therefore have permission to run both EVALSHA and EVAL. The script runs at
-// most once, even if it returns a NOSCRIPT error itself. A server that cannot report the difference
-// always receives the source; this is the case until all nodes run release 0.5.0 or later.
+// most once, even if it returns a NOSCRIPT error itself.
 //
 // A script that fails keeps the writes that it made before the failure. See [Error.Effect].
 func (s *Script) Run(ctx context.Context, c *Client, keys []string, args ...any) (any, error) {
@@ -58,11 +57,9 @@ func (s *Script) run(ctx context.Context, c *Client, suffix string, keys []strin
 		all = append(all, key)
 	}
 	all = append(all, args...)
-	if c.hasScriptResults.Load() {
-		reply, err := c.Do(ctx, "EVALSHA"+suffix, all...)
-		if e, ok := errors.AsType[*Error](err); !ok || !e.missingScript {
-			return reply, err
-		}
+	reply, err := c.Do(ctx, "EVALSHA"+suffix, all...)
+	if e, ok := errors.AsType[*Error](err); !ok || !e.missingScript {
+		return reply, err
 	}
 	all[0] = s.source
 	return c.Do(ctx, "EVAL"+suffix, all...)

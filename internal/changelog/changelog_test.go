@@ -281,7 +281,7 @@ var samplePage = Page{After: 4, Last: 9, Changed: 2, Passed: BatchID{2, 6},
 	}}
 
 func TestRecord_RoundTripsHighDatabases(t *testing.T) {
-	want := Page{Last: 1, Records: []Record{{Index: 1, Ops: []byte{}, HighDatabases: true, Flushed: database.SetOf(3, 257)}}}
+	want := Page{Last: 1, Records: []Record{{Index: 1, Ops: []byte{}, Flushed: database.SetOf(3, 257)}}}
 	if got, err := DecodePage(want.Append(nil)); err != nil || !reflect.DeepEqual(got.Records, want.Records) {
 		t.Errorf("DecodePage() = %+v, %v, want %+v", got, err, want)
 	}

@@ -63,7 +63,7 @@ func (c *Commit) Once(s Session, reply []byte) {
 	SetOnce(c.entry)
 	c.count++
 	// MayBeFollowed must be able to read an error.
-	if CompressesReply(len(reply)) && reply[0] != '-' && VersionOf(c.entry) >= clusterversion.V5 {
+	if CompressesReply(len(reply)) && reply[0] != '-' {
 		size := compression.EncodeBufferLen(len(reply))
 		buffer := buffers.Get(size)[:size]
 		defer buffers.Put(buffer)

@@ -54,8 +54,7 @@ const (
 	FixPackedSortedSets = Fix(clusterversion.V4)
 	// FixPayloads makes RESTORE read payloads in rdb.ShortForm, and reject payloads that contradict
 	// themselves or are empty. Previously, it could silently store a different value. Below this
-	// version, DUMP returns rdb.LongForm, and new requests in rdb.ShortForm are rejected before they
-	// are logged.
+	// version, DUMP returns rdb.LongForm.
 	FixPayloads = Fix(clusterversion.V5)
 	// FixWatchLimit leaves the limit on watches to the leader, which ends only idle ones. Previously,
 	// a partition's 4,097th watch replaced the one that was due to expire first, even if it was in use.

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
-	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
@@ -17,20 +16,21 @@ import (
 // named command. A node must never log an op, command or option that an older replica could not
 // apply.
 
-// Every op and op flag added after release 0.1.0 must be listed in newerOps with the cluster
+// Every op and op flag added after release 0.5.0 must be listed in newerOps with the cluster
 // version that introduced it. Otherwise, it could be written to the log while older nodes are
 // unable to apply it.
-func TestOps_AddedAfterRelease010HaveAClusterVersion(t *testing.T) {
+func TestOps_AddedAfterRelease050HaveAClusterVersion(t *testing.T) {
 	// originalFlags maps each op code to the bit mask of the flags that it supported in release
-	// 0.1.0, whereas formats describes the current ops. Never change this table.
+	// 0.5.0, whereas formats describes the current ops. Update this table only when Oldest is raised.
 	originalFlags := map[int]OpFlags{
-		1: 0x3f, 2: 0x54, 3: 0x20, 4: 0, 5: 0x1f, 6: 0x10, 7: 0, 8: 0x1f, 9: 0x20, 10: 0x04, 11: 0,
-		12: 0, 13: 0x20, 14: 0x03, 15: 0x01, 16: 0xff, 17: 0, 18: 0, 19: 0x20, 20: 0, 21: 0, 22: 0,
+		1: 0x3f, 2: 0x54, 3: 0x20, 4: 0, 5: 0x1f, 6: 0x10, 7: 0, 8: 0x1f, 9: 0x20, 10: 0x04, 11: 0x01,
+		12: 0, 13: 0x20, 14: 0x07, 15: 0x03, 16: 0xff, 17: 0, 18: 0, 19: 0x20, 20: 0, 21: 0x01, 22: 0,
+		23: 0, 24: 0, 25: 0, 26: 0, 27: 0,
 	}
 	for code := 1; code < len(formats); code++ {
 		flags, known := originalFlags[code]
 		for _, newer := range newerOps {
-			if int(newer.code) != code || newer.introduced <= clusterversion.V1 {
+			if int(newer.code) != code || newer.introduced <= clusterversion.Oldest {
 				continue
 			}
 			flags |= newer.flags
@@ -48,11 +48,10 @@ func TestOps_AddedAfterRelease010HaveAClusterVersion(t *testing.T) {
 	}
 }
 
-// newV5Table returns a command table in which a made-up data type, a command (T.MOVE) and a command
-// option (LOUD) were all introduced in cluster version 5.
-func newV5Table(t *testing.T) *Table {
-	// mark implements T.MARK key value [QUIET] [LOUD], where LOUD is the option that version 5
-	// added.
+// newTableOf returns a command table in which a made-up data type, a command (T.MOVE) and a command
+// option (LOUD) were all introduced in cluster version v.
+func newTableOf(t *testing.T, v clusterversion.Version) *Table {
+	// mark implements T.MARK key value [QUIET] [LOUD].
 	mark := func(c *Call) {
 		value := c.Args[2]
 		for _, arg := range c.Args[3:] {
@@ -68,9 +67,9 @@ func newV5Table(t *testing.T) *Table {
 		c.W.OK()
 	}
 	move := func(c *Call) { c.Move(c.Args[1], c.Args[2], 0); c.W.OK() }
-	loud := map[string]clusterversion.Version{"LOUD": clusterversion.V5}
+	loud := map[string]clusterversion.Version{"LOUD": v}
 	typ := completeType("t.size")
-	typ.Introduced = clusterversion.V5
+	typ.Introduced = v
 	typ.Commands = append(typ.Commands, InGroup("things", []*Spec{
 		{
 			Name: "t.mark", Flags: FlagWrite, KeyFlags: "OW", Syntax: "key value [QUIET] [LOUD]",
@@ -79,7 +78,7 @@ func newV5Table(t *testing.T) *Table {
 		{Name: "t.plain", Like: "t.mark", Syntax: "key value [LOUD]"},
 		{
 			Name: "t.move", Flags: FlagWrite, KeyFlags: "RW", LastKey: 2, Syntax: "key key",
-			Do: move, Introduced: clusterversion.V5,
+			Do: move, Introduced: v,
 		},
 	})...)
 	table, err := NewTable([]*Type{typ})
@@ -96,24 +95,24 @@ func callAt(v clusterversion.Version, line string) []byte {
 	return entry
 }
 
-// While nodes a and b run an older release, CheckEntry must reject entries that use version 5
+// While nodes a and b run an older release, CheckEntry must reject entries that use version 6
 // features, and name those nodes. An empty want means that the entry is accepted; in the first
 // case, "loud" is a key and a value rather than the option. A nil gate stands for a fully upgraded
 // cluster.
 func TestCheckEntry_RejectsEntriesThatOlderNodesCannotApply(t *testing.T) {
-	table := newV5Table(t)
+	table := newTableOf(t, clusterversion.V6)
 	gate := &clusterversion.Gate{Behind: func(clusterversion.Version) []string { return []string{"a", "b"} }}
-	const advice = " needs cluster version 5: upgrade nodes a, b"
+	const advice = " needs cluster version 6: upgrade nodes a, b"
 	for _, c := range []struct {
 		entry []byte
 		want  string
 	}{
-		{callAt(4, "t.mark loud loud QUIET"), ""},
-		{callAt(4, "t.mark k v quiet loud"), "the option LOUD of T.MARK" + advice},
-		{callAt(4, "t.plain k v nonsense"), "wrong number of arguments"},
-		{callAt(4, "t.move a b"), "T.MOVE" + advice},
+		{callAt(5, "t.mark loud loud QUIET"), ""},
+		{callAt(5, "t.mark k v quiet loud"), "the option LOUD of T.MARK" + advice},
+		{callAt(5, "t.plain k v nonsense"), "wrong number of arguments"},
+		{callAt(5, "t.move a b"), "T.MOVE" + advice},
 		// This entry comes from a node that already knows that the cluster version was raised.
-		{callAt(5, "t.move a b"), ""},
+		{callAt(6, "t.move a b"), ""},
 		{AppendStore(Begin(nil), []byte("k"), store.KindBloom, nil, 0), "the type something" + advice},
 	} {
 		err := table.CheckEntry(c.entry, gate)
@@ -128,10 +127,10 @@ func TestCheckEntry_RejectsEntriesThatOlderNodesCannotApply(t *testing.T) {
 
 // A command must behave as it did at the cluster version stored in its entry. While applying an
 // entry, the Applier can also record its effects, a list of ops that reproduce its changes. If the
-// command uses a newer feature, its effects must be basic ops that version 1 understands, rather
-// than a call of the command.
+// command uses a newer feature and calls do not carry a version yet, its effects must be basic ops
+// that version 1 understands, rather than a call of the command.
 func TestApply_RunsAnEntryAtItsOwnVersionAndRecordsEffectsOfVersion1(t *testing.T) {
-	a := NewApplier(newV5Table(t))
+	a := NewApplier(newTableOf(t, clusterversion.V5))
 	data := store.New(store.Options{})
 	defer data.Close()
 	var effects Effects
@@ -191,36 +190,5 @@ func TestSetVersion_SurvivesASessionAndATransaction(t *testing.T) {
 	}
 	if h, _, err := decodeHeader(SetSession(parts.Writes(), Session{Seq: 1})); err != nil || !h.packLarger {
 		t.Errorf("SetSession did not preserve the flag set by PackSortedSets (decode error: %v)", err)
-	}
-}
-
-// Release 0.4.0 would hide the keys of a high database. Such an entry must therefore wait for the
-// cluster version, and its effects must be marked, but a value that looks like such a key is harmless.
-func TestHighDatabases_AreKeptFromOlderReleases(t *testing.T) {
-	high := database.AppendKey(nil, database.Low, []byte("k"))
-	table := store.New(store.Options{})
-	defer table.Close()
-	commands := newV5Table(t)
-	for i, c := range []struct {
-		op   []byte
-		want bool
-	}{
-		{AppendPut(nil, high, []byte("v"), PutOp{}), true},
-		{AppendPut(nil, []byte("k"), high, PutOp{}), false},
-		{AppendSwap(nil, 0, database.Low), true},
-		{AppendSwap(nil, 0, database.Low-1), false},
-		{AppendFlush(nil, database.Low), true},
-		{AppendFlush(nil, database.All), false},
-	} {
-		entry := append(Begin(nil), c.op...)
-		if err := commands.CheckEntry(entry, new(clusterversion.Gate)); (err != nil) != c.want {
-			t.Errorf("CheckEntry(%q) at version 4 = %v, want an error: %v", c.op, err, c.want)
-		}
-		var effects Effects
-		a := NewApplier(commands)
-		a.SetEffects(&effects)
-		if err := a.Apply(table, uint64(i+1), entry, nil); err != nil || effects.HighDatabases != c.want {
-			t.Errorf("Apply(%q) = %v with HighDatabases %v, want %v", c.op, err, effects.HighDatabases, c.want)
-		}
 	}
 }

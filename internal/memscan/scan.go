@@ -24,11 +24,7 @@ const (
 	maxRestarts = 16
 )
 
-var (
-	errOldServer = errors.New("a node or router is older than VegaDB 0.3.0 and does not support memory " +
-		"scans: upgrade it, or use redis-cli --memkeys")
-	errRestarts = errors.New("the partition's leader keeps changing: see vega-client cluster status")
-)
+var errRestarts = errors.New("the partition's leader keeps changing: see vega-client cluster status")
 
 // A Scan measures the memory usage of a cluster's keys. It visits one partition (a contiguous range
 // of slots) at a time, and fetches its statistics in pages. The current partition is tallied
@@ -92,8 +88,6 @@ func (s *Scan) fetch(ctx context.Context, partition int) error {
 	switch err := nodeclient.Of(s.db).Forward(ctx, partition, &frame, &reply); {
 	case err != nil:
 		return err
-	case reply.Status == wire.Unsupported:
-		return errOldServer
 	case reply.Status != wire.OK:
 		return &client.Error{Op: frame.Op.Name(), Status: client.Status(reply.Status), Message: string(reply.Body)}
 	}

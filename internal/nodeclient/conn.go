@@ -43,7 +43,6 @@ type Conn struct {
 	pushes        bool        // the server pushes topology changes
 	sessions      bool        // the server supports sessions
 	flushSessions bool        // the server also supports sessions for FLUSH
-	probes        bool        // the server supports wire.FlagProbe
 	clock         retry.Clock // the server's clock, as reported in its hello
 	afterHello    []byte      // bytes that were read beyond the end of the handshake
 
@@ -110,7 +109,6 @@ func newConn(l *link, nc net.Conn, hello wire.ServerHello, rest []byte) *Conn {
 		pushes:        hello.Features&wire.FeaturePush != 0,
 		sessions:      hello.Features&wire.FeatureSessions != 0 && !opts.NoSessions,
 		flushSessions: hello.Features&wire.FeatureFlushSessions != 0,
-		probes:        hello.Features&wire.FeatureProbe != 0,
 		clock:         retry.Clock{Ms: hello.TimeMs, At: time.Now()},
 		afterHello:    rest, window: window, wake: make(chan struct{}, 1), replyBudgetFreed: make(chan struct{})}
 	cn.windowBytes = windowBytes

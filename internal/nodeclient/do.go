@@ -146,11 +146,8 @@ func (c *Client) send(ctx context.Context, cl *Call, cn *Conn) bool {
 	// if it finds nothing, because no earlier attempt can take effect. Clear the flag if an earlier
 	// attempt of a write may have been executed, because only the log can determine the outcome of
 	// that attempt.
-	if !cn.probes || (cl.Try.MayHaveExecuted && cl.Req.Writes()) {
+	if cl.Try.MayHaveExecuted && cl.Req.Writes() {
 		cl.Req.Flags &^= wire.FlagProbe
-	}
-	if cn.features&wire.FeatureHighDatabases == 0 {
-		cl.Req.Flags &^= wire.FlagLowDatabases // such a server has no other databases
 	}
 	if cl.Req.Op == wire.OpPublish {
 		cn.link.node.publisher.setHeader(&cl.Req)

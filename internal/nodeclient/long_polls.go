@@ -17,9 +17,6 @@ import (
 // than those of other calls, because a client may have many thousands of long polls.
 var longPollPauses = backoff.Bounds{First: time.Millisecond, Last: time.Second}
 
-// oldRouterWindow is the limit on requests in flight that a router of release 0.4.0 announces.
-const oldRouterWindow = 4096
-
 // IsLongPoll reports whether req is a long poll of a native client. That excludes the polls that a
 // proxy makes for its RESP clients. Keyspace events need only one poll per partition, and the poll
 // of a blocking command, which has a session, must stay in order with the request that cancels it.
@@ -40,17 +37,14 @@ func IsLongPoll(req *wire.Request) bool {
 
 // longPollLink returns the link for a long poll, given the link that an ordinary call would use.
 //
-// A long poll may use up to half of the ordinary window in two cases. The server may have rejected
-// the additional connection. Or it may be a router of release 0.4.0, which admits only as many
-// requests as it has replied to on the same connection, and so would hold back most long polls on a
-// connection of their own.
+// If the server has rejected the additional connection, long polls may use up to half of the
+// ordinary window.
 func (n *Node) longPollLink(ordinary *link) *link {
 	cn := ordinary.conn.Load()
 	if cn == nil {
 		return ordinary // the call waits until the node is reachable
 	}
-	prefersOrdinary := cn.limits.MaxInFlight == oldRouterWindow || n.longPolls.lastError() != nil
-	if prefersOrdinary && cn.isHalfEmpty() {
+	if n.longPolls.lastError() != nil && cn.isHalfEmpty() {
 		return ordinary
 	}
 	n.startLongPolls.Do(func() {

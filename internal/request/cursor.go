@@ -7,7 +7,7 @@ package request
 //     own order, so if the scan continues on another node or after a restart, the tag does not
 //     match and the partition is scanned again from its start.
 //
-// Cursors come in three formats: native, short and wide. The server and its own binary protocol use
+// Cursors come in two formats, native and short. The server and its own binary protocol use
 // the native format, in which everything below the partition is 0 at the start of a partition:
 //
 //	63     48 47 35  34 33     0
@@ -27,16 +27,8 @@ package request
 // are omitted, so offset 0x300 is stored as 3. Partition 100 needs the 12-bit field, so 16 bits are
 // omitted.
 //
-// The other two bits distinguish a short cursor from a wide one: a 1 is inserted as bit 8, and a 0
-// as bit 34. No wide cursor has this combination, because its partition/32 field is at most 127.
-//
-// The wide format is the 53-bit format that releases before 0.4.0 returned to RESP clients. It is
-// still accepted, because a client may hold such a cursor across an upgrade. See
-// docs/decisions/0155.
-//
-//	                      52        48 47 35  34 33     9 8            0
-//	partitions 0 to 31    partition   | tag | 1 | offset                  as in the native protocol
-//	other partitions      partition%32| tag | 0 | offset | partition/32   at most 127
+// The other two bits mark a short cursor: a 1 is inserted as bit 8, and a 0 as bit 34. Any other
+// number starts the scan from the beginning. See docs/decisions/0155.
 const (
 	// CursorBits is the number of bits below the partition number in a native scan cursor. See
 	// docs/protocol.md.
@@ -62,10 +54,9 @@ const (
 	lowSpare  = OffsetBits - (positionBits - 4)
 	highSpare = OffsetBits - (positionBits - 12)
 
-	// These constants describe the wide format.
-	maxCursor      = 1<<53 - 1
-	widePartitions = 32
-	wideSpareMask  = 1<<9 - 1
+	shortBits = 46
+	// maxCursor is the largest number that SCAN accepts as a cursor.
+	maxCursor = 1<<53 - 1
 )
 
 // CursorPartition returns the partition number in a native scan cursor.
@@ -99,25 +90,18 @@ func respCursor(native uint64) uint64 {
 
 // nativeCursor is the inverse of respCursor.
 func nativeCursor(cursor uint64) (native uint64) {
-	switch high := cursor & wideSpareMask; {
-	// Wide cursors for partitions 0 to 31 are already in the native format.
-	case cursor&startedBit != 0 || high == 0:
-		return cursor
-	// This is a wide cursor for partition 32 or above.
-	case cursor&shortBit == 0:
-		native = cursor&^wideSpareMask | high*widePartitions<<CursorBits
-	default:
-		// This is a short cursor. Remove the format bits, and restore the omitted offset bits as
-		// zeros.
-		content := removeBit(removeBit(cursor, startedBit), shortBit)
-		spare := lowSpare
-		if content&highBit != 0 {
-			spare = highSpare
-		}
-		position := content % (1 << positionBits) << spare
-		native = position>>OffsetBits<<CursorBits | (content>>positionBits&tagMask)<<tagShift | position&offsetMask
+	if cursor>>shortBits != 0 || cursor&(startedBit|shortBit) != shortBit {
+		return 0
 	}
-	// Neither of these formats stores startedBit, but a nonzero offset implies it.
+	// Remove the format bits, and restore the omitted offset bits as zeros.
+	content := removeBit(removeBit(cursor, startedBit), shortBit)
+	spare := lowSpare
+	if content&highBit != 0 {
+		spare = highSpare
+	}
+	position := content % (1 << positionBits) << spare
+	native = position>>OffsetBits<<CursorBits | (content>>positionBits&tagMask)<<tagShift | position&offsetMask
+	// A short cursor does not store startedBit, but a nonzero offset implies it.
 	if native&offsetMask != 0 {
 		native |= startedBit
 	}

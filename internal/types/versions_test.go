@@ -80,7 +80,9 @@ func TestVersions_EveryCommandAndOptionHasTheVersionThatIntroducedIt(t *testing.
 		}
 		released := strings.Split(strings.TrimSpace(string(text)), "\n")
 		for _, line := range got {
-			if !slices.Contains(released, line) {
+			// Search commands never enter the log, so their version matters only to running peers.
+			isExempt := v < clusterversion.Oldest && strings.HasPrefix(line, "ft.")
+			if !slices.Contains(released, line) && !isExempt {
 				t.Errorf("version %d was released without %q; set Introduced or NewOptions (see "+
 					"CONTRIBUTING.md)", v, line)
 			}

@@ -61,7 +61,7 @@ tests:
       - {series: 'vegadb_memory_limit_bytes{job="idle", instance="a"}', values: '100x120'}
       - {series: 'vegadb_memory_evictable_bytes{job="idle", instance="a"}', values: '100x120'}
       - {series: 'vegadb_evicted_keys_total{job="idle", instance="a"}', values: '500x120'}
-      # A full cache whose few expiring keys are large. Node b is a follower, and node c runs 0.4.0.
+      # A full cache whose few expiring keys are large. Node b is a follower.
       - {series: 'vegadb_memory_used_bytes{job="cache", instance="a"}', values: '100x120'}
       - {series: 'vegadb_memory_limit_bytes{job="cache", instance="a"}', values: '100x120'}
       - {series: 'vegadb_memory_evictable_bytes{job="cache", instance="a"}', values: '5x120'}
@@ -70,9 +70,6 @@ tests:
       - {series: 'vegadb_memory_limit_bytes{job="cache", instance="b"}', values: '100x120'}
       - {series: 'vegadb_memory_evictable_bytes{job="cache", instance="b"}', values: '5x120'}
       - {series: 'vegadb_evicted_keys_total{job="cache", instance="b"}', values: '0x120'}
-      - {series: 'vegadb_memory_used_bytes{job="cache", instance="c"}', values: '100x120'}
-      - {series: 'vegadb_memory_limit_bytes{job="cache", instance="c"}', values: '100x120'}
-      - {series: 'vegadb_evicted_keys_total{job="cache", instance="c"}', values: '0x120'}
     promql_expr_test:
       - {eval_time: 2h, expr: 'count_over_time(ALERTS{alertstate="firing"}[2h])', exp_samples: []}
 
@@ -84,14 +81,11 @@ tests:
       - {series: 'vegadb_memory_evictable_bytes{job="vegadb", instance="a"}', values: '0x120'}
       - {series: 'vegadb_evicted_keys_total{job="vegadb", instance="a"}', values: '0+1x120'}
       - {series: 'vegadb_memory_refused_writes_total{job="vegadb", instance="a"}', values: '0+5x120'}
-      # Few of the keys of node b expire, and node c runs 0.4.0 without eviction.
+      # Few of the keys of node b expire.
       - {series: 'vegadb_memory_used_bytes{job="other", instance="b"}', values: '90x120'}
       - {series: 'vegadb_memory_limit_bytes{job="other", instance="b"}', values: '100x120'}
       - {series: 'vegadb_memory_evictable_bytes{job="other", instance="b"}', values: '5x120'}
       - {series: 'vegadb_evicted_keys_total{job="other", instance="b"}', values: '0x120'}
-      - {series: 'vegadb_memory_used_bytes{job="other", instance="c"}', values: '90x120'}
-      - {series: 'vegadb_memory_limit_bytes{job="other", instance="c"}', values: '100x120'}
-      - {series: 'vegadb_evicted_keys_total{job="other", instance="c"}', values: '0x120'}
     alert_rule_test:
       - eval_time: 20m
         alertname: VegaDBMemoryNearLimit
@@ -103,10 +97,6 @@ tests:
           - exp_labels: {job: other, instance: b, severity: ticket}
             exp_annotations:
               summary: "b is using more than 80% of memory-limit for data that it cannot evict; writes will be rejected at the limit"
-              runbook: docs/sizing.md#the-memory-limit-and-eviction
-          - exp_labels: {job: other, instance: c, severity: ticket}
-            exp_annotations:
-              summary: "c is using more than 80% of memory-limit for data that it cannot evict; writes will be rejected at the limit"
               runbook: docs/sizing.md#the-memory-limit-and-eviction
       - eval_time: 20m
         alertname: VegaDBMemoryLimitReached

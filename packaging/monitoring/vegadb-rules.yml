@@ -98,14 +98,12 @@ groups:
       - alert: VegaDBMemoryNearLimit
         # A limit of 0 means unlimited, so the first line skips those nodes. A cache is meant to be
         # full, so the second line counts only the data that cannot be evicted. That figure is an
-        # estimate, which 0.4.0 does not export, so the third line also skips the nodes of a cluster
-        # that is evicting, except for those that have nothing left to evict. Evictions are counted
-        # on leaders only.
+        # estimate, so the third line also skips the nodes of a cluster that is evicting, except for
+        # those that have nothing left to evict. Evictions are counted on leaders only.
         expr: |
           vegadb_memory_used_bytes > 0.8 * (vegadb_memory_limit_bytes > 0)
           unless vegadb_memory_used_bytes - vegadb_memory_evictable_bytes <= 0.8 * vegadb_memory_limit_bytes
-          unless ((vegadb_memory_used_bytes unless vegadb_memory_evictable_bytes == 0)
-            and on (job) increase(vegadb_evicted_keys_total[1h]) > 0)
+          unless (vegadb_memory_evictable_bytes > 0 and on (job) increase(vegadb_evicted_keys_total[1h]) > 0)
         for: 5m
         labels: {severity: ticket}
         annotations:

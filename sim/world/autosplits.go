@@ -42,8 +42,7 @@ func (w *World) finishAutoSplits() bool {
 	if !w.cfg.uses(featureAutoSplits) {
 		return true
 	}
-	// Unlike split-busy, split-rate can disable splits for load at every cluster version.
-	if !w.setAndWait("split-bytes", "0") || !w.setAndWait("split-rate", "0") ||
+	if !w.setAndWait("split-bytes", "0") || !w.setAndWait("split-busy", "0") ||
 		!w.setAndWait("auto-split", "on") || !w.awaitConvergence() {
 		return false
 	}

@@ -62,9 +62,6 @@ func Run(env *Env) int {
 		cfg := vegadb.Config{Settings: c, Import: *importPath, ImportTimeline: *timeline}
 		cfg.Logger, _ = commandline.NewLogger(env.Stderr, &c)
 		file := p.Table.FilePath(cmd.Flags(), env.Environ)
-		if flag := cmd.Flags().Lookup("data-dir"); flag.Changed {
-			env.warnIfFlagHidesDir(flag.Value.String(), file, cfg.Logger)
-		}
 		if err := redis.volume.plan(&cfg, p.Origins, redis.asRedis()); err != nil {
 			return env.explainInService(err)
 		}

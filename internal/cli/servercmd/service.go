@@ -1,11 +1,9 @@
 package servercmd
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"path/filepath"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
@@ -63,19 +61,4 @@ func (env *Env) explainInService(err error) error {
 	}
 	return fmt.Errorf("%w; the service runs as the user vegadb, and can write outside %s only to "+
 		"directories that this user owns and that the unit lists in ReadWritePaths", err, standard)
-}
-
-// warnIfFlagHidesDir logs a warning if --data-dir overrides a different directory in the
-// environment or in the configuration file. The unit of release 0.4.0 passes that flag, and the
-// operator may not know it.
-func (env *Env) warnIfFlagHidesDir(flag, file string, logger *slog.Logger) {
-	var fromFile config.Server
-	if text, err := env.ReadFile(file); err == nil {
-		_, _ = config.ServerTable().ApplyFile(&fromFile, file, text) // the file has been validated
-	}
-	hidden := cmp.Or(env.variable("VEGA_DATA_DIR"), fromFile.DataDir)
-	if hidden != "" && filepath.Clean(hidden) != filepath.Clean(flag) {
-		logger.Warn("the configured data-dir is not used, because the --data-dir flag overrides it",
-			"data_dir", flag, "instead_of", hidden)
-	}
 }

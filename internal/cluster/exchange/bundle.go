@@ -54,7 +54,7 @@ func (x *Exchange) transmit(to ring.NodeID, messages []message) {
 	for _, m := range messages {
 		size += len(m.body)
 	}
-	if len(messages) < 2 || size > maxBundleBytes || !x.opts.AcceptsBundles(to) {
+	if len(messages) < 2 || size > maxBundleBytes {
 		for _, m := range messages {
 			x.opts.Send(to, m.head, m.body)
 		}

@@ -22,8 +22,7 @@
 //
 // StartAll sends the requests for several partitions, with one frame for each node that leads any
 // of them. Such a frame is called a bundle. The node returns its replies in a bundle too, except
-// for those that are much slower than the rest. A node that does not support cluster version 5
-// receives a frame for each request instead.
+// for those that are much slower than the rest.
 //
 // # Frames
 //

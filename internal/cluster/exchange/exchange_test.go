@@ -21,10 +21,9 @@ func connect(dropFrames int32, handle Handler) *Exchange {
 	var sent atomic.Int32
 	for _, n := range []byte{1, 2} {
 		nodes[n] = New(Options{
-			Self:           ring.NodeID{n},
-			Leader:         func(int) ring.NodeID { return ring.NodeID{2} },
-			Handle:         handle,
-			AcceptsBundles: func(ring.NodeID) bool { return true },
+			Self:   ring.NodeID{n},
+			Leader: func(int) ring.NodeID { return ring.NodeID{2} },
+			Handle: handle,
 			Send: func(to ring.NodeID, head, body []byte) {
 				if sent.Add(1) > dropFrames {
 					nodes[to[0]].Receive(ring.NodeID{n}, slices.Concat(head, body))
@@ -82,14 +81,12 @@ func (f workFunc) Start() { f() }
 func TestStartAll_SendsOneFrameToEachNodeAndBack(t *testing.T) {
 	for _, test := range []struct {
 		name       string
-		oldNode    byte // does not accept bundles
-		silent     int  // the partition that never replies, or -1
+		silent     int // the partition that never replies, or -1
 		bodyBytes  int
 		wantFrames int32
 		wantWait   time.Duration
 	}{
 		{name: "small requests", silent: -1, wantFrames: 4},
-		{name: "a node of an older release", oldNode: 3, silent: -1, wantFrames: 8},
 		{name: "large requests", silent: -1, bodyBytes: maxBundleBytes, wantFrames: 12},
 		{name: "a partition that does not respond", silent: 4, wantFrames: 4, wantWait: maxReplyDelay},
 	} {
@@ -99,9 +96,8 @@ func TestStartAll_SendsOneFrameToEachNodeAndBack(t *testing.T) {
 			for n := byte(1); n <= 3; n++ {
 				var replies []func()
 				nodes[n] = New(Options{
-					Self:           ring.NodeID{n},
-					Leader:         func(partition int) ring.NodeID { return ring.NodeID{byte(1 + partition%3)} },
-					AcceptsBundles: func(to ring.NodeID) bool { return to[0] != test.oldNode },
+					Self:   ring.NodeID{n},
+					Leader: func(partition int) ring.NodeID { return ring.NodeID{byte(1 + partition%3)} },
 					Send: func(to ring.NodeID, head, body []byte) {
 						frames.Add(1)
 						nodes[to[0]].Receive(ring.NodeID{n}, slices.Concat(head, body))

@@ -16,8 +16,7 @@ import "github.com/prakashpandey/vegadb/internal/cluster/ring"
 // majority of one list overlaps any majority of the next. A majority of an even older list contains
 // a node that knows a newer list, and that node passes the newer list on (see package bus).
 
-// SetExcluded excludes a member from the majorities of the members, or includes it again. It
-// requires cluster version 5.
+// SetExcluded excludes a member from the majorities of the members, or includes it again.
 type SetExcluded struct {
 	Node     ring.NodeID `json:"node"`
 	Excluded bool        `json:"excluded"`
@@ -49,12 +48,12 @@ func (m *Member) Absent() bool { return m.Excluded && !m.Up() }
 // replaced reports whether the member is dead and no partition depends on it any longer. It may
 // still have a vote in the meta group.
 func (p *planner) replaced(id ring.NodeID) bool {
-	return p.v.MayExclude && p.dead(id) && p.s.hostedPartition(id) < 0
+	return p.dead(id) && p.s.hostedPartition(id) < 0
 }
 
 // planExclusion excludes one replaced member, or includes one member that has returned.
 func (p *planner) planExclusion() {
-	if !p.v.MayExclude || !p.majorityKnowsState() {
+	if !p.majorityKnowsState() {
 		return
 	}
 	for _, m := range p.s.Members {

@@ -62,7 +62,6 @@ func TestController_ExcludesReplacedMembersUntilTheyReturn(t *testing.T) {
 		draw := seeded(uint64(seed))
 		nodes := 4 + draw(5)
 		s := grow(t, draw, nodes, 1+draw(6), 3)
-		s.mayExclude = true
 		settle := func() {
 			s.run(150)
 			for _, m := range s.Members {
@@ -99,7 +98,6 @@ func (l labeled) Fatalf(format string, args ...any) {
 func runRandomHistory(t tb, draw func(int) int) {
 	s := newSim(t, draw, 1+draw(12), 1+draw(5))
 	s.rules.Auto = draw(2) == 0
-	s.mayExclude = draw(4) > 0
 	for range draw(80) {
 		s.randomEvent()
 		for range draw(12) {

@@ -109,8 +109,8 @@ func TestPlan_DeadNodeIsReplacedOnlyAfterTheGracePeriod(t *testing.T) {
 		t.Fatalf("after the grace period, the dead node has %d replicas and %d were created, want 0 and %d",
 			after[id], s.created, before[id])
 	}
-	if v := votersOf(s.Meta.Target); len(v) != 5 {
-		t.Fatalf("the meta group has the voters %v, want five, because no node can take the fifth vote", v)
+	if v := votersOf(s.Meta.Target); len(v) != 3 {
+		t.Fatalf("the meta group has the voters %v, want three, because no node can take the fifth vote", v)
 	}
 	// When the node comes back, it receives its share of replicas again.
 	s.up[id] = true

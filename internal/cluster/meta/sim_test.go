@@ -37,9 +37,8 @@ type sim struct {
 	// zone returns the zone for a joining node. If it is nil, nodes are assigned to three zones in
 	// rotation.
 	zone func(node int) string
-	// mayExclude is passed as View.MayExclude. applied holds the log index that each node has applied.
-	mayExclude bool
-	applied    map[ring.NodeID]uint64
+	// applied holds the log index that each node has applied.
+	applied map[ring.NodeID]uint64
 	// check, if not nil, is called after every configuration change.
 	check func()
 }
@@ -74,7 +73,7 @@ func (s *sim) liveMajority(list []Replica) bool {
 // slot counts as one byte of data.
 func (s *sim) view() *View {
 	v := &View{NowMs: s.nowMs, Alive: map[ring.NodeID]bool{}, MetaCaughtUp: map[uint64]bool{},
-		MetaApplied: map[uint64]uint64{}, MayExclude: s.mayExclude, GraceMs: s.graceMs, MaxMoves: s.maxMoves}
+		MetaApplied: map[uint64]uint64{}, GraceMs: s.graceMs, MaxMoves: s.maxMoves}
 	v.LeadersTogether = s.together
 	v.SplitRules = s.rules
 	v.Usage = map[int]*Usage{}
@@ -165,7 +164,7 @@ func (s *sim) tick() {
 	s.t.Helper()
 	s.nowMs += 1000
 	for _, m := range s.Members {
-		if s.mayExclude && s.up[m.ID] && s.randN(4) > 0 {
+		if s.up[m.ID] && s.randN(4) > 0 {
 			s.applied[m.ID] = s.Index
 		}
 	}

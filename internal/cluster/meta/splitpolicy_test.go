@@ -75,7 +75,6 @@ func TestSplitPolicy_SplitsOnlyWhereItHelps(t *testing.T) {
 		{"12 nodes, 4 partitions", 12, all / 4, 0, nil, SplitVerdict{}},
 		{"20 nodes, 8 partitions", 20, eighth, 0, nil, SplitVerdict{ForBalance, NoObstacle, all / 16}},
 		{"20 nodes, 16 partitions", 20, all / 16, 0, nil, SplitVerdict{}},
-		{"20 nodes, 16 partitions, legacy", 20, all / 16, 0, nil, SplitVerdict{ForBalance, NoObstacle, all / 32}},
 		// Crossing requests prevent an optional split once they make up 40% of all requests.
 		{"some requests cross", 5, all, 0, crossPartition(39), SplitVerdict{ForBalance, NoObstacle, half}},
 		{"many requests cross", 5, all, 0, crossPartition(40), SplitVerdict{ForBalance, RequestsCross, 0}},
@@ -108,7 +107,7 @@ func TestSplitPolicy_SplitsOnlyWhereItHelps(t *testing.T) {
 		{"hot, leaders together", 5, eighth, 0, load(busy), SplitVerdict{ForLoad, OneLeader, 0}},
 		{"hot", 5, eighth, 0, load(busy), SplitVerdict{ForLoad, NoObstacle, eighth / 2}},
 		{"hot for seconds", 5, eighth, 0, func(u *Usage) { u.Recent = busy }, SplitVerdict{}},
-		{"many cheap requests", 5, eighth, 0, busyBut(func(r *Requests) { r.PerSecond = 1e6; r.Busy-- }), SplitVerdict{}},
+		{"many cheap requests", 5, eighth, 0, busyBut(func(r *Requests) { r.Busy-- }), SplitVerdict{}},
 		// The requests are spread evenly, but the time that they take is not.
 		{"hot key", 5, eighth, 0, busyBut(func(r *Requests) { r.BusyUpper = r.Busy / 10 }), SplitVerdict{ForLoad, OneHalf, 0}},
 		{"all nodes are as hot", 5, eighth, 2 * oneCore, load(busy), SplitVerdict{ForLoad, NoIdleNode, 0}},
@@ -123,7 +122,6 @@ func TestSplitPolicy_SplitsOnlyWhereItHelps(t *testing.T) {
 		}
 		rules.SpreadLeaders = strings.HasSuffix(tc.name, "leaders spread")
 		rules.LeadersTogether = strings.HasSuffix(tc.name, "leaders together")
-		rules.Legacy = strings.HasSuffix(tc.name, "legacy")
 		s := newSim(t, seeded(1), all/tc.width, 3)
 		if !strings.HasSuffix(tc.name, "in three zones") {
 			s.withoutZones()

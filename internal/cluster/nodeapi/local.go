@@ -187,7 +187,7 @@ type Scripts interface {
 	Store(ctx context.Context, digest string, source []byte) (stored bool, err error)
 	Flush(ctx context.Context) error
 	// StoreLate is like Store, but atomically discards the script if Flushes no longer returns
-	// flushes. It requires cluster version 5.
+	// flushes.
 	StoreLate(ctx context.Context, digest string, source []byte, flushes uint64) (storable bool, err error)
 	// Source returns a stored script, and Flushes returns how many times Flush has been called in
 	// the cluster. Both are fast, but may miss recent changes unless Sync is called first.

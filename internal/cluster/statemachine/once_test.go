@@ -79,7 +79,7 @@ func TestSession_EntryContainingARetryIsNotExecuted(t *testing.T) {
 	}
 }
 
-// A large reply is compressed in the log, but only if that helps and all nodes can read it.
+// A large reply is compressed in the log, but only if that helps.
 func TestSession_ReturnsTheOriginalOfACompressedReply(t *testing.T) {
 	const now, size = 1_800_000_000_000, 100_000
 	noise := make([]byte, size)
@@ -87,15 +87,14 @@ func TestSession_ReturnsTheOriginalOfACompressedReply(t *testing.T) {
 	text := []byte(strings.Repeat("$3\r\nabc\r\n", size/9))
 	for _, c := range []struct {
 		reply      []byte
-		version    clusterversion.Version
 		compressed bool
-	}{{text, clusterversion.V5, true}, {text, clusterversion.V4, false}, {noise, clusterversion.V5, false}} {
+	}{{text, true}, {noise, false}} {
 		table := store.New(store.Options{})
 		defer table.Close()
 		g := NewGroup(types.Table(), 1, State{})
 		id := command.Session{Seq: 1}
 		binary.BigEndian.PutUint64(id.ID[:], now)
-		commit := command.NewCommit(size, c.version)
+		commit := command.NewCommit(size, clusterversion.Newest)
 		commit.Once(id, c.reply)
 		commit.Execute(now, nil, 0)
 		entry := commit.Entry()
@@ -105,8 +104,8 @@ func TestSession_ReturnsTheOriginalOfACompressedReply(t *testing.T) {
 		}
 		r, _ := g.OutcomeAt(id, 0)
 		if string(r.Bytes) != string(c.reply) || r.Kind != command.ResultReply || (len(entry) < size/2) != c.compressed {
-			t.Errorf("version %d: an entry of %d bytes stored a reply of %d bytes; want the original, and compressed = %v",
-				c.version, len(entry), len(r.Bytes), c.compressed)
+			t.Errorf("an entry of %d bytes stored a reply of %d bytes; want the original, and compressed = %v",
+				len(entry), len(r.Bytes), c.compressed)
 		}
 	}
 }

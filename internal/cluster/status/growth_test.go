@@ -62,9 +62,6 @@ func TestEvaluate_ExplainsWhyPartitionsAreSplitOrNot(t *testing.T) {
 		{4, wire.SplitStatus{ImbalancePercent: 133, Spreadable: true, Waiting: 1, Crossed: []int{1}, Verdicts: []wire.SplitVerdict{
 			{Partition: 0, Reason: "balance"}, {Partition: 1, Reason: "balance", Obstacle: "requests-cross"}}},
 			[]string{"1 partition to be split for balance", "partition 1 not split for balance, because many"}},
-		// A node of release 0.4.0 does not report reasons.
-		{4, wire.SplitStatus{Waiting: 1, NoMemory: []int{1}},
-			[]string{"partition 1 not split, because a node does not have", "1 partition to be split"}},
 	} {
 		st := &wire.ClusterStatus{Replicas: 3, Partitions: make([]wire.PartitionStatus, 2), Splits: tc.splits}
 		st.Splits.Auto = true

@@ -3,7 +3,6 @@ package dataset
 import (
 	"math/rand/v2"
 
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
@@ -14,12 +13,8 @@ import (
 // An entry is a header followed by encoded commands, called ops. The op for spec must be the last
 // one, and begins at entry[start]. AddSeed returns the extended entry, or the original if the
 // command makes no random choices.
-//
-// The header must already contain the cluster version, which determines the formats that all nodes
-// understand. Entries before version 4 cannot carry a seed, so the replicas derive one from the
-// request instead.
 func AddSeed(entry []byte, start int, spec *command.Spec) []byte {
-	if !spec.UsesRandom || command.VersionOf(entry) < clusterversion.V4 {
+	if !spec.UsesRandom {
 		return entry
 	}
 	// Set the lowest bit, because a seed of 0 means that the op has no seed.

@@ -79,6 +79,6 @@
 //	IdleTimes        barrier, (key, touch)…                         seconds…
 //	Execute          see View.send                                  see Outcome.read
 //
-// A Reserve request for a whole partition has no keys. From cluster version 5, it may end with a
+// A Reserve request for a whole partition has no keys. It may end with a
 // flag that makes the leader renew the reservation immediately.
 package remote

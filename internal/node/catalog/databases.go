@@ -9,7 +9,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
@@ -70,16 +69,7 @@ func (d *Databases) RequestDatabases(count int) error {
 	if current := d.limit.Count(); count < current {
 		return fmt.Errorf("there are %d databases, and that number cannot be lowered while the server is running", current)
 	}
-	if count > database.Low {
-		if err := d.checkVersion(); err != nil {
-			return err
-		}
-	}
 	return d.request(count)
-}
-
-func (d *Databases) checkVersion() error {
-	return d.Meta.Version.Check(command.HighDatabasesFeature, command.HighDatabasesVersion)
 }
 
 func (d *Databases) request(count int) error {
@@ -110,15 +100,14 @@ func (d *Databases) Observe(view *meta.State) {
 	timeutil.Signal(d.wake)
 }
 
-// Run asks the cluster for the databases that this node's setting calls for, as soon as all nodes
-// support them. It also marks the data directory once the cluster has high databases. It returns when
-// ctx is canceled.
+// Run asks the cluster for the databases that this node's setting calls for. It also marks the
+// data directory once the cluster has high databases. It returns when ctx is canceled.
 func (d *Databases) Run(ctx context.Context) {
 	const retryPause = 200 * time.Millisecond
 	marked := false
 	for ctx.Err() == nil {
 		var err error
-		if wanted := d.wanted.Count(); wanted > d.limit.Count() && d.checkVersion() == nil {
+		if wanted := d.wanted.Count(); wanted > d.limit.Count() {
 			attempt, cancel := context.WithTimeout(ctx, peers.CallTimeout)
 			_, err = d.Meta.Commit(attempt, &meta.RaiseDatabases{Count: wanted})
 			cancel()

@@ -113,8 +113,7 @@ func (c *TopologyCache) build() *wire.Topology {
 func (c *TopologyCache) addMembers(t *wire.Topology, view *meta.State) {
 	nodeIndex := make(map[ring.NodeID]uint16, len(view.Members))
 	for _, m := range view.Members {
-		// Clients and routers have no use for a replaced node. Leaving it out also keeps routers
-		// of release 0.4.0, which count every listed node, from needing its acknowledgment.
+		// Clients and routers have no use for a replaced node.
 		if m.Absent() && m.ID != c.Leaders.Self() {
 			continue
 		}

@@ -141,6 +141,10 @@ func (w syncWaiter) Failed(error) { w.ok <- false }
 func (r *Replica) checkVersion(op meta.Op) error {
 	// A setting or command that is not listed as newer maps to version 0, which always passes.
 	if set, ok := op.(*meta.SetSetting); ok {
+		// The new value would have no effect, and MigrateSettings would overwrite it.
+		if view := r.View(); set.Key == SettingSplitBusy && set.Value != "0" && view != nil && hasZeroSplitRate(view) {
+			return r.Version.UpgradeError("changing split-busy while split-rate is 0", splitRateEnds)
+		}
 		return r.Version.Check("the setting "+set.Key, newerSettings[set.Key])
 	}
 	name := meta.OpName(op)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
-	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 )
 
 var le = binary.LittleEndian
@@ -217,8 +216,7 @@ func (g *Gossip) greet(to ring.NodeID) {
 // encode builds this node's leaders frame with the current sequence number. It must run on the Raft
 // loop.
 func (g *Gossip) encode() []byte {
-	version := metagroup.AgreedVersion(g.Network.meta.View())
-	frame := le.AppendUint16([]byte{FrameLeaders}, g.Own.reported(version))
+	frame := le.AppendUint16([]byte{FrameLeaders}, g.Own.reported())
 	frame = le.AppendUint64(frame, g.sequence)
 	addr := g.Network.PeerAddr()
 	// The address length must fit in one byte.

@@ -72,11 +72,11 @@ const (
 	// a local flag.
 	ReadsAtLeader = 1 << 11
 	// AcceptsDeletions reports Own.AcceptsDeletions to the peers, and also shares its bit with a
-	// local flag. It is sent from cluster version 5.
+	// local flag.
 	AcceptsDeletions = 1 << 12
 	// OnlyImpeded accompanies Declining if the local flag Impeded, whose bit it shares, is the only
 	// reason. Such a node may well be healthy again, so it can replace a leader whose disk is
-	// stalled. It is sent from cluster version 5.
+	// stalled.
 	OnlyImpeded = 1 << 14
 
 	// MemoryFlags is the mask of all flags that describe the node's memory.

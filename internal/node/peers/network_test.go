@@ -8,7 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
@@ -168,21 +167,19 @@ func TestGossip_PeersLearnOnlyThatANodeDeclinesAndNotWhy(t *testing.T) {
 
 func TestOwn_ReportsOnlyImpededWithoutAnotherReasonToDecline(t *testing.T) {
 	for _, c := range []struct {
-		version     clusterversion.Version
 		flags, want uint16
 	}{
-		{clusterversion.V5, 0, 0},
-		{clusterversion.V5, Impeded, Declining | OnlyImpeded},
-		{clusterversion.V5, Impeded | Pressure, Declining | OnlyImpeded | Pressure},
-		{clusterversion.V5, Impeded | DiskStalled, Declining},
-		{clusterversion.V5, Impeded | DiskFull, Declining | DiskFull},
-		{clusterversion.V5, Impeded | RolledBack, Declining},
-		{clusterversion.V4, Impeded, Declining},
+		{0, 0},
+		{Impeded, Declining | OnlyImpeded},
+		{Impeded | Pressure, Declining | OnlyImpeded | Pressure},
+		{Impeded | DiskStalled, Declining},
+		{Impeded | DiskFull, Declining | DiskFull},
+		{Impeded | RolledBack, Declining},
 	} {
 		var own Own
 		own.flags.Store(uint32(c.flags))
-		if got := own.reported(c.version); got != c.want {
-			t.Errorf("reported(%d) with flags %#x = %#x, want %#x", c.version, c.flags, got, c.want)
+		if got := own.reported(); got != c.want {
+			t.Errorf("reported() with flags %#x = %#x, want %#x", c.flags, got, c.want)
 		}
 	}
 }

@@ -596,8 +596,6 @@ type SplitStatus struct {
 	Crossed  []int `json:"crossed,omitempty"`
 	NoMemory []int `json:"no_room,omitempty"`
 
-	// Release 0.4.0 does not report the remaining fields.
-
 	// Verdicts has an element for each partition that has a reason to be split.
 	Verdicts []SplitVerdict `json:"verdicts,omitempty"`
 	// ImbalancePercent is the most data that a node may hold, as a percentage of what the fullest

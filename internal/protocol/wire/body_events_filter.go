@@ -19,7 +19,7 @@ import (
 //	uvarint number of prefixes, followed by each prefix with its length as a uvarint
 //	u32     hash of a key, repeated until the end of the body
 //
-// The reply is a FilteredEvents. The flag requires cluster version 5.
+// The reply is a FilteredEvents.
 type EventFilter struct {
 	// Reader identifies the sender, or is zero. A request completes any earlier request of the same
 	// reader that is still waiting.

@@ -92,7 +92,7 @@ type EntryPosition struct {
 	Partition uint64
 	// Seq holds the log index in its high bits, and numbers the groups of one entry in its low bits.
 	Seq uint64
-	// Term is the Raft term of the entry. It is zero until the cluster reaches version 5.
+	// Term is the Raft term of the entry.
 	Term uint64
 }
 
@@ -125,7 +125,7 @@ const (
 	RecordOfRouter    = 1 << iota // the subscriptions belong to a router
 	RecordTableBegins             // first record of a server's full subscription table
 	RecordTableEnds               // last record of a server's full subscription table
-	RecordForRouters              // only for routers; the nodes received the messages another way
+	RecordForRouters              // only for routers; sent by release 0.5.0, for a PUBLISH to each node
 	RecordAfterLoss               // earlier messages were lost, so subscribers must be disconnected
 )
 
@@ -170,8 +170,8 @@ const (
 	ExchangeFilter               // omit records that match none of the sender's subscriptions
 	ExchangeGap                  // some of the records that follow Have are no longer stored
 	ExchangeHasTable             // the node has the requester's subscription table
-	ExchangeMembers              // Members is present; requires cluster version 5
-	ExchangeNeeded               // the sender's subscribers depend on this node; requires cluster version 5
+	ExchangeMembers              // Members is present
+	ExchangeNeeded               // the sender's subscribers depend on this node
 )
 
 // Members lists the nodes that count toward a majority, as of a topology epoch. An Epoch of zero

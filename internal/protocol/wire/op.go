@@ -44,10 +44,10 @@ const (
 	OpPublish Op = 73 // see PublishBody
 	OpRouter  Op = 74 // see RouterPoll; requires administrator permissions
 	// OpExchange carries pub/sub traffic between servers (see Exchange). It requires administrator
-	// permissions and cluster version 4.
+	// permissions.
 	OpExchange Op = 75
 	// OpForward carries a call from a proxy to a node (see package forward). It has the operation
-	// flags of OpCommand, and requires administrator permissions and cluster version 5.
+	// flags of OpCommand, and requires administrator permissions.
 	OpForward Op = 76
 	// 77 to 79 are reserved for Raft messages, read rounds and flow-control credits, in case those
 	// come to share a connection with calls.

@@ -29,7 +29,7 @@ type RouterPoll struct {
 	ID    uint64 `json:"id,omitempty"`
 	Reply []byte `json:"reply,omitempty"`
 	// Script, if set, asks the node to store a script instead of serving a poll. All other fields
-	// are then empty, and so is the reply. It requires cluster version 5.
+	// are then empty, and so is the reply.
 	Script *PendingScript `json:"script,omitempty"`
 }
 

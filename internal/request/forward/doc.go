@@ -15,10 +15,10 @@
 // # Format
 //
 // FORWARD is an operation of the native protocol. Each call is one frame with its own ID, so one
-// write to a socket can hold the calls of many clients for many partitions,
-// and the results return in any order. The frame's header holds whatever may differ
-// between the attempts of a call, such as its idempotency key, predecessor and deadline (see
-// wire.Request). The body stays the same. It starts with a fixed-size head that holds all counts:
+// write to a socket can hold the calls of many clients for many partitions, and the results return
+// in any order. The frame's header holds whatever may differ between the attempts of a call, such as
+// its idempotency key, predecessor and deadline (see wire.Request). The body stays the same. It
+// starts with a fixed-size head that holds all counts:
 //
 //	u8 RESP version | u8 Form | u8 flags | u8 caller words | u16 database
 //	u32 checks | u32 commands | u32 arguments in all commands

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -71,9 +70,6 @@ type Options struct {
 	// LastApplied calls visit with the last applied log entry of each partition. It does nothing on
 	// a router.
 	LastApplied func(visit func(partition int, index, term uint64))
-	// Version returns the cluster version. From version 5 on, all nodes compare the terms of log
-	// positions and pass on their member lists.
-	Version func() clusterversion.Version
 	// Leads reports whether this node is the leader of a partition.
 	Leads func(partition int) bool
 	// Deliver passes a message to this server's subscribers. Receivers returns the number of those

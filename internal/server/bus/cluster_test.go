@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -116,8 +115,7 @@ func (c *cluster) start(i int) {
 				visit(partition, last.index, last.term)
 			}
 		},
-		Version: func() clusterversion.Version { return clusterversion.Newest },
-		Self:    func() string { return strconv.Itoa(i) },
+		Self: func() string { return strconv.Itoa(i) },
 		Members: func(context.Context) (wire.Members, error) {
 			c.awaitResume(s)
 			return locked(c, func() wire.Members { return c.members[i] }), nil

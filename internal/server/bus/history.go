@@ -284,7 +284,7 @@ func (b *Bus) Record(m wire.Message, position uint64) (receivers int) {
 	r := wire.Record{Position: b.nextPosition(), Messages: []wire.Message{m.Clone()}}
 	b.advance(r.Position)
 	b.retain(&r, position)
-	return b.tables.receivers(&m, false)
+	return b.tables.receivers(&m)
 }
 
 // Serve handles a request from another server and returns the encoded reply. It delivers the

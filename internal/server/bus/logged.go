@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -65,10 +64,7 @@ func (l logPositions) merge(positions ...wire.EntryPosition) {
 }
 
 // entryPosition returns the position of the first chunk of a log entry.
-func (b *Bus) entryPosition(partition int, index, term uint64) wire.EntryPosition {
-	if b.o.Version() < clusterversion.V5 {
-		term = 0
-	}
+func entryPosition(partition int, index, term uint64) wire.EntryPosition {
 	return wire.EntryPosition{Partition: uint64(partition), Seq: index << chunkBits, Term: term}
 }
 
@@ -190,7 +186,7 @@ func (in *inbox) add(a inboxEntry) {
 // applied yet.
 func (b *Bus) appliedEntries() (positions []wire.EntryPosition) {
 	b.o.LastApplied(func(partition int, index, term uint64) {
-		positions = append(positions, b.entryPosition(partition, index+1, term))
+		positions = append(positions, entryPosition(partition, index+1, term))
 	})
 	return positions
 }
@@ -273,7 +269,7 @@ func (b *Bus) enqueue(a *inboxEntry) {
 	// Use the fence that Expect requested for this commit, or else the next one to be started.
 	fence := cmp.Or(qs.expected[a.Token], b.outbox.fences+1)
 	for i, r := range splitMessages(a.Token, a.Messages) {
-		r.Entry = b.entryPosition(a.partition, a.index, a.term)
+		r.Entry = entryPosition(a.partition, a.index, a.term)
 		r.Entry.Seq += uint64(i)
 		c := &chunk{record: r, bytes: sizeOf(&r), at: b.now, fence: fence}
 		if i == 0 && a.Parts > 1 {

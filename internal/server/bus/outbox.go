@@ -184,20 +184,7 @@ func (b *Bus) Full() bool {
 
 // Publish sends a message to all servers and reports the result to done. It retains m. Messages are
 // delivered in the order of the calls.
-func (b *Bus) Publish(m wire.Message, done Done) { b.publish(m, 0, done) }
-
-// PublishToRouters sends a copy of m only to the routers, and returns the number of subscribers on
-// them. It does not wait for confirmation, so the message may be lost.
-func (b *Bus) PublishToRouters(m wire.Message) (receivers int) {
-	receivers = b.tables.receivers(&m, true)
-	if receivers == 0 || b.Full() {
-		return 0
-	}
-	b.publish(m.Clone(), wire.RecordForRouters, func(int64, error) {})
-	return receivers
-}
-
-func (b *Bus) publish(m wire.Message, flags uint64, done Done) {
+func (b *Bus) Publish(m wire.Message, done Done) {
 	b.lock()
 	defer b.unlock()
 	b.activate()
@@ -207,7 +194,7 @@ func (b *Bus) publish(m wire.Message, flags uint64, done Done) {
 	}
 	// Send pending subscription changes first, so that a just-canceled subscription is not counted.
 	b.sendTable()
-	r := b.add(wire.Record{Flags: flags, Messages: []wire.Message{m}})
+	r := b.add(wire.Record{Messages: []wire.Message{m}})
 	r.done = append(r.done, done)
 }
 

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -531,12 +530,10 @@ func (b *Bus) request(p *peer, request *wire.Exchange, size int, done func(reply
 	o := &b.outbox
 	request.Server = b.server
 	request.Table = b.own.completed
-	if b.o.Version() >= clusterversion.V5 {
-		request.Flags |= wire.ExchangeMembers
-		request.Members.Epoch = b.peers.epoch
-		if b.needsRemainingNodes() {
-			request.Flags |= wire.ExchangeNeeded
-		}
+	request.Flags |= wire.ExchangeMembers
+	request.Members.Epoch = b.peers.epoch
+	if b.needsRemainingNodes() {
+		request.Flags |= wire.ExchangeNeeded
 	}
 	sentAt := b.now
 	complete := wire.Position{Stream: o.stream, Seq: o.completed()}

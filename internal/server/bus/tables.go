@@ -389,11 +389,11 @@ func (ts *tables) isAwaited(r *wire.Record, now time.Duration) bool {
 }
 
 // receivers returns the number of subscribers that m reaches on other servers, or only on routers.
-func (ts *tables) receivers(m *wire.Message, onlyRouters bool) (n int) {
+func (ts *tables) receivers(m *wire.Message) (n int) {
 	ts.mu.RLock()
 	defer ts.mu.RUnlock()
 	for _, t := range ts.byServer {
-		if t = t.usable(); t != nil && (t.isRouter || !onlyRouters) {
+		if t = t.usable(); t != nil {
 			n += t.receivers(m)
 		}
 	}
@@ -402,7 +402,7 @@ func (ts *tables) receivers(m *wire.Message, onlyRouters bool) (n int) {
 
 // Receivers returns the number of subscribers on all servers that m would reach. It uses the local
 // tables and does not block.
-func (b *Bus) Receivers(m *wire.Message) int { return b.o.Receivers(m) + b.tables.receivers(m, false) }
+func (b *Bus) Receivers(m *wire.Message) int { return b.o.Receivers(m) + b.tables.receivers(m) }
 
 // receiversOf returns the subscriber count for the reply to a PUBLISH. It returns 0 for any other
 // kind of record.

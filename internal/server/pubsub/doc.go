@@ -55,8 +55,8 @@
 //
 // Each poll carries a filter, which lists the BCAST prefixes and the hashes of the partition's
 // tracked keys, and the leader skips all other events. A process asks for all events instead if it
-// has a subscriber to keyspace events, if the filter would be too large, or if the cluster is older
-// than version 5. The feed itself always records every event.
+// has a subscriber to keyspace events, or if the filter would be too large. The feed itself always
+// records every event.
 //
 // A new prefix is added before its client receives the reply to CLIENT TRACKING. A new key is added
 // only after it has been read, so the leader may already have skipped a change that came after the

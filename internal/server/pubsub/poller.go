@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -187,13 +186,9 @@ func (p *poller) complete(ctx context.Context) (*poll, wire.FilteredEvents, erro
 // begin prepares the next poll, after the given number of polls have been interrupted.
 func (p *poller) begin(interruptions int) *poll {
 	r := p.relay
-	supported := r.hub.clusterVersion() >= clusterversion.V5
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	next := &poll{interrupted: make(chan struct{})}
-	if supported {
-		next.added = p.added
-	}
+	next := &poll{interrupted: make(chan struct{}), added: p.added}
 	p.added = nil
 	next.waits = len(next.added) == 0 && p.awaitedSince.IsZero()
 	p.current = next
@@ -208,7 +203,7 @@ func (p *poller) begin(interruptions int) *poll {
 		f.Rewind = p.markBefore(earliest).position
 	}
 	fits := len(p.keys)*keyHashBytes+r.prefixBytes <= maxFilterBytes
-	if supported && fits && r.prefixes[""] == 0 && interruptions < maxInterruptions {
+	if fits && r.prefixes[""] == 0 && interruptions < maxInterruptions {
 		f.Prefixes = slices.Sorted(maps.Keys(r.prefixes))
 		for key := range p.keys {
 			f.Hashes = append(f.Hashes, wire.KeyHash([]byte(key)))
@@ -235,7 +230,7 @@ func (p *poller) markBefore(m moment) mark {
 }
 
 // send sends a poll for the events starting at position from, and waits for the reply. It omits a
-// filter that would have no effect, which is always the case before cluster version 5.
+// filter that would have no effect.
 func (p *poller) send(ctx context.Context, poll *poll, from uint64) (events wire.FilteredEvents, err error) {
 	body := wire.WatchBody{Partition: uint32(p.partition), From: wire.WatchPosition{Index: from}}
 	if poll.waits {

@@ -14,7 +14,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -27,9 +26,8 @@ import (
 // shardedCluster is a fake Cluster of two nodes, both of which apply every change. It starts with
 // two partitions.
 type shardedCluster struct {
-	nodes   [2]*Hub
-	router  *Hub
-	version clusterversion.Gate
+	nodes  [2]*Hub
+	router *Hub
 	// slots is the nodes' slot table, and knownSlots is the router's.
 	slots, knownSlots atomic.Pointer[ring.Table]
 	leaders           [8]atomic.Int32 // index in nodes, by partition
@@ -53,9 +51,8 @@ func (n *shardedNode) MaxPartitions() int         { return len(n.c.leaders) }
 func (n *shardedNode) PartitionCount() int        { return n.c.slots.Load().Len() }
 func (n *shardedNode) PartitionOf(key []byte) int { return n.c.slots.Load().Of(key) }
 
-func newShardedCluster(t *testing.T, version clusterversion.Version, seed uint64) *shardedCluster {
+func newShardedCluster(t *testing.T, seed uint64) *shardedCluster {
 	c := &shardedCluster{versions: map[string]uint64{}, rng: rand.New(rand.NewPCG(seed, 1))}
-	c.version.Raise(version)
 	c.slots.Store(ring.Even(2))
 	c.knownSlots.Store(c.slots.Load())
 	for i := range c.nodes {
@@ -83,9 +80,6 @@ func (c *shardedCluster) transmit() {
 }
 
 func (c *shardedCluster) Forward(ctx context.Context, p int, req *wire.Request, reply *wire.Response) error {
-	if req.OpFlags&wire.WatchFilter != 0 && c.version.Current() < clusterversion.V5 {
-		panic("a filter was sent to a node that does not support it")
-	}
 	c.transmit()
 	err := servePoll(ctx, c.nodes[c.leaders[p].Load()], req, reply)
 	c.transmit()
@@ -192,7 +186,7 @@ func TestRelay_LosesNoInvalidationWhileItsFiltersChange(t *testing.T) {
 
 func runCachingClients(t *testing.T, seed uint64) {
 	rng := rand.New(rand.NewPCG(seed, 0))
-	cluster := newShardedCluster(t, clusterversion.V5-uint8(rng.IntN(2)), seed)
+	cluster := newShardedCluster(t, seed)
 	var keys []string
 	for i := range 8 {
 		keys = append(keys, string(database.AppendKey(nil, i%2, fmt.Appendf(nil, "%c:%d", 'a'+i/2, i/4))))
@@ -202,7 +196,6 @@ func runCachingClients(t *testing.T, seed uint64) {
 	}
 	clients := []*cachingClient{connect(TrackingOptions{}), connect(TrackingOptions{}), connect(TrackingOptions{})}
 	faults := []func(){
-		func() { cluster.version.Raise(clusterversion.V5) },
 		func() { cluster.lostReplies.Store(1) },
 		func() { cluster.leaders[rng.IntN(2)].Store(rng.Int32N(2)) },
 		func() { // a flush
@@ -312,7 +305,7 @@ func TestRelay_RewindsToAChangeThatWasSkipped(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				cluster := newShardedCluster(t, clusterversion.V5, 1)
+				cluster := newShardedCluster(t, 1)
 				cluster.setMaxDelay(time.Millisecond)
 				run := func(step func(*testing.T, *shardedCluster)) {
 					synctest.Wait()
@@ -337,7 +330,7 @@ func TestRelay_RewindsToAChangeThatWasSkipped(t *testing.T) {
 
 func TestRelay_InvalidatesAKeyThatASplitHasMoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		cluster := newShardedCluster(t, clusterversion.V5, 1)
+		cluster := newShardedCluster(t, 1)
 		c := track(t, cluster.router, TrackingOptions{})
 		c.finish(c.Tracker().Begin(), "k")
 		time.Sleep(pollWait)
@@ -362,7 +355,7 @@ func TestRelay_InvalidatesAKeyThatASplitHasMoved(t *testing.T) {
 // their caches, also while they add keys and prefixes, and hear of their own keys immediately.
 func TestRelay_ReceivesOnlyTheKeysThatItsClientsNeed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		cluster := newShardedCluster(t, clusterversion.V5, 1)
+		cluster := newShardedCluster(t, 1)
 		cluster.setMaxDelay(time.Millisecond)
 		reader := track(t, cluster.router, TrackingOptions{})
 		reader.finish(reader.Tracker().Begin(), "a")
@@ -406,7 +399,7 @@ func TestRelay_AsksForAllEventsWhileAFilterWouldNotDo(t *testing.T) {
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			cluster := newShardedCluster(t, clusterversion.V5, 1)
+			cluster := newShardedCluster(t, 1)
 			receivesNames := func() bool {
 				time.Sleep(2 * pollWait)
 				before := cluster.replyBytes.Load()
@@ -431,7 +424,7 @@ func TestRelay_AsksForAllEventsWhileAFilterWouldNotDo(t *testing.T) {
 // A client that keeps reading new keys interrupts many polls, which must not pile up on the leader.
 func TestFeed_KeepsOneWaitingPollPerReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		cluster := newShardedCluster(t, clusterversion.V5, 1)
+		cluster := newShardedCluster(t, 1)
 		c := track(t, cluster.router, TrackingOptions{})
 		for i := range 100 {
 			c.finish(c.Tracker().Begin(), fmt.Sprint("key", i))

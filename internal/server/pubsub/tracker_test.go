@@ -15,7 +15,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/budget"
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -60,11 +59,7 @@ func (c *testConn) Wrote(int, uint64)        {}
 // A nil node makes it a router's Hub.
 func testHub(t *testing.T, node Node, cluster Cluster) *Hub {
 	buffers := budget.New(func() int64 { return 64 << 20 })
-	version := func() clusterversion.Version { return clusterversion.Newest }
-	if c, ok := cluster.(*shardedCluster); ok {
-		version = c.version.Current
-	}
-	h := NewHub(Options{Buffers: buffers, Node: node, Cluster: cluster, ClusterVersion: version})
+	h := NewHub(Options{Buffers: buffers, Node: node, Cluster: cluster})
 	t.Cleanup(func() {
 		h.Close()
 		if buffers.Used() != 0 {

@@ -13,7 +13,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
@@ -110,12 +109,6 @@ func (s *Service) awaitDatabase(ctx context.Context, db int) *resp.Error {
 	for pending := s.mayGetDatabase(db); db >= s.Databases.Count(); pending = s.mayGetDatabase(db) {
 		if !pending || !s.HasNode() {
 			return request.ErrNoDatabase
-		}
-		if s.HasProxy() && s.Local.Ready() {
-			err := s.Cluster.Version().Check(command.HighDatabasesFeature, command.HighDatabasesVersion)
-			if err != nil {
-				return resp.Err(err.Error())
-			}
 		}
 		if !timeutil.Sleep(ctx, pollInterval) {
 			return errDatabasePending

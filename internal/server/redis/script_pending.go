@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -115,9 +114,7 @@ func (q *pendingScripts) next() *pendingScript {
 	return q.all[0]
 }
 
-// storePending stores or drops the pending scripts, until none is left or the server stops. In a
-// cluster that contains nodes of release 0.4.0, the scripts stay pending until the upgrade is
-// complete, because those nodes cannot order them with respect to a SCRIPT FLUSH.
+// storePending stores or drops the pending scripts, until none is left or the server stops.
 func (s *Service) storePending() {
 	for p := s.pending.next(); p != nil; p = s.pending.next() {
 		if s.settle(p) {
@@ -135,8 +132,6 @@ func (s *Service) settle(p *pendingScript) bool {
 		return false
 	case p.Flushes != s.ScriptFlushes(), !s.mayLoadScripts(p.user):
 		return true
-	case s.ClusterVersion() < clusterversion.V5:
-		return false
 	case s.HasNode():
 		return s.storeLate(s.Ctx, p.user, &p.PendingScript) == nil
 	}

@@ -40,7 +40,6 @@ func (s *Shared) newBus() *bus.Bus {
 		Epoch:       s.Users.Epoch,
 		Starting:    s.Starting,
 		LastApplied: s.visitLastApplied,
-		Version:     s.ClusterVersion,
 		Members:     s.countedMembers,
 		Self:        s.ownID,
 		Send: func(ctx context.Context, node string, body []byte) ([]byte, error) {

@@ -259,6 +259,6 @@ func (v *fetchedValue) write(c *redis.Conn) {
 		c.Send("DEL", v.key)
 		return
 	}
-	c.SendBytes("RESTORE", []byte(v.key), strconv.AppendInt(nil, v.expireAt, 10),
-		rdb.WithForm(v.payload, rdb.LongForm), []byte("REPLACE"), []byte("ABSTTL"))
+	c.SendBytes("RESTORE", []byte(v.key), strconv.AppendInt(nil, v.expireAt, 10), v.payload,
+		[]byte("REPLACE"), []byte("ABSTTL"))
 }

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
@@ -21,9 +20,6 @@ func (r *request) simplify() {
 		r.dropCondition()
 	case r.is("xadd", "xtrim"):
 		r.adaptStreamOptions()
-	case r.is("restore", "restore-asking") && len(r.args) > 3 && rdb.FormsOf(r.args[3], 0) != 0:
-		r.args[3] = rdb.WithForm(r.args[3], rdb.LongForm)
-		r.replace(r.args...)
 	case r.is("function") && len(r.args) == 3 && resp.EqualFold(r.args[1], "load"):
 		r.replace(r.args[0], r.args[1], []byte("REPLACE"), r.args[2])
 	}
