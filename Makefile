@@ -256,12 +256,15 @@ test-large: ## Restart, pause, replace, grow and back up three 3 GiB nodes under
 .PHONY: test-upgrade
 test-upgrade: ## Test a rolling upgrade from commit FROM, first with crashes, new commands
 ## and a rollback, and then by following docs/upgrade.md.
-## Example: FROM=c19f1b398. Requires Linux, root and iproute2.
+## With BEGIN, the second cluster begins at that earlier commit and is upgraded twice.
+## Example: FROM=c19f1b398 BEGIN=1f031e249. Requires Linux, root and iproute2.
 	@dir="$$(mktemp -d)"; trap 'rm -rf "$$dir"' EXIT; \
-	git archive --output "$$dir/source.tar" $(FROM) && tar -xf "$$dir/source.tar" -C "$$dir" && \
-	(cd "$$dir" && CGO_ENABLED=0 $(GO) build -o . ./cmd/vega-server ./cmd/vega-client ./cmd/vega-router) && \
-	$(TEST) -tags long -count=1 -timeout 30m -v ./test/faults -run RollingUpgrade -older "$$dir/vega-server" -seed $(SEED) && \
-	$(call TEST_IN,operations) -tags operations,upgrade -count=1 -timeout 30m -v -run Upgrade_ -older "$$dir"
+	build() { mkdir "$$dir/$$1" && git archive --output "$$dir/source.tar" "$$2" && tar -xf "$$dir/source.tar" -C "$$dir/$$1" && \
+		CGO_ENABLED=0 $(GO) -C "$$dir/$$1" build -pgo=off -o . ./cmd/vega-server ./cmd/vega-client ./cmd/vega-router; }; \
+	build older $(FROM) && $(if $(BEGIN),build first $(BEGIN) &&) \
+	$(TEST) -tags long -count=1 -timeout 30m -v ./test/faults -run RollingUpgrade -older "$$dir/older/vega-server" -seed $(SEED) && \
+	$(call TEST_IN,operations) -tags operations,upgrade -count=1 -timeout 30m -v -run Upgrade_ -older "$$dir/older" \
+		$(if $(BEGIN),-first "$$dir/first")
 
 .PHONY: record-formats
 record-formats: ## Record the files in test/formats with the binaries of commit RELEASE.

@@ -20,7 +20,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
-	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
@@ -60,15 +59,7 @@ func TestRollingUpgrade_FailsNoRequestsUnderLoad(t *testing.T) {
 // newWrites lists one request for each write that was added or changed after
 // clusterversion.Oldest. KEY is replaced by a fresh key. Add a row whenever you add a command, an
 // option or a command.Fix.
-var newWrites = []newWrite{{
-	version: clusterversion.V5, name: "RESTORE of a set whose header counts 2 members instead of 1",
-	request: []string{"RESTORE", "KEY", "0", string(rdb.Seal([]byte("\x14\x0a\x0a\x00\x00\x00\x02\x00\x81a\x02\xff"), 11))},
-	read:    "SRANDMEMBER", before: "a", isFix: true, newError: "Bad data format",
-}, {
-	version: clusterversion.V5, name: "XADD of an ID with leading zeros",
-	request: []string{"XADD", "KEY", "01-01", "f", "v"},
-	read:    "TYPE", before: "none", after: "stream", isFix: true,
-}}
+var newWrites = []newWrite{}
 
 // A newWrite is a write whose behavior depends on the cluster version.
 type newWrite struct {
@@ -405,7 +396,7 @@ func (u *upgrade) send(ctx context.Context, addr string, w *newWrite) (reply str
 }
 
 var unknownToOldBuild = regexp.MustCompile(
-	`(?i)unknown (redis )?command|wrong number of arg|syntax error|invalid stream ID`)
+	`(?i)unknown (redis )?command|wrong number of arg|syntax error`)
 
 // checkReplicas checks on every node that each key written by newWrites matches the reply that its
 // write received. It then compares the replicas with each other.

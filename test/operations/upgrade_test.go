@@ -3,6 +3,7 @@
 package operations
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -37,7 +38,10 @@ import (
 // entryPoints lists the addresses of the cluster's nodes and of its router.
 var entryPoints = []string{"10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4"}
 
-var older = flag.String("older", "", "path to a checkout of an older release, with its three binaries built")
+var (
+	older = flag.String("older", "", "path to a checkout of an older release, with its three binaries built")
+	first = flag.String("first", "", "like -older, for the release before it; if set, the cluster begins there")
+)
 
 // The test starts a cluster of an older release and follows docs/upgrade.md while clients write
 // orders (see orderLoad) and publish and subscribe on every node and on a router. It upgrades the
@@ -51,22 +55,21 @@ func TestUpgrade_FollowingTheGuideLosesNothing(t *testing.T) {
 	}
 	logging.Disable() // go-redis would log every attempt to reach a restarting node
 	p := newPlayer(t)
-	p.startOlderRelease()
-	p.clone()
+	p.startOlderRelease(cmp.Or(*first, *older))
 	load := p.startLoad()
 	defer load.messages.Stop()
 	p.expectProgress("before the upgrade", load)
+	if *first != "" {
+		p.linkRelease(*older)
+		p.upgradeAllButTheNodes(load)
+		p.upgradeNodes(load, clusterversion.Oldest)
+		p.sh(operator, "rm -r before-upgrade old-release")
+	}
 
-	// The guide's first commands take a backup with the old client and then install the new
-	// release.
-	p.sh(operator, strings.Join(p.find("Rolling upgrade", "sh").Lines, "\n"))
-	p.upgradeRouter()
-	p.upgradeStandby()
-	p.expectProgress("with the router and the standby upgraded", load)
+	p.clone()
+	p.upgradeAllButTheNodes(load)
 	p.upgradeTwoNodesAndRollBack(load)
-	p.sh(operator, p.upgradeCommands())
-	p.sh(operator, fmt.Sprintf("vega-client cluster status --wait | grep 'cluster version %d'", clusterversion.Newest))
-	p.expectProgress("after the upgrade", load)
+	p.upgradeNodes(load, clusterversion.Newest)
 
 	// The delivery guarantee holds during failures too, even for the subscribers on db1 and on the
 	// router, which subscribed before the cluster version increased.
@@ -102,6 +105,31 @@ func TestUpgrade_FollowingTheGuideLosesNothing(t *testing.T) {
 	p.expectIndex("the standby", "10.1.0.2")
 }
 
+// upgradeAllButTheNodes installs the release in the operator's home, and upgrades the router and the
+// standby to it.
+func (p *player) upgradeAllButTheNodes(load *orderLoad) {
+	// The guide's first commands take a backup with the old client and then install the new
+	// release.
+	p.sh(operator, strings.Join(p.find("Rolling upgrade", "sh").Lines, "\n"))
+	p.upgradeRouter()
+	p.upgradeStandby()
+	p.expectProgress("with the router and the standby upgraded", load)
+}
+
+// upgradeNodes upgrades all nodes to the installed release, whose cluster version is v.
+func (p *player) upgradeNodes(load *orderLoad, v clusterversion.Version) {
+	p.sh(operator, p.upgradeCommands())
+	p.sh(operator, fmt.Sprintf("vega-client cluster status --wait | grep 'cluster version %d'", v))
+	p.expectProgress(fmt.Sprint("after the upgrade to version ", v), load)
+}
+
+// linkRelease makes the operator's home look like the given checkout after `make build`.
+func (p *player) linkRelease(dir string) {
+	for _, name := range []string{"Makefile", "packaging", "vega-server", "vega-client", "vega-router"} {
+		p.link(name, filepath.Join(dir, name))
+	}
+}
+
 // playSection runs the sh blocks under a heading.
 func (p *player) playSection(heading string) {
 	for _, b := range p.blocks {
@@ -114,15 +142,13 @@ func (p *player) playSection(heading string) {
 	}
 }
 
-// startOlderRelease starts a cluster of an older release, with users, data in four partitions,
+// startOlderRelease starts a cluster of the release in dir, with users, data in four partitions,
 // a search index, an archive, a standby and a router.
-func (p *player) startOlderRelease() {
-	for _, name := range []string{"Makefile", "packaging", "vega-server", "vega-client", "vega-router"} {
-		p.link(name, filepath.Join(*older, name))
-	}
+func (p *player) startOlderRelease(dir string) {
+	p.linkRelease(dir)
 	p.sh(operator, "make install")
 	p.writeUsers()
-	settings, err := os.ReadFile(filepath.Join(*older, "packaging/vega-server-cluster.conf"))
+	settings, err := os.ReadFile(filepath.Join(dir, "packaging/vega-server-cluster.conf"))
 	p.w.must(err)
 	home := filepath.Join(p.w.root(operator), "home")
 	p.w.must(os.WriteFile(filepath.Join(home, "vega-server-cluster.conf"),
