@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
 // The logs of a recorded cluster's nodes end at different points:
@@ -26,7 +27,14 @@ const tailKey = "tail"
 // The old leader must win the election, commit its tail, and send the old entries to the others.
 func TestCluster_OldLeaderCommitsItsTail(t *testing.T) {
 	forEachRelease(t, "cluster", func(f *fixture) {
-		f.expectCluster(f.recorded("cluster"), 3, "leader", "lagging", "follower")
+		addr := f.expectCluster(f.recorded("cluster"), 3, "leader", "lagging", "follower")
+
+		// The recorded cluster has disabled splits for load. That must last until split-busy is changed.
+		awaitStatus(f.T, addr, "split-busy is 0", func(s *wire.ClusterStatus) bool { return s.Splits.BusyLimit == 0 })
+		suite.EventuallySucceeds(f.T, func() error {
+			return f.client(f.Context(), addr, "cluster", "settings", "split-busy", "40")
+		})
+		awaitStatus(f.T, addr, "split-busy is 40", func(s *wire.ClusterStatus) bool { return s.Splits.BusyLimit == 40 })
 	})
 }
 
@@ -47,8 +55,9 @@ func TestCluster_RolledBackNodeRecovers(t *testing.T) {
 }
 
 // expectCluster starts the first two nodes, and the third one after they have finished the work of
-// the old cluster. It then checks that every node has the contents in its own replicas.
-func (f *fixture) expectCluster(want *contents, partitions int, first, second, third string) {
+// the old cluster. It then checks that every node has the contents in its own replicas, and
+// returns the first node's address.
+func (f *fixture) expectCluster(want *contents, partitions int, first, second, third string) string {
 	start := func(name string) *vegadb.Node {
 		return f.start(name, func(c *vegadb.Config) {
 			c.PeerAddr = want.PeerAddrs[name]
@@ -75,4 +84,5 @@ func (f *fixture) expectCluster(want *contents, partitions int, first, second, t
 		must(conn.Do("VEGA", "CONSISTENCY", "local"))
 		want.expectKeys(f.T, conn)
 	}
+	return addr
 }

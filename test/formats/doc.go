@@ -10,7 +10,7 @@
 //	reads.zip      a killed node whose log contains the cases for fixes that change only reads
 //	cluster.zip    a killed cluster with those cases, a lagging follower, an uncommitted tail, a
 //	               prepared cross-partition transaction in the logs and another in a snapshot, an
-//	               unfinished split, and up to 0.5.0, split-rate 0
+//	               unfinished split, and split-busy 0 (up to 0.5.0, split-rate 0)
 //	history.zip    a change log and an archive with those cases, and a standby that has yet to
 //	               replay them
 //	exports.zip    an RDB file, a JSONL file, a backup, and a node after a graceful shutdown

@@ -34,6 +34,8 @@ func TestRecord_Cluster(t *testing.T) {
 		"--history", "0")
 	if r.release.version <= clusterversion.V5 { // later releases do not have this setting
 		r.runClient(cluster.Node(1), "cluster", "settings", "split-rate", "0")
+	} else {
+		r.runClient(cluster.Node(1), "cluster", "settings", "split-busy", "0")
 	}
 	r.runClient(cluster.Node(1), "cluster", "settings", "leaders", "together")
 	var leader *clustertest.Node
