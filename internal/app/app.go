@@ -378,9 +378,18 @@ const majorityTimeout = 2 * time.Second
 // awaitUsers returns an error if the node cannot apply its access control settings, in which case
 // it must not serve clients.
 func (n *Node) awaitUsers(ctx context.Context) error {
-	runErr := make(chan error, 1)
+	runErr := make(chan error)
+	gaveUp := make(chan struct{})
+	defer close(gaveUp)
 	if !n.cfg.InMemory {
-		n.watchers.Go(func() { runErr <- n.users.Run(ctx) })
+		n.watchers.Go(func() {
+			err := n.users.Run(ctx)
+			select {
+			case runErr <- err:
+			case <-gaveUp:
+				n.failLate(err)
+			}
+		})
 	}
 	waitCtx, cancel := context.WithTimeout(ctx, 10*majorityTimeout)
 	defer cancel()
@@ -399,6 +408,18 @@ func (n *Node) awaitUsers(ctx context.Context) error {
 		case <-waitCtx.Done():
 			return nil
 		}
+	}
+}
+
+// failLate handles the result of auth.Manager.Run once startup no longer waits for it. After an
+// error the node rejects all logins, so an embedding program does not have to be terminated.
+func (n *Node) failLate(err error) {
+	switch {
+	case err == nil:
+	case n.cfg.OnFatal != nil:
+		n.cfg.OnFatal(err)
+	default:
+		n.logger.Error("this node rejects all logins", "err", err)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"strings"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
@@ -48,9 +49,29 @@ func (m *Manager) SetUser(ctx context.Context, by *User, name string, rules []st
 	// between attempts.
 	d.hashed = map[string]pwHash{}
 	return m.change(ctx, by, func(users userSet) (_ userSet, err error) {
+		m.reuseConfiguredHashes(d, name, rules)
 		users[name], err = d.edit(name, users[name], rules)
 		return users, err
 	})
+}
+
+// reuseConfiguredHashes makes d hash a password in the same way as the user's line in the users
+// file, if the line has that password. Removing the password from the file could not revoke a hash
+// with another salt. The caller must hold m.changing.
+func (m *Manager) reuseConfiguredHashes(d dialect, name string, rules []string) {
+	configured := m.record.configured[name]
+	if configured == nil {
+		return
+	}
+	for _, rule := range rules {
+		password, isPassword := strings.CutPrefix(rule, ">")
+		if _, hashed := d.hashed[password]; !isPassword || hashed {
+			continue
+		}
+		if same := configured.passwords.matching(password, derive); len(same) > 0 {
+			d.hashed[password] = same[0]
+		}
+	}
 }
 
 // RequirePass implements CONFIG SET requirepass. It replaces the default user's passwords with

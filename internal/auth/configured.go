@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"slices"
-	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // This file reconciles a node's configured users with the cluster's stored users.
@@ -18,95 +18,10 @@ import (
 // The configured users come from the node's users file and its requirepass setting. Requests are
 // never checked against them directly. They become the initial users of a new cluster, and after
 // that, editing them is a request to change the stored users. To detect an edit, the node keeps a
-// record of its previous configured users. The outcome depends on the previous, current and stored
-// versions:
+// record of its previous configured users (record.go). A node's first configuration is not an edit.
 //
-//	before  now  stored  outcome
-//	A       A    B       No edit. A client changed a password, and the old one must not come back.
-//	A       B    A       The edit is applied to the whole cluster.
-//	A       B    B       Another node has already applied the same edit.
-//	A       B    C       Conflict: B would undo C. An error is reported until an operator resolves it.
-//	A       B    A, B    requirepass is being rotated. Both passwords work until a client removes A.
-//	none    B    A       The node has just joined. Its first file does not count as an edit.
-//
-// The table misses one case. Suppose that file B is deployed to all nodes, one node applies it, and
-// a client then changes the users back to A. The other nodes now see A, B, A, but must not apply B
-// a second time. They cannot rely on the file's modification time, because systemd gives the
-// process a copy made at startup, and because the file may reach a node late. Instead, each node
-// tracks which users have changed in the cluster since their lines in its own file were last edited
-// (see changedUsers), and does not apply an edit that affects any of them. See docs/decisions/0108.
-//
-// On a standalone node, no other node can have applied the edit, so edits to the command line or
-// redis.conf never conflict. As in Redis, such an edit simply replaces the affected users (see
-// settingsOverride). The exception is a password rotation, where a client has explicitly asked for
-// both passwords to work.
-
-// record is the state that a node persists across restarts in order to detect edits to its
-// configured users. It is deliberately not replicated: if a machine is rolled back, its old users
-// file must be paired with its old record.
-type record struct {
-	configured  userSet // the "before" column above; empty if none
-	requirePass string  // hash of requirepass at the last startup, or "-" if none
-	revision    uint64  // revision of the newest stored users
-	unprotected bool    // whether those users were unprotected; see User.Guest
-}
-
-// recordHead is the format of a record's first line. It is followed by the changedUsers line, which
-// release 0.1.0 does not write, and then by the configured users in ACL file format.
-const recordHead = "revision %d unprotected %t requirepass %s\n"
-
-// loadRecord reads the record from disk, and determines whether requirepass has been edited since
-// it was saved.
-func (m *Manager) loadRecord() error {
-	text, err := m.store.LoadUsersRecord()
-	if err != nil || text == "" {
-		return err
-	}
-	r := &m.record
-	if _, err := fmt.Sscanf(text, recordHead, &r.revision, &r.unprotected, &r.requirePass); err != nil {
-		return err
-	}
-	if hash, err := parseHash(r.requirePass); err == nil && m.required.password != "" {
-		m.required.edited = len(passwords{hash}.matching(m.required.password, m.derive)) == 0
-	}
-	m.saved = text
-	_, users, _ := strings.Cut(text, "\n")
-	if firstLine, _, _ := strings.Cut(users, "\n"); !m.changedUsers.load(firstLine) {
-		// Release 0.1.0 did not track which users had changed. That matters only if there has been
-		// a change since the initial revision.
-		m.recordIncomplete = r.revision > 1
-	}
-	m.record.configured, err = m.parseStored(users)
-	return err
-}
-
-// saveRecord writes the record to disk if it has changed. A failure is only logged, because a stale
-// record is safe: the next startup sees either an edit that has already been applied or a conflict.
-// The caller must hold m.changing.
-func (m *Manager) saveRecord(ctx context.Context) {
-	stored, revision, err := m.latest()
-	// Do not overwrite an incomplete record, because the next startup must also see that it is
-	// incomplete.
-	if err != nil || m.store == nil || m.recordIncomplete {
-		return
-	}
-	if revision < m.record.revision {
-		m.logger.Error("changes to the users were lost, probably during a repair; check the users and "+
-			"their passwords",
-			"users", stored.summary())
-	}
-	m.record.revision = revision
-	text := fmt.Sprintf(recordHead, revision, stored.unprotected(), m.record.requirePass) +
-		m.changedUsers.line() + m.record.configured.String()
-	if text == m.saved {
-		return
-	}
-	if err := m.store.SaveUsersRecord(ctx, text); err == nil {
-		m.saved = text
-	} else if ctx.Err() == nil {
-		m.logger.Warn("cannot save the state of the users file; the next edit may require ACL LOAD", "err", err)
-	}
-}
+// Each edited user is merged separately (merge.go), so a conflict over one user never delays the
+// removal of another. This file adds the rules that concern the users as a whole.
 
 // readFile parses the users file. If no file is configured, it parses the users defined inline in
 // the settings, which may be empty.
@@ -136,19 +51,45 @@ func (m *Manager) Reload(ctx context.Context) error {
 	if m.started.UsersFile == "" {
 		return nil
 	}
-	return m.exclusively(ctx, func(ctx context.Context) (err error) {
-		m.file, err = m.readFile(m.started)
+	return m.exclusively(ctx, func(ctx context.Context) error {
+		file, err := m.readFile(m.started)
 		if err != nil {
 			return m.setProblem(err)
 		}
+		m.file = file
 		if !m.Known() {
 			return errors.New("the users file has not been applied yet because this node is still starting")
 		}
-		if err := m.Sync(ctx); err != nil {
-			return m.setProblem(fmt.Errorf("the users file was not applied; send SIGHUP again: %w", err))
-		}
-		return m.applyFile(ctx)
+		return m.reload(ctx)
 	})
+}
+
+// reload applies m.file to the running node's cluster. If the cluster does not respond, it makes Run
+// try again. The caller must hold m.changing.
+func (m *Manager) reload(ctx context.Context) error {
+	err := m.Sync(ctx)
+	if err == nil {
+		err = m.applyFile(ctx)
+	}
+	m.reloadPending = isTemporary(err)
+	if m.reloadPending {
+		timeutil.Signal(m.wake)
+		err = fmt.Errorf("the users file will be applied when a majority of the nodes responds: %w", err)
+	}
+	if err != nil {
+		return m.setProblem(err)
+	}
+	if problem := m.Problem(); problem != "" {
+		return errors.New(problem)
+	}
+	return nil
+}
+
+// isTemporary reports whether a change to the users has failed only because the cluster did not
+// respond.
+func isTemporary(err error) bool {
+	e, ok := errors.AsType[*wire.Error](err)
+	return err == errBusy || (ok && (e.Status == wire.Unavailable || e.Status == wire.UnknownOutcome))
 }
 
 // setProblem records err so that Problem reports it, and returns err.
@@ -157,69 +98,101 @@ func (m *Manager) setProblem(err error) error {
 	return err
 }
 
-// applyFile applies any pending edit of the configured users to the cluster. The caller must hold
-// m.changing.
+// A plan describes how the edits of a node's configured users change the stored users.
+type plan struct {
+	next       userSet // the users to store
+	configured userSet
+	// applied is the part of configured that next reflects. The rest of the edit remains pending.
+	applied userSet
+	// cause explains why applied differs from configured. It is empty if they are equal.
+	cause string
+}
+
+// applyFile applies any pending edit of the configured users to the cluster. If it has to withhold a
+// part of the edit, it returns nil and Problem reports that part. The caller must hold m.changing.
 func (m *Manager) applyFile(ctx context.Context) error {
 	defer m.saveRecord(ctx)
-	if m.file == nil {
-		return nil // unreadable; Reload has already reported the error
-	}
-	var configured userSet
-	var rotating bool
+	var p plan
 	err := m.update(ctx, "this node's settings", func(stored userSet) (_ userSet, err error) {
-		var pending bool
-		configured, pending, err = m.compare(m.file, m.required, stored)
-		rotating = pending && m.isRotating(stored, configured)
-		switch {
-		case err != nil:
-			return nil, err
-		case rotating:
-			m.logger.Warn("the new requirepass was already added to the default user, so its other " +
-				"passwords remain valid; remove them with ACL SETUSER once no client needs them")
-		case pending && m.settingsOverride():
-			next := m.withEdit(stored, configured)
-			if next.open() && !stored.open() {
-				return nil, errWouldOpen
-			}
-			return next, nil
-		case pending && m.started.UsersFile == "" && len(m.file) == 0 && len(m.record.configured) == 1:
-			// Only requirepass is configured, and it affects only the default user. Keep any users
-			// that clients have added.
-			next := m.withEdit(stored, configured)
-			return next, m.checkEdit(stored, next)
-		case pending:
-			return configured, m.checkEdit(stored, configured)
-		case m.started.HasPasswords() && len(stored.differing(configured)) > 0:
-			m.logger.Warn("the cluster's users differ from users-file and requirepass; keeping the "+
-				"cluster's users because those settings have not been edited",
-				"these_would", stored.changesTo(configured))
-		}
-		return stored, nil
+		p, err = m.plan(m.file, m.required, stored)
+		return p.next, err
 	})
 	if err != nil {
-		return m.setProblem(err)
+		return err
 	}
-	if rotating {
-		// Leave the edit pending. reviewFile accepts it once the old password has been removed, so
-		// that the removal is not mistaken for a conflict with the next edit.
-		m.problem.Store(nil)
-		return nil
+	m.accept(m.file, p)
+	if p.cause == "" && m.started.HasPasswords() && len(p.next.differing(p.configured)) > 0 {
+		m.logger.Warn("the cluster's users differ from users-file and requirepass, because the changes "+
+			"that were made by commands or on other nodes still apply",
+			"acl_load_would", p.next.changesTo(p.configured))
 	}
-	m.accept(m.file, configured)
 	return nil
 }
 
-// isRotating reports whether a password rotation is in progress. That is the case when the only
-// edit is a new requirepass, and a client has already added that password to the default user
-// alongside the old one. Both passwords then remain valid until a client removes one of them. The
-// caller must hold m.changing.
-func (m *Manager) isRotating(stored, configured userSet) bool {
+// plan determines how the users file and requirepass change the stored users. The caller must hold
+// m.changing.
+func (m *Manager) plan(file userSet, required requirePass, stored userSet) (p plan, err error) {
 	before := m.record.configured
-	onlyPassword := m.required.edited && m.file[DefaultName] == nil &&
-		slices.Equal(before.differing(configured), []string{DefaultName})
-	password := configured.defaultPasswords()
-	added := stored.defaultPasswords().includesAny(password) && !before.defaultPasswords().includesAny(password)
-	return onlyPassword && added
+	p = plan{next: stored, configured: before, applied: before}
+	switch unset := m.started.UsersFile == "" && len(file) == 0 && required.password == ""; {
+	case unset && stored.unprotected():
+		return plan{next: stored, configured: stored, applied: stored}, nil
+	case unset:
+		return p, nil // omitting the settings must not delete the users
+	case len(before) == 0:
+		p.configured, err = m.complete(file, required, stored, stored)
+		switch {
+		case m.recordCorrupt && len(stored.differing(p.configured)) > 0:
+			p.cause = "the file USERS in the data directory is corrupt"
+		case stored.open() && !p.configured.open():
+			p.cause = "a joining node never applies its own users; the cluster currently requires no password"
+		default:
+			p.applied = p.configured
+		}
+		return p, err
+	}
+	p.configured, err = m.complete(file, required, before, stored)
+	if err != nil {
+		return p, err
+	}
+	p.next = maps.Clone(stored)
+	p.applied = maps.Clone(p.configured)
+	for _, name := range before.differing(p.configured) {
+		e := m.editOf(name, p.configured[name], stored[name])
+		e.isRequirePass = name == DefaultName && required.edited && file.usesRequirePass()
+		next, applied := e.now, e.now
+		if !m.overrides(e) {
+			next, applied = e.merge()
+		}
+		p.next.set(name, next)
+		p.applied.set(name, applied)
+	}
+	if len(p.applied.differing(p.configured)) > 0 {
+		p.cause = "the cluster may already have applied this edit and then changed the users again"
+	}
+	return m.guard(p, stored)
+}
+
+// editOf returns the edit that turns the named user's recorded line into now. The caller must hold
+// m.changing.
+func (m *Manager) editOf(name string, now, stored *User) userEdit {
+	before := m.record.configured[name]
+	// An edit may restore a password that an earlier edit removed, but not over a client's change.
+	loginChanged := before != nil && stored != nil && !before.HasSameLogin(stored)
+	return userEdit{
+		before: before, now: now, stored: stored, lost: m.history.of(name, loginChanged),
+		standalone: !m.started.HasPeers(), derive: m.derive,
+	}
+}
+
+// overrides reports whether an edit replaces the stored user instead of being merged with it. As in
+// Redis, that is true of a standalone node's command line and redis.conf. The exception is a new
+// requirepass that a client has already added to the default user in order to rotate the password.
+func (m *Manager) overrides(e userEdit) bool {
+	if e.isRequirePass {
+		return e.standalone && !e.stored.passwords.includesAny(e.now.passwords.without(e.before.passwords))
+	}
+	return e.standalone && m.started.UsersFile == ""
 }
 
 // errWouldOpen rejects an edit that would let clients connect without a password when they
@@ -228,106 +201,121 @@ const errWouldOpen = constError("the default user has a password or is disabled,
 	`allow access without a password; start with --requirepass, and then run CONFIG SET requirepass "" if ` +
 	"you really want no password")
 
-// settingsOverride reports whether an edit to the settings overrides changes that clients have
-// made. This is true on a standalone node, unless only the users file was edited. Conflicts with
-// the file are left to the operator, who can resolve them with SIGHUP or ACL LOAD. The caller must
-// hold m.changing.
-func (m *Manager) settingsOverride() bool {
-	newPassword := m.required.edited && m.file.usesRequirePass()
-	return !m.started.HasPeers() && (m.started.UsersFile == "" || newPassword)
-}
-
-// withEdit returns a copy of the stored users in which each edited user is replaced by its
-// configured version, or removed if it is no longer configured. All other users are unchanged.
-func (m *Manager) withEdit(stored, configured userSet) userSet {
-	next := maps.Clone(stored)
-	for _, name := range m.record.configured.differing(configured) {
-		delete(next, name)
-		if user := configured[name]; user != nil {
-			next[name] = user
+// guard withholds the parts of a plan that would open the cluster to clients without a password, or
+// remove its last administrator. The caller must hold m.changing.
+func (m *Manager) guard(p plan, stored userSet) (plan, error) {
+	withhold := func(name, cause string) {
+		p.next.set(name, stored[name])
+		p.applied.set(name, m.record.configured[name])
+		p.cause = cause
+	}
+	// ACL LOAD is not available to resolve a problem without a users file.
+	isOverride := !m.started.HasPeers() && m.started.UsersFile == ""
+	if p.next.open() && !stored.open() {
+		if isOverride {
+			return p, errWouldOpen
+		}
+		withhold(DefaultName, "clients would no longer need a password")
+	}
+	if !isOverride && m.checkAdministrator(stored, p.next) != nil {
+		for name, u := range stored {
+			if u.CanLogIn() && u.MayAdmin() {
+				withhold(name, "no administrator would remain")
+			}
 		}
 	}
-	return next
+	return p, nil
 }
 
-// accept records that no edit is pending, making configured the baseline for detecting future
+// accept records that the cluster stores p.next, making p.applied the baseline for detecting future
 // edits. The caller must hold m.changing.
-func (m *Manager) accept(file, configured userSet) {
-	m.changedUsers.remove(m.record.configured.differing(configured))
+func (m *Manager) accept(file userSet, p plan) {
+	edited := m.record.configured.differing(p.applied)
+	for _, name := range edited {
+		if p.next[name].equal(p.configured[name]) {
+			m.history.settle(name, m.record.configured[name])
+		}
+	}
 	m.file = file
-	m.record.configured = configured
-	if m.required.edited && m.required.password != "" && file.usesRequirePass() {
-		m.record.requirePass = configured.defaultPasswords()[0].text()
+	m.record.configured = p.applied
+	passwordApplied := p.applied.defaultPasswords().includesAny(p.configured.defaultPasswords())
+	if m.required.edited && m.required.password != "" && file.usesRequirePass() && passwordApplied {
+		m.record.requirePass = p.configured.defaultPasswords()[0].text()
 		m.required.edited = false
 	}
-	m.recordIncomplete = false
+	if p.cause != "" {
+		m.problem.Store(new(m.describe(p)))
+		return
+	}
+	if len(edited) > 0 {
+		m.history.settle(anyUser, nil) // which would otherwise withhold every grant permanently
+	}
+	m.recordCorrupt = false
 	m.problem.Store(nil)
 }
 
-// compare computes the configured users from file and required. pending reports whether they
-// contain an edit that has not been applied to the stored users.
-func (m *Manager) compare(
-	file userSet, required requirePass, stored userSet,
-) (configured userSet, pending bool, err error) {
-	before := m.record.configured
-	switch unset := m.started.UsersFile == "" && len(file) == 0 && required.password == ""; {
-	case unset && stored.unprotected():
-		return stored, false, nil
-	case unset:
-		return before, false, nil // omitting the settings must not delete the users
-	case len(before) == 0 && !m.recordIncomplete:
-		configured, err = m.complete(file, required, stored, stored)
-		// A node's first configuration is not an edit. However, if it sets passwords and the
-		// cluster requires none, report it as pending so that the operator is told that they have
-		// no effect.
-		return configured, stored.open() && !configured.open(), err
-	}
-	configured, err = m.complete(file, required, before, stored)
-	// An edit is pending if some user was edited and the cluster does not have the edited version.
-	return configured, overlap(before.differing(configured), stored.differing(configured)), err
-}
-
-// overlap reports whether two sorted lists have a name in common.
-func overlap(a, b []string) bool {
-	return slices.ContainsFunc(a, func(name string) bool {
-		_, found := slices.BinarySearch(b, name)
-		return found
-	})
-}
-
-// checkEdit returns an error if it is not safe to replace the stored users with the configured
-// users automatically, in which case an operator has to decide.
-func (m *Manager) checkEdit(stored, configured userSet) error {
-	var cause string
-	before := m.record.configured
-	affected := stored.differing(configured)
-	switch {
-	case len(before) == 0 && m.recordIncomplete:
-		cause = "the file USERS in the data directory is corrupt"
-	case len(before) == 0:
-		cause = "a joining node never applies its own users; the cluster currently requires no password"
-	// This is the conflict in the table above: applying the file would overwrite a user that has
-	// changed in the cluster.
-	case overlap(before.differing(stored), affected):
-		cause = fmt.Sprintf("the cluster's users have changed since the previous version of this configuration (%s)",
-			before.changesTo(stored))
-	case m.recordIncomplete, m.changedUsers.includesAny(affected):
-		cause = "the cluster may already have applied this edit and then changed the users again"
-	case configured.open() && !stored.open():
-		cause = "clients would no longer need a password"
-	case m.checkAdministrator(stored, configured) != nil:
-		cause = "no administrator would remain"
-	default:
-		return nil
-	}
+// describe tells the operator which part of an edit was withheld, and what to do about it.
+func (m *Manager) describe(p plan) string {
 	if m.started.UsersFile == "" && m.started.InlineUsers == "" {
-		return fmt.Errorf("requirepass was not applied because %s. Use CONFIG SET requirepass to apply it", cause)
+		return fmt.Sprintf("requirepass was not applied because %s. Use CONFIG SET requirepass to apply it", p.cause)
+	}
+	wanted := maps.Clone(p.next)
+	for _, name := range p.applied.differing(p.configured) {
+		wanted.set(name, p.configured[name])
 	}
 	// The message deliberately does not suggest ACL LOAD, which could bring back a deleted user or
 	// a replaced password.
-	return fmt.Errorf("the users file %s was not applied because %s. Applying it would %s. Correct the "+
-		"file (ACL LIST shows the current users), or make that change with an ACL command",
-		cmp.Or(m.started.UsersFile, "redis.conf"), cause, stored.changesTo(configured))
+	return fmt.Sprintf("a part of the users file %s was not applied because %s. Applying it would %s. Correct "+
+		"the file (ACL LIST shows the current users), or make that change with an ACL command",
+		cmp.Or(m.started.UsersFile, "redis.conf"), p.cause, p.next.changesTo(wanted))
+}
+
+// errOpenCluster stops a cluster member that would otherwise serve clients without its requirepass.
+const errOpenCluster = constError("requirepass is set, but the cluster does not require a password, and " +
+	"a starting node does not change that. Run CONFIG SET requirepass PASSWORD on a running node, and " +
+	"start this node again. If no node is running, or if you want no password, start without requirepass")
+
+// applyAtStartup is like applyFile, but also ensures that a node with requirepass does not start to
+// serve without a password. The caller must hold m.changing.
+func (m *Manager) applyAtStartup(ctx context.Context) error {
+	stored, revision, err := m.latest()
+	if err != nil {
+		return err
+	}
+	isNew := m.saved == "" && !m.recordCorrupt && revision == 1
+	if isNew && m.started.Join == "" && m.started.UsersFile != "" && !stored.open() {
+		// The node created the cluster from its file, but may have stopped before it recorded that.
+		m.record.configured = stored
+	}
+	if m.started.RequirePass == "" {
+		return m.applyFile(ctx)
+	}
+	isMember := m.started.HasPeers()
+	if isMember && stored.open() && m.file.usesRequirePass() {
+		return errOpenCluster
+	}
+	if err := m.applyFile(ctx); err != nil {
+		return err
+	}
+	// A client may have removed the password with CONFIG SET, which lasts only until the restart.
+	defer m.saveRecord(ctx)
+	return m.update(ctx, "requirepass", func(stored userSet) (userSet, error) {
+		switch {
+		case !stored.open():
+			return stored, nil
+		case isMember:
+			return nil, errOpenCluster
+		}
+		configured, err := m.complete(m.file, requirePass{m.started.RequirePass, true}, m.record.configured, stored)
+		if err != nil {
+			return nil, err
+		}
+		closed := *stored[DefaultName]
+		closed.credentials = configured[DefaultName].credentials
+		next := maps.Clone(stored)
+		next[DefaultName] = &closed
+		return next, nil
+	})
 }
 
 // reviewFile runs after every change to the stored users. If an edit to this node's settings has
@@ -343,12 +331,14 @@ func (m *Manager) reviewFile(ctx context.Context, required requirePass) error {
 	if err != nil {
 		return err
 	}
-	configured, pending, err := m.compare(file, required, stored)
-	if err != nil || pending {
+	p, err := m.plan(file, required, stored)
+	// An edit that has not been reloaded yet must not cause a report.
+	isNewProblem := p.cause != "" && m.problem.Load() == nil
+	if err != nil || isNewProblem || len(stored.differing(p.next)) > 0 {
 		return err
 	}
 	m.required.password = required.password
-	m.accept(file, configured)
+	m.accept(file, p)
 	return nil
 }
 
@@ -356,8 +346,8 @@ func (m *Manager) reviewFile(ctx context.Context, required requirePass) error {
 // node's settings.
 func (m *Manager) Rewritten(ctx context.Context) {
 	password := m.live.Load().RequirePass
-	// The error can be ignored. Its only consequence is that the next edit is reported as a
-	// conflict.
+	// The error can be ignored. Its only consequence is that the next startup sees an edit that has
+	// already been applied.
 	_ = m.exclusively(ctx, func(ctx context.Context) error {
 		return m.reviewFile(ctx, requirePass{password, password != m.required.password || m.required.edited})
 	})
@@ -370,7 +360,7 @@ func (m *Manager) adoptFile(ctx context.Context, file, stored userSet) error {
 	if err != nil {
 		return err
 	}
-	m.accept(file, configured)
+	m.accept(file, plan{next: stored, configured: configured, applied: configured})
 	m.saveRecord(ctx)
 	return nil
 }

@@ -64,8 +64,9 @@
 //   - Requests are never checked directly against a users file or requirepass, or against stored
 //     users that have not been confirmed since startup.
 //   - A restart or reload never enables unauthenticated access to a cluster that requires a login.
-//     It also never reverts a change to the users, unless the operator has edited the same user on
-//     a standalone node's command line or in its redis.conf.
+//     A node with requirepass does not start to serve without a password.
+//   - A user or password that an edit removes from the users file is revoked, unless it belongs to
+//     the last administrator. Lines that were not edited change nothing (merge.go).
 //   - Changes are atomic: either all the affected users are updated or none are.
 //   - A User is an immutable snapshot. Code that acts on a user's behalf later must call
 //     Users.Current to obtain the current permissions.

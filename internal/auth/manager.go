@@ -60,17 +60,18 @@ type Manager struct {
 	// the change is stored, and must be acquired before latestMu. It is implemented as a channel so
 	// that a waiting client can time out.
 	changing chan struct{}
-	file     userSet     // guarded by changing; users file as last read, nil if unreadable
+	file     userSet     // guarded by changing; users file as last read successfully
 	record   record      // guarded by changing
 	required requirePass // guarded by changing
-	// recordIncomplete is set if the record found at startup was corrupt or was written by release
-	// 0.1.0. It is cleared once the users file has no pending edit. Guarded by changing.
-	recordIncomplete bool
-	saved            string // guarded by changing; text of the record on disk
+	// recordCorrupt is set if the record found at startup could not be read. It is cleared once the
+	// users file agrees with the cluster. Guarded by changing.
+	recordCorrupt bool
+	reloadPending bool   // guarded by changing; whether a reload is waiting for a majority
+	saved         string // guarded by changing; text of the record on disk
 
-	// changedUsers is persisted as part of the record. Changed updates it before the new revision
-	// becomes visible through Document.
-	changedUsers changedUsers
+	// history is persisted as part of the record. Changed updates it before the new revision becomes
+	// visible through Document.
+	history history
 
 	latestMu sync.Mutex
 	document string // guarded by latestMu; newest users in this node's log
@@ -115,7 +116,7 @@ func NewManager(commands *command.Table, fs vfs.FS, settings *config.Server, log
 	}
 	if settings.InMemory {
 		m.Changed(m.FirstUsers(), 1)
-		m.accept(m.file, m.first)
+		m.accept(m.file, plan{next: m.first, configured: m.first, applied: m.first})
 		m.acceptLogins()
 	}
 	return m, nil
@@ -136,7 +137,7 @@ func (m *Manager) Attach(store Store) {
 	if err := m.loadRecord(); err != nil {
 		m.logger.Error("cannot read the saved state of the users file, so edits to the file "+
 			"cannot be applied", "err", err)
-		m.recordIncomplete = true
+		m.recordCorrupt = true
 	}
 	m.revisionAtStart = m.record.revision
 	createsCluster := m.saved == "" && m.started.Join == ""
@@ -151,8 +152,8 @@ func (m *Manager) Attach(store Store) {
 // users, and only then starts accepting logins. It then follows changes to the users until ctx is
 // done, and returns nil. Call it after the node has loaded its data.
 //
-// If a standalone node cannot apply its settings, Run returns an error without ever accepting
-// logins.
+// If the node's settings cannot be applied, or if it has requirepass and its cluster requires no
+// password, Run returns an error without ever accepting logins.
 func (m *Manager) Run(ctx context.Context) error {
 	password, err := m.store.NewOperatorPassword()
 	if err != nil {
@@ -161,28 +162,21 @@ func (m *Manager) Run(ctx context.Context) error {
 	if password != "" {
 		m.operatorPassword.Store(&password)
 	}
-	for attempt := 0; m.store.SyncUsers(ctx) != nil; attempt++ {
+	for attempt := 0; ; attempt++ {
+		err := m.start(ctx)
+		if err == nil {
+			break
+		}
 		if !timeutil.Sleep(ctx, 10*time.Millisecond) {
 			return nil
+		}
+		if !isTemporary(err) {
+			return err
 		}
 		if attempt == 0 {
 			m.logger.Warn("clients will receive LOADING until a majority of the nodes confirms the users")
 		}
 	}
-	var mustApply bool
-	err = m.exclusively(ctx, func(ctx context.Context) error {
-		mustApply = m.settingsOverride()
-		return m.applyFile(ctx)
-	})
-	// On a standalone node the operator expects edited settings to take effect, so fail rather than
-	// serve with the old users.
-	if err != nil && mustApply && ctx.Err() == nil {
-		return err
-	}
-	if err != nil {
-		m.logger.Error("cannot apply the configured users; keeping the cluster's users", "err", err)
-	}
-	m.acceptLogins()
 	if password := m.started.RequirePass; password != "" {
 		if _, err := m.Authenticate(DefaultName, password); err != nil {
 			m.logger.Warn("requirepass does not match any of the default user's passwords; use CONFIG SET " +
@@ -193,11 +187,39 @@ func (m *Manager) Run(ctx context.Context) error {
 		select {
 		case <-m.wake:
 			// Errors in the users file are reported only at startup and on SIGHUP.
-			_ = m.exclusively(ctx, func(ctx context.Context) error { return m.reviewFile(ctx, m.required) })
+			if isTemporary(m.exclusively(ctx, m.followChange)) {
+				timeutil.Sleep(ctx, time.Second)
+			}
 		case <-ctx.Done():
 			return nil
 		}
 	}
+}
+
+// start makes one attempt to confirm the users, apply the node's settings and accept logins.
+func (m *Manager) start(ctx context.Context) error {
+	if err := m.store.SyncUsers(ctx); err != nil {
+		return err
+	}
+	return m.exclusively(ctx, func(ctx context.Context) error {
+		if err := m.applyAtStartup(ctx); err != nil {
+			return err
+		}
+		if problem := m.problem.Load(); problem != nil {
+			m.logger.Error(*problem)
+		}
+		m.acceptLogins()
+		return nil
+	})
+}
+
+// followChange completes a pending reload, or else reviews the users file after a change to the
+// users. The caller must hold m.changing.
+func (m *Manager) followChange(ctx context.Context) error {
+	if m.reloadPending {
+		return m.reload(ctx)
+	}
+	return m.reviewFile(ctx, m.required)
 }
 
 // Accepting returns a channel that is closed when the node starts accepting logins.
@@ -250,16 +272,21 @@ func (m *Manager) learn(update wire.UsersUpdate) {
 	}
 }
 
-// trackChanges adds the users that differ in a new revision to m.changedUsers. The caller must hold
+// trackChanges adds the traits that users lose in a new revision to m.history. The caller must hold
 // m.latestMu.
 func (m *Manager) trackChanges(document string, revision uint64) {
-	switch {
-	case !m.serving && revision <= m.revisionAtStart: // already included in the record
-	case revision == m.revision+1:
-		m.changedUsers.add(differingLines(m.document, document)...)
-	default:
-		// Revisions were skipped, for example by a snapshot, so any user may have changed.
-		m.changedUsers.add(anyUser)
+	if revision == 1 || (!m.serving && revision <= m.revisionAtStart) {
+		return // nothing was lost, or the record already includes it
+	}
+	// Parse only the lines that differ. Follow reports a document that cannot be parsed.
+	before, _ := m.parseStored(linesNotIn(m.document, document))
+	after, _ := m.parseStored(linesNotIn(document, m.document))
+	// Revisions are skipped by a snapshot, for example, so any user may have changed.
+	if revision > m.revision+1 {
+		m.history.add(anyUser, unknownTraits)
+	}
+	for name, u := range before {
+		m.history.compare(name, u, after[name])
 	}
 }
 

@@ -49,37 +49,29 @@ func TestFile_EditReachesAllNodesAndStaleFileDoesNotRevertIt(t *testing.T) {
 	})
 }
 
-// A client changes a password, and the file is then edited without that change. Applying the file
-// would revert the password, so the nodes report a conflict until an operator resolves it with ACL
-// LOAD.
-func TestFile_ConflictingEditIsRejectedUntilACLLoad(t *testing.T) {
+// Clients change users, and the file is then edited without those changes.
+func TestFile_EditAndCommandsBothTakeEffect(t *testing.T) {
 	withRestartAndReload(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
 		file := opsWith("a") + "user former on >a\n"
 		first := r.add(file, "")
-		second := r.add(file, "")
-		first.setUser("ops resetpass >b")
-		for range 2 {
-			for _, n := range r.nodes {
-				n.edit(opsWith("a"))
-				apply(n)
-				n.wantProblem("would remove former, change the credentials of ops")
-			}
-			r.wantPasswords("ops", "b")
-			r.wantPasswords("former", "a")
+		r.add(file, "")
+		for _, line := range []string{"ops resetpass >b", "former >b", "app on >c"} {
+			first.setUser(line)
 		}
-		// ACL LOAD forces the file to be applied, which clears the conflict on both nodes.
+		for _, n := range r.nodes {
+			n.edit(opsWith("a"))
+			apply(n)
+			n.wantProblem("")
+			r.wantPasswords("former", "")
+			r.wantPasswords("ops", "b")
+			r.wantPasswords("app", "c")
+		}
+		// ACL LOAD discards the clients' changes.
 		must(t, first.Load(t.Context(), everybody))
-		r.wantPasswords("former", "")
-		first.wantProblem("")
-		second.wantProblem("")
-		if log := first.log.String(); !strings.Contains(log, `changes="remove former, change the `+
-			`credentials of ops"`) {
+		r.wantPasswords("ops", "a")
+		if log := first.log.String(); !strings.Contains(log, `changes="remove app, change the credentials of ops"`) {
 			t.Errorf("the log after ACL LOAD does not list the changes: %s", log)
 		}
-		// Later edits are applied normally again.
-		second.edit(opsWith("a") + "user app on >c\n")
-		apply(second)
-		r.wantPasswords("app", "c")
 	})
 }
 
@@ -222,9 +214,9 @@ func TestFile_AnEditIsAppliedAtMostOnce(t *testing.T) {
 			_, err := first.Delete(t.Context(), everybody, []string{"visitor"})
 			must(t, err)
 			synctest.Wait()
-			// Simulate a record from release 0.1.0 by removing its "# changed" lines.
+			// Simulate a record from release 0.1.0 by removing its comments.
 			if beforeEdit == nil {
-				late.record = regexp.MustCompile("# changed .*\n").ReplaceAllString(late.record, "")
+				late.record = regexp.MustCompile("(?m)^# .*\n").ReplaceAllString(late.record, "")
 				apply = (*testNode).restart
 			} else {
 				beforeEdit(late)
@@ -305,35 +297,13 @@ func TestFile_EditIsNotAppliedAfterSkippedRevisions(t *testing.T) {
 		late := r.add(opsWith("a"), "")
 		late.isolated = true
 		first.setUser("ops resetpass >b")
-		// Undo the change, so that the users look as if the password had never been "b".
-		first.setUser("ops resetpass >a")
+		// Now the users look as if the password had never been "b".
+		first.setUser("ops resetpass >c")
 		late.applied = len(r.revisions) // as if by installing a snapshot
 		late.edit(opsWith("b"))
 		late.restart()
 		late.reconnect()
 		late.wantProblem("may already have applied this edit")
-		r.wantPasswords("ops", "a")
-	})
-}
-
-func TestFile_IsRejectedUntilItIncludesAChangedPassword(t *testing.T) {
-	withRestartAndReload(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
-		const app = "user app on >c\n"
-		n := r.add(opsWith("a"), "")
-		n.setUser("ops resetpass >b")
-		// The edit adds app but still has the old password for ops, so it conflicts with the
-		// client's change.
-		n.edit(opsWith("a") + app)
-		apply(n)
-		n.wantProblem("Correct the file")
-		if strings.Contains(n.Problem(), "ACL LOAD") {
-			t.Errorf("Problem() recommends ACL LOAD, which would restore the old password: %s", n.Problem())
-		}
-		// Once the file has the current password, the edit is applied.
-		n.edit(opsWith("b") + app)
-		apply(n)
-		n.wantProblem("")
-		r.wantPasswords("ops", "b")
-		r.wantPasswords("app", "c")
+		r.wantPasswords("ops", "c")
 	})
 }

@@ -2,7 +2,6 @@ package auth
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"strings"
 	"sync"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
@@ -137,7 +137,7 @@ func (n *testNode) SyncUsers(context.Context) error {
 	n.meta.mu.Lock()
 	defer n.meta.mu.Unlock()
 	if n.isolated {
-		return errors.New("no majority")
+		return wire.NewError(wire.Unavailable, "no majority")
 	}
 	n.meta.deliver()
 	return nil

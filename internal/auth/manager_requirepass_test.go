@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"net/netip"
 	"strings"
 	"testing"
 
@@ -9,8 +10,7 @@ import (
 
 // These tests cover the requirepass setting, which sets the default user's password. Each node has
 // its own copy of the setting, but the password is replicated and clients can change it too. A node
-// therefore applies requirepass only when the setting has been edited, and reports a problem if the
-// edit conflicts with a client's change.
+// therefore applies requirepass only when the setting has been edited.
 //
 // The fixture is in manager_helpers_test.go:
 //
@@ -27,13 +27,8 @@ import (
 
 func TestRequirePass_IsAppliedOnlyWhenEdited(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *fakeMeta) {
-		first := r.add("", "")
-		second := r.add("", "")
-		for _, n := range r.nodes {
-			n.settings.RequirePass = "a"
-			n.restart()
-			r.wantPasswords(DefaultName, "a")
-		}
+		first := r.add("", "a")
+		second := r.add("", "a")
 		first.setUser("app on")
 		// Change the password to "b", as CONFIG SET requirepass would.
 		live := first.settings
@@ -48,18 +43,56 @@ func TestRequirePass_IsAppliedOnlyWhenEdited(t *testing.T) {
 			r.wantPasswords(DefaultName, "b")
 			first.wantProblem("")
 		}
-		// An edit on the second node conflicts with the client's change, so it is reported instead
-		// of applied.
+		// A password that is new to the cluster replaces the client's.
 		second.settings.RequirePass = "c"
 		second.restart()
-		second.wantProblem("CONFIG SET requirepass")
-		r.wantPasswords(DefaultName, "b")
+		second.wantProblem("")
+		r.wantPasswords(DefaultName, "c")
 	})
+}
+
+func TestRequirePass_ClosesAStandaloneNodeAtEveryStartup(t *testing.T) {
+	for _, file := range []string{"", "user ops on >a ~* &* +@all\n"} {
+		inBubble(t, func(t *testing.T, r *fakeMeta) {
+			n := r.standalone(file, "a")
+			for range 2 {
+				must(t, n.RequirePass(t.Context(), everybody, ""))
+				r.wantPasswords(DefaultName, "abc")
+				n.restart()
+				n.wantProblem("")
+				r.wantPasswords(DefaultName, "a")
+			}
+		})
+	}
+}
+
+func TestRequirePass_KeepsAMemberOfAnOpenClusterFromStarting(t *testing.T) {
+	// The cluster has either always been open, or a client has removed its password.
+	for _, initial := range []string{"", "a"} {
+		inBubble(t, func(t *testing.T, r *fakeMeta) {
+			first := r.add("", initial)
+			second := r.add("", initial)
+			must(t, first.RequirePass(t.Context(), everybody, ""))
+			revisions := len(r.revisions)
+			second.settings.RequirePass = "a"
+			second.restart()
+			if second.Known() || second.Anonymous(netip.Addr{}) != nil || len(r.revisions) != revisions {
+				t.Fatal("the node serves clients or has changed the users")
+			}
+			if err := <-second.runErr; err != errOpenCluster {
+				t.Errorf("Run() = %v, want errOpenCluster", err)
+			}
+			must(t, first.RequirePass(t.Context(), everybody, "a")) // as the error advises
+			second.restart()
+			second.wantProblem("")
+			r.wantPasswords(DefaultName, "a")
+		})
+	}
 }
 
 func TestRequirePass_IsAppliedAfterAClientHasAddedAUser(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *fakeMeta) {
-		n := r.add("", "")
+		n := r.add("", "a")
 		n.setUser("app on >a")
 		// The second "c" is a restart without an edit.
 		for _, password := range []string{"b", "c", "c"} {
@@ -120,13 +153,8 @@ func TestRequirePass_CanBeReplacedDuringARotation(t *testing.T) {
 			n.setUser("default >b")
 			restart("b", "", "ab")
 			restart("b", "", "ab")
-			// Only on a standalone node does the setting override a client's change.
-			if peerAddr != config.PeerNone {
-				restart("c", "CONFIG SET requirepass", "ab")
-				n.setUser("default resetpass >c")
-			}
 			restart("c", "", "c")
-			restart("a", "", "a")
+			restart("b", "", "b")
 		})
 	}
 }
@@ -134,6 +162,7 @@ func TestRequirePass_CanBeReplacedDuringARotation(t *testing.T) {
 func TestRequirePass_DoesNotRestorePasswordOfCanceledRotation(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *fakeMeta) {
 		n := r.add("", "a")
+		late := r.add("", "a")
 		n.setUser("default >b")
 		n.settings.PeerAddr = "peers:1"
 		n.settings.RequirePass = "b"
@@ -142,7 +171,11 @@ func TestRequirePass_DoesNotRestorePasswordOfCanceledRotation(t *testing.T) {
 		// settings.
 		n.setUser("default <b")
 		n.restart()
-		n.wantProblem("CONFIG SET requirepass")
+		r.wantPasswords(DefaultName, "a")
+		// The setting reaches another node only now.
+		late.settings.RequirePass = "b"
+		late.restart()
+		late.wantProblem("CONFIG SET requirepass")
 		r.wantPasswords(DefaultName, "a")
 	})
 }

@@ -64,6 +64,9 @@ func derive(password string, salt []byte, n int) ([]byte, error) {
 type pwHash struct {
 	iterations int // 0 means unsalted SHA-256
 	salt, hash []byte
+	// password is set only in the process that computed the hash. It allows a comparison with hashes
+	// that use another salt, and is never stored.
+	password string
 }
 
 // text encodes the hash as it appears in the users file.
@@ -98,7 +101,7 @@ func parseStored(text string) (pwHash, error) {
 		return pwHash{}, errors.New(
 			"the password hash is truncated or corrupt: generate a new hash with `vega-server hash-password`")
 	}
-	return pwHash{n, salt, hash}, nil
+	return pwHash{iterations: n, salt: salt, hash: hash}, nil
 }
 
 // errHash uses Redis's error text.
@@ -148,6 +151,22 @@ func (all passwords) includesAny(others passwords) bool {
 	return slices.ContainsFunc(others, func(p pwHash) bool { return slices.ContainsFunc(all, p.equal) })
 }
 
+// without returns a new list of the hashes that are not among others.
+func (all passwords) without(others passwords) passwords {
+	return slices.DeleteFunc(slices.Clone(all), func(p pwHash) bool { return slices.ContainsFunc(others, p.equal) })
+}
+
+// sameAs returns the hashes in the list that are known to stand for the same password as p.
+func (all passwords) sameAs(p pwHash, deriver deriveFunc) passwords {
+	others := all.without(passwords{p})
+	same := all.without(others)
+	if p.password != "" {
+		others = slices.DeleteFunc(others, p.sameMethod)
+		same = append(same, others.matching(p.password, deriver)...)
+	}
+	return same
+}
+
 // cost returns the total number of PBKDF2 iterations that a call to matching performs.
 func (all passwords) cost() (n int) {
 	for i, p := range all {
@@ -183,7 +202,7 @@ func (all passwords) hashOf(password string, n int) (pwHash, error) {
 	if len(password) > maxPassword {
 		return pwHash{}, constError(fmt.Sprintf("Passwords can be at most %d bytes long", maxPassword))
 	}
-	p := pwHash{iterations: n}
+	p := pwHash{iterations: n, password: password}
 	if i := slices.IndexFunc(all, func(p pwHash) bool { return p.iterations == n }); i >= 0 {
 		p.salt = all[i].salt
 	} else if n > 0 {

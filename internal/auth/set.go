@@ -14,6 +14,15 @@ func (s userSet) sorted() []*User {
 	return slices.SortedFunc(maps.Values(s), func(a, b *User) int { return strings.Compare(a.Name, b.Name) })
 }
 
+// set stores u under name, or removes the name if u is nil.
+func (s userSet) set(name string, u *User) {
+	if u == nil {
+		delete(s, name)
+	} else {
+		s[name] = u
+	}
+}
+
 // String returns the users in ACL file format, with all passwords hashed. This is the text that the
 // cluster stores.
 func (s userSet) String() string {
@@ -44,7 +53,7 @@ func (s userSet) hasAdministrator() bool {
 // only one of them.
 func (s userSet) differing(other userSet) (names []string) {
 	for name, u := range s {
-		if other[name] == nil || other[name].Line() != u.Line() {
+		if !u.equal(other[name]) {
 			names = append(names, name)
 		}
 	}
@@ -57,28 +66,35 @@ func (s userSet) differing(other userSet) (names []string) {
 	return names
 }
 
-// differingLines is like differing but compares two documents produced by String line by line,
-// without fully parsing them.
-func differingLines(document, other string) (names []string) {
-	// A line that occurs only once is in just one of the two documents.
-	count := map[string]int{}
-	for line := range strings.Lines(document + other) {
-		count[line]++
+// linesNotIn returns the lines of document that other does not contain. Both were produced by String.
+func linesNotIn(document, other string) string {
+	inOther := map[string]bool{}
+	for line := range strings.Lines(other) {
+		inOther[line] = true
 	}
-	for line, n := range count {
-		// Each line begins with "user NAME".
-		if words, _ := splitWords(line); n == 1 && len(words) > 1 {
-			names = append(names, words[1])
+	var text strings.Builder
+	for line := range strings.Lines(document) {
+		if !inOther[line] {
+			text.WriteString(line)
 		}
 	}
-	slices.Sort(names)
-	return slices.Compact(names)
+	return text.String()
 }
 
 // DifferingUsers compares two documents returned by Manager.Document. It returns a human-readable
 // list of the users whose permissions or password hashes differ, or who appear in only one
 // document. If there are no such users, it returns "none".
-func DifferingUsers(document, other string) string { return shortList(differingLines(document, other)) }
+func DifferingUsers(document, other string) string {
+	var names []string
+	for line := range strings.Lines(linesNotIn(document, other) + linesNotIn(other, document)) {
+		// Each line begins with "user NAME".
+		if words, _ := splitWords(line); len(words) > 1 {
+			names = append(names, words[1])
+		}
+	}
+	slices.Sort(names)
+	return shortList(slices.Compact(names))
+}
 
 // changesTo describes the changes that turn s into next, for example "add ann, remove bob". The
 // description contains no secrets.

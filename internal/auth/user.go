@@ -68,6 +68,14 @@ func (c credentials) sameLogin(other credentials) bool {
 // HasSameLogin reports whether two versions of a user have identical credentials.
 func (u *User) HasSameLogin(other *User) bool { return u.sameLogin(other.credentials) }
 
+// equal reports whether two versions of a user, either of which may be nil, have the same line.
+func (u *User) equal(other *User) bool {
+	if u == nil || other == nil {
+		return u == other
+	}
+	return u.perms == other.perms && u.HasSameLogin(other)
+}
+
 // sharesLogin reports whether c is identical to earlier, or still accepts at least one of earlier's
 // passwords.
 func (c credentials) sharesLogin(earlier credentials) bool {

@@ -401,7 +401,7 @@ func TestConsole_LiveShowsWhatTheUserMayDo(t *testing.T) {
 	b := startConsole(t, config.ConsoleRead)
 	var live console.Live
 	for user, want := range map[string]console.Permissions{
-		"ann": {User: "ann", Administrator: true, Read: true, Backup: true},
+		"ann": {User: "ann", Administrator: true, History: true, Read: true, Backup: true},
 		"rea": {User: "rea", Read: true},
 	} {
 		if err := json.Unmarshal([]byte(b.as(user).want(200, "GET", "/console/live", "")), &live); err != nil {

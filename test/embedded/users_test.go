@@ -236,18 +236,20 @@ func TestUsers_AnEditedFileIsAppliedOrShownAsAnError(t *testing.T) {
 		c.must(c.WaitSettled(t.Context()))
 		c.expect(c.Addrs()[0], "AUTH app p", "+OK", "AUTH ops old", "+OK", "ACL SETUSER unrelated off", "+OK")
 
+		// The edit removes app, but it must not open the cluster or remove the other new user.
+		opened := strings.Replace(initialUsers, "user default off", "user default on nopass", 1)
+		c.must(os.WriteFile(c.file, []byte(opened), 0o600))
+		const cause = "clients would no longer need a password"
+		if err := n.Reload(); err == nil || !strings.Contains(err.Error(), cause) {
+			t.Errorf("Reload = %v, want an error containing %q", err, cause)
+		}
+		if health := c.health(n, "ops", "old"); !strings.HasPrefix(health, "degraded") || !strings.Contains(health, cause) {
+			t.Errorf("status = %s, want degraded with %q", health, cause)
+		}
+		c.expect(c.Addrs()[0], "GET k", "-NOAUTH", "AUTH app p", "-WRONGPASS", "AUTH ops old", "+OK",
+			"ACL DELUSER unrelated", ":1")
 		c.must(os.WriteFile(c.file, []byte(initialUsers), 0o600))
-		// The users have since been changed by a command, so reloading this file would discard that
-		// change. It must be rejected until ACL LOAD requests it explicitly.
-		const difference = "would remove app, remove unrelated"
-		if err := n.Reload(); err == nil || !strings.Contains(err.Error(), difference) {
-			t.Errorf("Reload = %v, want an error containing %q", err, difference)
-		}
-		if health := c.health(n, "ops", "old"); !strings.HasPrefix(health, "degraded") || !strings.Contains(health, difference) {
-			t.Errorf("status = %s, want degraded with %q", health, difference)
-		}
-		c.expect(c.Addrs()[0], "AUTH app p", "+OK", "AUTH ops old", "+OK", "ACL LOAD", "+OK")
-		c.expect(n.Addr(), "AUTH app p", "-WRONGPASS")
+		c.must(n.Reload())
 		c.must(c.WaitSettled(t.Context()))
 	})
 }

@@ -1,0 +1,203 @@
+package auth
+
+import (
+	"fmt"
+	"hash/crc32"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+)
+
+// This file remembers what the cluster has taken away from its users, so that a users file that
+// reaches a node late cannot give it back (see merge.go).
+
+// A trait is one part of a user's definition, such as a password. Besides the constants below,
+// there are traits for passwords (see passwordTrait) and for permissions (see rulesTrait).
+type trait string
+
+const (
+	exists     trait = "exists"
+	enabled    trait = "on"
+	noPassword trait = "nopass"
+	// unknownTraits stands for traits that may have been withdrawn without this node knowing which.
+	unknownTraits trait = "unknown"
+	// oldChange is like unknownTraits for a user that changed under a release up to 0.5.0. Such a
+	// release may also have stored a second hash of one of the file's passwords.
+	oldChange trait = "old"
+)
+
+func passwordTrait(p pwHash) trait { return trait("#" + p.text()) }
+func rulesTrait(u *User) trait     { return trait(fmt.Sprintf("rules-%x", checksum(u.perms))) }
+
+// traits returns all traits of the user. u may be nil.
+func (u *User) traits() []trait {
+	if u == nil {
+		return nil
+	}
+	all := []trait{exists, rulesTrait(u)}
+	if u.enabled {
+		all = append(all, enabled)
+	}
+	if u.noPassword {
+		all = append(all, noPassword)
+	}
+	for _, p := range u.passwords {
+		all = append(all, passwordTrait(p))
+	}
+	return all
+}
+
+const (
+	// maxWithdrawals bounds a history, which would otherwise grow as users are created and deleted.
+	maxWithdrawals = 4096
+	// maxUserWithdrawals bounds the history of one user, and with it the number of slow hashes with
+	// which a new password is compared.
+	maxUserWithdrawals = 16
+	// anyUser matches every name. It cannot collide with a real user, because names are never empty.
+	anyUser = ""
+	// changedPrefix begins the line of the record that lists the users who have a history. Releases
+	// up to 0.5.0 read and write only this line.
+	changedPrefix = "# changed users"
+	// withdrawnPrefix begins the line of the record that holds the history itself.
+	withdrawnPrefix = "# withdrawn"
+)
+
+// withdrawal records that a user has lost a trait.
+type withdrawal struct {
+	user  uint32 // checksum of the name
+	trait trait
+	// settled is set if this node's file has dropped the password as well, so that listing it again
+	// is a new decision.
+	settled bool
+}
+
+// history lists the traits that users have lost in the cluster. It is safe for concurrent use.
+type history struct {
+	mu  sync.Mutex
+	all []withdrawal // guarded by mu; oldest first
+}
+
+func checksum(text string) uint32 { return crc32.ChecksumIEEE([]byte(text)) }
+
+// compare records the traits that the named user has in before but not in after.
+func (h *history) compare(name string, before, after *User) {
+	kept := after.traits()
+	for _, t := range before.traits() {
+		if !slices.Contains(kept, t) {
+			h.add(name, t)
+		}
+	}
+}
+
+// add records that the named user has lost a trait.
+func (h *history) add(name string, t trait) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	user := checksum(name)
+	h.put(withdrawal{user: user, trait: t})
+	h.limit(maxUserWithdrawals, user, func(w withdrawal) bool { return w.user == user })
+	h.limit(maxWithdrawals, checksum(anyUser), func(withdrawal) bool { return true })
+}
+
+// put makes w the newest entry. The caller must hold h.mu.
+func (h *history) put(w withdrawal) {
+	h.all = slices.DeleteFunc(h.all, func(old withdrawal) bool {
+		return old.user == w.user && old.trait == w.trait
+	})
+	h.all = append(h.all, w)
+}
+
+// limit discards the oldest selected entries until at most n remain, and notes for user that
+// something was forgotten. The caller must hold h.mu.
+func (h *history) limit(n int, user uint32, selected func(withdrawal) bool) {
+	for {
+		count := 0
+		for _, w := range h.all {
+			if selected(w) {
+				count++
+			}
+		}
+		if count <= n {
+			return
+		}
+		i := slices.IndexFunc(h.all, selected)
+		oldest := h.all[i]
+		h.all = slices.Delete(h.all, i, i+1)
+		if !oldest.settled {
+			h.put(withdrawal{user: user, trait: unknownTraits})
+		}
+	}
+}
+
+// of returns the traits that the named user has lost, including the entries for anyUser.
+func (h *history) of(name string, withSettled bool) (lost []trait) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	user := checksum(name)
+	for _, w := range h.all {
+		if (w.user == user || w.user == checksum(anyUser)) && (withSettled || !w.settled) {
+			lost = append(lost, w.trait)
+		}
+	}
+	return lost
+}
+
+// settle records that this node's file has been edited to agree with the cluster on the named
+// user, whose line used to be before. Only lost passwords are of interest after that, and those that
+// the line listed are settled.
+func (h *history) settle(name string, before *User) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	user := checksum(name)
+	h.all = slices.DeleteFunc(h.all, func(w withdrawal) bool { return w.user == user && w.trait[0] != '#' })
+	listed := before.traits()
+	for i, w := range h.all {
+		if w.user == user && slices.Contains(listed, w.trait) {
+			h.all[i].settled = true
+		}
+	}
+}
+
+// lines encodes the history as two lines of the node's record. They are comments in the ACL file
+// format. Each entry is written as "user:settled:trait".
+func (h *history) lines() string {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	changed := []byte(changedPrefix)
+	withdrawn := []byte(withdrawnPrefix)
+	for _, w := range h.all {
+		if !w.settled {
+			changed = fmt.Appendf(changed, " %x", w.user)
+		}
+		withdrawn = fmt.Appendf(withdrawn, " %x:%t:%s", w.user, w.settled, w.trait)
+	}
+	return string(changed) + "\n" + string(withdrawn) + "\n"
+}
+
+// load decodes the history at the start of text, which a checksum has already verified, and returns
+// the rest. found is false if there is no history, as in a record of release 0.1.0.
+func (h *history) load(text string) (rest string, found bool) {
+	var list string
+	for _, prefix := range []string{changedPrefix, withdrawnPrefix} {
+		if after, ok := strings.CutPrefix(text, prefix); ok {
+			list, text, found = strings.Cut(after, "\n")
+		}
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for word := range strings.FieldsSeq(list) {
+		fields := strings.Split(word, ":")
+		user, _ := strconv.ParseUint(fields[0], 16, 32)
+		w := withdrawal{user: uint32(user), trait: oldChange}
+		if w.user == checksum(anyUser) {
+			w.trait = unknownTraits
+		}
+		if len(fields) == 3 {
+			w.settled = fields[1] == "true"
+			w.trait = trait(fields[2])
+		}
+		h.all = append(h.all, w)
+	}
+	return text, found
+}

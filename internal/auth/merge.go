@@ -1,0 +1,194 @@
+package auth
+
+import (
+	"slices"
+	"strings"
+)
+
+// This file applies an edit of one user's line in the users file to the stored user. It is a
+// three-way merge, so whatever the edit does not touch stays as it is in the cluster. For example,
+// with the passwords A, B and C:
+//
+//	before  now  stored  result
+//	A       A    B       B     No edit. A client replaced A, which must not come back.
+//	A       B    A       B     The edit is applied to the whole cluster.
+//	A       B    B       B     Another node has already applied the same edit.
+//	A       B    A, C    B, C  C was added by a client, and the edit does not remove it.
+//	A       B    C       B, C  A client replaced A with C. (A standalone node keeps only B.)
+//	A       B    C       C     The same, but B was valid in between. The file has arrived late.
+//
+// The last two rows differ only in the cluster's history (see history.go). The file's modification
+// time cannot tell them apart, because systemd gives the process a copy made at startup, and
+// because a file may reach a node late.
+//
+// What an edit takes away is always taken away. What it grants is withheld if the cluster has
+// granted and withdrawn it before, or if the node cannot rule that out. A withheld grant remains
+// pending, and is reported until the file and the cluster agree on it. See docs/decisions/0108.
+
+// userEdit is an edit of one user's line. Each of its users may be nil.
+type userEdit struct {
+	before, now *User   // the user in this node's previous and current file
+	stored      *User   // the user in the cluster
+	lost        []trait // what the user has lost in the cluster
+	// standalone is set if there is no other node that could have applied the edit.
+	standalone bool
+	// isRequirePass is set if the edit changes requirepass, which holds only one password.
+	isRequirePass bool
+	derive        deriveFunc
+}
+
+// merge returns the user that the cluster should store, and the part of the edited line that has
+// then been applied, which is e.now unless a grant was withheld. Either result may be nil.
+func (e userEdit) merge() (next, applied *User) {
+	switch {
+	case e.now == nil && e.isRecreated():
+		return e.stored, nil
+	case e.now == nil:
+		return nil, nil
+	case e.stored == nil && e.before == nil && !e.revivesUser():
+		return e.now, e.now
+	case e.stored == nil: // the user has been deleted
+		return nil, e.before
+	}
+	before := e.before
+	if before == nil { // a line was added for a user that already exists
+		before = &User{Name: e.now.Name}
+	}
+	// The permissions come from one of the users as a whole, and the credentials are then replaced.
+	next = new(*e.stored)
+	applied = new(*e.now)
+	if e.now.perms != before.perms && e.now.perms != e.stored.perms {
+		if e.standalone || e.mayGrant(rulesTrait(e.now)) {
+			next = new(*e.now)
+		} else if e.before != nil {
+			applied = new(*e.before)
+		} else {
+			applied = new(*e.stored)
+		}
+	}
+	next.credentials, applied.credentials = e.mergePasswords(before.credentials)
+	switch edited := e.before == nil || e.now.enabled != before.enabled; {
+	case !edited:
+	case !e.now.enabled || e.standalone || e.mayGrant(enabled):
+		next.enabled = e.now.enabled
+	case !e.stored.enabled:
+		applied.enabled = false
+	}
+	return next, applied
+}
+
+// isRecreated reports whether the stored user only shares its name with the user that the edit
+// removes. Another node has then applied the removal before the name was used again.
+func (e userEdit) isRecreated() bool {
+	if e.standalone || e.stored == nil || !slices.Contains(e.lost, exists) {
+		return false
+	}
+	return !e.stored.noPassword && !e.stored.passwords.includesAny(e.before.passwords)
+}
+
+// revivesUser reports whether adding the user could bring back a login that has been revoked.
+func (e userEdit) revivesUser() bool {
+	revivesNoPassword := e.now.noPassword && !e.mayGrant(noPassword)
+	return e.isUncertain() || revivesNoPassword || slices.ContainsFunc(e.now.passwords, e.wasRevoked)
+}
+
+// isUncertain reports whether another node may have applied the edit without this node's knowledge.
+func (e userEdit) isUncertain() bool {
+	return !e.standalone && (slices.Contains(e.lost, unknownTraits) || slices.Contains(e.lost, oldChange))
+}
+
+// mayGrant reports whether the user is known not to have lost the trait.
+func (e userEdit) mayGrant(t trait) bool { return !e.isUncertain() && !slices.Contains(e.lost, t) }
+
+// wasRevoked reports whether the user is known to have lost the password p.
+func (e userEdit) wasRevoked(p pwHash) bool {
+	var revoked passwords
+	for _, t := range e.lost {
+		if text, isPassword := strings.CutPrefix(string(t), "#"); isPassword {
+			hash, _ := parseHash(text) // passwordTrait has formatted it
+			revoked = append(revoked, hash)
+		}
+	}
+	return len(revoked.sameAs(p, e.derive)) > 0
+}
+
+// mergePasswords is the part of merge that handles the passwords and nopass.
+func (e userEdit) mergePasswords(before credentials) (next, applied credentials) {
+	next = e.stored.credentials
+	applied = e.now.credentials
+	removed := before.passwords.without(e.now.passwords)
+	added := e.now.passwords.without(before.passwords)
+	if next.noPassword {
+		// The user accepts every password, including the removed ones. The passwords in the file
+		// can only restrict that.
+		if !e.now.noPassword && (e.before == nil || before.noPassword || len(removed) > 0) {
+			next.noPassword = false
+			next.passwords = e.now.passwords
+		}
+		return next, applied
+	}
+
+	// If a removed password is still valid, no other node has applied the edit.
+	removesValid := next.passwords.includesAny(removed)
+	isNew := !e.isUncertain() || removesValid
+	var granted, withheld passwords
+	for _, p := range added {
+		switch same := next.passwords.sameAs(p, e.derive); {
+		case len(same) > 0 && e.isRequirePass:
+			return next, applied // a rotation: both passwords work until a client removes one
+		case len(same) > 0:
+			// Store the file's own hash, so that the edit that removes the password can find it.
+			if len(same) > 1 || !same[0].equal(p) {
+				next.passwords = append(next.passwords.without(same), p)
+			}
+		case isNew && !e.wasRevoked(p):
+			granted = append(granted, p)
+		default:
+			withheld = append(withheld, p)
+		}
+	}
+	if e.isUndone(removed, withheld) {
+		before.enabled = applied.enabled
+		return next, before
+	}
+	for _, p := range removed {
+		next.passwords = next.passwords.without(next.passwords.sameAs(p, e.derive))
+	}
+	if len(granted) > 0 && e.replacesAll(len(removed) > 0, removesValid) {
+		next.passwords = slices.DeleteFunc(slices.Clone(e.now.passwords), func(p pwHash) bool {
+			return len(next.passwords.sameAs(p, e.derive)) == 0
+		})
+	}
+	next.passwords = append(next.passwords, granted...)
+	applied.passwords = applied.passwords.without(withheld)
+	if e.now.noPassword && !before.noPassword {
+		applied.noPassword = isNew && !slices.Contains(e.lost, noPassword)
+		if applied.noPassword {
+			next.noPassword = true
+			next.passwords = nil
+		}
+	}
+	return next, applied
+}
+
+// replacesAll reports whether an edit that grants a password also revokes the passwords that the
+// file has never listed.
+func (e userEdit) replacesAll(removes, removesValid bool) bool {
+	// A standalone node's file cannot be late, so it wins where it contradicts a client.
+	contradicts := e.standalone && (e.before == nil || (removes && !removesValid))
+	// A second hash of the removed password cannot be recognized without the password itself.
+	mayHideRemoved := removes && slices.Contains(e.lost, oldChange)
+	return e.isRequirePass || contradicts || mayHideRemoved
+}
+
+// isUndone reports whether the cluster has already made this replacement of passwords, and has
+// reversed it since. The removed passwords are then newer than the edit. For requirepass, this
+// includes a rotation that was canceled while both passwords were valid.
+func (e userEdit) isUndone(removed, withheld passwords) bool {
+	if e.standalone || !slices.ContainsFunc(withheld, e.wasRevoked) {
+		return false
+	}
+	isBack := func(p pwHash) bool { return e.stored.passwords.includesAny(passwords{p}) && e.wasRevoked(p) }
+	neverLeft := func(p pwHash) bool { return !isBack(p) }
+	return e.isRequirePass || (len(removed) > 0 && !slices.ContainsFunc(removed, neverLeft))
+}
