@@ -74,7 +74,7 @@ func tableGet(t *lua.LTable, i int) lua.LValue {
 
 // nextEntry is like t.Next, but also works if entries were removed after key was returned. If
 // table.remove or the # operator has shrunk the array part to end before key, gopher-lua would skip
-// the first entry of the hash part (see findings/gopher-lua-next-skips-a-field.sh).
+// the first entry of the hash part.
 func nextEntry(t *lua.LTable, key lua.LValue) (next, value lua.LValue) {
 	end := len(fieldsOf(t).array)
 	if n, ok := key.(lua.LNumber); ok && n > lua.LNumber(end) && n < arrayLimit && n == lua.LNumber(int(n)) {

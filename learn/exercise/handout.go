@@ -22,7 +22,7 @@ var errHandout = errors.New("this is a handout, which has no solutions")
 // it. Everything else is omitted, including the Git history and any notes or submissions that a
 // teacher keeps in the root directory.
 var handoutEntries = strings.Fields("go.mod go.sum *.go README.md CONTRIBUTING.md CHANGELOG.md LICENSE " +
-	"Makefile SECURITY.md .github findings .gitignore biome.json bench client cmd docs examples internal " +
+	"Makefile SECURITY.md .github .gitignore biome.json bench client cmd docs examples internal " +
 	"lab learn packaging scripts sim test vegadbtest")
 
 func isHandout() bool {
