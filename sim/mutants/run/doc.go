@@ -4,7 +4,7 @@
 //	go run ./sim/mutants/run                       # check all mutants (same as make mutants)
 //	go run ./sim/mutants/run -v early-ack          # check one, and print its patch and test output
 //	go run ./sim/mutants/run -seeds 50 early-ack   # also search for it in 50 simulated clusters
-//	go run ./sim/mutants/run -update-docs          # search, and record the results in docs/reliability.md
+//	go run ./sim/mutants/run -update-docs          # search, and update sim/mutants/RESULTS.md
 //
 // The command passes patched copies of the files to the compiler with go build -overlay, so it
 // never modifies the source tree.

@@ -15,7 +15,7 @@ import (
 // the first simulator seed that finds it. Mutants with the same date and seed share a row.
 
 // page is the document that contains the table of simulator search results.
-const page = "docs/reliability.md"
+const page = "sim/mutants/RESULTS.md"
 
 var (
 	// table matches the results table. It captures the header and the rows.
