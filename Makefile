@@ -1,4 +1,5 @@
-# Build, lint, test and release tasks for VegaDB. Run `make` or `make help` to list them.
+# Build, lint, test and release tasks for VegaDB. Run `make` to list the everyday targets, or
+# `make help-all` to list all of them.
 #
 # The help text comes from this file. A line that starts with `##@` is a heading, the text after
 # `##` on a target's line describes the target, and the `##` lines below it add details.
@@ -64,7 +65,19 @@ SHELL_SCRIPTS = .ci/run $(shell find . -name '*.sh' -not -path './dist/*' -not -
 ##@ General
 
 .PHONY: help
-help: ## List the targets.
+help: EVERYDAY = build lint test-integration check sim fuzz test-redis bench-regression
+help: ## List the everyday targets.
+	@echo 'Usage: make TARGET [VARIABLE=VALUE ...]'
+	@echo
+	@awk -v everyday=' $(EVERYDAY) ' 'BEGIN {FS = ":.*## "} \
+		!/^## / {listed = NF > 1 && index(everyday, " " $$1 " ")} \
+		listed && !/^## / {printf "  %-18s %s\n", $$1, $$2} \
+		listed && /^## / {printf "  %-18s   %s\n", "", substr($$0, 4)}' $(MAKEFILE_LIST)
+	@echo
+	@echo 'The unit tests need only "go test ./...". Run "make help-all" to list every target.'
+
+.PHONY: help-all
+help-all: ## List all targets.
 	@echo 'Usage: make TARGET [VARIABLE=VALUE ...]'
 	@awk 'BEGIN {FS = ":.*## "} \
 		/^##@ / {printf "\n%s\n", substr($$0, 5)} \
