@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// This file keeps the pages that explain the code (docs/tour.md, docs/architecture.md and the
+// This file keeps the pages that explain the code (such as docs/tour.md, docs/requests.md and the
 // lessons in lab/lessons) from going stale. The identifiers, files and mutants that they mention
 // must exist.
 
@@ -35,7 +35,11 @@ func TestTour_NamesOnlyCodeThatExists(t *testing.T) {
 		known[name] = true
 	}
 	pages, _ := filepath.Glob(filepath.Join(root, "lab/lessons/*.md")) // the pattern is valid
-	pages = append(pages, filepath.Join(root, "docs/tour.md"), filepath.Join(root, "docs/architecture.md"))
+	chapters, _ := filepath.Glob(filepath.Join(root, "docs/design/*.md"))
+	pages = append(pages, chapters...)
+	for _, name := range []string{"tour.md", "architecture.md", "requests.md"} {
+		pages = append(pages, filepath.Join(root, "docs", name))
+	}
 	checked := 0
 	for _, page := range pages {
 		text, err := os.ReadFile(page)
