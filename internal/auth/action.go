@@ -119,7 +119,11 @@ func (u *User) MayOnPrefix(a Action, stored []byte) bool {
 // MayOnChannel reports whether the user may publish or subscribe to a channel. If a is
 // SubscribePattern, name is a pattern.
 func (u *User) MayOnChannel(a Action, name []byte) bool {
-	return u.allows(func(s *selector) bool { return s.actions.has(a) && s.allowsChannel(name, a == SubscribePattern) })
+	publishes := a == Publish || a == PublishSharded
+	return u.allows(func(s *selector) bool {
+		isReserved := publishes && s.reservesChannel(name)
+		return s.actions.has(a) && !isReserved && s.allowsChannel(name, a == SubscribePattern)
+	})
 }
 
 // MayReceive reports whether a message published to channel may be delivered to the user through a

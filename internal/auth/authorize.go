@@ -132,7 +132,8 @@ func (s *selector) check(spec *command.Spec, args [][]byte, db int) rejection {
 	}
 	if spec.FindChannels != nil {
 		for i, name := range spec.FindChannels(args) {
-			if !s.allowsChannel(name, spec.Tag == command.TagPSubscribe) {
+			isReserved := spec.Has(command.Publishes) && s.reservesChannel(name)
+			if isReserved || !s.allowsChannel(name, spec.Tag == command.TagPSubscribe) {
 				return rejection{reason: NoChannel, index: i, object: name}
 			}
 		}

@@ -317,3 +317,18 @@ func BenchmarkAuthorize(b *testing.B) {
 		})
 	}
 }
+
+func TestAuthorize_OnlyAdministratorsPublishSentinelEvents(t *testing.T) {
+	application := userWith(t, "~* &* +@all -@dangerous")
+	administrator := userWith(t, "&* +@all")
+	for _, channel := range []string{"+switch-master", "+sentinel", "-sdown"} {
+		publish := "PUBLISH " + channel + " forged"
+		wantVerdicts(t, application, map[string]string{publish: "channel " + channel, "SUBSCRIBE " + channel: "ok"})
+		wantVerdicts(t, administrator, map[string]string{publish: "ok"})
+		name := []byte(channel)
+		if application.MayOnChannel(Publish, name) || !application.MayOnChannel(Subscribe, name) {
+			t.Errorf("in the native protocol, an application must be able only to subscribe to %s", channel)
+		}
+	}
+	wantVerdicts(t, application, map[string]string{"PUBLISH +15550100 hello": "ok"})
+}

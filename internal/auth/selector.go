@@ -64,6 +64,17 @@ func (s *selector) reserves(stored []byte) bool {
 	return database.IsIndexKey(stored) && !s.actions.has(Administer)
 }
 
+// sentinelChannels lists the Sentinel events from which client libraries take the address of a
+// server. The slice must not be modified.
+var sentinelChannels = []string{"+switch-master", "+sentinel", "+slave", "+reboot", "+sdown", "-sdown"}
+
+// reservesChannel reports whether publishing to a channel is off limits regardless of the selector's
+// patterns. Sentinel clients share the client port's channels with applications, so a forged event
+// would make them send their passwords to another server. Only administrators may publish one.
+func (s *selector) reservesChannel(name []byte) bool {
+	return !s.actions.has(Administer) && slices.Contains(sentinelChannels, string(name))
+}
+
 // allowsStored is like allowsKey but takes a stored key, which includes its database prefix, and
 // also checks the database.
 func (s *selector) allowsStored(stored []byte, use KeyUse) bool {
