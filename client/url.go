@@ -140,7 +140,7 @@ func (o *Options) setAddresses(list, defaultPort string) error {
 }
 
 func (o *Options) setDatabase(number string) error {
-	n, err := strconv.ParseUint(number, 10, 8)
+	n, err := strconv.ParseUint(number, 10, 32)
 	if err != nil || n >= database.Max {
 		return fmt.Errorf("the database must be a number from 0 to %d", database.Max-1)
 	}

@@ -38,6 +38,7 @@ func TestParseURL_AcceptsRedisURLs(t *testing.T) {
 		"redis://db":                "[db:6379] 0 : false",
 		"redis://:pw@db:8342/3":     "[db:8342] 3 :pw false",
 		"rediss://ann:pw@db/?db=15": "[db:6379] 15 ann:pw true",
+		"redis://db/65535":          "[db:6379] 65535 : false",
 		"vega://a,b/2?tls=true":     "[a:8342 b:8342] 2 : true",
 	} {
 		o, err := ParseURL(url)
