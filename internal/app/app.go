@@ -173,7 +173,11 @@ func (n *Node) open() error {
 	if err != nil {
 		return err
 	}
-	if err := n.checkSchedule(&n.cfg.Server); err != nil {
+	if err := n.checkSchedule(&n.cfg.Server); errors.Is(err, errNoDumpFile) {
+		// Most redis.conf files have a schedule, and must keep working when a node joins a cluster.
+		n.logger.Warn("the save setting is ignored", "err", err)
+		n.cfg.Save = ""
+	} else if err != nil {
 		return errors.Join(err, n.node.Close())
 	}
 	if !n.cfg.InMemory {

@@ -3,6 +3,7 @@ package app
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"time"
 
@@ -110,9 +111,11 @@ func (n *Node) exportPatience() time.Duration {
 	return c.ShutdownTimeout + time.Duration(n.node.Status().Stats().Memory.PlainBytes/rate)*time.Second
 }
 
-// checkSchedule clears the save setting of a node that does not write Redis's snapshot file, so
-// that CONFIG GET does not report a schedule that has no effect. Such a node's log has every write.
-// An in-memory node would lose the data instead, so it returns an error.
+var errNoDumpFile = errors.New("unsupported value: only a standalone server in Redis's place writes " +
+	"dump.rdb; the log has every write")
+
+// checkSchedule returns an error if c has a save schedule, but the node does not write Redis's
+// snapshot file.
 func (n *Node) checkSchedule(c *config.Server) error {
 	switch {
 	case c.Save == "", n.cfg.DumpFile != nil && !n.node.Clustered():
@@ -120,8 +123,5 @@ func (n *Node) checkSchedule(c *config.Server) error {
 	case c.InMemory:
 		return &config.ValueError{Setting: "save", Err: config.ErrInMemory}
 	}
-	n.logger.Warn("the save setting is ignored, because only a standalone server in Redis's place " +
-		"writes dump.rdb; the log has every write")
-	c.Save = ""
-	return nil
+	return &config.ValueError{Setting: "save", Err: errNoDumpFile}
 }

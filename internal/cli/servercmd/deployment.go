@@ -112,6 +112,19 @@ func (d *deployment) checkDurable(string) string {
 	return remedyUnless(!d.settings.InMemory, "add --appendonly yes and remove --in-memory")
 }
 
+// checkSchedule checks a schedule for dump.rdb, such as "900#1 300#10". A cluster member never
+// writes that file, so there is no flag to suggest.
+func (d *deployment) checkSchedule(policy string) string {
+	schedule := strings.Join(strings.Fields(strings.ReplaceAll(policy, "#", " ")), " ")
+	return remedyUnless(d.settings.Save == schedule || d.settings.HasPeers(), `add --save "`+schedule+`"`)
+}
+
+// checkBloomDefaults checks the arguments of the Bloom module, which decide how large and how
+// accurate the filters of BF.ADD are. No setting has that effect.
+func (d *deployment) checkBloomDefaults(string) string {
+	return "BF.ADD has fixed defaults, so remove the variable, and create other filters with BF.RESERVE"
+}
+
 // checkFlags checks a variable that holds additional command-line flags for Redis.
 func (d *deployment) checkFlags(text string) string {
 	if strings.Contains(spaced(d.env.Args), spaced(strings.Fields(text))) {

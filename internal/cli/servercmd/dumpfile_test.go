@@ -288,3 +288,12 @@ func TestDumpFile_HungDiskBlocksNeitherSnapshotsNorShutdown(t *testing.T) {
 		c.WantClosed()
 	})
 }
+
+func TestConfigSet_RejectsPersistenceSettingsThatWouldHaveNoEffect(t *testing.T) {
+	newVolume(t).session("", func(c *resptest.Client) { // not in Redis's place
+		c.Want("-ERR...", `CONFIG SET save "900 1"`)
+		c.Want("-ERR...", "CONFIG SET appendonly no")
+		c.Want("+OK", `CONFIG SET save ""`)
+		c.Want("+OK", "CONFIG SET appendonly yes")
+	})
+}

@@ -43,7 +43,8 @@ var conventions = []convention{
 	{"KEYDB_ACTIVE_REPLICA", when(yes, (*deployment).checkCluster)},
 	{"*_NODES *_SENTINEL_QUORUM *_MASTER_SET *_PRIMARY_SET", (*deployment).checkCluster},
 	{"*_AOF_ENABLED", when(yes, (*deployment).checkDurable)},
-	{"*_RDB_POLICY", (*deployment).checkDurable},
+	{"*_RDB_POLICY", (*deployment).checkSchedule},
+	{"REDISBLOOM_ARGS", (*deployment).checkBloomDefaults},  // Redis Stack
 	{"*_EXTRA_FLAGS REDIS_ARGS", (*deployment).checkFlags}, // also Valkey, Redis Stack
 
 	{"*_OVERRIDES_FILE *_CONF_FILE /opt/bitnami/*/etc/*.conf", (*deployment).checkFile},

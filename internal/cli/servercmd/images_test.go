@@ -59,6 +59,7 @@ func TestOtherImages_VariableBlocksStartupUnlessInEffectOrIgnored(t *testing.T) 
 		{"REDIS_PORT_NUMBER=7000", "", "--port|7000"},
 		{"REDIS_REPLICATION_MODE=slave", "", "--join|a:1|--cluster-secret-file|s|--advertise-addr|b:1"},
 		{"REDIS_AOF_ENABLED=yes", `--save ""`, "--appendonly|yes"},
+		{"REDIS_RDB_POLICY=900#1 300#10", "", "--save|900 1 300 10"},
 		{"REDIS_OVERRIDES_FILE=more.conf", "", "--include|more.conf"},
 		{"VALKEY_OVERRIDES_FILE=more.conf", "--include|/etc/redis.conf", "--include|more.conf"},
 	} {
@@ -108,6 +109,12 @@ func TestOtherImages_HarmlessVariablesDoNotBlockStartup(t *testing.T) {
 			t.Errorf("%s: got exit code %d, want 0: %s", variables, code, w.err.String())
 		}
 	}
+}
+
+func TestOtherImages_BloomDefaultsBlockStartup(t *testing.T) {
+	w := withVariables("REDISBLOOM_ARGS=ERROR_RATE 0.001", "")
+	w.launch()
+	wantOneLine(t, w, "BF.RESERVE")
 }
 
 func TestOtherImages_OneErrorNamesEverythingThatIsNotIgnored(t *testing.T) {

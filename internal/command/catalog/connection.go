@@ -203,7 +203,7 @@ func clientSubcommands() []*command.Spec {
 			Name: "no-evict", Flags: command.FlagAdmin,
 			Since: "7.0.0", Complexity: "O(1)", Syntax: "enabled:(ON | OFF)",
 			Access: command.AccessInspect, Traits: command.Setup,
-			Summary: "Has no effect, because VegaDB never disconnects clients to free memory.",
+			Summary: "Has no effect. When memory is short, any client that has stopped reading can be disconnected.",
 		},
 		{
 			Name: "no-touch", Since: "7.2.0", Complexity: "O(1)", Syntax: "enabled:(ON | OFF)",
