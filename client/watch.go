@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -185,11 +186,15 @@ func (c *Client) watch(ctx context.Context, w *Watcher, opts []Option) (*Watcher
 		wg.Go(func() { errs[i] = w.begin(ctx, &w.parts[i]) })
 	}
 	wg.Wait()
-	// The client has discovered a new partition in the meantime, so start over.
-	if r := c.nodes.Routes(); w.prefix && r != nil && r.Partitions() > len(w.parts) {
-		return c.watch(ctx, w, opts)
+	// A watch is told only about the splits that follow its start. Starting it has brought the
+	// topology up to date, also on a router, so start over if that has revealed an earlier split.
+	if w.prefix {
+		t, err = c.Topology(ctx)
+		if err == nil && len(t.Partitions) > len(w.parts) {
+			return c.watch(ctx, w, opts)
+		}
 	}
-	if err := errors.Join(errs...); err != nil {
+	if err := cmp.Or(errors.Join(errs...), err); err != nil {
 		return nil, err
 	}
 	return w, nil

@@ -125,7 +125,7 @@ func (s *Service) count(_ context.Context, p *partition.Partition, in *exchange.
 		return err
 	}
 	if !p.Splits.CountIsExact() {
-		return request.Busy("the partition is counting its keys after a split; try again in a moment")
+		return request.ErrCounting
 	}
 	out.Number(uint64(s.data.CountKeys(db, func(other *partition.Partition) bool { return other == p })))
 	return nil
