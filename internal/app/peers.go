@@ -48,6 +48,9 @@ func (n *Node) clusterOptions() (*node.ClusterOptions, error) {
 		Users:        n.users,
 		UsersProblem: n.users.Problem,
 	}
+	if c.RequirePass != "" {
+		o.MayJoin = n.users.MayJoin
+	}
 	if !c.HasPeers() {
 		o.PeerAddr = "" // a single-node cluster that no other node can join
 		return o, nil

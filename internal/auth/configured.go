@@ -270,10 +270,20 @@ func (m *Manager) describe(p plan) string {
 		cmp.Or(m.started.UsersFile, "redis.conf"), p.cause, p.next.changesTo(wanted))
 }
 
-// errOpenCluster stops a cluster member that would otherwise serve clients without its requirepass.
-const errOpenCluster = constError("requirepass is set, but the cluster does not require a password, and " +
+// ErrOpenCluster stops a cluster member that would otherwise serve clients without its requirepass.
+const ErrOpenCluster = constError("requirepass is set, but the cluster does not require a password, and " +
 	"a starting node does not change that. Run CONFIG SET requirepass PASSWORD on a running node, and " +
 	"start this node again. If no node is running, or if you want no password, start without requirepass")
+
+// MayJoin returns an error if this node has requirepass and a peer has sent it users that require no
+// password. If the node stopped only after joining, the cluster could be left without a majority.
+func (m *Manager) MayJoin() error {
+	users, _ := m.parseStored(m.Newest().Document) // Follow reports a document that cannot be parsed
+	if m.started.RequirePass != "" && users.open() {
+		return ErrOpenCluster
+	}
+	return nil
+}
 
 // applyAtStartup is like applyFile, but also ensures that a node with requirepass does not start to
 // serve without a password. The caller must hold m.changing.
@@ -292,7 +302,7 @@ func (m *Manager) applyAtStartup(ctx context.Context) error {
 	}
 	isMember := m.started.HasPeers()
 	if isMember && stored.open() && m.file.usesRequirePass() {
-		return errOpenCluster
+		return ErrOpenCluster
 	}
 	if err := m.applyFile(ctx); err != nil {
 		return err
@@ -304,7 +314,7 @@ func (m *Manager) applyAtStartup(ctx context.Context) error {
 		case !stored.open():
 			return stored, nil
 		case isMember:
-			return nil, errOpenCluster
+			return nil, ErrOpenCluster
 		}
 		configured, err := m.complete(m.file, requirePass{m.started.RequirePass, true}, m.record.configured, stored)
 		if err != nil {

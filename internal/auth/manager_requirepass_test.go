@@ -79,8 +79,8 @@ func TestRequirePass_KeepsAMemberOfAnOpenClusterFromStarting(t *testing.T) {
 			if second.Known() || second.Anonymous(netip.Addr{}) != nil || len(r.revisions) != revisions {
 				t.Fatal("the node serves clients or has changed the users")
 			}
-			if err := <-second.runErr; err != errOpenCluster {
-				t.Errorf("Run() = %v, want errOpenCluster", err)
+			if err := <-second.runErr; err != ErrOpenCluster {
+				t.Errorf("Run() = %v, want ErrOpenCluster", err)
 			}
 			must(t, first.RequirePass(t.Context(), everybody, "a")) // as the error advises
 			second.restart()

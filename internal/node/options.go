@@ -174,6 +174,8 @@ type ClusterOptions struct {
 	// Users receives every revision of the users, whether it comes from the log or from a peer. If
 	// it is nil on one node, it must be nil on all nodes.
 	Users peers.Users
+	// MayJoin may be nil. See members.Config.
+	MayJoin func() error
 	// UsersProblem returns the value for wire.NodeStatus.UsersProblem. It may be nil.
 	UsersProblem func() string
 }

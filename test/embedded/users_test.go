@@ -4,6 +4,7 @@ package embedded
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -224,6 +225,29 @@ func TestUsers_NodeEnforcesAPasswordSetWhileItWasDown(t *testing.T) {
 		}
 		suite.Eventually(t, "the node is ready", func() bool { return n.State().Ready })
 		c.expect(n.Addr(), "GET k", "-NOAUTH", "AUTH p", "+OK", "GET k", "secret")
+	})
+}
+
+func TestUsers_NodeWithRequirePassDoesNotJoinAnOpenCluster(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.adjust = func(i int, c *vegadb.Config) {
+			c.Join = []string{"", hostOf(0) + ":8344"}[i]
+			c.RequirePass = []string{"", "p"}[i]
+		}
+		if err := m.launch(0); err != nil {
+			t.Fatal(err)
+		}
+		m.awaitReady(0)
+		err := m.launch(1)
+		if err == nil {
+			err = m.nodes[1].WaitReady(t.Context())
+		}
+		if !errors.Is(err, auth.ErrOpenCluster) {
+			t.Errorf("starting the second node returned %v, want ErrOpenCluster", err)
+		}
+		if nodes := m.nodes[0].ClusterStatus(t.Context()).Nodes; len(nodes) != 1 {
+			t.Errorf("the cluster has %d members, want 1", len(nodes))
+		}
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
@@ -226,7 +227,9 @@ func (r *supervisor) stop(reason string) error {
 
 // fatal prints an unrecoverable error and terminates the process.
 func (env *Env) fatal(err error) {
-	fmt.Fprintf(env.Stderr, "vega-server: stopped, because continuing could lose data: %s\n",
-		commandline.OneLine(err.Error()))
+	if !errors.Is(err, auth.ErrOpenCluster) {
+		err = fmt.Errorf("stopped, because continuing could lose data: %w", err)
+	}
+	fmt.Fprintf(env.Stderr, "vega-server: %s\n", commandline.OneLine(err.Error()))
 	env.Exit(1)
 }

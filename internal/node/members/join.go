@@ -117,6 +117,13 @@ func (m *Member) requestJoin(ctx context.Context, body []byte) (*joinReply, erro
 		if addr == m.Network.PeerAddr() {
 			continue // skip this node's own address
 		}
+		if m.MayJoin != nil {
+			// The handshake of any call delivers the users. If this call fails, so does the next one.
+			_, _ = call(ctx, m.Network.Transport, addr, peers.CallInfo, nil)
+			if err := m.MayJoin(); err != nil {
+				return nil, err
+			}
+		}
 		b, err := call(ctx, m.Network.Transport, addr, peers.CallJoin, body)
 		if err != nil {
 			m.Logger.Warn("cannot join yet", "seed", addr, "err", err)

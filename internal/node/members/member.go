@@ -16,6 +16,9 @@ type Config struct {
 	peers.Local
 
 	Seeds []string // peer addresses from --join
+	// MayJoin, if not nil, is called when a seed has sent the cluster's users. If it returns an
+	// error, the node does not join.
+	MayJoin func() error
 	// SyncLog waits until everything that has been appended to the node's log is durable.
 	SyncLog func(context.Context) error
 }
