@@ -228,7 +228,7 @@ func checkSwapDB(h *harness.Harness) {
 		p.Want("+OK", "SWAPDB 9 10")
 		p.Want("+OK", "MULTI")
 		p.Want("+QUEUED", "PING")
-		p.Want("*-1", "EXEC")
+		p.Want(resptest.NilArray, "EXEC")
 	})
 
 	// SWAPDB does trigger WATCH for a key that exists.

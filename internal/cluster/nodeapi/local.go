@@ -160,6 +160,8 @@ type Partitions interface {
 	LogPosition(partition int, version uint64) uint64
 	// Latest returns the log position that a reply must wait for if it counts or lists all keys.
 	Latest() uint64
+	// StartReads starts one read round for the reads that batched connections have queued.
+	StartReads()
 }
 
 // Memory controls a node's memory usage.

@@ -10,25 +10,23 @@ import (
 // Raft library nor the disk, and takes less time than it would take to wake the loop's goroutine.
 // While the loop is waiting for events, another goroutine may therefore borrow its state:
 //
-//	leader      Loop.ReadNow    the client's goroutine starts the round and sends the request
-//	follower    Loop.Receive    the transport's goroutine sends the response
-//	leader      Loop.Receive    the transport's goroutine completes the reads
+//	leader      Loop.StartReads    the client's goroutine starts the round and sends the request
+//	follower    Loop.Receive       the transport's goroutine sends the response
+//	leader      Loop.Receive       the transport's goroutine completes the reads
 //
 // If the loop is busy, the input goes through the inbox as usual. A round that is processed here may
 // overtake frames in the inbox, which is safe because the network may reorder frames too.
 
-// ReadNow is like Inbox.Read, but may call the waiters of these and other reads before it returns.
-// The caller must not hold any lock that a waiter needs.
-func (l *Loop) ReadNow(reads ...Read) bool {
-	queued, mustWake := l.queueReads(reads)
+// StartReads starts the reads that were queued with QueueReads. It may call the waiters of these and
+// other reads before it returns, so the caller must not hold any lock that a waiter needs.
+func (l *Loop) StartReads() {
 	switch {
-	case !mustWake:
+	case !l.mustWakeForReads():
 	case l.borrow():
 		l.finishBorrowing()
 	default:
 		l.Wake()
 	}
-	return queued
 }
 
 // Receive is like Inbox.Receive, but copies the frame, or processes it before it returns.

@@ -18,8 +18,8 @@ import (
 // the Ready loop of an etcd/raft application: it feeds events to its Host and executes the
 // resulting Effects. See Loop.iterate in propose.go.
 //
-// Any goroutine may call the Inbox methods, as well as ReadNow, NowMs, Now, Stats, ReadBytes and
-// Durable. Host, Record, HasBacklog and ProposeMeta may be called only on the loop goroutine, for
+// Any goroutine may call the Inbox methods, as well as StartReads, NowMs, Now, Stats, ReadBytes
+// and Durable. Host, Record, HasBacklog and ProposeMeta may be called only on the loop goroutine, for
 // example through Inbox.Do.
 type Loop struct {
 	Inbox

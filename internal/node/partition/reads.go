@@ -23,6 +23,7 @@ import (
 type Reader struct {
 	set         *Set
 	diskStalled atomic.Bool // see SetDiskStalled
+	hasQueued   atomic.Bool // whether ReadGroup.Queue has been called since the last StartReads
 }
 
 // A ReadWaiter is notified exactly once, when a read that had to wait can either proceed or has
@@ -46,19 +47,40 @@ type GroupedWaiter interface {
 // were passed to the Raft loop one at a time, the first would start a round that the others miss.
 // The zero value is an empty group. A ReadGroup is not safe for concurrent use.
 type ReadGroup struct {
-	loop  *raftgroup.Loop
-	reads []raftgroup.Read
+	reader *Reader
+	reads  []raftgroup.Read
 }
 
 // Submit passes the collected reads to the Raft loop and empties the group. If the loop has
 // stopped, they fail with wal.ErrClosed. Submit may call the waiters of these and other reads.
 func (g *ReadGroup) Submit() {
-	if len(g.reads) > 0 && !g.loop.ReadNow(g.reads...) {
+	if len(g.reads) > 0 {
+		g.Queue()
+		g.reader.StartReads()
+	}
+}
+
+// Queue is like Submit, but the reads may wait until Reader.StartReads is called, so that they share
+// a round with the reads of other groups.
+func (g *ReadGroup) Queue() {
+	switch {
+	case len(g.reads) == 0:
+		return
+	case g.reader.set.raftLoop.QueueReads(g.reads...):
+		g.reader.hasQueued.Store(true)
+	default:
 		for _, read := range g.reads {
 			read.Waiter.Failed(wal.ErrClosed)
 		}
 	}
 	g.reads = slices.Delete(g.reads, 0, len(g.reads))
+}
+
+// StartReads starts the reads that have been queued with ReadGroup.Queue. It may call their waiters.
+func (r *Reader) StartReads() {
+	if r.hasQueued.Load() && r.hasQueued.Swap(false) {
+		r.set.raftLoop.StartReads()
+	}
 }
 
 // ReadGrant is the result of BeginRead.
@@ -152,7 +174,7 @@ func (r *Reader) queue(w ReadWaiter, read raftgroup.Read) bool {
 		return r.set.raftLoop.Read(read)
 	}
 	group := grouped.ReadGroup()
-	group.loop = r.set.raftLoop
+	group.reader = r
 	group.reads = append(group.reads, read)
 	return true
 }

@@ -62,7 +62,7 @@ func New(n Node, leadership Leadership, topology TopologySource) nodeapi.Local {
 	return nodeapi.Local{
 		State: state{n, topology, n.Catalog().Versions, n.Catalog().Databases, set}, Log: set.Log,
 		Memory:     limits{limiter, limiter.Evictor, limiter.Clients},
-		Partitions: &partitions{leadership, set.Partitions()},
+		Partitions: &partitions{leadership, set.Partitions(), set.Reader},
 		Admin:      admin{n.ChangeLog(), n},
 		Snapshots:  n.Snapshots(),
 		Backups:    n.Backups(),
@@ -102,8 +102,10 @@ type limits struct {
 type partitions struct {
 	leadership Leadership
 	all        []*partition.Partition
+	reader     *partition.Reader
 }
 
+func (p *partitions) StartReads()                   { p.reader.StartReads() }
 func (p *partitions) MaxPartitions() int            { return len(p.all) }
 func (p *partitions) Leads(partition int) bool      { return p.leadership.Leads(p.all[partition]) }
 func (p *partitions) HasReplica(partition int) bool { return p.leadership.HasReplica(p.all[partition]) }

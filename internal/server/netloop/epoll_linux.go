@@ -113,6 +113,13 @@ func newLoopDriver(o Options, threads int) Driver {
 	return d
 }
 
+// IsBatched reports whether s belongs to an event loop. Its session may then leave work for
+// Host.EndBatch, which the sessions of one iteration share.
+func IsBatched(s Socket) bool {
+	_, ok := s.(*conn)
+	return ok
+}
+
 // Start implements Driver.
 func (d *loopDriver) Start(addr string) (bound netip.AddrPort, err error) {
 	err = d.start(func(first *loop) (err error) {
@@ -314,6 +321,7 @@ func (l *loop) finishIteration() {
 		needed = max(needed, dependsOn)
 	}
 	l.unfinished.touched = nil
+	l.opts.Host.EndBatch()
 
 	// Step 2: flush the log, unless the loop is going to sync it itself.
 	logFailed := false

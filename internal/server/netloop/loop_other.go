@@ -7,3 +7,6 @@ package netloop
 // server falls back to the portable Streams driver, which runs a reader and a writer goroutine for
 // each connection, so that argument is ignored.
 func newLoopDriver(o Options, _ int) Driver { return NewStreams(o) }
+
+// IsBatched reports whether s belongs to an event loop, which is possible only on Linux.
+func IsBatched(Socket) bool { return false }

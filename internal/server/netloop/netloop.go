@@ -82,6 +82,9 @@ type Host interface {
 	// is true while the data is being loaded, and perRequest is true if every request is replicated
 	// or forwarded by other goroutines.
 	Background() (loading, perRequest bool)
+	// EndBatch is called by an event loop once it has passed the input of all ready connections to
+	// their sessions, before it sends their replies. See IsBatched.
+	EndBatch()
 }
 
 // Log is the driver's view of the write-ahead log. A log position is safe once the replies that
