@@ -281,7 +281,7 @@ test-upgrade: ## Test a rolling upgrade from commit FROM, first with crashes, ne
 
 .PHONY: record-formats
 record-formats: ## Record the files in test/formats with the binaries of commit RELEASE.
-## FROM is the release before it. Example: RELEASE=c19f1b398 RUN=Node
+## FROM is the release before it. Example: RELEASE=c19f1b398 FROM=1f031e249 RUN=Node
 	@test -n "$(RELEASE)" || { echo "set RELEASE to the tag or commit of a release"; exit 1; }
 	@dir="$$(mktemp -d)"; trap 'rm -rf "$$dir"' EXIT; \
 	build() { mkdir "$$dir/$$1" && git archive --output "$$dir/source.tar" $$2 && tar -xf "$$dir/source.tar" -C "$$dir/$$1" && \

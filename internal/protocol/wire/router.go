@@ -47,7 +47,7 @@ type RouterCall struct {
 	ID    uint64   `json:"id,omitempty"`
 	Args  [][]byte `json:"args,omitempty"` // empty if the poll timed out without a command
 	Proto int      `json:"resp,omitempty"` // RESP version to use for the reply
-	// Version is the cluster version. Nodes before release 0.4.0 do not report it.
+	// Version is the cluster version.
 	Version uint8 `json:"cluster_version,omitempty"`
 	// ScriptFlushes is the number of times that the cluster has executed SCRIPT FLUSH.
 	ScriptFlushes uint64 `json:"script_flushes,omitempty"`
