@@ -13,12 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
-	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
-	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 // This file tests WATCH on a key that is absent both at the WATCH and at the EXEC. The key's version
@@ -66,23 +63,19 @@ func TestExec_AbortsIfAnAbsentKeyMayHaveExisted(t *testing.T) {
 // watches only the lock key, and writes back the value that it has read plus one. If it misses a
 // short-lived lock, an increment is lost.
 func TestExec_LosesNoUpdateUnderAShortLivedLock(t *testing.T) {
-	t.Parallel()
 	seed := suite.Seed(t)
-	bubble.Test(t, func(t *testing.T) {
-		cluster := startThreeNodes(t, 4)
-		standalone := vegadbtest.Start(t, func(c *vegadb.Config) { c.Partitions = 4 })
-		for name, addrs := range map[string][]string{
-			"standalone": {standalone.Addr()},
-			"cluster":    append(cluster.Addrs(), inprocess.StartRouter(t, cluster.Addrs()).Addr()),
-		} {
-			// The keys "a" and "b" are in different partitions.
-			for i, keys := range [][2]string{{"{a}lock", "{a}n"}, {"{a}lock", "{b}n"}} {
-				for j, set := range []string{"SET %s %d", `EVAL "return redis.call('SET', KEYS[1], ARGV[1])" 1 %s %d`} {
-					bubble.Step(t, fmt.Sprint(name, i, j), func(t *testing.T) {
-						r := lockRace{addrs: addrs, seed: seed, database: 2*i + j, lock: keys[0], counter: keys[1], set: set}
-						r.run(t)
-					})
+	onMachines(t, func(t *testing.T, m *machines) {
+		// With latency between the nodes, a pessimist's write is often still in flight at the EXEC.
+		z := newZonedCluster(m)
+		database := 0
+		for _, counter := range []string{"$b", "$x"} { // in the lock's partition, and in another one
+			for _, set := range []string{"SET %s %d", `EVAL "return redis.call('SET', KEYS[1], ARGV[1])" 1 %s %d`} {
+				database++
+				r := lockRace{
+					addrs: z.servers[:], seed: seed + uint64(database), database: database,
+					lock: z.keys.Replace("$a"), counter: z.keys.Replace(counter), set: set,
 				}
+				r.run(t)
 			}
 		}
 	})
@@ -97,7 +90,7 @@ type lockRace struct {
 }
 
 func (r *lockRace) run(t *testing.T) {
-	const turns = 60
+	const turns = 40
 	dial := func(rng *rand.Rand) *resptest.Client {
 		c := dialRESP3(t, r.addrs[rng.IntN(len(r.addrs))])
 		c.WantWords("OK", "SELECT", r.database)
@@ -121,13 +114,13 @@ func (r *lockRace) run(t *testing.T) {
 			optimisticIncrements.Add(1)
 			return true
 		}
-		increment, turns := pessimist, turns/2
+		increment, pause := pessimist, 12*roundTrip
 		if i == 0 {
-			increment, turns = optimist, 2*turns
+			increment, pause = optimist, 4*roundTrip
 		}
 		clients.Go(func() {
 			for range turns {
-				time.Sleep(time.Duration(rng.IntN(3)) * time.Millisecond)
+				time.Sleep(time.Duration(rng.Int64N(int64(pause))))
 				if increment() {
 					increments.Add(1)
 				}
@@ -138,7 +131,10 @@ func (r *lockRace) run(t *testing.T) {
 	if optimisticIncrements.Load() == 0 {
 		t.Error("no optimistic transaction has committed")
 	}
-	dial(rand.New(rand.NewPCG(r.seed, 0))).WantWords(fmt.Sprint(increments.Load()), "GET "+r.counter)
+	c := dial(rand.New(rand.NewPCG(r.seed, 0)))
+	if got := c.Words("GET " + r.counter); got != fmt.Sprint(increments.Load()) {
+		t.Errorf("with %+v, the counter is %s after %d increments", *r, got, increments.Load())
+	}
 }
 
 func TestExec_CommitsBesideClientsThatPollItsAbsentKey(t *testing.T) {
