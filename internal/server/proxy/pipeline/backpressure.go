@@ -118,6 +118,18 @@ func (p *Pipeline) newAllowance() allowance {
 	return allowance{share: share, hasTurn: p.env.Unanswered() == 0}
 }
 
+// widenForReads makes room in the window for a request that joins the bundle c, if c only reads and
+// the replies so far have been small. A new connection would otherwise need several round trips
+// until its window fits a steady flow of reads. The bundle's share shrinks accordingly, so its reply
+// limit stays within the budget.
+func (p *Pipeline) widenForReads(c *Call) {
+	w := &p.load.window
+	if c.ReadOnly && w.Largest > 0 && w.Largest <= request.SmallReplyBytes {
+		w.Widen()
+		c.allowance.share = min(c.allowance.share, p.newAllowance().share)
+	}
+}
+
 // IsRepeatableRead reports whether the call is a single read that can be repeated if there is no
 // memory for its reply (see forward.Result.DroppedBytes).
 func (c *Call) IsRepeatableRead() bool {

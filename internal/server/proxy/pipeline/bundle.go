@@ -135,6 +135,7 @@ func (p *Pipeline) addToBundle(c *Call, in *Arrival) {
 	if in.serial {
 		p.extendRoute(c, in)
 	}
+	p.widenForReads(c)
 	member := memberOf(in)
 	member.mayRemovePushed = len(in.AtRisk) > 0
 	c.handover.isMarked = c.handover.isMarked || member.mayRemovePushed
