@@ -25,10 +25,13 @@ type machine struct {
 }
 
 // boot starts a new machine with the given memory, and discards it when the test ends.
-func boot(t *testing.T, memoryMiB int) *machine {
+func boot(t *testing.T, memoryMiB int) *machine { return bootWithOld(t, memoryMiB, os.Getenv("FROM")) }
+
+// bootWithOld is like boot, but builds the old packages from the given commit instead of FROM.
+func bootWithOld(t *testing.T, memoryMiB int, commit string) *machine {
 	installPackages(t, "debootstrap", "e2fsprogs", "qemu-system-x86", "qemu-utils", "openssh-client")
 	files := t.TempDir()
-	for name, dir := range map[string]string{"new": currentPackages(t), "old": previousPackages(t)} {
+	for name, dir := range map[string]string{"new": currentPackages(t), "old": previousPackages(t, commit)} {
 		command(t, "sh", "-ec", `install -D "$1"/*.deb "$2.deb"; cp "$1"/*.rpm "$2.rpm"`,
 			"-", dir, filepath.Join(files, "root", name))
 	}
@@ -58,10 +61,9 @@ func currentPackages(t *testing.T) string {
 	return *releaseDir
 }
 
-// previousPackages returns the directory with the packages of the commit that the Makefile passes
-// in FROM. They are built with that commit's own configuration, and kept for later runs.
-func previousPackages(t *testing.T) string {
-	commit := os.Getenv("FROM")
+// previousPackages returns the directory with the packages of an earlier commit. They are built
+// with that commit's own configuration, and kept for later runs.
+func previousPackages(t *testing.T, commit string) string {
 	cache, err := os.UserCacheDir()
 	if commit == "" || err != nil {
 		t.Fatalf("FROM is not set, or there is no cache directory (%v): run make test-platforms", err)

@@ -86,9 +86,9 @@ func TestMemory_BudgetFollowsTheKernelsLimits(t *testing.T) {
 		sysctl vm.overcommit_memory=0`)
 }
 
-// The old release accepts more data than the new budget of a 512 MiB machine allows.
+// Release 0.4.0 accepts more data than the current budget of a 512 MiB machine allows.
 func TestMemory_UpgradedNodeKeepsDataAboveItsBudget(t *testing.T) {
-	boot(t, 512).run(t, memoryFunctions+`
+	bootWithOld(t, 512, "1f031e249").run(t, memoryFunctions+`
 		dpkg --install old.deb
 		systemctl start vega-server
 		redis set greeting hello

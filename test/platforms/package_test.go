@@ -180,7 +180,6 @@ func TestPackage_KeepsTheDataOnUpgradeAndRollback(t *testing.T) {
 				test "$(redis get greeting) $(service UnitFileState)" = 'hello enabled'
 			}
 			old
-			userdel vegadb || true
 			systemctl enable --now vega-server
 			eventually redis set greeting hello
 			cp /var/lib/vegadb/VEGA manifest
