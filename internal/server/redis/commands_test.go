@@ -78,12 +78,10 @@ func TestScan_ChecksItsArguments(t *testing.T) {
 	for line, want := range map[string]string{
 		"SCAN 0": "0 10  ",
 		// The largest valid cursor is 2^53-1, so the second of these is one too large.
-		"SCAN 9007199254740991 COUNT 1": "9007199254740991 1  ",
+		"SCAN 9007199254740991 COUNT 1": "0 1  ",
 		"SCAN 9007199254740992":         "ERR invalid cursor",
-		// ParseScan converts the cursor to the native protocol's format, which stores the partition
-		// number in the high bits. The RESP cursor 5 denotes the start of partition 5*32, which is
-		// 5<<53 in that format.
-		"scan 5 match a* count 99999 type set": "45035996273704960 99999 a* set",
+		// A number that no server has returned starts the scan from the beginning.
+		"scan 5 match a* count 99999 type set": "0 99999 a* set",
 		"SCAN -1":                              "ERR invalid cursor",
 		"SCAN 0 COUNT":                         "ERR syntax error",
 		"SCAN 0 COUNT 0":                       "ERR syntax error",
