@@ -19,7 +19,7 @@
 # VEGA_ADVERTISE_REDIS_CLUSTER_ADDR=HOST:PORT. A standalone node listens on port 6382 only if you
 # add -e VEGA_REDIS_CLUSTER_ADDR=auto.
 #
-# docs/decisions/0113-container-image.md explains the design, and `make test-container` tests it.
+# docs/design/deployment.md explains the design, and `make test-container` tests it.
 FROM golang:1.26 AS build
 WORKDIR /src
 COPY go.mod go.sum ./

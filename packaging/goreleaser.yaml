@@ -25,7 +25,7 @@ builds:
     id: server
     main: ./cmd/server
     binary: vega-server
-    flags: [-trimpath, -buildvcs=false, -pgo=packaging/vega-server.pgo] # see docs/decisions/0042
+    flags: [-trimpath, -buildvcs=false, -pgo=packaging/vega-server.pgo] # see docs/design/engine.md
 
 archives:
   - name_template: "vegadb_{{ .Version }}_{{ .Os }}_{{ .Arch }}"

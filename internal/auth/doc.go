@@ -80,6 +80,5 @@
 // the user keeps that password. A failed login is cached per address until the users change. The
 // caches are keyed by a MAC of the name and password, and the MAC key never leaves the process.
 //
-// Password policies and certificate-based logins are not supported. See docs/decisions/0065, 0079,
-// 0108 and 0122.
+// Password policies and certificate-based logins are not supported. See docs/design/users.md.
 package auth

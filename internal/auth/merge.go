@@ -23,7 +23,7 @@ import (
 //
 // What an edit takes away is always taken away. What it grants is withheld if the cluster has
 // granted and withdrawn it before, or if the node cannot rule that out. A withheld grant remains
-// pending, and is reported until the file and the cluster agree on it. See docs/decisions/0108.
+// pending, and is reported until the file and the cluster agree on it. See docs/design/users.md.
 
 // userEdit is an edit of one user's line. Each of its users may be nil.
 type userEdit struct {

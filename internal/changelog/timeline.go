@@ -28,7 +28,7 @@ import (
 //
 // Each process appends to only one copy of a log, so two logs that are on the same timeline at some
 // index are identical up to that index. Zero means that the timeline is unknown. See
-// docs/decisions/0085.
+// docs/design/recovery.md.
 type Timeline uint32
 
 // FirstTimeline is the timeline on which every new cluster begins.

@@ -23,7 +23,7 @@ import (
 //     the ops is executed.
 //
 // The bound is only an optimization, and the dry run depends only on the entry and the data, so all
-// replicas reach the same decision. See docs/decisions/0146.
+// replicas reach the same decision. See docs/design/scripts.md.
 
 // AppendAtomic appends an op that makes its entry atomic with respect to limits. It must be the
 // entry's last op, and must be followed by a call to AppendLimits. None of the entry's ops may use

@@ -13,7 +13,7 @@ import (
 // By default, a command is assumed to visit and return all of its values once per argument. That is
 // useless for LPOP on a long list, so commands can declare a Reach. The bound may differ between
 // replicas. It must therefore never be below the true cost, which
-// TestBound_IsNeverBelowTheTrueCost checks for all commands. See docs/decisions/0185.
+// TestBound_IsNeverBelowTheTrueCost checks for all commands. See docs/design/scripts.md.
 
 // Reach describes which part of its values a write can return or count as work.
 type Reach uint8

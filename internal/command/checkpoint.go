@@ -2,7 +2,7 @@ package command
 
 // Checkpoint lets the engine pause or abort a long-running command. Commands do not interact with
 // it directly. They report their work to Call.AddWork in steps, where one step is roughly one
-// element visited, and AddWork calls the Checkpoint periodically. See docs/decisions/0080.
+// element visited, and AddWork calls the Checkpoint periodically. See docs/design/engine.md.
 type Checkpoint interface {
 	// MayContinue is called whenever at least CheckpointSteps steps have accumulated, and is passed
 	// their number. It may block. If it returns false, the command is rejected with ErrWorkLimit,

@@ -12,7 +12,7 @@ import (
 )
 
 // Commit builds the log entry that commits scripts or transactions which the leader has executed
-// optimistically on copies of their keys; see docs/decisions/0033. The entry is a sequence of ops
+// optimistically on copies of their keys; see docs/design/scripts.md. The entry is a sequence of ops
 // (individual operations) in a fixed order:
 //
 //   - Check ops, which hold the version that each key had when it was copied. A key's version is

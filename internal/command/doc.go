@@ -7,7 +7,7 @@
 // store.Table.
 //
 // A command's Spec is the only place where its properties are declared. Other packages check its
-// Flags, Role, Traits or Tag, and never compare its name; see decision 0120.
+// Flags, Role, Traits or Tag, and never compare its name; see docs/design/engine.md.
 //
 // # How a command is executed
 //

@@ -11,7 +11,7 @@ import (
 // happens exactly once on each replica. Usually the background sweeper removes the entry. This file
 // handles the other case, in which a write replaces or deletes the entry first. A write that only
 // looks up the entry, because the write is rejected or its condition fails, leaves both the entry
-// and the event to the sweeper. See docs/decisions/0157.
+// and the event to the sweeper. See docs/design/table.md.
 
 // expiryReporter wraps the Data (the key lookup) and the observer (the receiver of keyspace events)
 // of a single write. It tracks the expired entries that the write looks up, and emits the "expired"

@@ -31,7 +31,7 @@ import (
 // behind the leader, so that peers receive the standalone entries only in the form of a snapshot.
 //
 // The records for one partition are appended together. If the node crashes during the conversion,
-// the remaining partitions are converted at the next startup. See docs/decisions/0099.
+// the remaining partitions are converted at the next startup. See docs/design/log.md.
 
 // convert converts the partitions to this process's mode and syncs the log.
 func (r *recovery) convert(ctx context.Context) error {

@@ -217,7 +217,7 @@ func withDefaults(o Options) Options {
 // depend on the machine, because the number affects visible behavior such as the order of the
 // change feed. A single partition is fastest. However, a cluster without replication cannot split
 // partitions, so it needs several from the start in order to use more than one node. See
-// docs/decisions/0069.
+// docs/design/sharding.md.
 func (o *Options) defaultPartitions() int {
 	const unreplicatedPartitions = 16
 	if o.hasPeerAddr() && o.Cluster.Replicas == 1 {

@@ -13,7 +13,7 @@ import (
 // This file reports a panic while a log entry is applied. Applying an entry is deterministic, so the
 // same panic usually stops every replica, and stops it again during replay. A node never skips such
 // an entry, because replicas that did not panic would then differ from it. Instead, an operator can
-// recover the data without the entry (lastcopy_drop.go). See docs/decisions/0173.
+// recover the data without the entry (lastcopy_drop.go). See docs/design/replication.md.
 
 // EntryID identifies a log entry. Its text form is PARTITION:INDEX, or meta:INDEX for the meta group.
 type EntryID struct {

@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// recoveryMemory keeps recovery within the memory budget. See docs/decisions/0168.
+// recoveryMemory keeps recovery within the memory budget. See docs/design/memory.md.
 //
 // A node's snapshots are taken at different times, so they do not necessarily fit in memory
 // together. For example, an old snapshot may contain a long queue that the log later deletes, while

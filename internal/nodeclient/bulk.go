@@ -12,7 +12,7 @@ import (
 // A node reports a running bulk job in its reply to PING, along with the time that clients should
 // wait. The client records the report, and the sweeper (the goroutine that enforces timeouts)
 // extends the timeouts of late requests by that time. A node that has failed sends no report, so
-// its requests still time out as usual. See docs/decisions/0128.
+// its requests still time out as usual. See docs/design/scripts.md.
 
 // bulkNoticeTTL is how long a report of a bulk job remains valid. It spans several PINGs, which a
 // proxy sends once per second.

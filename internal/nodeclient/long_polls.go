@@ -11,7 +11,7 @@ import (
 // This file keeps long polls from delaying other calls. A long poll is a read that the server holds
 // until something happens: a wait for a list element, a watch, or a read at the end of the change
 // log. Thousands of them would fill a connection's window, so each node has one more connection
-// that carries only long polls. It is opened when the first one is sent. See docs/decisions/0181.
+// that carries only long polls. It is opened when the first one is sent. See docs/design/waiting.md.
 
 // longPollPauses limits how often a long poll is retried during an outage. The pauses are longer
 // than those of other calls, because a client may have many thousands of long polls.

@@ -12,7 +12,7 @@ import (
 // The total size of these replies is limited by the reply budget, and the partition rejects a write
 // whose reply would exceed it, with the status BUSY. This can happen, for example, when many
 // goroutines pop large elements from a list at once. This file lets a rejected write wait for
-// space. See docs/decisions/0048.
+// space. See docs/design/replication.md.
 
 // smallReplyBytes is the size up to which a reply is unlikely to exhaust the budget. When a larger
 // reply to a write arrives, the connection's reader signals conn.replyBudgetFreed, because the next

@@ -28,7 +28,7 @@ package request
 // omitted.
 //
 // The other two bits mark a short cursor: a 1 is inserted as bit 8, and a 0 as bit 34. Any other
-// number starts the scan from the beginning. See docs/decisions/0155.
+// number starts the scan from the beginning. See docs/design/table.md.
 const (
 	// CursorBits is the number of bits below the partition number in a native scan cursor. See
 	// docs/protocol.md.

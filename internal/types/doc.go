@@ -23,7 +23,7 @@
 // type that is stored as a blob, and package json of a type that is stored as a collection.
 //
 // Outside the new package, update the list in all.go, the kinds in package store (all eight are in
-// use; see docs/decisions/0052) and the list of modules in package rdb. The type also needs a
+// use; see docs/design/engine.md) and the list of modules in package rdb. The type also needs a
 // cluster version. The log, snapshots, backups and the console work without changes.
 //
 // TestSmallChange in test/embedded requires a case for the new type. It checks that no request

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// This file checks the Markdown documentation: relative links must resolve, and the design decision
-// records in docs/decisions must follow a common format.
+// This file checks the Markdown documentation: relative links must resolve, the design chapters must
+// have a common outline, and the chapters that comments mention must exist.
 
 // link matches the target of a Markdown link.
 var link = regexp.MustCompile(`\]\(([^)\s]+)\)`)
@@ -51,45 +51,46 @@ func TestLinks_PointToExistingFilesAndHeadings(t *testing.T) {
 	}
 }
 
-func TestDecisions_EachHasANumberADateAndAStatusAndIsListed(t *testing.T) {
-	pages, err := filepath.Glob(filepath.Join(root, "docs/decisions/*.md"))
-	if err != nil || len(pages) == 0 {
-		t.Fatalf("no decisions found (%v)", err)
-	}
-	index, err := os.ReadFile(filepath.Join(root, "docs/decisions/README.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	nameByNumber := map[string]string{}
-	for _, page := range pages {
-		name := filepath.Base(page)
-		if name == "README.md" {
-			continue
+func TestChapters_AreListedAndHaveTheCommonSections(t *testing.T) {
+	const indexPage = "docs/design/README.md"
+	chapters := readPages(t, "docs/design/*.md")
+	index := chapters[indexPage]
+	delete(chapters, indexPage)
+	for page, text := range chapters {
+		if !strings.Contains(index, "("+filepath.Base(page)+")") {
+			t.Errorf("%s does not list %s", indexPage, page)
 		}
-		number, _, ok := strings.Cut(name, "-")
-		if !ok || len(number) != 4 {
-			t.Errorf("%s: the file name of a decision must have the form NNNN-title.md", name)
-		}
-		if other := nameByNumber[number]; other != "" {
-			t.Errorf("%s and %s have the same number", other, name)
-		}
-		nameByNumber[number] = name
-		if !strings.Contains(string(index), "("+name+")") {
-			t.Errorf("docs/decisions/README.md does not list %s", name)
-		}
-		text, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if !dateAndStatus.Match(text) {
-			t.Errorf("%s has no line below its title that matches %s", name, dateAndStatus)
+		for _, heading := range []string{"Invariants", "Read first", "Rejected alternatives"} {
+			if !strings.Contains(text, "\n## "+heading+"\n") {
+				t.Errorf("%s has no section %q", page, heading)
+			}
 		}
 	}
 }
 
-// dateAndStatus matches the title of a decision record and the line that must follow it.
-var dateAndStatus = regexp.MustCompile(
-	`\A# .+\n\nDate: \d{4}-\d\d-\d\d · Status: (accepted|accepted, amended by \[.+|superseded by \[.+)\n`)
+// chapterPath matches the path of a design chapter.
+var chapterPath = regexp.MustCompile(`docs/design/\w+\.md`)
+
+func TestComments_NameOnlyChaptersThatExist(t *testing.T) {
+	files, err := moduleFiles()
+	if err != nil {
+		t.Fatal(err)
+	}
+	named := 0
+	for _, f := range files {
+		for _, comment := range f.Syntax.Comments {
+			for _, chapter := range chapterPath.FindAllString(comment.Text(), -1) {
+				named++
+				if !hasAnchor(filepath.Join(root, chapter), "") {
+					t.Errorf("%s names %s, which does not exist", f.Path, chapter)
+				}
+			}
+		}
+	}
+	if named < 50 {
+		t.Errorf("found only %d references, want at least 50; the pattern is broken", named)
+	}
+}
 
 // hasAnchor reports whether path exists. If path is a Markdown page and anchor is not empty, the
 // page must also contain a heading with that anchor.

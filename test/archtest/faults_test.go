@@ -59,12 +59,12 @@ func TestPages_NameOnlyTestsThatExist(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	decisions, err := filepath.Glob(filepath.Join(root, "docs/decisions/*.md"))
+	chapters, err := filepath.Glob(filepath.Join(root, "docs/design/*.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	named := 0
-	for _, page := range append(pages, decisions...) {
+	for _, page := range append(pages, chapters...) {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)

@@ -18,16 +18,19 @@ import (
 var (
 	qualifiedName = regexp.MustCompile("`([A-Za-z]\\w*\\.[A-Za-z]\\w*)`")
 	camelCaseName = regexp.MustCompile("`([A-Za-z]*[a-z][A-Z]\\w*)`")
-	otherFile     = regexp.MustCompile(`\.(md|txt|json|rdb|js|sh|mod|html|wasm)$`)
+	otherFile     = regexp.MustCompile(`\.(md|txt|json|rdb|js|sh|mod|html|wasm|conf|pgo)$`)
 )
 
 // mutantCommand matches the command that a reader runs to try out a mutant (a deliberately
 // introduced bug). `make check-all` runs every mutant.
 var mutantCommand = regexp.MustCompile(`go run \./sim/mutants/run -v ([\w-]+)`)
 
-// foreignNames lists names that appear in the pages but come from the Raft paper, Lua or a library.
+// foreignNames lists names that appear in the pages but come from the Raft paper, Redis, Lua, a
+// library or another system.
 const foreignNames = "currentTerm votedFor commitIndex lastApplied nextIndex matchIndex " +
-	"CheckQuorum redis.call f.Sync"
+	"CheckQuorum ReadOnlyLeaseBased redis.call math.random FT.CREATE FT.ALTER FT.HYBRID " +
+	"f.Sync sync.Mutex sync.Pool syscall.AllThreadsSyscall memory.high MemAvailable " +
+	"StateDirectory minDomains OrderedReady OnDelete NoSuchUpload InvalidPart"
 
 func TestTour_NamesOnlyCodeThatExists(t *testing.T) {
 	known := moduleNames(t)

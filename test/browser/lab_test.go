@@ -363,7 +363,7 @@ func TestLab_SiteIsSmall(t *testing.T) {
 		}
 		return sum, largest
 	}
-	// The WebAssembly binary contains the whole server (see decision 0039). If this check fails,
+	// The WebAssembly binary contains the whole server (see docs/design/testing.md). If this check fails,
 	// look for a large new dependency.
 	if wasm, _ := size("lab.wasm.gz"); wasm == 0 || wasm > 11_500_000 {
 		t.Errorf("the compressed WebAssembly binary is %d bytes, want 1 to 11,500,000", wasm)

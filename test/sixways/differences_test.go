@@ -74,7 +74,7 @@ var clusterRule = rule{"in a cluster, a write may invalidate a key that it names
 	}}
 
 // idleTimeRule covers OBJECT IDLETIME, the only reply that does not follow the test's stopped
-// clock. See decision 0140.
+// clock. See docs/design/table.md.
 var idleTimeRule = rule{"idle time follows the real clock, and a cluster needs a setting for it",
 	func(d difference) bool {
 		asks := strings.HasPrefix(strings.Join(d.args, " "), "OBJECT IDLETIME ")

@@ -17,7 +17,7 @@
 // this, every buffer has exactly one owner, and only the owner may return it. Other code may use
 // the buffer only for the duration of the call in which it is passed. If the owner cannot be sure
 // that nothing else is using the buffer, for example after an error, it leaves the buffer to the
-// garbage collector. docs/decisions/0109 lists the owners.
+// garbage collector. docs/design/protocol.md lists the owners.
 //
 // Building with the invariants tag helps to catch mistakes. [Put] and [Reset] then overwrite
 // buffers of every size with a poison value, so a read after Put sees garbage and is reported by

@@ -198,7 +198,7 @@ func dataSettings(c *Server) []*Setting {
 			Help: "Which keys to evict at the memory limit. With noeviction, writes fail instead",
 			Detail: "The `allkeys-…` policies can evict any key, and the `volatile-…` policies evict only " +
 				"keys that have an expiration time. `lru` prefers the least recently used keys, `lfu` " +
-				"prefers keys that were [used only once](decisions/0168-memory.md#eviction), and " +
+				"prefers keys that were [used only once](design/memory.md#eviction), and " +
 				"`ttl` prefers the keys that expire soonest. In a cluster, set the policy on every node.",
 			value: enumValue{&c.Eviction, EvictionPolicies(), nil},
 		},

@@ -20,7 +20,7 @@
 // Releases up to 0.4.0 have only the databases below [Low], and let clients store any key outside
 // the range that is reserved for staging keys (see [IsReserved]). The prefix of the "high"
 // databases, from Low upward, therefore lies within that range, and no existing key changes its
-// database. See docs/decisions/0182.
+// database. See docs/design/table.md.
 //
 // The databases setting (see [Limit]) only determines which numbers clients may use. Tables, logs
 // and files accept every number below [Max], and keep no state for a database without keys.

@@ -9,5 +9,5 @@
 //
 // Timer slack affects the whole process, so it may be raised only by a binary's main function and
 // never by an embedded node. A standalone node must not raise it either, because its group commit
-// waits for 50 µs at a time. See docs/decisions/0131.
+// waits for 50 µs at a time. See docs/design/protocol.md.
 package timerslack

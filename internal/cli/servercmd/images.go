@@ -12,7 +12,7 @@ import (
 // A convention is an environment variable or path through which another Redis or Valkey container
 // image is configured, such as REDIS_PASSWORD. VegaDB does not implement these conventions.
 // Ignoring them silently could leave a server without its password or its volume, so it checks at
-// startup that its own settings have the same effect. See docs/decisions/0135-other-images.md.
+// startup that its own settings have the same effect. See docs/design/deployment.md.
 type convention struct {
 	// names is a space-separated list of variable names or absolute paths, in which * is replaced
 	// by each word in products. Variables are matched by their exact names, because Kubernetes sets

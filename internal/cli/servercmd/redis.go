@@ -32,7 +32,7 @@ import (
 //  3. review logs the settings that have no effect.
 //  4. volume.plan decides whether to import Redis's snapshot.
 //
-// See docs/decisions/0112-starting-in-place-of-redis.md.
+// See docs/design/deployment.md.
 type redisStart struct {
 	env         *Env
 	commandLine redisconf.CommandLine

@@ -13,7 +13,7 @@ import (
 // writes while too many voters are down. In the code, s.Replicas is the desired number of replicas
 // per partition, Actual and Target are a group's current and planned configurations, and the
 // controller is Plan, which proposes changes to the cluster's state. See
-// docs/decisions/0103-min-replicas.md.
+// docs/design/replication.md.
 
 const (
 	// SettingMinReplicas names the setting behind State.MinReplicas. If it is unset, the minimum is

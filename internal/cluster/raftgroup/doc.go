@@ -63,7 +63,7 @@
 //     voter.
 //   - A linearizable read executes only after a quorum has confirmed, later than the read arrived,
 //     that it follows this leader in this term, and after all entries committed by then have been
-//     applied locally (docs/decisions/0020 and 0091).
+//     applied locally (docs/design/reads.md).
 //   - While [SharedReadState.UseLease] returns true, no other replica has been elected in a later
 //     term. This is the only guarantee that depends on clocks (see lease.go).
 //   - A replica's first record is a hard state. A group created by a split starts with a RecordFork

@@ -149,7 +149,7 @@ func TestFollowerRead_SpareReceivesEntriesWithTheResponse(t *testing.T) {
 	b.expectEntries("with the response", 0, 1)
 }
 
-// The next five tests cover the pitfalls in the Raft library that docs/decisions/0091 lists as
+// The next five tests cover the pitfalls in the Raft library that docs/design/reads.md lists as
 // traps.
 
 // Trap 1: a Raft follower accepts a MsgReadIndexResp that has no term, although it may come from a

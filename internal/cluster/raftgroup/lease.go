@@ -33,7 +33,7 @@ import (
 //   - The lease also expires by the wall clock, which keeps running while a machine is suspended
 //     (see Instant).
 //
-// See docs/decisions/0164 for the full correctness argument.
+// See docs/design/reads.md for the full correctness argument.
 
 // These durations are part of the protocol, because a leader relies on other nodes using the same
 // promiseMs. The difference between them tolerates a follower clock that runs 25% faster than the

@@ -21,7 +21,7 @@ import (
 // writers do not return, and pacing is suspended for longer and longer if that keeps happening.
 // Pacing starts only when three batches of proposals overlap, which a client that waits for its
 // replies does not cause alone, and only if the followers are near (see distance.go).
-// testdata/traces/12-pacing.txt shows an example, and docs/decisions/0179 has the measurements.
+// testdata/traces/12-pacing.txt shows an example, and docs/design/replication.md has the measurements.
 //
 // Pacing delays only proposals that Raft has not seen, so it cannot affect safety.
 

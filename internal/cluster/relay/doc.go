@@ -17,7 +17,7 @@
 //
 // The package treats the state as opaque bytes. It starts no goroutines, reads no clock and
 // performs no I/O. Package node decides when to use a relay and what to do while the meta group has
-// no leader (see docs/decisions/0071).
+// no leader (see docs/design/membership.md).
 //
 // # Layout
 //

@@ -48,7 +48,7 @@
 // times their share. Second, a replica that hashes to a full node spills over to the next node,
 // which means that a membership change also moves replicas between existing nodes. With 20 nodes,
 // it moves up to 1.5 times as many replicas as a new node needs, and with 50 nodes more than twice
-// as many (see docs/decisions/0009-placement.md).
+// as many (see docs/design/sharding.md).
 //
 // Starting from the current placement keeps movement minimal. It also means that a controller that
 // moves replicas one at a time computes the same target after each step. The cost is that a

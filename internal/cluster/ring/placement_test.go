@@ -344,7 +344,7 @@ func placeByHashing(members []Member, partitions, replicas int) [][]NodeID {
 
 // This test measures the benefit of passing the current placement to Place, compared with plain
 // consistent hashing. Run it with -v to print the figures quoted in
-// docs/decisions/0009-placement.md.
+// docs/design/sharding.md.
 func TestPlace_IsEvenAndMovesTheMinimum(t *testing.T) {
 	const partitions, replicas, tries = 256, 3, 20
 	for _, n := range []int{3, 4, 6, 10, 20, 50} {
@@ -384,7 +384,7 @@ func TestPlace_IsEvenAndMovesTheMinimum(t *testing.T) {
 	}
 }
 
-// The expected figures for 20 nodes are quoted in docs/decisions/0009-placement.md.
+// The expected figures for 20 nodes are quoted in docs/design/sharding.md.
 func TestPlacement_HasTheDocumentedFigures(t *testing.T) {
 	const partitions, replicas = 256, 3
 	for _, c := range []struct{ nodes, minHeld, maxHeld int }{

@@ -88,7 +88,7 @@
 // To prevent this, a position also names a timeline, which is the random ID of the process that
 // wrote the entry. A new leader's first proposal contains that ID, and the group records the index
 // at which each timeline began (see timeline.go). In the example, the reader's timeline now ends at
-// index 80, so its position is rejected. See docs/decisions/0085.
+// index 80, so its position is rejected. See docs/design/recovery.md.
 //
 // # Cross-partition transactions
 //
@@ -112,7 +112,7 @@
 //
 //   - last ≥ applied, and entries are applied in order, without gaps.
 //   - A group's log time (its latest timestamp, in Unix milliseconds) never decreases, except
-//     through an entry marked with command.StepBack. See docs/decisions/0023.
+//     through an entry marked with command.StepBack. See docs/design/replication.md.
 //   - While a transaction is prepared, its keys do not change and the table's clock does not
 //     advance.
 //   - A record that the log rejects has no effect on the group.

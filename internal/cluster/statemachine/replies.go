@@ -11,7 +11,7 @@ import (
 )
 
 // This file limits the memory used by the replies that a group stores for retries (see
-// docs/decisions/0048). Each client has a session, in which it numbers its writes. The session
+// docs/design/replication.md). Each client has a session, in which it numbers its writes. The session
 // holds an outcome, which contains the reply, for every write that the client has not acknowledged
 // yet. A reply may hold the only copy of a popped element, so a write whose reply would not fit is
 // rejected with Busy, without being executed.

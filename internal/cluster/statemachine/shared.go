@@ -10,8 +10,8 @@ import (
 
 // Most of the cost of a small write is the per-entry overhead of Raft, which every replica pays.
 // The leader therefore packs writes that are queued together into a single shared entry (see
-// docs/decisions/0092). Each write is embedded as a complete entry, called a member. A member has
-// its own idempotency key, checks and limits, and can be rejected without affecting the others.
+// docs/design/replication.md). Each write is embedded as a complete entry, called a member, which
+// has its own idempotency key, checks and limits, and can be rejected without affecting the others.
 //
 // A key's version is the index of the entry that wrote it, so all members produce the same version.
 // Two rules make that safe:

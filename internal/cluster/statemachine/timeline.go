@@ -21,7 +21,7 @@ import (
 //	after the restart    A from 1, then the new leader's timelines from 81
 //
 // Timeline A now ends at index 80, so the position (A, 100) is rejected instead of silently
-// skipping 20 writes. See docs/decisions/0085.
+// skipping 20 writes. See docs/design/recovery.md.
 
 // newLogSummary returns the summary for a group whose entries up to and including index are
 // unknown.

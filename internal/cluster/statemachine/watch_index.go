@@ -19,7 +19,7 @@ import (
 // Clients share watches and never end them, so a busy application leaves many unused watches
 // behind. Only the leader knows which watches are still being read. It therefore enforces the limit
 // on their number: it ends idle watches with log entries when the limit is near, and rejects new
-// watches at the limit. See docs/decisions/0181.
+// watches at the limit. See docs/design/waiting.md.
 
 const (
 	// MaxWatches is the number of watches at which a partition's leader rejects new ones. Requests

@@ -21,7 +21,7 @@
 //
 // A command that finds nothing is not written to the log. If its keys appear to be empty, its
 // attempt is executed as a read (Waiters.SeemsEmpty). When it times out, it usually does not need a
-// final attempt at all (isProvenEmpty in command.go). See docs/decisions/0160.
+// final attempt at all (isProvenEmpty in command.go). See docs/design/waiting.md.
 //
 // As in Redis, a blocked client must receive a pushed element before the pusher's next command can
 // remove it. handover.go delays that command while the woken client fetches the element.

@@ -28,8 +28,8 @@
 //     locks before Write returns.
 //   - A Proposer serves a cluster. It proposes the entry to the partition's Raft group and defers
 //     the reply until the entry has been applied. Raft is not woken until Flush is called, so that
-//     the writes of a client's pipeline share one Raft entry (docs/decisions/0092). A WRITEBATCH
-//     may span several partitions, but is then atomic only within each partition.
+//     the writes of a client's pipeline share one Raft entry (docs/design/replication.md). A
+//     WRITEBATCH may span several partitions, but is then atomic only within each partition.
 //
 // The caller is responsible for checking the user's command permissions. It must pass only requests
 // in which every command either stays within one partition or, like MSET, is encoded as one op per

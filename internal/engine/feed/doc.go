@@ -9,7 +9,7 @@
 // are none, it waits for the first change. Every replica retains recent changes in memory (see
 // package statemachine), so a slow client consumes no memory in this package and can resume on
 // another replica. A partition starts retaining changes when it applies a watch op. Begin returns
-// that op, and the caller writes it to the log. See docs/decisions/0037.
+// that op, and the caller writes it to the log. See docs/design/waiting.md.
 //
 // HISTORY (change_log*.go) reads the change log on disk, and returns all committed changes of a
 // partition after a given index.

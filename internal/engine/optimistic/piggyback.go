@@ -29,7 +29,7 @@ import (
 //
 // The leader makes this choice separately for each attempt of a request, so a retry may use the
 // other strategy. That is safe because both strategies store the same result for a command that has
-// Spec.Do: its RESP reply. See docs/decisions/0130.
+// Spec.Do: its RESP reply. See docs/design/scripts.md.
 
 // recentMs is how long an event in a keyHistory is considered recent, in milliseconds.
 const recentMs = 1000

@@ -19,7 +19,7 @@ import (
 //     number of keys scanned. Each stored key counts only once, so this limit stops a script that
 //     scans the same keys forever.
 //
-// See docs/decisions/0184.
+// See docs/design/scripts.md.
 
 const (
 	// timePerScannedKey is the extra time that a job is allowed for each key that it scans. It is

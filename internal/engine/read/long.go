@@ -35,7 +35,7 @@ import (
 //     connection's goroutine, because a native connection carries requests from many clients.
 //
 // As a result, a long read does not delay writes, even writes to the keys that it is reading. See
-// docs/decisions/0080.
+// docs/design/engine.md.
 
 const (
 	shortReplyBytes = 4 << 20

@@ -119,5 +119,5 @@
 // Locks are acquired in this order: localIndex.turn, localIndex.mu, and then the tables' lock
 // stripes. Service.mu is never held together with any of them.
 //
-// See docs/decisions/0114 and 0132 for the alternatives that were considered.
+// See docs/design/search.md for the alternatives that were considered.
 package search

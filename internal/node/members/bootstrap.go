@@ -27,7 +27,7 @@ import (
 //
 // All nodes may be given the same list of seeds, including their own addresses. In that case the
 // node with the first address creates the cluster, but only after every other seed has confirmed
-// that it is a new node with the same list. See docs/decisions/0022-who-begins-a-cluster.md.
+// that it is a new node with the same list. See docs/design/membership.md.
 
 const (
 	// joinTimeout limits the search of a node that is not one of the seeds.

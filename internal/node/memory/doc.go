@@ -1,6 +1,6 @@
 // Package memory enforces a node's memory limits. It decides whether a write may proceed, must
 // wait, or is rejected, and it evicts keys when the node is used as a cache. The design and its
-// rationale are described in docs/decisions/0168-memory.md.
+// rationale are described in docs/design/memory.md.
 //
 // These decisions have to be made before a write enters the log, because applying a committed entry
 // is not allowed to fail. We call this step admission. The package does not depend on the
@@ -72,7 +72,8 @@
 //
 // Each replica also stores replies for retried requests, client sessions, and changes to watched
 // keys. A [ClientAccount] tracks this memory for one partition. The leader writes a budget for it
-// into each log entry, so that all replicas retain and discard the same items (see decision 0048).
+// into each log entry, so that all replicas retain and discard the same items (see
+// docs/design/replication.md).
 //
 // # Goroutines and locks
 //

@@ -15,7 +15,7 @@ import (
 // not replicated, and a replica may have missed some of them. A replica therefore counts only the
 // period during which it is certain to have seen every read: while it has been the leader in a
 // single term, in a cluster that is not a standby and whose followers do not serve reads. See
-// decision 0140.
+// docs/design/table.md.
 type IdleTimes struct {
 	set *Set
 	// These fields are used only by Tick.

@@ -2,7 +2,7 @@
 // report about themselves, such as whether their disk is full and which Raft groups they lead.
 //
 // This status is soft state: it is lost when the node stops, and it is rebuilt from reports that
-// the peers resend every second (docs/decisions/0017-soft-state.md). Facts that all nodes must
+// the peers resend every second (docs/design/membership.md). Facts that all nodes must
 // agree on, such as the member list, are stored in the meta group, the Raft group for cluster
 // metadata.
 //
@@ -26,7 +26,7 @@
 //
 // Decisions are never based on stale reports: [States.Flags] omits the flags of a peer that is
 // silent or stuck. Only Starts and the version gate take absent nodes into account
-// (docs/decisions/0121-outdated-reports.md).
+// (docs/design/membership.md).
 //
 // To add a new call, assign it a number in kinds.go, and then register and use it like this:
 //

@@ -20,7 +20,7 @@ import (
 //     nodes that everyone can reach. The transaction coordinator moves as well, because it follows
 //     the leader of partition 0.
 //
-// See docs/decisions/0104-ready-means-useful.md. After the kind byte, the frames contain:
+// See docs/design/deployment.md. After the kind byte, the frames contain:
 //
 //	FrameUnreachable   the IDs of the unreachable members
 //	FrameBrokenLink    the ID of the other end | u8: 1 if that node leads a partition

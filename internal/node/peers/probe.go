@@ -15,7 +15,7 @@ import (
 // to the leader in a one-way message (a frame). The leader treats it like a linearizable read: it
 // acknowledges the probe only after a majority has confirmed that it still leads. A probe therefore
 // fails if either node's loop is stuck, if the network is down in either direction, or if the
-// leader has lost its majority. See docs/decisions/0123.
+// leader has lost its majority. See docs/design/deployment.md.
 //
 // FrameProbe and its reply, FrameProbeAck, have the same body:
 //

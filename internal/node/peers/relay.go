@@ -20,7 +20,7 @@ import (
 // with.
 //
 // If the relay stops responding, a node falls back to the small-cluster behavior, so leader changes
-// and failures still propagate while the meta group is unavailable. See docs/decisions/0071.
+// and failures still propagate while the meta group is unavailable. See docs/design/membership.md.
 
 const (
 	// defaultLargeFrom is the member count at which a cluster is considered large.

@@ -31,7 +31,8 @@ import (
 //
 // A node that was not rolled back is never rejected, because it only sends a history that is
 // already durable on its own disk. If a node has to discard its history, because the history is
-// unreadable or full, it starts a new era, which supersedes all marks of earlier eras. See decision 0105.
+// unreadable or full, it starts a new era, which supersedes all marks of earlier eras. See
+// docs/design/replication.md.
 
 // mark records how far one process of a node has progressed.
 type mark struct {

@@ -27,7 +27,7 @@ import (
 //  3. If a peer's revision expires before such a call succeeds, the node closes all connections to
 //     that peer.
 //
-// None of these steps depends on the disk, the Raft loop or a majority. See docs/decisions/0122.
+// None of these steps depends on the disk, the Raft loop or a majority. See docs/design/users.md.
 
 const (
 	// trustInterval is how often Run checks the peers.

@@ -21,9 +21,9 @@
 // Committed entries can differ between copies only if a node was rolled back to an old data
 // directory or lost part of its log. Both versions may then contain acknowledged writes, so Choose
 // fails unless the operator states a preference. To detect this case, it compares the timeline
-// histories of partitions (decision 0085) and the request IDs of the meta group. If two copies are
-// more than 512 elections or 4,096 meta group entries apart, it can compare only their terms and
-// whether one of them has halted.
+// histories of partitions (docs/design/recovery.md) and the request IDs of the meta group. If two
+// copies are more than 512 elections or 4,096 meta group entries apart, it can compare only their
+// terms and whether one of them has halted.
 //
 // # Cross-partition transactions
 //

@@ -19,7 +19,7 @@ import (
 // each group that has changed. The log must therefore leave enough free space for them. If it
 // filled the disk completely, it could never shrink again. Reserving the space with a placeholder
 // file would also protect it from other programs, but the file would have to be as large as the
-// data. See docs/decisions/0019.
+// data. See docs/design/log.md.
 //
 // The file also handles the space for sideloaded values, which are large collections that are
 // stored in their own files instead of the log (see package sideload).

@@ -1,7 +1,7 @@
 // Package standby tracks, on each node, whether the cluster is a standby: a read-only copy of
 // another cluster, the source, that is kept for disaster recovery. A standby rejects client writes.
 // It accepts only the writes that a follower process (vega-client follow, which is unrelated to
-// Raft followers) replays from the source. See decision 0076.
+// Raft followers) replays from the source. See docs/design/recovery.md.
 //
 // Replicas delete expired keys according to log time, the timestamp recorded in the log. On a
 // standby, log time is held back behind the replayed writes. For example, suppose that a key

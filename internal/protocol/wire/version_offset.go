@@ -11,7 +11,7 @@ import "time"
 // unrelated, so the new cluster chooses an offset that is high enough for every version to keep
 // increasing. For example, without an offset, a key at version 5000 that is restored by log entry
 // 12 would drop to version 12. With an offset, versions remain valid fencing tokens, by which a
-// service can reject the outdated holder of a lock. See decision 0086.
+// service can reject the outdated holder of a lock. See docs/design/recovery.md.
 type VersionOffset uint64
 
 const (

@@ -35,5 +35,5 @@
 // advance.
 //
 // The reply is a wire.KindResult frame, whose header has a fixed size (see wire.Result). See
-// docs/decisions/0176 for the alternatives.
+// docs/design/routing.md for the alternatives.
 package forward

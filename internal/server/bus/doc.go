@@ -5,8 +5,8 @@
 // If a publisher receives a successful reply, every server delivers its message exactly once and in
 // causal order. A server that cannot uphold this guarantee disconnects its subscribers, so that
 // they never miss a message silently. docs/consistency.md states the guarantee for users, and
-// decision 0162 compares the alternatives. After any outage, the bus works again within about five
-// seconds on every server that can reach a majority of the nodes (decision 0170).
+// docs/design/waiting.md compares the alternatives. After any outage, the bus works again within
+// about five seconds on every server that can reach a majority of the nodes.
 //
 // # Streams
 //

@@ -22,5 +22,5 @@
 //   - Disk operations run on their own goroutines, so a hung disk cannot block a snapshot, and it
 //     delays a shutdown only by Node.Patience.
 //
-// See docs/decisions/0175-refreshing-the-dump-file.md.
+// See docs/design/deployment.md.
 package dumpfile

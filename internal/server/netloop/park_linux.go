@@ -76,7 +76,7 @@ func rawEpoll(epoll int, events []unix.EpollEvent) (int, unix.Errno) {
 
 // shouldPark reports whether the loop should wait in Go's poller. If there are several loops, they
 // park only during startup. Such a server has processors to spare, and a long command on one parked
-// loop would delay the other loops (docs/decisions/0044).
+// loop would delay the other loops (docs/design/protocol.md).
 func (l *loop) shouldPark() bool {
 	loading, perRequest := l.opts.Host.Background()
 	return loading || (perRequest && len(l.driver.loops) == 1)

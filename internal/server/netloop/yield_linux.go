@@ -7,7 +7,7 @@ import "time"
 // Such a loop never passes through the Go scheduler. After 10 ms, the runtime's monitor thread
 // (sysmon) concludes that the goroutine has been running for too long and takes away its processor.
 // The monitor then wakes up every 20 µs for a while, which on a lightly loaded node uses more CPU
-// time than the requests do (docs/decisions/0059). Yielding more often than every 10 ms avoids
+// time than the requests do (docs/design/protocol.md). Yielding more often than every 10 ms avoids
 // this.
 type yielder struct {
 	skip             int           // number of waits before the next call to due

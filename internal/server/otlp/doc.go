@@ -11,6 +11,6 @@
 //   - At most queueLength spans are queued, in addition to those being sent.
 //
 // The package implements the protocol directly, because the official OpenTelemetry packages would
-// add 7 MB to the binary (see docs/decisions/0035-traces.md). It does not export metrics, since
+// add 7 MB to the binary (see docs/design/tools.md). It does not export metrics, since
 // collectors can scrape /metrics.
 package otlp

@@ -33,7 +33,7 @@
 // request-timeout starts when a call reaches the head of its queue. The timeout of an attempt that is
 // in flight restarts whenever the node replies to an earlier request on the same connection (see
 // package nodeclient). A pipeline can therefore take arbitrarily long as long as it makes progress
-// (docs/decisions/0106). For an attempt that executes on this node, the Raft loop enforces the same
+// (docs/design/routing.md). For an attempt that executes on this node, the Raft loop enforces the same
 // limit (see raftgroup.Options.RequestTimeout).
 //
 // # Goroutines
@@ -56,5 +56,5 @@
 //     list is kept up to date.
 //   - A View is immutable.
 //
-// See docs/decisions/0064, 0169 and 0176 for the design and the rejected alternatives.
+// See docs/design/routing.md for the design and the rejected alternatives.
 package proxy

@@ -43,8 +43,8 @@
 //
 // A position in a feed is meaningful only to the node that issued it, so the relay cannot always
 // resume where it left off. Whenever it may have missed changes (after a leader change, a split or
-// a lost connection, or because it fell behind), it invalidates all keys. Decision 0053 discusses
-// the alternatives.
+// a lost connection, or because it fell behind), it invalidates all keys. docs/design/waiting.md
+// discusses the alternatives.
 //
 // A change can reach the relay after the writer has received its reply. To let a client read its
 // own writes, Finish directly invalidates the keys that the request wrote, for that client only.

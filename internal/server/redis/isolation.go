@@ -18,7 +18,7 @@ import (
 // A typical Redis client looks for another server only when its connection breaks. A node or router
 // that is isolated from its cluster therefore closes the connections that it cannot serve. It
 // considers itself isolated once its probes, periodic checks that it can reach a working leader,
-// have failed for nodeapi.IsolatedAfter (five seconds). See docs/decisions/0123.
+// have failed for nodeapi.IsolatedAfter (five seconds). See docs/design/deployment.md.
 //
 // This needs care, because after a disconnect, clients resend their unanswered commands or even
 // their whole pipeline. The server replaces an error reply with a disconnect only if no command in

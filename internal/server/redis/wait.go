@@ -24,7 +24,7 @@ import (
 // those slots, syncs its log if the command is WAITAOF, and confirms the slots that it holds
 // (partition.Set.Confirm). It then has every write acknowledged so far, including this
 // connection's. Because no log index is recorded, the scheme is unaffected by a failover or a
-// partition split after the write. See decision 0105.
+// partition split after the write. See docs/design/replication.md.
 
 var (
 	errTimeout         = resp.Err("timeout is not an integer or out of range")

@@ -33,7 +33,7 @@ import (
 // write that returns data waits.
 //
 // Waiting requests proceed once clients read their replies, or once the clients that stopped
-// reading have been disconnected. See docs/decisions/0168.
+// reading have been disconnected. See docs/design/memory.md.
 
 // ReplyMustWait reports whether a request with a reply of the given size must wait until clients
 // have read other replies.
@@ -199,9 +199,9 @@ func (s *Session) admitWrite(r *request.Request) (estimate int, ok bool) {
 // tooManyInFlight reports whether a write with a reply of the given size must wait for earlier
 // writes with large replies to complete. The proxy, which forwards writes to other nodes, may have
 // to retry one, so the partition that executed it stores the reply. A partition stores only a
-// limited volume of replies per proxy (docs/decisions/0048) and rejects writes beyond it. Rejected
-// writes would spend their timeouts on retries, so they wait here instead, where the timeout is not
-// running.
+// limited volume of replies per proxy (docs/design/replication.md) and rejects writes beyond it.
+// Rejected writes would spend their timeouts on retries, so they wait here instead, where the
+// timeout is not running.
 func (s *Shared) tooManyInFlight(bytes, promised int) bool {
 	inFlight := s.reserved.Load() + int64(promised)
 	if bytes <= request.PromptReplyBytes || inFlight == 0 {

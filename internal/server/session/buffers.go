@@ -20,7 +20,7 @@ import (
 //	RequestCapacity   Capacity minus long-lived state, such as subscriptions
 //
 // The accounting itself is done in memory.go for connections, in backpressure.go for replies, and
-// in the engine for scripts. See docs/decisions/0168.
+// in the engine for scripts. See docs/design/memory.md.
 
 // LowOnBuffers reports whether more than half of buffer-limit is in use. In that state, the server
 // applies backpressure to pipelines, which preserves the other half for large requests that cannot

@@ -24,7 +24,7 @@ import (
 // all requests go through the proxy (see RedisTopology).
 //
 // The backend is chosen before a request is executed. The engine never passes a request back. See
-// docs/decisions/0089 and 0183.
+// docs/design/protocol.md.
 
 // Admit chooses the backend for a RESP request and calls its Admit method. It may therefore change
 // the session's Backend (see Switched). nearWatchedKeys is true for a command between WATCH and

@@ -8,7 +8,7 @@ package store
 // All tables that use the same Memory share the current generation number. It advances when an
 // eighth of all entries belong to the current generation, or when new data has filled an eighth of
 // the memory limit, which may take only a few large values. Ages are therefore comparable across
-// tables and independent of wall clock time. Decision 0168 discusses the alternatives.
+// tables and independent of wall clock time. docs/design/memory.md discusses the alternatives.
 //
 // Generation numbers wrap around after 32. To keep old entries from appearing young again, each new
 // generation visits an eighth of the entries and clamps their ages to MaxAge.

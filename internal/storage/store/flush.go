@@ -20,7 +20,7 @@ import "slices"
 // marked individually, and a segment holds at most one generation of a database's keys no matter
 // how often the database is flushed.
 //
-// Flush numbers are never persisted or replicated. See docs/decisions/0156.
+// Flush numbers are never persisted or replicated. See docs/design/table.md.
 
 // flushNumbers holds the number of the latest flush of each prefix. It is immutable, so a view can
 // safely retain it. A nil pointer means that the shard has no flushed entries.

@@ -19,7 +19,7 @@ import (
 // segment, but cannot make an accepted append fail.
 //
 // Second, under policy Always, the blocks just ahead of the tail are overwritten with zeros. This
-// makes fsync about twice as fast (see docs/decisions/0002), because the file system has to journal
+// makes fsync about twice as fast (see docs/design/log.md), because the file system has to journal
 // the first write to an allocated block, but not an overwrite. Zeroing is only an optimization, and
 // the tail is free to overtake it.
 
@@ -180,7 +180,7 @@ func (l *Log) addSegment(number uint64, size int64) (worked bool, err error) {
 	return !full, nil
 }
 
-// bypassCache enables direct I/O for a segment file under policy Always (see docs/decisions/0043).
+// bypassCache enables direct I/O for a segment file under policy Always (see docs/design/log.md).
 // That policy syncs every write immediately, so the page cache would only waste CPU time and
 // memory. The other policies use the cache because their writes must not wait for the disk.
 func (l *Log) bypassCache(f vfs.File) {

@@ -66,5 +66,5 @@
 // This package does not support the JSONPath extensions in Redis 8.10, the undocumented FORMAT
 // option, or versions 0 and 5 of Redis's serialization format.
 //
-// See docs/decisions/0066 for the alternatives to this storage layout.
+// See docs/design/table.md for the alternatives to this storage layout.
 package json

@@ -22,7 +22,7 @@
 //
 // Reads and listings must reflect every completed write, and a multipart upload must not become
 // visible until it is complete. The package does not depend on listing order, conditional writes or
-// the store's checksums, because stores differ in those areas (see docs/decisions/0073).
+// the store's checksums, because stores differ in those areas (see docs/design/recovery.md).
 //
 // # Limits
 //

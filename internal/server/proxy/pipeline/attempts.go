@@ -183,7 +183,7 @@ func (p *Pipeline) isForThisNode(c *Call) bool {
 }
 
 // SuitsFollower reports whether a follower on this node may serve the call, after confirming with
-// the leader that it is up to date (docs/decisions/0091). That excludes WATCH, because only the
+// the leader that it is up to date (docs/design/reads.md). That excludes WATCH, because only the
 // leader can assign a version to a key that does not exist. It also excludes the weak consistency
 // levels, for which the driver picks a replica.
 func (c *Call) SuitsFollower() bool {

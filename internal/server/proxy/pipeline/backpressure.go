@@ -21,7 +21,7 @@ import (
 //   - If recent replies have been larger than a call's share, the call waits for its turn before it
 //     is even sent, unless it is a short write. This throttles writes and scripts, which cannot be
 //     rejected after they have executed. For writes that are already in flight, the partition limits
-//     the size of the replies (docs/decisions/0048).
+//     the size of the replies (docs/design/replication.md).
 //
 // For example, suppose that a client pipelines 400 GETs of 1 MiB values after a long run of small
 // replies. The reads go out with small limits and are rejected. They are then fetched one at a
@@ -29,7 +29,7 @@ import (
 //
 // A call that is waiting for its turn stays at the head of its queue, so later writes cannot
 // overtake it. Its turn depends only on earlier requests and on its own client, so it cannot
-// deadlock. The package documentation gives the full argument. See also docs/decisions/0168.
+// deadlock. The package documentation gives the full argument. See also docs/design/memory.md.
 
 const (
 	// maxPending and maxNativePending limit the number of pending requests on a RESP connection and a

@@ -111,7 +111,7 @@
 //   - The remaining waits have time limits. Waiting for buffer memory ends at the call's deadline,
 //     and waiting for a blocked client ends after request.MaxHandover. If a partition has no space
 //     left to store the reply to a write, it discards old stored replies after a few seconds
-//     (docs/decisions/0048).
+//     (docs/design/replication.md).
 //
 // For example, suppose that a client sends this pipeline to a router, and that the list is very
 // long:
@@ -143,5 +143,5 @@
 //   - Clients never receive a status that redirects them to another node.
 //   - No decision depends on the text of a reply.
 //
-// See docs/decisions/0168, 0169 and 0176 for the design and the rejected alternatives.
+// See docs/design/memory.md and routing.md for the design and the rejected alternatives.
 package pipeline

@@ -18,7 +18,7 @@ import (
 // A call is retried until its deadline, which is request-timeout after it reached the head of its
 // queue. There are two exceptions. A blocking command is retried for as long as its client is
 // waiting. And as in Redis, a call that is delayed by a bulk job waits for it rather than failing
-// (docs/decisions/0128).
+// (docs/design/scripts.md).
 
 // Retry tells the driver where to send an attempt that follows a failure.
 type Retry struct {

@@ -38,7 +38,7 @@ import (
 //
 // Jobs use more CPU time than direct writes, and the commands in a job fail together. A connection
 // therefore stays serial only as long as that saves round trips, and any failure returns it to
-// normal. See docs/decisions/0169.
+// normal. See docs/design/routing.md.
 
 const (
 	// serialCommands is the number of consecutive commands that have no need for jobs, or for the
