@@ -72,6 +72,9 @@ func TestDocumentation_MatchesSettingsTable(t *testing.T) {
 		if d.Default != "" {
 			shown = "`" + d.Default + "`"
 		}
+		if d.Key == metagroup.SettingAutoSplit { // a new cluster stores "on"; see Node.firstSettings
+			shown = "`on`, or `off` with `--partitions`"
+		}
 		page += fmt.Sprintf("| `%s` | %s | %s | %s |\n", d.Key, allowedValues(d.Key), shown, d.About)
 	}
 	config.Golden(t, "../../../docs/configuration.md", page+prose(values))
