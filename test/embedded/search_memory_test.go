@@ -106,13 +106,38 @@ func TestDropIndex_DeletesTheDocumentsOfAnIndexThatIsOutOfMemory(t *testing.T) {
 		c.expect("OK", "SET doc:string 1")
 		c.expect("1", "HSET other n 1")
 		c.writeBurst("a", 2000, 50)
+		c.expect("1", "HSET doc:unfit n text")
 		c.expect("OK", createNumbers)
 		if reply := c.do(countNumbers); !strings.HasPrefix(reply, "OOM") {
 			c.t.Fatalf("the search returned %s, want OOM", reply)
 		}
 		c.expect("OK", "FT.DROPINDEX numbers DD")
-		// Only doc:string and other, which the index does not cover, must remain.
-		c.expect("2", "DBSIZE")
+		// The index does not cover doc:string and other, and doc:unfit does not fit the schema.
+		c.expect("3", "EXISTS doc:string other doc:unfit")
+		c.expect("3", "DBSIZE")
+	})
+}
+
+// An index that is out of memory still holds the earlier versions of the documents that have
+// changed. Their current values must decide whether they are deleted.
+func TestDropIndex_KeepsADocumentThatBecameInvalidWhileMemoryWasShort(t *testing.T) {
+	withSmallNode(t, "noeviction", func(c searcher, _ *vegadb.Node) {
+		c.expect("1", "HSET doc:spoiled n 1")
+		c.expect("1", "HSET doc:repaired n text")
+		c.expect("OK", "CONFIG SET maxmemory 0")
+		c.writeBurst("a", 200, 1000)
+		c.expect("[201]", countNumbers)
+		c.expect("OK", "CONFIG SET maxmemory %d", searchMemoryLimit)
+		// A script that has started to write may continue above the limit.
+		const script = `redis.call('DEL', 'doc:a1')
+			redis.call('HSET', 'doc:spoiled', 'n', 'text')
+			return redis.call('HSET', 'doc:repaired', 'n', 2)`
+		if err := c.Eval(c.t.Context(), script, nil).Err(); err != nil {
+			c.t.Fatal(err)
+		}
+		c.expect("OK", "FT.DROPINDEX numbers DD")
+		c.expect("1", "EXISTS doc:spoiled")
+		c.expect("1", "DBSIZE")
 	})
 }
 

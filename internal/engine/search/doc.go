@@ -65,7 +65,7 @@
 //     after a restart (unproven.go).
 //
 // FT.DROPINDEX with the DD option needs only the keys, so it finishes the scan even if memory is
-// short, and includes the postponed documents in its list.
+// short. It validates the postponed documents without indexing them, and lists the valid ones.
 //
 // # Panics
 //

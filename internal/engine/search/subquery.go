@@ -183,20 +183,25 @@ func (r *round) runAtCut() ([]byte, error) {
 }
 
 // listKeys returns the stored keys of all documents. As in Redis, documents that do not conform to
-// the schema are omitted. Documents whose indexing was postponed for lack of memory have not been
-// checked against the schema, so they are all included.
+// the schema are omitted. A document whose indexing was postponed for lack of memory is checked
+// here, because the index holds at most an earlier version of it.
 func (r *round) listKeys() (keys exchange.Writer) {
 	x := r.index
 	for _, key := range x.index.Keys(r.Slots) {
-		if x.index.Has(key) {
-			keys.Bytes(x.storedKey(key))
+		stored := x.storedKey(key)
+		if _, isPostponed := x.postponed.Get(string(stored)); x.index.Has(key) && !isPostponed {
+			keys.Bytes(stored)
 		}
 	}
 	for _, key := range x.postponed.Keys() {
 		stored := []byte(key)
 		owner, _ := x.ownerOf(stored)
 		if now, isCovered := r.barrier.times[owner.Number]; isCovered {
-			x.readDocument(owner, stored, now, func(index.Document) { keys.Bytes(stored) })
+			x.readDocument(owner, stored, now, func(d index.Document) {
+				if x.index.Accepts(d) {
+					keys.Bytes(stored)
+				}
+			})
 		}
 	}
 	return keys

@@ -1,6 +1,7 @@
 package index
 
 import (
+	"math"
 	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2"
@@ -137,6 +138,17 @@ func (x *Index) Set(key string, slot int, d Document, available int64) bool {
 		x.bytes += documentBytes + len(key) + len(reason)
 	}
 	return fits
+}
+
+// Accepts reports whether all of d's values are valid for their fields, so that Set would index d
+// if there were enough memory. It does not modify the index.
+func (x *Index) Accepts(d Document) bool {
+	r := &reader{x: x, checksOnly: true, available: math.MaxInt64}
+	r.visit = r.add
+	for i := range x.schema.Fields {
+		r.readField(&x.schema.Fields[i], d)
+	}
+	return r.failure == ""
 }
 
 // sizeOf returns the memory used by a document that has no values.

@@ -19,6 +19,8 @@ import (
 type reader struct {
 	x     *Index
 	visit func(Value) // the add method, bound once
+	// checksOnly makes the reader validate the values without adding any terms to the index.
+	checksOnly bool
 
 	// These fields describe the current document.
 	sequence  []uint32
@@ -174,7 +176,7 @@ func (r *reader) addMarker() { r.sequence = append(r.sequence, marker+uint32(r.f
 // addTerm appends a term to the sequence, adding it to d if it is new. Empty text is indexed only
 // if the field has INDEXEMPTY.
 func (r *reader) addTerm(d *dictionary, text []byte) {
-	isIndexed := !r.field.NoIndex && (len(text) > 0 || r.field.IndexEmpty)
+	isIndexed := !r.checksOnly && !r.field.NoIndex && (len(text) > 0 || r.field.IndexEmpty)
 	if isIndexed && r.reserve(2*postingBytes) { // one sequence entry and one posting
 		before := r.x.bytes
 		r.sequence = append(r.sequence, r.x.intern(d, text))
