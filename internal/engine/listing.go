@@ -5,7 +5,9 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
@@ -30,7 +32,12 @@ func (c *conn) executeListing(r *request.Request, out *request.Reply) (task, err
 		return c.engine.listLater(r, nil, c.listReplicas), nil
 	}
 	switch r.Commands[0].Spec.Tag {
-	case command.TagDBSize, command.TagRandomKey:
+	case command.TagDBSize:
+		if c.engine.countsMovedKeys(dataset.AllPartitions) {
+			return c.engine.listLater(r, nil, c.listWhenCounted), nil
+		}
+		return c.afterPrepared(r, out, c.list)
+	case command.TagRandomKey:
 		return c.afterPrepared(r, out, c.list)
 	case command.TagScan, command.TagClusterScan:
 		if !request.IsLongScan(r.Commands[0].Args) {
@@ -54,6 +61,9 @@ func (c *conn) list(r *request.Request, out *request.Reply) error {
 	defer func() { out.Position = e.LatestPosition() }()
 	switch cmd.Spec.Tag {
 	case command.TagDBSize:
+		if e.countsMovedKeys(listing.Includes) {
+			return request.ErrCounting
+		}
 		n := e.CountKeys(r.Database, listing.Includes)
 		if err := listing.Failure(); err != nil {
 			return err
@@ -75,6 +85,37 @@ func (c *conn) list(r *request.Request, out *request.Reply) error {
 	return dataset.ClientError(err, lister.Args.Slot)
 }
 
+// countsMovedKeys reports whether any of the included partitions still counts the keys that a split
+// has handed over to a new partition.
+func (e *Engine) countsMovedKeys(includes func(*partition.Partition) bool) bool {
+	return slices.ContainsFunc(e.Present(), func(p *partition.Partition) bool {
+		return !p.Splits.CountIsExact() && includes(p)
+	})
+}
+
+// awaitExactCounts gives the included partitions a few seconds to count the keys that a split has
+// moved. Redis clients do not retry the error that they would receive in the meantime.
+func (e *Engine) awaitExactCounts(includes func(*partition.Partition) bool) {
+	const timeout, interval = 5 * time.Second, 5 * time.Millisecond
+	ctx, cancel := context.WithTimeout(e.Ctx, timeout)
+	defer cancel()
+	for e.countsMovedKeys(includes) {
+		if !timeutil.Sleep(ctx, interval) {
+			return
+		}
+	}
+}
+
+// listWhenCounted is like list for a DBSIZE that arrives right after a split.
+func (c *conn) listWhenCounted(r *request.Request, out *request.Reply) error {
+	e := c.engine
+	e.awaitExactCounts(e.NewListing(r.FromReplicas, false).Includes)
+	if err := e.AwaitBatches(e.preparedWrites(r)...); err != nil {
+		return err
+	}
+	return c.list(r, out)
+}
+
 // listReplicas is like list for a client that reads from replicas, but first waits until every
 // replica on this node reflects the writes that have been acknowledged.
 func (c *conn) listReplicas(r *request.Request, out *request.Reply) error {
@@ -88,6 +129,9 @@ func (c *conn) listReplicas(r *request.Request, out *request.Reply) error {
 		if err := e.awaitBarriers(replicas, wire.Bounded); err != nil {
 			return errReplicaBehind
 		}
+	}
+	if r.Commands[0].Spec.Tag == command.TagDBSize {
+		e.awaitExactCounts(e.Leadership.HasReplica)
 	}
 	if err := e.AwaitBatches(e.preparedWrites(r)...); err != nil {
 		return err

@@ -2,15 +2,22 @@ package engine_test
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // This file tests the commands that list keys: KEYS, SCAN and RANDOMKEY. Each test starts an
@@ -86,6 +93,41 @@ func TestScan_ListingsOmitKeysMovedByASplit(t *testing.T) {
 		c.Want(want, command)
 	}
 	h.Server.Slots.Store(before)
+}
+
+// Between a split's entry and the counting of the moved keys, the old partition's count is too
+// high. A native COUNT must fail so that the client retries it, and DBSIZE must wait.
+func TestCount_IsNotReportedUntilTheKeysMovedByASplitAreCounted(t *testing.T) {
+	h, peer := harness.NewWithPeer(t, harness.Options{})
+	peer.Change(func() { peer.HasLease = true })
+	peer.AutoComplete(t, rand.New(rand.NewPCG(1, 1)))
+	h.Preload(h.KeyIn(0), 1)
+	// Apply the entry to a separate state machine, so that the node does not finish the split.
+	parent := h.Engine.Present()[0]
+	g := statemachine.NewGroup(types.Table(), 1, statemachine.State{})
+	g.SetConfiguration(raftgroup.Among(raftgroup.Replica{ID: 1, Node: ring.NodeID{1}, Role: raftgroup.Voter}))
+	entry := command.AppendSplit(command.Begin(nil), command.Split{At: ring.Slots / 2, Into: 8})
+	child := store.New(store.Options{})
+	defer child.Close()
+	if err := g.Apply(child, 1, 1, entry, nil); err != nil {
+		t.Fatal(err)
+	}
+	split := parent.Splits.AfterApply(g, parent.Table, store.NewMemory(0), entry)
+	split.View.Close()
+	defer parent.Splits.EndSplit()
+
+	native := h.ConnectNative()
+	if reply := native.Call(wire.OpCount, 0, nil); reply.Status != wire.Busy {
+		t.Errorf("COUNT returned %v before the moved keys were counted, want BUSY", reply.Status)
+	}
+	c := h.Connect()
+	if early := c.Try("DBSIZE"); early != "" {
+		t.Fatalf("DBSIZE returned %q before the moved keys were counted, want it to wait", early)
+	}
+	parent.Splits.CountMoved(split, child)
+	c.Settle()
+	resptest.Check(t, c.Take(), 1)
+	harness.WantReply(t, "COUNT", native.Call(wire.OpCount, 0, nil), wire.OK, string(wire.AppendInt(nil, 1)))
 }
 
 func TestScan_RejectsCursorsBeyondJavaScriptIntegers(t *testing.T) {
