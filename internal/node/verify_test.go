@@ -136,6 +136,11 @@ func TestVerify_ChangedReplicaIsReportedUntilItIsReplaced(t *testing.T) {
 				problem := fmt.Sprintf("partition %d has different data on %s than",
 					number, c.nodes[0].meta.NameOf(c.ids[bad]))
 				c.wantProblem(problem)
+				c.awaitConverged(3)
+				suite.Eventually(t, "the divergent replica neither leads nor serves reads", func() bool {
+					reader, p := c.nodes[bad].set.Reader, c.nodes[bad].set.Partitions()[number]
+					return c.leader(number) != c.nodes[bad] && !reader.Follows(p)
+				})
 
 				for i := range c.nodes {
 					c.powerOff(i)

@@ -51,6 +51,12 @@ func (p *Placement) Suspects() (suspects []Replica) {
 	return suspects
 }
 
+// IsOutvoted reports whether a majority of the partition's voters agrees on data that differs from
+// the data of the replica with the given ID.
+func (p *Placement) IsOutvoted(id uint64) bool {
+	return !p.Verification.NoMajority && slices.Contains(p.Verification.Suspects, id)
+}
+
 // StartVerification starts a verification round, which compares the replicas of every partition.
 type StartVerification struct {
 	// TimeMs is read from the proposer's clock. Log time is not used, because it cannot move
@@ -155,7 +161,6 @@ func (c *ReplaceReplica) apply(s *State) (bool, Result) {
 	}
 	id := pl.Actual[at].ID
 	replacing := hasID(pl.Actual, pl.Replace)
-	outvoted := slices.Contains(pl.Verification.Suspects, id) && !pl.Verification.NoMajority
 	switch {
 	case id == pl.Replace:
 		return false, Result{}
@@ -166,7 +171,7 @@ func (c *ReplaceReplica) apply(s *State) (bool, Result) {
 			c.Partition)
 	case replacing || !pl.Converged() || s.HasReservedSplit(c.Partition):
 		return reject(NotNow, "the replicas of partition %d are changing: try again later", c.Partition)
-	case !outvoted && !c.Force:
+	case !pl.IsOutvoted(id) && !c.Force:
 		return reject(Invalid, "no majority of partition %d differs from the replica on node %v. "+
 			"To replace it anyway, use --force", c.Partition, c.Node)
 	}

@@ -356,24 +356,42 @@ func (d *driver) isRebalancing() bool {
 // can leave every node impeded for minutes, and the group could not serve writes in the meantime.
 // Leadership cannot bounce between the two, because a stalled node is never only impeded.
 func (d *driver) giveUpLeadership() Action {
-	to := d.firstAbleToLead(d.pl.Target, d.isWilling)
+	to := d.firstAbleToLead(d.leaderOrder(), d.isWilling)
 	if to == 0 && d.v.DiskStalled {
-		to = d.firstAbleToLead(d.pl.Target, d.v.PeerOnlyImpeded)
+		to = d.firstAbleToLead(d.leaderOrder(), d.v.PeerOnlyImpeded)
 	}
 	return d.transferTo(to)
 }
 
 func (d *driver) isWilling(node ring.NodeID) bool { return !d.v.PeerDeclines(node) }
 
-// transferToPreferred transfers leadership to a replica that precedes the current leader in the
-// target. If the leader is not a voter in the target, any target replica qualifies.
+// leaderOrder returns the target's replicas, starting with the most preferred leader. A replica
+// whose data differs from the majority's comes last, because a leader's data reaches clients,
+// backups and new replicas.
+func (d *driver) leaderOrder() []meta.Replica {
+	if len(d.pl.Verification.Suspects) == 0 {
+		return d.pl.Target
+	}
+	var agreeing, outvoted []meta.Replica
+	for _, r := range d.pl.Target {
+		if d.pl.IsOutvoted(r.ID) {
+			outvoted = append(outvoted, r)
+		} else {
+			agreeing = append(agreeing, r)
+		}
+	}
+	return append(agreeing, outvoted...)
+}
+
+// transferToPreferred transfers leadership to a replica that precedes the current leader in
+// leaderOrder. If the leader is not a voter in the target, any target replica qualifies.
 func (d *driver) transferToPreferred() Action {
 	pinned := d.transferredAt.After(d.now)
 	if justTried := !pinned && d.now.Sub(d.transferredAt) < TransferInterval; justTried {
 		return Action{}
 	}
 
-	preferred := d.pl.Target
+	preferred := d.leaderOrder()
 	empty := false
 	rank := slices.IndexFunc(preferred, func(r meta.Replica) bool {
 		return r.ID == d.st.Replica && r.Role == meta.Voter

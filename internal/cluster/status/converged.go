@@ -21,15 +21,26 @@ func Converged(st *wire.ClusterStatus) error {
 		return err
 	}
 	for _, p := range st.Partitions {
-		if p.Leader != p.Target[0] {
+		if preferred := preferredLeader(&p); p.Leader != preferred {
 			return fmt.Errorf("partition %d is led by %q instead of its preferred leader %s",
-				p.Number, p.Leader, p.Target[0])
+				p.Number, p.Leader, preferred)
 		}
 	}
 	if st.TargetsChange {
 		return errors.New("the preferred leader of some partitions is about to change")
 	}
 	return nil
+}
+
+// preferredLeader returns the first node in p's target whose data does not differ from the
+// majority's.
+func preferredLeader(p *wire.PartitionStatus) string {
+	for _, node := range p.Target {
+		if p.Verification.NoMajority || !slices.Contains(p.Verification.Differing, node) {
+			return node
+		}
+	}
+	return p.Target[0]
 }
 
 // ReplicasPlaced is like [Converged], but ignores partition leaders. It returns nil if no move (of
