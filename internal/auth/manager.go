@@ -3,8 +3,8 @@ package auth
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"log/slog"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -96,7 +96,15 @@ func NewManager(commands *command.Table, fs vfs.FS, settings *config.Server, log
 		accepting: make(chan struct{}),
 		changing:  make(chan struct{}, 1),
 	}
-	m.removed = strings.Fields(settings.RemovedCommands)
+	for _, name := range settings.DisabledCommandNames() {
+		switch spec := commands.Lookup([]byte(name)); {
+		case spec == nil:
+			return nil, fmt.Errorf("disabled-commands: there is no command %q", name)
+		case spec.Flags&command.FlagNoAuth != 0:
+			return nil, fmt.Errorf("disabled-commands: every client may run %s, so remove it from the list", name)
+		}
+		m.removed = append(m.removed, "-"+name)
+	}
 	m.Configure(settings)
 	var err error
 	m.file, err = m.readFile(settings)

@@ -108,12 +108,12 @@ func TestStandalone_DoesNotStartWithoutItsPasswordUntilAClientRemovesIt(t *testi
 	})
 }
 
-// Commands listed in the RemovedCommands setting are denied to every user, whatever the user's
+// Commands listed in the DisabledCommands setting are denied to every user, whatever the user's
 // rules allow, until the setting is cleared.
-func TestRemovedCommands_CannotBeEnabledByRules(t *testing.T) {
+func TestDisabledCommands_CannotBeEnabledByRules(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *fakeMeta) {
 		n := r.add("", "")
-		n.settings.RemovedCommands = "-flushall -get"
+		n.settings.DisabledCommands = "FLUSHALL, get"
 		n.restart()
 		// Try to grant the removed commands, both directly and through a selector.
 		n.setUser("app on nopass ~* &* +@all (~* +flushall +get)")
@@ -131,10 +131,10 @@ func TestRemovedCommands_CannotBeEnabledByRules(t *testing.T) {
 				}
 			}
 		}
-		n.settings.RemovedCommands = ""
+		n.settings.DisabledCommands = ""
 		n.restart()
 		if !n.Find("app").Unrestricted() {
-			t.Errorf("after RemovedCommands was cleared, app's rules are %q, want unrestricted access",
+			t.Errorf("after DisabledCommands was cleared, app's rules are %q, want unrestricted access",
 				n.Find("app").Rules())
 		}
 	})

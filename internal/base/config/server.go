@@ -79,10 +79,8 @@ type Server struct {
 	UsersFile string
 	// InlineUsers holds the users defined in redis.conf, in ACL file format. It has no flag of its
 	// own and cannot be combined with UsersFile.
-	InlineUsers string
-	// RemovedCommands holds ACL rules, such as "-keys", that deny the commands disabled with
-	// rename-command in redis.conf. It has no flag of its own.
-	RemovedCommands       string
+	InlineUsers           string
+	DisabledCommands      string // comma-separated; see DisabledCommandNames
 	RequirePass           string // the default user's password, or empty for none
 	ACLPubSubDefault      string // ResetChannels or AllChannels
 	ACLPasswordHash       string // HashPBKDF2 or HashSHA256

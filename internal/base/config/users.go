@@ -35,6 +35,11 @@ func (c *Server) ExpectsPasswords() bool {
 // Unprotected reports whether protected-mode is off.
 func (c *Server) Unprotected() bool { return c.ProtectedMode == "no" }
 
+// DisabledCommandNames returns the names in disabled-commands, in lower case.
+func (c *Server) DisabledCommandNames() []string {
+	return strings.Fields(strings.ToLower(strings.ReplaceAll(c.DisabledCommands, ",", " ")))
+}
+
 // userSettings returns the settings for users and passwords. The returned rows store their values
 // in c.
 func userSettings(c *Server) []*Setting {
@@ -54,6 +59,13 @@ func userSettings(c *Server) []*Setting {
 				"cluster. The server erases the password from the process list at startup, but it is " +
 				"visible until then, so prefer the configuration file or an environment variable.",
 			value: passwordValue{stringValue{&c.RequirePass, "password"}},
+		},
+		{
+			Name: "disabled-commands", Example: "flushall,keys",
+			Help: "Comma-separated commands that no user may run on this server",
+			Detail: "ACL rules cannot allow them. This is the equivalent of `rename-command NAME \"\"` " +
+				"in Redis. In a cluster, set it on every node.",
+			value: stringValue{&c.DisabledCommands, "name,…"},
 		},
 		{
 			Name: "acl-pubsub-default", Example: AllChannels, Runtime: true,

@@ -213,6 +213,15 @@ func TestConvert_UsersKeepTheirPasswordsAndLoseRenamedCommands(t *testing.T) {
 	}
 }
 
+func TestDisabledCommands_MustExistAndNeedALogin(t *testing.T) {
+	for _, list := range []string{"flushal", "get,hello"} {
+		settings := config.Server{InMemory: true, DisabledCommands: list}
+		if _, err := auth.NewManager(types.Table(), vfs.OS(), &settings, nil); err == nil {
+			t.Errorf("NewManager() accepted disabled-commands = %q, want an error", list)
+		}
+	}
+}
+
 func TestConvert_RequirePassBecomesAHashInTheUsersFile(t *testing.T) {
 	for _, more := range []string{"", `rename-command FLUSHALL ""`, "user default on nopass ~* +@all (~a +get)"} {
 		r, err := convert(`requirepass "secret \x41)";` + more)

@@ -10,9 +10,9 @@ import (
 )
 
 // This file converts Redis's access control directives to the text of an ACL file (Result.Users).
-// VegaDB cannot rename commands, so each rename-command directive becomes a rule that denies the
-// command to every user. For example, rename-command FLUSHALL "" adds -flushall to each user's
-// rules. A directive that cannot be converted must never result in broader access.
+// VegaDB cannot rename commands, so rename-command FLUSHALL "" adds flushall to the setting
+// disabled-commands. A command with a secret name is denied by a rule in each user instead, so that
+// it can be granted again. A directive that cannot be converted must never result in broader access.
 //
 // Each directive is a Line, whose verdict tells the user whether it was converted (Taken), is
 // unnecessary (NotNeeded), or cannot be honored (NotPossible). If c.serving is true, the settings
@@ -25,10 +25,6 @@ func (c *converter) convertUsers() (passwordless bool) {
 	c.readACLFile()
 	forbidden := c.convertRenames()
 	lines := c.all("user")
-	if c.serving { // the server applies these rules to every user, even ones created later
-		c.Settings.RemovedCommands = strings.Join(forbidden, " ")
-		forbidden = nil
-	}
 	passwordLine, password := c.stringValue("requirepass", "")
 	if c.serving && passwordLine != nil { // the server applies it to the users itself
 		c.Settings.RequirePass = password
@@ -138,7 +134,8 @@ func forbid(rules, forbidden []string) []string {
 	return append(rules, forbidden...)
 }
 
-// convertRenames returns an ACL rule that denies each command disabled or hidden by rename-command.
+// convertRenames disables the commands that rename-command removes. It returns an ACL rule that
+// denies each command that is hidden under another name.
 func (c *converter) convertRenames() (forbidden []string) {
 	for _, line := range c.all("rename-command") {
 		if len(line.args) != 2 {
@@ -149,19 +146,21 @@ func (c *converter) convertRenames() (forbidden []string) {
 		switch spec := types.Table().Lookup([]byte(name)); {
 		case spec == nil:
 			line.setVerdict(NotNeeded, "VegaDB has no command %q", name)
-			continue
 		case spec.Flags&command.FlagNoAuth != 0:
 			line.setVerdict(NotPossible, "every client may run %s: remove the setting", name)
 		case line.args[1] == "":
-			line.setVerdict(Taken, "every user gets the rule -%s", name)
+			if disabled := c.Settings.DisabledCommandNames(); !slices.Contains(disabled, name) {
+				c.Settings.DisabledCommands = strings.Join(append(disabled, name), ",")
+			}
+			line.setVerdict(Taken, "%s is in disabled-commands", name)
 		case c.serving:
 			line.setVerdict(NotPossible,
 				`commands cannot be given another name: rename %s to "", or restrict it with ACL rules`, name)
 		default:
 			line.setVerdict(Taken, "every user gets the rule -%s; commands cannot be given another name, so "+
 				"grant +%[1]s to a separate user for the clients that used the new name", name)
+			forbidden = append(forbidden, "-"+name)
 		}
-		forbidden = append(forbidden, "-"+name)
 	}
 	return forbidden
 }

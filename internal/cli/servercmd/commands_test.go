@@ -66,13 +66,14 @@ func TestConfig_FromWritesSettingsUsersAndAReport(t *testing.T) {
 	convert := func() (*testEnv, int) {
 		w := newTestEnv("config", "--from", "redis.conf", "--users-file", users)
 		// save '' disables persistence, which causes a warning and sets in-memory. The removal of
-		// FLUSHALL becomes a rule in the users file.
-		w.files["redis.conf"] = "maxmemory 1gb\nrename-command FLUSHALL ''\nsave ''\ndaemonize yes\n"
+		// FLUSHALL becomes a setting, and the renaming of KEYS a rule in the users file.
+		w.files["redis.conf"] = "maxmemory 1gb\nrename-command FLUSHALL ''\nsave ''\ndaemonize yes\n" +
+			"rename-command KEYS hidden\n"
 		return w, Run(&w.Env)
 	}
 	w, code := convert()
 	for _, want := range []string{
-		"redis.conf:1: maxmemory: taken: memory-limit = 1GiB\n", "warning: durability is off", "1 of 4 lines could not",
+		"redis.conf:1: maxmemory: taken: memory-limit = 1GiB\n", "warning: durability is off", "1 of 5 lines could not",
 	} {
 		if code != 1 || !strings.Contains(w.err.String(), want) {
 			t.Errorf("Run() = %d, want 1 and %q in stderr:\n%s", code, want, w.err.String())
@@ -84,8 +85,11 @@ func TestConfig_FromWritesSettingsUsersAndAReport(t *testing.T) {
 	if err != nil || c.MemoryLimit != 1<<30 || !c.InMemory || c.UsersFile != users {
 		t.Errorf("Load() of the converted file returned %v and %+v, want 1 GiB, in-memory and the users file", err, c)
 	}
-	if text, err := os.ReadFile(users); err != nil || !strings.Contains(string(text), "-flushall") {
-		t.Errorf("reading the users file returned %q, %v, want the rule -flushall", text, err)
+	if c.DisabledCommands != "flushall" {
+		t.Errorf("the converted file disables %q, want flushall", c.DisabledCommands)
+	}
+	if text, err := os.ReadFile(users); err != nil || !strings.Contains(string(text), "-keys") {
+		t.Errorf("reading the users file returned %q, %v, want the rule -keys", text, err)
 	}
 	if w, code := convert(); code != 1 || w.out.String() != "" || !strings.Contains(w.err.String(), "already exists") {
 		t.Errorf("converting again: Run() = %d, want 1 and an error that the users file exists; stderr: %s",

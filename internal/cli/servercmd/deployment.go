@@ -176,14 +176,14 @@ func (d *deployment) satisfies(requested *redisconf.Result) bool {
 	if requested.Dir != "" && !sameFile(requested.Dir, d.volume.dir) {
 		return false
 	}
-	for rule := range strings.FieldsSeq(want.RemovedCommands) {
-		if !slices.Contains(strings.Fields(have.RemovedCommands), rule) {
+	for _, name := range want.DisabledCommandNames() {
+		if !slices.Contains(have.DisabledCommandNames(), name) {
 			return false
 		}
 	}
 	// Copy the fields that are allowed to differ, so that the final comparison ignores them.
 	want.DataDir = have.DataDir
-	want.RemovedCommands = have.RemovedCommands
+	want.DisabledCommands = have.DisabledCommands
 	// This is safe to ignore, because Apply fails if the arguments request persistence from an
 	// in-memory server.
 	want.InMemory = have.InMemory
