@@ -23,7 +23,8 @@ func TestController_ConvergesAfterRandomEvents(t *testing.T) {
 }
 
 // Nodes fail, stay down for longer than replace-after, and come back, without any operator action.
-// No group may lose a voter along the way.
+// No group may lose a voter along the way, except that the meta group may shrink to three voters
+// if the members that have not been replaced cannot safely provide five (see desiredMetaVoters).
 func TestController_NeverRemovesAVoterWithoutAReplacement(t *testing.T) {
 	for seed := range *seeds {
 		t := labeled{t, fmt.Sprintf("seed %d: ", seed)}
@@ -33,7 +34,21 @@ func TestController_NeverRemovesAVoterWithoutAReplacement(t *testing.T) {
 		for _, g := range s.groups {
 			before = append(before, len(votersOf(g.config)))
 		}
+		allowShrinking := func() {
+			remaining := 0
+			inZone := map[string]int{}
+			for _, m := range s.Members {
+				if m.Up() || s.hostedPartition(m.ID) >= 0 {
+					remaining++
+					inZone[m.Zone]++
+				}
+			}
+			if remaining < manyVoters || fewVotersSafer(inZone) {
+				before[0] = min(before[0], fewVoters)
+			}
+		}
 		s.check = func() {
+			allowShrinking()
 			for group, g := range s.groups {
 				if voters := votersOf(g.config); len(voters) < before[group] {
 					t.Fatalf("group %d had %d voters, and now has only %v", group, before[group], voters)
@@ -45,7 +60,12 @@ func TestController_NeverRemovesAVoterWithoutAReplacement(t *testing.T) {
 			// Half of the time, skip a whole grace period, so that nodes that are down count as
 			// dead.
 			s.nowMs += int64(draw(2)) * s.graceMs
-			s.run(draw(30))
+			// A member can return between the decision to shrink and the configuration change.
+			for range draw(30) {
+				allowShrinking()
+				s.run(1)
+			}
+			allowShrinking()
 		}
 		for id := range s.up {
 			s.up[id] = true
