@@ -52,7 +52,7 @@ export function historyOf(database, key) {
     }
   }
   if (state.live.rights.history) draw(button('Show history', load));
-  else draw(null, note('Viewing the history requires permission to run SYNC and to read all keys.'));
+  else draw(null, note('The history requires permission to run SYNC and to read all keys.'));
   return root;
 }
 
