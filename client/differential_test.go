@@ -253,6 +253,11 @@ func describeKey(c *resptest.Client, key string) string {
 		}
 		return fmt.Sprint(math.Round(ms / 60_000))
 	}
+	// A hash whose fields have all expired exists until the next sweep, which may come between the
+	// reads of the two databases.
+	if c.Words("TYPE", key) == "hash" && c.Words("HKEYS", key) == "" {
+		time.Sleep(time.Second)
+	}
 	kind := c.Words("TYPE", key)
 	var contents string
 	switch kind {

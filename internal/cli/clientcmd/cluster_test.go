@@ -143,7 +143,7 @@ func TestStatus_ShowsNotesAndMovesInProgress(t *testing.T) {
 		f.status.Nodes[0].State, f.status.Nodes[1].Version = wire.NodeDraining, "0.5.0"
 		f.status.Nodes[0].Settings = map[string]string{"fsync": "always", "max-value-bytes": "64MiB"}
 		f.status.Nodes[1].Settings = map[string]string{"fsync": "everysec", "max-value-bytes": "64MiB"}
-		// The first node is too old to report this setting.
+		f.status.Nodes[0].Settings["compression"] = "off"
 		f.status.Nodes[1].Settings["compression"] = "using no dictionary"
 		f.status.Nodes[0].ClockJumps = 2
 		f.status.Nodes[0].Admission = wire.AdmitSecret
