@@ -89,6 +89,35 @@ func nextValue(t *testing.T, watch watchFunc, db *client.Client, key, position s
 	return "", nil
 }
 
+func TestWatch_RevealsNothingFromATimeWithoutAccess(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := startSecuredCluster(t)
+		ctx := t.Context()
+		ops := c.open(c.leader.Addr(), "ops")
+		admin := c.dial(c.leader.Addr(), "ops")
+		defer admin.Close()
+		for port, addr := range c.ports {
+			for change, keepsAccess := range map[string]bool{
+				"DELUSER app": false, "SETUSER app resetkeys": false, "SETUSER app off": false, "SETUSER app +set": true,
+			} {
+				key := port + change
+				c.addUser("app", "resetkeys ~* +get")
+				w, err := c.open(addr, "app").Watch(ctx, key)
+				noError(t, err)
+				exchange(admin, strings.Fields("ACL "+change))
+				_, err = ops.Put(ctx, key, []byte("value"))
+				noError(t, err)
+				c.addUser("app", "resetkeys ~* +get")
+				got, err := nextValue(t, (*client.Client).Watch, c.open(addr, "app"), key, w.Position())
+				if (keepsAccess && got != "value") || (!keepsAccess && !errors.Is(err, client.ErrCompacted)) {
+					t.Errorf("after %s, the watch on the %s resumes with %q, %v", change, port, got, err)
+				}
+			}
+		}
+	})
+}
+
 func TestWatch_RevealsOnlyListableNamesAndChangesSinceTheUserBegan(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -35,34 +35,39 @@ func (d dialect) parse(text string) (userSet, error) {
 	}
 	d.lenient = true
 	users := userSet{}
-	for i, line := range strings.Split(text, "\n") {
+	lines := strings.Split(text, "\n")
+	for i, line := range lines {
 		line = strings.TrimFunc(line, isSeparator)
 		if line == "" || line[0] == '#' {
 			continue
 		}
-		if err := d.parseLine(users, line); err != nil {
+		user, err := d.parseLine(users, line)
+		if err != nil {
 			return nil, fmt.Errorf("line %d: %w", i+1, withoutRule(err))
 		}
+		if d.hasNotes && i > 0 {
+			user.applyNote(lines[i-1])
+		}
+		users[user.Name] = user
 	}
 	return users, nil
 }
 
-// parseLine parses one user's line and adds that user to users.
-func (d dialect) parseLine(users userSet, line string) error {
+// parseLine parses the line of a user who is to be added to users.
+func (d dialect) parseLine(users userSet, line string) (*User, error) {
 	words, err := splitWords(line)
 	switch {
 	case err != nil:
-		return err
+		return nil, err
 	case len(words) < 2 || words[0] != "user":
-		return errors.New(`each line must begin with the word "user" and a name, as in a Redis ACL file, ` +
+		return nil, errors.New(`each line must begin with the word "user" and a name, as in a Redis ACL file, ` +
 			"for example: user shop on #HASH ~shop:* +@all")
 	case users[words[1]] != nil:
-		return constError(fmt.Sprintf("Duplicate user '%s' found", words[1]))
+		return nil, constError(fmt.Sprintf("Duplicate user '%s' found", words[1]))
 	case len(users) == maxUsers:
-		return fmt.Errorf("too many users (limit %d)", maxUsers)
+		return nil, fmt.Errorf("too many users (limit %d)", maxUsers)
 	}
-	users[words[1]], err = d.edit(words[1], nil, words[2:])
-	return err
+	return d.edit(words[1], nil, words[2:])
 }
 
 // ParseUser builds a user from the name and rules on one line of an ACL file, as a server with the

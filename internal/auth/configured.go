@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
@@ -98,9 +99,13 @@ func (m *Manager) setProblem(err error) error {
 	return err
 }
 
+// bySettings is the author, in log messages, of the changes that come from the configured users.
+const bySettings = "this node's settings"
+
 // A plan describes how the edits of a node's configured users change the stored users.
 type plan struct {
 	next       userSet // the users to store
+	steps      lineage // the lineage to store
 	configured userSet
 	// applied is the part of configured that next reflects. The rest of the edit remains pending.
 	applied userSet
@@ -113,9 +118,9 @@ type plan struct {
 func (m *Manager) applyFile(ctx context.Context) error {
 	defer m.saveRecord(ctx)
 	var p plan
-	err := m.update(ctx, "this node's settings", func(stored userSet) (_ userSet, err error) {
-		p, err = m.plan(m.file, m.required, stored)
-		return p.next, err
+	err := m.updateWithLineage(ctx, bySettings, func(stored userSet, steps lineage) (_ userSet, _ lineage, err error) {
+		p, err = m.plan(m.file, m.required, stored, steps)
+		return p.next, p.steps, err
 	})
 	if err != nil {
 		return err
@@ -131,12 +136,12 @@ func (m *Manager) applyFile(ctx context.Context) error {
 
 // plan determines how the users file and requirepass change the stored users. The caller must hold
 // m.changing.
-func (m *Manager) plan(file userSet, required requirePass, stored userSet) (p plan, err error) {
+func (m *Manager) plan(file userSet, required requirePass, stored userSet, steps lineage) (p plan, err error) {
 	before := m.record.configured
-	p = plan{next: stored, configured: before, applied: before}
+	p = plan{next: stored, steps: steps, configured: before, applied: before}
 	switch unset := m.started.UsersFile == "" && len(file) == 0 && required.password == ""; {
 	case unset && stored.unprotected():
-		return plan{next: stored, configured: stored, applied: stored}, nil
+		return plan{next: stored, steps: steps, configured: stored, applied: stored}, nil
 	case unset:
 		return p, nil // omitting the settings must not delete the users
 	case len(before) == 0:
@@ -155,22 +160,71 @@ func (m *Manager) plan(file userSet, required requirePass, stored userSet) (p pl
 	if err != nil {
 		return p, err
 	}
+	usesRequirePass := required.appliesTo(file)
+	kind := steps.classify(m.stepTo(p.configured, usesRequirePass))
 	p.next = maps.Clone(stored)
 	p.applied = maps.Clone(p.configured)
 	for _, name := range before.differing(p.configured) {
 		e := m.editOf(name, p.configured[name], stored[name])
 		e.isRequirePass = name == DefaultName && required.edited && file.usesRequirePass()
+		e.isLate = kind == lateEdit
+		if e.isRequirePass && !e.standalone {
+			// The lineage cannot recognize an old requirepass, so no withdrawn password may return.
+			e.lost = m.history.of(name, true)
+		}
 		next, applied := e.now, e.now
 		if !m.overrides(e) {
 			next, applied = e.merge()
 		}
-		p.next.set(name, next)
+		p.next.set(name, markGranted(next, stored[name]))
 		p.applied.set(name, applied)
 	}
 	if len(p.applied.differing(p.configured)) > 0 {
 		p.cause = "the cluster may already have applied this edit and then changed the users again"
 	}
-	return m.guard(p, stored)
+	isHeld := p.holdIfOutdated(kind, before, stored, usesRequirePass)
+	p, err = m.guard(p, stored)
+	if !isHeld && kind != lateEdit {
+		p.steps = steps.with(m.stepTo(p.applied, usesRequirePass))
+	}
+	return p, err
+}
+
+// stepTo returns the step from the recorded users to configured. A standalone node keeps no lineage,
+// because its file cannot be behind another node's. The caller must hold m.changing.
+func (m *Manager) stepTo(configured userSet, usesRequirePass bool) step {
+	if !m.started.HasPeers() || len(m.record.configured) == 0 {
+		return step{}
+	}
+	return step{versionOf(m.record.configured, usesRequirePass), versionOf(configured, usesRequirePass)}
+}
+
+// holdIfOutdated withholds the whole edit if the file is evidently out of date, and reports whether
+// it did. A late edit must not change anything a second time. A backward edit may be an old file or
+// a deliberate one, for example after a temporary user, so it may take logins away but not grant any.
+func (p *plan) holdIfOutdated(kind editKind, before, stored userSet, usesRequirePass bool) bool {
+	edited := before.differing(p.configured)
+	if usesRequirePass { // the default user is not part of the lineage
+		edited = slices.DeleteFunc(edited, func(name string) bool { return name == DefaultName })
+	}
+	isOutdated := func(name string) bool {
+		next, current := p.next[name], stored[name]
+		grantsLogin := next != nil && next.CanLogIn() && (current == nil || !current.acceptsAll(next.credentials))
+		isWithheld := !p.applied[name].equal(p.configured[name])
+		return isWithheld || grantsLogin || (kind == lateEdit && !next.equal(current))
+	}
+	if kind == newEdit || !slices.ContainsFunc(edited, isOutdated) {
+		return false
+	}
+	for _, name := range edited {
+		p.next.set(name, stored[name])
+		p.applied.set(name, before[name])
+	}
+	p.cause = "the cluster may already have applied this edit and then changed the users again"
+	if kind == backwardEdit {
+		p.cause = "it is an earlier version of the file, which would restore a revoked login"
+	}
+	return true
 }
 
 // editOf returns the edit that turns the named user's recorded line into now. The caller must hold
@@ -232,8 +286,11 @@ func (m *Manager) guard(p plan, stored userSet) (plan, error) {
 func (m *Manager) accept(file userSet, p plan) {
 	edited := m.record.configured.differing(p.applied)
 	for _, name := range edited {
+		before, now := m.record.configured[name], p.applied[name]
 		if p.next[name].equal(p.configured[name]) {
-			m.history.settle(name, m.record.configured[name])
+			m.history.settle(name, before)
+		} else if before != nil && now != nil && before.enabled && !now.enabled {
+			m.history.forget(name, enabled) // the file has disabled the user, so it may enable it again
 		}
 	}
 	m.file = file
@@ -333,18 +390,23 @@ func (m *Manager) applyAtStartup(ctx context.Context) error {
 // that it is no longer pending. It never applies an edit itself. The caller must hold m.changing.
 func (m *Manager) reviewFile(ctx context.Context, required requirePass) error {
 	defer m.saveRecord(ctx)
-	stored, _, err := m.latest()
-	if err != nil {
-		return err
-	}
 	file, err := m.readFile(m.started)
 	if err != nil {
 		return err
 	}
-	p, err := m.plan(file, required, stored)
-	// An edit that has not been reloaded yet must not cause a report.
-	isNewProblem := p.cause != "" && m.problem.Load() == nil
-	if err != nil || isNewProblem || len(stored.differing(p.next)) > 0 {
+	var p plan
+	var isSettled bool
+	err = m.updateWithLineage(ctx, bySettings, func(stored userSet, steps lineage) (_ userSet, _ lineage, err error) {
+		p, err = m.plan(file, required, stored, steps)
+		// An edit that has not been reloaded yet must not cause a report.
+		isNewProblem := p.cause != "" && m.problem.Load() == nil
+		isSettled = err == nil && !isNewProblem && len(stored.differing(p.next)) == 0
+		if isSettled {
+			steps = p.steps
+		}
+		return stored, steps, err
+	})
+	if err != nil || !isSettled {
 		return err
 	}
 	m.required.password = required.password
@@ -370,7 +432,10 @@ func (m *Manager) adoptFile(ctx context.Context, file, stored userSet) error {
 	if err != nil {
 		return err
 	}
+	taken := m.stepTo(configured, m.required.appliesTo(file))
 	m.accept(file, plan{next: stored, configured: configured, applied: configured})
 	m.saveRecord(ctx)
-	return nil
+	return m.updateWithLineage(ctx, bySettings, func(stored userSet, steps lineage) (userSet, lineage, error) {
+		return stored, steps.with(taken), nil
+	})
 }

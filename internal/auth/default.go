@@ -32,6 +32,9 @@ type requirePass struct {
 	edited   bool   // this value has not been applied to the cluster yet
 }
 
+// appliesTo reports whether the setting supplies the default user's password, given the users file.
+func (r requirePass) appliesTo(file userSet) bool { return r.password != "" && file.usesRequirePass() }
+
 // complete returns the full set of configured users: the users in file plus the default user, with
 // requirepass applied.
 //

@@ -25,7 +25,7 @@
 // # Replication
 //
 // The users are stored in the meta group, the Raft group that holds cluster-wide metadata. They
-// take the form of a single document in ACL file format (aclfile.go) with a revision number. This
+// take the form of a single document in ACL file format (document.go) with a revision number. This
 // stored document is the only source of truth, and every change goes through the same path:
 //
 //	ACL SETUSER, ACL LOAD … (change.go) ─┐  compare-and-swap              each revision
@@ -66,7 +66,8 @@
 //   - A restart or reload never enables unauthenticated access to a cluster that requires a login.
 //     A node with requirepass does not start to serve without a password.
 //   - A user or password that an edit removes from the users file is revoked, unless it belongs to
-//     the last administrator. Lines that were not edited change nothing (merge.go).
+//     the last administrator or the file is out of date (lineage.go). Manager.Problem then reports
+//     it. Lines that were not edited change nothing (merge.go).
 //   - Changes are atomic: either all the affected users are updated or none are.
 //   - A User is an immutable snapshot. Code that acts on a user's behalf later must call
 //     Users.Current to obtain the current permissions.

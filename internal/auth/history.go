@@ -17,7 +17,6 @@ import (
 type trait string
 
 const (
-	exists     trait = "exists"
 	enabled    trait = "on"
 	noPassword trait = "nopass"
 	// unknownTraits stands for traits that may have been withdrawn without this node knowing which.
@@ -35,7 +34,7 @@ func (u *User) traits() []trait {
 	if u == nil {
 		return nil
 	}
-	all := []trait{exists, rulesTrait(u)}
+	all := []trait{rulesTrait(u)}
 	if u.enabled {
 		all = append(all, enabled)
 	}
@@ -157,6 +156,13 @@ func (h *history) settle(name string, before *User) {
 			h.all[i].settled = true
 		}
 	}
+}
+
+// forget removes the entry for a trait that the named user has lost.
+func (h *history) forget(name string, t trait) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.all = slices.DeleteFunc(h.all, func(w withdrawal) bool { return w.user == checksum(name) && w.trait == t })
 }
 
 // lines encodes the history as two lines of the node's record. They are comments in the ACL file

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -362,23 +363,38 @@ func (m *Manager) latest() (users userSet, revision uint64, err error) {
 // edit again with the new users. by identifies the author in log messages. The caller must hold
 // m.changing.
 func (m *Manager) update(ctx context.Context, by string, edit func(stored userSet) (userSet, error)) error {
+	return m.updateWithLineage(ctx, by, func(stored userSet, steps lineage) (userSet, lineage, error) {
+		next, err := edit(stored)
+		return next, steps, err
+	})
+}
+
+// updateWithLineage is like update, but edit can also change the lineage of the users file.
+func (m *Manager) updateWithLineage(
+	ctx context.Context, by string, edit func(userSet, lineage) (userSet, lineage, error),
+) error {
 	for {
-		stored, revision, err := m.latest()
+		document, revision := m.Document()
+		stored, err := m.parseStored(document)
 		if err != nil {
 			return err
 		}
-		next, err := edit(stored)
-		if err != nil || len(stored.differing(next)) == 0 {
+		steps := lineageOf(document)
+		next, nextSteps, err := edit(stored, steps)
+		changesUsers := len(stored.differing(next)) > 0
+		if err != nil || (!changesUsers && slices.Equal(steps, nextSteps)) {
 			return err
 		}
-		swapped, err := m.swap(ctx, revision, next.String())
+		swapped, err := m.swap(ctx, revision, encodeDocument(next.stamped(stored, revision+1), nextSteps))
 		if err != nil {
 			return err
 		}
 		if !swapped {
 			continue
 		}
-		m.logger.Info("the cluster's users have changed", "by", by, "changes", stored.changesTo(next))
+		if changesUsers {
+			m.logger.Info("the cluster's users have changed", "by", by, "changes", stored.changesTo(next))
+		}
 		if next.open() && !stored.open() {
 			m.logger.Warn("clients no longer need a password", "by", by)
 		}

@@ -157,7 +157,7 @@ func TestFile_EachEditCanBeAppliedAtAnotherNode(t *testing.T) {
 	withRestartAndReload(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
 		r.add(opsWith("a"), "")
 		r.add(opsWith("a"), "")
-		for i, password := range []string{"b", "a", "c"} {
+		for i, password := range []string{"b", "c"} {
 			for _, n := range r.nodes {
 				n.edit(opsWith(password))
 			}
@@ -167,6 +167,81 @@ func TestFile_EachEditCanBeAppliedAtAnotherNode(t *testing.T) {
 			r.wantPasswords("ops", password)
 		}
 	})
+}
+
+func TestFile_EarlierFileRevivesNothingButCanRemoveAUser(t *testing.T) {
+	withRestartAndReload(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
+		first := opsWith("a") + "user gone on >a\n"
+		r.add(first, "")
+		n := r.add(first, "")
+		for _, file := range []string{opsWith("b"), opsWith("b") + "user tmp on >a\n", opsWith("b")} {
+			for _, n := range r.nodes {
+				n.edit(file)
+				apply(n)
+				n.wantProblem("")
+			}
+		}
+		r.wantPasswords("tmp", "")
+		n.edit(first)
+		apply(n)
+		n.wantProblem("would add gone, change the credentials of ops")
+		r.wantPasswords("gone", "")
+		r.wantPasswords("ops", "b")
+		// ACL LOAD makes the earlier file the current one, for the other node as well.
+		must(t, n.Load(t.Context(), everybody))
+		r.nodes[0].edit(first)
+		apply(r.nodes[0])
+		r.nodes[0].wantProblem("")
+		r.wantPasswords("ops", "a")
+	})
+}
+
+// One node receives a file that disables a user only after the next file has enabled that user again.
+func TestFile_CurrentFileRepairsWhatAnIntermediateFileDid(t *testing.T) {
+	files := []string{"user e on >a\nuser f on >a\n", "user e off >a\n", "user e on >b\nuser f on >a\n"}
+	for _, wasApplied := range []bool{true, false} {
+		withRestartAndReload(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
+			deliver := func(n *testNode, version int) {
+				n.edit(opsWith("a") + files[version])
+				apply(n)
+			}
+			first := r.add(opsWith("a")+files[0], "")
+			late := r.add(opsWith("a")+files[0], "")
+			if wasApplied {
+				deliver(first, 1)
+			}
+			deliver(first, 2)
+			deliver(late, 1)
+			if wasApplied { // otherwise the file cannot be told from a new one
+				late.wantProblem("would disable e, remove f")
+				r.wantPasswords("e", "b")
+				r.wantPasswords("f", "a")
+			}
+			deliver(late, 2)
+			late.wantProblem("")
+			r.wantPasswords("e", "b")
+			r.wantPasswords("f", "a")
+		})
+	}
+}
+
+func TestAccessSince_ChangesOnlyWhenAccessIsInterrupted(t *testing.T) {
+	for rules, changes := range map[string]bool{
+		"resetpass >b": false, "+set ~c:* &*": false, "allkeys alldbs": false, "-set": false, "db=0,1,2": false,
+		"off": true, "-get": true, "-scan": true, "resetkeys ~a:*": true, "resetkeys ~a:* %W~b?": true, "db=0": true,
+	} {
+		inBubble(t, func(t *testing.T, r *fakeMeta) {
+			n := r.add(opsWith("a"), "")
+			n.setUser("app on >a ~a:* ~b? db=0,1 +get +scan +set")
+			before := n.Find("app").AccessSince()
+			n.setUser("app " + rules)
+			n.setUser("other on")
+			after := r.add("", "").Find("app").AccessSince()
+			if before == 0 || (after != before) != changes {
+				t.Errorf("after %q, AccessSince() went from %d to %d, want a change: %t", rules, before, after, changes)
+			}
+		})
+	}
 }
 
 func TestFile_OmittingDefaultUserDoesNotGrantItPermissions(t *testing.T) {

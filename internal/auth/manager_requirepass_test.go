@@ -154,7 +154,11 @@ func TestRequirePass_CanBeReplacedDuringARotation(t *testing.T) {
 			restart("b", "", "ab")
 			restart("b", "", "ab")
 			restart("c", "", "c")
-			restart("b", "", "b")
+			if peerAddr == config.PeerNone {
+				restart("b", "", "b")
+			} else { // a member may have been started with an old setting
+				restart("b", "CONFIG SET requirepass", "c")
+			}
 		})
 	}
 }

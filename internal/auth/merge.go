@@ -14,12 +14,14 @@ import (
 //	A       B    A       B     The edit is applied to the whole cluster.
 //	A       B    B       B     Another node has already applied the same edit.
 //	A       B    A, C    B, C  C was added by a client, and the edit does not remove it.
-//	A       B    C       B, C  A client replaced A with C. (A standalone node keeps only B.)
+//	A       B    C       B     A client replaced A with C, which a file that this node never read may
+//	                           have listed. (C stays if another node's file granted it.)
 //	A       B    C       C     The same, but B was valid in between. The file has arrived late.
 //
 // The last two rows differ only in the cluster's history (see history.go). The file's modification
 // time cannot tell them apart, because systemd gives the process a copy made at startup, and
-// because a file may reach a node late.
+// because a file may reach a node late. A whole file that the cluster has left behind is recognized
+// separately (see lineage.go).
 //
 // What an edit takes away is always taken away. What it grants is withheld if the cluster has
 // granted and withdrawn it before, or if the node cannot rule that out. A withheld grant remains
@@ -34,6 +36,7 @@ type userEdit struct {
 	standalone bool
 	// isRequirePass is set if the edit changes requirepass, which holds only one password.
 	isRequirePass bool
+	isLate        bool // see lateEdit
 	derive        deriveFunc
 }
 
@@ -41,8 +44,6 @@ type userEdit struct {
 // then been applied, which is e.now unless a grant was withheld. Either result may be nil.
 func (e userEdit) merge() (next, applied *User) {
 	switch {
-	case e.now == nil && e.isRecreated():
-		return e.stored, nil
 	case e.now == nil:
 		return nil, nil
 	case e.stored == nil && e.before == nil && !e.revivesUser():
@@ -77,13 +78,20 @@ func (e userEdit) merge() (next, applied *User) {
 	return next, applied
 }
 
-// isRecreated reports whether the stored user only shares its name with the user that the edit
-// removes. Another node has then applied the removal before the name was used again.
-func (e userEdit) isRecreated() bool {
-	if e.standalone || e.stored == nil || !slices.Contains(e.lost, exists) {
-		return false
+// markGranted returns next, with the passwords that stored lacks marked as granted by a file. Either
+// user may be nil.
+func markGranted(next, stored *User) *User {
+	if next == nil {
+		return nil
 	}
-	return !e.stored.noPassword && !e.stored.passwords.includesAny(e.before.passwords)
+	marked := *next
+	marked.passwords = slices.Clone(next.passwords)
+	for i, p := range marked.passwords {
+		if stored == nil || !stored.passwords.includesAny(passwords{p}) {
+			marked.passwords[i].fromFile = true
+		}
+	}
+	return &marked
 }
 
 // revivesUser reports whether adding the user could bring back a login that has been revoked.
@@ -147,16 +155,26 @@ func (e userEdit) mergePasswords(before credentials) (next, applied credentials)
 			withheld = append(withheld, p)
 		}
 	}
-	if e.isUndone(removed, withheld) {
+	if e.isRequirePass && !e.standalone && slices.ContainsFunc(withheld, e.wasRevoked) {
+		// The setting is out of date, or belongs to a rotation that was canceled.
 		before.enabled = applied.enabled
 		return next, before
 	}
+	// If a removed password is already gone, and the line does not name its successor, the file that
+	// this node never read may have named it. The edit would then remove the successor as well.
+	hidesRemoval := !e.isLate && len(granted) == len(added) && len(removed.without(next.passwords)) > 0
 	for _, p := range removed {
 		next.passwords = next.passwords.without(next.passwords.sameAs(p, e.derive))
 	}
-	if len(granted) > 0 && e.replacesAll(len(removed) > 0, removesValid) {
-		next.passwords = slices.DeleteFunc(slices.Clone(e.now.passwords), func(p pwHash) bool {
-			return len(next.passwords.sameAs(p, e.derive)) == 0
+	if replacesAll := len(granted) > 0 && e.replacesAll(len(removed) > 0); replacesAll || hidesRemoval {
+		var listed passwords
+		for _, p := range e.now.passwords {
+			listed = append(listed, next.passwords.sameAs(p, e.derive)...)
+		}
+		// A password from another node's file may be newer than this edit. That node will revoke it.
+		next.passwords = slices.DeleteFunc(slices.Clone(next.passwords), func(p pwHash) bool {
+			isOwned := p.fromFile && !e.standalone && !replacesAll
+			return !isOwned && !listed.includesAny(passwords{p})
 		})
 	}
 	next.passwords = append(next.passwords, granted...)
@@ -173,22 +191,10 @@ func (e userEdit) mergePasswords(before credentials) (next, applied credentials)
 
 // replacesAll reports whether an edit that grants a password also revokes the passwords that the
 // file has never listed.
-func (e userEdit) replacesAll(removes, removesValid bool) bool {
-	// A standalone node's file cannot be late, so it wins where it contradicts a client.
-	contradicts := e.standalone && (e.before == nil || (removes && !removesValid))
+func (e userEdit) replacesAll(removes bool) bool {
+	// A standalone node's file cannot be late, so a new line wins over a client.
+	contradicts := e.standalone && e.before == nil
 	// A second hash of the removed password cannot be recognized without the password itself.
 	mayHideRemoved := removes && slices.Contains(e.lost, oldChange)
 	return e.isRequirePass || contradicts || mayHideRemoved
-}
-
-// isUndone reports whether the cluster has already made this replacement of passwords, and has
-// reversed it since. The removed passwords are then newer than the edit. For requirepass, this
-// includes a rotation that was canceled while both passwords were valid.
-func (e userEdit) isUndone(removed, withheld passwords) bool {
-	if e.standalone || !slices.ContainsFunc(withheld, e.wasRevoked) {
-		return false
-	}
-	isBack := func(p pwHash) bool { return e.stored.passwords.includesAny(passwords{p}) && e.wasRevoked(p) }
-	neverLeft := func(p pwHash) bool { return !isBack(p) }
-	return e.isRequirePass || (len(removed) > 0 && !slices.ContainsFunc(removed, neverLeft))
 }

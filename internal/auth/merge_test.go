@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -44,8 +45,8 @@ func (l logins) file() string {
 		rules[x.user] += " >" + x.password
 	}
 	text := opsWith("a")
-	for user, passwords := range rules {
-		text += "user " + user + " on" + passwords + "\n"
+	for _, user := range slices.Sorted(maps.Keys(rules)) {
+		text += "user " + user + " on" + rules[user] + "\n"
 	}
 	return text
 }
@@ -67,7 +68,16 @@ type fileModel struct {
 	valid   logins
 	revoked logins
 	deleted map[string]bool // users that a command has deleted
-	steps   []string
+	// byFile holds the logins that a file has granted, and that no command has set since.
+	byFile logins
+	// applied holds the edits, as pairs of file texts, that some node has applied without a report.
+	applied map[[2]string]bool
+	pending map[*testNode]bool // whether the node's last edit caused a report
+	// relisted holds the logins that a newer file has listed again after their removal.
+	relisted logins
+	seen     map[string]bool // the file texts that some node has read
+	wentBack bool            // whether some node has returned to an earlier file
+	steps    []string
 }
 
 func (m *fileModel) newLogin(user string) login {
@@ -89,6 +99,7 @@ func (m *fileModel) observe(n *testNode) (before logins) {
 		}
 	}
 	maps.Copy(m.revoked, before.minus(m.valid))
+	m.byFile = m.byFile.minus(before.minus(m.valid))
 	return before
 }
 
@@ -96,7 +107,13 @@ func (m *fileModel) observe(n *testNode) (before logins) {
 func (m *fileModel) publish() {
 	file := maps.Clone(m.versions[len(m.versions)-1])
 	x := m.pick(file)
-	switch choice := m.IntN(5); {
+	dropped := m.versions[m.IntN(len(m.versions))].minus(file)
+	switch choice := m.IntN(6); {
+	case choice == 5 && len(dropped) > 0: // a removed login returns in a file that is otherwise new
+		x = m.pick(dropped)
+		file[x] = true
+		m.relisted[x] = true
+		fallthrough
 	case choice == 0:
 		file[m.newLogin(fmt.Sprint("file", len(m.all)))] = true
 	case choice == 1:
@@ -113,7 +130,7 @@ func (m *fileModel) publish() {
 // command runs a random ACL command.
 func (m *fileModel) command(n *testNode) {
 	line := ""
-	if choice := m.IntN(6); choice == 0 || len(m.valid) == 0 {
+	if choice := m.IntN(8); choice == 0 || len(m.valid) == 0 {
 		x := m.newLogin(fmt.Sprint("command", len(m.all)))
 		line = x.user + " on >" + x.password
 	} else if x := m.pick(m.valid); choice == 1 {
@@ -121,6 +138,16 @@ func (m *fileModel) command(n *testNode) {
 		must(m.t, err)
 		m.deleted[x.user] = true
 		m.steps = append(m.steps, "DELUSER "+x.user)
+	} else if choice >= 6 { // the user is deleted and created again, with the same password or a new one
+		_, err := n.Delete(m.t.Context(), everybody, []string{x.user})
+		must(m.t, err)
+		m.deleted[x.user] = true
+		m.steps = append(m.steps, "DELUSER "+x.user)
+		m.observe(n)
+		if choice == 7 {
+			x = m.newLogin(x.user)
+		}
+		line = x.user + " on >" + x.password
 	} else {
 		fresh := " >" + m.newLogin(x.user).password
 		line = x.user + []string{fresh, " resetpass" + fresh, " <" + x.password, " ~" + x.password}[choice-2]
@@ -132,12 +159,31 @@ func (m *fileModel) command(n *testNode) {
 	m.observe(n)
 }
 
-// deliver gives the node a version of the file that is at least as new as its own, applies it, and
-// checks the outcome.
+// rotate replaces a password by commands, and then only in the newest version of the file.
+func (m *fileModel) rotate(n *testNode) {
+	file := maps.Clone(m.versions[len(m.versions)-1])
+	old := m.pick(file)
+	if !m.valid[old] {
+		return
+	}
+	x := m.newLogin(old.user)
+	m.steps = append(m.steps, fmt.Sprint("rotate ", old, " to ", x))
+	n.setUser(x.user + " >" + x.password + " <" + old.password)
+	m.observe(n)
+	delete(file, old)
+	file[x] = true
+	m.versions = append(m.versions, file)
+}
+
+// deliver gives the node a version of the file, applies it, and checks the outcome. The version is
+// usually at least as new as the node's own.
 func (m *fileModel) deliver(n *testNode) {
-	previous := m.versions[m.version[n]]
-	m.version[n] += m.IntN(len(m.versions) - m.version[n])
-	file := m.versions[m.version[n]]
+	from := m.version[n]
+	m.version[n] += m.IntN(len(m.versions) - from)
+	if len(m.nodes) > 1 && m.IntN(6) == 0 {
+		m.version[n] = m.IntN(from + 1)
+	}
+	previous, file := m.versions[from], m.versions[m.version[n]]
 	m.steps = append(m.steps, fmt.Sprint("node ", slices.Index(m.nodes, n), " applies ", file.sorted()))
 	n.edit(file.file())
 	forgets := false
@@ -163,44 +209,83 @@ func (m *fileModel) deliver(n *testNode) {
 	fail := func(x login, what string) {
 		m.t.Fatalf("%v %s; Problem() = %q after:\n%s", x, what, n.Problem(), strings.Join(m.steps, "\n"))
 	}
+	m.wentBack = m.wentBack || m.version[n] < from
 	removed := previous.minus(file)
 	isStandalone := len(m.nodes) == 1
 	granted := m.valid.minus(before)
+	isReported := n.Problem() != ""
+	edit := [2]string{previous.file(), file.file()}
+	// After a report, the node's edit begins at an earlier file than previous.
+	isExact := !m.pending[n]
+	isRepeated := isExact && !isStandalone && m.applied[edit]
+	isReversed := isExact && !isStandalone && m.applied[[2]string{edit[1], edit[0]}]
+	isFirstSeen := !m.seen[edit[1]]
 	for x := range m.all {
 		userRemoved := len(previous.of(x.user)) > 0 && len(file.of(x.user)) == 0
-		replaced := len(granted.of(x.user)) > 0 && !file[x] && (isStandalone || m.unseen[n] != nil)
-		replacesValid := len(removed.of(x.user).minus(revoked)) > 0
+		isRemoved := removed[x] || userRemoved
+		// The edit removes a password that was already gone, so it may hide the removal of others.
+		isContradicted := len(removed.of(x.user).minus(before)) > 0
+		added := file.minus(previous).of(x.user)
+		grantsAll := len(added.minus(granted)) == 0
+		replaced := !file[x] && ((isContradicted && (isStandalone || !m.byFile[x])) ||
+			(len(granted.of(x.user)) > 0 && (isStandalone || m.unseen[n] != nil)))
+		replacesValid := len(removed.of(x.user).minus(before)) < len(removed.of(x.user))
 		isNew := file[x] && !previous[x] && !revoked[x]
-		everDeleted := m.deleted[x.user] || len(m.versions[len(m.versions)-1].of(x.user)) == 0
+		everDeleted := m.deleted[x.user] || slices.ContainsFunc(m.versions, func(l logins) bool {
+			return len(l.of(x.user)) == 0 && len(revoked.of(x.user)) > 0
+		})
+		// An earlier file that the cluster never applied cannot be told from one that lists a login again.
+		isDeliberate := m.relisted[x] || m.wentBack
 		switch {
-		case m.valid[x] && (removed[x] || userRemoved):
+		case m.valid[x] && isRemoved && isExact && (isFirstSeen || !isReported):
 			fail(x, "was removed from the file, but still works")
+		case m.valid[x] && !file[x] && !m.byFile[x] && isContradicted && grantsAll && isExact && isFirstSeen:
+			fail(x, "may have been removed in a file that the node never read, but still works")
 		case granted[x] && !file[x]:
 			fail(x, "was granted, but is not in the file")
-		case granted[x] && revoked[x] && !m.unseen[n][x]:
+		case granted[x] && isReversed:
+			fail(x, "was revived by an earlier file")
+		case before[x] != m.valid[x] && isRepeated:
+			fail(x, "was changed by an edit that the cluster had already applied")
+		case granted[x] && revoked[x] && !m.unseen[n][x] && !isDeliberate:
 			fail(x, "was revived")
-		case granted[x] && revoked[x] && forgets && !replacesValid && !isStandalone:
+		case granted[x] && revoked[x] && forgets && isExact && !replacesValid && !isStandalone && !isDeliberate:
 			fail(x, "was revived by an edit that does not replace a valid password")
-		case before[x] && !m.valid[x] && !removed[x] && !userRemoved && !replaced:
+		case before[x] && !m.valid[x] && !isRemoved && !replaced && isExact:
 			fail(x, "was lost, although the edit does not remove or replace it")
-		case isNew && !m.valid[x] && n.Problem() == "":
+		case isNew && !m.valid[x] && !isReported:
 			fail(x, "was withheld without a report")
-		case isNew && !m.valid[x] && m.unseen[n] == nil && !everDeleted && len(revoked.of(x.user)) < 4:
+		case isNew && !m.valid[x] && isFirstSeen && m.unseen[n] == nil && !everDeleted && len(revoked.of(x.user)) < 4:
 			fail(x, "was withheld without a reason")
+		}
+	}
+	maps.Copy(m.byFile, granted)
+	m.seen[edit[1]] = true
+	m.pending[n] = isReported
+	if edit[0] != edit[1] && !isRepeated {
+		// A node that returns to a file, or takes another way to it, may make it current again.
+		maps.DeleteFunc(m.applied, func(old [2]string, _ bool) bool { return old[0] == edit[1] })
+		if isExact && !isReported && isFirstSeen {
+			m.applied[edit] = true
 		}
 	}
 }
 
+var modelSeeds = flag.Uint64("seeds", 90, "number of random runs of the users file model")
+
 func TestFile_RandomEditsAndCommandsAgreeWithAModel(t *testing.T) {
-	for seed := range uint64(90) {
+	for seed := range *modelSeeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			inBubble(t, func(t *testing.T, r *fakeMeta) {
 				m := &fileModel{
 					fakeMeta: r, Rand: rand.New(rand.NewPCG(seed, 0)), all: logins{}, revoked: logins{},
 					version: map[*testNode]int{}, unseen: map[*testNode]logins{}, deleted: map[string]bool{},
+					byFile: logins{}, relisted: logins{}, applied: map[[2]string]bool{},
+					pending: map[*testNode]bool{}, seen: map[string]bool{},
 				}
 				first := logins{m.newLogin("ann"): true, m.newLogin("bob"): true}
 				m.versions = []logins{first}
+				m.seen[first.file()] = true
 				for _, peerAddr := range [][]string{{config.PeerNone}, {"a:1", "b:1"}, {"a:1", "b:1", "c:1"}}[seed%3] {
 					n := r.add(first.file(), "")
 					n.settings.PeerAddr = peerAddr
@@ -211,6 +296,8 @@ func TestFile_RandomEditsAndCommandsAgreeWithAModel(t *testing.T) {
 					switch n, choice := r.nodes[m.IntN(len(r.nodes))], m.IntN(16); {
 					case choice < 4:
 						m.publish()
+					case choice == 4 && !n.isolated:
+						m.rotate(n)
 					case choice < 9 && !n.isolated:
 						m.command(n)
 					case choice == 9 && n != r.nodes[0]:

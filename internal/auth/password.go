@@ -67,6 +67,8 @@ type pwHash struct {
 	// password is set only in the process that computed the hash. It allows a comparison with hashes
 	// that use another salt, and is never stored.
 	password string
+	// fromFile is set in the stored users if an edit of some node's users file granted the password.
+	fromFile bool
 }
 
 // text encodes the hash as it appears in the users file.

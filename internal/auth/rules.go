@@ -62,6 +62,8 @@ type dialect struct {
 	anyName bool
 	// onlyHashes rejects clear-text passwords, which would be expensive to hash.
 	onlyHashes bool
+	// hasNotes reads the notes of the stored users; see document.go.
+	hasNotes bool
 }
 
 // editor builds a user by applying rules one at a time.

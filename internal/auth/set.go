@@ -23,8 +23,7 @@ func (s userSet) set(name string, u *User) {
 	}
 }
 
-// String returns the users in ACL file format, with all passwords hashed. This is the text that the
-// cluster stores.
+// String returns the users in ACL file format, with all passwords hashed.
 func (s userSet) String() string {
 	var text strings.Builder
 	for _, u := range s.sorted() {
@@ -66,7 +65,7 @@ func (s userSet) differing(other userSet) (names []string) {
 	return names
 }
 
-// linesNotIn returns the lines of document that other does not contain. Both were produced by String.
+// linesNotIn returns the lines of document that other does not contain. Both are stored documents.
 func linesNotIn(document, other string) string {
 	inOther := map[string]bool{}
 	for line := range strings.Lines(other) {
@@ -87,7 +86,7 @@ func linesNotIn(document, other string) string {
 func DifferingUsers(document, other string) string {
 	var names []string
 	for line := range strings.Lines(linesNotIn(document, other) + linesNotIn(other, document)) {
-		// Each line begins with "user NAME".
+		// Each line begins with "user NAME", unless it is a note.
 		if words, _ := splitWords(line); len(words) > 1 {
 			names = append(names, words[1])
 		}

@@ -39,6 +39,7 @@ type User struct {
 	bytes     int         // approximate memory used by the selectors
 
 	credentials
+	accessSince uint64 // see AccessSince
 
 	// generation is the generation of the table (one version of a server's users) that contains
 	// this User. It is zero if the User does not come from a table.
@@ -113,7 +114,7 @@ func (u *User) derive() {
 // without returns a copy of the user with the given deny rules, such as -flushall, appended to
 // every selector.
 func (u *User) without(rules []string) *User {
-	limited := &User{Name: u.Name, Guest: u.Guest, credentials: u.credentials}
+	limited := &User{Name: u.Name, Guest: u.Guest, credentials: u.credentials, accessSince: u.accessSince}
 	for _, s := range u.selectors {
 		s = s.clone()
 		e := editor{dialect: dialect{commands: s.table}}

@@ -137,9 +137,9 @@ func (s *Users) applyNewest() error {
 	return nil
 }
 
-// parseStored parses a document produced by userSet.String.
+// parseStored parses a document produced by encodeDocument or userSet.String.
 func (s *Users) parseStored(document string) (userSet, error) {
-	users, err := dialect{commands: s.commands, anyName: true}.parse(document)
+	users, err := dialect{commands: s.commands, anyName: true, hasNotes: true}.parse(document)
 	if err != nil {
 		return nil, fmt.Errorf("invalid cluster users: %w", err)
 	}

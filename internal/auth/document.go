@@ -1,0 +1,131 @@
+package auth
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// This file adds notes to the document that the cluster stores, for the facts that all servers must
+// agree on but that an ACL file cannot express:
+//
+//	#steps=1f0c…-77ab…,77ab…-03d2…
+//	#since=12,fromfile=1
+//	user shop on #… ~shop:* resetchannels -@all +get
+//
+// The first note is the lineage of the users file. The second describes the user on the next line.
+// It holds User.AccessSince, and a bit for each password that an edit of a users file has granted.
+//
+// A note is a comment of one word, so releases up to 0.5.0 ignore it, and drop it when they write
+// the users. The notes then start over.
+
+const (
+	stepsNote = "#steps="
+	userNote  = "#since=%d,fromfile=%x"
+)
+
+// encodeDocument returns the text that the cluster stores.
+func encodeDocument(users userSet, steps lineage) string {
+	var text strings.Builder
+	if len(steps) > 0 {
+		var words []string
+		for _, s := range steps {
+			words = append(words, string(s.from+"-"+s.to))
+		}
+		text.WriteString(stepsNote + strings.Join(words, ",") + "\n")
+	}
+	for _, u := range users.sorted() {
+		var fromFile uint64 // wide enough for maxPasswords
+		for i, p := range u.passwords {
+			if p.fromFile {
+				fromFile |= 1 << i
+			}
+		}
+		if u.accessSince != 0 || fromFile != 0 {
+			fmt.Fprintf(&text, userNote+"\n", u.accessSince, fromFile)
+		}
+		text.WriteString(joinWords(u.words()) + "\n")
+	}
+	return text.String()
+}
+
+// lineageOf decodes the lineage at the start of a stored document.
+func lineageOf(document string) (steps lineage) {
+	line, _, _ := strings.Cut(document, "\n")
+	list, found := strings.CutPrefix(line, stepsNote)
+	if !found {
+		return nil
+	}
+	for word := range strings.SplitSeq(list, ",") {
+		from, to, _ := strings.Cut(word, "-")
+		steps = append(steps, step{fileVersion(from), fileVersion(to)})
+	}
+	return steps
+}
+
+// applyNote completes a newly parsed user from the preceding line, if that line is a note.
+func (u *User) applyNote(line string) {
+	var since, fromFile uint64
+	if _, err := fmt.Sscanf(line, userNote, &since, &fromFile); err != nil {
+		return
+	}
+	u.accessSince = since
+	for i := range u.passwords {
+		u.passwords[i].fromFile = fromFile>>i&1 != 0
+	}
+}
+
+// AccessSince returns the revision in which the user was created or disabled, or last lost
+// permission to watch some key. Together with the name, it identifies a period of uninterrupted
+// access on every server. It is zero if none of this has happened since the first revision.
+func (u *User) AccessSince() uint64 { return u.accessSince }
+
+// stamped returns s with each user's AccessSince set for a revision that replaces stored.
+func (s userSet) stamped(stored userSet, revision uint64) userSet {
+	next := maps.Clone(s)
+	for name, u := range s {
+		u = new(*u)
+		u.accessSince = revision
+		if before := stored[name]; before != nil && u.keepsWatching(before) {
+			u.accessSince = before.accessSince
+		}
+		next[name] = u
+	}
+	return next
+}
+
+// keepsWatching reports whether u is certain to be allowed every watch that before was allowed.
+func (u *User) keepsWatching(before *User) bool {
+	if before.enabled && !u.enabled {
+		return false
+	}
+	if u.perms == before.perms {
+		return true
+	}
+	for _, old := range before.selectors {
+		for _, action := range []Action{Get, Scan} {
+			keeps := func(s *selector) bool { return s.actions.has(action) && s.readsAllOf(old) }
+			if old.actions.has(action) && !slices.ContainsFunc(u.selectors, keeps) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// readsAllOf reports whether s is certain to allow reading every key that other allows.
+func (s *selector) readsAllOf(other *selector) bool {
+	lostDatabase := func(db int) bool { return !s.allowsDatabase(db) }
+	if s.limitsDatabases && (!other.limitsDatabases || slices.ContainsFunc(other.databases, lostDatabase)) {
+		return false
+	}
+	for _, old := range other.keys {
+		same := func(p pattern) bool { return p.text == old.text && p.use&UseRead != 0 }
+		isCovered := s.allowsPrefix([]byte(old.prefix), UseRead) || slices.ContainsFunc(s.keys, same)
+		if old.use&UseRead != 0 && !isCovered {
+			return false
+		}
+	}
+	return true
+}
