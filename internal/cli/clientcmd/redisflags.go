@@ -101,6 +101,10 @@ func (s *session) applyAddressFlags() error {
 	if c.database < 0 || c.database >= database.Max {
 		return usagef("-n %d: the database must be a number from 0 to %d", c.database, database.Max-1)
 	}
+	if strings.Contains(c.address, "://") && strings.Contains(c.address, "@") {
+		// Later errors would quote the address, and with it the password.
+		return usagef("an address must be host:port; use -u for a URL")
+	}
 	if c.hasPassword && !c.noAuthWarning {
 		s.note("vega-client: warning: other users can see a password on the command line; VEGA_PASSWORD is safer")
 	}

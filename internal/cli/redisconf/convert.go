@@ -80,9 +80,19 @@ type Line struct {
 // flag.
 func (l *Line) location() string {
 	if l.File == "" {
-		return "--" + l.Name
+		return "--" + printable(l.Name)
 	}
-	return fmt.Sprintf("%s:%d: %s", l.File, l.Number, l.Name)
+	return fmt.Sprintf("%s:%d: %s", l.File, l.Number, printable(l.Name))
+}
+
+// printable returns the name of a directive or user for a message. Misplaced quotes or line breaks
+// can make a password a part of the name, so it omits everything from the first space or the first
+// character that begins a password rule.
+func printable(name string) string {
+	if i := strings.IndexAny(name, " \t\r\n><#!"); i >= 0 {
+		return name[:i] + "..."
+	}
+	return name
 }
 
 func (l *Line) String() string {

@@ -104,14 +104,14 @@ func (c *converter) convertUser(parser *auth.Users, line *Line, forbidden []stri
 	name := line.args[0]
 	user, err := parser.ParseUser(&c.Settings, name, forbid(line.args[1:], forbidden))
 	if err != nil {
-		line.setVerdict(NotPossible, "%s cannot log in: %s", name, err)
+		line.setVerdict(NotPossible, "%s cannot log in: %s", printable(name), err)
 		if name == auth.DefaultName { // if omitted, it would have all permissions
 			c.Users += "user default off\n"
 		}
 		return nil
 	}
 	c.Users += user.Line() + "\n"
-	line.setVerdict(Taken, "%s is in %s", name, c.opts.UsersFile)
+	line.setVerdict(Taken, "%s is in %s", printable(name), c.opts.UsersFile)
 	return user
 }
 

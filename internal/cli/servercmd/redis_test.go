@@ -111,6 +111,8 @@ func TestRedisCommandLine_RejectsUnsupportedArguments(t *testing.T) {
 		"--sentinel":                                      "sentinel-names",
 		"--loadmodule|/m/redistimeseries.so":              "does not load modules",
 		"--rename-command|CONFIG|secret":                  "cannot be given another name",
+		"--user|app on >secret +@all":                     "app... cannot log in",
+		"--user|>secret|on|+nonsense":                     "... cannot log in",
 		"--user|app|on|>secret|+nonsense":                 "app cannot log in",
 		"--user|app|on|--users-file|f":                    "cannot be combined with users-file",
 		"--port|0|--unixsocket|/s":                        "always has a TCP port",
