@@ -120,6 +120,8 @@ type Announcer interface {
 	// Split is called when a partition is split. Later writes to some of the parent's keys will
 	// appear in the child's log.
 	Split(parent, child int)
+	// Skipped is called when a snapshot takes the place of entries that this node has not applied.
+	Skipped(partition int)
 }
 
 // Log is the node's write-ahead log, as seen by replies that have to wait for it. A log position is

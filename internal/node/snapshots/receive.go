@@ -305,6 +305,7 @@ func (r *Receiver) load(info snapshot.Info, done *atomic.Int64) error {
 	if o := p.Table.Observer(); o != nil {
 		o.Swapped()
 	}
+	p.AnnounceSnapshot()
 	s.Logger.Debug("installed a snapshot", "partition", p.Number, "index", m.Index, "entries", p.Table.Len())
 	if err := s.prune(m.Group, s.Keep); err != nil {
 		s.Logger.Warn("cannot remove older snapshots; will retry after the next snapshot",

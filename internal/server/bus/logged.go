@@ -75,11 +75,12 @@ type inbox struct {
 	entries []inboxEntry
 }
 
-// An inboxEntry is either the messages of an applied log entry or a notice of a partition split.
+// An inboxEntry is the messages of an applied log entry, or a notice of a split or a snapshot.
 type inboxEntry struct {
 	partition   int
 	index, term uint64
 	parent      *int // set instead of Announcement if a split created the partition
+	skipped     bool // set instead of Announcement if a snapshot was installed
 	wire.Announcement
 }
 
@@ -114,6 +115,8 @@ type queue struct {
 	// follows is the last chunk that was queued for this partition's keys before the split that
 	// created the partition, or nil. This queue's chunks are sent after it.
 	follows *chunk
+	// endsInGap is set if a snapshot has been installed since the last chunk was queued.
+	endsInGap bool
 }
 
 // A payload holds the messages of a chunk. The partitions of a cross-partition commit all queue the
@@ -135,8 +138,11 @@ type chunk struct {
 	fence uint64
 	// ownMark and allMarks are set only on the first chunk of a cross-partition commit. They are
 	// the mark of this partition and the marks of all partitions in the commit.
-	ownMark    uint64
-	allMarks   []uint64
+	ownMark  uint64
+	allMarks []uint64
+	// followsGap is set if other replicas may hold chunks that precede this one and that this
+	// replica lacks, until their queues have been checked.
+	followsGap bool
 	dispatched bool // moved to the outbox, or removed from its queue
 }
 
@@ -175,6 +181,10 @@ func (b *Bus) Applied(partition int, index, term uint64, announcement []byte) er
 // Split orders the messages of a new partition after the messages that its parent has queued so
 // far. It does not block.
 func (b *Bus) Split(parent, child int) { b.inbox.add(inboxEntry{partition: child, parent: &parent}) }
+
+// Skipped records that this node will not see the messages of some of a partition's entries, because
+// it has installed a snapshot. It does not block.
+func (b *Bus) Skipped(partition int) { b.inbox.add(inboxEntry{partition: partition, skipped: true}) }
 
 func (in *inbox) add(a inboxEntry) {
 	in.mu.Lock()
@@ -249,6 +259,10 @@ func (b *Bus) enqueue(a *inboxEntry) {
 		q = new(queue)
 		qs.byPartition[a.partition] = q
 	}
+	if a.skipped {
+		q.endsInGap = true
+		return
+	}
 	if a.parent != nil {
 		if parent := qs.byPartition[*a.parent]; parent != nil {
 			q.follows = parent.follows // the parent may itself have split off a moment ago
@@ -271,7 +285,8 @@ func (b *Bus) enqueue(a *inboxEntry) {
 	for i, r := range splitMessages(a.Token, a.Messages) {
 		r.Entry = entryPosition(a.partition, a.index, a.term)
 		r.Entry.Seq += uint64(i)
-		c := &chunk{record: r, bytes: sizeOf(&r), at: b.now, fence: fence}
+		c := &chunk{record: r, bytes: sizeOf(&r), at: b.now, fence: fence, followsGap: q.endsInGap}
+		q.endsInGap = false
 		if i == 0 && a.Parts > 1 {
 			c.ownMark = a.Token + 1 + a.Part
 			for part := range min(a.Parts, 1<<chunkBits) {
@@ -411,6 +426,17 @@ func (b *Bus) sendChunk(partition int, q *queue) bool {
 		return false
 	}
 	if q.sent == 0 && b.awaitsReplica(q) {
+		c.followsGap = true
+		return false
+	}
+	// A replica reports only its first chunk, so the gap becomes visible only in a report that it
+	// sends after all chunks before the gap have been delivered. A new fence collects such reports.
+	if c.followsGap {
+		if q.sent == 0 {
+			c.followsGap = false
+			c.fence = o.fences + 1
+			o.neededFence = max(o.neededFence, c.fence)
+		}
 		return false
 	}
 	// This wait needs no timeout, because this node sends that chunk itself if nobody else does.

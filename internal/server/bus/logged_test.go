@@ -79,6 +79,20 @@ func TestApplied_ALeaderWaitsForTheMessagesThatItsSnapshotSkipped(t *testing.T) 
 	})
 }
 
+// Node 0 still holds entry 5 when a snapshot takes the place of entry 7. The other replica reports
+// only entry 5 at first, which hides the gap.
+func TestApplied_ALeaderWaitsAtAGapInTheMiddleOfItsQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, 3, 0)
+		c.subscribe(0, 1, 2)
+		c.apply(0, 5, wire.Announcement{Token: 1 << 20, Parts: 1}, "held", 0, 1)
+		c.apply(0, 7, wire.Announcement{Token: 2 << 20, Parts: 1}, "skipped", 1)
+		c.server(0).Skipped(0)
+		c.apply(0, 9, wire.Announcement{Token: 3 << 20, Parts: 1}, "next", 0, 1)
+		c.want([]string{"held", "skipped", "next"}, 0, 1, 2)
+	})
+}
+
 func TestApplied_AMessageThatNoNodeCanReceiveDoesNotBlockLaterOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, 3, 1)
