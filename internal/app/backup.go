@@ -93,6 +93,7 @@ func (n *Node) newDumpFile() *dumpfile.File {
 // countWrites implements dumpfile.Node.Writes.
 func (n *Node) countWrites() dumpfile.Writes {
 	writes := dumpfile.Writes{Entries: n.node.Snapshots().Applied()}
+	writes.LibraryChanges, writes.LibraryRevision = n.node.Catalog().Libraries.Changes()
 	if writes.Entries > 0 { // the partitions are not accessible during recovery
 		for _, p := range n.node.PartitionSet().Present() {
 			writes.Extra += p.Table.ExtraChanges()

@@ -38,6 +38,7 @@ func derivedParameters() []derivedParameter {
 		{"tls-port", func(c *Server) string { _, secure := c.RedisPorts(); return secure }, nil},
 		{"cluster-enabled", fixed("no"), nil},
 		{"import-mode", fixed("no"), setImportMode},
+		{"stop-writes-on-bgsave-error", fixed("no"), setStopWrites},
 		streamBlockLimit("stream-node-max-entries", 100),
 		streamBlockLimit("stream-node-max-bytes", 4096),
 	}
@@ -130,6 +131,17 @@ func setImportMode(_ *Server, text string) error {
 	return nil
 }
 
+// setStopWrites handles CONFIG SET stop-writes-on-bgsave-error, and accepts only "no". Redis stops
+// because its snapshot may be the only copy on disk. A durable node has its log, and stops when it
+// cannot write the log.
+func setStopWrites(_ *Server, text string) error {
+	if !strings.EqualFold(text, "no") {
+		return errors.New("unsupported value: a failed save never stops writes, because a durable node " +
+			"logs every write; monitor rdb_last_bgsave_status instead")
+	}
+	return nil
+}
+
 // SetParameter sets a setting or Redis parameter in c, by any name that CONFIG SET recognizes.
 // Unlike Live.Set, it also accepts settings that cannot be changed at run time. Any error wraps
 // ErrUnknown, ErrFixed or a *ValueError.
@@ -188,7 +200,6 @@ func tuningParameters() []Pair {
 		{"tracking-table-max-keys", "0"},
 		{"auto-aof-rewrite-percentage", "100"},
 		{"auto-aof-rewrite-min-size", "67108864"},
-		{"stop-writes-on-bgsave-error", "no"},
 	}
 	for _, layout := range []string{"listpack", "ziplist"} {
 		all = append(all, Pair{"list-max-" + layout + "-size", "-2"},

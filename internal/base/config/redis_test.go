@@ -68,6 +68,8 @@ func TestSet_AcceptsRedisParametersAndReportsEffectiveValues(t *testing.T) {
 		// Tuning parameters are ignored and always report a fixed value.
 		{Default(), "maxmemory-samples", "10", "5"},
 		{Default(), "import-mode", "yes", ""},
+		{Default(), "stop-writes-on-bgsave-error", "no", "no"},
+		{Default(), "stop-writes-on-bgsave-error", "yes", ""},
 		{Default(), "stream-node-max-entries", "100", "100"},
 		{Default(), "stream-node-max-entries", "10", ""},
 		{Default(), "stream-node-max-bytes", "4kb", "4096"},

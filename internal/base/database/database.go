@@ -33,6 +33,8 @@ const (
 	// The roles are a client's key, and the first and second staging key for it.
 	roleKey, roleValue, roleBuffer = '#', 'v', 'b'
 
+	// Mark begins every stored key that is not Plain, and so all keys outside database 0.
+	Mark = keyMarker
 	// HighMark begins the stored keys of all high databases.
 	HighMark = longMark + string(roleKey)
 	// StagingPrefix begins the first staging key of every key in database 0.

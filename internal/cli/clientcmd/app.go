@@ -235,22 +235,30 @@ func (a *app) open(ctx context.Context, database int) (*client.Client, error) {
 	return a.client, err
 }
 
+// addresses returns the addresses to dial for --addr.
+func (c *connectionSettings) addresses() []string {
+	all := strings.Split(c.address, ",")
+	for i, address := range all {
+		all[i] = strings.TrimSpace(address)
+		// In a container, VEGA_ADDR holds the server's listen address, which no certificate is
+		// valid for. Connect to the loopback address instead.
+		if port, ok := strings.CutPrefix(address, "0.0.0.0:"); ok {
+			all[i] = "127.0.0.1:" + port
+		}
+	}
+	return all
+}
+
 // options builds the Go client's options from the connection flags.
 func (s *session) options(timeout time.Duration) (client.Options, error) {
 	o := client.Options{
-		Addresses: strings.Split(s.conn.address, ","), Username: s.conn.user, Name: "vega-client",
+		Addresses: s.conn.addresses(), Username: s.conn.user, Name: "vega-client",
 		Timeout: timeout, Connections: s.conn.connections, Dial: s.Dial,
 		// A shell command with a short timeout has to reconnect, so allow at least the session's
 		// timeout for dialing.
 		DialTimeout: max(timeout, s.conn.timeout),
 	}
-	for i, address := range o.Addresses {
-		o.Addresses[i] = strings.TrimSpace(address)
-		// In a container, VEGA_ADDR holds the server's listen address, which no certificate is
-		// valid for. Connect to the loopback address instead.
-		if port, ok := strings.CutPrefix(address, "0.0.0.0:"); ok {
-			o.Addresses[i] = "127.0.0.1:" + port
-		}
+	for _, address := range o.Addresses {
 		if !strings.Contains(address, ":") {
 			return o, usagef("--addr %s has no port: use HOST:PORT, for example %s", address, DefaultAddress)
 		}

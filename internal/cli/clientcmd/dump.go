@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 	"github.com/prakashpandey/vegadb/internal/recovery/metadata"
@@ -33,6 +34,7 @@ func (a *app) dumpCommand() *cobra.Command {
 		Use:   "dump FILE",
 		Short: "Export entries to a JSONL or RDB file",
 		Long: `Write all entries, or only those with a given prefix, to FILE. Use - for standard output.
+A dump always covers all databases.
 
 The format is determined by the file name or by --format. JSONL has one object per line, with
 the key, value, version and expiry. RDB is the snapshot format that Redis and Valkey load. If
@@ -208,7 +210,8 @@ func readSnapshot(
 ) error {
 	manifest, err := backup.Scan(ctx, db, backup.Options{SkipExpired: true}, func(e backup.Entry) error {
 		isMetadata := !e.Typed && meta.Take(e.Key, e.Value)
-		if isMetadata || !bytes.HasPrefix(e.Key, []byte(prefix)) {
+		_, name := database.Split(e.Key)
+		if isMetadata || !bytes.HasPrefix(name, []byte(prefix)) {
 			return nil
 		}
 		return write(&loader.Record{
@@ -225,7 +228,7 @@ func readSnapshot(
 func readLive(
 	ctx context.Context, db *client.Client, prefix string, _ *metadata.Set, write func(*loader.Record) error,
 ) error {
-	for e, err := range loader.Entries(ctx, db, client.WithAllDatabases(), client.WithPrefix(prefix)) {
+	for e, err := range loader.EntriesWithPrefix(ctx, db, prefix) {
 		if err == nil {
 			err = write(toRecord(&e))
 		}

@@ -104,3 +104,34 @@ func TestDump_MatchesALiveScanOfIdleData(t *testing.T) {
 	w.run(t, "dump", "-", "--limit", "2").want(t, exitOK, "~", "~dumped 2 entries")
 	w.run(t, "--user", "app", "-a", "any", "dump", "-").want(t, exitDenied, "", "~add --live")
 }
+
+func TestDump_MatchesThePrefixInEveryDatabase(t *testing.T) {
+	w := serve(t, func(c *vegadb.Config) { c.Databases = 300 })
+	c := resptest.Dial(t, w.env["VEGA_ADDR"])
+	c.Want("+OK", "ACL", "SETUSER", "app", "on", "nopass", "~u*", "+@all", "-@admin")
+	r := rand.New(rand.NewPCG(1, 2))
+	pieces := []string{"u", "v", "3", "\x00db"} // some names resemble another database's keys
+	var names []string
+	for _, db := range []int{0, 3, 15, 16, 299} {
+		c.Want("+OK", "SELECT", db)
+		for i := range 20 {
+			name := fmt.Sprint(pieces[r.IntN(4)], pieces[r.IntN(4)], pieces[r.IntN(4)], i)
+			c.Do("RPUSH", name, "element")
+			names = append(names, name)
+		}
+	}
+	for _, prefix := range []string{"u", "u3", "3", "\x00", "\x00db3"} {
+		want := len(slices.DeleteFunc(slices.Clone(names), func(n string) bool { return !strings.HasPrefix(n, prefix) }))
+		modes := []string{"", "--live"}
+		if prefix[0] == 'u' {
+			modes = append(modes, "--live --user app -a any")
+		}
+		for _, mode := range modes {
+			got := w.run(t, append([]string{"dump", "-", "--prefix", prefix}, strings.Fields(mode)...)...)
+			got.want(t, exitOK, "~", "~")
+			if n := strings.Count(got.out, "\n"); n != want {
+				t.Errorf("dump --prefix %q %s printed %d entries, want %d", prefix, mode, n, want)
+			}
+		}
+	}
+}

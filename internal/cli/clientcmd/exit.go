@@ -1,6 +1,7 @@
 package clientcmd
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -9,17 +10,20 @@ import (
 	"io"
 	"net"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/jsonescape"
 	"github.com/prakashpandey/vegadb/internal/base/network"
 	"github.com/prakashpandey/vegadb/internal/base/syserr"
+	"github.com/prakashpandey/vegadb/internal/cli/commandline"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
+	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
 // This file turns errors into messages and exit codes. Commands simply return errors. app.explain
@@ -158,16 +162,34 @@ func (a *app) explain(err error) explanation {
 	if e.Exit == exitError && (errors.As(err, new(*net.OpError)) || errors.As(err, new(*net.DNSError))) {
 		e.Exit = exitUnreachable
 	}
-	if e.Exit == exitUnreachable {
-		e.Status = "UNAVAILABLE"
-		e.Message = fmt.Sprintf("cannot reach %s: %s", a.conn.address, rootCause(err))
-	}
 	e.Hint = errorHint(err, e.Exit)
+	if e.Exit == exitUnreachable {
+		other := a.otherServer(err)
+		e.Status = "UNAVAILABLE"
+		e.Message = fmt.Sprintf("cannot reach %s: %s", cmp.Or(other, a.conn.address), rootCause(err))
+		if other != "" {
+			e.Hint = "check that this server is running, and check its address and TLS settings"
+		}
+	}
 	if address := a.failedMember(err); address != "" && e.Exit == exitUnreachable {
 		e.Message = fmt.Sprintf("cannot reach %s, which a node advertises: %s", address, plainMessage(err))
 		e.Hint = advertisedHint
 	}
 	return e
+}
+
+// otherServer returns the address that err is about if --addr does not list it, as for the source of
+// follow. Otherwise it returns "".
+func (a *app) otherServer(err error) (address string) {
+	if failed, ok := errors.AsType[*client.Error](err); ok {
+		address = failed.Node
+	} else if failed, ok := errors.AsType[*redis.DialError](err); ok {
+		address = failed.Address
+	}
+	if slices.Contains(a.conn.addresses(), address) {
+		return ""
+	}
+	return address
 }
 
 // plainMessage returns err's message without the names of the client library and the operation,
@@ -302,6 +324,9 @@ func (a *app) report(err error) int {
 		return exitOK // the reader closed our output, as in "scan | head"
 	}
 	e := a.explain(err)
+	if !e.isReply {
+		e.Message = commandline.HideURLCredentials(e.Message)
+	}
 	if e.Exit == exitDenied && a.command != "" {
 		e.Message = deniedOperation.ReplaceAllString(e.Message, "$1'"+a.command+"'")
 	}

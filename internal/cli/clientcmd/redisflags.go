@@ -94,14 +94,14 @@ func (c *connectionSettings) applyURL(flags *pflag.FlagSet) error {
 	return nil
 }
 
-// applyAddressFlags validates -n, warns about a password on the command line, and applies -h and
-// -p. It must be called once --addr has its final value.
+// applyAddressFlags validates -n and the address, warns about a password on the command line, and
+// applies -h and -p. It must be called once --addr has its final value.
 func (s *session) applyAddressFlags() error {
 	c := &s.conn
 	if c.database < 0 || c.database >= database.Max {
 		return usagef("-n %d: the database must be a number from 0 to %d", c.database, database.Max-1)
 	}
-	if strings.Contains(c.address, "://") && strings.Contains(c.address, "@") {
+	if server := c.address + c.host + c.port; strings.Contains(server, "://") || strings.Contains(server, "@") {
 		// Later errors would quote the address, and with it the password.
 		return usagef("an address must be host:port; use -u for a URL")
 	}

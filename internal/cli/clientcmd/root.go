@@ -123,7 +123,10 @@ func (s *session) prepare(cmd *cobra.Command) error {
 	}
 	// These commands ignore the selected database, so reject -n instead of letting it appear to
 	// limit them.
-	if cmd.GroupID == groupBulk && s.conn.database != 0 {
+	usesDatabaseZero := cmd.Name() == "bench" || cmd.Name() == "check"
+	isBackup := cmd.GroupID == groupBackup && (cmd.Name() == "backup" || cmd.Name() == "restore")
+	coversAll := isBackup || (cmd.GroupID == groupBulk && !usesDatabaseZero)
+	if (coversAll && cmd.Flags().Changed("db")) || (cmd.GroupID == groupBulk && s.conn.database != 0) {
 		return usagef("%s cannot be limited to database %d", cmd.Name(), s.conn.database)
 	}
 	return nil

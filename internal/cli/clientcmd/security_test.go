@@ -208,3 +208,11 @@ func TestRestoreAndPromote_ReportWhichUsersApply(t *testing.T) {
 		}
 	}
 }
+
+func TestUnreachableSource_IsNamedWithoutItsPassword(t *testing.T) {
+	w := serve(t)
+	for _, command := range []string{"follow vega", "follow --switch vega", "follow redis", "survey redis"} {
+		w.run(t, strings.Fields(command+"://u:secret@127.0.0.1:1")...).
+			want(t, exitUnreachable, "", "~cannot reach 127.0.0.1:1: ")
+	}
+}

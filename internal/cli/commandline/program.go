@@ -53,7 +53,7 @@ func (p *Program[T]) Execute(root *cobra.Command, args []string) int {
 	root.SetOut(p.Stdout)
 	root.SetErr(p.Stderr)
 	if err := root.Execute(); err != nil {
-		fmt.Fprintf(p.Stderr, "%s: %s\n", p.Table.Program, OneLine(err.Error()))
+		fmt.Fprintf(p.Stderr, "%s: %s\n", p.Table.Program, OneLine(HideURLCredentials(err.Error())))
 		return 1
 	}
 	return 0

@@ -69,3 +69,18 @@ func findSecret(arg string) (start, end int) {
 	}
 	return 0, 0
 }
+
+// urlCredentials matches the credentials of a URL in a message, even if the password has an
+// unescaped slash.
+var urlCredentials = regexp.MustCompile(`://(?:[^\s/]*:\S*|[^\s/]+)@`)
+
+// HideURLCredentials masks the credentials of every URL in an error message. Errors quote invalid
+// input, and a URL can be given by mistake wherever an address, a file or a command is expected.
+func HideURLCredentials(message string) string {
+	return urlCredentials.ReplaceAllStringFunc(message, func(found string) string {
+		if strings.EqualFold(found, "://user:password@") { // the message explains the syntax
+			return found
+		}
+		return "://***@"
+	})
+}

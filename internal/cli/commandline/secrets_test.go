@@ -43,3 +43,16 @@ func TestTakeArgs_ErasesPasswordsFromTheProcessList(t *testing.T) {
 		t.Errorf("the child printed %q (%v), want the password only in its own arguments", out, err)
 	}
 }
+
+func TestHideURLCredentials_KeepsTheRestOfTheMessage(t *testing.T) {
+	for message, want := range map[string]string{
+		`"redis://u:secret@h:1" is not host:port`: `"redis://***@h:1" is not host:port`,
+		"redis://:s/e@cret@h or vega://secret@h":  "redis://***@h or vega://***@h",
+		"use redis://user:password@host:port":     "use redis://user:password@host:port",
+		"s3://bucket/a@b":                         "s3://bucket/a@b",
+	} {
+		if got := HideURLCredentials(message); got != want {
+			t.Errorf("HideURLCredentials(%q) = %q, want %q", message, got, want)
+		}
+	}
+}

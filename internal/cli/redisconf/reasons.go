@@ -87,6 +87,7 @@ var unneeded = []struct{ reason, names string }{
 		aof-use-rdb-preamble aof_rewrite_cpulist no-appendfsync-on-rewrite rdb-del-sync-files
 		rdb-key-save-delay rdb-save-incremental-fsync rdb-version-check rdbchecksum rdbcompression
 		bgsave-default-method forkless-infrastructure-enabled`},
+	{"the log keeps every write, so a failed save does not stop writes", "stop-writes-on-bgsave-error"},
 	{"it is for Redis's BACKUP command; vega-client backup replaces it", "backup-sealed-ttl backupdirname"},
 	{"VegaDB limits its script cache itself", "maxmemory-scripts"},
 	{"it is specific to the Redis process", `

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
@@ -209,6 +210,34 @@ func TestDumpFile_FollowsTheScheduleAndFlushAll(t *testing.T) {
 	}
 }
 
+func TestDumpFile_CountsChangesToFunctionLibraries(t *testing.T) {
+	const added = "#!lua name=added\nredis.register_function('added', function() end)"
+	v := takenOver(t)
+	v.session(noSchedule, func(c *resptest.Client) {
+		for _, command := range [][]any{
+			{"FUNCTION", "LOAD", added},
+			{"FUNCTION", "DELETE", "added"},
+			{"FUNCTION", "RESTORE", string(rdb.DumpLibraries([][]byte{[]byte(added)}))},
+			{"FUNCTION", "FLUSH"},
+			{"FUNCTION", "LOAD", added},
+		} {
+			c.Do("SAVE")
+			awaitInfo(t, c, "rdb_changes_since_last_save:0")
+			c.Do(command...)
+			awaitInfo(t, c, "rdb_changes_since_last_save:1")
+		}
+	})
+	v.session(noSchedule, func(c *resptest.Client) {
+		awaitInfo(t, c, "rdb_changes_since_last_save:1") // the restart has not saved the library
+		c.Want("+OK", "CONFIG", "SET", "save", "1 1")
+		awaitInfo(t, c, "rdb_changes_since_last_save:0")
+		if !strings.Contains(v.read("dump.rdb"), "name=added") {
+			t.Error("the scheduled save lacks the library")
+		}
+	})
+	v.session(noSchedule, func(c *resptest.Client) { awaitInfo(t, c, "rdb_changes_since_last_save:0") })
+}
+
 func TestDumpFile_HasEveryWriteThatWasAcknowledgedBeforeShutdown(t *testing.T) {
 	v := newVolume(t)
 	var acknowledged atomic.Int64
@@ -296,4 +325,10 @@ func TestConfigSet_RejectsPersistenceSettingsThatWouldHaveNoEffect(t *testing.T)
 		c.Want("+OK", `CONFIG SET save ""`)
 		c.Want("+OK", "CONFIG SET appendonly yes")
 	})
+}
+
+func TestConfigRewrite_ExplainsThatItLeavesRedisConfAlone(t *testing.T) {
+	v := newVolume(t)
+	v.write("redis.conf", "stop-writes-on-bgsave-error yes\n", 0)
+	v.expect("--include DIR/redis.conf", "CONFIG REWRITE", "does not rewrite Redis's configuration file")
 }

@@ -9,6 +9,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
+// errRedisFile is the result of CONFIG REWRITE on a server whose only configuration file is Redis's.
+var errRedisFile = errors.New("VegaDB does not rewrite Redis's configuration file: edit it by hand, or " +
+	"convert it with vega-server config --from FILE and start the server with --config")
+
 // rewriter returns the function that implements CONFIG REWRITE by saving the current settings to
 // the configuration file. It returns nil if the server has no configuration file. start holds the
 // settings at startup, and from records where each one came from, such as a flag, the file or the

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -56,6 +57,10 @@ func runServer(env *Env, cfg vegadb.Config, from config.Origins, file string, re
 	cfg.Profiles = process.Profiles()
 	cfg.ProcessMetrics = process.WriteMetrics
 	cfg.OnRewrite = rewriter(file, c, from)
+	isFromFile := func(l *redisconf.Line) bool { return l.File != "" }
+	if file == "" && slices.ContainsFunc(redis.Lines, isFromFile) {
+		cfg.OnRewrite = func(*config.Server) error { return errRedisFile }
+	}
 	cfg.Logger = logger
 	cfg.OnFatal = env.fatal
 	cfg.OnShutdown = func() { timeutil.Signal(r.shutdown) }

@@ -162,7 +162,7 @@ func configSubcommands() []*command.Spec {
 		},
 		{
 			Name: "rewrite", Since: "2.8.0", Complexity: "O(1)",
-			Summary: "Writes the current settings to the configuration file that the server was started with.",
+			Summary: "Writes the current settings to the server's `--config` file. It never changes a `redis.conf`.",
 			Tips:    tipsAllNodesSucceed,
 		},
 		{

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -35,6 +36,8 @@ type Libraries struct {
 	Network *peers.Network
 	Standby *standby.State
 
+	changes atomic.Uint64 // successful calls of Set
+
 	mu sync.Mutex
 	// local replaces the meta state if Network is nil. Only its libraries and recent requests are
 	// used. It is guarded by mu.
@@ -56,6 +59,22 @@ func (l *Libraries) Get(ctx context.Context) (*meta.Libraries, error) {
 	return l.Meta.View().Libraries, nil
 }
 
+// Changes returns the number of successful calls of Set since startup, and the revision of the
+// libraries that this node has applied, which is 0 if none were ever loaded. It does not wait.
+func (l *Libraries) Changes() (count, revision uint64) {
+	count = l.changes.Load()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	state := &l.local
+	if l.Network != nil {
+		state = l.Meta.View()
+	}
+	if state == nil || state.Libraries == nil {
+		return count, 0
+	}
+	return count, state.Libraries.Revision
+}
+
 // CheckFormed returns an error if the cluster is still forming and does not accept writes from
 // clients yet. Call it after Get.
 func (l *Libraries) CheckFormed() error {
@@ -74,7 +93,12 @@ func (l *Libraries) CheckFormed() error {
 // cluster to this standby cluster (see partition.Part.Replayed).
 func (l *Libraries) Set(
 	ctx context.Context, session *command.Session, seen *meta.Libraries, all []meta.Library, replayed bool,
-) error {
+) (err error) {
+	defer func() {
+		if err == nil {
+			l.changes.Add(1)
+		}
+	}()
 	if replayed && !l.Standby.On() {
 		return standby.ErrNotStandby
 	}
@@ -94,7 +118,6 @@ func (l *Libraries) Set(
 		return nil
 	}
 	var result meta.Result
-	var err error
 	if session == nil {
 		result, err = l.Meta.Propose(ctx, op)
 	} else {

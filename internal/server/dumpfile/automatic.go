@@ -29,7 +29,7 @@ func (f *File) Open() {
 	}
 	saved := f.Writes()
 	if !f.Importing {
-		saved.Entries = f.includedEntries(saved.Entries)
+		saved.Entries, saved.LibraryRevision = f.included(saved.Entries)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()

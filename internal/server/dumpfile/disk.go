@@ -59,29 +59,31 @@ func (f *File) probe() error {
 	return errors.Join(file.Close(), f.FS.Remove(name))
 }
 
-// positionFormat formats the position of an export: the node's ID and Writes.Entries.
-const positionFormat = "%s %d"
+// positionFormat formats the position of an export: the node's ID, Writes.Entries and
+// Writes.LibraryRevision.
+const positionFormat = "%s %d %d"
 
-// includedEntries returns how many of the node's applied log entries the file says that it includes.
-func (f *File) includedEntries(applied uint64) (entries uint64) {
+// included returns how many of the node's applied log entries the file says that it includes, and
+// the revision of its function libraries.
+func (f *File) included(applied uint64) (entries, revision uint64) {
 	file, err := os.Open(f.Path)
 	if err != nil {
-		return 0
+		return 0, 0
 	}
 	defer file.Close()
 	const headerBytes = 256
 	r, err := rdb.NewReader(io.NewSectionReader(file, 0, headerBytes))
 	if err != nil {
-		return 0
+		return 0, 0
 	}
 	r.Next() // parses the header fields
 	var id string
-	_, _ = fmt.Sscanf(r.Position, positionFormat, &id, &entries) // other files have no position
+	_, _ = fmt.Sscanf(r.Position, positionFormat, &id, &entries, &revision) // other files have no position
 	// A file can be ahead of the log if a power failure has undone some writes.
 	if id != f.ID || entries > applied {
-		return 0
+		return 0, 0
 	}
-	return entries
+	return entries, revision
 }
 
 // temporary returns the path of the temporary file. Its prefix is the one that Redis uses, which
@@ -118,7 +120,7 @@ func (f *File) refresh(ctx context.Context, writes Writes) (time.Time, error) {
 		}
 		return f.replace(ctx, f.Path, func(w io.Writer) error {
 			out := rdb.NewWriter(w)
-			out.AddPosition(fmt.Sprintf(positionFormat, f.ID, writes.Entries))
+			out.AddPosition(fmt.Sprintf(positionFormat, f.ID, writes.Entries, writes.LibraryRevision))
 			if err := f.Export(ctx, out); err != nil {
 				return err
 			}

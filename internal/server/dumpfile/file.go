@@ -54,6 +54,10 @@ type Writes struct {
 	Entries uint64 // applied log entries, including the entries before a restart
 	Extra   uint64 // store.Table.ExtraChanges, since startup
 	Flushes uint64 // store.Table.FlushAlls, since startup
+
+	// Function libraries are stored outside the partitions, so Entries does not cover them.
+	LibraryChanges  uint64 // since startup
+	LibraryRevision uint64 // identifies the current libraries, even after a restart
 }
 
 // A File keeps Redis's snapshot file up to date. Its methods are safe for concurrent use.
@@ -305,16 +309,21 @@ func (f *File) RunningSeconds() int64 {
 }
 
 // Unsaved returns the number of changes that the file may lack. Like Redis, it counts each key and
-// element that a write changes. It also counts the writes that change nothing.
+// element that a write changes, and each change to the function libraries. It also counts the writes
+// that change nothing.
 func (f *File) Unsaved() uint64 {
 	now := f.Writes()
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	libraries := now.LibraryChanges - min(now.LibraryChanges, f.saved.LibraryChanges)
+	if libraries == 0 && now.LibraryRevision != f.saved.LibraryRevision {
+		libraries = 1 // they changed before the restart, or the change is not counted yet
+	}
 	entries := now.Entries - min(now.Entries, f.saved.Entries)
 	if entries == 0 {
-		return 0 // a write that was rolled back may have added to Extra
+		return libraries // a write that was rolled back may have added to Extra
 	}
-	return entries + now.Extra - min(now.Extra, f.saved.Extra)
+	return libraries + entries + now.Extra - min(now.Extra, f.saved.Extra)
 }
 
 // Close cancels all work, and waits up to a second for the temporary file to be removed. It does

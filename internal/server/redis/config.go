@@ -97,7 +97,7 @@ func (s *Service) changeSettings(pairs []config.Pair) *resp.Error {
 // rewriteHere executes CONFIG REWRITE on this node.
 func rewriteHere(s *Service, w *resp.Writer, _ [][]byte) {
 	if s.RewriteSettings == nil {
-		w.Errf("The server is running without a config file")
+		w.Errf("The server is running without a config file that it can rewrite: start it with --config")
 		return
 	}
 	if err := s.Live.WhileUnchanged(s.RewriteSettings); err != nil {

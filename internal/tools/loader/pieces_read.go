@@ -1,6 +1,7 @@
 package loader
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"strconv"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
@@ -29,9 +31,43 @@ const (
 // changed during the read. A stream includes the entries that existed when the read began and were
 // not deleted during it.
 func Entries(ctx context.Context, db *client.Client, options ...client.Option) iter.Seq2[client.Entry, error] {
+	return selectedEntries(ctx, db, func([]byte) bool { return true }, options...)
+}
+
+// EntriesWithPrefix is like Entries for the keys of all databases whose names start with prefix. It
+// returns the keys in their stored form.
+func EntriesWithPrefix(ctx context.Context, db *client.Client, prefix string) iter.Seq2[client.Entry, error] {
+	if prefix == "" {
+		return Entries(ctx, db, client.WithAllDatabases())
+	}
+	// The server matches a prefix against stored keys, which works only in database 0. One more scan
+	// covers the other databases, however many there are.
+	plain := selectedEntries(ctx, db, database.Plain, client.WithAllDatabases(), client.WithPrefix(prefix))
+	others := selectedEntries(ctx, db, func(stored []byte) bool {
+		_, key := database.Split(stored)
+		return !database.Plain(stored) && bytes.HasPrefix(key, []byte(prefix))
+	}, client.WithAllDatabases(), client.WithPrefix(database.Mark))
+	return func(yield func(client.Entry, error) bool) {
+		for _, scan := range []iter.Seq2[client.Entry, error]{plain, others} {
+			for e, err := range scan {
+				if !yield(e, err) || err != nil {
+					return
+				}
+			}
+		}
+	}
+}
+
+// selectedEntries is like Entries, but skips the keys for which keep returns false.
+func selectedEntries(
+	ctx context.Context, db *client.Client, keep func(key []byte) bool, options ...client.Option,
+) iter.Seq2[client.Entry, error] {
 	return func(yield func(client.Entry, error) bool) {
 		for e, err := range db.Scan(ctx,
 			append(slices.Clip(options), client.WithAllTypes(), client.WithoutLargeValues())...) {
+			if err == nil && !keep([]byte(e.Key)) {
+				continue
+			}
 			// The scan returns a large collection without its value.
 			if err == nil && e.Typed && len(e.Value) == 0 {
 				e.Value, err = readInPieces(ctx, db, e.Key)

@@ -35,6 +35,15 @@ type Conn struct {
 	stop func() bool
 }
 
+// A DialError reports which server could not be reached.
+type DialError struct {
+	Address string
+	Err     error
+}
+
+func (e *DialError) Error() string { return "connect: " + e.Err.Error() }
+func (e *DialError) Unwrap() error { return e.Err }
+
 // Dial connects to the server and authenticates. The connection is closed when ctx is done.
 func (s *Server) Dial(ctx context.Context) (*Conn, error) {
 	timeout := s.Timeout
@@ -51,7 +60,7 @@ func (s *Server) Dial(ctx context.Context) (*Conn, error) {
 	}
 	nc, err := dial(ctx, network, s.Address)
 	if err != nil {
-		return nil, fmt.Errorf("connect: %w", err)
+		return nil, &DialError{Address: s.Address, Err: err}
 	}
 	if s.TLS != nil {
 		config := s.TLS.Clone()

@@ -17,7 +17,8 @@ func ParseURL(text string) (s Server, err error) {
 		text = "redis://" + text
 	}
 	u, err := url.Parse(text)
-	if err != nil {
+	// An unescaped / ? or # in the password can move the rest of it behind the host.
+	if err != nil || strings.Contains(u.Path+u.RawQuery+u.Fragment, "@") {
 		// Do not wrap err, because it may contain part of the password.
 		return s, errors.New(
 			"invalid address: use redis://user:password@host:port, and escape special characters such as / as %2F")
