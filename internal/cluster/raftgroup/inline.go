@@ -36,6 +36,7 @@ func (l *Loop) Receive(from ring.NodeID, frame []byte) {
 		return
 	}
 	l.receive(Frame{from, frame})
+	l.publishRounds(l.host)
 	l.finishBorrowing()
 }
 

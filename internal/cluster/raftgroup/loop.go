@@ -81,6 +81,7 @@ func NewLoop(o Options) *Loop {
 	l.groupCommit.threshold = l.o.GroupCommitFrom
 
 	l.maxFrameBytes = l.o.InboxBytes
+	l.clock = l.o.Clock
 	l.wake = make(chan struct{}, 1)
 	l.done = make(chan struct{})
 	l.emptied.L = &l.mu
@@ -177,7 +178,7 @@ func (l *Loop) scheduleWakeUp() {
 	if len(l.unsynced) > 0 {
 		l.o.Schedule.Touch() // ticks detect a stalled disk
 	}
-	if at := l.host.WakeAt(); at != 0 && at != l.alarmAt {
+	if at := earliest(l.host.WakeAt(), l.gatherer.alarmAt(l.host.now)); at != 0 && at != l.alarmAt {
 		l.alarmAt = at
 		l.alarm.Reset(time.Duration(at-l.NowMs()) * time.Millisecond)
 	}
