@@ -77,6 +77,9 @@ func (l *messages) judge() {
 			if s.isOwed(m) && (s.leftAt == 0 || s.leftAt > m.ackedAt) {
 				minCount++
 			}
+		}
+		// A server counts a subscriber even if a later fault keeps the confirmation from arriving.
+		for _, s := range l.attempts {
 			if s.sharded == m.sharded && s.beganAt < m.ackedAt {
 				maxCount++
 			}

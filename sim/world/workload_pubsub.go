@@ -30,7 +30,8 @@ type messages struct {
 	publishers    []*user
 	sent          []*message // indexed by message number
 	subscriptions []*subscription
-	faultsBefore  int // number of faults injected before the workload started
+	attempts      []*subscription // also includes those that were never confirmed
+	faultsBefore  int             // number of faults injected before the workload started
 	stop          context.CancelFunc
 }
 
@@ -302,6 +303,7 @@ func (l *messages) listen(ctx, request context.Context, u *user, server *machine
 	if sendsScripts && c.do(request, "hello", "3").Outcome != history.OK {
 		return
 	}
+	l.attempts = append(l.attempts, s)
 	if c.do(request, command...).Got != array(command[0], command[1], "1") {
 		return
 	}
