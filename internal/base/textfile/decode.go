@@ -1,0 +1,22 @@
+package textfile
+
+import (
+	"io"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+)
+
+// NewReader returns a reader of the text in r.
+func NewReader(r io.Reader) io.Reader {
+	return transform.NewReader(r, decoder())
+}
+
+// Decode returns the text in data.
+func Decode(data []byte) []byte {
+	// The decoder cannot fail: it replaces invalid UTF-16 with U+FFFD, and copies everything else.
+	text, _, _ := transform.Bytes(decoder(), data)
+	return text
+}
+
+func decoder() transform.Transformer { return unicode.BOMOverride(transform.Nop) }
