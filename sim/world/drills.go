@@ -170,15 +170,23 @@ func (d drill) missedSplit() error {
 var blackHole = simnet.Path{Latency: normal.Latency, MTU: 1400}
 
 // blackHole drops the large packets that the leader sends. Another node must take over, and the old
-// leader must not be reelected immediately.
+// leader must not lead again during its pause.
 func (d drill) blackHole() error {
 	d.setLinksOf(d.leader, blackHole)
 	defer d.setLinksOf(d.leader, normal)
-	// 3 s for the leader to step down, plus a few elections
-	ctx, cancel := context.WithTimeout(d.ctx, 7*time.Second)
-	defer cancel()
-	_, err := d.db.Put(ctx, d.key, make([]byte, 2000))
-	return err
+	// The leader steps down after 3 s and then pauses for 10 s. The first write may take most of
+	// that time, because the simulated nodes tick in step, which makes split votes common.
+	end := time.Now().Add(12 * time.Second)
+	for timeout := time.Until(end); time.Now().Before(end); timeout = 2 * time.Second {
+		ctx, cancel := context.WithTimeout(d.ctx, timeout)
+		_, err := d.db.Put(ctx, d.key, make([]byte, 2000))
+		cancel()
+		if err != nil {
+			return err
+		}
+		time.Sleep(200 * time.Millisecond)
+	}
+	return nil
 }
 
 // setLinksOf sets the network paths from m to all other machines.
