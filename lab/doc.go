@@ -5,7 +5,7 @@
 //	// Call this at most once per process; see command runner.
 //	story, err := lab.Run(&lab.Order{Seed: 7, Nodes: 3, Scenario: &world.Scenario{…}}, world.Run)
 //	story.Steps[0].Text   // "Ana taps ♥. The app asks node 1, the leader."
-//	story.Verdict.Legal   // the result of package history, which checks what the clients saw
+//	story.Verdict.Legal   // the result of package lincheck, which checks what the clients saw
 //
 // The run executes VegaDB's real code, as described in package world. Package lab does not model
 // anything itself, so a story contains only the events of the run ([world.Event]) and the checker's

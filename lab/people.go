@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
@@ -105,7 +105,7 @@ func (t *narrator) onCall(p *person, op world.Call) {
 	if before.Times > 1 && !p.hidden && !continues(&before, &p.step) {
 		t.repeating--
 	}
-	t.recordCall(p, history.Op(op))
+	t.recordCall(p, lincheck.Op(op))
 	p.hidden = t.order.Only && op.Key != t.order.Key
 	p.waiting = true
 	p.began = t.now
@@ -140,11 +140,11 @@ func continues(before, next *world.Step) bool {
 }
 
 // opName returns the name that scenarios use for a kind of operation.
-func opName(k history.Kind) string {
+func opName(k lincheck.Kind) string {
 	switch k {
-	case history.Increment:
+	case lincheck.Increment:
 		return "incr"
-	case history.CompareAndPut:
+	case lincheck.CompareAndPut:
 		return "swap"
 	}
 	return string(k)
@@ -304,14 +304,14 @@ func (t *narrator) narrateWaiting() {
 
 // onReturn handles the end of an operation.
 func (t *narrator) onReturn(p *person, e world.Return) {
-	op := history.Op(e)
+	op := lincheck.Op(e)
 	p.waiting = false
 	p.ended = t.now
 	if p.hidden {
 		return
 	}
 	a := Answer{Who: p.name, Do: p.step.Do, Value: t.result(op), Ms: roundMs(t.now - p.began)}
-	if op.Outcome == history.OK {
+	if op.Outcome == lincheck.OK {
 		t.checkOutcome(p, op, &a)
 	} else {
 		a.Value = string(op.Outcome)

@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
@@ -15,18 +15,18 @@ import (
 // (result), the reply that a node sends (responseText), and the entry in a node's log (entryText).
 
 // result returns the label for the outcome of an operation that completed without an error. op is
-// the operation as recorded in the run's history. A read or an arbitrary command (history.Do) shows
+// the operation as recorded in the run's history. A read or an arbitrary command (lincheck.Do) shows
 // the value that it returned, an increment shows the new total, and other writes show "done".
-func (t *narrator) result(op history.Op) string {
+func (t *narrator) result(op lincheck.Op) string {
 	switch {
 	// For a compare-and-put, Found reports whether the comparison succeeded.
-	case op.Kind == history.CompareAndPut && !op.Found:
+	case op.Kind == lincheck.CompareAndPut && !op.Found:
 		return "refused"
-	case op.Kind == history.Get && op.Found, op.Kind == history.Do:
+	case op.Kind == lincheck.Get && op.Found, op.Kind == lincheck.Do:
 		return truncate(op.Got, valueRunes)
-	case op.Kind == history.Get:
+	case op.Kind == lincheck.Get:
 		return t.nothing()
-	case op.Kind == history.Increment:
+	case op.Kind == lincheck.Increment:
 		return strconv.FormatInt(op.Sum, 10)
 	}
 	return "done"

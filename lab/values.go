@@ -3,7 +3,7 @@ package lab
 import (
 	"slices"
 
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // values tracks what clients have written to one key during a simulated run, as display strings.
@@ -21,7 +21,7 @@ type values struct {
 
 // recordCall records that the client p has started op. It saves the current number of acknowledged
 // values in p, so that checkOutcome can tell which writes preceded a read.
-func (t *narrator) recordCall(p *person, op history.Op) {
+func (t *narrator) recordCall(p *person, op lincheck.Op) {
 	v := t.values[op.Key]
 	if v == nil {
 		// A run without a scripted scenario has a random workload, so it is not checked for foreign
@@ -31,9 +31,9 @@ func (t *narrator) recordCall(p *person, op history.Op) {
 	}
 	p.ackedAtStart = len(v.acknowledged)
 	switch op.Kind {
-	case history.Put, history.CompareAndPut:
+	case lincheck.Put, lincheck.CompareAndPut:
 		v.sent = append(v.sent, truncate(op.Value, valueRunes))
-	case history.Increment:
+	case lincheck.Increment:
 		v.computed = true
 	}
 }
@@ -41,10 +41,10 @@ func (t *narrator) recordCall(p *person, op history.Op) {
 // checkOutcome is called when op has succeeded, and a is the outcome that will be displayed. For a
 // write, it records the new value as acknowledged. For a read, it compares the result with the
 // recorded writes, and sets a.Old and a.Foreign.
-func (t *narrator) checkOutcome(p *person, op history.Op, a *Answer) {
+func (t *narrator) checkOutcome(p *person, op lincheck.Op, a *Answer) {
 	v := t.values[op.Key]
 	switch {
-	case op.Kind == history.Do && t.accounts != nil: // the operation spans several keys
+	case op.Kind == lincheck.Do && t.accounts != nil: // the operation spans several keys
 	case !p.writes():
 		// A value is stale if it had already been replaced when the read began.
 		// acknowledged[p.ackedAtStart-1] was the current value at that time, so the read may return
@@ -52,9 +52,9 @@ func (t *narrator) checkOutcome(p *person, op history.Op, a *Answer) {
 		a.Old = slices.Contains(v.acknowledged, a.Value) && !slices.Contains(v.acknowledged[p.ackedAtStart-1:], a.Value)
 		a.Foreign = op.Found && !v.computed && !slices.Contains(v.sent, a.Value)
 	case a.Value == "refused", a.Do == "lock": // a lock expires without a write
-	case op.Kind == history.Increment:
+	case op.Kind == lincheck.Increment:
 		v.acknowledged = append(v.acknowledged, a.Value)
-	case op.Kind == history.Delete:
+	case op.Kind == lincheck.Delete:
 		v.acknowledged = append(v.acknowledged, t.nothing())
 	default:
 		v.acknowledged = append(v.acknowledged, truncate(op.Value, valueRunes))

@@ -10,7 +10,7 @@ import (
 )
 
 // Verdict tells the reader whether a simulated cluster run was legal, which means that it violated
-// none of VegaDB's guarantees. It combines two checks. Package history checks the operations that
+// none of VegaDB's guarantees. It combines two checks. Package lincheck checks the operations that
 // the clients saw against their consistency levels, which yields Promise, Start and History. The
 // simulator checks invariants inside the nodes, which yields Broken.
 type Verdict struct {

@@ -23,12 +23,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/engine"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/node/copies/changes"
-	"github.com/prakashpandey/vegadb/internal/node/status"
+	"github.com/prakashpandey/vegadb/internal/node/reporting"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server"
-	"github.com/prakashpandey/vegadb/internal/server/admin"
+	"github.com/prakashpandey/vegadb/internal/server/adminport"
 	"github.com/prakashpandey/vegadb/internal/server/console"
 	"github.com/prakashpandey/vegadb/internal/server/dumpfile"
 	"github.com/prakashpandey/vegadb/internal/server/local"
@@ -230,8 +230,8 @@ func (n *Node) open() error {
 	}
 	if n.adminLn != nil {
 		n.console = n.newConsole()
-		n.serveAdmin(admin.Options{
-			State: n.State, Stats: facts, Metrics: admin.NodeMetrics(n), Console: n.console, Users: n.users.Users,
+		n.serveAdmin(adminport.Options{
+			State: n.State, Stats: facts, Metrics: adminport.NodeMetrics(n), Console: n.console, Users: n.users.Users,
 			Profiles: n.cfg.Profiles, ProcessMetrics: n.cfg.ProcessMetrics,
 		})
 	}
@@ -326,7 +326,7 @@ func (n *Node) load(ctx context.Context) {
 	n.logger.Debug("ready", "keys", n.node.Status().Stats().Node.Keys,
 		"took", time.Since(began).Round(time.Millisecond))
 	if !n.cfg.simulated() {
-		front := status.FrontEnd{Paused: n.server.Paused, BufferRejections: &n.server.BufferRejections}
+		front := reporting.FrontEnd{Paused: n.server.Paused, BufferRejections: &n.server.BufferRejections}
 		n.watchers.Go(func() { n.node.Status().WatchWrites(ctx, front, n.logger) })
 	}
 	// Requests that other nodes forward have already been authorized, so they do not have to wait
@@ -481,7 +481,7 @@ func (n *Node) Settings() *config.Server { return n.live.Current() }
 // complete.
 func (n *Node) Snapshot(ctx context.Context) error { return n.node.Snapshots().Write(ctx) }
 
-// ClusterStatus queries all nodes for their state. See status.Collector.ClusterStatus.
+// ClusterStatus queries all nodes for their state. See reporting.Collector.ClusterStatus.
 func (n *Node) ClusterStatus(ctx context.Context) *wire.ClusterStatus {
 	return n.node.Status().ClusterStatus(ctx)
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/version"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/server"
-	"github.com/prakashpandey/vegadb/internal/server/admin"
+	"github.com/prakashpandey/vegadb/internal/server/adminport"
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
 )
 
@@ -31,7 +31,7 @@ type ports struct {
 	certs   map[string]*certs.Certificates
 	tlsAddr string       // empty if there is no second client port
 	adminLn net.Listener // nil if there is no admin port
-	admin   *admin.HTTP
+	admin   *adminport.HTTP
 	server  *server.Server
 	proxy   *proxy.Cluster // nil on a standalone node
 
@@ -78,7 +78,7 @@ func (p *ports) bind() (err error) {
 	if c.AdminTLS {
 		adminTLS = p.certs[clientPort].ConfigForAnyClient()
 	}
-	p.admin = admin.Serve(p.adminLn, adminTLS, p.logger, stats.State{Joining: c.Join != ""})
+	p.admin = adminport.Serve(p.adminLn, adminTLS, p.logger, stats.State{Joining: c.Join != ""})
 	return nil
 }
 
@@ -125,7 +125,7 @@ func (p *ports) serveClients(o server.Options) error {
 
 // serveAdmin fills in the options that nodes and routers share, and starts serving all paths of the
 // admin port if there is one.
-func (p *ports) serveAdmin(o admin.Options) {
+func (p *ports) serveAdmin(o adminport.Options) {
 	if p.adminLn == nil {
 		return
 	}

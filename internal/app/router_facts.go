@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/version"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
-	"github.com/prakashpandey/vegadb/internal/server/admin"
+	"github.com/prakashpandey/vegadb/internal/server/adminport"
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
 )
 
@@ -79,7 +79,7 @@ func (r *Router) Facts() RouterFacts {
 }
 
 // report exports the router's statistics as Prometheus metrics.
-func (r *Router) report(s admin.Scrape) {
+func (r *Router) report(s adminport.Scrape) {
 	f := r.Facts()
 	s.Fields(f)
 	s.Gauge("build_info", "Always 1. The labels identify the running version.", 1,

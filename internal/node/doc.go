@@ -33,7 +33,7 @@
 //	split                 partition splits
 //	verifier              checking that the replicas of each partition hold the same data
 //	copies/...            backups, imports, serving the change log, and standby switchover
-//	admin, status         administrative requests; statistics and cluster status
+//	admin, reporting      administrative requests; statistics and cluster status
 //
 // open.go wires up the components that every node has, and cluster.go wires up the components that
 // communicate with other nodes. load.go defines the order of recovery, and the individual steps are

@@ -25,11 +25,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/node/replicas"
+	"github.com/prakashpandey/vegadb/internal/node/reporting"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
 	"github.com/prakashpandey/vegadb/internal/node/snapshots"
 	"github.com/prakashpandey/vegadb/internal/node/split"
 	"github.com/prakashpandey/vegadb/internal/node/standby"
-	"github.com/prakashpandey/vegadb/internal/node/status"
 	"github.com/prakashpandey/vegadb/internal/node/sweeper"
 	"github.com/prakashpandey/vegadb/internal/node/traffic"
 	"github.com/prakashpandey/vegadb/internal/node/transactions"
@@ -75,7 +75,7 @@ type Node struct {
 	sideloaded *sideload.Files
 	backups    *backups.Manager
 	changeLog  *changes.Log
-	status     status.Collector
+	status     reporting.Collector
 	admin      admin.Executor
 
 	// These components communicate with other nodes. They are nil if Options.Cluster is nil.
@@ -170,7 +170,7 @@ func (n *Node) Process() changelog.Process {
 }
 
 // Status returns the component that reports the status of the node and its cluster.
-func (n *Node) Status() *status.Collector { return &n.status }
+func (n *Node) Status() *reporting.Collector { return &n.status }
 
 // Starting reports whether the node has not yet passed its first readiness check.
 func (n *Node) Starting() bool { return n.status.Starting() }

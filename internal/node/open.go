@@ -23,9 +23,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/node/replicas"
+	"github.com/prakashpandey/vegadb/internal/node/reporting"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
 	"github.com/prakashpandey/vegadb/internal/node/snapshots"
-	"github.com/prakashpandey/vegadb/internal/node/status"
 	"github.com/prakashpandey/vegadb/internal/node/sweeper"
 	"github.com/prakashpandey/vegadb/internal/node/traffic"
 	"github.com/prakashpandey/vegadb/internal/node/transactions"
@@ -186,7 +186,7 @@ func (n *Node) createComponents(boot uint64) {
 		Clock: &n.now, Schedule: n.schedule, Budget: o.SweepBudget, Logger: n.logger,
 		EachRound: n.runPeriodicTasks,
 	})
-	n.status = status.Collector{
+	n.status = reporting.Collector{
 		Identity: stats.Node{
 			NodeID: n.nodeID.String(), ClusterID: n.clusterID.String(),
 			StartedAt: n.now.Start, Durability: n.set.Log.DurabilityName(),

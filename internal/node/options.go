@@ -19,7 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/admin"
 	"github.com/prakashpandey/vegadb/internal/node/copies/importer"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
-	"github.com/prakashpandey/vegadb/internal/node/status"
+	"github.com/prakashpandey/vegadb/internal/node/reporting"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -183,7 +183,7 @@ type ClusterOptions struct {
 // Archiver uploads the node's change log.
 type Archiver interface {
 	admin.Archive
-	status.Archive
+	reporting.Archive
 }
 
 // defaultQueueBytes is the default limit on the total size of entries that have been accepted but

@@ -4,7 +4,7 @@ import (
 	"sync"
 
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/command/catalog"
+	"github.com/prakashpandey/vegadb/internal/command/builtin"
 	"github.com/prakashpandey/vegadb/internal/types/bloom"
 	"github.com/prakashpandey/vegadb/internal/types/hash"
 	"github.com/prakashpandey/vegadb/internal/types/json"
@@ -40,7 +40,7 @@ var table = sync.OnceValue(NewTable)
 
 // NewTable builds a private copy of the table, for tests that need to modify its specs.
 func NewTable() *command.Table {
-	t, err := command.NewTable(all(), keys.Commands(), catalog.Commands())
+	t, err := command.NewTable(all(), keys.Commands(), builtin.Commands())
 	if err != nil {
 		panic(err) // a programming error that any test would catch
 	}

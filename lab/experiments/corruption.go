@@ -1,7 +1,7 @@
 package experiments
 
 import (
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 	"github.com/prakashpandey/vegadb/lab"
 	"github.com/prakashpandey/vegadb/sim/world"
 )
@@ -60,7 +60,7 @@ func corruption() *Experiment {
 					{AtMs: 20, Do: "put", Key: "list", Value: "eggs: 12"},
 					{AtMs: 100, Do: "put", Key: "weather", Value: "rain"},
 				},
-				{{AtMs: 1500, Do: "get", Key: "list", Node: "2", Level: []history.Level{history.Local, ""}[col]}},
+				{{AtMs: 1500, Do: "get", Key: "list", Node: "2", Level: []lincheck.Level{lincheck.Local, ""}[col]}},
 			}
 		},
 		// Each finding lists the value that Ben reads, whether the run is legal, a short label, the

@@ -1,7 +1,7 @@
 package experiments
 
 import (
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 	"github.com/prakashpandey/vegadb/lab"
 	"github.com/prakashpandey/vegadb/sim/world"
 )
@@ -53,13 +53,13 @@ func partition() *Experiment {
 			o.Scenario.Clients = [][]world.Step{
 				{{AtMs: 20, Do: "put", Key: "price", Value: "10"}, {AtMs: 2400, Do: "put", Key: "price", Value: "12"}},
 				{
-					{AtMs: 70, Do: "get", Key: "price", Level: history.Lease}, // acquires the lease
+					{AtMs: 70, Do: "get", Key: "price", Level: lincheck.Lease}, // acquires the lease
 					{
 						AtMs:  []int64{2500, 150}[col],
 						Do:    "get",
 						Key:   "price",
 						Node:  "1",
-						Level: []history.Level{history.Linearizable, history.Lease, history.Linearizable}[row],
+						Level: []lincheck.Level{lincheck.Linearizable, lincheck.Lease, lincheck.Linearizable}[row],
 					},
 				},
 			}

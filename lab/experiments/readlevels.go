@@ -1,7 +1,7 @@
 package experiments
 
 import (
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 	"github.com/prakashpandey/vegadb/lab"
 	"github.com/prakashpandey/vegadb/sim/world"
 )
@@ -57,11 +57,11 @@ func readLevels() *Experiment {
 			// correspond to the labels in Rows. AgeMs is the staleness limit, and applies only to
 			// the bounded level.
 			read := world.Step{AtMs: 400, Do: "get", Key: "status", Node: "2", AgeMs: 200,
-				Level: []history.Level{
-					history.Local, history.Bounded, history.Session, history.Lease, history.Linearizable,
+				Level: []lincheck.Level{
+					lincheck.Local, lincheck.Bounded, lincheck.Session, lincheck.Lease, lincheck.Linearizable,
 				}[row]}
-			if read.Level == history.Lease {
-				early.Level = history.Lease // The leader renews its lease only while the lease is in use.
+			if read.Level == lincheck.Lease {
+				early.Level = lincheck.Lease // The leader renews its lease only while the lease is in use.
 			}
 			// The first client is Ana, and the second is Ben. In column 1, Ana performs the read
 			// herself.

@@ -19,7 +19,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/internal/testkit/testports"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
 	"github.com/prakashpandey/vegadb/learn/04-client/client"
 	"github.com/prakashpandey/vegadb/learn/08-routing/router"
@@ -84,7 +84,7 @@ func KillNodes(t *testing.T) {
 	stopLoad()
 	lost, report := c.check()
 	t.Log(report)
-	if len(lost) > 0 || report.Verdict != history.Legal {
+	if len(lost) > 0 || report.Verdict != lincheck.Legal {
 		t.Errorf("lost keys = %v, linearizability verdict = %s; want no lost keys and a legal history",
 			lost, report.Verdict)
 	}
@@ -99,7 +99,7 @@ func EraseDisks(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.start(0, 1, 2)
-	if lost, report := c.check(); len(lost) != len(c.acknowledged) || report.Verdict != history.Illegal {
+	if lost, report := c.check(); len(lost) != len(c.acknowledged) || report.Verdict != lincheck.Illegal {
 		t.Errorf("%d of %d keys were reported lost, want all of them and an illegal history; checker report: %v",
 			len(lost), len(c.acknowledged), report)
 	}
@@ -113,7 +113,7 @@ type testCluster struct {
 	layout    *cluster.Layout
 	processes [3]*exec.Cmd
 	exited    [3]chan struct{} // closed when the process has exited
-	recorder  *history.Recorder
+	recorder  *lincheck.Recorder
 	successes atomic.Int64 // the number of workload operations that were executed
 
 	keys int // how many keys newKey has tried
@@ -124,7 +124,7 @@ type testCluster struct {
 
 // startCluster starts a cluster and waits until every partition has acknowledged some writes.
 func startCluster(t *testing.T) *testCluster {
-	c := &testCluster{t: t, dir: t.TempDir(), recorder: history.NewRecorder(history.Monotonic())}
+	c := &testCluster{t: t, dir: t.TempDir(), recorder: lincheck.NewRecorder(lincheck.Monotonic())}
 	// Each node needs two consecutive ports, one for clients and one for its peers.
 	first := testports.Take(t, 6)
 	for i := range 3 {
@@ -211,14 +211,14 @@ func (c *testCluster) newRouter() protocol.Store {
 
 // startLoad starts clients that concurrently get, put and delete the same few keys.
 func (c *testCluster) startLoad() (stop func()) {
-	workload := history.Workload{
+	workload := lincheck.Workload{
 		Seed: suite.Seed(c.t), Clients: 6, Keys: 4, OpsPerKey: 100, Pause: 5 * time.Millisecond,
-		Mix: history.Mix{Get: 5, Put: 4, Delete: 1},
+		Mix: lincheck.Mix{Get: 5, Put: 4, Delete: 1},
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() {
-		workload.Run(ctx, c.recorder, func(int) history.Store { return historyStore{c.newRouter(), &c.successes} })
+		workload.Run(ctx, c.recorder, func(int) lincheck.Store { return historyStore{c.newRouter(), &c.successes} })
 	})
 	stop = func() {
 		cancel()
@@ -242,7 +242,7 @@ func (c *testCluster) newKey(partition int) string {
 func (c *testCluster) writeOnce(store protocol.Store, partition int) bool {
 	key := c.newKey(partition)
 	// Client 100 is distinct from the six clients of startLoad.
-	call := c.recorder.Begin(history.Op{Client: 100, Kind: history.Put, Key: key, Value: key})
+	call := c.recorder.Begin(lincheck.Op{Client: 100, Kind: lincheck.Put, Key: key, Value: key})
 	reply := store.Do(protocol.Request{Op: protocol.Put, Key: key, Value: key})
 	call.End(toHistoryReply(reply))
 	if reply.Status == protocol.Invalid {
@@ -287,11 +287,11 @@ func (c *testCluster) leaderOf(partition int) (node int) {
 
 // check reads all keys. It returns the acknowledged keys that are missing, and the linearizability
 // checker's report.
-func (c *testCluster) check() (lost []string, report history.Report) {
+func (c *testCluster) check() (lost []string, report lincheck.Report) {
 	r := c.newRouter()
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
-	if unread := history.ReadAll(ctx, c.recorder, historyStore{r, &c.successes}); unread > 0 {
+	if unread := lincheck.ReadAll(ctx, c.recorder, historyStore{r, &c.successes}); unread > 0 {
 		c.t.Fatalf("%d keys could not be read", unread)
 	}
 	for _, key := range c.acknowledged {
@@ -304,19 +304,19 @@ func (c *testCluster) check() (lost []string, report history.Report) {
 			lost = append(lost, key)
 		}
 	}
-	return lost, history.Check(c.recorder.History(), history.Options{MinimizeTime: time.Second})
+	return lost, lincheck.Check(c.recorder.History(), lincheck.Options{MinimizeTime: time.Second})
 }
 
-// historyStore adapts a protocol.Store to the history.Store interface, and counts successful
+// historyStore adapts a protocol.Store to the lincheck.Store interface, and counts successful
 // operations.
 type historyStore struct {
 	store     protocol.Store
 	successes *atomic.Int64
 }
 
-func (c historyStore) Do(_ context.Context, op history.Op) history.Reply {
-	ops := map[history.Kind]protocol.Op{
-		history.Get: protocol.Get, history.Put: protocol.Put, history.Delete: protocol.Delete,
+func (c historyStore) Do(_ context.Context, op lincheck.Op) lincheck.Reply {
+	ops := map[lincheck.Kind]protocol.Op{
+		lincheck.Get: protocol.Get, lincheck.Put: protocol.Put, lincheck.Delete: protocol.Delete,
 	}
 	reply := c.store.Do(protocol.Request{Op: ops[op.Kind], Key: op.Key, Value: op.Value})
 	if reply.Executed() {
@@ -327,12 +327,12 @@ func (c historyStore) Do(_ context.Context, op history.Op) history.Reply {
 
 // toHistoryReply converts a reply for the linearizability checker. It reports a rejected request as
 // Failed, so the checker verifies that such a write never takes effect.
-func toHistoryReply(reply protocol.Reply) history.Reply {
+func toHistoryReply(reply protocol.Reply) lincheck.Reply {
 	switch {
 	case reply.Executed():
-		return history.Reply{Outcome: history.OK, Found: reply.Status == protocol.OK, Got: reply.Value}
+		return lincheck.Reply{Outcome: lincheck.OK, Found: reply.Status == protocol.OK, Got: reply.Value}
 	case reply.Status == protocol.Unknown:
-		return history.Reply{Outcome: history.Unknown, Error: reply.Value}
+		return lincheck.Reply{Outcome: lincheck.Unknown, Error: reply.Value}
 	}
-	return history.Reply{Outcome: history.Failed, Error: reply.Value}
+	return lincheck.Reply{Outcome: lincheck.Failed, Error: reply.Value}
 }

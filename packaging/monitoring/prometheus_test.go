@@ -19,7 +19,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/internal/server/admin/process"
+	"github.com/prakashpandey/vegadb/internal/server/adminport/process"
 )
 
 // emptyWhenHealthy lists the panels that are expected to show no data for a healthy cluster.

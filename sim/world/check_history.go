@@ -5,7 +5,7 @@ package world
 import (
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // boundedSlack is the tolerance on the maximum age of a bounded read, which is a read that accepts
@@ -28,7 +28,7 @@ func (w *World) checkHistory() {
 		r.Figures.Operations.add(string(h[i].Kind), 1)
 		r.Figures.Outcomes.add(string(h[i].Outcome), 1)
 	}
-	r.History = history.Check(h, history.Options{Slack: boundedSlack})
+	r.History = lincheck.Check(h, lincheck.Options{Slack: boundedSlack})
 	for _, name := range featureNames() {
 		if w.cfg.uses(name) {
 			r.Figures.Features.add(name, 1)

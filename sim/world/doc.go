@@ -71,7 +71,7 @@
 //     (replica_checker.go).
 //  2. For each key, writes, linearizable reads and lease reads are linearizable. Other reads are as
 //     fresh as their consistency level guarantees. No acknowledged write is lost, and a retried
-//     write takes effect once (package history, neighbors.go).
+//     write takes effect once (package lincheck, neighbors.go).
 //  3. No node panics. A node exits only after a disk error, and fails to start only if its disk is
 //     full or a file that it needs is corrupt.
 //  4. The majorities of two consecutive configurations overlap, a replica is a learner before it

@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 	"github.com/prakashpandey/vegadb/internal/types"
 	"github.com/prakashpandey/vegadb/sim/seeded"
 )
@@ -142,7 +142,7 @@ func (o *observer) all() []Event {
 		}
 		place := FirstClient + op.Client
 		o.events = append(o.events, Event{time.Duration(op.Call), place, Call(op)})
-		if op.Return != history.Open {
+		if op.Return != lincheck.Open {
 			o.events = append(o.events, Event{time.Duration(op.Return), place, Return(op)})
 		}
 	}

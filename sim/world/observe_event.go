@@ -5,7 +5,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // FirstClient is the value of Event.Place for the first client. Nodes are numbered from 1.
@@ -134,8 +134,8 @@ type (
 // These events concern clients.
 type (
 	// Call marks the start of an operation, and Return marks its completion, after any retries.
-	Call   history.Op
-	Return history.Op
+	Call   lincheck.Op
+	Return lincheck.Op
 	// Timeout reports that a scenario's client did not receive a response within [ClientTimeout].
 	// The value is the node that failed to respond.
 	Timeout int

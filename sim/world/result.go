@@ -5,14 +5,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // Result describes the outcome of a run.
 type Result struct {
 	Config  Config
 	Broken  []string // violated guarantees; empty if there are none
-	History history.Report
+	History lincheck.Report
 	Hash    uint64 // hash of all node logs and everything that the clients observed
 	Figures Figures
 	Events  []Event // see Config.Observe
@@ -22,7 +22,7 @@ type Result struct {
 
 // Failed reports whether any guarantee was violated. A run also fails if its history could not be
 // checked completely.
-func (r *Result) Failed() bool { return len(r.Broken) > 0 || r.History.Verdict != history.Legal }
+func (r *Result) Failed() bool { return len(r.Broken) > 0 || r.History.Verdict != lincheck.Legal }
 
 // String returns a one-line summary of a successful run, or a detailed report of a failed run that
 // includes the end of the logs.
@@ -40,7 +40,7 @@ func (r *Result) String() string {
 	for _, broken := range r.Broken {
 		report = append(report, "BROKEN "+broken)
 	}
-	if r.History.Verdict != history.Legal {
+	if r.History.Verdict != lincheck.Legal {
 		report = append(report, fmt.Sprintf("BROKEN the history is %v\n%s", r.History.Verdict, r.History.String()))
 	}
 	return fmt.Sprintf("%s\nfaults: %s; features: %s\n", strings.Join(report, "\n"), c.Faults, c.Features)

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // revocationTime is the time after an acknowledged ACL change by which a revoked permission must
@@ -33,8 +33,8 @@ var revocations = []struct {
 
 // usersStored reports whether reply confirms that an ACL change was stored, even if not all servers
 // have confirmed it yet.
-func usersStored(reply history.Reply) bool {
-	return reply.Outcome == history.OK || strings.Contains(reply.Error, wire.UnconfirmedUsersText)
+func usersStored(reply lincheck.Reply) bool {
+	return reply.Outcome == lincheck.OK || strings.Contains(reply.Error, wire.UnconfirmedUsersText)
 }
 
 // revocation revokes a user's permissions while a node has one or two persistent faults. Starting
@@ -87,7 +87,7 @@ func (d drill) revocation() error {
 	time.Sleep(d.long())
 	heal()
 	attempts.Wait()
-	if reply := admin.do(d.ctx, "exists", "stolen{a}", "stolen{b}"); reply.Outcome == history.OK && reply.Got != "0" {
+	if reply := admin.do(d.ctx, "exists", "stolen{a}", "stolen{b}"); reply.Outcome == lincheck.OK && reply.Got != "0" {
 		return fmt.Errorf("a write through node %d took effect after %q", faulty.number, change.command)
 	}
 	return d.retryCommand(admin, "acl deluser thief")
@@ -139,5 +139,5 @@ func (d drill) trySteal(u *user) bool {
 		{"mset", "stolen{a}", "", "stolen{b}", ""},
 	})...)
 	// A definite error reply, such as NOPERM, has the outcome OK and a text that starts with "!".
-	return reply.Outcome == history.OK && !strings.HasPrefix(reply.Got, "!")
+	return reply.Outcome == lincheck.OK && !strings.HasPrefix(reply.Got, "!")
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // A Scenario is a script of timed operations and faults that replaces the random ones. The seed
@@ -51,12 +51,12 @@ func (sc *Scenario) Partitions() int { return 1 + len(sc.Accounts) }
 // A Step is one client operation. It starts at AtMs, or when the client's previous operation
 // completes if that is later.
 type Step struct {
-	AtMs  int64         `json:"at"`
-	Do    string        `json:"do"` // one of Operations
-	Key   string        `json:"key"`
-	Value string        `json:"value,omitempty"`
-	Level history.Level `json:"level,omitempty"` // consistency level of a get
-	AgeMs int64         `json:"age,omitempty"`   // maximum age for a bounded get; defaults to 1 s
+	AtMs  int64          `json:"at"`
+	Do    string         `json:"do"` // one of Operations
+	Key   string         `json:"key"`
+	Value string         `json:"value,omitempty"`
+	Level lincheck.Level `json:"level,omitempty"` // consistency level of a get
+	AgeMs int64          `json:"age,omitempty"`   // maximum age for a bounded get; defaults to 1 s
 
 	// Node is the node that the first attempt is sent to: a number, "leader" or "follower". If it
 	// is empty, the client chooses.

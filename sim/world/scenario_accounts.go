@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // This file supports scenarios (scripted runs) with two bank accounts, which demonstrate
@@ -77,7 +77,7 @@ redis.call('DECRBY', KEYS[1], ARGV[1])
 redis.call('INCRBY', KEYS[2], ARGV[1])`
 
 // useAccounts executes a "transfer" or "balances" step.
-func (p *scenarioClient) useAccounts(ctx context.Context) history.Reply {
+func (p *scenarioClient) useAccounts(ctx context.Context) lincheck.Reply {
 	first := p.s.Accounts[0].Key
 	second := p.s.Accounts[1].Key
 	if p.step.Do == "transfer" {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // A scenarioClient executes the steps of one client in a scenario, which is a simulated run that
@@ -75,35 +75,35 @@ func (p *scenarioClient) run() {
 		if st.Do == "lock" && !op.Found {
 			return
 		}
-		if op.Outcome == history.OK {
+		if op.Outcome == lincheck.OK {
 			p.versions[op.Key] = op.Version
 		}
 	}
 }
 
 // operation converts the current step to an operation of the history checker.
-func (p *scenarioClient) operation() history.Op {
+func (p *scenarioClient) operation() lincheck.Op {
 	st := &p.step
-	op := history.Op{Client: p.index, Key: st.Key}
+	op := lincheck.Op{Client: p.index, Key: st.Key}
 	switch st.Do {
 	case "get":
-		op.Kind = history.Get
+		op.Kind = lincheck.Get
 		op.Level = st.Level
-		if st.Level == history.Bounded {
+		if st.Level == lincheck.Bounded {
 			op.MaxAge = milliseconds(cmp.Or(st.AgeMs, 1000))
 		}
 	case "put":
-		op.Kind = history.Put
+		op.Kind = lincheck.Put
 		op.Value = st.Value
 	case "delete":
-		op.Kind = history.Delete
+		op.Kind = lincheck.Delete
 	case "incr":
-		op.Kind = history.Increment
+		op.Kind = lincheck.Increment
 		op.Delta = 1
 	case "transfer", "balances":
-		op.Kind = history.Do
+		op.Kind = lincheck.Do
 	case "swap", "lock":
-		op.Kind = history.CompareAndPut
+		op.Kind = lincheck.CompareAndPut
 		op.Value = st.Value
 		op.Expect = p.versions[st.Key]
 	}
@@ -112,7 +112,7 @@ func (p *scenarioClient) operation() history.Op {
 
 // execute runs the current step. It records operations on ordinary keys in the history, so that
 // they are checked for consistency.
-func (p *scenarioClient) execute(op history.Op) history.Reply {
+func (p *scenarioClient) execute(op lincheck.Op) lincheck.Reply {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	p.cancelStep = cancel
@@ -122,7 +122,7 @@ func (p *scenarioClient) execute(op history.Op) history.Reply {
 		return p.useAccounts(ctx)
 	case p.step.Do == "lock":
 		return p.lock(ctx)
-	case p.s.isLock(op.Key): // not recorded, because package history does not model expiry
+	case p.s.isLock(op.Key): // not recorded, because package lincheck does not model expiry
 		return store.Do(ctx, op)
 	}
 	call := p.s.w.rec.Begin(op)
@@ -137,13 +137,13 @@ func (s *scenarioRun) isLock(key string) bool {
 	})
 }
 
-func (p *scenarioClient) lock(ctx context.Context) history.Reply {
+func (p *scenarioClient) lock(ctx context.Context) lincheck.Reply {
 	version, err := p.client.Put(ctx, p.step.Key, []byte(p.step.Value),
 		client.IfAbsent(), client.WithTTL(milliseconds(cmp.Or(p.step.TTLMs, 1000))))
 	if err != nil && !errors.Is(err, client.ErrAlreadyExists) {
-		return history.Reply{Outcome: history.Unknown}
+		return lincheck.Reply{Outcome: lincheck.Unknown}
 	}
-	return history.Reply{Outcome: history.OK, Found: err == nil, Version: version}
+	return lincheck.Reply{Outcome: lincheck.OK, Found: err == nil, Version: version}
 }
 
 // requestSent is called whenever the client sends an attempt. If no reply arrives within

@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // A worker is a simulated application that runs on its own machine and uses package client.
@@ -19,7 +19,7 @@ type worker struct {
 	number  int
 	network *simnet.Process
 	client  *client.Client
-	store   history.Store
+	store   lincheck.Store
 }
 
 func (c *worker) address() string { return fmt.Sprintf("10.0.1.%d", c.number) }
@@ -64,7 +64,7 @@ func (w *World) awaitWritable() bool {
 
 // work runs the basic workload of registers and counters until ctx is done.
 func (w *World) work(ctx context.Context) {
-	history.Workload{
+	lincheck.Workload{
 		Seed:     w.cfg.Seed,
 		Clients:  len(w.clients),
 		Keys:     w.cfg.Keys,
@@ -73,17 +73,17 @@ func (w *World) work(ctx context.Context) {
 		Timeout:  30 * time.Second,
 		// Vary the value size with the seed, from 0 to 2,800 bytes.
 		ValueSize: 400 * int(w.cfg.Seed%8),
-		Levels: []history.Level{
-			history.Linearizable, history.Linearizable, history.Lease, history.Session, history.Bounded, history.Local,
+		Levels: []lincheck.Level{
+			lincheck.Linearizable, lincheck.Linearizable, lincheck.Lease, lincheck.Session, lincheck.Bounded, lincheck.Local,
 		},
-	}.Run(ctx, w.rec, func(i int) history.Store { return w.clients[i].store })
+	}.Run(ctx, w.rec, func(i int) lincheck.Store { return w.clients[i].store })
 }
 
 // readAll reads every key one last time, so that the history reveals any lost writes.
 func (w *World) readAll() {
 	ctx, cancel := w.liveness()
 	defer cancel()
-	if unread := history.ReadAll(ctx, w.rec, w.clients[0].store); unread > 0 {
+	if unread := lincheck.ReadAll(ctx, w.rec, w.clients[0].store); unread > 0 {
 		w.fail("%d keys could not be read", unread)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // databases is a workload for commands that affect all keys in a database. An MSET writes the same
@@ -19,7 +19,7 @@ import (
 // databases that no other workload touches.
 type databases struct {
 	w   *World
-	rec *history.Recorder
+	rec *lincheck.Recorder
 	// unknown counts the writes whose outcome is unknown. Each of them may take effect at any later
 	// time, which multiplies the orders that the checker must try, so once the count reaches
 	// maxDatabaseUnknown, the users only read.
@@ -34,7 +34,7 @@ const (
 )
 
 func (l *databases) run(ctx context.Context) {
-	l.rec = history.NewRecorder(l.w.rec.Now)
+	l.rec = lincheck.NewRecorder(l.w.rec.Now)
 	// Low and high databases are stored in different ways, so try every combination.
 	l.own = []string{"5", "261"}[l.w.cfg.Seed%2]
 	l.spare = []string{"6", strconv.Itoa(databaseCount - 1)}[l.w.cfg.Seed/2%2]
@@ -50,20 +50,20 @@ func (l *databases) write(ctx context.Context, u *user) {
 	switch n := u.rng.IntN(8); {
 	case l.unknown >= maxDatabaseUnknown:
 	case n == 0:
-		l.send(ctx, u, history.Do, "flushdb", "flushdb")
+		l.send(ctx, u, lincheck.Do, "flushdb", "flushdb")
 	case n == 1:
-		l.send(ctx, u, history.Do, "swapdb", "swapdb", l.own, l.spare)
+		l.send(ctx, u, lincheck.Do, "swapdb", "swapdb", l.own, l.spare)
 	case n == 2: // detects a key that is created between KEYS and the commit
-		l.send(ctx, u, history.Do, "clear", "eval", clearScript, "0")
+		l.send(ctx, u, lincheck.Do, "clear", "eval", clearScript, "0")
 	case n == 3:
-		l.send(ctx, u, history.Do, "extra", "set", "extra", "x")
+		l.send(ctx, u, lincheck.Do, "extra", "set", "extra", "x")
 	case n < 6:
 		value := u.value()
 		args := []string{"mset"}
 		for key := range strings.FieldsSeq(databaseKeys) {
 			args = append(args, key, value)
 		}
-		l.send(ctx, u, history.Do, "mset "+value, args...)
+		l.send(ctx, u, lincheck.Do, "mset "+value, args...)
 	}
 }
 
@@ -73,30 +73,30 @@ local keys = redis.call('KEYS', '*')
 for _, key in ipairs(keys) do redis.call('DEL', key) end
 return #keys`
 
-func (l *databases) read(ctx context.Context, u *user) history.Reply {
+func (l *databases) read(ctx context.Context, u *user) lincheck.Reply {
 	switch u.rng.IntN(3) {
 	case 0:
-		return l.send(ctx, u, history.Get, "count", "eval", "return redis.call('DBSIZE')", "0")
+		return l.send(ctx, u, lincheck.Get, "count", "eval", "return redis.call('DBSIZE')", "0")
 	case 1:
 		// Outside a script, KEYS is not atomic across partitions, so use a pattern that matches
 		// only one key.
 		key := pick(u.rng, strings.Fields(databaseKeys))
-		return l.send(ctx, u, history.Get, "keys "+key, "keys", key+"*")
+		return l.send(ctx, u, lincheck.Get, "keys "+key, "keys", key+"*")
 	}
-	return l.send(ctx, u, history.Get, "mget", append([]string{"mget"}, strings.Fields(databaseKeys)...)...)
+	return l.send(ctx, u, lincheck.Get, "mget", append([]string{"mget"}, strings.Fields(databaseKeys)...)...)
 }
 
 // send executes the Redis command args in the workload's database. It records the command in the
-// history under the description request, which databasesModel interprets. kind is history.Get for a
-// read and history.Do for a write.
+// history under the description request, which databasesModel interprets. kind is lincheck.Get for a
+// read and lincheck.Do for a write.
 func (l *databases) send(
-	ctx context.Context, u *user, kind history.Kind, request string, args ...string,
-) history.Reply {
-	if reply := u.redis.do(ctx, "select", l.own); reply.Outcome != history.OK {
+	ctx context.Context, u *user, kind lincheck.Kind, request string, args ...string,
+) lincheck.Reply {
+	if reply := u.redis.do(ctx, "select", l.own); reply.Outcome != lincheck.OK {
 		return reply
 	}
 	v := visit{u, &object{key: "database " + l.own, rec: l.rec}, ctx}
-	reply := v.record(kind, request, func() history.Reply { return u.redis.do(ctx, args...) })
+	reply := v.record(kind, request, func() lincheck.Reply { return u.redis.do(ctx, args...) })
 	l.unknown += v.unknown
 	l.w.countEvent("databases: " + string(reply.Outcome))
 	return reply

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // idleWorkers is a workload in which queue workers wait on empty lists, one list per worker. It
@@ -67,13 +67,13 @@ func (l *idleWorkers) work(ctx context.Context, u *idleWorker, wait time.Duratio
 		time.Sleep(u.upTo(time.Second))
 		key := fmt.Sprint("idle-", time.Since(l.w.began).Milliseconds(), "-", u.value())
 		reply := u.blockingPop(key, beat)
-		for reply.Error == errNoElement || (u.redis == nil && reply.Outcome == history.Failed) {
+		for reply.Error == errNoElement || (u.redis == nil && reply.Outcome == lincheck.Failed) {
 			u.key = key
 			time.Sleep(time.Millisecond) // a closed Go client fails immediately
 			l.w.throttle(ctx)
 			reply = u.blockingPop(key, wait)
 		}
-		u.served = reply.Outcome == history.OK
+		u.served = reply.Outcome == lincheck.OK
 		// If the connection broke, the server may not know that the worker has left.
 		hasLeft := u.redis == nil || u.redis.conn != nil || strings.HasSuffix(reply.Error, "EOF")
 		wasIdle := u.key != ""
@@ -144,7 +144,7 @@ func (d drill) idleWorkers() error {
 	defer stop()
 	workers.run(working)
 	time.Sleep(2 * time.Second)
-	received := make(chan history.Reply, 1)
+	received := make(chan lincheck.Reply, 1)
 	go func() { received <- d.clientOf(healthy, "consumer").blockingPop(queue, time.Minute) }()
 	time.Sleep(upTo(d.faultRand, time.Second))
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // lanes is a workload in which two connections pipeline scripts. The server runs each script as a
@@ -63,13 +63,13 @@ func (v visit) sendScripts(connection int) {
 		return
 	}
 	deadline, _ := v.ctx.Deadline()
-	var calls []history.Call
+	var calls []lincheck.Call
 	for range laneBurst {
 		name := pick(v.rng, []string{"swap", "claim", "claim", "take", "take", "peek"})
 		key := v.laneKey()
 		value := v.value()
 		request := fmt.Sprintf("%s %s %s %d", name, key, value, connection)
-		calls = append(calls, v.rec.Begin(history.Op{Client: v.number, Kind: history.Do, Key: v.key, Value: request}))
+		calls = append(calls, v.rec.Begin(lincheck.Op{Client: v.number, Kind: lincheck.Do, Key: v.key, Value: request}))
 		v.redis.write(deadline, "eval", laneScripts[name], "1", key, value)
 		time.Sleep(v.upTo(laneGap))
 	}
@@ -78,7 +78,7 @@ func (v visit) sendScripts(connection int) {
 		reply := v.redis.receive(deadline)
 		call.End(reply)
 		moved = moved || strings.HasPrefix(reply.Error, "!MOVED")
-		if reply.Outcome == history.Unknown {
+		if reply.Outcome == lincheck.Unknown {
 			v.unknown++
 		}
 	}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
@@ -89,10 +89,10 @@ func (l *ledger) increment(ctx context.Context, _ *user) {
 	outcome := replyOf("", err).Outcome
 	l.w.countEvent("batches: " + string(outcome))
 	switch outcome {
-	case history.OK:
+	case lincheck.OK:
 		l.checkCounter("a batch", p, r[0].Int, p.lowerBound()+1)
 		p.acked = append(p.acked, r[0])
-	case history.Failed:
+	case lincheck.Failed:
 		p.sent--
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // logins is a workload that changes a user while nodes restart, and checks that a starting node
@@ -56,7 +56,7 @@ func (l *logins) change(ctx context.Context) error {
 	switch {
 	case usersStored(reply):
 		l.applied = append(l.applied, l.lastSent)
-	case reply.Outcome == history.Unknown:
+	case reply.Outcome == lincheck.Unknown:
 		l.unknown = true
 	}
 	return errorOf(reply)

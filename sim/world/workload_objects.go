@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // objects is a generic workload in which three users operate on a shared object, such as a queue.
@@ -16,16 +16,16 @@ import (
 type objects struct {
 	w       *World
 	name    string
-	model   history.Object
-	step    func(visit)               // executes a random request
-	readAll func(visit) history.Reply // reads the entire object
+	model   lincheck.Object
+	step    func(visit)                // executes a random request
+	readAll func(visit) lincheck.Reply // reads the entire object
 	all     []*object
 }
 
 // An object is a single key, or several keys with the same hash tag, together with its history.
 type object struct {
 	key     string
-	rec     *history.Recorder
+	rec     *lincheck.Recorder
 	unknown int      // number of writes with an unknown outcome
 	taken   []string // for streams, IDs that were delivered but not yet acknowledged
 	grouped bool     // for streams, whether the consumer group exists
@@ -40,7 +40,7 @@ const (
 )
 
 func newObjects(
-	w *World, name string, model history.Object, step func(visit), readAll func(visit) history.Reply,
+	w *World, name string, model lincheck.Object, step func(visit), readAll func(visit) lincheck.Reply,
 ) *objects {
 	return &objects{w: w, name: name, model: model, step: step, readAll: readAll}
 }
@@ -49,7 +49,7 @@ func newObjects(
 func (l *objects) current() *object {
 	if n := len(l.all); n == 0 || l.all[n-1].rec.Len() >= objectRequests || l.all[n-1].unknown >= objectUnknown {
 		key := fmt.Sprintf("{%s-%d-%d}", l.name, l.w.cfg.Seed%100, n) // the slot varies with the seed
-		l.all = append(l.all, &object{key: key, rec: history.NewRecorder(l.w.rec.Now)})
+		l.all = append(l.all, &object{key: key, rec: lincheck.NewRecorder(l.w.rec.Now)})
 	}
 	return l.all[len(l.all)-1]
 }
@@ -89,14 +89,14 @@ type visit struct {
 
 // record calls do, and adds the call and its reply to the object's history. The request string
 // describes the call to the model.
-func (v visit) record(kind history.Kind, request string, do func() history.Reply) history.Reply {
-	call := v.rec.Begin(history.Op{Client: v.number, Kind: kind, Key: v.key, Value: request})
+func (v visit) record(kind lincheck.Kind, request string, do func() lincheck.Reply) lincheck.Reply {
+	call := v.rec.Begin(lincheck.Op{Client: v.number, Kind: kind, Key: v.key, Value: request})
 	reply := do()
 	reply.Got = strings.ReplaceAll(reply.Got, largeFiller, largeMark)
 	call.End(reply)
 	v.w.log.Debug("REQUEST", "client", v.number, "key", v.key, "request", request,
 		"outcome", reply.Outcome, "reply", reply.Got+reply.Error)
-	if reply.Outcome == history.Unknown && kind.Writes() {
+	if reply.Outcome == lincheck.Unknown && kind.Writes() {
 		v.unknown++
 	}
 	return reply
@@ -104,18 +104,18 @@ func (v visit) record(kind history.Kind, request string, do func() history.Reply
 
 // read and write execute a Redis command and record it in the history. In the command, @ is
 // replaced by the object's key, as in "lpop @".
-func (v visit) read(format string, args ...any) history.Reply {
-	return v.command(history.Get, fmt.Sprintf(format, args...))
+func (v visit) read(format string, args ...any) lincheck.Reply {
+	return v.command(lincheck.Get, fmt.Sprintf(format, args...))
 }
 
-func (v visit) write(format string, args ...any) history.Reply {
-	return v.command(history.Do, fmt.Sprintf(format, args...))
+func (v visit) write(format string, args ...any) lincheck.Reply {
+	return v.command(lincheck.Do, fmt.Sprintf(format, args...))
 }
 
-func (v visit) command(kind history.Kind, text string) history.Reply {
+func (v visit) command(kind lincheck.Kind, text string) lincheck.Reply {
 	text = strings.ReplaceAll(text, "@", v.key)
 	args := strings.Fields(strings.ReplaceAll(text, largeMark, largeFiller))
-	return v.record(kind, text, func() history.Reply { return v.send(v.ctx, v.key, !kind.Writes(), args...) })
+	return v.record(kind, text, func() lincheck.Reply { return v.send(v.ctx, v.key, !kind.Writes(), args...) })
 }
 
 // largeMark is a placeholder for largeFiller in recorded requests, replies and model states, which
@@ -128,8 +128,8 @@ var largeFiller = strings.Repeat("_", 5000)
 
 // checkObject fails the run if the history h is not linearizable with respect to model, or if
 // the search gives up before it can tell.
-func (w *World) checkObject(workload string, h history.History, model history.Object) {
-	if verdict, problem := history.CheckObject(h, model, history.Options{Steps: objectSteps}); verdict != history.Legal {
+func (w *World) checkObject(workload string, h lincheck.History, model lincheck.Object) {
+	if verdict, problem := lincheck.CheckObject(h, model, lincheck.Options{Steps: objectSteps}); verdict != lincheck.Legal {
 		w.fail("a history of the %s workload is %v: %v", workload, verdict, problem)
 	}
 }

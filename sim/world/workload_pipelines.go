@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // pipelines is a workload that checks the ordering of pipelined requests. Several connections to
@@ -41,7 +41,7 @@ type pushedList struct {
 type push struct {
 	sentAt time.Time
 	group  int // the pushes in a group are sent in a single socket write
-	reply  history.Reply
+	reply  lincheck.Reply
 	// marker is the key of the SET that follows the push. It is empty if the push is not followed
 	// by a SET and an LLEN.
 	marker string
@@ -128,7 +128,7 @@ func (l *pipelines) measure(ctx context.Context, u *user) {
 		switch {
 		case strings.HasPrefix(reply.Error, "!MOVED"):
 			l.w.fail("a client port redirected a read: %s", reply.Error)
-		case reply.Outcome != history.OK:
+		case reply.Outcome != lincheck.OK:
 		case integer(reply.Got) < minLength:
 			l.w.fail("the length of %s is %s, want at least %d", list.key, reply.Got, minLength)
 		default:
@@ -148,7 +148,7 @@ func (l *pipelines) fill(ctx context.Context, u *user, style int) {
 	prefixes := [][]string{{"rpush"}}
 	if style == scriptedPushes { // only the proxy knows the script that EVALSHA refers to
 		digest := c.do(ctx, "script", "load", pushScript+" -- "+list.key)
-		if digest.Outcome != history.OK {
+		if digest.Outcome != lincheck.OK {
 			return
 		}
 		prefixes = [][]string{{"eval", pushScript, "1"}, {"evalsha", digest.Got, "1"}}
@@ -217,9 +217,9 @@ func (l *pipelines) receiveReplies(c *redisConn, list *pushedList, deadline time
 			if !l.w.has(kindLinks) || time.Since(p.sentAt) < time.Second {
 				l.w.fail("%s: the proxy did not send the script's source", list.key)
 			}
-			p.reply.Outcome = history.Failed
+			p.reply.Outcome = lincheck.Failed
 		}
-		if p.reply.Outcome == history.OK {
+		if p.reply.Outcome == lincheck.OK {
 			pushed = integer(p.reply.Got)
 			list.length = max(list.length, pushed)
 		}
@@ -227,9 +227,9 @@ func (l *pipelines) receiveReplies(c *redisConn, list *pushedList, deadline time
 		if p.marker == "" {
 			continue
 		}
-		p.marked = c.receive(deadline).Outcome == history.OK
+		p.marked = c.receive(deadline).Outcome == lincheck.OK
 		seen := c.receive(deadline)
-		if length := integer(seen.Got); seen.Outcome == history.OK && (length < pushed || length > i+1) {
+		if length := integer(seen.Got); seen.Outcome == lincheck.OK && (length < pushed || length > i+1) {
 			l.w.fail("%s has length %d after the push of %d, which contradicts the acknowledged length %d "+
 				"or includes a later push", list.key, length, i, pushed)
 		}
@@ -295,13 +295,13 @@ func (list *pushedList) problem(elements []string) string {
 	for n, p := range list.pushes {
 		position := positions[n]
 		switch {
-		case p.reply.Outcome == history.OK && p.reply.Got != fmt.Sprint(position):
+		case p.reply.Outcome == lincheck.OK && p.reply.Got != fmt.Sprint(position):
 			return fmt.Sprintf("the push of %d returned %s, which is not its position", n, p.reply.Got)
-		case p.reply.Outcome == history.Failed && position != 0:
+		case p.reply.Outcome == lincheck.Failed && position != 0:
 			return fmt.Sprintf("the push of %d took effect although it failed with %s", n, p.reply.Error)
 		case position != 0 && position < acknowledged:
 			return fmt.Sprintf("%d overtook an earlier push", n)
-		case p.reply.Outcome == history.OK:
+		case p.reply.Outcome == lincheck.OK:
 			acknowledged = position
 		}
 		// Compare only within a group. A later group may have reached the proxy after the failure,

@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // messages is the publish/subscribe workload. Every node and one router each have two subscribers,
@@ -300,7 +300,7 @@ func (l *messages) listen(ctx, request context.Context, u *user, server *machine
 	}
 	s := &subscription{server: server, sharded: command[0] == "ssubscribe", beganAt: l.w.rec.Now()}
 	sendsScripts := c.port != clusterPort && u.rng.IntN(8) == 0
-	if sendsScripts && c.do(request, "hello", "3").Outcome != history.OK {
+	if sendsScripts && c.do(request, "hello", "3").Outcome != lincheck.OK {
 		return
 	}
 	l.attempts = append(l.attempts, s)

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // This file implements the queue workload, in which simulated users push and pop list elements
@@ -22,7 +22,7 @@ import (
 // the list's key, and record it in a history that must be linearizable with respect to queueModel.
 // v.value returns a unique element.
 
-func readQueue(v visit) history.Reply { return v.read("lrange @ 0 -1") }
+func readQueue(v visit) lincheck.Reply { return v.read("lrange @ 0 -1") }
 
 // queueStep executes a random list command. In the commands, @ stands for the list's key.
 func queueStep(v visit) {
@@ -39,7 +39,7 @@ func queueStep(v visit) {
 			"eval return(redis.call('lpop',ARGV[1])) 0 @", // an undeclared key, which the nodes must locate
 		}))
 	case "blpop":
-		v.record(history.Do, "blpop "+v.key, func() history.Reply { return v.blockingPop(v.key, 3*beat) })
+		v.record(lincheck.Do, "blpop "+v.key, func() lincheck.Reply { return v.blockingPop(v.key, 3*beat) })
 	case "lmove":
 		v.write("lmove @ @ left right")
 	case "lrange":
@@ -55,7 +55,7 @@ const errNoElement = "no element arrived"
 // blockingPop pops the first element of a list, waiting if the list is empty. The reply has the
 // format of BLPOP. If the wait times out, the outcome is a failure. A Redis user may first name an
 // empty list, in the same partition or in another one.
-func (u *user) blockingPop(key string, wait time.Duration) history.Reply {
+func (u *user) blockingPop(key string, wait time.Duration) lincheck.Reply {
 	if u.redis == nil {
 		ctx, cancel := timeLimit(wait)
 		defer cancel()
@@ -67,7 +67,7 @@ func (u *user) blockingPop(key string, wait time.Duration) history.Reply {
 	args := pick(u.rng, [][]string{{"blpop"}, {"blpop", "{" + key + "}urgent"}, {"blpop", "urgent"}})
 	reply := u.redis.do(ctx, append(args, key, fmt.Sprint(wait.Seconds()))...)
 	if reply.Got == "nil" {
-		return history.Reply{Outcome: history.Failed, Error: errNoElement}
+		return lincheck.Reply{Outcome: lincheck.Failed, Error: errNoElement}
 	}
 	return reply
 }

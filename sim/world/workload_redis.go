@@ -15,7 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // redisConn is a minimal Redis client. It is not cluster-aware and never retries a command. If its
@@ -47,9 +47,9 @@ func (w *World) newRedisUser(workload string, i int) *user {
 // readFromReplica sends a read to a node's Redis Cluster port after READONLY, as a cluster client
 // does if it is configured to read from replicas. It moves to another node after an error, and
 // occasionally without one.
-func (u *user) readFromReplica(ctx context.Context, args ...string) history.Reply {
+func (u *user) readFromReplica(ctx context.Context, args ...string) lincheck.Reply {
 	reply := u.replica.do(ctx, args...)
-	if reply.Outcome != history.OK || u.rng.IntN(10) == 0 {
+	if reply.Outcome != lincheck.OK || u.rng.IntN(10) == 0 {
 		u.replica.close()
 	}
 	return reply
@@ -93,7 +93,7 @@ func (c *redisConn) close() {
 }
 
 // do sends a command and waits for its reply until ctx's deadline.
-func (c *redisConn) do(ctx context.Context, args ...string) history.Reply {
+func (c *redisConn) do(ctx context.Context, args ...string) lincheck.Reply {
 	if err := c.connect(ctx); err != nil {
 		return replyOf("", err)
 	}
@@ -114,15 +114,15 @@ func (c *redisConn) writeRaw(deadline time.Time, commands []byte) {
 }
 
 // receive waits for a reply or a published message.
-func (c *redisConn) receive(deadline time.Time) history.Reply {
+func (c *redisConn) receive(deadline time.Time) lincheck.Reply {
 	if c.conn == nil {
-		return history.Reply{Outcome: history.Unknown, Error: "the connection is broken"}
+		return lincheck.Reply{Outcome: lincheck.Unknown, Error: "the connection is broken"}
 	}
 	_ = c.conn.SetReadDeadline(deadline) // if this fails, so does the read
 	text, err := readPlain(c.in)
 	if err != nil {
 		c.close()
-		return history.Reply{Outcome: history.Unknown, Error: err.Error()}
+		return lincheck.Reply{Outcome: lincheck.Unknown, Error: err.Error()}
 	}
 	return redisReply(text)
 }
@@ -132,17 +132,17 @@ var admissions = []string{"may or may not have taken effect", "executed, but ", 
 
 // redisReply determines the outcome of a command from its reply, following the table of errors in
 // docs/consistency.md.
-func redisReply(text string) history.Reply {
+func redisReply(text string) lincheck.Reply {
 	if message, isError := strings.CutPrefix(text, "!"); isError && checker.NotExecuted(message) {
-		return history.Reply{Outcome: history.Failed, Error: text}
+		return lincheck.Reply{Outcome: lincheck.Failed, Error: text}
 	}
 	switch code, _, _ := strings.Cut(text, " "); code {
 	case "!ERR":
 		// An error excuses a write that took effect only if it admits that this can happen.
 		if slices.ContainsFunc(admissions, func(phrase string) bool { return strings.Contains(text, phrase) }) {
-			return history.Reply{Outcome: history.Unknown, Error: text}
+			return lincheck.Reply{Outcome: lincheck.Unknown, Error: text}
 		}
-		return history.Reply{Outcome: history.Failed, Error: text}
+		return lincheck.Reply{Outcome: lincheck.Failed, Error: text}
 	// These errors are ordinary results for the stream workload. Keep only the code, so that the
 	// model need not reproduce the message.
 	case "!BUSYGROUP", "!NOGROUP":

@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/recovery/undo"
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 const (
@@ -44,7 +44,7 @@ func (l *retention) run(ctx context.Context) {
 	l.repeat(ctx, func(ctx context.Context) {
 		write := timedWrite{sent: time.Now()}
 		value := fmt.Sprint(len(l.writes), ",", strings.Repeat("x", 7000))
-		if l.send(ctx, counterKey, false, "set", counterKey, value).Outcome == history.OK {
+		if l.send(ctx, counterKey, false, "set", counterKey, value).Outcome == lincheck.OK {
 			write.acknowledged = time.Now()
 		}
 		l.writes = append(l.writes, write)

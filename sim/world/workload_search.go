@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // searches is a workload that runs FT.SEARCH on random nodes and compares the results with a model
@@ -80,7 +80,7 @@ func (l *searches) increment(ctx context.Context, u *user) {
 	t := &l.pairs[u.rng.IntN(len(l.pairs))]
 	t.sent++
 	r := u.send(ctx, t.keys[0], false, "eval", incrementPair, "2", t.keys[0], t.keys[1])
-	if r.Outcome == history.OK {
+	if r.Outcome == lincheck.OK {
 		t.acked = max(t.acked, integer(r.Got))
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // serial is the workload that verifies that multi-key requests are strictly serializable. It sends
@@ -81,7 +81,7 @@ func (l *serial) run(ctx context.Context) {
 			defer l.callers[i].Close()
 			u.repeat(ctx, func(ctx context.Context) {
 				for range serialBurst {
-					if l.callers[i].Step(ctx) != history.OK && ctx.Err() != nil {
+					if l.callers[i].Step(ctx) != lincheck.OK && ctx.Err() != nil {
 						return
 					}
 				}
@@ -118,7 +118,7 @@ func (l *serial) check(ctx context.Context) {
 	figures.Events.add("serial: ok", int(total.OK))
 	figures.Events.add("serial: failed", int(total.Failed))
 	figures.Events.add("serial: unknown", int(total.Unknown))
-	if r.Verdict != history.Legal {
+	if r.Verdict != lincheck.Legal {
 		l.w.fail("the transaction history is %v\n%s", r.Verdict, r.Evidence())
 	}
 }

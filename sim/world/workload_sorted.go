@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // This file implements the sorted set workload, in which simulated users change scores, remove
@@ -21,7 +21,7 @@ import (
 // code that drives the workload.
 
 // readSorted reads all members and their scores.
-func readSorted(v visit) history.Reply { return v.read("zrange @ 0 -1 withscores") }
+func readSorted(v visit) lincheck.Reply { return v.read("zrange @ 0 -1 withscores") }
 
 // sortedStep sends one random command.
 func sortedStep(v visit) {

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // This file implements the stream workload, in which simulated users add entries and consume them
@@ -23,8 +23,8 @@ import (
 // workload_objects.go for the code that drives the workload.
 
 // readStream reads the stream's length and, if the group exists, its pending entries.
-func readStream(v visit) history.Reply {
-	if reply := v.read("xlen @"); reply.Outcome != history.OK || !v.grouped {
+func readStream(v visit) lincheck.Reply {
+	if reply := v.read("xlen @"); reply.Outcome != lincheck.OK || !v.grouped {
 		return reply
 	}
 	return v.read("xpending @ g")
@@ -34,7 +34,7 @@ func readStream(v visit) history.Reply {
 func streamStep(v visit) {
 	switch n := v.rng.IntN(10); {
 	case !v.grouped:
-		if v.write("xgroup create @ g 0 mkstream").Outcome == history.OK {
+		if v.write("xgroup create @ g 0 mkstream").Outcome == lincheck.OK {
 			v.grouped = true
 		}
 	case n < 3:

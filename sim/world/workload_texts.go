@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // This file implements the compression workload, in which simulated users replace, append to and
@@ -19,7 +19,7 @@ import (
 // text (largeFiller) that is actually sent. See workload_objects.go for the code that drives the
 // workload.
 
-func readText(v visit) history.Reply { return v.read("get @") }
+func readText(v visit) lincheck.Reply { return v.read("get @") }
 
 // textStep sends one random command: GETSET, APPEND (directly or from a script) or GET.
 func textStep(v visit) {

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // This file implements the transaction and script workloads. Both operate on three accounts, which
@@ -21,7 +21,7 @@ import (
 // command, "@" stands for the common prefix of the three keys. See workload_objects.go for the code
 // that drives the workloads.
 
-func readAccounts(v visit) history.Reply { return v.read("mget @0 @1 @2") }
+func readAccounts(v visit) lincheck.Reply { return v.read("mget @0 @1 @2") }
 
 // accounts returns the three keys in random order.
 func (v visit) accounts() (a, b, c string) {
@@ -39,22 +39,22 @@ func transactionStep(v visit) {
 	case n < 3:
 		v.write("set %s %s", a, value)
 	case n < 5 && v.redis == nil:
-		v.record(history.Do, fmt.Sprintf("close %s %s %s", a, b, value),
-			func() history.Reply { return v.closeAccount(a, b, value) })
+		v.record(lincheck.Do, fmt.Sprintf("close %s %s %s", a, b, value),
+			func() lincheck.Reply { return v.closeAccount(a, b, value) })
 	default:
 		update := v.updateByTransact
 		if v.redis != nil {
 			update = v.updateByMulti
 		}
-		v.record(history.Do, fmt.Sprintf("update %s %s %s %s", a, b, c, value),
-			func() history.Reply { return update(a, b, c, value) })
+		v.record(lincheck.Do, fmt.Sprintf("update %s %s %s %s", a, b, c, value),
+			func() lincheck.Reply { return update(a, b, c, value) })
 	}
 }
 
 // updateByTransact reads a and b, and writes value to b and c, in one transaction of the Go client.
 // The reply contains the two values that were read. This access pattern exposes both lost updates
 // and write skew.
-func (v visit) updateByTransact(a, b, c, value string) history.Reply {
+func (v visit) updateByTransact(a, b, c, value string) lincheck.Reply {
 	var seen [2]string
 	err := v.client.Transact(v.ctx, func(tx *client.Txn) error {
 		for i, key := range []string{a, b} {
@@ -72,8 +72,8 @@ func (v visit) updateByTransact(a, b, c, value string) history.Reply {
 }
 
 // updateByMulti is like updateByTransact, but uses WATCH, MULTI and EXEC.
-func (v visit) updateByMulti(a, b, c, value string) history.Reply {
-	var seen history.Reply
+func (v visit) updateByMulti(a, b, c, value string) lincheck.Reply {
+	var seen lincheck.Reply
 	for _, args := range [][]string{{"watch", a, b}, {"mget", a, b}, {"multi"}, {"set", b, value}, {"set", c, value}} {
 		reply := v.redis.do(v.ctx, args...)
 		if err := errorOf(reply); err != nil {
@@ -88,7 +88,7 @@ func (v visit) updateByMulti(a, b, c, value string) history.Reply {
 	case "[OK OK]":
 		return seen
 	case "nil":
-		return history.Reply{Outcome: history.Failed, Error: "a watched key has changed"}
+		return lincheck.Reply{Outcome: lincheck.Failed, Error: "a watched key has changed"}
 	default:
 		return reply
 	}
@@ -97,7 +97,7 @@ func (v visit) updateByMulti(a, b, c, value string) history.Reply {
 // closeAccount runs a transaction that writes b, increments a, and then sets a to "closed". If a is
 // already closed, the increment fails and the write to b must be rolled back. A second execution of
 // the same transaction always fails, so it cannot be mistaken for the first.
-func (v visit) closeAccount(a, b, value string) history.Reply {
+func (v visit) closeAccount(a, b, value string) lincheck.Reply {
 	err := v.client.Transact(v.ctx, func(tx *client.Txn) error {
 		tx.Put(b, []byte(value))
 		tx.Increment(a, 1)
@@ -135,7 +135,7 @@ func scriptStep(v visit) {
 		v.write("set %s %d", a, v.rng.IntN(30))
 	default:
 		amount := strconv.Itoa(1 + v.rng.IntN(9))
-		v.record(history.Do, fmt.Sprintf("move %s %s %s", a, b, amount), func() history.Reply {
+		v.record(lincheck.Do, fmt.Sprintf("move %s %s %s", a, b, amount), func() lincheck.Reply {
 			return v.send(v.ctx, a, false, "eval", moveScript, "2", a, b, amount)
 		})
 	}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // A user is one goroutine of a workload, which sends requests to the simulated cluster. Several
@@ -87,7 +87,7 @@ func (u *user) value() string {
 
 // send executes a Redis command in the partition that owns key. It uses the user's Redis connection
 // if there is one, and the Go client otherwise.
-func (u *user) send(ctx context.Context, key string, readOnly bool, args ...string) history.Reply {
+func (u *user) send(ctx context.Context, key string, readOnly bool, args ...string) lincheck.Reply {
 	if readOnly && u.replica != nil && u.rng.IntN(2) == 0 {
 		return u.readFromReplica(ctx, args...)
 	}
@@ -123,18 +123,18 @@ func (u *user) readEventually(ctx context.Context, key string, args ...string) (
 	return got, ok
 }
 
-// replyOf converts a result from the Go client to a history.Reply. The client guarantees that a
+// replyOf converts a result from the Go client to a lincheck.Reply. The client guarantees that a
 // failed write had no effect, unless the error reports an unknown outcome.
-func replyOf(got string, err error) history.Reply {
+func replyOf(got string, err error) lincheck.Reply {
 	if err != nil {
 		return checker.Failed(err)
 	}
-	return history.Reply{Outcome: history.OK, Got: got}
+	return lincheck.Reply{Outcome: lincheck.OK, Got: got}
 }
 
 // errorOf returns nil if r's outcome is OK, and r's error otherwise.
-func errorOf(r history.Reply) error {
-	if r.Outcome == history.OK {
+func errorOf(r lincheck.Reply) error {
+	if r.Outcome == lincheck.OK {
 		return nil
 	}
 	return errors.New(r.Error)

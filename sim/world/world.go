@@ -16,7 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 	"github.com/prakashpandey/vegadb/sim/seeded"
 )
 
@@ -30,7 +30,7 @@ type World struct {
 	net            *simnet.Network
 	machines       []*machine
 	clients        []*worker
-	rec            *history.Recorder
+	rec            *lincheck.Recorder
 	log            *slog.Logger
 	result         *Result
 	replicaChecker *replicaChecker
@@ -106,7 +106,7 @@ func newWorld(cfg Config) *World {
 	}
 	w.net.SetDefault(normal)
 	w.log = slog.New(&logHandler{w: w})
-	w.rec = history.NewRecorder(w.uniqueClock())
+	w.rec = lincheck.NewRecorder(w.uniqueClock())
 	w.operator = &operator{w: w, rng: w.cfg.random("operator"), network: w.net.Start("10.0.9.1")}
 	w.outside = seeded.NewMachine()
 	w.configHistories = map[uint32]*configHistory{}

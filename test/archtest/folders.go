@@ -26,11 +26,11 @@ var mayImport = map[string]string{
 	"cli/servercmd": ". app auth cli/commandline cli/redisconf cluster/... node/... recovery/backup/s3 " +
 		"server/... types",
 	"cli/redisconf": "auth command types",
-	"cli/routercmd": "cli/commandline app server/admin/process",
+	"cli/routercmd": "cli/commandline app server/adminport/process",
 	"cli/clientcmd": "cli/commandline client cluster/status command command/syntax changelog memscan " +
 		"recovery/... tools/... types",
 
-	".":          "app cluster/status node server/admin server/dumpfile recovery/backup",
+	".":          "app cluster/status node server/adminport server/dumpfile recovery/backup",
 	"vegadbtest": ". node",
 	"client/...": "client cluster/ring changelog nodeclient retry",
 	"nodeclient": "cluster/ring retry",
@@ -44,18 +44,18 @@ var mayImport = map[string]string{
 	"server": "auth request server/metrics server/native server/bus server/netloop server/pubsub server/redis " +
 		"server/session",
 
-	"server/...":     "command/...",
-	"server/local":   "node/catalog node/peers cluster/ring storage/store cluster/nodeapi node/copies/... node/snapshots node/memory node/status node node/partition",
-	"server/netloop": "",
-	"server/metrics": "command/... server/otlp",
-	"server/bus":     "",
-	"server/pubsub":  "cluster/ring command/... auth request server/bus storage/store",
-	"server/session": belowSessions + "server/dumpfile server/netloop",
-	"server/redis":   belowSessions + "server/dumpfile server/session server/redis/...",
-	"server/native":  belowSessions + "server/session request/...",
-	"server/proxy":   "auth request/... retry script nodeclient server/proxy/... storage/store cluster/ring command/...",
-	"server/admin":   "cluster/status server auth server/metrics",
-	"server/console": "auth request server/... cluster/status command/... types",
+	"server/...":       "command/...",
+	"server/local":     "node/catalog node/peers cluster/ring storage/store cluster/nodeapi node/copies/... node/snapshots node/memory node/reporting node node/partition",
+	"server/netloop":   "",
+	"server/metrics":   "command/... server/otlp",
+	"server/bus":       "",
+	"server/pubsub":    "cluster/ring command/... auth request server/bus storage/store",
+	"server/session":   belowSessions + "server/dumpfile server/netloop",
+	"server/redis":     belowSessions + "server/dumpfile server/session server/redis/...",
+	"server/native":    belowSessions + "server/session request/...",
+	"server/proxy":     "auth request/... retry script nodeclient server/proxy/... storage/store cluster/ring command/...",
+	"server/adminport": "cluster/status server auth server/metrics",
+	"server/console":   "auth request server/... cluster/status command/... types",
 
 	"server/proxy/pipeline": "cluster/ring command request request/forward retry",
 	"server/dumpfile":       "cluster/nodeapi",
@@ -100,7 +100,7 @@ var mayImport = map[string]string{
 	"node/transactions": "cluster/coordinator cluster/exchange cluster/ring cluster/txn command " +
 		"node/partition node/peers node/traffic",
 	"node/split/fork": "cluster/ring cluster/statemachine command storage/store",
-	"node/status":     "changelog cluster/... command node/... storage/wal",
+	"node/reporting":  "changelog cluster/... command node/... storage/wal",
 	"node/traffic": "cluster/coordinator cluster/crosspartition cluster/meta cluster/ring node/memory " +
 		"node/metagroup node/partition node/peers node/split/fork storage/snapshot storage/store",
 
@@ -156,9 +156,9 @@ var mayImport = map[string]string{
 	"learn/...": "learn/... cluster/raftgroup cluster/ring cluster/transport storage/wal",
 
 	"learn/15-tradeoffs": "learn/... . app cluster/status node testkit/simnet",
-	"learn/killtest":     "learn/... testkit/... tools/history",
+	"learn/killtest":     "learn/... testkit/... tools/lincheck",
 
-	"learn/19-transactions/grader": "learn/... tools/history tools/listappend",
+	"learn/19-transactions/grader": "learn/... tools/lincheck tools/listappend",
 
 	// Test support and build helpers.
 	"testkit/enginetest/harness": testedProduct + "testkit/... engine/... request server/...",

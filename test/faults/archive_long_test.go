@@ -14,9 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/recovery/archive"
 	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 	"github.com/prakashpandey/vegadb/internal/recovery/undo"
+	"github.com/prakashpandey/vegadb/internal/testkit/background"
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
-	"github.com/prakashpandey/vegadb/internal/testkit/traffic"
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
 )
 
@@ -24,7 +24,7 @@ import (
 // state restored from it must be a prefix of the history: it contains all writes up to some point
 // and none after it.
 //
-// The nodes are real server processes. The workload, from package traffic, runs transactions and
+// The nodes are real server processes. The workload, from package background, runs transactions and
 // records them as that history. load.Await(n) waits for n more successful requests.
 // load.Check(state, since, until) requires a prefix that includes everything acknowledged before
 // since and nothing sent after until. The flag -lasting sets how long faults are injected, and
@@ -37,7 +37,7 @@ func awaitArchive(t *testing.T, c *clustertest.Cluster) time.Time {
 	since := time.Now()
 	err := clustertest.Poll(waitCtx(t), func() error {
 		// The archive covers the call once its lag is shorter than the time since the call.
-		waited := time.Since(since) - traffic.ClockError
+		waited := time.Since(since) - background.ClockError
 		s, err := c.Status(t.Context())
 		if a := s.Archive; err == nil && (a == nil || !a.Complete || a.LagMs > waited.Milliseconds()) {
 			err = fmt.Errorf("the archive has not caught up: %+v", a)
@@ -68,7 +68,7 @@ func checkArchive(t *testing.T, o clustertest.Options) {
 	awaitArchive(t, c)
 	// Limit the number of writes, because each restore point is checked against the whole history.
 	pause := max(5*time.Millisecond, *lasting/5000)
-	load := traffic.Start(t, c.Client(t), traffic.Options{Seed: seed, RESP: c.Addrs(), Pause: pause})
+	load := background.Start(t, c.Client(t), background.Options{Seed: seed, RESP: c.Addrs(), Pause: pause})
 	load.Await(50)
 	killAndSplit(t, c, seed)
 	load.Await(50)

@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 	"github.com/prakashpandey/vegadb/internal/testkit/faultfs"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // The clocks of leaders jump forward and backward while leaders are also being killed. Reads at
@@ -25,7 +25,7 @@ func TestClock_ClusterStaysConsistentWhenClocksJump(t *testing.T) {
 	// Use a server build whose clock the test can shift.
 	options.Faulty = true
 	scenario{
-		options: options, workload: history.Workload{Levels: allLevels},
+		options: options, workload: lincheck.Workload{Levels: allLevels},
 		faults: []clustertest.Fault{
 			// The arguments are the victim, how long its clock is wrong, and the offset. AnyLeader
 			// leads a random shard of the data, and MetaLeader leads the Raft group that stores the

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // Each test in this file injects faults into a cluster of real server processes, three unless
@@ -30,7 +30,7 @@ import (
 func TestCluster_StaysConsistentUnderNetworkFaults(t *testing.T) {
 	t.Parallel()
 	scenario{
-		options: threeNodes, workload: history.Workload{Levels: allLevels},
+		options: threeNodes, workload: lincheck.Workload{Levels: allLevels},
 		faults: []clustertest.Fault{
 			clustertest.Isolate(clustertest.AnyLeader, 2*time.Second),
 			// A muted node cannot send, and a deafened node cannot receive.
@@ -48,7 +48,7 @@ func TestCluster_StaysConsistentUnderNetworkFaults(t *testing.T) {
 func TestCluster_StaysConsistentWhenNodesPause(t *testing.T) {
 	t.Parallel()
 	scenario{
-		options: threeNodes, workload: history.Workload{Levels: allLevels},
+		options: threeNodes, workload: lincheck.Workload{Levels: allLevels},
 		faults: []clustertest.Fault{
 			clustertest.Pause(clustertest.AnyLeader, 2*time.Second),
 			clustertest.Stutter(clustertest.AnyLeader, 2*time.Second, 40*time.Millisecond),
@@ -68,7 +68,7 @@ func TestSession_RetriedWritesTakeEffectOnce(t *testing.T) {
 		options: options,
 		// The timeout is long enough for a client to learn the outcome of every write, whichever
 		// fault is active.
-		workload: history.Workload{Timeout: 30 * time.Second, Mix: history.Mix{Get: 2, Put: 1, CompareAndPut: 2, Increment: 5}},
+		workload: lincheck.Workload{Timeout: 30 * time.Second, Mix: lincheck.Mix{Get: 2, Put: 1, CompareAndPut: 2, Increment: 5}},
 		faults: []clustertest.Fault{
 			clustertest.Kill(clustertest.AnyLeader, 300*time.Millisecond),
 			clustertest.Pause(clustertest.AnyLeader, 1500*time.Millisecond),
@@ -85,7 +85,7 @@ func TestSession_RetriedWritesTakeEffectOnce(t *testing.T) {
 func TestCluster_LeadershipMovedUnderLoadLosesNothing(t *testing.T) {
 	t.Parallel()
 	scenario{
-		options: threeNodes, workload: history.Workload{Levels: allLevels},
+		options: threeNodes, workload: lincheck.Workload{Levels: allLevels},
 		faults: []clustertest.Fault{clustertest.Transfer()},
 		count:  10, interval: 200 * time.Millisecond,
 	}.run(t)
@@ -96,7 +96,7 @@ func TestRollingRestart_FailsNoRequestsUnderLoad(t *testing.T) {
 	options := threeNodes
 	options.Sessions = true
 	_, r := scenario{
-		options: options, workload: history.Workload{Levels: allLevels, Timeout: 20 * time.Second},
+		options: options, workload: lincheck.Workload{Levels: allLevels, Timeout: 20 * time.Second},
 		faults: []clustertest.Fault{clustertest.RollingRestart()},
 		count:  1,
 	}.run(t)
@@ -110,7 +110,7 @@ func TestRollingRestart_FailsNoRequestsUnderLoad(t *testing.T) {
 func TestCluster_NodesReplacedUnderLoadAndKillsLoseNothing(t *testing.T) {
 	t.Parallel()
 	scenario{
-		options: threeNodes, workload: history.Workload{Levels: allLevels},
+		options: threeNodes, workload: lincheck.Workload{Levels: allLevels},
 		faults:     []clustertest.Fault{clustertest.Replacement(clustertest.AnyNode)},
 		concurrent: []clustertest.Fault{clustertest.Kill(clustertest.AnyNode, 300*time.Millisecond)},
 		count:      1, interval: time.Second,
@@ -122,7 +122,7 @@ func TestCluster_FiveNodesStayConsistentUnderNetworkSplitsAndReplacement(t *test
 	t.Parallel()
 	scenario{
 		options:  clustertest.Options{Nodes: 5, Network: clustertest.Proxied},
-		workload: history.Workload{Levels: allLevels},
+		workload: lincheck.Workload{Levels: allLevels},
 		faults: []clustertest.Fault{
 			// Split divides the network into two random halves, one of which has a majority.
 			clustertest.Split(2 * time.Second),

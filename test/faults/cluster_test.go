@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // threeNodes configures the cluster that most tests use: three nodes whose traffic passes through
@@ -16,7 +16,7 @@ var threeNodes = clustertest.Options{Nodes: 3, Network: clustertest.Proxied}
 
 // allLevels lists every read consistency level. Linearizable appears twice so that it is chosen
 // more often.
-var allLevels = []history.Level{history.Linearizable, history.Linearizable, history.Lease, history.Session, history.Bounded, history.Local}
+var allLevels = []lincheck.Level{lincheck.Linearizable, lincheck.Linearizable, lincheck.Lease, lincheck.Session, lincheck.Bounded, lincheck.Local}
 
 // Nodes are killed (SIGKILL) or terminated (shut down gracefully), and restarted after the given
 // time. The victim is a random node, the Raft leader of a random shard of the keys (AnyLeader), or
@@ -29,7 +29,7 @@ var allLevels = []history.Level{history.Linearizable, history.Linearizable, hist
 func TestCluster_StaysConsistentWhenNodesAreKilled(t *testing.T) {
 	t.Parallel()
 	scenario{
-		options: threeNodes, workload: history.Workload{Levels: allLevels},
+		options: threeNodes, workload: lincheck.Workload{Levels: allLevels},
 		faults: []clustertest.Fault{
 			clustertest.Kill(clustertest.AnyLeader, 300*time.Millisecond),
 			clustertest.Kill(clustertest.AnyNode, 2*time.Second),

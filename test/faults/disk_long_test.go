@@ -9,7 +9,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // This file tests nodes whose disk fills up, or stalls so that writes and fsyncs block. DiskBytes
@@ -26,7 +26,7 @@ func TestDisk_NodeStaysConsistentWithAFullOrStalledDisk(t *testing.T) {
 	t.Parallel()
 	scenario{
 		options:  clustertest.Options{DiskBytes: diskBytes},
-		workload: history.Workload{ValueSize: 16 << 10, Timeout: time.Second, Mix: history.Mix{Get: 2, Put: 6, CompareAndPut: 2}},
+		workload: lincheck.Workload{ValueSize: 16 << 10, Timeout: time.Second, Mix: lincheck.Mix{Get: 2, Put: 6, CompareAndPut: 2}},
 		faults: []clustertest.Fault{
 			clustertest.FullDisk(clustertest.AnyNode, time.Second),
 			clustertest.StalledDisk(clustertest.AnyNode, 500*time.Millisecond),
@@ -77,7 +77,7 @@ func TestDisk_ClusterStaysConsistentWithFullOrStalledDisks(t *testing.T) {
 	options.DiskBytes = 4 * diskBytes
 	scenario{
 		options:  options,
-		workload: history.Workload{ValueSize: 2 << 10, Levels: allLevels},
+		workload: lincheck.Workload{ValueSize: 2 << 10, Levels: allLevels},
 		faults: []clustertest.Fault{
 			clustertest.FullDisk(clustertest.AnyLeader, time.Second),
 			clustertest.StalledDisk(clustertest.AnyLeader, 2*time.Second),

@@ -13,7 +13,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // corruptSnapshots injects a fault: it kills a node and flips a bit in every snapshot of about half
@@ -83,7 +83,7 @@ func corruptSnapshots(
 func TestHeal_CorruptSnapshotsAreRebuiltFromOtherNodes(t *testing.T) {
 	t.Parallel()
 	c, _ := scenario{
-		options: threeNodes, workload: history.Workload{Levels: allLevels},
+		options: threeNodes, workload: lincheck.Workload{Levels: allLevels},
 		faults: []clustertest.Fault{{Name: "corrupt snapshots",
 			For: 100 * time.Millisecond, Inject: corruptSnapshots}},
 		count: 3, interval: 200 * time.Millisecond,

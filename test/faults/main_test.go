@@ -23,7 +23,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 var (
@@ -44,7 +44,7 @@ func TestMain(m *testing.M) {
 // requests and replies is then checked for consistency.
 type scenario struct {
 	options    clustertest.Options
-	workload   history.Workload
+	workload   lincheck.Workload
 	faults     []clustertest.Fault
 	concurrent []clustertest.Fault // injected concurrently by a second nemesis
 	count      int                 // faults per nemesis, unless -lasting is set
@@ -56,7 +56,7 @@ const defaultDuration = 2 * time.Minute
 
 // run starts a cluster and runs the scenario on it, failing the test if the history is
 // inconsistent. It returns the cluster and the checker's report, for further checks.
-func (s scenario) run(t *testing.T) (*clustertest.Cluster, history.Report) {
+func (s scenario) run(t *testing.T) (*clustertest.Cluster, lincheck.Report) {
 	t.Helper()
 	seed := cmp.Or(*seedFlag, suite.Seed(t))
 	replay := fmt.Sprintf("go test -tags long ./test/faults -run '^%s$' -seed %d -lasting %s", t.Name(), seed, *lasting)

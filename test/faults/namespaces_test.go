@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // This test runs each node in its own Linux network namespace, so that the kernel drops the packets
@@ -23,7 +23,7 @@ func TestNamespaces_ClusterStaysConsistentWhenPacketsAreDropped(t *testing.T) {
 	options := threeNodes
 	options.Network = clustertest.Namespaces
 	scenario{
-		options: options, workload: history.Workload{Levels: allLevels},
+		options: options, workload: lincheck.Workload{Levels: allLevels},
 		faults: []clustertest.Fault{
 			// Each fault affects the Raft leader of a random shard for two seconds. Isolate
 			// disconnects it from both peers, Mute drops only its outgoing packets, and Triangle

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // These tests inject faults into a single server process.
@@ -34,7 +34,7 @@ func TestNode_StaysConsistentWhenKilledUnderLoad(t *testing.T) {
 func TestNode_StaysConsistentWhenPausedUnderLoad(t *testing.T) {
 	t.Parallel()
 	scenario{
-		workload: history.Workload{Levels: []history.Level{history.Linearizable, history.Session, history.Bounded, history.Local, history.Lease}},
+		workload: lincheck.Workload{Levels: []lincheck.Level{lincheck.Linearizable, lincheck.Session, lincheck.Bounded, lincheck.Local, lincheck.Lease}},
 		faults: []clustertest.Fault{
 			clustertest.Pause(clustertest.AnyNode, 300*time.Millisecond),
 			clustertest.Stutter(clustertest.AnyNode, 500*time.Millisecond, 20*time.Millisecond),

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // The Raft leader of a random shard, or all three nodes together, lose power and with it data that
@@ -23,7 +23,7 @@ func TestPowerLoss_ClusterStaysConsistent(t *testing.T) {
 	// Use a server build that tracks which data has been synced, so that the rest can be discarded.
 	options.Faulty = true
 	scenario{
-		options: options, workload: history.Workload{Levels: allLevels},
+		options: options, workload: lincheck.Workload{Levels: allLevels},
 		faults: []clustertest.Fault{
 			clustertest.PowerCut(clustertest.AnyLeader, 300*time.Millisecond),
 			clustertest.PowerCutOfAll(100 * time.Millisecond),

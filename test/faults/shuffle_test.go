@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // Whole frames (protocol messages) between three nodes are duplicated or reordered, which TCP
@@ -27,8 +27,8 @@ func TestShuffle_ClusterToleratesDuplicatedAndReorderedFrames(t *testing.T) {
 	options.Sessions = true
 	c, r := scenario{
 		options: options,
-		workload: history.Workload{Levels: allLevels, Timeout: 20 * time.Second,
-			Mix: history.Mix{Get: 3, Put: 2, CompareAndPut: 2, Increment: 3}},
+		workload: lincheck.Workload{Levels: allLevels, Timeout: 20 * time.Second,
+			Mix: lincheck.Mix{Get: 3, Put: 2, CompareAndPut: 2, Increment: 3}},
 		faults: []clustertest.Fault{
 			clustertest.Transfer(), clustertest.Isolate(clustertest.AnyLeader, 1500*time.Millisecond),
 			clustertest.Kill(clustertest.AnyLeader, 100*time.Millisecond),

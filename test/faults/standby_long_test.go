@@ -21,9 +21,9 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/testkit/background"
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
-	"github.com/prakashpandey/vegadb/internal/testkit/traffic"
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
 	"github.com/prakashpandey/vegadb/internal/tools/standby"
 )
@@ -32,7 +32,7 @@ import (
 // follower" here is the "vega-client follow" process that does the copying, not a Raft follower.
 // The standby may lag, but must always show a prefix of the source's history.
 //
-// That history is recorded by the workload (package traffic). work.Check(state, since, until)
+// That history is recorded by the workload (package background). work.Check(state, since, until)
 // verifies that state results from whole transactions in some serial order, including all that were
 // acknowledged before since and none that were sent after until. killAndSplit kills nodes and
 // splits partitions (shards of the keys) for a few seconds, or for the time given by -lasting.
@@ -41,7 +41,7 @@ import (
 type sites struct {
 	t               *testing.T
 	source, standby *clustertest.Cluster
-	work            *traffic.Traffic
+	work            *background.Traffic
 	db              *client.Client // connected to the standby
 }
 
@@ -149,7 +149,7 @@ func (s *sites) observe(ctx context.Context) (m observation, err error) {
 	if json.Unmarshal([]byte(text), &claim) != nil || claim.Complete == 0 {
 		return m, fmt.Errorf("the standby does not report a complete copy; its state is %q", text)
 	}
-	m.since = time.UnixMilli(claim.Complete).Add(-traffic.ClockError)
+	m.since = time.UnixMilli(claim.Complete).Add(-background.ClockError)
 	return m, nil
 }
 
@@ -181,7 +181,7 @@ func checkStandby(t *testing.T, sourceOptions, standbyOptions clustertest.Option
 	s.db = s.standby.Client(t)
 	// Limit the number of writes, because each observation is checked against the whole history.
 	pause := max(10*time.Millisecond, *lasting/5000)
-	s.work = traffic.Start(t, s.source.Client(t), traffic.Options{Seed: seed, RESP: s.source.Addrs(), Pause: pause})
+	s.work = background.Start(t, s.source.Client(t), background.Options{Seed: seed, RESP: s.source.Addrs(), Pause: pause})
 	s.work.Await(50)
 
 	faults, stopFaults := context.WithCancel(t.Context())
@@ -273,6 +273,6 @@ func TestStandby_ShowsPrefixesUnderKillsUntilItsSourceIsLost(t *testing.T) {
 		}
 		t.Logf("the standby has all writes up to %v before the source was lost", lost.Sub(result.Complete))
 		s.work.Halt()
-		return result.Complete.Add(-traffic.ClockError)
+		return result.Complete.Add(-background.ClockError)
 	})
 }

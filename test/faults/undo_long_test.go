@@ -10,15 +10,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/testkit/background"
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
-	"github.com/prakashpandey/vegadb/internal/testkit/traffic"
 )
 
 // This file tests undo, which restores the data to an earlier point in time. Each restored state
 // must be a prefix of the history: it contains all writes up to some point and none after it.
 //
-// That history is recorded by a workload of transactions (package traffic), whose Await(n) waits
+// That history is recorded by a workload of transactions (package background), whose Await(n) waits
 // for n more successful requests. A clustertest.Nemesis injects faults drawn at random from its
 // list, Count times or until it is canceled. A split divides a partition, a shard of the keys with
 // its own Raft group, in two.
@@ -86,7 +86,7 @@ func checkRestorePoints(t *testing.T, o clustertest.Options) {
 	db := c.Client(t)
 	// Limit the number of writes, because each restore point is checked against the whole history.
 	pause := max(5*time.Millisecond, *lasting/5000)
-	work := traffic.Start(t, db, traffic.Options{Seed: seed, RESP: c.Addrs(), Pause: pause})
+	work := background.Start(t, db, background.Options{Seed: seed, RESP: c.Addrs(), Pause: pause})
 	work.Await(50)
 	killAndSplit(t, c, seed)
 	work.Await(50)

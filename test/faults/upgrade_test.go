@@ -23,7 +23,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
@@ -46,7 +46,7 @@ func TestRollingUpgrade_FailsNoRequestsUnderLoad(t *testing.T) {
 	options.Server = *olderServer
 	options.Sessions = true
 	_, r := scenario{
-		options: options, workload: history.Workload{Levels: allLevels, Timeout: 20 * time.Second},
+		options: options, workload: lincheck.Workload{Levels: allLevels, Timeout: 20 * time.Second},
 		faults: []clustertest.Fault{clustertest.RollingUpgrade(clustertest.Server(t))},
 		count:  1,
 	}.run(t)
@@ -132,7 +132,7 @@ func TestRollingUpgrade_WithKillsAndARollbackKeepsNewWritesOutUntilTheEnd(t *tes
 			return step, nil
 		}}
 	seed := cmp.Or(*seedFlag, suite.Seed(t))
-	load := history.Workload{Seed: seed, Levels: allLevels, Pause: 2 * time.Millisecond}
+	load := lincheck.Workload{Seed: seed, Levels: allLevels, Pause: 2 * time.Millisecond}
 	u.cluster.Torment(t, load, 20*time.Minute,
 		clustertest.Nemesis{Seed: seed, Faults: []clustertest.Fault{next}, Count: len(steps)})
 	stop()

@@ -22,8 +22,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/recovery/archive"
 	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 	"github.com/prakashpandey/vegadb/internal/recovery/undo"
+	"github.com/prakashpandey/vegadb/internal/testkit/background"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
-	"github.com/prakashpandey/vegadb/internal/testkit/traffic"
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
@@ -149,7 +149,7 @@ func (w *archiveEnv) awaitProblem(text string) {
 func (w *archiveEnv) awaitUploads() {
 	w.Helper()
 	// ClockError allows for the difference between this clock and the nodes' log time.
-	since := time.Now().Add(traffic.ClockError)
+	since := time.Now().Add(background.ClockError)
 	for {
 		queriedAt := time.Now()
 		lag := time.Duration(0)
@@ -198,8 +198,8 @@ func (w *archiveEnv) write(value string) time.Time {
 	w.do("MSET", "a", value, "b", value)
 	// Leave a margin of ClockError on both sides of the returned time, so that clock error cannot
 	// put either write on the wrong side.
-	at := time.Now().Add(traffic.ClockError)
-	time.Sleep(time.Until(at.Add(traffic.ClockError)))
+	at := time.Now().Add(background.ClockError)
+	time.Sleep(time.Until(at.Add(background.ClockError)))
 	return at
 }
 

@@ -13,10 +13,10 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/recovery/undo"
+	"github.com/prakashpandey/vegadb/internal/testkit/background"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
-	"github.com/prakashpandey/vegadb/internal/testkit/traffic"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -69,7 +69,7 @@ func TestRestore_SkipsABaseWithAPartialTransaction(t *testing.T) {
 				must(cluster.Add())
 				must(0, cluster.WaitSettled(t.Context()))
 			}
-			written := time.Now().Add(traffic.ClockError).UnixMilli()
+			written := time.Now().Add(background.ClockError).UnixMilli()
 			// Shorten the retention period to force new bases, and wait for one that contains the
 			// partial transaction.
 			w.set("archive-keep", "1s")
@@ -195,7 +195,7 @@ func TestRestore_ReportsTheLatestCompleteTime(t *testing.T) {
 			// that write, however far partition 0 advances.
 			w.failPaths("p00001")
 			w.do("SET", "a", "lost")
-			lostAt := time.Now().Add(traffic.ClockError)
+			lostAt := time.Now().Add(background.ClockError)
 			w.awaitProblem(errDown.Error())
 			suite.EventuallySucceeds(w, func() error {
 				w.do("SET", "b", "later")

@@ -20,9 +20,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/recovery/archive"
 	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 	"github.com/prakashpandey/vegadb/internal/recovery/undo"
+	"github.com/prakashpandey/vegadb/internal/testkit/background"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
-	"github.com/prakashpandey/vegadb/internal/testkit/traffic"
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
@@ -158,7 +158,7 @@ func TestArchive_CatchesUpAfterAnOutageAFailoverAndASplit(t *testing.T) {
 		w.set("archive", archiveURL)
 		w.awaitUploads()
 		seed := suite.Seed(t)
-		work := traffic.Start(t, w.db, traffic.Options{Seed: seed, Pause: 40 * time.Millisecond})
+		work := background.Start(t, w.db, background.Options{Seed: seed, Pause: 40 * time.Millisecond})
 		work.Await(20)
 
 		w.failPaths("")

@@ -7,10 +7,10 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/testkit/background"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
-	"github.com/prakashpandey/vegadb/internal/testkit/traffic"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -32,9 +32,9 @@ func onDisk(t *testing.T, partitions int) func(*vegadb.Config) {
 }
 
 // startTraffic starts the workload and waits until it has made some progress.
-func startTraffic(t *testing.T, db *client.Client) *traffic.Traffic {
+func startTraffic(t *testing.T, db *client.Client) *background.Traffic {
 	seed := suite.Seed(t)
-	work := traffic.Start(t, db, traffic.Options{Seed: seed})
+	work := background.Start(t, db, background.Options{Seed: seed})
 	work.Await(20)
 	return work
 }

@@ -51,7 +51,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 	"github.com/prakashpandey/vegadb/internal/testkit/pubsubtest"
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 	plainredis "github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
@@ -229,13 +229,13 @@ func connect(addrs []string) *redis.Client {
 // healthy at that point, because every key is read once more.
 func (r *run) checkHistory(ctx context.Context, i int) error {
 	// Successive histories cycle through these sets of read consistency levels.
-	levels := [][]history.Level{
-		{history.Lease}, {history.Linearizable}, {history.Linearizable, history.Session, history.Bounded},
+	levels := [][]lincheck.Level{
+		{lincheck.Lease}, {lincheck.Linearizable}, {lincheck.Linearizable, lincheck.Session, lincheck.Bounded},
 	}
 	// Every second fault is an outage, so each Go client records two histories in a row.
 	db := r.native[i/2%len(r.native)].db
 	result, err := checker.Run(ctx, db, checker.Options{
-		Workload: history.Workload{
+		Workload: lincheck.Workload{
 			Seed: r.seed + uint64(i), Clients: writers, Pause: 2 * writers * r.interval(), Timeout: callTimeout,
 			Levels: levels[i%len(levels)], Prefix: fmt.Sprintf("check:%d:", i),
 		},
@@ -245,7 +245,7 @@ func (r *run) checkHistory(ctx context.Context, i int) error {
 		return err
 	}
 	// Promised is the result of checking each operation against the level that it requested.
-	legal := result.Promised.Verdict == history.Legal && result.Transactions.Verdict == history.Legal
+	legal := result.Promised.Verdict == lincheck.Legal && result.Transactions.Verdict == lincheck.Legal
 	if !legal || result.Unread > 0 {
 		return fmt.Errorf("history check failed: %d keys were unreadable; single keys: %s; transactions: %s",
 			result.Unread, result.Promised, result.Transactions.Evidence())

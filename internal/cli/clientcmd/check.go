@@ -16,7 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // This file implements the check command, which runs a concurrent workload against a live cluster,
@@ -120,11 +120,11 @@ unless the check finds a problem with them.`,
 // options validates the flags and converts them to checker options. As a side effect, it makes
 // f.prefix unique to this run.
 func (f *checkFlags) options(a *app) (o checker.Options, err error) {
-	var level history.Level
+	var level lincheck.Level
 	switch f.consistency {
 	case "linearizable":
 	case "lease", "session", "bounded", "local":
-		level = history.Level(f.consistency)
+		level = lincheck.Level(f.consistency)
 	default:
 		return o, usagef("--consistency %s: use linearizable, lease, session, bounded or local", f.consistency)
 	}
@@ -141,8 +141,8 @@ func (f *checkFlags) options(a *app) (o checker.Options, err error) {
 	// Use a new prefix for each run. Otherwise, keys left over from a run with the same seed would
 	// look like lost writes.
 	f.prefix += fmt.Sprintf("%d-%s:", f.seed, strconv.FormatInt(a.Now().UnixMilli(), 36))
-	w := history.Workload{
-		Seed: f.seed, Clients: f.callers, Keys: f.keys, Levels: []history.Level{level}, MaxAge: f.maxAge,
+	w := lincheck.Workload{
+		Seed: f.seed, Clients: f.callers, Keys: f.keys, Levels: []lincheck.Level{level}, MaxAge: f.maxAge,
 		Timeout: a.timeout, Prefix: f.prefix,
 	}
 	if f.rate > 0 {
@@ -215,25 +215,25 @@ func (a *app) anyNodeDialer(db *client.Client) (func(context.Context) (net.Conn,
 // if the check passed.
 func (f *checkFlags) exitError(r *checker.Result) error {
 	switch verdict := f.verdict(r); {
-	case verdict == history.Illegal:
+	case verdict == lincheck.Illegal:
 		return &silentError{exitCheck}
-	case verdict != history.Legal || r.Unread > 0:
+	case verdict != lincheck.Legal || r.Unread > 0:
 		return &silentError{exitUndecided}
 	}
 	return nil
 }
 
 // verdict returns the worse of the verdicts for single-key operations and for transactions.
-func (f *checkFlags) verdict(r *checker.Result) history.Verdict {
+func (f *checkFlags) verdict(r *checker.Result) lincheck.Verdict {
 	verdict := f.decidingReport(r).Verdict
-	if r.Transactions != nil && r.Transactions.Verdict != history.Legal && verdict != history.Illegal {
+	if r.Transactions != nil && r.Transactions.Verdict != lincheck.Legal && verdict != lincheck.Illegal {
 		return r.Transactions.Verdict
 	}
 	return verdict
 }
 
 // decidingReport returns the report that --judge selects.
-func (f *checkFlags) decidingReport(r *checker.Result) *history.Report {
+func (f *checkFlags) decidingReport(r *checker.Result) *lincheck.Report {
 	if f.judge == judgeStrict && r.AsLinearizable != nil {
 		return r.AsLinearizable
 	}

@@ -15,7 +15,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 	"github.com/prakashpandey/vegadb/internal/tools/listappend"
 )
 
@@ -34,7 +34,7 @@ func TestCheck_ReportsACorrectServerAsLegal(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var op history.Op
+	var op lincheck.Op
 	for lines := bufio.NewScanner(bytes.NewReader(text)); lines.Scan(); {
 		if err := json.Unmarshal(lines.Bytes(), &op); err != nil || !strings.HasPrefix(op.Key, "check:42-") {
 			t.Fatalf("decoding a line of the history returned %v and %+v, want a key with the run's prefix", err, op)
@@ -59,9 +59,9 @@ func TestCheck_ReportsTransactionsAsSerializable(t *testing.T) {
 func TestCheck_IllegalTransactionsSetTheExitCode(t *testing.T) {
 	r := &checker.Result{
 		// The empty single-key history is legal, so only the transactions can cause the failure.
-		Promised: history.Check(nil, history.Options{}),
+		Promised: lincheck.Check(nil, lincheck.Options{}),
 		Transactions: &checker.TransactionReport{
-			Verdict:  history.Illegal,
+			Verdict:  lincheck.Illegal,
 			Forms:    map[string]checker.Counts{"MSET": {OK: 2}, "RENAME": {Failed: 1}},
 			Problems: []listappend.Problem{{Anomaly: listappend.Lost, Text: "a lacks 1"}},
 		},
@@ -133,8 +133,8 @@ func TestCheck_ReportsAVerdictAfterCtrlC(t *testing.T) {
 	code := Run(t.Context(), env)
 	var r struct {
 		Verdict        string
-		Promised       history.Report
-		AsLinearizable *history.Report `json:"as_linearizable"`
+		Promised       lincheck.Report
+		AsLinearizable *lincheck.Report `json:"as_linearizable"`
 	}
 	if err := json.Unmarshal(out.Bytes(), &r); err != nil || code != exitOK || r.Verdict != "legal" || r.Promised.Ops == 0 || r.AsLinearizable == nil {
 		t.Errorf("interrupted check: exit code %d, decoding error %v; want exit code 0 and a legal verdict\n%s%s",
@@ -159,13 +159,13 @@ func TestCheck_RejectsInvalidFlags(t *testing.T) {
 func TestCheck_ReportsStaleReadsAtAWeakLevel(t *testing.T) {
 	// Call and Return are timestamps. Client 0 writes "a" and then "b", and client 1 still reads
 	// "a" after both writes have returned.
-	stale := history.History{
-		{Client: 0, Kind: history.Put, Key: "k", Value: "a", Call: 1, Return: 2, Reply: history.Reply{Outcome: history.OK, Version: 1}},
-		{Client: 0, Kind: history.Put, Key: "k", Value: "b", Call: 3, Return: 4, Reply: history.Reply{Outcome: history.OK, Version: 2}},
-		{Client: 1, Kind: history.Get, Key: "k", Level: history.Local, Call: 5, Return: 6, Reply: history.Reply{Outcome: history.OK, Found: true, Got: "a", Version: 1}},
+	stale := lincheck.History{
+		{Client: 0, Kind: lincheck.Put, Key: "k", Value: "a", Call: 1, Return: 2, Reply: lincheck.Reply{Outcome: lincheck.OK, Version: 1}},
+		{Client: 0, Kind: lincheck.Put, Key: "k", Value: "b", Call: 3, Return: 4, Reply: lincheck.Reply{Outcome: lincheck.OK, Version: 2}},
+		{Client: 1, Kind: lincheck.Get, Key: "k", Level: lincheck.Local, Call: 5, Return: 6, Reply: lincheck.Reply{Outcome: lincheck.OK, Found: true, Got: "a", Version: 1}},
 	}
-	strict := history.Check(stale.AsLinearizable(), history.Options{})
-	r := &checker.Result{History: stale, Promised: history.Check(stale, history.Options{}), AsLinearizable: &strict}
+	strict := lincheck.Check(stale.AsLinearizable(), lincheck.Options{})
+	r := &checker.Result{History: stale, Promised: lincheck.Check(stale, lincheck.Options{}), AsLinearizable: &strict}
 	f := &checkFlags{consistency: "local", judge: judgeLevel}
 	text := checkText(f, r, style{})
 	for _, part := range []string{"legal: writes are linearizable, and reads return values that were written\n",

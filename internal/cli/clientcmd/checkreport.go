@@ -7,7 +7,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // checkText formats the result of "vega-client check", which records concurrent requests to a live
@@ -39,9 +39,9 @@ func checkText(f *checkFlags, r *checker.Result, s style) string {
 	writeProblems(&out, &r.Promised)
 	if strict := r.AsLinearizable; strict != nil {
 		switch strict.Verdict {
-		case history.Legal:
+		case lincheck.Legal:
 			out.WriteString("the reads were also linearizable\n")
-		case history.Illegal:
+		case lincheck.Illegal:
 			fmt.Fprintf(&out, "%s, which is allowed for %s reads. Example:\n",
 				s.bold("not linearizable"), f.consistency)
 			// These violations are allowed, so show only the first and count the rest.
@@ -72,11 +72,11 @@ func writeTransactions(out *strings.Builder, r *checker.TransactionReport, s sty
 	out.WriteString(r.Evidence())
 }
 
-func verdictText(v history.Verdict, s style) string {
+func verdictText(v lincheck.Verdict, s style) string {
 	switch v {
-	case history.Legal:
+	case lincheck.Legal:
 		return s.green("legal")
-	case history.Illegal:
+	case lincheck.Illegal:
 		return s.red("illegal")
 	}
 	return s.yellow("unknown")
@@ -84,7 +84,7 @@ func verdictText(v history.Verdict, s style) string {
 
 // describeGuarantee returns a sentence that states whether the guarantee of the chosen consistency
 // level held, according to verdict v.
-func describeGuarantee(f *checkFlags, v history.Verdict) string {
+func describeGuarantee(f *checkFlags, v lincheck.Verdict) string {
 	level := map[string]string{
 		"linearizable": "writes and reads are linearizable",
 		"lease":        "writes and lease reads are linearizable",
@@ -96,18 +96,18 @@ func describeGuarantee(f *checkFlags, v history.Verdict) string {
 }
 
 // withVerdict rephrases a guarantee to say that it held, was violated, or could not be checked.
-func withVerdict(guarantee string, v history.Verdict) string {
+func withVerdict(guarantee string, v lincheck.Verdict) string {
 	switch v {
-	case history.Legal:
+	case lincheck.Legal:
 		return guarantee
-	case history.Illegal:
+	case lincheck.Illegal:
 		return "violated the guarantee that " + guarantee
 	}
 	return "could not determine whether " + guarantee + " (search limit reached)"
 }
 
 // writeProblems writes the counterexamples in r, and lists anything on which the checker gave up.
-func writeProblems(out *strings.Builder, r *history.Report) {
+func writeProblems(out *strings.Builder, r *lincheck.Report) {
 	for _, p := range r.Problems {
 		out.WriteString(p.String())
 	}
@@ -136,19 +136,19 @@ func writeFooter(out *strings.Builder, f *checkFlags, r *checker.Result) {
 // checkJSON returns the result of a check in the form that --json prints.
 func checkJSON(f *checkFlags, r *checker.Result) any {
 	return struct {
-		Verdict        history.Verdict `json:"verdict"`
-		Consistency    string          `json:"consistency"`
-		Judge          string          `json:"judge"`
-		Seconds        float64         `json:"seconds"`
-		LongestSilence float64         `json:"longest_silence_ms"`
-		Full           bool            `json:"history_full"`
-		Unread         int             `json:"unread"`
-		Left           int             `json:"keys_left"`
-		Prefix         string          `json:"prefix"`
-		Seed           uint64          `json:"seed"`
-		Callers        int             `json:"callers"`
-		Promised       history.Report  `json:"promised"`
-		AsLinearizable *history.Report `json:"as_linearizable,omitempty"`
+		Verdict        lincheck.Verdict `json:"verdict"`
+		Consistency    string           `json:"consistency"`
+		Judge          string           `json:"judge"`
+		Seconds        float64          `json:"seconds"`
+		LongestSilence float64          `json:"longest_silence_ms"`
+		Full           bool             `json:"history_full"`
+		Unread         int              `json:"unread"`
+		Left           int              `json:"keys_left"`
+		Prefix         string           `json:"prefix"`
+		Seed           uint64           `json:"seed"`
+		Callers        int              `json:"callers"`
+		Promised       lincheck.Report  `json:"promised"`
+		AsLinearizable *lincheck.Report `json:"as_linearizable,omitempty"`
 
 		Transactions *checker.TransactionReport `json:"transactions,omitempty"`
 	}{

@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/version"
 	"github.com/prakashpandey/vegadb/internal/cli/commandline"
-	"github.com/prakashpandey/vegadb/internal/server/admin/process"
+	"github.com/prakashpandey/vegadb/internal/server/adminport/process"
 )
 
 // run starts a router and blocks until a signal shuts it down. SIGHUP only reloads the router's

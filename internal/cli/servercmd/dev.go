@@ -20,7 +20,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cli/commandline"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/recovery/backup/s3"
-	"github.com/prakashpandey/vegadb/internal/server/admin/process"
+	"github.com/prakashpandey/vegadb/internal/server/adminport/process"
 )
 
 // maxDevNodes is the maximum number of nodes that --dev runs in one process.

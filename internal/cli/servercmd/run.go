@@ -19,7 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cli/commandline"
 	"github.com/prakashpandey/vegadb/internal/cli/redisconf"
 	"github.com/prakashpandey/vegadb/internal/recovery/backup/s3"
-	"github.com/prakashpandey/vegadb/internal/server/admin/process"
+	"github.com/prakashpandey/vegadb/internal/server/adminport/process"
 	"github.com/prakashpandey/vegadb/internal/server/dumpfile"
 )
 

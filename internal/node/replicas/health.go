@@ -51,7 +51,7 @@ func (s *Supervisor) checkProgress() {
 // available again. It notifies the peers and schedules an early maintenance pass, in which
 // leadership can move.
 func (s *Supervisor) Full(full, acceptsDeletions bool, freeBytes int64) {
-	s.Logger.Debug("disk space", "full", full, "freeBytes", freeBytes) // package status logs the warning
+	s.Logger.Debug("disk space", "full", full, "freeBytes", freeBytes) // package reporting logs the warning
 	s.Own.AcceptsDeletions.Store(acceptsDeletions)
 	if changed := s.Gossip.SetFlag(peers.DiskFull, full); !changed {
 		s.Gossip.Broadcast() // only acceptsDeletions has changed

@@ -11,6 +11,6 @@
 //	label:"peer"                         the field's value labels the metrics that follow it in the struct
 //
 // To add a statistic, add a field and set it in the relevant component. Then run go test
-// ./internal/server/admin -update to regenerate docs/metrics.md. New names may be added, but
+// ./internal/server/adminport -update to regenerate docs/metrics.md. New names may be added, but
 // existing names must never change.
 package stats

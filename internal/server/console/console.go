@@ -22,7 +22,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
-	"github.com/prakashpandey/vegadb/internal/server/admin"
+	"github.com/prakashpandey/vegadb/internal/server/adminport"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
@@ -37,7 +37,7 @@ const (
 // Options configure a Console.
 type Options struct {
 	Commands *command.Table
-	Source   admin.Source
+	Source   adminport.Source
 	Access   func() string // returns the current console setting, such as config.ConsoleNone
 	// Connect returns a connection that executes RESP commands on this node as the given user.
 	Connect func(user *auth.User, from netip.AddrPort) net.Conn
@@ -152,7 +152,7 @@ const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src
 // userKey is the context key for a request's authenticated user.
 type userKey struct{}
 
-// ServeUser handles a request from an authenticated user. It implements admin.Console.
+// ServeUser handles a request from an authenticated user. It implements adminport.Console.
 func (c *Console) ServeUser(w http.ResponseWriter, r *http.Request, user *auth.User) {
 	w.Header().Set("Content-Security-Policy", policy)
 	w.Header().Set("Cross-Origin-Resource-Policy", "same-origin")
@@ -232,8 +232,8 @@ func (c *Console) live(w http.ResponseWriter, r *http.Request) {
 	}
 	reply.Facts = c.recorder.lastFacts()
 	state := c.opts.Source.State()
-	reply.State = admin.Describe(state)
-	reply.About = admin.About(reply.Facts, c.opts.Clock())
+	reply.State = adminport.Describe(state)
+	reply.About = adminport.About(reply.Facts, c.opts.Clock())
 	reply.Facts.Commands = nil
 	reply.Facts.Cluster = nil
 	reply.Facts.Log.Fsync = stats.Histogram{}

@@ -4,7 +4,7 @@
 //
 //	c := console.New(console.Options{Source: node, Access: access, …})
 //	defer c.Close()
-//	adminServer.Attach(admin.Options{State: node.State, Console: c, …})
+//	adminServer.Attach(adminport.Options{State: node.State, Console: c, …})
 //
 // The front end is plain JavaScript in the page directory, which is embedded in the binary. It does
 // not load anything from other servers, and its Content-Security-Policy forbids doing so. It uses

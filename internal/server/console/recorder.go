@@ -10,7 +10,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
-	"github.com/prakashpandey/vegadb/internal/server/admin"
+	"github.com/prakashpandey/vegadb/internal/server/adminport"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
@@ -72,7 +72,7 @@ type Command struct {
 // console's charts. A single goroutine takes the samples by calling run. The methods that read them
 // are safe for concurrent use.
 type Recorder struct {
-	source admin.Source
+	source adminport.Source
 	clock  func() time.Time
 	wake   chan struct{} // signaled when a page is opened; capacity 1
 
@@ -88,7 +88,7 @@ type Recorder struct {
 	commands []Command   // guarded by mu; from the last sample
 }
 
-func newRecorder(source admin.Source, clock func() time.Time) *Recorder {
+func newRecorder(source adminport.Source, clock func() time.Time) *Recorder {
 	r := &Recorder{source: source, clock: clock, wake: make(chan struct{}, 1), facts: source.Facts()}
 	r.events.Add(metrics.Event{
 		At: clock().UnixMilli(), Kind: eventStart, Text: "started, version " + r.facts.Node.Version,

@@ -13,8 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/node/reporting"
 	"github.com/prakashpandey/vegadb/internal/node/snapshots"
-	"github.com/prakashpandey/vegadb/internal/node/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -31,7 +31,7 @@ type Node interface {
 	PartitionSet() *partition.Set
 	Catalog() catalog.Catalog
 	Gossip() *peers.Gossip
-	Status() *status.Collector
+	Status() *reporting.Collector
 	Admin(ctx context.Context, request []byte) ([]byte, error)
 	Snapshots() *snapshots.Scheduler
 	Backups() *backups.Manager

@@ -6,7 +6,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/command/catalog"
+	"github.com/prakashpandey/vegadb/internal/command/builtin"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -74,7 +74,7 @@ func newStatelessFuncs(table *command.Table) []statelessFunc {
 	for id := range funcs {
 		switch spec := table.ByID(uint16(id)); {
 		case spec.Tag == command.TagHelp:
-			funcs[id] = func(_ *Service, w *resp.Writer, _ statelessCall) { catalog.WriteHelp(w, spec.Parent) }
+			funcs[id] = func(_ *Service, w *resp.Writer, _ statelessCall) { builtin.WriteHelp(w, spec.Parent) }
 		case cmp.Or(spec.Parent, spec).Tag == command.TagCommand:
 			funcs[id] = replyCommand
 		}
@@ -99,5 +99,5 @@ func handleStateless(s *frontEnd, cmd call) {
 
 // replyCommand is the statelessFunc for COMMAND and its subcommands.
 func replyCommand(s *Service, w *resp.Writer, q statelessCall) {
-	catalog.WriteCommand(s.Commands, w, q.Args)
+	builtin.WriteCommand(s.Commands, w, q.Args)
 }

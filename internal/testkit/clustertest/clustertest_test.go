@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 func TestMain(m *testing.M) {
@@ -27,5 +27,5 @@ func TestTorment_FindsNoViolationInAHealthyNode(t *testing.T) {
 	// after which the server is restarted or resumed.
 	c := Start(t, Options{})
 	n := Nemesis{Seed: 1, Count: 2, Faults: []Fault{Kill(AnyNode, 50*time.Millisecond), Pause(AnyNode, 50*time.Millisecond)}}
-	c.Torment(t, history.Workload{Seed: 1, Pause: time.Millisecond}, time.Minute, n)
+	c.Torment(t, lincheck.Workload{Seed: 1, Pause: time.Millisecond}, time.Minute, n)
 }

@@ -4,10 +4,10 @@
 //	func TestMain(m *testing.M) { os.Exit(clustertest.Main(m)) }
 //
 //	c := clustertest.Start(t, clustertest.Options{Nodes: 3})
-//	c.Torment(t, history.Workload{Seed: seed}, 10*time.Second, clustertest.Nemesis{Seed: seed, Faults: …})
+//	c.Torment(t, lincheck.Workload{Seed: seed}, 10*time.Second, clustertest.Nemesis{Seed: seed, Faults: …})
 //
 // [Cluster.Torment] runs a workload while a [Nemesis] injects faults and heals them. Afterward it
-// reads every key once more and uses package history to check the recorded operations for
+// reads every key once more and uses package lincheck to check the recorded operations for
 // consistency violations. Tests that need finer control can use the underlying methods: Kill,
 // Terminate, Pause, Resume and Start on [Node], Client and Leader on [Cluster], and Block and
 // Unblock on [Network].

@@ -19,7 +19,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // artifactsEnv names the environment variable that sets the directory for histories that fail the
@@ -37,14 +37,14 @@ const minSuccesses = 100
 //
 // If every nemesis has a Count, the workload stops early, once the nemeses have finished and
 // minSuccesses operations have succeeded. The second condition allows for a busy machine.
-func (c *Cluster) Torment(t testing.TB, w history.Workload, duration time.Duration, nemeses ...Nemesis) history.Report {
+func (c *Cluster) Torment(t testing.TB, w lincheck.Workload, duration time.Duration, nemeses ...Nemesis) lincheck.Report {
 	t.Helper()
-	rec := history.NewRecorder(history.Monotonic())
+	rec := lincheck.NewRecorder(lincheck.Monotonic())
 	ctx, cancel := context.WithTimeout(t.Context(), duration)
 	defer cancel()
 	stores := c.stores(t, w.Clients)
 	var work sync.WaitGroup
-	work.Go(func() { w.Run(ctx, rec, func(i int) history.Store { return stores[i%len(stores)] }) })
+	work.Go(func() { w.Run(ctx, rec, func(i int) lincheck.Store { return stores[i%len(stores)] }) })
 	injected := c.runNemeses(ctx, t, nemeses)
 	// A Count of zero means no limit. If every nemesis has a limit, stop as soon as enough
 	// operations have succeeded.
@@ -65,9 +65,9 @@ func (c *Cluster) Torment(t testing.TB, w history.Workload, duration time.Durati
 }
 
 // countSuccesses returns the number of recorded operations that have succeeded.
-func countSuccesses(rec *history.Recorder) (n int) {
+func countSuccesses(rec *lincheck.Recorder) (n int) {
 	for _, op := range rec.History() {
-		if op.Outcome == history.OK {
+		if op.Outcome == lincheck.OK {
 			n++
 		}
 	}
@@ -91,11 +91,11 @@ func (c *Cluster) runNemeses(ctx context.Context, t testing.TB, nemeses []Nemesi
 	return int(injected.Load())
 }
 
-// stores returns one history.Store for each client of a workload. Each store has its own
+// stores returns one lincheck.Store for each client of a workload. Each store has its own
 // connections.
-func (c *Cluster) stores(t testing.TB, clients int) []history.Store {
+func (c *Cluster) stores(t testing.TB, clients int) []lincheck.Store {
 	t.Helper()
-	var stores []history.Store
+	var stores []lincheck.Store
 	for i := range cmp.Or(clients, 8) {
 		o := c.ClientOptions()
 		if c.options.LossyClients > 0 {
@@ -107,24 +107,24 @@ func (c *Cluster) stores(t testing.TB, clients int) []history.Store {
 }
 
 // ReadAll reads every key in the history once more, so that the history includes the final state.
-func (c *Cluster) ReadAll(t testing.TB, rec *history.Recorder) {
+func (c *Cluster) ReadAll(t testing.TB, rec *lincheck.Recorder) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), healTimeout)
 	defer cancel()
-	if unread := history.ReadAll(ctx, rec, checker.Store(c.Client(t))); unread > 0 {
+	if unread := lincheck.ReadAll(ctx, rec, checker.Store(c.Client(t))); unread > 0 {
 		t.Errorf("clustertest: %d keys could not be read at the end", unread)
 	}
 }
 
 // Check checks the recorded history for consistency violations, and fails the test unless the
-// verdict is history.Legal.
-func (c *Cluster) Check(t testing.TB, rec *history.Recorder) history.Report {
+// verdict is lincheck.Legal.
+func (c *Cluster) Check(t testing.TB, rec *lincheck.Recorder) lincheck.Report {
 	t.Helper()
 	h := rec.History()
 	// Slack lets a bounded-staleness read be slightly older than its limit, to allow for clock
 	// inaccuracy.
-	r := history.Check(h, history.Options{Slack: 50 * time.Millisecond})
-	if r.Verdict != history.Legal {
+	r := lincheck.Check(h, lincheck.Options{Slack: 50 * time.Millisecond})
+	if r.Verdict != lincheck.Legal {
 		t.Errorf("clustertest: the history check did not pass: %s", r)
 		saveProblems(t, r)
 	}
@@ -133,7 +133,7 @@ func (c *Cluster) Check(t testing.TB, rec *history.Recorder) history.Report {
 
 // saveProblems writes the report as JSON, and each of its problems as HTML, to the directory set by
 // artifactsEnv.
-func saveProblems(t testing.TB, r history.Report) {
+func saveProblems(t testing.TB, r lincheck.Report) {
 	dir := os.Getenv(artifactsEnv)
 	if dir == "" {
 		t.Logf("set %s to a directory to save these histories as JSON and HTML", artifactsEnv)

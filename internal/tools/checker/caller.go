@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 	"github.com/prakashpandey/vegadb/internal/tools/listappend"
 )
 
@@ -63,7 +63,7 @@ func (c *Caller) Close() {
 }
 
 // Step sends one random request and returns its outcome. The context must have a deadline.
-func (c *Caller) Step(ctx context.Context) history.Outcome {
+func (c *Caller) Step(ctx context.Context) lincheck.Outcome {
 	var err error
 	// With all options enabled, 5% of the requests create an expiring key, 20% are bank transfers,
 	// and 50% are list-append transactions. The other 25% move or look up the token, a single value
@@ -162,7 +162,7 @@ func (c *Caller) startTimer(ctx context.Context) error {
 	w.planAppend(&s, nil)
 	s.key.value = s.Value
 	w.mu.Unlock()
-	t := listappend.Txn{Form: "expiry", Call: int64(w.opts.Now()), Outcome: history.Unknown}
+	t := listappend.Txn{Form: "expiry", Call: int64(w.opts.Now()), Outcome: lincheck.Unknown}
 	// Choose a lifetime of 1 to 256 ms, favoring short ones.
 	ms := 1 + c.rng.IntN(1<<c.rng.IntN(9))
 	if _, err := c.do(ctx, "SET", s.Key, "running", "PX", strconv.Itoa(ms)); err != nil {
@@ -206,14 +206,14 @@ func (c *Caller) doArray(ctx context.Context, args ...[]string) ([]any, error) {
 
 // outcomeOf classifies an error. Package client guarantees that a failed request had no effect
 // unless the error matches client.ErrUnknownOutcome.
-func outcomeOf(err error) history.Outcome {
+func outcomeOf(err error) lincheck.Outcome {
 	switch {
 	case err == nil:
-		return history.OK
+		return lincheck.OK
 	case errors.Is(err, client.ErrUnknownOutcome):
-		return history.Unknown
+		return lincheck.Unknown
 	}
-	return history.Failed
+	return lincheck.Failed
 }
 
 // replyInt converts a reply to an integer, or returns -1 if the reply is not a number.

@@ -5,13 +5,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
-// countingStore wraps a history.Store to count the outcomes of operations and to measure the
+// countingStore wraps a lincheck.Store to count the outcomes of operations and to measure the
 // longest period without a successful one.
 type countingStore struct {
-	store history.Store
+	store lincheck.Store
 	now   func() time.Duration
 	began time.Duration
 
@@ -21,33 +21,33 @@ type countingStore struct {
 	maxGap time.Duration // guarded by mu; longest time between successes
 }
 
-func newCountingStore(store history.Store, now func() time.Duration) *countingStore {
+func newCountingStore(store lincheck.Store, now func() time.Duration) *countingStore {
 	return &countingStore{store: store, now: now, began: now(), lastOK: now()}
 }
 
-// Do implements history.Store.
-func (c *countingStore) Do(ctx context.Context, op history.Op) history.Reply {
+// Do implements lincheck.Store.
+func (c *countingStore) Do(ctx context.Context, op lincheck.Op) lincheck.Reply {
 	reply := c.store.Do(ctx, op)
 	c.observe(reply.Outcome)
 	return reply
 }
 
-func (c *countingStore) observe(outcome history.Outcome) {
+func (c *countingStore) observe(outcome lincheck.Outcome) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.counts.add(outcome)
-	if outcome == history.OK {
+	if outcome == lincheck.OK {
 		now := c.now()
 		c.maxGap = max(c.maxGap, now-c.lastOK)
 		c.lastOK = now
 	}
 }
 
-func (c *Counts) add(outcome history.Outcome) {
+func (c *Counts) add(outcome lincheck.Outcome) {
 	switch outcome {
-	case history.OK:
+	case lincheck.OK:
 		c.OK++
-	case history.Failed:
+	case lincheck.Failed:
 		c.Failed++
 	default:
 		c.Unknown++

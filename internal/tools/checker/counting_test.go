@@ -5,27 +5,27 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
-// scriptedStore is a fake history.Store that replies with a fixed sequence of outcomes.
-type scriptedStore []history.Outcome
+// scriptedStore is a fake lincheck.Store that replies with a fixed sequence of outcomes.
+type scriptedStore []lincheck.Outcome
 
-func (o *scriptedStore) Do(context.Context, history.Op) history.Reply {
+func (o *scriptedStore) Do(context.Context, lincheck.Op) lincheck.Reply {
 	next := (*o)[0]
 	*o = (*o)[1:]
-	return history.Reply{Outcome: next}
+	return lincheck.Reply{Outcome: next}
 }
 
 // Operations succeed at 1 s and 8 s. The failed and unknown operations in between must not end the
 // gap.
 func TestLongestSilence_IsMeasuredBetweenSuccesses(t *testing.T) {
 	now := time.Duration(0)
-	c := newCountingStore(&scriptedStore{history.OK, history.Failed, history.Unknown, history.OK},
+	c := newCountingStore(&scriptedStore{lincheck.OK, lincheck.Failed, lincheck.Unknown, lincheck.OK},
 		func() time.Duration { return now })
 	for _, at := range []time.Duration{1, 3, 5, 8} {
 		now = at * time.Second
-		c.Do(t.Context(), history.Op{})
+		c.Do(t.Context(), lincheck.Op{})
 	}
 	// At 10 s, the current gap is only 2 s long. tick reports that gap, whereas longestGap reports
 	// the earlier one.

@@ -1,9 +1,9 @@
 // Package checker runs a workload against a live cluster, records the history of operations, and
 // checks that history for consistency violations. It implements `vega-client check`. The checking
-// itself is done by package history, which is independent of any client; this package connects it
+// itself is done by package lincheck, which is independent of any client; this package connects it
 // to package client.
 //
-//	result, err := checker.Run(ctx, c, checker.Options{Workload: history.Workload{Seed: 42}, For: time.Minute})
+//	result, err := checker.Run(ctx, c, checker.Options{Workload: lincheck.Workload{Seed: 42}, For: time.Minute})
 //
 // # Runs
 //

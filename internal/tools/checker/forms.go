@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 	"github.com/prakashpandey/vegadb/internal/tools/listappend"
 )
 
@@ -207,8 +207,8 @@ func (c *Caller) recordBranches(t listappend.Txn, steps []step) {
 	for _, s := range steps {
 		branch := t
 		// The script reports a list length of zero for the append that it skipped.
-		if t.Outcome == history.OK && s.Length == 0 {
-			branch.Outcome = history.Failed
+		if t.Outcome == lincheck.OK && s.Length == 0 {
+			branch.Outcome = lincheck.Failed
 			branch.Error = "the script took the other branch"
 		}
 		c.w.record(branch, []step{s})

@@ -14,12 +14,12 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // Options configures a run.
 type Options struct {
-	Workload history.Workload
+	Workload lincheck.Workload
 	For      time.Duration // how long to run; if zero, until ctx is done
 	Keep     bool          // do not delete the keys afterward
 	// Dial, if set, enables a second workload of multi-key requests (see Transactions), which runs
@@ -73,13 +73,13 @@ type Counts struct {
 
 // Result is the result of a run.
 type Result struct {
-	History history.History
+	History lincheck.History
 	Took    time.Duration // duration of the workload
 	Silence time.Duration // longest period without a successful operation
 	Full    bool          // the workload stopped early at the history limit
 
-	Promised       history.Report  // checked against the read level that was used
-	AsLinearizable *history.Report // nil if the reads were already linearizable
+	Promised       lincheck.Report  // checked against the read level that was used
+	AsLinearizable *lincheck.Report // nil if the reads were already linearizable
 
 	Transactions *TransactionReport // nil without Options.Dial
 
@@ -98,7 +98,7 @@ func Run(ctx context.Context, c *client.Client, o Options) (*Result, error) {
 	if o.OnPhase == nil {
 		o.OnPhase = func(Phase) {}
 	}
-	rec := history.NewRecorder(history.Monotonic())
+	rec := lincheck.NewRecorder(lincheck.Monotonic())
 	r := &Result{}
 	txns, callers := newCallers(ctx, c, rec, o)
 	r.work(ctx, c, rec, callers, o)
@@ -106,7 +106,7 @@ func Run(ctx context.Context, c *client.Client, o Options) (*Result, error) {
 	o.OnPhase(Reading)
 	readCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recoveryTimeout)
 	defer cancel()
-	r.Unread = history.ReadAll(readCtx, rec, Store(c))
+	r.Unread = lincheck.ReadAll(readCtx, rec, Store(c))
 	r.History = rec.History()
 	if txns != nil {
 		r.Unread += callers[0].ReadAll(readCtx)
@@ -129,7 +129,7 @@ const maxScannedKeys = 10_000
 // newCallers creates the Transactions workload and its callers, if the options enable it. The
 // callers alternate between the Go client and the Redis protocol.
 func newCallers(
-	ctx context.Context, c *client.Client, rec *history.Recorder, o Options,
+	ctx context.Context, c *client.Client, rec *lincheck.Recorder, o Options,
 ) (txns *Transactions, callers []*Caller) {
 	if o.Dial == nil {
 		return nil, nil
@@ -157,7 +157,7 @@ func newCallers(
 
 // work sends requests until ctx is done or the history is full. A request that is in flight when
 // ctx is canceled is allowed to finish.
-func (c *Caller) work(ctx context.Context, w *history.Workload, count *countingStore) {
+func (c *Caller) work(ctx context.Context, w *lincheck.Workload, count *countingStore) {
 	defer c.Close()
 	for ctx.Err() == nil && !c.w.full() {
 		request, cancel := context.WithTimeout(context.WithoutCancel(ctx), cmp.Or(w.Timeout, 10*time.Second))
@@ -166,7 +166,7 @@ func (c *Caller) work(ctx context.Context, w *history.Workload, count *countingS
 		count.observe(outcome)
 		// The pause is random and averages w.Pause.
 		pause := time.Duration(c.rng.Int64N(int64(2*w.Pause) + 1))
-		if outcome != history.OK {
+		if outcome != lincheck.OK {
 			// Back off, because connecting to a node that is down fails immediately.
 			pause += 10 * time.Millisecond
 		}
@@ -175,7 +175,7 @@ func (c *Caller) work(ctx context.Context, w *history.Workload, count *countingS
 }
 
 // work runs the workload and counts its operations.
-func (r *Result) work(ctx context.Context, c *client.Client, rec *history.Recorder, callers []*Caller, o Options) {
+func (r *Result) work(ctx context.Context, c *client.Client, rec *lincheck.Recorder, callers []*Caller, o Options) {
 	o.OnPhase(Working)
 	working, cancel := context.WithCancel(ctx)
 	if o.For > 0 {
@@ -196,7 +196,7 @@ func (r *Result) work(ctx context.Context, c *client.Client, rec *history.Record
 			caller.work(runCtx, &o.Workload, count)
 		})
 	}
-	o.Workload.Run(runCtx, rec, func(int) history.Store { return count })
+	o.Workload.Run(runCtx, rec, func(int) lincheck.Store { return count })
 	// If the workload stopped before the time limit or a cancellation, a history must have filled
 	// up.
 	r.Full = working.Err() == nil
@@ -211,10 +211,10 @@ func (r *Result) work(ctx context.Context, c *client.Client, rec *history.Record
 // also tests the same replies for linearizability. A correct cluster may fail the second test,
 // which only shows what the weaker level gives up.
 func (r *Result) check(o Options) {
-	bounds := history.Options{Slack: clockSlack}
-	r.Promised = history.Check(r.History, bounds)
-	if slices.ContainsFunc(o.Workload.Levels, func(l history.Level) bool { return !l.Linearizes() }) {
-		report := history.Check(r.History.AsLinearizable(), bounds)
+	bounds := lincheck.Options{Slack: clockSlack}
+	r.Promised = lincheck.Check(r.History, bounds)
+	if slices.ContainsFunc(o.Workload.Levels, func(l lincheck.Level) bool { return !l.Linearizes() }) {
+		report := lincheck.Check(r.History.AsLinearizable(), bounds)
 		r.AsLinearizable = &report
 	}
 }
@@ -222,7 +222,7 @@ func (r *Result) check(o Options) {
 // clean deletes the workload's keys, unless they should be kept or the history was not legal.
 func (r *Result) clean(ctx context.Context, c *client.Client, keys []string, o Options) {
 	r.Left = len(keys)
-	legal := r.Promised.Verdict == history.Legal && (r.Transactions == nil || r.Transactions.Verdict == history.Legal)
+	legal := r.Promised.Verdict == lincheck.Legal && (r.Transactions == nil || r.Transactions.Verdict == lincheck.Legal)
 	if o.Keep || !legal {
 		return
 	}

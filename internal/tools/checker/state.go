@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 	"github.com/prakashpandey/vegadb/internal/recovery/undo"
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 	"github.com/prakashpandey/vegadb/internal/tools/listappend"
 )
 
@@ -109,7 +109,7 @@ func (w *Transactions) CheckPrefix(s State, since, until time.Duration) error {
 	}
 	for _, token := range w.tokens {
 		h := token.history(token.findIn(s, &t))
-		if verdict, problem := history.CheckObject(h, tokenModel, history.Options{}); verdict == history.Illegal {
+		if verdict, problem := lincheck.CheckObject(h, tokenModel, lincheck.Options{}); verdict == lincheck.Illegal {
 			return errors.New(problem.String())
 		}
 	}
@@ -120,7 +120,7 @@ func (w *Transactions) CheckPrefix(s State, since, until time.Duration) error {
 // key, except for those that expire (timer keys). The ordinary transaction checker can then judge
 // it. The caller must hold mu.
 func (w *Transactions) readOfAll(name string, s State, since, until time.Duration) listappend.Txn {
-	t := listappend.Txn{Form: name, Call: int64(since), Return: int64(until), Outcome: history.OK}
+	t := listappend.Txn{Form: name, Call: int64(since), Return: int64(until), Outcome: lincheck.OK}
 	for _, key := range slices.Sorted(maps.Keys(w.keys)) {
 		if w.keys[key].kind == timerKey {
 			continue
@@ -136,13 +136,13 @@ func (w *Transactions) readOfAll(name string, s State, since, until time.Duratio
 
 // findIn represents a state as an operation that searches for the token, a value that must exist in
 // exactly one key (see token.go). The operation takes its name and times from read.
-func (t *token) findIn(s State, read *listappend.Txn) history.Op {
+func (t *token) findIn(s State, read *listappend.Txn) lincheck.Op {
 	times := 0
 	for _, key := range t.keys {
 		times += len(s[key])
 	}
-	return history.Op{
-		Kind: history.Get, Key: t.prefix + "*", Value: findToken + " in " + read.Form, Call: read.Call, Return: read.Return,
-		Reply: history.Reply{Outcome: history.OK, Got: fmt.Sprint(times)},
+	return lincheck.Op{
+		Kind: lincheck.Get, Key: t.prefix + "*", Value: findToken + " in " + read.Form, Call: read.Call, Return: read.Return,
+		Reply: lincheck.Reply{Outcome: lincheck.OK, Got: fmt.Sprint(times)},
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // A token is a single value that callers move between a few keys, so that only one of those keys
@@ -18,11 +18,11 @@ type token struct {
 	prefix    string
 	keys      []string
 	list      bool // the value is a one-element list, not a string
-	rec       *history.Recorder
-	snapshots history.History // see AddSnapshot
-	requests  int             // number of requests sent
-	keyIndex  int             // index of the key that probably holds it
-	taken     bool            // removed; callers move on to a new token
+	rec       *lincheck.Recorder
+	snapshots lincheck.History // see AddSnapshot
+	requests  int              // number of requests sent
+	keyIndex  int              // index of the key that probably holds it
+	taken     bool             // removed; callers move on to a new token
 }
 
 // The request types of tokenModel. Moves are not recorded in the history, because they must not
@@ -51,7 +51,7 @@ func tokenModel(state, request string) (reply, next string) {
 
 // history returns the recorded requests, the snapshots and any extra operations in more, ordered by
 // call time.
-func (t *token) history(more ...history.Op) history.History {
+func (t *token) history(more ...lincheck.Op) lincheck.History {
 	return slices.Concat(t.rec.History(), t.snapshots, more).ByCall()
 }
 
@@ -66,7 +66,7 @@ func (c *Caller) nextTokenRequest() (t *token, requests int) {
 	defer w.mu.Unlock()
 	if n := len(w.tokens); n == 0 || w.tokens[n-1].taken || w.tokens[n-1].requests > requestsPerToken {
 		t := &token{prefix: fmt.Sprintf("%stoken-%d-", w.opts.Prefix, n), list: c.rng.IntN(2) == 0}
-		t.rec = history.NewRecorder(w.opts.Now)
+		t.rec = lincheck.NewRecorder(w.opts.Now)
 		for i := range 2 + c.rng.IntN(2) {
 			t.keys = append(t.keys, fmt.Sprint(t.prefix, i))
 		}
@@ -133,9 +133,9 @@ func (c *Caller) moveToken(ctx context.Context, t *token) (err error) {
 
 // tokenRequest executes a command and records it as a tokenModel request.
 func (c *Caller) tokenRequest(ctx context.Context, t *token, request string, args []string) error {
-	op := history.Op{Client: c.number, Kind: history.Do, Key: t.prefix + "*", Value: request + " by " + args[0]}
+	op := lincheck.Op{Client: c.number, Kind: lincheck.Do, Key: t.prefix + "*", Value: request + " by " + args[0]}
 	if request == findToken {
-		op.Kind = history.Get
+		op.Kind = lincheck.Get
 	}
 	call := t.rec.Begin(op)
 	reply, err := c.do(ctx, args...)
@@ -145,7 +145,7 @@ func (c *Caller) tokenRequest(ctx context.Context, t *token, request string, arg
 		return err
 	}
 	found := timesFound(reply)
-	call.End(history.Reply{Outcome: history.OK, Got: fmt.Sprint(found)})
+	call.End(lincheck.Reply{Outcome: lincheck.OK, Got: fmt.Sprint(found)})
 	c.w.mu.Lock()
 	defer c.w.mu.Unlock()
 	t.taken = t.taken || (request == takeToken && found > 0)

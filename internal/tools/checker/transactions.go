@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 	"github.com/prakashpandey/vegadb/internal/tools/listappend"
 )
 
@@ -213,9 +213,9 @@ func (w *Transactions) record(t listappend.Txn, steps []step) {
 			continue
 		}
 		switch t.Outcome {
-		case history.OK:
+		case lincheck.OK:
 			s.key.text = s.text
-		case history.Unknown:
+		case lincheck.Unknown:
 			s.key.retired = true // the owner no longer knows the value
 		}
 	}
@@ -258,10 +258,10 @@ func (w *Transactions) Keys() []string {
 
 // A TransactionReport is the result of checking a Transactions workload.
 type TransactionReport struct {
-	Verdict  history.Verdict      `json:"verdict"`
+	Verdict  lincheck.Verdict     `json:"verdict"`
 	Forms    map[string]Counts    `json:"forms"` // outcomes for each form of request
 	Problems []listappend.Problem `json:"problems,omitempty"`
-	Token    *history.Problem     `json:"token,omitempty"` // the first lost or duplicated token
+	Token    *lincheck.Problem    `json:"token,omitempty"` // the first lost or duplicated token
 	History  []listappend.Txn     `json:"-"`
 }
 
@@ -269,17 +269,17 @@ type TransactionReport struct {
 func (w *Transactions) Check() *TransactionReport {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	r := &TransactionReport{Verdict: history.Legal, Forms: w.counts, History: w.txns}
+	r := &TransactionReport{Verdict: lincheck.Legal, Forms: w.counts, History: w.txns}
 	r.Problems = listappend.Check(w.txns)
 	for _, t := range w.tokens {
-		verdict, problem := history.CheckObject(t.history(), tokenModel, history.Options{})
-		if verdict != history.Legal && r.Token == nil {
+		verdict, problem := lincheck.CheckObject(t.history(), tokenModel, lincheck.Options{})
+		if verdict != lincheck.Legal && r.Token == nil {
 			r.Verdict = verdict
 			r.Token = problem
 		}
 	}
 	if len(r.Problems) > 0 {
-		r.Verdict = history.Illegal
+		r.Verdict = lincheck.Illegal
 	}
 	return r
 }

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // This file checks a history in which transactions append unique values to lists and read whole
@@ -73,7 +73,7 @@ type opRef struct {
 func (c *checker) collect() {
 	for i := range c.txns {
 		t := &c.txns[i]
-		c.committed[i] = t.Outcome == history.OK
+		c.committed[i] = t.Outcome == lincheck.OK
 		for j := range t.Ops {
 			ref := opRef{&t.Ops[j], i, j}
 			l := c.byName[ref.Key]
@@ -85,7 +85,7 @@ func (c *checker) collect() {
 			if !ref.Reads() {
 				l.appends = append(l.appends, ref)
 				l.writer[ref.Value] = i
-			} else if t.Outcome == history.OK {
+			} else if t.Outcome == lincheck.OK {
 				l.reads = append(l.reads, ref)
 			}
 		}
@@ -114,7 +114,7 @@ func (c *checker) findOrder(l *list) {
 			c.report(Invented, l, []int{l.longest}, "no transaction appended %d to %s", value, l.key)
 		case twice:
 			c.report(Doubled, l, []int{writer, l.longest}, "%s contains %d twice", l.key, value)
-		case c.txns[writer].Outcome == history.Failed:
+		case c.txns[writer].Outcome == lincheck.Failed:
 			c.report(Aborted, l, []int{writer, l.longest}, "%s contains %d, which was appended by a "+
 				"failed transaction", l.key, value)
 		default:
@@ -128,7 +128,7 @@ func (c *checker) findOrder(l *list) {
 func (c *checker) checkPositions(l *list) {
 	for _, a := range l.appends {
 		t := &c.txns[a.txn]
-		if t.Outcome != history.OK {
+		if t.Outcome != lincheck.OK {
 			continue
 		}
 		pos, seen := l.position[a.Value]

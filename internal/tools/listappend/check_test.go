@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // parse parses a semicolon-separated list of transactions. For example, "0 9 ok a+1 b=2,3" is
@@ -20,7 +20,7 @@ func parse(text string) (txns []Txn) {
 	}
 	for line := range strings.SplitSeq(text, ";") {
 		words := strings.Fields(line)
-		t := Txn{Call: int64(number(words[0])), Return: int64(number(words[1])), Outcome: history.Outcome(words[2])}
+		t := Txn{Call: int64(number(words[0])), Return: int64(number(words[1])), Outcome: lincheck.Outcome(words[2])}
 		for _, word := range words[3:] {
 			op := Op{Key: word[:1]}
 			if word[1] == '+' {
@@ -143,9 +143,9 @@ func interleaved(rng *rand.Rand) []Txn {
 		}
 		t.Ops = append(t.Ops, op)
 		t.Return = max(t.Call, int64(step))
-		t.Outcome = history.OK
+		t.Outcome = lincheck.OK
 	}
-	last := Txn{Call: 2 * steps, Return: 2 * steps, Outcome: history.OK}
+	last := Txn{Call: 2 * steps, Return: 2 * steps, Outcome: lincheck.OK}
 	for _, key := range []string{"a", "b", "c"} {
 		last.Ops = append(last.Ops, Op{Key: key, List: lists[key]})
 	}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // An edgeKind is the reason why one transaction must precede another in any serial order.
@@ -64,7 +64,7 @@ func newGraph(txns []Txn, committed []bool) *graph {
 	g := &graph{committed: committed, edges: make([][]edge, n), later: make([]int, n)}
 	for i := range txns {
 		g.later[i] = n
-		if txns[i].Outcome == history.OK {
+		if txns[i].Outcome == lincheck.OK {
 			g.later[i] = sort.Search(n, func(j int) bool { return txns[j].Call > txns[i].Return })
 		}
 	}

@@ -3,7 +3,7 @@ package listappend
 import (
 	"slices"
 
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // CheckPrefix checks a captured state, such as a restored backup, against the history txns, and
@@ -25,7 +25,7 @@ func CheckPrefix(txns []Txn, state Txn) []Problem {
 	// after the history has been sorted.
 	const stateClient = -1
 	state.Client = stateClient
-	state.Outcome = history.OK
+	state.Outcome = lincheck.OK
 	c := newChecker(append(slices.Clone(txns), state))
 	if len(c.problems) > 0 {
 		return c.problems
@@ -40,7 +40,7 @@ func CheckPrefix(txns []Txn, state Txn) []Problem {
 			continue
 		}
 		g.later[i] = len(c.txns)
-		if t := &c.txns[i]; t.Outcome == history.OK && t.Return < state.Call {
+		if t := &c.txns[i]; t.Outcome == lincheck.OK && t.Return < state.Call {
 			g.add(edge{from: i, to: stateIndex, kind: realTime})
 		}
 	}

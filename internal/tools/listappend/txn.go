@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
 // Op is an append to a list, or a read of a whole list.
@@ -32,10 +32,10 @@ type Txn struct {
 
 	// Call and Return are timestamps in nanoseconds, all from the same monotonic clock. Return is
 	// meaningful only if the outcome is OK.
-	Call    int64           `json:"call"`
-	Return  int64           `json:"return"`
-	Outcome history.Outcome `json:"outcome"`
-	Error   string          `json:"error,omitempty"` // informational
+	Call    int64            `json:"call"`
+	Return  int64            `json:"return"`
+	Outcome lincheck.Outcome `json:"outcome"`
+	Error   string           `json:"error,omitempty"` // informational
 }
 
 // only returns a copy of the transaction that is restricted to its operations on the given keys.
@@ -52,14 +52,14 @@ func (t *Txn) String() string {
 		switch {
 		case !op.Reads():
 			ops = append(ops, fmt.Sprintf("append %d to %s", op.Value, op.Key))
-		case t.Outcome == history.OK:
+		case t.Outcome == lincheck.OK:
 			ops = append(ops, fmt.Sprintf("read %s = %v", op.Key, op.List))
 		default:
 			ops = append(ops, "read "+op.Key)
 		}
 	}
 	end := fmt.Sprintf("%s (%s)", t.Outcome, t.Error)
-	if t.Outcome == history.OK {
+	if t.Outcome == lincheck.OK {
 		end = fmt.Sprint("ok at ", time.Duration(t.Return))
 	}
 	return fmt.Sprintf("client %d, %s at %v: %s → %s",

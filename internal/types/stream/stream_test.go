@@ -9,7 +9,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/command/catalog"
+	"github.com/prakashpandey/vegadb/internal/command/builtin"
 	"github.com/prakashpandey/vegadb/internal/command/commandtest"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
@@ -207,7 +207,7 @@ func BenchmarkStreamQueue(b *testing.B) {
 
 // testTable returns a command table with the stream commands and the generic commands.
 func testTable(t testing.TB) *command.Table {
-	table, err := command.NewTable([]*command.Type{Type()}, keys.Commands(), catalog.Commands())
+	table, err := command.NewTable([]*command.Type{Type()}, keys.Commands(), builtin.Commands())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 	"github.com/prakashpandey/vegadb/internal/tools/listappend"
 	"github.com/prakashpandey/vegadb/learn/19-transactions/txn"
 )
@@ -82,7 +82,7 @@ func (j *Judge) checkHistory() {
 			Client: w.client.node, Form: fmt.Sprint("transaction ", w.id), Call: int64(w.began), Return: int64(w.ended),
 			// The array maps Undecided, Committed and Aborted, in that order, to the checker's
 			// outcomes.
-			Outcome: [...]history.Outcome{history.Unknown, history.OK, history.Failed}[w.reported],
+			Outcome: [...]lincheck.Outcome{lincheck.Unknown, lincheck.OK, lincheck.Failed}[w.reported],
 		}
 		for _, key := range w.request.Keys {
 			t.Ops = append(t.Ops, readOf(key, w.values[key]))
@@ -94,7 +94,7 @@ func (j *Judge) checkHistory() {
 	}
 	// Add a final transaction that reads every key, so that the checker also sees the last writes.
 	end := int64(j.world.Now() + 1)
-	last := listappend.Txn{Form: "the final values", Call: end, Return: end, Outcome: history.OK}
+	last := listappend.Txn{Form: "the final values", Call: end, Return: end, Outcome: lincheck.OK}
 	for _, key := range keys {
 		last.Ops = append(last.Ops, readOf(key, j.items[key].value))
 	}
