@@ -10,7 +10,10 @@ import "testing"
 // that forgetting to classify a new command is safe. The cases are a command without flags, a write
 // that names no keys, and a multi-step command that the engine executes.
 func TestAccess_DefaultsToAdminOnly(t *testing.T) {
-	for _, spec := range []*Spec{{Name: "new"}, {Name: "new", Flags: FlagWrite}, {Name: "new", Kind: KindEngine}} {
+	for _, spec := range []*Spec{{Name: "new"}, {Name: "new", Flags: FlagWrite}, {
+		Name:      "new",
+		Execution: Execution{Kind: KindEngine},
+	}} {
 		if got := spec.defaultAccess(); got != AccessAdmin {
 			t.Errorf("defaultAccess() of %+v = %d, want AccessAdmin", spec, got)
 		}

@@ -96,10 +96,20 @@ func TestNewTable_RejectsAnInvalidType(t *testing.T) {
 		"this name twice":              func(typ *Type) { typ.Commands[0].Name = "other" },
 		"lowercase letters":            func(typ *Type) { typ.Commands[0].Name = "t size" },
 		"must be declared before it":   func(typ *Type) { typ.Commands[0].Like = "other" },
-		"needs a Role":                 func(typ *Type) { typ.Commands[0] = &Spec{Name: "x", Scope: ScopeNode} },
-		"needs a Scope":                func(typ *Type) { typ.Commands[0] = &Spec{Name: "x", Role: RoleFrontEnd} },
-		"instead of FlagNoMulti":       func(typ *Type) { typ.Commands[0].Flags |= FlagNoMulti },
-		"declares the group":           func(typ *Type) { typ.Commands[0].Group = "nothing" },
+		"needs a Role": func(typ *Type) {
+			typ.Commands[0] = &Spec{
+				Name:     "x",
+				Handling: Handling{Scope: ScopeNode},
+			}
+		},
+		"needs a Scope": func(typ *Type) {
+			typ.Commands[0] = &Spec{
+				Name:     "x",
+				Handling: Handling{Role: RoleFrontEnd},
+			}
+		},
+		"instead of FlagNoMulti": func(typ *Type) { typ.Commands[0].Flags |= FlagNoMulti },
+		"declares the group":     func(typ *Type) { typ.Commands[0].Group = "nothing" },
 	} {
 		typ := completeType("t.size")
 		other := completeType("other")

@@ -46,8 +46,8 @@ func (k *longKeys) Take(n int) bool {
 // Any number of long listings can run at the same time, so they must not copy many keys before they
 // have charged for them. Without memory, KEYS fails, but SCAN must still make progress.
 func TestLister_ChargesForKeysBeforeCopyingThem(t *testing.T) {
-	keys := Command{Spec: &command.Spec{Tag: command.TagKeys}, Args: resp.Args("KEYS", "*")}
-	scan := Command{Spec: &command.Spec{Tag: command.TagScan}, Args: resp.Args("SCAN", "0", "COUNT", "5000")}
+	keys := Command{Spec: &command.Spec{Handling: command.Handling{Tag: command.TagKeys}}, Args: resp.Args("KEYS", "*")}
+	scan := Command{Spec: &command.Spec{Handling: command.Handling{Tag: command.TagScan}}, Args: resp.Args("SCAN", "0", "COUNT", "5000")}
 	slots := ring.Even(1)
 	for _, test := range []struct {
 		cmd         Command
@@ -79,8 +79,8 @@ func TestLister_ChargesForKeysBeforeCopyingThem(t *testing.T) {
 // A remote listing holds its keys while it waits for the next page, so even a short one must charge
 // for them. Doing so must not cost a second request for the same page.
 func TestLister_ChargesForEveryRemotePage(t *testing.T) {
-	scan := Command{Spec: &command.Spec{Tag: command.TagScan}, Args: resp.Args("SCAN", "0", "COUNT", "50")}
-	random := Command{Spec: &command.Spec{Tag: command.TagRandomKey}, Args: resp.Args("RANDOMKEY")}
+	scan := Command{Spec: &command.Spec{Handling: command.Handling{Tag: command.TagScan}}, Args: resp.Args("SCAN", "0", "COUNT", "50")}
+	random := Command{Spec: &command.Spec{Handling: command.Handling{Tag: command.TagRandomKey}}, Args: resp.Args("RANDOMKEY")}
 	for _, test := range []struct {
 		cmd                        Command
 		limit, wantKeys, wantPages int

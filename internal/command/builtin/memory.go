@@ -11,28 +11,29 @@ import (
 func memoryCommands() []*command.Spec {
 	return []*command.Spec{{
 		Name: "memory", Group: "server", Since: "4.0.0",
-		Scope: command.ScopeNode, Role: command.RoleFrontEnd,
-		Summary: "Commands for inspecting memory usage.",
+		Summary:  "Commands for inspecting memory usage.",
+		Handling: command.Handling{Scope: command.ScopeNode, Role: command.RoleFrontEnd},
 		Subs: []*command.Spec{
 			{
 				Name: "usage", Flags: command.FlagReadOnly, KeyFlags: "RO",
 				FirstKey: 2, LastKey: 2,
 				Complexity: "O(N), where N is the number of samples",
 				Syntax:     "key [SAMPLES count]", Do: doMemoryUsage,
-				Uncounted: true, Traits: command.NoTouch,
 				Summary: "Estimates the memory usage of a key by sampling its elements. SAMPLES 0 " +
 					"examines all elements.",
+				Handling:  command.Handling{Traits: command.NoTouch},
+				Execution: command.Execution{Uncounted: true},
 			},
 			{
 				Name: "stats", Complexity: "O(1)",
-				Tips:    "nondeterministic_output request_policy:all_shards response_policy:special",
-				Access:  command.AccessRead,
-				Summary: "Describes how the server uses memory.",
+				Tips:     "nondeterministic_output request_policy:all_shards response_policy:special",
+				Summary:  "Describes how the server uses memory.",
+				Handling: command.Handling{Access: command.AccessRead},
 			},
 			{
 				Name: "doctor", Like: "stats",
-				Access: command.AccessRead, Traits: command.TextReply,
-				Summary: "Reports whether the server needs more memory.",
+				Summary:  "Reports whether the server needs more memory.",
+				Handling: command.Handling{Access: command.AccessRead, Traits: command.TextReply},
 			},
 			{
 				Name: "purge", Flags: command.FlagNoScript, Complexity: "O(N), where N is the size of the Go heap",

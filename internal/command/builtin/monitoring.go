@@ -28,33 +28,37 @@ func monitoringCommands() []*command.Spec {
 	specs := []*command.Spec{
 		{
 			Name: "role", Flags: notInScripts | command.FlagFast, Categories: "admin dangerous", Since: "2.8.12",
-			Scope: command.ScopeNode, Role: command.RoleFrontEnd, Access: command.AccessRead,
 			Summary: "Returns the node's role, the number of log entries and an empty list of replicas. " +
 				`The role is always "master", because every node accepts writes.`,
+			Handling: command.Handling{
+				Scope: command.ScopeNode, Role: command.RoleFrontEnd, Access: command.AccessRead,
+			},
 		},
 		{
 			Name: "monitor", Flags: admin, Since: "1.0.0", Complexity: "O(1)",
-			Scope: command.ScopeNode, Role: command.RoleRejected, Tag: command.TagMonitor,
 			Summary: "Streams every command that RESP clients execute on this node.",
+			Handling: command.Handling{
+				Scope: command.ScopeNode, Role: command.RoleRejected, Tag: command.TagMonitor,
+			},
 		},
 		{
 			Name: "slowlog", Since: "2.2.12", SubFlags: admin,
-			Scope: command.ScopeNode, Role: command.RoleFrontEnd,
-			Summary: "Commands for the log of recent slow commands. The default threshold is 100 ms.",
+			Summary:  "Commands for the log of recent slow commands. The default threshold is 100 ms.",
+			Handling: command.Handling{Scope: command.ScopeNode, Role: command.RoleFrontEnd},
 			Subs: []*command.Spec{
 				{
 					Name:       "get",
 					Complexity: "O(N), where N is the number of entries", Syntax: "[count:integer]",
-					Access: command.AccessInspect,
 					Summary: "Returns the most recent slow commands. By default, the entries include " +
 						"scripts and keys, but not values.",
-					Tips: "request_policy:all_nodes nondeterministic_output",
+					Tips:     "request_policy:all_nodes nondeterministic_output",
+					Handling: command.Handling{Access: command.AccessInspect},
 				},
 				{
 					Name: "len", Complexity: "O(1)",
-					Tips:    "request_policy:all_nodes response_policy:agg_sum nondeterministic_output",
-					Access:  command.AccessInspect,
-					Summary: "Returns the number of entries in the slow log.",
+					Tips:     "request_policy:all_nodes response_policy:agg_sum nondeterministic_output",
+					Summary:  "Returns the number of entries in the slow log.",
+					Handling: command.Handling{Access: command.AccessInspect},
 				},
 				{
 					Name: "reset", Complexity: "O(1)",
@@ -66,22 +70,22 @@ func monitoringCommands() []*command.Spec {
 		},
 		{
 			Name: "latency", Since: "2.8.13", SubFlags: admin,
-			Scope: command.ScopeNode, Role: command.RoleFrontEnd,
-			Summary: "Commands for diagnosing latency.",
-			Subs:    latencySubcommands(),
+			Summary:  "Commands for diagnosing latency.",
+			Handling: command.Handling{Scope: command.ScopeNode, Role: command.RoleFrontEnd},
+			Subs:     latencySubcommands(),
 		},
 		{
 			Name: "commandlog", Since: "8.1.0", SubFlags: admin,
-			Scope: command.ScopeNode, Role: command.RoleFrontEnd,
-			Summary: "Commands for the logs of recent slow commands, large requests and large replies.",
-			Subs:    commandLogSubcommands(),
+			Summary:  "Commands for the logs of recent slow commands, large requests and large replies.",
+			Handling: command.Handling{Scope: command.ScopeNode, Role: command.RoleFrontEnd},
+			Subs:     commandLogSubcommands(),
 		},
 		{
 			Name: "hotkeys", Since: "8.6.0", SubFlags: forAdmins,
-			Scope: command.ScopeNode, Role: command.RoleFrontEnd,
 			Summary: "Commands for finding the keys that account for the most time or traffic among this " +
 				"node's RESP clients.",
-			Subs: hotKeysSubcommands(),
+			Handling: command.Handling{Scope: command.ScopeNode, Role: command.RoleFrontEnd},
+			Subs:     hotKeysSubcommands(),
 		},
 	}
 	return append(command.InGroup("server", specs), waitCommands()...)
@@ -93,16 +97,16 @@ func commandLogSubcommands() []*command.Spec {
 		{
 			Name:       "get",
 			Complexity: "O(N), where N is the number of entries", Syntax: "count:integer " + kind,
-			Access: command.AccessInspect,
 			Summary: "Returns the most recent entries of a log, or all entries if count is -1. The SLOW " +
 				"log is the same as SLOWLOG.",
-			Tips: "request_policy:all_nodes nondeterministic_output",
+			Tips:     "request_policy:all_nodes nondeterministic_output",
+			Handling: command.Handling{Access: command.AccessInspect},
 		},
 		{
 			Name: "len", Complexity: "O(1)", Syntax: kind,
-			Access:  command.AccessInspect,
-			Summary: "Returns the number of entries in a log.",
-			Tips:    "request_policy:all_nodes response_policy:agg_sum nondeterministic_output",
+			Summary:  "Returns the number of entries in a log.",
+			Tips:     "request_policy:all_nodes response_policy:agg_sum nondeterministic_output",
+			Handling: command.Handling{Access: command.AccessInspect},
 		},
 		{
 			Name: "reset", Complexity: "O(1)", Syntax: kind,
@@ -128,9 +132,9 @@ func hotKeysSubcommands() []*command.Spec {
 		},
 		{
 			Name: "get", Complexity: "O(1)",
-			Tips:    "nondeterministic_output request_policy:special response_policy:special",
-			Access:  command.AccessInspect,
-			Summary: "Returns the totals and the top keys by time and by bytes.",
+			Tips:     "nondeterministic_output request_policy:special response_policy:special",
+			Summary:  "Returns the totals and the top keys by time and by bytes.",
+			Handling: command.Handling{Access: command.AccessInspect},
 		},
 		{
 			Name: "reset", Complexity: "O(1)", Tips: tips,
@@ -145,15 +149,15 @@ func latencySubcommands() []*command.Spec {
 	return []*command.Spec{
 		{
 			Name: "latest", Complexity: "O(1)", Tips: tips,
-			Access: command.AccessInspect,
 			Summary: "Returns the most recent and the highest latency among slow commands, under the event " +
 				`name "command".`,
+			Handling: command.Handling{Access: command.AccessInspect},
 		},
 		{
 			Name: "history", Complexity: "O(1)", Syntax: "event", Tips: tips,
-			Access: command.AccessInspect,
 			Summary: "Returns the time and the duration, in milliseconds, of each slow command. The event " +
 				`name must be "command".`,
+			Handling: command.Handling{Access: command.AccessInspect},
 		},
 		{
 			Name: "reset", Complexity: "O(1)", Syntax: "[event...]",
@@ -164,13 +168,13 @@ func latencySubcommands() []*command.Spec {
 		{
 			Name: "histogram", Since: "7.0.0",
 			Complexity: "O(N), where N is the number of commands", Syntax: "[command...]", Tips: tips,
-			Access:  command.AccessInspect,
-			Summary: "Returns how many calls of each command took up to 1 µs, 4 µs, 16 µs and so on.",
+			Summary:  "Returns how many calls of each command took up to 1 µs, 4 µs, 16 µs and so on.",
+			Handling: command.Handling{Access: command.AccessInspect},
 		},
 		{
 			Name: "doctor", Complexity: "O(1)", Tips: tips,
-			Access: command.AccessInspect, Traits: command.TextReply,
-			Summary: "Summarizes the slow commands in one sentence.",
+			Summary:  "Summarizes the slow commands in one sentence.",
+			Handling: command.Handling{Access: command.AccessInspect, Traits: command.TextReply},
 		},
 		command.HelpSubcommand("2.8.13"),
 	}
@@ -191,17 +195,20 @@ func waitCommands() []*command.Spec {
 			Flags:      command.FlagBlocking,
 			// A leading "-" removes an ACL category that the command would otherwise be given.
 			Categories: "-keyspace connection",
-			Scope:      command.ScopeConnection, Role: command.RoleAnywhere, Access: command.AccessRead,
 			Summary: "Waits until replicas have acknowledged this connection's writes, and returns the " +
 				"number that have done so.",
+			Handling: command.Handling{
+				Scope: command.ScopeConnection, Role: command.RoleAnywhere,
+				Access: command.AccessRead,
+			},
 		},
 		{
 			Name: "waitaof", Like: "wait",
 			Since:  "7.2.0",
 			Syntax: "numlocal:integer numreplicas:integer timeout:integer",
-			Role:   command.RoleOnData, Access: command.AccessRead,
 			Summary: "Waits until this connection's writes are on disk, and returns the number of leaders " +
 				"(0 or 1) and the number of replicas that have persisted them.",
+			Handling: command.Handling{Role: command.RoleOnData, Access: command.AccessRead},
 		},
 	}
 }

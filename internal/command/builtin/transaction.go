@@ -16,23 +16,30 @@ func transactionCommands() []*command.Spec {
 	specs := []*command.Spec{
 		{
 			Name: "multi", Flags: flags, Since: "1.2.0",
-			Scope: command.ScopeConnection, Role: command.RoleControl, Access: command.AccessRead,
-			Tag:     command.TagMulti,
 			Summary: "Begins a transaction. Subsequent commands are queued, and executed atomically by EXEC.",
+			Handling: command.Handling{
+				Scope: command.ScopeConnection, Role: command.RoleControl,
+				Access: command.AccessRead, Tag: command.TagMulti,
+			},
 		},
 		{
 			Name: "exec", Flags: notInScripts | command.FlagSkipSlowlog,
 			Since: "1.2.0", Complexity: "Depends on the commands in the transaction",
-			Scope: command.ScopeConnection, Role: command.RoleControl, Access: command.AccessRun,
-			Traits: command.EndsTransaction, Tag: command.TagExec,
 			Summary: "Executes all queued commands, or none of them if a watched key has changed.",
+			Handling: command.Handling{
+				Scope: command.ScopeConnection, Role: command.RoleControl,
+				Access: command.AccessRun, Traits: command.EndsTransaction, Tag: command.TagExec,
+			},
 		},
 		{
 			Name: "discard", Flags: flags,
 			Since: "2.0.0", Complexity: "O(N), where N is the number of queued commands",
-			Scope: command.ScopeConnection, Role: command.RoleControl, Access: command.AccessRead,
-			Traits: command.EndsTransaction, Tag: command.TagDiscard,
 			Summary: "Discards the transaction without executing it.",
+			Handling: command.Handling{
+				Scope: command.ScopeConnection, Role: command.RoleControl,
+				Access: command.AccessRead, Traits: command.EndsTransaction,
+				Tag: command.TagDiscard,
+			},
 		},
 		{
 			// WATCH looks at its keys, so it is not served while data is loading. A LastKey of -1
@@ -40,13 +47,18 @@ func transactionCommands() []*command.Spec {
 			Name: "watch", Flags: flags &^ command.FlagLoading,
 			LastKey: -1, KeyFlags: "RO",
 			Since: "2.2.0", Complexity: "O(N), where N is the number of keys", Syntax: "key...",
-			Role: command.RoleControl, Access: command.AccessRead, Tag: command.TagWatch,
 			Summary: "Watches keys, so that the next EXEC aborts if any of them has changed.",
+			Handling: command.Handling{
+				Role: command.RoleControl, Access: command.AccessRead, Tag: command.TagWatch,
+			},
 		},
 		{
-			Name: "unwatch", Tag: command.TagUnwatch, Flags: flags, Since: "2.2.0",
-			Scope: command.ScopeConnection, Role: command.RoleAnywhere, Access: command.AccessRead,
+			Name: "unwatch", Flags: flags, Since: "2.2.0",
 			Summary: "Stops watching all keys.",
+			Handling: command.Handling{
+				Tag: command.TagUnwatch, Scope: command.ScopeConnection,
+				Role: command.RoleAnywhere, Access: command.AccessRead,
+			},
 		},
 	}
 	return command.InGroup("transactions", specs)

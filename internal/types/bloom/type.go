@@ -52,31 +52,36 @@ func writes() []*command.Spec {
 			Name: "bf.reserve", Flags: command.FlagFast, Complexity: "O(N), where N is the capacity",
 			Syntax:  "key error_rate:double capacity:integer [EXPANSION expansion:integer] [NONSCALING]",
 			Summary: "Creates an empty Bloom filter.",
-			Do:      doReserve, Growth: reserveGrowth,
+			Do:      doReserve,
+			Costs:   command.Costs{Growth: reserveGrowth},
 		},
 		{
 			Name: "bf.add", Complexity: perItem, Syntax: "key item",
 			Summary: "Adds an item to a Bloom filter and returns whether it was new. If the filter does " +
 				"not exist, it is created with a capacity of 100 and an error rate of 0.01.",
-			Do: doAdd, Growth: insertGrowth(parseAdd),
+			Do:    doAdd,
+			Costs: command.Costs{Growth: insertGrowth(parseAdd)},
 		},
 		{
 			Name: "bf.madd", Complexity: perItems, Syntax: "key item...",
 			Summary: "Adds items to a Bloom filter and returns whether each one was new.",
-			Do:      doInsert(parseAdd), Growth: insertGrowth(parseAdd),
+			Do:      doInsert(parseAdd),
+			Costs:   command.Costs{Growth: insertGrowth(parseAdd)},
 		},
 		{
 			Name: "bf.insert", Complexity: perItems,
 			Syntax: "key [CAPACITY capacity:integer] [ERROR error:double] [EXPANSION expansion:integer] " +
 				"[NOCREATE] [NONSCALING] ITEMS item...",
 			Summary: "Adds items like BF.MADD, with options that control how a missing filter is created.",
-			Do:      doInsert(parseInsert), Growth: insertGrowth(parseInsert),
+			Do:      doInsert(parseInsert),
+			Costs:   command.Costs{Growth: insertGrowth(parseInsert)},
 		},
 		{
 			Name: "bf.loadchunk", Complexity: "O(N), where N is the size of the chunk or the filter",
 			Syntax:  "key iterator:integer data",
 			Summary: "Restores a chunk of a Bloom filter that was exported with BF.SCANDUMP.",
-			Do:      doLoadChunk, Growth: loadChunkGrowth,
+			Do:      doLoadChunk,
+			Costs:   command.Costs{Growth: loadChunkGrowth},
 		},
 	}
 	for _, s := range specs {

@@ -17,14 +17,13 @@ import (
 func renameCommands() []*command.Spec {
 	return []*command.Spec{
 		{
-			Name: "rename", Flags: command.FlagWrite, LastKey: 2, Overdraft: renameOverdraft,
+			Name: "rename", Flags: command.FlagWrite, LastKey: 2,
 			KeyFlags: "RW access delete", OtherKeyFlags: "OW update",
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "key newkey:key",
 			Summary: "Renames a key, overwriting any existing key with the new name.",
 			Do:      doRename,
-			Event:   "rename_from", OtherEvent: "rename_to",
-			GenericEvents: true,
-			MayBeLong:     sourceKey,
+			Costs:   command.Costs{Overdraft: renameOverdraft, MayBeLong: sourceKey},
+			Events:  command.Events{Event: "rename_from", OtherEvent: "rename_to", GenericEvents: true},
 		},
 		{
 			Name: "renamenx", Like: "rename",
@@ -38,16 +37,14 @@ func renameCommands() []*command.Spec {
 			Flags:    command.GrowingWrite,
 			LastKey:  2,
 			KeyFlags: "RO access", OtherKeyFlags: "OW update",
-			Since:          "6.2.0",
-			Complexity:     "O(1) for collections, and O(N) for strings where N is the length in bytes",
-			Syntax:         "source:key destination:key [DB destination-db:integer] [REPLACE]",
-			FindDatabases:  copyDatabases,
-			Summary:        "Copies a key's value to another key.",
-			Do:             doCopy,
-			OtherEvent:     "copy_to",
-			GenericEvents:  true,
-			Growth:         copyGrowth,
-			TargetDatabase: copyDatabase,
+			Since:      "6.2.0",
+			Complexity: "O(1) for collections, and O(N) for strings where N is the length in bytes",
+			Syntax:     "source:key destination:key [DB destination-db:integer] [REPLACE]",
+			Summary:    "Copies a key's value to another key.",
+			Do:         doCopy,
+			Targets:    command.Targets{FindDatabases: copyDatabases, TargetDatabase: copyDatabase},
+			Costs:      command.Costs{Growth: copyGrowth},
+			Events:     command.Events{OtherEvent: "copy_to", GenericEvents: true},
 		},
 	}
 }

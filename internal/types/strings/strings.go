@@ -24,9 +24,8 @@ func moreStringCommands() []*command.Spec {
 			Syntax: "key offset:integer value",
 			Summary: "Overwrites part of a string at an offset, padding the string with zero " +
 				"bytes if necessary.",
-			Do:           doSetRange,
-			ExceedsRedis: setRangeExceedsRedis,
-			Growth:       setRangeGrowth,
+			Do:    doSetRange,
+			Costs: command.Costs{ExceedsRedis: setRangeExceedsRedis, Growth: setRangeGrowth},
 		},
 		{
 			Name: "substr", Like: "getrange",
@@ -35,11 +34,11 @@ func moreStringCommands() []*command.Spec {
 		},
 		{
 			Name: "incrbyfloat", Flags: command.FastGrowingWrite,
-			Reach:    command.ReachFloat.Always,
 			KeyFlags: "RW access update",
 			Since:    "2.6.0", Syntax: "key increment:double",
 			Summary: "Increments a key's numeric value by a floating-point amount.",
 			Do:      doIncrByFloat,
+			Costs:   command.Costs{Reach: command.ReachFloat.Always},
 		},
 		{
 			Name: "msetnx", Flags: command.GrowingWrite, KeyFlags: "OW insert",
@@ -47,18 +46,20 @@ func moreStringCommands() []*command.Spec {
 			Since: "1.0.1", Complexity: perKey, Syntax: "data:(key value)...",
 			Summary: "Sets the string values of multiple keys, but only if none of the keys exist.",
 			Do:      doMSetNX,
-			Event:   "set", OtherEvent: "set",
+			Events:  command.Events{Event: "set", OtherEvent: "set"},
 		},
 		{
 			Name: "msetex", Flags: command.GrowingWrite,
-			Tips:     "request_policy:multi_shard response_policy:all_succeeded",
-			KeySpecs: []command.KeySpec{{Flags: "OW update", Index: 1, Counted: true, Step: 2}},
-			Since:    "8.4.0", Complexity: perKey,
+			Tips:  "request_policy:multi_shard response_policy:all_succeeded",
+			Since: "8.4.0", Complexity: perKey,
 			Syntax: "numkeys:integer data:(key value)... condition:[NX | XX] expiration:[" +
 				parse.ExpirySyntax + " | KEEPTTL]",
 			Summary: "Sets the string values of multiple keys, with an optional condition and a shared expiry.",
 			Do:      doMSetEX,
-			Event:   "set", OtherEvent: "set",
+			Targets: command.Targets{
+				KeySpecs: []command.KeySpec{{Flags: "OW update", Index: 1, Counted: true, Step: 2}},
+			},
+			Events: command.Events{Event: "set", OtherEvent: "set"},
 		},
 		{
 			Name: "lcs", Flags: command.FlagReadOnly,

@@ -31,10 +31,10 @@ func combineCommands() []*command.Spec {
 	return []*command.Spec{
 		{
 			Name: "zunion", Flags: command.FlagReadOnly,
-			KeySpecs: []command.KeySpec{command.KeysCounted(1, "RO access")},
-			Since:    "6.2.0", Complexity: union, Syntax: sources + weights + " [WITHSCORES]",
+			Since: "6.2.0", Complexity: union, Syntax: sources + weights + " [WITHSCORES]",
 			Summary: "Returns the union of the given sorted sets.",
 			Do:      opUnion.reply,
+			Targets: command.Targets{KeySpecs: []command.KeySpec{command.KeysCounted(1, "RO access")}},
 		},
 		{
 			Name: "zinter", Like: "zunion", Complexity: inter,
@@ -53,11 +53,13 @@ func combineCommands() []*command.Spec {
 		},
 		{
 			Name: "zunionstore", Flags: command.GrowingWrite,
-			KeySpecs: []command.KeySpec{command.KeyAt(1, "OW update"), command.KeysCounted(2, "RO access")},
-			Since:    "2.0.0", Complexity: union, Syntax: "destination:key " + sources + weights,
+			Since: "2.0.0", Complexity: union, Syntax: "destination:key " + sources + weights,
 			Summary: "Stores the union of the given sorted sets in a key and returns its size.",
 			Do:      opUnion.store,
-			Growth:  command.GrowthOfResult,
+			Targets: command.Targets{
+				KeySpecs: []command.KeySpec{command.KeyAt(1, "OW update"), command.KeysCounted(2, "RO access")},
+			},
+			Costs: command.Costs{Growth: command.GrowthOfResult},
 		},
 		{
 			Name: "zinterstore", Like: "zunionstore", Complexity: inter,

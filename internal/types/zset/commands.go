@@ -25,7 +25,7 @@ func memberCommands() []*command.Spec {
 			Syntax:     "key member...",
 			Summary:    "Removes members from a sorted set and returns the number removed.",
 			Do:         func(c *command.Call) { collection.RemoveNamed(c, openSorted(c)) },
-			Element:    2,
+			Execution:  command.Execution{Element: 2},
 		},
 		{
 			Name: "zcard", Flags: command.FastRead, KeyFlags: "RO",
@@ -36,9 +36,9 @@ func memberCommands() []*command.Spec {
 		{
 			Name: "zscore", Flags: command.FastRead,
 			Since: "1.2.0", Syntax: "key member",
-			Summary: "Returns a member's score.",
-			Do:      doZScore,
-			Element: 2,
+			Summary:   "Returns a member's score.",
+			Do:        doZScore,
+			Execution: command.Execution{Element: 2},
 		},
 		{
 			Name: "zmscore", Flags: command.FastRead,
@@ -49,9 +49,9 @@ func memberCommands() []*command.Spec {
 		{
 			Name: "zrank", Flags: command.FastRead,
 			Since: "2.0.0", Complexity: logarithmic, Syntax: "key member [WITHSCORE]",
-			Summary: "Returns a member's rank, where rank 0 has the lowest score.",
-			Do:      func(c *command.Call) { rankMember(c, false) },
-			Element: 2,
+			Summary:   "Returns a member's rank, where rank 0 has the lowest score.",
+			Do:        func(c *command.Call) { rankMember(c, false) },
+			Execution: command.Execution{Element: 2},
 		},
 		{
 			Name: "zrevrank", Like: "zrank",
@@ -70,10 +70,10 @@ func memberCommands() []*command.Spec {
 		{
 			Name: "zscan", Flags: command.FlagReadOnly,
 			Since: "2.8.0", Complexity: "O(1) per call", Syntax: "key cursor [MATCH pattern] [COUNT count] [NOSCORES]",
-			Summary: "Iterates over the members and scores of a sorted set, one page at a time.",
-			Tips:    "nondeterministic_output",
-			Do:      func(c *command.Call) { collection.Scan(c, store.KindSorted) },
-			Traits:  command.ReturnsPages,
+			Summary:  "Iterates over the members and scores of a sorted set, one page at a time.",
+			Tips:     "nondeterministic_output",
+			Do:       func(c *command.Call) { collection.Scan(c, store.KindSorted) },
+			Handling: command.Handling{Traits: command.ReturnsPages},
 		},
 	}
 }

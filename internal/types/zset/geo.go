@@ -20,13 +20,13 @@ func geoCommands() []*command.Spec {
 	specs := []*command.Spec{
 		{
 			Name: "geoadd", Flags: command.GrowingWrite, KeyFlags: "RW update",
-			Pushes:     command.SortedSetPush,
 			Since:      "3.2.0",
 			Complexity: "O(M log N) where M is the number of members given and N is the size of the sorted set",
 			Syntax:     "key condition:[NX | XX] change:[CH] data:(longitude:double latitude:double member)...",
 			Summary:    "Adds members to a geospatial index, or updates their coordinates.",
 			Do:         doGeoAdd,
-			Event:      "zadd",
+			Events:     command.Events{Event: "zadd"},
+			Blocking:   command.Blocking{Pushes: command.SortedSetPush},
 		},
 		{
 			Name: "geodist", Flags: command.FlagReadOnly,

@@ -16,12 +16,13 @@ func popCommands() []*command.Spec {
 	return []*command.Spec{
 		{
 			Name: "zpopmin", Flags: command.FastWrite, KeyFlags: "RW access delete",
-			Reach:     command.ReachEnds.Always,
-			Unbounded: command.UnboundedWithCount,
-			Since:     "5.0.0", Complexity: complexity, Syntax: "key [count]",
-			Summary:     "Removes and returns the members with the lowest scores.",
-			Do:          lowest.doPop,
-			ReturnsData: true,
+			Since: "5.0.0", Complexity: complexity, Syntax: "key [count]",
+			Summary: "Removes and returns the members with the lowest scores.",
+			Do:      lowest.doPop,
+			Costs: command.Costs{
+				Reach: command.ReachEnds.Always, Unbounded: command.UnboundedWithCount,
+				ReturnsData: true,
+			},
 		},
 		{
 			Name: "zpopmax", Like: "zpopmin",
@@ -29,18 +30,17 @@ func popCommands() []*command.Spec {
 			Do:      highest.doPop,
 		},
 		{
-			Name:     "zmpop",
-			Reach:    command.ReachEnds.Always,
-			Flags:    command.FlagWrite,
-			KeySpecs: []command.KeySpec{command.KeysCounted(1, "RW access delete")},
-			Since:    "7.0.0",
+			Name:  "zmpop",
+			Flags: command.FlagWrite,
+			Since: "7.0.0",
 			Complexity: "O(K + M log N) where K is the number of keys, M is the number of members returned " +
 				"and N is the size of the sorted set",
-			Syntax:      "numkeys:integer key... where:(MIN | MAX) [COUNT count]",
-			Summary:     "Pops members from the first non-empty sorted set and returns them with its key.",
-			Do:          doZMPop,
-			EventOf:     multiPopEvent,
-			ReturnsData: true,
+			Syntax:  "numkeys:integer key... where:(MIN | MAX) [COUNT count]",
+			Summary: "Pops members from the first non-empty sorted set and returns them with its key.",
+			Do:      doZMPop,
+			Targets: command.Targets{KeySpecs: []command.KeySpec{command.KeysCounted(1, "RW access delete")}},
+			Costs:   command.Costs{Reach: command.ReachEnds.Always, ReturnsData: true},
+			Events:  command.Events{EventOf: multiPopEvent},
 		},
 	}
 }

@@ -15,7 +15,6 @@ func blockingCommands() []*command.Spec {
 	return []*command.Spec{
 		{
 			Name:       "bzpopmin",
-			Reach:      command.ReachEnds.Always,
 			Flags:      flags | command.FlagFast,
 			KeyFlags:   "RW access delete",
 			LastKey:    -2,
@@ -24,27 +23,27 @@ func blockingCommands() []*command.Spec {
 			Syntax:     "key... timeout",
 			Summary: "Pops the member with the lowest score from the first non-empty sorted set. Blocks " +
 				"until a member is available.",
-			Wait:  collection.WaitBeforeTimeout(store.KindSorted),
-			Do:    lowest.doBlockingPop,
-			Event: "zpopmin", OtherEvent: "zpopmin",
-			ReturnsData: true,
+			Do:       lowest.doBlockingPop,
+			Costs:    command.Costs{Reach: command.ReachEnds.Always, ReturnsData: true},
+			Events:   command.Events{Event: "zpopmin", OtherEvent: "zpopmin"},
+			Blocking: command.Blocking{Wait: collection.WaitBeforeTimeout(store.KindSorted)},
 		},
 		{
 			Name: "bzpopmax", Like: "bzpopmin",
 			Summary: "Pops the member with the highest score from the first non-empty sorted set. Blocks " +
 				"until a member is available.",
-			Do:    highest.doBlockingPop,
-			Event: "zpopmax", OtherEvent: "zpopmax",
+			Do:     highest.doBlockingPop,
+			Events: command.Events{Event: "zpopmax", OtherEvent: "zpopmax"},
 		},
 		{
 			Name: "bzmpop", Like: "zmpop",
-			Flags:     flags,
-			KeySpecs:  []command.KeySpec{command.KeysCounted(2, "RW access delete")},
-			Unbounded: command.AlwaysUnbounded,
-			Syntax:    "timeout numkeys:integer key... where:(MIN | MAX) [COUNT count]",
-			Summary:   "Behaves like ZMPOP, but blocks until one of the sorted sets has a member.",
-			Wait:      collection.WaitNumbered(store.KindSorted),
-			Do:        collection.SkipTimeout(doZMPop),
+			Flags:    flags,
+			Syntax:   "timeout numkeys:integer key... where:(MIN | MAX) [COUNT count]",
+			Summary:  "Behaves like ZMPOP, but blocks until one of the sorted sets has a member.",
+			Do:       collection.SkipTimeout(doZMPop),
+			Targets:  command.Targets{KeySpecs: []command.KeySpec{command.KeysCounted(2, "RW access delete")}},
+			Costs:    command.Costs{Unbounded: command.AlwaysUnbounded},
+			Blocking: command.Blocking{Wait: collection.WaitNumbered(store.KindSorted)},
 		},
 	}
 }
