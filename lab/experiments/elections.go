@@ -86,7 +86,7 @@ func elections() *Experiment {
 				"rejects vote requests while the node is in contact with a leader"},
 		},
 		Read: []Link{
-			{"Leader election", "docs/cluster.md"},
+			{"Leader election", "docs/design/replication.md"},
 			{"Raft, section 9.6 of the dissertation: pre-vote", "https://github.com/ongardie/dissertation"},
 		},
 	}
@@ -146,7 +146,7 @@ func partialPartition() *Experiment {
 				"rejects vote requests while the node is in contact with a leader"},
 		},
 		Read: []Link{
-			{"Leader election", "docs/cluster.md"},
+			{"Leader election", "docs/design/replication.md"},
 			{"Toward a generic fault tolerance technique for partial network partitioning (Alfatafta et al., 2020)",
 				"https://www.usenix.org/conference/osdi20/presentation/alfatafta"},
 		},

@@ -64,7 +64,7 @@ func hashing() *Experiment {
 			{"internal/cluster/ring/table.go", "Table.Of", "decides which partition holds a key"},
 		},
 		Read: []Link{
-			{"Adding nodes to a cluster", "docs/cluster.md"},
+			{"Adding nodes to a cluster", "docs/design/sharding.md"},
 			{"Consistent hashing and random trees (Karger et al., 1997)", "https://doi.org/10.1145/258533.258660"},
 		},
 	}

@@ -102,7 +102,7 @@ func membership() *Experiment {
 			{"internal/cluster/reconfig/mover.go", "Mover.Drive", "decides the next step of a change"},
 		},
 		Read: []Link{
-			{"Adding, removing and replacing nodes", "docs/cluster.md"},
+			{"Adding, removing and replacing nodes", "docs/maintenance.md"},
 			{"Raft, section 6: cluster membership changes", "https://raft.github.io/raft.pdf"},
 		},
 	}

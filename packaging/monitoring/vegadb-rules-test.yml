@@ -123,7 +123,7 @@ tests:
           - exp_labels: {job: vegadb, instance: a, severity: page}
             exp_annotations:
               summary: "a is running but not ready to serve data; see /readyz for the reason"
-              runbook: docs/errors.md
+              runbook: docs/troubleshooting.md#startup-and-log-messages
       - eval_time: 20m
         alertname: VegaDBNoSpace
         exp_alerts:
@@ -172,7 +172,7 @@ tests:
           - exp_labels: {job: vegadb, instance: a, reason: output_limit, severity: ticket}
             exp_annotations:
               summary: "a is disconnecting clients that do not read their replies fast enough"
-              runbook: docs/errors.md
+              runbook: docs/troubleshooting.md#closed-connections
       - eval_time: 20m
         alertname: VegaDBRaftLoopBusy
         exp_alerts:
@@ -215,7 +215,7 @@ tests:
           - exp_labels: {job: vegadb, instance: a, severity: page}
             exp_annotations:
               summary: "a has not heard from the meta group's leader for 20m 0s"
-              runbook: docs/errors.md
+              runbook: docs/troubleshooting.md#closed-connections
       - eval_time: 30m
         alertname: VegaDBElections
         exp_alerts:
@@ -266,7 +266,7 @@ tests:
           - exp_labels: {job: vegadb, instance: a, severity: page}
             exp_annotations:
               summary: "a is not responding"
-              runbook: docs/errors.md
+              runbook: docs/troubleshooting.md#startup-and-log-messages
 
   - interval: 1m
     input_series: # one certificate is valid for 20 days, the other for 10

@@ -12,14 +12,14 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} is not responding"
-          runbook: docs/errors.md
+          runbook: docs/troubleshooting.md#startup-and-log-messages
       - alert: VegaDBNotReady
         expr: vegadb_ready == 0
         for: 5m
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} is running but not ready to serve data; see /readyz for the reason"
-          runbook: docs/errors.md
+          runbook: docs/troubleshooting.md#startup-and-log-messages
 
       # Disk
       - alert: VegaDBNoSpace
@@ -120,7 +120,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} is disconnecting clients that do not read their replies fast enough"
-          runbook: docs/errors.md
+          runbook: docs/troubleshooting.md#closed-connections
 
       # Users
       - alert: VegaDBLoginsLockedOut
@@ -212,7 +212,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} has not heard from the meta group's leader for {{ humanizeDuration $value }}"
-          runbook: docs/errors.md
+          runbook: docs/troubleshooting.md#closed-connections
       - alert: VegaDBElections
         expr: sum by (job) (increase(vegadb_raft_elections_total[15m])) > 100
         for: 15m

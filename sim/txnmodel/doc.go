@@ -1,5 +1,5 @@
 // Command txnmodel is an executable model of the cross-partition transaction protocol described in
-// docs/transactions.md. It shares no code with the server, and is short enough to serve as a
+// docs/design/scripts.md. It shares no code with the server, and is short enough to serve as a
 // specification of the protocol. Start reading with partition.go and coordinator.go.
 //
 //	go run ./sim/txnmodel                  explore every order of events in each scenario

@@ -18,7 +18,7 @@
 // Other tests check the documentation and the coding style:
 //
 //   - Every link must have a target, and every test that a page mentions must exist.
-//   - docs/reliability.md must list every fault, along with a command that runs its tests.
+//   - test/faults/README.md must list every fault, along with a command that runs its tests.
 //   - style_test.go limits the length of a line and the number of side effects in one statement.
 //   - commands_test.go rejects code that compares a command's name or group with a string.
 //   - Test names must have the form Test<Subject>_<Guarantee>.

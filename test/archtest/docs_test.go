@@ -18,7 +18,7 @@ func TestLinks_PointToExistingFilesAndHeadings(t *testing.T) {
 	var pages []string
 	for _, pattern := range []string{
 		"*.md", "docs/*.md", "docs/*/*.md", "learn/*.md", "learn/*/*.md", "*/README.md", "lab/*/*.md",
-		"bench/experiments.md",
+		"bench/experiments.md", "test/faults/README.md",
 	} {
 		found, err := filepath.Glob(filepath.Join(root, pattern))
 		if err != nil {

@@ -13,10 +13,10 @@ import (
 )
 
 // This file keeps the documentation in sync with the tests. Every test that a page names must
-// exist. In addition, docs/reliability.md has tables of the faults that VegaDB tolerates, and each
+// exist. In addition, test/faults/README.md has tables of the faults that VegaDB tolerates, and each
 // row must name its tests and give a command that really runs them.
 
-// faultCount is the number of faults in the tables in docs/reliability.md.
+// faultCount is the number of faults in the tables in test/faults/README.md.
 const faultCount = 34
 
 var (
@@ -63,6 +63,7 @@ func TestPages_NameOnlyTestsThatExist(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	pages = append(pages, filepath.Join(root, "test/faults/README.md"))
 	named := 0
 	for _, page := range append(pages, chapters...) {
 		text, err := os.ReadFile(page)
@@ -81,7 +82,7 @@ func TestPages_NameOnlyTestsThatExist(t *testing.T) {
 }
 
 func TestFaults_EachFaultHasTestsAndACommandThatRunsThem(t *testing.T) {
-	page := filepath.Join(root, "docs/reliability.md")
+	page := filepath.Join(root, "test/faults/README.md")
 	text, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)
@@ -125,7 +126,7 @@ func TestFaults_MissingOrUntestedFaultIsReported(t *testing.T) {
 	}
 }
 
-// faultProblems returns the problems in the fault tables of docs/reliability.md. Each row has four
+// faultProblems returns the problems in the fault tables of test/faults/README.md. Each row has four
 // columns: the fault, the guarantee, the tests, and the command that runs them. A fault may span
 // several rows, and its first row carries its number.
 func faultProblems(page string, packages map[string][]string) (problems []string) {

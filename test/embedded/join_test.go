@@ -165,7 +165,7 @@ func copyLive(t *testing.T, to, from string) {
 }
 
 // A node that has lost its log must not vote under its old identity (fault 11 in
-// docs/reliability.md).
+// test/faults/README.md).
 func TestJoin_NodeWhoseDiskWasWipedDoesNotStartUnderItsOldIdentity(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -1,5 +1,5 @@
-// Package operations tests the guides listed in docs/operations.md by running their commands
-// exactly as printed, so that a command that stops working fails a test. The commands run against a
+// Package operations tests the operations guides in docs by running their commands exactly as
+// printed, so that a command that stops working fails a test. The commands run against a
 // three-node cluster with users, TLS and peer certificates. Run the tests with "make
 // test-packaging".
 //

@@ -15,7 +15,7 @@ import (
 // guides lists the pages in docs whose commands are tested.
 var guides = []string{
 	"install.md", "sizing.md", "security.md", "deploy.md", "monitoring.md", "backups.md",
-	"maintenance.md", "upgrade.md", "standby.md", "errors.md", "undo.md", "recovery.md", "repair.md",
+	"maintenance.md", "upgrade.md", "standby.md", "undo.md", "recovery.md", "repair.md",
 }
 
 // order lists the headings of the sections that contain commands, in the order in which they run.

@@ -38,7 +38,7 @@ func TestRelease_IsReproducibleInstallsAndRuns(t *testing.T) {
 	}
 
 	archive := command(t, "tar", "--list", "--file", globOne(t, "*.tar.gz")) + "\n"
-	for _, file := range []string{"docs/operations.md", "packaging/vega-router.service", "packaging/vega-router.toml"} {
+	for _, file := range []string{"docs/deploy.md", "packaging/vega-router.service", "packaging/vega-router.toml"} {
 		if !strings.Contains(archive, "/"+file+"\n") {
 			t.Errorf("the archive is missing %s", file)
 		}

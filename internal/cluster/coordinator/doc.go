@@ -12,7 +12,7 @@
 // # Protocol
 //
 // The protocol is two-phase commit, except that the coordinator keeps no log of its own. Package
-// txn defines the messages, and docs/transactions.md describes the protocol and its failure modes.
+// txn defines the messages, and docs/design/scripts.md describes the protocol and its failure modes.
 //
 //  1. Commit sends PREPARE to every participant. Each participant logs the message, validates and
 //     locks its keys, and votes.

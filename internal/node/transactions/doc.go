@@ -1,6 +1,6 @@
 // Package transactions commits writes that span several partitions of a cluster, including changes
 // to whole databases. Each partition is a separate Raft group, so such writes need two-phase commit
-// on top of Raft (see docs/transactions.md). The unit of commit is a transaction batch, which holds
+// on top of Raft (see docs/design/scripts.md). The unit of commit is a transaction batch, which holds
 // one or more client requests and has one part for each partition involved. In this package,
 // "batch" always means a transaction batch.
 //
