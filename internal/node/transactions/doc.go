@@ -1,7 +1,7 @@
 // Package transactions commits writes that span several partitions of a cluster, including changes
 // to whole databases. Each partition is a separate Raft group, so such writes need two-phase commit
-// on top of Raft (see docs/design/scripts.md). The unit of commit is a transaction batch, which holds
-// one or more client requests and has one part for each partition involved. In this package,
+// on top of Raft (see docs/design/scripts.md). The unit of commit is a transaction batch, which
+// holds one or more client requests and has one part for each partition involved. In this package,
 // "batch" always means a transaction batch.
 //
 // The leader of partition 0 is the coordinator. It sends each part to its partition's leader, which
