@@ -224,7 +224,7 @@ func dataSettings(c *Server) []*Setting {
 				"(streams), `x` (expired keys) and `e` (evicted keys), or `A` for all of these. You can " +
 				"also add `n` (new keys), `o` (overwritten keys), `c` (type changes) and `m` (key misses). " +
 				"`S`, `T`, `I` and `V` publish to the `__subkey…` channels, which include hash fields. In " +
-				"a cluster, each node notifies its own subscribers about the keys for which it holds a replica.",
+				"a cluster, subscribers receive the events of all keys, except at the Redis Cluster port.",
 			value: eventsValue{stringValue{&c.KeyspaceEvents, "letters"}},
 		},
 		{
@@ -368,8 +368,9 @@ func logSettings(c *Server) []*Setting {
 		},
 		{
 			Name: "log-queue-bytes", Example: "128MiB",
-			Help:  "Size of the queue for writes waiting on the disk. When it is full, writes fail with BUSY",
-			value: sizeValue(&c.LogQueueBytes, 1<<20, 16<<30),
+			Help:   "Size of the queue for writes waiting on the disk. When it is full, writes fail with BUSY",
+			Detail: "With less than 8 GiB of memory, [the default is lower](sizing.md#the-memory-budget).",
+			value:  sizeValue(&c.LogQueueBytes, 1<<20, 16<<30),
 		},
 		{
 			Name: "snapshot-log-bytes", Example: "1GiB",
@@ -500,7 +501,8 @@ func limitSettings(c *Server) []*Setting {
 			Name: "output-limit", Example: "32MiB", Runtime: true,
 			Help: "Maximum size of a connection's unsent replies. The connection is closed if it exceeds this",
 			Detail: "A client that reads slowly, or that reads only after sending a short pipeline, is " +
-				"slowed down rather than disconnected.",
+				"slowed down rather than disconnected. In a container below 4 GiB, " +
+				"[the default is lower](sizing.md#the-memory-budget).",
 			value: sizeValue(&c.OutputLimit, 64<<10, maxSize),
 		},
 		{
