@@ -21,7 +21,9 @@ func (a *app) leadCommand() *cobra.Command {
 		Short: "Replicate VegaDB's data to a Redis or Valkey server",
 		Long: `Listen on HOST:PORT and act as a primary for Redis or Valkey replicas. A replica that connects
 receives all of VegaDB's data, and then every change until you press Ctrl-C. Use this after a
-migration to keep the old server up to date, so that you can switch back to it.
+migration to keep the old server up to date, so that you can switch back to it. If a replica
+cannot hold a key, for example because it lacks a module, the key is named and the replica is
+reported as incomplete.
 
 If REDISCLI_AUTH is set, replicas must authenticate with that password (masterauth). A password
 is required if you log in to VegaDB, or if other machines can reach the address. If they can

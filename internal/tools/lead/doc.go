@@ -21,7 +21,9 @@
 //
 // # Guarantees
 //
-//   - Once writes to VegaDB stop, the replica soon converges to the same data.
+//   - Once writes to VegaDB stop, the replica soon converges to the same data, except for the keys
+//     that it cannot hold because it lacks a module, a newer format or a database. Serve names
+//     these keys, and reports the replica as incomplete (see rejections.go).
 //   - Changes to a key arrive in order. If a key changes faster than the replica can read,
 //     intermediate values are skipped.
 //   - A transaction that changes several keys is not applied atomically on the replica.

@@ -37,22 +37,26 @@ func (r *replica) feed(ctx context.Context, psync bool) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go func() { cancel(queue.collect(ctx, watcher)) }()
+	r.transferring.Store(true)
 	n, deferred, err := r.sendSnapshot(ctx, psync)
 	if err != nil {
 		return err
 	}
+	r.silence.Reset(timeout)
+	r.transferring.Store(false)
 	// A replica looks for the EOF mark only in the last 40 bytes of each read, and would miss the
 	// mark if a command followed it. Wait for the first REPLCONF ACK before sending anything else.
-	select {
-	case <-r.loaded:
-	case <-ctx.Done():
-		return context.Cause(ctx)
+	if err := r.acks.await(ctx, 0); err != nil {
+		return err
 	}
 	if err := errors.Join(r.sendChanges(ctx, deferred), r.w.Flush()); err != nil {
 		return err
 	}
-	r.o.Logf("replica %s: %d keys sent in %v; now streaming changes",
-		r.conn.RemoteAddr(), n, time.Since(start).Round(time.Millisecond))
+	if len(r.missing) == 0 {
+		r.o.Logf("replica %s: %d keys sent in %v; now streaming changes",
+			r.conn.RemoteAddr(), n, time.Since(start).Round(time.Millisecond))
+	}
+	r.reportMissing()
 	ping := time.Tick(pingEvery)
 	for {
 		select {
@@ -61,9 +65,13 @@ func (r *replica) feed(ctx context.Context, psync bool) error {
 		case <-ping:
 			r.send("PING")
 			r.followMetadata(ctx)
+			r.reportMissing()
 		case <-queue.ready:
 			if err := r.sendChanges(ctx, queue.take()); err != nil {
 				return err
+			}
+			if r.missingReported == 0 { // later changes of the number wait for the next ping
+				r.reportMissing()
 			}
 		}
 		if err := r.w.Flush(); err != nil {
@@ -72,20 +80,28 @@ func (r *replica) feed(ctx context.Context, psync bool) error {
 	}
 }
 
-// deadlineWriter sets a new deadline before each write. A single overall deadline would not work,
-// because sending a snapshot can take arbitrarily long.
+// deadlineWriter sets a new deadline for each small piece that it writes. A single deadline would
+// not work, because a snapshot or a large value can take arbitrarily long on a slow link.
 type deadlineWriter struct{ conn net.Conn }
 
-func (d deadlineWriter) Write(p []byte) (int, error) {
-	if err := d.conn.SetWriteDeadline(time.Now().Add(timeout)); err != nil {
-		return 0, err
+func (d deadlineWriter) Write(p []byte) (written int, err error) {
+	for piece := range slices.Chunk(p, 64<<10) {
+		if err := d.conn.SetWriteDeadline(time.Now().Add(timeout)); err != nil {
+			return written, err
+		}
+		n, err := d.conn.Write(piece)
+		written += n
+		if err != nil {
+			return written, err
+		}
 	}
-	return d.conn.Write(p)
+	return written, nil
 }
 
 // sendSnapshot sends all keys as an RDB file and returns the number of keys sent. The file's length
 // is not known in advance, so it is terminated by a random EOF mark, as in Redis's diskless
-// replication. The keys in deferred must be sent as commands afterward; see sendValue.
+// replication. A replica exits if its snapshot contains anything that it cannot load, so the keys
+// for which that is possible are returned in deferred, and must be sent as commands afterward.
 func (r *replica) sendSnapshot(ctx context.Context, psync bool) (n int64, deferred []client.Change, err error) {
 	if !psync {
 		return 0, nil, errors.New("the replica is older than Redis 4")
@@ -107,7 +123,6 @@ func (r *replica) sendSnapshot(ctx context.Context, psync bool) (n int64, deferr
 			return n, nil, err
 		}
 		db, key := database.Split([]byte(e.Key))
-		r.highestLoaded = max(r.highestLoaded, db)
 		payload := e.Value
 		if !e.Typed {
 			payload = rdb.Dump(&rdb.Value{Text: e.Value})
@@ -115,12 +130,15 @@ func (r *replica) sendSnapshot(ctx context.Context, psync bool) (n int64, deferr
 		if payload, err = r.convert(payload); err != nil {
 			return n, nil, err
 		}
-		if rdb.FormsOf(payload, 0) != 0 {
+		n++
+		if db >= database.Low || rdb.Requirement(payload) != "" || rdb.FormsOf(payload, 0) != 0 {
 			deferred = append(deferred, client.Change{Key: e.Key, Typed: true, ExpiresAt: e.ExpiresAt})
-		} else if err := w.Add(db, key, unixMs(e.ExpiresAt), payload); err != nil {
+			continue
+		}
+		if err := w.Add(db, key, unixMs(e.ExpiresAt), payload); err != nil {
 			return n, nil, err
 		}
-		n++
+		r.highestPresent = max(r.highestPresent, db)
 	}
 	if err := w.Close(); err != nil {
 		return n, nil, err
@@ -144,6 +162,9 @@ func (r *replica) addMetadata(ctx context.Context, w *rdb.Writer) error {
 // called periodically, because watches do not report metadata changes.
 func (r *replica) followMetadata(ctx context.Context) {
 	meta, unread := metadata.Read(ctx, r.o.Client)
+	if ctx.Err() != nil {
+		return
+	}
 	r.reportLeftOut(append(unread, meta.UnknownToRedis()...))
 	if meta.Libraries != nil && !slices.EqualFunc(meta.Libraries, r.libraries, bytes.Equal) {
 		r.send("FUNCTION", "RESTORE", string(rdb.DumpLibraries(meta.Libraries)), "FLUSH")
@@ -166,7 +187,8 @@ func unixMs(t time.Time) int64 { return max(t.UnixMilli(), 0) }
 
 // send buffers a command for the replica.
 func (r *replica) send(args ...string) {
-	_, _ = r.w.Write(resp.AppendCommand(nil, args)) // any error is reported by Flush
+	n, _ := r.w.Write(resp.AppendCommand(nil, args)) // any error is reported by Flush
+	r.offset += int64(n)
 }
 
 // sendChanges sends the new state of the changed keys.
@@ -176,7 +198,7 @@ func (r *replica) sendChanges(ctx context.Context, list []client.Change) error {
 		if err != nil {
 			return err
 		}
-		if err := r.sendCommands(chunk, payloads); err != nil {
+		if err := r.sendCommands(ctx, chunk, payloads); err != nil {
 			return err
 		}
 	}
@@ -202,54 +224,67 @@ func (r *replica) fetchPayloads(ctx context.Context, list []client.Change) (payl
 	return payloads, errors.Join(errs...)
 }
 
-// sendCommands sends a SET, RESTORE or DEL for each change. payloads is the result of
-// fetchPayloads.
-func (r *replica) sendCommands(list []client.Change, payloads [][]byte) error {
+// sendCommands sends a SET, RESTORE or DEL for each change, and records which keys the replica
+// cannot hold. payloads is the result of fetchPayloads.
+func (r *replica) sendCommands(ctx context.Context, list []client.Change, payloads [][]byte) error {
+	checked := map[int]int64{} // the offsets of checked writes, by index in list
 	for i := range list {
 		c := &list[i]
-		db, key := database.Split([]byte(c.Key))
-		// A replica that lacks a database ignores its SELECT, and would apply the change to the previous
-		// database. It does not accept a snapshot with such a database.
-		if db >= database.Low && db > r.highestLoaded {
-			return fmt.Errorf("database %d is now in use, so the replica needs a new snapshot", db)
+		db, name := database.Split([]byte(c.Key))
+		key := string(name)
+		selected, err := r.selectDatabase(ctx, db)
+		if err != nil {
+			return err
 		}
-		if db != r.database {
-			r.send("SELECT", strconv.Itoa(db))
-			r.database = db
-		}
+		fetched := c.Typed || c.LeftOut
 		switch at := unixMs(c.ExpiresAt); {
-		case c.Type == client.Deleted, c.Type == client.Expired:
-			r.send("DEL", string(key))
-		case c.Typed, c.LeftOut:
-			// An empty payload means that the key no longer exists. A later change will delete it
-			// on the replica.
-			if len(payloads[i]) == 0 {
-				continue
+		case c.Type == client.Deleted, c.Type == client.Expired, fetched && len(payloads[i]) == 0:
+			if selected {
+				r.send("DEL", key)
 			}
-			if err := r.sendValue(string(key), at, payloads[i]); err != nil {
+		case !selected:
+			r.markMissing(c.Key, fmt.Sprintf("a databases setting above %d", db))
+			continue
+		case fetched && rdb.FormsOf(payloads[i], 0) != 0:
+			if err := r.sendStream(key, at, payloads[i]); err != nil {
 				return err
 			}
+		case fetched && rdb.Requirement(payloads[i]) != "":
+			checked[i] = r.sendChecked(key, restoreCommand(key, at, payloads[i])...)
+			continue
+		case fetched:
+			r.send(restoreCommand(key, at, payloads[i])...)
 		case at != 0:
-			r.send("SET", string(key), string(c.Value), "PXAT", strconv.FormatInt(at, 10))
+			r.send("SET", key, string(c.Value), "PXAT", strconv.FormatInt(at, 10))
 		default:
-			r.send("SET", string(key), string(c.Value))
+			r.send("SET", key, string(c.Value))
+		}
+		delete(r.missing, c.Key)
+	}
+	if len(checked) == 0 {
+		return nil
+	}
+	if err := r.awaitReplica(ctx); err != nil {
+		return err
+	}
+	for i, offset := range checked {
+		if r.acks.failed(offset) {
+			r.markMissing(list[i].Key, rdb.Requirement(payloads[i]))
+		} else {
+			delete(r.missing, list[i].Key)
 		}
 	}
 	return nil
 }
 
-// sendValue sends the commands that set key to the value in a DUMP payload. This is normally a
-// single RESTORE. If a stream depends on the rdb.Form, no payload suits all replicas, and a Redis
-// replica does not announce its version. The stream is then restored without its entries, which
-// follow as commands in the same transaction.
-func (r *replica) sendValue(key string, expireAt int64, payload []byte) error {
-	restore := func(payload []byte) {
-		r.send("RESTORE", key, strconv.FormatInt(expireAt, 10), string(payload), "REPLACE", "ABSTTL")
-	}
-	if rdb.FormsOf(payload, 0) == 0 {
-		restore(payload)
-		return nil
-	}
+func restoreCommand(key string, expireAt int64, payload []byte) []string {
+	return []string{"RESTORE", key, strconv.FormatInt(expireAt, 10), string(payload), "REPLACE", "ABSTTL"}
+}
+
+// sendStream sends a stream that depends on the rdb.Form. No payload suits all replicas, and a
+// Redis replica does not announce its version. The stream is therefore restored without its
+// entries, which follow as commands in the same transaction.
+func (r *replica) sendStream(key string, expireAt int64, payload []byte) error {
 	v, err := rdb.Restore(payload)
 	if err != nil {
 		return fmt.Errorf("key %.100q: %w", key, err)
@@ -258,7 +293,7 @@ func (r *replica) sendValue(key string, expireAt int64, payload []byte) error {
 	v.Stream = &rdb.Stream{Added: s.Added, Groups: s.Groups}
 	v.Stream.MakePlain()
 	r.send("MULTI")
-	restore(rdb.Dump(v))
+	r.send(restoreCommand(key, expireAt, rdb.Dump(v))...)
 	for _, e := range s.Entries {
 		add := []string{"XADD", key, e.ID.String()}
 		for _, field := range e.Fields {

@@ -15,11 +15,12 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/auth"
-	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
@@ -51,9 +52,12 @@ func Serve(ctx context.Context, l net.Listener, o Options) error {
 		wg.Go(func() {
 			r := &replica{
 				o: &o, conn: conn, w: bufio.NewWriterSize(deadlineWriter{conn}, 256<<10),
-				limiter: limiter, loaded: make(chan struct{}, 1),
+				limiter: limiter, acks: newAcknowledgments(), lowestAbsent: database.Max, missing: map[string]bool{},
 			}
 			err := r.serve(ctx)
+			if n := len(r.missing); n > 0 {
+				o.Logf("replica %s remains incomplete (missing keys: %d)", conn.RemoteAddr(), n)
+			}
 			switch {
 			// Report nothing during shutdown, or for a connection that never started to replicate.
 			case ctx.Err() != nil || !r.syncStarted:
@@ -85,9 +89,21 @@ type replica struct {
 	// leftOut lists the metadata that could not be replicated, as last reported to the user.
 	leftOut []string
 	// database is the database that is currently selected on the replica.
-	database      int
-	highestLoaded int           // the highest database in the snapshot
-	loaded        chan struct{} // signaled by REPLCONF ACK; capacity 1
+	database int
+	// The replica has the databases up to highestPresent, and lacks those from lowestAbsent.
+	highestPresent, lowestAbsent int
+	// missing holds the stored form of each key that the replica cannot hold, and missingReported
+	// is their number as last reported to the user.
+	missing         map[string]bool
+	missingReported int
+
+	offset int64 // number of bytes sent after the snapshot
+	acks   *acknowledgments
+	// silence disconnects a replica that sends nothing for too long. It has no effect while
+	// transferring is set, because a replica sends nothing while it receives a snapshot.
+	silence      *time.Timer
+	transferring atomic.Bool
+	feeding      sync.WaitGroup // the goroutine that runs feed
 }
 
 const (
@@ -102,6 +118,13 @@ const (
 // the replica has sent PSYNC, a separate goroutine (see feed) does all the writing.
 func (r *replica) serve(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
+	r.silence = time.AfterFunc(timeout, func() {
+		if !r.transferring.Load() {
+			cancel(fmt.Errorf("it has sent nothing for %v", timeout))
+		}
+	})
+	defer r.silence.Stop()
+	defer r.feeding.Wait()
 	defer cancel(nil)
 	defer context.AfterFunc(ctx, func() { _ = r.conn.Close() })()
 	defer r.conn.Close()
@@ -117,9 +140,7 @@ func (r *replica) serve(ctx context.Context) error {
 			if len(buf) == cap(buf) {
 				buf = append(make([]byte, 0, 2*cap(buf)), buf...) // growth is bounded by the parser's limits
 			}
-			if err := r.conn.SetReadDeadline(time.Now().Add(timeout)); err != nil {
-				return err
-			}
+			r.silence.Reset(timeout)
 			got, err := r.conn.Read(buf[len(buf):cap(buf)])
 			if err != nil {
 				return cmp.Or(context.Cause(ctx), err) // canceling ctx closes the connection
@@ -143,8 +164,9 @@ func (r *replica) command(ctx context.Context, cancel context.CancelCauseFunc, a
 	reply := "+OK\r\n"
 	switch {
 	case r.syncStarted:
-		if is("replconf") && len(args) > 1 && resp.EqualFold(args[1], "ack") {
-			timeutil.Signal(r.loaded)
+		if is("replconf") && len(args) > 2 && resp.EqualFold(args[1], "ack") {
+			offset, _ := resp.ParseInt(args[2])
+			r.acks.add(offset)
 		}
 		return nil
 	case is("auth"):
@@ -160,7 +182,7 @@ func (r *replica) command(ctx context.Context, cancel context.CancelCauseFunc, a
 	case is("psync"), is("sync"):
 		r.syncStarted = true
 		psync := is("psync") // evaluate now: the next command overwrites args
-		go func() { cancel(r.feed(ctx, psync)) }()
+		r.feeding.Go(func() { cancel(r.feed(ctx, psync)) })
 		return nil
 	case is("replconf"):
 		r.parseReplconf(args[1:])
