@@ -41,7 +41,7 @@ type deployment struct {
 
 // followPermissions are the ACL permissions that docs/migrate.md lists for the user that
 // vega-client follow logs in as.
-const followPermissions = "+psync +replconf +ping +info +select +multi +exec +dump +pexpiretime +command +cluster +scan +randomkey +pttl +client +config"
+const followPermissions = "+psync +replconf +ping +info +select +multi +exec +dump +pexpiretime +command +cluster +function|list +@read +client +config"
 
 // deployments holds a start function for each kind of deployment that a migration must support.
 var deployments = map[string]func(t *testing.T, program string) deployment{

@@ -59,7 +59,7 @@ func TestCompare_FindsADifferenceInEachTypeWithoutDump(t *testing.T) {
 	var servers [2]redis.Server
 	for i := range servers {
 		servers[i] = redis.Server{Address: vegadbtest.Start(t).Addr(), Username: "reader", Password: "secret"}
-		c := resptest.Dial(t, servers[i].Address, "ACL SETUSER reader on >secret ~* +@read +info +select -dump")
+		c := resptest.Dial(t, servers[i].Address, "ACL SETUSER reader on >secret ~* +@read +info +select +function|list -dump")
 		// The servers differ in database 0, and are equal in database 1.
 		for db, variable := range []int{i, 7} {
 			c.Want("+OK", "SELECT", db)

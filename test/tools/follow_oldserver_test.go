@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -35,7 +36,8 @@ import (
 // its data in a VegaDB node, and the test controls the contents of its replication stream.
 type fakeRedis struct {
 	redis.Server
-	data *vegaNode
+	data         *vegaNode
+	acknowledged atomic.Int64 // the offset in the last REPLCONF ACK
 
 	mu       sync.Mutex // guards the fields below
 	stream   []byte
@@ -169,6 +171,8 @@ func (o *fakeRedis) execute(data *redis.Conn, args []string) string {
 	case "COMMAND INFO":
 		return "*1\r\n*0\r\n" // no command is renamed
 	case "REPLCONF ACK":
+		offset, _ := strconv.ParseInt(args[2], 10, 64)
+		o.acknowledged.Store(offset)
 		return ""
 	case "REPLCONF capa", "CLIENT PAUSE", "CLIENT UNPAUSE":
 		return "+OK\r\n"

@@ -100,12 +100,13 @@ func TestSwitch_RequiresForceAfterASkippedCommand(t *testing.T) {
 	// Send two commands that VegaDB cannot apply: an unknown one, and a function in an unsupported
 	// language. Both must still be reported after the follower restarts.
 	old.writeAs(nil, "WIPE", "FUNCTION LOAD #!js·name=l")
-	m.expectMissing("WIPE", "name=l")
+	old.setReply("FUNCTION LIST", resptest.Array(encode([]string{"library_name l library_code #!js·name=l"})))
+	m.expectMissing("WIPE")
 	m.stop()
 	m.follow()
 	r, err := m.switchOver(true)
-	if err != nil || len(r.Missing) != 2 || old.setting("min-replicas-to-write") == "0" {
-		t.Errorf("the forced switch returned %+v, %v; want two missing keys and a fenced source", r, err)
+	if err != nil || len(r.Missing) != 1 || len(r.Different) != 1 || old.setting("min-replicas-to-write") == "0" {
+		t.Errorf("the forced switch returned %+v, %v; want the command, the library and a fenced source", r, err)
 	}
 }
 

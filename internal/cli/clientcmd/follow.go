@@ -73,11 +73,12 @@ everything again.
 To switch over, leave the first vega-client running and start a second one with the same URL and
 --switch. The second command:
 
-  1. pauses writes on the old server (or on its primary, if it is a replica),
-  2. waits until VegaDB has caught up, and
-  3. makes the old server reject writes, so that none can be lost, and stops the replication.
+  1. compares the keys of every database, and the function libraries,
+  2. pauses writes on the old server (or on its primary, if it is a replica),
+  3. waits until VegaDB has caught up, and
+  4. makes the old server reject writes, so that none can be lost, and stops the replication.
 
-If any keys or commands were left out, it lists them and changes nothing, unless you add --force.
+If anything is missing or different, it lists that data and changes nothing, unless you add --force.
 
 With a URL of the form vega://user:password@host:port, the source is another VegaDB cluster, and
 this cluster becomes its standby. A standby rejects writes and exposes only complete transactions.
@@ -91,6 +92,9 @@ use vega-client promote instead. With --json, the replication lag is printed eve
 			ctx := cmd.Context()
 			if switchOpts.Force && !doSwitch {
 				return usagef("--force needs --switch")
+			}
+			if sample < 0 {
+				return usagef("--sample must not be negative")
 			}
 			if strings.HasPrefix(args[0], "vega://") {
 				if verify || switchOpts.Force {
@@ -120,6 +124,9 @@ use vega-client promote instead. With --json, the replication lag is printed eve
 			}
 			switch {
 			case doSwitch:
+				if cmd.Flags().Changed("sample") {
+					switchOpts.Sample = sample
+				}
 				return a.switchOver(ctx, shards, target, switchOpts)
 			case verify:
 				return a.compare(ctx, shards, target, sample)
@@ -133,12 +140,11 @@ use vega-client promote instead. With --json, the replication lag is printed eve
 	f.BoolVar(&doSwitch, "switch", false,
 		"switch over: wait until VegaDB has every write, make the old server reject writes, and stop following")
 	f.BoolVar(&switchOpts.Force, "force", false,
-		"switch over even if data is missing or the old server cannot be made to reject writes")
+		"switch over even if data is missing or different, or the old server cannot be made to reject writes")
 	f.DurationVar(&switchOpts.Pause, "pause", 10*time.Second,
 		"maximum `TIME` for which --switch pauses writes on the old server")
-	f.BoolVar(&verify, "verify", false, "compare the keys on both sides instead of following")
-	f.IntVar(&sample, "sample", 10000, "compare up to `N` keys; 0 compares all keys and also finds keys "+
-		"that exist only in VegaDB")
+	f.BoolVar(&verify, "verify", false, "compare the keys and function libraries on both sides instead of following")
+	f.IntVar(&sample, "sample", 10000, "compare up to `N` keys; 0 compares all keys, as --switch does by default")
 	exclusive(cmd, "switch", "verify", "replace")
 	return cmd
 }
@@ -192,12 +198,27 @@ func followText(all []*follow.Follower) string {
 		status.Thousands(sum.Commands), byteSize(sum.Behind), sum.Lag.Round(100*time.Millisecond))
 }
 
+// maxDifferencesShown limits the differences that --switch and --verify print.
+const maxDifferencesShown = 20
+
 // switchOver performs the switchover for a replication that another vega-client process is running.
 func (a *app) switchOver(ctx context.Context, shards []follow.Shard, target redis.Server,
 	o follow.SwitchOptions) error {
+	line := a.statusLine()
+	o.Progress = func(n int64) { line.show(status.Thousands(n) + " keys compared") }
 	r, err := follow.Switch(ctx, shards, target, o)
+	line.erase()
 	a.printMissing(r.Missing)
+	for _, difference := range r.Different[:min(maxDifferencesShown, len(r.Different))] {
+		a.printf("different: %s\n", difference)
+	}
+	if rest := len(r.Different) - maxDifferencesShown; rest > 0 {
+		a.printf("different: %d more\n", rest)
+	}
 	switch {
+	case errors.Is(err, follow.ErrDifferent):
+		return rejected(err.Error()+", so nothing was changed",
+			"correct the data above in VegaDB, or write it again on the old server; to switch anyway, use --force")
 	case errors.Is(err, follow.ErrMissing):
 		return rejected(err.Error()+", so nothing was changed",
 			"delete the affected keys, or raise VegaDB's limits and restart follow; to switch without this "+
@@ -209,15 +230,16 @@ func (a *app) switchOver(ctx context.Context, shards []follow.Shard, target redi
 	}
 	old := r.Fences[0].Address
 	verdict := "VegaDB has every write of " + old
-	if len(r.Missing) > 0 {
+	if len(r.Missing)+len(r.Different) > 0 {
 		verdict = "VegaDB has replaced " + old + " WITHOUT the data above"
 	}
 	a.printf(`%s. Writes were paused for %v.
+Keys compared: %s. Function libraries compared: %d.
 
 Now change the address in your applications:
   %s  →  %s
 
-`, verdict, r.Paused.Round(time.Millisecond), old, target.Address)
+`, verdict, r.Paused.Round(time.Millisecond), status.Thousands(r.Keys), r.Libraries, old, target.Address)
 	for _, fence := range r.Fences {
 		a.printFence(fence)
 	}
@@ -257,9 +279,11 @@ func (a *app) compare(ctx context.Context, shards []follow.Shard, target redis.S
 		line.show(status.Thousands(n) + " keys compared")
 	})
 	line.erase()
-	const maxShown = 20
-	for _, d := range r.Differences[:min(maxShown, len(r.Differences))] {
-		a.printf("database %d, %q: %s\n", d.Database, d.Key, d.What)
+	for _, d := range r.Differences[:min(maxDifferencesShown, len(r.Differences))] {
+		a.printf("%v\n", d)
+	}
+	for _, difference := range r.DifferentLibraries {
+		a.printf("%s\n", difference)
 	}
 	a.printMissing(r.Missing)
 	if err != nil {
@@ -278,6 +302,10 @@ func (a *app) compare(ctx context.Context, shards []follow.Shard, target redis.S
 			fmt.Sprintf("different: %s of %s", countOf(n, "key"), status.Thousands(r.Keys)),
 			"run follow until VegaDB has caught up with the old server, or load the data again",
 		)
+	}
+	if len(r.DifferentLibraries) > 0 {
+		return checkFailed("the function libraries are different",
+			"restart follow, which copies them again and says why if VegaDB rejects one")
 	}
 	a.printf("%s compared: all are equal\n", countOf(r.Keys, "key"))
 	return nil

@@ -79,6 +79,9 @@ type Reader struct {
 	SavedAt int64
 	// Position is the argument of Writer.AddPosition, if any. It is set by the first call to Next.
 	Position string
+	// StreamDatabase is the database that is selected in the replication stream that follows the
+	// snapshot. It is set by the first call to Next.
+	StreamDatabase int
 
 	// The following fields describe the current key after Next has returned true.
 	Key      []byte // valid until the next call to Next
@@ -430,6 +433,9 @@ func (r *Reader) readRecord(code uint8) error {
 		switch name {
 		case "ctime":
 			r.SavedAt, _ = strconv.ParseInt(value, 10, 64)
+		case "repl-stream-db":
+			r.StreamDatabase, _ = strconv.Atoi(value)
+			r.StreamDatabase = max(r.StreamDatabase, 0) // -1 means that a SELECT comes first
 		case positionAux:
 			r.Position = value
 		}

@@ -1,7 +1,6 @@
 package follow
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -54,9 +53,11 @@ func (f *Follower) applyWhole(u *unit) error {
 	case first.flushes():
 		return f.flush(u)
 	case first.is("swapdb"):
-		if err := f.prepareSwap(u); err != nil {
-			return err
-		}
+		return f.swap(u)
+	case first.is("function") && f.o.Slots != nil:
+		f.staleLibraries = true
+		f.target.skip(u)
+		return nil
 	}
 	s := sentRequest{unit: *u, replies: len(u.requests)}
 	var allKeys []databaseKey
@@ -93,7 +94,10 @@ func (f *Follower) send(s sentRequest) {
 			c.SendRaw(s.requests[i].raw)
 		}
 	})
-	f.target.database = s.dbAfter
+	// A SELECT inside a transaction has no effect if VegaDB aborts the transaction.
+	if slices.ContainsFunc(s.requests, func(r request) bool { return r.is("select") }) {
+		f.target.database = unknownDatabase
+	}
 }
 
 // scheduleRepair schedules a repair for keys that are stale as of the command that ends at offset
@@ -221,10 +225,10 @@ func (f *Follower) flush(u *unit) error {
 	return nil
 }
 
-// prepareSwap updates the tracked expiration times and omissions to match a SWAPDB. It returns
-// errFullResync if repairs are pending, or if a previous Follower may already have executed the
-// command.
-func (f *Follower) prepareSwap(u *unit) error {
+// swap replays a SWAPDB, and updates the tracked expiration times and omissions to match. It
+// returns errFullResync if repairs are pending, or if a previous Follower may already have executed
+// the command.
+func (f *Follower) swap(u *unit) error {
 	f.target.drain()
 	if err := f.handleFailures(); err != nil {
 		return err
@@ -240,6 +244,12 @@ func (f *Follower) prepareSwap(u *unit) error {
 	}
 	f.expiries.swap(a, b)
 	f.omitted.swap(a, b)
+	f.send(sentRequest{unit: *u, replies: 1})
+	if other := max(a, b); min(a, b) == 0 && other != 0 {
+		// The state key has left database 0 along with the data.
+		f.target.send(sentRequest{replies: 1}, other, func(c *redis.Conn) { c.Send("DEL", StateKey(&f.o.Source)) })
+		f.createState()
+	}
 	return nil
 }
 
@@ -311,6 +321,13 @@ func (f *Follower) handleFailures() error {
 	f.target.drain()
 	for _, x := range f.target.takeFailed() {
 		switch {
+		case errors.Is(x.err, errWrongDatabase):
+			// Later commands have changed keys in another database, so only a new copy helps.
+			f.id = ""
+			if isRejection(x.err) {
+				return fatalError{errors.Join(x.err, f.invalidateState())}
+			}
+			return errors.Join(x.err, f.invalidateState(), errFullResync)
 		case x.state:
 			// No offset equals -1, so saveState will write the state again.
 			f.saved = -1
@@ -339,12 +356,10 @@ func (f *Follower) unitFailed(x *failure) error {
 			return errFullResync
 		case len(keys) > 0:
 			f.scheduleRepair(keys, x.end)
-		case !r.is("function"):
+		case r.is("function"):
+			f.staleLibraries = true
+		default:
 			f.omitOther("the command %s: %v", r.name(), x.err)
-		case !isAlreadyApplied(x.err):
-			// The first line of a library contains its name.
-			last, _, _ := bytes.Cut(r.args[len(r.args)-1], []byte("\n"))
-			f.omitOther("FUNCTION with %.60q: %v", last, x.err)
 		}
 	}
 	return nil
@@ -353,10 +368,3 @@ func (f *Follower) unitFailed(x *failure) error {
 // isErrorReply reports whether err is an error reply from a server, as opposed to a connection
 // failure.
 func isErrorReply(err error) bool { return errors.As(err, new(resp.ServerError)) }
-
-// isAlreadyApplied reports whether a FUNCTION command failed only because an interrupted Run had
-// already executed it.
-func isAlreadyApplied(err error) bool {
-	return isErrorReply(err) && slices.ContainsFunc([]string{"already exists", "Library not found"},
-		func(text string) bool { return strings.Contains(err.Error(), text) })
-}

@@ -157,14 +157,22 @@ func (c *streamParser) request(wait time.Duration) (r request, ok bool, err erro
 			if db < 0 {
 				return r, false, cannotFollow(fmt.Errorf("it selects the invalid database %.32q", r.args[1]))
 			}
-			if err := database.CheckNumber(db, c.databases); err != nil {
-				return r, false, fatalError{fmt.Errorf("the old server has more databases than VegaDB: %w", err)}
+			if err := checkDatabase(db, c.databases); err != nil {
+				return r, false, err
 			}
 			c.database = db
 		}
 		r.simplify()
 		return r, true, nil
 	}
+}
+
+// checkDatabase returns a fatalError if the stream selects a database that VegaDB lacks.
+func checkDatabase(db, databases int) error {
+	if err := database.CheckNumber(db, databases); err != nil {
+		return fatalError{fmt.Errorf("the old server has more databases than VegaDB: %w", err)}
+	}
+	return nil
 }
 
 // receive reads more data into block, and reports whether any arrived within wait.

@@ -31,6 +31,10 @@ type Difference struct {
 	sourceSum uint32 // checksum of the source's value; 0 if not in VegaDB
 }
 
+func (d Difference) String() string {
+	return fmt.Sprintf("database %d, %q: %s", d.Database, d.Key, d.What)
+}
+
 // Compared is the result of Compare.
 type Compared struct {
 	Keys        int64 // number of keys compared
@@ -41,6 +45,8 @@ type Compared struct {
 	// Missing lists everything that the Followers omitted, whether or not it was part of the
 	// sample.
 	Missing []Omission
+	// DifferentLibraries describes each function library that differs.
+	DifferentLibraries []string
 }
 
 const (
@@ -65,56 +71,80 @@ type comparison struct {
 
 	database          int  // currently selected on all connections
 	withoutReadCounts bool // see omitsReadCounts
+	forSwitch         bool // see switch_compare.go
 }
 
 // Compare checks that keys have the same values and expiration times on the source (the Redis
 // servers being migrated) and in VegaDB. Both sides may be changing, so a key that differs is
 // compared again several times before it is reported.
 //
-// Compare checks up to sample keys from each source server. If sample is 0, it compares all keys,
-// including any that exist only in VegaDB. It calls progress with the number of keys compared so
-// far.
+// Compare checks up to sample keys from each source server, and looks for as many of VegaDB's keys
+// on the source. Each sample includes every database. If sample is 0, it compares all keys. It
+// always compares all function libraries. It calls progress with the number of keys compared so far.
 func Compare(
 	ctx context.Context, shards []Shard, target redis.Server, sample int, progress func(keys int64),
 ) (Compared, error) {
-	c := &comparison{shards: shards, progress: progress}
-	var err error
+	ctx, closeConnections := context.WithCancel(ctx)
+	defer closeConnections()
+	c := &comparison{progress: progress}
+	err := c.open(ctx, shards, target)
+	if err == nil {
+		err = c.compareAllKeys(sample)
+	}
+	for attempt := 1; err == nil; attempt++ {
+		_, c.result.DifferentLibraries, err = compareLibraries(ctx, shards, &target)
+		if len(c.result.DifferentLibraries) == 0 || attempt == compareAttempts {
+			break
+		}
+		time.Sleep(comparePause)
+	}
+	return c.result, err
+}
+
+// open connects to both sides until ctx is done, and reads the Followers' omissions.
+func (c *comparison) open(ctx context.Context, shards []Shard, target redis.Server) (err error) {
+	c.shards = shards
 	c.vega, err = target.Dial(ctx)
 	if err != nil {
-		return c.result, err
+		return err
 	}
-	defer c.vega.Close()
 	for i := range shards {
 		old, err := shards[i].Server.Dial(ctx)
 		if err != nil {
-			return c.result, err
+			return err
 		}
-		defer old.Close()
 		c.old = append(c.old, old)
+		// Keep these reads from changing which keys the source evicts, if it supports that.
+		if _, err := old.Do("CLIENT", "NO-TOUCH", "ON"); err != nil && !isErrorReply(err) {
+			return err
+		}
 		info, err := old.Do("INFO", "server")
 		if err != nil {
-			return c.result, err
+			return err
 		}
 		c.withoutReadCounts = c.withoutReadCounts || omitsReadCounts(info.Bulk)
 		state, err := c.vega.Do("GET", StateKey(&shards[i].Server))
 		if err != nil {
-			return c.result, err
+			return err
 		}
 		// There is no state to parse after a plain load or a switch-over.
 		s, _ := parseState(string(state.Bulk))
 		c.result.Missing = append(c.result.Missing, s.omitted...)
 	}
-	for i := range shards {
+	return nil
+}
+
+// compareAllKeys compares the keys of each source server, and then looks for keys that exist only
+// in VegaDB.
+func (c *comparison) compareAllKeys(sample int) error {
+	for i := range c.shards {
 		c.shard = func(string) int { return i }
 		if err := c.compareSide(c.old[i], sample, c.compareKeys); err != nil {
-			return c.result, err
+			return err
 		}
 	}
-	if sample == 0 {
-		c.shard = c.shardOf
-		err = c.compareSide(c.vega, 0, c.compareExtra)
-	}
-	return c.result, err
+	c.shard = c.shardOf
+	return c.compareSide(c.vega, sample, c.compareExtra)
 }
 
 // omitsReadCounts reports whether a server fails to replicate the entries-read counter of consumer
@@ -190,7 +220,7 @@ func (c *comparison) compareSide(from *redis.Conn, sample int, compare func(keys
 			err = from.Scan(func(keys []string) error { return compare(slices.DeleteFunc(keys, isState)) })
 		} else {
 			// Give each database a share of the sample in proportion to its size, rounded up.
-			err = c.compareRandom(from, int((int64(sample)*size+total-1)/total))
+			err = c.compareRandom(from, int((int64(sample)*size+total-1)/total), compare)
 		}
 		if err != nil {
 			return err
@@ -250,15 +280,15 @@ func removeOutOfRange(sizes map[int]int64, vega *redis.Conn, selected int) (outO
 	return outOfRange, nil
 }
 
-// compareRandom picks n random keys and compares each distinct key once.
-func (c *comparison) compareRandom(from *redis.Conn, n int) error {
+// compareRandom picks n random keys and passes each distinct key to compare once.
+func (c *comparison) compareRandom(from *redis.Conn, n int, compare func(keys []string) error) error {
 	seen := make(map[string]bool)
 	for ; n > 0; n -= compareBatch {
 		keys, err := from.RandomKeys(min(n, compareBatch), seen)
 		if err != nil {
 			return err
 		}
-		if err := c.compareKeys(slices.DeleteFunc(keys, isState)); err != nil {
+		if err := compare(slices.DeleteFunc(keys, isState)); err != nil {
 			return err
 		}
 	}
@@ -289,12 +319,18 @@ func (c *comparison) compareKeys(keys []string) error {
 	// Skip keys that a primary stores in another primary's slot, since no client can read them.
 	keys = slices.DeleteFunc(keys, func(key string) bool { return c.shard(key) != c.shardOf(key) })
 	c.result.Keys += int64(len(keys))
-	c.progress(c.result.Keys)
+	if c.progress != nil {
+		c.progress(c.result.Keys)
+	}
+	compare := c.compareUntilEqual
+	if c.forSwitch {
+		compare = c.collectSuspects
+	}
 	for batch := range slices.Chunk(keys, compareBatch) {
-		if err := c.compareUntilEqual(batch); err != nil {
+		if err := compare(batch); err != nil {
 			return err
 		}
-		if len(c.result.Differences) >= maxDifferences {
+		if !c.forSwitch && len(c.result.Differences) >= maxDifferences {
 			return fmt.Errorf("more than %d keys are different", maxDifferences)
 		}
 	}
@@ -431,7 +467,7 @@ func (c *comparison) compareKey(d *Difference, old, vega loader.Caller) error {
 	case a == nil || b == nil:
 		d.What = "it was deleted during the comparison"
 		return nil
-	case max(diff, -diff) > margin:
+	case (oldTTL.N < 0) != (vegaTTL.N < 0), max(diff, -diff) > margin && !c.sameExpiry(d.Key, old, vega):
 		d.What = fmt.Sprintf("its time to live is %d ms, but %d ms in VegaDB", oldTTL.N, vegaTTL.N)
 	case a.TypeName() != b.TypeName():
 		d.What = "its type is different"
@@ -447,6 +483,18 @@ func (c *comparison) compareKey(d *Difference, old, vega loader.Caller) error {
 		d.sourceSum = crc32.ChecksumIEEE(rdb.Dump(a))
 	}
 	return nil
+}
+
+// sameExpiry reports whether a key's TTLs differ only because the clocks of the two sides do.
+// Servers before Redis 7 lack PEXPIRETIME, and replicate relative times, which every replica
+// extends by its lag. That does not prevent a switch-over.
+func (c *comparison) sameExpiry(key string, old, vega loader.Caller) bool {
+	oldTime, err := old(resp.Args("PEXPIRETIME", key))
+	if err != nil {
+		return c.forSwitch && resp.ErrorClass(err) == "ERR"
+	}
+	vegaTime, err := vega(resp.Args("PEXPIRETIME", key))
+	return err == nil && oldTime.N == vegaTime.N
 }
 
 // readComparable reads a value, and prepares it for a comparison.

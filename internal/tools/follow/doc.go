@@ -43,6 +43,8 @@
 //   - Nothing else is missing before the offset in the saved state (see state.go). When a new
 //     Follower resumes from that offset, it repairs keys instead of replaying the commands that its
 //     predecessor may already have executed.
+//   - A full copy replaces VegaDB's function libraries (see libraries.go).
+//   - The source never chooses a Follower in a failover, and does not wait for it to shut down.
 //   - A transaction on the source is applied atomically in VegaDB.
 //
 // # Goroutines

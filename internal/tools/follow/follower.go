@@ -59,10 +59,14 @@ type Follower struct {
 	uncertainUntil int64
 	selects        []selectRecord // the last SELECT applied, and all later ones
 
-	target     *target
-	expiries   expiries
-	repairs    repairs
-	omitted    omissions
+	target   *target
+	expiries expiries
+	repairs  repairs
+	omitted  omissions
+	// staleLibraries is set if VegaDB's function libraries may differ from those of librarySources.
+	staleLibraries bool
+	librarySources *librarySources
+
 	fetchAfter time.Time // do not fetch keys before this time
 	state      string    // the state last written (see state.go)
 	saved      int64     // the offset recorded in state
@@ -80,12 +84,14 @@ type status struct {
 	commands              atomic.Int64
 	read                  atomic.Int64
 	lag                   atomic.Int64 // replication lag, as a time.Duration
+	sourceStopping        atomic.Bool  // the source is waiting for its replicas in order to shut down
 }
 
 // New returns a Follower that is idle until Run is called.
 func New(o Options) *Follower {
 	return &Follower{
 		o: o, expiries: newExpiries(), omitted: newOmissions(), logged: map[string]bool{}, selects: []selectRecord{{}},
+		librarySources: &librarySources{shards: []Shard{{Server: o.Source}}},
 		repairs: repairs{
 			source: lazyConn{server: &o.Source},
 			stale:  map[databaseKey]int64{}, rejected: map[databaseKey]bool{}, cluster: o.Slots != nil,
@@ -167,6 +173,7 @@ func (f *Follower) follow() error {
 	go in.fill(link) // exits when the link closes
 	stop := make(chan struct{})
 	defer close(stop)
+	go f.acknowledge(link, stop)
 	var rest []byte
 	if link.Full {
 		if f.id != "" {
@@ -175,16 +182,11 @@ func (f *Follower) follow() error {
 		}
 		f.id = "" // never resume from an unfinished copy
 		f.offset = link.Offset
-		f.database = 0
-		f.selects = []selectRecord{{}}
-		f.target.applied.Store(link.Offset)
-		go f.acknowledge(link, stop)
 		if rest, err = f.copySnapshot(link, in); err != nil {
 			return err
 		}
 	} else {
 		f.id = link.ID
-		go f.acknowledge(link, stop)
 		if err := f.resume(); err != nil {
 			return err
 		}
@@ -196,9 +198,22 @@ func (f *Follower) follow() error {
 // acknowledge periodically reports to the source the offset that VegaDB has applied, so that a WAIT
 // command on the source waits for VegaDB. The source also needs an acknowledgment before it starts
 // streaming commands after a snapshot.
+//
+// FAILOVER promotes the first replica whose offset equals the source's, which must never be a
+// Follower. The reported offset is therefore one byte too high. That makes no difference to WAIT,
+// because no command is that short. A source that shuts down also waits for equal offsets, with its
+// writes paused, so acknowledge closes the link in that case.
 func (f *Follower) acknowledge(link *redis.Link, stop chan struct{}) {
 	for range timeutil.Ticks(stop, 100*time.Millisecond) {
-		if link.Acknowledge(f.status.applied.Load()) != nil {
+		if f.status.sourceStopping.Swap(false) {
+			_ = link.Close() // the reader reports the error
+			return
+		}
+		applied := int64(0) // an unfinished copy must not satisfy WAIT
+		if f.status.phase.Load() == Following {
+			applied = f.status.applied.Load()
+		}
+		if link.Acknowledge(applied+1) != nil {
 			return // the reader reports the error
 		}
 	}
@@ -268,6 +283,7 @@ func (f *Follower) maintain() error {
 		}
 	}
 	f.restoreDue()
+	f.repairLibraries()
 	return f.saveState()
 }
 

@@ -47,6 +47,9 @@ func (m *Migration) Followers() []*Follower {
 // Run follows the shards of Source until ctx is canceled or a permanent error occurs. It returns
 // nil after a switch-over.
 func (m *Migration) Run(ctx context.Context, shards []Shard) (err error) {
+	if err := m.checkOwnLibraries(ctx, shards); err != nil {
+		return err
+	}
 	// A standalone source has no slots that could move.
 	if shards[0].Slots == nil {
 		return m.follow(ctx, shards)
@@ -92,6 +95,7 @@ func (m *Migration) follow(ctx context.Context, shards []Shard) error {
 	defer watches.Wait()
 	defer cancel(nil)
 	var all []*Follower
+	sources := &librarySources{shards: shards}
 	for _, shard := range shards {
 		o := m.Options
 		o.Source = shard.Server
@@ -100,6 +104,7 @@ func (m *Migration) follow(ctx context.Context, shards []Shard) error {
 			m.Logf("%s: "+format, append([]any{shard.Server.Address}, args...)...)
 		}
 		f := New(o)
+		f.librarySources = sources
 		all = append(all, f)
 		watches.Go(func() { f.Watch(ctx) })
 		work.Go(func() {

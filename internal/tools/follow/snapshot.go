@@ -10,7 +10,6 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
-	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
@@ -32,6 +31,7 @@ func (f *Follower) copySnapshot(link *redis.Link, in *spool) (rest []byte, err e
 	f.expiries = newExpiries()
 	f.repairs.reset()
 	f.omitted = newOmissions()
+	f.target.database = unknownDatabase
 	f.target.takeFailed() // the snapshot supersedes earlier failures
 	body := io.Reader(loader.CountingReader{Reader: in, Count: &f.status.read})
 	// The source either announces the snapshot's size or, in diskless replication, ends it with a
@@ -80,26 +80,34 @@ func (f *Follower) copySnapshot(link *redis.Link, in *spool) (rest []byte, err e
 	}
 	f.id = link.ID
 	f.saved = link.Offset
-	f.state = f.stateText(link.Offset, 0)
+	f.target.applied.Store(link.Offset)
+	f.state = f.stateText(link.Offset, f.database)
 	f.createState()
 	f.o.Logf("the snapshot is copied; now replaying each write")
 	return rest, nil
 }
 
-// finishSnapshot handles the parts of a snapshot other than keys. It loads the function libraries
-// and records module data as omissions.
+// finishSnapshot handles the parts of a snapshot other than keys: the selected database, the
+// function libraries, and module data, which it records as omissions.
 func (f *Follower) finishSnapshot(snapshot *rdb.Reader) error {
-	for _, library := range snapshot.Libraries {
-		var load request
-		load.replace(append(resp.Args("FUNCTION", "LOAD", "REPLACE"), library)...)
-		f.send(sentRequest{unit: unit{requests: []request{load}}, replies: 1})
+	// A source that is itself a replica relays its primary's stream, and sends no initial SELECT.
+	if err := checkDatabase(snapshot.StreamDatabase, f.databases); err != nil {
+		return err
 	}
+	f.database = snapshot.StreamDatabase
+	f.selects = []selectRecord{{f.offset, f.database}}
 	for _, description := range snapshot.LeftOut {
 		f.omitOther("%s", description)
 	}
-	// Wait for the replies, so that the first saved state lists any libraries that VegaDB rejected.
-	f.target.drain()
-	return f.handleFailures()
+	var codes []string
+	for _, code := range snapshot.Libraries {
+		codes = append(codes, string(code))
+	}
+	// One primary's snapshot lacks the libraries of the rest of its cluster. Otherwise, a repair
+	// is needed only after an error, which the repair reports if it persists.
+	f.staleLibraries = f.o.Slots != nil || f.replaceLibraries(codes) != nil
+	f.repairLibraries()
+	return nil
 }
 
 // prepareTarget clears VegaDB for a full copy. It fails if VegaDB holds keys that did not come from

@@ -214,11 +214,11 @@ func (f *Follower) saveState() error {
 	return nil
 }
 
-// allKeysRepaired reports whether no key needs a repair or is waiting for the reply to one. A
+// allKeysRepaired reports whether no key or library needs a repair or is waiting for one. A
 // repair copies a key from the source again after one of its commands failed. Pending repairs are
 // not saved, so saving a later offset would leave their keys wrong after a restart.
 func (f *Follower) allKeysRepaired() bool {
-	return f.repairs.idle() && !f.target.repairing() && !f.target.hasFailed()
+	return f.repairs.idle() && !f.staleLibraries && !f.target.repairing() && !f.target.hasFailed()
 }
 
 // createState writes the state unconditionally. It is used when the key does not exist, which is
@@ -267,7 +267,7 @@ func (f *Follower) resume() error {
 	if !f.resumed {
 		return nil
 	}
-	f.resumed = false
+	f.staleLibraries = true
 	source := lazyConn{server: &f.o.Source}
 	defer source.close()
 	var err error
@@ -276,5 +276,7 @@ func (f *Follower) resume() error {
 		return err
 	}
 	f.o.Logf("continuing at offset %d, %d bytes behind", f.offset, f.uncertainUntil-f.offset)
-	return f.scanExpiries()
+	err = f.scanExpiries()
+	f.resumed = err != nil
+	return err
 }

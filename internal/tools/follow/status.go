@@ -44,7 +44,8 @@ func (f *Follower) Status() Status {
 // not reached. For example, if the source was at offsets 100, 200 and 300 at times 0, 200 ms and
 // 400 ms, and VegaDB has applied 150 by the last of these, the lag is 200 ms.
 //
-// Call it on its own goroutine, concurrently with Run.
+// Watch also notices when the source begins to shut down (see acknowledge). Call it on its own
+// goroutine, concurrently with Run.
 func (f *Follower) Watch(ctx context.Context) {
 	type sample struct {
 		offset int64
@@ -57,6 +58,11 @@ func (f *Follower) Watch(ctx context.Context) {
 		offset, err := source.offset(ctx)
 		if err != nil {
 			continue // Run reports the error
+		}
+		if info, err := source.conn.Do("INFO", "server"); err == nil {
+			f.status.sourceStopping.Store(infoField(info.Bulk, "shutdown_in_milliseconds") != "")
+		} else {
+			source.close()
 		}
 		now := time.Now()
 		pending = append(pending, sample{offset, now})

@@ -19,8 +19,13 @@ import (
 type SwitchOptions struct {
 	// Pause is the maximum time for which writes on the source servers are paused.
 	Pause time.Duration
-	// Force completes the switch-over even if data is missing or a source server cannot be fenced.
+	// Force completes the switch-over even if data is missing or different, or a source server
+	// cannot be fenced.
 	Force bool
+	// Sample limits the number of keys that are compared, as in Compare. Zero means all keys.
+	Sample int
+	// Progress, if not nil, is called with the number of keys compared so far.
+	Progress func(keys int64)
 }
 
 // Switched is the result of Switch.
@@ -28,12 +33,19 @@ type Switched struct {
 	Paused  time.Duration // how long writes were paused
 	Missing []Omission    // also set when Switch returns ErrMissing
 	Fences  []*Fence      // one per shard
+	// Different describes the other keys and the function libraries that differ. It is also set
+	// when Switch returns ErrMissing or ErrDifferent.
+	Different []string
+	Keys      int64 // number of keys compared
+	Libraries int   // number of function libraries compared
 }
 
 var (
 	// ErrMissing is returned if the switch-over was aborted because VegaDB is missing data.
 	// Switched.Missing lists what is missing.
 	ErrMissing = errors.New("VegaDB does not have all of the data")
+	// ErrDifferent is returned if the switch-over was aborted because the two sides differ.
+	ErrDifferent = errors.New("VegaDB's data differs from the old server's")
 	// ErrNoFence is returned if the switch-over was aborted because a source server would have kept
 	// accepting writes.
 	ErrNoFence = errors.New("the old server cannot be configured to reject writes")
@@ -43,20 +55,26 @@ var (
 type switchOver struct {
 	SwitchOptions
 	Switched
-	shards []Shard
-	vega   *redis.Conn
+	shards     []Shard
+	target     redis.Server
+	vega       *redis.Conn
+	comparison comparison
+	uncompared string // see comparisonFailed
 	// deadline is the time by which VegaDB must catch up, shortly before the pause ends.
 	deadline time.Time
 }
 
-// Switch completes a migration from the source Redis servers to VegaDB. It pauses writes on the
-// source primaries and waits until VegaDB has applied every write. It then fences the primaries,
-// which means configuring them to reject all further writes (see Fence), and stops the Followers of
-// all shards.
+// Switch completes a migration from the source Redis servers to VegaDB. It compares the two sides,
+// pauses writes on the source primaries, and waits until VegaDB has applied every write. It then
+// fences the primaries, which means configuring them to reject all further writes (see Fence), and
+// stops the Followers of all shards.
 //
 // If Switch fails, the primaries accept writes again as before, unless the error says otherwise.
 func Switch(ctx context.Context, shards []Shard, target redis.Server, o SwitchOptions) (Switched, error) {
-	s := &switchOver{SwitchOptions: o, shards: shards}
+	ctx, closeConnections := context.WithCancel(ctx)
+	defer closeConnections()
+	s := &switchOver{SwitchOptions: o, shards: shards, target: target}
+	s.comparison.progress = o.Progress
 	var err error
 	s.vega, err = target.Dial(ctx)
 	if err != nil {
@@ -65,6 +83,11 @@ func Switch(ctx context.Context, shards []Shard, target redis.Server, o SwitchOp
 	defer s.vega.Close()
 	for i := range shards {
 		if _, err := s.state(i); err != nil {
+			return s.Switched, err
+		}
+	}
+	if err := s.findSuspects(ctx); err != nil {
+		if err := s.comparisonFailed(ctx, err); err != nil {
 			return s.Switched, err
 		}
 	}
@@ -169,7 +192,7 @@ func (s *switchOver) prepare(ctx context.Context) error {
 	return nil
 }
 
-// check waits until VegaDB has applied all writes, and then collects any missing data in Missing.
+// check waits until VegaDB has applied all writes, and then sets Missing and Different.
 func (s *switchOver) check(ctx context.Context) error {
 	s.Missing = nil
 	for i, fence := range s.Fences {
@@ -191,8 +214,20 @@ func (s *switchOver) check(ctx context.Context) error {
 			return fmt.Errorf("count the keys: %w", err)
 		}
 	}
-	if len(s.Missing) > 0 && !s.Force {
+	if err := s.findDifferences(ctx); err != nil {
+		if err := s.comparisonFailed(ctx, err); err != nil {
+			return err
+		}
+	}
+	if s.uncompared != "" {
+		s.Different = slices.Insert(s.Different, 0, s.uncompared)
+	}
+	switch {
+	case s.Force:
+	case len(s.Missing) > 0:
 		return ErrMissing
+	case len(s.Different) > 0:
+		return ErrDifferent
 	}
 	return nil
 }

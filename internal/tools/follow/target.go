@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"sync"
@@ -21,6 +22,7 @@ type sentRequest struct {
 	restored *fetchedValue // the value being written, for a repair
 	state    bool          // the request writes the Follower's state
 	replies  int           // number of replies to expect
+	selects  bool          // a SELECT precedes the commands, and has an additional reply
 	// deadline is the time, in Unix milliseconds on VegaDB's clock, by which the request must
 	// execute, because one of its keys expires then. Zero means that there is no deadline.
 	deadline int64
@@ -66,7 +68,13 @@ const (
 	clockMarginMs = 50 // uncertainty in our estimate of VegaDB's clock
 )
 
-var errLost = errors.New("the connection to VegaDB was lost before the reply arrived")
+// unknownDatabase is the value of target.database that forces a SELECT before the next request.
+const unknownDatabase = -1
+
+var (
+	errLost          = errors.New("the connection to VegaDB was lost before the reply arrived")
+	errWrongDatabase = errors.New("VegaDB rejected SELECT, so writes went to the wrong database")
+)
 
 // openTarget connects to VegaDB, queries its clock and value size limit, and starts the receive
 // goroutine.
@@ -100,7 +108,7 @@ func openTarget(ctx context.Context, s *redis.Server, applied *atomic.Int64) (*t
 func (t *target) send(s sentRequest, db int, write func(c *redis.Conn)) {
 	if db != t.database {
 		t.conn.Send("SELECT", strconv.Itoa(db))
-		s.replies++
+		s.selects = true
 		t.database = db
 	}
 	write(t.conn)
@@ -188,9 +196,13 @@ func (t *target) reply(s *sentRequest) (err error) {
 	if t.broken() {
 		return errLost
 	}
-	for range s.replies {
+	first := 0
+	if s.selects {
+		first = -1
+	}
+	for i := first; i < s.replies; i++ {
 		var replyErr error
-		if s.state {
+		if s.state && i >= 0 {
 			var v resp.Value
 			if v, replyErr = t.conn.ReadValue(); replyErr == nil && v.Null {
 				t.replaced.Store(true)
@@ -203,6 +215,9 @@ func (t *target) reply(s *sentRequest) (err error) {
 			t.err = replyErr
 			t.mu.Unlock()
 			return replyErr
+		}
+		if i < 0 && replyErr != nil {
+			replyErr = fmt.Errorf("%w: %w", errWrongDatabase, replyErr)
 		}
 		err = cmp.Or(err, replyErr)
 	}
