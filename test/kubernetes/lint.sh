@@ -29,6 +29,7 @@ minimum=image.repository=vegadb,auth.existingSecret=own
 tls=tls.enabled=true,tls.existingSecret=certs
 renders replicaCount=1 --addr=0.0.0.0:6379
 renders image.registry=host:5000,image.tag=20300131 '"host:5000/vegadb:20300131"'
+renders image.tag=0123456 '"vegadb:0123456"'
 renders image.repository=host/vegadb:1.2 '"host/vegadb:1.2"'
 renders $tls,tls.peers=false --cluster-secret-file
 renders $tls 'VEGA_ADMIN_TLS'
@@ -101,6 +102,15 @@ helm template vega "$work/upgrade" --set "$minimum,compression.existingSecret=tr
 	--set-json 'secret={"data": {"values.dict": "AAAA"}}' >"$work/output"
 grep -qF "vegadb/dictionary: $(printf AAAA | sha256sum | cut -d' ' -f1)" "$work/output" ||
 	fail "a new dictionary would not restart the pods"
+
+# A number in a values file is not the tag that was typed, unless the pods already run that tag.
+echo 'image: {tag: 0123456}' >"$work/octal.yaml"
+! helm template vega $chart --set "$minimum" -f "$work/octal.yaml" &>"$work/output" || fail "the chart accepts a number as a tag"
+grep -qF 'put the tag in quotes' "$work/output" || fail "the error does not explain the tag: $(<"$work/output")"
+# shellcheck disable=SC2016 # The dollar signs belong to Helm template variables.
+sed -i 's/$running := lookup .* -}}/$running := .Values.running -}}/' "$work/upgrade/templates/_upgrade.tpl"
+helm template vega "$work/upgrade" --set "$minimum,running.spec.template.spec.containers[0].image=vegadb:7" \
+	--set-json image.tag=7 >"$work/output" || fail "the chart rejects the tag that is in use"
 
 refuses compression.dictionaryKey=a/b dictionaryKey
 refuses resources.limit.memory=1Gi limit

@@ -12,7 +12,7 @@ image:
   registry: ""
   # Required. No image is published, so build one and push it to your registry.
   repository: ""
-  # Defaults to the chart's appVersion.
+  # Defaults to the chart's appVersion. Keep the quotes, or YAML reads a tag such as 0123456 as a number.
   tag: ""
   pullPolicy: IfNotPresent
 # Names of the Secrets that are used to pull the image.

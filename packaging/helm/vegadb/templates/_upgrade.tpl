@@ -27,6 +27,25 @@ apply to rollbacks or to tools that only render the chart.
 {{- end -}}
 
 {{/*
+Rejects a tag that a values file gives as a number, because YAML has already changed 0123456 to 42798,
+and 1.0 to 1. Such a number is a float64, whereas --set yields an int64 only for plain digits. Helm
+stores both kinds as float64, so a tag that the pods already run is accepted, for --reuse-values.
+*/}}
+{{- define "vegadb.checkTag" -}}
+{{- if kindIs "float64" .Values.image.tag -}}
+  {{- $tag := toJson .Values.image.tag -}}
+  {{- $running := lookup "apps/v1" "StatefulSet" (include "vegadb.namespace" .) (include "vegadb.name" .) -}}
+  {{- $inUse := false -}}
+  {{- range dig "spec" "template" "spec" "containers" list $running -}}
+    {{- $inUse = or $inUse (hasSuffix (print ":" $tag) .image) -}}
+  {{- end -}}
+  {{- if not $inUse -}}
+    {{- fail (printf "image.tag was read as the number %s: put the tag in quotes, or use --set-string" $tag) -}}
+  {{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/*
 Rejects an upgrade that would stop a ready pod while another pod is down. Each partition has three
 replicas, so it can lose its majority when two pods are down, however large the cluster is.
 

@@ -163,6 +163,7 @@ volumes: {{- include "vegadb.secretsVolume" (list . "server") | nindent 2 }}
   {{- include "vegadb.checkIdentity" . -}}
   {{- include "vegadb.checkRestart" (list . $checksum) -}}
 {{- end -}}
+{{- include "vegadb.checkTag" . -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
