@@ -2,7 +2,6 @@ package client
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/base/pemfile"
 )
 
 // schemes maps each supported URL scheme to its default port and to whether it implies TLS. It must
@@ -214,14 +214,7 @@ func (u *urlTLS) set(name, value string) (err error) {
 		u.disabled = !on
 		return err
 	case "tls_ca":
-		certificates, err := os.ReadFile(value)
-		if err != nil {
-			return err
-		}
-		u.settings.RootCAs = x509.NewCertPool()
-		if !u.settings.RootCAs.AppendCertsFromPEM(certificates) {
-			return errors.New("the file contains no PEM certificate")
-		}
+		u.settings.RootCAs, err = pemfile.Pool(os.ReadFile, value)
 	case "tls_cert":
 		u.cert = value
 	case "tls_key":
@@ -245,7 +238,7 @@ func (u *urlTLS) config() (*tls.Config, error) {
 	case u.disabled:
 		return nil, errURL("tls=false contradicts the scheme or the other TLS parameters")
 	case u.cert != "" || u.key != "":
-		pair, err := tls.LoadX509KeyPair(u.cert, u.key)
+		pair, err := pemfile.KeyPair(os.ReadFile, u.cert, u.key)
 		if err != nil {
 			return nil, errURL("loading tls_cert and tls_key: %w", err)
 		}

@@ -3,17 +3,13 @@ package app
 import (
 	"crypto/tls"
 	"fmt"
-	"os"
-	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/base/certs"
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/textfile"
 	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
-
-// maxPasswordFile is the maximum size of the password file, in bytes.
-const maxPasswordFile = 4 << 10
 
 // clientOptions converts the router's settings to options for its connection to the cluster. It
 // reads the password and certificate files that the settings refer to.
@@ -22,21 +18,16 @@ func clientOptions(s *config.Router) (nodeclient.Options, error) {
 		Addresses: s.Addresses(), Username: s.ClusterUser, Name: wire.RouterName,
 		Connections: s.ClusterConnections, Timeout: s.RequestTimeout, MaxInFlight: 1 << 16, MaxInFlightBytes: 64 << 20,
 	}
+	var err error
 	if s.ClusterPasswordFile != "" {
-		text, err := os.ReadFile(s.ClusterPasswordFile)
+		o.Password, err = textfile.ReadPasswordFile(s.ClusterPasswordFile)
 		if err != nil {
 			return o, fmt.Errorf("cluster-password-file: %w", err)
 		}
-		if len(text) > maxPasswordFile {
-			return o, fmt.Errorf("cluster-password-file: the password in %s is too long", s.ClusterPasswordFile)
-		}
-		o.Password, _, _ = strings.Cut(string(text), "\n")
-		o.Password = strings.TrimSuffix(o.Password, "\r")
 		if o.Password == "" {
 			return o, fmt.Errorf("cluster-password-file: the first line of %s is empty", s.ClusterPasswordFile)
 		}
 	}
-	var err error
 	if s.UsesTLS() {
 		o.TLS, err = clientTLS(s)
 	}
@@ -57,7 +48,7 @@ func clientTLS(s *config.Router) (*tls.Config, error) {
 		// Load the certificate for every connection, so that a renewed certificate is used without
 		// a restart.
 		load := func() (*tls.Certificate, error) {
-			pair, err := tls.LoadX509KeyPair(s.ClusterTLSCert, s.ClusterTLSKey)
+			pair, err := certs.ReadKeyPair(s.ClusterTLSCert, s.ClusterTLSKey)
 			if err != nil {
 				return nil, fmt.Errorf("cluster-tls-cert %s with cluster-tls-key %s: %w",
 					s.ClusterTLSCert, s.ClusterTLSKey, err)

@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/textfile"
 )
 
 // This file reads and writes Redis's ACL file format, which has one line per user: the word "user",
@@ -27,6 +28,14 @@ const (
 	maxUsers     = 10_000
 )
 
+// parseFile is like parse, for text that a person has written.
+func (d dialect) parseFile(text string) (userSet, error) {
+	if err := textfile.CheckLines(text); err != nil {
+		return nil, err
+	}
+	return d.parse(text)
+}
+
 // parse parses the text of an ACL file. Its errors never quote a rule, because any word could be a
 // misplaced password.
 func (d dialect) parse(text string) (userSet, error) {
@@ -43,7 +52,7 @@ func (d dialect) parse(text string) (userSet, error) {
 		}
 		user, err := d.parseLine(users, line)
 		if err != nil {
-			return nil, fmt.Errorf("line %d: %w", i+1, withoutRule(err))
+			return nil, fmt.Errorf("line %d: %w%s", i+1, withoutRule(err), textfile.Remark(line))
 		}
 		if d.hasNotes && i > 0 {
 			user.applyNote(lines[i-1])

@@ -101,7 +101,7 @@ func (m *Manager) Delete(ctx context.Context, by *User, names []string) (deleted
 // Replace replaces all users with the users in text, which is in ACL file format. It reports
 // whether anything changed.
 func (m *Manager) Replace(ctx context.Context, by *User, text string) (changed bool, err error) {
-	file, err := m.fileDialect(m.live.Load()).parse(text)
+	file, err := m.fileDialect(m.live.Load()).parseFile(text)
 	if err != nil {
 		return false, fmt.Errorf("users: %w", err)
 	}

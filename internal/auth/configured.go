@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/textfile"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -35,11 +36,11 @@ func (m *Manager) readFile(settings *config.Server) (userSet, error) {
 		return nil, fmt.Errorf("cannot read the users file: %w", err)
 	}
 	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
+	text, err := io.ReadAll(io.LimitReader(textfile.NewReader(f), maxFileBytes+1))
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the users file: %w", err)
 	}
-	users, err := m.fileDialect(settings).parse(string(text))
+	users, err := m.fileDialect(settings).parseFile(string(text))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", settings.UsersFile, err)
 	}

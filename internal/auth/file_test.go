@@ -1,9 +1,15 @@
 package auth
 
 import (
+	"log/slog"
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/testkit/savedas"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // These tests cover the parser for the users file, which has the format of a Redis ACL file: one
@@ -79,4 +85,31 @@ func FuzzUsersFile(f *testing.F) {
 			t.Errorf("parse(%q) failed or returned different users (error: %v), want the same users", doc, err)
 		}
 	})
+}
+
+func TestUsersFile_MeansTheSameInEveryOrdinaryForm(t *testing.T) {
+	const text = "# users\nuser default on >pässword +@all\n"
+	read := func(data string) (string, error) {
+		files := vfs.NewMem()
+		writeFile(t, files, "users.acl", data)
+		settings := config.Default()
+		settings.UsersFile = "users.acl"
+		m, err := NewManager(types.Table(), files, &settings, slog.New(slog.DiscardHandler))
+		if err != nil {
+			return "", err
+		}
+		return m.file.String(), nil
+	}
+	want, err := read(text)
+	must(t, err)
+	for form, data := range savedas.Ordinary(text) {
+		if got, err := read(data); got != want {
+			t.Errorf("%s: the users are %q, %v, want %q", form, got, err, want)
+		}
+	}
+	for cause, data := range savedas.Ambiguous(text) {
+		if _, err := read(data); err == nil || !strings.Contains(err.Error(), cause) {
+			t.Errorf("reading the users returned %v, want an error about %q", err, cause)
+		}
+	}
 }

@@ -138,6 +138,7 @@ var mayImport = map[string]string{
 	"protocol/wire":  "base/... protocol/stats",
 	"protocol/...":   "base/... protocol/wire",
 	"base/...":       "base/database base/footprint base/invariants base/mutant base/panics base/syserr base/textfile base/timeutil base/vfs",
+	"base/certs/...": "base/certs base/pemfile base/textfile base/timeutil base/vfs",
 	"base/testnet":   "base/network",
 
 	// Code that both the servers and vega-client run. It reaches a cluster through package client.

@@ -5,11 +5,13 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/pemfile"
+	"github.com/prakashpandey/vegadb/internal/base/textfile"
 )
 
 // Files holds the paths of the PEM files to load, along with the minimum TLS version.
@@ -69,7 +71,7 @@ func (f *Files) read() (contents [][]byte, err error) {
 		if name == "" {
 			continue
 		}
-		content, err := os.ReadFile(name)
+		content, err := pemfile.Read(textfile.ReadFile, name)
 		if err != nil {
 			return nil, fmt.Errorf("TLS: %w", err)
 		}
@@ -126,14 +128,9 @@ func (c *Certificates) ConfigForAnyClient() *tls.Config {
 }
 
 // ReadPool returns a pool containing the CA certificates in a PEM file.
-func ReadPool(file string) (*x509.CertPool, error) {
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return nil, err
-	}
-	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(text) {
-		return nil, fmt.Errorf("%s contains no PEM certificate", file)
-	}
-	return pool, nil
+func ReadPool(file string) (*x509.CertPool, error) { return pemfile.Pool(textfile.ReadFile, file) }
+
+// ReadKeyPair returns the certificate chain and the private key in two PEM files.
+func ReadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
+	return pemfile.KeyPair(textfile.ReadFile, certFile, keyFile)
 }

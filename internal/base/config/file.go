@@ -1,14 +1,11 @@
 package config
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
-
-	toml "github.com/pelletier/go-toml/v2"
 )
 
 // maxFileBytes is the maximum size of a configuration file.
@@ -28,52 +25,51 @@ func (t *Table[T]) ApplyFile(c *T, path string, data []byte) ([]string, error) {
 		return nil, fmt.Errorf("%s: the configuration file is too large (%d bytes, limit %d)",
 			path, len(data), maxFileBytes)
 	}
-	raw := map[string]any{}
-	if err := toml.Unmarshal(data, &raw); err != nil {
-		var decodeErr *toml.DecodeError
-		if errors.As(err, &decodeErr) {
-			line, _ := decodeErr.Position()
-			return nil, fmt.Errorf("%s: line %d: %s",
-				path, line, excerpt(strings.TrimPrefix(decodeErr.Error(), "toml: ")))
-		}
-		return nil, fmt.Errorf("%s: %s", path, excerpt(err.Error()))
+	var values map[string]any
+	if err := DecodeTOML(data, &values); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	keys := slices.Sorted(maps.Keys(raw))
-
+	keys := slices.Sorted(maps.Keys(values))
 	for _, k := range keys {
-		s := t.row(k)
-		if s == nil {
+		if t.row(k) == nil {
 			return nil, fmt.Errorf("%s: unknown setting %q%s", path, excerpt(k), t.suggestion(k, asWritten))
 		}
-		text, err := scalarText(raw[k])
-		if err != nil {
-			return nil, fmt.Errorf("%s: %s: %w", path, k, err)
+		switch values[k].(type) {
+		case string, bool, int64, float64:
+		default:
+			return nil, fmt.Errorf("%s: %s: must be a single value, not a table, list or date", path, k)
 		}
-		if err := s.Set(c, text); err != nil {
+	}
+	var literals map[string]Literal
+	if err := DecodeTOML(data, &literals); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	for _, k := range keys {
+		s := t.row(k)
+		if err := s.Set(c, flagText(s.Type(), values[k], literals[k])); err != nil {
 			return nil, fmt.Errorf("%s: %w", path, err)
 		}
 	}
 	return keys, nil
 }
 
-// scalarText converts a TOML value to the text that the equivalent flag would take.
-func scalarText(v any) (string, error) {
-	switch v := v.(type) {
-	case string, bool, int64:
-		return fmt.Sprint(v), nil
-	case float64:
-		return strconv.FormatFloat(v, 'f', -1, 64), nil
-	default:
-		return "", errors.New("must be a single value, not a table, list or date")
+// flagText converts a TOML value to the text that a flag of the given type would take. A quantity
+// may use any of TOML's notations, such as 1_000 or 1e9. For every other type, such as a password or
+// a file mode, the digits themselves are the value.
+func flagText(flagType string, value any, typed Literal) string {
+	if flagType != "number" && flagType != "size" && flagType != "duration" {
+		return typed.Text
 	}
+	if f, ok := value.(float64); ok {
+		return strconv.FormatFloat(f, 'f', -1, 64)
+	}
+	return fmt.Sprint(value)
 }
 
-// excerpt truncates text to a single short line, so that it can be included in an error message.
+// excerpt truncates text for an error message. Format the result with %q, which shows line breaks
+// and other invisible characters.
 func excerpt(text string) string {
 	const maxLen = 120
-	if i := strings.IndexAny(text, "\r\n"); i >= 0 {
-		text = text[:i]
-	}
 	if len(text) > maxLen {
 		text = strings.ToValidUTF8(text[:maxLen], "") + "…"
 	}

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
+
+	"github.com/prakashpandey/vegadb/internal/base/textfile"
 )
 
 // Origin identifies where a setting's value came from.
@@ -127,6 +129,9 @@ func (t *Table[T]) readEnv(flags *pflag.FlagSet, env []string) (vars map[string]
 		// Variables without this binary's prefix are ignored.
 		case !ok || !strings.HasPrefix(name, t.EnvPrefix):
 		case name == t.envVar(FileFlag):
+			if err := textfile.CheckValue(text); err != nil {
+				return nil, "", fmt.Errorf("%s %w", name, err)
+			}
 			file = text
 		case name == EnvPrefix+"ADDR" && strings.Contains(text, ","):
 			// A server has only one address, so a list of addresses must be meant for vega-client.

@@ -46,6 +46,12 @@ one. Changes persist across restarts.
   powers of 1024, while 'k', 'm' and 'g' are powers of 1000.
 - **Durations** have a unit, as in '500ms' or '1h'. A number without a unit is in seconds.
 - **Booleans** can be written as 'true' and 'false', or as 'yes' and 'no'.
+- **Other values** are taken as typed, so 'requirepass = 1.10' keeps its zero, and
+  'unix-socket-mode = 0o660' means 660. A line break or another control character is an error.
+
+Settings, users, passwords, secrets and certificates can be saved with LF or CRLF line endings, in
+UTF-8 with or without a byte order mark, or in UTF-16 with one. Environment variables are not
+converted, so create a Secret's value with 'printf' instead of 'echo'.
 
 The server also accepts [Redis flags and a redis.conf file](replace-redis.md), which take precedence
 over environment variables.

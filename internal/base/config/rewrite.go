@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/pelletier/go-toml/v2/unstable"
+
+	"github.com/prakashpandey/vegadb/internal/base/textfile"
 )
 
 // rewriteHeader is the comment that Rewrite puts above the lines it appends.
@@ -15,7 +17,7 @@ const rewriteHeader = "# Added by CONFIG REWRITE\n"
 // the settings in c. Only the values that differ are replaced, so comments, ordering and formatting
 // are preserved. A setting that is missing from the file is appended if it differs from defaults,
 // which holds the values that the server would use without the file. The path is used only in error
-// messages.
+// messages. If anything changes, the result is in UTF-8 without a byte order mark.
 func (t *Table[T]) Rewrite(path string, data []byte, defaults T, c *T) ([]byte, error) {
 	// Load the file to find out which settings it currently yields.
 	old := defaults
@@ -24,6 +26,10 @@ func (t *Table[T]) Rewrite(path string, data []byte, defaults T, c *T) ([]byte, 
 		return nil, err
 	}
 	rows := t.Differing(&old, c) // settings that still need to be written
+	if len(rows) == 0 {
+		return data, nil
+	}
+	data = textfile.Decode(data)
 	var out bytes.Buffer
 	written := 0 // bytes of data already copied to out
 	// Replace the values that changed in place. The TOML library's low-level parser reports the

@@ -35,8 +35,9 @@ func ParseSize(text string) (int64, error) {
 		return int64(lo), nil
 	}
 	// The number is not an integer, so try a plain decimal fraction such as "1.5". The digit checks
-	// exclude the signs and exponents that ParseFloat would accept.
-	if whole, frac, ok := strings.Cut(s, "."); ok && knownUnit && isDigits(whole) && isDigits(frac) && len(s) <= 24 {
+	// exclude the signs and exponents that ParseFloat would accept. A fraction needs a unit, or
+	// else "1.000" would be a single byte.
+	if whole, frac, ok := strings.Cut(s, "."); ok && factor > 1 && isDigits(whole) && isDigits(frac) && len(s) <= 24 {
 		f, err := strconv.ParseFloat(s, 64)
 		if b := f * float64(factor); err == nil && b < 1<<62 {
 			return int64(b), nil

@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/base/textfile"
 )
 
 // value is a typed view of one settings field. It implements pflag.Value, so flags, environment
@@ -40,8 +41,8 @@ func (v stringValue) Set(text string) error {
 	if !utf8.ValidString(text) {
 		return fmt.Errorf("%q is not valid UTF-8", excerpt(text))
 	}
-	if strings.ContainsFunc(text, func(r rune) bool { return r < 0x20 || r == 0x7f }) {
-		return fmt.Errorf("%q contains control characters", excerpt(text))
+	if err := textfile.CheckValue(text); err != nil {
+		return fmt.Errorf("%q %w", excerpt(text), err)
 	}
 	*v.p = text
 	return nil
@@ -55,8 +56,11 @@ func (v stringValue) redis() string  { return *v.p }
 type passwordValue struct{ stringValue }
 
 func (v passwordValue) Set(text string) error {
+	if err := textfile.CheckValue(text); err != nil {
+		return err
+	}
 	if v.stringValue.Set(text) != nil {
-		return fmt.Errorf("must be at most %d bytes of UTF-8 without control characters", maxTextBytes)
+		return fmt.Errorf("must be at most %d bytes of UTF-8", maxTextBytes)
 	}
 	return nil
 }
@@ -168,12 +172,12 @@ func parseInt(text string) (int, error) {
 	return n, nil
 }
 
-// modeValue holds file permissions, written in octal.
+// modeValue holds file permissions, written in octal, with or without TOML's prefix 0o.
 type modeValue struct{ p *fs.FileMode }
 
 func (v modeValue) Set(text string) error {
 	// Parse in base 8, and allow only the nine permission bits.
-	n, err := strconv.ParseUint(text, 8, 9)
+	n, err := strconv.ParseUint(strings.TrimPrefix(text, "0o"), 8, 9)
 	if err != nil {
 		return fmt.Errorf("%q is not an octal number up to 777", excerpt(text))
 	}

@@ -2,6 +2,7 @@ package textfile
 
 import (
 	"io"
+	"os"
 
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
@@ -17,6 +18,12 @@ func Decode(data []byte) []byte {
 	// The decoder cannot fail: it replaces invalid UTF-16 with U+FFFD, and copies everything else.
 	text, _, _ := transform.Bytes(decoder(), data)
 	return text
+}
+
+// ReadFile returns the text in the named file.
+func ReadFile(path string) ([]byte, error) {
+	data, err := os.ReadFile(path)
+	return Decode(data), err
 }
 
 func decoder() transform.Transformer { return unicode.BOMOverride(transform.Nop) }

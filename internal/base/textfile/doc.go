@@ -9,4 +9,8 @@
 // The mark is removed, and UTF-16 with a mark becomes UTF-8. Bytes without a mark are left as they
 // are: the package neither guesses an encoding nor validates one. Binary input, such as a snapshot
 // or the Redis protocol, must not pass through it.
+//
+// Some files have no single meaning, such as one whose lines end in a bare carriage return. Readers
+// of commands and settings reject them with [CheckLine], and use [Invisible] to name a character
+// that would not show in an error message.
 package textfile

@@ -57,9 +57,11 @@ type session struct {
 	prompting bool // a user is typing the commands interactively
 	conn      connectionSettings
 	replies   replyFormat
-	broken    bool           // the last error was a connection error
+	broken    bool           // the last error must stop a script
 	warned    bool           // a warning about the password file's permissions was printed
 	commands  *cobra.Command // cached by tree
+	// selectable lists the databases that checkQueuedSelect has found to exist.
+	selectable []string
 
 	remote remote         // for Redis commands
 	client *client.Client // for built-in commands; nil until first used

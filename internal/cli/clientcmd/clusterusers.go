@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/prakashpandey/vegadb/internal/base/textfile"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -96,7 +97,7 @@ func (a *app) readUsersFile(name string) ([]byte, error) {
 		source = f
 	}
 	// Read one byte beyond the limit to detect a file that is too large.
-	text, err := io.ReadAll(io.LimitReader(source, maxUsersFileBytes+1))
+	text, err := io.ReadAll(io.LimitReader(textfile.NewReader(source), maxUsersFileBytes+1))
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("read the users from %s: %w", name, err)

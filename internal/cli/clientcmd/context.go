@@ -11,8 +11,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/pelletier/go-toml/v2"
 	"github.com/spf13/pflag"
+
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/textfile"
 )
 
 // connectionFlags lists the flags that can also be set by an environment variable (such as
@@ -32,8 +34,8 @@ var connectionFlags = []string{
 //	tls-ca = "test-ca.crt"       # relative to the settings file
 type settingsFile struct {
 	path     string
-	Context  string                    `toml:"context"`
-	Contexts map[string]map[string]any `toml:"contexts"`
+	Context  string                               `toml:"context"`
+	Contexts map[string]map[string]config.Literal `toml:"contexts"`
 }
 
 // fillConnection fills in the connection flags that were not given on the command line, using the
@@ -62,6 +64,9 @@ func (s *session) fillConnection(flags *pflag.FlagSet) error {
 		}
 		if value == "" {
 			continue
+		}
+		if err := textfile.CheckValue(value); err != nil {
+			return usagef("%s %v", source, err)
 		}
 		if err := flags.Set(name, value); err != nil {
 			return usagef("%s: %v", source, err)
@@ -97,7 +102,7 @@ func (s *session) context(flags *pflag.FlagSet) (map[string]string, error) {
 			return nil, usagef("%s, context %s: unknown setting %q; valid settings: %s",
 				file.path, name, key, strings.Join(connectionFlags, ", "))
 		}
-		settings[key] = fmt.Sprint(value)
+		settings[key] = value.Text
 		isFile := strings.HasSuffix(key, "-file") || key == "tls-ca" || key == "tls-cert" || key == "tls-key"
 		if isFile && !filepath.IsAbs(settings[key]) {
 			settings[key] = filepath.Join(filepath.Dir(file.path), settings[key])
@@ -113,6 +118,9 @@ func (s *session) context(flags *pflag.FlagSet) (map[string]string, error) {
 // user's configuration directory.
 func (s *session) readSettings() (*settingsFile, error) {
 	path := s.Getenv("VEGA_CLIENT_CONFIG")
+	if err := textfile.CheckValue(path); err != nil {
+		return nil, fmt.Errorf("VEGA_CLIENT_CONFIG %w", err)
+	}
 	if path == "" {
 		dir := s.Getenv("XDG_CONFIG_HOME")
 		if home := s.Getenv("HOME"); dir == "" && home != "" {
@@ -128,7 +136,7 @@ func (s *session) readSettings() (*settingsFile, error) {
 		return nil, err
 	}
 	file := &settingsFile{path: path}
-	if err := toml.Unmarshal(content, file); err != nil {
+	if err := config.DecodeTOML(content, file); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return file, nil

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/base/certs"
+	"github.com/prakashpandey/vegadb/internal/base/textfile"
 )
 
 // password returns the password from the first available source: the command line, the password
@@ -37,16 +38,38 @@ func (s *session) password() (password string, err error) {
 // users have access to the file.
 func (s *session) readPasswordFile() (string, error) {
 	name := s.conn.passwordFile
-	if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o007 != 0 && !s.warned {
+	info, err := os.Stat(name)
+	isRegular := err == nil && info.Mode().IsRegular()
+	if isRegular && info.Mode().Perm()&0o007 != 0 && !s.warned {
 		s.warned = true
 		s.notef("vega-client: warning: other users can read %s; to fix this, run: chmod 600 %s", name, name)
 	}
-	text, err := os.ReadFile(name)
+	password, err := textfile.ReadPasswordFile(name)
 	if err != nil {
 		return "", fmt.Errorf("--password-file: %w", err)
 	}
-	line, _, _ := strings.Cut(string(text), "\n")
-	return strings.TrimSuffix(line, "\r"), nil
+	// Without a password, the client would not log in, and would act as the default user.
+	if password == "" && s.conn.user != "" && s.conn.user != "default" {
+		return "", usagef("--user %s needs a password, but %s is empty", s.conn.user, name)
+	}
+	if !isRegular { // a pipe can be read only once
+		s.conn.password = password
+		s.conn.hasPassword = true
+	}
+	return password, nil
+}
+
+// passwordRemark returns a remark to append to the hint for a failed login. It is empty unless the
+// password contains a character that is easy to overlook.
+func (s *session) passwordRemark() string {
+	password, _ := s.password() // an unreadable password has nothing to remark on
+	if name := textfile.Invisible(password); name != "" {
+		return "; the password contains " + name
+	}
+	if password != strings.TrimSpace(password) {
+		return "; the password begins or ends with a space"
+	}
+	return ""
 }
 
 // tls returns the TLS configuration, or nil if neither a flag nor the URL enables TLS.
@@ -66,7 +89,7 @@ func (c *connectionSettings) tls() (*tls.Config, error) {
 		return nil, usagef("--tls-cert and --tls-key must be used together")
 	}
 	if c.certFile != "" {
-		pair, err := tls.LoadX509KeyPair(c.certFile, c.keyFile)
+		pair, err := certs.ReadKeyPair(c.certFile, c.keyFile)
 		if err != nil {
 			return nil, fmt.Errorf("--tls-cert: %w", err)
 		}

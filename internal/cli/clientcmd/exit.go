@@ -327,6 +327,9 @@ func (a *app) report(err error) int {
 	if !e.isReply {
 		e.Message = commandline.HideURLCredentials(e.Message)
 	}
+	if e.Hint == loginHint {
+		e.Hint += a.passwordRemark()
+	}
 	if e.Exit == exitDenied && a.command != "" {
 		e.Message = deniedOperation.ReplaceAllString(e.Message, "$1'"+a.command+"'")
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/prakashpandey/vegadb/internal/base/certs"
 	"github.com/prakashpandey/vegadb/internal/tools/lead"
 )
 
@@ -85,7 +86,7 @@ func listenForReplicas(address, certFile, keyFile string) (net.Listener, error) 
 	if certFile == "" {
 		return net.Listen("tcp", address)
 	}
-	pair, err := tls.LoadX509KeyPair(certFile, keyFile)
+	pair, err := certs.ReadKeyPair(certFile, keyFile)
 	if err != nil {
 		return nil, fmt.Errorf("--listen-cert: %w", err)
 	}

@@ -71,6 +71,9 @@ func (a *app) send(ctx context.Context, words []string) error {
 	if err := a.connect(ctx); err != nil {
 		return err
 	}
+	if err := a.checkQueuedSelect(ctx, words); err != nil {
+		return err
+	}
 	return a.exchange(ctx, words)
 }
 
@@ -111,6 +114,7 @@ func (a *app) exchange(ctx context.Context, words []string) error {
 	subscribes := runsNow && spec.Has(command.Subscribes) && spec.FindChannels != nil
 	unsubscribes := runsNow && spec.Has(command.Subscribes) && !subscribes
 	streaming := subscribes || (runsNow && spec.Tag == command.TagMonitor)
+	commitsSelect := !a.prompting && spec != nil && spec.Tag == command.TagExec && r.hasQueuedSelect()
 	repliesLeft := 1
 	if unsubscribes {
 		repliesLeft = max(1, len(words)-1) // one reply per channel
@@ -128,6 +132,9 @@ func (a *app) exchange(ctx context.Context, words []string) error {
 		}
 		if !isPush && !streaming && a.track(words, &reply) != nil {
 			r.close() // the next command reconnects
+		}
+		if commitsSelect && !isPush && len(reply.Elements) == 0 {
+			return a.selectLost(&reply, words)
 		}
 		if reply.Err() != nil {
 			return a.replyError(string(reply.Bulk), words)
@@ -215,13 +222,10 @@ func (a *app) connectionLost(ctx context.Context, spec *command.Spec, cause erro
 
 // replyError converts an error reply from the server into an error for the user. words is the
 // command that failed, or nil if the failure occurred during connection setup.
-func (s *session) replyError(text string, words []string) error {
+func (s *session) replyError(text string, words []string) *explanation {
 	class := resp.ServerError(text).Class()
 	e := &explanation{Exit: exitError, Status: class, Message: printable(text), isReply: true}
-	// If SELECT, MULTI or WATCH fails, the following lines of a script would not do what their
-	// author intended.
-	e.endsScript = words == nil || (!s.remote.inMulti &&
-		slices.Contains([]string{"select", "multi", "watch"}, strings.ToLower(words[0])))
+	e.endsScript = words == nil || setsState(words)
 	switch {
 	// UnknownText leaves a message unchanged only if it already says that the outcome is unknown.
 	case wire.UnknownText(text) == text:

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -45,6 +46,11 @@ func (r *remote) close() {
 // inTransaction reports whether a MULTI or WATCH is pending, in which case the following commands
 // must use the same connection.
 func (r *remote) inTransaction() bool { return r.inMulti || r.watching }
+
+// hasQueuedSelect reports whether the open transaction contains a SELECT.
+func (r *remote) hasQueuedSelect() bool {
+	return slices.ContainsFunc(r.queued, func(words []string) bool { return words != nil })
+}
 
 // closedByServer reports whether the server has closed the idle connection, for example because it
 // restarted.

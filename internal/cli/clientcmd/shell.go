@@ -1,8 +1,6 @@
 package clientcmd
 
 import (
-	"bufio"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -75,48 +73,6 @@ func (a *app) runLine(ctx context.Context, words []string) int {
 		}
 	}
 	return code
-}
-
-// maxScriptLine is the maximum length, in bytes, of a line read from a pipe.
-const maxScriptLine = 64 << 20
-
-// script executes the lines of standard input. It continues after a failed command, unless the
-// failure affected the connection. The exit code is determined by the first failure.
-func (a *app) script(ctx context.Context) error {
-	lines := bufio.NewScanner(interruptible(ctx, a.In))
-	lines.Buffer(make([]byte, 64<<10), maxScriptLine)
-	code := exitOK
-	number := 0
-	for lines.Scan() && ctx.Err() == nil {
-		number++
-		words, err := splitWords(lines.Text())
-		if err != nil {
-			a.notef("line %d: %v", number, err)
-			code = cmp.Or(code, exitUsage)
-			continue
-		}
-		if len(words) == 0 {
-			continue
-		}
-		if isQuit(words[0]) {
-			break
-		}
-		lineCode := a.runLine(ctx, words)
-		if lineCode != exitOK {
-			a.notef("  in line %d: %s", number, words[0])
-		}
-		code = cmp.Or(code, lineCode)
-		if a.broken {
-			break
-		}
-	}
-	if err := lines.Err(); err != nil && ctx.Err() == nil {
-		return fmt.Errorf("standard input, line %d: %w", number+1, err)
-	}
-	if code != exitOK {
-		return &silentError{code}
-	}
-	return ctx.Err()
 }
 
 func isQuit(word string) bool {

@@ -19,12 +19,10 @@ import (
 
 func TestShell_RunsTheLinesOfAPipe(t *testing.T) {
 	w := serve(t)
-	// Line 5 increments a string and line 7 has an unclosed quote. Both errors are reported, and
-	// the script continues until quit. The prefix "2" runs INCRBY twice.
-	w.stdin = "set k \"a b\"\n\n# a comment\nGET k\nincr k\n2 incrby n -2\nset 'open\nquit\nset never done\n"
-	r := w.run(t)
-	r.want(t, exitError, "OK\na b\n-2\n-4\n", "~out of range\n  in line 5: incr\n")
-	r.want(t, exitError, "~", "~line 7: a closing quote is missing")
+	// Line 5 increments a string. The error is reported, and the script continues until quit. The
+	// prefix "2" runs INCRBY twice.
+	w.stdin = "set k \"a b\"\n\n# a comment\nGET k\nincr k\n2 incrby n -2\nquit\nset never done\n"
+	w.run(t).want(t, exitError, "OK\na b\n-2\n-4\n", "~out of range\n  in line 5: incr\n")
 	w.run(t, "exists", "never").want(t, exitOK, "0\n", "")
 	w.stdin = "cas k2 0 v\nget k2\n"
 	w.run(t, "--json").want(t, exitOK, `~}`+"\n"+`"v"`+"\n", "")
@@ -32,8 +30,9 @@ func TestShell_RunsTheLinesOfAPipe(t *testing.T) {
 	w.stdin = "cas k 0 -\n"
 	w.run(t).want(t, exitUsage, "", "~the shell cannot read a value from standard input")
 	// cas is a built-in command, so MULTI cannot queue it. It must not run either.
-	w.stdin = "multi\ncas k3 0 v\ndiscard\nexists k3\n"
-	w.run(t).want(t, exitUsage, "OK\nOK\n0\n", "~cannot be part of a transaction")
+	w.stdin = "multi\ncas k3 0 v\nexec\n"
+	w.run(t).want(t, exitUsage, "OK\n", "~cannot be part of a transaction")
+	w.run(t, "exists", "k3").want(t, exitOK, "0\n", "")
 	// A failed SELECT stops the script, because the DEL would otherwise run in the wrong database.
 	w.stdin = "select 99\ndel k\n"
 	w.run(t).want(t, exitError, "", "~in line 1")

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/database"
@@ -87,10 +88,15 @@ func (l *Line) location() string {
 
 // printable returns the name of a directive or user for a message. Misplaced quotes or line breaks
 // can make a password a part of the name, so it omits everything from the first space or the first
-// character that begins a password rule.
+// character that begins a password rule. It also stops after an invisible character, which it shows.
 func printable(name string) string {
 	if i := strings.IndexAny(name, " \t\r\n><#!"); i >= 0 {
-		return name[:i] + "..."
+		name = name[:i] + "..."
+	}
+	for i, r := range name {
+		if !unicode.IsPrint(r) {
+			return fmt.Sprintf("%s<%U>...", name[:i], r)
+		}
 	}
 	return name
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/testkit/savedas"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
@@ -272,5 +273,25 @@ func TestConvert_JoinsTheQuotedPartsOfAWordAsValkeyDoes(t *testing.T) {
 	}
 	if _, err := convert(`unixsocket "ab"c"d`); err == nil {
 		t.Error("converting a word with an unclosed quote succeeded, want an error")
+	}
+}
+
+func TestConvert_ReadsOrdinaryFormsAndRejectsAmbiguousOnes(t *testing.T) {
+	const text = "# cache\nmaxclients 7\naclfile acl\n"
+	const users = "# users\nuser shop on nopass +get\n"
+	for form, data := range savedas.Ordinary(text) {
+		r, err := convert(data, "acl", savedas.Ordinary(users)[form])
+		if err != nil || r.Settings.MaxConnections != 7 || !strings.Contains(r.Users, "user shop") {
+			t.Errorf("%s: convert() = %+v, %v, want 7 connections and the user shop", form, r, err)
+		}
+	}
+	for cause, data := range savedas.Ambiguous(text) {
+		_, err := convert(data, "acl", users)
+		_, usersErr := convert(text, "acl", savedas.Ambiguous(users)[cause])
+		for _, err := range []error{err, usersErr} {
+			if err == nil || !strings.Contains(err.Error(), cause) {
+				t.Errorf("convert() returned %v, want an error about %q", err, cause)
+			}
+		}
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/base/textfile"
 )
 
 // This file parses Redis configuration files into Lines, one per directive, and provides the
@@ -17,15 +19,22 @@ const (
 	MaxBytes = 16 << 20 // total size of all files
 )
 
-// load returns the contents of a file, counting its size against MaxBytes.
+// load returns the text of a file, counting its size against MaxBytes.
 func (c *converter) load(path string) ([]byte, error) {
 	data, err := c.opts.ReadFile(path)
 	// The extra byte makes empty files count toward the limit too.
 	c.bytesRead += len(data) + 1
-	if err == nil && c.bytesRead > MaxBytes {
-		err = fmt.Errorf("%s: the configuration files exceed %d MiB in total", path, MaxBytes>>20)
+	if err != nil {
+		return nil, err
 	}
-	return data, err
+	if c.bytesRead > MaxBytes {
+		return nil, fmt.Errorf("%s: the configuration files exceed %d MiB in total", path, MaxBytes>>20)
+	}
+	text := textfile.Decode(data)
+	if err := textfile.CheckLines(string(text)); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return text, nil
 }
 
 // read adds the lines of a configuration file and of the files that it includes.

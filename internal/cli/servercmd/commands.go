@@ -1,15 +1,15 @@
 package servercmd
 
 import (
-	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/base/textfile"
 	"github.com/prakashpandey/vegadb/internal/cli/commandline"
 )
 
@@ -48,11 +48,16 @@ The password cannot be passed as an argument, because other users on the machine
 // that both entries match. Otherwise it reads the first line.
 func readPassword(env *Env) (string, error) {
 	if env.ReadPassword == nil {
-		line, err := bufio.NewReader(io.LimitReader(env.Stdin, 64<<10)).ReadString('\n')
-		if err != nil && !errors.Is(err, io.EOF) {
+		password, err := textfile.ReadPassword(env.Stdin)
+		if err != nil {
 			return "", fmt.Errorf("cannot read the password: %w", err)
 		}
-		return strings.TrimRight(line, "\r\n"), nil
+		// A stray character would otherwise go unnoticed until the user fails to log in.
+		if name := textfile.Invisible(password); name != "" || password != strings.TrimSpace(password) {
+			return "", fmt.Errorf("the password contains %s: remove it, or type the password at the prompt",
+				cmp.Or(name, "a space at its beginning or end"))
+		}
+		return password, nil
 	}
 	ask := func(prompt string) (string, error) {
 		fmt.Fprint(env.Stderr, prompt)

@@ -31,11 +31,13 @@ func TestHashPassword_PrintsARuleForTheUsersFile(t *testing.T) {
 		// fail is a substring of the expected error, or "" if the command must succeed.
 		fail string
 	}{
-		"pipe":             {func(w *testEnv) { w.Stdin = strings.NewReader("s3cret\nrest") }, ""},
-		"pipe, no newline": {func(w *testEnv) { w.Stdin = strings.NewReader("s3cret") }, ""},
-		"terminal":         {func(w *testEnv) { w.ReadPassword = typed("s3cret", "s3cret") }, ""},
-		"typo":             {func(w *testEnv) { w.ReadPassword = typed("s3cret", "s3cert") }, "differ"},
-		"nothing":          {func(w *testEnv) {}, "empty"},
+		"pipe":              {func(w *testEnv) { w.Stdin = strings.NewReader("s3cret\nrest") }, ""},
+		"pipe, no newline":  {func(w *testEnv) { w.Stdin = strings.NewReader("s3cret") }, ""},
+		"pipe, with a mark": {func(w *testEnv) { w.Stdin = strings.NewReader("\uFEFFs3cret\r\n") }, ""},
+		"pipe, stray space": {func(w *testEnv) { w.Stdin = strings.NewReader("s3cret \n") }, "a space"},
+		"terminal":          {func(w *testEnv) { w.ReadPassword = typed("s3cret", "s3cret") }, ""},
+		"typo":              {func(w *testEnv) { w.ReadPassword = typed("s3cret", "s3cert") }, "differ"},
+		"nothing":           {func(w *testEnv) {}, "empty"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newTestEnv("hash-password")

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/textfile"
 )
 
 // A convention is an environment variable or path through which another Redis or Valkey container
@@ -141,7 +142,7 @@ func (d *deployment) valueOf(c convention, name string) string {
 		// An unreadable file may still contain a password, so it must not be treated as empty. In
 		// that case, the file name is returned.
 		if text, err := d.env.ReadFile(value); err == nil {
-			return strings.TrimRight(string(text), "\r\n")
+			return strings.TrimRight(string(textfile.Decode(text)), "\r\n")
 		}
 	}
 	return value

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"encoding/hex"
 	"errors"
 	"io"
 	"net"
@@ -15,6 +16,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/testkit/savedas"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
@@ -245,5 +247,18 @@ func TestSecret_FileIsCreatedOnceAndValidated(t *testing.T) {
 	os.WriteFile(path, []byte(short), 0o600)
 	if _, err := ReadSecret(path); err == nil || strings.Contains(err.Error(), short) {
 		t.Errorf("ReadSecret() of a short secret = %v, want an error that does not reveal the secret", err)
+	}
+}
+
+func TestReadSecret_IsTheSameInEveryOrdinaryForm(t *testing.T) {
+	digits := strings.Repeat("ef", SecretBytes)
+	path := filepath.Join(t.TempDir(), "secret")
+	for form, text := range savedas.Ordinary(" " + digits + "\n") {
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := ReadSecret(path); hex.EncodeToString(got) != digits {
+			t.Errorf("%s: ReadSecret() = %x, %v, want %s", form, got, err, digits)
+		}
 	}
 }

@@ -1,12 +1,14 @@
 package transport
 
 import (
-	"bytes"
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"os"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/base/textfile"
 )
 
 // SecretBytes is the length of a cluster secret. A random secret of this length cannot be found by
@@ -35,15 +37,16 @@ func CreateSecret(path string) (created bool, err error) {
 // ReadSecret reads a secret from a file. The file must contain 64 hexadecimal digits, optionally
 // surrounded by white space.
 func ReadSecret(path string) ([]byte, error) {
-	text, err := os.ReadFile(path)
+	text, err := textfile.ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("read the cluster secret: %w", err)
 	}
-	secret, err := hex.DecodeString(string(bytes.TrimSpace(text)))
+	digits := strings.TrimSpace(string(text))
+	secret, err := hex.DecodeString(digits)
 	if err != nil || len(secret) != SecretBytes { // don't wrap err, which may quote part of the secret
-		return nil, fmt.Errorf("cluster secret %s must contain %d hexadecimal digits; generate one with "+
+		return nil, fmt.Errorf("cluster secret %s must contain %d hexadecimal digits%s; generate one with "+
 			"'openssl rand -hex %d'",
-			path, 2*SecretBytes, SecretBytes)
+			path, 2*SecretBytes, textfile.Remark(digits), SecretBytes)
 	}
 	return secret, nil
 }

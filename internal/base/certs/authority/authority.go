@@ -4,7 +4,6 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
-	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
@@ -19,6 +18,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/certs"
+	"github.com/prakashpandey/vegadb/internal/base/textfile"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
@@ -241,7 +242,7 @@ func (a *Authority) notBefore() time.Time { return a.now.Add(-time.Hour).UTC().T
 // read loads a certificate from the directory. It returns an error if the key is missing or does
 // not match.
 func (a *Authority) read(file string) (*x509.Certificate, error) {
-	pair, err := tls.LoadX509KeyPair(a.path(file+".crt"), a.path(file+".key"))
+	pair, err := certs.ReadKeyPair(a.path(file+".crt"), a.path(file+".key"))
 	if err != nil {
 		return nil, fmt.Errorf("certificate %s: %w", a.path(file+".crt"), err)
 	}
@@ -250,7 +251,7 @@ func (a *Authority) read(file string) (*x509.Certificate, error) {
 
 // parse loads the certificate at path without checking its key.
 func parse(path string) (*x509.Certificate, error) {
-	content, err := os.ReadFile(path)
+	content, err := textfile.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
@@ -275,7 +276,7 @@ func (a *Authority) issue(file, ca string, cert *x509.Certificate) error {
 	parent := cert
 	signer := any(key)
 	if file != ca {
-		signedBy, err := tls.LoadX509KeyPair(a.path(ca+".crt"), a.path(ca+".key"))
+		signedBy, err := certs.ReadKeyPair(a.path(ca+".crt"), a.path(ca+".key"))
 		if err != nil {
 			return fmt.Errorf("load the CA %s: %w", a.path(ca+".crt"), err)
 		}
