@@ -6,6 +6,7 @@ import (
 	"math"
 	"net"
 	"strconv"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/certs"
 	"github.com/prakashpandey/vegadb/internal/base/config"
@@ -13,6 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 // This file configures the peer port, on which the nodes of a cluster (peers) exchange Raft
@@ -42,6 +44,10 @@ func (n *Node) clusterOptions() (*node.ClusterOptions, error) {
 		OnWait:   c.OnWaitForCluster,
 
 		RequestTimeout: c.ProxyTimeout,
+		CPUTime: func() time.Duration {
+			user, system := metrics.CPUSeconds()
+			return time.Duration((user + system) * float64(time.Second))
+		},
 
 		// FirstUsers is the initial access control list, in case this node creates a new cluster.
 		FirstUsers:   n.users.FirstUsers(),

@@ -57,6 +57,9 @@ func (n *Node) Load(ctx context.Context) error {
 	if n.Clustered() {
 		n.spawn(n.status.AwaitReplicas)
 		n.spawn(n.sentinel.Run)
+		if !n.opts.Cluster.NoHolds {
+			n.spawn(n.fitness.Run)
+		}
 	} else {
 		// Without peers, no heartbeats are due. No key is accessed during a rest, so all of it
 		// counts as idle time.
@@ -121,6 +124,9 @@ func (n *Node) Close() error {
 		n.wg.Wait()
 		if errors.Join(errs...) == nil && !abandoned {
 			n.recordCleanStop()
+			if n.fitness != nil {
+				n.network.Starts.RecordStop()
+			}
 			if n.log != nil {
 				n.files.RecordLogEnd()
 			}

@@ -82,6 +82,7 @@ type Node struct {
 	loop         *raftgroup.Loop
 	network      *peers.Network
 	gossip       *peers.Gossip
+	fitness      *peers.Fitness
 	member       *members.Member
 	sentinel     *members.Sentinel
 	controller   *members.Controller
@@ -145,6 +146,10 @@ func (n *Node) Keyspace() *transactions.Keyspace { return n.keyspace }
 // Gossip returns the component that sends the node's state to its peers, or nil if Options.Cluster
 // is nil.
 func (n *Node) Gossip() *peers.Gossip { return n.gossip }
+
+// Fitness returns the component that holds the node back from leading while it is sick. It is nil
+// unless the node can have peers.
+func (n *Node) Fitness() *peers.Fitness { return n.fitness }
 
 // Identity returns the IDs of the node and its cluster, each formatted as 32 hexadecimal digits.
 func (n *Node) Identity() (nodeID, clusterID string) { return n.nodeID.String(), n.clusterID.String() }

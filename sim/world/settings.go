@@ -108,6 +108,7 @@ func (m *machine) adjust(o *node.Options) {
 		o.History = shortRetention
 		o.HistoryDiskPercent = 1
 	}
+	o.Cluster.CPUTime = nil // the real CPU time would differ between runs
 	o.Cluster.GroupCommitFrom = 3
 	o.Cluster.PaceFrom = 2
 	o.Cluster.BeforeDrop = m.w.delayDrop

@@ -207,7 +207,7 @@ const (
 var mustNotImport = map[string]string{
 	"command types/... script/... cluster/raftgroup cluster/statemachine": sockets + diskFiles + randomness,
 	"protocol/resp protocol/wire":                                         sockets + diskFiles + randomness,
-	"cluster/reconfig":                                                    sockets + diskFiles + randomness + "sync",
+	"cluster/reconfig cluster/fitness":                                    sockets + diskFiles + randomness + "sync",
 	"cluster/relay":                                                       sockets + diskFiles + randomness + "time sync",
 	"cluster/meta cluster/ring cluster/txn changelog/...":                 sockets + diskFiles + randomness + "time",
 	"search/...":                   sockets + diskFiles + randomness,

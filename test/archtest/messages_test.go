@@ -50,6 +50,7 @@ var messages = []struct{ dir, names string }{
 	{"internal/cluster/exchange", `^(frameBundle|Prepare|Finish|Fence|Reserve|Renew|Release|Fetch|Confirm|ConfirmRead|ResolveTokens|Sessions|List|Count|Execute|IdleTimes|AwaitReservable|Definitions|Search|Pause|Resume|Cursor)$`},
 	{"internal/engine/search", `^((action|outcome)[A-Z]|cursor(Fetch|Advance|Delete|Request)$)`},
 	{"internal/search/rows", `^(Search|Obsolete|Aggregate|Hybrid|TagValues)$`},
+	{"internal/cluster/fitness", `^(Ping|Standing|StandingBytes|causeNames|flag[A-Z].*|.*Claim)$`},
 	{"internal/cluster/relay", `^(Report|Update|Entry|Cursor)$`},
 	{"internal/cluster/txn",
 		`^(kind[A-Z]|Prepare$|Finish$|Fence$|Reply$|Yes$|Stale$|Old$|Occupied$|Moved$|Conflict$|Repeated$)`},

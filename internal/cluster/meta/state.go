@@ -78,6 +78,8 @@ type Member struct {
 	// Excluded is set if the member does not count toward majorities, because it died and was
 	// replaced (see exclusion.go).
 	Excluded bool `json:"excluded,omitempty"`
+	// AvoidedMs is the log time at which an operator kept the member from leading, or 0.
+	AvoidedMs int64 `json:"avoided_ms,omitempty"`
 }
 
 // Up reports whether the member is not marked as down.

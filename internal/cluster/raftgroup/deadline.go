@@ -3,7 +3,10 @@ package raftgroup
 import (
 	"cmp"
 	"slices"
+	"sync/atomic"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
 // This file ensures that requests do not wait forever for a hung disk. There are two cases:
@@ -72,26 +75,61 @@ type diskWait struct {
 	limit    time.Duration
 	timer    *time.Timer
 	returned chan struct{} // signals the borrower to give the state back
+
+	// The remaining fields are used only under a weak fsync policy. See Loop.DiskWaits.
+	clock        func() time.Duration
+	since, total atomic.Int64 // as time.Duration; since is 0 unless a call is in progress
+	batches      atomic.Uint64
 }
 
 // newDiskWait returns a diskWait that calls borrow on a new goroutine whenever a call blocks for
 // longer than StallTimeout, or than o.RequestTimeout if that is shorter.
-func newDiskWait(o *Options, borrow func()) diskWait {
+func newDiskWait(o *Options, borrow func()) *diskWait {
 	limit := min(StallTimeout, cmp.Or(o.RequestTimeout, StallTimeout))
-	w := diskWait{limit: limit, timer: time.AfterFunc(time.Hour, borrow), returned: make(chan struct{})}
+	w := &diskWait{limit: limit, timer: time.AfterFunc(time.Hour, borrow), returned: make(chan struct{})}
 	w.timer.Stop()
+	if o.Policy != wal.Always {
+		w.clock = o.Clock
+	}
 	return w
 }
 
 // begin marks the start of a blocking call. Until end returns, the caller must not access anything
 // but the log.
-func (w *diskWait) begin() { w.timer.Reset(w.limit) }
+func (w *diskWait) begin() {
+	w.timer.Reset(w.limit)
+	if w.clock != nil {
+		w.since.Store(int64(w.clock()))
+	}
+}
 
 // end marks the end of a blocking call. If the loop's state was borrowed, end waits for the
 // borrower to return it.
 func (w *diskWait) end() {
+	if w.clock != nil {
+		w.total.Add(int64(w.clock()) - w.since.Swap(0))
+	}
 	if borrowed := !w.timer.Stop(); borrowed {
 		w.returned <- struct{}{}
+	}
+}
+
+// DiskWaits returns how long the loop has been blocked by the log in total, how many batches of records
+// it has written in that time, and how long it has been in the current call. All are zero under
+// wal.Always, where writes wait for the log's syncs instead. It is safe for concurrent use.
+func (l *Loop) DiskWaits() (total time.Duration, batches uint64, current time.Duration) {
+	if since := l.wait.since.Load(); since != 0 {
+		current = l.wait.clock() - time.Duration(since)
+	}
+	return time.Duration(l.wait.total.Load()), l.wait.batches.Load(), current
+}
+
+// ProbeDisk writes the meta group's hard state to the log again, which has no effect other than to
+// exercise the disk like any write. It must run on the loop.
+func (l *Loop) ProbeDisk() {
+	if r := l.host.replicas[MetaGroup]; r != nil && !l.full && len(l.unsynced) == 0 {
+		r.probesDisk = true
+		r.markDirty()
 	}
 }
 

@@ -1,6 +1,7 @@
 package reconfig
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -100,6 +101,15 @@ type View struct {
 	// PeerOnlyImpeded reports whether a node declines leadership only because it failed to commit
 	// earlier (see raftgroup.Host.Impeded). It is called only if DiskStalled is set.
 	PeerOnlyImpeded func(node ring.NodeID) bool
+	// Reluctance is positive if this node is held back from leading (see fitness.Standing), and
+	// PeerReluctance returns the same about another node. Unlike Declines, it only ranks the nodes: a
+	// leader hands over to a less reluctant node, and otherwise carries on as usual.
+	Reluctance     int
+	PeerReluctance func(node ring.NodeID) int
+	// Returning reports whether a node has only just restarted. It leads only if it is needed.
+	Returning func(node ring.NodeID) bool
+	// Paused stops the transfers that only serve to balance the leaders.
+	Paused bool
 	// CanReconfigure allows a node that declines leadership to keep moving a group's replicas when
 	// no other node can take over as leader.
 	CanReconfigure bool
@@ -156,6 +166,11 @@ func (m *Mover) Drive(st *raftgroup.Status, pl *meta.Placement, v *View, now tim
 	if v.Declines {
 		if a := d.giveUpLeadership(); a.Transfer != 0 || !v.CanReconfigure {
 			return a
+		}
+	}
+	if v.Reluctance > 0 && !st.Transferring && !d.justTried() {
+		if to := d.successor(d.leaderOrder(), v.Reluctance-1); to != 0 {
+			return d.transferTo(to)
 		}
 	}
 	if st.Transferring || st.Conf.Joint() || !st.Sealed {
@@ -356,14 +371,41 @@ func (d *driver) isRebalancing() bool {
 // can leave every node impeded for minutes, and the group could not serve writes in the meantime.
 // Leadership cannot bounce between the two, because a stalled node is never only impeded.
 func (d *driver) giveUpLeadership() Action {
-	to := d.firstAbleToLead(d.leaderOrder(), d.isWilling)
+	to := d.successor(d.leaderOrder(), math.MaxInt)
 	if to == 0 && d.v.DiskStalled {
 		to = d.firstAbleToLead(d.leaderOrder(), d.v.PeerOnlyImpeded)
 	}
 	return d.transferTo(to)
 }
 
-func (d *driver) isWilling(node ring.NodeID) bool { return !d.v.PeerDeclines(node) }
+// successor returns the ID of the candidate that should take over, or 0 if none can. It considers the
+// nodes that do not decline and are at most maxReluctance reluctant. Among the least reluctant of
+// these, it chooses the first that has not just restarted, if there is one.
+func (d *driver) successor(candidates []meta.Replica, maxReluctance int) uint64 {
+	rank := func(r meta.Replica) int {
+		rank := 2 * d.v.PeerReluctance(r.Node)
+		if d.v.Returning(r.Node) {
+			rank++
+		}
+		return rank
+	}
+	candidates = slices.Clone(candidates)
+	slices.SortStableFunc(candidates, func(a, b meta.Replica) int { return rank(a) - rank(b) })
+	return d.firstAbleToLead(candidates, func(node ring.NodeID) bool {
+		return !d.v.PeerDeclines(node) && d.v.PeerReluctance(node) <= maxReluctance
+	})
+}
+
+// isPreferable reports whether leadership may move to a node for the sake of balance alone.
+func (d *driver) isPreferable(node ring.NodeID) bool {
+	return !d.v.PeerDeclines(node) && d.v.PeerReluctance(node) == 0 && !d.v.Returning(node)
+}
+
+// justTried reports whether this node began a transfer less than TransferInterval ago. Each attempt
+// pauses the group's writes.
+func (d *driver) justTried() bool {
+	return !d.transferredAt.After(d.now) && d.now.Sub(d.transferredAt) < TransferInterval
+}
 
 // leaderOrder returns the target's replicas, starting with the most preferred leader. A replica
 // whose data differs from the majority's comes last, because a leader's data reaches clients,
@@ -386,11 +428,11 @@ func (d *driver) leaderOrder() []meta.Replica {
 // transferToPreferred transfers leadership to a replica that precedes the current leader in
 // leaderOrder. If the leader is not a voter in the target, any target replica qualifies.
 func (d *driver) transferToPreferred() Action {
-	pinned := d.transferredAt.After(d.now)
-	if justTried := !pinned && d.now.Sub(d.transferredAt) < TransferInterval; justTried {
+	if d.justTried() {
 		return Action{}
 	}
 
+	var to uint64
 	preferred := d.leaderOrder()
 	empty := false
 	rank := slices.IndexFunc(preferred, func(r meta.Replica) bool {
@@ -398,10 +440,14 @@ func (d *driver) transferToPreferred() Action {
 	})
 	if staysVoter := rank >= 0; staysVoter {
 		hasBetter := rank > 0 && d.st.Group != metaGroup // the meta group has no preferred leader
+		pinned := d.transferredAt.After(d.now)
 		if !hasBetter || pinned || d.KeepLeaders {
 			return Action{}
 		}
-		preferred = preferred[:rank]
+		// An outvoted leader hands over for the sake of the data, and not for balance.
+		if d.v.Paused && !d.pl.IsOutvoted(d.st.Replica) {
+			return Action{}
+		}
 		empty = d.v.Empty != nil && d.v.Empty(d.st.Group)
 		delay := transferDelay
 		if empty {
@@ -410,10 +456,12 @@ func (d *driver) transferToPreferred() Action {
 		if d.now.Sub(d.reportedAt) < delay {
 			return Action{}
 		}
+		to = d.firstAbleToLead(preferred[:rank], d.isPreferable)
+	} else {
+		to = d.successor(preferred, math.MaxInt)
 	}
 
 	// Transferring an empty partition does not delay any requests, so it is not rate limited.
-	to := d.firstAbleToLead(preferred, d.isWilling)
 	if to != 0 && !empty && !d.transfers.take(d.now) {
 		return Action{}
 	}

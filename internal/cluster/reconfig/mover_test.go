@@ -57,6 +57,8 @@ func newFixture(voters []int, learners ...int) *fixture {
 			raftgroup.Progress{ID: r.ID, Active: true, CaughtUp: true, Learner: r.Role == raftgroup.Learner})
 	}
 	s.v = View{
+		PeerReluctance: func(ring.NodeID) int { return 0 },
+		Returning:      func(ring.NodeID) bool { return false },
 		Progress: func(_ uint32, f func(raftgroup.Progress)) {
 			for _, p := range s.followers {
 				f(p)

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"sync/atomic"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/fitness"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
@@ -16,6 +17,8 @@ var le = binary.LittleEndian
 // layout is:
 //
 //	flags u16 | sequence u64 | address length u8 | address | for each group led: group u32, term u64
+//
+// From cluster version 6, the sender's fitness.Standing follows, unless it is the zero value.
 //
 // The sender increments the sequence number whenever the content changes. This lets a receiver
 // ignore an old frame that arrives through the relay after a newer one.
@@ -38,8 +41,9 @@ type GossipConfig struct {
 	// leader.
 	NoProbes bool
 
-	// LeadersChanged is called after every change to Leaders. PeerOverMemory is called for every
-	// received frame in which the OverMemory flag is set. Neither callback may block.
+	// LeadersChanged is called after every change to Leaders or to a node's fitness.Standing.
+	// PeerOverMemory is called for every received frame in which the OverMemory flag is set. Neither
+	// callback may block.
 	LeadersChanged, PeerOverMemory func()
 }
 
@@ -229,6 +233,9 @@ func (g *Gossip) encode() []byte {
 			frame = le.AppendUint64(frame, st.Term)
 		}
 	})
+	if standing := g.Own.Verdict().Standing; standing != (fitness.Standing{}) {
+		frame = standing.Append(frame)
+	}
 	return frame
 }
 
@@ -238,10 +245,11 @@ func senderAddress(b []byte) (string, bool) {
 	if len(b) < leadersAddrOffset {
 		return "", false
 	}
-	// The byte before the address holds its length. Only whole (group, term) pairs may follow the
-	// address.
+	// The byte before the address holds its length. Only whole (group, term) pairs and a standing
+	// may follow the address.
 	end := leadersAddrOffset + int(b[leadersAddrOffset-1])
-	if len(b) < end || (len(b)-end)%leaderBytes != 0 {
+	rest := (len(b) - end) % leaderBytes
+	if len(b) < end || (rest != 0 && rest != fitness.StandingBytes) {
 		return "", false
 	}
 	return string(b[leadersAddrOffset:end]), true
@@ -256,15 +264,22 @@ func (g *Gossip) receive(from ring.NodeID, b []byte) bool {
 	}
 	flags := le.Uint16(b)
 	sequence := le.Uint64(b[2:])
-	if !g.states.SetNewerFlags(from, sequence, flags) {
+	b = b[leadersAddrOffset+len(addr):]
+	var standing fitness.Standing
+	if end := len(b) - len(b)%leaderBytes; end < len(b) {
+		standing = fitness.DecodeStanding([fitness.StandingBytes]byte(b[end:]))
+		b = b[:end]
+	}
+	before := g.states.Standing(from)
+	if !g.states.setNewer(from, sequence, flags, standing) {
 		return false
 	}
 	g.states.setAddr(from, addr)
 	if flags&OverMemory != 0 {
 		g.PeerOverMemory()
 	}
-	changed := false
-	for b = b[leadersAddrOffset+len(addr):]; len(b) > 0; b = b[leaderBytes:] {
+	changed := standing.Cause != before.Cause
+	for ; len(b) > 0; b = b[leaderBytes:] {
 		group := le.Uint32(b)
 		term := le.Uint64(b[4:])
 		changed = g.Leaders.Set(group, term, from) || changed

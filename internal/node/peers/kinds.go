@@ -21,6 +21,7 @@ const (
 	FrameBrokenLink  = 15
 	FrameProbe       = 20 // see probe.go
 	FrameProbeAck    = 21
+	FramePing        = 22 // see fitness.go
 )
 
 // Call kinds. A call is a request that receives a reply.
@@ -44,13 +45,14 @@ const (
 	CallSnapshotMemory  = 26 // checks whether the node has enough memory for a snapshot
 	CallEntryMemory     = 29 // reserves or releases memory for large entries
 	CallProgress        = 34 // returns loading progress; the only call handled during startup
+	CallForgive         = 40 // lifts an automatic hold; see fitness.go
 )
 
 // newerFrames and newerCalls map each kind that was added after clusterversion.Oldest to the
 // cluster version that introduced it. They are read-only.
 var (
-	newerFrames = [256]clusterversion.Version{}
-	newerCalls  = [256]clusterversion.Version{}
+	newerFrames = [256]clusterversion.Version{FramePing: clusterversion.V6}
+	newerCalls  = [256]clusterversion.Version{CallForgive: clusterversion.V6}
 )
 
 // Flags that a node reports about itself in its leaders frame (see gossip.go). They are sent as a

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/cluster/fitness"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
@@ -62,6 +63,10 @@ type startsFile struct {
 	// Abstains is set if this node must stay out of elections because a peer has rejected it. See
 	// Starts.Rejected.
 	Abstains bool `json:"abstains,omitempty"`
+	// RunningSince is the time at which the newest process started, in Unix ms, or 0 if it has shut
+	// down gracefully. Crashes is the number of processes before it that crashed in quick succession.
+	RunningSince int64 `json:"running_since,omitempty"`
+	Crashes      int   `json:"crashes,omitempty"`
 }
 
 // Starts maintains this node's startup history and checks the histories of its peers for rollbacks.
@@ -70,6 +75,8 @@ type Starts struct {
 	Local
 	logEnd func() uint64 // returns the log's end position; called only by Run
 	wake   chan struct{} // wakes Run to store an important change immediately
+	// lastLifetime is how long ago the previous process started, if that process has crashed.
+	lastLifetime time.Duration
 
 	mu       sync.Mutex
 	frame    []byte                 // guarded by mu; the encoded durable history, or nil if unknown
@@ -91,8 +98,50 @@ func NewStarts(c Local, logEnd func() uint64) *Starts {
 	} else {
 		s.frame = startsFrame(s.file.History)
 	}
+	s.countCrash()
 	c.Network.HandleFrame(FrameStarts, func(from ring.NodeID, body []byte) { s.record(from, body) })
 	return s
+}
+
+// countCrash finds out at startup how the previous process ended. The result is saved along with this
+// process's first mark.
+func (s *Starts) countCrash() {
+	f := &s.file
+	s.lastLifetime = time.Since(time.UnixMilli(f.RunningSince))
+	switch {
+	case f.RunningSince == 0:
+		f.Crashes = 0
+	case s.lastLifetime > fitness.Probations.Last:
+		f.Crashes = 1
+	default:
+		f.Crashes++
+	}
+	f.RunningSince = time.Now().UnixMilli()
+}
+
+// crashes returns the arguments for fitness.Judge.Crashed.
+func (s *Starts) crashes() (count int, lifetime time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.file.Crashes, s.lastLifetime
+}
+
+// forgetCrashes keeps the earlier crashes from counting after the next one.
+func (s *Starts) forgetCrashes() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.dirty = s.dirty || s.file.Crashes > 0
+	s.file.Crashes = 0
+}
+
+// RecordStop records that the node is shutting down gracefully. It must be called after Run has
+// returned.
+func (s *Starts) RecordStop() {
+	s.mu.Lock()
+	s.file.RunningSince = 0
+	s.dirty = s.dirty || len(s.file.History) > 0
+	s.mu.Unlock()
+	s.store()
 }
 
 // startsFrame encodes history as a FrameStarts.

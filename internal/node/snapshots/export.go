@@ -66,6 +66,7 @@ func (s *Store) writeTemporary(
 	ctx context.Context, m snapshot.Meta, entries snapshot.Source,
 ) (io.ReadCloser, snapshot.Info, error) {
 	s.freeSpaceFor(s.Partitions.OfGroup(m.Group))
+	defer s.beginWriting()()
 	return snapshot.WriteForSend(ctx, s.FS, s.path, m, entries, s.viewOptions())
 }
 

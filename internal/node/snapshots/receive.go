@@ -199,6 +199,7 @@ func (r *Receiver) save(
 		}
 		return nil
 	}
+	defer s.beginWriting()()
 	return snapshot.Receive(ctx, vfs.WaitingForDescriptors(r.Context, s.FS), s.path, body, size, check,
 		snapshot.ReceiveOptions{DutyCycle: snapshot.NewDutyCycle(time.Now), BeforePublish: beforePublish})
 }

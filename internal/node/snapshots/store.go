@@ -48,9 +48,10 @@ type Store struct {
 	log      *wal.Log
 	recorder *recorder.Recorder // nil if the change log is disabled
 
-	groups []groupState // indexed by group
-	sizes  snapshotSizes
-	growth logGrowth
+	groups  []groupState // indexed by group
+	sizes   snapshotSizes
+	growth  logGrowth
+	writers atomic.Int32 // see Writing
 
 	// roundWanted is signaled when the Scheduler should start a round immediately.
 	roundWanted chan struct{}
@@ -98,6 +99,15 @@ func (s *Store) Begin(log *wal.Log, r *recorder.Recorder, replayed int64) {
 	s.log = log
 	s.recorder = r
 	s.growth.mark.Store(-replayed)
+}
+
+// Writing reports whether a partition's snapshot is being written or received, which competes with the
+// log for the disk.
+func (s *Store) Writing() bool { return s.writers.Load() > 0 }
+
+func (s *Store) beginWriting() (end func()) {
+	s.writers.Add(1)
+	return func() { s.writers.Add(-1) }
 }
 
 // Newest returns the index of a group's newest snapshot, or 0 if it has none.
@@ -174,6 +184,7 @@ func (s *Store) Write(ctx context.Context, p *partition.Partition) (int64, error
 		// gap in the log after the previous snapshot.
 		return s.log.Sync(ctx)
 	}
+	defer s.beginWriting()()
 	info, err := snapshot.Write(ctx, s.FS, s.path, m, view, o)
 	state.outOfMemory = errors.Is(err, snapshot.ErrNoMemory)
 	if err != nil {

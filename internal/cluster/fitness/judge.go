@@ -1,0 +1,295 @@
+package fitness
+
+import (
+	"maps"
+	"math/bits"
+	"slices"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+)
+
+const (
+	// The mean intervals between steps. The short one applies while measurements are unsteady.
+	calmInterval  = 700 * time.Millisecond
+	alertInterval = 100 * time.Millisecond
+
+	// A node is slow after slowSeconds bad seconds among the last eight. Once it is, fewer suffice to
+	// restart its probation.
+	slowSeconds    = 5
+	relapseSeconds = 3
+
+	// A pause of the disk or the process counts if it lasts for minPause. So many pauses within
+	// pausePeriod earn a penalty.
+	minPause    = 500 * time.Millisecond
+	maxPauses   = 3
+	pausePeriod = time.Minute
+)
+
+// Input describes the node and its cluster at the time of a step.
+type Input struct {
+	// Now is a monotonic time. It must be positive, and should not repeat the times of an earlier
+	// process of the same node.
+	Now  time.Duration
+	Wall time.Time
+
+	Self ring.NodeID
+	Zone string
+	// Members lists the other members. Different nodes should begin the list at different members.
+	Members []ring.NodeID
+	// Groups lists the other voters of each group in which the node votes.
+	Groups [][]ring.NodeID
+	Peer   func(ring.NodeID) Peer
+
+	// Sync is how long a write recently had to wait for the node's disk.
+	Sync time.Duration
+	// Stalled is set while the disk is not responding.
+	Stalled bool
+	// Busy is set while the node's own work can explain some delay, because it is using much CPU time
+	// or writing a snapshot.
+	Busy bool
+	// ClockOffset is nonzero while the node's wall clock is known to be far from its peers' clocks.
+	ClockOffset time.Duration
+}
+
+// Peer is what the node knows about another member from the cluster's gossip.
+type Peer struct {
+	Alive    bool
+	Zone     string
+	Standing Standing // zero unless Alive
+}
+
+// Output is the result of a step.
+type Output struct {
+	Verdict Verdict
+	Pings   []AddressedPing
+	// ProbeDisk asks for a write to the log if there has been none since the previous step, so that
+	// Input.Sync is up to date.
+	ProbeDisk bool
+	Wait      time.Duration // until the next step
+}
+
+// AddressedPing is a ping with its recipient.
+type AddressedPing struct {
+	To ring.NodeID
+	Ping
+}
+
+// A Judge decides whether its own node should lead. It is not safe for concurrent use.
+type Judge struct {
+	startedAt time.Duration
+	links     map[ring.NodeID]*link
+
+	steps    uint32
+	dueAt    time.Duration // when the next step should begin
+	lateness time.Duration // moving average of how late the steps began
+
+	votedAt time.Duration
+	// slow and far have one bit for each of the last eight seconds, which is set if the node was slow
+	// because of a fault, or because of distance.
+	slow, far uint8
+	pauses    []time.Duration // when the recent pauses were first noticed
+	paused    bool            // whether the previous step noticed a pause
+
+	crashes      int // see Crashed; zero once they have been counted
+	lastLifetime time.Duration
+
+	clock, fault, distance penalty
+	standing               Standing
+}
+
+// NewJudge returns a Judge for a process that starts at now (see Input.Now).
+func NewJudge(now time.Duration) *Judge {
+	return &Judge{startedAt: now, links: map[ring.NodeID]*link{}}
+}
+
+// Crashed reports that the node's previous count processes have all crashed, and how long before this
+// process the last of them started.
+func (j *Judge) Crashed(count int, lifetime time.Duration) {
+	j.crashes = count
+	j.lastLifetime = lifetime
+}
+
+// Forgive forgets all evidence against the node. A fault that persists is found again.
+func (j *Judge) Forgive() {
+	*j = Judge{startedAt: j.startedAt, links: j.links}
+}
+
+// Receive processes a ping that has arrived at now. It returns true if this is the first recent
+// ping from the sender's process, in which case the next step should not wait.
+func (j *Judge) Receive(from ring.NodeID, p Ping, now time.Duration) (isFirst bool) {
+	l := j.links[from]
+	isFirst = l == nil || p.Sent-p.Uptime != l.last.Sent-l.last.Uptime
+	if isFirst {
+		l = new(link)
+		j.links[from] = l
+	}
+	l.last = p
+	l.arrivedAt = now
+	// An earlier echo is absent or meant for a previous process. A later one is possible because the
+	// two monotonic clocks run at slightly different rates.
+	if p.Echo >= j.startedAt && p.Echo < now+window {
+		l.samples = append(l.samples, sample{now, max(now-p.Echo, 0)})
+	}
+	return isFirst
+}
+
+// Step updates the verdict and returns the pings to send.
+func (j *Judge) Step(in *Input) Output {
+	var late time.Duration
+	if j.dueAt != 0 {
+		late = max(in.Now-j.dueAt, 0)
+	}
+	j.lateness += (min(late, minPause) - j.lateness) / 8
+	for id, l := range j.links {
+		l.expire(in.Now)
+		if in.Now-l.arrivedAt > window {
+			delete(j.links, id)
+		}
+	}
+	panel := choosePanel(in)
+	costs := j.measure(in, &panel)
+	cause, evidence := j.diagnose(in, &panel, &costs)
+	j.countSecond(in, cause, evidence)
+	j.countPauses(in, &costs, late)
+	j.countCrashes(in)
+	if in.ClockOffset != 0 {
+		j.clock.strike(in, Clock, Evidence{Measured: in.ClockOffset})
+	}
+
+	out := Output{Verdict: j.decide(in)}
+	doubtsDisk := cause == Disk || j.fault.cause == Disk || j.fault.cause == Stalls
+	out.ProbeDisk = doubtsDisk
+	alert := late > margin || j.paused || cause.IsFault() || in.Now-j.startedAt < window
+	recipients := slices.Clone(panel.peers)
+	for _, id := range slices.SortedFunc(maps.Keys(j.links), ring.NodeID.Compare) {
+		l := j.links[id]
+		out.ProbeDisk = out.ProbeDisk || l.last.DoubtsDisk
+		alert = alert || l.isUnsteady()
+		if l.last.Asks && !slices.Contains(recipients, id) {
+			recipients = append(recipients, id)
+		}
+	}
+	for i, id := range recipients {
+		ping := Ping{
+			Sent: in.Now, Uptime: in.Now - j.startedAt, Sync: in.Sync, Cost: costs.commit,
+			Asks: i < len(panel.peers), Busy: in.Busy, DoubtsDisk: doubtsDisk,
+		}
+		if l := j.links[id]; l != nil {
+			ping.Echo = l.echo(in.Now)
+		}
+		out.Pings = append(out.Pings, AddressedPing{id, ping})
+	}
+	out.Wait = j.nextWait(alert)
+	j.dueAt = in.Now + out.Wait
+	return out
+}
+
+// nextWait returns the time until the next step. It varies by a quarter in either direction, because
+// pings at a fixed interval could always miss the part of a period in which a process is throttled.
+func (j *Judge) nextWait(alert bool) time.Duration {
+	interval := calmInterval
+	if alert {
+		interval = alertInterval
+	}
+	// Multiples of the golden ratio are spread evenly over the range of a uint32.
+	j.steps++
+	fraction := time.Duration(j.steps * 0x9e3779b9)
+	return interval*3/4 + interval/2*fraction>>32
+}
+
+// countSecond records the diagnosis once per second, and strikes if enough seconds were bad.
+func (j *Judge) countSecond(in *Input, cause Cause, evidence Evidence) {
+	if in.Now-j.votedAt < time.Second {
+		return
+	}
+	// Keep the average rate although steps are irregular, but do not make up for a pause.
+	j.votedAt = max(j.votedAt+time.Second, in.Now-calmInterval)
+	count := func(seconds *uint8, isBad bool, p *penalty) {
+		*seconds = *seconds<<1 | bit(isBad, 1)
+		needed := slowSeconds
+		if p.cause != None {
+			needed = relapseSeconds
+		}
+		if isBad && bits.OnesCount8(*seconds) >= needed {
+			p.strike(in, cause, evidence)
+		}
+	}
+	count(&j.slow, cause.IsFault(), &j.fault)
+	count(&j.far, cause == Distance, &j.distance)
+}
+
+// countPauses strikes for interruptions that are too brief to add up to enough bad seconds. late is
+// how late the current step began.
+func (j *Judge) countPauses(in *Input, c *costs, late time.Duration) {
+	pause := in.Sync
+	if !in.Busy {
+		pause = max(pause, late)
+	}
+	limit, comparable := c.limit(in.Busy)
+	// After a long pause of the process, the samples have expired or show only that pause.
+	isOwn := (comparable && in.Sync > limit) || pause > in.Sync
+	wasPaused := j.paused
+	j.paused = pause >= minPause && isOwn
+	if !j.paused {
+		return
+	}
+	j.pauses = slices.DeleteFunc(j.pauses, func(at time.Duration) bool { return in.Now-at > pausePeriod })
+	if !wasPaused {
+		j.pauses = append(j.pauses, in.Now)
+	}
+	if in.Stalled || len(j.pauses) >= maxPauses {
+		j.fault.strike(in, Stalls, Evidence{Measured: pause, Usual: c.usual})
+	}
+}
+
+// countCrashes strikes for repeated crashes, as soon as it finds a peer that has outlived the previous
+// process. If there is none, the whole cluster has failed. A single crash is forgiven, and each further
+// crash doubles the probation.
+func (j *Judge) countCrashes(in *Input) {
+	for _, l := range j.links {
+		if j.crashes >= 2 && l.last.Uptime > in.Now-j.startedAt+j.lastLifetime {
+			j.fault.strike(in, Crashes, Evidence{Count: j.crashes})
+			j.fault.holds = j.crashes - 2
+			j.crashes = 0
+		}
+	}
+}
+
+// decide turns the most serious penalty in force into a verdict.
+func (j *Judge) decide(in *Input) Verdict {
+	for _, p := range []*penalty{&j.clock, &j.fault, &j.distance} {
+		if p.cause != None && p.remaining(in.Now) <= 0 {
+			p.end(in.Now)
+		}
+		if p.cause == None {
+			continue
+		}
+		s := Standing{Cause: p.cause, Held: j.standing.Held, claim: claimOf(p, in.Now)}
+		s.Held = mayHold(in, s)
+		if s.Held {
+			p.hold(in.Now)
+		} else if !p.isAcute(in.Now) {
+			p.end(in.Now) // the node has recovered, and a sicker one needs its place
+			continue
+		}
+		j.standing = s
+		return Verdict{s, p.evidence, p.since, p.remaining(in.Now)}
+	}
+	j.standing = Standing{}
+	return Verdict{}
+}
+
+func claimOf(p *penalty, now time.Duration) claim {
+	switch {
+	case p.cause == Distance:
+		return distanceClaim
+	case !p.isAcute(now):
+		return weakClaim
+	case p.cause == Clock:
+		return clockClaim
+	case p.followsLoad && !p.held:
+		return weakClaim
+	}
+	return faultClaim
+}

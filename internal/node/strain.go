@@ -1,0 +1,85 @@
+package node
+
+import (
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/fitness"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+// strainMeter measures how slow the node's disk is and how busy the node is, for peers.Fitness. Only
+// that component's goroutine uses it.
+type strainMeter struct {
+	n *Node
+
+	// These fields hold the counters as of the last measurement that saw a write.
+	waited  time.Duration
+	writes  uint64
+	bytes   uint64
+	wroteAt time.Time
+	sync    time.Duration // the mean wait in that measurement
+
+	cpu       time.Duration // the process's CPU time at cpuAt
+	cpuAt     time.Time
+	busyUntil time.Time
+}
+
+const (
+	// diskBytesPerSecond is the throughput that is expected of any disk. The time that it explains is
+	// caused by the load, and does not count against the disk.
+	diskBytesPerSecond = 50 << 20
+	// A process is busy while it uses busyPercent of a core, measured over at least cpuPeriod, and for
+	// busyAfterward, until the delays that it has caused have left the measurements.
+	busyPercent   = 30
+	cpuPeriod     = 500 * time.Millisecond
+	busyAfterward = 2 * time.Second
+	// probeAfter is how long the log must have been idle for a probe to be necessary.
+	probeAfter = 500 * time.Millisecond
+)
+
+// measure implements peers.FitnessConfig.Measure.
+func (m *strainMeter) measure(in *fitness.Input) {
+	now := time.Now()
+	in.Sync = m.measureDisk(now)
+
+	if cpuTime := m.n.opts.Cluster.CPUTime; cpuTime != nil && now.Sub(m.cpuAt) >= cpuPeriod {
+		cpu := cpuTime()
+		if cpu-m.cpu >= now.Sub(m.cpuAt)/100*busyPercent {
+			m.busyUntil = now.Add(busyAfterward)
+		}
+		m.cpu = cpu
+		m.cpuAt = now
+	}
+	if m.n.files.Writing() {
+		m.busyUntil = now.Add(busyAfterward)
+	}
+	in.Busy = now.Before(m.busyUntil)
+}
+
+// measureDisk returns how long a write waits for the disk. Under a weak fsync policy, writes wait only
+// while the Raft loop is blocked.
+func (m *strainMeter) measureDisk(now time.Time) time.Duration {
+	log := m.n.log.Stats()
+	waited, writes, pending := m.n.loop.DiskWaits()
+	if m.n.opts.Durability == wal.Always {
+		waited = time.Duration(log.Fsync.SumSeconds * float64(time.Second))
+		writes = log.Fsyncs
+		pending = m.n.log.BlockedFor()
+	}
+	explained := time.Duration(float64(log.WrittenBytes-m.bytes) / diskBytesPerSecond * float64(time.Second))
+	if writes > m.writes {
+		m.sync = max(waited-m.waited-explained, 0) / time.Duration(writes-m.writes)
+		m.waited = waited
+		m.writes = writes
+		m.bytes = log.WrittenBytes
+		m.wroteAt = now
+	}
+	return max(m.sync, pending-explained)
+}
+
+// probe implements peers.FitnessConfig.ProbeDisk.
+func (m *strainMeter) probe() {
+	if time.Since(m.wroteAt) >= probeAfter {
+		m.n.loop.Do(m.n.loop.ProbeDisk)
+	}
+}
