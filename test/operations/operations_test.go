@@ -68,7 +68,7 @@ var steps = map[string]step{
 	}, after: (*player).connectAfterFailovers},
 	"Check the status": {before: func(p *player) {
 		p.sh(operator, "vega-client config get maxmemory | grep 4294967296")
-		p.sh(operator, "vega-client cluster status --wait && seq 2000 | vega-client load - --prefix key-")
+		p.sh(operator, "vega-client cluster status --wait && seq 2000 | vega-client load - --format lines --prefix key-")
 	}},
 	"Remove a node": {before: func(p *player) {
 		p.addNode("4")

@@ -161,7 +161,7 @@ func (p *player) startOlderRelease(dir string) {
 	for _, partition := range []string{"0", "0", "1"} {
 		p.sh(operator, "vega-client cluster split "+partition+" --force --wait")
 	}
-	p.sh(operator, "seq 20000 | vega-client load - --prefix key-")
+	p.sh(operator, "seq 20000 | vega-client load - --format lines --prefix key-")
 	p.sh(operator, "vega-client ft.create orders prefix 1 shop:order: schema number numeric")
 	p.sh(operator, "vega-client acl setuser added on nopass +ping")
 	p.sh(operator, "vega-client cluster settings archive /backups/archive")

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
 
 // Env is everything that a command uses from the outside world: its arguments, its streams and the
@@ -153,7 +154,12 @@ func (s *session) run(ctx context.Context, args []string) int {
 	e, explained := errors.AsType[*explanation](err)
 	explained = explained && (e.isReply || e.endsScript) // the outcome of a Redis command
 	if ctx.Err() != nil && statusCode(err) != exitUnknown && !explained && !errors.As(err, &silent) {
-		err = context.Canceled // any other error is a consequence of the interruption
+		// Any other error is a consequence of the interruption.
+		if partial, ok := errors.AsType[*loader.PartialError](err); ok {
+			partial.Err = context.Canceled
+		} else {
+			err = context.Canceled
+		}
 	}
 	return a.report(err)
 }

@@ -107,12 +107,13 @@ func TestCommands_UsageErrorsSendNothingAndPointToHelp(t *testing.T) {
 		{"write --addr before the command", []string{"del", "k", "--addr", "db:1"}},
 		{"the database must be a number from 0 to 65535", []string{"-n", "65536", "get", "k"}},
 		{"--url: it must begin with", []string{"-u", "http://db", "get", "k"}},
-		{"dump cannot be limited to database 0", []string{"-n", "0", "dump", "-"}},
+		{"does not match the extension .csv", []string{"dump", "x.csv", "--format", "jsonl"}},
+		{"cannot write x.xlsx", []string{"dump", "x.xlsx"}},
 		{"backup cannot be limited to database 3", []string{"-n", "3", "backup", "x"}},
 		{"use -u for a URL", []string{"--addr", "redis://u:secret@127.0.0.1:1", "ping"}},
 		{`unexpected argument "redis://***@db"`, []string{"changes", "a", "redis://u:secret@db"}},
 		{"invalid address", []string{"follow", "redis://u:12/secret@db"}},
-		{"load cannot be limited to database 3", []string{"-n", "3", "load", "x"}},
+		{"--prefix does not apply to the resp format", []string{"load", "x", "--format", "resp", "--prefix", "a"}},
 		{"no command \"gte\"; did you mean get?", []string{"help", "gte"}},
 		{"DUMP in uppercase", []string{"dump", "user:1"}},
 		{"DUMP in uppercase", []string{"-n", "2", "dump", "user:1"}},
@@ -221,11 +222,11 @@ func TestLoad_ReportsInvalidLines(t *testing.T) {
 	w.run(t, "load", "-", "--format", "jsonl", "--on-error", "skip").want(t, exitOK, "", "~skipped -:2: not a JSON object")
 	w.run(t, "get", "c").want(t, exitOK, "3\n", "")
 	w.run(t, "--json", "load", "-", "--format", "jsonl", "--on-error", "skip").want(t, exitOK, `~"loaded":2`, "~skipped")
-	// Only the first 20 invalid lines are printed, followed by a notice and the summary.
+	// Only the first 20 invalid lines are printed, followed by a notice, the summary and the error.
 	w.stdin = strings.Repeat("bad\n", 50)
-	if r := w.run(t, "load", "-", "--format", "jsonl", "--on-error", "skip"); strings.Count(r.err, "\n") != 22 ||
+	if r := w.run(t, "load", "-", "--format", "jsonl", "--on-error", "skip"); strings.Count(r.err, "\n") != 23 ||
 		!strings.Contains(r.err, "counted but not printed") {
-		t.Errorf("load --on-error skip printed %q, want 22 lines with the skipped records and a summary", r.err)
+		t.Errorf("load --on-error skip printed %q, want 23 lines", r.err)
 	}
 	w.stdin = jsonLine("big", strings.Repeat("x", 2<<20)) + jsonLine("small", "1") // the node's limit is 1 MiB
 	r := w.run(t, "load", "-", "--format", "jsonl", "--on-error", "skip")
@@ -239,7 +240,7 @@ func TestLoad_AppliesPrefixTTLAndIfAbsent(t *testing.T) {
 	w.run(t, "set", "w:apple", "kept")
 	// In the lines format, each line is a key and its value is the line number.
 	w.stdin = "apple\nbanana\n"
-	w.run(t, "load", "-", "--prefix", "w:", "--ttl", "3590s", "--if-absent").want(t, exitOK, "", "~1 left out: the keys exist")
+	w.run(t, "load", "-", "--format", "lines", "--prefix", "w:", "--ttl", "3590s", "--if-absent").want(t, exitOK, "", "~1 left out: the keys exist")
 	w.run(t, "get", "w:apple").want(t, exitOK, "kept\n", "")
 	w.run(t, "get", "w:banana").want(t, exitOK, "2\n", "")
 	w.run(t, "ttl", "w:banana").want(t, exitOK, "~35", "")

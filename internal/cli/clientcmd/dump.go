@@ -2,6 +2,7 @@ package clientcmd
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,6 +26,12 @@ type dumpFlags struct {
 	prefix string
 	limit  int64 // 0 means no limit
 	live   bool  // scan the keys instead of reading a snapshot
+	// database is the only database to dump, or database.All.
+	database int
+
+	// These flags apply to tables.
+	keyColumn string
+	allowLoss bool
 }
 
 func (a *app) dumpCommand() *cobra.Command {
@@ -32,22 +39,27 @@ func (a *app) dumpCommand() *cobra.Command {
 	var flags dumpFlags
 	cmd := &cobra.Command{
 		Use:   "dump FILE",
-		Short: "Export entries to a JSONL or RDB file",
+		Short: "Export entries to a JSON, CSV or RDB file",
 		Long: `Write all entries, or only those with a given prefix, to FILE. Use - for standard output.
-A dump always covers all databases.
+A dump covers all databases, unless -n selects one.
 
 The format is determined by the file name or by --format. JSONL has one object per line, with
-the key, value, version and expiry. RDB is the snapshot format that Redis and Valkey load. If
-the name ends in .gz or .zst, the file is compressed.
+the key, value, version and expiry, and JSON has the same objects in an array. RDB is the snapshot
+format that Redis and Valkey load. If the name ends in .gz or .zst, the file is compressed.
 
-An RDB file also includes function libraries and search indexes, although only VegaDB loads
-the indexes. With JSONL or --prefix, both are omitted, and the command lists what it skipped.
+CSV and TSV have one row per hash. The first column holds the key without the prefix. A cell that
+a spreadsheet would take for a formula begins with an apostrophe. If a table cannot carry
+something, such as a TTL, binary data or another type, the dump fails unless you add --allow-loss.
+
+A complete RDB file also includes function libraries and search indexes, although only VegaDB
+loads the indexes. Other dumps omit both, and the command lists what it skipped.
 
 The dump shows one consistent moment, and the file appears only once it is complete. Like a
 backup, this requires an administrator. Other users can add --live, but such a dump may miss
 a key that is renamed meanwhile, or include only part of a transaction.`,
 		Example: `  vega-client dump backup.jsonl.gz
   vega-client dump users.jsonl --prefix user:
+  vega-client dump catalog.csv --prefix product: --key-column sku
   vega-client dump - | jq -r .key
   vega-client dump dump.rdb           # then start redis-server in this directory`,
 		Args: cobra.MatchAll(exactArgs("FILE"), func(cmd *cobra.Command, args []string) error {
@@ -63,6 +75,13 @@ a key that is renamed meanwhile, or include only part of a transaction.`,
 			if err != nil {
 				return err
 			}
+			if err := rejectFlags(cmd.Flags(), f, "key-column", "allow-loss"); err != nil && !f.IsTable() {
+				return err
+			}
+			flags.database = database.All
+			if db, isChosen := a.chosenDatabase(cmd); isChosen {
+				flags.database = db
+			}
 			if err := checkLocalPaths(args[0]); err != nil && args[0] != "-" {
 				return err
 			}
@@ -70,10 +89,12 @@ a key that is renamed meanwhile, or include only part of a transaction.`,
 		},
 	}
 	cmd.Flags().StringVar(&format, "format", "auto",
-		"`FORMAT`: jsonl, rdb, valkey (RDB for Valkey 9), or auto to choose by file name")
+		"`FORMAT`: jsonl, json, csv, tsv, rdb, valkey (RDB for Valkey 9), or auto to choose by file name")
 	cmd.Flags().StringVar(&flags.prefix, "prefix", "", "dump only keys that start with `PREFIX`")
 	cmd.Flags().Int64Var(&flags.limit, "limit", 0, "stop after `N` entries")
 	cmd.Flags().BoolVar(&flags.live, "live", false, "scan the keys while they change, instead of taking a snapshot")
+	cmd.Flags().StringVar(&flags.keyColumn, "key-column", "", "`NAME` of a table's first column (default key)")
+	cmd.Flags().BoolVar(&flags.allowLoss, "allow-loss", false, "leave out what a table cannot carry")
 	return cmd
 }
 
@@ -81,17 +102,11 @@ a key that is renamed meanwhile, or include only part of a transaction.`,
 // implies. The default is JSONL.
 func dumpFormat(name, file string) (loader.Format, error) {
 	f, err := loader.ParseFormat(name)
-	if f == loader.Auto {
-		f, err = loader.DetectFormat(file)
+	if err == nil {
+		f, err = loader.OutputFormat(f, file)
 	}
 	if err != nil {
 		return f, usageError{err}
-	}
-	switch f {
-	case loader.Auto:
-		f = loader.JSONL
-	case loader.Lines:
-		return f, usagef("the lines format cannot store values: use a .jsonl or .rdb file, or --format")
 	}
 	return f, nil
 }
@@ -118,7 +133,8 @@ func (a *app) dumpOnce(ctx context.Context, name string, f loader.Format, flags 
 		return err
 	}
 	total := int64(0) // stays 0 if unknown
-	if flags.prefix == "" {
+	isComplete := flags.prefix == "" && flags.database == database.All
+	if isComplete {
 		if total, err = db.Count(ctx, client.WithAllDatabases()); err != nil {
 			return err
 		}
@@ -126,11 +142,16 @@ func (a *app) dumpOnce(ctx context.Context, name string, f loader.Format, flags 
 			total = min(total, flags.limit)
 		}
 	}
+	var losses tableLosses
+	table := loader.TableOptions{
+		KeyColumn: flags.keyColumn, Prefix: flags.prefix, Database: max(flags.database, 0),
+		OnLoss: losses.handler(flags.allowLoss),
+	}
 	var out *loader.Output
 	if name == "-" {
-		out, err = loader.NewOutput(a.Out, name, f)
+		out, err = loader.NewOutput(a.Out, name, f, table)
 	} else {
-		out, err = loader.Create(name, f)
+		out, err = loader.Create(name, f, table)
 	}
 	if err != nil {
 		return err
@@ -138,7 +159,7 @@ func (a *app) dumpOnce(ctx context.Context, name string, f loader.Format, flags 
 	begin := a.Now()
 	n, meta, err := a.dumpEntries(ctx, db, out, flags, total)
 	if err == nil {
-		err = a.dumpMetadata(out, &meta, flags.prefix == "")
+		err = a.dumpMetadata(out, &meta, isComplete)
 	}
 	if err != nil {
 		return errors.Join(err, out.Abort())
@@ -160,8 +181,44 @@ func (a *app) dumpOnce(ctx context.Context, name string, f loader.Format, flags 
 				"do not load it into an older server, but use vega-client lead instead")
 		}
 	}
-	return a.printSummary(map[string]any{"dumped": n, "file": name, "format": f}, n, a.since(begin),
-		fmt.Sprintf("dumped %s to %s", countOf(n, "entry"), name), "")
+	fields := map[string]any{"file": name, "format": f}
+	if out.Table != nil {
+		n = out.Table.Rows
+		fields["incomplete"] = losses.keys
+		a.noteTable(out.Table, &losses)
+	}
+	fields["dumped"] = n
+	return a.printSummary(fields, n, a.since(begin), fmt.Sprintf("dumped %s to %s", countOf(n, "entry"), name), "")
+}
+
+// tableLosses counts the keys that a table does not carry completely.
+type tableLosses struct {
+	keys  int64
+	first error
+}
+
+// handler returns the function for loader.TableOptions.OnLoss.
+func (l *tableLosses) handler(isAllowed bool) func(error) error {
+	return func(err error) error {
+		if !isAllowed {
+			return &explanation{Exit: exitError, Status: "ERROR", Message: err.Error(),
+				Hint: "use a .jsonl file to keep everything, or accept the loss with --allow-loss"}
+		}
+		l.keys++
+		l.first = cmp.Or(l.first, err)
+		return nil
+	}
+}
+
+// noteTable says how a table differs from the data.
+func (a *app) noteTable(table *loader.TableWriter, losses *tableLosses) {
+	if losses.keys > 0 {
+		a.notef("left out all or part of %s, such as %v", countOf(losses.keys, "key"), losses.first)
+	}
+	if table.Escaped > 0 {
+		a.notef("escaped %s that a spreadsheet would take for a formula; load reverses this with "+
+			"--unescape-formulas", countOf(table.Escaped, "cell"))
+	}
 }
 
 // errLimitReached stops a dump that has as many entries as --limit allows.
@@ -182,6 +239,9 @@ func (a *app) dumpEntries(
 		read = readLive
 	}
 	err = read(ctx, db, flags.prefix, &meta, func(r *loader.Record) error {
+		if number, _ := database.Split(r.Key); flags.database != database.All && number != flags.database {
+			return nil
+		}
 		if err := out.Write(r); err != nil {
 			return err
 		}

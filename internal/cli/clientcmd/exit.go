@@ -147,6 +147,9 @@ func statusCode(err error) int {
 
 // explain converts an error into an exit code, a message and a hint.
 func (a *app) explain(err error) explanation {
+	if partial, ok := errors.AsType[*loader.PartialError](err); ok {
+		return a.explainPartial(partial)
+	}
 	if e, ok := errors.AsType[*explanation](err); ok {
 		return *e
 	}
@@ -174,6 +177,22 @@ func (a *app) explain(err error) explanation {
 	if address := a.failedMember(err); address != "" && e.Exit == exitUnreachable {
 		e.Message = fmt.Sprintf("cannot reach %s, which a node advertises: %s", address, plainMessage(err))
 		e.Hint = advertisedHint
+	}
+	return e
+}
+
+// explainPartial explains a load that has stored some data, so its exit code must not claim that
+// nothing was done.
+func (a *app) explainPartial(partial *loader.PartialError) explanation {
+	e := a.explain(partial.Err)
+	e.Message += "; " + partial.Advice
+	switch {
+	case e.Exit == exitInterrupted:
+	case partial.Unknown:
+		e.Exit = exitUnknown
+		e.Status = "UNKNOWN_OUTCOME"
+	case e.Exit == exitUnreachable, e.Exit == exitUsage:
+		e.Exit = exitError
 	}
 	return e
 }

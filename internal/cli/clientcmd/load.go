@@ -2,18 +2,14 @@ package clientcmd
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
-	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
 
@@ -21,99 +17,131 @@ import (
 // them in parallel.
 const loadConnections = 4
 
-// loadFlags holds the flags of the load command.
-type loadFlags struct {
-	format, onError string
-	reader          loader.Options
-	load            loader.LoadOptions
-	ifAbsent        bool
-}
+// pipeTimeout is how long a file of commands waits for a reply, unless the user sets --timeout.
+const pipeTimeout = 30 * time.Second
 
-func (a *app) loadCommand() *cobra.Command {
-	var l loadFlags
-	cmd := &cobra.Command{
-		Use:   "load FILE...",
-		Short: "Import records from JSONL, RDB or text files",
-		Long: `Load records from one or more files. Use - for standard input. The supported formats are:
-
-  jsonl   one JSON object per line
-  rdb     a Redis or Valkey snapshot, with all of its data types
-  lines   plain text; each line becomes a key whose value is the line number
-
-Files compressed with gzip or zstd are detected automatically. Append-only files are not
-supported: load a snapshot created with BGSAVE instead, or use follow.
-
-By default, JSONL records use the fields key and value. Select other fields with --key-column
-and --value-column, or store the whole line with --value-column . (a dot).
-
-Records are written in concurrent batches. If a batch is interrupted, for example by a server
-restart, it is safely retried. If the load fails partway, the error message includes the --skip
-value with which you can resume it.`,
-		Example: `  vega-client load backup.jsonl.gz
-  vega-client load /var/lib/redis/dump.rdb
-  vega-client load /usr/share/dict/words --prefix word: --format lines
-  vega-client load events.jsonl --key-column id --value-column . --ttl 7d
-  generate | vega-client load - --format jsonl`,
-		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return usagef("FILE is missing; use - for standard input")
-			}
-			return nil
-		},
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := l.complete(); err != nil {
-				return err
-			}
-			a.conn.connections = loadConnections
-			for _, name := range args {
-				if err := checkLocalPaths(name); err != nil && name != "-" {
-					return err
-				}
-				if err := a.loadFile(cmd.Context(), name, &l); err != nil {
-					return err
-				}
-			}
-			return nil
-		},
+// loadFiles loads the files in order. If it fails after storing some records, the error includes
+// advice on how to proceed.
+func (a *app) loadFiles(ctx context.Context, names []string, l *loadFlags) error {
+	for _, name := range names {
+		if err := checkLocalPaths(name); err != nil && name != "-" {
+			return err
+		}
 	}
-	f := cmd.Flags()
-	f.StringVar(&l.format, "format", "auto",
-		"`FORMAT`: jsonl, rdb, lines, or auto to detect it from the file's contents and name")
-	f.StringVar(&l.reader.KeyColumn, "key-column", "", "JSONL `FIELD` that holds the key")
-	f.StringVar(&l.reader.ValueColumn, "value-column", "", "JSONL `FIELD` that holds the value, or . "+
-		"for the whole line")
-	f.BoolVar(&l.reader.EmptyValues, "empty-values", false, "with the lines format, store empty values "+
-		"instead of line numbers")
-	f.StringVar(&l.load.Prefix, "prefix", "", "prepend `PREFIX` to every key")
-	ttlVar(f, &l.load.TTL, "set this `TTL` on records that have no expiry")
-	f.BoolVar(&l.ifAbsent, "if-absent", false, "do not overwrite existing entries")
-	f.StringVar(&l.onError, "on-error", "stop", "what to do after an invalid line or a rejected record: `stop|skip`")
-	f.IntVar(&l.load.Concurrency, "concurrency", 8, "number of batches to write concurrently")
-	f.Int64Var(&l.load.Skip, "skip", 0, "skip the first `N` records, to resume an interrupted load")
-	f.IntVar(&l.load.BatchSize, "batch", 1024, "records per batch")
-	f.IntVar(&l.reader.MaxRecordBytes, "max-line-bytes",
-		loader.DefaultMaxRecordBytes, "maximum size of a line or record")
-	return cmd
-}
-
-// complete validates the flags and fills in the reader and load options from them.
-func (l *loadFlags) complete() error {
-	f, err := loader.ParseFormat(l.format)
-	if err != nil {
-		return usageError{err}
+	completed := int64(0) // records of all files so far, including those that --skip covers
+	databases := map[int]bool{}
+	defer func() {
+		if len(databases) > 0 && ctx.Err() == nil {
+			a.noteUnindexed(ctx, databases, l.load.Prefix)
+		}
+	}()
+	for _, name := range names {
+		job := &loadJob{app: a, flags: l, name: name, skip: max(l.load.Skip-completed, 0)}
+		err := job.run(ctx)
+		p := &job.progress
+		completed += p.Completed()
+		if p.Loaded.Load() > 0 && !l.dryRun {
+			for db := range job.in.Databases {
+				databases[db] = true
+			}
+		}
+		hasBegun := len(databases) > 0 || p.Unknown.Load() > 0 || errors.Is(err, loader.ErrCommandsFailed) ||
+			(l.load.Skip > 0 && completed >= l.load.Skip)
+		if err != nil && hasBegun && !l.dryRun {
+			advice := job.advice(err, completed)
+			return &loader.PartialError{Err: err, Advice: advice, Unknown: p.Unknown.Load() > 0}
+		} else if err != nil {
+			return err
+		}
 	}
-	l.reader.Format = f
-	switch l.onError {
-	case "stop":
-	case "skip":
-		l.load.SkipBad = true
-	default:
-		return usagef("--on-error %s: use stop or skip", l.onError)
-	}
-	if l.load.Concurrency < 1 || l.load.BatchSize < 1 || l.reader.MaxRecordBytes < 1 {
-		return usagef("--concurrency, --batch and --max-line-bytes must be at least 1")
+	if completed < l.load.Skip {
+		return fmt.Errorf("--skip %d is beyond the end: the input has only %s", l.load.Skip,
+			countOf(completed, "record"))
 	}
 	return nil
+}
+
+// A loadJob loads one file, or standard input if name is "-".
+type loadJob struct {
+	*app
+	flags *loadFlags
+	name  string
+	skip  int64
+
+	in       *loader.Input
+	size     int64 // 0 if unknown
+	progress loader.Progress
+}
+
+// errNothingStored is returned for a file whose records were all left out.
+var errNothingStored = errors.New("nothing was stored, because all records were invalid, empty or expired")
+
+// advice says how to continue after err, given the number of records that are complete.
+func (j *loadJob) advice(err error, completed int64) string {
+	unknown := j.progress.Unknown.Load()
+	isSnapshot := j.in != nil && (j.in.Format == loader.RDB || j.in.Format == loader.Valkey)
+	switch {
+	case j.flags.reader.Format == loader.RESP && unknown > 0:
+		return fmt.Sprintf("the first %d commands are done, and any of the next %d may have run: check the "+
+			"data, and then resume with --skip %[1]d to repeat them or --skip %[3]d to omit them",
+			completed, unknown, completed+unknown)
+	case errors.Is(err, errNothingStored):
+		return "the files before it were loaded, and the files after it were not"
+	case !isSnapshot:
+	case errors.Is(err, rdb.ErrAppendOnly):
+		return "the loaded keys are missing their later writes: delete them"
+	case errors.Is(err, rdb.ErrCorrupt), errors.Is(err, rdb.ErrNoChecksum):
+		return "any of the loaded keys or values may be wrong: delete them and load an intact copy of the file"
+	case errors.As(err, new(rdb.UnsupportedError)): // --skip cannot get past such a record
+		return "only the keys before this record were loaded"
+	// --skip cannot get past a corrupt value either, and a LineError has its own advice.
+	case errors.Is(err, rdb.ErrBadValue) && !errors.As(err, new(*loader.LineError)):
+		return "only the keys before this one were loaded: load an intact copy of the file"
+	case errors.Is(err, rdb.ErrTruncated):
+		return "only part of the data was loaded: load a complete copy of the file"
+	}
+	return fmt.Sprintf("to resume, repeat the command with --skip %d", completed)
+}
+
+// run opens the file and loads it.
+func (j *loadJob) run(ctx context.Context) (err error) {
+	options := j.flags.reader
+	options.Name = j.name
+	var file *os.File
+	var source io.Reader
+	if j.name != "-" {
+		if file, err = os.Open(j.name); err != nil {
+			return err
+		}
+		defer file.Close()
+		j.size, err = checkInput(file)
+		if err != nil {
+			return fmt.Errorf("%s: %w", j.name, err)
+		}
+		source = file
+	} else if j.shell {
+		return usagef("the shell cannot load from standard input: use a file")
+	} else {
+		source = interruptible(ctx, j.In)
+	}
+	j.in, err = loader.NewInput(source, options)
+	if err != nil {
+		return err
+	}
+	defer j.in.Close()
+	if err := j.flags.checkFormat(j.in.Format); err != nil {
+		return err
+	}
+	// A table in another encoding may begin with thousands of rows of plain ASCII.
+	if j.size > 0 && j.in.Format.IsTable() {
+		if err := loader.CheckText(io.NewSectionReader(file, 0, j.size), options); err != nil {
+			return err
+		}
+	}
+	if j.flags.dryRun {
+		return j.transfer(ctx, nil)
+	}
+	return j.store(ctx)
 }
 
 // checkInput rejects inputs that cannot be loaded, namely directories and append-only files. It
@@ -134,155 +162,100 @@ func checkInput(file *os.File) (size int64, err error) {
 	return info.Size(), nil
 }
 
-// loadFile loads one file, or standard input if name is "-", and prints a summary. If it fails
-// after storing some records, the error includes advice on how to proceed.
-func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
-	var source io.Reader
-	var size int64
-	if name != "-" {
-		file, err := os.Open(name)
-		if err != nil {
-			return err
-		}
-		defer file.Close()
-		size, err = checkInput(file)
-		if err != nil {
-			return fmt.Errorf("%s: %w", name, err)
-		}
-		source = file
-	} else if a.shell {
-		return usagef("the shell cannot load from standard input: use a file")
-	} else {
-		source = interruptible(ctx, a.In)
-	}
-	reader := l.reader
-	reader.Name = name
-	in, err := loader.NewInput(source, reader)
-	if err != nil {
-		return err
-	}
-	defer in.Close()
-	db, err := a.db(ctx)
+// store loads the open file into the cluster.
+func (j *loadJob) store(ctx context.Context) error {
+	db, err := j.db(ctx)
 	if err != nil {
 		return err
 	}
 	// Record the load in the cluster's audit log. The 0 leaves key versions unchanged, whereas a
 	// restore would raise them. Only an administrator may make this request, so for other users the
 	// load proceeds without it.
-	if _, err := loader.Announce(ctx, db, "load "+name, 0); err != nil && !errors.Is(err, client.ErrPermission) {
+	if _, err := loader.Announce(ctx, db, "load "+j.name, 0); err != nil && !errors.Is(err, client.ErrPermission) {
 		return err
 	}
-	var p loader.Progress
-	line := a.statusLine()
-	begin := a.Now()
-	o := l.load
-	o.Name = name
-	o.Store = loader.StoreIn(db, l.ifAbsent)
-	o.Now = a.Now
-	o.OnBad = a.badLineReporter(line, name)
-	stop := line.update(func(elapsed time.Duration) string {
-		share := float64(in.Consumed.Load()) / float64(max(size, 1))
-		return progressText("records", p.Loaded.Load(), share, size > 0, elapsed)
-	})
 	evictedBefore, statsErr := evictedKeys(ctx, db)
 	// Stop at the first key in a database that the server lacks, even with --on-error skip.
-	if snapshot, ok := in.Reader.(*loader.RDBReader); ok {
+	snapshot, isSnapshot := j.in.Reader.(*loader.RDBReader)
+	if isSnapshot {
 		topology, _ := db.Topology(ctx) // if this fails, the server rejects such keys
 		snapshot.Databases = topology.Databases
 	}
-	err = loader.Load(ctx, in, o, &p)
-	stop()
+	err = j.transfer(ctx, db)
 	if evicted, err := evictedKeys(ctx, db); err == nil && statsErr == nil && evicted > evictedBefore {
-		a.notef("at least %s evicted at the memory limit during the load", countOf(evicted-evictedBefore, "key"))
-	}
-	summaryErr := a.loadSummary(name, in.Format, &p, a.since(begin))
-	if completed := p.Completed(); err != nil && (completed > 0 || p.Loaded.Load() > 0) {
-		advice := fmt.Sprintf("to resume, use --skip %d", completed)
-		switch {
-		case errors.Is(err, rdb.ErrAppendOnly):
-			advice = "the loaded keys are missing their later writes: delete them"
-		case errors.Is(err, rdb.ErrCorrupt), errors.Is(err, rdb.ErrNoChecksum):
-			advice = "any of the loaded keys or values may be wrong: delete them and load an intact copy of the file"
-		case errors.As(err, new(rdb.UnsupportedError)): // --skip cannot get past such a record
-			advice = "only the keys before this record were loaded"
-		// --skip cannot get past a corrupt value either, and a LineError has its own advice.
-		case errors.Is(err, rdb.ErrBadValue) && !errors.As(err, new(*loader.LineError)):
-			advice = "only the keys before this one were loaded: load an intact copy of the file"
-		case errors.Is(err, rdb.ErrTruncated):
-			advice = "only part of the data was loaded: load a complete copy of the file"
-		}
-		return &loader.PartialError{Err: err, Advice: advice}
+		j.notef("at least %s evicted at the memory limit during the load", countOf(evicted-evictedBefore, "key"))
 	}
 	// An RDB file may also contain search indexes and function libraries, which are loaded after
 	// the keys.
-	if snapshot, ok := in.Reader.(*loader.RDBReader); ok && err == nil {
+	if isSnapshot && (err == nil || errors.Is(err, errNothingStored)) {
 		if warning := snapshot.File.Warning(); warning != "" {
-			a.note("warning:", warning)
+			j.note("warning:", warning)
 		}
-		err = a.loadMetadata(ctx, db, snapshot.File, l)
+		err = errors.Join(err, j.loadMetadata(ctx, db, snapshot.File, j.flags))
 	}
-	return errors.Join(err, summaryErr)
+	return err
 }
 
-// evictedKeys returns the number of keys that the cluster's nodes have evicted.
-func evictedKeys(ctx context.Context, db *client.Client) (total int64, err error) {
-	// The count is optional, so a node that is down must not delay the load for long.
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	topology, err := db.Topology(ctx)
+// transfer reads the file to its end, and prints a summary. db is nil in a dry run.
+func (j *loadJob) transfer(ctx context.Context, db *client.Client) (err error) {
+	p := &j.progress
+	line := j.statusLine()
+	begin := j.Now()
+	stop := line.update(func(elapsed time.Duration) string {
+		share := float64(j.in.Consumed.Load()) / float64(max(j.size, 1))
+		return progressText("records", p.Loaded.Load(), share, j.size > 0, elapsed)
+	})
+	if j.in.Format == loader.RESP {
+		err = j.pipe(ctx, line)
+	} else {
+		err = loader.Load(ctx, j.in, j.loadOptions(db, line), p)
+	}
+	stop()
+	// With --if-absent, keys that exist are what the user asked for.
+	isFruitless := p.Loaded.Load()+p.Present.Load() == 0 && p.Bad.Load()+p.Empty.Load()+p.Expired.Load() > 0
+	if err == nil && isFruitless && j.skip == 0 {
+		err = fmt.Errorf("%s: %w", j.name, errNothingStored)
+	}
+	return errors.Join(err, j.loadSummary(j.name, j.in.Format, j.flags.dryRun, p, j.since(begin)))
+}
+
+func (j *loadJob) loadOptions(db *client.Client, line *statusLine) loader.LoadOptions {
+	l := j.flags
+	o := l.load
+	o.Name = j.name
+	o.Skip = j.skip
+	o.Now = j.Now
+	o.OnBad = j.badLineReporter(line, j.name)
+	switch {
+	case l.dryRun:
+		o.Store = j.preview()
+		o.Concurrency = 1
+	case l.merge:
+		o.Store = loader.MergeInto(db)
+	default:
+		o.Store = loader.StoreIn(db, l.ifAbsent)
+		// Only JSON can have both an expiry and several records for one key.
+		o.DeleteExpired = !l.ifAbsent && (j.in.Format == loader.JSON || j.in.Format == loader.JSONL)
+	}
+	return o
+}
+
+// pipe runs a file of commands on a connection of its own.
+func (j *loadJob) pipe(ctx context.Context, line *statusLine) error {
+	r, err := j.dial(ctx, j.timeout)
 	if err != nil {
-		return 0, err
+		return err
 	}
-	for _, node := range topology.Nodes {
-		text, err := db.Stats(ctx, client.WithNode(node.ID))
-		if err != nil {
-			return 0, err
-		}
-		var facts stats.Facts
-		if err := json.Unmarshal(text, &facts); err != nil {
-			return 0, err
-		}
-		total += int64(facts.Node.Evicted)
+	defer r.close()
+	o := loader.PipeOptions{
+		Conn: r.conn.Conn, Timeout: pipeTimeout, Skip: j.skip, SkipBad: j.flags.load.SkipBad,
+		// Every failure is printed, because the user cannot find these commands by loading again.
+		OnBad: func(err error) { line.notef("%s", j.errStyle().yellow("failed ")+plainMessage(err)) },
 	}
-	return total, nil
-}
-
-func (a *app) loadSummary(name string, f loader.Format, p *loader.Progress, took time.Duration) error {
-	n := p.Loaded.Load()
-	bad := p.Bad.Load()
-	expired := p.Expired.Load()
-	present := p.Present.Load()
-	fields := map[string]any{
-		"file":    name,
-		"format":  f,
-		"loaded":  n,
-		"skipped": bad,
-		"expired": expired,
-		"present": present,
-		"bytes":   p.Bytes.Load(),
+	if j.conn.hasTimeLimit || j.flags.set.Changed("timeout") {
+		o.Timeout = j.timeout
 	}
-	return a.printSummary(fields, n, took,
-		fmt.Sprintf("%s: loaded %s (%s)", name, countOf(n, "record"), byteSize(p.Bytes.Load())),
-		countClause(bad, "%s invalid")+countClause(expired, "%s left out: expired")+
-			countClause(present, "%s left out: the keys exist"))
-}
-
-// badLineReporter returns a callback that reports skipped lines, and goes quiet after the first
-// few.
-func (a *app) badLineReporter(line *statusLine, name string) func(error) {
-	const maxShown = 20
-	n := 0
-	return func(err error) {
-		n++
-		switch {
-		case n <= maxShown:
-			line.notef("%s", a.errStyle().yellow("skipped ")+plainMessage(err))
-		case n == maxShown+1:
-			line.notef("%s", a.errStyle().yellow(fmt.Sprintf("%s: further invalid lines will be counted "+
-				"but not printed",
-				name)))
-		}
-	}
+	return loader.Pipe(ctx, j.in, o, &j.progress)
 }
 
 // interruptible wraps r in a reader that fails as soon as ctx is done, even while a read of r is

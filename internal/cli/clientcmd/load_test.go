@@ -135,18 +135,6 @@ func TestAppendOnlyFiles_AreRejectedBeforeAnyKeyIsLoaded(t *testing.T) {
 	w.run(t, "dbsize").want(t, exitOK, "0\n", "")
 }
 
-func TestDumpAndLoad_RejectCSVAndTSV(t *testing.T) {
-	const wantErr = "~CSV and TSV are not supported: use JSONL"
-	w := serve(t)
-	for _, format := range []string{"csv", "tsv"} {
-		file := writeTempFile(t, t.TempDir(), "users."+format, "key,value\n")
-		w.run(t, "load", file).want(t, exitError, "", wantErr)
-		w.run(t, "load", "-", "--format", format).want(t, exitUsage, "", wantErr)
-		w.run(t, "dump", file+".gz").want(t, exitUsage, "", wantErr)
-	}
-	w.run(t, "dbsize").want(t, exitOK, "0\n", "")
-}
-
 func TestImport_RejectsFilesThatItCannotReadCompletely(t *testing.T) {
 	wantImportError(t, writeTempFile(t, t.TempDir(), "dump.rdb", snapshotOfN+"more"), "unknown data")
 	wantImportError(t, "gs://bucket/dump.rdb", "URLs")

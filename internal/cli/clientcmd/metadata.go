@@ -26,6 +26,10 @@ import (
 func (a *app) loadMetadata(ctx context.Context, db *client.Client, file *rdb.Reader, l *loadFlags) error {
 	a.noteEach("left out: %s", file.LeftOut)
 	meta := metadata.FromRDB(file)
+	if l.reader.OnlyDatabase {
+		a.noteEach("left out: %s, because -n selects only the keys of one database", meta.All())
+		return nil
+	}
 	return errors.Join(a.loadIndexes(ctx, db, &meta, l), a.loadFunctions(ctx, meta.Libraries, !l.ifAbsent))
 }
 

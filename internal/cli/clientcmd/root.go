@@ -126,6 +126,9 @@ func (s *session) prepare(cmd *cobra.Command) error {
 	usesDatabaseZero := cmd.Name() == "bench" || cmd.Name() == "check"
 	isBackup := cmd.GroupID == groupBackup && (cmd.Name() == "backup" || cmd.Name() == "restore")
 	coversAll := isBackup || (cmd.GroupID == groupBulk && !usesDatabaseZero)
+	if cmd.GroupID == groupBulk && (cmd.Name() == "load" || cmd.Name() == "dump") {
+		return nil // see chosenDatabase
+	}
 	if (coversAll && cmd.Flags().Changed("db")) || (cmd.GroupID == groupBulk && s.conn.database != 0) {
 		return usagef("%s cannot be limited to database %d", cmd.Name(), s.conn.database)
 	}

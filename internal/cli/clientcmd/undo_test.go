@@ -160,7 +160,7 @@ func TestUndo_ListsKeptKeysAndWritesToTheAuditLog(t *testing.T) {
 	if err := os.WriteFile(lines, []byte("key\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	w.run(t, "load", lines)
+	w.run(t, "load", lines, "--format", "lines")
 	w.run(t, "backup", saved)
 	w.run(t, "restore", saved, "--overwrite")
 	// A restore raises the versions of all keys, which shows here as a very long number.

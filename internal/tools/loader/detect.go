@@ -3,6 +3,7 @@ package loader
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"regexp"
 
@@ -20,28 +21,42 @@ var (
 	manifestHead = regexp.MustCompile(`^file .+ seq \d+ type [bhi]`)
 )
 
+func isSnapshot(head []byte) bool { return snapshotHead.Match(head) || rdb.IsCompressed(head) }
+
 // detect determines the format of a file from its name and first bytes, unless the options specify
-// a format. A signature in the content takes precedence over the file extension. Since any file
-// could be read in the lines format, detect returns an error for files where that would clearly be
-// a mistake.
+// a format. A signature in the content takes precedence over the file extension. Any text could be
+// read as lines, and commands can do anything, so detect never chooses those two formats.
 func detect(o Options, head []byte) (Format, error) {
-	byName, err := DetectFormat(o.Name)
+	byName := formatOfName(o.Name)
+	start := bytes.TrimLeft(head, jsonSpace)
 	switch {
-	case commandsHead.Match(head), manifestHead.Match(head), rdb.HasAppendOnlyName(o.Name):
+	case manifestHead.Match(head), o.Format == RESP && isSnapshot(head):
+		return Auto, rdb.ErrAppendOnly
+	case o.Format == RESP:
+		return RESP, nil
+	case commandsHead.Match(head):
+		return Auto, fmt.Errorf("to run the commands in this file, use --format resp; %w", rdb.ErrAppendOnly)
+	case rdb.HasAppendOnlyName(o.Name):
 		return Auto, rdb.ErrAppendOnly
 	case o.Format != "" && o.Format != Auto:
 		return o.Format, nil
-	case snapshotHead.Match(head), rdb.IsCompressed(head):
+	case isSnapshot(head), byName == RDB, byName == Valkey:
 		return RDB, nil
-	case err != nil || byName != Auto:
-		return byName, err
-	case bytes.HasPrefix(head, []byte("{")):
-		return JSONL, nil
 	case bytes.IndexByte(head, 0) >= 0:
-		return Auto, errors.New("the file contains binary data in an unknown format; if it is an archive, " +
-			"unpack it first, or specify --format")
+		return Auto, errors.New("the file contains binary data in an unknown format: unpack an archive, " +
+			"save a spreadsheet as CSV, or add --encoding utf-16le for UTF-16 without a byte order mark")
+	case byName.IsTable(), byName == JSON, byName == JSONL:
+		return byName, nil
+	case len(start) == 0, start[0] == '{':
+		return JSONL, nil
+	case start[0] == '[':
+		return JSON, nil
+	case o.KeyColumn != "" || o.ValueColumn != "":
+		return CSV, nil
 	}
-	return Lines, nil
+	return Auto, fmt.Errorf("cannot tell the format of a file that begins with %.60q: use --key-column "+
+		"for a table, --format lines to store each line as a key, or --format resp to run commands",
+		start[:lineEnd(start)])
 }
 
 // CommandsFollow reports whether a file of the given size consists of a snapshot followed by

@@ -6,27 +6,25 @@
 //
 // # Formats
 //
-//	jsonl   One JSON object per line: {"key":"…","value":"…","expire_at_ms":N,"version":N}.
-//	        Keys and values that are not valid UTF-8 are written as "key_base64" and
-//	        "value_base64". On input, "ttl_ms" is also accepted, and a value that is
-//	        not a JSON string is stored as its JSON text.
+//	jsonl   JSON objects, one after another or in an array, in our own form or in the forms of
+//	        redis-dump and RIOT (json_record.go). They can hold every type (typed.go).
+//	csv     A table whose rows are hashes, separated by commas, semicolons or tabs.
 //	lines   One key per line. The value is the line number, or empty.
-//	rdb     A Redis or Valkey snapshot file (see package rdb). Keys are loaded into
-//	        the database that they came from.
+//	rdb     A Redis or Valkey snapshot file (see package rdb).
+//	resp    Commands in the Redis protocol. They are run by Pipe instead of Load.
 //
-// The jsonl and rdb formats can hold values of every type (typed.go). CSV, TSV and Redis
-// append-only files are rejected.
-//
-// A leading byte order mark is ignored, and lines may end with LF or CR LF. Input that is
+// Text passes through package textfile, and its lines may end with LF, CR LF or CR. Input that is
 // compressed with gzip or zstd is recognized by its first bytes.
 //
 // # Invariants
 //
-//   - Reading a dump reproduces the original keys, values and expiration times exactly.
+//   - Reading a dump reproduces the original keys, values and expiration times exactly. A table
+//     cannot carry everything, so its writer reports each key that it would change.
+//   - The records of one key are applied in file order.
 //   - Every byte of a file is read. If a snapshot is followed by other data, reading ends with an
 //     error.
 //   - Memory use is bounded for any input. A line or record larger than Options.MaxRecordBytes is
-//     rejected, and Load holds at most Concurrency+2 batches of records in memory.
+//     rejected, and Load holds at most 2×Concurrency batches of records in memory.
 //   - Each value becomes visible atomically, together with its expiration time, so it is safe to
 //     rerun an interrupted Load. A value that is too large for a batch is staged: it is uploaded in
 //     chunks and then installed in one step (stage.go). Restore, undo, follow and standby use the

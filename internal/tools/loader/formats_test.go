@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"golang.org/x/text/encoding/charmap"
 )
 
 // formatRecords renders each record as "line:key=value", followed by each invalid line as "!line".
@@ -30,17 +32,23 @@ func TestFormats_AreReadAsDescribed(t *testing.T) {
 		{"lines with line numbers as values", "apple\nbanana\n", "1:apple=1 2:banana=2", Options{Format: Lines}},
 		{"lines with empty values", "apple\nbanana", "1:apple= 2:banana=", Options{Format: Lines, EmptyValues: true}},
 		{"CR LF, a BOM and empty lines", "\xEF\xBB\xBFapple\r\n\r\nbanana\r\n", "1:apple=1 3:banana=3", Options{Format: Lines}},
-		// The extension .txt overrides the leading "{", which would otherwise suggest JSONL.
-		{"auto by extension", "{a}\n", "1:{a}=1", Options{Name: "x.txt"}},
+		{"lines that end with CR", "apple\rbanana\r", "1:apple=1 2:banana=2", Options{Format: Lines}},
+		{"lines in UTF-16", "\xFF\xFE\xE9\x00\n\x00", "1:é=1", Options{Format: Lines}},
+		{"lines in a named encoding", "\xE9\n", "1:é=1", Options{Format: Lines, Encoding: charmap.Windows1252}},
+		{"JSON after a blank line, named .txt", "\r\n" + `{"Key":1.0,"Value":"b"}`, "2:1.0=b", Options{Name: "x.txt"}},
 		{"auto by content: jsonl", `{"key":"a","value":"b"}`, "1:a=b", Options{Name: "-"}},
-		{"auto by content: lines", "a b", "1:a b=1", Options{Name: "-"}},
+		{"an indented array", "[{\n\"key\": \"a\",\n\"value\": {\n\"x\": 1}},\n7,\n" + `{"key":"b","value":2}]`,
+			`1:a={"x":1} 6:b=2 !5`, Options{}},
+		{"an incomplete line", `{"key":"a",` + "\n" + `{"key":"b","value":2}`, "2:b=2 !1", Options{}},
+		{"a table below a title", "Prices, \"new\"\r\r;;\r SKU ;v\r007;\"a;\rb\"\r;;\rB;27\"\rsku;v;x\r;x",
+			"5:007=a;\rb 8:B=27\" !9 !10", Options{KeyColumn: "sku", ValueColumn: "V"}},
 
 		{"jsonl numbers and objects keep their text", `{"key":"a","value":1.50}` + "\n" + `{"key":"b","value":{"x": 1}}`, `1:a=1.50 2:b={"x": 1}`, Options{Format: JSONL}},
 		{"jsonl escapes", `{"key":"\u0061\n\ud83d\ude00","value":""}`, "1:a\n😀=", Options{Format: JSONL}},
 		{"jsonl bad lines", "{}\nnonsense\n" + `{"key":"a"}` + "\n" + `{"key":"a","value":null}` + "\n" + `{"key":"a","value":"ok"}`, "5:a=ok !1 !2 !3 !4", Options{Format: JSONL}},
-		// A hash must be a JSON object. The unknown field "type" in line 2 is ignored.
+		// A hash must be a JSON object. An unknown type is not dropped.
 		{"jsonl rejects a mismatched value type", `{"key":"a","value":"x","value_type":"hash"}` +
-			"\n" + `{"key":"b","value":"y","type":"z"}`, "2:b=y !1", Options{Format: JSONL}},
+			"\n" + `{"key":"b","value":"y","type":"z"}`, "!1 !2", Options{Format: JSONL}},
 		// The invalid lines hold a raw 0xFF byte, half of a surrogate pair, and a reversed pair. In
 		// line 4, the backslash is itself escaped, so the key is ordinary text.
 		{"jsonl rejects invalid Unicode",
@@ -70,7 +78,7 @@ func TestFormats_OverlongLineIsReportedAndSkipped(t *testing.T) {
 	}{
 		{Lines, strings.Repeat("x", limit+1), strings.Repeat("y", limit), "key"},
 		// The JSON syntax around the value takes 22 bytes.
-		{JSONL, `{"key":"` + strings.Repeat("x", limit), `{"key":"k","value":"` + strings.Repeat("y", limit-22) + `"}`, `{"key":"a","value":"b"}`},
+		{JSONL, `{"key":"` + strings.Repeat("x", 3*limit), `{"key":"k","value":"` + strings.Repeat("y", limit-22) + `"}`, `{"key":"a","value":"b"}`},
 	} {
 		for _, lineBreak := range []string{"\n", "\r\n"} {
 			text := strings.Join([]string{c.long, c.at, c.next}, lineBreak)
@@ -92,13 +100,34 @@ func TestFormats_CorruptCompressionIsAnError(t *testing.T) {
 	}
 }
 
-func TestDetectFormat_RecognizesEachFormat(t *testing.T) {
-	for name, want := range map[string]Format{
-		"a.jsonl": JSONL, "a.NDJSON.gz": JSONL, "a.rdb.zst": RDB, "dir.csv/a.rdb": RDB,
-		"words.txt": Lines, "words": Auto, "/usr/share/dict/american-english": Auto, "-": Auto,
+// None of these files can be read without guessing, even if invalid lines are skipped.
+func TestFormats_AmbiguousFilesAreRejected(t *testing.T) {
+	for _, c := range []struct{ name, text, want string }{
+		{"words.txt", "apple\n", "--format lines"},
+		{"a.csv", "sku,v\n", `no header has the column "key"`},
+		{"a.csv", "key,v,v\n", `two columns named "v"`},
+		{"a.csv", "key,v\na,caf\xE9\n", "line 2 is not valid Unicode"},
+		{"a.csv", "\xFF\xFEk\x00e\x00y\x00\n\x00a", "line 2 is not valid Unicode"},
+		{"a.csv", "key,v\na,\"open\nb,2\n", "lines 2 to 3"},
+		{"a.json", `[{"key":"a","value":1}`, "ends too early"},
+		{"a.json", "{\n\"key\": oops,\n\"value\":\n" + `{"key":"a","value":1}}`, "line 1: not a JSON object"},
 	} {
-		if got, err := DetectFormat(name); got != want || err != nil {
-			t.Errorf("DetectFormat(%q) = %s, %v, want %s", name, got, err, want)
+		in, err := NewInput(strings.NewReader(c.text), Options{Name: c.name})
+		if err == nil {
+			err = Load(t.Context(), in, LoadOptions{Store: newFakeStore().store, SkipBad: true}, &Progress{})
+		}
+		if err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("loading %q returned %v, want an error with %q", c.text, err, c.want)
+		}
+	}
+}
+
+func TestOutputFormat_MatchesTheName(t *testing.T) {
+	for name, want := range map[string]Format{
+		"a.json": JSON, "a.NDJSON.gz": JSONL, "a.rdb.zst": RDB, "dir.csv/a.tsv": TSV, "a.bak": JSONL, "-": JSONL,
+	} {
+		if got, err := OutputFormat(Auto, name); got != want || err != nil {
+			t.Errorf("OutputFormat(%q) = %s, %v, want %s", name, got, err, want)
 		}
 	}
 }

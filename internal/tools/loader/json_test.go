@@ -18,7 +18,7 @@ func TestTypedJSON_PreservesDocuments(t *testing.T) {
 		if name != rdb.JSONType || string(readable) != text || err != nil {
 			t.Errorf("typedJSON(%s) = %q, %s, %v, want the JSON type and the same text", text, name, readable, err)
 		}
-		if again, err := typedPayload(name, readable); !bytes.Equal(again, rdb.Dump(&v)) {
+		if again, err := typedPayload(jsonType, readable); !bytes.Equal(again, rdb.Dump(&v)) {
 			t.Errorf("typedPayload(%s) = %q, %v, want the original payload", text, again, err)
 		}
 	}

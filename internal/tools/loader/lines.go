@@ -3,76 +3,104 @@ package loader
 import (
 	"bufio"
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"strconv"
+	"unicode/utf8"
 )
 
-// lineReader splits its input into lines and enforces a maximum line length.
+// ErrNotText is wrapped in the error for a table or a list of keys that is not valid Unicode text.
+// The whole file is then in another encoding, so reading does not continue.
+var ErrNotText = errors.New("not valid Unicode text")
+
+// lineReader splits text into lines that end with LF, CR LF or CR, and enforces a maximum length.
 type lineReader struct {
 	r    *bufio.Reader
 	name string
 	max  int
-	line int64  // number of lines returned so far
-	long []byte // holds a line that does not fit in r's buffer
-}
+	// converted is set if the text came from another encoding, whose decoder has replaced invalid
+	// input with U+FFFD.
+	converted bool
 
-func newLineReader(r io.Reader, name string, max int) *lineReader {
-	if max <= 0 {
-		max = DefaultMaxRecordBytes
-	}
-	return &lineReader{r: bufio.NewReaderSize(r, 64<<10), name: name, max: max}
+	line   int64  // number of lines returned so far
+	ending string // line ending of the last line, or "" at the end of the input
+	text   []byte
 }
 
 // next returns the next line without its line ending. The result is valid until the next call.
 func (l *lineReader) next() ([]byte, error) {
-	part, err := l.r.ReadSlice('\n')
-	if err == bufio.ErrBufferFull {
-		part, err = l.readLongLine(part)
-	}
-	if err != nil && err != io.EOF {
+	if err := l.scan(); err != nil {
 		return nil, err
 	}
-	if err == io.EOF && len(part) == 0 {
-		return nil, io.EOF
-	}
 	l.line++
-	if part = trimLineEnding(part); len(part) > l.max {
-		return nil, l.lineError(fmt.Errorf("%w of %d bytes", ErrTooLong, l.max))
+	if len(l.text) > l.max {
+		return nil, &LineError{File: l.name, Line: l.line, Err: tooLong(l.max)}
 	}
-	return part, nil
-}
-
-// trimLineEnding removes a trailing LF or CR LF.
-func trimLineEnding(b []byte) []byte {
-	b = bytes.TrimSuffix(b, []byte{'\n'})
-	return bytes.TrimSuffix(b, []byte{'\r'})
-}
-
-// readLongLine reads the rest of a line that begins with part and does not fit in the buffer. It
-// discards bytes beyond the limit, but retains enough that an overlong line still exceeds the limit
-// once its line ending has been trimmed.
-func (l *lineReader) readLongLine(part []byte) ([]byte, error) {
-	l.long = append(l.long[:0], part...)
-	for {
-		part, err := l.r.ReadSlice('\n')
-		// Retain one byte over the limit, plus two for CR LF.
-		if remaining := l.max + 3 - len(l.long); remaining > 0 {
-			l.long = append(l.long, part[:min(remaining, len(part))]...)
-		}
-		if err == bufio.ErrBufferFull {
-			continue
-		}
-		if err == io.EOF {
-			err = nil // return the line now; the next call reports EOF
-		}
-		return l.long, err
+	if !isText(l.text) || (l.converted && bytes.Contains(l.text, []byte("\uFFFD"))) {
+		return nil, fmt.Errorf("line %d is %w: %.60q; save the file as UTF-8, or name its encoding, "+
+			"as in --encoding windows-1252 or utf-16le", l.line, ErrNotText, l.text)
 	}
+	return l.text, nil
 }
 
-// lineError wraps err in a LineError for the most recently read line.
-func (l *lineReader) lineError(err error) error {
-	return &LineError{File: l.name, Line: l.line, Err: err}
+// isText reports whether b is UTF-8 without NUL bytes, which are how UTF-16 without a byte order mark
+// shows itself.
+func isText(b []byte) bool { return utf8.Valid(b) && bytes.IndexByte(b, 0) < 0 }
+
+// scan reads one line into l.text and l.ending. It retains only one byte beyond the limit.
+func (l *lineReader) scan() error {
+	l.text = l.text[:0]
+	l.ending = ""
+	for l.ending == "" {
+		if _, err := l.r.Peek(1); err == io.EOF && len(l.text) > 0 {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		buffered, _ := l.r.Peek(l.r.Buffered())
+		end := lineEnd(buffered)
+		l.text = append(l.text, buffered[:min(end, l.max+1-len(l.text))]...)
+		if end < len(buffered) {
+			l.ending = "\n"
+			if buffered[end] == '\r' {
+				l.ending = "\r"
+			}
+		}
+		_, _ = l.r.Discard(end + len(l.ending)) // these bytes are buffered
+	}
+	if l.ending != "\r" {
+		return nil
+	}
+	next, err := l.r.Peek(1)
+	if err == nil && next[0] == '\n' {
+		l.ending = "\r\n"
+		_, err = l.r.Discard(1)
+	}
+	if err == io.EOF {
+		return nil
+	}
+	return err
+}
+
+// lineEnd returns the index of the first CR or LF in text, or len(text) if there is none.
+func lineEnd(text []byte) int {
+	if i := bytes.IndexByte(text, '\n'); i >= 0 {
+		text = text[:i]
+	}
+	if i := bytes.IndexByte(text, '\r'); i >= 0 {
+		return i
+	}
+	return len(text)
+}
+
+// countLines returns the number of line endings in text.
+func countLines(text []byte) int64 {
+	n := bytes.Count(text, []byte("\n"))
+	if returns := bytes.Count(text, []byte("\r")); returns > 0 {
+		n += returns - bytes.Count(text, []byte("\r\n"))
+	}
+	return int64(n)
 }
 
 // plainReader reads the "lines" format, in which each nonempty line is a key. The value is the line

@@ -9,14 +9,15 @@ import (
 	"io"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
+
+	"github.com/zeebo/xxh3"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
-// A Store writes one batch of records. For each record that the server rejects for a reason
+// A Store writes one batch of records, in order if they have the same key. For each record that the server rejects for a reason
 // specific to that record, it calls fail with the record's index. It returns an error if all or
 // part of the batch could not be written for any other reason. A Store must be idempotent, because
 // failed batches are retried (see LoadOptions.Retry).
@@ -32,6 +33,9 @@ type LoadOptions struct {
 	SkipBad bool          // continue after invalid lines and rejected records
 	Prefix  string        // prepended to every key
 	TTL     time.Duration // applied to records that have no expiration of their own
+	// DeleteExpired makes a record that has already expired delete its key, as if it had been stored
+	// in time. Otherwise, such a record is ignored, and an earlier record of its key would remain.
+	DeleteExpired bool
 
 	// OnBad, if not nil, is called with the error for each invalid line or rejected record that is
 	// skipped. Calls are serialized.
@@ -60,54 +64,19 @@ var ErrPresent = errors.New("the key exists")
 type PartialError struct {
 	Err    error
 	Advice string // how to resume
+	// Unknown is set if some writes have an unknown outcome.
+	Unknown bool
 }
 
 func (e *PartialError) Error() string { return e.Err.Error() + "; " + e.Advice }
 func (e *PartialError) Unwrap() error { return e.Err }
 
-// Progress holds the counters of a Load. It may be read while the Load is running.
-type Progress struct {
-	Loaded  atomic.Int64 // records stored
-	Bad     atomic.Int64 // invalid lines and rejected records
-	Expired atomic.Int64 // records skipped because they had already expired
-	Present atomic.Int64 // records skipped because their keys exist; see ErrPresent
-	Bytes   atomic.Int64 // total size of stored keys and values
-
-	mu       sync.Mutex
-	inFlight []int64 // first record of each in-flight batch, ascending; guarded by mu
-	read     int64   // number of records read; guarded by mu
-}
-
-// Completed returns the number of leading input records that are known to have been stored or
-// rejected. To resume an interrupted load, pass this number as LoadOptions.Skip.
-func (p *Progress) Completed() int64 {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if len(p.inFlight) > 0 {
-		return p.inFlight[0]
-	}
-	return p.read
-}
-
-// begin records that a batch with the records in the range [first, read) is in flight.
-func (p *Progress) begin(first, read int64) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.inFlight = append(p.inFlight, first)
-	p.read = read
-}
-
-// finish records that the batch that starts at record first is no longer in flight.
-func (p *Progress) finish(first int64) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.inFlight = slices.DeleteFunc(p.inFlight, func(n int64) bool { return n == first })
-}
-
 // Load stores all the records from in, updating p as it goes. The calling goroutine reads the input
-// and fills batches, which a pool of workers writes concurrently. Load returns once every record
-// that was read has been stored or has failed. If an invalid line stops the load, the error is a
-// *LineError.
+// and distributes the records over lanes by the hash of their keys. Each lane writes one batch at a
+// time, so the records of a key are applied in order while the lanes run concurrently.
+//
+// Load returns once no batch is being written. If an invalid line or a rejected record stops the
+// load, the error is a *LineError, and all earlier records have been stored.
 func Load(ctx context.Context, in Reader, o LoadOptions, p *Progress) error {
 	o.Concurrency = cmp.Or(o.Concurrency, 4)
 	o.BatchSize = cmp.Or(o.BatchSize, 256)
@@ -117,41 +86,58 @@ func Load(ctx context.Context, in Reader, o LoadOptions, p *Progress) error {
 	if o.Retry == nil {
 		o.Retry = Retry
 	}
-	l := &load{o: o, p: p}
-	ctx, l.cancel = context.WithCancelCause(ctx)
-	defer l.cancel(nil)
-	full := make(chan *recordBatch)
-	// One batch per worker, plus two so that the reader can work ahead.
-	l.free = make(chan *recordBatch, l.o.Concurrency+2)
-	for range cap(l.free) {
-		l.free <- &recordBatch{}
-	}
+	l := &load{o: o, p: p, lanes: make([]lane, o.Concurrency)}
+	l.failed, l.fail = context.WithCancelCause(ctx)
+	defer l.fail(nil)
 	var workers sync.WaitGroup
-	for range l.o.Concurrency {
+	for i := range l.lanes {
+		full := make(chan *recordBatch)
+		l.lanes[i] = lane{filling: &recordBatch{}, writing: &recordBatch{}, full: full}
 		workers.Go(func() {
 			for b := range full {
 				l.store(ctx, b)
-				l.free <- b
 			}
 		})
 	}
-	err := l.read(ctx, in, full)
-	close(full)
-	workers.Wait()
-	if cause := context.Cause(ctx); cause != nil {
-		return cause
+	err := l.read(in)
+	for i := range l.lanes {
+		l.lanes[i].send()
+		close(l.lanes[i].full)
 	}
-	return err
+	workers.Wait()
+	return cmp.Or(context.Cause(l.failed), l.rejection, err)
 }
 
 // load holds the state of one call to Load.
 type load struct {
-	o      LoadOptions
-	p      *Progress
-	cancel context.CancelCauseFunc
-	free   chan *recordBatch // pool that bounds the batches in memory
+	o     LoadOptions
+	p     *Progress
+	lanes []lane
 
-	callbackMu sync.Mutex // serializes OnBad and OnPresent
+	// failed is canceled when a batch cannot be written. No new requests start then, but the ones in
+	// flight finish, so that their outcome is known.
+	failed context.Context
+	fail   context.CancelCauseFunc
+
+	mu        sync.Mutex // serializes OnBad and OnPresent
+	rejection error      // the first rejected record, unless SkipBad is set; guarded by mu
+}
+
+// A lane fills one batch while its worker writes the other.
+type lane struct {
+	filling, writing *recordBatch
+	full             chan<- *recordBatch // unbuffered
+}
+
+// send passes the current batch to the worker. Once the worker accepts it, it has finished with the
+// previous batch.
+func (l *lane) send() {
+	if len(l.filling.records) == 0 {
+		return
+	}
+	l.full <- l.filling
+	l.filling, l.writing = l.writing, l.filling
+	l.filling.reset()
 }
 
 // A recordBatch is a group of records that are written together. It owns the buffer that holds
@@ -159,12 +145,14 @@ type load struct {
 type recordBatch struct {
 	records []Record
 	bytes   []byte
-	first   int64 // number of input records that precede this batch
 }
 
 func (b *recordBatch) reset() {
 	b.records = b.records[:0]
 	b.bytes = b.bytes[:0]
+	if cap(b.bytes) > 4*batchBytes { // do not retain the memory of a large value
+		*b = recordBatch{}
+	}
 }
 
 // add appends a copy of r to the batch, with prefix prepended to its key. If the buffer is
@@ -183,77 +171,51 @@ func (b *recordBatch) add(prefix string, r Record) {
 	b.records = append(b.records, r)
 }
 
-// read reads records from in, groups them into batches and sends the batches to full. It is the
-// only user of in.
-func (l *load) read(ctx context.Context, in Reader, full chan<- *recordBatch) error {
-	var b *recordBatch
+// read distributes the records from in over the lanes, until the input ends or the load must stop.
+// It is the only user of in.
+func (l *load) read(in Reader) error {
 	var r Record
 	n := int64(0) // number of records read
-	// send passes the current batch to a worker. It returns false if the load was canceled.
-	send := func() bool {
-		if len(b.records) == 0 {
-			return true
-		}
-		l.p.begin(b.first, n)
-		select {
-		case full <- b:
-			b = nil
-			return true
-		case <-ctx.Done():
-			return false
-		}
-	}
-	for {
-		if b == nil {
-			select {
-			case b = <-l.free:
-				b.reset()
-				b.first = n
-			case <-ctx.Done():
-				return nil // Load reports the cause
-			}
-		}
-		err := in.Read(&r)
-		var bad *LineError
-		switch {
+	defer func() { l.p.advance(n) }()
+	for !l.p.isIncomplete.Load() && l.failed.Err() == nil {
+		switch err := in.Read(&r); {
+		case err == nil:
 		case err == io.EOF:
-			send()
 			return nil
-		case errors.As(err, &bad):
-			if stop := l.recordBad(err); stop {
-				send() // store the records that precede the invalid line
-				return err
-			}
+		case err == errEmptyRecord:
+			l.p.Empty.Add(1)
 			continue
-		case err != nil:
-			send() // the records read so far are valid
+		case !errors.As(err, new(*LineError)):
 			return fmt.Errorf("read %s: %w", l.o.Name, err)
+		case l.recordBad(err):
+			return err
+		default:
+			continue
 		}
+		r.number = n
 		n++
-		if n <= l.o.Skip {
-			b.first = n
+		if n <= l.o.Skip || !l.normalizeExpiry(&r) {
 			continue
 		}
-		if !l.normalizeExpiry(&r) {
-			continue
-		}
+		lane := &l.lanes[uint32(xxh3.Hash(r.Key))%uint32(len(l.lanes))]
+		b := lane.filling
 		b.add(l.o.Prefix, r)
 		if len(b.records) >= l.o.BatchSize || len(b.bytes) >= batchBytes {
-			if !send() {
-				return nil
-			}
+			lane.send()
 		}
 	}
+	return nil // Load reports the cause
 }
 
 // normalizeExpiry sets r.TTL from the record's expiration time or from the default TTL. It returns
-// false if the record has already expired.
+// false if the record is to be ignored because it has expired.
 func (l *load) normalizeExpiry(r *Record) bool {
 	if r.ExpireAt > 0 {
 		r.TTL = r.ExpireAt - l.o.Now().UnixMilli()
 		if r.TTL <= 0 {
 			l.p.Expired.Add(1)
-			return false
+			*r = Record{Key: r.Key, TTL: -1, Line: r.Line, Offset: r.Offset, number: r.number}
+			return l.o.DeleteExpired
 		}
 	}
 	if r.TTL == 0 {
@@ -269,8 +231,8 @@ func (l *load) recordBad(err error) bool {
 		return true
 	}
 	if l.o.OnBad != nil {
-		l.callbackMu.Lock()
-		defer l.callbackMu.Unlock()
+		l.mu.Lock()
+		defer l.mu.Unlock()
 		l.o.OnBad(err)
 	}
 	return false
@@ -280,56 +242,72 @@ func (l *load) recordBad(err error) bool {
 func (l *load) recordPresent(key []byte) {
 	l.p.Present.Add(1)
 	if l.o.OnPresent != nil {
-		l.callbackMu.Lock()
-		defer l.callbackMu.Unlock()
+		l.mu.Lock()
+		defer l.mu.Unlock()
 		l.o.OnPresent(key)
 	}
 }
 
-// store writes one batch, retrying for as long as the Retry option allows.
+// store writes one batch and counts the outcome of each of its records.
 func (l *load) store(ctx context.Context, b *recordBatch) {
-	var rejected []*LineError // from the latest attempt only; a retry resends all records
-	fail := func(i int, err error) {
+	rejected, err := l.attempt(ctx, b)
+	if err != nil {
+		l.fail(err)
+		l.p.stopAt(b.records[0].number)
+	}
+	var loaded, unknown, size int64
+	for i := range b.records {
 		r := &b.records[i]
-		// A key that exists because an earlier attempt wrote it counts as loaded.
-		if r.written && errors.Is(err, ErrPresent) {
-			return
+		switch cause := rejected[i]; {
+		case cause != nil && err == nil:
+			l.reject(r, cause)
+		case r.hasExpired():
+		case err == nil || r.written:
+			loaded++
+			size += int64(len(r.Key) + len(r.Value))
+		case r.uncertain:
+			unknown++
 		}
-		rejected = append(rejected, &LineError{
-			File:   l.o.Name,
-			Line:   r.Line,
-			Offset: r.Offset,
-			Key:    bytes.Clone(r.Key),
-			Err:    err,
+	}
+	l.p.Loaded.Add(loaded)
+	l.p.Unknown.Add(unknown)
+	l.p.Bytes.Add(size)
+}
+
+// attempt calls the Store for as long as the Retry option allows. It returns the errors of the
+// records that the last attempt rejected, by index.
+func (l *load) attempt(ctx context.Context, b *recordBatch) (rejected map[int]error, err error) {
+	for attempt := 1; l.failed.Err() == nil; attempt++ {
+		rejected = map[int]error{}
+		err = l.o.Store(ctx, b.records, func(i int, err error) {
+			// A key that exists because an earlier attempt wrote it counts as loaded.
+			if !b.records[i].written || !errors.Is(err, ErrPresent) {
+				rejected[i] = err
+			}
 		})
-	}
-	for attempt := 1; ; attempt++ {
-		rejected = rejected[:0]
-		err := l.o.Store(ctx, b.records, fail)
 		if err == nil {
-			break
+			return rejected, nil
 		}
-		wait, again := l.o.Retry(err, attempt)
-		if !again || !timeutil.Sleep(ctx, wait) {
-			first := &b.records[0]
+		if wait, again := l.o.Retry(err, attempt); !again || !timeutil.Sleep(l.failed, wait) {
 			last := &b.records[len(b.records)-1]
-			l.cancel(fmt.Errorf("store %s of %s: %w", first.span(last), l.o.Name, err))
-			return
+			return nil, fmt.Errorf("store %s of %s: %w", b.records[0].span(last), l.o.Name, err)
 		}
 	}
-	stopped := false
-	for _, err := range rejected {
-		if errors.Is(err, ErrPresent) {
-			l.recordPresent(err.Key)
-		} else if l.recordBad(err) {
-			l.cancel(err)
-			stopped = true
+	return nil, l.failed.Err()
+}
+
+// reject handles a record that the Store did not write.
+func (l *load) reject(r *Record, cause error) {
+	if errors.Is(cause, ErrPresent) {
+		l.recordPresent(bytes.Clone(r.Key))
+		return
+	}
+	err := &LineError{File: l.o.Name, Line: r.Line, Offset: r.Offset, Key: bytes.Clone(r.Key), Err: cause}
+	if l.recordBad(err) {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if l.p.stopAt(r.number) {
+			l.rejection = err
 		}
 	}
-	// A batch that stopped the load stays in flight, so that Completed does not advance past it.
-	if !stopped {
-		l.p.finish(b.first)
-	}
-	l.p.Loaded.Add(int64(len(b.records) - len(rejected)))
-	l.p.Bytes.Add(int64(len(b.bytes)))
 }

@@ -3,6 +3,7 @@ package loader
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -10,18 +11,35 @@ import (
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/base/textfile"
 )
 
-// Input is an open source of records.
+// bufferBytes is the size of the buffers through which files are read and written.
+const bufferBytes = 64 << 10
+
+// Input is an open source of records, or of commands if its format is RESP (see Pipe).
 type Input struct {
-	Reader
+	// Reader parses the format. It is nil for RESP.
+	Reader Reader
 	// Format is the format that was specified or detected. It is never Auto.
 	Format Format
+	// Databases holds the databases that the input has referred to so far.
+	Databases map[int]bool
 
 	// Consumed counts the bytes read from the source, before decompression.
 	Consumed atomic.Int64
 
-	decompressor io.Closer // nil if the input is not compressed
+	o            Options
+	lines        lineReader // the decompressed input, as text unless the format is RDB
+	decompressor io.Closer  // nil if the input is not compressed
+
+	key     []byte
+	source  int // database that the previous record named, or -1 if it named none
+	started bool
 }
 
 // Close releases the decompressor, if any. It does not close the source.
@@ -32,43 +50,112 @@ func (in *Input) Close() error {
 	return in.decompressor.Close()
 }
 
-// NewInput returns an Input that reads records from src. Compression is recognized from the first
-// bytes. If o.Format is Auto, the format is detected from the content and the name (see detect).
+// NewInput returns an Input that reads from src. Compression is recognized from the first bytes. If
+// o.Format is Auto, the format is detected from the content and the name (see detect).
 func NewInput(src io.Reader, o Options) (*Input, error) {
-	in := &Input{}
-	plain, err := in.decompress(bufio.NewReaderSize(CountingReader{src, &in.Consumed}, 64<<10))
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", o.Name, err)
-	}
-	if head, _ := plain.Peek(3); bytes.Equal(head, []byte("\xEF\xBB\xBF")) {
-		_, _ = plain.Discard(3) // byte order mark, written by some editors
-	}
-	head, _ := plain.Peek(headBytes)
-	in.Format, err = detect(o, head)
-	if err != nil {
+	o.MaxRecordBytes = cmp.Or(o.MaxRecordBytes, DefaultMaxRecordBytes)
+	in := &Input{o: o, Databases: map[int]bool{}, lines: lineReader{name: o.Name, max: o.MaxRecordBytes}}
+	if err := in.open(src); err != nil {
 		return nil, errors.Join(fmt.Errorf("%s: %w", o.Name, err), in.Close())
 	}
-	in.Reader, err = newReader(plain, in.Format, o)
-	return in, err
+	return in, nil
 }
 
-// newReader returns a Reader that parses the decompressed input in format f.
-func newReader(plain io.Reader, f Format, o Options) (Reader, error) {
-	switch f {
-	case JSONL:
-		return newJSONLReader(plain, o), nil
-	case RDB, Valkey:
-		return &RDBReader{in: plain, requireEOF: true}, nil
-	case Lines:
-		return &plainReader{lines: newLineReader(plain, o.Name, o.MaxRecordBytes), emptyValues: o.EmptyValues}, nil
+func (in *Input) open(src io.Reader) error {
+	plain, err := in.decompress(newBuffer(CountingReader{src, &in.Consumed}))
+	if err != nil {
+		return err
 	}
-	return nil, fmt.Errorf("cannot read the format %q: use jsonl, lines or rdb", f)
+	head, _ := plain.Peek(headBytes) // the next read repeats any error
+	if !isSnapshot(head) && in.o.Format != RDB && in.o.Format != Valkey {
+		// A byte order mark for UTF-16 is not valid UTF-8.
+		in.lines.converted = in.o.Encoding != nil || (len(head) > 0 && head[0] >= 0xFE)
+		plain = newBuffer(in.decode(plain))
+		head, _ = plain.Peek(headBytes)
+	}
+	in.lines.r = plain
+	in.Format, err = detect(in.o, head)
+	if err != nil {
+		return err
+	}
+	switch in.Format {
+	case JSON, JSONL:
+		in.Reader = newJSONReader(plain, in.o)
+	case RDB, Valkey:
+		in.Reader = &RDBReader{in: plain, requireEOF: true}
+	case Lines:
+		in.Reader = &plainReader{lines: &in.lines, emptyValues: in.o.EmptyValues}
+	case CSV, TSV:
+		in.Reader, err = newTableReader(&in.lines, in.Format, in.o)
+	}
+	return err
 }
 
-// decompress wraps r in a decompressor if it starts with the magic number of gzip (1F 8B) or zstd
-// (28 B5 2F FD). Otherwise it returns r.
+// decode returns the text in r. A byte order mark takes precedence over a named encoding.
+func (in *Input) decode(r io.Reader) io.Reader {
+	if in.o.Encoding == nil {
+		return textfile.NewReader(r)
+	}
+	return transform.NewReader(r, unicode.BOMOverride(in.o.Encoding.NewDecoder()))
+}
+
+// CheckText reads a table or a list of keys, and returns an error if it is not valid Unicode text.
+// This lets a caller reject a file before storing any of its records.
+func CheckText(src io.Reader, o Options) error {
+	o.Format = Lines
+	in, err := NewInput(src, o)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	for {
+		_, err := in.lines.next()
+		if errors.Is(err, ErrNotText) {
+			return fmt.Errorf("%s: %w", in.o.Name, err)
+		}
+		if err != nil && !errors.Is(err, ErrTooLong) {
+			return nil // the load reports any other error when it gets there
+		}
+	}
+}
+
+// Read implements Reader. It returns keys in their stored form, which includes the database.
+func (in *Input) Read(r *Record) error {
+	if err := in.Reader.Read(r); err != nil {
+		return err
+	}
+	db := in.o.Database
+	source := -1
+	if r.hasDatabase {
+		db, _ = database.Split(r.Key)
+		source = db
+	} else if db != 0 || !database.Plain(r.Key) {
+		in.key = database.AppendKey(in.key[:0], db, r.Key)
+		r.Key = in.key
+	}
+	if in.o.OnlyDatabase && db != in.o.Database {
+		return &LineError{File: in.o.Name, Line: r.Line, Offset: r.Offset, Key: bytes.Clone(r.Key),
+			Err: fmt.Errorf("the record belongs to database %d, but -n selects %d", db, in.o.Database)}
+	}
+	if in.started && source == in.source {
+		return nil
+	}
+	// In a dump, the records of database 0 are the ones that name no database.
+	if in.started && in.o.Database != 0 {
+		return fmt.Errorf("line %d: only some records name a database, so -n would merge two databases", r.Line)
+	}
+	in.started = true
+	in.source = source
+	in.Databases[db] = true
+	return nil
+}
+
+// decompress wraps r in a decompressor if it starts with a magic number of gzip or zstd. Otherwise
+// it returns r.
 func (in *Input) decompress(r *bufio.Reader) (*bufio.Reader, error) {
 	head, _ := r.Peek(4)
+	// A zstd file may begin with a skippable frame, as the files of pzstd do (RFC 8878, 3.1.2).
+	isSkippable := len(head) == 4 && head[0]&0xF0 == 0x50 && string(head[1:]) == "\x2A\x4D\x18"
 	switch {
 	case bytes.HasPrefix(head, []byte{0x1F, 0x8B}):
 		z, err := gzip.NewReader(r)
@@ -76,16 +163,37 @@ func (in *Input) decompress(r *bufio.Reader) (*bufio.Reader, error) {
 			return nil, err
 		}
 		in.decompressor = z
-		return bufio.NewReaderSize(z, 64<<10), nil
-	case bytes.Equal(head, []byte{0x28, 0xB5, 0x2F, 0xFD}):
+		return newBuffer(z), nil
+	case isSkippable, string(head) == "\x28\xB5\x2F\xFD":
 		z, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(128<<20))
 		if err != nil {
 			return nil, err
 		}
 		in.decompressor = z.IOReadCloser()
-		return bufio.NewReaderSize(z, 64<<10), nil
+		return newBuffer(z), nil
 	}
 	return r, nil
+}
+
+// newBuffer returns a buffered reader of r that repeats r's first error. A plain bufio.Reader reports
+// an error only once, so after a Peek, a truncated file could appear to end normally.
+func newBuffer(r io.Reader) *bufio.Reader {
+	return bufio.NewReaderSize(&stickyReader{r: r}, bufferBytes)
+}
+
+type stickyReader struct {
+	r   io.Reader
+	err error
+}
+
+func (s *stickyReader) Read(p []byte) (n int, err error) {
+	if s.err == nil {
+		n, s.err = s.r.Read(p)
+	}
+	if s.err == io.ErrUnexpectedEOF {
+		s.err = fmt.Errorf("the compressed file is incomplete: %w", s.err)
+	}
+	return n, s.err
 }
 
 // CountingReader is an io.Reader that adds the number of bytes read to Count.

@@ -185,16 +185,21 @@ func consumerIndex(g *rdb.Group, name []byte, seen int64) int {
 	return len(g.Consumers) - 1
 }
 
-// streamID parses an ID such as 1700000000000-0.
-func (k *remoteKey) streamID(v resp.Value) (id rdb.StreamID) {
-	ms, seq, _ := bytes.Cut(v.Bulk, []byte("-"))
-	if k.err == nil {
-		id.Ms, k.err = strconv.ParseUint(string(ms), 10, 64)
-	}
-	if k.err == nil {
-		id.Seq, k.err = strconv.ParseUint(string(seq), 10, 64)
-	}
+// streamID parses the ID in a reply.
+func (k *remoteKey) streamID(v resp.Value) rdb.StreamID {
+	id, err := parseStreamID(v.Bulk)
+	k.err = cmp.Or(k.err, err)
 	return id
+}
+
+// parseStreamID parses an ID such as 1700000000000-0.
+func parseStreamID(text []byte) (id rdb.StreamID, err error) {
+	ms, seq, _ := bytes.Cut(text, []byte("-"))
+	id.Ms, err = strconv.ParseUint(string(ms), 10, 64)
+	if err == nil {
+		id.Seq, err = strconv.ParseUint(string(seq), 10, 64)
+	}
+	return id, err
 }
 
 // nth returns element i of array, or the zero Value if the array is too short.

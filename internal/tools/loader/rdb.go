@@ -51,7 +51,7 @@ func (r *RDBReader) Read(out *Record) (err error) {
 		return fmt.Errorf("at byte %d: key %.64q: %w", f.Offset, f.Key, err)
 	}
 	r.key = database.AppendKey(r.key[:0], f.Database, f.Key)
-	*out = Record{Key: r.key, ExpireAt: f.ExpireAt, Offset: f.Offset}
+	*out = Record{Key: r.key, ExpireAt: f.ExpireAt, Offset: f.Offset, hasDatabase: true}
 	if f.IsString() {
 		out.Value, err = f.Text()
 		return err

@@ -3,8 +3,10 @@ package loader
 import (
 	"errors"
 	"fmt"
-	"path/filepath"
-	"strings"
+
+	"golang.org/x/text/encoding"
+
+	"github.com/prakashpandey/vegadb/client"
 )
 
 // A Record is a key and its value, as read from or written to a file.
@@ -29,8 +31,20 @@ type Record struct {
 	// Offset is the record's byte offset in a binary file.
 	Offset int64
 
-	written bool // an earlier attempt already stored this record
+	hasDatabase bool  // the file names the key's database, and Key is in its stored form
+	number      int64 // how many records precede this one in the input
+	written     bool  // some attempt has stored this record
+	uncertain   bool  // some attempt to store this record had an unknown outcome
 }
+
+// noteOutcome records the result of an attempt to store r.
+func (r *Record) noteOutcome(err error) {
+	r.written = r.written || err == nil
+	r.uncertain = r.uncertain || (err != nil && errors.Is(err, client.ErrUnknownOutcome))
+}
+
+// hasExpired reports whether Load has found that r's expiration time is in the past.
+func (r *Record) hasExpired() bool { return r.TTL < 0 }
 
 // span describes the location of the records from r through last, for use in error messages.
 func (r *Record) span(last *Record) string {
@@ -43,54 +57,10 @@ func (r *Record) span(last *Record) string {
 	return fmt.Sprintf("the keys from byte %d to %d", r.Offset, last.Offset)
 }
 
-// Format is a file format.
-type Format string
-
-// These are the supported formats. Auto is resolved to a concrete format before a file is read.
-const (
-	Auto  Format = "auto"
-	JSONL Format = "jsonl"
-	Lines Format = "lines"
-	RDB   Format = "rdb"
-	// Valkey is the RDB variant for Valkey 9 and later, which cannot load hashes with expiring
-	// fields from Redis's files. The two formats differ only when writing.
-	Valkey Format = "valkey"
-)
-
-// errTable is returned for CSV and TSV files. If they were read as plain lines, each row would
-// become a single key.
-var errTable = errors.New(
-	`CSV and TSV are not supported: use JSONL, with a line such as {"key":"k","value":"v"} for each record`)
-
-// ParseFormat returns the format with the name or extension s.
-func ParseFormat(s string) (Format, error) {
-	switch f := Format(strings.ToLower(s)); f {
-	case Auto, JSONL, Lines, RDB, Valkey:
-		return f, nil
-	case "ndjson", "json":
-		return JSONL, nil
-	case "txt", "plain", "lst", "words":
-		return Lines, nil
-	case "csv", "tsv", "tab":
-		return "", errTable
-	}
-	return "", fmt.Errorf("unknown format %q: use auto, jsonl, lines, rdb or valkey", s)
-}
-
-// DetectFormat returns the format for the extension of name, after removing .gz or .zst. It returns Auto if
-// the extension is unknown.
-func DetectFormat(name string) (Format, error) {
-	base := strings.ToLower(filepath.Base(name))
-	base = strings.TrimSuffix(strings.TrimSuffix(base, ".gz"), ".zst")
-	f, err := ParseFormat(strings.TrimPrefix(filepath.Ext(base), "."))
-	if err != nil && !errors.Is(err, errTable) {
-		return Auto, nil
-	}
-	return f, err
-}
-
 // ErrTooLong is wrapped in the LineError for a line or record that exceeds Options.MaxRecordBytes.
 var ErrTooLong = errors.New("longer than the limit")
+
+func tooLong(limit int) error { return fmt.Errorf("%w of %d bytes", ErrTooLong, limit) }
 
 // A LineError describes a problem with one line or record of the input. The reader can continue
 // with the next record.
@@ -133,9 +103,18 @@ type Writer interface {
 type Options struct {
 	Name   string // identifies the input in error messages
 	Format Format
-	// KeyColumn and ValueColumn select the JSONL fields that hold the key and the value. They
-	// default to "key" and "value". A ValueColumn of "." selects the entire line.
+	// Encoding is the encoding of text without a byte order mark. Nil means UTF-8.
+	Encoding encoding.Encoding
+	// Database receives the records that name no database. If OnlyDatabase is set, a record that
+	// names another database is invalid.
+	Database     int
+	OnlyDatabase bool
+	// KeyColumn and ValueColumn select the JSON fields or table columns that hold the key and the
+	// value. KeyColumn defaults to "key". In JSON, ValueColumn defaults to "value", and "." selects
+	// the entire record. In a table, the entire row is the default.
 	KeyColumn, ValueColumn string
+	// UnescapeFormulas removes the apostrophes with which a dump protects the cells of a table.
+	UnescapeFormulas bool
 	// EmptyValues makes the lines format store empty values instead of line numbers.
 	EmptyValues bool
 	// MaxRecordBytes is the maximum size of a line or record. Zero means DefaultMaxRecordBytes.

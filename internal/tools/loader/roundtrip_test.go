@@ -68,7 +68,7 @@ func TestDump_RoundTripsExactly(t *testing.T) {
 					}
 				}), 0, 20).Draw(t, "records")
 				var file bytes.Buffer
-				out, err := NewOutput(&file, "dump"+extension, f)
+				out, err := NewOutput(&file, "dump"+extension, f, TableOptions{})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -104,7 +104,7 @@ func TestDump_IsRenamedOnlyOnCommit(t *testing.T) {
 	record := Record{Key: []byte("k"), Value: []byte("v")}
 
 	// An aborted dump must leave nothing behind, not even its temporary file.
-	aborted, err := Create(name, JSONL)
+	aborted, err := Create(name, JSONL, TableOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -116,7 +116,7 @@ func TestDump_IsRenamedOnlyOnCommit(t *testing.T) {
 	}
 
 	// A committed dump must appear under its final name only after Commit.
-	committed, err := Create(name, JSONL)
+	committed, err := Create(name, JSONL, TableOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -139,23 +139,23 @@ func TestDump_IsRenamedOnlyOnCommit(t *testing.T) {
 // MaxRecordBytes.
 func FuzzReadersNeverPanicAndKeepTheirBounds(f *testing.F) {
 	for _, seed := range []string{"key,value\r\n\"a\"\"b\",c\n", "a\tb\\x00\n", `{"key":"\ud83d\ude00","value":1}`, "\xEF\xBB\xBFword\n", "\"open\n1,2\n"} {
-		// kind is an index into formats, so each seed is read both as JSONL and as lines.
-		for kind := range 2 {
+		// kind is an index into formats, so each seed is read in every format.
+		for kind := range 3 {
 			f.Add([]byte(seed), uint8(kind))
 		}
 	}
-	formats := []Format{JSONL, Lines}
+	formats := []Format{JSONL, Lines, CSV}
 	f.Fuzz(func(t *testing.T, text []byte, kind uint8) {
 		const limit = 64
-		in, err := NewInput(bytes.NewReader(text), Options{Name: "f", Format: formats[int(kind)%len(formats)], MaxRecordBytes: limit})
+		in, err := NewInput(bytes.NewReader(text), Options{Name: "f", Format: formats[int(kind)%len(formats)], ValueColumn: "value", MaxRecordBytes: limit})
 		if err != nil {
-			return // looks compressed but is not
+			return // looks compressed but is not, or has no header
 		}
 		for range len(text) + 1<<16 { // compressed input may hold more records than bytes
 			var r Record
 			err := in.Read(&r)
 			var bad *LineError
-			if err != nil && !errors.As(err, &bad) {
+			if err != nil && !errors.As(err, &bad) && err != errEmptyRecord {
 				return
 			}
 			if len(r.Key) > limit+2 || len(r.Value) > limit+2 || r.Line < 0 {

@@ -147,7 +147,7 @@ func storeStaged(ctx context.Context, db *client.Client, r *Record, ifAbsent boo
 	if installed := k.do(false, InstallCommand(r.Key, sum, expireAt, ifAbsent)); k.err == nil && installed.N == 0 {
 		return ErrPresent
 	}
-	r.written = r.written || k.err == nil
+	r.noteOutcome(k.err)
 	return k.err
 }
 

@@ -3,7 +3,6 @@ package loader
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -12,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 )
 
-// This file converts non-string values to and from JSONL, where they look like this:
+// This file converts non-string values to JSON, and typed_parse.go converts them back:
 //
 //	{"key":"h","value_type":"hash","value":{"name":"Ada"}}
 //	{"key":"l","value_type":"list","value":["a","b"]}
@@ -118,63 +117,4 @@ func (w *orderedJSON) streamEntry(e *rdb.StreamEntry) {
 	w.text([]byte(e.ID.String()))
 	w.WriteByte(':')
 	w.join("{}", len(e.Fields)/2, func(i int) { w.pair(e.Fields[2*i], e.Fields[2*i+1]) })
-}
-
-// typedPayload is the inverse of typedJSON. It converts the readable form of a value of the named
-// type to a DUMP payload.
-func typedPayload(name string, readable json.RawMessage) ([]byte, error) {
-	v := rdb.Value{}
-	switch name {
-	case "hash":
-		v.Type = rdb.Hash
-		fields := json.NewDecoder(bytes.NewReader(readable)) // a map would lose the order
-		if t, err := fields.Token(); err != nil || t != json.Delim('{') {
-			return nil, errors.New("the value of a hash is not an object")
-		}
-		for fields.More() {
-			field, _ := fields.Token()
-			var value string
-			if err := fields.Decode(&value); err != nil {
-				return nil, fmt.Errorf("field %v: %w", field, err)
-			}
-			v.Elements = append(v.Elements, rdb.Element{Key: []byte(field.(string)), Value: []byte(value)})
-		}
-	case "list", "set":
-		var values []string
-		if err := json.Unmarshal(readable, &values); err != nil {
-			return nil, fmt.Errorf("value: %w", err)
-		}
-		v.Type = rdb.List
-		for _, s := range values {
-			e := rdb.Element{Value: []byte(s)}
-			if name == "set" {
-				v.Type = rdb.Set
-				e = rdb.Element{Key: e.Value}
-			}
-			v.Elements = append(v.Elements, e)
-		}
-	case "zset":
-		var members [][2]string
-		if err := json.Unmarshal(readable, &members); err != nil {
-			return nil, fmt.Errorf("value: %w", err)
-		}
-		v.Type = rdb.Sorted
-		for _, m := range members {
-			score, err := strconv.ParseFloat(m[1], 64)
-			// The comparison score != score rejects NaN.
-			if err != nil || score != score {
-				return nil, fmt.Errorf("%q is not a score", m[1])
-			}
-			v.Elements = append(v.Elements, rdb.Element{Key: []byte(m[0]), Score: score})
-		}
-	case rdb.JSONType:
-		v = rdb.JSON(readable)
-		return rdb.Dump(&v), nil
-	default:
-		return nil, fmt.Errorf("a value of type %.32q must be in value_base64", name)
-	}
-	if len(v.Elements) == 0 {
-		return nil, errors.New("the value has no elements")
-	}
-	return rdb.Dump(&v), nil
 }

@@ -72,7 +72,7 @@ func copyAll(t *testing.T, in Reader, out io.Writer, f Format) {
 func TestTypedValues_FallBackToDumpPayload(t *testing.T) {
 	payload := rdb.Dump(&rdb.Value{Type: rdb.Set, Elements: []rdb.Element{{Key: []byte{0xff}}}})
 	var file bytes.Buffer
-	w := newJSONLWriter(&file)
+	w := newJSONWriter(&file, false)
 	if err := w.Write(&Record{Key: []byte("s"), Value: payload, Typed: true}); err != nil {
 		t.Fatal(err)
 	}
@@ -86,12 +86,37 @@ func TestTypedValues_FallBackToDumpPayload(t *testing.T) {
 		`{"key":"k","value_type":"hash","value":["a"]}`:       "not an object",
 		`{"key":"k","value_type":"list","value":[]}`:          "no elements",
 		`{"key":"k","value_type":"zset","value":[["a","x"]]}`: "not a score",
-		`{"key":"k","value_type":"stream","value":[]}`:        "value_base64",
+		`{"key":"k","value_type":"MBbloom--","value":[]}`:     "value_base64",
 	} {
 		in, _ := NewInput(strings.NewReader(line), Options{Format: JSONL})
 		if err := in.Read(&r); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("Read() of %s = %v, want an error with %q", line, err, want)
 		}
+	}
+}
+
+// The records have the forms of redis-dump and RIOT, and must equal the records of typedLines.
+func TestTypedValues_AreReadFromOtherExports(t *testing.T) {
+	const exports = `[{"key":"l","type":"LIST","value":["a","","b"],"ttl":4000000000000},
+{"db":0,"key":"s","ttl":-1,"type":"set","value":["m\n","m\n"]},
+{"key":"z","type":"zset","value":[{"value":"a","score":"-Infinity"},{"value":"b","score":1.5}]},
+{"key":"h","type":"hash","value":{"b":1,"a":2,"c":null}},
+{"key":"text","type":"string","ttl":0,"value":"v"},
+{"key":"j","type":"json","value":"{\"n\": 1.0}"},
+{"key":"x","type":"stream","value":[{"id":"1-1","body":{"f":"v"}}]}]`
+	records, bad := readAll(t, []byte(exports), Options{})
+	want, _ := readAll(t, []byte(typedLines), Options{})
+	if len(bad) > 0 || len(records) != len(want)+2 {
+		t.Fatalf("read %d records and the errors %v, want 7 records", len(records), bad)
+	}
+	for i, w := range want {
+		if r := records[i]; !bytes.Equal(r.Value, w.Value) || r.ExpireAt != w.ExpireAt {
+			t.Errorf("record %d = %+v, want %+v", i, r, w)
+		}
+	}
+	got := Describe(records[5].Value) + " " + Describe(records[6].Value)
+	if want := `ReJSON-RL {"n":1.0} stream {"1-1":{"f":"v"}}`; got != want {
+		t.Errorf("the last records are %s, want %s", got, want)
 	}
 }
 

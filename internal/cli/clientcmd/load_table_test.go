@@ -1,0 +1,50 @@
+//go:build integration || long
+
+package clientcmd
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestTables_MoveACatalogInAndOut(t *testing.T) {
+	w := serve(t)
+	w.flags = []string{"-n", "2"}
+	w.run(t, strings.Fields("ft.create shop prefix 1 p: schema price numeric")...).want(t, exitOK, "OK\n", "")
+	columns := []string{"-", "--format", "csv", "--key-column", "sku", "--prefix", "p:"}
+	run := func(command string, args ...string) result {
+		return w.run(t, append(append([]string{command}, columns...), args...)...)
+	}
+	w.stdin = "sku;name;price\n007;=Mug;n/a\n"
+	run("load", "--dry-run").want(t, exitOK, `"p:007"  hash {"sku":"007","name":"=Mug","price":"n/a"}; database 2`+"\n", "~stored nothing")
+	w.run(t, "dbsize").want(t, exitOK, "0\n", "")
+	run("load").want(t, exitOK, "", `~the search index shop leaves out 1 document, such as "p:007"`)
+	w.stdin = "sku,price\n007,-1.50\n"
+	run("load", "--merge").want(t, exitOK, "", "~loaded 1 record")
+	const table = "sku,name,price\n007,'=Mug,-1.50\n"
+	run("dump").want(t, exitOK, table, "~escaped 1 cell")
+
+	for command, loss := range map[string]string{
+		"expire p:007 100": "its TTL", "set p:007s x": "its type", "hset p:007 f \xff": "the binary data",
+		"hexpire p:007 100 fields 1 name": "the TTL of the field", "-n 3 hset p:007 f v": "",
+	} {
+		w.run(t, strings.Fields(command)...)
+		if loss != "" {
+			run("dump").want(t, exitError, "", "~a table cannot carry "+loss)
+		}
+		run("dump", "--allow-loss").want(t, exitOK, table, "~dumped 1 entry")
+		w.run(t, "del", "p:007s")
+		w.stdin = table
+		run("load", "--unescape-formulas").want(t, exitOK, "", "~loaded 1 record")
+	}
+}
+
+func TestLoad_KeepsRecordsInTheirDatabase(t *testing.T) {
+	w := serve(t)
+	w.stdin = `{"db":1,"key":"k","value":"v"}`
+	w.run(t, "-n", "2", "load", "-").want(t, exitError, "", "~belongs to database 1")
+	w.stdin = jsonLine("plain", "v") + `{"db":2,"key":"k","value":"v"}`
+	w.run(t, "-n", "2", "load", "-").want(t, exitError, "", "~would merge two databases")
+	w.run(t, "-n", "2", "dump", "-").want(t, exitOK, `~plain"`, "~dumped 1 entry")
+	w.run(t, "-n", "0", "dump", "-").want(t, exitOK, "", "~dumped 0 entries")
+}
