@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -187,6 +188,13 @@ func (a *app) verifyArchive(ctx context.Context, r *archive.Reader, location str
 	if err != nil {
 		return err
 	}
+	// An object in cold storage looks like a gap, but is no evidence that anything is lost.
+	find := func(target error) int {
+		return slices.IndexFunc(problems, func(err error) bool { return errors.Is(err, target) })
+	}
+	if cold := find(backup.ErrCold); cold >= 0 && find(backup.ErrCorrupt) < 0 {
+		return fmt.Errorf("%s could not be verified: %w", location, problems[cold])
+	}
 	if len(problems) > 0 {
 		return a.reportProblems(problems, location+": "+countOf(len(problems), "problem"),
 			"points in time that depend on these objects cannot be restored; all others are unaffected")
@@ -200,9 +208,14 @@ func (a *app) verifyArchive(ctx context.Context, r *archive.Reader, location str
 	message := fmt.Sprintf("%s of cluster %s has no gaps and no corruption: %s, %s, %s; it ends with %s",
 		location, r.ClusterID[:status.ShortID], countOf(len(r.Ends), "partition"), countOf(objects, "object"),
 		byteSize(bytes), plan.Describe())
+	if r.Cold > 0 {
+		message += fmt.Sprintf("\nnot checked: %s in cold storage, which only earlier points in time need",
+			countOf(r.Cold, "object"))
+	}
 	moment, _ := plan.Complete()
 	return a.printResult(message, map[string]any{
 		"dir": location, "cluster_id": r.ClusterID, "partitions": len(r.Ends), "objects": objects, "bytes": bytes,
-		"history": restorableRange(past), "moment": moment, "last_write": plan.Time.UTC(), "whole": true,
+		"history": restorableRange(past), "moment": moment, "last_write": plan.Time.UTC(),
+		"whole": r.Cold == 0, "cold_objects": r.Cold,
 	})
 }

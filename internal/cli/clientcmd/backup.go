@@ -129,6 +129,10 @@ func (a *app) backup(ctx context.Context, job backupJob) error {
 	job.options.Now = a.Now
 	show, stop := a.backupProgress("backed up")
 	job.options.Progress = show
+	var skipped []string // reported once the progress line is gone
+	job.options.Skipped = func(old backup.Folder, cause error) {
+		skipped = append(skipped, fmt.Sprintf("%s cannot be read, so --keep neither counts nor removes it: %v", old, cause))
+	}
 	begin := a.Now()
 	var m *backup.Manifest
 	if job.keep > 0 {
@@ -137,6 +141,9 @@ func (a *app) backup(ctx context.Context, job backupJob) error {
 		m, err = backup.Take(ctx, db, dir, job.options)
 	}
 	stop()
+	for _, warning := range skipped {
+		a.warnf("%s", warning)
+	}
 	if m != nil && job.metrics != "" {
 		err = errors.Join(err, writeMetrics(job.metrics, m))
 	}
@@ -202,7 +209,8 @@ func (a *app) backupVerifyCommand() *cobra.Command {
 		Use:   "verify DIR",
 		Short: "Check the integrity of a backup or an archive",
 		Long: `Read every file of a backup and verify its checksum. No server is needed. If any files are
-corrupt or missing, they are listed and the exit code is 9.
+corrupt or missing, they are listed and the exit code is 9. If the storage cannot be read, the
+exit code is 1, which says nothing about the backup.
 
 DIR can also be an archive (see cluster settings archive). In that case, gaps are listed as
 well, and the check fails if the archive has forked. The output shows the latest point in
@@ -264,8 +272,14 @@ func (a *app) verifyBackup(ctx context.Context, b *backup.Backup, dir string) er
 	show, stop := a.backupProgress("verified")
 	problems, err := b.Verify(ctx, show)
 	stop()
-	if err != nil || len(problems) == 0 {
+	if err != nil {
+		err = fmt.Errorf("%s could not be verified: %w", dir, err)
+	}
+	if len(problems) == 0 {
 		return err
+	}
+	if err != nil {
+		a.informf("%v", err)
 	}
 	text := fmt.Sprintf("%s: found problems in %s of %s",
 		dir, status.Thousands(len(problems)), countOf(len(b.Files), "file"))

@@ -5,6 +5,7 @@ package clientcmd
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -13,7 +14,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb"
-
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/nodeclient"
@@ -291,4 +291,27 @@ func TestRestore_ReportsEvictedEntries(t *testing.T) {
 		from.run(t, "dump", file)
 		cache.run(t, "load", file, "--concurrency", "1").want(t, exitOK, "", "~evicted at the memory limit")
 	})
+}
+
+func TestBackup_ReportsWhatItCannotReadWithoutCondemningIt(t *testing.T) {
+	from := serve(t, withPartitions(2))
+	series := t.TempDir()
+	dir := filepath.Join(series, "2001-01-01T000000Z")
+	from.run(t, "backup", dir).want(t, exitOK, "~", "")
+	// A directory can be opened in place of a file, but every read fails.
+	makeUnreadable := func(name string) {
+		path := filepath.Join(dir, name)
+		if err := errors.Join(os.Remove(path), os.Mkdir(path, 0o700)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	makeUnreadable("partition-00001.snap")
+	from.run(t, "backup", "verify", dir).want(t, exitError, "", "~could not be verified")
+	from.run(t, "restore", dir).want(t, exitError, "", "~could not be verified")
+	if err := os.Truncate(filepath.Join(dir, "partition-00000.snap"), 10); err != nil {
+		t.Fatal(err)
+	}
+	from.run(t, "backup", "verify", dir).want(t, exitCheck, "", "~do not restore")
+	makeUnreadable("BACKUP.json")
+	from.run(t, "backup", series, "--keep", "1").want(t, exitOK, "~", "~"+dir+" cannot be read")
 }

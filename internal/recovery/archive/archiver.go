@@ -157,7 +157,7 @@ func (a *Archiver) Claim(ctx context.Context, location string) error {
 	result := make(chan error, 1)
 	// The goroutine may outlive a timeout, but exits soon after ctx is canceled.
 	go func() {
-		dir, err := a.o.Open(ctx, location)
+		dir, err := a.openFolder(ctx, location)
 		if err == nil {
 			err = claim(dir, m)
 		}
@@ -212,6 +212,16 @@ func (a *Archiver) Stop() {
 	a.running.Wait()
 	timer.Stop()
 	a.cancel()
+}
+
+// openFolder opens an archive's location. The jobs retry by themselves, and the status must show why
+// they fail, so the folder must not hold back a temporary error.
+func (a *Archiver) openFolder(ctx context.Context, location string) (backup.Folder, error) {
+	dir, err := a.o.Open(ctx, location)
+	if objects, ok := dir.(backup.ObjectFolder); ok {
+		dir = objects.FailingFast()
+	}
+	return dir, err
 }
 
 // resetJobs discards the job state of the previous session. If the location is unchanged, the

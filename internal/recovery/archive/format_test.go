@@ -89,7 +89,7 @@ func TestClaim_ConcurrentClaimsLeaveOneOwner(t *testing.T) {
 // Old and new leaders may upload overlapping ranges of records. Each pair below is the range
 // (after, last] of one object, and the reader must return every record exactly once.
 func TestReader_DeduplicatesOverlappingUploads(t *testing.T) {
-	s := store{backup.Local(vfs.NewMem(), "/archive")}
+	s := store{root: backup.Local(vfs.NewMem(), "/archive")}
 	err := claim(s.root, marker{Format: formatName, Version: 1, ClusterID: strings.Repeat("a", 32), Partitions: 1})
 	for i, ends := range [][2]uint64{{0, 4}, {2, 3}, {2, 7}, {4, 6}, {6, 9}, {0, 2}} {
 		page := changelog.Page{After: ends[0], Last: ends[1]}

@@ -93,7 +93,7 @@ func (s store) readReports(ctx context.Context) (reports []*report, corrupt []er
 		for range reportAttempts {
 			errs[i] = s.getJSON(progressDir+"/"+names[i], &all[i])
 			// Retry only storage errors. A corrupt or missing report is handled below.
-			if ignoreCorrupt(errs[i]) == nil {
+			if ignoreLost(errs[i]) == nil {
 				return nil
 			}
 		}

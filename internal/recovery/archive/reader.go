@@ -34,6 +34,8 @@ type Reader struct {
 	// MissingReports is set if some partition does not appear in any report. Its timeline is then
 	// unknown, so all of its objects are used.
 	MissingReports bool
+	// Cold counts the old objects that were skipped because they are in cold storage (see Verify).
+	Cold int
 
 	store
 	timeline *timeline
@@ -66,7 +68,7 @@ func Open(ctx context.Context, dir backup.Folder, timeline string) (*Reader, err
 	if err != nil {
 		return nil, err
 	}
-	r := &Reader{Inventory: changelog.Inventory{ClusterID: m.ClusterID, Roots: m.Partitions}, store: store{dir}}
+	r := &Reader{Inventory: changelog.Inventory{ClusterID: m.ClusterID, Roots: m.Partitions}, store: store{root: dir}}
 	// Read the reports first, so that the listings below include every object that they cover.
 	reports, corrupt, err := r.readReports(ctx)
 	if err != nil {
@@ -143,12 +145,14 @@ func (r *Reader) readTrack(ctx context.Context, partition int) (*track, error) {
 			problems[i] = fmt.Errorf("%s is missing, so the archive is %w",
 				r.url(basePath(partition, name.file)), backup.ErrCorrupt)
 		}
-		return ignoreCorrupt(problems[i])
+		return ignoreLost(problems[i])
 	})
 	// An unusable base snapshot is skipped, so that a restore falls back to an older one.
 	for i := range bases {
 		t.end = max(t.end, stored.bases[i].file.index)
 		switch {
+		case errors.Is(problems[i], backup.ErrCold) && problems[len(problems)-1] == nil:
+			r.Cold++
 		case problems[i] != nil:
 			r.problems = append(r.problems, problems[i])
 		case bases[i].Raft && !h.Single && r.timeline.endsOnSingleNode():
@@ -186,8 +190,14 @@ func (r *Reader) Complete(partition int) int64 {
 	return r.tracks[partition].complete
 }
 
-func ignoreCorrupt(err error) error {
-	if errors.Is(err, backup.ErrCorrupt) {
+// isLost reports whether err is about an object that a restore has to do without, because it is
+// missing, corrupt or in cold storage.
+func isLost(err error) bool {
+	return errors.Is(err, backup.ErrCorrupt) || errors.Is(err, backup.ErrCold)
+}
+
+func ignoreLost(err error) error {
+	if isLost(err) {
 		return nil
 	}
 	return err
@@ -250,7 +260,7 @@ func (r *Reader) readRequests() error {
 			continue
 		}
 		var requests []changelog.Request
-		if err := r.getJSON(requestsDir+"/"+name, &requests); ignoreCorrupt(err) != nil {
+		if err := r.getJSON(requestsDir+"/"+name, &requests); ignoreLost(err) != nil {
 			return err
 		} else if err != nil {
 			r.problems = append(r.problems, err)

@@ -130,7 +130,7 @@ func TestCheck_NeedsFewRequestsInAnOldArchive(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			node := &idleNode{end: chapters}
 			requests := new(atomic.Int64)
-			s := store{backup.Local(vfs.NewMem(), "/archive")}
+			s := store{root: backup.Local(vfs.NewMem(), "/archive")}
 			a := New(Options{Node: node, Logger: slog.New(slog.DiscardHandler),
 				Open: func(context.Context, string) (backup.Folder, error) {
 					return countingFolder{s.root, requests}, nil

@@ -38,7 +38,7 @@ func TestRetention_IgnoresWallClockJumps(t *testing.T) {
 			Wall:    func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) },
 			Elapsed: func() time.Duration { return time.Since(start) },
 		}}
-		s := store{backup.Local(vfs.NewMem(), "/archive")}
+		s := store{root: backup.Local(vfs.NewMem(), "/archive")}
 		a := New(Options{Node: node, Logger: slog.New(slog.DiscardHandler),
 			Open: func(context.Context, string) (backup.Folder, error) { return s.root, nil }})
 		if err := a.Claim(t.Context(), "/archive"); err != nil {

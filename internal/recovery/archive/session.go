@@ -15,7 +15,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/syncmap"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/changelog"
-	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 )
 
 // This file schedules the background work that copies a node's change logs to the archive. Besides
@@ -110,7 +109,7 @@ func (a *Archiver) serve(location string) {
 // open opens the location and verifies that its marker, the object that names the owning cluster,
 // belongs to this cluster.
 func (s *session) open(location string) (err error) {
-	s.root, err = s.o.Open(s.ctx, location)
+	s.root, err = s.openFolder(s.ctx, location)
 	if err != nil {
 		return err
 	}
@@ -119,12 +118,12 @@ func (s *session) open(location string) (err error) {
 		return err
 	}
 	s.marker, err = readMarker(s.root)
-	lost := errors.Is(err, ErrNoArchive) || errors.Is(err, backup.ErrCorrupt)
+	lost := errors.Is(err, ErrNoArchive) || isLost(err)
 	switch {
 	case lost && slices.Contains(s.node.Led(), 0):
 		// Only the leader of partition 0 recreates the marker. If every node did, nodes that see
 		// different directories under the same path would never notice.
-		s.o.Logger.Warn("the archive's marker is missing or corrupt, and all objects may be lost; "+
+		s.o.Logger.Warn("the archive's marker is missing or unreadable, and all objects may be lost; "+
 			"restarting the archive", "place", location)
 		s.gaps.Add(1)
 		if err := putMarker(s.root, own); err != nil {

@@ -36,7 +36,11 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // relative to root. Except for snapshots and the marker, each object is stored in sealed form: its
 // S2-compressed content followed by a checksum. The checksum also covers the path, which detects an
 // object that was stored under the wrong name.
-type store struct{ root backup.Folder }
+type store struct {
+	root backup.Folder
+	// readableOnly omits record objects in cold storage from the listings of chapters.
+	readableOnly bool
+}
 
 func (s store) folder(path string) backup.Folder {
 	dir := s.root
@@ -86,16 +90,20 @@ func (s store) open(path string) (snapshot.File, error) {
 	return f, err
 }
 
-// has reports whether an object exists and is at least the given size. It makes a single request
-// and does not download the content.
+// has reports whether an object can be read and is at least the given size. It does not download
+// the content.
 func (s store) has(path string, bytes int64) (bool, error) {
+	size, err := s.size(path)
+	return err == nil && size >= bytes, ignoreLost(err)
+}
+
+func (s store) size(path string) (int64, error) {
 	f, err := s.open(path)
 	if err != nil {
-		// open reports a missing object as ErrCorrupt, which here simply means false.
-		return false, ignoreCorrupt(err)
+		return 0, err
 	}
 	size, err := f.Size()
-	return size >= bytes, errors.Join(err, f.Close())
+	return size, errors.Join(err, f.Close())
 }
 
 func (s store) remove(path string) error {
@@ -242,7 +250,12 @@ func (s store) listChapters(ctx context.Context, partition int, h head, chapters
 }
 
 func (s store) listChapter(partition int, h head, c chapter) (objects []object, err error) {
-	names, err := s.chapter(partition, c).List()
+	dir := s.chapter(partition, c)
+	list := dir.List
+	if tiered, ok := dir.(backup.ObjectFolder); ok && s.readableOnly {
+		list = tiered.ListReadable
+	}
+	names, err := list()
 	for _, name := range names {
 		// Skip objects that were uploaded on another timeline.
 		if o, ok := parseObject(c, name); ok && h.has(o.last, o.timeline) {

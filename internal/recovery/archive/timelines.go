@@ -230,7 +230,7 @@ func Choose(ctx context.Context, dir backup.Folder, name string) error {
 	if _, err := readMarker(dir); err != nil {
 		return err
 	}
-	s := store{dir}
+	s := store{root: dir}
 	reports, _, err := s.readReports(ctx)
 	if err != nil {
 		return err

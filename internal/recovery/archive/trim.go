@@ -2,11 +2,9 @@ package archive
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/changelog"
-	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 )
 
 // This file implements retention. The horizon is the oldest time that must remain restorable. A
@@ -82,7 +80,7 @@ func (s store) loadTrimState(partition int, own head, horizon int64, a *trimStat
 			continue
 		}
 		base, err := s.getBase(partition, name)
-		if errors.Is(err, backup.ErrCorrupt) {
+		if isLost(err) {
 			continue
 		}
 		if err != nil {

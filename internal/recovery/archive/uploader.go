@@ -11,6 +11,7 @@ import (
 	"github.com/klauspost/compress/s2"
 
 	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 )
 
 const (
@@ -197,8 +198,9 @@ func contiguousFrom(objects []object, last uint64) (from uint64, startsAtBeginni
 	return from, startsAtBeginning
 }
 
-// check verifies that every object of the newest restore point still exists. If one is missing,
-// check returns an error and resets the uploader so that the next pass starts a new base snapshot.
+// check verifies that every object of the newest restore point can still be read. If one is missing
+// or in cold storage, check returns an error and resets the uploader so that the next pass starts a
+// new base snapshot.
 func (u *uploader) check() error {
 	if err := u.acquire(u.recordSemaphore); err != nil {
 		return err
@@ -206,7 +208,8 @@ func (u *uploader) check() error {
 	defer func() { <-u.recordSemaphore }()
 	began := time.Now()
 	base := u.bases.newest
-	objects, err := u.listChapters(u.ctx, u.partition, u.end, u.chapters)
+	readable := store{root: u.root, readableOnly: true}
+	objects, err := readable.listChapters(u.ctx, u.partition, u.end, u.chapters)
 	if err != nil {
 		return err
 	}
@@ -231,18 +234,23 @@ func (u *uploader) check() error {
 	u.gaps.Add(1)
 	u.bases.newest = baseName{}
 	u.restart(chapter{start: u.cursor})
-	return fmt.Errorf("partition %d has lost an object, so a new base snapshot will be uploaded", u.partition)
+	return fmt.Errorf("partition %d has lost an object, or a lifecycle rule has moved one to cold storage, "+
+		"so a new base snapshot will be uploaded", u.partition)
 }
 
-// checkBase reports whether both the data file and the descriptor of a base snapshot exist. If the
-// data file is missing or truncated, it deletes the descriptor.
+// checkBase reports whether both the data file and the descriptor of a base snapshot can be read.
+// If the data file is missing or truncated, it deletes the descriptor. If the file is in cold
+// storage, the descriptor stays, because the operator can bring the file back.
 func (u *uploader) checkBase(base baseName) (bool, error) {
 	descriptor := basePath(u.partition, base)
-	stored, err := u.has(basePath(u.partition, base.file), base.bytes)
-	if err != nil {
+	size, err := u.size(basePath(u.partition, base.file))
+	if errors.Is(err, backup.ErrCold) {
+		return false, nil
+	}
+	if ignoreLost(err) != nil {
 		return false, err
 	}
-	if !stored {
+	if size < base.bytes {
 		return false, u.remove(descriptor)
 	}
 	return u.has(descriptor, checksumBytes)

@@ -110,31 +110,37 @@ func (r *Reader) Size() (objects int, bytes int64) {
 }
 
 // Verify reads every object in the timeline. It returns one problem for each gap and for each
-// corrupt or missing object. Any other failure aborts the verification and is returned as err. The
-// progress callback may be nil.
+// object that is corrupt, missing or in cold storage. Any other failure aborts the verification and
+// is returned as err. The progress callback may be nil.
+//
+// An object in cold storage that precedes its partition's newest base snapshot is no problem, because
+// the latest state does not depend on it. It is counted in r.Cold.
 func (r *Reader) Verify(ctx context.Context, progress func(backup.Progress)) (problems []error, err error) {
 	problems = slices.Concat(r.problems, r.Gaps())
 	done := backup.Progress{Of: len(r.tracks)}
-	var mu sync.Mutex // guards problems and done
-	account := func(bytes int64, err error) error {
+	var mu sync.Mutex // guards problems, done and r.Cold
+	account := func(bytes int64, superseded bool, err error) error {
 		mu.Lock()
 		defer mu.Unlock()
 		done.Bytes += bytes
 		if progress != nil {
 			progress(done)
 		}
-		if errors.Is(err, backup.ErrCorrupt) {
+		if superseded && errors.Is(err, backup.ErrCold) {
+			r.Cold++
+		} else if isLost(err) {
 			problems = append(problems, err)
 		}
-		return ignoreCorrupt(err)
+		return ignoreLost(err)
 	}
 	for partition, t := range r.tracks {
 		err := forEach(ctx, len(t.objects), func(i int) error {
 			page, err := r.getPage(partition, t.objects[i])
-			return account(t.objects[i].bytes, cmp.Or(err, r.checkChildren(&page, t.complete)))
+			superseded := len(t.bases) > 0 && t.objects[i].last <= t.bases[len(t.bases)-1].Index
+			return account(t.objects[i].bytes, superseded, cmp.Or(err, r.checkChildren(&page, t.complete)))
 		})
 		for i := 0; i < len(t.bases) && err == nil; i++ {
-			err = cmp.Or(account(t.bases[i].Bytes, r.verifyBase(ctx, &t.bases[i])), ctx.Err())
+			err = cmp.Or(account(t.bases[i].Bytes, i < len(t.bases)-1, r.verifyBase(ctx, &t.bases[i])), ctx.Err())
 		}
 		if err != nil {
 			return nil, err
@@ -142,7 +148,7 @@ func (r *Reader) Verify(ctx context.Context, progress func(backup.Progress)) (pr
 		done.Partitions++
 	}
 	_, err = r.Functions(ctx)
-	err = account(0, err)
+	err = account(0, false, err)
 	return problems, err
 }
 

@@ -48,6 +48,21 @@ type Folder interface {
 	Lock() (io.Closer, error)
 }
 
+// An ObjectFolder is a Folder in object storage, as are its subfolders.
+type ObjectFolder interface {
+	Folder
+	// ListReadable is like List, but omits the files in an archival storage class.
+	ListReadable() ([]string, error)
+	// FailingFast returns the same folder for a caller that has its own retries. Its methods report a
+	// temporary error after a few seconds instead of a minute.
+	FailingFast() Folder
+}
+
+// ErrCold is returned for a file that a lifecycle rule has moved to cold storage. Its bytes are
+// presumably intact.
+var ErrCold = errors.New("the object is in an archival storage class, such as Glacier, and must be " +
+	"restored in the object store before it can be read")
+
 // ErrUploadLost is returned if the object store has discarded a multipart upload or corrupted one
 // of its parts.
 var ErrUploadLost = errors.New("the object store lost part of the upload")

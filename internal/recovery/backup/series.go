@@ -65,7 +65,7 @@ func TakeNext(ctx context.Context, db Cluster, dir Folder, keep int, o Options) 
 	if m, err = Take(ctx, db, next, o); err != nil {
 		return next, nil, err
 	}
-	if err := removeOld(dir, m.ClusterID, max(keep, 1)); err != nil {
+	if err := removeOld(dir, m.ClusterID, max(keep, 1), o.Skipped); err != nil {
 		return next, m, fmt.Errorf("the new backup is complete, but an old one could not be removed: %w", err)
 	}
 	return next, m, nil
@@ -113,14 +113,19 @@ func removeIncomplete(dir Folder, mayBeRunning func(begun time.Time) bool) error
 }
 
 // removeOld removes all but the newest keep complete backups of the cluster. It leaves unreadable
-// backups for a person to deal with, since they may be corrupt or written by a newer version.
-func removeOld(dir Folder, clusterID string, keep int) error {
+// backups for a person to deal with, since they may be corrupt, in cold storage or written by a
+// newer version, and reports them to skipped, which may be nil.
+func removeOld(dir Folder, clusterID string, keep int, skipped func(Folder, error)) error {
 	members, err := series(dir)
 	if err != nil {
 		return err
 	}
 	for _, member := range slices.Backward(members) {
 		b, err := Open(member.dir)
+		unreadable := err != nil && !errors.Is(err, ErrIncomplete) && !errors.Is(err, ErrNoBackup)
+		if unreadable && skipped != nil {
+			skipped(member.dir, err)
+		}
 		if err != nil || b.ClusterID != clusterID {
 			continue
 		}

@@ -46,7 +46,9 @@ type Options struct {
 	Program string
 	// Progress is called after each downloaded piece. Calls are never concurrent.
 	Progress func(Progress)
-	Now      func() time.Time // defaults to time.Now
+	// Skipped is called for each backup that TakeNext keeps because it cannot read the manifest.
+	Skipped func(dir Folder, cause error)
+	Now     func() time.Time // defaults to time.Now
 }
 
 // Take writes a backup of the cluster to dir, and returns its manifest once everything is durable.

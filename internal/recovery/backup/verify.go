@@ -15,9 +15,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// Verify reads every file in full, and returns one problem for each file that is corrupt, missing
-// or unreadable. The problems for corrupt and missing files match ErrCorrupt. The progress callback
-// may be nil.
+// Verify reads every file in full, and returns one problem, which matches ErrCorrupt, for each file
+// that is corrupt or missing. Any other failure says nothing about the backup. It aborts the
+// verification, and is returned as err along with the problems so far. The progress callback may be
+// nil.
 func (b *Backup) Verify(ctx context.Context, progress func(Progress)) (problems []error, err error) {
 	done := Progress{Of: b.Partitions}
 	report := func(n int64) {
@@ -32,8 +33,10 @@ func (b *Backup) Verify(ctx context.Context, progress func(Progress)) (problems 
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
-		if err != nil {
+		if errors.Is(err, ErrCorrupt) {
 			problems = append(problems, err)
+		} else if err != nil {
+			return problems, err
 		}
 		done.Partitions++
 		report(0)

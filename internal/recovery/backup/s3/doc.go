@@ -18,6 +18,8 @@
 //   - The profile named by AWS_PROFILE in ~/.aws/credentials.
 //   - The IAM role of the pod, task or machine.
 //
+// If that source cannot renew its keys, they stay in use until they expire.
+//
 // # Requirements
 //
 // Reads and listings must reflect every completed write, and a multipart upload must not become
@@ -27,5 +29,6 @@
 // # Limits
 //
 // An upload uses up to 24 MiB of memory, and a download up to 8 MiB. The maximum file size is 156
-// GiB. A request times out after one minute without progress, and is attempted at most ten times.
+// GiB. A request times out after one minute without progress, and temporary errors are retried for
+// one minute. An endpoint that has never replied is given up after a few seconds.
 package s3

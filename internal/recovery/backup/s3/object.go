@@ -18,10 +18,6 @@ const (
 	// headBytes is the size of the first download. It is small because a snapshot reader starts by
 	// looking at both ends of the file.
 	headBytes = 64 << 10
-	// downloadAttempts is the number of tries for a download whose body is interrupted. The library
-	// itself retries requests that receive no response or a temporary error status, but stops doing
-	// so once it has returned the body.
-	downloadAttempts = 3
 )
 
 // object downloads an S3 object in windows, to back a snapshot.File. It is not safe for concurrent
@@ -36,11 +32,21 @@ type object struct {
 }
 
 func (f folder) Open(name string) (snapshot.File, error) {
-	info, err := f.client.StatObject(f.ctx, f.bucket, f.prefix+name, minio.StatObjectOptions{})
-	if err != nil {
-		return nil, fmt.Errorf("open %s: %w", f.Path(name), f.translateError(err))
-	}
+	var info minio.ObjectInfo
+	err := f.retry(func() (err error) {
+		info, err = f.client.StatObject(f.ctx, f.bucket, f.prefix+name, minio.StatObjectOptions{})
+		return err
+	})
 	o := &object{folder: f, name: name, size: info.Size, etag: info.ETag}
+	// HEAD succeeds for an object in cold storage. The class alone does not settle the matter, because
+	// the object may have been restored for a while, so try to read a byte.
+	class := info.Metadata.Get("X-Amz-Storage-Class")
+	if err == nil && o.size > 0 && (isArchival(class) || class == "INTELLIGENT_TIERING") {
+		err = o.download(make([]byte, 1), 0)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("open %s: %w", f.Path(name), err)
+	}
 	return backup.Pieces(f.Path(name), o.size, o.fetch), nil
 }
 
@@ -52,34 +58,29 @@ func (o *object) fetch(offset int64) (window []byte, total int64, err error) {
 		size = min(size, headBytes)
 	}
 	o.window = slices.Grow(o.window[:0], int(size))[:size]
-	for range downloadAttempts {
-		var retry bool
-		if retry, err = o.download(o.window, offset); !retry {
-			break
-		}
-	}
-	return o.window, o.size, o.folder.translateError(err)
+	return o.window, o.size, o.download(o.window, offset)
 }
 
 // download fills p with the bytes at offset. It fails if the object has been replaced since it was
-// opened. The retry result is true if the response was interrupted partway, in which case the
-// caller should try again.
-func (o *object) download(p []byte, offset int64) (retry bool, err error) {
+// opened.
+func (o *object) download(p []byte, offset int64) error {
 	var options minio.GetObjectOptions
 	if err := options.SetRange(offset, offset+int64(len(p))-1); err != nil {
-		return false, err
+		return err
 	}
 	if o.etag != "" {
 		if err := options.SetMatchETag(o.etag); err != nil {
-			return false, err
+			return err
 		}
 	}
 	f := o.folder
-	body, _, _, err := minio.Core{Client: f.client}.GetObject(f.ctx, f.bucket, f.prefix+o.name, options)
-	if err != nil {
-		return false, err
-	}
-	defer body.Close()
-	_, err = io.ReadFull(body, p)
-	return err != nil, err
+	return f.retry(func() error {
+		body, _, _, err := minio.Core{Client: f.client}.GetObject(f.ctx, f.bucket, f.prefix+o.name, options)
+		if err != nil {
+			return err
+		}
+		defer body.Close()
+		_, err = io.ReadFull(body, p)
+		return err
+	})
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"github.com/prakashpandey/vegadb/internal/base/certs"
+	"github.com/prakashpandey/vegadb/internal/base/textfile"
 	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 )
 
@@ -50,7 +51,7 @@ func Open(ctx context.Context, location string) (backup.Folder, error) {
 	}
 	requests, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	context.AfterFunc(ctx, func() { time.AfterFunc(cancelGrace, cancel) })
-	return folder{ctx: requests, client: client, bucket: bucket, prefix: prefix}, nil
+	return newFolder(requests, client, bucket, prefix), nil
 }
 
 // parseURL splits an s3:// URL into a bucket and a prefix, which is either empty or ends with a
@@ -79,6 +80,14 @@ func parseURL(location string) (bucket, prefix string, err error) {
 // newClient creates an S3 client from the standard AWS environment variables, which are listed in
 // the package comment.
 func newClient() (*minio.Client, error) {
+	for _, name := range []string{
+		"AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "AWS_REGION", "AWS_DEFAULT_REGION", "AWS_CA_BUNDLE",
+		"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "AWS_PROFILE",
+	} {
+		if err := textfile.CheckValue(os.Getenv(name)); err != nil {
+			return nil, fmt.Errorf("%s %w", name, err)
+		}
+	}
 	endpoint, err := url.Parse(
 		cmp.Or(os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), "https://s3.amazonaws.com"))
 	if err != nil || !isEndpoint(endpoint) {
@@ -89,13 +98,10 @@ func newClient() (*minio.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	keys := credentials.NewChainCredentials([]credentials.Provider{
-		&credentials.EnvAWS{},
-		&credentials.FileAWSCredentials{},
-		&credentials.IAM{Client: &http.Client{Timeout: iamTimeout}},
-	})
-	if value, err := keys.GetWithContext(nil); err != nil || value.AccessKeyID == "" {
-		return nil, errors.New("there are no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+	role := &credentials.IAM{Client: &http.Client{Timeout: iamTimeout}}
+	keys, err := findKeys(&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}, role)
+	if err != nil {
+		return nil, err
 	}
 	return minio.New(endpoint.Host, &minio.Options{
 		Creds:     keys,
