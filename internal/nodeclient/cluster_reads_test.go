@@ -69,6 +69,29 @@ func TestRelaxedReads_GoToReplicasInTheSameZone(t *testing.T) {
 	}, func(o *Options) { o.Zone = "b" })
 }
 
+func TestRelaxedReads_AvoidASlowNodeUntilItRecovers(t *testing.T) {
+	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
+		for _, slow := range [][]int{{1}, nil} {
+			fc.mu.Lock()
+			fc.slow = slow
+			fc.mu.Unlock()
+			fc.lead(0, 0) // pushes the topology
+			synctest.Wait()
+			fc.executed()
+			for range 60 {
+				_, err := c.Get(t.Context(), fc.keyIn(0), WithConsistency(LocalReads))
+				if !errors.Is(err, ErrNotFound) {
+					t.Fatalf("Get returned %v, want ErrNotFound", err)
+				}
+			}
+			used := slices.ContainsFunc(fc.executed(), func(line string) bool { return line[0] == '1' })
+			if used != (slow == nil) {
+				t.Errorf("with the slow nodes %v, node 1 served reads: %v", slow, used)
+			}
+		}
+	})
+}
+
 // Both followers reject every read. Each read must then succeed on the leader, node 0, and the
 // rejections must not change which node the client regards as the leader.
 func TestRelaxedReads_FallBackToTheLeaderWhenRejected(t *testing.T) {

@@ -35,6 +35,7 @@ type fakeCluster struct {
 	members  []int                    // nodes in the topology
 	replicas [][]int                  // replicas of each partition
 	zones    []string                 // zone of each node
+	slow     []int                    // nodes that the topology reports as slow
 	hints    bool                     // NOT_LEADER replies name the leader
 	pushing  bool                     // topology changes are pushed to clients
 	noTerms  bool                     // topologies omit the terms
@@ -149,7 +150,9 @@ func (fc *fakeCluster) topology() *wire.Topology {
 	index := map[int]uint16{}
 	for at, i := range fc.members {
 		index[i] = uint16(at)
-		t.Nodes = append(t.Nodes, wire.TopologyNode{ID: fmt.Sprint("id-", i), Address: fakeAddress(i), Zone: fc.zones[i]})
+		t.Nodes = append(t.Nodes, wire.TopologyNode{
+			ID: fmt.Sprint("id-", i), Address: fakeAddress(i), Zone: fc.zones[i], Slow: slices.Contains(fc.slow, i),
+		})
 	}
 	for p, leader := range fc.leaders {
 		part := wire.TopologyPartition{Leader: wire.NoLeader, Term: fc.terms[p]}

@@ -38,6 +38,7 @@ type Node struct {
 
 	started atomic.Bool // modified under client.mu
 	retired atomic.Bool // modified under client.mu
+	slow    atomic.Bool // whether the topology reports the node as slow
 	inUse   bool        // needed for the current topology; guarded by client.mu
 	// leadsToSeveral is set once a seed has led to two members at the same time, as a load balancer
 	// does. It is guarded by client.mu.
@@ -201,13 +202,15 @@ func (n *Node) silent() bool {
 	return false
 }
 
-// health summarizes reachable and silent in the form that package retry expects.
+// health summarizes the state of the node in the form that package retry expects.
 func (n *Node) health() retry.Health {
 	switch {
 	case !n.reachable():
 		return retry.Down
 	case n.silent():
 		return retry.Silent
+	case n.slow.Load():
+		return retry.Slow
 	}
 	return retry.Healthy
 }

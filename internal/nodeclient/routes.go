@@ -245,6 +245,9 @@ func (c *Client) newRoutes(t *wire.Topology, slots *ring.Table, nodes []*Node, o
 	inZone := make([]bool, len(t.Nodes))
 	for i := range t.Nodes {
 		inZone[i] = c.opts.Zone != "" && t.Nodes[i].Zone == c.opts.Zone
+		if nodes[i] != nil {
+			nodes[i].slow.Store(t.Nodes[i].Slow)
+		}
 	}
 	isMember := func(n *Node) bool { return slices.Contains(nodes, n) }
 	for p := range r.parts {

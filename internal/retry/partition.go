@@ -8,6 +8,7 @@ type Health uint8
 const (
 	Down   Health = iota // the client is not connected to the node
 	Silent               // replies are outstanding, and nothing has arrived for a while
+	Slow                 // the node replies, but the cluster reports that it is much slower than its peers
 	Healthy
 )
 
@@ -44,7 +45,7 @@ func (p *Partition[N]) Set(leader *N, term uint64, replicas, near []*N) {
 // callback reports whether a node is part of the new topology.
 //
 // A redirect names a leader but not its term. If the new topology has the same term as the old one,
-// a leader learned from a redirect is preferred only while that leader is healthy. The redirecting
+// a leader learned from a redirect is preferred only while that leader replies. The redirecting
 // node may itself have been out of date, and the leader that it named may have failed long ago.
 func (p *Partition[N]) KeepNewer(old *Partition[N], inTopology func(*N) bool, health func(*N) Health) {
 	leader := old.leader.Load()
@@ -52,7 +53,7 @@ func (p *Partition[N]) KeepNewer(old *Partition[N], inTopology func(*N) bool, he
 		return
 	}
 	redirectedSince := p.term == old.term && old.moved
-	if p.term < old.term || (redirectedSince && health(leader) == Healthy) {
+	if p.term < old.term || (redirectedSince && health(leader) >= Slow) {
 		p.leader.Store(leader)
 		p.term = old.term
 		p.moved = old.moved
@@ -102,20 +103,28 @@ func (p *Partition[N]) pick(relaxed bool, rotation *uint32, random func() uint64
 	return nil
 }
 
-// Replica returns a healthy replica, preferably one in the client's zone, or nil if no replica is
-// healthy.
+// Replica returns a healthy replica, preferably one in the client's zone. If no replica is healthy,
+// it returns a slow one, or else nil.
 func (p *Partition[N]) Replica(random uint64, health func(*N) Health) *N {
-	if n := anyHealthy(p.near, random, health); n != nil {
+	if n := anyAtLeast(Healthy, p.near, random, health); n != nil {
 		return n
 	}
-	return anyHealthy(p.replicas, random, health)
+	return anyReplying(p.replicas, random, health)
 }
 
-// anyHealthy returns a randomly chosen healthy node, or nil if no node is healthy.
-func anyHealthy[N any](nodes []*N, random uint64, health func(*N) Health) *N {
+// anyReplying returns a randomly chosen healthy node, or else a slow one, or else nil.
+func anyReplying[N any](nodes []*N, random uint64, health func(*N) Health) *N {
+	if n := anyAtLeast(Healthy, nodes, random, health); n != nil {
+		return n
+	}
+	return anyAtLeast(Slow, nodes, random, health)
+}
+
+// anyAtLeast returns a randomly chosen node whose health is at least the given one, or nil.
+func anyAtLeast[N any](least Health, nodes []*N, random uint64, health func(*N) Health) *N {
 	start := int(scaleRandom(random, uint64(len(nodes))))
 	for i := range nodes {
-		if n := nodes[(start+i)%len(nodes)]; n != nil && health(n) == Healthy {
+		if n := nodes[(start+i)%len(nodes)]; n != nil && health(n) >= least {
 			return n
 		}
 	}
@@ -125,10 +134,10 @@ func anyHealthy[N any](nodes []*N, random uint64, health func(*N) Health) *N {
 // Any picks a node for a request that every node can execute. It prefers healthy nodes but falls
 // back to unhealthy ones. Nil elements of nodes are skipped.
 func Any[N any](nodes []*N, random uint64, health func(*N) Health) *N {
-	if n := anyHealthy(nodes, random, health); n != nil {
+	if n := anyReplying(nodes, random, health); n != nil {
 		return n
 	}
-	return anyHealthy(nodes, random, func(*N) Health { return Healthy }) // ignore health
+	return anyAtLeast(Down, nodes, random, health)
 }
 
 // Redirect records a NOT_LEADER reply. from is the node that sent it, and newLeader is the leader

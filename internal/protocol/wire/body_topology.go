@@ -1,8 +1,11 @@
 package wire
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
 )
 
 // NoLeader is the value of TopologyPartition.Leader when the leader is unknown.
@@ -40,6 +43,9 @@ type TopologyNode struct {
 
 	Zone  string    `json:"zone"`
 	State NodeState `json:"state,omitempty"`
+	// Slow is set while the node is held back for being slow or unreliable. Clients should send it
+	// only the requests that no other node can serve.
+	Slow bool `json:"slow,omitempty"`
 
 	// RedisClusterAddress is the host:port of the node's Redis Cluster port, or empty if that port
 	// is closed. It is not encoded, so it is available only on nodes.
@@ -77,7 +83,7 @@ type Topology struct {
 	Firsts []uint16 `json:"firsts,omitempty"`
 	// Standby is set while the cluster rejects client writes and replicates another cluster.
 	Standby bool `json:"standby,omitempty"`
-	// Databases is the number of databases if the databases setting has been raised, and otherwise 0.
+	// Databases is the number of databases. It may be 0 unless the databases setting has been raised.
 	Databases uint32 `json:"databases,omitempty"`
 }
 
@@ -100,13 +106,18 @@ const (
 	roleStandby = 1
 )
 
+// nodeIsSlow is the bit that encodes TopologyNode.Slow in a node's flags.
+const nodeIsSlow = 1
+
 // appendExtensions appends the fields that were added to the protocol later: node states, terms,
-// first slots, the role and the number of databases. Trailing fields that contain only zeros are
-// omitted.
+// first slots, the role, the number of databases and node flags. Trailing fields that contain only
+// zeros are omitted.
 func (t *Topology) appendExtensions(dst []byte) []byte {
 	hasStates := slices.ContainsFunc(t.Nodes, func(n TopologyNode) bool { return n.State != 0 })
 	hasTerms := slices.ContainsFunc(t.Partitions, func(p TopologyPartition) bool { return p.Term != 0 })
-	hasLater := len(t.Firsts) > 0 || t.Standby || t.Databases != 0
+	hasFlags := slices.ContainsFunc(t.Nodes, func(n TopologyNode) bool { return n.Slow })
+	hasDatabases := t.Databases != 0 || hasFlags
+	hasLater := len(t.Firsts) > 0 || t.Standby || hasDatabases
 	if !hasStates && !hasTerms && !hasLater {
 		return dst
 	}
@@ -120,7 +131,7 @@ func (t *Topology) appendExtensions(dst []byte) []byte {
 		dst = le.AppendUint64(dst, p.Term)
 	}
 	dst = appendFields(dst, t.Firsts)
-	if t.Databases != 0 && len(t.Firsts) == 0 {
+	if hasDatabases && len(t.Firsts) == 0 {
 		// A decoder cannot tell that the first slots are absent if more than the role follows.
 		for p := range t.Partitions {
 			dst = le.AppendUint16(dst, uint16((p*maxPartitions+len(t.Partitions)-1)/len(t.Partitions)))
@@ -129,11 +140,21 @@ func (t *Topology) appendExtensions(dst []byte) []byte {
 	switch {
 	case t.Standby:
 		dst = append(dst, roleStandby)
-	case t.Databases != 0:
+	case hasDatabases:
 		dst = append(dst, rolePrimary)
 	}
-	if t.Databases != 0 {
-		dst = le.AppendUint32(dst, t.Databases)
+	if hasDatabases {
+		dst = le.AppendUint32(dst, cmp.Or(t.Databases, database.Low))
+	}
+	if !hasFlags {
+		return dst
+	}
+	for _, n := range t.Nodes {
+		var flags byte
+		if n.Slow {
+			flags = nodeIsSlow
+		}
+		dst = append(dst, flags)
 	}
 	return dst
 }
@@ -192,7 +213,13 @@ func (t *Topology) decodeExtensions(r *fieldReader) {
 		r.read(&role)
 		t.Standby = role == roleStandby
 	}
-	if len(r.rest) >= 4 {
-		r.read(&t.Databases)
+	if len(r.rest) < 4 {
+		return
+	}
+	r.read(&t.Databases)
+	if len(r.rest) >= len(t.Nodes) {
+		for i := range t.Nodes {
+			t.Nodes[i].Slow = r.rest[i]&nodeIsSlow != 0
+		}
 	}
 }

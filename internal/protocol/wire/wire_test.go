@@ -538,6 +538,16 @@ func TestTopology_DatabasesFollowExplicitFirstSlots(t *testing.T) {
 	}
 }
 
+func TestTopology_SlowNodesFollowTheNumberOfDatabases(t *testing.T) {
+	sent := Topology{Nodes: []TopologyNode{{ID: "a"}, {ID: "b", Slow: true}},
+		Partitions: []TopologyPartition{{Replicas: []uint16{0}}}}
+	var got Topology
+	err := got.Decode(sent.Append(nil))
+	if err != nil || !slices.Equal(got.Nodes, sent.Nodes) || got.Databases != 16 || got.Standby {
+		t.Errorf("Decode = %+v, %v, want %+v with 16 databases", got, err, sent)
+	}
+}
+
 func TestTopology_StandbyFlagRoundTripsWithAndWithoutFirstSlots(t *testing.T) {
 	for _, firsts := range [][]uint16{nil, {1}} {
 		want := Topology{Nodes: []TopologyNode{{ID: "a"}}, Partitions: []TopologyPartition{{Replicas: []uint16{0}}},

@@ -190,6 +190,26 @@ func TestBus_APausedNodeDelaysPublishersOnceAndThenCatchesUp(t *testing.T) {
 	})
 }
 
+// A router's first choice is random, so the test tries several.
+func TestBus_ARouterPullsFromANodeThatIsNotSlow(t *testing.T) {
+	for seed := range uint64(6) {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, seed, 3, 1)
+			c.mu.Lock()
+			c.members[3].Slow = []string{"0", "1"}
+			c.mu.Unlock()
+			c.subscribe(3)
+			time.Sleep(2 * pullWait)
+			b := c.server(3).Bus
+			b.lock()
+			defer b.unlock()
+			if home := b.peers.all[(b.peers.home+int(b.server>>48))%3]; home.id != "2" {
+				t.Errorf("the router pulls from node %s, want node 2", home.id)
+			}
+		})
+	}
+}
+
 // The router's stream is still current, but the nodes have lost its earlier records.
 func TestBus_ARouterWorksAsSoonAsAllNodesHaveRestarted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

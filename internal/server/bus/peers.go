@@ -50,7 +50,8 @@ type peers struct {
 
 	// home selects the node that a router pulls from. It is used modulo the number of nodes.
 	home        int
-	longPolling bool // a pull from the home node is in flight
+	slow        []string // the nodes that a router avoids as its home
+	longPolling bool     // a pull from the home node is in flight
 	// repairAt is the earliest time for the next repair pull, from any node. It prevents the same
 	// missing record from being fetched from several nodes.
 	repairAt time.Duration
@@ -166,6 +167,7 @@ func (b *Bus) refreshPeers() {
 		defer b.unlock()
 		ps.refreshing = false
 		ps.refreshedAt = b.now
+		ps.slow = members.Slow
 		// A list from another node takes precedence over an older lookup, but only while one of its
 		// nodes responds. For example, a standalone node may return with a new identity.
 		responds := func(p *peer) bool { return !p.failing }
@@ -407,9 +409,15 @@ func (b *Bus) poll(p *peer, flags uint64) {
 // startLongPoll starts the long poll through which a router receives its messages.
 func (b *Bus) startLongPoll() {
 	ps := &b.peers
+	usable := func(p *peer) bool { return b.mayPull(p) && p.gapAt == 0 }
+	fast := func(p *peer) bool { return usable(p) && !slices.Contains(ps.slow, p.id) }
+	suitable := usable
+	if slices.ContainsFunc(ps.all, fast) {
+		suitable = fast
+	}
 	for range ps.all {
 		p := ps.all[(ps.home+int(b.server>>48))%len(ps.all)] // spread routers across nodes
-		if !b.mayPull(p) || p.gapAt != 0 {
+		if !suitable(p) {
 			ps.home++
 			continue
 		}

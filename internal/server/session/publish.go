@@ -59,6 +59,9 @@ func (s *Shared) countedMembers(ctx context.Context) (counted wire.Members, err 
 		members, err := s.Cluster.Members(ctx)
 		for _, m := range members {
 			counted.IDs = append(counted.IDs, m.ID)
+			if m.Slow {
+				counted.Slow = append(counted.Slow, m.ID)
+			}
 		}
 		return counted, err
 	}
