@@ -203,6 +203,7 @@ func (n *Node) open() error {
 		Commands:        n.node.PartitionSet().Commands,
 		Local:           local.New(n.node, n.node.PartitionSet().Reader, n.node.TopologyCache()),
 		NewEngine:       func(env request.Environment) request.Engine { return engine.New(n.node, env) },
+		Time:            n.node.PartitionSet().Clock.Time,
 		Live:            n.live,
 		Budget:          n.cfg.Budget,
 		Schedule:        n.node.Schedule(),

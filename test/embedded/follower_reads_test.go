@@ -4,16 +4,13 @@ package embedded
 
 import (
 	"fmt"
-	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/config"
-	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
@@ -96,19 +93,9 @@ func TestFollowerRead_SeesEachWriteEvenAfterASplitAndAFailover(t *testing.T) {
 func TestFollowerRead_KeysExpireByTheLeadersClock(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		offsets := map[string]*atomic.Int64{"node1": {}, "node2": {}, "node3": {}}
-		began := time.Now()
-		cluster := vegadbtest.StartCluster(t, 3, func(cfg *vegadb.Config) {
-			cfg.Partitions = 1
-			cfg.Machine = &node.Machine{Network: bubble.Network(t), Adjust: func(o *node.Options) {
-				offset := offsets[filepath.Base(o.Dir)]
-				o.Clock = func() time.Time { return time.Now().Add(time.Duration(offset.Load())) }
-				o.Elapsed = func() time.Duration { return time.Since(began) }
-			}}
-		})
+		cluster, setClock := startWithClocks(t)
 		i := findFollower(t, cluster)
 		follower := cluster.Nodes()[i]
-		offset := offsets[fmt.Sprint("node", i+1)]
 		c := resptest.Dial(t, follower.Addr())
 		c.Want("+OK", "SET k v EX 100")
 		c.Want(1, "HSET h f v")
@@ -116,16 +103,16 @@ func TestFollowerRead_KeysExpireByTheLeadersClock(t *testing.T) {
 		time.Sleep(100 * time.Millisecond) // a follower forwards reads while writes keep arriving
 
 		// By the follower's clock the keys have expired, but it must still return them.
-		offset.Store(int64(time.Hour))
+		setClock(i, time.Hour)
 		c.Want("v", "GET k")
 		c.Want(100, "TTL k")
 		c.Want("v", "HGET h f")
 
 		// Now the reverse: a key that has expired must be gone, although the follower's clock is
 		// behind.
-		offset.Store(0)
+		setClock(i, 0)
 		c.Want("+OK", "SET k v PX 20")
-		offset.Store(int64(-time.Hour))
+		setClock(i, -time.Hour)
 		time.Sleep(20 * time.Millisecond)
 		c.Want(nil, "GET k")
 		// The follower must have served all four reads itself, or the test would prove nothing.

@@ -5,7 +5,6 @@ package embedded
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -18,7 +17,6 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/config"
-	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
@@ -278,16 +276,7 @@ func TestSearch_MatchesASingleNodeWithMoreNodesThanReplicas(t *testing.T) {
 func TestSearch_HidesDataThatHasExpiredByTheLeadersClock(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		offsets := map[string]*atomic.Int64{"node1": {}, "node2": {}, "node3": {}}
-		started := time.Now()
-		cluster := vegadbtest.StartCluster(t, 3, func(cfg *vegadb.Config) {
-			cfg.Partitions = 1
-			cfg.Machine = &node.Machine{Network: bubble.Network(t), Adjust: func(o *node.Options) {
-				offset := offsets[filepath.Base(o.Dir)]
-				o.Clock = func() time.Time { return time.Now().Add(time.Duration(offset.Load())) }
-				o.Elapsed = func() time.Duration { return time.Since(started) }
-			}}
-		})
+		cluster, setClock := startWithClocks(t)
 		i := findFollower(t, cluster)
 		c := newSearcher(t, cluster.Addrs()[i], 0)
 		c.expect("OK", createNumbers)
@@ -301,9 +290,9 @@ func TestSearch_HidesDataThatHasExpiredByTheLeadersClock(t *testing.T) {
 		c.expect("[1]", "HPEXPIREAT doc:field %d FIELDS 1 n", deadline)
 		c.expect("[1]", "HPEXPIREAT doc:last %d FIELDS 1 n", deadline)
 
-		offsets[fmt.Sprint("node", i+1)].Store(int64(time.Hour))
+		setClock(i, time.Hour)
 		c.expect("[4]", countNumbers)
-		offsets[fmt.Sprint("node", i+1)].Store(0)
+		setClock(i, 0)
 		// After this sleep, the keys have expired but have not been deleted yet.
 		time.Sleep(time.Until(time.UnixMilli(deadline)))
 		c.expect("[1 doc:stays]", "FT.SEARCH numbers @n:[1,1] NOCONTENT")

@@ -1,29 +1,3 @@
-// Package monoclock provides a node's clock, in Unix milliseconds. The clock is used to timestamp
-// log entries and to compute and check key expiration times. It follows the wall clock but smooths
-// over small backward corrections.
-//
-//	c := &monoclock.Clock{Wall: time.Now, Start: time.Now()}
-//	c.Reached(lastTimestamp) // after replaying the log
-//	timestamp := c.Now()
-//
-// The clocks of healthy nodes differ by milliseconds, and are corrected by a few seconds at most.
-// For differences within [Tolerance], the clock never goes backward and never reports a time
-// earlier than a timestamp in the log. If the wall clock is behind, this clock runs at half speed
-// until the wall clock catches up. Stopping the clock instead would prevent keys from expiring
-// during that period. Letting it go backward would contradict the timestamps in the log, and could
-// cause a new key to be expired as soon as it is written.
-//
-// A difference larger than Tolerance means that one of the clocks is wrong. In that case this clock
-// immediately follows the wall clock, even backward, and ignores timestamps that are too far ahead.
-// The next log entry then corrects the log time (see statemachine.LogTime.SetTimestamp).
-//
-// To implement half speed, the clock reports (m + c) / 2, where m is the monotonic time since
-// startup and c is a stored value. While c is unchanged, the result advances at half the rate of m.
-// Each call to [Clock.Now] raises c as needed to keep the result from falling behind the wall
-// clock.
-//
-// Callers must pass every timestamp that they apply or replay to [Clock.Reached] before they next
-// call Now.
 package monoclock
 
 import (
@@ -47,6 +21,10 @@ type Clock struct {
 	c      atomic.Int64
 	offset atomic.Int64 // wall minus monotonic time at the last call to Jumped, or 0
 
+	// adopted is the majority's time minus the monotonic time, or 0 while the wall clock is trusted.
+	adopted atomic.Int64
+	reached atomic.Int64 // the latest plausible timestamp that was passed to Reached
+
 	mu       sync.Mutex
 	segments []segment // guarded by mu; see observe
 }
@@ -63,22 +41,37 @@ const maxSegments = 64
 
 // Now returns the current time in Unix milliseconds.
 func (l *Clock) Now() int64 {
-	wall, mono := l.read()
+	wall, mono := l.readTrusted()
 	return l.raise(wall, wall, mono)
+}
+
+// Time returns the wall time, or the majority's time while the wall clock is known to be wrong.
+// Unlike Now, it is not smoothed, and has a resolution finer than a millisecond.
+func (l *Clock) Time() time.Time {
+	t := l.Wall()
+	if adopted := l.adopted.Load(); adopted != 0 {
+		return time.UnixMilli(adopted).Add(l.elapsed(t))
+	}
+	return t
 }
 
 // Reached ensures that Now does not return a time before timestamp. It has no effect if timestamp
 // is more than Tolerance ahead of the wall clock.
 func (l *Clock) Reached(timestamp int64) {
-	if wall, mono := l.read(); timestamp-wall <= Tolerance {
-		l.raise(timestamp, wall, mono)
+	wall, mono := l.readTrusted()
+	if timestamp-wall > Tolerance {
+		return
 	}
+	if latest := l.reached.Load(); timestamp > latest || latest-wall > Tolerance {
+		l.reached.Store(timestamp)
+	}
+	l.raise(timestamp, wall, mono)
 }
 
 // Jumped returns the number of milliseconds by which the wall clock has jumped since the previous
 // call, or 0 if the jump is within Tolerance. Resuming a suspended machine also appears as a jump.
 func (l *Clock) Jumped() int64 {
-	wall, mono := l.read()
+	wall, mono := l.Raw()
 	l.observe(wall, mono)
 	prevOffset := l.offset.Swap(wall - mono)
 	if jump := wall - mono - prevOffset; prevOffset != 0 && (jump > Tolerance || jump < -Tolerance) {
@@ -94,7 +87,7 @@ func (l *Clock) Jumped() int64 {
 // new reading is correct. Ago uses whichever reading deletes less, until age has elapsed since the
 // jump. It only knows about offsets that were in effect during a call to Ago or Jumped.
 func (l *Clock) Ago(age time.Duration) int64 {
-	wall, mono := l.read()
+	wall, mono := l.readTrusted()
 	l.observe(wall, mono)
 	cutoff := mono - age.Milliseconds()
 	l.mu.Lock()
@@ -112,7 +105,7 @@ func (l *Clock) Ago(age time.Duration) int64 {
 // cannot distinguish a long downtime from a clock that is wrong at startup, so the time since
 // timestamp is treated as a jump.
 func (l *Clock) Resume(timestamp int64) {
-	_, mono := l.read()
+	_, mono := l.Raw()
 	l.observe(timestamp, mono)
 }
 
@@ -130,14 +123,28 @@ func (l *Clock) observe(wall, mono int64) {
 	l.segments = append(l.segments, now)
 }
 
-// read returns the wall time in Unix milliseconds and the monotonic time in milliseconds since
-// Start.
-func (l *Clock) read() (wall, mono int64) {
+// Raw returns the wall time in Unix milliseconds, even if it is wrong, and the monotonic time in
+// milliseconds since Start.
+func (l *Clock) Raw() (wall, mono int64) {
 	t := l.Wall()
-	if l.Elapsed != nil {
-		return t.UnixMilli(), l.Elapsed().Milliseconds()
+	return t.UnixMilli(), l.elapsed(t).Milliseconds()
+}
+
+// readTrusted is like Raw, but substitutes the majority's time for a wall clock that is wrong.
+func (l *Clock) readTrusted() (wall, mono int64) {
+	wall, mono = l.Raw()
+	if adopted := l.adopted.Load(); adopted != 0 {
+		wall = mono + adopted
 	}
-	return t.UnixMilli(), t.Sub(l.Start).Milliseconds()
+	return wall, mono
+}
+
+// elapsed returns the monotonic time since Start. t must be a current result of Wall.
+func (l *Clock) elapsed(t time.Time) time.Duration {
+	if l.Elapsed != nil {
+		return l.Elapsed()
+	}
+	return t.Sub(l.Start)
 }
 
 // raise returns the clock's value at monotonic time mono, first adjusting c if necessary so that

@@ -150,7 +150,7 @@ func (b *jobBatch) runLua(w *resp.Writer, s *script.Script, in script.Input, cal
 	}
 	run.Account = &b.budget.account
 	e.Running.begin(run)
-	b.ws.scriptBegan = e.Clock()
+	b.ws.scriptBegan = e.Set.Clock.Time()
 	b.ws.scriptUsage = scriptUsage{heldAtStart: b.ws.memory.held(), received: b.ws.job.request.Size()}
 	b.ws.control = control
 	defer func() { b.ws.control = nil }()

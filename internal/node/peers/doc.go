@@ -18,7 +18,8 @@
 //   - [Gossip] broadcasts this node's flags and the groups it leads, and updates States and Leaders
 //     from the peers' broadcasts. In a large cluster, the meta group's leader relays these frames
 //     (relay.go). Gossip also detects broken links between two running nodes (links.go) and
-//     verifies that this node can reach a working leader (probe.go).
+//     verifies that this node can reach a working leader (probe.go) and that its clock is right
+//     (clocks.go).
 //   - [Starts] rejects a peer that was rolled back to an old copy of its data directory. It is the
 //     only type in this package that stores its state on disk.
 //   - [Trust] distributes the latest user definitions, and disconnects peers that do not have them

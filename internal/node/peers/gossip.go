@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"encoding/binary"
 	"sync/atomic"
+	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/monoclock"
 	"github.com/prakashpandey/vegadb/internal/cluster/fitness"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -34,6 +36,7 @@ type GossipConfig struct {
 	Loop    *raftgroup.Loop
 	Leaders *Leaders
 	Own     *Own
+	Clock   *monoclock.Clock
 	// LargeFrom is the member count at which the cluster starts to use a relay. Zero selects the
 	// default of 13.
 	LargeFrom int
@@ -45,6 +48,8 @@ type GossipConfig struct {
 	// PeerOverMemory is called for every received frame in which the OverMemory flag is set. Neither
 	// callback may block.
 	LeadersChanged, PeerOverMemory func()
+	// ClockOffset receives the result of each comparison of clocks. See Fitness.SetClockOffset.
+	ClockOffset func(time.Duration)
 }
 
 // Gossip tells the peers about this node's flags and the groups it leads, and records the same
@@ -57,6 +62,7 @@ type Gossip struct {
 	relay  relayer
 	links  links
 	prober prober
+	clocks clockChecker
 
 	beganMs int64 // States.NowMs when Begin was called
 	// knewLeader is set once any partition replica on this node has seen a leader since startup.
@@ -76,6 +82,7 @@ func NewGossip(c GossipConfig) *Gossip {
 	g := &Gossip{GossipConfig: c, states: n.states}
 	g.relay.Gossip = g
 	g.prober.Gossip = g
+	g.clocks.Gossip = g
 	g.links.reports = map[ring.NodeID]linkReport{}
 	n.HandleFrame(FrameLeaders, func(from ring.NodeID, b []byte) { g.receive(from, b) })
 	n.HandleFrame(FrameReport, g.relay.receiveReport)
@@ -84,15 +91,18 @@ func NewGossip(c GossipConfig) *Gossip {
 	n.HandleFrame(FrameBrokenLink, g.receiveBrokenLink)
 	n.HandleFrame(FrameProbe, g.prober.receiveProbe)
 	n.HandleFrame(FrameProbeAck, g.prober.receiveAck)
+	n.HandleFrame(FrameAskTime, g.clocks.receiveRequest)
+	n.HandleFrame(FrameTime, g.clocks.receiveTime)
 	n.gossip = g
 	return g
 }
 
-// Maintain drives the relay and the probes, and updates the ScriptOverdue flag. The Raft loop calls
-// it on every iteration.
+// Maintain drives the relay, the probes and the comparison of clocks, and updates the ScriptOverdue
+// flag. The Raft loop calls it on every iteration.
 func (g *Gossip) Maintain() {
 	g.relay.maintain()
 	g.prober.maintain()
+	g.clocks.maintain()
 	g.SetFlag(ScriptOverdue, g.overdueScripts.Load() > 0)
 }
 

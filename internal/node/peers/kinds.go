@@ -22,6 +22,8 @@ const (
 	FrameProbe       = 20 // see probe.go
 	FrameProbeAck    = 21
 	FramePing        = 22 // see fitness.go
+	FrameAskTime     = 26 // see clocks.go
+	FrameTime        = 27
 )
 
 // Call kinds. A call is a request that receives a reply.
@@ -51,8 +53,10 @@ const (
 // newerFrames and newerCalls map each kind that was added after clusterversion.Oldest to the
 // cluster version that introduced it. They are read-only.
 var (
-	newerFrames = [256]clusterversion.Version{FramePing: clusterversion.V6}
-	newerCalls  = [256]clusterversion.Version{CallForgive: clusterversion.V6}
+	newerFrames = [256]clusterversion.Version{
+		FramePing: clusterversion.V6, FrameAskTime: clusterversion.V6, FrameTime: clusterversion.V6,
+	}
+	newerCalls = [256]clusterversion.Version{CallForgive: clusterversion.V6}
 )
 
 // Flags that a node reports about itself in its leaders frame (see gossip.go). They are sent as a

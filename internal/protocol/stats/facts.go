@@ -68,7 +68,7 @@ type Node struct {
 	Types             map[string]int64 `json:"types,omitempty" metric:"keys_by_type type" help:"Number of keys by type, including expired keys that have not been deleted yet."`
 	Expiring          int64            `json:"expiring_keys" metric:"expiring_keys" help:"Number of keys that have an expiry time."`
 	Expired           uint64           `json:"expired_keys_total" metric:"expired_keys_total" help:"Number of keys deleted because they expired."`
-	ClockJumps        uint64           `json:"clock_jumps_total" metric:"clock_jumps_total" help:"Number of times that the system clock jumped by more than 10 seconds or the machine was suspended. After a jump, keys expire according to the new time."`
+	ClockJumps        uint64           `json:"clock_jumps_total" metric:"clock_jumps_total" help:"Number of times that the system clock jumped by more than 10 seconds or the machine was suspended. Keys then expire according to the new time, unless most nodes disagree with it."`
 	Evicted           uint64           `json:"evicted_keys_total" metric:"evicted_keys_total" help:"Number of keys evicted to stay within the memory limit, as configured by the eviction setting."`
 	Watched           int              `json:"watched" metric:"watched_keys" help:"Number of keys and prefixes whose changes are retained because clients are watching them, summed over all partitions."`
 	WatchBytes        int              `json:"watch_bytes" metric:"watch_bytes" help:"Memory used by the changes retained for watches. The limit is 8 MiB per partition."`

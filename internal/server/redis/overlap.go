@@ -97,7 +97,7 @@ func (s *frontEnd) serveAhead(cmd call) {
 	w.Reply.Waited = true // its latency is due to the earlier requests
 	s.enqueue(w, cmd.spec)
 	if cmd.spec.Tag == command.TagTime { // read the clock only after the earlier commands complete
-		noteOf(w).finish = func(int) { writeTime(s.out, s.shared.Clock()) }
+		noteOf(w).finish = func(int) { writeTime(s.out, s.shared.Time()) }
 	} else {
 		out := s.out
 		s.out = &w.Buf

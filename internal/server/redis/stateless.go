@@ -89,7 +89,7 @@ func handleStateless(s *frontEnd, cmd call) {
 	q := statelessCall{
 		Command: request.Command{Spec: cmd.spec, Args: cmd.args},
 		user:    s.conn.Login.User,
-		now:     s.shared.Clock(),
+		now:     s.shared.Time(),
 
 		redisCluster: s.conn.RedisCluster,
 	}

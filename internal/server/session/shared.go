@@ -76,6 +76,9 @@ type Options struct {
 	TLS         *tls.Config     // nil if TLS is disabled
 	Logger      *slog.Logger
 	Clock       func() time.Time
+	// Time returns the time of day that clients see. It differs from Clock while a node uses the time
+	// of its peers, so it must not be used to measure durations. It defaults to Clock.
+	Time func() time.Time
 	// Shutdown is called when a client asks the process to shut down. It must not block.
 	Shutdown func()
 	// SettingsChanged, if not nil, is called after CONFIG SET. If it returns an error, the change
@@ -264,6 +267,9 @@ func (s *Shared) Clients() []*Session {
 func (o *Options) setDefaults() {
 	if o.Clock == nil {
 		o.Clock = time.Now
+	}
+	if o.Time == nil {
+		o.Time = o.Clock
 	}
 	if o.SinceLastProbe == nil {
 		o.SinceLastProbe = func() time.Duration { return 0 }

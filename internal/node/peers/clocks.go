@@ -1,0 +1,158 @@
+package peers
+
+import (
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/base/monoclock"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+)
+
+// A node compares its wall clock with those of its peers, so that a wrong clock does not make keys
+// expire early or late. It normally asks just one peer for the time, every few seconds. It asks its
+// whole panel if that peer disagrees, if its own clock has jumped, and every second while its clock
+// is wrong. monoclock.Comparison turns the replies into a verdict.
+//
+//	FrameAskTime  round u64
+//	FrameTime     round u64 | the sender's wall time in Unix milliseconds u64
+const (
+	spotCheckMs  = 3000
+	panelCheckMs = 1000
+	noContactMs  = 100 // the pause if there is nobody to ask
+	// maxPanel limits the number of nodes that judge a clock, including its own node.
+	maxPanel = 13
+)
+
+// clockChecker asks the peers for their time. Only the Raft loop accesses its fields.
+type clockChecker struct {
+	*Gossip
+	comparison *monoclock.Comparison // nil unless the latest requests went to the whole panel
+	awaited    []ring.NodeID         // the peers that were asked and have not replied
+	round      uint64                // identifies the latest requests
+	askedAt    int64                 // monotonic time of the requests
+	wallBase   int64                 // wall time minus monotonic time at askedAt
+	dueAt      int64                 // monotonic time of the next requests
+	turn       int                   // index of the member that askOne has tried last
+	wrong      bool
+}
+
+// maintain sends any requests that are due.
+func (c *clockChecker) maintain() {
+	wall, mono := c.Clock.Raw()
+	moved := wall - mono - c.wallBase
+	jumped := c.wallBase != 0 && max(moved, -moved) > monoclock.MaxOffset/2
+	switch {
+	case jumped, c.wrong && mono >= c.askedAt+panelCheckMs:
+		c.askPanel()
+	case mono >= c.dueAt:
+		c.askOne()
+	}
+}
+
+// panel returns the peers that judge this node's clock: those that follow it in the member list.
+func (c *clockChecker) panel() (peers []ring.NodeID) {
+	view := c.Network.meta.View()
+	if view == nil {
+		return nil
+	}
+	self := slices.IndexFunc(view.Members, func(m meta.Member) bool { return m.ID == c.Leaders.self })
+	for i := 1; self >= 0 && i < len(view.Members) && len(peers) < maxPanel-1; i++ {
+		if m := &view.Members[(self+i)%len(view.Members)]; !m.Absent() {
+			peers = append(peers, m.ID)
+		}
+	}
+	return peers
+}
+
+// askOne asks the next member in turn, among those to which this node is connected anyway.
+func (c *clockChecker) askOne() {
+	view := c.Network.meta.View()
+	for i := 0; view != nil && i < len(view.Members); i++ {
+		c.turn = (c.turn + 1) % len(view.Members)
+		peer := view.Members[c.turn].ID
+		if c.states.inContact(peer) && c.Network.Supports(peer, newerFrames[FrameAskTime]) {
+			c.begin(nil)
+			c.ask(peer)
+			return
+		}
+	}
+	_, mono := c.Clock.Raw()
+	c.dueAt = mono + noContactMs
+}
+
+// askPanel asks the whole panel.
+func (c *clockChecker) askPanel() {
+	panel := c.panel()
+	c.begin(c.Clock.Compare(len(panel) + 1))
+	for _, peer := range panel {
+		c.ask(peer)
+	}
+	c.report() // a node without peers is its own majority
+}
+
+// begin abandons the outstanding requests. comparison receives the replies to the following ones.
+func (c *clockChecker) begin(comparison *monoclock.Comparison) {
+	if c.comparison != nil {
+		c.comparison.End()
+	}
+	c.comparison = comparison
+	c.awaited = c.awaited[:0]
+	c.round++
+	wall, mono := c.Clock.Raw()
+	c.askedAt = mono
+	c.dueAt = mono + spotCheckMs
+	c.wallBase = wall - mono
+}
+
+func (c *clockChecker) ask(peer ring.NodeID) {
+	c.awaited = append(c.awaited, peer)
+	c.Network.SendUrgent(peer, le.AppendUint64([]byte{FrameAskTime}, c.round))
+}
+
+// receiveRequest replies with the wall time, even if this node knows that it is wrong. An adopted
+// time would give the majority a second vote, and could outlive the majority itself.
+func (c *clockChecker) receiveRequest(from ring.NodeID, b []byte) {
+	if len(b) == 8 {
+		wall, _ := c.Clock.Raw()
+		c.Network.SendUrgent(from, le.AppendUint64(append([]byte{FrameTime}, b...), uint64(wall)))
+	}
+}
+
+func (c *clockChecker) receiveTime(from ring.NodeID, b []byte) {
+	if len(b) != 16 {
+		return
+	}
+	round := le.Uint64(b)
+	wall := int64(le.Uint64(b[8:]))
+	c.Loop.Do(func() {
+		c.maintain() // a reply that has waited while the machine was suspended must not count
+		i := slices.Index(c.awaited, from)
+		if i < 0 || round != c.round {
+			return
+		}
+		c.awaited = slices.Delete(c.awaited, i, i+1)
+		reading := c.Clock.Read(wall, c.askedAt)
+		if c.comparison != nil {
+			c.comparison.Add(reading)
+			c.report()
+		} else if reading.Differs() {
+			c.askPanel()
+		}
+	})
+}
+
+// report passes on the verdict, so that the node is held back while its clock is wrong.
+func (c *clockChecker) report() {
+	ahead, wrong := c.Clock.Offset()
+	c.ClockOffset(ahead)
+	if wrong == c.wrong {
+		return
+	}
+	c.wrong = wrong
+	if wrong {
+		c.Network.logger.Warn("this node's clock is wrong, so it uses the majority's time; "+
+			"check its time synchronization", "ahead", ahead)
+	} else {
+		c.Network.logger.Info("this node's clock agrees with the majority again")
+	}
+}
