@@ -38,6 +38,7 @@ type roundTrip struct {
 	cluster          *vegadb.DevCluster
 	vega             redis.Server
 	db               *client.Client
+	fieldsExpire     bool // the real servers support expiring hash fields
 	// writer is the application's connection. It rarely changes its database, so that the stream
 	// often continues without a SELECT after a snapshot.
 	writer *resptest.Client
@@ -75,6 +76,7 @@ func startRoundTrip(t *testing.T, program string, random *rand.Rand) *roundTrip 
 	r.must(err)
 	t.Cleanup(func() { r.db.Close() })
 	replicate(r.replica, r.primary.address)
+	r.fieldsExpire = strings.Contains(r.primary.Do("COMMAND INFO hpexpireat"), "hpexpireat")
 	r.writer = resptest.Dial(t, r.primary.address, "SELECT 3")
 	return r
 }
@@ -144,7 +146,9 @@ func (r *roundTrip) write() {
 				line.WriteRune(c)
 			}
 		}
-		r.writer.DoAll(strings.Split(line.String(), ";")...)
+		if r.fieldsExpire || !strings.HasPrefix(line.String(), "HPEXPIREAT") {
+			r.writer.DoAll(strings.Split(line.String(), ";")...)
+		}
 	}
 }
 
@@ -166,7 +170,10 @@ func contents(c *resptest.Client) map[string]string {
 			case "+zset\r\n":
 				value = c.Do("ZRANGE", key, 0, -1, "WITHSCORES")
 			case "+hash\r\n":
-				value = c.Do("HMGET", key, "f0", "f1", "f2") + c.Do("HPEXPIRETIME", key, "FIELDS", 3, "f0", "f1", "f2")
+				value = c.Do("HMGET", key, "f0", "f1", "f2")
+				if times := c.Do("HPEXPIRETIME", key, "FIELDS", 3, "f0", "f1", "f2"); strings.Contains(times, ":4") {
+					value = fmt.Sprint(value, times) // some field expires, which Redis 7.2 does not support
+				}
 			default:
 				value = kind
 			}

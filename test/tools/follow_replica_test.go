@@ -13,6 +13,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/tools/follow"
+	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
 
 // These tests check that a follower does what a real replica would, and that the switchover notices
@@ -126,6 +127,30 @@ func TestMigration_DeletesVegaDBsOwnLibraryOnlyWithReplace(t *testing.T) {
 	if err := migration.Run(t.Context(), m.shards()); err == nil || !strings.Contains(err.Error(), "--replace") {
 		t.Errorf("Run = %v, want an error that suggests --replace", err)
 	}
+}
+
+func TestMigration_ReplacesNothingUntilTheSourceSendsASnapshot(t *testing.T) {
+	t.Parallel()
+	first := startFakeRedis(t)
+	second := startFakeRedis(t)
+	splitSlots(first, second, 8192)
+	m := &migrationTest{vegaNode: startVega(t), source: first.Server}
+	m.expect("SET mine 1", `+"OK"`)
+	run := func(reply string) {
+		first.setReply("PSYNC", reply)
+		second.setReply("PSYNC", reply)
+		migration := follow.Migration{Options: follow.Options{
+			Source: m.source, Target: m.target(), Client: m.db, Replace: true, Logf: t.Logf,
+			Load: loader.LoadOptions{Store: loader.StoreIn(m.db, false)},
+		}}
+		if err := migration.Run(t.Context(), m.shards()); err == nil {
+			t.Errorf("Run succeeded with the reply %q, want an error", reply)
+		}
+	}
+	run("-ERR unknown command\r\n")
+	m.expect("EXISTS mine", ":1")
+	run(snapshotOf("") + "*x\r\n")
+	m.expect("EXISTS mine", ":0")
 }
 
 // Each case changes VegaDB behind the follower's back, in a way that the key counts cannot reveal.

@@ -66,6 +66,8 @@ type Follower struct {
 	// staleLibraries is set if VegaDB's function libraries may differ from those of librarySources.
 	staleLibraries bool
 	librarySources *librarySources
+	// flushOnce, if not nil, empties VegaDB before the first copy of any primary of a cluster.
+	flushOnce func() error
 
 	fetchAfter time.Time // do not fetch keys before this time
 	state      string    // the state last written (see state.go)

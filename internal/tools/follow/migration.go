@@ -26,6 +26,7 @@ type Migration struct {
 	Options // Slots is ignored
 
 	followers atomic.Pointer[[]*Follower]
+	flushOnce func() error // see prepareTarget
 }
 
 const (
@@ -73,13 +74,15 @@ func (m *Migration) Run(ctx context.Context, shards []Shard) (err error) {
 
 // prepareTarget makes sure that the Followers of a cluster can safely delete the keys in their
 // slots. Unless the migration has already started, VegaDB must be empty, or is flushed if Replace
-// is set.
+// is set. The flush waits until a primary has started to send its snapshot, because a source that
+// cannot be followed may be VegaDB itself.
 func (m *Migration) prepareTarget(ctx context.Context, shards []Shard) error {
 	if started, err := Started(ctx, shards, m.Target); started || err != nil {
 		return err
 	}
 	if m.Replace {
-		return m.Client.FlushAll(ctx)
+		m.flushOnce = sync.OnceValue(func() error { return m.Client.FlushAll(ctx) })
+		return nil
 	}
 	n, err := m.Client.Count(ctx, client.WithAllDatabases())
 	if err == nil && n > 0 {
@@ -105,6 +108,7 @@ func (m *Migration) follow(ctx context.Context, shards []Shard) error {
 		}
 		f := New(o)
 		f.librarySources = sources
+		f.flushOnce = m.flushOnce
 		all = append(all, f)
 		watches.Go(func() { f.Watch(ctx) })
 		work.Go(func() {

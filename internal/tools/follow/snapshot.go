@@ -119,6 +119,11 @@ func (f *Follower) prepareTarget() error {
 	if err := f.reconnectIfLost(); err != nil {
 		return err
 	}
+	if f.flushOnce != nil {
+		if err := f.flushOnce(); err != nil {
+			return fatalError{err}
+		}
+	}
 	n, err := f.o.Client.Count(f.ctx, client.WithAllDatabases())
 	switch {
 	case err != nil:
