@@ -3,6 +3,7 @@
 package tools
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/tools/follow"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
+	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
 // These tests check that a follower does what a real replica would, and that the switchover notices
@@ -89,6 +91,26 @@ func TestFollower_NeverAcknowledgesTheExactOffsetAndLeavesBeforeAShutdown(t *tes
 		_, err := io.WriteString(link, "\n")
 		return err != nil
 	})
+}
+
+func TestFollower_StopsCleanlyWhileItReconnects(t *testing.T) {
+	t.Parallel()
+	vega := startVega(t)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	f := follow.New(follow.Options{
+		Source: startFakeRedis(t).Server, Target: redis.Server{Address: vega.address}, Client: vega.db,
+		Logf: func(format string, _ ...any) {
+			if strings.Contains(format, "now replaying") {
+				resptest.Dial(t, vega.address, "CLIENT KILL TYPE normal SKIPME yes")
+			} else if strings.Contains(format, "was lost") {
+				cancel()
+			}
+		},
+	})
+	if err := f.Run(ctx); !errors.Is(err, context.Canceled) {
+		t.Errorf("Run = %v, want context.Canceled", err)
+	}
 }
 
 func TestFollower_ReplacesTheLibrariesInASecondCopy(t *testing.T) {

@@ -250,7 +250,7 @@ func (f *Follower) handleStateMismatch() error {
 
 // finish saves the state one last time before Run returns.
 func (f *Follower) finish() {
-	if f.id == "" {
+	if f.id == "" || f.target.closed {
 		return
 	}
 	f.target.drain()

@@ -46,6 +46,7 @@ type target struct {
 	maxValue    int   // a value size that VegaDB is sure to accept
 
 	inFlight  chan sentRequest
+	closed    bool  // inFlight is closed, so nothing more may be sent
 	pushed    int64 // number of requests added to inFlight
 	repaired  int64 // value of pushed after the latest repair
 	completed atomic.Int64
@@ -244,8 +245,12 @@ func (t *target) takeFailed() (list []failure) {
 	return list
 }
 
-// close waits for any outstanding replies and then closes the connection.
+// close waits for any outstanding replies and then closes the connection. It may be called again.
 func (t *target) close() {
+	if t.closed {
+		return
+	}
+	t.closed = true
 	t.flush()
 	_ = t.conn.SetReadDeadline(time.Now().Add(10 * time.Second)) // if this fails, receive fails too
 	close(t.inFlight)
