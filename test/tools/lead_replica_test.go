@@ -107,8 +107,10 @@ func (l *leadTest) replay(node *resptest.Client) {
 			multi = offset
 			node.Do(args)
 		case args[0] == "EXEC":
-			for executed := node.Do(args) != "*-1\r\n"; executed && queuedAcks > 0; queuedAcks-- {
-				acknowledge(multi)
+			if aborted := node.Do(args) == "*-1\r\n"; !aborted {
+				for range queuedAcks {
+					acknowledge(multi)
+				}
 			}
 			multi, queuedAcks = -1, 0
 		default:
