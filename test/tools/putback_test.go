@@ -385,6 +385,23 @@ func TestLoad_RetryDoesNotReportItsOwnWritesAsPresent(t *testing.T) {
 	})
 }
 
+// A value that has to be staged is written after the rest of its batch, but must keep its place.
+func TestLoad_KeepsTheOrderOfAStagedValue(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		_, db := start(t, 1, 1, tightLimits)
+		for ifAbsent, want := range map[bool]string{false: "string", true: "list"} {
+			run(t, db, words("DEL", "k"))
+			in := recordList{{Key: []byte("k"), Value: rdb.Dump(longList(1200)), Typed: true}, {Key: []byte("k")}}
+			must(0, loader.Load(t.Context(), &in, loader.LoadOptions{Store: loader.StoreIn(db, ifAbsent)},
+				new(loader.Progress)))
+			if got := must(db.Do(t.Context(), "TYPE", "k")); got != want {
+				t.Errorf("with ifAbsent = %v, the key holds a %s, want a %s", ifAbsent, got, want)
+			}
+		}
+	})
+}
+
 // recordList is a loader.Reader.
 type recordList []loader.Record
 

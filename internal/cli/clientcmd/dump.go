@@ -132,6 +132,9 @@ func (a *app) dumpOnce(ctx context.Context, name string, f loader.Format, flags 
 	if err != nil {
 		return err
 	}
+	if err := checkDatabase(ctx, db, flags.database); err != nil {
+		return err
+	}
 	total := int64(0) // stays 0 if unknown
 	isComplete := flags.prefix == "" && flags.database == database.All
 	if isComplete {

@@ -191,6 +191,7 @@ func (a *app) explainPartial(partial *loader.PartialError) explanation {
 	case partial.Unknown:
 		e.Exit = exitUnknown
 		e.Status = "UNKNOWN_OUTCOME"
+		e.Hint = ""
 	case e.Exit == exitUnreachable, e.Exit == exitUsage:
 		e.Exit = exitError
 	}

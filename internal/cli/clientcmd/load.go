@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
@@ -174,6 +175,9 @@ func (j *loadJob) store(ctx context.Context) error {
 	if _, err := loader.Announce(ctx, db, "load "+j.name, 0); err != nil && !errors.Is(err, client.ErrPermission) {
 		return err
 	}
+	if err := checkDatabase(ctx, db, j.flags.reader.Database); err != nil {
+		return err
+	}
 	evictedBefore, statsErr := evictedKeys(ctx, db)
 	// Stop at the first key in a database that the server lacks, even with --on-error skip.
 	snapshot, isSnapshot := j.in.Reader.(*loader.RDBReader)
@@ -196,6 +200,18 @@ func (j *loadJob) store(ctx context.Context) error {
 	return err
 }
 
+// checkDatabase returns an error if the server lacks the database that load or dump has chosen.
+func checkDatabase(ctx context.Context, db *client.Client, number int) error {
+	if number < database.Low {
+		return nil
+	}
+	topology, err := db.Topology(ctx)
+	if err != nil {
+		return err
+	}
+	return database.CheckNumber(number, max(topology.Databases, database.Low))
+}
+
 // transfer reads the file to its end, and prints a summary. db is nil in a dry run.
 func (j *loadJob) transfer(ctx context.Context, db *client.Client) (err error) {
 	p := &j.progress
@@ -208,7 +224,7 @@ func (j *loadJob) transfer(ctx context.Context, db *client.Client) (err error) {
 	if j.in.Format == loader.RESP {
 		err = j.pipe(ctx, line)
 	} else {
-		err = loader.Load(ctx, j.in, j.loadOptions(db, line), p)
+		err = j.loadRecords(ctx, db, line)
 	}
 	stop()
 	// With --if-absent, keys that exist are what the user asked for.
@@ -219,7 +235,7 @@ func (j *loadJob) transfer(ctx context.Context, db *client.Client) (err error) {
 	return errors.Join(err, j.loadSummary(j.name, j.in.Format, j.flags.dryRun, p, j.since(begin)))
 }
 
-func (j *loadJob) loadOptions(db *client.Client, line *statusLine) loader.LoadOptions {
+func (j *loadJob) loadRecords(ctx context.Context, db *client.Client, line *statusLine) error {
 	l := j.flags
 	o := l.load
 	o.Name = j.name
@@ -231,13 +247,23 @@ func (j *loadJob) loadOptions(db *client.Client, line *statusLine) loader.LoadOp
 		o.Store = j.preview()
 		o.Concurrency = 1
 	case l.merge:
-		o.Store = loader.MergeInto(db)
+		node, err := j.redisNode()
+		if err != nil {
+			return err
+		}
+		r, err := j.dial(ctx, j.timeout) // finds a node that is running
+		if err != nil {
+			return err
+		}
+		r.close()
+		node.Address = r.address
+		o.Store = loader.MergeInto(db, node)
 	default:
 		o.Store = loader.StoreIn(db, l.ifAbsent)
 		// Only JSON can have both an expiry and several records for one key.
 		o.DeleteExpired = !l.ifAbsent && (j.in.Format == loader.JSON || j.in.Format == loader.JSONL)
 	}
-	return o
+	return loader.Load(ctx, j.in, o, &j.progress)
 }
 
 // pipe runs a file of commands on a connection of its own.

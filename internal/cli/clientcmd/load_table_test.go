@@ -46,5 +46,6 @@ func TestLoad_KeepsRecordsInTheirDatabase(t *testing.T) {
 	w.stdin = jsonLine("plain", "v") + `{"db":2,"key":"k","value":"v"}`
 	w.run(t, "-n", "2", "load", "-").want(t, exitError, "", "~would merge two databases")
 	w.run(t, "-n", "2", "dump", "-").want(t, exitOK, `~plain"`, "~dumped 1 entry")
+	w.run(t, "-n", "99", "dump", "-").want(t, exitError, "", "~out of range")
 	w.run(t, "-n", "0", "dump", "-").want(t, exitOK, "", "~dumped 0 entries")
 }

@@ -19,6 +19,8 @@ type step struct {
 	line     int64
 	commands int64
 	tag      command.Tag // of the last command
+	// isScript is set if the last command is a script, which keeps its writes if it fails.
+	isScript bool
 	// selects lists the databases that the step selects.
 	selects []int
 	// isVital is set if the load cannot continue after this step has failed.
@@ -72,6 +74,7 @@ func (r *commandReader) next(dst []byte) (s step, text []byte, err error) {
 		}
 		spec, problem := r.check()
 		s.tag = spec.Tag
+		s.isScript = spec.IsScript()
 		if s.tag == command.TagSelect && problem == nil {
 			db, err := strconv.Atoi(string(r.args[1]))
 			if err != nil {

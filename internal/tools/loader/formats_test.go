@@ -40,6 +40,7 @@ func TestFormats_AreReadAsDescribed(t *testing.T) {
 		{"an indented array", "[{\n\"key\": \"a\",\n\"value\": {\n\"x\": 1}},\n7,\n" + `{"key":"b","value":2}]`,
 			`1:a={"x":1} 6:b=2 !5`, Options{}},
 		{"an incomplete line", `{"key":"a",` + "\n" + `{"key":"b","value":2}`, "2:b=2 !1", Options{}},
+		{"a comma after a line", `{"key":"a","value":1},` + "\n" + `{"key":"b","value":2}`, "1:a=1 2:b=2 !1", Options{}},
 		{"a table below a title", "Prices, \"new\"\r\r;;\r SKU ;v\r007;\"a;\rb\"\r;;\rB;27\"\rsku;v;x\r;x",
 			"5:007=a;\rb 8:B=27\" !9 !10", Options{KeyColumn: "sku", ValueColumn: "V"}},
 

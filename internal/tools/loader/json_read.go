@@ -106,7 +106,11 @@ func (j *jsonReader) skipLine(cause error) error {
 	} else if errors.As(cause, new(*json.SyntaxError)) {
 		cause = fmt.Errorf("not a JSON object: %w", cause)
 	}
-	w.drop(len(w.text) - len(bytes.TrimLeft(w.text, jsonSpace+",")))
+	separators := jsonSpace
+	if j.inArray {
+		separators += ","
+	}
+	w.drop(len(w.text) - len(bytes.TrimLeft(w.text, separators)))
 	line := w.line
 	if firstLine := bytes.TrimSpace(w.text[:lineEnd(w.text)]); j.inArray || string(firstLine) == "{" {
 		return fmt.Errorf("line %d: %w", line, cause)

@@ -103,8 +103,8 @@ func countLines(text []byte) int64 {
 	return int64(n)
 }
 
-// plainReader reads the "lines" format, in which each nonempty line is a key. The value is the line
-// number, or is empty if emptyValues is set.
+// plainReader reads the "lines" format, in which each line that is not blank is a key. The value is
+// the line number, or is empty if emptyValues is set.
 type plainReader struct {
 	lines       *lineReader
 	emptyValues bool
@@ -117,8 +117,8 @@ func (p *plainReader) Read(r *Record) error {
 		if err != nil {
 			return err
 		}
-		if len(line) == 0 {
-			continue // skip empty lines
+		if len(bytes.TrimSpace(line)) == 0 {
+			continue
 		}
 		p.value = p.value[:0]
 		if !p.emptyValues {

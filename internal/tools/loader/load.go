@@ -93,6 +93,8 @@ func Load(ctx context.Context, in Reader, o LoadOptions, p *Progress) error {
 	for i := range l.lanes {
 		full := make(chan *recordBatch)
 		l.lanes[i] = lane{filling: &recordBatch{}, writing: &recordBatch{}, full: full}
+		// The first batches differ in size, or all lanes would keep filling up at the same moment.
+		l.lanes[i].limit = o.BatchSize * (i + 1) / len(l.lanes)
 		workers.Go(func() {
 			for b := range full {
 				l.store(ctx, b)
@@ -127,6 +129,7 @@ type load struct {
 type lane struct {
 	filling, writing *recordBatch
 	full             chan<- *recordBatch // unbuffered
+	limit            int                 // number of records at which filling is sent
 }
 
 // send passes the current batch to the worker. Once the worker accepts it, it has finished with the
@@ -151,7 +154,8 @@ func (b *recordBatch) reset() {
 	b.records = b.records[:0]
 	b.bytes = b.bytes[:0]
 	if cap(b.bytes) > 4*batchBytes { // do not retain the memory of a large value
-		*b = recordBatch{}
+		b.bytes = nil
+		clear(b.records[:cap(b.records)])
 	}
 }
 
@@ -199,9 +203,14 @@ func (l *load) read(in Reader) error {
 		}
 		lane := &l.lanes[uint32(xxh3.Hash(r.Key))%uint32(len(l.lanes))]
 		b := lane.filling
+		if b.records == nil { // growing a batch step by step would allocate several times its size
+			b.records = make([]Record, 0, min(l.o.BatchSize, 1024))
+			b.bytes = make([]byte, 0, bufferBytes)
+		}
 		b.add(l.o.Prefix, r)
-		if len(b.records) >= l.o.BatchSize || len(b.bytes) >= batchBytes {
+		if len(b.records) >= lane.limit || len(b.bytes) >= batchBytes {
 			lane.send()
+			lane.limit = l.o.BatchSize
 		}
 	}
 	return nil // Load reports the cause

@@ -245,9 +245,14 @@ func TestLoad_KeepsMemoryBounded(t *testing.T) {
 }
 
 func BenchmarkLoad(b *testing.B) {
-	line := []byte(`{"key":"user:1234567","value":"some text that is about as long as usual"}` + "\n")
-	for _, format := range []Format{JSONL, Lines} {
-		b.Run(string(format), func(b *testing.B) {
+	for name, text := range map[string]string{
+		"string.jsonl": `{"key":"user:1234567","value":"some text that is about as long as usual"}`,
+		"hash.jsonl":   `{"key":"p:1234567","value_type":"hash","value":{"name":"Mug","price":"12.50"}}`,
+		"keys.lines":   "user:1234567",
+	} {
+		line := []byte(text + "\n")
+		format := formatOfName(name)
+		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
 			b.SetBytes(int64(len(line)))
 			in, err := NewInput(&repeatReader{text: line, times: b.N}, Options{Format: format})

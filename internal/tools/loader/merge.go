@@ -1,86 +1,104 @@
 package loader
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"sync"
-
-	"github.com/zeebo/xxh3"
+	"strconv"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
-
-// mergeRequests is the number of requests that MergeInto has in flight for one batch.
-const mergeRequests = 64
 
 // MergeInto returns a Store that adds the fields of each record to the hash under its key, like
 // HSET. The hash keeps its other fields and its expiry. The Store rejects records of other types,
-// and records that have an expiry.
-func MergeInto(db *client.Client) Store {
+// and records that have an expiry. node must belong to db's cluster.
+//
+// A batch request cannot hold HSET, so the Store sends a RESP pipeline to node. It repeats any record
+// that fails there through db, which survives a failover and tells the causes of errors apart.
+func MergeInto(db *client.Client, node redis.Server) Store {
 	return func(ctx context.Context, records []Record, fail func(int, error)) error {
-		// A batch request cannot hold HSET, so each record needs its own request. The records of one
-		// key share a queue. Load has already used the low bits of the hash to choose the batch.
-		var queues [mergeRequests][]int
+		commands := make([][][]byte, len(records)) // the arguments of each HSET after the key
 		for i := range records {
-			q := xxh3.Hash(records[i].Key) >> 32 % mergeRequests
-			queues[q] = append(queues[q], i)
-		}
-		rejections := make([]error, len(records))
-		var failures [mergeRequests]error
-		var requests sync.WaitGroup
-		for q, queue := range queues {
-			requests.Go(func() {
-				for _, i := range queue {
-					rejections[i], failures[q] = merge(ctx, db, &records[i])
-					if failures[q] != nil {
-						return
-					}
-				}
-			})
-		}
-		requests.Wait()
-		for i, err := range rejections {
+			var err error
+			commands[i], err = mergeArguments(&records[i])
 			if err != nil {
 				fail(i, err)
 			}
 		}
-		return cmp.Or(failures[:]...)
+		isDone := pipelineMerges(ctx, node, records, commands)
+		repeated := map[string]bool{} // the later records of these keys must follow
+		for i := range records {
+			r := &records[i]
+			if commands[i] == nil || (isDone[i] && !repeated[string(r.Key)]) {
+				continue
+			}
+			repeated[string(r.Key)] = true
+			k := &remoteKey{ctx: ctx, db: db, key: r.Key}
+			k.do(false, append([][]byte{[]byte("HSET"), r.Key}, commands[i]...))
+			r.noteOutcome(k.err)
+			if errors.Is(k.err, client.ErrWrongType) {
+				fail(i, k.err)
+			} else if err := report(fail, i, k.err); err != nil {
+				return err
+			}
+		}
+		return nil
 	}
 }
 
-// merge writes one record. It returns either why that record was rejected, or a failure that
-// concerns the whole batch.
-func merge(ctx context.Context, db *client.Client, r *Record) (rejection, failure error) {
-	v, err := mergeable(r)
+// pipelineMerges sends the commands for the first record's database, and reports which succeeded.
+func pipelineMerges(ctx context.Context, node redis.Server, records []Record, commands [][][]byte) []bool {
+	isDone := make([]bool, len(records))
+	conn, err := node.Dial(ctx)
 	if err != nil {
-		return err, nil
+		return isDone
 	}
-	args := [][]byte{[]byte("HSET"), r.Key}
-	for _, e := range v.Elements {
-		args = append(args, e.Key, e.Value)
+	defer conn.Close()
+	selected, _ := database.Split(records[0].Key)
+	if selected != 0 {
+		if _, err := conn.Do("SELECT", strconv.Itoa(selected)); err != nil {
+			return isDone
+		}
 	}
-	k := &remoteKey{ctx: ctx, db: db, key: r.Key}
-	k.do(false, args)
-	r.noteOutcome(k.err)
-	if isRecordError(k.err) || errors.Is(k.err, client.ErrWrongType) {
-		return k.err, nil
+	var sent []int
+	for i, r := range records {
+		if db, key := database.Split(r.Key); db == selected && commands[i] != nil {
+			conn.SendBytes("HSET", append([][]byte{key}, commands[i]...)...)
+			sent = append(sent, i)
+		}
 	}
-	return nil, k.err
+	if err = conn.StartTimeout(); err == nil {
+		err = conn.Flush()
+	}
+	for _, i := range sent {
+		if err == nil || resp.ErrorClass(err) != "" {
+			err = conn.Skip()
+		}
+		isDone[i] = err == nil
+		records[i].written = records[i].written || isDone[i]
+		// A lost write has either no reply, or one of the general class ERR.
+		class := resp.ErrorClass(err)
+		records[i].uncertain = records[i].uncertain || class == "" || class == "ERR"
+	}
+	return isDone
 }
 
-// mergeable returns the hash in r, or an error if HSET cannot store all of r.
-func mergeable(r *Record) (*rdb.Value, error) {
+// mergeArguments returns the fields and values of the hash in r, or an error if HSET cannot store all of r.
+func mergeArguments(r *Record) (args [][]byte, err error) {
 	v := &rdb.Value{}
 	if r.Typed {
-		var err error
 		if v, err = rdb.Restore(r.Value); err != nil {
 			return nil, err
 		}
 	}
-	if v.Type != rdb.Hash || r.TTL != 0 || v.Soonest(0) != 0 {
+	if v.Type != rdb.Hash || v.IsEmpty() || r.TTL != 0 || v.Soonest(0) != 0 {
 		return nil, errors.New("--merge needs a hash without an expiry")
 	}
-	return v, nil
+	for _, e := range v.Elements {
+		args = append(args, e.Key, e.Value)
+	}
+	return args, nil
 }

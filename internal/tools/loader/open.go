@@ -56,7 +56,8 @@ func NewInput(src io.Reader, o Options) (*Input, error) {
 	o.MaxRecordBytes = cmp.Or(o.MaxRecordBytes, DefaultMaxRecordBytes)
 	in := &Input{o: o, Databases: map[int]bool{}, lines: lineReader{name: o.Name, max: o.MaxRecordBytes}}
 	if err := in.open(src); err != nil {
-		return nil, errors.Join(fmt.Errorf("%s: %w", o.Name, err), in.Close())
+		_ = in.Close() // would only repeat the error
+		return nil, fmt.Errorf("%s: %w", o.Name, err)
 	}
 	return in, nil
 }
@@ -67,7 +68,8 @@ func (in *Input) open(src io.Reader) error {
 		return err
 	}
 	head, _ := plain.Peek(headBytes) // the next read repeats any error
-	if !isSnapshot(head) && in.o.Format != RDB && in.o.Format != Valkey {
+	isBinary := isSnapshot(head) || commandsHead.Match(head) || in.o.Format == RDB || in.o.Format == Valkey
+	if !isBinary {
 		// A byte order mark for UTF-16 is not valid UTF-8.
 		in.lines.converted = in.o.Encoding != nil || (len(head) > 0 && head[0] >= 0xFE)
 		plain = newBuffer(in.decode(plain))

@@ -251,7 +251,9 @@ func (p *pipe) receiveStep(s step) {
 
 // notExecuted lists the classes of errors with which a server rejects a command without running it,
 // for a reason that the user can remove.
-var notExecuted = []string{"OOM", "MISCONF", "TRYAGAIN", "CLUSTERDOWN", "NOREPLICAS", "LOADING", "READONLY", "NOAUTH"}
+var notExecuted = []string{
+	"OOM", "MISCONF", "TRYAGAIN", "CLUSTERDOWN", "NOREPLICAS", "LOADING", "READONLY", "NOAUTH", "NOPERM",
+}
 
 // readReplies reads the replies to a step. It returns the first error reply, and whether the step
 // certainly had no effect. err is set only if the connection has failed.
@@ -260,7 +262,8 @@ func (p *pipe) readReplies(s step) (failure error, notRun bool, err error) {
 		if s.tag == command.TagExec && i == s.commands-1 {
 			result, err := p.replies.ReadValue()
 			if result.Null {
-				return errors.New("the transaction was aborted, because a watched key changed"), true, err
+				// Repeating the transaction would run it without its WATCH.
+				return errors.New("the transaction was aborted, because a watched key changed"), s.isVital, err
 			}
 			for _, element := range result.Elements {
 				failure = cmp.Or(failure, element.Err())
@@ -275,7 +278,7 @@ func (p *pipe) readReplies(s step) (failure error, notRun bool, err error) {
 			failure = cmp.Or(failure, err)
 		}
 	}
-	return failure, failure != nil && slices.Contains(notExecuted, resp.ErrorClass(failure)), nil
+	return failure, failure != nil && !s.isScript && slices.Contains(notExecuted, resp.ErrorClass(failure)), nil
 }
 
 // account records that resuming must not repeat step s, nor therefore any step before it.
@@ -308,7 +311,7 @@ func (p *pipe) retryableError() error {
 	if len(p.retryable) == 0 {
 		return nil
 	}
-	return p.retryable[0]
+	return errors.New(p.retryable[0].Error()) // not a LineError, because skipping it is no remedy
 }
 
 // A patientReader fails if the connection is silent for the given time.

@@ -188,6 +188,9 @@ func (t *tableReader) repeatsHeader(cells []string) bool {
 
 // fill converts a row that is not empty to a record.
 func (t *tableReader) fill(r *Record, cells []string) error {
+	if len(cells) == 1 && len(t.header) > 1 {
+		return fmt.Errorf("%.40q is not a row, because it has no separator", cells[0])
+	}
 	if t.key >= len(cells) || !isFilled(cells[t.key]) {
 		return fmt.Errorf("the column %q is empty, so the row has no key", t.header[t.key])
 	}

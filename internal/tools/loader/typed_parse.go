@@ -163,7 +163,7 @@ func parseStream(readable json.RawMessage) (rdb.Value, error) {
 
 // distinct merges the elements that have the same key. As with HSET and ZADD, the last one wins.
 func distinct(elements []rdb.Element) []rdb.Element {
-	positions := make(map[string]int, len(elements))
+	positions := map[string]int{}
 	kept := elements[:0]
 	for _, e := range elements {
 		if i, repeated := positions[string(e.Key)]; repeated {
