@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
+	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
 // loadConnections is the number of connections that the load command opens. The server processes
@@ -247,17 +248,15 @@ func (j *loadJob) loadRecords(ctx context.Context, db *client.Client, line *stat
 		o.Store = j.preview()
 		o.Concurrency = 1
 	case l.merge:
-		node, err := j.redisNode()
+		options, err := j.options(j.timeout)
 		if err != nil {
 			return err
 		}
-		r, err := j.dial(ctx, j.timeout) // finds a node that is running
-		if err != nil {
-			return err
+		var nodes []redis.Server
+		for _, address := range options.Addresses {
+			nodes = append(nodes, redisServer(options, address))
 		}
-		r.close()
-		node.Address = r.address
-		o.Store = loader.MergeInto(db, node)
+		o.Store = loader.MergeInto(db, nodes)
 	default:
 		o.Store = loader.StoreIn(db, l.ifAbsent)
 		// Only JSON can have both an expiry and several records for one key.

@@ -3,7 +3,9 @@ package loader
 import (
 	"context"
 	"errors"
+	"slices"
 	"strconv"
+	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/database"
@@ -14,11 +16,12 @@ import (
 
 // MergeInto returns a Store that adds the fields of each record to the hash under its key, like
 // HSET. The hash keeps its other fields and its expiry. The Store rejects records of other types,
-// and records that have an expiry. node must belong to db's cluster.
+// and records that have an expiry. The nodes must belong to db's cluster.
 //
-// A batch request cannot hold HSET, so the Store sends a RESP pipeline to node. It repeats any record
-// that fails there through db, which survives a failover and tells the causes of errors apart.
-func MergeInto(db *client.Client, node redis.Server) Store {
+// A batch request cannot hold HSET, so the Store sends a RESP pipeline to a node. It repeats any
+// record that fails there through db, which survives a failover and tells the causes of errors apart.
+func MergeInto(db *client.Client, nodes []redis.Server) Store {
+	var current atomic.Int32 // index of the node to use
 	return func(ctx context.Context, records []Record, fail func(int, error)) error {
 		commands := make([][][]byte, len(records)) // the arguments of each HSET after the key
 		for i := range records {
@@ -28,7 +31,11 @@ func MergeInto(db *client.Client, node redis.Server) Store {
 				fail(i, err)
 			}
 		}
-		isDone := pipelineMerges(ctx, node, records, commands)
+		node := current.Load()
+		isDone := pipelineMerges(ctx, nodes[node], records, commands)
+		if !slices.Contains(isDone, true) {
+			current.CompareAndSwap(node, (node+1)%int32(len(nodes)))
+		}
 		repeated := map[string]bool{} // the later records of these keys must follow
 		for i := range records {
 			r := &records[i]

@@ -45,7 +45,8 @@ func typedPayload(kind string, readable json.RawMessage) ([]byte, error) {
 	}
 	parse := collectionParsers[kind]
 	if parse == nil {
-		return nil, fmt.Errorf("a value of type %.32q must be in value_base64", kind)
+		return nil, fmt.Errorf("the value_type %.32q is not hash, list, set, zset, stream or json; "+
+			"other types need value_base64", kind)
 	}
 	v, err := parse(readable)
 	if err != nil {
