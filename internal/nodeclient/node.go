@@ -114,6 +114,16 @@ func (n *Node) startLocked() {
 	}
 }
 
+// redial ends the backoff of the node's broken links, because there is reason to believe that the node
+// is back.
+func (n *Node) redial() {
+	for _, l := range n.links {
+		if l.conn.Load() == nil {
+			timeutil.Signal(l.needed)
+		}
+	}
+}
+
 // retire takes the node out of use. The sweeper, which is the goroutine that enforces timeouts,
 // closes the node's connections once they are idle. client.mu must be held.
 func (n *Node) retire() {

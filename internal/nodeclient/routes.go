@@ -268,6 +268,11 @@ func (c *Client) newRoutes(t *wire.Topology, slots *ring.Table, nodes []*Node, o
 		if info.Leader != wire.NoLeader {
 			leader = r.nodes[info.Leader]
 		}
+		// A node that has won an election is running, even if the last attempt to reach it failed.
+		if before := c.topology; leader != nil && before != nil && p < len(before.Partitions) &&
+			info.Term > before.Partitions[p].Term {
+			leader.redial()
+		}
 		part.Set(leader, info.Term, replicas, sameZone)
 		if old != nil && p < len(old.parts) {
 			part.KeepNewer(&old.parts[p], isMember, (*Node).health)

@@ -173,7 +173,7 @@ func (s *scenarioRun) configure(m *machine, c vegadb.Config) vegadb.Config {
 	// entries rather than a snapshot.
 	c.Machine.Adjust = func(o *node.Options) {
 		o.Cluster.KeepLeaders = true
-		o.Cluster.CPUTime = nil // the real CPU time would differ between runs
+		o.Cluster.CPUTime = nil   // the real CPU time would differ between runs
 		o.Cluster.NoProbes = true // probes would appear as reads in the diagram
 	}
 	c.Machine.FS = vfs.Inject(c.Machine.FS, func(op vfs.Op) error {

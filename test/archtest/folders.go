@@ -121,6 +121,7 @@ var mayImport = map[string]string{
 	"node/peers":     "cluster/... node/datadir node/metagroup",
 
 	"cluster/...":         "cluster/ring",
+	"cluster/status":      "cluster/fitness cluster/ring",
 	"cluster/coordinator": "cluster/exchange cluster/txn",
 	"cluster/nodeapi":     "cluster/ring storage/store",
 	"cluster/reconfig":    "cluster/meta cluster/raftgroup cluster/ring",

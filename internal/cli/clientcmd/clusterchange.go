@@ -381,8 +381,9 @@ func (a *app) clusterPauseCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "pause",
 		Short: "Pause all replica moves, for example during maintenance",
-		Long: `Pause all replica moves, including those for drains, until you run resume. Leaders still change
-when nodes come and go, so reads and writes keep working.`,
+		Long: `Pause all replica moves, including those for drains, until you run resume. Leadership no longer
+moves for balance either, so a node that restarts does not get its partitions back. Leaders still
+change when a node stops, fails or is held back, so reads and writes keep working.`,
 		Example: `  vega-client cluster pause`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.sendChange(cmd.Context(), wire.AdminRequest{Op: wire.AdminPause},

@@ -39,7 +39,8 @@ most often involved, each with a hash tag that would keep its keys in one partit
 
 With --wait, the command waits until the cluster is healthy and no node is still building a search
 index that another node already has. With --check, the exit code is 10 if the cluster is not
-healthy, if a node is rejecting writes, or if pub/sub, undo, the archive or the standby is unusable.`,
+healthy, if a node is sick or rejecting writes, or if pub/sub, undo, the archive or the standby is
+unusable. A sick node is much slower than its peers, stalls, keeps crashing or has a wrong clock.`,
 		Example: `  vega-client cluster status
   vega-client cluster status --check || alert
   vega-client cluster status --wait --within 5m      # before restarting the next node

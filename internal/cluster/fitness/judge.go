@@ -80,9 +80,10 @@ type Judge struct {
 	startedAt time.Duration
 	links     map[ring.NodeID]*link
 
-	steps    uint32
-	dueAt    time.Duration // when the next step should begin
-	lateness time.Duration // moving average of how late the steps began
+	alertUntil time.Duration // until when the steps are alertInterval apart
+	steps      uint32
+	dueAt      time.Duration // when the next step should begin
+	lateness   time.Duration // moving average of how late the steps began
 
 	votedAt time.Duration
 	// slow and far have one bit for each of the last eight seconds, which is set if the node was slow
@@ -100,7 +101,7 @@ type Judge struct {
 
 // NewJudge returns a Judge for a process that starts at now (see Input.Now).
 func NewJudge(now time.Duration) *Judge {
-	return &Judge{startedAt: now, links: map[ring.NodeID]*link{}}
+	return &Judge{startedAt: now, alertUntil: now + window, links: map[ring.NodeID]*link{}}
 }
 
 // Crashed reports that the node's previous count processes have all crashed, and how long before this
@@ -160,7 +161,7 @@ func (j *Judge) Step(in *Input) Output {
 	out := Output{Verdict: j.decide(in)}
 	doubtsDisk := cause == Disk || j.fault.cause == Disk || j.fault.cause == Stalls
 	out.ProbeDisk = doubtsDisk
-	alert := late > margin || j.paused || cause.IsFault() || in.Now-j.startedAt < window
+	alert := late > margin || j.paused || cause.IsFault()
 	recipients := slices.Clone(panel.peers)
 	for _, id := range slices.SortedFunc(maps.Keys(j.links), ring.NodeID.Compare) {
 		l := j.links[id]
@@ -180,7 +181,10 @@ func (j *Judge) Step(in *Input) Output {
 		}
 		out.Pings = append(out.Pings, AddressedPing{id, ping})
 	}
-	out.Wait = j.nextWait(alert)
+	if alert {
+		j.alertUntil = in.Now + window
+	}
+	out.Wait = j.nextWait(in.Now < j.alertUntil)
 	j.dueAt = in.Now + out.Wait
 	return out
 }

@@ -81,15 +81,20 @@ func (l *link) expire(now time.Duration) {
 	l.samples = slices.DeleteFunc(l.samples, func(s sample) bool { return now-s.at > window })
 }
 
-// trips returns the shortest and the mean round trip. There must be at least one sample.
-func (l *link) trips() (shortest, mean time.Duration) {
-	shortest = l.samples[0].trip
-	var total time.Duration
-	for _, s := range l.samples {
-		shortest = min(shortest, s.trip)
-		total += s.trip
+// trips returns the shortest round trip and a typical one, which is the mean of the slower half. A plain
+// mean would understate packet loss, because each slow round trip holds up all writes behind it. There
+// must be at least one sample.
+func (l *link) trips() (shortest, typical time.Duration) {
+	sorted := make([]time.Duration, len(l.samples))
+	for i, s := range l.samples {
+		sorted[i] = s.trip
 	}
-	return shortest, total / time.Duration(len(l.samples))
+	slices.Sort(sorted)
+	slower := sorted[len(sorted)/2:]
+	for _, trip := range slower {
+		typical += trip / time.Duration(len(slower))
+	}
+	return sorted[0], typical
 }
 
 // isUnsteady reports whether the round trips vary so much that a few samples would misjudge them.

@@ -306,6 +306,27 @@ func (c *Undrain) apply(s *State) (bool, Result) {
 	return s.setState(*m, Active), Result{}
 }
 
+// Avoid keeps a member from leading wherever another node can, or with Clear allows it to lead again.
+// It does not affect the placement of replicas.
+type Avoid struct {
+	Node  ring.NodeID `json:"node"`
+	Clear bool        `json:"clear"`
+}
+
+func (c *Avoid) apply(s *State) (bool, Result) {
+	stored, r := s.member(c.Node)
+	if r.Code != OK {
+		return false, r
+	}
+	m := *stored
+	if c.Clear {
+		m.AvoidedMs = 0
+	} else if m.AvoidedMs == 0 {
+		m.AvoidedMs = max(s.TimestampMs, 1)
+	}
+	return s.setMember(m), Result{}
+}
+
 // Remove moves all replicas off a node and then removes the node permanently. Force is meant for a
 // node that will never come back. It removes the node immediately, and the controller then replaces
 // its replicas.

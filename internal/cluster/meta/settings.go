@@ -14,7 +14,7 @@ import (
 // method returns whether the state changed, and the command's result.
 
 // Pause prevents the controller from starting new moves, except for moves off nodes that were
-// forcibly removed.
+// forcibly removed. It also stops the leader transfers that only serve balance.
 type Pause struct{}
 
 func (c *Pause) apply(s *State) (bool, Result) {

@@ -291,3 +291,32 @@ func TestMover_NodeKeepsAndCreatesOnlyAssignedReplicas(t *testing.T) {
 			"was not deleted before")
 	}
 }
+
+func TestMover_HeldLeaderHandsOverOnlyToALessReluctantNode(t *testing.T) {
+	for name, c := range map[string]struct {
+		reluctance [3]int // of the leader and its two followers
+		returning  int
+		declines   bool
+		want       uint64
+	}{
+		"first fit node":                 {reluctance: [3]int{2, 0, 0}, want: 2},
+		"least reluctant node":           {reluctance: [3]int{4, 2, 1}, want: 3},
+		"nobody is less reluctant":       {reluctance: [3]int{2, 2, 3}},
+		"settled before returning":       {reluctance: [3]int{2, 0, 0}, returning: 2, want: 3},
+		"returning before held":          {reluctance: [3]int{3, 2, 0}, returning: 3, want: 3},
+		"declining settles for the held": {reluctance: [3]int{0, 4, 3}, declines: true, want: 3},
+	} {
+		s := newFixture([]int{1, 2, 3})
+		s.m.PinLeader(1, s.now.Add(time.Minute))
+		s.v.Paused = true
+		s.v.Declines = c.declines
+		s.v.Reluctance = c.reluctance[0]
+		peers := map[ring.NodeID]int{node(2): c.reluctance[1], node(3): c.reluctance[2]}
+		s.v.PeerReluctance = func(n ring.NodeID) int { return peers[n] }
+		s.v.Returning = func(n ring.NodeID) bool { return n == node(c.returning) }
+		s.expect(t, name, Action{Transfer: c.want})
+		if !c.declines {
+			s.expect(t, name+", right after the attempt", Action{})
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -20,8 +21,15 @@ func Converged(st *wire.ClusterStatus) error {
 	if err := ReplicasPlaced(st); err != nil {
 		return err
 	}
+	if st.Paused {
+		return nil // the leaders stay where they are
+	}
+	held := map[string]bool{}
+	for _, n := range st.Nodes {
+		held[n.ID] = IsHeld(&n)
+	}
 	for _, p := range st.Partitions {
-		if preferred := preferredLeader(&p); p.Leader != preferred {
+		if preferred := preferredLeader(&p, held); p.Leader != preferred {
 			return fmt.Errorf("partition %d is led by %q instead of its preferred leader %s",
 				p.Number, p.Leader, preferred)
 		}
@@ -32,15 +40,19 @@ func Converged(st *wire.ClusterStatus) error {
 	return nil
 }
 
-// preferredLeader returns the first node in p's target whose data does not differ from the
-// majority's.
-func preferredLeader(p *wire.PartitionStatus) string {
-	for _, node := range p.Target {
+// preferredLeader returns the first node in p's target that is not held back, preferring those whose
+// data does not differ from the majority's. If all are held back, any leader will do.
+func preferredLeader(p *wire.PartitionStatus, held map[string]bool) string {
+	willing := slices.DeleteFunc(slices.Clone(p.Target), func(node string) bool { return held[node] })
+	if len(willing) == 0 {
+		return cmp.Or(p.Leader, p.Target[0])
+	}
+	for _, node := range willing {
 		if p.Verification.NoMajority || !slices.Contains(p.Verification.Differing, node) {
 			return node
 		}
 	}
-	return p.Target[0]
+	return willing[0]
 }
 
 // ReplicasPlaced is like [Converged], but ignores partition leaders. It returns nil if no move (of

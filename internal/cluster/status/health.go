@@ -41,7 +41,7 @@ type Health struct {
 	Reasons  []Reason
 	// RejectsWrites is set if Problems includes a node that is rejecting writes.
 	RejectsWrites bool
-	// Problems lists the nodes that are rejecting writes or whose pub/sub is failing, and the
+	// Problems lists the nodes that are sick, reject writes or have failing pub/sub, and the
 	// recovery features (undo, archive and standby) that are unusable. They do not affect the
 	// verdict, because a rolling restart must not have to wait for free memory or an object store.
 	Problems []string
@@ -271,6 +271,7 @@ func (h *Health) checkNodes(v *View) {
 			h.note("node %s is joining", n.Name)
 		}
 		h.noteLoading(&n)
+		h.checkFitness(&n, v.Status.TimeMs)
 		newest = max(newest, n.NewerProtocol)
 		if len(n.Corrupt) > 0 {
 			h.addReason(Degraded, "node %s has corrupt replicas, which the other nodes will replace: %s",

@@ -40,6 +40,8 @@ type Executor struct {
 	// Transfer moves a partition's leadership to another node. It is normally
 	// replicas.Mover.Transfer.
 	Transfer func(ctx context.Context, partition int, to ring.NodeID) (changed bool, err error)
+	// Forgive lifts a node's automatic hold. It is normally peers.Fitness.Forgive.
+	Forgive func(context.Context, ring.NodeID) (changed bool, err error)
 	// AwaitPeers waits until the other nodes have caught up with this node's meta state. It is normally
 	// peers.Network.AwaitPeers.
 	AwaitPeers func(context.Context)
@@ -100,6 +102,8 @@ func (a *Executor) execute(ctx context.Context, r *wire.AdminRequest) ([]byte, e
 		return a.commit(ctx, &meta.Drain{Node: node}, "its replicas and leaderships will move to other nodes")
 	case wire.AdminUndrain:
 		return a.commit(ctx, &meta.Undrain{Node: node}, "it can hold replicas and lead again")
+	case wire.AdminAvoid:
+		return a.avoid(ctx, node, r.Clear)
 	case wire.AdminRemove:
 		message := "it will leave the cluster once its replicas have moved to other nodes"
 		if r.Force {
@@ -152,6 +156,26 @@ func (a *Executor) commit(ctx context.Context, op meta.Op, defaultMessage string
 	}
 	after := a.Meta.View().Epoch
 	return json.Marshal(wire.AdminReply{Epoch: after, Changed: after != before, Message: cmp.Or(text, defaultMessage)})
+}
+
+// avoid keeps a node from leading or, if lift is set, ends both that and any automatic hold.
+func (a *Executor) avoid(ctx context.Context, node ring.NodeID, lift bool) ([]byte, error) {
+	before := a.Meta.View().Member(node)
+	if _, err := a.Meta.Commit(ctx, &meta.Avoid{Node: node, Clear: lift}); err != nil {
+		return nil, err
+	}
+	wasAvoided := before != nil && before.AvoidedMs != 0
+	reply := wire.AdminReply{Epoch: a.Meta.View().Epoch, Changed: wasAvoided == lift}
+	if lift {
+		forgiven, err := a.Forgive(ctx, node)
+		if err != nil {
+			return nil, wire.Errorf(wire.Unavailable, "the node %s is no longer avoided, but it did not "+
+				"respond, so an automatic hold may remain: %v", a.Meta.NameOf(node), err)
+		}
+		reply.Changed = reply.Changed || forgiven
+	}
+	a.AwaitPeers(ctx) // so that a transfer can follow on any node
+	return json.Marshal(reply)
 }
 
 // settings applies the change in r, if it names a setting, and returns all cluster settings.

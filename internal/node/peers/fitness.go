@@ -72,8 +72,19 @@ func (f *Fitness) receive(from ring.NodeID, b []byte) {
 	}
 }
 
-// forgive lifts an automatic hold at an operator's request. It reports whether there was a verdict
-// against the node.
+// Forgive lifts the automatic hold of any member at an operator's request. It reports whether there was
+// a verdict against the member. A member that is down has none.
+func (f *Fitness) Forgive(ctx context.Context, node ring.NodeID) (changed bool, err error) {
+	if node != f.Network.Self() && f.Peers.Silent(node) {
+		return false, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, CallTimeout/2)
+	defer cancel()
+	err = f.Network.CallJSON(ctx, node, CallForgive, nil, &changed)
+	return changed, err
+}
+
+// forgive handles CallForgive.
 func (f *Fitness) forgive() bool {
 	f.Network.Starts.forgetCrashes()
 	f.mu.Lock()

@@ -86,6 +86,7 @@ func (c *Collector) Stats() stats.Facts {
 		Log:      stats.Log{Fsync: stats.Histogram{BoundsSeconds: []float64{}}}, // encode as [], not null
 		Snapshot: c.Snapshots.Status(),
 		Cluster:  c.clusterStats(),
+		Fitness:  c.fitnessStats(),
 	}
 	// PlainBytes is the uncompressed size. addPartitions adds the bytes that compression saves.
 	f.Memory.PlainBytes = f.Memory.UsedBytes

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/fitness"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
@@ -167,6 +168,7 @@ func (o observer) nodes(all reports) (nodes []wire.NodeStatus) {
 		node := r.Node
 		if !responded {
 			node.Replicas = assigned.replicas[m.ID]
+			node.Fitness = fitnessOf(fitness.Verdict{Standing: o.peers.Standing(m.ID)})
 			// A node that is still loading its data does not respond, but the meta group's leader
 			// reports its progress.
 			for _, report := range all {
@@ -222,6 +224,7 @@ func (o observer) describeMember(s *wire.NodeStatus, m *meta.Member, responded b
 	s.Since = max(m.JoinedMs, m.StateMs)
 	s.Joined = m.JoinedMs
 	s.Excluded = m.Excluded
+	s.Avoided = m.AvoidedMs
 	s.Leaving = m.State == meta.Leaving
 	s.Draining = m.State == meta.Draining || s.Leaving
 	// LastSeenMsAgo is 0 for this node and -1 for a node that has never been heard from.

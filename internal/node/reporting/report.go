@@ -87,6 +87,7 @@ func (c *Collector) Report() Report {
 		node.PubSubFailing = (*failing)()
 	}
 	node.RejectsWrites = c.writeRejections()
+	node.Fitness = fitnessOf(k.Own.Verdict())
 	node.OutOfMemory = k.Own.HasFlag(peers.OutOfMemory)
 	node.DiskFails = k.Own.HasFlag(peers.DiskFull | peers.DiskStalled)
 	unreachable, _ := k.Gossip.BrokenLinks()

@@ -44,6 +44,7 @@ type Facts struct {
 	ChangeLog *ChangeLog    `json:"history,omitempty"` // nil if disabled or if the node is not ready
 	Server    Server        `json:"server"`
 	Cluster   *Cluster      `json:"cluster,omitempty"` // nil if the node has no peer address
+	Fitness   *Fitness      `json:"fitness,omitempty"` // nil if the node is fit to lead
 	Commands  []Command     `json:"commands"`          // only commands that have been called
 	Indexes   []SearchIndex `json:"indexes,omitempty"`
 
@@ -76,6 +77,13 @@ type Node struct {
 	UsersFileRejected bool             `json:"users_file_refused" metric:"users_file_refused" help:"1 if this node has not applied a change to its users file or to requirepass. Run vega-client cluster status to see why."`
 	DictionaryUnread  bool             `json:"dictionary_unreadable" metric:"compression_dictionary_unreadable" help:"1 if this node could not read its compression-dictionary file at startup and is using a fallback. The server log gives the reason."`
 	StandbyLag        *float64         `json:"standby_lag_seconds,omitempty" metric:"standby_lag_seconds" help:"Replication lag of a standby, which has every write that its source acknowledged at least this long ago. Until a follower has reported, this is the time since the node started. Only standbys export this metric."`
+}
+
+// Fitness describes why a node should not lead. See wire.Fitness.
+type Fitness struct {
+	Held            map[string]int64 `json:"held" metric:"held_back cause" help:"1 if this node is held back from leading, or 0 if it would be but too many other nodes are. The cause is disk, network, cpu, stalls, crashes or clock, or one of distance and operator, which are not faults. Not exported by a node that is fit to lead."`
+	MeasuredSeconds float64          `json:"measured_seconds" metric:"held_back_measured_seconds" help:"The last measurement that counted against this node: its delay per write, the length of a stall, or the offset of its clock."`
+	SinceSeconds    int64            `json:"since_seconds" metric:"held_back_since_timestamp_seconds" help:"Unix time at which this node was found to be unfit to lead."`
 }
 
 // Archive describes the node's uploads to the archive, which is a copy of the change log and

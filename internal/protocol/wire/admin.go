@@ -36,11 +36,15 @@ const (
 	AdminDrain AdminOp = "drain"
 	// AdminUndrain cancels the drain of Node.
 	AdminUndrain AdminOp = "undrain"
+	// AdminAvoid keeps Node from leading wherever another node can. With Clear, it cancels that, and
+	// also lifts an automatic hold.
+	AdminAvoid AdminOp = "avoid"
 	// AdminRemove drains Node and then permanently removes it from the cluster. It accepts Force.
 	AdminRemove AdminOp = "remove"
 	// AdminRebalance immediately compares the current placement with the ring's target placement.
 	AdminRebalance AdminOp = "rebalance"
-	// AdminPause stops replica moves. A move that can no longer be rolled back is completed.
+	// AdminPause stops replica moves, and leader transfers that only serve balance. A move that can no
+	// longer be rolled back is completed.
 	AdminPause AdminOp = "pause"
 	// AdminResume resumes replica moves after AdminPause.
 	AdminResume AdminOp = "resume"
@@ -91,7 +95,7 @@ type Confirmation struct {
 func AdminOps() []AdminOp {
 	return []AdminOp{AdminStatus, AdminSlow, AdminDrain, AdminUndrain, AdminRemove, AdminRebalance,
 		AdminPause, AdminResume, AdminTransfer, AdminSplit, AdminSettings, AdminUsers, AdminToken, AdminStandby,
-		AdminRestore, AdminVerify, AdminReplace, AdminConfirm}
+		AdminRestore, AdminVerify, AdminReplace, AdminConfirm, AdminAvoid}
 }
 
 // AdminRequest is the body of an ADMIN request. The reply is an AdminReply, unless the operation's
@@ -106,6 +110,7 @@ type AdminRequest struct {
 	// partition. With AdminReplace, it allows replacing a replica that has not been found to
 	// diverge from a majority.
 	Force    bool   `json:"force,omitempty"`
+	Clear    bool   `json:"clear,omitempty"`    // see AdminAvoid
 	Key      string `json:"key,omitempty"`      // setting name
 	Value    string `json:"value,omitempty"`    // as in the configuration file, without quotes
 	Document string `json:"document,omitempty"` // contents of an ACL file
@@ -199,6 +204,9 @@ func (r *AdminRequest) check() error {
 		allowed.Sync = r.Sync
 	case AdminDrain, AdminUndrain:
 		allowed.Node = r.Node
+	case AdminAvoid:
+		allowed.Node = r.Node
+		allowed.Clear = r.Clear
 	case AdminRemove:
 		allowed.Node = r.Node
 		allowed.Force = r.Force
@@ -242,7 +250,7 @@ func (r *AdminRequest) check() error {
 		return ErrAdminExtra
 	}
 	switch r.Op {
-	case AdminDrain, AdminUndrain, AdminRemove, AdminTransfer, AdminReplace:
+	case AdminDrain, AdminUndrain, AdminAvoid, AdminRemove, AdminTransfer, AdminReplace:
 		if !isNodeID(r.Node) {
 			return ErrAdminNode
 		}
@@ -326,6 +334,10 @@ type NodeStatus struct {
 	// OutOfMemory is set if the node's replicas have stopped accepting log entries because the
 	// node's data exceeds its memory limit.
 	OutOfMemory bool `json:"out_of_memory,omitempty"`
+	// Fitness is set if the node has found that it is sick or distant. Avoided is the time at which an
+	// operator kept it from leading, in Unix ms, or 0.
+	Fitness *Fitness `json:"fitness,omitempty"`
+	Avoided int64    `json:"avoided_ms,omitempty"`
 	// DiskFails is set if the node's disk is full or unresponsive.
 	DiskFails bool `json:"disk_fails,omitempty"`
 	// RejectsWrites explains why the node has been rejecting writes. It maps each cause, such as

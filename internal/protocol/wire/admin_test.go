@@ -74,7 +74,7 @@ func TestAdminRequests_RoundTrip(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		r := AdminRequest{Op: rapid.SampledFrom(AdminOps()).Draw(t, "op")}
 		switch r.Op {
-		case AdminDrain, AdminUndrain, AdminRemove, AdminTransfer, AdminReplace:
+		case AdminDrain, AdminUndrain, AdminAvoid, AdminRemove, AdminTransfer, AdminReplace:
 			r.Node = rapid.StringMatching(`[0-9a-f]{32}`).Draw(t, "node")
 		case AdminSettings:
 			// Draw 1 to 20 runes. The -1 puts no limit on the length in bytes.

@@ -37,6 +37,7 @@ func busyNode() *fakeSource {
 		Snapshot:  stats.Snapshot{LastOK: time.Now().Add(-time.Minute), LastBytes: 50 << 20, Written: 4, Failed: 1, LastError: "<script>alert(1)</script>"},
 		Server: stats.Server{Connections: map[string]int64{"resp": 40, "native": 2}, Closed: map[string]uint64{"peer": 10, "idle_timeout": 1},
 			Accepted: 53, ReceivedBytes: 1000, SentBytes: 2000, Hits: 10, Misses: 4, CertificateExpiry: map[string]time.Time{"data": time.Unix(1_800_000_000, 0)}},
+		Fitness:  &stats.Fitness{Held: map[string]int64{"disk": 1}, MeasuredSeconds: 0.3, SinceSeconds: 1700000000},
 		Archive:  &stats.Archive{LagSeconds: 0.5, UploadedBytes: 1000, Failures: 2, Gaps: 1},
 		Cluster:  busyCluster(),
 		Indexes:  []stats.SearchIndex{{Database: 3, Name: "books", Documents: 1000, Bytes: 1 << 20, Backlog: 2, Progress: 1}},

@@ -113,6 +113,13 @@ func explain(v *status.View, r *wire.AdminRequest) (question, button, text strin
 	case wire.AdminUndrain:
 		return "Cancel the drain of " + name + "?", "Cancel the drain",
 			"The node will be allowed to hold replicas again, and the cluster will move some replicas to it."
+	case wire.AdminAvoid:
+		if r.Clear {
+			return "Let " + name + " lead again?", "Allow",
+				"This also lifts an automatic hold. If the node is still sick, it will be held back again."
+		}
+		return "Keep " + name + " from leading?", "Avoid",
+			"The node keeps its replicas and its votes, but will lead only where no other node can."
 	case wire.AdminRemove:
 		if r.Force {
 			return "Remove " + name + " immediately?", "Remove immediately",
@@ -131,7 +138,7 @@ func explain(v *status.View, r *wire.AdminRequest) (question, button, text strin
 	case wire.AdminPause:
 		return "Pause all moves?", "Pause",
 			"No replicas will move until you resume, even on nodes that are draining. Leaders still change " +
-				"when nodes fail or return, so reads and writes keep working."
+				"when nodes fail or fall sick, so reads and writes keep working."
 	case wire.AdminResume:
 		return "Resume moves?", "Resume",
 			"The cluster will resume moving replicas as needed."

@@ -84,7 +84,7 @@ func TestCluster_EveryChangeHasAConfirmationText(t *testing.T) {
 	for _, op := range wire.AdminOps() {
 		r := &wire.AdminRequest{Op: op}
 		switch op {
-		case wire.AdminDrain, wire.AdminUndrain, wire.AdminRemove:
+		case wire.AdminDrain, wire.AdminUndrain, wire.AdminAvoid, wire.AdminRemove:
 			r.Node = nodeA
 		case wire.AdminTransfer, wire.AdminReplace:
 			r.Node = nodeA
