@@ -159,6 +159,9 @@ func (a *app) dumpOnce(ctx context.Context, name string, f loader.Format, flags 
 	if err != nil {
 		return err
 	}
+	if file := out.Snapshot(); file != nil && !flags.live { // only a live scan can repeat a key
+		file.ExpectDistinctKeys()
+	}
 	begin := a.Now()
 	n, meta, err := a.dumpEntries(ctx, db, out, flags, total)
 	if err == nil {

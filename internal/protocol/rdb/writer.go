@@ -91,17 +91,22 @@ func ForRedis(payload []byte) ([]byte, error) {
 	return Dump(v), nil
 }
 
+// ExpectDistinctKeys promises that no key will be added twice, so that Add needs no memory per key.
+func (w *Writer) ExpectDistinctKeys() { w.seen = nil }
+
 // Add writes a key whose value is the given DUMP payload. If the key has already been written, Add
 // skips it.
 func (w *Writer) Add(database int, key []byte, expireAt int64, payload []byte) (err error) {
 	if len(payload) < trailerBytes+1 {
 		return ErrChecksum
 	}
-	hash := [2]uint64{maphash.Bytes(w.seeds[0], key) + uint64(database), maphash.Bytes(w.seeds[1], key)}
-	if _, duplicate := w.seen[hash]; duplicate {
-		return w.err
+	if w.seen != nil {
+		hash := [2]uint64{maphash.Bytes(w.seeds[0], key) + uint64(database), maphash.Bytes(w.seeds[1], key)}
+		if _, duplicate := w.seen[hash]; duplicate {
+			return w.err
+		}
+		w.seen[hash] = struct{}{}
 	}
-	w.seen[hash] = struct{}{}
 	convert := ForRedis
 	if w.valkey {
 		convert = ForValkey
