@@ -229,7 +229,8 @@ func (j *loadJob) transfer(ctx context.Context, db *client.Client) (err error) {
 	}
 	stop()
 	// With --if-absent, keys that exist are what the user asked for.
-	isFruitless := p.Loaded.Load()+p.Present.Load() == 0 && p.Bad.Load()+p.Empty.Load()+p.Expired.Load() > 0
+	stored := p.Loaded.Load() - p.Setup.Load() + p.Present.Load()
+	isFruitless := stored == 0 && p.Bad.Load()+p.Empty.Load()+p.Expired.Load() > 0
 	if err == nil && isFruitless && j.skip == 0 {
 		err = fmt.Errorf("%s: %w", j.name, errNothingStored)
 	}

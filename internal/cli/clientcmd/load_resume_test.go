@@ -110,3 +110,36 @@ func TestLoad_RunsEachCommandOnce(t *testing.T) {
 	w.run(t, "-n", "3", "get", "n").want(t, exitOK, "3\n", "")
 	load("INCR m\nBLPOP q 0\nINCR m\n", "--timeout", "1s").want(t, exitUnknown, "", "~may have run")
 }
+
+func TestLoad_ReportsWhatTransactionsDid(t *testing.T) {
+	w := serve(t)
+	load := func(text string, args ...string) result {
+		w.stdin = text
+		return w.run(t, append([]string{"load", "-", "--format", "resp"}, args...)...)
+	}
+	const transaction = "MULTI\nINCR n\nEXEC\n"
+	const guarded = "WATCH s\nSET s text\n" + transaction
+	load(guarded).want(t, exitError, "", "~a watched key changed")
+	load(guarded, "--skip", "1").want(t, exitError, "", "~a watched key changed")
+	load("MULTI\nINCR n\n"+transaction).want(t, exitError, "", "~is an EXEC missing?")
+	w.run(t, "exists", "n").want(t, exitOK, "0\n", "")
+	// A WATCH ends with its transaction, even if both are skipped.
+	load(guarded+"SET s text\n"+transaction, "--skip", "5").want(t, exitOK, "", "~ran 4 commands")
+
+	load("MULTI\nINCR n\nINCR s\nEXEC\n", "--on-error", "skip").
+		want(t, exitOK, "", "~took effect, except for 1 of its commands; command 2 after MULTI")
+	w.run(t, "get", "n").want(t, exitOK, "2\n", "")
+	load("SELECT 0\nINCR s\n", "--on-error", "skip").want(t, exitError, "", "~nothing was stored")
+}
+
+func TestLoad_DoesNotSkipCommandsOnAFullServer(t *testing.T) {
+	w := serve(t)
+	w.run(t, "set", "big", strings.Repeat("x", 4<<20))
+	w.run(t, "config", "set", "maxmemory", "1mb").want(t, exitOK, "OK\n", "")
+	w.stdin = "GET n\nINCR n\nMULTI\nINCR n\nEXEC\n"
+	args := []string{"load", "-", "--format", "resp", "--on-error", "skip"}
+	w.run(t, args...).want(t, exitError, "", "~repeat the command with --skip 1")
+	w.run(t, "del", "big")
+	w.run(t, append(args, "--skip", "1")...).want(t, exitOK, "", "~ran 4 commands")
+	w.run(t, "get", "n").want(t, exitOK, "2\n", "")
+}

@@ -49,3 +49,32 @@ func TestLoad_KeepsRecordsInTheirDatabase(t *testing.T) {
 	w.run(t, "-n", "99", "dump", "-").want(t, exitError, "", "~out of range")
 	w.run(t, "-n", "0", "dump", "-").want(t, exitOK, "", "~dumped 0 entries")
 }
+
+func TestTables_KeepTheSpellingOfTheKeyColumn(t *testing.T) {
+	w := serve(t)
+	run := func(command string, args ...string) result {
+		return w.run(t, append([]string{command, "-", "--format", "csv", "--key-column", "sku"}, args...)...)
+	}
+	for _, key := range []string{"007", "'=7", `"7"", é"`} {
+		w.run(t, "flushall")
+		w.stdin = "SKU,Name\n" + key + ",Mug\n"
+		run("load", "--unescape-formulas").want(t, exitOK, "", "~loaded 1 record")
+		run("dump").want(t, exitOK, w.stdin, "~dumped 1 entry")
+	}
+	// The keys keep a column of their own if a hash lacks the field, or has both spellings.
+	w.run(t, "hset", "8", "Name", "Cup")
+	run("dump").want(t, exitOK, "~\n8,", "~dumped 2 entries")
+	w.run(t, "flushall")
+	w.run(t, "hset", "9", "SKU", "9", "sku", "9")
+	run("dump").want(t, exitOK, "sku,SKU\n9,9\n", "~dumped 1 entry")
+}
+
+func TestLoad_NamesThePermissionThatATableNeeds(t *testing.T) {
+	w := serve(t)
+	w.run(t, strings.Fields("acl setuser app on >secret ~* +@all -@dangerous")...).want(t, exitOK, "OK\n", "")
+	w.env["VEGA_PASSWORD"] = "secret"
+	w.stdin = "key,name\n1,Mug\n"
+	if got := w.run(t, "load", "-", "--format", "csv", "--user", "app"); !strings.Contains(got.err, "+restore") {
+		t.Errorf("load printed %q, want the name of the missing permission", got.err)
+	}
+}

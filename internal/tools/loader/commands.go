@@ -21,11 +21,16 @@ type step struct {
 	tag      command.Tag // of the last command
 	// isScript is set if the last command is a script, which keeps its writes if it fails.
 	isScript bool
+	// isSetup is set if the step is one command that only affects the connection, such as SELECT.
+	isSetup bool
 	// selects lists the databases that the step selects.
 	selects []int
 	// isVital is set if the load cannot continue after this step has failed.
 	isVital bool
 }
+
+// endsWatch reports whether the step makes the server forget the watched keys.
+func (s step) endsWatch() bool { return s.commands > 1 || s.tag == command.TagUnwatch }
 
 // commandReader splits a file in the Redis protocol into steps. Like a server, it also accepts
 // inline commands.
@@ -75,6 +80,12 @@ func (r *commandReader) next(dst []byte) (s step, text []byte, err error) {
 		spec, problem := r.check()
 		s.tag = spec.Tag
 		s.isScript = spec.IsScript()
+		s.isSetup = s.commands == 0 && spec.Scope == command.ScopeConnection
+		// A server rejects only the command itself, and would still commit the transaction.
+		if inMulti && (s.tag == command.TagMulti || s.tag == command.TagWatch) {
+			return s, dst, fmt.Errorf("line %d: %s is inside the transaction that begins in line %d, which "+
+				"was not sent: is an EXEC missing?", line, r.args[0], s.line)
+		}
 		if s.tag == command.TagSelect && problem == nil {
 			db, err := strconv.Atoi(string(r.args[1]))
 			if err != nil {

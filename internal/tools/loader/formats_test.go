@@ -58,6 +58,8 @@ func TestFormats_AreReadAsDescribed(t *testing.T) {
 			`4:\ud83d= !1 !2 !3`, Options{Format: JSONL}},
 		{"jsonl fields chosen by name", `{"id":7,"name":"x"}`, "1:7=x", Options{Format: JSONL, KeyColumn: "id", ValueColumn: "name"}},
 		{"jsonl whole line as the value", ` {"id":7,"name":"x"} `, `1:7={"id":7,"name":"x"}`, Options{Format: JSONL, KeyColumn: "id", ValueColumn: "."}},
+		{"jsonl files that were concatenated", "\uFEFF" + `{"key":"a","value":1}` + "\n\uFEFF" + `[{"key":"b","value":2}]`, `1:a=1 2:b=2`, Options{Format: JSONL}},
+		{"jsonl with an unknown expiry or database", `{"key":"a","value":1,"ttl_seconds":5}` + "\n" + `{"key":"a","value":1,"database":5}`, `!1 !2`, Options{Format: JSONL}},
 		{"jsonl chosen field missing", `{"id":7}`, `!1`, Options{Format: JSONL, KeyColumn: "id", ValueColumn: "name"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -65,6 +65,10 @@ func (j *jsonReader) seekRecord() error {
 	for {
 		more := j.decoder.More()
 		j.consume()
+		if more && !j.inArray && j.window.dropMark() {
+			j.restart()
+			continue
+		}
 		opensArray := more && !j.inArray && j.window.text[0] == '['
 		if more && !opensArray {
 			return nil
@@ -120,10 +124,15 @@ func (j *jsonReader) skipLine(cause error) error {
 		w.fill()
 	}
 	w.drop(lineEnd(w.text))
-	w.given = 0
-	j.offset = 0
-	j.decoder = json.NewDecoder(w)
+	j.restart()
 	return &LineError{File: j.o.Name, Line: line, Err: cause}
+}
+
+// restart continues with a new decoder at the start of the window.
+func (j *jsonReader) restart() {
+	j.window.given = 0
+	j.offset = 0
+	j.decoder = json.NewDecoder(&j.window)
 }
 
 // A jsonWindow is the input of a json.Decoder. It retains the text of the current record, which a
@@ -165,6 +174,20 @@ func (w *jsonWindow) fill() {
 	var n int
 	n, w.err = w.r.Read(w.text[len(w.text):cap(w.text)])
 	w.text = w.text[:len(w.text)+n]
+}
+
+// dropMark removes a leading byte order mark, as found where two files were concatenated, and
+// reports whether there was one. The window must not be empty.
+func (w *jsonWindow) dropMark() bool {
+	const mark = "\uFEFF"
+	for w.text[0] == mark[0] && len(w.text) < len(mark) && w.err == nil {
+		w.fill()
+	}
+	if !bytes.HasPrefix(w.text, []byte(mark)) {
+		return false
+	}
+	w.drop(len(mark))
+	return true
 }
 
 // drop removes the first n bytes from the window.

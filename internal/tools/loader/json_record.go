@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -84,7 +85,12 @@ func (f jsonFields) describe(o *Options) (rec jsonRecord, err error) {
 			rec.exportTTL = value
 		case lower == "db":
 			rec.db = value
-		case o.ValueColumn == "" && (lower == "pttl" || strings.HasPrefix(lower, "expir")):
+		case o.ValueColumn != "":
+		case lower == "database":
+			return rec, fmt.Errorf("the field %q looks like a database: call it db, or ignore it with "+
+				"--value-column value", name)
+		case slices.Contains([]string{"pttl", "ex", "px", "exat", "pxat"}, lower),
+			strings.HasPrefix(lower, "ttl"), strings.HasPrefix(lower, "expir"):
 			return rec, fmt.Errorf("the field %q looks like an expiry in an unknown unit: use "+
 				"expire_at_ms or ttl_ms, or ignore it with --value-column value", name)
 		}

@@ -24,7 +24,7 @@ type PipeOptions struct {
 	Conn    net.Conn      // a logged-in RESP connection with Options.Database selected
 	Timeout time.Duration // how long the server may be silent while replies are due
 	Skip    int64         // number of leading commands to skip; see Progress.Completed
-	SkipBad bool          // continue after commands that fail
+	SkipBad bool          // continue after commands that fail, unless the server is unavailable
 	// OnBad is called for each command that is skipped, or that has failed and precedes
 	// Progress.Completed. Calls are serialized.
 	OnBad func(err error)
@@ -67,6 +67,7 @@ type pipe struct {
 	text     []byte // the commands in chunk
 	selected int    // the database that the commands so far have selected
 	mayMulti bool   // the server has accepted MULTI
+	rewatch  bool   // skip has sent a WATCH that is still in effect
 
 	// These fields belong to the receiver.
 	replies *resp.ReplyReader
@@ -116,10 +117,21 @@ func (p *pipe) send() error {
 
 // skip passes over a step that an earlier load has run, but restores its effect on the connection.
 func (p *pipe) skip(s step, text []byte, isInvalid bool) (err error) {
+	if p.rewatch && s.endsWatch() {
+		p.rewatch = false
+		if err := p.ask(s, []byte("UNWATCH\r\n"), 1); err != nil {
+			return err
+		}
+	}
 	switch {
 	case isInvalid:
 	case s.tag == command.TagAuth || s.tag == command.TagHello:
 		err = p.ask(s, text, 1)
+	case s.tag == command.TagWatch:
+		p.rewatch = true
+		if err = p.checkMulti(s); err == nil {
+			err = p.ask(s, text, 1)
+		}
 	case len(s.selects) > 0 && s.selects[len(s.selects)-1] != p.selected:
 		p.selected = s.selects[len(s.selects)-1]
 		err = p.ask(s, selectCommand(nil, p.selected), 1)
@@ -133,8 +145,8 @@ func selectCommand(dst []byte, db int) []byte {
 	return resp.AppendCommand(dst, []string{"SELECT", strconv.Itoa(db)})
 }
 
-// run sends a step. If a SELECT, MULTI or login failed, the commands behind it in the pipeline would
-// mean something else, so run first makes sure that the server accepts it.
+// run sends a step. If a SELECT, WATCH, MULTI or login failed, the commands behind it in the pipeline
+// would mean something else, so run first makes sure that the server accepts it.
 func (p *pipe) run(s step, text []byte) error {
 	isLogin := s.tag == command.TagAuth || s.tag == command.TagHello
 	if isLogin { // another user may have other permissions
@@ -151,17 +163,16 @@ func (p *pipe) run(s step, text []byte) error {
 			p.in.Databases[db] = true
 		}
 	}
-	if s.commands > 1 && !p.mayMulti {
-		if err := p.ask(s, []byte("MULTI\r\nDISCARD\r\n"), 2); err != nil {
+	if s.commands > 1 || s.tag == command.TagWatch {
+		if err := p.checkMulti(s); err != nil {
 			return err
 		}
-		p.mayMulti = true
 	}
 	if len(s.selects) > 0 {
 		p.selected = s.selects[len(s.selects)-1]
 	}
 	// A transaction can fail for many reasons, and its SELECT then has no effect.
-	if isLogin || (s.commands > 1 && len(s.selects) > 0) {
+	if isLogin || s.tag == command.TagWatch || (s.commands > 1 && len(s.selects) > 0) {
 		if !p.drain() {
 			return nil
 		}
@@ -173,6 +184,17 @@ func (p *pipe) run(s step, text []byte) error {
 		p.drain()
 	}
 	return nil
+}
+
+// checkMulti makes sure that the server accepts MULTI. The check must precede any WATCH, which its
+// DISCARD would cancel.
+func (p *pipe) checkMulti(s step) error {
+	if p.mayMulti {
+		return nil
+	}
+	err := p.ask(s, []byte("MULTI\r\nDISCARD\r\n"), 2)
+	p.mayMulti = err == nil
+	return err
 }
 
 // ask sends n commands on behalf of step s, and returns the first error among their replies.
@@ -237,8 +259,11 @@ func (p *pipe) receiveStep(s step) {
 		p.account(s, nil)
 		return
 	}
+	// Skipping is no remedy for a server that is full or unavailable.
+	class := resp.ErrorClass(failure)
+	isUnavailable := class != "NOPERM" && slices.Contains(notExecuted, class)
 	failure = &LineError{File: p.in.o.Name, Line: s.line, Err: failure}
-	if s.isVital || !p.o.SkipBad {
+	if s.isVital || isUnavailable || !p.o.SkipBad {
 		p.stop(ErrCommandsFailed)
 		if notRun || (s.isVital && s.commands == 1) {
 			p.retryable = append(p.retryable, failure)
@@ -265,8 +290,8 @@ func (p *pipe) readReplies(s step) (failure error, notRun bool, err error) {
 				// Repeating the transaction would run it without its WATCH.
 				return errors.New("the transaction was aborted, because a watched key changed"), s.isVital, err
 			}
-			for _, element := range result.Elements {
-				failure = cmp.Or(failure, element.Err())
+			if partial := p.partialFailure(s, result.Elements); partial != nil {
+				return partial, false, err
 			}
 			class := resp.ErrorClass(result.Err())
 			return cmp.Or(failure, result.Err()), class == "EXECABORT" || slices.Contains(notExecuted, class), err
@@ -281,6 +306,23 @@ func (p *pipe) readReplies(s step) (failure error, notRun bool, err error) {
 	return failure, failure != nil && !s.isScript && slices.Contains(notExecuted, resp.ErrorClass(failure)), nil
 }
 
+// partialFailure describes the errors among the results of a committed transaction, if there are
+// any. In that case, it also counts the commands that succeeded.
+func (p *pipe) partialFailure(s step, results []resp.Value) (failure error) {
+	failed := int64(0)
+	for i, result := range results {
+		if err := result.Err(); err != nil {
+			failed++
+			failure = cmp.Or(failure, fmt.Errorf("command %d after MULTI: %w", i+1, err))
+		}
+	}
+	if failure == nil || failed == int64(len(results)) {
+		return failure
+	}
+	p.p.Loaded.Add(s.commands - failed)
+	return fmt.Errorf("the transaction took effect, except for %d of its commands; %w", failed, failure)
+}
+
 // account records that resuming must not repeat step s, nor therefore any step before it.
 func (p *pipe) account(s step, failure error) {
 	p.releaseRetryable()
@@ -289,6 +331,9 @@ func (p *pipe) account(s step, failure error) {
 		p.o.OnBad(failure)
 	} else {
 		p.p.Loaded.Add(s.commands)
+		if s.isSetup {
+			p.p.Setup.Add(1)
+		}
 	}
 	p.p.advance(s.commands)
 }

@@ -14,6 +14,7 @@ type Progress struct {
 	Empty   atomic.Int64 // rows skipped because they have a key but no value
 	Expired atomic.Int64 // records skipped because they had already expired
 	Present atomic.Int64 // records skipped because their keys exist; see ErrPresent
+	Setup   atomic.Int64 // commands among Loaded that only affect the connection, such as SELECT
 	Bytes   atomic.Int64 // total size of stored keys and values
 
 	read atomic.Int64 // number of records read

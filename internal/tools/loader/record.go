@@ -7,6 +7,7 @@ import (
 	"golang.org/x/text/encoding"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/database"
 )
 
 // A Record is a key and its value, as read from or written to a file.
@@ -78,7 +79,12 @@ func (e *LineError) Error() string { return fmt.Sprintf("%s: %v", e.Place(), e.E
 // offset and key.
 func (e *LineError) Place() string {
 	if e.Line == 0 {
-		return fmt.Sprintf("%s: at byte %d: key %.64q", e.File, e.Offset, e.Key)
+		db, key := database.Split(e.Key)
+		place := fmt.Sprintf("%s: at byte %d: key %.64q", e.File, e.Offset, key)
+		if db != 0 {
+			place += fmt.Sprintf(" of database %d", db)
+		}
+		return place
 	}
 	return fmt.Sprintf("%s:%d", e.File, e.Line)
 }

@@ -200,6 +200,9 @@ func (t *tableReader) fill(r *Record, cells []string) error {
 	for i, cell := range cells {
 		isUnnamed := i >= len(t.header) || (t.header[i] == "" && t.value < 0)
 		switch {
+		case isUnnamed && isFilled(cell) && i <= t.lastNamed():
+			return fmt.Errorf("the header has no name for column %d, which holds %.40q; name the column "+
+				"or remove it", i+1, cell)
 		case isUnnamed && isFilled(cell):
 			return fmt.Errorf("the header has no name for column %d, which holds %.40q; a cell that "+
 				"contains %q needs quotes", i+1, cell, t.rows.csv.Comma)
@@ -218,6 +221,15 @@ func (t *tableReader) fill(r *Record, cells []string) error {
 		return errEmptyRecord
 	}
 	return nil
+}
+
+// lastNamed returns the index of the last column that has a name.
+func (t *tableReader) lastNamed() int {
+	i := len(t.header) - 1
+	for t.header[i] == "" {
+		i--
+	}
+	return i
 }
 
 // copyCell returns the value of a cell, which remains valid until the next row.

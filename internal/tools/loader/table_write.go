@@ -45,8 +45,14 @@ type TableWriter struct {
 
 	header  []string
 	columns map[string]int // index in header of each field
+	// repeatsKey is set while the second column repeats the keys under another spelling of the key
+	// column, as in sku and SKU. If that holds for all rows, Flush leaves out the first column, so
+	// that loading the table adds no field. escapedKeys is that column's share of Escaped.
+	repeatsKey  bool
+	escapedKeys int64
 
-	// spool holds each row as its number of cells and of bytes (two uvarints), followed by its text.
+	// spool holds each row as three uvarints, followed by its text. They are the number of cells,
+	// the size of the first cell with its separator, and the size of the text.
 	spool    *os.File
 	buffered *bufio.Writer
 
@@ -94,6 +100,9 @@ func (t *TableWriter) Write(r *Record) error {
 		loss = "a key that is binary, or blank after the prefix"
 	default:
 		t.cells = append(t.cells, string(name))
+		if t.Rows == 0 {
+			t.repeatsKey = t.addKeyField(v.Elements)
+		}
 		loss = t.addFields(v.Elements)
 		if r.ExpireAt != 0 {
 			loss = "its TTL"
@@ -107,12 +116,50 @@ func (t *TableWriter) Write(r *Record) error {
 	if len(t.cells) == 0 {
 		return nil
 	}
+	return t.spoolRow()
+}
+
+// spoolRow appends the current row to the temporary file.
+func (t *TableWriter) spoolRow() error {
 	t.Rows++
+	key := t.cells[0]
+	t.repeatsKey = t.repeatsKey && len(t.cells) > 1 && t.cells[1] == key && !strings.EqualFold(key, t.o.KeyColumn)
+	if needsEscape(key) {
+		t.escapedKeys++
+	}
 	text := t.encode(t.cells)
-	sizes := binary.AppendUvarint(t.buffered.AvailableBuffer(), uint64(len(t.cells)))
-	t.buffered.Write(binary.AppendUvarint(sizes, uint64(len(text)))) // the next Write reports any error
+	sizes := t.buffered.AvailableBuffer()
+	for _, n := range []int{len(t.cells), firstCellSize(t.cells, text), len(text)} {
+		sizes = binary.AppendUvarint(sizes, uint64(n))
+	}
+	t.buffered.Write(sizes) // the next Write reports any error
 	_, err := t.buffered.Write(text)
 	return err
+}
+
+// firstCellSize returns the size of the first cell and its separator in text, the encoding of cells.
+func firstCellSize(cells []string, text []byte) int {
+	size := len(cells[0]) + 1
+	if text[0] == '"' {
+		size += 2 + strings.Count(cells[0], `"`)
+	}
+	return size
+}
+
+// addKeyField adds the field that spells the key column in another letter case to the current row,
+// and reports whether there is one.
+func (t *TableWriter) addKeyField(fields []rdb.Element) bool {
+	if strings.EqualFold(t.o.KeyColumn, plainKeyColumn) { // load does not store this column
+		return false
+	}
+	for _, e := range fields {
+		name := string(e.Key)
+		if name != t.o.KeyColumn && strings.EqualFold(name, t.o.KeyColumn) && string(e.Value) == t.cells[0] {
+			t.setCell(e)
+			return true
+		}
+	}
+	return false
 }
 
 // addFields adds the fields of a hash to the current row. It describes the first thing that loading
@@ -128,6 +175,7 @@ func (t *TableWriter) addFields(fields []rdb.Element) (loss string) {
 		case len(e.Value) == 0:
 			problem = "the empty value of the field %.64q"
 		case known && column == 0:
+			t.repeatsKey = false
 			if string(e.Value) != t.cells[0] || strings.EqualFold(t.o.KeyColumn, plainKeyColumn) {
 				problem = "the field %.64q beside the column of the keys (rename it with --key-column)"
 			}
@@ -192,7 +240,12 @@ func (t *TableWriter) Flush() error {
 	}
 	in := bufio.NewReaderSize(t.spool, bufferBytes)
 	out := bufio.NewWriterSize(t.out, bufferBytes) // retains its first error for Flush
-	header := t.encode(t.header)
+	names := t.header
+	if t.repeatsKey {
+		names = names[1:]
+		t.Escaped -= t.escapedKeys
+	}
+	header := t.encode(names)
 	if t.markUnicode && t.nonASCII {
 		out.WriteString("\uFEFF")
 	}
@@ -201,8 +254,13 @@ func (t *TableWriter) Flush() error {
 	padding := strings.Repeat(string(t.csv.Comma), len(t.header)) + "\n"
 	for range t.Rows {
 		cells, err := binary.ReadUvarint(in)
+		first, firstErr := binary.ReadUvarint(in)
 		size, sizeErr := binary.ReadUvarint(in)
-		if err = cmp.Or(err, sizeErr); err == nil {
+		if err = cmp.Or(err, firstErr, sizeErr); err == nil && t.repeatsKey {
+			_, err = in.Discard(int(first))
+			size -= first
+		}
+		if err == nil {
 			_, err = io.CopyN(out, in, int64(size))
 		}
 		if err != nil {
