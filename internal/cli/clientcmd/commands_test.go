@@ -133,6 +133,7 @@ func TestCommands_UsageErrorsSendNothingAndPointToHelp(t *testing.T) {
 		{"unknown format", []string{"load", "x", "--format", "xml"}},
 		{"use stop or skip", []string{"load", "x", "--on-error", "explode"}},
 		{"FILE is missing", []string{"load"}},
+		{"load - --format resp", []string{"--pipe"}},
 		{"the lines format cannot store values", []string{"dump", "x.txt"}},
 		{"has no port", []string{"--addr", "localhost", "get", "k"}},
 		{"needs a password", []string{"--user", "me", "get", "k"}},

@@ -121,6 +121,9 @@ func flagError(cmd *cobra.Command, err error) error {
 	if missing, ok := errors.AsType[*pflag.ValueRequiredError](err); ok && missing.GetSpecifiedName() == "h" {
 		return pflag.ErrHelp // -h without a host is a request for help
 	}
+	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok && unknown.GetSpecifiedName() == "pipe" {
+		return usagef("instead of --pipe, use: vega-client load - --format resp")
+	}
 	if words := cmd.Flags().Args(); cmd.Name() == "cluster" && len(words) > 0 {
 		// Report the misspelled subcommand instead, since the flag may be valid for the intended
 		// one.

@@ -41,6 +41,8 @@ func TestFormats_AreReadAsDescribed(t *testing.T) {
 			`1:a={"x":1} 6:b=2 !5`, Options{}},
 		{"an incomplete line", `{"key":"a",` + "\n" + `{"key":"b","value":2}`, "2:b=2 !1", Options{}},
 		{"a comma after a line", `{"key":"a","value":1},` + "\n" + `{"key":"b","value":2}`, "1:a=1 2:b=2 !1", Options{}},
+		{"a title that is the name of the key column", "SKU\nSKU;v\n007;a\n", "3:007=a", Options{KeyColumn: "sku", ValueColumn: "v"}},
+		{"a table of one column", "SKU\n007\n", "2:007=007", Options{KeyColumn: "sku", ValueColumn: "sku"}},
 		{"a table below a title", "Prices, \"new\"\r\r;;\r SKU ;v\r007;\"a;\rb\"\r;;\rB;27\"\rsku;v;x\r;x",
 			"5:007=a;\rb 8:B=27\" !9 !10", Options{KeyColumn: "sku", ValueColumn: "V"}},
 

@@ -68,7 +68,8 @@ func newTableReader(lines *lineReader, f Format, o Options) (*tableReader, error
 }
 
 // findHeader returns the line of the first row that has the key column, and the separator with
-// which it does. It consumes no input. The line is 0 if the input is blank.
+// which it does. It consumes no input. The line is 0 if the input is blank. A row of only that one
+// cell is a title, unless there is no other header.
 func findHeader(lines *lineReader, f Format, keyColumn string) (separator rune, line int64, err error) {
 	head, err := lines.r.Peek(headerBytes)
 	if err != nil && err != io.EOF {
@@ -83,6 +84,7 @@ func findHeader(lines *lineReader, f Format, keyColumn string) (separator rune, 
 	}
 	isKey := func(cell string) bool { return strings.EqualFold(strings.TrimSpace(cell), keyColumn) }
 	var failure error
+	var singleCellLine int64
 	for _, candidate := range separators {
 		ahead := *lines
 		ahead.r = bufio.NewReader(bytes.NewReader(head))
@@ -96,11 +98,18 @@ func findHeader(lines *lineReader, f Format, keyColumn string) (separator rune, 
 				failure = err
 				break
 			}
-			if slices.ContainsFunc(cells, isKey) && (line == 0 || rows.line < line) {
+			switch {
+			case !slices.ContainsFunc(cells, isKey):
+			case len(cells) == 1:
+				singleCellLine = cmp.Or(singleCellLine, rows.line)
+			case line == 0 || rows.line < line:
 				separator = candidate
 				line = rows.line
 			}
 		}
+	}
+	if line == 0 && singleCellLine > 0 {
+		return separators[0], singleCellLine, nil
 	}
 	if line == 0 {
 		head = bytes.TrimSpace(head)
