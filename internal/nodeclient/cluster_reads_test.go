@@ -69,11 +69,11 @@ func TestRelaxedReads_GoToReplicasInTheSameZone(t *testing.T) {
 	}, func(o *Options) { o.Zone = "b" })
 }
 
-func TestRelaxedReads_AvoidASlowNodeUntilItRecovers(t *testing.T) {
+func TestRelaxedReads_AvoidASickNodeUntilItRecovers(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
-		for _, slow := range [][]int{{1}, nil} {
+		for _, sick := range [][]int{{1}, nil} {
 			fc.mu.Lock()
-			fc.slow = slow
+			fc.sick = sick
 			fc.mu.Unlock()
 			fc.lead(0, 0) // pushes the topology
 			synctest.Wait()
@@ -85,8 +85,8 @@ func TestRelaxedReads_AvoidASlowNodeUntilItRecovers(t *testing.T) {
 				}
 			}
 			used := slices.ContainsFunc(fc.executed(), func(line string) bool { return line[0] == '1' })
-			if used != (slow == nil) {
-				t.Errorf("with the slow nodes %v, node 1 served reads: %v", slow, used)
+			if used != (sick == nil) {
+				t.Errorf("with the sick nodes %v, node 1 served reads: %v", sick, used)
 			}
 		}
 	})

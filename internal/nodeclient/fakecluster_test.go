@@ -35,7 +35,7 @@ type fakeCluster struct {
 	members  []int                    // nodes in the topology
 	replicas [][]int                  // replicas of each partition
 	zones    []string                 // zone of each node
-	slow     []int                    // nodes that the topology reports as slow
+	sick     []int                    // nodes that the topology reports as sick
 	hints    bool                     // NOT_LEADER replies name the leader
 	pushing  bool                     // topology changes are pushed to clients
 	noTerms  bool                     // topologies omit the terms
@@ -151,7 +151,7 @@ func (fc *fakeCluster) topology() *wire.Topology {
 	for at, i := range fc.members {
 		index[i] = uint16(at)
 		t.Nodes = append(t.Nodes, wire.TopologyNode{
-			ID: fmt.Sprint("id-", i), Address: fakeAddress(i), Zone: fc.zones[i], Slow: slices.Contains(fc.slow, i),
+			ID: fmt.Sprint("id-", i), Address: fakeAddress(i), Zone: fc.zones[i], Sick: slices.Contains(fc.sick, i),
 		})
 	}
 	for p, leader := range fc.leaders {

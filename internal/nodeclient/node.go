@@ -38,7 +38,7 @@ type Node struct {
 
 	started atomic.Bool // modified under client.mu
 	retired atomic.Bool // modified under client.mu
-	slow    atomic.Bool // whether the topology reports the node as slow
+	sick    atomic.Bool // whether the topology reports the node as sick
 	inUse   bool        // needed for the current topology; guarded by client.mu
 	// leadsToSeveral is set once a seed has led to two members at the same time, as a load balancer
 	// does. It is guarded by client.mu.
@@ -219,8 +219,8 @@ func (n *Node) health() retry.Health {
 		return retry.Down
 	case n.silent():
 		return retry.Silent
-	case n.slow.Load():
-		return retry.Slow
+	case n.sick.Load():
+		return retry.Sick
 	}
 	return retry.Healthy
 }

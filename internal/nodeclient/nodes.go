@@ -102,16 +102,16 @@ func (c *Client) pick() *Node {
 }
 
 // reachableNodes returns the nodes that are connected and not retired. The healthy nodes come
-// first, then the slow ones, and finally the silent ones, which have stopped replying to requests.
+// first, then the sick ones, and finally the silent ones, which have stopped replying to requests.
 func (c *Client) reachableNodes() (nodes []*Node) {
-	var slow, silent []*Node
+	var sick, silent []*Node
 	for _, n := range *c.all.Load() {
 		switch {
 		case n.retired.Load() || !n.reachable():
 		case n.silent():
 			silent = append(silent, n)
-		case n.slow.Load():
-			slow = append(slow, n)
+		case n.sick.Load():
+			sick = append(sick, n)
 		default:
 			nodes = append(nodes, n)
 		}
@@ -120,7 +120,7 @@ func (c *Client) reachableNodes() (nodes []*Node) {
 		start := int(c.topologyRequests.Add(1)) % len(nodes)
 		nodes = slices.Concat(nodes[start:], nodes[:start])
 	}
-	return slices.Concat(nodes, slow, silent)
+	return slices.Concat(nodes, sick, silent)
 }
 
 // NodeNamed returns the node with the given ID or address, or nil if there is no such node.

@@ -246,7 +246,7 @@ func (c *Client) newRoutes(t *wire.Topology, slots *ring.Table, nodes []*Node, o
 	for i := range t.Nodes {
 		inZone[i] = c.opts.Zone != "" && t.Nodes[i].Zone == c.opts.Zone
 		if nodes[i] != nil {
-			nodes[i].slow.Store(t.Nodes[i].Slow)
+			nodes[i].sick.Store(t.Nodes[i].Sick)
 		}
 	}
 	isMember := func(n *Node) bool { return slices.Contains(nodes, n) }

@@ -8,7 +8,7 @@ type Health uint8
 const (
 	Down   Health = iota // the client is not connected to the node
 	Silent               // replies are outstanding, and nothing has arrived for a while
-	Slow                 // the node replies, but the cluster reports that it is much slower than its peers
+	Sick                 // the node replies, but the cluster reports that it is slow or unreliable
 	Healthy
 )
 
@@ -53,7 +53,7 @@ func (p *Partition[N]) KeepNewer(old *Partition[N], inTopology func(*N) bool, he
 		return
 	}
 	redirectedSince := p.term == old.term && old.moved
-	if p.term < old.term || (redirectedSince && health(leader) >= Slow) {
+	if p.term < old.term || (redirectedSince && health(leader) >= Sick) {
 		p.leader.Store(leader)
 		p.term = old.term
 		p.moved = old.moved
@@ -104,7 +104,7 @@ func (p *Partition[N]) pick(relaxed bool, rotation *uint32, random func() uint64
 }
 
 // Replica returns a healthy replica, preferably one in the client's zone. If no replica is healthy,
-// it returns a slow one, or else nil.
+// it returns a sick one, or else nil.
 func (p *Partition[N]) Replica(random uint64, health func(*N) Health) *N {
 	if n := anyAtLeast(Healthy, p.near, random, health); n != nil {
 		return n
@@ -112,12 +112,12 @@ func (p *Partition[N]) Replica(random uint64, health func(*N) Health) *N {
 	return anyReplying(p.replicas, random, health)
 }
 
-// anyReplying returns a randomly chosen healthy node, or else a slow one, or else nil.
+// anyReplying returns a randomly chosen healthy node, or else a sick one, or else nil.
 func anyReplying[N any](nodes []*N, random uint64, health func(*N) Health) *N {
 	if n := anyAtLeast(Healthy, nodes, random, health); n != nil {
 		return n
 	}
-	return anyAtLeast(Slow, nodes, random, health)
+	return anyAtLeast(Sick, nodes, random, health)
 }
 
 // anyAtLeast returns a randomly chosen node whose health is at least the given one, or nil.

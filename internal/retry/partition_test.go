@@ -65,9 +65,9 @@ func TestPick_ChoosesByRoleHealthAndZone(t *testing.T) {
 		{"relaxed read uses a healthy replica", Silent, Down, Healthy, "b", true, "", []string{"c"}},
 		{"relaxed read prefers a near replica", Healthy, Healthy, Healthy, "b", true, "a", []string{"a"}},
 		{"relaxed read skips an unhealthy near replica", Silent, Healthy, Healthy, "b", true, "a", []string{"b", "c"}},
-		{"leader even if it is slow", Healthy, Slow, Healthy, "b", false, "", []string{"b"}},
-		{"relaxed read skips a slow near replica", Slow, Healthy, Healthy, "b", true, "a", []string{"b", "c"}},
-		{"slow replica rather than a silent leader", Slow, Silent, Down, "b", true, "", []string{"a"}},
+		{"leader even if it is sick", Healthy, Sick, Healthy, "b", false, "", []string{"b"}},
+		{"relaxed read skips a sick near replica", Sick, Healthy, Healthy, "b", true, "a", []string{"b", "c"}},
+		{"sick replica rather than a silent leader", Sick, Silent, Down, "b", true, "", []string{"a"}},
 		{"leader if no replica is healthy", Silent, Silent, Down, "b", true, "", []string{"b"}},
 		{"silent replica as a last resort", Silent, Down, Down, "", true, "", []string{"a"}},
 	} {

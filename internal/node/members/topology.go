@@ -24,7 +24,7 @@ type TopologyCache struct {
 	Partitions *partition.Set
 	Dir        *datadir.Dir // nil on an in-memory node, which has no meta state
 	Databases  *database.Limit
-	IsSlow     func(ring.NodeID) bool // nil on a node without a peer address
+	IsSick     func(ring.NodeID) bool // nil on a node without a peer address
 
 	changes   atomic.Uint64
 	listeners []func()
@@ -124,7 +124,7 @@ func (c *TopologyCache) addMembers(t *wire.Topology, view *meta.State) {
 			Address: m.Addr,
 			Zone:    m.Zone,
 			State:   nodeState(&m),
-			Slow:    c.IsSlow != nil && c.IsSlow(m.ID),
+			Sick:    c.IsSick != nil && c.IsSick(m.ID),
 
 			RedisClusterAddress: m.RedisClusterAddr,
 			Excluded:            m.Excluded,

@@ -224,11 +224,12 @@ func (l *Local) Standing(node ring.NodeID) fitness.Standing {
 	return standing
 }
 
-// IsSlow reports whether clients should avoid a member, because it is slow or keeps crashing.
-func (l *Local) IsSlow(node ring.NodeID) bool {
+// IsSick reports whether clients should avoid a member. Any fault counts, because a node announces
+// only one cause, which may hide that it is slow as well.
+func (l *Local) IsSick(node ring.NodeID) bool {
 	cause := l.Own.Verdict().Cause
 	if node != l.Network.Self() {
 		cause = l.Peers.Standing(node).Cause
 	}
-	return cause.IsSlow() || cause == fitness.Crashes
+	return cause.IsFault()
 }

@@ -179,7 +179,7 @@ const (
 type Members struct {
 	Epoch uint64
 	IDs   []string
-	Slow  []string // the IDs of the slow nodes; not encoded
+	Sick  []string // the IDs of the sick nodes; not encoded
 }
 
 func (m *Members) code(c *codec) {

@@ -43,9 +43,9 @@ type TopologyNode struct {
 
 	Zone  string    `json:"zone"`
 	State NodeState `json:"state,omitempty"`
-	// Slow is set while the node is held back for being slow or unreliable. Clients should send it
+	// Sick is set while the node is slow, keeps crashing or has a wrong clock. Clients should send it
 	// only the requests that no other node can serve.
-	Slow bool `json:"slow,omitempty"`
+	Sick bool `json:"sick,omitempty"`
 
 	// RedisClusterAddress is the host:port of the node's Redis Cluster port, or empty if that port
 	// is closed. It is not encoded, so it is available only on nodes.
@@ -106,8 +106,8 @@ const (
 	roleStandby = 1
 )
 
-// nodeIsSlow is the bit that encodes TopologyNode.Slow in a node's flags.
-const nodeIsSlow = 1
+// nodeIsSick is the bit that encodes TopologyNode.Sick in a node's flags.
+const nodeIsSick = 1
 
 // appendExtensions appends the fields that were added to the protocol later: node states, terms,
 // first slots, the role, the number of databases and node flags. Trailing fields that contain only
@@ -115,7 +115,7 @@ const nodeIsSlow = 1
 func (t *Topology) appendExtensions(dst []byte) []byte {
 	hasStates := slices.ContainsFunc(t.Nodes, func(n TopologyNode) bool { return n.State != 0 })
 	hasTerms := slices.ContainsFunc(t.Partitions, func(p TopologyPartition) bool { return p.Term != 0 })
-	hasFlags := slices.ContainsFunc(t.Nodes, func(n TopologyNode) bool { return n.Slow })
+	hasFlags := slices.ContainsFunc(t.Nodes, func(n TopologyNode) bool { return n.Sick })
 	hasDatabases := t.Databases != 0 || hasFlags
 	hasLater := len(t.Firsts) > 0 || t.Standby || hasDatabases
 	if !hasStates && !hasTerms && !hasLater {
@@ -151,8 +151,8 @@ func (t *Topology) appendExtensions(dst []byte) []byte {
 	}
 	for _, n := range t.Nodes {
 		var flags byte
-		if n.Slow {
-			flags = nodeIsSlow
+		if n.Sick {
+			flags = nodeIsSick
 		}
 		dst = append(dst, flags)
 	}
@@ -219,7 +219,7 @@ func (t *Topology) decodeExtensions(r *fieldReader) {
 	r.read(&t.Databases)
 	if len(r.rest) >= len(t.Nodes) {
 		for i := range t.Nodes {
-			t.Nodes[i].Slow = r.rest[i]&nodeIsSlow != 0
+			t.Nodes[i].Sick = r.rest[i]&nodeIsSick != 0
 		}
 	}
 }

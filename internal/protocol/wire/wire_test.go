@@ -538,8 +538,8 @@ func TestTopology_DatabasesFollowExplicitFirstSlots(t *testing.T) {
 	}
 }
 
-func TestTopology_SlowNodesFollowTheNumberOfDatabases(t *testing.T) {
-	sent := Topology{Nodes: []TopologyNode{{ID: "a"}, {ID: "b", Slow: true}},
+func TestTopology_SickNodesFollowTheNumberOfDatabases(t *testing.T) {
+	sent := Topology{Nodes: []TopologyNode{{ID: "a"}, {ID: "b", Sick: true}},
 		Partitions: []TopologyPartition{{Replicas: []uint16{0}}}}
 	var got Topology
 	err := got.Decode(sent.Append(nil))

@@ -191,12 +191,12 @@ func TestBus_APausedNodeDelaysPublishersOnceAndThenCatchesUp(t *testing.T) {
 }
 
 // A router's first choice is random, so the test tries several.
-func TestBus_ARouterPullsFromANodeThatIsNotSlow(t *testing.T) {
+func TestBus_ARouterPullsFromANodeThatIsNotSick(t *testing.T) {
 	for seed := range uint64(6) {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, seed, 3, 1)
 			c.mu.Lock()
-			c.members[3].Slow = []string{"0", "1"}
+			c.members[3].Sick = []string{"0", "1"}
 			c.mu.Unlock()
 			c.subscribe(3)
 			time.Sleep(2 * pullWait)

@@ -50,7 +50,7 @@ type peers struct {
 
 	// home selects the node that a router pulls from. It is used modulo the number of nodes.
 	home        int
-	slow        []string // the nodes that a router avoids as its home
+	sick        []string // the nodes that a router avoids as its home
 	longPolling bool     // a pull from the home node is in flight
 	// repairAt is the earliest time for the next repair pull, from any node. It prevents the same
 	// missing record from being fetched from several nodes.
@@ -167,7 +167,7 @@ func (b *Bus) refreshPeers() {
 		defer b.unlock()
 		ps.refreshing = false
 		ps.refreshedAt = b.now
-		ps.slow = members.Slow
+		ps.sick = members.Sick
 		// A list from another node takes precedence over an older lookup, but only while one of its
 		// nodes responds. For example, a standalone node may return with a new identity.
 		responds := func(p *peer) bool { return !p.failing }
@@ -410,10 +410,10 @@ func (b *Bus) poll(p *peer, flags uint64) {
 func (b *Bus) startLongPoll() {
 	ps := &b.peers
 	usable := func(p *peer) bool { return b.mayPull(p) && p.gapAt == 0 }
-	fast := func(p *peer) bool { return usable(p) && !slices.Contains(ps.slow, p.id) }
+	healthy := func(p *peer) bool { return usable(p) && !slices.Contains(ps.sick, p.id) }
 	suitable := usable
-	if slices.ContainsFunc(ps.all, fast) {
-		suitable = fast
+	if slices.ContainsFunc(ps.all, healthy) {
+		suitable = healthy
 	}
 	for range ps.all {
 		p := ps.all[(ps.home+int(b.server>>48))%len(ps.all)] // spread routers across nodes

@@ -59,8 +59,8 @@ func (s *Shared) countedMembers(ctx context.Context) (counted wire.Members, err 
 		members, err := s.Cluster.Members(ctx)
 		for _, m := range members {
 			counted.IDs = append(counted.IDs, m.ID)
-			if m.Slow {
-				counted.Slow = append(counted.Slow, m.ID)
+			if m.Sick {
+				counted.Sick = append(counted.Sick, m.ID)
 			}
 		}
 		return counted, err
