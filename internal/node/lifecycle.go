@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/node/members"
@@ -57,7 +58,7 @@ func (n *Node) Load(ctx context.Context) error {
 	if n.Clustered() {
 		n.spawn(n.status.AwaitReplicas)
 		n.spawn(n.sentinel.Run)
-		if !n.opts.Cluster.NoHolds {
+		if !mutant.On(mutant.NoHolds) {
 			n.spawn(n.fitness.Run)
 		}
 	} else {

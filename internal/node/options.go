@@ -145,7 +145,6 @@ type ClusterOptions struct {
 	// tests.
 	KeepLeaders    bool
 	NoProbes       bool          // for simulation tests; see peers.GossipConfig
-	NoHolds        bool          // for the laboratory; the node is never judged by peers.Fitness
 	RequestTimeout time.Duration // see raftgroup.Options
 	// CPUTime returns the CPU time that the process has used. If it is nil, the node never attributes
 	// a delay to its own use of the CPU.

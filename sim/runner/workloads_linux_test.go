@@ -53,3 +53,9 @@ func TestOutages_AreFollowedByLivenessChecks(t *testing.T) {
 		t.Errorf("want long outages, and a lost machine and three liveness checks in each run, got:\n%v", &sum)
 	}
 }
+
+// The assertions are the simulator's limits on latency and on the number of transfers.
+func TestSickNodes_AreSidestepped(t *testing.T) {
+	passUntil(t, 20, "-features sick -faults kill,links -max-nodes 5",
+		"sickness: sidestepped", "sickness: sidestepped after other faults", "sickness: all equally slow")
+}

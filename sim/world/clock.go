@@ -12,6 +12,8 @@ type clock struct {
 	w      *World
 	rate   float64       // speed of the wall clock relative to true time
 	jumped time.Duration // offset of the wall clock due to jumps
+	// shifted keeps the wall clock continuous when its rate changes.
+	shifted time.Duration
 
 	monotonicRate float64       // speed of the monotonic clock relative to true time
 	suspendedAt   time.Time     // zero unless the machine is suspended
@@ -26,8 +28,11 @@ func newClock(w *World, number int) *clock {
 	if w.has(kindClocks) {
 		// Draw a value between -1 and 1 from this machine's own random stream.
 		drift := 2*w.cfg.stream(streamClock+uint64(number)<<32).Float64() - 1
-		c.rate += 0.04 * drift
 		c.monotonicRate += 0.1 * drift
+		if !w.cfg.uses(featureSick) { // which needs a majority of correct clocks
+			c.rate += 0.04 * drift
+			w.disturbed = true
+		}
 	}
 	return c
 }
@@ -49,7 +54,20 @@ func (c *clock) wake() {
 // wallElapsed returns the time that has elapsed on the wall clock, including drift but excluding
 // jumps.
 func (c *clock) wallElapsed() time.Duration {
-	return time.Duration(float64(time.Since(c.w.began)) * c.rate)
+	return time.Duration(float64(time.Since(c.w.began))*c.rate) + c.shifted
+}
+
+// setRate changes the speed of the wall clock from now on.
+func (c *clock) setRate(rate float64) {
+	before := c.wallElapsed()
+	c.rate = rate
+	c.shifted += before - c.wallElapsed()
+}
+
+// correct sets the wall clock to the true time.
+func (c *clock) correct() {
+	c.jumped = 0
+	c.shifted += time.Since(c.w.began) - c.wallElapsed()
 }
 
 // now reads the wall clock, and reports the reading to the world's clock skew tracker.
@@ -62,6 +80,6 @@ func (c *clock) now() time.Time {
 // more than 10 s.
 func (w *World) correctClocks() {
 	for _, m := range w.machines {
-		m.clock.jumped = time.Since(w.began) - m.clock.wallElapsed()
+		m.clock.correct()
 	}
 }

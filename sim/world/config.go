@@ -16,6 +16,7 @@ import (
 type Config struct {
 	Seed       uint64
 	Nodes      int // initial number of nodes: 1, 3 or 5
+	MaxNodes   int // if Nodes is zero, the seed chooses between 3 and this many nodes instead
 	Partitions int // 1 to 4
 	Clients    int // 3 to 8
 	Keys       int // number of registers, and also of counters: 1 to 8
@@ -62,6 +63,7 @@ type Config struct {
 // Bind defines flags in fs that set the fields of c, except for the seed.
 func (c *Config) Bind(fs *flag.FlagSet) {
 	fs.IntVar(&c.Nodes, "nodes", c.Nodes, "number of machines (0 lets the seed choose)")
+	fs.IntVar(&c.MaxNodes, "max-nodes", c.MaxNodes, "let the seed choose between 3 and this many machines")
 	fs.IntVar(&c.Partitions, "partitions", c.Partitions, "number of partitions (0 lets the seed choose)")
 	fs.IntVar(&c.Clients, "clients", c.Clients, "number of clients (0 lets the seed choose)")
 	fs.IntVar(&c.Keys, "keys", c.Keys, "number of registers, and also of counters (0 lets the seed choose)")
@@ -123,6 +125,13 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Nodes == 0 && c.uses(featureSingle) {
 		c.Nodes = 1
+	}
+	if c.MaxNodes >= 3 {
+		least := 3
+		if c.uses(featureUnattended) {
+			least++
+		}
+		c.Nodes = cmp.Or(c.Nodes, max(least, 3+c.random("nodes").IntN(c.MaxNodes-2)))
 	}
 	if c.uses(featureUnattended) { // the cluster needs a spare node
 		c.Nodes = cmp.Or(c.Nodes, 4+c.random("spare nodes").IntN(4)/3)

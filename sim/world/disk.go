@@ -28,6 +28,7 @@ type disk struct {
 	boots int                // number of power failures so far
 
 	slow       time.Duration // maximum additional latency of a sync
+	lag        time.Duration // constant additional latency of a sync, which heal does not remove
 	stallUntil time.Time     // syncs block until this time
 	frozen     bool          // whether a stall blocks all modifications, not just syncs
 	failKind   vfs.Kind      // the kind of operation that will fail with EIO
@@ -219,7 +220,7 @@ func (d *disk) before(op vfs.Op) error {
 
 // sync sleeps for the simulated duration of an fsync.
 func (d *disk) sync() {
-	time.Sleep(100*time.Microsecond + upTo(d.rng, 900*time.Microsecond+d.slow))
+	time.Sleep(100*time.Microsecond + d.lag + upTo(d.rng, 900*time.Microsecond+d.slow))
 	d.awaitEndOfStall()
 }
 
@@ -235,6 +236,12 @@ func (d *disk) hang(frozen bool) (end func()) {
 	d.stallUntil = time.Now().Add(time.Hour)
 	d.frozen = frozen
 	return d.heal
+}
+
+// delay adds lag to every sync until end is called.
+func (d *disk) delay(lag time.Duration) (end func()) {
+	d.lag = lag
+	return func() { d.lag = 0 }
 }
 
 // fill removes all free space from the disk if full is true, and restores its normal capacity

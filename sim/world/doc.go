@@ -16,14 +16,16 @@
 //	corruption.go        corrupt files
 //	faults.go            faults at random times
 //	outages.go           outages that last up to twelve minutes
+//	sickness.go          nodes that are slow or unreliable, but alive
 //	triggered_faults.go  faults at specific steps of a protocol
 //	operator.go          a simulated administrator
 //	router.go            a vega-router
 //
 // # Phases of a run
 //
-//	start      One to five machines form a cluster.
+//	start      One to five machines form a cluster, or more with -nodes or -max-nodes.
 //	drills     Some runs inject individual faults that the cluster must tolerate (drills.go).
+//	sickness   Some runs make a minority of the nodes sick, or all nodes equally slow (sick_nodes.go).
 //	blackouts  With fsync everysec or never, power failures may lose only the newest writes (power.go).
 //	safety     Clients and an operator use the cluster while random faults are injected for six
 //	           seconds. One run in six has long outages instead.
@@ -58,6 +60,9 @@
 // An outage is a crash, a graceful shutdown, a power failure, a pause, a network cut, or a hung or
 // full disk. It affects any number of nodes, or cuts off the routers, and may repeat. Its length is
 // drawn from both sides of one of VegaDB's timeouts, which range from milliseconds to ten minutes.
+//
+// A sickness is a slow or stalling disk, slow or lossy links, a throttled CPU, a drifting clock or a
+// crash loop. It may persist throughout the random faults.
 //
 // During the safety phase, at most one machine loses a file that it needs or is lost for good, and only if the
 // cluster started with at least three. The "healthy" feature replaces this limit: a machine may
@@ -125,6 +130,17 @@
 //     pub/sub works within six seconds. Keys, transactions, scripts and their messages, queues,
 //     client tracking, watches, search, user changes and backups work within ten seconds. A node
 //     whose replicas have all been replaced does not count as a member.
+//
+// The following rules concern sick nodes (check_latency.go, check_holds.go):
+//
+//  14. While a majority of every group is healthy, requests are fast again 12 seconds after a node
+//     has fallen sick, or 20 seconds after a crash loop and 24 seconds after packet loss has begun.
+//     The median write takes at most twice as long as before, and no request takes over 25 ms. After
+//     random faults, the cluster has 15 seconds more, and a fifth of the requests may be slower.
+//  15. A sick node causes at most six elections or transfers in a group, and is released 42 seconds
+//     after it has recovered. If all nodes are equally slow, no leader moves.
+//  16. No node is held back before the run's first fault, and no more than a minority of a group stays
+//     held back. A distant zone is not reported as a fault.
 //
 // # Not in the model
 //

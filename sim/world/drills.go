@@ -62,6 +62,7 @@ func (w *World) runDrills() bool {
 		if !w.awaitConvergence() {
 			return false
 		}
+		w.disturbed = true
 		first := &w.placed.Partitions[0]
 		err := w.operator.withClient(time.Minute, func(ctx context.Context, db *client.Client) error {
 			return d.run(drill{w, ctx, db, w.machineOf(first.Leader), keyIn(first)})

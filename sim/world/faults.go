@@ -125,7 +125,10 @@ func (w *World) later(d time.Duration, do func()) {
 }
 
 // countFault records a fault in the run's statistics.
-func (w *World) countFault(what string) { w.result.Figures.Faults.add(what, 1) }
+func (w *World) countFault(what string) {
+	w.disturbed = true
+	w.result.Figures.Faults.add(what, 1)
+}
 
 // injectFaults injects random faults at random intervals until ctx is done.
 func (w *World) injectFaults(ctx context.Context) {

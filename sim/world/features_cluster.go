@@ -45,6 +45,7 @@ const (
 	featureBridge       = "bridge"
 
 	featureLasting = "lasting" // one node has a persistent fault; see lasting.go
+	featureSick    = "sick"    // nodes are slow or unreliable, but alive; see sick_nodes.go
 
 	// In these drills, one node is short of memory; see full_memory.go.
 	featureFullMemory  = "full-memory"
@@ -99,4 +100,5 @@ var clusterFeatures = []feature{
 	{featureShortMemory, 10, "single,auto-splits,long-entries"},
 	{featureCatchUp, 8, "single,auto-splits,large"},
 	{featureLiveness, 4, ""},
+	{featureSick, 6, "single,lasting,bridge,black-hole,revocation"},
 }

@@ -24,6 +24,7 @@ func (w *World) slowEntries() {
 			return 0
 		}
 		w.countEvent("long entry")
+		w.disturbed = true
 		// The delay is between 10 ms and 1.28 s.
 		return time.Duration(10<<random.IntN(8)) * time.Millisecond
 	}

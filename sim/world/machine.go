@@ -54,6 +54,7 @@ type processRun struct {
 	memory     simulatedProcess
 	ready      bool // whether the node has loaded its data
 	paused     bool
+	closed     bool // whether the node has shut down gracefully
 	standalone bool // whether the node runs without a peer address
 }
 
@@ -163,6 +164,7 @@ func (m *machine) restart() {
 		if err := proc.node.Close(ctx); err != nil {
 			m.w.log.Warn("the node did not shut down gracefully", "node", m.number, "err", err)
 		}
+		proc.closed = true
 		m.startSoon()
 		m.kill()
 	})
@@ -182,6 +184,7 @@ func (m *machine) kill() {
 		return
 	}
 	m.running = nil
+	m.w.disturbed = m.w.disturbed || !proc.closed
 	m.disk.processExited()
 	proc.network.Kill()
 	proc.goroutines.Stop()
@@ -192,6 +195,7 @@ func (m *machine) kill() {
 func (m *machine) cutPower() {
 	proc := m.running
 	m.running = nil
+	m.w.disturbed = true
 	m.disk.cutPower()
 	m.w.net.PowerOff(m.address)
 	if proc != nil {

@@ -40,6 +40,8 @@ type (
 	}
 	// Halted reports that a replica has halted because its log conflicts with its leader's.
 	Halted struct{}
+	// HeldBack reports that a node has begun to decline leadership. Cause names a fitness.Cause.
+	HeldBack struct{ Cause string }
 	// Snapshot reports that a node in a scenario has written a snapshot of its partition. The value
 	// is the snapshot's log index.
 	Snapshot uint64

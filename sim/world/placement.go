@@ -76,7 +76,7 @@ func (w *World) placementProblem(st *wire.ClusterStatus) string {
 		return err.Error()
 	}
 	v := status.New(st)
-	problem := cmp.Or(w.wrongMembers(v), wrongMetaVoters(v))
+	problem := cmp.Or(w.wrongMembers(v), wrongMetaVoters(v), heldMajority(st))
 	for i := range st.Partitions {
 		problem = cmp.Or(problem, wrongZones(v, &st.Partitions[i]))
 	}

@@ -125,7 +125,7 @@ func FaultKinds() []string {
 	return []string{
 		"replies", "requests", // between a node and all clients, in one direction
 		"link", "isolate", "split", // between nodes, in both directions
-		"power", "kill", "pause", "stall", "flip", // on a single node
+		"power", "kill", "pause", "stall", "slow", "flip", // on a single node
 		"join", "remove", // operator commands, which have no duration
 	}
 }

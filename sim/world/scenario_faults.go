@@ -71,6 +71,8 @@ func (s *scenarioRun) injectFault(f ScheduledFault, m *machine) (end func()) {
 		m.pause(duration)
 	case "stall":
 		m.disk.stallUntil = time.Now().Add(duration)
+	case "slow":
+		return m.disk.delay(100 * time.Millisecond)
 	case "join":
 		m.start()
 	case "remove":

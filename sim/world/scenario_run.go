@@ -44,6 +44,7 @@ func milliseconds(n int64) time.Duration { return time.Duration(n) * time.Millis
 func (w *World) play() {
 	s := &scenarioRun{Scenario: w.cfg.Scenario, w: w, cuts: map[[2]string]int{}, swap: make(chan struct{}, 1)}
 	w.scenario = s
+	w.disturbed = len(s.Faults) > 0
 	if err := s.prepare(); err != nil {
 		w.fail("cannot set up the scenario: %v", err)
 		return

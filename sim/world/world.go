@@ -35,6 +35,7 @@ type World struct {
 	result         *Result
 	replicaChecker *replicaChecker
 	faultsEnded    bool
+	disturbed      bool // whether there has been any fault
 	buffersRanOut  bool // whether a server has closed a connection because of buffer-limit
 
 	workloads workloads
@@ -52,6 +53,8 @@ type World struct {
 	stopRouter  func()   // stops that router
 	routerHosts []string // the addresses of all routers that have been started
 	attempts    int      // number of trials that liveness checks have started
+
+	epidemic *epidemic // the sickness that persists during the random faults, or nil
 
 	longestOutage time.Duration // including an outage that is in progress
 	busyUntil     time.Time     // when throttle starts to delay the workloads again
@@ -164,7 +167,11 @@ func (w *World) runPhases() {
 		return
 	}
 	checksLiveness := w.cfg.uses(featureLiveness) || w.cfg.uses(featureOutages)
-	if (checksLiveness || w.hasBlackouts()) && !w.startLivenessRouter() {
+	hasSickNodes := w.cfg.uses(featureSick) && w.cfg.Nodes >= 3
+	if (checksLiveness || hasSickNodes || w.hasBlackouts()) && !w.startLivenessRouter() {
+		return
+	}
+	if hasSickNodes && !w.sickNodes() {
 		return
 	}
 	if w.hasBlackouts() && !w.blackouts() {
@@ -189,6 +196,7 @@ func (w *World) runPhases() {
 	}
 	endSafety()
 	w.heal()
+	w.epidemic.checkAfterFaults()
 	go w.replicaChecker.txns.awaitFinished()
 	if w.cfg.uses(featureLiveness) {
 		w.correctClocks()
@@ -326,6 +334,7 @@ func (l *logHandler) Handle(_ context.Context, r slog.Record) error {
 		fmt.Fprintln(os.Stderr, line)
 	}
 	l.w.checkComparison(r.Message, line)
+	l.w.checkHold(&r, line)
 	return nil
 }
 
