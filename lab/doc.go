@@ -16,7 +16,7 @@
 //
 // The subdirectories contain the rest of the laboratory. No production package imports any of it.
 //
-//	experiments   the texts and simulator runs of the thirteen experiments
+//	experiments   the texts and simulator runs of the fourteen experiments
 //	runner        the command that executes one order
 //	site          builds the web page
 //	serve         the command that serves the page locally

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/fitness"
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
@@ -38,6 +39,7 @@ var faultTexts = map[string]faultText{
 	"remove": {"", "The operator removes {node} from the cluster.", ""},
 	"pause":  {"frozen", "{node} freezes, as if it were asleep or swapping.", "{node} resumes where it left off."},
 	"stall":  {"disk stalled", "The disk on {node} stops responding.", "The disk on {node} responds again."},
+	"slow":   {"disk slow", "Saving to disk now takes 0.1 seconds on {node}.", "The disk on {node} is fast again."},
 	"flip": {"a bit flips", "{node} is stopped for a moment. While it is down, **one bit** of its " +
 		"log flips on disk.", ""},
 }
@@ -88,4 +90,17 @@ func (t *narrator) onFault(n *nodeView, e world.Fault) {
 func (t *narrator) justStarted(fault string) bool {
 	spans := t.story.Spans
 	return len(spans) > 0 && spans[len(spans)-1].What == fault && spans[len(spans)-1].From == t.now
+}
+
+// onHeldBack narrates that a node has begun to decline leadership.
+func (t *narrator) onHeldBack(n *nodeView, e world.HeldBack) {
+	reason := "is much slower than its peers"
+	switch e.Cause {
+	case fitness.Crashes.String():
+		reason = "keeps crashing"
+	case fitness.Clock.String():
+		reason = "has a wrong clock"
+	}
+	t.markAt(0, n.number, "odd", "held back", false)
+	t.step("good", "fitness.Judge", "%s finds that it %s, and is **held back** from leading.", n, reason)
 }

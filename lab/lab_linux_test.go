@@ -130,7 +130,7 @@ func TestStory_ValueAfterADeleteOrAnUnknownWriteIsNotOld(t *testing.T) {
 // covers the cluster sizes and faults that the laboratory's free play mode offers.
 func TestStory_EveryNodeShowsTheValueAfterEachFault(t *testing.T) {
 	for _, nodes := range []int{1, 5} {
-		for _, what := range []string{"power", "kill", "pause", "stall", "isolate"} {
+		for _, what := range []string{"power", "kill", "pause", "stall", "slow", "isolate"} {
 			o := lostReplyOrder()
 			o.Nodes, o.Scenario.EndMs, o.Scenario.Faults[0].What = nodes, 4000, what
 			s := simulator.Run(t, o)

@@ -216,6 +216,8 @@ func (t *narrator) narrateNodeEvent(n *nodeView, what any) {
 		t.onFatal(n, e)
 	case world.Halted:
 		t.onHalted(n)
+	case world.HeldBack:
+		t.onHeldBack(n, e)
 	case world.Snapshot:
 		t.onSnapshot(n, uint64(e))
 	case world.Replica:

@@ -130,7 +130,7 @@ func (o *Order) configFromFlags() (c world.Config, err error) {
 	if err := fs.Parse(strings.Fields(o.Flags)); err != nil {
 		return c, err
 	}
-	if c.Nodes > maxNodes || max(c.Partitions, c.Clients, c.Keys) > maxFlagsCount ||
+	if max(c.Nodes, c.MaxNodes) > maxNodes || max(c.Partitions, c.Clients, c.Keys) > maxFlagsCount ||
 		max(c.SafetyMs, c.LivenessMs, c.OutageMs) > maxFlagsMs {
 		return c, fmt.Errorf("the flags exceed the limits of %d nodes, %d partitions, clients or keys, and %d ms: %s",
 			maxNodes, maxFlagsCount, maxFlagsMs, o.Flags)

@@ -32,6 +32,7 @@ type person struct {
 	step         world.Step   // the current step
 	verb         Verb
 	maxWaitMs    float64 // longest wait for a reply in the current step, in ms
+	slow         bool    // whether the last reply was slow; see narrateLatency
 	failed       int     // number of unsuccessful operations in the current step
 	repeatSpan   *Span   // the current step's span, if the step repeats
 	waiting      bool    // the operation has no outcome yet
@@ -319,6 +320,9 @@ func (t *narrator) onReturn(p *person, e world.Return) {
 	}
 	t.story.Answers = append(t.story.Answers, a)
 	p.maxWaitMs = max(p.maxWaitMs, a.Ms)
+	if t.order.Measure == lastWait {
+		t.narrateLatency(p, a.Ms)
+	}
 	if p.step.Times > 1 && (len(p.script) == 0 || !continues(&p.step, &p.script[0])) {
 		p.repeatSpan.To = t.now
 		t.markAt(1.1, p.lane, "reply", a.Value, false)
@@ -330,6 +334,21 @@ func (t *narrator) onReturn(p *person, e world.Return) {
 	if t.repeating == 0 || a.Ms > 300 {
 		t.narrateOutcome(p, a)
 	}
+}
+
+// narrateLatency narrates the last reply, and each reply with which a person's requests become slow
+// or fast again.
+func (t *narrator) narrateLatency(p *person, ms float64) {
+	slow := ms >= slowMs
+	tone := choose(slow, "bad", "good")
+	switch {
+	case len(p.script) == 0:
+		t.stepAt(.5, tone, "", "The last reply took **%s**.", seconds(ms))
+	case slow != p.slow:
+		t.markAt(.6, p.lane, "reply", seconds(ms), false)
+		t.stepAt(.5, tone, "", "This time, %s waits **%s**.", p.name, seconds(ms))
+	}
+	p.slow = slow
 }
 
 // narrateOutcome narrates the outcome of an operation.

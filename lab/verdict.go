@@ -55,6 +55,13 @@ func (t *narrator) judge(r *world.Result) Verdict {
 	return v
 }
 
+// lastWait names the measure for stories about latency, and slowMs is the wait from which they call
+// a reply slow.
+const (
+	lastWait = "last wait"
+	slowMs   = 100
+)
+
 // measures holds the ways to summarize a run in one short string, such as "milk" or "1.2 s". The
 // description of a run selects one by name (Order.Measure), and the page shows the string as the
 // run's result (Story.Found). The functions read t.story.Answers, which lists the outcomes of all
@@ -82,6 +89,11 @@ var measures = map[string]func(t *narrator) string{
 			return seconds(most)
 		}
 		return "> 0.5 s"
+	},
+	// Whether the last reply was slow.
+	lastWait: func(t *narrator) string {
+		all := t.story.Answers
+		return choose(len(all) > 0 && all[len(all)-1].Ms < slowMs, "instantly", "slowly")
 	},
 	// The number of log entries that a node replayed at startup.
 	"replayed": func(t *narrator) string {

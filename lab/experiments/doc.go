@@ -1,4 +1,4 @@
-// Package experiments defines the laboratory's thirteen experiments as data: the texts that the
+// Package experiments defines the laboratory's fourteen experiments as data: the texts that the
 // reader sees, and the runs that the simulator executes.
 //
 // All experiments follow the same pattern. A person tries to do something simple, such as saving a

@@ -112,10 +112,11 @@ func (e *Experiment) MarshalJSON() ([]byte, error) {
 	}{(*plain)(e), orders, e.Paper()})
 }
 
-// All returns the thirteen experiments.
+// All returns the fourteen experiments.
 func All() []*Experiment {
 	return []*Experiment{
 		replication(), readLevels(), fsync(), partition(), retries(), elections(),
 		partialPartition(), membership(), snapshots(), corruption(), hashing(), locks(), transactions(),
+		slowDisk(),
 	}
 }

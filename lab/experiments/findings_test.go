@@ -245,6 +245,18 @@ var findings = map[int]claims{
 		"cannot have been told":              outcomeUnknown,
 		"Ana was told “done”":                func(r run) bool { return r.hadOutcome("Ana", "transfer", "done") },
 	},
+	// Slow nodes. The disks become slow at 800 ms, which affects Ana's fourth note.
+	14: {
+		"Every note is slow": func(r run) bool {
+			return !slices.ContainsFunc(r.Answers[3:], func(a lab.Answer) bool { return a.Ms < 100 })
+		},
+		"nobody starts an election": func(r run) bool { return r.leads(1, always) },
+		"node 1 remains the leader": func(r run) bool { return r.leads(1, always) },
+		"After a few seconds":       func(r run) bool { return r.leader(10_000) > 1 && r.longestMs() >= 100 },
+		"and handed over":           func(r run) bool { return r.sent(1, anyone, "take over", always) },
+		"still stores every note":   func(r run) bool { return r.card(1, end).Value == "44" },
+		"nobody is held back":       func(r run) bool { return !r.marked(anyone, "odd", always) },
+	},
 }
 
 // answers maps an experiment number to a function that derives the correct answer to the

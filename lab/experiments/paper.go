@@ -225,6 +225,25 @@ var papers = []Paper{
 				"choice is wrong.",
 			"Run `go run ./sim/txnmodel -shortcuts -only ask-without-fence`, and draw its steps as a diagram.",
 		},
+	}, {
+		Behind: []string{
+			"Followers start an election when the leader's heartbeats stop. A heartbeat does not touch " +
+				"the disk, so a leader with a slow disk looks perfectly healthy to them.",
+			"Each node therefore keeps estimating how long a write would take **if it were the leader**, " +
+				"from the speed of its disk and the round trips to its peers. A node whose estimate stays " +
+				"far above its peers' is **held back**: it hands over its leadership, and leads only if " +
+				"no other node can.",
+			"A sick disk often recovers for a moment. So that the leadership does not move back and " +
+				"forth, the node must be well for 30 seconds before it leads again, and for twice as long " +
+				"after each relapse.",
+		},
+		Mutants: []string{"no-holds"},
+		Puzzles: []string{
+			"In free play, slow down a follower's disk. Why does Ana not notice? Then slow down both " +
+				"followers. Would another leader help?",
+			"Suppose that every leader becomes slow because it has too much work. What would happen if " +
+				"any number of nodes could be held back?",
+		},
 	},
 }
 

@@ -203,6 +203,20 @@ var sentenceChecks = map[string]func(s sentence) bool{
 	`Node (\d) has not heard from a majority for a while`: sentence.stepsDown,
 	`Node (\d) learns that it is no longer a member, .*`:  sentence.stepsDown,
 
+	// Slow nodes.
+	`Saving to disk now takes 0.1 seconds on (?:node )?(\d|all)(?: nodes)?`: begins("slow"),
+	`Node (\d) finds that it is much slower than its peers, and is held back from leading`: func(s sentence) bool {
+		return s.marked(s.who(1), "odd", s.now()) && slices.ContainsFunc(s.Spans, func(f *lab.Span) bool {
+			return f.What == "slow" && f.Place == s.who(1)
+		})
+	},
+	`Node (\d) transfers leadership to node (\d)`: func(s sentence) bool {
+		return s.sent(s.who(1), s.who(2), "take over", s.now())
+	},
+	`(?:This time, Ana waits|The last reply took) ([\d.]+) (m?s)`: func(s sentence) bool {
+		return slices.ContainsFunc(s.Answers, func(a lab.Answer) bool { return s.waited(a.Ms, s.groups[1], s.groups[2]) })
+	},
+
 	// Transactions.
 	`Node (\d) is the coordinator`: func(s sentence) bool { return s.node().About == "coordinator" },
 	`It runs the transfer on copies .*, and sends each partition its half in a PREPARE message`: func(s sentence) bool {

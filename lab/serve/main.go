@@ -1,4 +1,4 @@
-// Command serve serves VegaDB's laboratory, a set of thirteen experiments that run a simulated
+// Command serve serves VegaDB's laboratory, a set of fourteen experiments that run a simulated
 // cluster in the browser.
 package main
 
@@ -17,7 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/lab/site"
 )
 
-const help = `Thirteen experiments with a distributed database, in your browser. Run this in a VegaDB checkout:
+const help = `Fourteen experiments with a distributed database, in your browser. Run this in a VegaDB checkout:
 
   go run ./lab/serve                   serve the laboratory on http://127.0.0.1:8400
   go run ./lab/serve -write dist/lab   write it as static files that any web server can host

@@ -79,7 +79,7 @@ function render() {
   const found = savedResults(exp.number);
   const allFound = cells().every((d) => d in found);
   notes.innerHTML = `
-    <p class="eyebrow">Experiment ${exp.number} of 13 · ${escape(exp.topic)}</p>
+    <p class="eyebrow">Experiment ${exp.number} of 14 · ${escape(exp.topic)}</p>
     <h1>${escape(exp.title)}</h1>
     <p>${rich(exp.intro)}</p>
     ${exp.suppose && !tableVisible ? `<p class="suppose">${rich(exp.suppose)}</p>` : ''}
@@ -134,7 +134,7 @@ function nextLinks(highlightNext) {
   const next = `<a class="${highlightNext ? 'on' : ''}"
     href="#/${exp.number + 1}">Next experiment →</a>`;
   return `<p class="ways"><a id="own" ${story.ring ? 'hidden' : ''}>Edit this run</a>
-    ${exp.number < 13 ? next : ''}</p>`;
+    ${exp.number < 14 ? next : ''}</p>`;
 }
 
 // After a wrong guess, the first verdict is shown without color, because green would suggest that

@@ -9,6 +9,7 @@ const kinds = {
   kill: 'process killed',
   pause: 'process paused',
   stall: 'disk stalled',
+  slow: 'disk slow',
   replies: 'replies lost',
   requests: 'requests lost',
   link: 'link to a peer down',

@@ -14,6 +14,7 @@ const bugs = {
   'local-read': 'the leader serves reads without a quorum check',
   'repeat-as-new': 'a client retries with a new request ID',
   'no-pre-vote': 'elections start without a pre-vote',
+  'no-holds': 'a slow node keeps leading',
   'no-checksum': 'checksums are not verified',
   'early-ack': 'nodes acknowledge writes before fsync',
   'skipped-fsync': 'fsync is never called',

@@ -25,7 +25,7 @@ function card(experiment) {
 export function show(home, experiments) {
   document.title = 'VegaDB laboratory';
   home.innerHTML = `<div class="intro"><h1>What can go wrong between three computers?</h1>
-    <p>Try thirteen short experiments on a real distributed database. VegaDB's own code runs in
+    <p>Try fourteen short experiments on a real distributed database. VegaDB's own code runs in
       your browser, with a simulated network and disks that fail when you tell them to. Each
       experiment takes about five minutes.
       <b>Make a guess, watch the run, and then change the settings.</b></p></div>
