@@ -140,6 +140,11 @@ func (j *loadJob) run(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	if j.size > 0 && options.Database != 0 && (j.in.Format == loader.JSON || j.in.Format == loader.JSONL) {
+		if err := loader.CheckDatabases(io.NewSectionReader(file, 0, j.size), options); err != nil {
+			return err
+		}
+	}
 	if j.flags.dryRun {
 		return j.transfer(ctx, nil)
 	}

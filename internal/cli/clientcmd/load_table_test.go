@@ -3,6 +3,8 @@
 package clientcmd
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -48,6 +50,14 @@ func TestLoad_KeepsRecordsInTheirDatabase(t *testing.T) {
 	w.run(t, "-n", "2", "dump", "-").want(t, exitOK, `~plain"`, "~dumped 1 entry")
 	w.run(t, "-n", "99", "dump", "-").want(t, exitError, "", "~out of range")
 	w.run(t, "-n", "0", "dump", "-").want(t, exitOK, "", "~dumped 0 entries")
+
+	// A file is rejected before any record of database 0 reaches the selected database.
+	name := filepath.Join(t.TempDir(), "dump.jsonl")
+	if err := os.WriteFile(name, []byte(w.stdin), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	w.run(t, "-n", "3", "load", "--on-error", "skip", name).want(t, exitError, "", "~would merge two databases")
+	w.run(t, "-n", "3", "dump", "-").want(t, exitOK, "", "~dumped 0 entries")
 }
 
 func TestTables_KeepTheSpellingOfTheKeyColumn(t *testing.T) {

@@ -37,9 +37,9 @@ type Input struct {
 	lines        lineReader // the decompressed input, as text unless the format is RDB
 	decompressor io.Closer  // nil if the input is not compressed
 
-	key     []byte
-	source  int // database that the previous record named, or -1 if it named none
-	started bool
+	key           []byte
+	started       bool // whether a record has been read
+	namesDatabase bool // whether the previous record named its database
 }
 
 // Close releases the decompressor, if any. It does not close the source.
@@ -121,16 +121,42 @@ func CheckText(src io.Reader, o Options) error {
 	}
 }
 
+// errMixedDatabases is returned if Options.Database would receive the records of two databases. In
+// a dump, the records of database 0 are the ones that name no database.
+var errMixedDatabases = errors.New("only some records name a database, so -n would merge two databases")
+
+// CheckDatabases reads records, and returns an error if o.Database would receive those of two
+// databases. This lets a caller reject a file before storing any of its records.
+func CheckDatabases(src io.Reader, o Options) error {
+	in, err := NewInput(src, o)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	for r := new(Record); ; {
+		err := in.Read(r)
+		if errors.Is(err, errMixedDatabases) {
+			return fmt.Errorf("%s: %w", o.Name, err)
+		}
+		if err != nil && !errors.As(err, new(*LineError)) {
+			return nil // the load reports any other error when it gets there
+		}
+	}
+}
+
 // Read implements Reader. It returns keys in their stored form, which includes the database.
 func (in *Input) Read(r *Record) error {
 	if err := in.Reader.Read(r); err != nil {
 		return err
 	}
 	db := in.o.Database
-	source := -1
+	if in.started && r.hasDatabase != in.namesDatabase && db != 0 {
+		return fmt.Errorf("line %d: %w", r.Line, errMixedDatabases)
+	}
+	in.started = true
+	in.namesDatabase = r.hasDatabase
 	if r.hasDatabase {
 		db, _ = database.Split(r.Key)
-		source = db
 	} else if db != 0 || !database.Plain(r.Key) {
 		in.key = database.AppendKey(in.key[:0], db, r.Key)
 		r.Key = in.key
@@ -139,15 +165,6 @@ func (in *Input) Read(r *Record) error {
 		return &LineError{File: in.o.Name, Line: r.Line, Offset: r.Offset, Key: bytes.Clone(r.Key),
 			Err: fmt.Errorf("the record belongs to database %d, but -n selects %d", db, in.o.Database)}
 	}
-	if in.started && source == in.source {
-		return nil
-	}
-	// In a dump, the records of database 0 are the ones that name no database.
-	if in.started && in.o.Database != 0 {
-		return fmt.Errorf("line %d: only some records name a database, so -n would merge two databases", r.Line)
-	}
-	in.started = true
-	in.source = source
 	in.Databases[db] = true
 	return nil
 }
