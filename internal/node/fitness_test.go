@@ -84,7 +84,9 @@ func administer(t *testing.T, n *Node, r wire.AdminRequest) (reply wire.AdminRep
 
 func TestFitness_NodeWithASlowDiskLeadsNothingUntilItIsRepaired(t *testing.T) {
 	t.Parallel()
-	for policy, kind := range map[wal.SyncPolicy]vfs.Kind{wal.Always: vfs.OpSync, wal.EverySec: vfs.OpWrite} {
+	// Under wal.EverySec, the sync would wait for a mutex that the slow write holds, which stops
+	// simulated time.
+	for policy, kind := range map[wal.SyncPolicy]vfs.Kind{wal.Always: vfs.OpSync, wal.Never: vfs.OpWrite} {
 		bubble.Run(t, fmt.Sprint(policy), func(t *testing.T) {
 			c := startPeers(t, 3, policy)
 			i, other := c.settle()

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"runtime"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/fitness"
@@ -28,9 +29,9 @@ const (
 	// diskBytesPerSecond is the throughput that is expected of any disk. The time that it explains is
 	// caused by the load, and does not count against the disk.
 	diskBytesPerSecond = 50 << 20
-	// A process is busy while it uses busyPercent of a core, measured over at least cpuPeriod, and for
-	// busyAfterward, until the delays that it has caused have left the measurements.
-	busyPercent   = 30
+	// A process is busy while it uses busyPercent of its cores, measured over at least cpuPeriod, and
+	// for busyAfterward, until the delays that it has caused have left the measurements.
+	busyPercent   = 15
 	cpuPeriod     = 500 * time.Millisecond
 	busyAfterward = 2 * time.Second
 	// probeAfter is how long the log must have been idle for a probe to be necessary.
@@ -44,7 +45,7 @@ func (m *strainMeter) measure(in *fitness.Input) {
 
 	if cpuTime := m.n.opts.Cluster.CPUTime; cpuTime != nil && now.Sub(m.cpuAt) >= cpuPeriod {
 		cpu := cpuTime()
-		if cpu-m.cpu >= now.Sub(m.cpuAt)/100*busyPercent {
+		if cpu-m.cpu >= now.Sub(m.cpuAt)/100*busyPercent*time.Duration(runtime.GOMAXPROCS(0)) {
 			m.busyUntil = now.Add(busyAfterward)
 		}
 		m.cpu = cpu

@@ -53,6 +53,7 @@ type condition struct {
 	loss        float64 // share of the packets that have to be sent again
 	throttled   bool    // the process runs for 5 ms in every 100
 	busy        bool    // its own load delays most of the pings that it receives
+	freezes     bool    // the process is frozen for the first 1.5 s of every 10
 	stalled     bool
 	clock       time.Duration
 }
@@ -113,6 +114,9 @@ func (c *cluster) node(id ring.NodeID) *node { return c.nodes[id[0]-1] }
 func (c *cluster) schedule(n *node, at time.Duration, do func()) {
 	if phase := at % (100 * ms); n.throttled && phase >= 5*ms {
 		at += 100*ms - phase
+	}
+	if phase := at % (10 * time.Second); n.freezes && phase < 1500*ms {
+		at += 1500*ms - phase
 	}
 	i := len(c.events)
 	for i > 0 && c.events[i-1].at > at {

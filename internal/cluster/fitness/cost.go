@@ -137,7 +137,8 @@ func (c *costs) limit(busy bool) (time.Duration, bool) {
 // diagnose returns what currently makes the node much slower than its peers, if anything does. Only
 // the node's own delays count, and not the syncs of its followers.
 func (j *Judge) diagnose(in *Input, p *panel, c *costs) (Cause, Evidence) {
-	limit, comparable := c.limit(in.Busy)
+	// A disk that has been found slow is not excused by a load that arrives later.
+	limit, comparable := c.limit(in.Busy && j.fault.cause != Disk)
 	evidence := Evidence{Measured: c.trip, Usual: c.usual}
 	switch {
 	case !comparable:

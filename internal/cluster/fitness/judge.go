@@ -20,7 +20,7 @@ const (
 	relapseSeconds = 3
 
 	// A pause of the disk or the process counts if it lasts for minPause. So many pauses within
-	// pausePeriod earn a penalty.
+	// pausePeriod earn a penalty, unless the peers pause too.
 	minPause    = 500 * time.Millisecond
 	maxPauses   = 3
 	pausePeriod = time.Minute
@@ -89,8 +89,8 @@ type Judge struct {
 	// slow and far have one bit for each of the last eight seconds, which is set if the node was slow
 	// because of a fault, or because of distance.
 	slow, far uint8
-	pauses    []time.Duration // when the recent pauses were first noticed
-	paused    bool            // whether the previous step noticed a pause
+	pauses    []pause // within pausePeriod, oldest first
+	paused    bool    // whether the previous step noticed a pause
 
 	crashes      int // see Crashed; zero once they have been counted
 	lastLifetime time.Duration
@@ -98,6 +98,9 @@ type Judge struct {
 	clock, fault, distance penalty
 	standing               Standing
 }
+
+// pause records when a pause was noticed, and how long it had lasted by then.
+type pause struct{ at, length time.Duration }
 
 // NewJudge returns a Judge for a process that starts at now (see Input.Now).
 func NewJudge(now time.Duration) *Judge {
@@ -174,7 +177,7 @@ func (j *Judge) Step(in *Input) Output {
 	for i, id := range recipients {
 		ping := Ping{
 			Sent: in.Now, Uptime: in.Now - j.startedAt, Sync: in.Sync, Cost: costs.commit,
-			Asks: i < len(panel.peers), Busy: in.Busy, DoubtsDisk: doubtsDisk,
+			Asks: i < len(panel.peers), Busy: in.Busy, DoubtsDisk: doubtsDisk, Pauses: len(j.pauses) > 1,
 		}
 		if l := j.links[id]; l != nil {
 			ping.Echo = l.echo(in.Now)
@@ -226,24 +229,30 @@ func (j *Judge) countSecond(in *Input, cause Cause, evidence Evidence) {
 // countPauses strikes for interruptions that are too brief to add up to enough bad seconds. late is
 // how late the current step began.
 func (j *Judge) countPauses(in *Input, c *costs, late time.Duration) {
-	pause := in.Sync
-	if !in.Busy {
-		pause = max(pause, late)
+	var length time.Duration
+	if limit, comparable := c.limit(in.Busy); comparable && in.Sync > limit {
+		length = in.Sync
+		if in.Stalled {
+			j.fault.strike(in, Stalls, Evidence{Measured: length, Usual: c.usual})
+		}
 	}
-	limit, comparable := c.limit(in.Busy)
-	// After a long pause of the process, the samples have expired or show only that pause.
-	isOwn := (comparable && in.Sync > limit) || pause > in.Sync
-	wasPaused := j.paused
-	j.paused = pause >= minPause && isOwn
-	if !j.paused {
+	if !in.Busy {
+		length = max(length, late)
+	}
+	j.pauses = slices.DeleteFunc(j.pauses, func(p pause) bool { return in.Now-p.at > pausePeriod })
+	if length >= minPause && !j.paused {
+		j.pauses = append(j.pauses, pause{in.Now, length})
+	}
+	j.paused = length >= minPause
+	if len(j.pauses) < maxPauses {
 		return
 	}
-	j.pauses = slices.DeleteFunc(j.pauses, func(at time.Duration) bool { return in.Now-at > pausePeriod })
-	if !wasPaused {
-		j.pauses = append(j.pauses, in.Now)
-	}
-	if in.Stalled || len(j.pauses) >= maxPauses {
-		j.fault.strike(in, Stalls, Evidence{Measured: pause, Usual: c.usual})
+	// The peers' pings may arrive only after the step that has noticed a pause of the process.
+	last := j.pauses[len(j.pauses)-1]
+	for _, l := range j.links {
+		if in.Now-last.at < window && !l.last.Pauses {
+			j.fault.strike(in, Stalls, Evidence{Measured: last.length, Usual: c.usual})
+		}
 	}
 }
 

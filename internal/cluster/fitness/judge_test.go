@@ -20,9 +20,10 @@ func TestJudge_HoldsOnlyTheSickNodeUntilItHasBeenWell(t *testing.T) {
 		"slow link":             {condition{delay: 25 * ms}, Network, 9 * time.Second},
 		"very slow link":        {condition{delay: 450 * ms}, Network, 9 * time.Second},
 		"slow link under load":  {condition{delay: 100 * ms, busy: true}, Network, 10 * time.Second},
-		"lossy link":            {condition{loss: 0.1}, Network, 20 * time.Second},
+		"lossy link":            {condition{loss: 0.1}, Network, 15 * time.Second},
 		"throttled":             {condition{throttled: true}, CPU, 9 * time.Second},
 		"disk does not respond": {condition{sync: 2 * time.Second, stalled: true}, Stalls, time.Second},
+		"freezes now and then":  {condition{freezes: true}, Stalls, 33 * time.Second},
 		"wrong clock":           {condition{clock: -30 * time.Second}, Clock, time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -34,7 +35,7 @@ func TestJudge_HoldsOnlyTheSickNodeUntilItHasBeenWell(t *testing.T) {
 				if c.runUntil(40*time.Second, func() bool { return !n.verdict.Held }); !n.verdict.Held {
 					c.t.Fatal("the hold ended although the node is still sick")
 				}
-				if n.loss == 0 { // random losses may have paused before the repair
+				if n.loss == 0 && !n.freezes { // these faults may have paused before the repair
 					c.awaitRelease(n, Probations.First)
 				}
 			})
@@ -47,6 +48,7 @@ func TestJudge_BlamesNobodyForTheLoadOrForCommonSlowness(t *testing.T) {
 		"no fault":           func(*cluster, *node) {},
 		"all disks are slow": func(_ *cluster, n *node) { n.sync = 800 * ms },
 		"all links are slow": func(_ *cluster, n *node) { n.delay = 50 * ms },
+		"all freeze":         func(_ *cluster, n *node) { n.freezes = true },
 		"all are busy":       func(_ *cluster, n *node) { n.busy = true },
 		"the leader is busy": func(c *cluster, _ *node) { c.leader.condition = condition{busy: true, sync: 60 * ms} },
 	} {

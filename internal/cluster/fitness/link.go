@@ -27,6 +27,7 @@ type Ping struct {
 	Asks       bool // the sender compares itself with the receiver, and so needs its pings
 	Busy       bool // see Input.Busy
 	DoubtsDisk bool // the sender needs a recent Sync to compare its own with
+	Pauses     bool // the sender has paused more than once recently
 }
 
 const pingBytes = 41
@@ -36,11 +37,13 @@ const (
 	flagAsks = 1 << iota
 	flagBusy
 	flagDoubtsDisk
+	flagPauses
 )
 
 // Append appends the encoded ping to b.
 func (p *Ping) Append(b []byte) []byte {
-	b = append(b, bit(p.Asks, flagAsks)|bit(p.Busy, flagBusy)|bit(p.DoubtsDisk, flagDoubtsDisk))
+	b = append(b, bit(p.Asks, flagAsks)|bit(p.Busy, flagBusy)|bit(p.DoubtsDisk, flagDoubtsDisk)|
+		bit(p.Pauses, flagPauses))
 	for _, d := range []time.Duration{p.Sent, p.Echo, p.Uptime, p.Sync, p.Cost} {
 		b = binary.LittleEndian.AppendUint64(b, uint64(d))
 	}
@@ -56,6 +59,7 @@ func DecodePing(b []byte) (Ping, bool) {
 	return Ping{
 		Sent: field(0), Echo: field(1), Uptime: field(2), Sync: field(3), Cost: field(4),
 		Asks: b[0]&flagAsks != 0, Busy: b[0]&flagBusy != 0, DoubtsDisk: b[0]&flagDoubtsDisk != 0,
+		Pauses: b[0]&flagPauses != 0,
 	}, true
 }
 
@@ -81,18 +85,18 @@ func (l *link) expire(now time.Duration) {
 	l.samples = slices.DeleteFunc(l.samples, func(s sample) bool { return now-s.at > window })
 }
 
-// trips returns the shortest round trip and a typical one, which is the mean of the slower half. A plain
-// mean would understate packet loss, because each slow round trip holds up all writes behind it. There
-// must be at least one sample.
+// trips returns the shortest round trip and a typical one, which is the mean of the slowest quarter. A
+// plain mean would understate packet loss, because each slow round trip holds up all writes behind it.
+// There must be at least one sample.
 func (l *link) trips() (shortest, typical time.Duration) {
 	sorted := make([]time.Duration, len(l.samples))
 	for i, s := range l.samples {
 		sorted[i] = s.trip
 	}
 	slices.Sort(sorted)
-	slower := sorted[len(sorted)/2:]
-	for _, trip := range slower {
-		typical += trip / time.Duration(len(slower))
+	slowest := sorted[len(sorted)*3/4:]
+	for _, trip := range slowest {
+		typical += trip / time.Duration(len(slowest))
 	}
 	return sorted[0], typical
 }

@@ -169,7 +169,8 @@ func (m *Mover) Drive(st *raftgroup.Status, pl *meta.Placement, v *View, now tim
 		}
 	}
 	if v.Reluctance > 0 && !st.Transferring && !d.justTried() {
-		if to := d.successor(d.leaderOrder(), v.Reluctance-1); to != 0 {
+		// A slow leader is better than one whose data is wrong.
+		if to := d.successor(d.leaderOrder(), v.Reluctance-1); to != 0 && !pl.IsOutvoted(to) {
 			return d.transferTo(to)
 		}
 	}
@@ -379,10 +380,13 @@ func (d *driver) giveUpLeadership() Action {
 }
 
 // successor returns the ID of the candidate that should take over, or 0 if none can. It considers the
-// nodes that do not decline and are at most maxReluctance reluctant. Among the least reluctant of
-// these, it chooses the first that has not just restarted, if there is one.
+// nodes that do not decline and are at most maxReluctance reluctant. It prefers a replica that
+// is not outvoted, then a less reluctant node, and then one that has not just restarted.
 func (d *driver) successor(candidates []meta.Replica, maxReluctance int) uint64 {
 	rank := func(r meta.Replica) int {
+		if d.pl.IsOutvoted(r.ID) {
+			return math.MaxInt
+		}
 		rank := 2 * d.v.PeerReluctance(r.Node)
 		if d.v.Returning(r.Node) {
 			rank++
@@ -445,7 +449,10 @@ func (d *driver) transferToPreferred() Action {
 			return Action{}
 		}
 		// An outvoted leader hands over for the sake of the data, and not for balance.
-		if d.v.Paused && !d.pl.IsOutvoted(d.st.Replica) {
+		eligible := d.isPreferable
+		if d.pl.IsOutvoted(d.st.Replica) {
+			eligible = func(node ring.NodeID) bool { return !d.v.PeerDeclines(node) }
+		} else if d.v.Paused {
 			return Action{}
 		}
 		empty = d.v.Empty != nil && d.v.Empty(d.st.Group)
@@ -456,7 +463,7 @@ func (d *driver) transferToPreferred() Action {
 		if d.now.Sub(d.reportedAt) < delay {
 			return Action{}
 		}
-		to = d.firstAbleToLead(preferred[:rank], d.isPreferable)
+		to = d.firstAbleToLead(preferred[:rank], eligible)
 	} else {
 		to = d.successor(preferred, math.MaxInt)
 	}

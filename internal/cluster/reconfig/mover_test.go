@@ -297,11 +297,14 @@ func TestMover_HeldLeaderHandsOverOnlyToALessReluctantNode(t *testing.T) {
 		reluctance [3]int // of the leader and its two followers
 		returning  int
 		declines   bool
+		outvoted   []uint64
 		want       uint64
 	}{
 		"first fit node":                 {reluctance: [3]int{2, 0, 0}, want: 2},
 		"least reluctant node":           {reluctance: [3]int{4, 2, 1}, want: 3},
 		"nobody is less reluctant":       {reluctance: [3]int{2, 2, 3}},
+		"agreeing before outvoted":       {reluctance: [3]int{2, 0, 1}, outvoted: []uint64{2}, want: 3},
+		"never to the outvoted":          {reluctance: [3]int{2, 0, 2}, outvoted: []uint64{2}},
 		"settled before returning":       {reluctance: [3]int{2, 0, 0}, returning: 2, want: 3},
 		"returning before held":          {reluctance: [3]int{3, 2, 0}, returning: 3, want: 3},
 		"declining settles for the held": {reluctance: [3]int{0, 4, 3}, declines: true, want: 3},
@@ -310,6 +313,7 @@ func TestMover_HeldLeaderHandsOverOnlyToALessReluctantNode(t *testing.T) {
 		s.m.PinLeader(1, s.now.Add(time.Minute))
 		s.v.Paused = true
 		s.v.Declines = c.declines
+		s.pl.Verification.Suspects = c.outvoted
 		s.v.Reluctance = c.reluctance[0]
 		peers := map[ring.NodeID]int{node(2): c.reluctance[1], node(3): c.reluctance[2]}
 		s.v.PeerReluctance = func(n ring.NodeID) int { return peers[n] }

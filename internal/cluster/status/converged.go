@@ -40,19 +40,16 @@ func Converged(st *wire.ClusterStatus) error {
 	return nil
 }
 
-// preferredLeader returns the first node in p's target that is not held back, preferring those whose
-// data does not differ from the majority's. If all are held back, any leader will do.
+// preferredLeader returns the first node in p's target that is not held back, and whose data does not
+// differ from the majority's. If there is none, any leader will do.
 func preferredLeader(p *wire.PartitionStatus, held map[string]bool) string {
-	willing := slices.DeleteFunc(slices.Clone(p.Target), func(node string) bool { return held[node] })
-	if len(willing) == 0 {
-		return cmp.Or(p.Leader, p.Target[0])
-	}
-	for _, node := range willing {
-		if p.Verification.NoMajority || !slices.Contains(p.Verification.Differing, node) {
+	for _, node := range p.Target {
+		agrees := p.Verification.NoMajority || !slices.Contains(p.Verification.Differing, node)
+		if agrees && !held[node] {
 			return node
 		}
 	}
-	return willing[0]
+	return cmp.Or(p.Leader, p.Target[0])
 }
 
 // ReplicasPlaced is like [Converged], but ignores partition leaders. It returns nil if no move (of

@@ -15,19 +15,19 @@ func IsHeld(n *wire.NodeStatus) bool { return n.Avoided != 0 || (n.Fitness != ni
 // worth a note.
 func (h *Health) checkFitness(n *wire.NodeStatus, nowMs int64) {
 	if n.Avoided != 0 {
-		h.note("node %s is avoided%s: it leads only where no other node can, until you run "+
+		h.note("node %s has been avoided%s: it leads only where no other node can, until you run "+
 			"vega-client cluster avoid %[1]s --clear", n.Name, since(n.Avoided, nowMs))
 	}
 	switch f := n.Fitness; {
 	case f == nil:
 	case f.Fault && f.Held:
-		text := fmt.Sprintf("node %s is held back from leading%s: %s", n.Name, since(f.SinceMs, nowMs), symptom(f))
+		text := fmt.Sprintf("node %s has been held back from leading%s: %s", n.Name, since(f.SinceMs, nowMs), symptom(f))
 		if f.RemainingMs > 0 {
 			text += fmt.Sprintf(", and it has to stay well for another %v", seconds(f.RemainingMs))
 		}
 		h.Problems = append(h.Problems, text)
 	case f.Fault:
-		h.Problems = append(h.Problems, fmt.Sprintf("node %s is sick%s, but may lead because other nodes are "+
+		h.Problems = append(h.Problems, fmt.Sprintf("node %s has been sick%s, but may lead because other nodes are "+
 			"held back: %s", n.Name, since(f.SinceMs, nowMs), symptom(f)))
 	case f.Held:
 		h.note("node %s leaves leadership to other zones: %s", n.Name, symptom(f))
@@ -38,12 +38,12 @@ func seconds(ms int64) time.Duration {
 	return (time.Duration(ms) * time.Millisecond).Round(time.Second)
 }
 
-// since says how long ago something began, or nothing if that is unknown.
+// since says how long something has lasted, or nothing if that is unknown.
 func since(beganMs, nowMs int64) string {
 	if beganMs == 0 || beganMs > nowMs {
 		return ""
 	}
-	return fmt.Sprintf(" (since %v ago)", seconds(nowMs-beganMs))
+	return fmt.Sprintf(" for %v", seconds(nowMs-beganMs))
 }
 
 // symptom describes the cause of a verdict, and the measurement if it is known.

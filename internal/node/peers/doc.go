@@ -20,6 +20,8 @@
 //     (relay.go). Gossip also detects broken links between two running nodes (links.go) and
 //     verifies that this node can reach a working leader (probe.go) and that its clock is right
 //     (clocks.go).
+//   - [Fitness] compares this node with its peers, and holds it back from leading while it is sick.
+//     [Own.Verdict] has the details of its own verdict, and [Local.Standing] the gist of any node's.
 //   - [Starts] rejects a peer that was rolled back to an old copy of its data directory. It is the
 //     only type in this package that stores its state on disk.
 //   - [Trust] distributes the latest user definitions, and disconnects peers that do not have them
@@ -36,14 +38,16 @@
 //
 // # Goroutines and locks
 //
-// The node runs Starts.Run and Trust.Run in the background. Handlers are called on the transport's
-// goroutines. Only the Raft loop modifies Own and sends gossip. Own.HasFlag and States.AnyHasFlag
+// The node runs Starts.Run, Trust.Run and Fitness.Run in the background. Handlers are called on the
+// transport's goroutines. Only the Raft loop modifies the flags in Own and sends gossip.
+// Own.HasFlag and States.AnyHasFlag
 // do not lock, so they are cheap enough for the write path.
 //
 // The lock order is:
 //
 //	relayer.receiving → Leaders.mu, States.mu
 //	relayer.mu → States.mu, the transport's locks
+//	Fitness.mu → the Raft loop's inbox, the locks of LeadersChanged
 //
 // No other lock is acquired while Leaders.mu or States.mu is held, so callers may use these two
 // types while holding their own locks.

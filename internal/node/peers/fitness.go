@@ -115,6 +115,7 @@ func (f *Fitness) Run(ctx context.Context) {
 // step runs one step of the Judge, and returns the time until the next.
 func (f *Fitness) step(view *meta.State) time.Duration {
 	if view != f.view {
+		f.logAvoided(view)
 		f.view = view
 		f.describe(view)
 	}
@@ -137,6 +138,26 @@ func (f *Fitness) step(view *meta.State) time.Duration {
 		f.ProbeDisk()
 	}
 	return out.Wait
+}
+
+// logAvoided logs if an operator has begun or ceased to avoid this node since f.view.
+func (f *Fitness) logAvoided(view *meta.State) {
+	self := f.Network.Self()
+	switch was, is := isAvoided(f.view, self), isAvoided(view, self); {
+	case is && !was:
+		f.Logger.Info("this node is held back from leading by an operator", "cause", fitness.Operator.String())
+	case was && !is:
+		f.Logger.Info("an operator has allowed this node to lead again")
+	}
+}
+
+// isAvoided reports whether an operator keeps a node from leading. view may be nil.
+func isAvoided(view *meta.State, node ring.NodeID) bool {
+	if view == nil {
+		return false
+	}
+	m := view.Member(node)
+	return m != nil && m.AvoidedMs != 0
 }
 
 // describe updates the parts of the input that depend on the meta state.
@@ -216,10 +237,8 @@ func (l *Local) Standing(node ring.NodeID) fitness.Standing {
 		standing = l.Peers.Standing(node)
 	}
 	avoided := fitness.Standing{Cause: fitness.Operator, Held: true}
-	if view := l.Meta.View(); view != nil && standing.Reluctance() < avoided.Reluctance() {
-		if m := view.Member(node); m != nil && m.AvoidedMs != 0 {
-			return avoided
-		}
+	if isAvoided(l.Meta.View(), node) && standing.Reluctance() < avoided.Reluctance() {
+		return avoided
 	}
 	return standing
 }

@@ -48,7 +48,7 @@ func (m *Mover) Transfer(ctx context.Context, number int, node ring.NodeID) (cha
 	// The node would hand the leadership straight back.
 	if standing := m.Standing(node); standing.Held {
 		return false, wire.Errorf(wire.InvalidArgument, "the node %v is held back from leading (cause: %v): "+
-			"to lift that, run vega-client cluster avoid %[1]v --clear", node, standing.Cause)
+			"to lift that, run vega-client cluster avoid %[1]v --clear", m.Meta.NameOf(node), standing.Cause)
 	}
 	body, err := json.Marshal(transferRequest{number, node})
 	if err != nil {
