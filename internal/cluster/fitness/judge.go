@@ -10,9 +10,13 @@ import (
 )
 
 const (
-	// The mean intervals between steps. The short one applies while measurements are unsteady.
-	calmInterval  = 700 * time.Millisecond
+	// CalmInterval is the time between steps while nothing looks wrong. It is an odd multiple of Raft's
+	// tick, so that steps can share their wake-ups with ticks, but alternate between the halves of the
+	// usual period of CPU quotas, 100 ms.
+	CalmInterval = 850 * time.Millisecond
+	// alertInterval is the mean time between steps for alertFor after any suspicious measurement.
 	alertInterval = 100 * time.Millisecond
+	alertFor      = 4 * time.Second
 
 	// A node is slow after slowSeconds bad seconds among the last eight. Once it is, fewer suffice to
 	// restart its probation.
@@ -66,7 +70,7 @@ type Output struct {
 	// ProbeDisk asks for a write to the log if there has been none since the previous step, so that
 	// Input.Sync is up to date.
 	ProbeDisk bool
-	Wait      time.Duration // until the next step
+	Wait      time.Duration // the next step is late if it begins after this time
 }
 
 // AddressedPing is a ping with its recipient.
@@ -185,24 +189,23 @@ func (j *Judge) Step(in *Input) Output {
 		out.Pings = append(out.Pings, AddressedPing{id, ping})
 	}
 	if alert {
-		j.alertUntil = in.Now + window
+		j.alertUntil = in.Now + alertFor
 	}
 	out.Wait = j.nextWait(in.Now < j.alertUntil)
 	j.dueAt = in.Now + out.Wait
 	return out
 }
 
-// nextWait returns the time until the next step. It varies by a quarter in either direction, because
-// pings at a fixed interval could always miss the part of a period in which a process is throttled.
+// nextWait returns the time until the next step. On alert, it varies by a quarter in either direction,
+// because pings at a fixed interval would see only one phase of a periodic delay.
 func (j *Judge) nextWait(alert bool) time.Duration {
-	interval := calmInterval
-	if alert {
-		interval = alertInterval
+	if !alert {
+		return CalmInterval
 	}
 	// Multiples of the golden ratio are spread evenly over the range of a uint32.
 	j.steps++
 	fraction := time.Duration(j.steps * 0x9e3779b9)
-	return interval*3/4 + interval/2*fraction>>32
+	return alertInterval*3/4 + alertInterval/2*fraction>>32
 }
 
 // countSecond records the diagnosis once per second, and strikes if enough seconds were bad.
@@ -211,7 +214,7 @@ func (j *Judge) countSecond(in *Input, cause Cause, evidence Evidence) {
 		return
 	}
 	// Keep the average rate although steps are irregular, but do not make up for a pause.
-	j.votedAt = max(j.votedAt+time.Second, in.Now-calmInterval)
+	j.votedAt = max(j.votedAt+time.Second, in.Now-CalmInterval)
 	count := func(seconds *uint8, isBad bool, p *penalty) {
 		*seconds = *seconds<<1 | bit(isBad, 1)
 		needed := slowSeconds

@@ -97,11 +97,16 @@ func (f *Fitness) forgive() bool {
 // with the clients' work is not mistaken for a lack of CPU.
 func (f *Fitness) Run(ctx context.Context) {
 	for {
-		var due <-chan time.Time
+		wait := fitness.CalmInterval
 		if view := f.Meta.View(); view != nil && f.Meta.Version.Current() >= clusterversion.V6 {
-			due = time.After(f.step(view))
+			wait = f.step(view)
+		}
+		// An idle node spends most of its CPU time on waking up, so it does all periodic work together.
+		var due <-chan time.Time
+		if wait == fitness.CalmInterval {
+			due = f.Schedule.Next(wait)
 		} else {
-			due = f.Schedule.Next(time.Second)
+			due = time.After(wait)
 		}
 		select {
 		case <-ctx.Done():
@@ -145,7 +150,7 @@ func (f *Fitness) logAvoided(view *meta.State) {
 	self := f.Network.Self()
 	switch was, is := isAvoided(f.view, self), isAvoided(view, self); {
 	case is && !was:
-		f.Logger.Info("this node is held back from leading by an operator", "cause", fitness.Operator.String())
+		f.Logger.Info("an operator is keeping this node from leading", "cause", fitness.Operator.String())
 	case was && !is:
 		f.Logger.Info("an operator has allowed this node to lead again")
 	}
