@@ -75,9 +75,9 @@ func TestSeeds_PassWithMembership(t *testing.T) {
 }
 
 // With only one partition, most pairs of nodes have no Raft group in common, so they should not be
-// connected.
-func TestRelay_NodesWithoutACommonGroupAreNotConnected(t *testing.T) {
-	const nodes = 7
+// connected. Each node only adds the few peers with which it compares its speed.
+func TestRelay_MostNodesWithoutACommonGroupAreNotConnected(t *testing.T) {
+	const nodes = 14
 	idle := mustPass(t, 1, fmt.Sprintf("-scale -nodes %d -partitions 1 -features relay", nodes)).Idle
 	if idle.Peers == 0 || idle.Peers > nodes/2 {
 		t.Errorf("idle statistics for %d nodes: %v; want more than 0 and at most %d peers per node",

@@ -131,7 +131,10 @@ func (c Config) withDefaults() Config {
 		if c.uses(featureUnattended) {
 			least++
 		}
-		c.Nodes = cmp.Or(c.Nodes, max(least, 3+c.random("nodes").IntN(c.MaxNodes-2)))
+		// Favor small clusters, which are much cheaper to simulate.
+		sizes := c.random("nodes")
+		extra := min(sizes.IntN(c.MaxNodes-1), sizes.IntN(c.MaxNodes-2))
+		c.Nodes = cmp.Or(c.Nodes, max(least, 3+extra))
 	}
 	if c.uses(featureUnattended) { // the cluster needs a spare node
 		c.Nodes = cmp.Or(c.Nodes, 4+c.random("spare nodes").IntN(4)/3)
