@@ -17,13 +17,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/compression"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/footprint"
+	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb/internal/base/network"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/engine"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/node/copies/changes"
-	"github.com/prakashpandey/vegadb/internal/node/reporting"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -139,6 +139,7 @@ func Launch(cfg Config) (*Node, error) {
 	n.settings = new(cfg.Server)
 	n.network = n.cfg.Machine.Network
 	n.logger = cfg.Logger
+	n.monitor = health.Monitor{Kind: "node", Name: n.memberName, Logger: n.logger}
 	var err error
 	n.users, err = auth.NewManager(types.Table(), cmp.Or(n.cfg.Machine.SettingsFS, vfs.OS()), n.settings, n.logger)
 	if err != nil {
@@ -225,7 +226,8 @@ func (n *Node) open() error {
 	if err != nil {
 		return errors.Join(err, n.node.Close())
 	}
-	n.node.Status().PubSubFailing.Store(new(n.server.Bus.Failing))
+	n.node.Status().Monitor.Store(&n.monitor)
+	n.addServerProbes()
 	if err := errors.Join(n.startRedisCluster(), n.startDiscovery(), n.startUnixSocket()); err != nil {
 		return errors.Join(err, n.server.Stop(context.Background()), n.node.Close())
 	}
@@ -327,8 +329,8 @@ func (n *Node) load(ctx context.Context) {
 	n.logger.Debug("ready", "keys", n.node.Status().Stats().Node.Keys,
 		"took", time.Since(began).Round(time.Millisecond))
 	if !n.cfg.simulated() {
-		front := reporting.FrontEnd{Paused: n.server.Paused, BufferRejections: &n.server.BufferRejections}
-		n.watchers.Go(func() { n.node.Status().WatchWrites(ctx, front, n.logger) })
+		n.addNodeProbes()
+		n.watchers.Go(func() { n.monitor.Run(ctx) })
 	}
 	// Requests that other nodes forward have already been authorized, so they do not have to wait
 	// for the users.

@@ -3,6 +3,7 @@ package app
 import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/version"
+	"github.com/prakashpandey/vegadb/internal/node/reporting"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -58,6 +59,8 @@ func (n *Node) Facts() stats.Facts {
 	f.Commands = srv.Commands
 	f.Indexes = srv.Indexes
 	f.Server.CertificateExpiry = n.certificateExpiry()
+	f.Health = n.monitor.Report()
+	f.RejectsWrites = reporting.WriteRejections(f.Health)
 	return f
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/certs"
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb/internal/base/network"
 	"github.com/prakashpandey/vegadb/internal/base/version"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
@@ -34,6 +35,8 @@ type ports struct {
 	admin   *adminport.HTTP
 	server  *server.Server
 	proxy   *proxy.Cluster // nil on a standalone node
+
+	monitor health.Monitor
 
 	stopWatchers context.CancelFunc
 	watchers     sync.WaitGroup // goroutines that watch certificates and users

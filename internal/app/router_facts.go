@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb/internal/base/version"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
@@ -27,6 +28,7 @@ type RouterFacts struct {
 	Server   stats.Server    `json:"server"`
 	Forwards proxy.Stats     `json:"forwards"`
 	Commands []stats.Command `json:"commands"` // omits commands that were never called
+	Health   *health.Report  `json:"health"`
 }
 
 // routerCluster describes the router's view of the cluster.
@@ -60,6 +62,7 @@ func (r *Router) State() stats.State {
 func (r *Router) Facts() RouterFacts {
 	st := r.server.Stats()
 	f := RouterFacts{State: r.State(), Server: st.Server, Forwards: r.proxy.Stats(), Commands: st.Commands}
+	f.Health = r.monitor.Report()
 	f.Router.Version = version.Build()
 	f.Router.ID, _ = r.server.Identity()
 	f.Router.Addr = st.Addr

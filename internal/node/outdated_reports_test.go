@@ -299,7 +299,7 @@ func (c unequalCluster) wantPaused() {
 		c.t.Errorf("Data() = %d, want at most 1.5 times the limit of %d", data, smallLimit)
 	}
 	health := status.Evaluate(c.nodes[0].status.ClusterStatus(c.t.Context()))
-	if !strings.Contains(fmt.Sprint(health), "raise its memory-limit") {
+	if !strings.Contains(fmt.Sprint(health), "Raise its memory-limit") {
 		c.t.Errorf("cluster health = %v, want advice to raise the memory limit", health)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
@@ -110,14 +111,12 @@ func TestRejectedWrites_AppearInTheStatusAndOnceInTheLog(t *testing.T) {
 				m.want(addrOf(0), "CLIENT|PAUSE|1500|WRITE", "+OK")
 				m.wantProblem("")
 				m.want(addrOf(0), "CLIENT|PAUSE|7000|WRITE", "+OK")
-				m.wantProblem("CLIENT UNPAUSE")
+				m.wantProblem("CLIENT PAUSE is in effect")
 				m.wantProblem("")
-				// The log message for the start of a rejection has a "why" attribute after the
-				// cause. The message for its end does not.
-				for _, cause := range []string{wire.CauseMemory, wire.CausePause} {
-					if starts, ends := count("cause="+cause+" why="), count("cause="+cause+"\n"); starts != 1 || ends != 1 {
-						t.Errorf("the log has %d start and %d end messages for the cause %s, want one of each",
-							starts, ends, cause)
+				for _, code := range []health.Code{health.MemoryFull, health.WritesPaused} {
+					starts := count(`fails" check=` + string(code))
+					if ends := count(`passes again" check=` + string(code)); starts != 1 || ends != 1 {
+						t.Errorf("the log has %d start and %d end messages for %s, want one of each", starts, ends, code)
 					}
 				}
 			})
@@ -161,7 +160,7 @@ func TestRejectedWrites_OtherNodesCanBeTheCause(t *testing.T) {
 		m.kill(1)
 		m.kill(2)
 		time.Sleep(20 * time.Second)
-		if count("cause="+wire.CauseQuorum) == 0 {
+		if count("check="+string(health.NoQuorum)) == 0 {
 			t.Error("the log does not report the loss of the majority")
 		}
 	})

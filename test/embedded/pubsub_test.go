@@ -302,7 +302,7 @@ func TestPublish_IsolatedNodeRejectsItAndClosesOnlyItsOwnSubscribers(t *testing.
 				t.Errorf("%q at the isolated node returned %d, want an error", publishForms[form], count)
 			}
 		}
-		const problem = "pub/sub does not work on node db1"
+		const problem = "node db1 cannot serve pub/sub"
 		if health := m.health(0); !strings.Contains(health, problem) || !m.nodes[0].Facts().Server.PubSubFailing {
 			t.Errorf("the status is %q, want the problem %q and its metric", health, problem)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
@@ -38,9 +39,11 @@ If any writes spanned partitions in the last minute, the output also lists the s
 most often involved, each with a hash tag that would keep its keys in one partition.
 
 With --wait, the command waits until the cluster is healthy and no node is still building a search
-index that another node already has. With --check, the exit code is 10 if the cluster is not
-healthy, if a node is sick or rejecting writes, or if pub/sub, undo, the archive or the standby is
-unusable. A sick node is much slower than its peers, stalls, keeps crashing or has a wrong clock.`,
+index that another node already has.
+
+Each failing health check is listed with its cause, its remedy and its section of the runbook. With
+--check, the exit code is 10 if one of them is an error or critical, as when a node is down or
+rejects writes. It is 12 if there are only warnings, such as a slow node. Muted checks do not count.`,
 		Example: `  vega-client cluster status
   vega-client cluster status --check || alert
   vega-client cluster status --wait --within 5m      # before restarting the next node
@@ -48,8 +51,8 @@ unusable. A sick node is much slower than its peers, stalls, keeps crashing or h
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !wait.on {
 				h, err := a.showStatus(cmd.Context())
-				if err == nil && check && !h.Passes() {
-					err = &silentError{exitNotYet}
+				if err == nil && check {
+					err = checkResult(h.Findings)
 				}
 				return err
 			}
@@ -66,7 +69,7 @@ unusable. A sick node is much slower than its peers, stalls, keeps crashing or h
 			return err
 		},
 	}
-	cmd.Flags().BoolVar(&check, "check", false, "exit with code 10 unless the cluster is healthy and has no problems")
+	cmd.Flags().BoolVar(&check, "check", false, "exit with code 12 if there are warnings, or 10 for anything worse")
 	wait.bind(cmd, "wait until the cluster is healthy")
 	return cmd
 }
@@ -74,21 +77,24 @@ unusable. A sick node is much slower than its peers, stalls, keeps crashing or h
 // statusWithVerdict is the output of "cluster status --json": the raw status together with the
 // verdict on the cluster's health.
 type statusWithVerdict struct {
-	*wire.ClusterStatus          // nil for an in-memory node
-	Verdict             string   `json:"verdict"`
-	Problems            []string `json:"problems"` // everything that makes --check fail
+	*wire.ClusterStatus                  // nil for a node that cannot have peers
+	Verdict             string           `json:"verdict"`
+	Problems            []string         `json:"problems"` // everything that makes --check fail
+	Findings            []health.Finding `json:"findings"`
 }
 
 func newStatusWithVerdict(st *wire.ClusterStatus, h status.Health) statusWithVerdict {
 	problems := []string{}
-	for _, reason := range h.Reasons {
-		problems = append(problems, reason.Text)
+	for _, f := range h.Findings {
+		if f.Urgency() != health.Notice {
+			problems = append(problems, f.Summary)
+		}
 	}
-	return statusWithVerdict{st, h.Verdict.String(), append(problems, h.Problems...)}
+	return statusWithVerdict{st, h.Verdict.String(), problems, append([]health.Finding{}, h.Findings...)}
 }
 
-// showStatus fetches and prints the cluster's status. An in-memory node does not provide a cluster
-// status, so its health is derived from its statistics instead.
+// showStatus fetches and prints the cluster's status. A node that cannot have peers does not
+// provide a cluster status, so its health is derived from its statistics instead.
 func (a *app) showStatus(ctx context.Context) (h status.Health, err error) {
 	v, statusErr := a.clusterStatus(ctx)
 	if statusErr == nil {
@@ -98,11 +104,13 @@ func (a *app) showStatus(ctx context.Context) (h status.Health, err error) {
 	if err != nil {
 		return h, err
 	}
-	if facts.Node.Durability != "in-memory" {
-		return h, statusErr
+	h = status.EvaluateAlone(facts)
+	kind := "standalone"
+	if facts.Node.Durability == "in-memory" {
+		kind = "in-memory"
 	}
-	h = status.EvaluateInMemory(facts.RejectsWrites)
-	return h, a.printTextOrJSON("the in-memory node is "+h.Line()+"\n", newStatusWithVerdict(nil, h))
+	text := fmt.Sprintf("the %s node is %s%s\n", kind, h.Verdict, h.Caveat())
+	return h, a.printTextOrJSON(text+a.layout().findings(h.Findings, a.Now()), newStatusWithVerdict(nil, h))
 }
 
 // nodeWithoutPeers returns the server's statistics if a request for the cluster status failed with

@@ -77,12 +77,7 @@ func (v *view) summaryText(s layout, h status.Health) string {
 		fmt.Fprintf(&out, "  %s\n", status.Standby(st.Standby, time.UnixMilli(st.TimeMs)))
 		fmt.Fprintf(&out, "  %s\n", status.StandbyUsers(st.Standby.DifferingUsers))
 	}
-	for _, r := range h.Reasons {
-		fmt.Fprintf(&out, "  %s %s\n", s.verdict(r.Verdict, "!"), r.Text)
-	}
-	for _, text := range h.Problems {
-		fmt.Fprintf(&out, "  %s %s\n", s.red("!"), text)
-	}
+	out.WriteString(s.findings(h.Findings, time.UnixMilli(st.TimeMs)))
 	for _, text := range h.Notes {
 		fmt.Fprintf(&out, "  %s %s\n", s.cyan("·"), text)
 	}

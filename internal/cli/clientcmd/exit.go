@@ -44,6 +44,7 @@ const (
 	exitCheck       = 9   // a verification found incorrect or lost data
 	exitNotYet      = 10  // the cluster is not in the requested state
 	exitUndecided   = 11  // a check was inconclusive
+	exitWarning     = 12  // the cluster works, but a health check warns of a problem
 	exitInterrupted = 130 // interrupted by Ctrl-C
 )
 

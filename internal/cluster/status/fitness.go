@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb/internal/cluster/fitness"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -11,7 +12,7 @@ import (
 // IsHeld reports whether a node gives up its leaderships, by its own verdict or an operator's order.
 func IsHeld(n *wire.NodeStatus) bool { return n.Avoided != 0 || (n.Fitness != nil && n.Fitness.Held) }
 
-// checkFitness reports a node that is sick as a problem. A node that is only distant or avoided is
+// checkFitness reports a node that is sick as a finding. A node that is only distant or avoided is
 // worth a note.
 func (h *Health) checkFitness(n *wire.NodeStatus, nowMs int64) {
 	if n.Avoided != 0 {
@@ -20,17 +21,34 @@ func (h *Health) checkFitness(n *wire.NodeStatus, nowMs int64) {
 	}
 	switch f := n.Fitness; {
 	case f == nil:
-	case f.Fault && f.Held:
-		text := fmt.Sprintf("node %s has been held back from leading%s: %s", n.Name, since(f.SinceMs, nowMs), symptom(f))
-		if f.RemainingMs > 0 {
-			text += fmt.Sprintf(", and it has to stay well for another %v", seconds(f.RemainingMs))
-		}
-		h.Problems = append(h.Problems, text)
 	case f.Fault:
-		h.Problems = append(h.Problems, fmt.Sprintf("node %s has been sick%s, but may lead because other nodes are "+
-			"held back: %s", n.Name, since(f.SinceMs, nowMs), symptom(f)))
+		h.raiseSickness(n.Name, f)
 	case f.Held:
 		h.note("node %s leaves leadership to other zones: %s", n.Name, symptom(f))
+	}
+}
+
+// raiseSickness adds the finding for a node whose verdict is a fault.
+func (h *Health) raiseSickness(node string, f *wire.Fitness) {
+	text := "is held back from leading: " + symptom(f)
+	if !f.Held {
+		text = "is sick, but may lead because other nodes are held back: " + symptom(f)
+	} else if f.RemainingMs > 0 {
+		text += fmt.Sprintf(", and it has to stay well for another %v", seconds(f.RemainingMs))
+	}
+	code := health.NodeSlow
+	switch f.Cause {
+	case fitness.Crashes.String():
+		code = health.NodeCrashes
+	case fitness.Clock.String():
+		code = health.ClockOffset
+	}
+	finding := h.raise(code, node, "node %s %s", node, text)
+	finding.SinceMs = f.SinceMs
+	if f.Crashes > 0 {
+		finding.Measured(float64(f.Crashes), "crashes")
+	} else if f.MeasuredMs != 0 {
+		finding.Measured(f.MeasuredMs/1000, "seconds")
 	}
 }
 

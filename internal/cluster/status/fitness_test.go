@@ -1,7 +1,6 @@
 package status
 
 import (
-	"slices"
 	"strings"
 	"testing"
 
@@ -20,13 +19,13 @@ func TestCheckFitness_OnlyFaultsAreProblems(t *testing.T) {
 		{wire.NodeStatus{Fitness: &wire.Fitness{Cause: "heat", Fault: true}}, true, "the cause is heat"},
 		{
 			wire.NodeStatus{Fitness: &wire.Fitness{Cause: "crashes", Fault: true, Held: true, SinceMs: 95_000, Crashes: 2}},
-			true, "held back from leading for 5s: it keeps crashing (2 times in a row)",
+			true, "held back from leading: it keeps crashing (2 times in a row)",
 		},
 	} {
 		var h Health
 		c.node.Name = "db"
 		h.checkFitness(&c.node, 100_000)
-		text := strings.Join(slices.Concat(h.Problems, h.Notes), "; ")
+		text := h.Line()
 		if h.Passes() == c.isProblem || h.Verdict != Healthy || !strings.Contains(text, c.want) {
 			t.Errorf("got %+v, want %q (as a problem: %v)", h, c.want, c.isProblem)
 		}

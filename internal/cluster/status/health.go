@@ -2,35 +2,28 @@ package status
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // safeVoters is the minimum number of voters that a group needs to survive the loss of a node.
 const safeVoters = 3
 
-// Verdict is the overall health of a cluster.
-type Verdict int
+// Verdict is the state of a cluster's replicas.
+type Verdict = health.Verdict
 
 // These are the possible verdicts, from best to worst.
 const (
-	// Healthy means that every partition is available and has all of its replicas.
-	Healthy Verdict = iota
-	// Degraded means that every partition is available, but replicas or nodes are missing, or
-	// replicas have diverged.
-	Degraded
-	// Unavailable means that at least one partition cannot serve requests.
-	Unavailable
+	Healthy     = health.Healthy
+	Degraded    = health.Degraded
+	Unavailable = health.Unavailable
 )
 
-func (v Verdict) String() string { return [...]string{"healthy", "degraded", "unavailable"}[v] }
-
-// Health is the result of evaluating a cluster. It consists of a verdict, the reasons for it (most
-// serious first), and additional notes.
+// Health is the result of evaluating a cluster.
 type Health struct {
 	Verdict Verdict
 	// Fragile is set if the cluster has too few nodes or replicas to survive the loss of a node.
@@ -38,26 +31,26 @@ type Health struct {
 	// Indexing is set if the next node restart should wait until a search index has been built. See
 	// View.AwaitedIndex.
 	Indexing bool
-	Reasons  []Reason
-	// RejectsWrites is set if Problems includes a node that is rejecting writes.
+	// RejectsWrites is set if one of the findings is a node that rejects writes.
 	RejectsWrites bool
-	// Problems lists the nodes that are sick, reject writes or have failing pub/sub, and the
-	// recovery features (undo, archive and standby) that are unusable. They do not affect the
-	// verdict, because a rolling restart must not have to wait for free memory or an object store.
-	Problems []string
+	// Findings lists the failing checks of the cluster, its nodes and its routers, most urgent first.
+	Findings []health.Finding
 	Notes    []string
 }
 
-// Reason is one reason why a cluster is not healthy.
-type Reason struct {
-	Verdict Verdict // the verdict that this reason alone would cause
-	Text    string
+// add records a finding, and worsens the verdict if its check says so. The result is valid until the
+// next call.
+func (h *Health) add(f health.Finding) *health.Finding {
+	check := f.Check()
+	h.Verdict = max(h.Verdict, check.Verdict)
+	h.RejectsWrites = h.RejectsWrites || check.WriteCause != ""
+	h.Findings = append(h.Findings, f)
+	return &h.Findings[len(h.Findings)-1]
 }
 
-// addReason records a reason, and worsens the overall verdict to v if it is currently better.
-func (h *Health) addReason(v Verdict, format string, args ...any) {
-	h.Verdict = max(h.Verdict, v)
-	h.Reasons = append(h.Reasons, Reason{v, fmt.Sprintf(format, args...)})
+// raise adds a finding about the named node, or about the cluster if node is empty.
+func (h *Health) raise(code health.Code, node, format string, args ...any) *health.Finding {
+	return h.add(health.NewFinding(code, node, fmt.Sprintf(format, args...)))
 }
 
 // Caveat returns a qualification that must be shown after the verdict, or "" if there is none. An
@@ -70,16 +63,19 @@ func (h *Health) Caveat() string {
 	if h.Verdict == Healthy && h.Fragile {
 		return ", but cannot survive the loss of a node"
 	}
+	if h.Verdict == Healthy && !h.Passes() {
+		return ", but needs attention"
+	}
 	return ""
 }
 
-// Line formats the verdict, reasons, problems and notes as a single line.
+// Line formats the verdict, findings and notes as a single line.
 func (h *Health) Line() string {
 	var details []string
-	for _, r := range h.Reasons {
-		details = append(details, r.Text)
+	for _, f := range h.Findings {
+		details = append(details, f.Summary)
 	}
-	details = slices.Concat(details, h.Problems, h.Notes)
+	details = append(details, h.Notes...)
 	text := h.Verdict.String() + h.Caveat()
 	if len(details) > 0 {
 		text += ": " + strings.Join(details, "; ")
@@ -96,15 +92,14 @@ func (h *Health) note(format string, args ...any) {
 // partitions of the key space (each of which is a Raft group), and the meta group, the Raft group
 // that stores the membership and settings.
 //
-// Each check method adds reasons, problems or notes, and the verdict is that of the worst reason.
-// The note methods add only notes.
+// Each check method adds findings or notes, and the note methods add only notes.
 func Evaluate(st *wire.ClusterStatus) Health {
 	var h Health
 	v := New(st)
 	h.Fragile = min(st.Replicas, v.Members()) < safeVoters
 	// Forming is nonzero while a new cluster is still waiting for its initial voters.
 	if st.Forming > 0 {
-		h.addReason(Unavailable, "%s", wire.FormingText(st.Forming))
+		h.raise(health.ClusterForming, "", "%s", wire.FormingText(st.Forming))
 	}
 	h.checkHistories(v)
 	h.checkPowerLoss(v)
@@ -114,81 +109,50 @@ func Evaluate(st *wire.ClusterStatus) Health {
 	h.checkNodes(v)
 	h.checkTransactions(v)
 	if st.Meta.Leader == "" && h.Verdict == Unavailable {
-		h.addReason(Degraded, "the meta group has no leader: members and settings cannot change")
+		h.raise(health.MetaNoLeader, "", "the meta group has no leader: members and settings cannot change")
 	} else if st.Meta.Leader == "" {
-		h.addReason(Degraded,
+		h.raise(health.MetaNoLeader, "",
 			"the meta group has no leader: reads and writes work, but members and settings cannot change")
 	}
 	if h.Verdict == Healthy && v.hasTooFewVoters(st.Meta.Voters, safeVoters) {
-		h.addReason(Degraded, "the meta group has fewer live voters than wanted")
+		h.raise(health.ReplicasMissing, "", "the meta group has fewer live voters than wanted").Subject = "meta"
 	}
-	h.checkWrites(st)
 	h.checkRecoveryFeatures(st)
+	h.addReported(st)
+	st.Mutes.Apply(h.Findings, st.TimeMs)
+	health.Sort(h.Findings)
 	h.notePlacement(v)
 	h.noteSplits(v)
 	h.noteZones(v)
 	return h
 }
 
-// Passes reports whether the cluster needs no attention, which means that it is healthy and has no
-// Problems.
-func (h *Health) Passes() bool { return h.Verdict == Healthy && len(h.Problems) == 0 }
-
-// EvaluateInMemory determines the health of an in-memory node, which has no ClusterStatus. causes
-// lists the reasons why the node is rejecting writes, as reported in its stats.Facts.
-func EvaluateInMemory(causes map[string]string) (h Health) {
-	h.addWriteRejections("the node", causes)
-	return h
-}
-
-// checkWrites reports the nodes that are rejecting writes. It omits any cause that another part of
-// the report explains better.
-func (h *Health) checkWrites(st *wire.ClusterStatus) {
-	isFull := func(n wire.NodeStatus) bool { return n.RejectsWrites[wire.CauseMemory] != "" }
-	anyNodeFull := slices.ContainsFunc(st.Nodes, isFull)
-	for _, n := range st.Nodes {
-		causes := maps.Clone(n.RejectsWrites)
-		// One full node makes its peers reject writes too. Report only the node that is full.
-		if anyNodeFull {
-			delete(causes, wire.CausePeerMemory)
-		}
-		// The reasons for the verdict already explain a missing quorum.
-		if h.Verdict != Healthy {
-			delete(causes, wire.CauseQuorum)
-		}
-		h.addWriteRejections("node "+n.Name, causes)
-	}
-}
-
-func (h *Health) addWriteRejections(node string, causes map[string]string) {
-	for _, cause := range slices.Sorted(maps.Keys(causes)) {
-		h.RejectsWrites = true
-		h.Problems = append(h.Problems, node+" rejects writes because "+causes[cause])
-	}
-}
+// Passes reports whether the cluster needs no attention, because all of its findings are notices or
+// are muted.
+func (h *Health) Passes() bool { return health.Worst(h.Findings).Rank() <= health.Notice.Rank() }
 
 // checkRecoveryFeatures reports problems that make a recovery feature unusable. Undo restores keys
 // to an earlier time, the archive is a continuously updated copy of the data outside the cluster,
 // and a standby is a read-only cluster that follows another one.
 func (h *Health) checkRecoveryFeatures(st *wire.ClusterStatus) {
-	add := func(feature, problem string) {
+	add := func(code health.Code, feature, problem string) {
 		if problem != "" {
-			h.Problems = append(h.Problems, feature+" cannot be used: "+problem)
+			h.raise(code, "", "%s cannot be used: %s", feature, problem)
 		}
 	}
 	if st.ChangeLog != nil {
-		add("undo", st.ChangeLog.Problem)
+		add(health.UndoUnusable, "undo", st.ChangeLog.Problem)
 		h.noteRetentionHold(st.ChangeLog)
 	}
 	if st.Archive != nil {
-		add("the archive", st.Archive.Problem)
+		add(health.ArchiveUnusable, "the archive", st.Archive.Problem)
 	}
 	if st.Standby != nil {
-		add("the standby", st.Standby.Problem)
+		add(health.StandbyUnusable, "the standby", st.Standby.Problem)
 	}
 }
 
-// checkPartitions groups the partitions by their most serious problem, and adds one reason for each
+// checkPartitions groups the partitions by their most serious problem, and adds one finding for each
 // problem.
 func (h *Health) checkPartitions(v *View) {
 	var leaderless, minority, belowMinimum, underReplicated, behind []int
@@ -209,26 +173,28 @@ func (h *Health) checkPartitions(v *View) {
 			behind = append(behind, p.Number)
 		}
 	}
-	h.addPartitionReason(minority, Unavailable, "without a majority of replicas")
+	h.raisePartitions(health.NoMajority, minority, "without a majority of replicas")
 	if len(minority) > 0 {
 		h.note("start the missing nodes, or see 'vega-server recover --help' if their data is permanently lost")
 	}
-	h.addPartitionReason(leaderless, Unavailable, "without a leader")
-	h.addPartitionReason(belowMinimum, Unavailable, "with fewer voters than min-replicas")
-	h.addPartitionReason(underReplicated, Degraded, "with fewer live replicas than wanted")
-	h.addPartitionReason(behind, Degraded, "with a replica that is catching up")
+	h.raisePartitions(health.NoLeader, leaderless, "without a leader")
+	h.raisePartitions(health.TooFewVoters, belowMinimum, "with fewer voters than min-replicas")
+	h.raisePartitions(health.ReplicasMissing, underReplicated, "with fewer live replicas than wanted")
+	h.raisePartitions(health.ReplicaBehind, behind, "with a replica that is catching up")
 }
 
-// addPartitionReason adds a reason stating that the given partitions have a problem. It does
-// nothing if the list is empty.
-func (h *Health) addPartitionReason(partitions []int, v Verdict, problem string) {
-	switch len(partitions) {
-	case 0:
-	case 1: // a bare number would read as a count
-		h.addReason(v, "1 partition %s: number %d", problem, partitions[0])
-	default:
-		h.addReason(v, "%s %s: %s", CountOf(len(partitions), "partition"), problem, Ranges(partitions))
+// raisePartitions adds a finding stating that the given partitions have a problem. It does nothing
+// if the list is empty.
+func (h *Health) raisePartitions(code health.Code, partitions []int, problem string) {
+	if len(partitions) == 0 {
+		return
 	}
+	list := Ranges(partitions)
+	if len(partitions) == 1 { // a bare number would read as a count
+		list = "number " + list
+	}
+	h.raise(code, "", "%s %s: %s", CountOf(len(partitions), "partition"), problem, list).
+		Measured(float64(len(partitions)), "partitions")
 }
 
 // checkLinks reports each broken link between two nodes once, even if both ends have detected it.
@@ -242,8 +208,8 @@ func (h *Health) checkLinks(v *View) {
 	}
 	slices.Sort(links)
 	for _, link := range slices.Compact(links) {
-		h.addReason(Degraded, "the link between %s is broken: both nodes are running, but cannot "+
-			"reach each other", link)
+		h.raise(health.LinkBroken, "", "the link between %s is broken: both nodes are running, but cannot "+
+			"reach each other", link).Subject = link
 	}
 }
 
@@ -259,7 +225,10 @@ func (h *Health) checkNodes(v *View) {
 			// The node may only appear to be down because its link to the reporting node is broken.
 			// checkLinks reports that case.
 			if self := v.Node(v.Status.Node); self == nil || !slices.Contains(self.Unreachable, n.ID) {
-				h.addReason(Degraded, "node %s is down", n.Name)
+				f := h.raise(health.NodeDown, n.Name, "node %s is down", n.Name)
+				if n.Since > 1 { // 1 stands for a node that has never been heard from
+					f.SinceMs = n.Since
+				}
 			}
 			if n.Excluded {
 				h.note("node %s has been replaced and no longer counts toward any majority: start it again, "+
@@ -274,22 +243,18 @@ func (h *Health) checkNodes(v *View) {
 		h.checkFitness(&n, v.Status.TimeMs)
 		newest = max(newest, n.NewerProtocol)
 		if len(n.Corrupt) > 0 {
-			h.addReason(Degraded, "node %s has corrupt replicas, which the other nodes will replace: %s",
-				n.Name, partitionList(n.Corrupt))
+			h.raise(health.ReplicasCorrupt, n.Name,
+				"node %s has corrupt replicas, which the other nodes will replace: %s", n.Name, partitionList(n.Corrupt))
 		}
 		if n.OutOfMemory {
-			h.addReason(Degraded, "node %s has stopped replicating because the data does not fit in its "+
-				"memory: raise its memory-limit or delete data", n.Name)
+			h.raise(health.ReplicationOutOfMemory, n.Name,
+				"node %s has stopped replicating because the data does not fit in its memory", n.Name)
 		}
 		if n.DiskFails {
-			h.addReason(Degraded, "the disk of node %s is full or is not responding", n.Name)
-		}
-		if n.PubSubFailing {
-			h.Problems = append(h.Problems, "pub/sub does not work on node "+n.Name+
-				": a majority of the nodes is not confirming its messages")
+			h.raise(health.DiskFailed, n.Name, "the disk of node %s is full or is not responding", n.Name)
 		}
 		if n.UsersProblem != "" {
-			h.addReason(Degraded, "node %s has an error: %s", n.Name, n.UsersProblem)
+			h.raise(health.UsersRejected, n.Name, "node %s has an error: %s", n.Name, n.UsersProblem)
 		}
 		if index := v.AwaitedIndex(&n, n.Starting); index != "" {
 			h.Indexing = true

@@ -3,12 +3,13 @@ package status
 import (
 	"slices"
 
+	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // checkHistories reports conflicts between the logs of different nodes: a node that was rolled back
 // to an old copy of its data, or a replica that has halted because its log contradicts its
-// leader's. These reasons are listed first because the usual remedy for other problems, deleting a
+// leader's. These findings are listed first because the usual remedy for other problems, deleting a
 // data directory, could lose acknowledged writes here.
 func (h *Health) checkHistories(v *View) {
 	var rolledBack []string
@@ -25,16 +26,13 @@ func (h *Health) checkHistories(v *View) {
 				groups += " and " + partitionList(n.Halted[1:])
 			}
 		}
-		h.addReason(Degraded, "node %s has halted replicas that contradict their leaders (%s), and may hold "+
-			"the only copy of acknowledged writes: keep its data directory, and see "+
-			"docs/recovery.md#a-replica-has-halted",
-			n.Name, groups)
+		h.raise(health.ReplicaHalted, n.Name, "node %s has halted replicas that contradict their leaders (%s), "+
+			"and may hold the only copy of acknowledged writes", n.Name, groups)
 	}
 	slices.Sort(rolledBack)
 	for _, id := range slices.Compact(rolledBack) {
-		h.addReason(Degraded, "node %s was set back to an old copy of its data directory, so the cluster "+
-			"rejects it: follow docs/recovery.md#a-node-was-rolled-back before you stop a "+
-			"node or delete data", v.Name(id))
+		h.raise(health.NodeRolledBack, v.Name(id),
+			"node %s was set back to an old copy of its data directory, so the cluster rejects it", v.Name(id))
 	}
 }
 
@@ -56,8 +54,8 @@ func (h *Health) checkPowerLoss(v *View) {
 		if v.Down(awaited.ID) {
 			advice = "start it, or abandon these writes with vega-client cluster remove " + awaited.Name + " --force"
 		}
-		h.addReason(Unavailable, "after a power failure, %s must wait for node %s, which may have the latest "+
-			"writes: %s (docs/recovery.md#after-a-power-failure)", partitionList(waiting), awaited.Name, advice)
+		h.raise(health.PowerFailure, awaited.Name, "after a power failure, %s must wait for node %s, which may "+
+			"have the latest writes: %s", partitionList(waiting), awaited.Name, advice)
 	}
 }
 

@@ -69,7 +69,7 @@ func TestJudge_HealthyMeansTheClusterSurvivesLosingANode(t *testing.T) {
 		c.change(st)
 		h := Evaluate(st)
 		if got := h.Line(); !strings.HasPrefix(got, c.want) || (c.want == "healthy" && got != c.want) ||
-			len(h.Reasons) > 1 {
+			len(h.Findings) > 1 {
 			t.Errorf("%s: Line() = %q, want prefix %q and at most one reason", c.name, got, c.want)
 		}
 	}

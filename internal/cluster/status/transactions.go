@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -27,7 +28,9 @@ func (h *Health) checkTransactions(v *View) {
 		if missing := v.waitsFor(&b); len(missing) > 0 {
 			text += ": it is waiting for " + partitionList(missing)
 		}
-		h.addReason(Degraded, "%s", text)
+		f := h.raise(health.TransactionStuck, "", "%s", text).Measured(float64(b.AgeMs)/1000, "seconds")
+		f.Subject = partitionList(b.Locked)
+		f.SinceMs = max(v.Status.TimeMs-b.AgeMs, 0)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -18,7 +19,7 @@ func (h *Health) checkVerification(v *View) {
 	var incomplete []int
 	for _, p := range v.Status.Partitions {
 		if text := v.ReplicaDifference(&p); text != "" {
-			h.addReason(Degraded, "%s", text)
+			h.raise(health.ReplicasDiffer, "", "%s", text).Subject = partitionList([]int{p.Number})
 		} else if len(p.Verification.Unchecked) > 0 && len(p.Replicas) > 1 {
 			incomplete = append(incomplete, p.Number)
 		}

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -35,11 +36,8 @@ type Collector struct {
 	// Indexes holds a function that returns the value for wire.NodeStatus.Indexes. It is set by the
 	// engine.
 	Indexes atomic.Pointer[func() map[string]string]
-	// PubSubFailing holds a function that returns the value for wire.NodeStatus.PubSubFailing. It is
-	// set once the node serves clients.
-	PubSubFailing atomic.Pointer[func() bool]
-
-	writes atomic.Pointer[writeMonitor] // nil unless WatchWrites is running
+	// Monitor holds the node's health monitor. It is set once the node serves clients.
+	Monitor atomic.Pointer[health.Monitor]
 }
 
 // Cluster holds the components that exist only on a node that can have peers.
@@ -104,7 +102,6 @@ func (c *Collector) Stats() stats.Facts {
 	if !c.Partitions.Ready() {
 		return f // recovery is still using the tables and the log
 	}
-	f.RejectsWrites = c.writeRejections()
 	c.addPartitions(node, &f.Memory)
 	// Search indexes count as evictable too, because they shrink in proportion to the tables.
 	evictableShare := float64(limiter.Evictable()) / float64(max(limiter.Usage.TableBytes(), 1))

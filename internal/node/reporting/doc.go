@@ -18,7 +18,6 @@
 //
 // # Goroutines and locks
 //
-// A Collector is safe for concurrent use, and locks at most one partition at a time. Only
-// [Collector.WatchWrites] needs a goroutine, and it maintains its own state under a lock. Report
-// waits for the Raft loop, but Stats does not. Both keep working while the disk is stalled.
+// A Collector is safe for concurrent use, and locks at most one partition at a time. Report waits
+// for the Raft loop, but Stats does not. Both keep working while the disk is stalled.
 package reporting

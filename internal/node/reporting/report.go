@@ -2,8 +2,10 @@ package reporting
 
 import (
 	"context"
+	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
@@ -83,10 +85,10 @@ func (c *Collector) Report() Report {
 	if indexes := c.Indexes.Load(); indexes != nil {
 		node.Indexes = (*indexes)()
 	}
-	if failing := c.PubSubFailing.Load(); failing != nil {
-		node.PubSubFailing = (*failing)()
-	}
-	node.RejectsWrites = c.writeRejections()
+	node.Health = c.Monitor.Load().Report()
+	node.RejectsWrites = WriteRejections(node.Health)
+	node.PubSubFailing = slices.ContainsFunc(node.Health.Findings,
+		func(f health.Finding) bool { return f.Code == health.PubSubFailing })
 	node.Fitness = fitnessOf(k.Own.Verdict())
 	node.OutOfMemory = k.Own.HasFlag(peers.OutOfMemory)
 	node.DiskFails = k.Own.HasFlag(peers.DiskFull | peers.DiskStalled)

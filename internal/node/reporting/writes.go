@@ -1,26 +1,14 @@
 package reporting
 
 import (
-	"context"
-	"fmt"
-	"log/slog"
-	"maps"
 	"slices"
-	"sync"
+	"strings"
 	"sync/atomic"
-	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-)
-
-const (
-	sampleInterval = time.Second
-	// samplesToChange is the number of consecutive samples that must agree before a condition turns
-	// on or off.
-	samplesToChange = 3
 )
 
 // FrontEnd exposes the causes of rejected writes that only the client-facing server knows about.
@@ -29,155 +17,81 @@ type FrontEnd struct {
 	BufferRejections *atomic.Uint64
 }
 
-// writeMonitor determines why a node is rejecting writes, ignoring brief episodes. The status
-// report, the statistics and the log all use its result, so a new cause only has to be added to the
-// causes method.
-type writeMonitor struct {
+// writeProbe determines why a node is rejecting writes.
+type writeProbe struct {
 	*Collector
 	front FrontEnd
 
-	mu                                 sync.Mutex           // guards the fields below
-	conditions                         map[string]condition // keyed by cause
-	memoryRejections, bufferRejections counter
+	memoryRejections, bufferRejections health.Events
 }
 
-// condition is a debounced boolean. It changes only after samplesToChange consecutive samples
-// disagree with it.
-type condition struct {
-	active bool
-	streak int // number of consecutive samples that differ from active
+// WriteProbe returns the probe that reports why the node rejects writes. The node must be ready.
+func (c *Collector) WriteProbe(front FrontEnd) health.Probe {
+	return (&writeProbe{Collector: c, front: front}).sample
 }
 
-// sample records one observation and reports whether it changed the condition.
-func (c *condition) sample(active bool) (changed bool) {
-	c.streak++
-	if active == c.active {
-		c.streak = 0
-	}
-	if c.streak < samplesToChange {
-		return false
-	}
-	*c = condition{active: active}
-	return true
-}
-
-// counter tracks whether a count increased between the last two samples.
-type counter struct {
-	last      uint64
-	increased bool
-}
-
-func (c *counter) sample(count uint64) { *c = counter{last: count, increased: count > c.last} }
-
-// WatchWrites logs whenever the node starts or stops rejecting writes, and runs until ctx is
-// canceled. The node must be ready.
-func (c *Collector) WatchWrites(ctx context.Context, front FrontEnd, logger *slog.Logger) {
-	m := &writeMonitor{Collector: c, front: front, conditions: map[string]condition{}}
-	c.writes.Store(m)
-	defer c.writes.Store(nil)
-	limiter := c.Partitions.Limiter
-	// A lowered memory limit is tracked separately because it does not necessarily reject writes. A
-	// cache just evicts more keys.
-	var lowered condition
-	for timeutil.Sleep(ctx, sampleInterval) {
-		for cause, why := range m.sample() {
-			if why != "" {
-				logger.Warn("this node is rejecting writes", "cause", cause, "why", why)
-			} else {
-				logger.Info("this node is no longer rejecting writes for this cause", "cause", cause)
-			}
-		}
-		if changed := lowered.sample(limiter.Lowered()); changed && lowered.active {
-			logger.Warn("the memory limit was lowered, because the container is short of memory",
-				"limitBytes", limiter.Usage.Limit(), "do", "give the container more memory")
-		} else if changed {
-			logger.Info("the memory limit was restored", "limitBytes", limiter.Usage.Limit())
+// WriteRejections returns the value for wire.NodeStatus.RejectsWrites.
+func WriteRejections(r *health.Report) map[string]string {
+	causes := map[string]string{}
+	for _, f := range r.Findings {
+		if cause := f.Check().WriteCause; cause != "" {
+			_, causes[cause], _ = strings.Cut(f.Summary, health.RejectsWritesText)
 		}
 	}
+	return causes
 }
 
-// sample takes a sample and returns the causes whose state changed. A cause that has started maps
-// to its description, and a cause that has cleared maps to "".
-func (m *writeMonitor) sample() map[string]string {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.memoryRejections.sample(m.Partitions.Limiter.Rejected.Load())
-	m.bufferRejections.sample(m.front.BufferRejections.Load())
-	current := m.causes()
-	for cause := range current {
-		if _, known := m.conditions[cause]; !known {
-			m.conditions[cause] = condition{}
-		}
+// sample never blocks on the disk or on a partition.
+func (m *writeProbe) sample(s *health.Sample) {
+	explained := false
+	raise := func(code health.Code, why string) *health.Finding {
+		explained = true
+		return s.Raise(code, "%s%s", health.RejectsWritesText, why)
 	}
-	changes := map[string]string{}
-	for cause, c := range m.conditions {
-		if c.sample(current[cause] != "") {
-			changes[cause] = current[cause]
-		}
-		m.conditions[cause] = c
-	}
-	return changes
-}
-
-// writeRejections returns the value for wire.NodeStatus.RejectsWrites. A cause that has just been
-// fixed is omitted immediately, even before WatchWrites logs that it has cleared.
-func (c *Collector) writeRejections() map[string]string {
-	m := c.writes.Load()
-	if m == nil {
-		return nil
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	current := m.causes()
-	maps.DeleteFunc(current, func(cause, _ string) bool { return !m.conditions[cause].active })
-	return current
-}
-
-// causes returns the reasons why writes are currently being rejected, each with advice for the
-// operator. It never blocks on the disk or on a partition.
-func (m *writeMonitor) causes() map[string]string {
-	found := map[string]string{}
 	set := m.Partitions
+	limiter := set.Limiter
+	lacksMemory := m.memoryRejections.Recent(limiter.Rejected.Load(), s.Now, health.Interval) > 0
 	// Writes may be rejected because of another node's memory. Blame this node only if its own
 	// memory is exhausted or no peer is full.
-	switch peer := set.Limiter.FullPeer(); {
-	case set.Limiter.Exhausted(), peer == "" && m.memoryRejections.increased:
-		found[wire.CauseMemory] = set.Limiter.Explain()
+	switch peer := limiter.FullPeer(); {
+	case limiter.Exhausted(), peer == "" && lacksMemory:
+		raise(health.MemoryFull, limiter.Explain()).Measured(float64(limiter.Usage.Data()), "bytes")
 	case peer != "":
-		found[wire.CausePeerMemory] = fmt.Sprintf(
-			"node %s is out of memory: raise its memory-limit, or delete keys", peer)
+		raise(health.PeerMemoryFull, "node "+peer+" is out of memory")
 	}
 	if m.diskIsFull() {
-		found[wire.CauseDiskFull] = "the disk is full: free up space on the disk that holds data-dir, or enlarge it"
+		raise(health.DiskFull, "the disk is full")
 	}
-	if m.Log != nil && m.Log.BlockedFor() > sampleInterval {
-		found[wire.CauseDiskStalled] = "the disk is not responding: check the device, and what else is using it"
+	if m.Log != nil && m.Log.BlockedFor() > health.Interval {
+		raise(health.DiskStalled, "the disk is not responding").Measured(m.Log.BlockedFor().Seconds(), "seconds")
 	}
 	if set.Clustered() && set.Own.AddressClaimed.Load() {
-		found[wire.CauseAddress] = partition.ErrAddressClaimed.Error()
+		raise(health.AddressClaimed, partition.ErrAddressClaimed.Error())
 	}
 	if set.Clustered() && m.quorumLost() {
-		found[wire.CauseQuorum] = "a partition has no reachable leader, or fewer voters than min-replicas: " +
-			"start the missing nodes, and check the network"
+		raise(health.NoQuorum, "a partition has no reachable leader, or fewer voters than min-replicas")
 	}
 	for _, p := range set.Present() {
 		// Report backpressure only if there is no other cause, because it is probably a consequence
 		// of that cause.
-		if err := p.Backpressure(); err != nil && len(found) == 0 {
-			found[wire.CauseBackpressure] = err.Error()
+		if err := p.Backpressure(); err != nil && !explained {
+			raise(health.WriteBacklog, err.Error())
 		}
 	}
-	if m.bufferRejections.increased {
-		found[wire.CauseBuffers] = "clients have used up buffer-limit: raise the limit, or find those " +
-			"clients with CLIENT LIST"
+	if m.bufferRejections.Recent(m.front.BufferRejections.Load(), s.Now, health.Interval) > 0 {
+		raise(health.BuffersFull, "clients have used up buffer-limit")
 	}
 	if m.front.Paused() {
-		found[wire.CausePause] = "CLIENT PAUSE is in effect: wait until it ends, or send CLIENT UNPAUSE"
+		raise(health.WritesPaused, "CLIENT PAUSE is in effect")
 	}
-	return found
+	// A lowered limit does not necessarily reject writes. A cache just evicts more keys.
+	if limit := limiter.Usage.Limit(); limiter.Lowered() {
+		s.Raise(health.MemoryLimitLowered, "has lowered its memory limit to %d MiB, because its container is "+
+			"short of memory", limit>>20).Measured(float64(limit), "bytes")
+	}
 }
 
-func (m *writeMonitor) diskIsFull() bool {
+func (m *writeProbe) diskIsFull() bool {
 	if m.Partitions.Clustered() {
 		return m.Partitions.Own.HasFlag(peers.DiskFull)
 	}
@@ -191,7 +105,7 @@ func (m *writeMonitor) diskIsFull() bool {
 
 // quorumLost reports whether any partition has no leader or too few voters. It returns false while
 // a new cluster is forming, because such a cluster is expected to wait for its nodes.
-func (m *writeMonitor) quorumLost() bool {
+func (m *writeProbe) quorumLost() bool {
 	if view := m.Cluster.Meta.View(); view == nil || view.Forming() > 0 {
 		return false
 	}

@@ -3,6 +3,8 @@ package stats
 import (
 	"math"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/health"
 )
 
 // State reports whether the node is ready to serve clients and, during startup, how much of its
@@ -49,6 +51,14 @@ type Facts struct {
 	Indexes   []SearchIndex `json:"indexes,omitempty"`
 
 	RejectsWrites map[string]string `json:"refuses_writes,omitempty"` // see wire.NodeStatus.RejectsWrites
+	Health        *health.Report    `json:"health,omitempty"`
+	Routers       []Router          `json:"routers,omitempty"` // the routers that are connected to this node
+}
+
+// Router describes a router as of its latest poll of a node.
+type Router struct {
+	Name   string         `json:"name"`
+	Health *health.Report `json:"health,omitempty"` // nil if the router runs release 0.5.0
 }
 
 // Node describes the node and its data.

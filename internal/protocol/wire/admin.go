@@ -8,6 +8,9 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/health"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
 // This file defines the native protocol's ADMIN request, which manages a cluster, and its replies.
@@ -338,10 +341,13 @@ type NodeStatus struct {
 	// operator kept it from leading, in Unix ms, or 0.
 	Fitness *Fitness `json:"fitness,omitempty"`
 	Avoided int64    `json:"avoided_ms,omitempty"`
+	// Health holds the node's own findings. It is nil if the node did not respond, or if it or the
+	// responding node runs release 0.5.0.
+	Health *health.Report `json:"health,omitempty"`
 	// DiskFails is set if the node's disk is full or unresponsive.
 	DiskFails bool `json:"disk_fails,omitempty"`
-	// RejectsWrites explains why the node has been rejecting writes. It maps each cause, such as
-	// CauseMemory, to a message that describes the problem and its remedy.
+	// RejectsWrites explains why the node has been rejecting writes. It maps each cause, which is the
+	// WriteCause of a health check, to a description.
 	RejectsWrites map[string]string `json:"refuses_writes,omitempty"`
 	// Halted lists the partitions whose replica on this node has halted because its log conflicts
 	// with the leader's. The meta group is listed as -1.
@@ -384,19 +390,6 @@ type LoadStatus struct {
 // LoadingAtStart is the value of LoadStatus.Partition during startup, when a node loads all of its
 // replicas.
 const LoadingAtStart = -1
-
-// Reasons for rejecting writes, used as the keys of NodeStatus.RejectsWrites.
-const (
-	CauseMemory       = "memory"
-	CausePeerMemory   = "peer_memory" // another node is out of memory
-	CauseDiskFull     = "disk_full"
-	CauseDiskStalled  = "disk_stalled"
-	CauseBackpressure = "backpressure"
-	CauseBuffers      = "buffers"
-	CausePause        = "pause"
-	CauseAddress      = "address" // another cluster claims the node's peer address
-	CauseQuorum       = "quorum"
-)
 
 // States of a search index on one node.
 const (
@@ -537,6 +530,9 @@ type ClusterStatus struct {
 	Archive *ArchiveStatus `json:"archive,omitempty"`
 	// Standby is nil unless the cluster is a standby.
 	Standby *StandbyStatus `json:"standby,omitempty"`
+	// Routers lists the routers that are connected to the responding node.
+	Routers []stats.Router `json:"routers,omitempty"`
+	Mutes   health.Mutes   `json:"mutes,omitempty"`
 }
 
 // ArchiveStatus describes the state of uploads to the archive. It covers either a single node or,

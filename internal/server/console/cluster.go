@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb/internal/base/longlock"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -27,12 +28,11 @@ const (
 // Cluster is the reply to /console/cluster. It describes the cluster's health, its nodes, the
 // placement of its partitions, and the replicas that are being moved between nodes.
 type Cluster struct {
-	Alone         bool                `json:"alone"` // no peers; only the problem fields are set
+	Alone         bool                `json:"alone"` // no peers; only Now, Findings and RefusesWrites are set
 	Now           int64               `json:"now"`   // Unix time in milliseconds
 	Verdict       string              `json:"verdict"`
 	Caveat        string              `json:"caveat,omitempty"` // shown after the verdict in the headline
-	Reasons       []string            `json:"reasons"`          // why the cluster is not healthy
-	Problems      []string            `json:"problems"`         // see status.Health
+	Findings      []health.Finding    `json:"findings"`
 	RefusesWrites bool                `json:"refuses_writes"`
 	Standby       bool                `json:"standby"`
 	Notes         []string            `json:"notes"`
@@ -103,8 +103,10 @@ func (c *Console) status(ctx context.Context, fresh bool) (*status.View, error) 
 // cluster serves /console/cluster. It responds with the state of the cluster.
 func (c *Console) cluster(w http.ResponseWriter, r *http.Request) {
 	if facts := c.opts.Source.Facts(); facts.Cluster == nil {
-		h := status.EvaluateInMemory(facts.RejectsWrites)
-		writeJSON(w, Cluster{Alone: true, Problems: h.Problems, RefusesWrites: h.RejectsWrites})
+		h := status.EvaluateAlone(&facts)
+		writeJSON(w, Cluster{
+			Alone: true, Findings: h.Findings, Now: c.opts.Clock().UnixMilli(), RefusesWrites: h.RejectsWrites,
+		})
 		return
 	}
 	v, err := c.status(r.Context(), false)
@@ -128,7 +130,7 @@ func describe(v *status.View) *Cluster {
 	out := &Cluster{
 		Verdict:       h.Verdict.String(),
 		Caveat:        h.Caveat(),
-		Problems:      h.Problems,
+		Findings:      h.Findings,
 		RefusesWrites: h.RejectsWrites,
 		Standby:       st.Standby != nil,
 		Notes:         h.Notes,
@@ -146,9 +148,6 @@ func describe(v *status.View) *Cluster {
 	}
 	if len(st.Partitions) > 1 {
 		out.TransactionLines = v.Transactions()
-	}
-	for _, reason := range h.Reasons {
-		out.Reasons = append(out.Reasons, reason.Text)
 	}
 	nodeIndex := map[string]int{}
 	for _, n := range st.Nodes {

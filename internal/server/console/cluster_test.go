@@ -47,7 +47,7 @@ func TestCluster_MapRefersToNodesByIndex(t *testing.T) {
 		t.Errorf("partition 2 = %+v, want replica 0 and learner 1", p)
 	}
 	// The one difference between the nodes is their version, "1" and "2".
-	if c.Verdict != "unavailable" || len(c.Reasons) == 0 || len(c.Differences) != 1 || c.Differences[0].Values[nodeB] != "2" {
+	if c.Verdict != "unavailable" || len(c.Findings) == 0 || len(c.Differences) != 1 || c.Differences[0].Values[nodeB] != "2" {
 		t.Errorf("describe() = %+v, want the verdict unavailable with reasons, and one differing setting", c)
 	}
 }

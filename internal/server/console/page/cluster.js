@@ -2,6 +2,7 @@
 // administrators the actions that change them.
 
 import { h, setChildren, patchChildren, table } from './dom.js';
+import { findingItems } from './findings.js';
 import { confirmAction, confirmChange, notify } from './dialog.js';
 import { bytes, count, pluralize, percent, seconds, duration } from './format.js';
 import { ReplicaMap } from './map.js';
@@ -124,12 +125,10 @@ function draw() {
   );
   patchChildren(
     reasons,
-    [...(cluster.reasons ?? []), ...(cluster.problems ?? [])].map((r) =>
-      h('li', { class: 'bad' }, r),
-    ),
+    findingItems(cluster),
     (cluster.notes ?? []).map((note) => h('li', {}, note)),
     rights.administrator && !rights.admin && h('li', {}, known.live.advice),
-    !cluster.reasons &&
+    !cluster.findings &&
       !cluster.notes &&
       cluster.nodes.length > 1 &&
       h('li', {}, `every partition is available and has ${pluralize(cluster.replicas, 'replica')}`),

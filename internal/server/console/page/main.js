@@ -47,7 +47,12 @@ function draw() {
   const failed = errorCount(5);
   patchChildren($('state'), text, nodes && h('span', {}, ` · ${nodes}`));
   $('state').className = tone;
-  $('state').title = [...reasons, `${facts.node.addr}, logged in as ${rights.user}`].join('\n');
+  const summaries = (state.cluster?.findings ?? []).map((f) => f.summary);
+  $('state').title = [
+    ...reasons,
+    ...summaries,
+    `${facts.node.addr}, logged in as ${rights.user}`,
+  ].join('\n');
   patchChildren(
     $('errors'),
     failed > 0 && [pluralize(failed, 'error'), h('span', {}, ' in 5 min')],

@@ -3,6 +3,7 @@
 
 import { Chart } from './chart.js';
 import { $, h, setChildren, patchChildren, table } from './dom.js';
+import { findingItems } from './findings.js';
 import { bytes, count, timestamp, percent, rate, seconds } from './format.js';
 import {
   commands,
@@ -328,6 +329,7 @@ function drawSummary(nodes) {
       'ul',
       { class: 'reasons' },
       reasons.map((r) => h('li', { class: tone }, r)),
+      findingItems(cluster),
       (cluster?.notes ?? []).map((note) => h('li', {}, note)),
     ),
     h(

@@ -1,6 +1,7 @@
 // Holds the console's view of the cluster, and aggregates metrics across nodes. Every page reads
 // this state, and main.js refreshes it.
 
+import { toneOf } from './findings.js';
 import { get } from './server.js';
 
 const maxSamples = 3700;
@@ -216,7 +217,7 @@ export function commands(nodeId) {
 }
 
 // Returns a short description of the cluster's health, the tone (color) in which to display it, and
-// the reasons for any problem.
+// the reasons for any problem that the cluster's findings do not cover.
 export function health() {
   const { live, cluster, offline, unknown } = state;
   if (offline) {
@@ -235,15 +236,21 @@ export function health() {
       : cluster.standby
         ? `${text}, read-only standby`
         : text;
-  const reasons = [...localReasons, ...(cluster.reasons ?? []), ...(cluster.problems ?? [])];
+  const reasons = localReasons;
+  const tones = (cluster.findings ?? []).map(toneOf);
+  const worst = ['bad', 'odd'].find((tone) => tones.includes(tone));
+  const caveat = worst && !cluster.refuses_writes ? ', but needs attention' : '';
   if (cluster.alone || (cluster.nodes.length === 1 && cluster.verdict === 'healthy')) {
-    return { text: describe(live.state), tone: reasons.length ? 'bad' : 'good', reasons };
+    return {
+      text: describe(live.state) + caveat,
+      tone: reasons.length ? 'bad' : (worst ?? 'good'),
+      reasons,
+    };
   }
   const up = cluster.nodes.filter((n) => n.state !== 'down').length;
-  const tone =
-    cluster.verdict === 'unavailable' || cluster.problems ? 'bad' : reasons.length ? 'odd' : 'good';
+  const tone = worst ?? (reasons.length || cluster.verdict !== 'healthy' ? 'odd' : 'good');
   return {
-    text: describe(cluster.verdict),
+    text: describe(cluster.verdict) + (cluster.verdict === 'healthy' ? caveat : ''),
     nodes: `${up} of ${cluster.nodes.length} nodes up`,
     tone,
     reasons,

@@ -1,0 +1,97 @@
+package health
+
+import "time"
+
+// These checks are evaluated by each server for itself.
+const (
+	MemoryFull         Code = "memory-full"
+	PeerMemoryFull     Code = "peer-memory-full"
+	DiskFull           Code = "disk-full"
+	DiskStalled        Code = "disk-stalled"
+	WriteBacklog       Code = "write-backlog"
+	BuffersFull        Code = "buffers-full"
+	WritesPaused       Code = "writes-paused"
+	AddressClaimed     Code = "address-claimed"
+	NoQuorum           Code = "no-quorum"
+	PubSubFailing      Code = "pubsub-failing"
+	MemoryLimitLowered Code = "memory-limit-lowered"
+)
+
+// These texts follow a server's name in the summary of a finding.
+const (
+	RejectsWritesText = "rejects writes because "
+	PubSubFailingText = "cannot serve pub/sub: a majority of the nodes is not confirming its messages"
+)
+
+// briefly is the Delay of problems that also occur for a moment on a healthy server.
+const briefly = 2 * Interval
+
+// serverChecks is the part of the table whose scope is OnServer. It must not be modified.
+var serverChecks = []Check{
+	{
+		Code: MemoryFull, Severity: Critical, WriteCause: "memory", Delay: briefly,
+		Condition: "A node has reached its memory limit, and cannot evict keys.",
+		Effect:    "Writes that need memory fail with OOM.",
+		Remedy:    "Raise memory-limit, set an eviction policy, or delete keys.",
+	},
+	{
+		Code: PeerMemoryFull, Severity: Critical, WriteCause: "peer_memory", Delay: briefly, AlertAfter: time.Minute,
+		Condition: "Another node that stores a node's partitions has reached its memory limit.",
+		Effect:    "Writes that need memory fail with OOM.",
+		Remedy:    "Raise the other node's memory-limit, or delete keys.",
+	},
+	{
+		Code: DiskFull, Severity: Critical, WriteCause: "disk_full", Delay: briefly,
+		Condition: "A node's disk has no space for the write-ahead log.",
+		Effect:    "The node rejects writes.",
+		Remedy:    "Free up space on the disk that holds data-dir, or enlarge it.",
+	},
+	{
+		Code: DiskStalled, Severity: Critical, WriteCause: "disk_stalled", Delay: briefly,
+		Condition: "A write to a node's disk has not completed for more than a second.",
+		Effect:    "Writes on that node wait or fail.",
+		Remedy:    "Check the device, and what else is using it.",
+	},
+	{
+		Code: WriteBacklog, Severity: Critical, WriteCause: "backpressure", Delay: briefly,
+		Condition: "Writes arrive faster than a node can store or replicate them.",
+		Effect:    "Writes fail with BUSY, and can be retried.",
+		Remedy:    "Write more slowly, or use faster disks and links.",
+	},
+	{
+		Code: BuffersFull, Severity: Critical, WriteCause: "buffers", Delay: briefly,
+		Condition: "A node's clients have used up buffer-limit.",
+		Effect:    "Large requests fail with BUSY, and can be retried.",
+		Remedy:    "Disconnect the clients that hold the buffers, or raise buffer-limit.",
+	},
+	{
+		Code: WritesPaused, Severity: Critical, WriteCause: "pause", Delay: briefly, AlertAfter: time.Minute,
+		Condition: "CLIENT PAUSE is in effect on a node.",
+		Effect:    "Writes wait until the pause ends.",
+		Remedy:    "Wait, or send CLIENT UNPAUSE.",
+	},
+	{
+		Code: AddressClaimed, Severity: Critical, WriteCause: "address", Delay: briefly,
+		Condition: "Another cluster takes a node for one of its own members.",
+		Effect:    "The node rejects writes.",
+		Remedy:    "Let the node join that cluster, or remove its address from that cluster.",
+	},
+	{
+		Code: NoQuorum, Severity: Critical, WriteCause: "quorum", Delay: briefly, AlertAfter: 15 * time.Second,
+		Condition: "A node cannot reach the leader of a partition, or the partition has too few voters.",
+		Effect:    "Requests for that partition fail on this node.",
+		Remedy:    "Run vega-client cluster status to see which nodes or links are missing.",
+	},
+	{
+		Code: PubSubFailing, Severity: Critical, AlertAfter: time.Minute,
+		Condition: "A server cannot exchange pub/sub messages with a majority of the nodes.",
+		Effect:    "PUBLISH and SUBSCRIBE fail on that server.",
+		Remedy:    "Check that it can reach the nodes' client addresses.",
+	},
+	{
+		Code: MemoryLimitLowered, Severity: Warning, Delay: briefly, AlertAfter: 5 * time.Minute,
+		Condition: "A node has lowered its memory limit because its container is short of memory.",
+		Effect:    "Keys are evicted, or writes are rejected, earlier than configured.",
+		Remedy:    "Give the container more memory, or lower memory-limit.",
+	},
+}

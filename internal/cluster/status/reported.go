@@ -1,0 +1,92 @@
+package status
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/base/health"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// This file adds the findings that the nodes and routers report about themselves.
+
+// EvaluateAlone determines the health of a node that cannot have peers, and therefore has no
+// ClusterStatus.
+func EvaluateAlone(facts *stats.Facts) (h Health) {
+	h.addReported(&wire.ClusterStatus{
+		Nodes: []wire.NodeStatus{{
+			Name: facts.Node.Name, Health: facts.Health, RejectsWrites: facts.RejectsWrites,
+			PubSubFailing: facts.Server.PubSubFailing,
+		}},
+		Routers: facts.Routers,
+	})
+	health.Sort(h.Findings)
+	return h
+}
+
+// addReported adds the servers' own findings, except for those that another finding explains better.
+func (h *Health) addReported(st *wire.ClusterStatus) {
+	var reported []health.Finding
+	var unknown []string
+	for _, n := range st.Nodes {
+		if n.Health != nil {
+			reported = append(reported, n.Health.Findings...)
+			continue
+		}
+		reported = append(reported, olderFindings(&n)...)
+		if n.Admission != "" { // only a node that has responded has an Admission
+			unknown = append(unknown, "node "+n.Name)
+		}
+	}
+	for _, r := range st.Routers {
+		if r.Health != nil {
+			reported = append(reported, r.Health.Findings...)
+		} else {
+			unknown = append(unknown, "router "+r.Name)
+		}
+	}
+	if len(unknown) > 0 {
+		h.note("the health checks that are new in release 0.6.0 are unknown for %s, until all servers "+
+			"run that release", strings.Join(unknown, ", "))
+	}
+
+	anyNodeFull := slices.ContainsFunc(reported, func(f health.Finding) bool { return f.Code == health.MemoryFull })
+	for _, f := range reported {
+		switch {
+		case f.Check().Scope == health.OnCluster:
+			h.backdate(f)
+		// One full node makes its peers reject writes too. Report only the node that is full.
+		case f.Code == health.PeerMemoryFull && anyNodeFull:
+		// The findings behind the verdict already explain a missing quorum.
+		case f.Code == health.NoQuorum && h.Verdict != Healthy:
+		default:
+			h.add(f)
+		}
+	}
+}
+
+// backdate takes the start of a problem from a node that has been watching the cluster. The rest of
+// that node's finding is a few seconds old, so it is not used.
+func (h *Health) backdate(watched health.Finding) {
+	if i := slices.IndexFunc(h.Findings, watched.Same); i >= 0 {
+		if f := &h.Findings[i]; f.SinceMs == 0 || watched.SinceMs < f.SinceMs {
+			f.SinceMs = watched.SinceMs
+		}
+	}
+}
+
+// olderFindings converts the problems that a node of release 0.5.0 reports.
+func olderFindings(n *wire.NodeStatus) (findings []health.Finding) {
+	add := func(code health.Code, text string) {
+		findings = append(findings, health.NewFinding(code, n.Name, "node "+n.Name+" "+text))
+	}
+	for _, cause := range slices.Sorted(maps.Keys(n.RejectsWrites)) {
+		add(health.ForWriteCause(cause), health.RejectsWritesText+n.RejectsWrites[cause])
+	}
+	if n.PubSubFailing {
+		add(health.PubSubFailing, health.PubSubFailingText)
+	}
+	return findings
+}
