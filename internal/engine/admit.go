@@ -58,8 +58,17 @@ func (c *conn) checkCommands(r *request.Request) (grows bool, err error) {
 }
 
 // memoryError returns the error for a request that would add data while the node is at its memory
-// limit.
+// limit, and counts the rejection.
 func (c *conn) memoryError(r *request.Request) error {
+	// The front end admits a rejected EXEC again once the earlier replies have been sent.
+	if r.Form == request.Transaction && r.Ordered() && c.pending > 0 {
+		return request.ErrNotYet
+	}
+	// A proxy resends a rejected bundle, or a rejected write in a stream, as single writes. They are
+	// counted then.
+	if !r.Bundled && !r.NamesPredecessor {
+		c.engine.Limiter.Rejected.Add(1)
+	}
 	err := c.engine.OutOfMemory()
 	switch {
 	case !r.Native || r.Form == request.AllOrNothing:

@@ -80,7 +80,7 @@ func callEntry(t *testing.T, commands ...string) []byte {
 func (c *cacheNodes) try(key string, entry []byte) error {
 	n := c.leader(key)
 	o := newOutcome()
-	if n.set.Limiter.ShouldReject() {
+	if n.set.Limiter.Full() {
 		return memory.ErrLimit
 	}
 	if _, err := n.set.Writer.Submit(n.set.Partition([]byte(key)), n.Now(), entry, o); err != nil || !n.Clustered() {
@@ -301,7 +301,7 @@ func TestMemoryLimit_CountsProposedWrites(t *testing.T) {
 		for _, format := range []string{"copy {a} {a}%d", "setrange {a}%d 500000 x"} {
 			n := c.leader("{a}")
 			var outcomes []*outcome
-			for i := 0; i < 100 && !n.set.Limiter.ShouldReject(); i++ {
+			for i := 0; i < 100 && !n.set.Limiter.Full(); i++ {
 				o := newOutcome()
 				if _, err := n.set.Writer.Submit(n.set.Partition([]byte("a")), n.Now(), callEntry(t, fmt.Sprintf(format, i)), o); err == nil {
 					outcomes = append(outcomes, o)

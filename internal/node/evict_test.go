@@ -21,7 +21,7 @@ import (
 
 // When a node's data exceeds its memory limit, a background evictor deletes keys according to a
 // policy that is named as in Redis's maxmemory-policy. A write that has to wait fails with
-// wal.ErrBusy and is retried. Limiter.ShouldReject reports whether a write would instead be
+// wal.ErrBusy and is retried. Limiter.Full reports whether a write would instead be
 // rejected as out of memory.
 //
 // open starts a node, here without a disk, and suite.Eventually polls a condition until it holds.
@@ -43,8 +43,8 @@ func TestEviction_FreesMemoryAndKeepsHotKeys(t *testing.T) {
 	value := make([]byte, 100)
 	put := func(key string) {
 		t.Helper()
-		if n.set.Limiter.ShouldReject() {
-			suite.Eventually(t, "the evictor frees memory", func() bool { return !n.set.Limiter.ShouldReject() })
+		if n.set.Limiter.Full() {
+			suite.Eventually(t, "the evictor frees memory", func() bool { return !n.set.Limiter.Full() })
 		}
 		if err := putWithRetry(t, n, []byte(key), value); err != nil {
 			t.Fatal(err)
@@ -73,7 +73,7 @@ func TestEviction_FreesMemoryAndKeepsHotKeys(t *testing.T) {
 	}
 	// No key has a TTL, so this policy cannot evict anything.
 	n.set.Limiter.Evictor.SetEviction("volatile-lru")
-	for i := 0; !n.set.Limiter.ShouldReject(); i++ {
+	for i := 0; !n.set.Limiter.Full(); i++ {
 		if i > 100_000 {
 			t.Fatal("writes are still accepted after 100000 keys, want them to be rejected at the limit")
 		}
@@ -93,7 +93,7 @@ func TestEviction_KeepsUpWithWrites(t *testing.T) {
 		value := make([]byte, size)
 		// Write about 20 MB in total, which is five times the limit.
 		for i := range 20_000 << 10 / size {
-			if n.set.Limiter.ShouldReject() {
+			if n.set.Limiter.Full() {
 				t.Fatalf("value size %d: write %d was rejected with %d bytes in use, want eviction to keep up",
 					size, i, n.set.Limiter.Usage.Used())
 			}
@@ -165,7 +165,7 @@ func TestEviction_EvictedKeysHaveTheirOwnEvent(t *testing.T) {
 	// or expirations.
 	value := make([]byte, 10_000)
 	for i := range 500 {
-		suite.Eventually(t, "the evictor frees memory", func() bool { return !n.set.Limiter.ShouldReject() })
+		suite.Eventually(t, "the evictor frees memory", func() bool { return !n.set.Limiter.Full() })
 		key := []byte(fmt.Sprint(i))
 		if err := putWithRetry(t, n, key, value); err != nil {
 			t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/base/keysample"
 	"github.com/prakashpandey/vegadb/internal/base/network"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -41,8 +42,10 @@ type Environment struct {
 	Buffers *budget.Budget
 	// Limits holds the limits that the server announces to native clients. It must not be modified.
 	Limits *wire.Limits
-	Logger *slog.Logger
-	Clock  func() time.Time
+	// HotKeys receives a sample of the commands that the engine executes.
+	HotKeys *keysample.Sampler
+	Logger  *slog.Logger
+	Clock   func() time.Time
 	// Network is used to connect to the target of a MIGRATE command.
 	Network network.Network
 }

@@ -160,7 +160,7 @@ func (ws *workspace) checkScriptFlags(flags script.Flags, readOnly bool) error {
 	case readOnly && !flags.NoWrites:
 		return errWritesInReadOnly
 	case !flags.NoWrites && !flags.AllowOOM && ws.source.overMemoryLimit(command.KeyList{}):
-		return ws.runner.OutOfMemory()
+		return ws.outOfMemory()
 	case flags.NoCluster && ws.caller.RedisCluster:
 		return errNoClusterFlag
 	}

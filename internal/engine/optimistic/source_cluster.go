@@ -43,7 +43,7 @@ func (s *clusterSource) overMemoryLimit(keys command.KeyList) bool {
 	// rejected.
 	j.sessionPartition = cmp.Or(j.sessionPartition, p)
 	return (runner.Leadership.Leads(p) && runner.Set.Writer.OverMemoryLimitIn(p)) ||
-		(runner.Leadership.HasReplica(p) && runner.Limiter.ShouldReject())
+		(runner.Leadership.HasReplica(p) && runner.Limiter.Full())
 }
 
 // endAttempt is like workspace.endAttempt, but first translates errors from the remote.View. A

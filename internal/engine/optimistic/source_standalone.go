@@ -15,7 +15,7 @@ type standaloneSource struct{ localSource }
 
 // overMemoryLimit implements source.
 func (s *standaloneSource) overMemoryLimit(command.KeyList) bool {
-	return s.runner.Limiter.ShouldReject()
+	return s.runner.Limiter.Full()
 }
 
 // fetch implements copySource.

@@ -31,7 +31,7 @@
 //
 // A write that adds data passes two stages. Any new check belongs in one of them.
 //
-// First, [Limiter.ShouldReject] rejects the write if the data already exceeds the limit and neither
+// First, [Limiter.Full] rejects the write if the data already exceeds the limit and neither
 // expiry nor eviction can free memory.
 //
 // Second, [Admission.AdmitProposal] (for a Raft group) or [Limiter.Admit] (for standalone
@@ -80,8 +80,8 @@
 // The node runs [Evictor.Run] and [Limiter.Maintain] on one goroutine each. The package has three
 // locks:
 //   - Evictor.mu is held for a whole round of eviction, which calls into [Partitions]. It is
-//     therefore acquired before any partition's lock. Limiter.ShouldReject and Limiter.Full can run
-//     such a round, so their callers must not hold any lock.
+//     therefore acquired before any partition's lock. Limiter.Full can run such a round, so its
+//     callers must not hold any lock.
 //   - recentAcks.mu and backlogs.mu each guard a few fields. No other lock is acquired while they
 //     are held.
 //

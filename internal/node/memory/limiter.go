@@ -53,7 +53,7 @@ func farOver(usage *store.Memory) bool {
 // It enforces two bounds. The memory limit applies to the data, and is soft: the data may exceed it
 // by Slack while eviction catches up, and a single large write may reach the Ceiling. The process
 // budget is the memory that the container or machine allows the whole process. A write that adds
-// data first passes ShouldReject and then Admit (or Admission.AdmitProposal), which may also make
+// data first passes Full and then Admit (or Admission.AdmitProposal), which may also make
 // it wait. See the package documentation for details.
 type Limiter struct {
 	Usage    *store.Memory // the limit and the current size of the data
@@ -68,7 +68,9 @@ type Limiter struct {
 	// TableOccupancy is the highest store.Table.Occupancy of any table on this node, which is the
 	// percentage of its address space that the table uses. The sweeper updates it.
 	TableOccupancy atomic.Int64
-	Rejected       atomic.Uint64 // number of writes rejected at the memory limit
+	// Rejected is the number of writes rejected at the memory limit. Admit, AdmitProposal and SetClaim
+	// count their own rejections. A caller that rejects a write because of Full must count it.
+	Rejected atomic.Uint64
 
 	partitions Partitions
 	backlogs   backlogs
@@ -147,21 +149,10 @@ func (l *Limiter) awaitsExpiry() bool {
 	return !mayUseSlack && l.Expiry.pending()
 }
 
-// ShouldReject reports whether a write that adds data must be rejected because the node is full. It
-// is like Full, but also counts the rejection, so the caller must reject the write if it returns
-// true.
-func (l *Limiter) ShouldReject() bool {
-	full := l.Full()
-	if full {
-		l.Rejected.Add(1)
-	}
-	return full
-}
-
-// ShouldRejectReplay is like ShouldReject, but for writes that a standby replays from its source.
+// FullForReplay is like Full, but for writes that a standby replays from its source.
 // These may grow the data up to the ceiling, because the source may be running at the same limit
 // and its next write may be the eviction that frees the memory.
-func (l *Limiter) ShouldRejectReplay() bool { return l.atHardLimit() && l.ShouldReject() }
+func (l *Limiter) FullForReplay() bool { return l.atHardLimit() && l.Full() }
 
 // atHardLimit reports whether not even a replayed write may add data.
 func (l *Limiter) atHardLimit() bool {

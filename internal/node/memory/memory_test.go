@@ -133,16 +133,14 @@ func TestLimiter_RejectsWritesAtTheLimitUnlessItCanEvict(t *testing.T) {
 		n := newFakeNode(t, testLimit)
 		n.standby = c.standby
 		n.Evictor.SetEviction(c.policy)
-		if n.ShouldReject() {
-			t.Errorf("%+v: ShouldReject() = true on an empty node, want false", c)
+		if n.Full() {
+			t.Errorf("%+v: Full() = true on an empty node, want false", c)
 		}
 		n.fill("key", testLimit*9/8)
-		// A node that rejects must count the rejection and evict nothing. Any other node must
-		// evict.
-		if n.ShouldReject() != c.rejects || n.Rejected.Load() > 0 != c.rejects ||
-			n.Evictor.Evicted.Load() == 0 != c.rejects {
-			t.Errorf("%+v: above the limit, %d writes were rejected and %d keys were evicted; want either "+
-				"rejections or evictions, as the case specifies", c, n.Rejected.Load(), n.Evictor.Evicted.Load())
+		// A node that rejects must evict nothing. Any other node must evict.
+		if full := n.Full(); full != c.rejects || n.Evictor.Evicted.Load() == 0 != c.rejects {
+			t.Errorf("%+v: above the limit, Full() = %t and %d keys were evicted; want either "+
+				"rejections or evictions, as the case specifies", c, full, n.Evictor.Evicted.Load())
 		}
 	}
 }
@@ -245,8 +243,8 @@ func TestAdmission_IgnoresAFullFollowerThatIsStuckOrSilent(t *testing.T) {
 		} {
 			time.Sleep(c.silence)
 			n.peers.SetLags(map[ring.NodeID]raftgroup.Lag{follower.Node: c.lag})
-			if got := n.ShouldRejectForFollowers(n); got != c.rejects {
-				t.Errorf("follower is %s: ShouldRejectForFollowers = %v, want %v", c.name, got, c.rejects)
+			if got := n.FollowerFull(n); got != c.rejects {
+				t.Errorf("follower is %s: FollowerFull = %v, want %v", c.name, got, c.rejects)
 			}
 		}
 	})

@@ -108,9 +108,8 @@ func (l *Limiter) PlacementFull(partition int) bool {
 	return false
 }
 
-// ShouldRejectForFollowers is like ShouldReject, but checks the followers of a partition that this
-// node leads.
-func (l *Limiter) ShouldRejectForFollowers(group Group) bool {
+// FollowerFull is like Full, but checks the followers of a partition that this node leads.
+func (l *Limiter) FollowerFull(group Group) bool {
 	return l.peers.AnyHasFlag(peers.OverMemory) && l.admitToFollowers(group.Replicas(), false) == ErrLimit
 }
 
@@ -119,7 +118,7 @@ func (l *Limiter) ShouldRejectForFollowers(group Group) bool {
 // matches wal.ErrBusy if it must wait.
 //
 // checked is true for the commit of a script or transaction, which has either passed
-// ShouldRejectForFollowers already or is exempt from that check. Such a write may exceed a
+// FollowerFull already or is exempt from that check. Such a write may exceed a
 // follower's limit by up to a third.
 func (l *Limiter) admitToFollowers(replicas []raftgroup.Replica, checked bool) (err error) {
 	if l.flagsOutdated() {
@@ -134,7 +133,6 @@ func (l *Limiter) admitToFollowers(replicas []raftgroup.Replica, checked bool) (
 		case full && l.Expiry.peerFlagsMayBeStale():
 			err = errFreeing
 		case full && (!checked || overfull):
-			l.Rejected.Add(1)
 			return ErrLimit
 		case full && l.Evictor.enabled(): // nothing can be evicted, so waiting would not help
 		case full && flags&peers.Pressure != 0:

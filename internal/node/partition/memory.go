@@ -18,7 +18,7 @@ func (p *Partition) Replicas() []raftgroup.Replica {
 	return p.raft.Configuration().Replicas()
 }
 
-// OverMemoryLimitIn is like memory.Limiter.ShouldReject, but considers all replicas of p. If p is
+// OverMemoryLimitIn is like memory.Limiter.Full, but considers all replicas of p. If p is
 // nil or is led by another node, it considers only this node.
 //
 // A caller that builds a command.Commit must use this method to decide whether a script or
@@ -26,7 +26,7 @@ func (p *Partition) Replicas() []raftgroup.Replica {
 // whether a script has the allow-oom flag.
 func (w *Writer) OverMemoryLimitIn(p *Partition) bool {
 	leadsGroup := p != nil && p.Mode() == ModeRaft && p.raft.Leads()
-	return w.set.Limiter.ShouldReject() || (leadsGroup && w.set.Limiter.ShouldRejectForFollowers(p))
+	return w.set.Limiter.Full() || (leadsGroup && w.set.Limiter.FollowerFull(p))
 }
 
 // releaseReservations calls release while holding the lock that guards p.admission. It does nothing

@@ -16,6 +16,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/keysample"
 	"github.com/prakashpandey/vegadb/internal/base/theme"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/keystats"
@@ -62,7 +63,7 @@ type Options struct {
 	// audit events, hot keys and slow requests.
 	ErrorTexts   func() []metrics.ErrorText
 	Audited      func(since int64) []metrics.Event
-	HotKeys      func() []metrics.HotKey
+	HotKeys      func() []keysample.Key
 	SlowRequests func(context.Context, *auth.User) (wire.SlowRequests, error)
 	Logger       *slog.Logger
 	Clock        func() time.Time // defaults to time.Now

@@ -1,5 +1,5 @@
 // Package metrics collects a server's statistics: counters, latency histograms, logs of slow and
-// large commands, hot keys and traces. The front ends record into it, and INFO, the admin API and
+// large commands, and traces. The front ends record into it, and INFO, the admin API and
 // the console read from it. It does not depend on sessions or on the server.
 //
 // A command that is executed on its own updates the shared counters directly:
@@ -25,6 +25,6 @@
 //
 // # Memory
 //
-// Counting does not allocate. Error codes, logged commands, events and hot keys are all bounded in
-// both number and size.
+// Counting does not allocate. Error codes, logged commands and events are all bounded in both
+// number and size.
 package metrics

@@ -156,9 +156,6 @@ func isForOperators(op wire.Op) bool {
 // serveOp dispatches a request to the handler for its operation. If the handler returns an error,
 // the caller writes the error reply.
 func (s *frontEnd) serveOp(req *wire.Request) error {
-	if s.shared.HotKeySampler.Sampling() && s.conn.Meter.ServesClient() {
-		s.shared.HotKeySampler.SampleRequest(req, s.conn.Now)
-	}
 	s.auditOp(req)
 	switch req.Op {
 	case wire.OpGet, wire.OpPut, wire.OpDelete, wire.OpIncrement, wire.OpExpire, wire.OpPersist:

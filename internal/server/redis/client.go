@@ -59,7 +59,7 @@ func Describe(conn *session.Session) clients.Entry {
 		ID:    conn.ID, Remote: conn.RemoteAddr, Local: conn.LocalAddr,
 		OpenedAt: status.OpenedAt, LastActive: status.LastActive.Load(),
 		Protocol: metrics.Protocol(status.Protocol.Load()), Subscribed: status.Subscribed.Load(),
-		ClientInfo: status.Info.Load(), ClientActivity: &status.Activity,
+		ClientInfo: status.Info.Load(), ClientActivity: &status.Activity, Backlog: conn.Backlog(),
 	}
 	if front := frontEndOf(conn); front != nil {
 		c.Blocked = front.blocked.Load() != nil || front.copyWait.Load() != nil

@@ -104,6 +104,7 @@ func (s *Session) AdmitOnSpare() error {
 		return nil
 	}
 	s.Closing = true
+	s.closeRecorded.Store(true)
 	s.Shared.reject(s.RemoteAddr, metrics.ClosedTooMany)
 	return errTooManyClients
 }

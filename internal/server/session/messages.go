@@ -55,6 +55,10 @@ func (m *UnreadMessages) Queue(size, memory int) bool {
 	return false
 }
 
+// Backlog returns the number of bytes that are waiting for the client to read them: the unsent
+// output, and the messages that have not been encoded yet. It is safe for concurrent use.
+func (s *Session) Backlog() int64 { return s.Status.Activity.Unsent.Load() + s.Messages.Queued.Load() }
+
 // unread reports whether any messages may be waiting for the client.
 func (m *UnreadMessages) unread() bool { return m.Queued.Load() > 0 || m.written.Load() > 0 }
 

@@ -38,18 +38,22 @@ func (s *Shared) reject(remote netip.AddrPort, reason metrics.CloseReason) []byt
 
 // recordClose counts and logs a connection that the server is closing.
 func (s *Shared) recordClose(ses *Session, reason metrics.CloseReason, err error) {
+	if ses.closeRecorded.Swap(true) {
+		return // only the first reason counts
+	}
 	ses.Meter.Traffic.Closed[reason].Add(1)
 	if reason == metrics.ClosedByPeer {
 		return // QUIT is normal, so it is not logged
 	}
-	s.Logger.Info("connection closed",
-		"remote", FormatAddr(ses.RemoteAddr), "client", ses.ID, "reason", reason.String(), "err", err)
+	info := ses.Status.Info.Load()
+	s.Logger.Info("connection closed", "remote", FormatAddr(ses.RemoteAddr), "client", ses.ID,
+		"name", auditText(info.Name), "user", auditText(info.User), "reason", reason.String(), "err", err)
 }
 
 // recordEnd counts a connection that was closed without a call to recordClose.
 func (s *Shared) recordEnd(ses *Session) {
 	switch {
-	case ses.Closing, ses.Disconnecting.Load():
+	case ses.closeRecorded.Swap(true):
 	case s.Sessions.Closed():
 		ses.Meter.Traffic.Closed[metrics.ClosedShutdown].Add(1)
 	default:

@@ -63,6 +63,8 @@ type Session struct {
 	// Disconnecting is set once another goroutine has started to close the connection and has
 	// logged the reason.
 	Disconnecting atomic.Bool
+	// closeRecorded is set once the end of the connection has been counted.
+	closeRecorded atomic.Bool
 	// authorized is canceled, by calling revoke, when the connection's login is revoked. Requests
 	// that are still waiting for other nodes are then no longer retried.
 	authorized context.Context

@@ -19,6 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/footprint"
+	"github.com/prakashpandey/vegadb/internal/base/keysample"
 	"github.com/prakashpandey/vegadb/internal/base/network"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
@@ -163,7 +164,7 @@ type Shared struct {
 	SlowLog          metrics.SlowLog
 	LargeRequests    metrics.CommandLog
 	LargeReplies     metrics.CommandLog
-	HotKeySampler    metrics.HotKeys
+	HotKeySampler    keysample.Sampler
 	tracer           *metrics.Tracer // nil if tracing is disabled
 	InFlight         atomic.Int64    // requests whose replies are not in an output buffer yet
 	PlainClients     atomic.Int64    // non-TLS connections allowed by tls-optional

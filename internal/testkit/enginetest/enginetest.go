@@ -22,6 +22,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/keysample"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
@@ -66,6 +67,7 @@ func open(t testing.TB, peerAddr string) *dataset.Dataset {
 		Host: host{}, Commands: commands, Live: config.NewLive(config.Default()), Clock: time.Now,
 		Users: auth.NewUsers(commands, false), Scripts: script.New(script.Options{}),
 		Buffers: budget.New(func() int64 { return 1 << 30 }), Limits: new(wire.DefaultLimits()),
+		HotKeys: new(keysample.Sampler),
 	})
 	t.Cleanup(data.Background.Wait)
 	for _, p := range data.Present() {

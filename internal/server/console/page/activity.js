@@ -43,7 +43,7 @@ async function refreshHotKeys() {
     hot,
     h(
       'h2',
-      { title: 'Estimated by sampling 1 in 16 commands over the last few seconds' },
+      { title: 'Estimated from a sample of the commands in the last few seconds' },
       'Hot keys',
     ),
     table(

@@ -23,6 +23,7 @@ type Entry struct {
 	Protocol             metrics.Protocol
 	Subscribed           bool // subscribed to channels
 	Blocked, Monitor     bool
+	Backlog              int64 // see session.Session.Backlog
 	*session.ClientInfo
 	*session.ClientActivity
 }
@@ -83,12 +84,11 @@ func (c *Entry) Line(now int64) string {
 		name = c.Table.ByID(uint16(id - 1)).FullName()
 	}
 	unread := c.Unread.Load()
-	unsent := c.Unsent.Load()
 	transaction := c.Transaction.Load()
 	// Redis reports the length of its output list as "oll". Any unsent output counts as one
 	// element.
 	chunks := 0
-	if unsent > 0 {
+	if c.Backlog > 0 {
 		chunks = 1
 	}
 	// Unlike the other fields, a user name may contain characters that control a terminal.
@@ -106,7 +106,7 @@ func (c *Entry) Line(now int64) string {
 		(now-c.OpenedAt)/1000, max(now-c.LastActive, 0)/1000, c.flags(), c.capabilities(), c.Database,
 		c.Subscriptions[pubsub.Channel], c.Subscriptions[pubsub.Pattern],
 		c.Subscriptions[pubsub.Sharded], c.Queued.Load(), c.Watched.Load(),
-		unread, transaction, chunks, unsent, unread+unsent+transaction, name, user, c.Redirect, c.RESP,
+		unread, transaction, chunks, c.Backlog, unread+c.Backlog+transaction, name, user, c.Redirect, c.RESP,
 		c.LibName, c.LibVersion, c.In.Load(), c.Out.Load(), c.Calls.Load(), c.Protocol)
 }
 

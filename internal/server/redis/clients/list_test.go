@@ -25,8 +25,7 @@ func TestWriteList_FiltersAndSortsByID(t *testing.T) {
 			// The client is not in a transaction (multi=-1), and has 5 bytes of unsent output
 			// (oll=1 omem=5 tot-mem=5).
 			activity.Queued.Store(-1)
-			activity.Unsent.Store(5)
-			list = append(list, Entry{ID: id, Remote: addr, Local: addr, OpenedAt: 1000,
+			list = append(list, Entry{ID: id, Remote: addr, Local: addr, OpenedAt: 1000, Backlog: 5,
 				LastActive: 3000, Protocol: metrics.ProtocolRESP, ClientInfo: info, ClientActivity: activity})
 		}
 		return list

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/base/keysample"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
-	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 // ParseStart parses the arguments that follow HOTKEYS START:
@@ -147,7 +147,7 @@ func WriteProfile(w *resp.Writer, p *Profile) {
 
 // writeKeys writes a flat array in which each key, without its database prefix, is followed by its
 // total cost.
-func writeKeys(w *resp.Writer, keys []metrics.HotKey) {
+func writeKeys(w *resp.Writer, keys []keysample.Key) {
 	w.Array(2 * len(keys))
 	for _, k := range keys {
 		_, key := database.Split(k.Key)

@@ -7,6 +7,6 @@
 //	profiler.Record(&use, now) // for each command, while Active
 //	profile, ok := profiler.Profile(now)
 //
-// The profiler tracks only 256 keys at a time (see metrics.KeyCounts), so the figure reported for a
+// The profiler tracks only 256 keys at a time (see keysample.Counts), so the figure reported for a
 // key is a lower bound.
 package hotkeys

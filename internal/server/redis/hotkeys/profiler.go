@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/keysample"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
@@ -17,9 +18,9 @@ type Profiler struct {
 	active atomic.Bool
 
 	mu                 sync.Mutex
-	profile            *Profile          // guarded by mu; nil before Start and after Reset
-	byTime, byBytes    metrics.KeyCounts // guarded by mu
-	userCPU, systemCPU float64           // guarded by mu; process CPU seconds at Start
+	profile            *Profile         // guarded by mu; nil before Start and after Reset
+	byTime, byBytes    keysample.Counts // guarded by mu
+	userCPU, systemCPU float64          // guarded by mu; process CPU seconds at Start
 }
 
 // Options are the arguments of HOTKEYS START.
@@ -40,8 +41,8 @@ type Profile struct {
 	// All is the total cost of all commands. Selected covers the commands with a key in Slots, and
 	// Sampled covers the selected commands that were sampled and attributed to keys.
 	All, Selected, Sampled Cost
-	UserCPU, SystemCPU     time.Duration    // for the whole process
-	ByTime, ByBytes        []metrics.HotKey // in microseconds and bytes, respectively
+	UserCPU, SystemCPU     time.Duration   // for the whole process
+	ByTime, ByBytes        []keysample.Key // in microseconds and bytes, respectively
 }
 
 // Cost is the execution time of some commands and the combined size of their requests and replies.
@@ -75,8 +76,8 @@ func (p *Profiler) Start(o Options, now time.Time) bool {
 		return false
 	}
 	p.profile = &Profile{Options: o, Active: true, Began: now}
-	p.byTime = metrics.KeyCounts{}
-	p.byBytes = metrics.KeyCounts{}
+	p.byTime = keysample.Counts{}
+	p.byBytes = keysample.Counts{}
 	p.userCPU, p.systemCPU = metrics.CPUSeconds()
 	p.active.Store(true)
 	return true

@@ -1,4 +1,4 @@
-package metrics
+package keysample
 
 import (
 	"cmp"
@@ -11,14 +11,14 @@ const (
 	// evictionSamples is the number of candidates examined when a key has to be evicted. The
 	// candidate with the lowest count is evicted.
 	evictionSamples = 8
-	// maxHotKeyBytes is the maximum length of a tracked key, which bounds memory usage.
-	maxHotKeyBytes = 1 << 10
+	// MaxKeyBytes is the maximum length of a tracked key, which bounds memory usage.
+	MaxKeyBytes = 1 << 10
 )
 
-// HotKey is a frequently accessed key and its usage counts.
-type HotKey struct {
+// Key is a frequently accessed key and its usage counts.
+type Key struct {
 	Key []byte
-	// Reads and Writes are in calls per second when returned by HotKeys. The HOTKEYS command uses
+	// Reads and Writes are in calls per second when returned by a Sampler. The HOTKEYS command uses
 	// them for microseconds or bytes instead.
 	Reads, Writes float64
 	// inherited is the count taken over from the key that this one replaced. It protects the key
@@ -26,22 +26,22 @@ type HotKey struct {
 	inherited float64
 }
 
-func (k *HotKey) score() float64 { return k.Reads + k.Writes + k.inherited }
+func (k *Key) score() float64 { return k.Reads + k.Writes + k.inherited }
 
-// KeyCounts tracks the keys with the highest counts in bounded memory, using the Space-Saving
+// Counts tracks the keys with the highest counts in bounded memory, using the Space-Saving
 // algorithm (Metwally et al., 2005). When the table is full, a new key replaces a key with a low
 // count and inherits that count. As a result, a hot key stays in the table no matter how many rare
 // keys pass through it.
-type KeyCounts map[string]*HotKey
+type Counts map[string]*Key
 
 // Add adds amount to the read or write count of key. Keys longer than 1 KiB are ignored.
-func (c KeyCounts) Add(key []byte, write bool, amount float64) {
-	if len(key) > maxHotKeyBytes {
+func (c Counts) Add(key []byte, write bool, amount float64) {
+	if len(key) > MaxKeyBytes {
 		return
 	}
 	k := c[string(key)]
 	if k == nil {
-		k = &HotKey{Key: slices.Clone(key)}
+		k = &Key{Key: slices.Clone(key)}
 		if len(c) == maxTrackedKeys {
 			lowest := c.lowest()
 			delete(c, string(lowest.Key))
@@ -58,7 +58,7 @@ func (c KeyCounts) Add(key []byte, write bool, amount float64) {
 
 // lowest returns the key with the lowest count in a small random sample. Scanning the whole table
 // would take longer than executing a command.
-func (c KeyCounts) lowest() (lowest *HotKey) {
+func (c Counts) lowest() (lowest *Key) {
 	// The sample is random because Go randomizes the order of map iteration.
 	seen := 0
 	for _, k := range c {
@@ -75,12 +75,12 @@ func (c KeyCounts) lowest() (lowest *HotKey) {
 
 // Sorted returns a copy of the entries in descending order of reads plus writes. Inherited counts
 // are ignored.
-func (c KeyCounts) Sorted() []HotKey {
-	all := make([]HotKey, 0, len(c))
+func (c Counts) Sorted() []Key {
+	all := make([]Key, 0, len(c))
 	for _, k := range c {
 		all = append(all, *k)
 	}
-	slices.SortFunc(all, func(a, b HotKey) int {
+	slices.SortFunc(all, func(a, b Key) int {
 		return cmp.Or(cmp.Compare(b.Reads+b.Writes, a.Reads+a.Writes), slices.Compare(a.Key, b.Key))
 	})
 	return all

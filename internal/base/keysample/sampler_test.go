@@ -1,0 +1,52 @@
+package keysample
+
+import (
+	"fmt"
+	"math"
+	"testing"
+)
+
+const now = 1_000_000
+
+// One hot key is interleaved with 10,000 keys that are used once. The table must stay within its
+// limit without evicting the hot key. The first call to Top turns sampling on.
+func TestSampler_MemoryIsBounded(t *testing.T) {
+	var s Sampler
+	s.Top(now)
+	for i := range 10_000 {
+		s.Add(Access{Key: fmt.Appendf(nil, "key:%d", i), Weight: 1}, now)
+		s.Add(Access{Key: []byte("hot"), Write: true, Weight: 1}, now)
+	}
+	// A key that is too long is ignored.
+	s.Add(Access{Key: make([]byte, MaxKeyBytes+1), Weight: 1}, now)
+	if n := len(s.current.keys); n != maxTrackedKeys {
+		t.Errorf("%d keys are tracked, want %d", n, maxTrackedKeys)
+	}
+	// No time has passed, so Top reports the total as the rate for one second.
+	if found := s.Top(now); string(found[0].Key) != "hot" || found[0].Writes < 9_000 {
+		t.Errorf(`Top()[0] = %+v, want the key "hot" with at least 90%% of its writes`, found[0])
+	}
+}
+
+func TestSampler_TakesFewSamplesOfAHeavyLoad(t *testing.T) {
+	const commands = 10_000_000
+	var s Sampler
+	s.Top(now)
+	key := []byte("hot")
+	for range commands {
+		if weight := s.Choose(); weight > 0 {
+			s.Add(Access{Key: key, Weight: weight}, now)
+		}
+	}
+	if s.current.samples > 32_000 {
+		t.Errorf("took %d samples of %d commands, want about 30,000", s.current.samples, commands)
+	}
+	// The standard deviation is about 1%.
+	if reads := s.Top(now)[0].Reads; math.Abs(reads/commands-1) > 0.1 {
+		t.Errorf("estimated %.0f reads, want about %d", reads, commands)
+	}
+	s.Top(now + windowLength.Milliseconds())
+	if ratio := s.ratio.Load(); ratio != minRatio {
+		t.Errorf("the next window samples one command in %d, want %d", ratio, minRatio)
+	}
+}
