@@ -114,6 +114,9 @@ func (c *DevCluster) Restart(i int) (*Node, error) {
 	cfg := c.cfg.Node
 	cfg.InMemory = false
 	cfg.Name = fmt.Sprint(cmp.Or(cfg.Name, "node"), i+1)
+	if cfg.Logger != nil { // the nodes share one log
+		cfg.Logger = cfg.Logger.With("server", cfg.Name)
+	}
 	cfg.DataDir = filepath.Join(c.dir, fmt.Sprintf("node%d", i+1))
 	cfg.Addr = c.addr(i, 0)
 	if cfg.AdminAddr != "" {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/tools/follow"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
@@ -240,10 +241,31 @@ Now change the address in your applications:
   %s  →  %s
 
 `, verdict, r.Paused.Round(time.Millisecond), status.Thousands(r.Keys), r.Libraries, old, target.Address)
+	if db, err := a.db(ctx); err == nil { // the advice is optional, and the switchover has succeeded
+		topology, _ := db.Topology(ctx)
+		a.print(addressAdvice(topology.Nodes, target.Address))
+	}
 	for _, fence := range r.Fences {
 		a.printFence(fence)
 	}
 	return nil
+}
+
+// addressAdvice explains how to avoid depending on a single address. It returns "" for a standalone
+// node, and for a router, which appears as one node.
+func addressAdvice(nodes []client.TopologyNode, used string) string {
+	if len(nodes) < 2 {
+		return ""
+	}
+	var addresses []string
+	for _, n := range nodes {
+		addresses = append(addresses, n.Address)
+	}
+	return fmt.Sprintf(`An application that knows only %s fails when that node does. Use the address of
+a vega-router, or of a load balancer or DNS name that covers all nodes:
+  %s
+
+`, used, strings.Join(addresses, "\n  "))
 }
 
 func (a *app) printMissing(missing []follow.Omission) {

@@ -89,11 +89,14 @@ func historyJSON(key undo.Key, history *undo.History) map[string]any {
 }
 
 // changeText formats a change as it would be typed in the shell, followed by any annotations in
-// parentheses.
+// parentheses. It omits the binary payload of RESTORE.
 func changeText(c *undo.Change, key undo.Key) string {
 	words := make([]string, len(c.Args))
 	for i, arg := range c.Args {
 		words[i] = quoteWord(string(arg))
+	}
+	if len(words) > 3 && words[0] == "RESTORE" { // RESTORE key ttl payload
+		words[3] = "<serialized value>"
 	}
 	text := strings.Join(words, " ")
 	if c.OmittedBytes > 0 {

@@ -148,6 +148,8 @@ func TestHistory_ListsExactlyTheChangesOfAKey(t *testing.T) {
 		r.want("changes --limit 1 --since "+since, "~\t0\tSET\ta\tnew\n")
 		r.do("set large " + strings.Repeat("x", 5000))
 		r.want("history large", "~KiB more)")
+		r.do("hset h f v", "del h", "undo --key h")
+		r.want("history h", "~RESTORE h 0 <serialized value> ABSTTL\n")
 	})
 }
 

@@ -81,7 +81,8 @@ it runs each line of input as a command.`,
 	a.bindOutput(flags)
 	flags.Bool("help", false, "show help for the command") // no -h shorthand, which sets the host
 	for group, commands := range map[string][]*cobra.Command{
-		groupData: append(a.nativeWrites(), a.scanCommand(), a.changesCommand(), a.casCommand(), a.locateCommand()),
+		groupData: append(a.nativeWrites(),
+			a.deletePrefixCommand(), a.scanCommand(), a.changesCommand(), a.casCommand(), a.locateCommand()),
 		groupBulk: {
 			a.dumpCommand(), a.loadCommand(), a.surveyCommand(), a.followCommand(), a.promoteCommand(),
 			a.leadCommand(), a.benchCommand(), a.checkCommand(),

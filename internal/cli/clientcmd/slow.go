@@ -3,6 +3,7 @@ package clientcmd
 import (
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,7 +21,8 @@ func (a *app) slowCommand() *cobra.Command {
 		Use:   "slow",
 		Short: "List recent slow requests on all nodes",
 		Long: `List the recent requests on all nodes that took longer than slowlog-log-slower-than (100 ms by
-default), newest first. Scripts are shown as their SHA-1 digests, and values are never shown.
+default), newest first. Scripts are shown as the start of their SHA-1 digests, and values are never
+shown. Long cells are truncated, and --json prints them in full.
 
   running   time spent executing the request, summed over all attempts
   waiting   time spent waiting for the disk, for other nodes, or behind other requests
@@ -40,6 +42,13 @@ You must be an administrator.`,
 	}
 }
 
+// maxSlowWidth limits the width of the table even in a pipe or on a wide terminal, because one
+// request with many scripts or long keys would otherwise widen every line.
+const maxSlowWidth = 160
+
+// shortDigest matches a SHA-1 digest, and captures the part of it that the table shows.
+var shortDigest = regexp.MustCompile(`\b([0-9a-f]{8})[0-9a-f]{32}\b`)
+
 // slowText formats the slow requests as a table, followed by a line for each node that did not
 // respond.
 func slowText(l layout, all *wire.SlowRequests) string {
@@ -49,6 +58,7 @@ func slowText(l layout, all *wire.SlowRequests) string {
 		leftAligned("time"), {head: "took"}, {head: "running"}, {head: "waiting"}, {head: "attempts"},
 		flexible("node", 5), flexible("command", 7), flexible("script", 8), flexible("keys", 12), flexible("client", 6),
 	}
+	l.width = min(l.width, maxSlowWidth)
 	var rows [][]cell
 	for i := range all.Requests {
 		rows = append(rows, slowRow(&all.Requests[i]))
@@ -92,7 +102,8 @@ func slowRow(r *wire.SlowRequest) []cell {
 	if r.Forwarded {
 		from = "another node"
 	}
+	scripts := shortDigest.ReplaceAllString(strings.Join(r.Scripts, " "), "$1")
 	return plainCells(time.UnixMilli(r.At).Format(time.Stamp),
 		duration(&r.Seconds), duration(r.Running), duration(r.Waiting), attempts,
-		node, r.Command, strings.Join(r.Scripts, " "), strings.Join(keys, " "), from)
+		node, r.Command, scripts, strings.Join(keys, " "), from)
 }

@@ -157,7 +157,8 @@ func startDevRouter(ctx context.Context, cluster *vegadb.DevCluster, cfg *vegadb
 		s.Front.AdminAddr = addr(devRouterOffset + 1)
 	}
 	router, err := app.StartRouter(app.RouterOptions{
-		Settings: s, Budget: cfg.Node.Budget, Logger: cfg.Node.Logger, ProcessMetrics: process.WriteMetrics,
+		Settings: s, Budget: cfg.Node.Budget, ProcessMetrics: process.WriteMetrics,
+		Logger: cfg.Node.Logger.With("server", "router"),
 	})
 	if err != nil {
 		return nil, err

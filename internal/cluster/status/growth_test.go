@@ -53,6 +53,7 @@ func TestEvaluate_ExplainsWhyPartitionsAreSplitOrNot(t *testing.T) {
 		splits wire.SplitStatus
 		want   []string // prefixes of the outlook and of the notes about splits
 	}{
+		{1, wire.SplitStatus{ImbalancePercent: 100, BusyLimit: 50}, nil},
 		{3, wire.SplitStatus{ImbalancePercent: 100, BusyPercent: 3, BusyLimit: 50},
 			[]string{"no split for balance: every node", "no split for load: the busiest partition uses 3%"}},
 		{4, wire.SplitStatus{ImbalancePercent: 100}, []string{"no split for balance: a node that is alone"}},

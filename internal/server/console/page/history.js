@@ -68,8 +68,11 @@ function describe({ args, db, event, omitted_bytes: omitted }, database) {
     event && `event ${event.id}: ${event.command}`,
     event?.user && `by ${event.user} from ${event.client}`,
   ];
+  const words = args.map(formatArgument);
+  // The third argument of RESTORE is binary.
+  if (words[0] === 'RESTORE' && words.length > 3) words[3] = '<serialized value>';
   return [
-    h('code', {}, args.map(formatArgument).join(' '), omitted > 0 && '…'),
+    h('code', {}, words.join(' '), omitted > 0 && '…'),
     ' ',
     h('small', {}, remarks.filter(Boolean).join(', ')),
   ];
