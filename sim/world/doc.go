@@ -136,7 +136,8 @@
 //  14. While a majority of every group is healthy, requests are fast again 12 seconds after a node
 //     has fallen sick, or 20 seconds after a crash loop and 24 seconds after packet loss has begun.
 //     The median write takes at most twice as long as before, and no request takes over 25 ms. After
-//     random faults, the cluster has 15 seconds more, and a fifth of the requests may be slower.
+//     random faults, the cluster has 15 seconds more, and a fifth of the requests may be slower. With
+//     fsync everysec or never, a tenth may be slower in any case.
 //  15. A sick node causes at most six elections or transfers in a group, and is released 42 seconds
 //     after it has recovered. If all nodes are equally slow, no leader moves.
 //  16. No node is held back before the run's first fault, and no more than a minority of a group stays

@@ -44,12 +44,19 @@ type sickCase struct {
 // sickNodes runs the phase with sick machines, and reports whether it passed.
 func (w *World) sickNodes() bool {
 	w.phase("sickness")
-	time.Sleep(8 * time.Second) // let leadership move to the preferred nodes
-	if !w.awaitRelease(fitness.Probations.Last) {
+	releaseTime := fitness.Probations.First + sidestepTime
+	if w.disturbed { // a drill may have held a node back, so that its next hold is longer
+		releaseTime = fitness.Probations.Last + sidestepTime
+	}
+	if !w.awaitRelease(releaseTime) {
 		return false
 	}
+	time.Sleep(8 * time.Second) // let leadership move to the preferred nodes
 	e := &epidemic{World: w}
 	healthy, err := w.measureLatency(w.present()[0], 5*time.Second)
+	if !w.awaitConvergence() {
+		return false
+	}
 	if err == nil {
 		e.usual = healthy.percentile(routerWrites, 50)
 		if w.faultRand.IntN(6) == 0 {
@@ -68,7 +75,7 @@ func (w *World) sickNodes() bool {
 	}
 	e.cure()
 	// A node in a crash loop has relapsed several times, so its hold may last for minutes.
-	return e.includes(crashLoop) || w.awaitRelease(fitness.Probations.First+sidestepTime)
+	return e.includes(crashLoop) || w.awaitRelease(releaseTime)
 }
 
 func (e *epidemic) String() string {
@@ -157,7 +164,13 @@ func (e *epidemic) infectMinority() error {
 	before := e.placed
 	e.drawCases()
 	e.keepWriting(e.begin())
-	if err := e.checkSidestepped(100); err != nil {
+	// Under a weak fsync policy, writes wait for a slow disk only occasionally, for example when a log
+	// segment is full. Its node need not be held back for that.
+	fastPercent := 100
+	if e.cfg.weakFsync() {
+		fastPercent = 90
+	}
+	if err := e.checkSidestepped(fastPercent); err != nil {
 		return err
 	}
 	after, err := e.operator.status()
@@ -165,7 +178,6 @@ func (e *epidemic) infectMinority() error {
 		return err
 	}
 	for _, g := range groupsOf(after) {
-		// A slow disk does no harm if writes do not wait for it.
 		if m := e.machineOf(g.leader); e.isSick(m) && !e.cfg.weakFsync() {
 			return fmt.Errorf("node %d still leads %s", m.number, g.name)
 		}
