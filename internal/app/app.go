@@ -139,7 +139,6 @@ func Launch(cfg Config) (*Node, error) {
 	n.settings = new(cfg.Server)
 	n.network = n.cfg.Machine.Network
 	n.logger = cfg.Logger
-	n.monitor = health.Monitor{Kind: "node", Name: n.memberName, Logger: n.logger}
 	var err error
 	n.users, err = auth.NewManager(types.Table(), cmp.Or(n.cfg.Machine.SettingsFS, vfs.OS()), n.settings, n.logger)
 	if err != nil {
@@ -199,6 +198,7 @@ func (n *Node) open() error {
 	}
 	n.node.PartitionSet().Limiter.Evictor.SetEviction(n.cfg.Eviction)
 	n.dumpFile = n.newDumpFile()
+	n.monitor = health.Monitor{Kind: "node", Name: n.memberName, Mutes: n.node.Status().Mutes.Mutes, Logger: n.logger}
 	facts := func() any { return n.Facts() }
 	err = n.serveClients(server.Options{
 		Commands:        n.node.PartitionSet().Commands,
@@ -227,6 +227,7 @@ func (n *Node) open() error {
 		return errors.Join(err, n.node.Close())
 	}
 	n.node.Status().Monitor.Store(&n.monitor)
+	n.node.Status().Routers.Store(new(n.server.Routers))
 	n.addServerProbes()
 	if err := errors.Join(n.startRedisCluster(), n.startDiscovery(), n.startUnixSocket()); err != nil {
 		return errors.Join(err, n.server.Stop(context.Background()), n.node.Close())
@@ -331,6 +332,9 @@ func (n *Node) load(ctx context.Context) {
 	if !n.cfg.simulated() {
 		n.addNodeProbes()
 		n.watchers.Go(func() { n.monitor.Run(ctx) })
+		if status := n.node.Status(); status.Cluster != nil {
+			n.watchers.Go(func() { status.WatchCluster(ctx, &n.monitor) })
+		}
 	}
 	// Requests that other nodes forward have already been authorized, so they do not have to wait
 	// for the users.

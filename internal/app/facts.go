@@ -59,6 +59,7 @@ func (n *Node) Facts() stats.Facts {
 	f.Commands = srv.Commands
 	f.Indexes = srv.Indexes
 	f.Server.CertificateExpiry = n.certificateExpiry()
+	f.Routers = n.server.Routers()
 	f.Health = n.monitor.Report()
 	f.RejectsWrites = reporting.WriteRejections(f.Health)
 	return f

@@ -2,28 +2,94 @@ package app
 
 import (
 	"cmp"
+	"net"
+	"os"
+	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/health"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/node/reporting"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 // This file connects a server's components to its health monitor. See package health.
 
 // addServerProbes adds the probes that nodes and routers have in common.
 func (p *ports) addServerProbes() {
-	p.monitor.Add(p.probeClients)
+	p.monitor.Add(p.clientProbe())
 }
 
 // addNodeProbes adds the probes that only a node has. The node must have loaded its data.
 func (n *Node) addNodeProbes() {
 	front := reporting.FrontEnd{Paused: n.server.Paused, BufferRejections: &n.server.BufferRejections}
 	n.monitor.Add(n.node.Status().WriteProbe(front))
+	n.monitor.Add(n.node.Status().EventProbe())
+	n.monitor.Add(n.archiveProbe())
+	n.monitor.Add(n.probeIsolation)
 }
 
-func (p *ports) probeClients(s *health.Sample) {
-	if p.server.Bus.Failing() {
-		s.Raise(health.PubSubFailing, health.PubSubFailingText)
+// clientProbe returns the probe that reports how the server is failing its clients.
+func (p *ports) clientProbe() health.Probe {
+	var disconnects, lockouts health.Events
+	counters := p.server.Counters
+	return func(s *health.Sample) {
+		if p.server.Bus.Failing() {
+			s.Raise(health.PubSubFailing, health.PubSubFailingText)
+		}
+		tooSlow := counters.Closed[metrics.ClosedOutputLimit].Load()
+		if n := disconnects.Recent(tooSlow, s.Now, health.EventWindow); n > 0 {
+			s.Raise(health.ClientsTooSlow, "has disconnected %s for not reading replies", status.CountOf(n, "client")).
+				Measured(float64(n), "clients")
+		}
+		if n := lockouts.Recent(counters.AuthLockouts.Load(), s.Now, health.EventWindow); n > 0 {
+			s.Raise(health.LoginsLockedOut, "has rejected %s from addresses that failed too often",
+				status.CountOf(n, "login")).Measured(float64(n), "logins")
+		}
 	}
+}
+
+// archiveProbe returns the probe that reports gaps in the archive. They cannot be repaired, so they
+// are reported for longer than other events.
+func (n *Node) archiveProbe() health.Probe {
+	var gaps health.Events
+	return func(s *health.Sample) {
+		if n.archiver == nil {
+			return
+		}
+		if count := gaps.Recent(n.archiver.Counts().Gaps, s.Now, time.Hour); count > 0 {
+			s.Raise(health.ArchiveGap, "has found %s in the archive", status.CountOf(count, "gap")).
+				Measured(float64(count), "gaps")
+		}
+	}
+}
+
+func (n *Node) probeIsolation(s *health.Sample) {
+	if k := n.node.Status().Cluster; k != nil {
+		raiseIsolation(s, k.Detached())
+	}
+}
+
+func (r *Router) probeIsolation(s *health.Sample) {
+	state := r.State()
+	raiseIsolation(s, cmp.Or(state.Reason, state.What))
+}
+
+func raiseIsolation(s *health.Sample, why string) {
+	if why != "" {
+		s.Raise(health.ServerIsolated, "cannot serve its clients: %s", why)
+	}
+}
+
+// name returns the router's address. If it listens on all interfaces, as every router of a cluster
+// may, its host name is used instead of the IP address.
+func (r *Router) name() string {
+	host, port, _ := net.SplitHostPort(r.Addr())
+	if net.ParseIP(host).IsUnspecified() && !r.simulated {
+		name, _ := os.Hostname() // on error, the port alone is still better than nothing
+		host = config.NameOfHost(name)
+	}
+	return net.JoinHostPort(host, port)
 }
 
 // memberName returns the name under which the node appears in the cluster status.

@@ -106,6 +106,7 @@ func (p *ports) probe(addr string) error {
 // serveClients fills in the options that nodes and routers share, and starts serving on the client
 // ports.
 func (p *ports) serveClients(o server.Options) error {
+	o.Monitor = &p.monitor
 	o.Cluster = p.proxy
 	o.Network = p.network
 	o.Logger = p.logger

@@ -85,6 +85,7 @@ func (r *Router) Facts() RouterFacts {
 func (r *Router) report(s adminport.Scrape) {
 	f := r.Facts()
 	s.Fields(f)
+	s.Health(f.Health)
 	s.Gauge("build_info", "Always 1. The labels identify the running version.", 1,
 		"version", f.Router.Version, "go_version", runtime.Version())
 	if f.Cluster != nil {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb/internal/base/monoclock"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/changelog"
@@ -180,7 +181,8 @@ func (n *Node) createComponents(boot uint64) {
 		Meta: n.meta, Partitions: n.set, Dir: n.dir, Logger: n.logger, OnChange: n.topology.Invalidate,
 	})
 	n.topology.Databases = n.catalog.Databases.DatabaseLimit()
-	n.admin = admin.Executor{Versions: n.catalog.Versions, Confirm: n.set.Confirm}
+	mutes := new(health.MemoryMutes) // replaced by the meta group if the node can have peers
+	n.admin = admin.Executor{Versions: n.catalog.Versions, Confirm: n.set.Confirm, Mutes: mutes, Now: n.Now}
 	n.createStorageComponents()
 	n.sweeper = sweeper.New(n.set, sweeper.Config{
 		Clock: &n.now, Schedule: n.schedule, Budget: o.SweepBudget, Logger: n.logger,
@@ -192,7 +194,7 @@ func (n *Node) createComponents(boot uint64) {
 			StartedAt: n.now.Start, Durability: n.set.Log.DurabilityName(),
 			DictionaryUnread: n.dictionaryProblem != "",
 		},
-		Partitions: n.set, Sweeper: n.sweeper, Snapshots: n.snapshots, ChangeLog: n.changeLog,
+		Partitions: n.set, Sweeper: n.sweeper, Snapshots: n.snapshots, ChangeLog: n.changeLog, Mutes: mutes,
 	}
 }
 

@@ -1,40 +1,65 @@
 package monitoring
 
 import (
+	"fmt"
 	"os"
-	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/health"
 )
 
-// promtool runs the tests in vegadb-rules-test.yml, but does not notice a rule that they omit.
-func TestRules_AreTestedWithHealthyAndUnhealthySeries(t *testing.T) {
-	rules := strings.Split(readFile(t, "vegadb-rules.yml"), "- alert: ")[1:]
-	if len(rules) == 0 {
-		t.Fatal("vegadb-rules.yml has no alerts")
+const rulesHead = `# Alerting rules for VegaDB, generated from the table of health checks in internal/base/health by
+# go test ./packaging/monitoring -update.
+#
+# Severity "page" means that clients are affected or data is at risk. Severity "ticket" means that
+# this will eventually happen unless someone intervenes. vega-client cluster status has the details
+# of each alert whose expression uses vegadb_health.
+groups:
+  - name: vegadb
+    rules:
+`
+
+// alertName returns the name of a check's alert, such as VegaDBNodeDown for node-down.
+func alertName(code health.Code) string {
+	name := "VegaDB"
+	for word := range strings.SplitSeq(string(code), "-") {
+		name += strings.ToUpper(word[:1]) + word[1:]
 	}
-	tests := readFile(t, "vegadb-rules-test.yml")
-	_, healthy, _ := strings.Cut(tests, "- name: healthy\n")
-	healthy, _, _ = strings.Cut(healthy, "\n\n")
-	metricName := regexp.MustCompile(`\b(up|vegadb_\w+)\b`)
-	for _, rule := range rules {
-		name, rest, _ := strings.Cut(rule, "\n")
-		_, expression, _ := strings.Cut(rest, "expr:")
-		expression, _, _ = strings.Cut(expression, "labels:")
-		metrics := metricName.FindAllString(expression, -1)
-		if len(metrics) == 0 {
-			t.Errorf("%s: found no metric in the expression %q", name, expression)
-		}
-		for _, metric := range metrics {
-			if !strings.Contains(healthy, "- {series: '"+metric+"{") {
-				t.Errorf("%s: the test group \"healthy\" has no series for %s", name, metric)
-			}
-		}
-		fires := regexp.MustCompile(`alertname: ` + name + `\s+exp_alerts:\s+- exp_labels:`)
-		if !fires.MatchString(tests) {
-			t.Errorf("%s: no test expects the alert to fire", name)
-		}
+	return name
+}
+
+// ruleFor returns the alerting rule for a check, as an item of a YAML list.
+func ruleFor(c health.Check) string {
+	// Several nodes report the same problem of the cluster, which must raise only one alert.
+	query := fmt.Sprintf(`max by (job, server) (vegadb_health{check=%q}) > 0`, c.Code)
+	where := "{{ or $labels.server $labels.job }}"
+	if c.Scope == health.OnPrometheus {
+		query = c.Query
+		where = "{{ or $labels.instance $labels.cluster $labels.job }}"
 	}
+	severity := "ticket"
+	if c.Severity == health.Critical {
+		severity = "page"
+	}
+	return fmt.Sprintf(`      - alert: %s
+        expr: %s
+        for: %.0fs
+        labels: {severity: %s}
+        annotations:
+          summary: %q
+          description: %q
+          runbook: %s
+`, alertName(c.Code), query, c.AlertAfter.Seconds(), severity, where+": "+c.Condition,
+		c.Effect+" "+c.Remedy, c.Code.Runbook())
+}
+
+func TestRules_AreGeneratedFromTheHealthChecks(t *testing.T) {
+	want := rulesHead
+	for _, c := range health.Checks() {
+		want += ruleFor(c)
+	}
+	wantGenerated(t, "vegadb-rules.yml", want)
 }
 
 func readFile(t *testing.T, name string) string {

@@ -1,229 +1,385 @@
-# Alerting rules for VegaDB. Every alert requires human attention, and its `runbook` annotation
-# points to the page that explains what to do.
+# Alerting rules for VegaDB, generated from the table of health checks in internal/base/health by
+# go test ./packaging/monitoring -update.
 #
 # Severity "page" means that clients are affected or data is at risk. Severity "ticket" means that
-# this will eventually happen unless someone intervenes.
+# this will eventually happen unless someone intervenes. vega-client cluster status has the details
+# of each alert whose expression uses vegadb_health.
 groups:
   - name: vegadb
     rules:
-      - alert: VegaDBDown
-        expr: up{job="vegadb"} == 0
-        for: 1m
+      - alert: VegaDBClusterForming
+        expr: max by (job, server) (vegadb_health{check="cluster-forming"}) > 0
+        for: 240s
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} is not responding"
-          runbook: docs/troubleshooting.md#startup-and-log-messages
-      - alert: VegaDBNotReady
-        expr: vegadb_ready == 0
-        for: 5m
+          summary: "{{ or $labels.server $labels.job }}: A new cluster does not have enough nodes yet."
+          description: "Writes are rejected. Start the remaining nodes, and read their logs if they do not join."
+          runbook: docs/runbook.md#cluster-forming
+      - alert: VegaDBNoMajority
+        expr: max by (job, server) (vegadb_health{check="no-majority"}) > 0
+        for: 0s
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} is running but not ready to serve data; see /readyz for the reason"
-          runbook: docs/troubleshooting.md#startup-and-log-messages
-
-      # Disk
-      - alert: VegaDBNoSpace
-        expr: vegadb_log_no_space == 1
-        for: 2m
+          summary: "{{ or $labels.server $labels.job }}: Most replicas of a partition are missing."
+          description: "The partition's keys are unavailable. Bring back the nodes that the other findings name."
+          runbook: docs/runbook.md#no-majority
+      - alert: VegaDBNoLeader
+        expr: max by (job, server) (vegadb_health{check="no-leader"}) > 0
+        for: 0s
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} is rejecting writes because there is no disk space for the log"
-          runbook: docs/sizing.md#disk-log-and-snapshots
-      - alert: VegaDBDiskTooSlow
-        expr: increase(vegadb_log_refused_writes_total{reason="busy"}[5m]) > 0
+          summary: "{{ or $labels.server $labels.job }}: A partition has a majority of its replicas, but no leader."
+          description: "The partition's keys are unavailable. An election takes seconds. If this lasts, check the network and the disks."
+          runbook: docs/runbook.md#no-leader
+      - alert: VegaDBTooFewVoters
+        expr: max by (job, server) (vegadb_health{check="too-few-voters"}) > 0
+        for: 0s
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} is rejecting writes with BUSY because the disk cannot keep up"
-          runbook: docs/monitoring.md
-      - alert: VegaDBSlowSync
-        expr: histogram_quantile(0.99, sum by (instance, le) (rate(vegadb_log_fsync_duration_seconds_bucket[5m]))) > 0.1
-        for: 10m
-        labels: {severity: ticket}
-        annotations:
-          summary: "{{ $labels.instance }}: p99 fsync latency is above 100 ms, which delays writes"
-          runbook: docs/monitoring.md
-      - alert: VegaDBSnapshotsFail
-        expr: increase(vegadb_snapshots_total{result="failed"}[15m]) > 0
-        labels: {severity: ticket}
-        annotations:
-          summary: "{{ $labels.instance }} cannot write snapshots, so its log keeps growing"
-          runbook: docs/sizing.md#disk-log-and-snapshots
-      - alert: VegaDBHistoryGap
-        expr: increase(vegadb_history_gaps_total[15m]) > 0
-        labels: {severity: ticket}
-        annotations:
-          summary: "{{ $labels.instance }} has lost change log records; undo and change feeds must read them from another replica"
-          runbook: docs/undo.md
-      - alert: VegaDBDamagedReplica
-        expr: vegadb_replicas_damaged > 0
-        for: 15m
-        labels: {severity: ticket}
-        annotations:
-          summary: "{{ $labels.instance }} has {{ $value }} replicas with corrupt snapshots that have not been restored from other nodes"
-          runbook: docs/repair.md
-
-      - alert: VegaDBSafetyNetUnusable
-        expr: vegadb_safety_net_unusable > 0
-        for: 1m
+          summary: "{{ or $labels.server $labels.job }}: A partition has fewer voting replicas than min-replicas."
+          description: "The partition rejects writes. Add nodes, or lower min-replicas."
+          runbook: docs/runbook.md#too-few-voters
+      - alert: VegaDBPowerFailure
+        expr: max by (job, server) (vegadb_health{check="power-failure"}) > 0
+        for: 0s
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.net }} is not working on {{ $labels.instance }}; run vega-client cluster status for the cause and the fix"
-          runbook: docs/deploy.md#check-the-status
-      - alert: VegaDBBackupOld
-        # After each successful backup, vega-backup.service writes this timestamp to a file that
-        # node_exporter reads. A failed backup does not update it.
-        expr: time() - max by (cluster) (vegadb_backup_last_success_timestamp_seconds) > 30 * 3600
-        labels: {severity: ticket}
-        annotations:
-          summary: "the latest backup of cluster {{ $labels.cluster }} is {{ humanizeDuration $value }} old"
-          runbook: docs/backups.md#nightly-backups
-      - alert: VegaDBArchiveLags
-        # If uploads stop for longer than the history setting, the archive will have a gap.
-        expr: vegadb_archive_lag_seconds > 60
-        for: 2m
+          summary: "{{ or $labels.server $labels.job }}: After a power failure, a missing node may have the only copy of the latest writes."
+          description: "The affected partitions' keys are unavailable. Bring back that node, or abandon those writes by removing it."
+          runbook: docs/runbook.md#power-failure
+      - alert: VegaDBReplicaHalted
+        expr: max by (job, server) (vegadb_health{check="replica-halted"}) > 0
+        for: 0s
         labels: {severity: page}
         annotations:
-          summary: "the archive is missing the last {{ humanizeDuration $value }} of writes from {{ $labels.instance }}"
-          runbook: docs/backups.md#a-continuous-archive
-      - alert: VegaDBArchiveGap
-        # The nodes automatically repair the latest restore point, but earlier points in time are
-        # lost.
-        expr: increase(vegadb_archive_gaps_total[1h]) > 0
-        labels: {severity: ticket}
-        annotations:
-          summary: "{{ $labels.instance }} has found a gap in the archive; run vega-client backup verify"
-          runbook: docs/backups.md#a-continuous-archive
-
-      # Memory and connections
-      - alert: VegaDBMemoryNearLimit
-        # A limit of 0 means unlimited, so the first line skips those nodes. A cache is meant to be
-        # full, so the second line counts only the data that cannot be evicted. That figure is an
-        # estimate, so the third line also skips the nodes of a cluster that is evicting, except for
-        # those that have nothing left to evict. Evictions are counted on leaders only.
-        expr: |
-          vegadb_memory_used_bytes > 0.8 * (vegadb_memory_limit_bytes > 0)
-          unless vegadb_memory_used_bytes - vegadb_memory_evictable_bytes <= 0.8 * vegadb_memory_limit_bytes
-          unless (vegadb_memory_evictable_bytes > 0 and on (job) increase(vegadb_evicted_keys_total[1h]) > 0)
-        for: 5m
-        labels: {severity: ticket}
-        annotations:
-          summary: "{{ $labels.instance }} is using more than 80% of memory-limit for data that it cannot evict; writes will be rejected at the limit"
-          runbook: docs/sizing.md#the-memory-limit-and-eviction
-      - alert: VegaDBMemoryLimitReached
-        expr: increase(vegadb_memory_refused_writes_total[5m]) > 0
+          summary: "{{ or $labels.server $labels.job }}: A replica has halted because its log contradicts its leader's."
+          description: "Acknowledged writes may be missing on the other nodes. Keep the node's data directory, and salvage the writes before you replace it."
+          runbook: docs/runbook.md#replica-halted
+      - alert: VegaDBNodeRolledBack
+        expr: max by (job, server) (vegadb_health{check="node-rolled-back"}) > 0
+        for: 0s
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} is rejecting writes because it has reached memory-limit"
-          runbook: docs/sizing.md#the-memory-limit-and-eviction
-      - alert: VegaDBClientReadsTooSlowly
-        expr: increase(vegadb_connections_closed_total{reason="output_limit"}[5m]) > 0
+          summary: "{{ or $labels.server $labels.job }}: A node runs on an old copy of its data directory."
+          description: "The node serves no requests, and its replicas do not count. Follow the runbook before you stop a node or delete data."
+          runbook: docs/runbook.md#node-rolled-back
+      - alert: VegaDBReplicasDiffer
+        expr: max by (job, server) (vegadb_health{check="replicas-differ"}) > 0
+        for: 0s
+        labels: {severity: page}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: A comparison found that the replicas of a partition hold different data."
+          description: "Reads may return different results after a failover. Replace the replica that differs."
+          runbook: docs/runbook.md#replicas-differ
+      - alert: VegaDBTransactionStuck
+        expr: max by (job, server) (vegadb_health{check="transaction-stuck"}) > 0
+        for: 0s
+        labels: {severity: page}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: A transaction that spans partitions has held its locks for 5 seconds."
+          description: "Requests for its keys fail. Make the partitions that it waits for available again."
+          runbook: docs/runbook.md#transaction-stuck
+      - alert: VegaDBNodeDown
+        expr: max by (job, server) (vegadb_health{check="node-down"}) > 0
+        for: 300s
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} is disconnecting clients that do not read their replies fast enough"
-          runbook: docs/troubleshooting.md#closed-connections
-
-      # Users
-      - alert: VegaDBLoginsLockedOut
-        expr: increase(vegadb_auth_lockouts_total[5m]) > 0
+          summary: "{{ or $labels.server $labels.job }}: The other nodes do not hear from a node."
+          description: "Its clients must reconnect, and its partitions tolerate one failure fewer. Check its process and its network. Remove the node if it is lost for good."
+          runbook: docs/runbook.md#node-down
+      - alert: VegaDBLinkBroken
+        expr: max by (job, server) (vegadb_health{check="link-broken"}) > 0
+        for: 60s
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} has locked out an address after too many failed logins; see its log for the address"
-          runbook: docs/security.md
-      - alert: VegaDBUsersFileRefused
-        expr: vegadb_users_file_refused == 1
-        for: 5m
+          summary: "{{ or $labels.server $labels.job }}: Two running nodes cannot reach each other."
+          description: "Requests may fail on these two nodes. Repair the route or the firewall rule between their peer addresses."
+          runbook: docs/runbook.md#link-broken
+      - alert: VegaDBReplicasMissing
+        expr: max by (job, server) (vegadb_health{check="replicas-missing"}) > 0
+        for: 600s
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} has not applied the changes to its users file; run vega-client cluster status for the reason"
-          runbook: docs/security.md
-
-      # Certificates and clocks
-      - alert: VegaDBCertificateExpires
-        expr: vegadb_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
-        for: 1h
+          summary: "{{ or $labels.server $labels.job }}: A partition or the meta group has fewer live replicas than it should."
+          description: "Nothing fails yet, but another failure may cause an outage. Bring back the missing nodes, or add nodes."
+          runbook: docs/runbook.md#replicas-missing
+      - alert: VegaDBReplicaBehind
+        expr: max by (job, server) (vegadb_health{check="replica-behind"}) > 0
+        for: 1800s
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }}: the certificate for the {{ $labels.port }} port expires in {{ humanizeDuration $value }}"
-          runbook: docs/security.md
-      - alert: VegaDBClockJumped
-        expr: increase(vegadb_clock_jumps_total[15m]) > 0
+          summary: "{{ or $labels.server $labels.job }}: A replica is catching up with its leader."
+          description: "Nothing fails yet, but another failure may pause writes. Wait before you restart another node. If this lasts, check the node's disk and network."
+          runbook: docs/runbook.md#replica-behind
+      - alert: VegaDBReplicasCorrupt
+        expr: max by (job, server) (vegadb_health{check="replicas-corrupt"}) > 0
+        for: 900s
         labels: {severity: ticket}
         annotations:
-          summary: "the system clock on {{ $labels.instance }} has jumped by more than 10 s; key expiration now follows the new time"
-          runbook: docs/sizing.md
-
-      # Cluster. Every node reports its own view of the whole cluster, so these alerts use the worst
-      # value that any node reports.
-      - alert: VegaDBPartitionsWithoutLeader
-        expr: max by (job) (vegadb_cluster_partitions_without_leader) > 0
+          summary: "{{ or $labels.server $labels.job }}: A node has found that some of its replicas are corrupt."
+          description: "Those partitions tolerate one failure fewer until the replicas are replaced. Let the other nodes replace them, and check the node's disk."
+          runbook: docs/runbook.md#replicas-corrupt
+      - alert: VegaDBReplicationOutOfMemory
+        expr: max by (job, server) (vegadb_health{check="replication-out-of-memory"}) > 0
+        for: 60s
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: A node has stopped replicating because the data does not fit in its memory."
+          description: "Its partitions tolerate one failure fewer. Raise its memory-limit, or delete keys."
+          runbook: docs/runbook.md#replication-out-of-memory
+      - alert: VegaDBDiskFailed
+        expr: max by (job, server) (vegadb_health{check="disk-failed"}) > 0
+        for: 60s
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: A node cannot replicate because its disk is full or does not respond."
+          description: "Its partitions tolerate one failure fewer. Free up space on the disk, or repair it."
+          runbook: docs/runbook.md#disk-failed
+      - alert: VegaDBMetaNoLeader
+        expr: max by (job, server) (vegadb_health{check="meta-no-leader"}) > 0
+        for: 60s
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: The meta group has no leader."
+          description: "Members, settings and users cannot change. Bring back a majority of its voters."
+          runbook: docs/runbook.md#meta-no-leader
+      - alert: VegaDBUsersRejected
+        expr: max by (job, server) (vegadb_health{check="users-rejected"}) > 0
+        for: 300s
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: A node cannot apply its users file or requirepass."
+          description: "The previous users remain in effect. Correct the file, and reload it."
+          runbook: docs/runbook.md#users-rejected
+      - alert: VegaDBUndoUnusable
+        expr: max by (job, server) (vegadb_health{check="undo-unusable"}) > 0
+        for: 60s
+        labels: {severity: page}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: The change log has lost records, and no snapshot has been taken since."
+          description: "Recent mistakes cannot be undone. Give the nodes larger or faster disks."
+          runbook: docs/runbook.md#undo-unusable
+      - alert: VegaDBArchiveUnusable
+        expr: max by (job, server) (vegadb_health{check="archive-unusable"}) > 0
+        for: 60s
+        labels: {severity: page}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: The nodes cannot add to the archive."
+          description: "New writes cannot be restored from the archive. Restore access to the archive, or set a new location."
+          runbook: docs/runbook.md#archive-unusable
+      - alert: VegaDBStandbyUnusable
+        expr: max by (job, server) (vegadb_health{check="standby-unusable"}) > 0
+        for: 60s
+        labels: {severity: page}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: A standby is not receiving the writes of its source."
+          description: "A failover to the standby would lose writes. Start vega-client follow again, or fix the error that it reports."
+          runbook: docs/runbook.md#standby-unusable
+      - alert: VegaDBNodeSlow
+        expr: max by (job, server) (vegadb_health{check="node-slow"}) > 0
+        for: 60s
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: A node's disk, network or CPU is much slower than its peers', or the node stalls."
+          description: "Its own clients may be slow. It leads only where no other node can. Repair or replace the slow resource."
+          runbook: docs/runbook.md#node-slow
+      - alert: VegaDBNodeCrashes
+        expr: max by (job, server) (vegadb_health{check="node-crashes"}) > 0
+        for: 0s
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: A node has crashed several times in a row."
+          description: "Its clients are disconnected each time. It leads only where no other node can. Look for the cause in its log and the kernel's, and check its memory."
+          runbook: docs/runbook.md#node-crashes
+      - alert: VegaDBClockOffset
+        expr: max by (job, server) (vegadb_health{check="clock-offset"}) > 0
+        for: 60s
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: A node's clock is more than a second from the majority's."
+          description: "The node uses the majority's time, and leads only where no other node can. Repair the time synchronization on its machine."
+          runbook: docs/runbook.md#clock-offset
+      - alert: VegaDBMemoryFull
+        expr: max by (job, server) (vegadb_health{check="memory-full"}) > 0
+        for: 0s
+        labels: {severity: page}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: A node has reached its memory limit, and cannot evict keys."
+          description: "Writes that need memory fail with OOM. Raise memory-limit, set an eviction policy, or delete keys."
+          runbook: docs/runbook.md#memory-full
+      - alert: VegaDBPeerMemoryFull
+        expr: max by (job, server) (vegadb_health{check="peer-memory-full"}) > 0
+        for: 60s
+        labels: {severity: page}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: Another node that stores a node's partitions has reached its memory limit."
+          description: "Writes that need memory fail with OOM. Raise the other node's memory-limit, or delete keys."
+          runbook: docs/runbook.md#peer-memory-full
+      - alert: VegaDBDiskFull
+        expr: max by (job, server) (vegadb_health{check="disk-full"}) > 0
+        for: 0s
+        labels: {severity: page}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: A node's disk has no space for the write-ahead log."
+          description: "The node rejects writes. Free up space on the disk that holds data-dir, or enlarge it."
+          runbook: docs/runbook.md#disk-full
+      - alert: VegaDBDiskStalled
+        expr: max by (job, server) (vegadb_health{check="disk-stalled"}) > 0
+        for: 0s
+        labels: {severity: page}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: A write to a node's disk has not completed for more than a second."
+          description: "Writes on that node wait or fail. Check the device, and what else is using it."
+          runbook: docs/runbook.md#disk-stalled
+      - alert: VegaDBWriteBacklog
+        expr: max by (job, server) (vegadb_health{check="write-backlog"}) > 0
+        for: 0s
+        labels: {severity: page}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: Writes arrive faster than a node can store or replicate them."
+          description: "Writes fail with BUSY, and can be retried. Write more slowly, or use faster disks and links."
+          runbook: docs/runbook.md#write-backlog
+      - alert: VegaDBBuffersFull
+        expr: max by (job, server) (vegadb_health{check="buffers-full"}) > 0
+        for: 0s
+        labels: {severity: page}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: A node's clients have used up buffer-limit."
+          description: "Large requests fail with BUSY, and can be retried. Disconnect the clients that hold the buffers, or raise buffer-limit."
+          runbook: docs/runbook.md#buffers-full
+      - alert: VegaDBWritesPaused
+        expr: max by (job, server) (vegadb_health{check="writes-paused"}) > 0
+        for: 60s
+        labels: {severity: page}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: CLIENT PAUSE is in effect on a node."
+          description: "Writes wait until the pause ends. Wait, or send CLIENT UNPAUSE."
+          runbook: docs/runbook.md#writes-paused
+      - alert: VegaDBAddressClaimed
+        expr: max by (job, server) (vegadb_health{check="address-claimed"}) > 0
+        for: 0s
+        labels: {severity: page}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: Another cluster takes a node for one of its own members."
+          description: "The node rejects writes. Let the node join that cluster, or remove its address from that cluster."
+          runbook: docs/runbook.md#address-claimed
+      - alert: VegaDBNoQuorum
+        expr: max by (job, server) (vegadb_health{check="no-quorum"}) > 0
         for: 15s
         labels: {severity: page}
         annotations:
-          summary: "{{ $value }} partitions have no leader, so their keys are unavailable"
-          runbook: docs/deploy.md
-      - alert: VegaDBPartitionsWithoutMajority
-        expr: max by (job) (vegadb_cluster_partitions_without_majority) > 0
+          summary: "{{ or $labels.server $labels.job }}: A node cannot reach the leader of a partition, or the partition has too few voters."
+          description: "Requests for that partition fail on this node. Run vega-client cluster status to see which nodes or links are missing."
+          runbook: docs/runbook.md#no-quorum
+      - alert: VegaDBPubsubFailing
+        expr: max by (job, server) (vegadb_health{check="pubsub-failing"}) > 0
+        for: 60s
         labels: {severity: page}
         annotations:
-          summary: "{{ $value }} partitions have lost their majority and are unavailable until enough nodes return"
-          runbook: docs/recovery.md#replace-a-dead-node
-      - alert: VegaDBReplicasDiffer
-        expr: max by (job) (vegadb_cluster_partitions_differing) > 0
-        labels: {severity: page}
-        annotations:
-          summary: "the replicas of {{ $value }} partitions have diverged; run vega-client cluster status to list them"
-          runbook: docs/repair.md#replicas-that-differ
-      - alert: VegaDBLinkBroken
-        expr: vegadb_cluster_broken_links > 0
-        for: 1m
+          summary: "{{ or $labels.server $labels.job }}: A server cannot exchange pub/sub messages with a majority of the nodes."
+          description: "PUBLISH and SUBSCRIBE fail on that server. Check that it can reach the nodes' client addresses."
+          runbook: docs/runbook.md#pubsub-failing
+      - alert: VegaDBMemoryLimitLowered
+        expr: max by (job, server) (vegadb_health{check="memory-limit-lowered"}) > 0
+        for: 300s
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} cannot reach a node that other nodes can reach; run vega-client cluster status to identify the link"
-          runbook: docs/cluster.md#a-broken-link
-      - alert: VegaDBPubSubFails
-        expr: vegadb_pubsub_failing == 1 or vegadb_router_pubsub_failing == 1
-        for: 1m
-        labels: {severity: page}
-        annotations:
-          summary: "{{ $labels.instance }} cannot exchange pub/sub messages with a majority of the nodes"
-          runbook: docs/troubleshooting.md#pubsub-does-not-work
-      - alert: VegaDBReplicaHalted
-        expr: vegadb_replicas_halted > 0
-        labels: {severity: page}
-        annotations:
-          summary: "{{ $labels.instance }} may have the only copy of acknowledged writes: do not delete its data directory"
-          runbook: docs/recovery.md#a-replica-has-halted
-      - alert: VegaDBTransactionPending
-        expr: max by (job) (vegadb_transaction_oldest_pending_seconds) > 15
-        labels: {severity: page}
-        annotations:
-          summary: "a cross-partition transaction has held locks for {{ $value }} s, so requests for its keys are failing"
-          runbook: docs/monitoring.md
-      - alert: VegaDBPartitionsDegraded
-        expr: max by (job) (vegadb_cluster_partitions_degraded) > 0
-        for: 10m
-        labels: {severity: ticket}
-        annotations:
-          summary: "{{ $value }} partitions are missing a replica and can tolerate one fewer failure"
-          runbook: docs/recovery.md#replace-a-dead-node
-      - alert: VegaDBCutOff
-        expr: time() - vegadb_cluster_meta_contact_timestamp_seconds > 15
+          summary: "{{ or $labels.server $labels.job }}: A node has lowered its memory limit because its container is short of memory."
+          description: "Keys are evicted, or writes are rejected, earlier than configured. Give the container more memory, or lower memory-limit."
+          runbook: docs/runbook.md#memory-limit-lowered
+      - alert: VegaDBServerIsolated
+        expr: max by (job, server) (vegadb_health{check="server-isolated"}) > 0
         for: 30s
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} has not heard from the meta group's leader for {{ humanizeDuration $value }}"
-          runbook: docs/troubleshooting.md#closed-connections
-      - alert: VegaDBElections
+          summary: "{{ or $labels.server $labels.job }}: A node or router cannot reach the leaders, or is no longer part of its cluster."
+          description: "Requests fail on that server, which reports that it is not ready. Check its network in both directions, and read the reason in the finding."
+          runbook: docs/runbook.md#server-isolated
+      - alert: VegaDBSnapshotsFailing
+        expr: max by (job, server) (vegadb_health{check="snapshots-failing"}) > 0
+        for: 0s
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: A node's latest snapshot has failed."
+          description: "Nothing fails yet, but the log keeps growing, and restarts take longer. Fix the error, and take a snapshot."
+          runbook: docs/runbook.md#snapshots-failing
+      - alert: VegaDBArchiveGap
+        expr: max by (job, server) (vegadb_health{check="archive-gap"}) > 0
+        for: 0s
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: A node has found a gap in the archive within the last hour."
+          description: "The times within the gap cannot be restored from the archive. Run vega-client backup verify on the archive, and find out who deleted from it."
+          runbook: docs/runbook.md#archive-gap
+      - alert: VegaDBClientsTooSlow
+        expr: max by (job, server) (vegadb_health{check="clients-too-slow"}) > 0
+        for: 0s
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: A server has disconnected a client that did not read its replies, within the last five minutes."
+          description: "That client has lost replies or messages. Find the client in the server's log, and make it read faster or raise output-limit."
+          runbook: docs/runbook.md#clients-too-slow
+      - alert: VegaDBLoginsLockedOut
+        expr: max by (job, server) (vegadb_health{check="logins-locked-out"}) > 0
+        for: 0s
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: A server has locked out an address after too many failed logins, within the last five minutes."
+          description: "Logins from that address may be rejected, even with the right password. Find the address in the server's log, and correct its password or block it."
+          runbook: docs/runbook.md#logins-locked-out
+      - alert: VegaDBChangeLogGap
+        expr: max by (job, server) (vegadb_health{check="change-log-gap"}) > 0
+        for: 0s
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: A node could not store or read change log records within the last five minutes."
+          description: "Undo and change feeds need another replica for that period. If this recurs, check the node's disk."
+          runbook: docs/runbook.md#change-log-gap
+      - alert: VegaDBClockJumped
+        expr: max by (job, server) (vegadb_health{check="clock-jumped"}) > 0
+        for: 0s
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: A node's clock has jumped by more than 10 seconds, or its machine has resumed, within the last five minutes."
+          description: "Keys expire according to the new time, unless most nodes disagree with it. Check that the new time is right."
+          runbook: docs/runbook.md#clock-jumped
+      - alert: VegaDBScrapeFailing
+        expr: up{job=~"vegadb.*"} == 0
+        for: 60s
+        labels: {severity: page}
+        annotations:
+          summary: "{{ or $labels.instance $labels.cluster $labels.job }}: Prometheus cannot read a server's metrics."
+          description: "The server may be down, and its other checks raise no alerts. Check the server's process, its admin address and Prometheus's credentials."
+          runbook: docs/runbook.md#scrape-failing
+      - alert: VegaDBBackupOld
+        expr: time() - max by (cluster) (vegadb_backup_last_success_timestamp_seconds) > 30 * 3600
+        for: 0s
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ or $labels.instance $labels.cluster $labels.job }}: The nightly backup has not succeeded for 30 hours."
+          description: "A restore would lose more than a day of writes. Read the log of vega-backup.service, and run it again."
+          runbook: docs/runbook.md#backup-old
+      - alert: VegaDBElectionsFrequent
         expr: sum by (job) (increase(vegadb_raft_elections_total[15m])) > 100
-        for: 15m
+        for: 900s
         labels: {severity: ticket}
         annotations:
-          summary: "leader elections are unusually frequent; check for node pauses and network or disk stalls"
-          runbook: docs/monitoring.md
-      - alert: VegaDBRaftLoopBusy
+          summary: "{{ or $labels.instance $labels.cluster $labels.job }}: The nodes have started more than 100 elections in 15 minutes."
+          description: "Requests pause during each election. Look for pauses of a node, and for stalls of a disk or the network."
+          runbook: docs/runbook.md#elections-frequent
+      - alert: VegaDBRaftWorkerBusy
         expr: rate(vegadb_raft_worker_busy_seconds_total[5m]) > 0.8
-        for: 10m
+        for: 600s
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }}: the goroutine that drives all Raft groups is the bottleneck"
-          runbook: docs/monitoring.md
+          summary: "{{ or $labels.instance $labels.cluster $labels.job }}: The goroutine that drives a node's Raft groups is busy more than 80% of the time."
+          description: "Writes become slower as the load grows. Add nodes."
+          runbook: docs/runbook.md#raft-worker-busy
+      - alert: VegaDBNotReady
+        expr: vegadb_ready == 0 or vegadb_router_ready == 0
+        for: 300s
+        labels: {severity: page}
+        annotations:
+          summary: "{{ or $labels.instance $labels.cluster $labels.job }}: A server has not been ready for five minutes."
+          description: "Load balancers send it no clients. Read the reason at /readyz."
+          runbook: docs/runbook.md#not-ready

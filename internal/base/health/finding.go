@@ -3,7 +3,6 @@ package health
 import (
 	"cmp"
 	"slices"
-	"time"
 )
 
 // A Finding is one occurrence of the problem that a check describes. It repeats the check's texts,
@@ -84,20 +83,4 @@ func Sort(findings []Finding) {
 // A Report is what a node or router says about its own health.
 type Report struct {
 	Findings []Finding `json:"findings,omitempty"`
-}
-
-// Mutes maps each muted check to the time at which the mute ends, in Unix ms.
-type Mutes map[Code]int64
-
-// MaxMute is the longest time for which a check can be muted.
-const MaxMute = 7 * 24 * time.Hour
-
-// Apply marks the findings whose check is muted at the time nowMs.
-func (m Mutes) Apply(findings []Finding, nowMs int64) {
-	for i := range findings {
-		findings[i].MutedUntilMs = 0
-		if until := m[findings[i].Code]; until > nowMs {
-			findings[i].MutedUntilMs = until
-		}
-	}
 }

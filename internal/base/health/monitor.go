@@ -54,7 +54,7 @@ func (s *Sample) Abstain() { s.abstains = true }
 type Monitor struct {
 	Kind   string        // "node" or "router"
 	Name   func() string // returns the server's name
-	Mutes  func() Mutes  // may be nil
+	Mutes  func() Mutes  // returns the current mutes
 	Logger *slog.Logger
 
 	mu     sync.Mutex
@@ -143,12 +143,7 @@ func (m *Monitor) sample(w *watched) time.Time {
 		if f.SinceMs == 0 {
 			e.SinceMs = e.began.UnixMilli()
 		}
-		e.MutedUntilMs = 0
-		if m.Mutes != nil {
-			if until := m.Mutes()[f.Code]; until > s.Now.UnixMilli() {
-				e.MutedUntilMs = until
-			}
-		}
+		e.MutedUntilMs = m.Mutes().until(f.Code, s.Now.UnixMilli())
 	}
 	return s.Now
 }

@@ -8,6 +8,7 @@ const (
 	BackupOld         Code = "backup-old"
 	ElectionsFrequent Code = "elections-frequent"
 	RaftWorkerBusy    Code = "raft-worker-busy"
+	NotReady          Code = "not-ready"
 )
 
 // prometheusChecks is the part of the table whose scope is OnPrometheus. It must not be modified.
@@ -39,5 +40,12 @@ var prometheusChecks = []Check{
 		Condition: "The goroutine that drives a node's Raft groups is busy more than 80% of the time.",
 		Effect:    "Writes become slower as the load grows.",
 		Remedy:    "Add nodes.",
+	},
+	{
+		Code: NotReady, Severity: Critical, Scope: OnPrometheus, AlertAfter: 5 * time.Minute,
+		Query:     `vegadb_ready == 0 or vegadb_router_ready == 0`,
+		Condition: "A server has not been ready for five minutes.",
+		Effect:    "Load balancers send it no clients.",
+		Remedy:    "Read the reason at /readyz.",
 	},
 }

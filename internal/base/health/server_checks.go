@@ -15,6 +15,13 @@ const (
 	NoQuorum           Code = "no-quorum"
 	PubSubFailing      Code = "pubsub-failing"
 	MemoryLimitLowered Code = "memory-limit-lowered"
+	ServerIsolated     Code = "server-isolated"
+	SnapshotsFailing   Code = "snapshots-failing"
+	ArchiveGap         Code = "archive-gap"
+	ClientsTooSlow     Code = "clients-too-slow"
+	LoginsLockedOut    Code = "logins-locked-out"
+	ChangeLogGap       Code = "change-log-gap"
+	ClockJumped        Code = "clock-jumped"
 )
 
 // These texts follow a server's name in the summary of a finding.
@@ -22,6 +29,9 @@ const (
 	RejectsWritesText = "rejects writes because "
 	PubSubFailingText = "cannot serve pub/sub: a majority of the nodes is not confirming its messages"
 )
+
+// EventWindow is how long a check about single events, such as a lockout, keeps failing after one.
+const EventWindow = 5 * time.Minute
 
 // briefly is the Delay of problems that also occur for a moment on a healthy server.
 const briefly = 2 * Interval
@@ -93,5 +103,50 @@ var serverChecks = []Check{
 		Condition: "A node has lowered its memory limit because its container is short of memory.",
 		Effect:    "Keys are evicted, or writes are rejected, earlier than configured.",
 		Remedy:    "Give the container more memory, or lower memory-limit.",
+	},
+	{
+		Code: ServerIsolated, Severity: Critical, Delay: settleTime, AlertAfter: 30 * time.Second,
+		Condition: "A node or router cannot reach the leaders, or is no longer part of its cluster.",
+		Effect:    "Requests fail on that server, which reports that it is not ready.",
+		Remedy:    "Check its network in both directions, and read the reason in the finding.",
+	},
+	{
+		Code: SnapshotsFailing, Severity: Warning,
+		Condition: "A node's latest snapshot has failed.",
+		Effect:    "Nothing fails yet, but the log keeps growing, and restarts take longer.",
+		Remedy:    "Fix the error, and take a snapshot.",
+	},
+	{
+		Code: ArchiveGap, Severity: Warning,
+		Condition: "A node has found a gap in the archive within the last hour.",
+		Effect:    "The times within the gap cannot be restored from the archive.",
+		Remedy:    "Run vega-client backup verify on the archive, and find out who deleted from it.",
+	},
+	{
+		Code: ClientsTooSlow, Severity: Warning,
+		Condition: "A server has disconnected a client that did not read its replies, within the last " +
+			"five minutes.",
+		Effect: "That client has lost replies or messages.",
+		Remedy: "Find the client in the server's log, and make it read faster or raise output-limit.",
+	},
+	{
+		Code: LoginsLockedOut, Severity: Warning,
+		Condition: "A server has locked out an address after too many failed logins, within the last " +
+			"five minutes.",
+		Effect: "Logins from that address may be rejected, even with the right password.",
+		Remedy: "Find the address in the server's log, and correct its password or block it.",
+	},
+	{
+		Code: ChangeLogGap, Severity: Notice,
+		Condition: "A node could not store or read change log records within the last five minutes.",
+		Effect:    "Undo and change feeds need another replica for that period.",
+		Remedy:    "If this recurs, check the node's disk.",
+	},
+	{
+		Code: ClockJumped, Severity: Notice,
+		Condition: "A node's clock has jumped by more than 10 seconds, or its machine has resumed, " +
+			"within the last five minutes.",
+		Effect: "Keys expire according to the new time, unless most nodes disagree with it.",
+		Remedy: "Check that the new time is right.",
 	},
 }

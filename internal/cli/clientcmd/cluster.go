@@ -47,6 +47,7 @@ NODE is a name as shown by cluster nodes, an address (host:port), or at least th
 		a.withVerbose(a.clusterStatusCommand()), a.withVerbose(a.clusterNodesCommand()),
 		a.withVerbose(a.clusterPartitionsCommand()),
 		a.clusterDrainCommand(), a.clusterUndrainCommand(), a.clusterAvoidCommand(), a.clusterRemoveCommand(),
+		a.clusterMuteCommand(),
 		a.clusterTransferCommand(), a.clusterSplitCommand(), a.clusterVerifyCommand(), a.clusterReplaceCommand(),
 		a.clusterRebalanceCommand(), a.clusterPauseCommand(), a.clusterResumeCommand(),
 		a.clusterSettingsCommand(), a.clusterUsersCommand(), a.clusterTokenCommand(),

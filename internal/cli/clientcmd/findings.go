@@ -24,7 +24,7 @@ func (s style) findings(findings []health.Finding, now time.Time) string {
 	var out strings.Builder
 	for _, f := range findings {
 		fmt.Fprintf(&out, "  %s\n", s.finding(&f))
-		facts := string(f.Severity)
+		facts := string(f.Code) + ": " + string(f.Severity)
 		if f.SinceMs != 0 {
 			facts += " for " + formatDuration(max(now.Sub(time.UnixMilli(f.SinceMs)), 0).Truncate(time.Second))
 		}

@@ -59,8 +59,9 @@ func (h *Health) addReported(st *wire.ClusterStatus) {
 			h.backdate(f)
 		// One full node makes its peers reject writes too. Report only the node that is full.
 		case f.Code == health.PeerMemoryFull && anyNodeFull:
-		// The findings behind the verdict already explain a missing quorum.
+		// The findings behind the verdict already explain a missing quorum, and an isolated server.
 		case f.Code == health.NoQuorum && h.Verdict != Healthy:
+		case f.Code == health.ServerIsolated && h.Verdict == Unavailable:
 		default:
 			h.add(f)
 		}

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 
+	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -28,9 +29,11 @@ type Executor struct {
 	// Confirm reports which replicas have received the writes to the given slots. It is normally
 	// partition.Set.Confirm.
 	Confirm func(ctx context.Context, slots ring.SlotSet, sync bool) []wire.Confirmation
+	Mutes   health.MuteStore
+	Now     func() int64 // returns the node's time in Unix milliseconds
 
 	// The remaining fields are nil on a node that cannot have peers. Such a node supports only
-	// wire.AdminRestore and wire.AdminConfirm.
+	// wire.AdminRestore, wire.AdminConfirm and wire.AdminMute.
 
 	// Status collects the cluster status from all nodes.
 	Status func(context.Context) *wire.ClusterStatus
@@ -47,9 +50,8 @@ type Executor struct {
 	AwaitPeers func(context.Context)
 	// Standby executes wire.AdminStandby requests.
 	Standby func(context.Context, *wire.AdminRequest) ([]byte, error)
-	Now     func() int64 // returns the node's time in Unix milliseconds
-	Archive Archive      // if nil, the archive setting is rejected
-	Secret  []byte       // nil if the cluster has no secret
+	Archive Archive // if nil, the archive setting is rejected
+	Secret  []byte  // nil if the cluster has no secret
 }
 
 // Archive is the server component that uploads the change log to external storage.
@@ -70,7 +72,9 @@ func (a *Executor) Execute(ctx context.Context, request []byte) ([]byte, error) 
 		return a.Versions.Restore(ctx, &r)
 	case r.Op == wire.AdminConfirm:
 		return json.Marshal(a.Confirm(ctx, ring.SlotSet(r.Slots), r.Sync))
-	// Only a node that can have peers sets Status. The two requests above work on any node.
+	case r.Op == wire.AdminMute:
+		return a.mute(ctx, &r)
+	// Only a node that can have peers sets Status. The requests above work on any node.
 	case a.Status == nil:
 		return nil, nodeapi.ErrNotClustered
 	case a.Halted(0):

@@ -230,3 +230,11 @@ func (r *Recorder) Stats() *stats.ChangeLog {
 		DiskBytes: r.used(), LimitBytes: r.share(), BufferedBytes: r.buffered.Load(), Gaps: r.gaps.Load(),
 	}
 }
+
+// Gaps returns the number of times that records could not be stored or read. A nil Recorder has none.
+func (r *Recorder) Gaps() uint64 {
+	if r == nil {
+		return 0
+	}
+	return r.gaps.Load()
+}

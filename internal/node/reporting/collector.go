@@ -30,6 +30,7 @@ type Collector struct {
 	Sweeper    *sweeper.Sweeper
 	Snapshots  *snapshots.Scheduler
 	ChangeLog  *changes.Log
+	Mutes      health.MuteStore
 	Log        *wal.Log // nil if the node stores nothing on disk
 	Cluster    *Cluster // nil if the node cannot have peers
 
@@ -38,6 +39,8 @@ type Collector struct {
 	Indexes atomic.Pointer[func() map[string]string]
 	// Monitor holds the node's health monitor. It is set once the node serves clients.
 	Monitor atomic.Pointer[health.Monitor]
+	// Routers holds a function that lists the connected routers. It is set together with Monitor.
+	Routers atomic.Pointer[func() []stats.Router]
 }
 
 // Cluster holds the components that exist only on a node that can have peers.

@@ -10,7 +10,7 @@
 // The code is organized in two layers. The functions in collector.go and report.go read from the
 // components. The other files compute results from plain values, namely the meta group's state and
 // the reports of the nodes that responded. Package cluster/status then evaluates the cluster's
-// health on the client side.
+// health. The files writes.go and watch.go contain the node's probes for package health.
 //
 // A cluster status is not a consistent snapshot, because each node reports at a slightly different
 // time. If two nodes both claim to lead a partition, the one with the higher term wins. A node that

@@ -43,6 +43,10 @@ func (c *Collector) ClusterStatus(ctx context.Context) *wire.ClusterStatus {
 	o := observer{k.Meta.View(), k.Leaders, k.Peers}
 	s := o.merge(peers.QueryAll(ctx, k.Network, peers.CallStatus, c.Report()))
 	s.ClusterID = c.Identity.ClusterID
+	s.Mutes = c.Mutes.Mutes()
+	if routers := c.Routers.Load(); routers != nil {
+		s.Routers = (*routers)()
+	}
 	s.Standby = c.Partitions.Standby.Status(c.Partitions.Now())
 	return s
 }

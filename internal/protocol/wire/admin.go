@@ -42,6 +42,9 @@ const (
 	// AdminAvoid keeps Node from leading wherever another node can. With Clear, it cancels that, and
 	// also lifts an automatic hold.
 	AdminAvoid AdminOp = "avoid"
+	// AdminMute mutes the health check whose code is Key for the duration in Value. With Clear, it
+	// ends the mute.
+	AdminMute AdminOp = "mute"
 	// AdminRemove drains Node and then permanently removes it from the cluster. It accepts Force.
 	AdminRemove AdminOp = "remove"
 	// AdminRebalance immediately compares the current placement with the ring's target placement.
@@ -98,7 +101,7 @@ type Confirmation struct {
 func AdminOps() []AdminOp {
 	return []AdminOp{AdminStatus, AdminSlow, AdminDrain, AdminUndrain, AdminRemove, AdminRebalance,
 		AdminPause, AdminResume, AdminTransfer, AdminSplit, AdminSettings, AdminUsers, AdminToken, AdminStandby,
-		AdminRestore, AdminVerify, AdminReplace, AdminConfirm, AdminAvoid}
+		AdminRestore, AdminVerify, AdminReplace, AdminConfirm, AdminAvoid, AdminMute}
 }
 
 // AdminRequest is the body of an ADMIN request. The reply is an AdminReply, unless the operation's
@@ -113,7 +116,7 @@ type AdminRequest struct {
 	// partition. With AdminReplace, it allows replacing a replica that has not been found to
 	// diverge from a majority.
 	Force    bool   `json:"force,omitempty"`
-	Clear    bool   `json:"clear,omitempty"`    // see AdminAvoid
+	Clear    bool   `json:"clear,omitempty"`    // see AdminAvoid and AdminMute
 	Key      string `json:"key,omitempty"`      // setting name
 	Value    string `json:"value,omitempty"`    // as in the configuration file, without quotes
 	Document string `json:"document,omitempty"` // contents of an ACL file
@@ -210,6 +213,12 @@ func (r *AdminRequest) check() error {
 	case AdminAvoid:
 		allowed.Node = r.Node
 		allowed.Clear = r.Clear
+	case AdminMute:
+		allowed.Key = r.Key
+		allowed.Clear = r.Clear
+		if !r.Clear {
+			allowed.Value = r.Value
+		}
 	case AdminRemove:
 		allowed.Node = r.Node
 		allowed.Force = r.Force

@@ -1,5 +1,9 @@
 package wire
 
+import (
+	"github.com/prakashpandey/vegadb/internal/base/health"
+)
+
 // RouterName is the client name that a router sends in its hello when it connects to a node. A
 // router is a proxy process that stores no data, and forwards its clients' commands to the nodes.
 const RouterName = "vega-router"
@@ -23,6 +27,8 @@ type RouterPoll struct {
 	// revision of the users that the router has.
 	RouterID      string `json:"router_id,omitempty"`
 	UsersRevision uint64 `json:"users_revision,omitempty"`
+	// Health holds the router's findings, which the node adds to the cluster status.
+	Health *health.Report `json:"health,omitempty"`
 	// Leaving is set in the last poll of a router that is shutting down.
 	Leaving bool `json:"leaving,omitempty"`
 	// ID and Reply return the result of the previous RouterCall, if that call contained a command.
@@ -49,6 +55,8 @@ type RouterCall struct {
 	Proto int      `json:"resp,omitempty"` // RESP version to use for the reply
 	// Version is the cluster version.
 	Version uint8 `json:"cluster_version,omitempty"`
+	// Mutes lists the health checks that an administrator has muted.
+	Mutes health.Mutes `json:"mutes,omitempty"`
 	// ScriptFlushes is the number of times that the cluster has executed SCRIPT FLUSH.
 	ScriptFlushes uint64 `json:"script_flushes,omitempty"`
 	// Users is set in the first reply on a connection, and whenever the node has a newer revision

@@ -12,6 +12,7 @@ import (
 
 	dto "github.com/prometheus/client_model/go"
 
+	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
@@ -154,6 +155,28 @@ func (s Scrape) reportValue(v reflect.Value, name, help string, labels []string)
 	}
 }
 
+// Health reports the metric vegadb_health, which has the same name on nodes and routers.
+func (s Scrape) Health(r *health.Report) {
+	const help = "1 if a health check fails, or 0 if it passes or is muted. The server is the one that has the " +
+		"problem. The voters of the meta group also report the checks that concern the whole cluster."
+	s.prefix = "vegadb_"
+	failing := map[health.Code][]string{}
+	for _, f := range cmp.Or(r, &health.Report{}).Findings {
+		if f.MutedUntilMs == 0 && !slices.Contains(failing[f.Code], f.Server) {
+			failing[f.Code] = append(failing[f.Code], f.Server)
+		}
+	}
+	for _, c := range health.Checks() {
+		labels := []string{"check", string(c.Code), "severity", string(c.Severity), "server"}
+		for _, server := range failing[c.Code] {
+			s.Gauge("health", help, 1, append(labels, server)...)
+		}
+		if len(failing[c.Code]) == 0 && c.Scope != health.OnPrometheus {
+			s.Gauge("health", help, 0, append(labels, "")...)
+		}
+	}
+}
+
 // BoolValue converts b to a gauge value, 1 for true and 0 for false.
 func BoolValue(b bool) float64 {
 	if b {
@@ -176,6 +199,7 @@ func NodeMetrics(source Source) Collector {
 	return Collector{Prefix: "vegadb_", Report: func(s Scrape) {
 		f := source.Facts()
 		s.Fields(f)
+		s.Health(f.Health)
 		s.Gauge("build_info", "Always 1. The labels identify the running version.", 1,
 			"version", f.Node.Version, "go_version", runtime.Version())
 		s.Gauge("node_info", "Always 1. The labels identify the node and its write durability.", 1,

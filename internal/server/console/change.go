@@ -120,6 +120,12 @@ func explain(v *status.View, r *wire.AdminRequest) (question, button, text strin
 		}
 		return "Keep " + name + " from leading?", "Avoid",
 			"The node keeps its replicas and its votes, but will lead only where no other node can."
+	case wire.AdminMute:
+		if r.Clear {
+			return "Unmute " + r.Key + "?", "Unmute", "Its findings will count again, and raise alerts."
+		}
+		return "Mute " + r.Key + " for " + r.Value + "?", "Mute",
+			"Its findings remain visible, but raise no alerts and do not fail cluster status --check."
 	case wire.AdminRemove:
 		if r.Force {
 			return "Remove " + name + " immediately?", "Remove immediately",

@@ -19,6 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/footprint"
+	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb/internal/base/keysample"
 	"github.com/prakashpandey/vegadb/internal/base/network"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
@@ -93,6 +94,8 @@ type Options struct {
 	Parameters func(match func(name string) bool) []config.Pair
 	// Facts returns the reply to the native protocol's STATS request, which is encoded as JSON.
 	Facts func() any
+	// Monitor reports the health of this server. It may be nil.
+	Monitor *health.Monitor
 	// CollectSlow returns the slow requests from all nodes. If it is nil, the query is forwarded to
 	// Cluster.
 	CollectSlow func(context.Context) wire.SlowRequests

@@ -1,0 +1,44 @@
+package metagroup
+
+import (
+	"context"
+	"strconv"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/base/health"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+)
+
+// mutePrefix, followed by the code of a health check, is the key of an internal setting that holds
+// the end of the check's mute in Unix ms.
+const mutePrefix = "muted:"
+
+// Mutes returns the mutes of the health checks, including those that have ended.
+func (r *Replica) Mutes() health.Mutes {
+	view := r.View()
+	if view == nil {
+		return nil
+	}
+	mutes := health.Mutes{}
+	for _, s := range view.Settings {
+		if code, ok := strings.CutPrefix(s.Key, mutePrefix); ok {
+			mutes[health.Code(code)], _ = strconv.ParseInt(s.Value, 10, 64) // written by Mute
+		}
+	}
+	return mutes
+}
+
+// Mute mutes a health check in the whole cluster until the given time, or ends its mute if untilMs
+// is 0.
+func (r *Replica) Mute(ctx context.Context, code health.Code, untilMs int64) error {
+	if err := r.Version.Check("muting a health check", clusterversion.V6); err != nil {
+		return err
+	}
+	op := &meta.SetSetting{Key: mutePrefix + string(code)}
+	if untilMs != 0 {
+		op.Value = strconv.FormatInt(untilMs, 10)
+	}
+	_, err := r.Commit(ctx, op)
+	return err
+}
