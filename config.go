@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 	"github.com/prakashpandey/vegadb/internal/server/dumpfile"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 // Version is the VegaDB release version of this source tree.
@@ -93,6 +94,9 @@ type wiring struct {
 	// are rejected. vega-server supplies this function so that programs that embed a node do not
 	// have to link an S3 library.
 	ObjectStore func(ctx context.Context, url string) (backup.Folder, error)
+	// StartTraces starts the trace exporter. Package vegadbotel sets it. If it is nil, OTLPEndpoint
+	// must be empty.
+	StartTraces func(settings *Settings, logger *slog.Logger) (metrics.SpanExporter, error)
 	// Machine replaces the disk, the clock and the network for the simulations in this module. A
 	// simulation that supplies its own disk may also use settings outside their normal limits.
 	// Nil selects the real implementations.
@@ -109,7 +113,7 @@ func (c *Config) internal() app.Config {
 		OnFatal: c.OnFatal, OnShutdown: c.OnShutdown, OnSettings: c.OnSettings,
 		OnRewrite: c.OnRewrite, OnWaitForCluster: c.OnWaitForCluster,
 		MemoryBudget: c.MemoryBudget, Budget: c.Budget, Machine: c.Machine,
-		RedisFiles: c.RedisFiles, DumpFile: c.DumpFile, ObjectStore: c.ObjectStore,
+		RedisFiles: c.RedisFiles, DumpFile: c.DumpFile, ObjectStore: c.ObjectStore, StartTraces: c.StartTraces,
 	}
 }
 

@@ -32,7 +32,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/console"
 	"github.com/prakashpandey/vegadb/internal/server/dumpfile"
 	"github.com/prakashpandey/vegadb/internal/server/local"
-	"github.com/prakashpandey/vegadb/internal/server/otlp"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
@@ -44,6 +44,7 @@ type Config struct {
 	RedisFiles       []string
 	DumpFile         *dumpfile.Options
 	ObjectStore      func(ctx context.Context, url string) (backup.Folder, error)
+	StartTraces      func(settings *config.Server, logger *slog.Logger) (metrics.SpanExporter, error)
 	Profiles         http.Handler
 	ProcessMetrics   func(io.Writer) error
 	Logger           *slog.Logger
@@ -69,9 +70,9 @@ type Node struct {
 	name     string // configured name, or the default
 	live     *config.Live
 	node     *node.Node
-	console  *console.Console // nil if there is no admin port
-	traces   *otlp.Exporter   // nil if tracing is disabled
-	archiver archiver         // nil if the node cannot archive
+	console  *console.Console     // nil if there is no admin port
+	traces   metrics.SpanExporter // nil if tracing is disabled
+	archiver archiver             // nil if the node cannot archive
 	// archived is the archiver's view of this node.
 	archived archivedNode
 	users    *auth.Manager

@@ -1,30 +1,18 @@
 package app
 
 import (
-	"cmp"
 	"context"
-	"fmt"
-
-	"github.com/prakashpandey/vegadb/internal/base/version"
-	"github.com/prakashpandey/vegadb/internal/server/otlp"
+	"errors"
 )
 
-// startTraces starts the OpenTelemetry trace exporter if otlp-endpoint is set.
+// startTraces starts the trace exporter, if the program has one and a collector is configured.
 func (n *Node) startTraces() (err error) {
-	if n.cfg.OTLPEndpoint == "" {
-		return nil
+	if n.cfg.StartTraces != nil {
+		n.traces, err = n.cfg.StartTraces(&n.cfg.Server, n.logger)
+	} else if n.cfg.OTLPEndpoint != "" {
+		err = errors.New("otlp-endpoint: this program does not include the trace exporter; call vegadbotel.Enable")
 	}
-	n.traces, err = otlp.New(otlp.Options{
-		Endpoint: n.cfg.OTLPEndpoint,
-		Service:  "vegadb",
-		Version:  version.Build(),
-		Instance: cmp.Or(n.cfg.AdvertiseAddr, n.cfg.Addr),
-		Logger:   n.logger,
-	})
-	if err != nil {
-		return fmt.Errorf("otlp-endpoint: %w", err)
-	}
-	return nil
+	return err
 }
 
 // stopTraces flushes the remaining spans and stops the exporter. ctx limits how long it waits.

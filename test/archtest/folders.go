@@ -30,8 +30,9 @@ var mayImport = map[string]string{
 	"cli/clientcmd": "cli/commandline client cluster/status command command/syntax changelog memscan " +
 		"recovery/... tools/... types",
 
-	".":          "app cluster/status node server/adminport server/dumpfile recovery/backup",
+	".":          "app cluster/status node server/adminport server/dumpfile server/metrics recovery/backup",
 	"vegadbtest": ". node",
+	"vegadbotel": ". server/otlp",
 	"client/...": "client cluster/ring changelog nodeclient retry",
 	"nodeclient": "cluster/ring retry",
 	"retry":      "",
@@ -47,7 +48,8 @@ var mayImport = map[string]string{
 	"server/...":       "command/...",
 	"server/local":     "node/catalog node/peers cluster/ring storage/store cluster/nodeapi node/copies/... node/snapshots node/memory node/reporting node node/partition",
 	"server/netloop":   "",
-	"server/metrics":   "command/... server/otlp",
+	"server/metrics":   "command/...",
+	"server/otlp":      "server/metrics",
 	"server/bus":       "",
 	"server/pubsub":    "cluster/ring command/... auth request server/bus storage/store",
 	"server/session":   belowSessions + "server/dumpfile server/netloop",

@@ -53,13 +53,7 @@ func defaultImports(t *testing.T) (codeImports, testImports map[string][]string)
 func TestDefaultTests_LinkFewServers(t *testing.T) {
 	codeImports, testImports := defaultImports(t)
 	for pkg, imports := range testImports {
-		linked := map[string]bool{}
-		for queue := append(imports, pkg); len(queue) > 0; queue = queue[1:] {
-			if next := queue[0]; !linked[next] {
-				linked[next] = true
-				queue = append(queue, codeImports[next]...)
-			}
-		}
+		linked := linkedBy(codeImports, append(imports, pkg)...)
 		if linked["internal/app"] && !matches(mayLinkAServer, pkg) {
 			t.Errorf("the tests of %s link a complete server; add the integration build tag", pkg)
 		}
@@ -150,4 +144,30 @@ func TestTargets_FailIfTheySelectNoTest(t *testing.T) {
 			}
 		}
 	}
+}
+
+// OpenTelemetry's exporter adds about 14 MB to a binary, so only programs that ask for it may link it.
+func TestOpenTelemetry_IsLinkedOnlyOnRequest(t *testing.T) {
+	codeImports, _ := defaultImports(t)
+	for pkg, want := range map[string]bool{
+		"cmd/vega-server": true, "vegadbotel": true,
+		".": false, "client": false, "cmd/vega-client": false, "cmd/vega-router": false,
+	} {
+		linked := slices.Collect(maps.Keys(linkedBy(codeImports, pkg)))
+		if got := slices.ContainsFunc(linked, func(name string) bool { return strings.HasPrefix(name, "go.opentelemetry.io/") }); got != want {
+			t.Errorf("%s links OpenTelemetry: %t, want %t", pkg, got, want)
+		}
+	}
+}
+
+// linkedBy returns the given packages and everything that they import, directly or indirectly.
+func linkedBy(codeImports map[string][]string, packages ...string) map[string]bool {
+	linked := map[string]bool{}
+	for queue := packages; len(queue) > 0; queue = queue[1:] {
+		if next := queue[0]; !linked[next] {
+			linked[next] = true
+			queue = append(queue, codeImports[next]...)
+		}
+	}
+	return linked
 }

@@ -167,6 +167,26 @@ func TestRejectedWrites_AreCountedOnceOnEveryRoute(t *testing.T) {
 	})
 }
 
+func TestErrorStats_CountErrorsInTransactionsOnceOnEveryRoute(t *testing.T) {
+	onEachDeployment(t, func(*vegadb.Config) {}, func(m *machines, addresses []string) {
+		for _, address := range addresses {
+			resptest.Dial(m.t, address).DoAll("SET k text", "LPUSH k v", "MULTI", "LPUSH k v", "GET k", "EXEC")
+		}
+		counted := 0
+		for i, n := range m.nodes {
+			if n != nil {
+				_, rest, _ := strings.Cut(resptest.Dial(m.t, addrOf(i)).Do("INFO errorstats"), "WRONGTYPE:count=")
+				count := 0
+				fmt.Sscan(rest, &count) // the line is missing if the count is 0
+				counted += count
+			}
+		}
+		if want := 2 * len(addresses); counted != want {
+			m.t.Errorf("the nodes counted %d WRONGTYPE errors, want %d", counted, want)
+		}
+	})
+}
+
 // A subscriber stops reading. CLIENT LIST must show its backlog, and the log must say who it was
 // when it is disconnected.
 func TestStuckSubscriber_IsVisibleAndNamed(t *testing.T) {

@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/script"

@@ -582,8 +582,9 @@ func processSettings(c *Server) []*Setting {
 		},
 		{
 			Name: "otlp-endpoint", Example: "http://127.0.0.1:4318",
-			Help: "URL of the OpenTelemetry collector to send traces to. Leave it empty to disable tracing",
-			Detail: "The server records a span for each command that takes 100 ms or longer, and for each " +
+			Help: "URL of the OpenTelemetry collector to send traces to",
+			Detail: "If it is empty, `OTEL_EXPORTER_OTLP_ENDPOINT` applies. " +
+				"The server records a span for each command that takes 100 ms or longer, and for each " +
 				"command that [a client asks to trace](monitoring.md#traces). Metrics are served " +
 				"separately, at `/metrics`.",
 			value: stringValue{&c.OTLPEndpoint, "url"},

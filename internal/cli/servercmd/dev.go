@@ -21,6 +21,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/recovery/backup/s3"
 	"github.com/prakashpandey/vegadb/internal/server/adminport/process"
+	"github.com/prakashpandey/vegadb/internal/server/otlp"
 )
 
 // maxDevNodes is the maximum number of nodes that --dev runs in one process.
@@ -71,6 +72,7 @@ func runDev(env *Env, c config.Server, dev devOptions) error {
 	// Limit each node to an equal share of three quarters of the data that the process can hold.
 	cfg.Node.MemoryLimit = min(budget.CapDataLimit(c.MemoryLimit), budget.MaxData()/4*3/int64(n))
 	cfg.Node.ObjectStore = s3.Open
+	cfg.Node.StartTraces = otlp.Start
 	cfg.Node.Profiles = process.Profiles()
 	cfg.Node.ProcessMetrics = process.WriteMetrics
 	if dev.keep {

@@ -21,6 +21,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/recovery/backup/s3"
 	"github.com/prakashpandey/vegadb/internal/server/adminport/process"
 	"github.com/prakashpandey/vegadb/internal/server/dumpfile"
+	"github.com/prakashpandey/vegadb/internal/server/otlp"
 )
 
 // supervisor manages a node from its launch until it has shut down.
@@ -54,6 +55,7 @@ func runServer(env *Env, cfg vegadb.Config, from config.Origins, file string, re
 	defer cfg.Budget.Start(heap.Load)()
 	cfg.Settings = c
 	cfg.ObjectStore = s3.Open
+	cfg.StartTraces = otlp.Start
 	cfg.Profiles = process.Profiles()
 	cfg.ProcessMetrics = process.WriteMetrics
 	cfg.OnRewrite = rewriter(file, c, from)

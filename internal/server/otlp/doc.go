@@ -1,16 +1,17 @@
-// Package otlp exports trace spans to an OpenTelemetry collector, using OTLP over HTTP with JSON
-// encoding.
+// Package otlp exports the spans of a node's commands with OpenTelemetry's exporter for OTLP over
+// HTTP.
 //
-//	e, err := otlp.New(otlp.Options{Endpoint: "http://127.0.0.1:4318", Service: "vegadb"})
-//	e.Add(otlp.Span{Name: "SET", Start: began, End: time.Now()})
-//	e.Close(ctx)
+//	exporter, err := otlp.Start(settings, logger) // nil if no collector is configured
+//	exporter.Export(metrics.Traced{Name: "set", Calls: 1, Took: took})
+//	exporter.Close(ctx)
 //
-// Tracing must not affect the commands being traced, so the exporter guarantees the following:
+// The library batches the spans, retries failed requests, and reads headers, certificates and its
+// other options from the standard OTEL_* environment variables. This package chooses the endpoint,
+// describes the spans and logs failures. Package metrics decides which commands are traced.
 //
-//   - Add never blocks. If the collector is slow or unreachable, spans are dropped and counted.
-//   - At most queueLength spans are queued, in addition to those being sent.
+// Tracing must not affect the commands being traced, so Export never blocks. If the collector is
+// slow or unreachable, the queue fills up and further spans are dropped.
 //
-// The package implements the protocol directly, because the official OpenTelemetry packages would
-// add 7 MB to the binary (see docs/design/tools.md). It does not export metrics, since
-// collectors can scrape /metrics.
+// The package does not use OpenTelemetry's global provider or error handler, which belong to the
+// program that embeds the node. It does not export metrics, since collectors can scrape /metrics.
 package otlp

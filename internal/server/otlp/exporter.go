@@ -1,154 +1,165 @@
 package otlp
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"log/slog"
-	"net/http"
 	"net/url"
-	"sync"
-	"sync/atomic"
+	"os"
+	"strings"
 	"time"
+
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/codes"
+	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp"
+	"go.opentelemetry.io/otel/sdk/resource"
+	sdk "go.opentelemetry.io/otel/sdk/trace"
+	"go.opentelemetry.io/otel/trace"
+
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/version"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 const (
-	// queueLength is the maximum number of queued spans. Additional spans are dropped.
-	queueLength = 4096
-	// maxSpansPerPost is the maximum number of spans in one HTTP request.
-	maxSpansPerPost = 512
-	// sendEvery is the interval at which accumulated spans are sent, even if there are too few to
-	// fill a request.
+	// sendEvery is the default interval at which queued spans are sent.
 	sendEvery = time.Second
-	// sendTimeout is the timeout for one HTTP request.
-	sendTimeout = 5 * time.Second
+	// retryFor is how long a request is retried. The first pause is about firstRetryPause, unless
+	// the collector asks for a longer one.
+	retryFor        = 30 * time.Second
+	firstRetryPause = time.Second
+	// closeTimeout limits how long an unreachable collector can delay a shutdown.
+	closeTimeout = 2 * time.Second
 	// warnEvery is the minimum interval between warnings about the collector.
 	warnEvery = time.Minute
 )
 
-// Options configures an Exporter.
-type Options struct {
-	Endpoint string // collector URL, such as http://127.0.0.1:4318; /v1/traces is appended
-	Service  string // service.name
-	Version  string // service.version
-	Instance string // service.instance.id
-	Logger   *slog.Logger
+// exporter implements metrics.SpanExporter. It is safe for concurrent use.
+type exporter struct {
+	provider *sdk.TracerProvider
+	tracer   trace.Tracer
+	sender   *sender
 }
 
-// Exporter sends spans to one collector. It is safe for concurrent use.
-type Exporter struct {
-	opts     Options
-	endpoint *url.URL
-	client   http.Client
-	queue    chan Span
-	dropped  atomic.Uint64
-	stop     context.CancelFunc // also cancels the request in progress
-	closing  chan struct{}
-	once     sync.Once
-	done     chan struct{}
-}
-
-// New validates the endpoint and starts an exporter. It does not connect to the collector until
-// there is a span to send.
-func New(o Options) (*Exporter, error) {
-	u, err := url.Parse(o.Endpoint)
-	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
-	if !isHTTP || u.Host == "" {
-		return nil, fmt.Errorf("invalid OpenTelemetry collector address %q: use a URL such as http://127.0.0.1:4318",
-			o.Endpoint)
+// Start starts an exporter for the collector that otlp-endpoint names, or else the environment. It
+// returns nil if there is none. The exporter does not connect until it has a span to send.
+//
+// A problem with a collector that only the environment names is logged instead of returned, because
+// the variables may be meant for other programs.
+func Start(settings *config.Server, logger *slog.Logger) (metrics.SpanExporter, error) {
+	var e metrics.SpanExporter
+	if settings.OTLPEndpoint != "" {
+		endpoint, err := parseEndpoint(settings.OTLPEndpoint, tracesPath)
+		if err == nil {
+			e, err = start(endpoint, settings, logger)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("otlp-endpoint: %w", err)
+		}
+		return e, nil
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	e := &Exporter{
-		opts: o, endpoint: u.JoinPath("v1/traces"), client: http.Client{Timeout: sendTimeout},
-		queue: make(chan Span, queueLength), stop: cancel, closing: make(chan struct{}), done: make(chan struct{}),
+	endpoint, err := endpointFromEnvironment()
+	if endpoint != nil {
+		e, err = start(endpoint, settings, logger)
 	}
-	go e.run(ctx)
+	if err != nil {
+		logger.Warn("tracing is disabled because of the OTEL_EXPORTER_OTLP_* variables", "err", err)
+	}
 	return e, nil
 }
 
-// Add queues a span for export, or drops it if the queue is full.
-func (e *Exporter) Add(s Span) {
-	select {
-	case e.queue <- s:
-	default:
-		e.dropped.Add(1)
+func start(endpoint *url.URL, settings *config.Server, logger *slog.Logger) (metrics.SpanExporter, error) {
+	ctx := context.Background()
+	// The environment comes last, so that OTEL_SERVICE_NAME overrides the default.
+	service, err := resource.New(ctx, resource.WithAttributes(
+		attribute.String("service.name", "vegadb"),
+		attribute.String("service.version", version.Build()),
+		attribute.String("service.instance.id", cmp.Or(settings.AdvertiseAddr, settings.Addr)),
+	), resource.WithFromEnv())
+	if err != nil { // the valid attributes are still used
+		logger.Warn("OTEL_RESOURCE_ATTRIBUTES is invalid", "err", err)
 	}
-}
-
-// Close sends the queued spans and stops the exporter. If ctx is canceled first, the remaining
-// spans are discarded.
-func (e *Exporter) Close(ctx context.Context) {
-	e.once.Do(func() { close(e.closing) })
-	select {
-	case <-e.done:
-	case <-ctx.Done():
-	}
-	e.stop()
-	<-e.done
-}
-
-// run is the exporter's goroutine. It collects queued spans and sends them when a request is full,
-// every sendEvery, and on Close. A failed request is not retried. Its spans are counted as dropped,
-// and the count is reported and reset by the next warning.
-func (e *Exporter) run(ctx context.Context) {
-	defer close(e.done)
-	ticker := time.NewTicker(sendEvery)
-	defer ticker.Stop()
-	var spans []Span
-	var lastWarning time.Time
-	send := func() {
-		if len(spans) == 0 {
-			return
-		}
-		if err := e.send(ctx, spans); err != nil {
-			e.dropped.Add(uint64(len(spans)))
-			if time.Since(lastWarning) > warnEvery {
-				lastWarning = time.Now()
-				e.opts.Logger.Warn("cannot send traces to the OpenTelemetry collector",
-					"endpoint", e.endpoint.Redacted(), "error", err, "spans_lost", e.dropped.Swap(0))
-			}
-		}
-		spans = spans[:0]
-	}
-	add := func(s Span) {
-		spans = append(spans, s)
-		if len(spans) == maxSpansPerPost {
-			send()
-		}
-	}
-	for {
-		select {
-		case s := <-e.queue:
-			add(s)
-		case <-ticker.C:
-			send()
-		case <-e.closing:
-			for len(e.queue) > 0 && ctx.Err() == nil {
-				add(<-e.queue)
-			}
-			send()
-			return
-		}
-	}
-}
-
-// send posts spans to the collector in one HTTP request. Any status other than 2xx is an error.
-func (e *Exporter) send(ctx context.Context, spans []Span) error {
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost,
-		e.endpoint.String(), bytes.NewReader(encode(&e.opts, spans)))
+	retry := otlptracehttp.WithRetry(otlptracehttp.RetryConfig{
+		Enabled: true, InitialInterval: firstRetryPause, MaxInterval: retryFor / 4, MaxElapsedTime: retryFor,
+	})
+	client, err := otlptracehttp.New(ctx, append(endpointOptions(endpoint), retry)...)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	r.Header.Set("Content-Type", "application/json")
-	reply, err := e.client.Do(r)
-	if err != nil {
-		return err
+	var batching []sdk.BatchSpanProcessorOption
+	if os.Getenv("OTEL_BSP_SCHEDULE_DELAY") == "" {
+		batching = append(batching, sdk.WithBatchTimeout(sendEvery))
 	}
-	defer reply.Body.Close()
-	text, _ := io.ReadAll(io.LimitReader(reply.Body, 512)) // the body is used only for the error message
-	if reply.StatusCode/100 != 2 {
-		return fmt.Errorf("%s: %s", reply.Status, bytes.TrimSpace(text))
+	s := &sender{SpanExporter: client, logger: logger.With("endpoint", endpoint.Redacted())}
+	// metrics.Tracer has already sampled the commands.
+	provider := sdk.NewTracerProvider(
+		sdk.WithBatcher(s, batching...), sdk.WithResource(service), sdk.WithSampler(sdk.AlwaysSample()))
+	return &exporter{provider: provider, tracer: provider.Tracer("vegadb"), sender: s}, nil
+}
+
+// Export implements metrics.SpanExporter. The names of the attributes follow OpenTelemetry's
+// semantic conventions where one applies.
+func (e *exporter) Export(c metrics.Traced) {
+	end := time.Now()
+	name := strings.ToUpper(c.Name)
+	attributes := []attribute.KeyValue{
+		attribute.String("db.system.name", "vegadb"),
+		attribute.String("db.operation.name", name),
+		attribute.String("client.address", c.Client.Unmap().String()),
+	}
+	if c.Calls > 1 {
+		attributes = append(attributes, attribute.Int64("db.operation.batch.size", int64(c.Calls)))
+	}
+	if c.Synced > 0 {
+		attributes = append(attributes, attribute.String("vegadb.sync.duration", c.Synced.String()))
+	}
+	ctx := context.Background()
+	if p := c.Parent; p != nil {
+		parent := trace.SpanContextConfig{TraceID: p.Trace, SpanID: p.Span, TraceFlags: trace.FlagsSampled}
+		ctx = trace.ContextWithRemoteSpanContext(ctx, trace.NewSpanContext(parent))
+	}
+	_, span := e.tracer.Start(ctx, name, trace.WithSpanKind(trace.SpanKindServer),
+		trace.WithTimestamp(end.Add(-c.Took)), trace.WithAttributes(attributes...))
+	if c.Failed {
+		span.SetStatus(codes.Error, "the reply is an error")
+	}
+	span.End(trace.WithTimestamp(end))
+}
+
+// Close implements metrics.SpanExporter.
+func (e *exporter) Close(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
+	defer cancel()
+	// Given ctx, the provider would return early and leave its goroutine running. Stopping the sender
+	// instead cancels the requests that it is waiting for. The sender has logged any failure.
+	stop := context.AfterFunc(ctx, func() { _ = e.sender.Shutdown(context.Background()) })
+	defer stop()
+	_ = e.provider.Shutdown(context.Background())
+}
+
+// A sender sends batches of spans, and reports failures and partial successes in the node's log.
+// The SDK never calls ExportSpans concurrently.
+type sender struct {
+	sdk.SpanExporter
+	logger      *slog.Logger
+	lastWarning time.Time
+	failures    int // number of batches that have failed since the last warning
+}
+
+// ExportSpans always returns nil, because the SDK would pass an error to the global handler.
+func (s *sender) ExportSpans(ctx context.Context, spans []sdk.ReadOnlySpan) error {
+	err := s.SpanExporter.ExportSpans(ctx, spans)
+	if err == nil {
+		return nil
+	}
+	s.failures++
+	if time.Since(s.lastWarning) > warnEvery {
+		// The error includes the body of the collector's response, which can be long.
+		s.logger.Warn("cannot deliver all traces to the OpenTelemetry collector",
+			"err", fmt.Sprintf("%.512s", err), "batches", s.failures)
+		s.lastWarning = time.Now()
+		s.failures = 0
 	}
 	return nil
 }

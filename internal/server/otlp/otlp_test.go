@@ -1,131 +1,175 @@
+//go:build integration || long
+
 package otlp
 
 import (
+	"bytes"
 	"context"
-	"encoding/json"
+	"encoding/pem"
 	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
-// sampledContext is a valid W3C traceparent value: the version, trace ID, parent span ID and flags.
-// Flag 01 means that the trace is sampled.
-const sampledContext = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
-
-// request holds the fields of an OTLP message that the tests check. Most fields can omit a tag,
-// because encoding/json matches names case-insensitively.
-type request struct {
-	ResourceSpans []struct {
-		Resource   struct{ Attributes []keyValue }
-		ScopeSpans []struct{ Spans []span }
-	}
-}
-
-type span struct {
-	TraceID, SpanID string
-	ParentID        string `json:"parentSpanId"`
-	Start           string `json:"startTimeUnixNano"`
-	End             string `json:"endTimeUnixNano"`
-	Attributes      []keyValue
-	Status          *struct{ Message string }
-}
-
-type keyValue struct {
-	Value struct {
-		String string `json:"stringValue"`
-	}
-}
-
-// The test exports two spans to a fake collector. SET continues a client's trace and has failed,
-// while GET starts a new trace and has succeeded.
-func TestExporter_SpansReachTheCollector(t *testing.T) {
-	got := make(chan request, 2) // on a busy machine, the spans may be sent separately
-	collector := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		text, err := io.ReadAll(r.Body)
-		var q request
-		if err != nil || json.Unmarshal(text, &q) != nil || r.URL.Path != "/v1/traces" || r.Header.Get("Content-Type") != "application/json" {
-			t.Errorf("the collector received %s %v %s, want JSON at /v1/traces", r.URL, r.Header, text)
+// startExporter starts an exporter with the given otlp-endpoint and environment, in which names and
+// values alternate. The log may be read once the exporter is closed.
+func startExporter(t *testing.T, endpoint string, environment ...string) (metrics.SpanExporter, *bytes.Buffer, error) {
+	for _, variable := range os.Environ() {
+		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "OTEL_") {
+			t.Setenv(name, "")
 		}
-		got <- q
+	}
+	for i := 0; i < len(environment); i += 2 {
+		t.Setenv("OTEL_"+environment[i], environment[i+1])
+	}
+	log := new(bytes.Buffer)
+	e, err := Start(&config.Server{OTLPEndpoint: endpoint}, slog.New(slog.NewTextHandler(log, nil)))
+	return e, log, err
+}
+
+// describe returns a request's path, some of its headers, and its body.
+func describe(r *http.Request) string {
+	body, _ := io.ReadAll(r.Body)
+	return strings.Join([]string{r.URL.Path, r.Header.Get("Content-Type"), r.Header.Get("Authorization"), string(body)}, " ")
+}
+
+func wantAll(t *testing.T, got string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(got, part) {
+			t.Errorf("%q is missing from %q", part, got)
+		}
+	}
+}
+
+// The collector uses TLS with a CA of its own.
+func TestExporter_FollowsTheSettingAndTheEnvironment(t *testing.T) {
+	requests := make(chan string, 1)
+	collector := httptest.NewTLSServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { requests <- describe(r) }))
+	defer collector.Close()
+	host := collector.Listener.Addr().String()
+	ca := filepath.Join(t.TempDir(), "ca.pem")
+	if err := os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: collector.Certificate().Raw}), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for name, c := range map[string]struct {
+		setting           string
+		environment, want []string
+	}{
+		"setting": {collector.URL, []string{"EXPORTER_OTLP_ENDPOINT", collector.URL + "/ignored"}, []string{
+			"/v1/traces application/json", `"01000000000000000000000000000000"`, `"parentSpanId":"0200000000000000"`,
+			`"name":"SET"`, "the reply is an error", `"service.name","value":{"stringValue":"vegadb"`}},
+		"user in the URL": {"https://ann:secret@" + host + "/base/", nil, []string{"/base/v1/traces", "Basic YW5uOnNlY3JldA=="}},
+		"base URL": {"", []string{"EXPORTER_OTLP_ENDPOINT", collector.URL, "EXPORTER_OTLP_HEADERS", "Authorization=Bearer%20abc",
+			"SERVICE_NAME", "orders-db"}, []string{"/v1/traces application/json Bearer abc", "orders-db"}},
+		"full URL": {"", []string{"EXPORTER_OTLP_TRACES_ENDPOINT", collector.URL + "/spans", "EXPORTER_OTLP_PROTOCOL", "http/protobuf"},
+			[]string{"/spans application/x-protobuf", "SET"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			e, log, err := startExporter(t, c.setting, append(c.environment, "EXPORTER_OTLP_CERTIFICATE", ca, "BSP_SCHEDULE_DELAY", "1")...)
+			if e == nil {
+				t.Fatalf("Start() = nil, %v, and logged %q", err, log)
+			}
+			e.Export(metrics.Traced{Name: "set", Failed: true, Parent: &metrics.Parent{Trace: [16]byte{1}, Span: [8]byte{2}}})
+			select {
+			case request := <-requests:
+				wantAll(t, request, c.want...)
+			case <-time.After(time.Minute):
+				t.Error("the collector received nothing")
+			}
+			e.Close(t.Context())
+		})
+	}
+}
+
+// The collector first drops the connection, then asks for a pause, and finally accepts the request
+// but rejects a span.
+func TestExporter_RetriesAndLogsAPartialSuccess(t *testing.T) {
+	arrivals := make(chan time.Time, 3)
+	done := make(chan struct{})
+	collector := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		wantAll(t, describe(r), `"name":"GET"`)
+		arrivals <- time.Now()
+		switch len(arrivals) {
+		case 1:
+			panic(http.ErrAbortHandler)
+		case 2:
+			w.Header().Set("Retry-After", "3")
+			w.WriteHeader(http.StatusServiceUnavailable)
+		default:
+			w.Header().Set("Content-Type", "application/json")
+			io.WriteString(w, `{"partialSuccess": {"rejectedSpans": "1", "errorMessage": "over quota"}}`)
+			close(done)
+		}
 	}))
 	defer collector.Close()
-	e, err := New(Options{Endpoint: collector.URL + "/", Service: "vegadb", Logger: slog.New(slog.DiscardHandler)})
+	e, log, err := startExporter(t, collector.URL, "BSP_SCHEDULE_DELAY", "1")
 	if err != nil {
 		t.Fatal(err)
 	}
-	parent, err := ParseParent(sampledContext)
-	if err != nil || !parent.Sampled {
-		t.Fatalf("ParseParent(%q) = %+v, %v, want a sampled parent", sampledContext, parent, err)
+	e.Export(metrics.Traced{Name: "get"})
+	select {
+	case <-done:
+	case <-time.After(time.Minute):
+		t.Fatalf("the collector received %d requests, want 3", len(arrivals))
 	}
-	start := time.Unix(1, 5)
-	e.Add(Span{Name: "SET", Parent: parent, Start: start, End: start.Add(time.Millisecond), Attributes: []Attribute{{"client.address", "::1"}}, Error: "OOM"})
-	e.Add(Span{Name: "GET", Start: start, End: start})
-	// Close sends the queued spans without waiting for the next interval.
 	e.Close(t.Context())
-	all := (<-got).ResourceSpans[0]
-	spans := all.ScopeSpans[0].Spans
-	if len(spans) == 1 {
-		spans = append(spans, (<-got).ResourceSpans[0].ScopeSpans[0].Spans...)
+	<-arrivals
+	if rejected, retried := <-arrivals, <-arrivals; retried.Sub(rejected) < 3*time.Second {
+		t.Errorf("the request was retried after %v, want at least the 3 s of Retry-After", retried.Sub(rejected))
 	}
-	set := spans[0]
-	get := spans[1]
-	// SET inherits its trace ID and parent ID from sampledContext. The times are in Unix
-	// nanoseconds: 1 s + 5 ns, and one millisecond later.
-	if set.TraceID != "4bf92f3577b34da6a3ce929d0e0e4736" || set.ParentID != "00f067aa0ba902b7" || set.Start != "1000000005" || set.End != "1001000005" ||
-		set.Status.Message != "OOM" || set.Attributes[0].Value.String != "::1" || all.Resource.Attributes[0].Value.String != "vegadb" {
-		t.Errorf("the exported spans are %+v, want SET with its parent, times, error and attributes", all)
-	}
-	// GET has new IDs of 16 and 8 bytes, written in hexadecimal.
-	if len(get.TraceID) != 32 || get.TraceID == set.TraceID || len(get.SpanID) != 16 || get.ParentID != "" || get.Status != nil {
-		t.Errorf("the span of GET is %+v, want a new trace without a parent or a status", get)
-	}
+	wantAll(t, log.String(), "over quota", "1 spans rejected")
 }
 
-func TestExporter_UnresponsiveCollectorDoesNotBlockCallers(t *testing.T) {
+func TestExporter_UnresponsiveCollectorBlocksNeitherCommandsNorShutdown(t *testing.T) {
 	collector := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		io.Copy(io.Discard, r.Body)
 		<-r.Context().Done()
 	}))
 	defer collector.Close()
-	e, err := New(Options{Endpoint: collector.URL, Logger: slog.New(slog.DiscardHandler)})
+	e, log, err := startExporter(t, collector.URL, "EXPORTER_OTLP_TIMEOUT", "3600000", "BSP_EXPORT_TIMEOUT", "3600000")
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The collector never replies. Add more spans than the queue and the stuck request can hold
-	// together.
-	for range queueLength + 2*maxSpansPerPost {
-		e.Add(Span{})
+	for range 10_000 { // several times the capacity of the queue
+		e.Export(metrics.Traced{})
 	}
-	if e.dropped.Load() == 0 {
-		t.Error("no spans were dropped although the collector hangs, want the overflow to be dropped")
-	}
-	// With a canceled context, Close must abandon the stuck request and return.
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	e.Close(ctx)
+	wantAll(t, log.String(), "cannot deliver all traces")
 }
 
-// The invalid trace contexts are, in order: empty, truncated, version 00 with an extra field, a
-// non-hexadecimal digit, the reserved version ff, a zero parent ID and a zero trace ID.
-func TestExporter_ValidatesTraceContextsAndEndpoints(t *testing.T) {
-	for _, text := range []string{
-		"", "00", sampledContext + "-", strings.ToUpper(sampledContext[:3]) + "x" + sampledContext[4:],
-		"ff" + sampledContext[2:], strings.Replace(sampledContext, "00f067aa0ba902b7", "0000000000000000", 1),
-		"00-00000000000000000000000000000000-00f067aa0ba902b7-01",
+func TestStart_RejectsABadSettingAndWarnsOfABadEnvironment(t *testing.T) {
+	const endpoint = "EXPORTER_OTLP_ENDPOINT"
+	for _, c := range []struct {
+		setting, err, log string
+		environment       []string
+	}{
+		{},
+		{setting: "127.0.0.1:1", err: "use a URL"},
+		{setting: "http://127.0.0.1:1?token=secret", err: "must not have a query"},
+		{setting: "http://a:secret@127.0.0.1:1", environment: []string{"EXPORTER_OTLP_HEADERS", "a=b"}, err: "must not have a user"},
+		{environment: []string{endpoint, "127.0.0.1:1"}, log: "use a URL"},
+		{environment: []string{endpoint, "http://127.0.0.1:1", "EXPORTER_OTLP_PROTOCOL", "grpc"}, log: "grpc is not supported"},
+		{environment: []string{endpoint, "http://127.0.0.1:1", "SDK_DISABLED", "true"}},
+		{environment: []string{endpoint, "http://127.0.0.1:1", "TRACES_EXPORTER", "none"}},
 	} {
-		if p, err := ParseParent(text); err == nil {
-			t.Errorf("ParseParent(%q) = %+v, want an error", text, p)
+		e, log, err := startExporter(t, c.setting, c.environment...)
+		if e != nil || (err != nil) != (c.err != "") || (log.Len() > 0) != (c.log != "") {
+			t.Errorf("%+v: Start() = %v, %v, and logged %q", c, e, err, log)
+		} else if err != nil {
+			wantAll(t, err.Error(), c.err)
 		}
-	}
-	// Unlike version 00, later versions may have extra fields.
-	if p, err := ParseParent("01" + sampledContext[2:] + "-later"); err != nil || !p.Sampled {
-		t.Errorf("ParseParent with version 01 and an extra field = %+v, %v, want a sampled parent", p, err)
-	}
-	if _, err := New(Options{Endpoint: "127.0.0.1:4318"}); err == nil {
-		t.Error("New accepted an endpoint without a scheme, want an error")
+		wantAll(t, log.String(), c.log)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
-	"github.com/prakashpandey/vegadb/internal/server/otlp"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 // This file implements three subcommands of VEGA, the command that holds VegaDB's extensions to
@@ -117,10 +117,10 @@ func parseReadLevel(args [][]byte) (r readLevel, err *resp.Error) {
 // handleVegaTrace executes VEGA TRACE, which sets the distributed trace that the connection's
 // subsequent commands belong to. Without an argument, it clears the trace.
 func handleVegaTrace(s *frontEnd, cmd call) {
-	var parent *otlp.Parent
+	var parent *metrics.Parent
 	if len(cmd.args) == 3 {
 		var err error
-		if parent, err = otlp.ParseParent(string(cmd.args[2])); err != nil {
+		if parent, err = metrics.ParseParent(string(cmd.args[2])); err != nil {
 			s.out.Errf("%v", err)
 			return
 		}

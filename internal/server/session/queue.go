@@ -8,7 +8,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
-	"github.com/prakashpandey/vegadb/internal/server/otlp"
 )
 
 // This file handles replies that become ready at different times. RESP requires replies in request
@@ -38,8 +37,8 @@ type PendingReply struct {
 	reserved    int  // the part of estimate that has been charged
 	estimate    int  // expected size of the reply; see admitWrite
 	Began       time.Time
-	parent      *otlp.Parent // trace that the command belongs to
-	SlowArgs    []string     // the request's arguments for SLOWLOG, or nil if not recorded
+	parent      *metrics.Parent // trace that the command belongs to
+	SlowArgs    []string        // the request's arguments for SLOWLOG, or nil if not recorded
 	Subject     Subject
 	Counts      *metrics.Calls // the command's counters, or nil if this is not a command
 

@@ -33,7 +33,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/dumpfile"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/server/netloop"
-	"github.com/prakashpandey/vegadb/internal/server/otlp"
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
@@ -108,7 +107,7 @@ type Options struct {
 	// Traces receives spans for slow commands, for commands that clients ask to trace, and for one
 	// in every TraceEvery other commands. If TraceEvery is zero, other commands are not sampled. If
 	// Traces is nil, tracing is disabled.
-	Traces     *otlp.Exporter
+	Traces     metrics.SpanExporter
 	TraceEvery int
 	// Version is the server version reported by HELLO, INFO and the native handshake.
 	Version string

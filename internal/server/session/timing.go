@@ -11,7 +11,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
-	"github.com/prakashpandey/vegadb/internal/server/otlp"
 )
 
 // Meter counts and times a session's commands for the statistics, SLOWLOG and traces. To avoid
@@ -28,7 +27,7 @@ type Meter struct {
 	// Traffic counts the connection itself, its bytes and its native operations. It differs from
 	// Counts when the peer is a forwarding node, because that node has already counted them.
 	Traffic *metrics.Counters
-	Parent  *otlp.Parent // the client's trace for these commands, or nil
+	Parent  *metrics.Parent // the client's trace for these commands, or nil
 	// Waited is how long the current commands waited for their read barriers, which confirm that
 	// the node's data is recent enough to read. It is included in their latency.
 	Waited time.Duration
@@ -201,6 +200,9 @@ func (m *Meter) TimesEach() bool {
 	return !m.session.unordered && m.session.Shared.Live.Current().MeasuresEach()
 }
 
+// traceCommand is the name of VEGA TRACE, which does not get a span of its own.
+const traceCommand = "vega|trace"
+
 // noteBatch traces a batch of commands, and adds it to the slow log if it was slow.
 func (m *Meter) noteBatch(runs []metrics.Run, took time.Duration) {
 	s := m.session
@@ -209,7 +211,7 @@ func (m *Meter) noteBatch(runs []metrics.Run, took time.Duration) {
 	failed := false
 	for _, run := range runs {
 		name := run.Command.Name()
-		if run.Calls == 0 || name == "vega|trace" { // counted later, or does no work
+		if run.Calls == 0 || name == traceCommand { // counted later, or does no work
 			continue
 		}
 		names = append(names, name)
@@ -239,7 +241,7 @@ type lateCalls struct {
 	perCall time.Duration // execution time per call
 	done    time.Time     // when execution finished
 	// parent is the trace that the calls belong to.
-	parent *otlp.Parent
+	parent *metrics.Parent
 
 	// The first lateCalls in a batch also describes the batch as a whole, for the slow log.
 	batchRuns int // number of lateCalls in the batch; 0 in all but the first
@@ -300,7 +302,7 @@ func (m *Meter) countLate() {
 		if l.batchRuns > 0 && l.batchTime+syncWait > s.Shared.SlowLimit() && !m.TimesEach() {
 			m.noteLateBatch(g.late[n:n+l.batchRuns], syncWait)
 		}
-		if s.Shared.tracer.ShouldTrace(l.parent, l.Calls, took) {
+		if l.Command.Name() != traceCommand && s.Shared.tracer.ShouldTrace(l.parent, l.Calls, took) {
 			m.trace(metrics.Traced{
 				Name:   l.Command.Name(),
 				Calls:  l.Calls,
