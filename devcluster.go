@@ -286,7 +286,7 @@ func (c *DevCluster) converged(ctx context.Context) error {
 		// availability check above is sufficient. The missing member is either a stopped node, whose
 		// element is nil, or a node that joined from another process.
 		isMissing := slices.Contains(nodes, nil) || slices.ContainsFunc(st.Nodes, func(n wire.NodeStatus) bool {
-			return n.State == wire.NodeDown && !slices.Contains(ids, n.ID)
+			return n.Absent() && !slices.Contains(ids, n.ID)
 		})
 		if err := status.Converged(st); err != nil && !isMissing {
 			return err

@@ -1,7 +1,6 @@
 package nodeclient
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -424,10 +423,8 @@ func (l *link) handshake(nc net.Conn) (hello wire.ServerHello, rest []byte, err 
 	buf := make([]byte, 0, 1024)
 	for {
 		payload, n, err := wire.ParseHello(buf)
-		if err != nil && rejectsConnections(buf) {
-			// The server sent a RESP error instead of a hello. Report its text without the leading
-			// '-'.
-			return hello, nil, l.dialError(wire.Unavailable, errors.New(string(bytes.TrimSpace(buf[1:]))))
+		if rejected := connectionRejected(buf); rejected != nil {
+			return hello, nil, l.dialError(wire.Unavailable, rejected)
 		}
 		if err != nil {
 			return hello, nil, l.dialError(wire.ProtocolError, fmt.Errorf("is this a VegaDB server? %w", err))

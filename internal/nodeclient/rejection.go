@@ -92,13 +92,25 @@ func (cl *Call) batchStatus() wire.Status {
 	return wire.OK
 }
 
-// rejectsConnections reports whether the server's response to the handshake is a RESP error that
-// rejects the connection. The server sends these errors in RESP because it does not yet know which
-// protocol the client speaks.
-func rejectsConnections(reply []byte) bool {
-	return bytes.HasPrefix(reply, []byte("-ERR max number of clients")) ||
-		bytes.HasPrefix(reply, []byte("-ERR "+network.TLSRequiredText)) ||
-		bytes.HasPrefix(reply, []byte("-ERR the server is shutting down"))
+// A ConnectionRejected is the cause of a failed connection attempt that a running server has rejected
+// before the handshake.
+type ConnectionRejected struct {
+	Text string
+	Full bool // the server has reached a limit on its connections
+}
+
+func (e *ConnectionRejected) Error() string { return e.Text }
+
+// connectionRejected returns an error if the server's response to the handshake is a RESP error that
+// rejects the connection, and nil otherwise. The server sends these errors in RESP because it does not
+// yet know which protocol the client speaks.
+func connectionRejected(reply []byte) error {
+	full := bytes.HasPrefix(reply, []byte("-ERR max number of clients"))
+	if full || bytes.HasPrefix(reply, []byte("-ERR "+network.TLSRequiredText)) ||
+		bytes.HasPrefix(reply, []byte("-ERR the server is shutting down")) {
+		return &ConnectionRejected{Text: string(bytes.TrimSpace(reply[1:])), Full: full}
+	}
+	return nil
 }
 
 // commonRejection examines the reply to a single-partition batch for a status that applies to all

@@ -14,6 +14,8 @@ const (
 	ReplicasDiffer         Code = "replicas-differ"
 	TransactionStuck       Code = "transaction-stuck"
 	NodeDown               Code = "node-down"
+	NodeUnqueryable        Code = "node-unqueryable"
+	NodeReturning          Code = "node-returning"
 	LinkBroken             Code = "link-broken"
 	ReplicasMissing        Code = "replicas-missing"
 	ReplicaBehind          Code = "replica-behind"
@@ -95,6 +97,18 @@ var clusterChecks = []Check{
 		Condition: "The other nodes do not hear from a node.",
 		Effect:    "Its clients must reconnect, and its partitions tolerate one failure fewer.",
 		Remedy:    "Check its process and its network. Remove the node if it is lost for good.",
+	},
+	{
+		Code: NodeUnqueryable, Severity: Error, Scope: OnCluster, Verdict: Degraded, Delay: settleTime, AlertAfter: time.Minute,
+		Condition: "A node is running, but another node's request for its status fails.",
+		Effect:    "Its state is unknown, and requests that need a new connection to it may fail.",
+		Remedy:    "Fix the cause of the error. Do not restart nodes, because they may be unable to reconnect.",
+	},
+	{
+		Code: NodeReturning, Severity: Error, Scope: OnCluster, Verdict: Degraded, Delay: time.Minute, AlertAfter: 15 * time.Minute,
+		Condition: "A node is running again, but is loading its data or waiting for the cluster to take it back.",
+		Effect:    "Its partitions tolerate one failure fewer.",
+		Remedy:    "Wait before you restart another node. If this lasts, read the node's log.",
 	},
 	{
 		Code: LinkBroken, Severity: Error, Scope: OnCluster, Verdict: Degraded, Delay: settleTime, AlertAfter: time.Minute,

@@ -194,7 +194,7 @@ func (a *app) seemsDown(ctx context.Context, node string) bool {
 		return false
 	}
 	n := v.Node(node)
-	return n != nil && n.State == wire.NodeDown
+	return n != nil && n.Absent() && !n.InContact
 }
 
 // emptyNode resolves a NODE argument and sends the request to drain or remove that node.

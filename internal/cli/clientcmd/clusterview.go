@@ -114,8 +114,8 @@ func (v *view) nodesTable(l layout, now time.Time) string {
 		keys := compactCount(n.Keys)
 		memory := byteSize(n.Bytes)
 		lag := compactCount(int64(n.AppliedLag))
-		if n.State == wire.NodeDown {
-			// These figures are reported by the node itself, so they are unknown while it is down.
+		if n.Absent() {
+			// These figures are reported by the node itself, so they are unknown.
 			keys = "–"
 			memory = "–"
 			lag = "–"
@@ -183,7 +183,7 @@ func (v *view) nodeState(n *wire.NodeStatus, now time.Time) cell {
 	case wire.NodeDraining:
 		c.paint = style.yellow
 		c.text = drainState(n) + since
-	case wire.NodeJoining:
+	case wire.NodeJoining, wire.NodeUnqueryable, wire.NodeReturning:
 		c.paint = style.yellow
 		c.text += since
 	case wire.NodeRemoved:

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -171,6 +170,14 @@ func (a *app) explain(err error) explanation {
 		other := a.otherServer(err)
 		e.Status = "UNAVAILABLE"
 		e.Message = fmt.Sprintf("cannot reach %s: %s", cmp.Or(other, a.conn.address), rootCause(err))
+		if refusalHint(err) != "" {
+			e.Message = fmt.Sprintf("cannot connect to %s, although it is running: %s",
+				cmp.Or(other, a.conn.address), rootCause(err))
+			if other != "" && a.failedMember(err) == "" {
+				e.Hint = "check this server's TLS settings and its limit on connections"
+			}
+			return e
+		}
 		if other != "" {
 			e.Hint = "check that this server is running, and check its address and TLS settings"
 		}
@@ -268,15 +275,10 @@ func rootCause(err error) string {
 
 // errorHint returns advice on how to resolve err, or "" if the error message is sufficient.
 func errorHint(err error, code int) string {
+	if hint := refusalHint(err); hint != "" {
+		return hint
+	}
 	switch {
-	case errors.As(err, new(x509.UnknownAuthorityError)):
-		return "use --tls-ca FILE with the CA that signed the server's certificate"
-	case errors.As(err, new(x509.HostnameError)):
-		return "the certificate was issued for a different name: use that name in --addr or --tls-server-name"
-	case errors.As(err, new(tls.RecordHeaderError)):
-		return "this port does not use TLS: remove --tls"
-	case requiresTLS(err.Error()):
-		return "use --tls, or --tls-ca FILE with the CA that signed the server's certificate"
 	case strings.Contains(err.Error(), wire.RemovedText):
 		return "connect to another node with --addr HOST:PORT or VEGA_ADDR"
 	case errors.Is(err, client.ErrClusterReplaced):
@@ -306,18 +308,7 @@ func errorHint(err error, code int) string {
 	}
 	switch code {
 	case exitUnreachable:
-		if errors.Is(err, resp.ErrClosedByServer) { // closed before the first reply
-			return "if the server uses TLS, add --tls or --tls-ca"
-		}
-		if syserr.Is(err, syserr.ConnectionReset) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-			return "the server closed the connection: is this the client port (default 8342) rather than " +
-				"the peer or metrics port?"
-		}
-		if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
-			return "no response: check the address and the firewall, or allow more time with --timeout"
-		}
-		return "is the server running? Start one with vega-server, " +
-			"or set another address with --addr HOST:PORT or VEGA_ADDR"
+		return unreachableHint(err)
 	case exitUnknown:
 		if failed, ok := errors.AsType[*client.Error](err); ok && failed.Op == wire.OpAdmin.Name() {
 			return "run the command again; it is safe to run twice"

@@ -70,7 +70,7 @@ func ReplicasPlaced(st *wire.ClusterStatus) error {
 		if n.UsersProblem != "" {
 			return fmt.Errorf("node %s: %s", n.Name, n.UsersProblem)
 		}
-		if MayHold(&n) && n.State != wire.NodeDown {
+		if MayHold(&n) && !n.Absent() {
 			active[n.ID] = true
 		}
 	}

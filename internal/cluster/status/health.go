@@ -156,25 +156,27 @@ func (h *Health) checkRecoveryFeatures(st *wire.ClusterStatus) {
 // problem.
 func (h *Health) checkPartitions(v *View) {
 	var leaderless, minority, belowMinimum, underReplicated, behind []int
+	lacksNodes := false
 	for _, p := range v.Status.Partitions {
 		// c counts the partition's voters: live ones are intact and on a running node, current ones
 		// are also up to date, and desired is how many there should be.
 		c := v.replicas(&p)
 		switch {
-		case c.live < c.majority:
+		case c.live+c.unknown < c.majority:
 			minority = append(minority, p.Number)
-		case p.Leader == "" || v.Down(p.Leader):
+			lacksNodes = lacksNodes || c.running-c.corrupt < c.majority
+		case !v.serves(p.Leader):
 			leaderless = append(leaderless, p.Number)
 		case c.voters < v.Status.MinReplicas && v.Status.Forming == 0:
 			belowMinimum = append(belowMinimum, p.Number)
-		case c.live < c.desired, len(p.Voters) > 0 && v.hasTooFewVoters(p.Voters, v.Status.Replicas):
+		case c.live+c.unknown < c.desired, len(p.Voters) > 0 && v.hasTooFewVoters(p.Voters, v.Status.Replicas):
 			underReplicated = append(underReplicated, p.Number)
 		case c.current < c.live:
 			behind = append(behind, p.Number)
 		}
 	}
 	h.raisePartitions(health.NoMajority, minority, "without a majority of replicas")
-	if len(minority) > 0 {
+	if lacksNodes {
 		h.note("start the missing nodes, or see 'vega-server recover --help' if their data is permanently lost")
 	}
 	h.raisePartitions(health.NoLeader, leaderless, "without a leader")
@@ -222,9 +224,8 @@ func (h *Health) checkNodes(v *View) {
 		case wire.NodeRemoved:
 			continue
 		case wire.NodeDown:
-			// The node may only appear to be down because its link to the reporting node is broken.
-			// checkLinks reports that case.
-			if self := v.Node(v.Status.Node); self == nil || !slices.Contains(self.Unreachable, n.ID) {
+			// A node of release 0.5.0 shows a peer as down if only the link to it is broken.
+			if !v.linkIsBroken(n.ID) {
 				f := h.raise(health.NodeDown, n.Name, "node %s is down", n.Name)
 				if n.Since > 1 { // 1 stands for a node that has never been heard from
 					f.SinceMs = n.Since
@@ -234,6 +235,12 @@ func (h *Health) checkNodes(v *View) {
 				h.note("node %s has been replaced and no longer counts toward any majority: start it again, "+
 					"or run vega-client cluster remove %[1]s --force", n.Name)
 			}
+		case wire.NodeUnqueryable:
+			if !v.linkIsBroken(n.ID) {
+				h.raise(health.NodeUnqueryable, n.Name, "node %s is running, but cannot be queried: %s", n.Name, n.QueryError)
+			}
+		case wire.NodeReturning:
+			h.raise(health.NodeReturning, n.Name, "node %s is running, but has not rejoined the cluster yet", n.Name)
 		case wire.NodeDraining:
 			h.noteDraining(&n)
 		case wire.NodeJoining:

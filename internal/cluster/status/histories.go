@@ -51,7 +51,7 @@ func (h *Health) checkPowerLoss(v *View) {
 			continue
 		}
 		advice := "it is running, so check its disk and network if this persists"
-		if v.Down(awaited.ID) {
+		if !v.Runs(awaited.ID) {
 			advice = "start it, or abandon these writes with vega-client cluster remove " + awaited.Name + " --force"
 		}
 		h.raise(health.PowerFailure, awaited.Name, "after a power failure, %s must wait for node %s, which may "+

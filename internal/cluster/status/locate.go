@@ -36,7 +36,7 @@ func (v *View) Replica(partition int, r wire.ReplicaStatus) Replica {
 	replica := Replica{
 		Node:     v.Name(r.Node),
 		Learner:  r.Role == wire.ReplicaLearner,
-		Unusable: v.Down(r.Node) || v.Corrupt(partition, r.Node),
+		Unusable: !v.serves(r.Node) || v.Corrupt(partition, r.Node),
 	}
 	if n := v.Node(r.Node); n != nil {
 		replica.Addr = n.Addr
@@ -61,7 +61,7 @@ func (v *View) Locate(key []byte) (Location, error) {
 	// known leader, which may have stepped down since.
 	isFormer := p.Commit == 0 && len(p.Replicas) > 1
 	counts := v.replicas(&p)
-	if isFormer || v.Down(p.Leader) || counts.live < counts.majority {
+	if isFormer || !v.serves(p.Leader) || counts.live+counts.unknown < counts.majority {
 		p.Leader = ""
 	}
 	l := Location{Slot: slot, Partition: p.Number, Leader: v.Name(p.Leader)}

@@ -64,8 +64,8 @@ func (v *View) WhyNotReady(joined bool) string {
 		return "this node is catching up with " + partitionList(behind)
 	}
 	if n := v.predecessor(self, candidates, isNew); n != nil {
-		return fmt.Sprintf("this node has not taken over from node %s, which is down: "+
-			"see vega-client cluster status", n.Name)
+		return fmt.Sprintf("this node has not taken over from node %s, which is %s: "+
+			"see vega-client cluster status", n.Name, n.State)
 	}
 	if isNew && v.placementPending() {
 		return "this node is waiting for its share of the replicas: see vega-client cluster status"
@@ -108,7 +108,7 @@ func (v *View) predecessor(self *wire.NodeStatus, voters []string, isNew bool) *
 // returns.
 func (v *View) placementPending() bool {
 	st := v.Status
-	anyDown := slices.ContainsFunc(st.Nodes, func(n wire.NodeStatus) bool { return n.State == wire.NodeDown })
+	anyDown := slices.ContainsFunc(st.Nodes, func(n wire.NodeStatus) bool { return n.Absent() })
 	splitting := slices.ContainsFunc(st.Partitions, func(p wire.PartitionStatus) bool { return p.Splitting > 0 })
 	lacksMetaVoters := len(st.Meta.Voters) < min(v.Members(), safeVoters)
 	stepsPlanned := len(st.Moves)+st.MovesWaiting+st.Splits.Waiting > 0

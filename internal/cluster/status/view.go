@@ -43,10 +43,29 @@ func (v *View) Name(id string) string {
 // Node returns the node with the given ID, or nil if the status does not contain it.
 func (v *View) Node(id string) *wire.NodeStatus { return v.nodes[id] }
 
-// Down reports whether a node is down or is not a member of the cluster.
+// Down reports whether a node cannot be relied on, because it is absent (see wire.NodeStatus.Absent)
+// or is not a member of the cluster. Text for the operator must also consider Runs.
 func (v *View) Down(node string) bool {
 	n := v.nodes[node]
-	return n == nil || n.State == wire.NodeDown || n.State == wire.NodeRemoved
+	return n == nil || n.Absent() || n.State == wire.NodeRemoved
+}
+
+// Runs reports whether a member is known to be running, even if it is Down.
+func (v *View) Runs(node string) bool {
+	n := v.nodes[node]
+	return n != nil && n.State != wire.NodeDown && n.State != wire.NodeRemoved
+}
+
+// linkIsBroken reports whether the node that produced the status cannot reach the given node, although
+// other nodes can.
+func (v *View) linkIsBroken(node string) bool {
+	self := v.nodes[v.Status.Node]
+	return self != nil && slices.Contains(self.Unreachable, node)
+}
+
+// serves reports whether a node takes part in replication, even if it cannot be queried.
+func (v *View) serves(node string) bool {
+	return !v.Down(node) || (v.Runs(node) && v.nodes[node].InContact)
 }
 
 // Corrupt reports whether a node's replica of a partition is unusable, either because it is corrupt
@@ -87,6 +106,8 @@ type replicaCounts struct {
 	desired  int
 	voters   int
 	majority int
+	running  int // on a node that is known to be running
+	unknown  int // on a node that takes part in replication, but cannot be queried
 	live     int // intact and on a node that is up
 	current  int // live and up to date; see View.isCurrent
 	corrupt  int // on a node that is up, but corrupt or halted
@@ -102,7 +123,13 @@ func (v *View) replicas(p *wire.PartitionStatus) replicaCounts {
 			continue
 		}
 		c.voters++
+		if v.Runs(r.Node) {
+			c.running++
+		}
 		if v.Down(r.Node) {
+			if v.serves(r.Node) {
+				c.unknown++
+			}
 			continue
 		}
 		if v.Corrupt(p.Number, r.Node) {
@@ -151,10 +178,11 @@ func (v *View) isCurrent(p *wire.PartitionStatus, r *wire.ReplicaStatus) bool {
 	return hasAll || r.State == "" || r.State == "replicate"
 }
 
-// hasTooFewVoters reports whether a group has fewer voters than it should, or has a voter that is
-// down.
+// hasTooFewVoters reports whether a group has fewer voters than it should, or has a voter that does
+// not take part in replication.
 func (v *View) hasTooFewVoters(voters []string, desired int) bool {
-	return len(voters) < min(desired, v.Members()) || slices.ContainsFunc(voters, v.Down)
+	isMissing := func(node string) bool { return !v.serves(node) }
+	return len(voters) < min(desired, v.Members()) || slices.ContainsFunc(voters, isMissing)
 }
 
 // PartitionState returns a short description of a partition's state, along with the corresponding
@@ -164,9 +192,9 @@ func (v *View) hasTooFewVoters(voters []string, desired int) bool {
 func (v *View) PartitionState(p *wire.PartitionStatus) (string, Verdict) {
 	c := v.replicas(p)
 	switch {
-	case c.live < c.majority:
-		return fmt.Sprintf("no majority: %d of %d", c.live, c.voters), Unavailable
-	case p.Leader == "" || v.Down(p.Leader):
+	case c.live+c.unknown < c.majority:
+		return fmt.Sprintf("no majority: %d of %d", c.live+c.unknown, c.voters), Unavailable
+	case !v.serves(p.Leader):
 		return "no leader", Unavailable
 	// Forming is nonzero while a new cluster is still waiting for its initial voters.
 	case v.Status.Forming > 0 || c.voters < v.Status.MinReplicas:
@@ -195,6 +223,8 @@ func (v *View) PartitionState(p *wire.PartitionStatus) (string, Verdict) {
 	switch {
 	case c.corrupt > 0:
 		return fmt.Sprintf("%d of %d replicas, %d corrupt", c.live, c.desired, c.corrupt), Degraded
+	case c.unknown > 0:
+		return fmt.Sprintf("%d of %d replicas, %d unknown", c.live, c.desired, c.unknown), Degraded
 	case c.live < c.desired:
 		return fmt.Sprintf("%d of %d replicas", c.live, c.desired), Degraded
 	case c.current < c.live:

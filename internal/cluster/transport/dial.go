@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -170,6 +171,9 @@ func tlsAdvice(addr string, err error) error {
 	}
 	if netErr, ok := errors.AsType[net.Error](err); ok && netErr.Timeout() {
 		return fmt.Errorf("%s: no response to the TLS handshake: %w", addr, err)
+	}
+	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
+		return fmt.Errorf("%s: TLS: %w", addr, err)
 	}
 	return fmt.Errorf("%s: TLS: %w (every node's certificate must be signed by a CA that all nodes trust)",
 		addr, err)

@@ -2,8 +2,11 @@ package transport
 
 import (
 	"cmp"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
+	"net"
 
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -75,3 +78,20 @@ type RemoteError struct {
 }
 
 func (e *RemoteError) Error() string { return fmt.Sprintf("node %s: %s", e.Node, e.Text) }
+
+// ProvesRunning reports whether err, with which a connection or a call to a node has failed, can
+// only come from a running node. An expired certificate is an example, whereas a refused connection
+// or a timeout is not.
+func ProvesRunning(err error) bool {
+	if rejected, ok := errors.AsType[*RejectedError](err); ok {
+		// With these codes, the reply came from another node that now has the address.
+		code := rejected.Code
+		return code != WrongCluster && code != WrongNode && code != OwnAddress && code != CopyRunning
+	}
+	if failed, ok := errors.AsType[*net.OpError](err); ok && failed.Op == "remote error" {
+		return true // this is how crypto/tls reports an alert from the other side
+	}
+	return errors.As(err, new(*RemoteError)) || errors.Is(err, errWrongSecret) ||
+		errors.As(err, new(*tls.CertificateVerificationError)) ||
+		errors.As(err, new(x509.CertificateInvalidError)) || errors.As(err, new(x509.UnknownAuthorityError))
+}

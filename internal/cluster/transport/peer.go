@@ -46,6 +46,7 @@ type peer struct {
 	connected bool      // guarded by mu
 	addr      string    // guarded by mu; the address that was last dialed
 	lastErr   string    // guarded by mu
+	refused   bool      // guarded by mu; whether lastErr proves that the peer is running
 	logged    string    // guarded by mu; the last error that was logged
 	in        *incoming // guarded by mu
 	boot      uint64    // guarded by mu; boot ID of the newest process that has sent a frame, or 0
@@ -174,6 +175,7 @@ func (p *peer) up(addr string) {
 	p.connected = true
 	p.addr = addr
 	p.lastErr = ""
+	p.refused = false
 	p.logged = ""
 	p.mu.Unlock()
 	p.t.log.Info("connected to a peer", "peer", p.node, "addr", addr)
@@ -193,6 +195,7 @@ func (p *peer) failed(addr string, err error) (wasConnected bool) {
 	p.connected = false
 	p.addr = addr
 	p.lastErr = text
+	p.refused = ProvesRunning(err)
 	p.mu.Unlock()
 
 	if shouldLog && err != ErrClosed {

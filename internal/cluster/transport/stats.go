@@ -37,6 +37,18 @@ func (t *Transport) CannotConnect(node ring.NodeID) bool {
 	return p.lastErr != ""
 }
 
+// Answers reports whether node has accepted this node's connection, or has refused the last attempt
+// in a way that proves that it is running.
+func (t *Transport) Answers(node ring.NodeID) bool {
+	p := t.knownPeer(node)
+	if p == nil {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.connected || p.refused
+}
+
 // stats returns p's counters and connection state. Connected and LastError describe the outgoing
 // connection, and Incoming reports whether the peer has one open to this node. Dropped counts the
 // outgoing frames that were discarded, for example because the queue was full.
@@ -52,5 +64,6 @@ func (p *peer) stats() stats.Peer {
 	s.Connected = p.connected
 	s.Incoming = p.in != nil
 	s.LastError = p.lastErr
+	s.Refused = p.refused
 	return s
 }

@@ -90,22 +90,27 @@ func (m *Member) Detached() string {
 	age, probed := m.Gossip.SinceLastProbe()
 	if age > nodeapi.IsolatedAfter {
 		return fmt.Sprintf("this node is isolated: it has not reached a working leader for %v; %s",
-			age.Round(time.Second), m.likelyCause())
+			age.Round(time.Second), m.LikelyCause())
 	}
 	// No probe has succeeded since startup. A node without peers does not need one.
 	if !probed && m.Dir.HadPeers() {
-		return "waiting to reach a leader; " + m.likelyCause()
+		return "waiting to reach a leader; " + m.LikelyCause()
 	}
 	return ""
 }
 
-// likelyCause returns a hint for the operator about why the node's probes are failing.
-func (m *Member) likelyCause() string {
+// LikelyCause returns a hint for the operator about why the node's probes are failing.
+func (m *Member) LikelyCause() string {
 	if m.Own.HasFlag(peers.DiskStalled) {
 		return "its disk is not responding"
 	}
 	if text, recent := m.rejections.recent(time.Now()); recent {
 		return "a peer reports: " + text
+	}
+	for _, peer := range m.Network.Stats() {
+		if peer.Refused {
+			return "a peer is running, but the connection to it fails: " + peer.LastError
+		}
 	}
 	return "check that a majority of the cluster's nodes are running and that their peer addresses are " +
 		"reachable in both directions"

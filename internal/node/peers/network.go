@@ -282,7 +282,7 @@ func (n *Network) DialMember(ctx context.Context, addr string) (net.Conn, error)
 // CallAll calls all other reachable members in parallel and returns their replies. Members that
 // fail or do not reply within 2 seconds are omitted. The node must have the meta state.
 func (n *Network) CallAll(ctx context.Context, kind uint8, body []byte) map[ring.NodeID][]byte {
-	return n.CallEach(ctx, 2*time.Second, kind, body, func(m *meta.Member) bool { return n.states.Alive(m.ID, m.Boot) })
+	return n.CallEach(ctx, callAllTimeout, kind, body, func(m *meta.Member) bool { return n.states.Alive(m.ID, m.Boot) })
 }
 
 // AwaitPeers waits until the other nodes have applied all meta group commands that this node has
@@ -300,26 +300,33 @@ func (n *Network) CallEach(
 ) map[ring.NodeID][]byte {
 	replies := map[ring.NodeID][]byte{}
 	var mu sync.Mutex
+	n.forEach(ctx, timeout, include, func(ctx context.Context, m *meta.Member) {
+		reply, err := n.CallNode(ctx, m.ID, kind, body)
+		if err != nil {
+			n.logger.Debug("call to peer failed", "node", m.ID, "call", kind, "err", err)
+			return
+		}
+		mu.Lock()
+		replies[m.ID] = reply
+		mu.Unlock()
+	})
+	return replies
+}
+
+// forEach runs do, in parallel, for every other member for which include returns true, and waits for
+// the results. The context that do receives ends after timeout.
+func (n *Network) forEach(
+	ctx context.Context, timeout time.Duration, include func(*meta.Member) bool, do func(context.Context, *meta.Member),
+) {
 	var wg sync.WaitGroup
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for _, m := range n.meta.View().Members {
-		if m.ID == n.self.ID || !include(&m) {
-			continue
+		if m.ID != n.self.ID && include(&m) {
+			wg.Go(func() { do(ctx, &m) })
 		}
-		wg.Go(func() {
-			reply, err := n.CallNode(ctx, m.ID, kind, body)
-			if err != nil {
-				n.logger.Debug("call to peer failed", "node", m.ID, "call", kind, "err", err)
-				return
-			}
-			mu.Lock()
-			replies[m.ID] = reply
-			mu.Unlock()
-		})
 	}
 	wg.Wait()
-	return replies
 }
 
 // QueryAll is like CallAll, but decodes the replies of a call that is handled by ReplyJSON. The

@@ -14,7 +14,7 @@
 //
 // A cluster status is not a consistent snapshot, because each node reports at a slightly different
 // time. If two nodes both claim to lead a partition, the one with the higher term wins. A node that
-// does not respond is shown as down.
+// does not respond is shown as down, unless it is known to be running (see peers.Network.Survey).
 //
 // # Goroutines and locks
 //

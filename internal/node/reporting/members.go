@@ -77,13 +77,20 @@ func (o observer) addMembers(s *stats.Cluster, t *wire.Topology) {
 			Replicas:  assigned.replicas[m.ID],
 			State:     memberState(&m, assigned.replicas[m.ID], self || o.peers.Alive(m.ID, m.Boot)),
 		}
-		s.Members = append(s.Members, member)
 		up[m.ID] = member.State != wire.NodeDown && member.State != wire.NodeRemoved
 		for k := range s.Peers {
-			if s.Peers[k].ID == member.ID {
-				s.Peers[k].LastHeard = member.LastHeard
+			if s.Peers[k].ID != member.ID {
+				continue
+			}
+			s.Peers[k].LastHeard = member.LastHeard
+			if member.State == wire.NodeDown && s.Peers[k].Refused {
+				member.State = wire.NodeUnqueryable
 			}
 		}
+		if member.State == wire.NodeDown && (self || !o.peers.Silent(m.ID)) {
+			member.State = wire.NodeReturning
+		}
+		s.Members = append(s.Members, member)
 	}
 	// A partition cannot have more voters than the cluster has active members.
 	wantVoters := min(o.view.Replicas, max(o.view.ActiveMembers(), 1))

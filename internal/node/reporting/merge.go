@@ -32,8 +32,11 @@ type observer struct {
 // reports maps each node that responded to its report.
 type reports = map[ring.NodeID]Report
 
+// running has an entry for each other node that is known to be running, even if it has not reported.
+type running = map[ring.NodeID]peers.Answer
+
 // merge combines the nodes' reports with the meta group's state into a cluster status.
-func (o observer) merge(all reports) *wire.ClusterStatus {
+func (o observer) merge(all reports, others running) *wire.ClusterStatus {
 	view := o.view
 	s := &wire.ClusterStatus{
 		TimeMs:        time.Now().UnixMilli(),
@@ -44,12 +47,13 @@ func (o observer) merge(all reports) *wire.ClusterStatus {
 		MinReplicas:   view.MinReplicas(),
 		Forming:       view.Forming(),
 		PeerProtocol:  int(metagroup.AgreedVersion(view)),
-		Nodes:         o.nodes(all),
+		Nodes:         o.nodes(all, others),
 		Partitions:    o.partitions(all),
 		Moves:         []wire.MoveStatus{},
 		MovesWaiting:  meta.Waiting(view),
 		TargetsChange: !meta.KeepsTargets(view, metagroup.LeadersTogether(view)),
 	}
+	doubtReplicas(s)
 	s.Meta.Leader, s.Meta.Term = o.leaderOf(0)
 	s.Meta.Voters = votersOf(&view.Meta)
 	for _, m := range meta.Moves(view) {
@@ -79,6 +83,20 @@ func (o observer) merge(all reports) *wire.ClusterStatus {
 	s.ChangeLog = changeLogStatus(len(s.Partitions), all)
 	s.Archive = archiveStatus(view, s.Partitions, all)
 	return s
+}
+
+// doubtReplicas makes sure that no replica on a running but absent node is shown as up to date, because
+// that node has not confirmed that the replica is usable.
+func doubtReplicas(s *wire.ClusterStatus) {
+	view := status.New(s)
+	for _, p := range s.Partitions {
+		for i, r := range p.Replicas {
+			if n := view.Node(r.Node); n != nil && n.RunsButAbsent() {
+				p.Replicas[i].State = "unknown"
+				p.Replicas[i].Match = 0
+			}
+		}
+	}
 }
 
 // leaderOf returns a group's last known leader and that leader's term. It returns "" and 0 if no
@@ -161,7 +179,7 @@ func verificationOf(pl *meta.Placement) wire.Verification {
 }
 
 // nodes returns the status of each member, sorted by name.
-func (o observer) nodes(all reports) (nodes []wire.NodeStatus) {
+func (o observer) nodes(all reports, others running) (nodes []wire.NodeStatus) {
 	assigned := assignmentsOf(o.view)
 	for _, m := range o.view.Members {
 		r, responded := all[m.ID]
@@ -179,12 +197,26 @@ func (o observer) nodes(all reports) (nodes []wire.NodeStatus) {
 		}
 		node.Name = o.view.NameOf(&m)
 		o.describeMember(&node, &m, responded)
+		if answer, runs := others[m.ID]; node.State == wire.NodeDown && (runs || responded || node.Loading != nil) {
+			describeRunning(&node, answer)
+		}
 		node.Meta = assigned.metaRoles[m.ID]
 		node.Target = assigned.targets[m.ID]
 		nodes = append(nodes, node)
 	}
 	slices.SortFunc(nodes, func(a, b wire.NodeStatus) int { return cmp.Compare(a.Name, b.Name) })
 	return nodes
+}
+
+// describeRunning corrects the state of a node that would be shown as down, but is known to be running.
+func describeRunning(s *wire.NodeStatus, answer peers.Answer) {
+	s.Since = 0
+	s.State = wire.NodeReturning
+	if answer.Err != nil && s.Loading == nil && !answer.Starting {
+		s.State = wire.NodeUnqueryable
+		s.QueryError = answer.Err.Error()
+		s.InContact = answer.InContact
+	}
 }
 
 // assignments summarizes which replicas the meta group has placed on each node.
@@ -211,8 +243,8 @@ func assignmentsOf(view *meta.State) assignments {
 }
 
 // describeMember fills in the fields of s that come from the meta group's state. A node that did
-// not respond is shown as down even if the cluster has not marked it as down yet. Otherwise
-// `cluster status --wait` could report a healthy cluster too early.
+// not respond counts as down even if the cluster has not marked it as down yet. Otherwise
+// `cluster status --wait` could report a healthy cluster too early. See also describeRunning.
 func (o observer) describeMember(s *wire.NodeStatus, m *meta.Member, responded bool) {
 	s.ID = m.ID.String()
 	s.Addr = m.Addr

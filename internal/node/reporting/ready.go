@@ -131,8 +131,7 @@ func (c *Collector) WhyNotReady() string {
 		return ""
 	}
 	if !k.HearsMetaLeader() {
-		return "this node needs a majority of the meta group to finish starting up; check that the other " +
-			"nodes are running"
+		return "this node needs a majority of the meta group to finish starting up; " + k.LikelyCause()
 	}
 	return "this node is checking whether its replicas are up to date"
 }

@@ -2,6 +2,7 @@ package reporting
 
 import (
 	"context"
+	"encoding/json"
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
@@ -41,7 +42,18 @@ type Report struct {
 func (c *Collector) ClusterStatus(ctx context.Context) *wire.ClusterStatus {
 	k := c.Cluster
 	o := observer{k.Meta.View(), k.Leaders, k.Peers}
-	s := o.merge(peers.QueryAll(ctx, k.Network, peers.CallStatus, c.Report()))
+	all := reports{k.Network.Self(): c.Report()}
+	answers := k.Network.Survey(ctx, peers.CallStatus)
+	for id, a := range answers {
+		var r Report
+		if a.Err == nil && a.InContact {
+			if a.Err = json.Unmarshal(a.Reply, &r); a.Err == nil {
+				all[id] = r
+			}
+			answers[id] = a
+		}
+	}
+	s := o.merge(all, answers)
 	s.ClusterID = c.Identity.ClusterID
 	s.Mutes = c.Mutes.Mutes()
 	if routers := c.Routers.Load(); routers != nil {

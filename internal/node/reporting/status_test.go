@@ -47,7 +47,7 @@ func leaderReport(node ring.NodeID, term uint64, partitions ...int) Report {
 
 // This node claims partitions 0 and 1 in term 4, and the second node claims partition 1 in term 5.
 func TestMerge_PrefersTheLeaderWithTheHigherTerm(t *testing.T) {
-	s := threeNodes().merge(reports{self: leaderReport(self, 4, 0, 1), second: leaderReport(second, 5, 1)})
+	s := threeNodes().merge(reports{self: leaderReport(self, 4, 0, 1), second: leaderReport(second, 5, 1)}, nil)
 	if s.Partitions[0].Leader != self.String() || s.Partitions[1].Leader != second.String() {
 		t.Errorf("the partitions are %+v, want this node to lead 0 and the second node to lead 1", s.Partitions)
 	}
@@ -65,7 +65,7 @@ func TestMerge_DescribesSilentNodesFromTheMetaState(t *testing.T) {
 	o.leaders.Set(2, 7, third)
 	o.view.Placements = append(o.view.Placements,
 		meta.Placement{Target: o.view.Placements[1].Target, From: &meta.SplitFrom{Partition: 1, At: ring.Slots - 100}})
-	s := o.merge(reports{self: leaderReport(self, 4, 0)})
+	s := o.merge(reports{self: leaderReport(self, 4, 0)}, nil)
 	// Splitting holds the number of the partition that is being split off.
 	if p := s.Partitions[1]; p.Leader != third.String() || p.Term != 7 || len(p.Replicas) != 3 || p.Splitting != 2 {
 		t.Errorf("partition 1 is %+v, want the third node as leader in term 7, 3 replicas and Splitting 2", p)
@@ -88,12 +88,12 @@ func TestMerge_ArchiveIsCompleteOnlyIfAllLeadersReportComplete(t *testing.T) {
 	// The leader of partition 1 has not finished uploading, so its lag and error determine the
 	// result.
 	b.Archive = &wire.ArchiveStatus{Place: "/archive", LagMs: 30, Error: "no space"}
-	if s := o.merge(reports{self: a, second: b}).Archive; s.Complete || s.LagMs != 30 || s.Error != "node db2: no space" {
+	if s := o.merge(reports{self: a, second: b}, nil).Archive; s.Complete || s.LagMs != 30 || s.Error != "node db2: no space" {
 		t.Errorf("the archive status is %+v, want it incomplete, with the lag and the error of db2", s)
 	}
 	// Now both leaders report a complete upload.
 	b.Archive = a.Archive
-	if s := o.merge(reports{self: a, second: b}).Archive; !s.Complete {
+	if s := o.merge(reports{self: a, second: b}, nil).Archive; !s.Complete {
 		t.Errorf("the archive status is %+v, want it complete", s)
 	}
 }

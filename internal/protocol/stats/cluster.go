@@ -64,7 +64,9 @@ type Member struct {
 }
 
 // MemberStates returns the possible states of a member.
-func MemberStates() []string { return []string{"active", "joining", "draining", "down", "removed"} }
+func MemberStates() []string {
+	return []string{"active", "joining", "draining", "down", "unqueryable", "returning", "removed"}
+}
 
 // CountMembers returns the number of members that are in the given state.
 func (c *Cluster) CountMembers(state string) (n int) {
@@ -197,4 +199,5 @@ type Peer struct {
 	ReceivedBytes  uint64    `json:"received_bytes_total" metric:"peer_received_bytes_total" help:"Total size of the frames received from the peer."`
 	Dropped        uint64    `json:"dropped_frames_total" metric:"peer_dropped_frames_total" help:"Number of outgoing frames for the peer that were dropped. Important messages are resent."`
 	LastError      string    `json:"last_error,omitempty"`
+	Refused        bool      `json:"refused,omitempty"` // LastError proves that the peer is running
 }

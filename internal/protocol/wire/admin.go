@@ -290,6 +290,11 @@ const (
 	NodeDraining = "draining" // its replicas are being or have been moved away
 	NodeDown     = "down"     // no other node has heard from it for a while
 	NodeRemoved  = "removed"  // a former member
+	// NodeUnqueryable is a node that is running, but whose report is missing. See NodeStatus.QueryError.
+	NodeUnqueryable = "unqueryable"
+	// NodeReturning is a node that is running again, but is still loading its data or waiting for the
+	// cluster to mark it as up.
+	NodeReturning = "returning"
 )
 
 // Values of NodeStatus.Admission.
@@ -338,6 +343,11 @@ type NodeStatus struct {
 	// started.
 	LastSeenMsAgo int64 `json:"last_seen_ms_ago"`
 	Target        int   `json:"target_replicas"` // number of replicas that it should host
+
+	// QueryError explains why a node in the state NodeUnqueryable has not reported. InContact is set if
+	// such a node still exchanges heartbeats with the cluster, so that its replicas can serve.
+	QueryError string `json:"query_error,omitempty"`
+	InContact  bool   `json:"in_contact,omitempty"`
 
 	// Corrupt lists the partitions whose replica on this node is corrupt and will be replaced.
 	Corrupt []int `json:"damaged,omitempty"`
@@ -388,6 +398,15 @@ type NodeStatus struct {
 	Starting bool `json:"starting,omitempty"`
 	// Indexes maps the "database/name" of each search index to its state, such as IndexComplete.
 	Indexes map[string]string `json:"indexes,omitempty"`
+}
+
+// Absent reports whether the node is down, or is running but cannot be relied on. A rolling restart
+// must wait for such a node.
+func (n *NodeStatus) Absent() bool { return n.State == NodeDown || n.RunsButAbsent() }
+
+// RunsButAbsent reports whether the node is Absent although it is known to be running.
+func (n *NodeStatus) RunsButAbsent() bool {
+	return n.State == NodeUnqueryable || n.State == NodeReturning
 }
 
 // LoadStatus reports a node's progress in loading data from its disk.

@@ -68,7 +68,7 @@ func (e *eventFinder) detect(f *stats.Facts, now time.Time) {
 		}
 		// Treat a silent member as down without waiting for the cluster to decide so (see
 		// downAfter).
-		if !m.Self && !m.LastHeard.IsZero() && now.Sub(m.LastHeard) > downAfter {
+		if !m.Self && m.State != wire.NodeUnqueryable && !m.LastHeard.IsZero() && now.Sub(m.LastHeard) > downAfter {
 			m.State = wire.NodeDown
 		}
 		members[m.ID] = m
@@ -79,6 +79,10 @@ func (e *eventFinder) detect(f *stats.Facts, now time.Time) {
 			add(eventDown, "node %s is down", m.Name)
 		case !known:
 			add(eventMember, "node %s has joined", m.Name)
+		case m.State == wire.NodeUnqueryable:
+			add(eventDown, "node %s is running, but cannot be queried", m.Name)
+		case m.State == wire.NodeReturning && before.State == wire.NodeDown:
+			members[m.ID] = before // the next state is reported as its return
 		case before.State == wire.NodeDown:
 			add(eventMember, "node %s is back", m.Name)
 		default:

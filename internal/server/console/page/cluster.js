@@ -231,7 +231,7 @@ function drawNodes() {
         node.replicas === node.target_replicas
           ? count(node.replicas)
           : `${node.replicas} → ${node.target_replicas}`,
-        ...(node.state === 'down'
+        ...(['down', 'unqueryable', 'returning'].includes(node.state)
           ? ['–', '–', '–']
           : [
               count(node.keys),
