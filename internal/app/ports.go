@@ -44,8 +44,9 @@ type ports struct {
 
 // Port names, used as keys in ports.certs.
 const (
-	clientPort = "data"
-	peerPort   = "peer"
+	clientPort  = "data"
+	peerPort    = "peer"
+	clusterPort = "cluster" // a router's connections to the nodes
 )
 
 // bind loads the client port's certificate, checks that the client ports are available, and opens
@@ -180,7 +181,9 @@ func (p *ports) Reload() (err error) {
 func (p *ports) certificateExpiry() map[string]time.Time {
 	expiry := map[string]time.Time{}
 	for port, c := range p.certs {
-		expiry[port] = c.Expires()
+		if at := c.Expires(); !at.IsZero() {
+			expiry[port] = at
+		}
 	}
 	return expiry
 }

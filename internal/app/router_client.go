@@ -12,7 +12,7 @@ import (
 )
 
 // clientOptions converts the router's settings to options for its connection to the cluster. It
-// reads the password and certificate files that the settings refer to.
+// reads the password file that the settings refer to.
 func clientOptions(s *config.Router) (nodeclient.Options, error) {
 	o := nodeclient.Options{
 		Addresses: s.Addresses(), Username: s.ClusterUser, Name: wire.RouterName,
@@ -28,37 +28,24 @@ func clientOptions(s *config.Router) (nodeclient.Options, error) {
 			return o, fmt.Errorf("cluster-password-file: the first line of %s is empty", s.ClusterPasswordFile)
 		}
 	}
-	if s.UsesTLS() {
-		o.TLS, err = clientTLS(s)
-	}
-	return o, err
+	return o, nil
 }
 
-// clientTLS builds the TLS configuration for the router's connections to the cluster.
-func clientTLS(s *config.Router) (*tls.Config, error) {
-	t := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: s.ClusterTLSName}
-	if s.ClusterTLSCA != "" {
-		pool, err := certs.ReadPool(s.ClusterTLSCA)
-		if err != nil {
-			return nil, fmt.Errorf("cluster-tls-ca: %w", err)
-		}
-		t.RootCAs = pool
+// useClusterTLS loads the files for the router's connections to the cluster, if those use TLS, and adds
+// them to o. The result is nil if the router has no such files.
+func useClusterTLS(s *config.Router, o *nodeclient.Options) (*certs.Certificates, error) {
+	if !s.UsesTLS() {
+		return nil, nil
 	}
-	if s.ClusterTLSCert != "" {
-		// Load the certificate for every connection, so that a renewed certificate is used without
-		// a restart.
-		load := func() (*tls.Certificate, error) {
-			pair, err := certs.ReadKeyPair(s.ClusterTLSCert, s.ClusterTLSKey)
-			if err != nil {
-				return nil, fmt.Errorf("cluster-tls-cert %s with cluster-tls-key %s: %w",
-					s.ClusterTLSCert, s.ClusterTLSKey, err)
-			}
-			return &pair, nil
-		}
-		if _, err := load(); err != nil {
-			return nil, err
-		}
-		t.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return load() }
+	c, err := certs.Load(certs.Files{
+		Cert: s.ClusterTLSCert, Key: s.ClusterTLSKey, ClientCA: s.ClusterTLSCA, MinVersion: "1.2",
+	})
+	if err != nil {
+		return nil, fmt.Errorf("cluster-tls-ca, cluster-tls-cert or cluster-tls-key: %w", err)
 	}
-	return t, nil
+	o.CurrentTLS = func() *tls.Config { return c.Dialing(s.ClusterTLSName) }
+	if len(c.Expiries()) == 0 {
+		return nil, nil
+	}
+	return c, nil
 }

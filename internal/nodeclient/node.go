@@ -373,8 +373,8 @@ func (l *link) dial() (*Conn, error) {
 	stop := context.AfterFunc(ctx, func() { raw.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
 	nc := network.WithRawCalls(raw)
-	if opts.TLS != nil {
-		if nc, err = handshakeTLS(ctx, nc, opts.TLS, l.node.address); err != nil {
+	if config := opts.tlsConfig(); config != nil {
+		if nc, err = handshakeTLS(ctx, nc, config, l.node.address); err != nil {
 			return nil, l.dialError(wire.Unavailable, err)
 		}
 	}

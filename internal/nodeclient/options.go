@@ -15,6 +15,10 @@ import (
 
 // Options configures a Client. Only Addresses is required.
 type Options struct {
+	// CurrentTLS, if set, replaces TLS. It is called for each new connection, so that the trusted CAs can
+	// change.
+	CurrentTLS func() *tls.Config
+
 	// These fields have the same meaning and defaults as those of client.Options.
 	Addresses                     []string
 	Username, Password            string

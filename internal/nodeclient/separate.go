@@ -41,8 +41,8 @@ func (c *Client) dialSeparateAt(ctx context.Context, n *Node, logIn LogIn) error
 	ctx, cancel := context.WithTimeout(ctx, c.opts.DialTimeout)
 	defer cancel()
 	nc, err := c.opts.Dial(ctx, "tcp", n.address)
-	if err == nil && c.opts.TLS != nil {
-		nc, err = handshakeTLS(ctx, nc, c.opts.TLS, n.address)
+	if config := c.opts.tlsConfig(); err == nil && config != nil {
+		nc, err = handshakeTLS(ctx, nc, config, n.address)
 	}
 	if err != nil {
 		return err

@@ -7,6 +7,14 @@ import (
 	"net"
 )
 
+// tlsConfig returns the TLS configuration for a new connection, or nil if it does not use TLS.
+func (o *Options) tlsConfig() *tls.Config {
+	if o.CurrentTLS != nil {
+		return o.CurrentTLS()
+	}
+	return o.TLS
+}
+
 // handshakeTLS performs a TLS client handshake on nc, which is connected to address. It closes nc
 // if the handshake fails.
 func handshakeTLS(ctx context.Context, nc net.Conn, config *tls.Config, address string) (net.Conn, error) {

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/pemfile"
 	"github.com/prakashpandey/vegadb/internal/base/textfile"
@@ -16,10 +15,10 @@ import (
 
 // Files holds the paths of the PEM files to load, along with the minimum TLS version.
 type Files struct {
-	Cert, Key string
+	Cert, Key string // may be empty if only Dialing is used
 
-	// ClientCA is the path of the CA bundle used to verify client certificates or, with Mutual, the
-	// certificates of other nodes. If it is empty, clients are not asked for a certificate.
+	// ClientCA is the path of the CA bundle used to verify the other side of a connection. If it is
+	// empty, a listener does not ask for a certificate, and Dialing trusts the system's CAs.
 	ClientCA string
 
 	MinVersion string // "1.2" or "1.3"
@@ -29,7 +28,7 @@ type Files struct {
 // listener is running, without affecting established connections.
 type Certificates struct {
 	files   Files
-	current atomic.Pointer[tls.Config]
+	current atomic.Pointer[loaded]
 
 	mu       sync.Mutex
 	contents [][]byte // contents of the files in use; guarded by mu
@@ -64,51 +63,57 @@ func (c *Certificates) reload() (changed bool, err error) {
 	return true, nil
 }
 
-// read returns the contents of the certificate file, the key file and, if one is configured, the CA
-// file, in that order.
+// read returns the contents of the certificate file, the key file and the CA file, in that order. The
+// contents of a file that is not configured are nil.
 func (f *Files) read() (contents [][]byte, err error) {
-	for _, name := range []string{f.Cert, f.Key, f.ClientCA} {
+	contents = make([][]byte, 3)
+	for i, name := range []string{f.Cert, f.Key, f.ClientCA} {
 		if name == "" {
 			continue
 		}
-		content, err := pemfile.Read(textfile.ReadFile, name)
-		if err != nil {
+		if contents[i], err = pemfile.Read(textfile.ReadFile, name); err != nil {
 			return nil, fmt.Errorf("TLS: %w", err)
 		}
-		contents = append(contents, content)
 	}
 	return contents, nil
 }
 
 // parse builds a TLS configuration from the file contents returned by read.
-func (f *Files) parse(contents [][]byte) (*tls.Config, error) {
-	pair, err := tls.X509KeyPair(contents[0], contents[1])
-	if err != nil {
-		return nil, fmt.Errorf("TLS certificate %s with key %s: %w", f.Cert, f.Key, err)
-	}
-	config := &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS13}
+func (f *Files) parse(contents [][]byte) (*loaded, error) {
+	l := &loaded{Config: &tls.Config{MinVersion: tls.VersionTLS13}}
 	if f.MinVersion == "1.2" {
-		config.MinVersion = tls.VersionTLS12
+		l.MinVersion = tls.VersionTLS12
 	}
-	if f.ClientCA != "" {
-		config.ClientCAs = x509.NewCertPool()
-		if !config.ClientCAs.AppendCertsFromPEM(contents[2]) {
-			return nil, fmt.Errorf("TLS CA file %s contains no PEM certificate", f.ClientCA)
+	if f.Cert != "" {
+		pair, err := tls.X509KeyPair(contents[0], contents[1])
+		if err != nil {
+			return nil, fmt.Errorf("TLS certificate %s with key %s: %w", f.Cert, f.Key, err)
 		}
-		config.ClientAuth = tls.RequireAndVerifyClientCert
+		l.Certificates = []tls.Certificate{pair}
+		l.chain = parseAll(contents[0])
 	}
-	return config, nil
+	if f.ClientCA == "" {
+		return l, nil
+	}
+	l.ClientCAs = x509.NewCertPool()
+	if !l.ClientCAs.AppendCertsFromPEM(contents[2]) {
+		return nil, fmt.Errorf("TLS CA file %s contains no PEM certificate", f.ClientCA)
+	}
+	l.ClientAuth = tls.RequireAndVerifyClientCert
+	l.VerifyConnection = func(state tls.ConnectionState) error {
+		l.recordUse(state.VerifiedChains)
+		return nil
+	}
+	l.trust(parseAll(contents[2]))
+	return l, nil
 }
-
-// Expires returns the expiration time of the current certificate.
-func (c *Certificates) Expires() time.Time { return c.current.Load().Certificates[0].Leaf.NotAfter }
 
 // Config returns a TLS configuration for a listener. Each handshake uses the most recently loaded
 // certificates.
 func (c *Certificates) Config() *tls.Config {
 	return &tls.Config{
 		MinVersion:         c.current.Load().MinVersion,
-		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return c.current.Load(), nil },
+		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return c.current.Load().Config, nil },
 	}
 }
 
@@ -125,6 +130,23 @@ func (c *Certificates) ConfigForAnyClient() *tls.Config {
 			return config, nil
 		},
 	}
+}
+
+// Dialing returns the configuration for one outgoing connection, using the files as they are now. If
+// they are invalid, it uses their previous contents, and Watch logs the error.
+func (c *Certificates) Dialing(serverName string) *tls.Config {
+	_ = c.Reload()
+	l := c.current.Load()
+	config := &tls.Config{
+		MinVersion: l.MinVersion, ServerName: serverName, RootCAs: l.ClientCAs, VerifyConnection: l.VerifyConnection,
+	}
+	if len(l.Certificates) > 0 {
+		// Send the certificate even if the server asks for another CA, so that its log shows the mismatch.
+		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			return &l.Certificates[0], nil
+		}
+	}
+	return config
 }
 
 // ReadPool returns a pool containing the CA certificates in a PEM file.

@@ -43,15 +43,18 @@ func (c *Certificates) verify(state tls.ConnectionState) error {
 	if len(state.PeerCertificates) == 0 {
 		return errors.New("the peer did not present a certificate")
 	}
-	options := x509.VerifyOptions{Roots: c.current.Load().ClientCAs, Intermediates: x509.NewCertPool()}
+	l := c.current.Load()
+	options := x509.VerifyOptions{Roots: l.ClientCAs, Intermediates: x509.NewCertPool()}
 	for _, cert := range state.PeerCertificates[1:] {
 		options.Intermediates.AddCert(cert)
 	}
 	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
 		options.KeyUsages = []x509.ExtKeyUsage{usage}
-		if _, err := state.PeerCertificates[0].Verify(options); err != nil {
+		chains, err := state.PeerCertificates[0].Verify(options)
+		if err != nil {
 			return err
 		}
+		l.recordUse(chains)
 	}
 	return nil
 }

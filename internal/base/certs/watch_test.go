@@ -6,6 +6,7 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"log/slog"
@@ -68,14 +69,13 @@ func (b *logBuffer) take() string {
 	return b.text.String()
 }
 
-// The test runs Watch on a fake clock and follows its log through three phases: a certificate nears
-// expiration, it is replaced one file at a time, and it is then replaced by one that has already
-// expired.
-func TestWatch_ReloadsChangedFilesAndWarnsOfExpiry(t *testing.T) {
+// The test runs Watch on a fake clock and follows its log while a certificate is replaced one file at
+// a time, and is then replaced by one that has already expired.
+func TestWatch_ReloadsChangedFiles(t *testing.T) {
 	const day = 24 * time.Hour
 	files := Files{Cert: filepath.Join(t.TempDir(), "cert.pem"), Key: filepath.Join(t.TempDir(), "key.pem")}
 	synctest.Test(t, func(t *testing.T) {
-		cert, key := newSelfSignedCert(t, warnBefore+time.Hour)
+		cert, key := newSelfSignedCert(t, day)
 		writeFile(t, files.Cert, cert)
 		writeFile(t, files.Key, key)
 		c, err := Load(files)
@@ -100,9 +100,7 @@ func TestWatch_ReloadsChangedFilesAndWarnsOfExpiry(t *testing.T) {
 				t.Errorf("logged %q, want messages containing %q", got, messages)
 			}
 		}
-		// The warning period starts after one hour, so nothing is logged yet.
 		wantLogAfter(30 * time.Minute)
-		wantLogAfter(25*time.Hour, "expires soon", "expires soon") // once a day
 
 		// Replace only the certificate, so that it does not match the key. The error must be logged
 		// once, however long the mismatch lasts.
@@ -116,12 +114,49 @@ func TestWatch_ReloadsChangedFilesAndWarnsOfExpiry(t *testing.T) {
 			t.Errorf("after the reload, the certificate expires in %v, want about 90 days", left)
 		}
 
-		// An expired certificate is still loaded, but causes an immediate warning.
+		// An expired certificate is still loaded.
 		old, oldKey := newSelfSignedCert(t, -time.Hour)
 		writeFile(t, files.Cert, old)
 		writeFile(t, files.Key, oldKey)
-		wantLogAfter(reloadInterval, "TLS certificates reloaded", "has expired")
+		wantLogAfter(reloadInterval, "TLS certificates reloaded")
 		cancel()
 		watch.Wait()
 	})
+}
+
+func TestExpiries_CountOnlyTheCAsThatAreNeeded(t *testing.T) {
+	const day = 24 * time.Hour
+	dir := t.TempDir()
+	files := Files{Cert: filepath.Join(dir, "own"), Key: filepath.Join(dir, "key"), ClientCA: filepath.Join(dir, "ca")}
+	own, key := newSelfSignedCert(t, 90*day)
+	retired, _ := newSelfSignedCert(t, -day)
+	old, _ := newSelfSignedCert(t, 5*day)
+	current, _ := newSelfSignedCert(t, 50*day)
+	writeFile(t, files.Cert, own)
+	writeFile(t, files.Key, key)
+	writeFile(t, files.ClientCA, slices.Concat(retired, old, current))
+	c, err := Load(files)
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := func(file int, left time.Duration) {
+		t.Helper()
+		if e := c.Expiries()[file]; time.Until(e.At).Round(day) != left {
+			t.Errorf("%s expires at %v, want in %v", e.File, e.At, left)
+		}
+	}
+	want(0, 90*day)
+	want(1, 50*day)
+	// The old CA counts once it has verified a connection.
+	state := tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{parseAll(old)}}
+	if err := c.Dialing("").VerifyConnection(state); err != nil {
+		t.Fatal(err)
+	}
+	want(1, 5*day)
+	// An intermediate CA in the certificate file always counts.
+	writeFile(t, files.Cert, slices.Concat(own, retired))
+	if err := c.Reload(); err != nil {
+		t.Fatal(err)
+	}
+	want(0, -day)
 }

@@ -4,6 +4,6 @@ package vfs
 
 import "math"
 
-// Free reports unlimited space, because querying free space is not supported on this platform.
+// DiskSpace reports unlimited space, because querying free space is not supported on this platform.
 // Callers use the result only for early warnings.
-func (osFS) Free(string) (uint64, error) { return math.MaxUint64, nil }
+func DiskSpace(string) (free, size uint64, err error) { return math.MaxUint64, math.MaxUint64, nil }

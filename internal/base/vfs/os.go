@@ -129,3 +129,9 @@ func (f *osFile) Size() (int64, error) {
 	}
 	return fi.Size(), nil
 }
+
+// Free implements [FS].
+func (osFS) Free(dir string) (uint64, error) {
+	free, _, err := DiskSpace(dir)
+	return free, err
+}

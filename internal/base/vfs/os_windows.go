@@ -88,16 +88,17 @@ func allocate(f *os.File, off, n int64) error {
 	return pathError("allocate", f.Name(), errors.ErrUnsupported)
 }
 
-// Free implements [FS]. It takes the user's quota into account.
-func (osFS) Free(dir string) (free uint64, err error) {
+// DiskSpace returns the free space and the size of the file system that contains dir. It takes the
+// user's quota into account.
+func DiskSpace(dir string) (free, size uint64, err error) {
 	path, err := windows.UTF16PtrFromString(dir)
 	if err == nil {
-		err = windows.GetDiskFreeSpaceEx(path, &free, nil, nil)
+		err = windows.GetDiskFreeSpaceEx(path, &free, &size, nil)
 	}
 	if err != nil {
-		return 0, pathError("free space of", dir, err)
+		return 0, 0, pathError("free space of", dir, err)
 	}
-	return free, nil
+	return free, size, nil
 }
 
 // unlockFile does nothing, because child processes do not share the handle.

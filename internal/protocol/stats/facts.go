@@ -202,8 +202,8 @@ type Server struct {
 	Resident       Resident          `json:"resident_bytes"`
 	BudgetBytes    int64             `json:"budget_bytes" metric:"memory_budget_bytes" help:"Total memory that the process may use, or 0 for an embedded node that has no memory budget."`
 	FootprintBytes int64             `json:"footprint_bytes" metric:"memory_footprint_bytes" help:"Amount of the memory budget that is in use or reserved."`
-	// CertificateExpiry contains one entry for each port that uses TLS. The keys are "data" and
-	// "peer".
+	// CertificateExpiry contains one entry for each port that uses TLS. The keys are "data",
+	// "peer" and, for a router's own certificate, "cluster".
 	CertificateExpiry map[string]time.Time `json:"certificate_expiry" metric:"tls_certificate_expiry_timestamp_seconds port" help:"Expiry time of the TLS certificate in use, by port."`
 }
 

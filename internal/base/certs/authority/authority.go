@@ -285,7 +285,7 @@ func (a *Authority) issue(file, ca string, cert *x509.Certificate) error {
 		if parent.NotAfter.Before(a.now) {
 			return fmt.Errorf(
 				"the CA %s has expired (on %s): create a new CA in another directory, and distribute its "+
-					"files to all nodes and clients",
+					"files as described in docs/runbook.md#replace-a-ca",
 				a.path(ca+".crt"), parent.NotAfter.Format(time.DateOnly))
 		}
 		if cert.NotAfter.After(parent.NotAfter) {
