@@ -336,6 +336,7 @@ func (n *Node) load(ctx context.Context) {
 		if status := n.node.Status(); status.Cluster != nil {
 			n.watchers.Go(func() { status.WatchCluster(ctx, &n.monitor) })
 		}
+		n.watchers.Go(func() { n.node.WatchDisk(ctx, &n.monitor) })
 	}
 	// Requests that other nodes forward have already been authorized, so they do not have to wait
 	// for the users.

@@ -18,6 +18,8 @@ import (
 // addServerProbes adds the probes that nodes and routers have in common.
 func (p *ports) addServerProbes() {
 	p.monitor.Add(p.clientProbe())
+	p.monitor.Add(p.probeCertificates)
+	p.monitor.Add(p.server.ConnectionsProbe())
 }
 
 // addNodeProbes adds the probes that only a node has. The node must have loaded its data.
@@ -27,6 +29,7 @@ func (n *Node) addNodeProbes() {
 	n.monitor.Add(n.node.Status().EventProbe())
 	n.monitor.Add(n.archiveProbe())
 	n.monitor.Add(n.probeIsolation)
+	n.monitor.Add(n.node.PartitionSet().Limiter.Probe)
 }
 
 // clientProbe returns the probe that reports how the server is failing its clients.

@@ -67,7 +67,7 @@ func (m *strainMeter) measureDisk(now time.Time) time.Duration {
 		writes = log.Fsyncs
 		pending = m.n.log.BlockedFor()
 	}
-	explained := time.Duration(float64(log.WrittenBytes-m.bytes) / diskBytesPerSecond * float64(time.Second))
+	explained := transferTime(log.WrittenBytes - m.bytes)
 	if writes > m.writes {
 		m.sync = max(waited-m.waited-explained, 0) / time.Duration(writes-m.writes)
 		m.waited = waited
@@ -76,6 +76,11 @@ func (m *strainMeter) measureDisk(now time.Time) time.Duration {
 		m.wroteAt = now
 	}
 	return max(m.sync, pending-explained)
+}
+
+// transferTime returns how long any disk may take to write the given number of bytes.
+func transferTime(bytes uint64) time.Duration {
+	return time.Duration(float64(bytes) / diskBytesPerSecond * float64(time.Second))
 }
 
 // probe implements peers.FitnessConfig.ProbeDisk.

@@ -92,14 +92,17 @@ func (cl *Call) batchStatus() wire.Status {
 	return wire.OK
 }
 
-// A ConnectionRejected is the cause of a failed connection attempt that a running server has rejected
+// A rejectedError is the cause of a failed connection attempt that a running server has rejected
 // before the handshake.
-type ConnectionRejected struct {
-	Text string
-	Full bool // the server has reached a limit on its connections
+type rejectedError struct {
+	text string
+	full bool
 }
 
-func (e *ConnectionRejected) Error() string { return e.Text }
+func (e *rejectedError) Error() string { return e.text }
+
+// ServerIsFull reports whether the server has reached a limit on its connections.
+func (e *rejectedError) ServerIsFull() bool { return e.full }
 
 // connectionRejected returns an error if the server's response to the handshake is a RESP error that
 // rejects the connection, and nil otherwise. The server sends these errors in RESP because it does not
@@ -108,7 +111,7 @@ func connectionRejected(reply []byte) error {
 	full := bytes.HasPrefix(reply, []byte("-ERR max number of clients"))
 	if full || bytes.HasPrefix(reply, []byte("-ERR "+network.TLSRequiredText)) ||
 		bytes.HasPrefix(reply, []byte("-ERR the server is shutting down")) {
-		return &ConnectionRejected{Text: string(bytes.TrimSpace(reply[1:])), Full: full}
+		return &rejectedError{text: string(bytes.TrimSpace(reply[1:])), full: full}
 	}
 	return nil
 }

@@ -87,6 +87,22 @@ groups:
           summary: "{{ or $labels.server $labels.job }}: The other nodes do not hear from a node."
           description: "Its clients must reconnect, and its partitions tolerate one failure fewer. Check its process and its network. Remove the node if it is lost for good."
           runbook: docs/runbook.md#node-down
+      - alert: VegaDBNodeUnqueryable
+        expr: max by (job, server) (vegadb_health{check="node-unqueryable"}) > 0
+        for: 60s
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: A node is running, but another node's request for its status fails."
+          description: "Its state is unknown, and requests that need a new connection to it may fail. Fix the cause of the error. Do not restart nodes, because they may be unable to reconnect."
+          runbook: docs/runbook.md#node-unqueryable
+      - alert: VegaDBNodeReturning
+        expr: max by (job, server) (vegadb_health{check="node-returning"}) > 0
+        for: 900s
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: A node is running again, but is loading its data or waiting for the cluster to take it back."
+          description: "Its partitions tolerate one failure fewer. Wait before you restart another node. If this lasts, read the node's log."
+          runbook: docs/runbook.md#node-returning
       - alert: VegaDBLinkBroken
         expr: max by (job, server) (vegadb_health{check="link-broken"}) > 0
         for: 60s
@@ -343,6 +359,62 @@ groups:
           summary: "{{ or $labels.server $labels.job }}: A node's clock has jumped by more than 10 seconds, or its machine has resumed, within the last five minutes."
           description: "Keys expire according to the new time, unless most nodes disagree with it. Check that the new time is right."
           runbook: docs/runbook.md#clock-jumped
+      - alert: VegaDBMemoryLow
+        expr: max by (job, server) (vegadb_health{check="memory-low"}) > 0
+        for: 300s
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: Data that cannot be evicted uses 90% of a node's memory limit."
+          description: "Writes will fail with OOM once the limit is reached. Raise memory-limit, set an eviction policy, or delete keys."
+          runbook: docs/runbook.md#memory-low
+      - alert: VegaDBDiskSpaceLow
+        expr: max by (job, server) (vegadb_health{check="disk-space-low"}) > 0
+        for: 300s
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: The volume that holds a node's data directory has little free space."
+          description: "Undo reaches back less far, and writes will fail once the volume is full. Free up space on the volume, or enlarge it."
+          runbook: docs/runbook.md#disk-space-low
+      - alert: VegaDBDisksSlow
+        expr: max by (job, server) (vegadb_health{check="disks-slow"}) > 0
+        for: 300s
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: A node's disk takes 100 ms or more per sync, and no peer has a much faster one."
+          description: "Every write takes at least that long. Find out what else is using the disks, or move the data to faster ones."
+          runbook: docs/runbook.md#disks-slow
+      - alert: VegaDBConnectionsRejected
+        expr: max by (job, server) (vegadb_health{check="connections-rejected"}) > 0
+        for: 0s
+        labels: {severity: page}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: A server has rejected connections in the last 10 seconds because it has too many."
+          description: "New clients cannot connect to that server. Find the application that holds the connections, or raise the limit."
+          runbook: docs/runbook.md#connections-rejected
+      - alert: VegaDBConnectionsLow
+        expr: max by (job, server) (vegadb_health{check="connections-low"}) > 0
+        for: 300s
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: A server uses 90% of the connections that it allows."
+          description: "New clients will be rejected once the limit is reached. Find the application that holds the connections, or raise the limit."
+          runbook: docs/runbook.md#connections-low
+      - alert: VegaDBCertificateExpired
+        expr: max by (job, server) (vegadb_health{check="certificate-expired"}) > 0
+        for: 0s
+        labels: {severity: page}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: A certificate or a CA that a server uses has expired."
+          description: "Existing connections keep working, but new ones fail. Replace the file, which the server reloads within 10 seconds. Do not restart it first."
+          runbook: docs/runbook.md#certificate-expired
+      - alert: VegaDBCertificateExpiring
+        expr: max by (job, server) (vegadb_health{check="certificate-expiring"}) > 0
+        for: 0s
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: A certificate or a CA that a server uses expires within 14 days."
+          description: "New connections will fail once it has expired. Replace the file, which the server reloads within 10 seconds."
+          runbook: docs/runbook.md#certificate-expiring
       - alert: VegaDBScrapeFailing
         expr: up{job=~"vegadb.*"} == 0
         for: 60s

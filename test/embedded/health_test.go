@@ -179,12 +179,15 @@ func (m *machines) want(address, command, prefix string) {
 	}
 }
 
-func (m *machines) startRouter() *app.Router {
+func (m *machines) startRouter(options ...func(*config.Router)) *app.Router {
 	settings := config.DefaultRouter()
 	settings.Cluster = strings.Join([]string{addrOf(0), addrOf(1), addrOf(2)}, ",")
 	settings.Front.Addr = routerAddr
 	settings.Front.AdminAddr = ""
 	settings.Front.AllowNoAuth = true
+	for _, option := range options {
+		option(&settings)
+	}
 	m.routerReplaced = make(chan error, 1)
 	router, err := app.StartRouter(app.RouterOptions{
 		Settings: settings, Network: m.network.Start(routerHost),

@@ -71,7 +71,8 @@ func (f *Files) read() (contents [][]byte, err error) {
 		if name == "" {
 			continue
 		}
-		if contents[i], err = pemfile.Read(textfile.ReadFile, name); err != nil {
+		contents[i], err = pemfile.Read(textfile.ReadFile, name)
+		if err != nil {
 			return nil, fmt.Errorf("TLS: %w", err)
 		}
 	}

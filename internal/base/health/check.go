@@ -82,11 +82,13 @@ type Check struct {
 }
 
 // Checks returns the table.
-func Checks() []Check { return slices.Concat(clusterChecks, serverChecks, prometheusChecks) }
+func Checks() []Check {
+	return slices.Concat(clusterChecks, serverChecks, resourceChecks, prometheusChecks)
+}
 
 // Lookup returns the check with the given code. A newer release may report codes that are unknown.
 func Lookup(code Code) (c Check, known bool) {
-	for _, part := range [][]Check{clusterChecks, serverChecks, prometheusChecks} {
+	for _, part := range [][]Check{clusterChecks, serverChecks, resourceChecks, prometheusChecks} {
 		if i := slices.IndexFunc(part, func(c Check) bool { return c.Code == code }); i >= 0 {
 			return part[i], true
 		}

@@ -9,17 +9,23 @@ import (
 	"net"
 
 	"github.com/prakashpandey/vegadb/internal/base/syserr"
-	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
 // This file gives advice about failed connections. It suggests starting a server only if nothing
 // listens at the address.
 
+// rejectedConnection is the Go client's error for a connection that the server has rejected before the
+// handshake.
+type rejectedConnection interface {
+	error
+	ServerIsFull() bool
+}
+
 // refusalHint returns advice for a connection error that can only come from a running server, and ""
 // for any other error.
 func refusalHint(err error) string {
-	rejected, _ := errors.AsType[*nodeclient.ConnectionRejected](err)
+	rejected, _ := errors.AsType[rejectedConnection](err)
 	invalid, isInvalid := errors.AsType[x509.CertificateInvalidError](err)
 	failed, _ := errors.AsType[*net.OpError](err)
 	switch {
@@ -39,7 +45,7 @@ func refusalHint(err error) string {
 	case failed != nil && failed.Op == "remote error": // how crypto/tls reports the server's alert
 		return "the server rejected the TLS handshake: if it requires client certificates, use --tls-cert " +
 			"and --tls-key with an unexpired certificate from its tls-client-ca"
-	case rejected != nil && rejected.Full:
+	case rejected != nil && rejected.ServerIsFull():
 		return "the server has too many connections: close some, or use another node with --addr HOST:PORT " +
 			"to see the status"
 	case rejected != nil:
@@ -56,7 +62,8 @@ func unreachableHint(err error) string {
 		return "if the server uses TLS, add --tls or --tls-ca"
 	case syserr.Is(err, syserr.ConnectionReset), errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return "the server closed the connection: is this the client port (default 8342) rather than " +
-			"the peer or metrics port? With TLS, the server may also have too many connections"
+			"the peer or metrics port? A server that has a TLS certificate also does that when it has " +
+			"too many connections"
 	case timeout != nil && timeout.Timeout():
 		return "no response: check the address and the firewall, or allow more time with --timeout"
 	case syserr.Is(err, syserr.ConnectionRefused), errors.Is(err, fs.ErrNotExist):

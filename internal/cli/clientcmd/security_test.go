@@ -25,6 +25,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/auth/authtest"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -96,7 +97,25 @@ func TestTLS_IsVerified(t *testing.T) {
 	}
 	// Conversely, a TLS client must not fall back to plaintext.
 	plain := serve(t)
-	plain.run(t, "--tls-ca", cert, "--timeout", "3s", "get", "k").want(t, exitUnreachable, "", "~cannot reach")
+	plain.run(t, "--tls-ca", cert, "--timeout", "3s", "get", "k").want(t, exitUnreachable, "", "~remove --tls")
+}
+
+func TestConnectionErrors_DoNotSuggestStartingARunningServer(t *testing.T) {
+	cert, key := selfSigned(t, t.TempDir())
+	mutual := serve(t, func(c *vegadb.Config) {
+		c.TLSCert, c.TLSKey = cert, key
+		c.TLSClientCA = cert
+	})
+	full := serve(t, func(c *vegadb.Config) { c.MaxConnections = 1 })
+	resptest.Dial(t, full.env["VEGA_ADDR"]).Want("+PONG", "PING")
+	for hint, got := range map[string]result{
+		"~use --tls-cert":       mutual.run(t, "--tls-ca", cert, "cluster", "status"),
+		"~use --tls-ca":         mutual.run(t, "--tls", "cluster", "status"),
+		"~too many connections": full.run(t, "cluster", "status"),
+	} {
+		got.want(t, exitUnreachable, "", "~although it is running")
+		got.want(t, exitUnreachable, "", hint)
+	}
 }
 
 // Each command must stop before it connects or listens.
@@ -149,7 +168,7 @@ func selfSigned(t testing.TB, dir string) (certFile, keyFile string) {
 	}
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "vegadb test"},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
+		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0),
 		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, IsCA: true, BasicConstraintsValid: true,
 		KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
 	}

@@ -297,9 +297,13 @@ func (v *View) upgradeAdvice(version int) string {
 	var old, advice []string
 	for _, name := range v.Status.NodesBehind(uint8(version)) {
 		isDown := func(n wire.NodeStatus) bool { return n.Name == name && n.State == wire.NodeDown }
-		if slices.ContainsFunc(v.Status.Nodes, isDown) {
+		isUnknown := func(n wire.NodeStatus) bool { return n.Name == name && n.RunsButAbsent() }
+		switch {
+		case slices.ContainsFunc(v.Status.Nodes, isDown):
 			advice = append(advice, "start node "+name+" with a release that supports it")
-		} else {
+		case slices.ContainsFunc(v.Status.Nodes, isUnknown):
+			advice = append(advice, "check the release of node "+name)
+		default:
 			old = append(old, name)
 		}
 	}

@@ -106,9 +106,7 @@ func (c *Collector) Stats() stats.Facts {
 		return f // recovery is still using the tables and the log
 	}
 	c.addPartitions(node, &f.Memory)
-	// Search indexes count as evictable too, because they shrink in proportion to the tables.
-	evictableShare := float64(limiter.Evictable()) / float64(max(limiter.Usage.TableBytes(), 1))
-	f.Memory.EvictableBytes = int64(min(evictableShare, 1) * float64(f.Memory.UsedBytes))
+	f.Memory.EvictableBytes = limiter.EvictableData()
 	f.ChangeLog = c.ChangeLog.Stats()
 	node.Unusable = unusable(f.ChangeLog, c.archive(), standbyStatus)
 	if c.Log != nil {

@@ -47,7 +47,8 @@ func (c *Collector) ClusterStatus(ctx context.Context) *wire.ClusterStatus {
 	for id, a := range answers {
 		var r Report
 		if a.Err == nil && a.InContact {
-			if a.Err = json.Unmarshal(a.Reply, &r); a.Err == nil {
+			a.Err = json.Unmarshal(a.Reply, &r)
+			if a.Err == nil {
 				all[id] = r
 			}
 			answers[id] = a
