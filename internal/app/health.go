@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"net"
 	"os"
-	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/health"
@@ -35,7 +34,7 @@ func (n *Node) addNodeProbes() {
 // clientProbe returns the probe that reports how the server is failing its clients.
 func (p *ports) clientProbe() health.Probe {
 	var disconnects, lockouts health.Events
-	counters := p.server.Counters
+	counters := &p.server.Counters
 	return func(s *health.Sample) {
 		if p.server.Bus.Failing() {
 			s.Raise(health.PubSubFailing, health.PubSubFailingText)
@@ -52,15 +51,14 @@ func (p *ports) clientProbe() health.Probe {
 	}
 }
 
-// archiveProbe returns the probe that reports gaps in the archive. They cannot be repaired, so they
-// are reported for longer than other events.
+// archiveProbe returns the probe that reports gaps in the archive.
 func (n *Node) archiveProbe() health.Probe {
 	var gaps health.Events
 	return func(s *health.Sample) {
 		if n.archiver == nil {
 			return
 		}
-		if count := gaps.Recent(n.archiver.Counts().Gaps, s.Now, time.Hour); count > 0 {
+		if count := gaps.Recent(n.archiver.Counts().Gaps, s.Now, health.EventWindow); count > 0 {
 			s.Raise(health.ArchiveGap, "has found %s in the archive", status.CountOf(count, "gap")).
 				Measured(float64(count), "gaps")
 		}

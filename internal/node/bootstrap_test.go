@@ -8,10 +8,12 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/healthtest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
@@ -108,8 +110,10 @@ func TestBootstrap_NodeRejectsWritesWhileAnotherClusterClaimsItsAddress(t *testi
 			t.Errorf("Submit() = %v, want ErrAddressClaimed", err)
 		}
 		// Stop the rest of the old cluster, which ends the claim on the address.
-		c.nodes[1].Close()
-		c.nodes[2].Close()
+		healthtest.Incident(t, health.AddressClaimed, "", monitor(t, n.status.WriteProbe(idleFrontEnd())), func() {
+			c.nodes[1].Close()
+			c.nodes[2].Close()
+		})
 		suite.Eventually(t, "the node serves once its address is no longer claimed", func() bool {
 			return n.status.Detached() == ""
 		})

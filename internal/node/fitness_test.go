@@ -11,12 +11,14 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/fitness"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/healthtest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
@@ -103,7 +105,7 @@ func TestFitness_NodeWithASlowDiskLeadsNothingUntilItIsRepaired(t *testing.T) {
 			if got := sick.status.Stats().Fitness; got == nil || got.Held["disk"] != 1 {
 				t.Errorf("the metrics are %+v, want a hold because of the disk", got)
 			}
-			c.hooks[i].clear()
+			healthtest.Incident(t, health.NodeSlow, "its disk is slow", c.findings((i+1)%3), c.hooks[i].clear)
 			suite.Eventually(t, "the idle node notices the repair", func() bool { return leadsItsShare(sick) })
 		})
 	}
@@ -155,9 +157,11 @@ func TestFitness_CrashesCountButGracefulRestartsDoNot(t *testing.T) {
 			}
 		}
 		lift := wire.AdminRequest{Op: wire.AdminAvoid, Node: c.ids[i].String(), Clear: true}
-		if !administer(t, other, lift).Changed || c.nodes[i].own.Verdict().Held {
-			t.Error("the operator could not lift the hold")
-		}
+		healthtest.Incident(t, health.NodeCrashes, "keeps crashing", c.findings((i+1)%3), func() {
+			if !administer(t, other, lift).Changed || c.nodes[i].own.Verdict().Held {
+				t.Error("the operator could not lift the hold")
+			}
+		})
 	})
 }
 

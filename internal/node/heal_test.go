@@ -13,12 +13,15 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/healthtest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
@@ -119,7 +122,10 @@ func TestHeal_CorruptPartitionIsRestoredFromPeers(t *testing.T) {
 			c.put("meanwhile", fmt.Sprint(i))
 			want["meanwhile"] = fmt.Sprint(i)
 			c.start(i)
-			c.awaitHealed(i, group, before.ID)
+			immediately := func() []health.Finding {
+				return status.Evaluate(c.nodes[i].status.ClusterStatus(t.Context())).Findings
+			}
+			healthtest.Incident(t, health.ReplicasCorrupt, "", immediately, func() { c.awaitHealed(i, group, before.ID) })
 			c.awaitConverged(3)
 			c.awaitReplicated(want)
 			for key, value := range want {

@@ -14,6 +14,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
@@ -22,6 +23,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/healthtest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
@@ -208,7 +210,9 @@ func TestReturningReplica_PausesUntilTheDataFits(t *testing.T) {
 				c.wantPaused()
 				c.wantWritesInAllPartitions()
 
-				remedy(c)
+				healthtest.Incident(t, health.ReplicationOutOfMemory, "", c.findings(0), func() {
+					healthtest.Incident(t, health.ReplicaBehind, "", c.findings(0), func() { remedy(c) })
+				})
 				suite.Eventually(t, "the cluster is healthy", func() bool {
 					return status.Evaluate(c.nodes[0].status.ClusterStatus(t.Context())).Verdict == status.Healthy
 				})

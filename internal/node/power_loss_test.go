@@ -9,11 +9,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/healthtest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
@@ -133,9 +135,11 @@ func TestPowerLoss_RemovingTheMissingNodeEndsTheWait(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		c.awaitReason(0, "cluster remove "+c.nodes[0].meta.NameOf(c.ids[2])+" --force")
 		remove := wire.AdminRequest{Op: wire.AdminRemove, Node: c.ids[2].String(), Force: true}
-		suite.EventuallySucceeds(t, func() error {
-			_, err := c.nodes[0].Admin(t.Context(), remove.Append(nil))
-			return err
+		healthtest.Incident(t, health.PowerFailure, "", c.findings(0), func() {
+			suite.EventuallySucceeds(t, func() error {
+				_, err := c.nodes[0].Admin(t.Context(), remove.Append(nil))
+				return err
+			})
 		})
 		c.add(wal.EverySec)
 		c.awaitConverged(3)

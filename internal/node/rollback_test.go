@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
@@ -18,6 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/healthtest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
@@ -44,9 +46,9 @@ func (c *testCluster) setDisk(i int, disk *vfs.Mem) {
 func (c *testCluster) awaitReason(i int, text string) {
 	c.t.Helper()
 	suite.EventuallySucceeds(c.t, func() error {
-		health := status.Evaluate(c.nodes[i].status.ClusterStatus(c.t.Context()))
-		if health.Passes() || !strings.Contains(health.Line(), text) {
-			return fmt.Errorf("node %d reports %q, want a failure containing %q", i, health.Line(), text)
+		h := status.Evaluate(c.nodes[i].status.ClusterStatus(c.t.Context()))
+		if h.Passes() || !strings.Contains(h.Line(), text) {
+			return fmt.Errorf("node %d reports %q, want a failure containing %q", i, h.Line(), text)
 		}
 		return nil
 	})
@@ -98,10 +100,12 @@ func TestRollback_NodeIsRejectedAfterAllNodesHaveRestarted(t *testing.T) {
 					c.powerOff(1)
 					c.start(1)
 				}
-				c.powerOff(1)
 				// With its current disk back, the node must be accepted again.
-				c.setDisk(1, current)
-				c.start(1)
+				healthtest.Incident(t, health.NodeRolledBack, "", c.findings(0), func() {
+					c.powerOff(1)
+					c.setDisk(1, current)
+					c.start(1)
+				})
 				c.awaitConverged(3)
 				if ids := c.nodes[0].network.Starts.RolledBackNodes(); len(ids) != 0 {
 					t.Errorf("after restoring the current directory, RolledBackNodes() = %v, want none", ids)
@@ -295,6 +299,12 @@ func TestHalt_ReplicaWithLostWritesKeepsItsFiles(t *testing.T) {
 				if after := files(t, c.disks[0], "log", ""); !slices.Contains(after, segments[0]) {
 					t.Errorf("log files = %v, want them to include %s", after, segments[0])
 				}
+				c.start(0)
+				healthtest.Incident(t, health.ReplicaHalted, "", c.findings(2), func() {
+					c.powerOff(0) // an operator would salvage its writes here
+					time.Sleep(10 * time.Second)
+					administer(t, c.nodes[2], wire.AdminRequest{Op: wire.AdminRemove, Node: c.ids[0].String(), Force: true})
+				})
 			})
 		})
 	}

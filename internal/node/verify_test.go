@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -23,6 +24,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/healthtest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
@@ -160,7 +162,9 @@ func TestVerify_ChangedReplicaIsReportedUntilItIsReplaced(t *testing.T) {
 				// Replace the divergent replica. The cluster must verify its successor and become
 				// healthy again.
 				before := c.nodes[0].meta.View().Placements[number].Verification.Index
-				c.administer(wire.AdminRequest{Op: wire.AdminReplace, Partition: &number, Node: c.ids[bad].String()})
+				healthtest.Incident(t, health.ReplicasDiffer, problem, c.findings(0), func() {
+					c.administer(wire.AdminRequest{Op: wire.AdminReplace, Partition: &number, Node: c.ids[bad].String()})
+				})
 				suite.Eventually(t, "the new replica is verified automatically", func() bool {
 					return c.nodes[0].meta.View().Placements[number].Verification.Index > before
 				})

@@ -42,6 +42,9 @@ func TestRunbook_HasASectionForEachCheck(t *testing.T) {
 	for _, c := range health.Checks() {
 		want += fmt.Sprintf("\n## %s\n\n> **%s%s.** %s %s %s\n\n%s\n", c.Code, strings.ToUpper(string(c.Severity[:1])),
 			c.Severity[1:], c.Condition, c.Effect, c.Remedy, instructions[c.Code])
+		if instructions[c.Code] == "" {
+			t.Errorf("the runbook has no instructions for %s", c.Code)
+		}
 		delete(instructions, c.Code)
 	}
 	for code := range instructions {

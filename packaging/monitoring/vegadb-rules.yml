@@ -252,8 +252,8 @@ groups:
         for: 0s
         labels: {severity: page}
         annotations:
-          summary: "{{ or $labels.server $labels.job }}: Writes arrive faster than a node can store or replicate them."
-          description: "Writes fail with BUSY, and can be retried. Write more slowly, or use faster disks and links."
+          summary: "{{ or $labels.server $labels.job }}: A partition keeps rejecting writes, usually because it cannot store or replicate them fast enough."
+          description: "Writes fail without taking effect, and can be retried. Write more slowly, or fix the cause that the finding gives."
           runbook: docs/runbook.md#write-backlog
       - alert: VegaDBBuffersFull
         expr: max by (job, server) (vegadb_health{check="buffers-full"}) > 0
@@ -324,7 +324,7 @@ groups:
         for: 0s
         labels: {severity: ticket}
         annotations:
-          summary: "{{ or $labels.server $labels.job }}: A node has found a gap in the archive within the last hour."
+          summary: "{{ or $labels.server $labels.job }}: A node has found a gap in the archive within the last five minutes."
           description: "The times within the gap cannot be restored from the archive. Run vega-client backup verify on the archive, and find out who deleted from it."
           runbook: docs/runbook.md#archive-gap
       - alert: VegaDBClientsTooSlow
@@ -333,7 +333,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ or $labels.server $labels.job }}: A server has disconnected a client that did not read its replies, within the last five minutes."
-          description: "That client has lost replies or messages. Find the client in the server's log, and make it read faster or raise output-limit."
+          description: "That client has lost replies or messages. Find the client in the server's log, and make it read faster."
           runbook: docs/runbook.md#clients-too-slow
       - alert: VegaDBLoginsLockedOut
         expr: max by (job, server) (vegadb_health{check="logins-locked-out"}) > 0

@@ -18,7 +18,9 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/healthtest"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
@@ -303,13 +305,13 @@ func TestPublish_IsolatedNodeRejectsItAndClosesOnlyItsOwnSubscribers(t *testing.
 			}
 		}
 		const problem = "node db1 cannot serve pub/sub"
-		if health := m.health(0); !strings.Contains(health, problem) || !m.nodes[0].Facts().Server.PubSubFailing {
-			t.Errorf("the status is %q, want the problem %q and its metric", health, problem)
+		if line := m.health(0); !strings.Contains(line, problem) || !m.nodes[0].Facts().Server.PubSubFailing {
+			t.Errorf("the status is %q, want the problem %q and its metric", line, problem)
 		}
 		// The other servers continue to deliver messages, and node 0 can publish again once its
 		// links are restored.
 		wantDelivery(routerAddr, "meanwhile")
-		setLinks(workingLink)
+		healthtest.Incident(t, health.PubSubFailing, problem, m.ownFindings(0), func() { setLinks(workingLink) })
 		wantDelivery(addrOf(0), "healed")
 		m.wantProblem("")
 	})

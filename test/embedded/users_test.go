@@ -18,9 +18,11 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/healthtest"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
@@ -307,8 +309,11 @@ func TestUsers_StaleFileDoesNotRestoreADeletedUser(t *testing.T) {
 		suite.Eventually(t, "the node is ready", func() bool { return n.State().Ready })
 		c.expect(n.Addr(), "AUTH visitor old", "-WRONGPASS")
 
-		write(initialUsers)
-		c.must(n.Reload())
+		findings := func() []health.Finding { return n.Facts().Health.Findings }
+		healthtest.Incident(t, health.UsersRejected, "", findings, func() {
+			write(initialUsers)
+			c.must(n.Reload())
+		})
 		if n.Facts().Node.UsersFileRejected {
 			t.Error("the metric still reports a rejected file after the file was corrected")
 		}

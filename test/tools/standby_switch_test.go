@@ -15,8 +15,10 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/healthtest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/internal/tools/standby"
 	"github.com/prakashpandey/vegadb/vegadbtest"
@@ -433,7 +435,10 @@ func TestStandby_ReportsAProblemWhileUnusable(t *testing.T) {
 		source.restart(func(_ int, dir string) error { return os.RemoveAll(filepath.Join(dir, "history")) })
 		startFollower(t, &standby.Follower{Source: source.db, Target: target.db})
 		await("needs a new copy")
-		startFollower(t, &standby.Follower{Source: source.db, Target: target.db, Replace: true})
+		findings := func() []health.Finding { return target.Nodes()[0].Facts().Health.Findings }
+		healthtest.Incident(t, health.StandbyUnusable, "needs a new copy", findings, func() {
+			startFollower(t, &standby.Follower{Source: source.db, Target: target.db, Replace: true})
+		})
 		await("")
 	})
 }

@@ -64,9 +64,10 @@ var serverChecks = []Check{
 	},
 	{
 		Code: WriteBacklog, Severity: Critical, WriteCause: "backpressure", Delay: briefly,
-		Condition: "Writes arrive faster than a node can store or replicate them.",
-		Effect:    "Writes fail with BUSY, and can be retried.",
-		Remedy:    "Write more slowly, or use faster disks and links.",
+		Condition: "A partition keeps rejecting writes, usually because it cannot store or replicate " +
+			"them fast enough.",
+		Effect: "Writes fail without taking effect, and can be retried.",
+		Remedy: "Write more slowly, or fix the cause that the finding gives.",
 	},
 	{
 		Code: BuffersFull, Severity: Critical, WriteCause: "buffers", Delay: briefly,
@@ -118,7 +119,7 @@ var serverChecks = []Check{
 	},
 	{
 		Code: ArchiveGap, Severity: Warning,
-		Condition: "A node has found a gap in the archive within the last hour.",
+		Condition: "A node has found a gap in the archive within the last five minutes.",
 		Effect:    "The times within the gap cannot be restored from the archive.",
 		Remedy:    "Run vega-client backup verify on the archive, and find out who deleted from it.",
 	},
@@ -127,7 +128,7 @@ var serverChecks = []Check{
 		Condition: "A server has disconnected a client that did not read its replies, within the last " +
 			"five minutes.",
 		Effect: "That client has lost replies or messages.",
-		Remedy: "Find the client in the server's log, and make it read faster or raise output-limit.",
+		Remedy: "Find the client in the server's log, and make it read faster.",
 	},
 	{
 		Code: LoginsLockedOut, Severity: Warning,

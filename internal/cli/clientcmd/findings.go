@@ -31,7 +31,7 @@ func (s style) findings(findings []health.Finding, now time.Time) string {
 		if f.MutedUntilMs != 0 {
 			facts += ", muted for another " + formatDuration(time.UnixMilli(f.MutedUntilMs).Sub(now).Round(time.Second))
 		} else {
-			fmt.Fprintf(&out, "      %s %s\n", f.Effect, f.Remedy)
+			fmt.Fprintf(&out, "      %s\n      %s\n", f.Effect, f.Remedy)
 		}
 		fmt.Fprintf(&out, "      %s\n", s.dim(facts+"; see "+f.Runbook))
 	}
