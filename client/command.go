@@ -97,7 +97,7 @@ func (c *Client) routeRawCommand(cl *call, args [][]byte) {
 
 // Admin sends an administrative request to a node and returns the reply. Both are encoded as JSON,
 // in the format described under ADMIN in docs/protocol.md. Use [WithNode] to select the node; by
-// default, any node may be used. The user must be an administrator.
+// default, any node may be used. Except for "top", the user must be an administrator.
 func (c *Client) Admin(ctx context.Context, request []byte, opts ...Option) ([]byte, error) {
 	return c.doOnNode(ctx, wire.OpAdmin, request, opts)
 }

@@ -218,6 +218,7 @@ func (n *Node) open() error {
 		SettingsChanged: n.settingsChanged,
 		RewriteSettings: n.cfg.OnRewrite,
 		Facts:           facts,
+		QueryTop:        n.queryTop,
 		CollectSlow:     n.collectSlow,
 		WriteRDB:        n.sendRDB,
 		DumpFile:        n.dumpFile,

@@ -29,6 +29,7 @@ func (n *Node) newConsole() *console.Console {
 		Commands: types.Table(), Source: n, Access: n.consoleAccess, Connect: n.connectUser, Admin: n.server.Admin,
 		Backup: n.backup, HotKeys: n.server.HotKeys, SlowRequests: n.server.SlowRequests, Logger: n.logger,
 		QueryPeers: n.queryPeers, Audited: n.server.Audited.Since, History: n.keyHistory,
+		Top: n.server.Top, DisconnectClient: n.server.DisconnectClient,
 		ScanMemory: n.scanMemory, ErrorTexts: n.server.Counters.ErrorTexts,
 	}
 	if !n.cfg.InMemory {

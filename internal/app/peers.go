@@ -40,6 +40,7 @@ func (n *Node) clusterOptions() (*node.ClusterOptions, error) {
 		Settings: n.commonSettings,
 		Requests: n.serveNode,
 		Report:   n.report,
+		Top:      n.answerTop,
 		Archiver: n.archiver,
 		OnWait:   c.OnWaitForCluster,
 

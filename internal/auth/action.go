@@ -38,6 +38,8 @@ const (
 	Statistics
 	Monitor
 	SlowLog
+	ListClients
+	KillClients
 	Publish
 	PublishSharded
 	Subscribe
@@ -60,6 +62,7 @@ var actionCommands = [...]struct {
 	Scan: {name: "scan"}, Count: {name: "dbsize"}, Flush: {name: "flushall"}, Snapshot: {name: "bgsave"},
 	Statistics: {name: "info"}, Monitor: {name: "monitor"}, Administer: {name: "acl|setuser"},
 	SlowLog: {name: "slowlog|get"}, Sync: {name: "sync"},
+	ListClients: {name: "client|list"}, KillClients: {name: "client|kill"},
 	Publish: {name: "publish"}, PublishSharded: {name: "spublish"},
 	Subscribe: {name: "subscribe"}, SubscribePattern: {name: "psubscribe"}, SubscribeSharded: {name: "ssubscribe"},
 }

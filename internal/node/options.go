@@ -171,8 +171,8 @@ type ClusterOptions struct {
 	Requests func(conn net.Conn)
 	// OnWait is passed to members.Search.OnWait.
 	OnWait func()
-	// Report handles peers.CallReport calls from other nodes. It may be nil.
-	Report peers.CallHandler
+	// Report and Top handle peers.CallReport and peers.CallTop from other nodes. They may be nil.
+	Report, Top peers.CallHandler
 
 	// FirstUsers defines the initial users if this node founds a cluster. See catalog.Users.
 	FirstUsers string

@@ -50,6 +50,7 @@ var mayImport = map[string]string{
 	"server/netloop":   "",
 	"server/metrics":   "command/...",
 	"server/otlp":      "server/metrics",
+	"server/top":       "auth server/metrics",
 	"server/bus":       "",
 	"server/pubsub":    "cluster/ring command/... auth request server/bus storage/store",
 	"server/session":   belowSessions + "server/dumpfile server/netloop",
@@ -195,7 +196,7 @@ const belowTools = "tools/... recovery/... client cluster/ring cluster/status co
 
 // belowSessions lists the packages that package session and both protocol front ends may import.
 const belowSessions = "auth cluster/nodeapi cluster/ring command/... request script server/metrics " +
-	"server/bus server/otlp server/proxy/... server/pubsub storage/store "
+	"server/bus server/otlp server/proxy/... server/pubsub server/top storage/store "
 
 const (
 	// These are groups of standard library packages. The trailing spaces allow concatenation.

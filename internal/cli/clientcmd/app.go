@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gdamore/tcell/v2"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
@@ -35,6 +36,8 @@ type Env struct {
 	ReadPassword func(prompt string) (string, error)
 	// NewLineEditor returns a line editor for the shell.
 	NewLineEditor func(aids editorHooks) lineEditor
+	// OpenScreen takes over the terminal for a full-screen view.
+	OpenScreen func() (tcell.Screen, error)
 	// Dial, if not nil, replaces net.Dialer.DialContext. It is used by tests.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// GuardMemory, if not nil, is called before a command loads a past state of the data. It

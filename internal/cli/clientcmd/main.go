@@ -25,7 +25,7 @@ func Main() int {
 		InTerminal: isTerminal(os.Stdin), OutTerminal: isTerminal(os.Stdout), ErrTerminal: isTerminal(os.Stderr),
 		Getenv: os.Getenv, Width: terminalWidth, Now: time.Now, Seed: rand.Uint64,
 		ReadPassword: readPassword, NewLineEditor: newLineEditor, Interruptible: interruptibleBySignal,
-		GuardMemory: guardMemory,
+		GuardMemory: guardMemory, OpenScreen: openScreen,
 	})
 }
 

@@ -89,8 +89,8 @@ it runs each line of input as a command.`,
 		},
 		groupBackup: {a.backupCommand(), a.restoreCommand(), a.historyCommand(), a.undoCommand()},
 		groupServer: {
-			a.clusterCommand(), a.memoryCommand(), a.dictionaryCommand(), a.slowCommand(), a.versionCommand(),
-			a.licensesCommand(),
+			a.clusterCommand(), a.memoryCommand(), a.dictionaryCommand(), a.slowCommand(), a.topCommand(),
+			a.versionCommand(), a.licensesCommand(),
 		},
 	} {
 		for _, c := range commands {

@@ -35,6 +35,8 @@ const (
 	AdminStatus AdminOp = "status"
 	// AdminSlow returns SlowRequests.
 	AdminSlow AdminOp = "slow"
+	// AdminTop returns a Top. It is the only operation that does not require an administrator.
+	AdminTop AdminOp = "top"
 	// AdminDrain moves all replicas and leaders off Node, which remains a member.
 	AdminDrain AdminOp = "drain"
 	// AdminUndrain cancels the drain of Node.
@@ -101,7 +103,7 @@ type Confirmation struct {
 func AdminOps() []AdminOp {
 	return []AdminOp{AdminStatus, AdminSlow, AdminDrain, AdminUndrain, AdminRemove, AdminRebalance,
 		AdminPause, AdminResume, AdminTransfer, AdminSplit, AdminSettings, AdminUsers, AdminToken, AdminStandby,
-		AdminRestore, AdminVerify, AdminReplace, AdminConfirm, AdminAvoid, AdminMute}
+		AdminRestore, AdminVerify, AdminReplace, AdminConfirm, AdminAvoid, AdminMute, AdminTop}
 }
 
 // AdminRequest is the body of an ADMIN request. The reply is an AdminReply, unless the operation's
@@ -164,7 +166,7 @@ func (r *AdminRequest) Append(dst []byte) []byte {
 // Reads reports whether the request is read-only and does not reveal any secrets.
 func (r *AdminRequest) Reads() bool {
 	switch r.Op {
-	case AdminStatus, AdminSlow, AdminConfirm:
+	case AdminStatus, AdminSlow, AdminTop, AdminConfirm:
 		return true
 	case AdminSettings:
 		return r.Key == ""
@@ -204,7 +206,7 @@ func (r *AdminRequest) check() error {
 	// field.
 	allowed := AdminRequest{Op: r.Op}
 	switch r.Op {
-	case AdminStatus, AdminSlow, AdminRebalance, AdminPause, AdminResume, AdminToken, AdminVerify:
+	case AdminStatus, AdminSlow, AdminTop, AdminRebalance, AdminPause, AdminResume, AdminToken, AdminVerify:
 	case AdminConfirm:
 		allowed.Slots = r.Slots
 		allowed.Sync = r.Sync

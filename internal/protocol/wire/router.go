@@ -29,6 +29,8 @@ type RouterPoll struct {
 	UsersRevision uint64 `json:"users_revision,omitempty"`
 	// Health holds the router's findings, which the node adds to the cluster status.
 	Health *health.Report `json:"health,omitempty"`
+	// Version is the highest cluster version that the router supports. It is absent before version 6.
+	Version uint8 `json:"version,omitempty"`
 	// Leaving is set in the last poll of a router that is shutting down.
 	Leaving bool `json:"leaving,omitempty"`
 	// ID and Reply return the result of the previous RouterCall, if that call contained a command.
@@ -53,6 +55,8 @@ type RouterCall struct {
 	ID    uint64   `json:"id,omitempty"`
 	Args  [][]byte `json:"args,omitempty"` // empty if the poll timed out without a command
 	Proto int      `json:"resp,omitempty"` // RESP version to use for the reply
+	// Top, if set, takes the place of a command. The reply is a TopAnswer.
+	Top *TopQuery `json:"top,omitempty"`
 	// Version is the cluster version.
 	Version uint8 `json:"cluster_version,omitempty"`
 	// Mutes lists the health checks that an administrator has muted.

@@ -99,7 +99,7 @@ func TestCluster_EveryChangeHasAConfirmationText(t *testing.T) {
 		case wire.AdminStandby, wire.AdminRestore:
 			r.Value = "on"
 		// These operations do not need a confirmation dialog.
-		case wire.AdminStatus, wire.AdminSlow, wire.AdminConfirm:
+		case wire.AdminStatus, wire.AdminSlow, wire.AdminTop, wire.AdminConfirm:
 			continue
 		}
 		question, button, text := explain(v, r)

@@ -65,8 +65,12 @@ type Options struct {
 	Audited      func(since int64) []metrics.Event
 	HotKeys      func() []keysample.Key
 	SlowRequests func(context.Context, *auth.User) (wire.SlowRequests, error)
-	Logger       *slog.Logger
-	Clock        func() time.Time // defaults to time.Now
+	// Top and DisconnectClient are the methods of session.Shared that serve the Clients page.
+	Top              func(context.Context, *auth.User) (wire.Top, error)
+	DisconnectClient func(context.Context, wire.ClientGroup) (closed int, missed []wire.TopServer)
+
+	Logger *slog.Logger
+	Clock  func() time.Time // defaults to time.Now
 }
 
 // A Console serves the web console's static files and the JSON API that its page calls. The package
@@ -121,6 +125,8 @@ func New(o Options) *Console {
 		"GET /console/cluster":       c.cluster,
 		"GET /console/activity":      c.activity,
 		"GET /console/slow":          c.slow,
+		"GET /console/clients":       c.clients,
+		"POST /console/disconnect":   c.disconnect,
 		"POST /console/keys":         c.keys,
 		"POST /console/locate":       c.locate,
 		"POST /console/pipeline":     c.pipeline,
@@ -189,6 +195,7 @@ type Permissions struct {
 	Read          bool   `json:"read"`          // may browse keys and run read commands
 	Write         bool   `json:"write"`         // may run write commands
 	Admin         bool   `json:"admin"`         // may change the cluster
+	Disconnect    bool   `json:"disconnect"`    // may disconnect clients
 	Backup        bool   `json:"backup"`
 }
 
@@ -203,6 +210,7 @@ func (c *Console) permissions(user *auth.User) Permissions {
 		Read:          access != config.ConsoleNone,
 		Write:         access == config.ConsoleWrite && user.MayWrite(),
 		Admin:         access == config.ConsoleWrite && user.MayAdmin(),
+		Disconnect:    access == config.ConsoleWrite && user.MayAdmin() && user.May(auth.KillClients),
 		Backup:        access != config.ConsoleNone && user.MayAdmin(),
 	}
 }

@@ -16,6 +16,8 @@
 //	GET  /console/cluster       nodes, partitions, moves, and differences between nodes
 //	GET  /console/activity      hot keys on all nodes
 //	GET  /console/slow          slow requests on all nodes
+//	GET  /console/clients       the busiest clients, commands and keys of all nodes and routers
+//	POST /console/disconnect    closes the connections of one of those clients
 //	POST /console/keys          searches keys incrementally by pattern and type
 //	POST /console/locate        returns a key's slot, partition, leader and replicas
 //	POST /console/command       executes a command typed by the user

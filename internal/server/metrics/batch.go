@@ -16,6 +16,8 @@ type CommandTally struct {
 	calls   uint64
 	lastRun *Run
 
+	// Usage also receives the counts. It is nil unless the connection is being measured.
+	Usage *Usage
 	// Hits and Misses count the keys that reads did and did not find.
 	Hits, Misses uint64
 }
@@ -89,6 +91,7 @@ func (b *CommandTally) flush(latency time.Duration) {
 		if r.Errors > 0 {
 			r.Command.Fail(r.Errors)
 		}
+		b.Usage.Count(r.Command, r.Calls, r.Errors, latency)
 	}
 	b.n = 0
 	b.lastRun = nil

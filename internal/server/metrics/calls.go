@@ -15,6 +15,9 @@ type Calls struct {
 	untimed              atomic.Uint64 // calls without a measured latency
 	buckets              [latencyBuckets]atomic.Uint64
 	texts                errorTexts
+
+	// Usage counts only the calls from this server's own clients, and only while package top measures.
+	Usage Usage
 }
 
 // Observe records one call. latency is the time between the request's arrival and its reply.

@@ -31,7 +31,7 @@ func serveAdmin(s *frontEnd, req *wire.Request) error {
 	// The reply may contain key names, which are removed unless the user may list all keys (the
 	// empty prefix).
 	maySeeKeys := user.MayOnPrefix(auth.Scan, nil)
-	s.async(func(ctx context.Context, w *resp.Writer) (err error) {
+	pending := s.async(func(ctx context.Context, w *resp.Writer) (err error) {
 		w.Buf, err = s.shared.Admin(ctx, user, body)
 		if err == nil && !maySeeKeys {
 			w.Buf, err = wire.AdminReplyWithoutKeys(body, w.Buf)
@@ -41,15 +41,23 @@ func serveAdmin(s *frontEnd, req *wire.Request) error {
 		}
 		return err
 	})
+	pending.Reply.Waited = isTop(req) // the time that it spends measuring does not count as latency
 	return nil
+}
+
+// isTop reports whether req is the admin operation "top", which checks its own permissions.
+func isTop(req *wire.Request) bool {
+	const maxBytes = 64 // any user can get here, so do not parse a large body
+	var r wire.AdminRequest
+	return req.Op == wire.OpAdmin && len(req.Body) <= maxBytes && r.Decode(req.Body) == nil && r.Op == wire.AdminTop
 }
 
 // servedByProxy reports whether req is one of the operational requests that are also available on a
 // proxied connection, such as one to a router, which presents the cluster as a single server. These
 // let a client back up, restore and verify data, read the results in the cluster status, and list
-// slow requests.
+// slow requests and the busiest clients.
 func servedByProxy(req *wire.Request) bool {
-	if req.Op == wire.OpBackup {
+	if req.Op == wire.OpBackup || isTop(req) {
 		return true
 	}
 	var r wire.AdminRequest

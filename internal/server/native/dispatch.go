@@ -140,7 +140,7 @@ func (s *frontEnd) admitHeader(req *wire.Request) error {
 	case s.conn.Login.Early:
 		return s.shared.UnlessRemoved(s.authorizeDuringStartup(req))
 	// Permissions is nil for an unrestricted default user, who does not need to be checked.
-	case s.conn.Login.Permissions != nil:
+	case s.conn.Login.Permissions != nil && !isTop(req):
 		return s.authorizeOp(req.Op)
 	}
 	return nil

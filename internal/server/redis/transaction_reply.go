@@ -134,6 +134,7 @@ func (e *execReply) execute(c request.Command) {
 		counts := &s.conn.Meter.Counts.Commands[c.Spec.ID]
 		failed := request.CountError(s.out.Buf[start:]) > 0
 		counts.Observe(0, failed)
+		s.conn.Meter.Usage().Count(counts, 1, uint64(boolToInt(failed)), 0)
 		if failed {
 			counts.RecordError(s.out.Buf[start:])
 		}

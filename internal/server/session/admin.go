@@ -10,9 +10,10 @@ import (
 )
 
 // This file executes administrative requests, such as draining a node, splitting a partition or
-// replacing the ACL users. Most are passed to the local node. Two are handled here because they
-// depend on who is asking: listing slow requests, and listing or replacing users. The users are
-// exchanged as a document, which is the text form of all accounts and their rules.
+// replacing the ACL users. Most are passed to the local node. Three are handled here because they
+// depend on who is asking: listing slow requests, listing the busiest clients, and listing or
+// replacing users. The users are exchanged as a document, which is the text form of all accounts and
+// their rules.
 
 // Admin executes an encoded wire.AdminRequest and returns the reply as JSON. A router, which has no
 // node of its own, forwards the request to the cluster. The caller must have checked that user is
@@ -24,6 +25,13 @@ func (s *Shared) Admin(ctx context.Context, user *auth.User, body []byte) ([]byt
 	}
 	if r.Op == wire.AdminSlow {
 		reply, err := s.SlowRequests(ctx, user)
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(reply)
+	}
+	if r.Op == wire.AdminTop {
+		reply, err := s.Top(ctx, user)
 		if err != nil {
 			return nil, err
 		}

@@ -372,6 +372,11 @@ func (m *Meter) countPending(w *PendingReply, failed bool) {
 		s.Shared.NoteSlow(s, c, took, w.Reply.Runs)
 	}
 	w.Counts.Observe(took, failed)
+	var errors uint64
+	if failed {
+		errors = 1
+	}
+	m.Usage().Count(w.Counts, 1, errors, took)
 	if s.Shared.tracer.ShouldTrace(w.parent, 1, took) {
 		m.trace(metrics.Traced{Name: w.Counts.Name(), Calls: 1, Took: took, Failed: failed, Parent: w.parent})
 	}

@@ -35,6 +35,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/netloop"
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
+	"github.com/prakashpandey/vegadb/internal/server/top"
 )
 
 // Options holds the configuration and dependencies of a server.
@@ -98,6 +99,9 @@ type Options struct {
 	// CollectSlow returns the slow requests from all nodes. If it is nil, the query is forwarded to
 	// Cluster.
 	CollectSlow func(context.Context) wire.SlowRequests
+	// QueryTop returns the answers of all nodes and routers to a query, in the form that top.Merge
+	// takes. If it is nil, Top is forwarded to Cluster.
+	QueryTop func(context.Context, wire.TopQuery) []wire.TopAnswer
 	// WriteRDB implements SYNC by writing the whole cluster's data as a Redis snapshot file. If
 	// entries is false, the file contains only the function libraries. WriteRDB is required on a
 	// node.
@@ -168,9 +172,10 @@ type Shared struct {
 	LargeReplies     metrics.CommandLog
 	HotKeySampler    keysample.Sampler
 	tracer           *metrics.Tracer // nil if tracing is disabled
-	InFlight         atomic.Int64    // requests whose replies are not in an output buffer yet
-	PlainClients     atomic.Int64    // non-TLS connections allowed by tls-optional
-	BlockedClients   atomic.Int64    // RESP clients that are waiting for keys
+	sampler          top.Sampler
+	InFlight         atomic.Int64 // requests whose replies are not in an output buffer yet
+	PlainClients     atomic.Int64 // non-TLS connections allowed by tls-optional
+	BlockedClients   atomic.Int64 // RESP clients that are waiting for keys
 	Pause            ClientPause
 	Unsent           atomic.Int64 // bytes of unsent replies; included in Buffers
 
@@ -304,6 +309,9 @@ func (s *Shared) Remove(ses *Session) {
 	ses.FrontEnd.Close()
 	ses.Account.Close()
 	if s.Sessions.Leave(ses) {
+		if ses.Meter.Usage() != nil {
+			s.sampler.Closed(ses.describeForTop())
+		}
 		s.Buffers.Pool.Give(s.connectionBytes)
 		ses.Meter.Traffic.Connections[ses.Status.Protocol.Load()].Add(-1)
 	}

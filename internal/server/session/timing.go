@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/server/top"
 )
 
 // Meter counts and times a session's commands for the statistics, SLOWLOG and traces. To avoid
@@ -33,6 +34,7 @@ type Meter struct {
 	Waited time.Duration
 
 	pipeline *slowPipeline // nil until the first slow request
+	account  top.Account   // see Usage
 }
 
 // slowPipeline describes the session's most recent slow log entry, so that requests that were
@@ -76,6 +78,7 @@ const sameArrivalWindow = time.Millisecond
 // BeginBatch starts a batch of commands.
 func (m *Meter) BeginBatch() {
 	m.Batch.Begin()
+	m.Batch.Usage = m.Usage()
 	m.Subject.Reset()
 }
 
@@ -314,6 +317,7 @@ func (m *Meter) countLate() {
 		}
 		l.Command.Add(l.Calls, took)
 		l.Command.Fail(l.Errors)
+		m.Usage().Count(l.Command, l.Calls, l.Errors, took)
 	}
 	g.late = append(g.late[:0], g.late[n:]...)
 	if len(g.late) == 0 && cap(g.late) > maxIdleDelayedCap {

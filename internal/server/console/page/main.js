@@ -2,6 +2,7 @@
 // that the header and the metric samples stay current on every page.
 
 import * as activity from './activity.js';
+import * as clients from './clients.js';
 import * as cluster from './cluster.js';
 import * as commands from './commands.js';
 import { $, h, patchChildren } from './dom.js';
@@ -13,7 +14,7 @@ import * as search from './search.js';
 import { poll } from './server.js';
 import { errorCount, fetchCluster, fetchLive, health, nameOf, state } from './state.js';
 
-const pages = { overview, cluster, keys, memory, activity, commands, search };
+const pages = { overview, cluster, keys, memory, activity, clients, commands, search };
 const names = Object.keys(pages);
 let currentPage;
 let closePage;
@@ -85,7 +86,7 @@ addEventListener('keydown', (e) => {
     e.preventDefault();
     location.hash = '#/keys';
   }
-  if (e.key >= '1' && e.key <= '7') document.querySelectorAll('#nav a')[e.key - 1].click();
+  if (e.key >= '1' && e.key <= '8') document.querySelectorAll('#nav a')[e.key - 1].click();
 });
 
 addEventListener('hashchange', route);
