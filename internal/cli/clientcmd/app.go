@@ -114,6 +114,8 @@ type app struct {
 	hasTimeLimit bool
 	sending      sendFlags
 	timeline     string // archive timeline to read; empty if there is only one
+	// noStatus is the error with which the server told top that it has no cluster status.
+	noStatus error
 	// command names the built-in command that failed, such as "cluster drain". It is empty for a
 	// Redis command.
 	command string

@@ -124,11 +124,18 @@ func (a *app) addHealth(ctx context.Context, s *topSample) (nodes []wire.NodeSta
 	s.Verdict = "unknown"
 	s.Findings = []health.Finding{}
 	var h status.Health
-	if v, statusErr := a.clusterStatus(ctx); statusErr == nil {
+	// Ask a node without a cluster status only once, because each attempt counts as an error there.
+	var v *view
+	statusErr := a.noStatus
+	if statusErr == nil {
+		v, statusErr = a.clusterStatus(ctx)
+	}
+	if statusErr == nil {
 		h = status.Evaluate(v.Status)
 		nodes = v.Status.Nodes
 	} else if facts, err := a.nodeWithoutPeers(ctx, statusErr); err == nil {
 		h = status.EvaluateAlone(facts)
+		a.noStatus = statusErr
 	} else {
 		s.HealthError = a.explain(err).Message
 		return nil
