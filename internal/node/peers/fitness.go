@@ -249,11 +249,11 @@ func (l *Local) Standing(node ring.NodeID) fitness.Standing {
 }
 
 // IsSick reports whether clients should avoid a member. Any fault counts, because a node announces
-// only one cause, which may hide that it is slow as well.
+// only one cause, which may hide that it is slow as well. A node stays sick while it is silent or
+// returning, so that clients do not go back to it between two crashes.
 func (l *Local) IsSick(node ring.NodeID) bool {
-	cause := l.Own.Verdict().Cause
-	if node != l.Network.Self() {
-		cause = l.Peers.Standing(node).Cause
+	if node == l.Network.Self() {
+		return l.Own.Verdict().Cause.IsFault()
 	}
-	return cause.IsFault()
+	return l.Peers.contactWith(node).reportedFault() || l.Peers.presumedSick(node)
 }

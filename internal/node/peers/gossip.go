@@ -8,6 +8,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/monoclock"
 	"github.com/prakashpandey/vegadb/internal/cluster/fitness"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
@@ -205,6 +206,19 @@ func (g *Gossip) Broadcast() {
 	}
 	// A report carries the frame without its kind byte.
 	g.relay.report(g.frame[1:])
+	g.expirePresumptions(view)
+}
+
+// expirePresumptions reports a change of the topology when a peer is no longer presumed to be sick,
+// because no message announces that.
+func (g *Gossip) expirePresumptions(view *meta.State) {
+	for _, m := range view.Members {
+		if contact := g.states.contactWith(m.ID); contact != nil && contact.wasSick && !contact.expired &&
+			!g.states.presumedSick(m.ID) {
+			contact.expired = true
+			g.LeadersChanged()
+		}
+	}
 }
 
 // greet sends this node's leaders frame to a peer after a connection is established in either
@@ -280,7 +294,7 @@ func (g *Gossip) receive(from ring.NodeID, b []byte) bool {
 		standing = fitness.DecodeStanding([fitness.StandingBytes]byte(b[end:]))
 		b = b[:end]
 	}
-	before := g.states.Standing(from)
+	before, wasSick := g.states.Standing(from), g.states.contactWith(from).reportedFault()
 	if !g.states.setNewer(from, sequence, flags, standing) {
 		return false
 	}
@@ -288,7 +302,7 @@ func (g *Gossip) receive(from ring.NodeID, b []byte) bool {
 	if flags&OverMemory != 0 {
 		g.PeerOverMemory()
 	}
-	changed := standing.Cause != before.Cause
+	changed := standing.Cause != before.Cause || standing.Cause.IsFault() != wasSick
 	for ; len(b) > 0; b = b[leaderBytes:] {
 		group := le.Uint32(b)
 		term := le.Uint64(b[4:])

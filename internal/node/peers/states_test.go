@@ -2,7 +2,9 @@ package peers
 
 import (
 	"testing"
+	"time"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/fitness"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
@@ -49,5 +51,26 @@ func TestResolve_FindsMemberMissingFromMetaState(t *testing.T) {
 	// A tombstone marks the peer as removed.
 	if _, ok := s.resolve(&meta.State{Tombstones: []ring.NodeID{peer}}, peer); ok {
 		t.Error("resolve returned an address for a removed node, want none")
+	}
+}
+
+func TestStates_PresumeThatASickPeerIsStillSickAfterARestart(t *testing.T) {
+	t.Parallel()
+	for _, cause := range []fitness.Cause{0, fitness.Crashes} {
+		s := NewStates()
+		peer := ring.NodeID{7}
+		s.Connected(peer, 1)
+		s.setNewer(peer, 1, 0, fitness.Standing{Cause: cause})
+		s.Connected(peer, 2)
+		s.setNewer(peer, 1, 0, fitness.Standing{})
+		s.contactWith(peer).goneAt = -1 // the clock may still read 0
+		s.contactWith(peer).settledAt = s.NowMs() + time.Hour.Milliseconds()
+		if got := s.presumedSick(peer); got != cause.IsFault() {
+			t.Errorf("after a restart with the cause %v: presumedSick = %v", cause, got)
+		}
+		s.contactWith(peer).settledAt = -1
+		if s.presumedSick(peer) {
+			t.Errorf("with the cause %v: the peer is still presumed sick after it has settled", cause)
+		}
 	}
 }
