@@ -286,6 +286,17 @@ func TestMemory_WarnsUnlessTheKeysCanBeEvicted(t *testing.T) {
 		// No key has an expiry time, so this policy does not help.
 		conn.Want("+OK", "CONFIG SET maxmemory-policy volatile-lru")
 		healthtest.Incident(t, health.MemoryLow, "limit of 16 MiB", m.seenBy(0), func() {
+			// As the problem gets worse, one finding replaces the other without a gap.
+			for i := 0; m.nodes[0].Facts().Memory.UsedBytes <= limit; i++ {
+				conn.Want("+OK", "SET", fmt.Sprint("last", i), value)
+			}
+			suite.Eventually(t, "the memory is reported as full", func() bool {
+				findings := m.seenBy(0)()
+				if len(findings) != 1 {
+					t.Fatalf("a full node has the findings %+v, want one", findings)
+				}
+				return findings[0].Code == health.MemoryFull
+			})
 			conn.Want("+OK", "CONFIG SET maxmemory-policy allkeys-lru")
 		})
 		for i := range 50 {

@@ -52,13 +52,19 @@ func (h *Health) addReported(st *wire.ClusterStatus) {
 			"run that release", strings.Join(unknown, ", "))
 	}
 
-	anyNodeFull := slices.ContainsFunc(reported, func(f health.Finding) bool { return f.Code == health.MemoryFull })
+	full := map[string]bool{} // by server
+	for _, f := range reported {
+		if f.Code == health.MemoryFull {
+			full[f.Server] = true
+		}
+	}
 	for _, f := range reported {
 		switch {
 		case f.Check().Scope == health.OnCluster:
 			h.backdate(f)
 		// One full node makes its peers reject writes too. Report only the node that is full.
-		case f.Code == health.PeerMemoryFull && anyNodeFull:
+		case f.Code == health.PeerMemoryFull && len(full) > 0:
+		case f.Code == health.MemoryLow && full[f.Server]:
 		// The findings behind the verdict already explain a missing quorum, and an isolated server.
 		case f.Code == health.NoQuorum && h.Verdict != Healthy:
 		case f.Code == health.ServerIsolated && h.Verdict == Unavailable:

@@ -6,12 +6,13 @@ import "github.com/prakashpandey/vegadb/internal/base/health"
 const lowMemoryPercent = 90
 
 // Probe is a health.Probe that warns before the memory limit rejects writes. Keys that the eviction
-// policy may evict do not count, so a full cache is healthy.
+// policy may evict do not count, so a full cache is healthy. The warning continues once the memory is
+// full, because otherwise the node would have no finding until memory-full has lasted for its Delay.
 func (l *Limiter) Probe(s *health.Sample) {
 	used := l.Usage.Data()
 	limit := l.Usage.Limit()
 	threshold := limit / 100 * lowMemoryPercent
-	if limit == 0 || used < threshold || l.Exhausted() {
+	if limit == 0 || used < threshold {
 		return
 	}
 	if kept := used - l.EvictableData(); kept >= threshold {
