@@ -58,6 +58,8 @@ func formatDuration(d time.Duration) string {
 	switch {
 	case d < 0:
 		return "-" + formatDuration(-d)
+	case d == 0:
+		return "0s"
 	case d < time.Millisecond:
 		return strconv.FormatInt(d.Microseconds(), 10) + "µs"
 	case d < time.Second:

@@ -26,7 +26,7 @@ func TestValues_TTLsAreParsed(t *testing.T) {
 
 func TestValues_DurationsAreFormatted(t *testing.T) {
 	for d, want := range map[time.Duration]string{
-		0: "0µs", 1500 * time.Nanosecond: "1µs", 12 * time.Millisecond: "12ms", 1234 * time.Millisecond: "1.2s",
+		0: "0s", 1500 * time.Nanosecond: "1µs", 12 * time.Millisecond: "12ms", 1234 * time.Millisecond: "1.2s",
 		90 * time.Second: "1m 30s", time.Hour: "1h", 25*time.Hour + 59*time.Minute: "1d 1h", -time.Second: "-1s",
 	} {
 		if got := formatDuration(d); got != want {

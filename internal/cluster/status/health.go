@@ -57,13 +57,16 @@ func (h *Health) raise(code health.Code, node, format string, args ...any) *heal
 // unqualified "healthy" promises that if any one node is lost, no acknowledged write is lost and
 // the remaining nodes keep serving.
 func (h *Health) Caveat() string {
-	if h.Verdict == Healthy && h.RejectsWrites {
+	switch {
+	case h.Verdict != Healthy:
+		return ""
+	case h.RejectsWrites:
 		return ", but rejects writes"
-	}
-	if h.Verdict == Healthy && h.Fragile {
+	case h.Fragile && !h.Passes():
+		return ", but needs attention and cannot survive the loss of a node"
+	case h.Fragile:
 		return ", but cannot survive the loss of a node"
-	}
-	if h.Verdict == Healthy && !h.Passes() {
+	case !h.Passes():
 		return ", but needs attention"
 	}
 	return ""

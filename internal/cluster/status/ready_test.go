@@ -42,6 +42,10 @@ func TestJudge_HealthyMeansTheClusterSurvivesLosingANode(t *testing.T) {
 		{"three nodes", func(*wire.ClusterStatus) {}, "healthy"},
 		{"two replicas configured", func(st *wire.ClusterStatus) { st.Replicas = 2 },
 			"healthy, but cannot survive the loss of a node"},
+		{"two replicas and a warning", func(st *wire.ClusterStatus) {
+			st.Replicas = 2
+			st.Nodes[0].Fitness = &wire.Fitness{Cause: "disk", Fault: true, Held: true}
+		}, "healthy, but needs attention and cannot survive the loss of a node"},
 		// A draining node is not eligible to hold replicas, which leaves only two nodes.
 		{"a node is draining", func(st *wire.ClusterStatus) { st.Nodes[2].State = wire.NodeDraining },
 			"healthy, but cannot survive the loss of a node"},
