@@ -203,10 +203,18 @@ check: lint test-race ## Run lint, test-race, the tests with assertions, the oth
 	GOOS=darwin GOARCH=arm64 $(GO) build ./...
 	GOOS=windows GOARCH=amd64 $(GO) build ./...
 	$(TEST) -tags invariants,long ./internal/storage/... ./internal/cluster/... ./internal/node
+	$(MAKE) test-many-cpus
 	$(GO) -C bench test -count=1 ./...
 	$(GO) -C examples/opentelemetry test ./...
 	$(TEST) -tags simulator ./sim/seeded ./sim/runner ./lab/...
 	$(MAKE) sim SEEDS=200 WORKERS=2 ARGS="-tags invariants -from 1"
+
+# With 16 CPUs, a server runs eight event loops and uses larger pools. -count=1 is needed because the
+# test cache ignores GOMAXPROCS, and -p 2 limits the number of parallel test processes.
+.PHONY: test-many-cpus
+test-many-cpus: ## Check that the results of some integration tests do not depend on the number of CPUs.
+	GOMAXPROCS=16 $(TEST) -tags integration -count=1 -p 2 ./internal/server ./internal/engine ./vegadbtest
+	GOMAXPROCS=16 $(call TEST_IN,embedded) -tags integration -count=1 -run 'BLPop_|ClientKill_|ClientPause_|ClientTracking_|TestExec_|GoRedis_|TestMulti_|TestPipeline_|TestPublish_|TestScan_|TestSubscriber_|TestWatch_|XRead_'
 
 .PHONY: check-all
 # TIMED_TEST runs separately because it counts write attempts, and on a busy machine a very large
