@@ -115,7 +115,7 @@ func TestRejectedWrites_AppearInTheStatusAndOnceInTheLog(t *testing.T) {
 				m.wantProblem("")
 				for _, code := range []health.Code{health.MemoryFull, health.WritesPaused} {
 					starts := count(`fails" check=` + string(code))
-					if ends := count(`passes again" check=` + string(code)); starts != 1 || ends != 1 {
+					if ends := count(`finding has ended" check=` + string(code)); starts != 1 || ends != 1 {
 						t.Errorf("the log has %d start and %d end messages for %s, want one of each", starts, ends, code)
 					}
 				}

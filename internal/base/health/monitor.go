@@ -163,7 +163,7 @@ func (m *Monitor) advance(w *watched, now time.Time) (messages []func()) {
 		case !e.present && now.Sub(e.seen) > quietTime:
 			lasted := e.seen.Sub(e.began).Round(time.Second)
 			messages = append(messages, func() {
-				m.Logger.Info("a health check passes again", "check", f.Code, "server", f.Server, "after", lasted)
+				m.Logger.Info("a finding has ended", "check", f.Code, "server", f.Server, "after", lasted)
 			})
 			continue
 		}

@@ -46,8 +46,10 @@ func (v *view) summaryText(s layout, h status.Health) string {
 	keys := int64(0)
 	bytes := int64(0)
 	members := 0
+	allLed := true
 	for i := range st.Partitions {
 		keys += st.Partitions[i].Keys
+		allLed = allLed && st.Partitions[i].Leader != ""
 	}
 	for _, n := range st.Nodes {
 		if n.State != wire.NodeRemoved {
@@ -56,7 +58,11 @@ func (v *view) summaryText(s layout, h status.Health) string {
 		}
 	}
 	partitions := countOf(len(st.Partitions), "partition")
-	data := fmt.Sprintf("%s, %s of memory", countOf(keys, "key"), byteSize(bytes))
+	counted := countOf(keys, "key")
+	if !allLed {
+		counted = "an unknown number of keys" // only leaders report the size of a partition
+	}
+	data := fmt.Sprintf("%s, %s of memory", counted, byteSize(bytes))
 	if v.Standalone() {
 		fmt.Fprintf(&out, "  1 node, %s; %s; cluster version %d\n", partitions, data, st.PeerProtocol)
 	} else {

@@ -99,6 +99,9 @@ func (a *app) previewDeletion(keys iter.Seq2[client.Entry, error], prefix string
 	if err := a.printTextOrJSON(text, map[string]any{"keys": count, "examples": examples}); err != nil {
 		return err
 	}
+	if count == 0 {
+		return rejected("nothing was deleted", "check the prefix, and select the database with -n")
+	}
 	return rejected("nothing was deleted", "to delete the keys, run the command again with --yes")
 }
 

@@ -99,7 +99,7 @@ func (s *topSample) headline() topLine {
 	}
 	verdict := s.Verdict
 	if slices.ContainsFunc(s.Findings, func(f health.Finding) bool { return f.Urgency() != health.Notice }) {
-		verdict += " (see below)"
+		verdict += ", needs attention"
 	}
 	return topLine{fmt.Sprintf("%s  health: %s  %s", s.Time.Format(time.TimeOnly), verdict, load), toneHeading}
 }

@@ -34,7 +34,7 @@ func (h *Health) raiseSickness(node string, f *wire.Fitness) {
 	if !f.Held {
 		text = "is sick, but may lead because other nodes are held back: " + symptom(f)
 	} else if f.RemainingMs > 0 {
-		text += fmt.Sprintf(", and it has to stay well for another %v", seconds(f.RemainingMs))
+		text += fmt.Sprintf(", and it must be well for %v before it leads again", seconds(f.RemainingMs))
 	}
 	code := health.NodeSlow
 	switch f.Cause {
