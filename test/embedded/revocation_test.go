@@ -171,7 +171,7 @@ func (r *revocationFixture) wantNoAccess(addr, unconfirmed string, fault func())
 
 func TestRevocation_ReachesAFaultyServer(t *testing.T) {
 	// smallPackets loses the large packet that carries the new users. firewall blocks new
-	// connections but leaves existing ones working.
+	// connections but leaves existing ones working, including those that the health checks keep open.
 	smallPackets := simnet.Path{Latency: time.Millisecond, MTU: 1400}
 	firewall := simnet.Path{Latency: time.Millisecond, NoDial: true}
 	for name, tc := range map[string]struct {
@@ -183,7 +183,7 @@ func TestRevocation_ReachesAFaultyServer(t *testing.T) {
 		// The columns are the server under test, the server expected not to confirm ("" for none),
 		// whether the disk of faultyNode (db3) hangs, and the network path to the server under
 		// test.
-		"hung disk and firewall":       {addrOf(faultyNode), "node db3", true, firewall},
+		"hung disk and firewall":       {addrOf(faultyNode), "", true, firewall},
 		"node that receives nothing":   {addrOf(faultyNode), "node db3", false, simnet.Path{Cut: true}},
 		"node with a small MTU":        {addrOf(faultyNode), "node db3", false, smallPackets},
 		"router and hung disk":         {routerAddr, "", true, workingLink},
