@@ -29,7 +29,7 @@ COPY . .
 # COMMIT="$(git rev-parse HEAD)".
 ARG COMMIT=
 RUN export CGO_ENABLED=0 flags="-s -w -X github.com/prakashpandey/vegadb/internal/base/version.commit=$COMMIT" \
- && go build -trimpath -ldflags="$flags" -pgo packaging/vega-server.pgo -o /out/vega-server ./cmd/server \
+ && go build -trimpath -ldflags="$flags" -tags grpcnotrace -pgo packaging/vega-server.pgo -o /out/vega-server ./cmd/server \
  && go build -trimpath -ldflags="$flags" -o /out/vega-client ./cmd/client \
  && go build -trimpath -ldflags="$flags" -o /out/vega-router ./cmd/router
 

@@ -88,7 +88,7 @@ help-all: ## List all targets.
 
 .PHONY: build
 build: ## Build vega-server, vega-client and vega-router in the current directory.
-	CGO_ENABLED=0 $(GO) build -trimpath -ldflags "$(STAMP)" -pgo $(PGO) -o vega-server ./cmd/server
+	CGO_ENABLED=0 $(GO) build -trimpath -ldflags "$(STAMP)" -tags grpcnotrace -pgo $(PGO) -o vega-server ./cmd/server
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags "$(STAMP)" -o vega-client ./cmd/client
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags "$(STAMP)" -o vega-router ./cmd/router
 

@@ -26,6 +26,7 @@ builds:
     main: ./cmd/server
     binary: vega-server
     flags: [-trimpath, -buildvcs=false, -pgo=packaging/vega-server.pgo] # see docs/design/engine.md
+    tags: [grpcnotrace] # see docs/design/tools.md
 
 archives:
   - name_template: "vegadb_{{ .Version }}_{{ .Os }}_{{ .Arch }}"

@@ -70,9 +70,9 @@ func build(name, source string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	tags := ""
+	tags := "grpcnotrace" // as in a release; see docs/design/tools.md
 	if invariants.Enabled {
-		tags = "invariants"
+		tags += ",invariants"
 	}
 	path := filepath.Join(dir, name)
 	// Use the build command from the README, but keep the tests' environment so that their cached
