@@ -38,6 +38,7 @@ type Input struct {
 	decompressor io.Closer  // nil if the input is not compressed
 
 	key           []byte
+	noted         int  // the database that was added to Databases last, or -1
 	started       bool // whether a record has been read
 	namesDatabase bool // whether the previous record named its database
 }
@@ -54,7 +55,7 @@ func (in *Input) Close() error {
 // o.Format is Auto, the format is detected from the content and the name (see detect).
 func NewInput(src io.Reader, o Options) (*Input, error) {
 	o.MaxRecordBytes = cmp.Or(o.MaxRecordBytes, DefaultMaxRecordBytes)
-	in := &Input{o: o, Databases: map[int]bool{}, lines: lineReader{name: o.Name, max: o.MaxRecordBytes}}
+	in := &Input{o: o, Databases: map[int]bool{}, noted: -1, lines: lineReader{name: o.Name, max: o.MaxRecordBytes}}
 	if err := in.open(src); err != nil {
 		_ = in.Close() // would only repeat the error
 		return nil, fmt.Errorf("%s: %w", o.Name, err)
@@ -165,7 +166,10 @@ func (in *Input) Read(r *Record) error {
 		return &LineError{File: in.o.Name, Line: r.Line, Offset: r.Offset, Key: bytes.Clone(r.Key),
 			Err: fmt.Errorf("the record belongs to database %d, but -n selects %d", db, in.o.Database)}
 	}
-	in.Databases[db] = true
+	if db != in.noted { // a map assignment per record would slow down the load
+		in.Databases[db] = true
+		in.noted = db
+	}
 	return nil
 }
 
