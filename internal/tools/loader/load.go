@@ -91,8 +91,8 @@ func Load(ctx context.Context, in Reader, o LoadOptions, p *Progress) error {
 	defer l.fail(nil)
 	var workers sync.WaitGroup
 	for i := range l.lanes {
-		full := make(chan *recordBatch)
-		l.lanes[i] = lane{filling: &recordBatch{}, writing: &recordBatch{}, full: full}
+		full := make(chan *recordBatch, 1)
+		l.lanes[i] = lane{filling: &recordBatch{}, queued: &recordBatch{}, writing: &recordBatch{}, full: full}
 		// The first batches differ in size, or all lanes would keep filling up at the same moment.
 		l.lanes[i].limit = o.BatchSize * (i + 1) / len(l.lanes)
 		workers.Go(func() {
@@ -125,21 +125,22 @@ type load struct {
 	rejection error      // the first rejected record, unless SkipBad is set; guarded by mu
 }
 
-// A lane fills one batch while its worker writes the other.
+// A lane fills one batch while its worker writes another. A third batch can wait between them, so
+// that the worker stays busy while the reader waits for a different lane.
 type lane struct {
-	filling, writing *recordBatch
-	full             chan<- *recordBatch // unbuffered
-	limit            int                 // number of records at which filling is sent
+	filling, queued, writing *recordBatch
+	full                     chan<- *recordBatch // holds one batch
+	limit                    int                 // number of records at which filling is sent
 }
 
-// send passes the current batch to the worker. Once the worker accepts it, it has finished with the
-// previous batch.
+// send passes the current batch to the worker. Once the channel accepts it, the worker has taken the
+// previous batch, and has therefore finished with the one before that.
 func (l *lane) send() {
 	if len(l.filling.records) == 0 {
 		return
 	}
 	l.full <- l.filling
-	l.filling, l.writing = l.writing, l.filling
+	l.filling, l.queued, l.writing = l.writing, l.filling, l.queued
 	l.filling.reset()
 }
 
