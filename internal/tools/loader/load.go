@@ -140,7 +140,10 @@ func (l *lane) send() {
 		return
 	}
 	l.full <- l.filling
-	l.filling, l.queued, l.writing = l.writing, l.filling, l.queued
+	finished := l.writing
+	l.writing = l.queued
+	l.queued = l.filling
+	l.filling = finished
 	l.filling.reset()
 }
 
