@@ -98,15 +98,23 @@ func (g guide) method() string {
 	return text + "\n"
 }
 
-// table returns the full results of the rows that are ranked, or of all other rows.
+// table returns the results of the rows that are ranked, or of all other rows. It omits the
+// headlines, which the performance guide shows.
 func (g guide) table(ranked bool) string {
 	var lines string
 	var missing []string
+	all := g.results("")
+	isHeadline := func(r result) bool {
+		return slices.ContainsFunc(headlines, func(h headline) bool {
+			i := slices.IndexFunc(all, h.matches)
+			return i >= 0 && all[i].Work == r.Work && all[i].Metric == r.Metric
+		})
+	}
 	for _, r := range allRows() {
 		if r.ranked != ranked {
 			continue
 		}
-		lines += r.tableLines(g.Rows[r.name], true)
+		lines += r.tableLines(slices.DeleteFunc(slices.Clone(g.Rows[r.name]), isHeadline), true)
 		if len(g.Rows[r.name]) == 0 {
 			missing = append(missing, "`"+r.name+"`")
 		}
@@ -121,15 +129,21 @@ func (g guide) table(ranked bool) string {
 	return strings.Join(parts, "\n")
 }
 
-// headlines selects the lines of the summary table by the beginning of a test's description. side
+// A headline selects a line of the summary table by the beginning of a test's description. side
 // names the VegaDB configuration that is shown. The README shows only the lines with inReadme set,
 // which must include the worst result.
-var headlines = []struct {
+type headline struct {
 	label, work string
 	metric      metric
 	side        string
 	inReadme    bool
-}{
+}
+
+func (h headline) matches(r result) bool {
+	return r.Metric == h.metric && strings.HasPrefix(r.Work, h.work)
+}
+
+var headlines = []headline{
 	{"One node: pipelined GET", oneNode + "pipelined GET", rate, vegaName, false},
 	{"One node: SET synced to disk", oneNode + "SET synced", rate, vegaName, true},
 	{"One node: Lua that only computes", oneNode + "Lua that only computes", rate, vegaName, true},
@@ -156,9 +170,7 @@ func (g guide) summary(forReadme bool) string {
 		if forReadme && !h.inReadme {
 			continue
 		}
-		i := slices.IndexFunc(results, func(r result) bool {
-			return r.Metric == h.metric && strings.HasPrefix(r.Work, h.work)
-		})
+		i := slices.IndexFunc(results, h.matches)
 		table += "| " + h.label
 		if i < 0 {
 			table += " | | | | not measured yet | |\n"
