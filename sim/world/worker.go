@@ -74,7 +74,8 @@ func (w *World) work(ctx context.Context) {
 		// Vary the value size with the seed, from 0 to 2,800 bytes.
 		ValueSize: 400 * int(w.cfg.Seed%8),
 		Levels: []lincheck.Level{
-			lincheck.Linearizable, lincheck.Linearizable, lincheck.Lease, lincheck.Session, lincheck.Bounded, lincheck.Local,
+			lincheck.Linearizable, lincheck.Linearizable, lincheck.Lease,
+			lincheck.Session, lincheck.Bounded, lincheck.Local,
 		},
 	}.Run(ctx, w.rec, func(i int) lincheck.Store { return w.clients[i].store })
 }

@@ -129,7 +129,8 @@ var largeFiller = strings.Repeat("_", 5000)
 // checkObject fails the run if the history h is not linearizable with respect to model, or if
 // the search gives up before it can tell.
 func (w *World) checkObject(workload string, h lincheck.History, model lincheck.Object) {
-	if verdict, problem := lincheck.CheckObject(h, model, lincheck.Options{Steps: objectSteps}); verdict != lincheck.Legal {
+	verdict, problem := lincheck.CheckObject(h, model, lincheck.Options{Steps: objectSteps})
+	if verdict != lincheck.Legal {
 		w.fail("a history of the %s workload is %v: %v", workload, verdict, problem)
 	}
 }

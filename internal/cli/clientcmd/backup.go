@@ -131,7 +131,8 @@ func (a *app) backup(ctx context.Context, job backupJob) error {
 	job.options.Progress = show
 	var skipped []string // reported once the progress line is gone
 	job.options.Skipped = func(old backup.Folder, cause error) {
-		skipped = append(skipped, fmt.Sprintf("%s cannot be read, so --keep neither counts nor removes it: %v", old, cause))
+		skipped = append(skipped,
+			fmt.Sprintf("%s cannot be read, so --keep neither counts nor removes it: %v", old, cause))
 	}
 	begin := a.Now()
 	var m *backup.Manifest

@@ -37,7 +37,9 @@ const minSuccesses = 100
 //
 // If every nemesis has a Count, the workload stops early, once the nemeses have finished and
 // minSuccesses operations have succeeded. The second condition allows for a busy machine.
-func (c *Cluster) Torment(t testing.TB, w lincheck.Workload, duration time.Duration, nemeses ...Nemesis) lincheck.Report {
+func (c *Cluster) Torment(
+	t testing.TB, w lincheck.Workload, duration time.Duration, nemeses ...Nemesis,
+) lincheck.Report {
 	t.Helper()
 	rec := lincheck.NewRecorder(lincheck.Monotonic())
 	ctx, cancel := context.WithTimeout(t.Context(), duration)

@@ -142,7 +142,8 @@ func (t *token) findIn(s State, read *listappend.Txn) lincheck.Op {
 		times += len(s[key])
 	}
 	return lincheck.Op{
-		Kind: lincheck.Get, Key: t.prefix + "*", Value: findToken + " in " + read.Form, Call: read.Call, Return: read.Return,
+		Kind: lincheck.Get, Key: t.prefix + "*", Value: findToken + " in " + read.Form,
+		Call: read.Call, Return: read.Return,
 		Reply: lincheck.Reply{Outcome: lincheck.OK, Got: fmt.Sprint(times)},
 	}
 }

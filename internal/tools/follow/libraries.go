@@ -69,7 +69,9 @@ func unionOfLibraries(ctx context.Context, shards []Shard) (all libraries, confl
 
 // compareLibraries describes each library that differs between the source and VegaDB. It also
 // returns the number of the source's libraries.
-func compareLibraries(ctx context.Context, shards []Shard, target *redis.Server) (n int, different []string, err error) {
+func compareLibraries(
+	ctx context.Context, shards []Shard, target *redis.Server,
+) (n int, different []string, err error) {
 	old, conflicts, err := unionOfLibraries(ctx, shards)
 	if err != nil {
 		return 0, nil, err

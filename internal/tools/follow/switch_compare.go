@@ -84,7 +84,9 @@ func (s *switchOver) findDifferences(ctx context.Context) (err error) {
 	}
 	result := &s.comparison.result
 	result.Differences = slices.DeleteFunc(result.Differences, func(d Difference) bool {
-		return slices.ContainsFunc(s.Missing, func(o Omission) bool { return o.Database == d.Database && o.Key == d.Key })
+		return slices.ContainsFunc(s.Missing, func(o Omission) bool {
+			return o.Database == d.Database && o.Key == d.Key
+		})
 	})
 	for attempt := 0; attempt < pausedAttempts && len(result.Differences) > 0; attempt++ {
 		if attempt > 0 {

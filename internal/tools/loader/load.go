@@ -17,10 +17,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
-// A Store writes one batch of records, in order if they have the same key. For each record that the server rejects for a reason
-// specific to that record, it calls fail with the record's index. It returns an error if all or
-// part of the batch could not be written for any other reason. A Store must be idempotent, because
-// failed batches are retried (see LoadOptions.Retry).
+// A Store writes one batch of records, in order if they have the same key. For each record that the
+// server rejects for a reason specific to that record, it calls fail with the record's index. It
+// returns an error if all or part of the batch could not be written for any other reason. A Store
+// must be idempotent, because failed batches are retried (see LoadOptions.Retry).
 type Store func(ctx context.Context, batch []Record, fail func(i int, err error)) error
 
 // LoadOptions configures Load.

@@ -28,7 +28,10 @@ type folder struct {
 }
 
 func newFolder(ctx context.Context, client *minio.Client, bucket, prefix string) backup.ObjectFolder {
-	return folder{ctx: ctx, client: client, bucket: bucket, prefix: prefix, retryFor: retryTimeout, state: new(storeState)}
+	return folder{
+		ctx: ctx, client: client, bucket: bucket, prefix: prefix,
+		retryFor: retryTimeout, state: new(storeState),
+	}
 }
 
 func (f folder) FailingFast() backup.Folder {
