@@ -9,7 +9,6 @@ import (
 	"time"
 )
 
-
 // This file defines the native protocol's ADMIN request, which manages a cluster.
 //
 // ADMIN requests and replies have JSON bodies instead of binary ones, because they are infrequent,
