@@ -15,6 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/base/network"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/fitness"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/admin"
 	"github.com/prakashpandey/vegadb/internal/node/copies/importer"
@@ -166,6 +167,8 @@ type ClusterOptions struct {
 	// BeforeDrop is called before a split deletes the moved keys, which lets tests delay the
 	// deletion. It may be nil.
 	BeforeDrop func(ctx context.Context)
+	// OnVerdict lets tests watch the node's fitness. See peers.FitnessConfig.
+	OnVerdict func(fitness.Verdict)
 	// Requests serves a connection over which another node forwards its clients' requests. See
 	// transport.Options.
 	Requests func(conn net.Conn)

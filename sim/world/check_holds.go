@@ -4,10 +4,10 @@ package world
 
 import (
 	"fmt"
-	"log/slog"
 	"slices"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/fitness"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -64,20 +64,20 @@ func heldMajority(st *wire.ClusterStatus) string {
 	return ""
 }
 
-// isHold reports whether a log record says that its node is now held back.
-func isHold(r *slog.Record) bool {
-	return r.Message == "this node is sick, so it is held back from leading"
-}
-
-// checkHold is called for every log record. It fails the run if a node is held back although there
-// has been no fault. Graceful restarts, load and the operator's commands are not faults.
-func (w *World) checkHold(r *slog.Record, line string) {
-	if !isHold(r) {
+// checkVerdict is called when the node on m changes its verdict. It fails the run if the node is held
+// back although there has been no fault. Graceful restarts, load and the operator's commands are not
+// faults.
+func (m *machine) checkVerdict(v fitness.Verdict) {
+	if !v.Held || !v.Cause.IsFault() {
 		return
 	}
-	w.countEvent("held back: " + attribute(r, "cause").String())
+	w := m.w
+	w.countEvent("held back: " + v.Cause.String())
+	if w.observer != nil {
+		w.observer.add(m.number, HeldBack{v.Cause.String()})
+	}
 	if !w.disturbed {
-		w.fail("a cluster without faults holds a node back: %s", line)
+		w.fail("a cluster without faults holds node %d back: %v, %+v", m.number, v.Cause, v.Evidence)
 	}
 }
 

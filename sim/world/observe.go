@@ -117,9 +117,6 @@ func (o *observer) logged(r *slog.Record) {
 	if strings.HasPrefix(r.Message, "a replica has halted") {
 		o.add(o.caller().place, Halted{})
 	}
-	if isHold(r) {
-		o.add(o.caller().place, HeldBack{attribute(r, "cause").String()})
-	}
 	switch kind, name, _ := strings.Cut(r.Message, " "); kind {
 	case "PHASE":
 		o.add(0, Phase(name))

@@ -112,6 +112,7 @@ func (m *machine) adjust(o *node.Options) {
 	o.Cluster.GroupCommitFrom = 3
 	o.Cluster.PaceFrom = 2
 	o.Cluster.BeforeDrop = m.w.delayDrop
+	o.Cluster.OnVerdict = m.checkVerdict
 	if m.w.cfg.uses(featureAutoSplits) {
 		o.Cluster.SplitPeriod = splitPeriod
 		o.Cluster.RequestCost = requestCost

@@ -334,7 +334,6 @@ func (l *logHandler) Handle(_ context.Context, r slog.Record) error {
 		fmt.Fprintln(os.Stderr, line)
 	}
 	l.w.checkComparison(r.Message, line)
-	l.w.checkHold(&r, line)
 	return nil
 }
 

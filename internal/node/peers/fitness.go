@@ -21,6 +21,8 @@ type FitnessConfig struct {
 	// ProbeDisk causes a write to the log, unless there has been one recently. It is called only by
 	// Run.
 	ProbeDisk func()
+	// OnVerdict is called when the verdict's Cause or Held changes. It must not block, and may be nil.
+	OnVerdict func(fitness.Verdict)
 }
 
 // Fitness runs this node's fitness.Judge, which holds the node back from leading while it is sick.
@@ -214,6 +216,9 @@ func (f *Fitness) publishLocked(v fitness.Verdict) (changed bool) {
 		return true // only the strength of its claim has changed
 	}
 	f.Gossip.LeadersChanged()
+	if f.OnVerdict != nil {
+		f.OnVerdict(v)
+	}
 	details := []any{"cause", v.Cause.String(), "measured", v.Measured, "usual", v.Usual}
 	if v.Cause == fitness.Crashes {
 		details = []any{"cause", v.Cause.String(), "crashes", v.Count}
