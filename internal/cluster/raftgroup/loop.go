@@ -39,8 +39,9 @@ type Loop struct {
 	resting     bool  // whether Options.Schedule was resting in the previous iteration
 
 	// alarm wakes the loop at alarmAt, which is the latest result of Host.WakeAt.
-	alarm   *time.Timer
-	alarmAt int64
+	alarm      *time.Timer
+	alarmAt    int64
+	alarmFired atomic.Bool // since it was last set
 
 	lost  []ring.NodeID // nodes to which a frame could not be sent
 	to    []ring.NodeID // scratch space
@@ -87,7 +88,10 @@ func NewLoop(o Options) *Loop {
 	l.emptied.L = &l.mu
 
 	l.watchdog = watchdog.New(maxApplyTime, l.takeOver)
-	l.alarm = time.AfterFunc(time.Hour, l.Wake)
+	l.alarm = time.AfterFunc(time.Hour, func() {
+		l.alarmFired.Store(true)
+		l.Wake()
+	})
 	l.alarm.Stop()
 	l.stats.Store(new(stats.Raft))
 	return l
@@ -178,8 +182,13 @@ func (l *Loop) scheduleWakeUp() {
 	if len(l.unsynced) > 0 {
 		l.o.Schedule.Touch() // ticks detect a stalled disk
 	}
-	if at := earliest(l.host.WakeAt(), l.gatherer.alarmAt(l.host.now)); at != 0 && at != l.alarmAt {
+	at := earliest(l.host.WakeAt(), l.gatherer.alarmAt(l.host.now))
+	// Timers do not follow Options.Clock, so the alarm may fire just before the work is due. Unless it is
+	// set again, that work waits for the next tick.
+	firedEarly := l.alarmFired.Load() && at > l.host.now
+	if at != 0 && (at != l.alarmAt || firedEarly) {
 		l.alarmAt = at
+		l.alarmFired.Store(false)
 		l.alarm.Reset(time.Duration(at-l.NowMs()) * time.Millisecond)
 	}
 }

@@ -147,6 +147,28 @@ func (w *fakeEnv) iterate(t testing.TB, d *Loop) {
 	}
 }
 
+// The test's clock stands still, so every alarm fires before the work is due.
+func TestLoop_SetsAnEarlyAlarmAgain(t *testing.T) {
+	w := &fakeEnv{}
+	d, _ := newTestLoop(t, w, 3, Options{})
+	w.iterate(t, d)
+	d.host.wakeAt = w.now + 1
+	for i := range 3 {
+		d.scheduleWakeUp()
+		select {
+		case <-d.wake:
+		case <-time.After(time.Minute):
+			t.Fatalf("the loop was woken %d times and then no more, although its work is still pending", i)
+		}
+	}
+	// Work that is overdue must not make the loop spin.
+	d.host.Now(d.host.wakeAt)
+	d.scheduleWakeUp()
+	if d.alarm.Stop() || !d.alarmFired.Load() {
+		t.Error("the alarm was set again although it had fired on time")
+	}
+}
+
 // iterateUntilLeader runs iterations until the sole voter has become the leader and accepts writes.
 func iterateUntilLeader(t testing.TB, w *fakeEnv, d *Loop) {
 	t.Helper()
