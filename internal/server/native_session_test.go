@@ -225,3 +225,16 @@ func TestNative_ReloadedUsersFileAppliesToOpenConnections(t *testing.T) {
 	harness.WantReply(t, "native GET by a deleted user",
 		native.Call(wire.OpGet, 0, []byte("k")), wire.Unauthenticated, "")
 }
+
+func TestNative_ServerWithoutUsersRejectsUnknownNamesLikeRedis(t *testing.T) {
+	h := harness.New(t, harness.Options{})
+	for user, want := range map[string]wire.Status{
+		"": wire.OK, "default": wire.OK, "node-operator": wire.OK, "shop": wire.Unauthenticated,
+	} {
+		hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1, Auth: wire.AuthPassword, Username: user, Password: "x"}
+		reply := harness.ParseServerHello(t, h.Connect().Exchange(string(hello.Append(nil))))
+		if reply.Status != want {
+			t.Errorf("login as %q: got %v, want %v", user, reply.Status, want)
+		}
+	}
+}

@@ -133,6 +133,9 @@ func (a *app) addHealth(ctx context.Context, s *topSample) (nodes []wire.NodeSta
 	if statusErr == nil {
 		h = status.Evaluate(v.Status)
 		nodes = v.Status.Nodes
+	} else if errors.Is(statusErr, client.ErrPermission) {
+		s.HealthError = "only an administrator may see it"
+		return nil
 	} else if facts, err := a.nodeWithoutPeers(ctx, statusErr); err == nil {
 		h = status.EvaluateAlone(facts)
 		a.noStatus = statusErr

@@ -99,6 +99,9 @@ func TestTop_CountsEachRequestOnceForItsRealClient(t *testing.T) {
 			if len(s.Clients) > 0 || s.ClientsHidden == "" || !slices.ContainsFunc(s.Keys, isForeign) {
 				t.Errorf("at %s, watcher sees clients %v and keys %v, want none and all", addr, s.Clients, s.Keys)
 			}
+			if want := "only an administrator may see it"; s.HealthError != want {
+				t.Errorf("at %s, watcher is told %q about the health, want %q", addr, s.HealthError, want)
+			}
 			w.run(t, "--user", "app", "top").want(t, exitDenied, "", "~INFO or CLIENT LIST")
 		}
 

@@ -81,7 +81,12 @@ func (l *Login) author(claimed *request.Origin) (user, remote string) {
 }
 
 // auditText truncates client-supplied text to AuditBytes and makes it fit on one log line.
-func auditText(text string) string { return resp.OneLine([]byte(text[:min(len(text), AuditBytes)])) }
+func auditText(text string) string {
+	if text == "" {
+		return "" // the logger adds the quotes
+	}
+	return resp.OneLine(text[:min(len(text), AuditBytes)])
+}
 
 // subjectOf returns the names of the users or settings that a command changes. It omits ACL rules
 // and setting values, which may contain passwords.
