@@ -66,7 +66,7 @@ func (m *writeProbe) sample(s *health.Sample) {
 		raise(health.DiskStalled, "the disk is not responding").Measured(m.Log.BlockedFor().Seconds(), "seconds")
 	}
 	if set.Clustered() && set.Own.AddressClaimed.Load() {
-		raise(health.AddressClaimed, partition.ErrAddressClaimed.Error())
+		raise(health.AddressClaimed, "another cluster expects one of its members at this node's peer address")
 	}
 	if set.Clustered() && m.quorumLost() {
 		raise(health.NoQuorum, "a partition has no reachable leader, or fewer voters than min-replicas")
