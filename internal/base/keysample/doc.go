@@ -3,7 +3,7 @@
 // [Counts] adds up an amount for each of the 256 busiest keys. A [Sampler] builds on it to estimate
 // the reads and writes per second of a node's hot keys:
 //
-//	if weight := sampler.Choose(); weight > 0 { // for each command
+//	if weight := sampler.Choose(&countdown); weight > 0 { // for each command
 //		sampler.Add(keysample.Access{Key: key, Write: true, Weight: weight}, now)
 //	}
 //	hot := sampler.Top(now)

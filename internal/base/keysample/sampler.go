@@ -1,6 +1,7 @@
 package keysample
 
 import (
+	"math"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -9,12 +10,11 @@ import (
 
 const (
 	// minRatio is the sampling ratio at the start of a window: one command in minRatio is sampled.
-	// It must be a power of two.
 	minRatio = 16
 	// samplesPerRatio is the number of samples after which the ratio doubles. The cost of a window
-	// therefore grows only with the logarithm of the load: ten million commands take about 30,000
+	// therefore grows only with the logarithm of the load: ten million commands take about 17,000
 	// samples.
-	samplesPerRatio = 4096
+	samplesPerRatio = 2048
 	// windowLength is the length of one counting window. Results cover the previous window and the
 	// current one.
 	windowLength = 10 * time.Second
@@ -28,7 +28,7 @@ const (
 // A Sampler is safe for concurrent use, and the zero value is ready to use. All times are in Unix
 // milliseconds.
 type Sampler struct {
-	ratio atomic.Uint32 // a power of two, or 0 if sampling is off; modified only with mu held
+	ratio atomic.Uint32 // 0 if sampling is off; modified only with mu held
 
 	mu                sync.Mutex
 	until             int64  // when sampling stops; guarded by mu
@@ -52,13 +52,49 @@ type Access struct {
 // Sampling reports whether sampling is enabled.
 func (s *Sampler) Sampling() bool { return s.ratio.Load() != 0 }
 
+// A Countdown holds the number of commands that a connection executes before its next sample.
+// Drawing that number once per sample is much cheaper than a random decision for each command. A
+// Countdown is not safe for concurrent use, and the zero value is ready to use.
+type Countdown struct {
+	ratio uint32 // the sampling ratio for which left was drawn
+	left  int
+}
+
+// restart draws from the geometric distribution, so that every command is sampled independently with
+// a probability of 1/ratio, even if the commands follow a pattern.
+func (c *Countdown) restart(ratio uint32) {
+	c.ratio = ratio
+	c.left = int(rand.ExpFloat64() / -math.Log1p(-1/float64(ratio)))
+}
+
+// Skips counts down n commands if it is certain that none of them is sampled. If it returns false,
+// the caller must either call Choose for each of them or reset c to its zero value. Skips is kept
+// small so that the compiler inlines it.
+func (s *Sampler) Skips(c *Countdown, n int) bool {
+	ratio := s.ratio.Load()
+	if ratio == c.ratio && n <= c.left {
+		c.left -= n
+		return true
+	}
+	return ratio == 0
+}
+
 // Choose decides at random whether to sample a command. It returns the number of commands that the
 // sample represents, or 0 if the command is not sampled.
-func (s *Sampler) Choose() (weight float64) {
-	if ratio := s.ratio.Load(); ratio != 0 && rand.Uint32()&(ratio-1) == 0 {
-		return float64(ratio)
+func (s *Sampler) Choose(c *Countdown) (weight float64) {
+	ratio := s.ratio.Load()
+	if ratio == 0 {
+		return 0
 	}
-	return 0
+	if ratio != c.ratio {
+		c.restart(ratio)
+	}
+	if c.left > 0 {
+		c.left--
+		return 0
+	}
+	c.restart(ratio)
+	return float64(ratio)
 }
 
 // Add counts an access. If Top has not been called recently, it turns sampling off instead.

@@ -33,20 +33,46 @@ func TestSampler_TakesFewSamplesOfAHeavyLoad(t *testing.T) {
 	var s Sampler
 	s.Top(now)
 	key := []byte("hot")
+	var countdown Countdown
 	for range commands {
-		if weight := s.Choose(); weight > 0 {
+		if s.Skips(&countdown, 1) {
+			continue
+		}
+		if weight := s.Choose(&countdown); weight > 0 {
 			s.Add(Access{Key: key, Weight: weight}, now)
 		}
 	}
-	if s.current.samples > 32_000 {
-		t.Errorf("took %d samples of %d commands, want about 30,000", s.current.samples, commands)
+	if s.current.samples > 19_000 {
+		t.Errorf("took %d samples of %d commands, want about 17,000", s.current.samples, commands)
 	}
-	// The standard deviation is about 1%.
+	// The standard deviation is about 1.5%.
 	if reads := s.Top(now)[0].Reads; math.Abs(reads/commands-1) > 0.1 {
 		t.Errorf("estimated %.0f reads, want about %d", reads, commands)
 	}
 	s.Top(now + windowLength.Milliseconds())
 	if ratio := s.ratio.Load(); ratio != minRatio {
 		t.Errorf("the next window samples one command in %d, want %d", ratio, minRatio)
+	}
+}
+
+// Neither the length of a connection nor a command's position in it may affect its chance.
+func TestSampler_ChoosesEveryPositionEquallyOften(t *testing.T) {
+	const connections = 100_000
+	var s Sampler
+	s.Top(now)
+	var estimates [4]float64
+	for range connections {
+		var countdown Countdown
+		for i := range estimates {
+			if !s.Skips(&countdown, 1) {
+				estimates[i] += s.Choose(&countdown)
+			}
+		}
+	}
+	for i, estimate := range estimates {
+		// The standard deviation is about 1.2%.
+		if math.Abs(estimate/connections-1) > 0.1 {
+			t.Errorf("estimated %.0f commands at position %d, want about %d", estimate, i, connections)
+		}
 	}
 }

@@ -11,14 +11,14 @@ import (
 // SampleHotKeys offers each command and operation of a request to d.HotKeys. It is called for the
 // reads and direct writes that the engine has accepted. A job samples its commands as it executes
 // them, because a script's commands are not known in advance.
-func (d *Dataset) SampleHotKeys(r *request.Request) {
+func (d *Dataset) SampleHotKeys(r *request.Request, countdown *keysample.Countdown) {
 	for i := range r.Commands {
-		if access, chosen := d.ChooseAccess(&r.Commands[i]); chosen {
+		if access, chosen := d.ChooseAccess(&r.Commands[i], countdown); chosen {
 			d.HotKeys.Add(access, r.Now)
 		}
 	}
 	for i := range r.Ops {
-		if weight := d.HotKeys.Choose(); weight > 0 {
+		if weight := d.HotKeys.Choose(countdown); weight > 0 {
 			op := &r.Ops[i]
 			d.HotKeys.Add(keysample.Access{Key: op.Key, Write: op.Code != wire.OpGet, Weight: weight}, r.Now)
 		}
@@ -27,8 +27,10 @@ func (d *Dataset) SampleHotKeys(r *request.Request) {
 
 // ChooseAccess decides whether to sample a command for the hot keys. If the command has several
 // keys, a random one represents them all. The result points into the command's arguments.
-func (d *Dataset) ChooseAccess(cmd *request.Command) (access keysample.Access, chosen bool) {
-	weight := d.HotKeys.Choose()
+func (d *Dataset) ChooseAccess(
+	cmd *request.Command, countdown *keysample.Countdown,
+) (access keysample.Access, chosen bool) {
+	weight := d.HotKeys.Choose(countdown)
 	if weight == 0 {
 		return access, false
 	}
