@@ -93,6 +93,7 @@ type livenessCheck struct {
 	nodes     []*server
 	servers   []*server // the nodes, followed by the router
 	tags      []string  // one hash tag for each partition that has a majority
+	hasMeta   bool      // whether the meta group has a majority
 }
 
 // checkLiveness runs all trials that must succeed while the absent machines have a fault. It takes
@@ -106,6 +107,7 @@ func (w *World) checkLiveness(situation string, absent ...*machine) {
 		return 2*len(reachable) > len(ids)
 	}
 	c := &livenessCheck{World: w, situation: situation, began: time.Now()}
+	c.hasMeta = hasMajority(w.placed.Meta.Voters)
 	reached := noGroup
 	for _, p := range w.placed.Partitions {
 		if hasMajority(p.Voters) {
@@ -113,7 +115,7 @@ func (w *World) checkLiveness(situation string, absent ...*machine) {
 			reached = somePartition
 		}
 	}
-	if len(c.tags) == len(w.placed.Partitions) && hasMajority(w.placed.Meta.Voters) {
+	if len(c.tags) == len(w.placed.Partitions) && c.hasMeta {
 		reached = allGroups
 	}
 	var members []string

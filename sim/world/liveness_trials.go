@@ -84,8 +84,15 @@ func (t *trial) transactions() {
 	t.expect(t.here, "[1", "exec")
 }
 
+// scripts runs a new script. Loading it involves the meta group, which in a large cluster can lose its
+// majority while most members are up. EVAL must work even then.
 func (t *trial) scripts() {
-	digest := t.expect(t.there, "", "script", "load", "return redis.call('INCR', KEYS[1]) -- "+t.name)
+	source := "return redis.call('INCR', KEYS[1]) -- " + t.name
+	if !t.hasMeta {
+		t.expect(t.here, "1", "eval", source, "1", t.anyKey())
+		return
+	}
+	digest := t.expect(t.there, "", "script", "load", source)
 	t.expect(t.here, "1", "evalsha", digest, "1", t.anyKey())
 }
 
