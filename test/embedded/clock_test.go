@@ -84,6 +84,32 @@ func TestClock_ALeaderWithAWrongClockHandsOver(t *testing.T) {
 	})
 }
 
+// A write that arrives before the leader has compared its clock must not use the new time. Without a
+// verdict, the leader has to follow its clock eventually, because the jump may be a correction.
+func TestClock_ALeaderFollowsAJumpOnlyIfNoMajorityDisagrees(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster, setClock := startWithClocks(t)
+		time.Sleep(time.Second)
+		leader := findLeader(t, cluster)
+		c := resptest.Dial(t, cluster.Addrs()[leader])
+		c.Want("+OK", "SET lock first EX 25")
+		setClock(leader, 30*time.Second)
+		c.Want(nil, "SET lock second NX")
+		time.Sleep(5 * time.Second)
+		c.Want(nil, "SET lock second NX")
+
+		if err := cluster.Stop(t.Context(), leader); err != nil {
+			t.Fatal(err)
+		}
+		for i := range 3 {
+			setClock(i, time.Duration(i+1)*time.Minute)
+		}
+		time.Sleep(5 * time.Second)
+		resptest.Dial(t, cluster.Addrs()[(leader+1)%3]).Want("+OK", "SET lock second NX")
+	})
+}
+
 // findLeader returns the index of the node that leads the cluster's only partition.
 func findLeader(t *testing.T, cluster *vegadb.DevCluster) int {
 	for i, addr := range cluster.RedisClusterAddrs() {

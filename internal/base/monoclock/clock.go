@@ -23,7 +23,9 @@ type Clock struct {
 
 	// adopted is the majority's time minus the monotonic time, or 0 while the wall clock is trusted.
 	adopted atomic.Int64
-	reached atomic.Int64 // the latest plausible timestamp that was passed to Reached
+	// accepted is the wall time minus the monotonic time as last passed to Accept, or 0.
+	accepted atomic.Int64
+	reached  atomic.Int64 // the latest plausible timestamp that was passed to Reached
 
 	mu       sync.Mutex
 	segments []segment // guarded by mu; see observe
@@ -45,12 +47,13 @@ func (l *Clock) Now() int64 {
 	return l.raise(wall, wall, mono)
 }
 
-// Time returns the wall time, or the majority's time while the wall clock is known to be wrong.
+// Time returns the wall time, or its substitute while the wall clock is wrong or has just jumped.
 // Unlike Now, it is not smoothed, and has a resolution finer than a millisecond.
 func (l *Clock) Time() time.Time {
 	t := l.Wall()
-	if adopted := l.adopted.Load(); adopted != 0 {
-		return time.UnixMilli(adopted).Add(l.elapsed(t))
+	elapsed := l.elapsed(t)
+	if base := l.substitute(t.UnixMilli(), elapsed.Milliseconds()); base != 0 {
+		return time.UnixMilli(base).Add(elapsed)
 	}
 	return t
 }
@@ -130,13 +133,25 @@ func (l *Clock) Raw() (wall, mono int64) {
 	return t.UnixMilli(), l.elapsed(t).Milliseconds()
 }
 
-// readTrusted is like Raw, but substitutes the majority's time for a wall clock that is wrong.
+// readTrusted is like Raw, but replaces a wall clock that is wrong or has just jumped.
 func (l *Clock) readTrusted() (wall, mono int64) {
 	wall, mono = l.Raw()
-	if adopted := l.adopted.Load(); adopted != 0 {
-		wall = mono + adopted
+	if base := l.substitute(wall, mono); base != 0 {
+		wall = mono + base
 	}
 	return wall, mono
+}
+
+// substitute returns the value to add to the monotonic time in place of the given wall time, or 0 if
+// the wall time can be used.
+func (l *Clock) substitute(wall, mono int64) (base int64) {
+	if adopted := l.adopted.Load(); adopted != 0 {
+		return adopted
+	}
+	if accepted := l.accepted.Load(); abs(wall-mono-accepted) > MaxOffset {
+		return accepted
+	}
+	return 0
 }
 
 // elapsed returns the monotonic time since Start. t must be a current result of Wall.

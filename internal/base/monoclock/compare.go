@@ -20,6 +20,7 @@ const MaxOffset = 1000
 // replies do not suffice for either verdict, the previous one stands.
 type Comparison struct {
 	clock    *Clock
+	base     int64 // the wall time minus the monotonic time when the comparison began
 	majority int
 	readings []Reading
 	decided  bool
@@ -48,7 +49,8 @@ func (r Reading) Differs() bool { return abs(r.ahead) > MaxOffset }
 
 // Compare begins a comparison within a panel of the given size.
 func (l *Clock) Compare(panel int) *Comparison {
-	c := &Comparison{clock: l, majority: panel/2 + 1}
+	wall, mono := l.Raw()
+	c := &Comparison{clock: l, base: wall - mono, majority: panel/2 + 1}
 	c.Add(Reading{}) // the wall clock agrees with itself
 	return c
 }
@@ -69,6 +71,7 @@ func (c *Comparison) Add(r Reading) {
 	case upper.ahead < -MaxOffset:
 		c.clock.adopt(upper.base)
 	case upper.ahead <= MaxOffset/2 && lower.ahead >= -MaxOffset/2:
+		c.clock.Accept(c.base)
 		c.clock.adopted.Store(0)
 	default:
 		return
@@ -85,6 +88,13 @@ func (c *Comparison) End() {
 		c.clock.adopt(c.readings[i].base)
 	}
 }
+
+// Accept makes the Clock ignore any jump of more than MaxOffset away from base, which is a wall time
+// minus a monotonic time from [Clock.Raw]. A comparison would come too late, because a single write
+// with the wrong time expires keys for good. The Clock follows the jump once a Comparison confirms
+// it, or Accept is called again. The caller must therefore keep calling Accept, in case no majority
+// replies. A zero base, which is the initial one, lets the Clock follow every jump immediately.
+func (l *Clock) Accept(base int64) { l.accepted.Store(base) }
 
 // Offset returns how far the wall clock is ahead of the majority's time, and whether it is
 // currently ignored for that reason. The offset of a trusted clock is zero.

@@ -75,6 +75,21 @@ func TestComparison_VerdictStandsUntilAMajorityAgrees(t *testing.T) {
 	m.want(t, "after the correction", 200)
 }
 
+func TestComparison_AJumpWaitsForTheVerdict(t *testing.T) {
+	for _, jump := range []int64{2 * second, 30 * second, -hour} {
+		for _, peers := range []int64{0, jump} {
+			m := newMachine(0)
+			m.compare(3, 0, 0)
+			m.ahead = jump
+			m.want(t, "before the comparison", 0)
+			m.compare(3)
+			m.want(t, "without replies", 0)
+			m.compare(3, peers, peers)
+			m.want(t, "after the verdict", peers)
+		}
+	}
+}
+
 func TestComparison_ASlowReplyIsNoOffset(t *testing.T) {
 	m := newMachine(0)
 	m.mono = 10 * second

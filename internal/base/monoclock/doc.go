@@ -24,6 +24,7 @@
 //
 // A node in a cluster may learn that its wall clock disagrees with the majority (see [Comparison]).
 // Until they agree again, this clock ignores the wall clock and follows the majority's time instead.
+// Such a node also follows a jump only after it has asked the majority (see [Clock.Accept]).
 //
 // Callers must pass every timestamp that they apply or replay to [Clock.Reached] before they next
 // call Now.

@@ -11,7 +11,8 @@ import (
 // A node compares its wall clock with those of its peers, so that a wrong clock does not make keys
 // expire early or late. It normally asks just one peer for the time, every few seconds. It asks its
 // whole panel if that peer disagrees, if its own clock has jumped, and every second while its clock
-// is wrong. monoclock.Comparison turns the replies into a verdict.
+// is wrong. monoclock.Comparison turns the replies into a verdict. The node ignores a jump until the
+// verdict, or until the next spot check if there is none.
 //
 //	FrameAskTime  round u64
 //	FrameTime     round u64 | the sender's wall time in Unix milliseconds u64
@@ -46,6 +47,7 @@ func (c *clockChecker) maintain() {
 		c.askPanel()
 	case mono >= c.dueAt:
 		c.askOne()
+		c.Clock.Accept(c.wallBase) // any comparison after a jump has had its time
 	}
 }
 
