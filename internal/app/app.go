@@ -199,7 +199,10 @@ func (n *Node) open() error {
 	}
 	n.node.PartitionSet().Limiter.Evictor.SetEviction(n.cfg.Eviction)
 	n.dumpFile = n.newDumpFile()
-	n.monitor = health.Monitor{Kind: "node", Name: n.memberName, Mutes: n.node.Status().Mutes.Mutes, Logger: n.logger}
+	n.monitor = health.Monitor{
+		Kind: "node", Name: n.memberName, Mutes: n.node.Status().Mutes.Mutes, Logger: n.logger,
+		Schedule: n.node.Schedule(),
+	}
 	facts := func() any { return n.Facts() }
 	err = n.serveClients(server.Options{
 		Commands:        n.node.PartitionSet().Commands,

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/health"
-	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/fitness"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
@@ -44,7 +43,12 @@ func (n *Node) WatchDisk(ctx context.Context, monitor *health.Monitor) {
 	if n.opts.DiskSpace != nil {
 		measure = n.opts.DiskSpace
 	}
-	for timeutil.Sleep(ctx, health.Interval) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-n.schedule.Next(health.Interval):
+		}
 		// Some file systems report no size.
 		if free, size, err := measure(n.opts.Dir); err == nil && size > 0 {
 			w.volume.Store(&volume{free, size})

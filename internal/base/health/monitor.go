@@ -52,6 +52,9 @@ func (s *Sample) Abstain() { s.abstains = true }
 // A Monitor runs a server's probes, ignores brief problems, and logs when a finding begins and when
 // it ends. It is safe for concurrent use. The exported fields must be set before the first call.
 type Monitor struct {
+	// Schedule lets the samples share their wake-ups with other periodic work. It may be nil.
+	Schedule *timeutil.Schedule
+
 	Kind   string        // "node" or "router"
 	Name   func() string // returns the server's name
 	Mutes  func() Mutes  // returns the current mutes
@@ -84,7 +87,12 @@ func (m *Monitor) Add(p Probe) {
 
 // Run samples the probes until ctx is canceled.
 func (m *Monitor) Run(ctx context.Context) {
-	for timeutil.Sleep(ctx, Interval) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-m.Schedule.Next(Interval):
+		}
 		m.mu.Lock()
 		var messages []func()
 		for _, w := range m.probes {
