@@ -106,6 +106,31 @@ func TestLinger_ClientCanReadTheFinalReplyOverTLS(t *testing.T) {
 	}
 }
 
+func TestReject_GivesTheReasonOnAPortWithTLS(t *testing.T) {
+	onDrivers(t, func(t *testing.T, driver string) {
+		h := harness.New(t, harness.Options{
+			Server: withTLS(t), Settings: func(c *config.Server) { c.MaxConnections = 1 },
+		})
+		listen(h, driver)
+		dial(h)
+		suite.Eventually(t, "the server is full", func() bool { return len(h.Server.Sessions.Open()) == 1 })
+		for name, wrap := range map[string]func(net.Conn) net.Conn{
+			"TLS":       func(c net.Conn) net.Conn { return tls.Client(c, &tls.Config{InsecureSkipVerify: true}) },
+			"plaintext": func(c net.Conn) net.Conn { return c },
+		} {
+			conn := wrap(dial(h))
+			write(t, conn, "PING\r\n")
+			if out, err := io.ReadAll(conn); string(out) != "-ERR max number of clients reached\r\n" || err != nil {
+				t.Errorf("a %s client read %q, %v, want the max clients error and EOF", name, out, err)
+			}
+			conn.Close()
+		}
+		if out, err := io.ReadAll(dial(h)); len(out) > 0 || err != nil {
+			t.Errorf("a client that never begins its handshake read %q, %v, want EOF", out, err)
+		}
+	})
+}
+
 // The server shuts down while every client has commands in flight. Each client must receive a reply
 // for every command that was executed, followed by a clean EOF.
 func TestStop_DoesNotLoseReplies(t *testing.T) {

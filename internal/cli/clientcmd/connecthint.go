@@ -62,8 +62,8 @@ func unreachableHint(err error) string {
 		return "if the server uses TLS, add --tls or --tls-ca"
 	case syserr.Is(err, syserr.ConnectionReset), errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return "the server closed the connection: is this the client port (default 8342) rather than " +
-			"the peer or metrics port? A server that has a TLS certificate also does that when it has " +
-			"too many connections"
+			"the peer or metrics port? A server that has a TLS certificate also does that when it is " +
+			"flooded with connections beyond its limit"
 	case timeout != nil && timeout.Timeout():
 		return "no response: check the address and the firewall, or allow more time with --timeout"
 	case syserr.Is(err, syserr.ConnectionRefused), errors.Is(err, fs.ErrNotExist):

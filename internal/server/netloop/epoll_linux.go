@@ -39,9 +39,10 @@ import (
 //   - Nothing writes to loop.wakeup after loop.exited is set, because that descriptor number may
 //     have been reused too.
 type loopDriver struct {
-	loops []*loop
-	next  atomic.Uint32 // round-robin counter for assigning connections
-	wg    sync.WaitGroup
+	loops    []*loop
+	next     atomic.Uint32 // round-robin counter for assigning connections
+	wg       sync.WaitGroup
+	rejecter rejecter // used only with TLS
 }
 
 // loop is one event loop. Its fields are confined to the loop's goroutine unless noted otherwise.
@@ -96,7 +97,7 @@ func newLoopDriver(o Options, threads int) Driver {
 	// By default, leave half of the CPUs for the log, snapshots, the garbage collector and the
 	// kernel's network stack.
 	threads = cmp.Or(threads, max(1, runtime.GOMAXPROCS(0)/2))
-	d := new(loopDriver)
+	d := &loopDriver{rejecter: newRejecter(&o)}
 	opts := o.withDefaults()
 	for range threads {
 		l := &loop{

@@ -130,8 +130,8 @@ func (l *loop) adopt(fd int) {
 	}
 	unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, l.maxUnsentInKernel()) // fails for Unix sockets
 	ses, rejection := l.opts.Host.Accept(c, remote, local)
-	if ses == nil && l.opts.TLS != nil { // sending the reason would require a handshake
-		unix.Close(fd)
+	if ses == nil && l.opts.TLS != nil {
+		l.rejectWithTLS(fd, rejection)
 		return
 	}
 	if ses == nil {
@@ -149,6 +149,16 @@ func (l *loop) adopt(fd int) {
 	c.undetected = l.opts.TLS != nil && l.opts.TLSOptional
 	if l.opts.TLS != nil && !c.undetected {
 		c.startHandshake()
+	}
+}
+
+// rejectWithTLS passes a rejected socket to a goroutine, because sending the reason requires a
+// handshake.
+func (l *loop) rejectWithTLS(fd int, text []byte) {
+	file := os.NewFile(uintptr(fd), "rejected connection")
+	defer file.Close() // FileConn uses a duplicate
+	if raw, err := net.FileConn(file); err == nil {
+		l.driver.rejecter.reject(raw, text, &l.driver.wg)
 	}
 }
 

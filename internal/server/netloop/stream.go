@@ -9,19 +9,16 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
-	"time"
 )
 
 // Streams is the portable Driver, which runs a reader and a writer goroutine for each connection.
 // It is used on systems without epoll, on simulated networks, and for connections that were opened
 // elsewhere.
 type Streams struct {
-	opts *Options
-	ln   net.Listener
-	wg   sync.WaitGroup
-	// rejections is a semaphore that limits how many rejected clients are being sent an error at a
-	// time.
-	rejections chan struct{}
+	opts     *Options
+	ln       net.Listener
+	wg       sync.WaitGroup
+	rejecter rejecter
 
 	accepting     context.Context // canceled by Stop
 	stopAccepting context.CancelFunc
@@ -37,9 +34,9 @@ const streamReadBytes = 16 << 10
 // NewStreams returns a new Streams driver.
 func NewStreams(o Options) *Streams {
 	d := &Streams{
-		opts:       o.withDefaults(),
-		conns:      make(map[*streamConn]struct{}),
-		rejections: make(chan struct{}, o.MaxLingering),
+		opts:     o.withDefaults(),
+		conns:    make(map[*streamConn]struct{}),
+		rejecter: newRejecter(&o),
 	}
 	d.accepting, d.stopAccepting = context.WithCancel(context.Background())
 	return d
@@ -93,7 +90,7 @@ func (d *Streams) serve(raw net.Conn, remote, local netip.AddrPort) {
 	}
 	ses, rejection := d.opts.Host.Accept(c, remote, local)
 	if ses == nil {
-		d.reject(raw, rejection)
+		d.rejecter.reject(raw, rejection, &d.wg)
 		return
 	}
 	d.begin(c, ses)
@@ -125,28 +122,6 @@ func (d *Streams) begin(c *streamConn, ses Session) {
 	d.wg.Add(2)
 	go c.read()
 	go c.write()
-}
-
-// reject sends text to a rejected client and closes the connection. If TLS is enabled, it closes
-// the connection without a message, because a handshake would be too expensive.
-func (d *Streams) reject(raw net.Conn, text []byte) {
-	if d.opts.TLS != nil {
-		raw.Close()
-		return
-	}
-	select {
-	case d.rejections <- struct{}{}:
-	default:
-		raw.Close()
-		return
-	}
-	d.wg.Go(func() {
-		defer func() { raw.Close(); <-d.rejections }()
-		raw.SetWriteDeadline(time.Now().Add(lingerTime))
-		if _, err := raw.Write(text); err == nil {
-			lingerUntilClosed(raw, raw)
-		}
-	})
 }
 
 // Stop implements Driver. It lets every connection send its remaining replies, but disconnects
