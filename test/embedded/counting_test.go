@@ -133,37 +133,69 @@ func TestHotKeys_CountEachCommandOnceOnEveryRoute(t *testing.T) {
 	})
 }
 
+// wantCountedOnce sends each request to each address, alone and in a pipeline. The lines of a request
+// are its commands, and the memory limit must reject at least one of them.
+func (m *machines) wantCountedOnce(addresses []string, requests ...string) {
+	counted := func() (sum int) {
+		for _, n := range m.nodes {
+			if n != nil {
+				sum += int(n.Facts().Memory.RejectedWrites)
+			}
+		}
+		return sum
+	}
+	for _, address := range addresses {
+		c := resptest.Dial(m.t, address)
+		for _, request := range requests {
+			for _, repeats := range []int{1, 20} {
+				before := counted()
+				replies := c.DoAll(strings.Split(strings.Repeat("\n"+request, repeats)[1:], "\n")...)
+				rejected := strings.Count(replies, "OOM ")
+				if got := counted() - before; got != rejected || rejected < repeats {
+					m.t.Errorf("through %s, %d times %q: %d writes were rejected, and %d were counted: %.200q",
+						address, repeats, request, rejected, got, replies)
+				}
+			}
+		}
+	}
+}
+
+// smallWrites returns requests for wantCountedOnce that take different paths through the engine.
+func smallWrites() []string {
+	return []string{
+		"SET k v", "MSET a 1 b 2 c 3", "MULTI\nSET k v\nEXEC", "GET k\nSET k v\nLPUSH l v",
+		`EVAL "return redis.call('SET', KEYS[1], 1)" 1 k`,
+		`EVAL "redis.call('GET', 'a') redis.call('GET', 'b') return redis.call('SET', 'c', 1)" 0`,
+		"EVAL \"return redis.call('DEL', KEYS[1])\" 1 k\nINCR k",
+	}
+}
+
 func TestRejectedWrites_AreCountedOnceOnEveryRoute(t *testing.T) {
-	onEachDeployment(t, func(c *vegadb.Config) { c.MemoryLimit = 2 << 20 }, func(m *machines, addresses []string) {
-		t := m.t
+	adjust := func(c *vegadb.Config) {
+		c.MemoryLimit = 2 << 20
+		c.MaxValueBytes = 4 << 20
+	}
+	onEachDeployment(t, adjust, func(m *machines, addresses []string) {
+		// These writes are too large, although the memory is not full yet.
+		m.wantCountedOnce(addresses, "SETRANGE big 3000000 x", "SET k v\nSETRANGE big 3000000 x\nDEL k",
+			"MULTI\nSETRANGE big 3000000 x\nEXEC", "MULTI\nSET a 1\nSET b 1\nSETRANGE big 3000000 x\nEXEC",
+			`EVAL "return redis.call('SETRANGE', KEYS[1], 3000000, 'x')" 1 big`)
 		m.overfill()
-		counted := func() (sum int) {
-			for _, n := range m.nodes {
-				if n != nil {
-					sum += int(n.Facts().Memory.RejectedWrites)
-				}
-			}
-			return sum
-		}
-		for _, address := range addresses {
-			c := resptest.Dial(t, address)
-			for _, request := range []string{
-				"SET k v", "MSET a 1 b 2 c 3", "MULTI\nSET k v\nEXEC", "GET k\nSET k v\nLPUSH l v",
-				`EVAL "return redis.call('SET', KEYS[1], 1)" 1 k`,
-				`EVAL "redis.call('GET', 'a') redis.call('GET', 'b') return redis.call('SET', 'c', 1)" 0`,
-				"EVAL \"return redis.call('DEL', KEYS[1])\" 1 k\nINCR k",
-			} {
-				for _, repeats := range []int{1, 20} {
-					before := counted()
-					replies := c.DoAll(strings.Split(strings.Repeat("\n"+request, repeats)[1:], "\n")...)
-					rejected := strings.Count(replies, "OOM ")
-					if got := counted() - before; got != rejected || rejected < repeats {
-						t.Errorf("through %s, %d times %q: %d writes were rejected, and %d were counted",
-							address, repeats, request, rejected, got)
-					}
-				}
+		m.wantCountedOnce(addresses, smallWrites()...)
+	})
+}
+
+func TestRejectedWrites_AreCountedOnceIfOnlyAFollowerIsFull(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.adjust = func(i int, c *vegadb.Config) {
+			if i == 2 {
+				c.MemoryLimit = 2 << 20
 			}
 		}
+		m.form()
+		m.startRouter()
+		m.overfill()
+		m.wantCountedOnce([]string{addrOf(0), addrOf(1), addrOf(2), routerAddr}, smallWrites()...)
 	})
 }
 

@@ -112,9 +112,6 @@ func (a *Admission) AdmitProposal(table *store.Table, entry []byte) (r Reservati
 	// Check the followers only if some peer has reported a shortage and the entry can add data.
 	if l.peers.AnyHasFlag(peers.OverMemory|peers.Pressure) && a.commands.Grows(entry) {
 		if err := l.admitToFollowers(a.group.Replicas(), a.commands.IsCommit(entry)); err != nil {
-			if err == ErrLimit {
-				l.Rejected.Add(1)
-			}
 			return r, err
 		}
 	}

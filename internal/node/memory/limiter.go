@@ -68,8 +68,9 @@ type Limiter struct {
 	// TableOccupancy is the highest store.Table.Occupancy of any table on this node, which is the
 	// percentage of its address space that the table uses. The sweeper updates it.
 	TableOccupancy atomic.Int64
-	// Rejected is the number of writes rejected at the memory limit. Admit, AdmitProposal and SetClaim
-	// count their own rejections. A caller that rejects a write because of Full must count it.
+	// Rejected is the number of writes rejected at the memory limit. The Limiter does not update it,
+	// because it may reject one write several times, or several writes in one entry. The code that
+	// gives a write its final error counts it.
 	Rejected atomic.Uint64
 
 	partitions Partitions
@@ -218,8 +219,8 @@ func (l *Limiter) awaitsPurge(bytes int64) bool {
 	return mayNotFit && l.Usage.AwaitsPurge()
 }
 
-// fits reports whether the data may grow by the given number of bytes, and counts a rejection if it
-// may not. A small amount fits unless a table has run out of address space. A larger amount must
+// fits reports whether the data may grow by the given number of bytes.
+// A small amount fits unless a table has run out of address space. A larger amount must
 // fit in the process budget, and must either stay below the ceiling or be offset by eviction. In
 // the latter case, it must leave a quarter of the limit for other keys.
 func (l *Limiter) fits(bytes int64) bool {
@@ -235,7 +236,6 @@ func (l *Limiter) fits(bytes int64) bool {
 	case l.Evictor.enabled() && bytes <= limit/4*3 && l.Evictable() >= l.Usage.Data()+bytes-limit:
 		return true
 	}
-	l.Rejected.Add(1)
 	return false
 }
 

@@ -46,7 +46,6 @@ func (p *Partition) limitMemoryWait(err error) error {
 	}
 	// Extend the streak, so that the next write does not have to wait again.
 	s.length.Store(int64(time.Since(s.began)))
-	p.set.Limiter.Rejected.Add(1)
 	return memory.ErrLimit
 }
 
