@@ -15,11 +15,13 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/healthtest"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
@@ -330,5 +332,33 @@ func TestMute_ReachesEveryServerAndEnds(t *testing.T) {
 		m.admin(`{"op":"mute","key":"server-isolated","value":"20s"}`)
 		await(health.Notice)
 		await(health.Critical)
+	})
+}
+
+func TestMute_WorksThroughARouterAndExplainsAMissingMajority(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.form()
+		m.startRouter()
+		var clients []*client.Client
+		for _, address := range []string{routerAddr, addrOf(0)} {
+			db, err := client.Open(t.Context(), client.Options{Addresses: []string{address}, Dial: bubble.Dialer(t)})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer db.Close()
+			clients = append(clients, db)
+		}
+		mute := []byte(`{"op":"mute","key":"not-ready","value":"1h"}`)
+		if _, err := clients[0].Admin(t.Context(), mute); err != nil || m.status(1).Mutes[health.NotReady] == 0 {
+			t.Fatalf("a mute through the router returned %v, and the mutes are %v", err, m.status(1).Mutes)
+		}
+		m.kill(1)
+		m.kill(2)
+		time.Sleep(2 * time.Second)
+		for i, db := range clients {
+			if _, err := db.Admin(t.Context(), mute); !strings.Contains(fmt.Sprint(err), "nothing was changed") {
+				t.Errorf("client %d: a mute without a majority returned %v, want an explanation", i, err)
+			}
+		}
 	})
 }

@@ -4,15 +4,24 @@ import (
 	"context"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // mutePrefix, followed by the code of a health check, is the key of an internal setting that holds
 // the end of the check's mute in Unix ms.
 const mutePrefix = "muted:"
+
+// majorityTimeout is how long Mute waits for a majority. It is well below the default timeout of
+// clients, which retry until then and report the last error.
+const majorityTimeout = 2 * time.Second
+
+var errMuteNeedsMajority = wire.NewError(wire.Unavailable, "nothing was changed: mutes are stored in the "+
+	"cluster, and this node cannot reach a majority of it; until it can, silence the alert in your monitoring system")
 
 // Mutes returns the mutes of the health checks, including those that have ended.
 func (r *Replica) Mutes() health.Mutes {
@@ -34,6 +43,11 @@ func (r *Replica) Mutes() health.Mutes {
 func (r *Replica) Mute(ctx context.Context, code health.Code, untilMs int64) error {
 	if err := r.Version.Check("muting a health check", clusterversion.V6); err != nil {
 		return err
+	}
+	// Operators mute checks during outages. A proposal would then time out with an unknown outcome, and
+	// might take effect much later.
+	if !r.Sync(ctx, majorityTimeout) {
+		return errMuteNeedsMajority
 	}
 	op := &meta.SetSetting{Key: mutePrefix + string(code)}
 	if untilMs != 0 {

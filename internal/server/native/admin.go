@@ -54,8 +54,8 @@ func isTop(req *wire.Request) bool {
 
 // servedByProxy reports whether req is one of the operational requests that are also available on a
 // proxied connection, such as one to a router, which presents the cluster as a single server. These
-// let a client back up, restore and verify data, read the results in the cluster status, and list
-// slow requests and the busiest clients.
+// let a client back up, restore and verify data, read the results in the cluster status, mute its
+// checks, and list slow requests and the busiest clients.
 func servedByProxy(req *wire.Request) bool {
 	if req.Op == wire.OpBackup || isTop(req) {
 		return true
@@ -64,7 +64,11 @@ func servedByProxy(req *wire.Request) bool {
 	if req.Op != wire.OpAdmin || r.Decode(req.Body) != nil {
 		return false
 	}
-	return r.Op == wire.AdminRestore || r.Op == wire.AdminVerify || r.Op == wire.AdminStatus || r.Op == wire.AdminSlow
+	switch r.Op {
+	case wire.AdminRestore, wire.AdminVerify, wire.AdminStatus, wire.AdminSlow, wire.AdminMute:
+		return true
+	}
+	return false
 }
 
 // serveRouter handles a ROUTER request. A router, which is a proxy process that stores no data,
