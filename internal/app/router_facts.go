@@ -36,7 +36,8 @@ type routerCluster struct {
 	ID            string `json:"id"`
 	Epoch         uint64 `json:"epoch" metric:"cluster_epoch" help:"Version of the cluster topology."`
 	Nodes         int    `json:"nodes" metric:"cluster_nodes" help:"Number of nodes in the cluster."`
-	NodesDown     int    `json:"nodes_down" metric:"cluster_nodes_down" help:"Number of nodes marked as down."`
+	NodesDown     int    `json:"nodes_down" metric:"cluster_nodes_down" help:"Number of nodes that show no sign of running."`
+	Unreachable   int    `json:"nodes_unreachable" metric:"cluster_nodes_unreachable" help:"Number of nodes that are running, but cannot take part in the cluster."`
 	Partitions    int    `json:"partitions" metric:"cluster_partitions" help:"Number of partitions in the cluster."`
 	WithoutLeader int    `json:"partitions_without_leader" metric:"cluster_partitions_without_leader" help:"Number of partitions with no known leader."`
 }
@@ -74,7 +75,7 @@ func (r *Router) Facts() RouterFacts {
 	}
 	if v := r.proxy.View(); v != nil {
 		f.Cluster = &routerCluster{
-			ID: v.ClusterID, Epoch: v.Epoch, Nodes: v.Nodes, NodesDown: v.NodesDown,
+			ID: v.ClusterID, Epoch: v.Epoch, Nodes: v.Nodes, NodesDown: v.NodesDown, Unreachable: v.NodesUnreachable,
 			Partitions: v.Slots.Len(), WithoutLeader: v.Leaderless,
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -25,12 +26,17 @@ type TopologyCache struct {
 	Dir        *datadir.Dir // nil on an in-memory node, which has no meta state
 	Databases  *database.Limit
 	IsSick     func(ring.NodeID) bool // nil on a node without a peer address
+	// Answers reports whether a peer has recently shown that it is running. It is set together with
+	// IsSick.
+	Answers func(ring.NodeID) bool
 
 	changes   atomic.Uint64
 	listeners []func()
 
 	mu     sync.Mutex // serializes calls to build
 	latest atomic.Pointer[numberedTopology]
+
+	running []ring.NodeID // the members for which runs was true; used only by CheckAbsentMembers
 }
 
 // numberedTopology is a cached topology with the number that Topology returns for it. It is stale
@@ -71,6 +77,34 @@ func (c *TopologyCache) Topology() (*wire.Topology, uint64) {
 		}
 	}
 	return latest.topology, latest.number
+}
+
+// CheckAbsentMembers invalidates the topology if a member that is marked as down has begun or ceased
+// to show that it is running, which does not change the meta state. One goroutine must call it
+// periodically.
+func (c *TopologyCache) CheckAbsentMembers() {
+	view := c.Meta.View()
+	if view == nil {
+		return
+	}
+	var running []ring.NodeID
+	for _, m := range view.Members {
+		if c.runs(&m) {
+			running = append(running, m.ID)
+		}
+	}
+	if !slices.Equal(running, c.running) {
+		c.running = running
+		c.Invalidate()
+	}
+}
+
+// runs returns the value for wire.TopologyNode.Runs.
+func (c *TopologyCache) runs(m *meta.Member) bool {
+	if m.Up() || c.Answers == nil || c.Partitions.Version.Current() < clusterversion.V6 {
+		return false
+	}
+	return m.ID == c.Leaders.Self() || c.Answers(m.ID)
 }
 
 // KeyspaceEvents returns the cluster-wide keyspace-events setting. If it is empty, each node uses
@@ -125,6 +159,7 @@ func (c *TopologyCache) addMembers(t *wire.Topology, view *meta.State) {
 			Zone:    m.Zone,
 			State:   nodeState(&m),
 			Sick:    c.IsSick != nil && c.IsSick(m.ID),
+			Runs:    c.runs(&m),
 
 			RedisClusterAddress: m.RedisClusterAddr,
 			Excluded:            m.Excluded,

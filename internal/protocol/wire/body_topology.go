@@ -46,6 +46,10 @@ type TopologyNode struct {
 	// Sick is set while the node is slow, keeps crashing or has a wrong clock. Clients should send it
 	// only the requests that no other node can serve.
 	Sick bool `json:"sick,omitempty"`
+	// Runs is set if the node has StateDown, although its process is known to be running. For example,
+	// it may be loading its data, or its peer certificate may have expired. Clients must still avoid
+	// the node, but should not tell anyone that it is down.
+	Runs bool `json:"runs,omitempty"`
 
 	// RedisClusterAddress is the host:port of the node's Redis Cluster port, or empty if that port
 	// is closed. It is not encoded, so it is available only on nodes.
@@ -106,8 +110,11 @@ const (
 	roleStandby = 1
 )
 
-// nodeIsSick is the bit that encodes TopologyNode.Sick in a node's flags.
-const nodeIsSick = 1
+// These bits of a node's flags encode TopologyNode.Sick and TopologyNode.Runs.
+const (
+	nodeIsSick = 1 << iota
+	nodeRuns
+)
 
 // appendExtensions appends the fields that were added to the protocol later: node states, terms,
 // first slots, the role, the number of databases and node flags. Trailing fields that contain only
@@ -115,7 +122,7 @@ const nodeIsSick = 1
 func (t *Topology) appendExtensions(dst []byte) []byte {
 	hasStates := slices.ContainsFunc(t.Nodes, func(n TopologyNode) bool { return n.State != 0 })
 	hasTerms := slices.ContainsFunc(t.Partitions, func(p TopologyPartition) bool { return p.Term != 0 })
-	hasFlags := slices.ContainsFunc(t.Nodes, func(n TopologyNode) bool { return n.Sick })
+	hasFlags := slices.ContainsFunc(t.Nodes, func(n TopologyNode) bool { return n.Sick || n.Runs })
 	hasDatabases := t.Databases != 0 || hasFlags
 	hasLater := len(t.Firsts) > 0 || t.Standby || hasDatabases
 	if !hasStates && !hasTerms && !hasLater {
@@ -152,7 +159,10 @@ func (t *Topology) appendExtensions(dst []byte) []byte {
 	for _, n := range t.Nodes {
 		var flags byte
 		if n.Sick {
-			flags = nodeIsSick
+			flags |= nodeIsSick
+		}
+		if n.Runs {
+			flags |= nodeRuns
 		}
 		dst = append(dst, flags)
 	}
@@ -220,6 +230,7 @@ func (t *Topology) decodeExtensions(r *fieldReader) {
 	if len(r.rest) >= len(t.Nodes) {
 		for i := range t.Nodes {
 			t.Nodes[i].Sick = r.rest[i]&nodeIsSick != 0
+			t.Nodes[i].Runs = r.rest[i]&nodeRuns != 0
 		}
 	}
 }

@@ -539,7 +539,7 @@ func TestTopology_DatabasesFollowExplicitFirstSlots(t *testing.T) {
 }
 
 func TestTopology_SickNodesFollowTheNumberOfDatabases(t *testing.T) {
-	sent := Topology{Nodes: []TopologyNode{{ID: "a"}, {ID: "b", Sick: true}},
+	sent := Topology{Nodes: []TopologyNode{{ID: "a", State: StateDown, Runs: true}, {ID: "b", Sick: true}},
 		Partitions: []TopologyPartition{{Replicas: []uint16{0}}}}
 	var got Topology
 	err := got.Decode(sent.Append(nil))
