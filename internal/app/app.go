@@ -322,6 +322,10 @@ func (n *Node) load(ctx context.Context) {
 		network.Advertise(n.advertised(), n.advertisedRedisCluster(), n.AdminAddr())
 		network.AdvertiseSentinel(n.advertisedPort(n.sentinelAddr))
 	}
+	if !n.cfg.simulated() {
+		n.monitor.Add(n.probeReadiness)
+		n.watchers.Go(func() { n.monitor.Run(ctx) })
+	}
 	n.loadErr = n.node.Load(ctx)
 	if n.loadErr != nil {
 		return
@@ -336,7 +340,6 @@ func (n *Node) load(ctx context.Context) {
 		"took", time.Since(began).Round(time.Millisecond))
 	if !n.cfg.simulated() {
 		n.addNodeProbes()
-		n.watchers.Go(func() { n.monitor.Run(ctx) })
 		if status := n.node.Status(); status.Cluster != nil {
 			n.watchers.Go(func() { status.WatchCluster(ctx, &n.monitor) })
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/node/reporting"
+	"github.com/prakashpandey/vegadb/internal/server/adminport"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
@@ -29,6 +30,9 @@ func (n *Node) addNodeProbes() {
 	n.monitor.Add(n.archiveProbe())
 	n.monitor.Add(n.probeIsolation)
 	n.monitor.Add(n.node.PartitionSet().Limiter.Probe)
+	if k := n.node.Status().Cluster; k != nil {
+		n.monitor.Add(reporting.RaftProbe(k.Loop.Stats))
+	}
 }
 
 // clientProbe returns the probe that reports how the server is failing its clients.
@@ -62,6 +66,17 @@ func (n *Node) archiveProbe() health.Probe {
 			s.Raise(health.ArchiveGap, "has found %s in the archive", status.CountOf(count, "gap")).
 				Measured(float64(count), "gaps")
 		}
+	}
+}
+
+// probeReadiness reports a node that is not ready. Unlike the node's other probes, it also runs while
+// the node is loading its data or waiting to join. A router needs no such probe, because it is
+// isolated whenever it is not ready.
+func (n *Node) probeReadiness(s *health.Sample) {
+	state := n.State()
+	isolated := n.node.Ready() && n.node.Status().Detached() != "" // probeIsolation reports that
+	if !state.Ready && !state.Stopping && !isolated {
+		s.Raise(health.NotReady, "cannot take clients yet (%s)", adminport.Describe(state))
 	}
 }
 

@@ -6,15 +6,12 @@ rule_files: [vegadb-rules.yml]
 evaluation_interval: 1m
 
 tests:
-  # A node restarts in minute 10, and its partitions elect new leaders. No alert may fire.
+  # A node restarts in minute 10. No alert may fire.
   - name: healthy
     interval: 1m
     input_series:
       - {series: 'up{job="vegadb", instance="a"}', values: '1x9 0 1x109'}
-      - {series: 'vegadb_ready{job="vegadb", instance="a"}', values: '0x2 1x117'}
       - {series: 'vegadb_backup_last_success_timestamp_seconds{cluster="daily"}', values: '0x120'}
-      - {series: 'vegadb_raft_elections_total{job="vegadb", instance="a"}', values: '0x9 40x110'}
-      - {series: 'vegadb_raft_worker_busy_seconds_total{job="vegadb", instance="a"}', values: '0+30x120'}
       - {series: 'vegadb_health{job="vegadb", instance="b", check="node-down", server="a"}', values: '_x10 1 1 stale'}
       - {series: 'vegadb_health{job="vegadb", instance="b", check="memory-full"}', values: '0x120'}
     promql_expr_test:
@@ -37,14 +34,6 @@ tests:
       - {eval_time: 3m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="VegaDBScrapeFailing"}', value: 1}]}
       - {eval_time: 7m, expr: 'ALERTS', exp_samples: []}
 
-  - name: not-ready
-    interval: 1m
-    input_series:
-      - {series: 'vegadb_ready{job="vegadb", instance="a"}', values: '0x9 1x5'}
-    promql_expr_test:
-      - {eval_time: 8m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="VegaDBNotReady"}', value: 1}]}
-      - {eval_time: 12m, expr: 'ALERTS', exp_samples: []}
-
   - name: backup-old
     interval: 1m
     input_series:
@@ -52,19 +41,3 @@ tests:
     promql_expr_test:
       - {eval_time: 5m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="VegaDBBackupOld"}', value: 1}]}
       - {eval_time: 12m, expr: 'ALERTS', exp_samples: []}
-
-  - name: elections-frequent
-    interval: 1m
-    input_series:
-      - {series: 'vegadb_raft_elections_total{job="vegadb", instance="a"}', values: '0+20x39 780x30'}
-    promql_expr_test:
-      - {eval_time: 35m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="VegaDBElectionsFrequent"}', value: 1}]}
-      - {eval_time: 60m, expr: 'ALERTS', exp_samples: []}
-
-  - name: raft-worker-busy
-    interval: 1m
-    input_series:
-      - {series: 'vegadb_raft_worker_busy_seconds_total{job="vegadb", instance="a"}', values: '0+58x19 1102+6x20'}
-    promql_expr_test:
-      - {eval_time: 18m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="VegaDBRaftWorkerBusy"}', value: 1}]}
-      - {eval_time: 30m, expr: 'ALERTS', exp_samples: []}

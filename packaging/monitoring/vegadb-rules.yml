@@ -388,8 +388,8 @@ groups:
         for: 0s
         labels: {severity: page}
         annotations:
-          summary: "{{ or $labels.server $labels.job }}: A server has rejected connections in the last 10 seconds because it has too many."
-          description: "New clients cannot connect to that server. Find the application that holds the connections, or raise the limit."
+          summary: "{{ or $labels.server $labels.job }}: A server has rejected connections in the last 10 seconds because it had too many."
+          description: "New clients cannot connect to that server whenever it is at the limit. Find the application that holds the connections, or raise the limit."
           runbook: docs/runbook.md#connections-rejected
       - alert: VegaDBConnectionsLow
         expr: max by (job, server) (vegadb_health{check="connections-low"}) > 0
@@ -415,6 +415,30 @@ groups:
           summary: "{{ or $labels.server $labels.job }}: A certificate or a CA that a server uses expires within 14 days."
           description: "New connections will fail once it has expired. Replace the file, which the server reloads within 10 seconds."
           runbook: docs/runbook.md#certificate-expiring
+      - alert: VegaDBElectionsFrequent
+        expr: max by (job, server) (vegadb_health{check="elections-frequent"}) > 0
+        for: 0s
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: A node has kept losing contact with leaders and starting elections for ten minutes."
+          description: "Requests pause during each election. Look for pauses of a node, and for stalls of a disk or the network."
+          runbook: docs/runbook.md#elections-frequent
+      - alert: VegaDBRaftWorkerBusy
+        expr: max by (job, server) (vegadb_health{check="raft-worker-busy"}) > 0
+        for: 0s
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: The goroutine that drives a node's Raft groups has been over 80% busy for ten minutes."
+          description: "Writes become slower as the load grows. Add nodes."
+          runbook: docs/runbook.md#raft-worker-busy
+      - alert: VegaDBNotReady
+        expr: max by (job, server) (vegadb_health{check="not-ready"}) > 0
+        for: 0s
+        labels: {severity: page}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: A node has not been ready for five minutes."
+          description: "Load balancers send it no clients. Read the reason at /readyz."
+          runbook: docs/runbook.md#not-ready
       - alert: VegaDBScrapeFailing
         expr: up{job=~"vegadb.*"} == 0
         for: 60s
@@ -431,27 +455,3 @@ groups:
           summary: "{{ or $labels.instance $labels.cluster $labels.job }}: The nightly backup has not succeeded for 30 hours."
           description: "A restore would lose more than a day of writes. Read the log of vega-backup.service, and run it again."
           runbook: docs/runbook.md#backup-old
-      - alert: VegaDBElectionsFrequent
-        expr: sum by (job) (increase(vegadb_raft_elections_total[15m])) > 100
-        for: 900s
-        labels: {severity: ticket}
-        annotations:
-          summary: "{{ or $labels.instance $labels.cluster $labels.job }}: The nodes have started more than 100 elections in 15 minutes."
-          description: "Requests pause during each election. Look for pauses of a node, and for stalls of a disk or the network."
-          runbook: docs/runbook.md#elections-frequent
-      - alert: VegaDBRaftWorkerBusy
-        expr: rate(vegadb_raft_worker_busy_seconds_total[5m]) > 0.8
-        for: 600s
-        labels: {severity: ticket}
-        annotations:
-          summary: "{{ or $labels.instance $labels.cluster $labels.job }}: The goroutine that drives a node's Raft groups is busy more than 80% of the time."
-          description: "Writes become slower as the load grows. Add nodes."
-          runbook: docs/runbook.md#raft-worker-busy
-      - alert: VegaDBNotReady
-        expr: vegadb_ready == 0 or vegadb_router_ready == 0
-        for: 300s
-        labels: {severity: page}
-        annotations:
-          summary: "{{ or $labels.instance $labels.cluster $labels.job }}: A server has not been ready for five minutes."
-          description: "Load balancers send it no clients. Read the reason at /readyz."
-          runbook: docs/runbook.md#not-ready

@@ -121,6 +121,115 @@ func TestCertificates_ExpiredPeersAreNotCalledDown(t *testing.T) {
 	})
 }
 
+// systemd gives each node a private copy of its files when it starts. The test follows the runbook.
+func TestCertificates_ExpiredPrivateCopiesAreReplacedByRestarts(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		expired, renewed := t.TempDir(), t.TempDir()
+		issueCertificates(t, expired, time.Now().Add(30*time.Second-certificateLife))
+		if err := os.CopyFS(renewed, os.DirFS(expired)); err != nil {
+			t.Fatal(err)
+		}
+		m.adjust = usePeerCertificates(expired)
+		m.form()
+		time.Sleep(30 * time.Second)
+		issueCertificates(t, renewed, time.Now())
+		m.adjust = usePeerCertificates(renewed)
+		for i := range m.nodes {
+			m.kill(i)
+			if err := m.launch(i); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(15 * time.Second)
+			if ready := m.nodes[i].State().Ready; ready != (i > 0) {
+				t.Errorf("restarted node %d: ready = %v, want it to be ready only with a majority", i, ready)
+			}
+			m.want(addrOf(1), "INCR|restarts", fmt.Sprint(":", i+1))
+		}
+	})
+}
+
+func TestTopology_DoesNotCallARunningNodeDown(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		dir := t.TempDir()
+		issueCertificates(t, dir, time.Now())
+		m.adjust = func(i int, c *vegadb.Config) {
+			usePeerCertificates(dir)(i, c)
+			c.RedisClusterAddr = hostOf(i) + ":8345"
+		}
+		m.form()
+		router := m.startRouter()
+		await := func(down int, flag, health string) {
+			t.Helper()
+			conn := resptest.Dial(t, hostOf(0)+":8345")
+			suite.EventuallySucceeds(t, func() error {
+				seen := router.Facts().Cluster
+				replies := conn.DoAll("CLUSTER NODES", "CLUSTER SHARDS")
+				isShown := strings.Contains(replies, flag+" ") && strings.Contains(replies, health)
+				if seen.NodesDown != down || seen.Unreachable != 1-down || !isShown {
+					return fmt.Errorf("the router sees %+v, and a node replies %q; want %d down, %s and %s",
+						seen, replies, down, flag, health)
+				}
+				return nil
+			})
+			if slots := conn.Do("CLUSTER SLOTS"); strings.Contains(slots, hostOf(2)) {
+				t.Errorf("CLUSTER SLOTS = %q, want it to omit db3", slots)
+			}
+		}
+		// Only the router can know that db3 is running.
+		m.setLink(hostOf(2), hostOf(0), simnet.Path{Cut: true})
+		m.setLink(hostOf(2), hostOf(1), simnet.Path{Cut: true})
+		await(0, ",fail", "failed")
+		m.kill(2)
+		m.setLink(hostOf(2), hostOf(0), workingLink)
+		m.setLink(hostOf(2), hostOf(1), workingLink)
+		await(1, ",fail", "failed")
+
+		// Only the nodes can know, because db3 rejects their certificates and the router is isolated from it.
+		m.setLink(routerHost, hostOf(2), simnet.Path{Cut: true})
+		defer m.setLink(routerHost, hostOf(2), workingLink)
+		dir = t.TempDir()
+		issueCertificates(t, dir, time.Now())
+		if err := m.launch(2); err != nil {
+			t.Fatal(err)
+		}
+		await(0, ",fail?", "loading")
+		m.kill(2)
+		await(1, ",fail", "failed")
+	})
+}
+
+func TestReadiness_ALongStartupIsReported(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.standAlone(func(*vegadb.Config) {})
+		m.want(addrOf(0), "SET|a|1", "+OK")
+		m.want(addrOf(0), "SAVE", "+OK")
+		m.kill(0)
+		release := make(chan struct{})
+		alone := m.adjust
+		m.adjust = func(i int, c *vegadb.Config) {
+			alone(i, c)
+			c.Machine.Adjust = func(o *node.Options) {
+				o.FS = vfs.Inject(vfs.OS(), func(op vfs.Op) error {
+					if op.Kind == vfs.OpRead && strings.Contains(op.Name, "p00001-") {
+						<-release
+					}
+					return nil
+				})
+			}
+		}
+		if err := m.launch(0); err != nil {
+			t.Fatal(err)
+		}
+		findings := func() []health.Finding { return m.nodes[0].Facts().Health.Findings }
+		time.Sleep(4 * time.Minute)
+		if got := findings(); len(got) > 0 {
+			t.Errorf("a node that has been loading for four minutes has the findings %+v", got)
+		}
+		time.Sleep(time.Minute)
+		healthtest.Incident(t, health.NotReady, "loading", findings, func() { close(release) })
+	})
+}
+
 // The test follows the runbook: trust both CAs, switch the certificates, and drop the old CA.
 func TestCertificates_ACAIsReplacedWithoutARestart(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
@@ -327,6 +436,9 @@ func TestConnections_WarnBeforeTheyAreRejected(t *testing.T) {
 					for _, conn := range open {
 						conn.Close()
 					}
+					suite.Eventually(t, "the finding says that the remedy has worked", func() bool {
+						return strings.Contains(fmt.Sprint(findings()), "but is below its limit now")
+					})
 				})
 			})
 		}

@@ -2,8 +2,8 @@ package health
 
 import "time"
 
-// These checks report resources that are running out, and certificates. Each server evaluates them for
-// itself.
+// These checks report resources that are running out, certificates, and problems that matter only if
+// they last. Each server evaluates them for itself.
 const (
 	MemoryLow           Code = "memory-low"
 	DiskSpaceLow        Code = "disk-space-low"
@@ -12,6 +12,9 @@ const (
 	ConnectionsLow      Code = "connections-low"
 	CertificateExpired  Code = "certificate-expired"
 	CertificateExpiring Code = "certificate-expiring"
+	ElectionsFrequent   Code = "elections-frequent"
+	RaftWorkerBusy      Code = "raft-worker-busy"
+	NotReady            Code = "not-ready"
 )
 
 // resourceChecks is a part of the table whose scope is OnServer. It must not be modified.
@@ -36,8 +39,8 @@ var resourceChecks = []Check{
 	},
 	{
 		Code: ConnectionsRejected, Severity: Critical,
-		Condition: "A server has rejected connections in the last 10 seconds because it has too many.",
-		Effect:    "New clients cannot connect to that server.",
+		Condition: "A server has rejected connections in the last 10 seconds because it had too many.",
+		Effect:    "New clients cannot connect to that server whenever it is at the limit.",
 		Remedy:    "Find the application that holds the connections, or raise the limit.",
 	},
 	{
@@ -57,5 +60,23 @@ var resourceChecks = []Check{
 		Condition: "A certificate or a CA that a server uses expires within 14 days.",
 		Effect:    "New connections will fail once it has expired.",
 		Remedy:    "Replace the file, which the server reloads within 10 seconds.",
+	},
+	{
+		Code: ElectionsFrequent, Severity: Warning, Delay: 10 * time.Minute,
+		Condition: "A node has kept losing contact with leaders and starting elections for ten minutes.",
+		Effect:    "Requests pause during each election.",
+		Remedy:    "Look for pauses of a node, and for stalls of a disk or the network.",
+	},
+	{
+		Code: RaftWorkerBusy, Severity: Warning, Delay: 10 * time.Minute,
+		Condition: "The goroutine that drives a node's Raft groups has been over 80% busy for ten minutes.",
+		Effect:    "Writes become slower as the load grows.",
+		Remedy:    "Add nodes.",
+	},
+	{
+		Code: NotReady, Severity: Critical, Delay: 5 * time.Minute,
+		Condition: "A node has not been ready for five minutes.",
+		Effect:    "Load balancers send it no clients.",
+		Remedy:    "Read the reason at /readyz.",
 	},
 }

@@ -25,6 +25,9 @@ func countRole(c *stats.Raft, oldRole, newRole raft.StateType) {
 	if oldRole == raft.StateFollower && newRole != raft.StateFollower {
 		c.Elections++
 	}
+	if oldRole == raft.StateFollower && newRole == raft.StatePreCandidate { // a transfer skips the pre-vote
+		c.LeaderTimeouts++
+	}
 	switch {
 	case oldRole == newRole:
 	case newRole == raft.StateLeader:

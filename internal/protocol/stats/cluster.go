@@ -131,6 +131,10 @@ type Raft struct {
 	LeaderChanges uint64 `json:"leader_changes_total" metric:"raft_leader_changes_total" help:"Number of times that a replica on this node learned of a new leader."`
 	Transfers     uint64 `json:"transfers_total" metric:"raft_transfers_total" help:"Number of leadership transfers started by this node."`
 
+	// LeaderTimeouts counts the elections that began because a replica did not hear from a leader.
+	// Unlike Elections, it excludes leadership transfers.
+	LeaderTimeouts uint64 `json:"leader_timeouts_total" metric:"raft_leader_timeouts_total" help:"Number of elections started because a replica on this node did not hear from a leader."`
+
 	ProposalsPending int    `json:"proposals_pending" metric:"raft_proposals_pending" help:"Number of log entries proposed on this node whose outcome is not known yet."`
 	Applied          uint64 `json:"proposals_applied_total" metric:"raft_proposals_total outcome=applied" help:"Number of log entries proposed on this node, by outcome. Each entry holds one or more writes. The outcomes are applied, refused (the entry had no effect), unknown (leadership was lost), early (acknowledged by the leader alone) and busy (the queue was full)."`
 	Rejected         uint64 `json:"proposals_refused_total" metric:"raft_proposals_total outcome=refused"`

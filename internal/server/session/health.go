@@ -34,9 +34,13 @@ func (s *Shared) ConnectionsProbe() health.Probe {
 		case rejected > 0 && open < limit && !s.connectionsFit():
 			sample.Raise(health.ConnectionsRejected, "has rejected connections (%d lately) because its %d "+
 				"connections have used up buffer-limit", rejected, open).Measured(float64(rejected), "connections")
+		case rejected > 0 && open < limit:
+			sample.Raise(health.ConnectionsRejected, "rejected connections a moment ago (%d), but is below its "+
+				"limit now: %d are open, and %s allows %d", rejected, open, cause, limit).
+				Measured(float64(rejected), "connections")
 		case rejected > 0:
-			sample.Raise(health.ConnectionsRejected, "has rejected connections (%d lately) because it had too "+
-				"many: %d are open now, and %s allows %d", rejected, open, cause, limit).
+			sample.Raise(health.ConnectionsRejected, "has rejected connections (%d lately) because it has too "+
+				"many: %d are open, and %s allows %d", rejected, open, cause, limit).
 				Measured(float64(rejected), "connections")
 		case limit > 0 && open*100 >= limit*manyConnectionsPercent:
 			sample.Raise(health.ConnectionsLow, "has few connections left: %d are open, and %s allows %d",
@@ -44,7 +48,7 @@ func (s *Shared) ConnectionsProbe() health.Probe {
 		}
 		if rejected := recent(&perAddress, metrics.ClosedTooManyFromAddress); rejected > 0 {
 			f := sample.Raise(health.ConnectionsRejected, "has rejected connections (%d lately) from an address "+
-				"that has reached max-connections-per-address", rejected)
+				"that had reached max-connections-per-address", rejected)
 			f.Measured(float64(rejected), "connections").Subject = "per-address"
 		}
 	}
