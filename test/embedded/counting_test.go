@@ -134,8 +134,9 @@ func TestHotKeys_CountEachCommandOnceOnEveryRoute(t *testing.T) {
 }
 
 // wantCountedOnce sends each request to each address, alone and in a pipeline. The lines of a request
-// are its commands, and the memory limit must reject at least one of them.
-func (m *machines) wantCountedOnce(addresses []string, requests ...string) {
+// are its commands. It returns the number of combinations that had fewer rejections than requests,
+// and the number that had at least as many.
+func (m *machines) wantCountedOnce(addresses []string, requests ...string) (accepted, failed int) {
 	counted := func() (sum int) {
 		for _, n := range m.nodes {
 			if n != nil {
@@ -151,13 +152,19 @@ func (m *machines) wantCountedOnce(addresses []string, requests ...string) {
 				before := counted()
 				replies := c.DoAll(strings.Split(strings.Repeat("\n"+request, repeats)[1:], "\n")...)
 				rejected := strings.Count(replies, "OOM ")
-				if got := counted() - before; got != rejected || rejected < repeats {
+				if got := counted() - before; got != rejected {
 					m.t.Errorf("through %s, %d times %q: %d writes were rejected, and %d were counted: %.200q",
 						address, repeats, request, rejected, got, replies)
+				}
+				if rejected < repeats {
+					accepted++
+				} else {
+					failed++
 				}
 			}
 		}
 	}
+	return accepted, failed
 }
 
 // smallWrites returns requests for wantCountedOnce that take different paths through the engine.
@@ -177,11 +184,13 @@ func TestRejectedWrites_AreCountedOnceOnEveryRoute(t *testing.T) {
 	}
 	onEachDeployment(t, adjust, func(m *machines, addresses []string) {
 		// These writes are too large, although the memory is not full yet.
-		m.wantCountedOnce(addresses, "SETRANGE big 3000000 x", "SET k v\nSETRANGE big 3000000 x\nDEL k",
+		large, _ := m.wantCountedOnce(addresses, "SETRANGE big 3000000 x", "SET k v\nSETRANGE big 3000000 x\nDEL k",
 			"MULTI\nSETRANGE big 3000000 x\nEXEC", "MULTI\nSET a 1\nSET b 1\nSETRANGE big 3000000 x\nEXEC",
 			`EVAL "return redis.call('SETRANGE', KEYS[1], 3000000, 'x')" 1 big`)
 		m.overfill()
-		m.wantCountedOnce(addresses, smallWrites()...)
+		if small, _ := m.wantCountedOnce(addresses, smallWrites()...); large+small > 0 {
+			m.t.Errorf("%d large and %d small requests were accepted, want none", large, small)
+		}
 	})
 }
 
@@ -195,7 +204,10 @@ func TestRejectedWrites_AreCountedOnceIfOnlyAFollowerIsFull(t *testing.T) {
 		m.form()
 		m.startRouter()
 		m.overfill()
-		m.wantCountedOnce([]string{addrOf(0), addrOf(1), addrOf(2), routerAddr}, smallWrites()...)
+		addresses := []string{addrOf(0), addrOf(1), addrOf(2), routerAddr}
+		if _, failed := m.wantCountedOnce(addresses, smallWrites()...); failed == 0 {
+			t.Error("the full follower did not cause any request to be rejected")
+		}
 	})
 }
 

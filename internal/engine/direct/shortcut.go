@@ -1,9 +1,12 @@
 package direct
 
 import (
+	"errors"
+
 	"github.com/prakashpandey/vegadb/internal/base/buffers"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
+	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
@@ -81,6 +84,9 @@ func (writer *Writer) WriteOneKey(r *request.Request, route *dataset.Route, out 
 	s.source.Hash = cmd.Hint.Hash
 	s.source.Hashed = cmd.Hint.Valid
 	out.Position, out.Err = data.Commit(&dataset.Submission{Now: r.Now, Parts: s.part[:]})
+	if errors.Is(out.Err, memory.ErrLimit) {
+		data.Limiter.Rejected.Add(1)
+	}
 	s.source.Args = nil // do not retain the client's input
 	part.Entry = buffers.Reset(entry, buffers.Small)
 }
