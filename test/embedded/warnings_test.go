@@ -210,7 +210,7 @@ func TestReadiness_ALongStartupIsReported(t *testing.T) {
 			alone(i, c)
 			c.Machine.Adjust = func(o *node.Options) {
 				o.FS = vfs.Inject(vfs.OS(), func(op vfs.Op) error {
-					if op.Kind == vfs.OpRead && strings.Contains(op.Name, "p00001-") {
+					if op.Kind == vfs.OpRead && strings.HasSuffix(op.Name, ".snap") {
 						<-release
 					}
 					return nil
@@ -222,8 +222,8 @@ func TestReadiness_ALongStartupIsReported(t *testing.T) {
 		}
 		findings := func() []health.Finding { return m.nodes[0].Facts().Health.Findings }
 		time.Sleep(4 * time.Minute)
-		if got := findings(); len(got) > 0 {
-			t.Errorf("a node that has been loading for four minutes has the findings %+v", got)
+		if got, state := findings(), m.nodes[0].State(); len(got) > 0 || state.Ready {
+			t.Errorf("after four minutes, the state is %+v and the findings are %+v, want a silent load", state, got)
 		}
 		time.Sleep(time.Minute)
 		healthtest.Incident(t, health.NotReady, "loading", findings, func() { close(release) })

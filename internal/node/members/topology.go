@@ -35,8 +35,6 @@ type TopologyCache struct {
 
 	mu     sync.Mutex // serializes calls to build
 	latest atomic.Pointer[numberedTopology]
-
-	running []ring.NodeID // the members for which runs was true; used only by CheckAbsentMembers
 }
 
 // numberedTopology is a cached topology with the number that Topology returns for it. It is stale
@@ -80,22 +78,22 @@ func (c *TopologyCache) Topology() (*wire.Topology, uint64) {
 }
 
 // CheckAbsentMembers invalidates the topology if a member that is marked as down has begun or ceased
-// to show that it is running, which does not change the meta state. One goroutine must call it
+// to show that it is running, which does not change the meta state. It must be called
 // periodically.
 func (c *TopologyCache) CheckAbsentMembers() {
 	view := c.Meta.View()
 	if view == nil {
 		return
 	}
-	var running []ring.NodeID
 	for _, m := range view.Members {
-		if c.runs(&m) {
-			running = append(running, m.ID)
+		if m.Up() {
+			continue
 		}
-	}
-	if !slices.Equal(running, c.running) {
-		c.running = running
-		c.Invalidate()
+		t, _ := c.Topology()
+		isStale := func(n wire.TopologyNode) bool { return n.ID == m.ID.String() && n.Runs != c.runs(&m) }
+		if slices.ContainsFunc(t.Nodes, isStale) {
+			c.Invalidate()
+		}
 	}
 }
 
