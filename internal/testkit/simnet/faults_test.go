@@ -370,3 +370,22 @@ func TestFaults_SeedDeterminesTheJitter(t *testing.T) {
 		t.Error("two runs with different seeds had identical arrival times, want different times")
 	}
 }
+
+// If each queued write could be lost in turn, the last one would arrive about a minute late.
+func TestLoss_SmallWritesShareARetransmission(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &fixture{T: t, net: New(1)}
+		w.server, w.caller = connect(t, w.net)
+		w.net.SetDefault(Path{Loss: 0.2})
+		const writes = 1000
+		for range writes {
+			w.send(w.caller, 1)
+		}
+		if took := w.receive(w.server, writes); took > 5*time.Second {
+			t.Errorf("%d small writes took %v to arrive, want at most 5s", writes, took)
+		}
+		w.server.Close()
+		w.caller.Close()
+		w.net.Close()
+	})
+}

@@ -95,9 +95,15 @@ const (
 
 // loses decides whether a segment of the given size is lost along r.
 func (n *Network) loses(r route, size int) bool {
+	loss := n.conditions(r).Loss
+	return n.blocks(r, size) || (loss > 0 && n.random.Float64() < loss)
+}
+
+// blocks reports whether every segment of the given size is lost along r.
+func (n *Network) blocks(r route, size int) bool {
 	p := n.conditions(r)
 	// A segment travels as packets of up to packetData bytes, so compare its largest packet with
 	// the MTU.
 	tooLarge := p.MTU > 0 && min(size, packetData)+packetHeader > p.MTU
-	return p.Cut || tooLarge || (p.Loss > 0 && n.random.Float64() < p.Loss)
+	return p.Cut || tooLarge
 }

@@ -83,7 +83,11 @@ func (s *stream) end() {
 
 // advance delivers, in order, the queued segments whose arrival time has passed. It stops at a
 // segment that is lost, that does not fit in the receive buffer, or that triggers a reset.
+//
+// TCP retransmits the small writes that have queued up behind a lost one in the same packet, so they
+// share its fate. If each could be lost in turn, a lossy link would carry only a few writes per second.
 func (s *stream) advance() {
+	room := 0 // bytes left in a retransmitted packet that has just arrived
 	for len(s.queue) > 0 && !s.stuck && !s.full {
 		seg := s.queue[0]
 		if seg.arrives > s.net.now() {
@@ -94,10 +98,16 @@ func (s *stream) advance() {
 			return
 		}
 		// The segment is lost if the receiving machine is still off, or if the network drops it.
-		if (s.to.host.off && s.net.hosts[s.route.to] == nil) || s.net.loses(s.route, len(seg.data)) {
+		size := len(seg.data)
+		sharesPacket := room > 0 && size <= room && !s.net.blocks(s.route, size)
+		if (s.to.host.off && s.net.hosts[s.route.to] == nil) || (!sharesPacket && s.net.loses(s.route, size)) {
 			s.retransmit()
 			return
 		}
+		if s.tries > 0 || (room > 0 && !sharesPacket) {
+			room = packetData
+		}
+		room -= size
 		// A host that is still marked as off at this point has been replaced by a reboot, so the
 		// machine does not recognize the connection. A closed receiver also rejects data, but
 		// accepts the end of the stream.
