@@ -293,7 +293,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ or $labels.server $labels.job }}: A server cannot exchange pub/sub messages with a majority of the nodes."
-          description: "PUBLISH and SUBSCRIBE fail on that server. Check that it can reach the nodes' client addresses."
+          description: "PUBLISH and SUBSCRIBE fail on that server. Check that a majority of the nodes is running, and that this server can reach them."
           runbook: docs/runbook.md#pubsub-failing
       - alert: VegaDBMemoryLimitLowered
         expr: max by (job, server) (vegadb_health{check="memory-limit-lowered"}) > 0

@@ -97,7 +97,7 @@ var serverChecks = []Check{
 		Code: PubSubFailing, Severity: Critical, AlertAfter: time.Minute,
 		Condition: "A server cannot exchange pub/sub messages with a majority of the nodes.",
 		Effect:    "PUBLISH and SUBSCRIBE fail on that server.",
-		Remedy:    "Check that it can reach the nodes' client addresses.",
+		Remedy:    "Check that a majority of the nodes is running, and that this server can reach them.",
 	},
 	{
 		Code: MemoryLimitLowered, Severity: Warning, Delay: briefly, AlertAfter: 5 * time.Minute,

@@ -240,7 +240,8 @@ func (h *Health) checkNodes(v *View) {
 			}
 		case wire.NodeUnqueryable:
 			if !v.linkIsBroken(n.ID) {
-				h.raise(health.NodeUnqueryable, n.Name, "node %s is running, but cannot be queried: %s", n.Name, n.QueryError)
+				h.raise(health.NodeUnqueryable, n.Name, "node %s is running, but cannot be queried: %s",
+					n.Name, n.QueryError)
 			}
 		case wire.NodeReturning:
 			h.raise(health.NodeReturning, n.Name, "node %s is running, but has not rejoined the cluster yet", n.Name)
