@@ -140,7 +140,9 @@ func (d drill) bridge() error {
 		return err
 	}
 	for i, p := range before.Partitions {
-		if p.Leader == d.leader.id || p.Leader == follower.id || p.Term != after.Partitions[i].Term {
+		// A leader also hands over when its drifting clock causes it to be held back.
+		changed := p.Term != after.Partitions[i].Term && !slices.Contains(heldNodes(after), p.Leader)
+		if p.Leader == d.leader.id || p.Leader == follower.id || changed {
 			return fmt.Errorf("partition %d is led by a node at one end of the broken link, or its leader "+
 				"is still changing", i)
 		}
