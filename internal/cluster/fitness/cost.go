@@ -82,6 +82,8 @@ type costs struct {
 	// excess is like trip, but without the steady part of the delay between different zones.
 	excess time.Duration
 	usual  time.Duration // the lowest commit cost among the peers, or zero if none is known
+	// underLoad is set if the node or one of those peers is busy, so that some delay was ignored.
+	underLoad bool
 }
 
 // measure computes the node's costs from the recent samples.
@@ -96,6 +98,7 @@ func (j *Judge) measure(in *Input, p *panel) (c costs) {
 			shortest, trip := l.trips()
 			if in.Busy || l.last.Busy {
 				trip = shortest // the other samples include time in the queues of a loaded process
+				c.underLoad = true
 			}
 			excess := trip
 			if in.Peer(id).Zone != in.Zone {

@@ -22,6 +22,9 @@ const (
 	// restart its probation.
 	slowSeconds    = 5
 	relapseSeconds = 3
+	// Load suspends the count for at most maxSuspension if it begins after a run of bad seconds.
+	badRun        = 0b111
+	maxSuspension = 6 * time.Second
 
 	// A pause of the disk or the process counts if it lasts for minPause. So many pauses within
 	// pausePeriod earn a penalty, unless the peers pause too.
@@ -93,8 +96,9 @@ type Judge struct {
 	// slow and far have one bit for each of the last eight seconds, which is set if the node was slow
 	// because of a fault, or because of distance.
 	slow, far uint8
-	pauses    []pause // within pausePeriod, oldest first
-	paused    bool    // whether the previous step noticed a pause
+	slowAt    time.Duration // when a bit of slow was last set
+	pauses    []pause       // within pausePeriod, oldest first
+	paused    bool          // whether the previous step noticed a pause
 
 	crashes      int // see Crashed; zero once they have been counted
 	lastLifetime time.Duration
@@ -158,7 +162,7 @@ func (j *Judge) Step(in *Input) Output {
 	panel := choosePanel(in)
 	costs := j.measure(in, &panel)
 	cause, evidence := j.diagnose(in, &panel, &costs)
-	j.countSecond(in, cause, evidence)
+	j.countSecond(in, cause, evidence, costs.underLoad)
 	j.countPauses(in, &costs, late)
 	j.countCrashes(in)
 	if in.ClockOffset != 0 {
@@ -209,12 +213,20 @@ func (j *Judge) nextWait(alert bool) time.Duration {
 }
 
 // countSecond records the diagnosis once per second, and strikes if enough seconds were bad.
-func (j *Judge) countSecond(in *Input, cause Cause, evidence Evidence) {
+func (j *Judge) countSecond(in *Input, cause Cause, evidence Evidence, underLoad bool) {
 	if in.Now-j.votedAt < time.Second {
 		return
 	}
 	// Keep the average rate although steps are irregular, but do not make up for a pause.
 	j.votedAt = max(j.votedAt+time.Second, in.Now-CalmInterval)
+	if cause.IsFault() {
+		j.slowAt = in.Now
+	}
+	// Load, such as a snapshot, hides a delay, but it does not explain the bad seconds before it.
+	hidden := cause == None && underLoad
+	if hidden && j.slow&badRun == badRun && in.Now-j.slowAt < maxSuspension {
+		return
+	}
 	count := func(seconds *uint8, isBad bool, p *penalty) {
 		*seconds = *seconds<<1 | bit(isBad, 1)
 		needed := slowSeconds

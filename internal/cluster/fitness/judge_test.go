@@ -64,6 +64,20 @@ func TestJudge_BlamesNobodyForTheLoadOrForCommonSlowness(t *testing.T) {
 	}
 }
 
+func TestJudge_ALoadThatBeginsLaterDoesNotEraseTheEvidence(t *testing.T) {
+	c := trio(t)
+	n := c.leader
+	n.throttled = true
+	c.runUntil(9*time.Second, func() bool { return n.judge.slow == badRun })
+	n.busy = true
+	c.run(4 * time.Second)
+	if n.verdict.Held {
+		t.Fatalf("the verdict during the load is %+v, want no hold", n.verdict)
+	}
+	n.busy = false
+	c.awaitHold(n, CPU, 3*time.Second)
+}
+
 func TestJudge_ProbationDoublesWithEachRelapseAndIsEventuallyForgotten(t *testing.T) {
 	c := trio(t)
 	n := c.leader
