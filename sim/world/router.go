@@ -56,6 +56,7 @@ func (w *World) startRouter(host string) (kill func()) {
 		}
 	})
 	return func() {
+		w.routerKilled = true
 		network.Kill()
 		goroutines.Stop()
 	}

@@ -254,6 +254,11 @@ func (e *epidemic) checkAfterFaults() {
 	if err != nil || !e.hasHealthyMajorities(st) {
 		return
 	}
+	// A node that the faults have put on probation takes a distant node's place in the minority.
+	isOnProbation := func(id string) bool { return !e.isSick(e.machineOf(id)) }
+	if e.includes(distantZone) && slices.ContainsFunc(heldNodes(st), isOnProbation) {
+		return
+	}
 	// Replicas may still be moving, which delays some requests.
 	if err := e.checkSidestepped(80); err != nil {
 		e.fail("with %v, after the random faults: %v", e, err)

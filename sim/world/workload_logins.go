@@ -120,12 +120,11 @@ func (l *logins) check(ctx context.Context) {
 		return l.change(ctx)
 	}
 	// A node cannot distinguish a killed router from an isolated one, so for a minute it reports
-	// that the router has not confirmed the change. The pub/sub workload kills its router at the end.
+	// that the router has not confirmed the change. Workloads kill their routers when they end.
 	w := l.admin.w
-	killsRouters := w.has(kindKill) || w.cfg.uses(featurePubSub) || w.cfg.uses(featureRolling)
 	if err := change(); err == nil {
 		return
-	} else if killsRouters && strings.Contains(err.Error(), "until they do: router") {
+	} else if w.routerKilled && strings.Contains(err.Error(), "until they do: router") {
 		var cancel context.CancelFunc
 		ctx, cancel = timeLimit(time.Minute + requestTimeout)
 		defer cancel()

@@ -49,10 +49,11 @@ type World struct {
 	placed          *wire.ClusterStatus       // the status when the cluster last converged
 	configHistories map[uint32]*configHistory // by group
 
-	router      *server  // the router for the liveness check; nil if the run has no such check
-	stopRouter  func()   // stops that router
-	routerHosts []string // the addresses of all routers that have been started
-	attempts    int      // number of trials that liveness checks have started
+	router       *server  // the router for the liveness check; nil if the run has no such check
+	stopRouter   func()   // stops that router
+	routerHosts  []string // the addresses of all routers that have been started
+	routerKilled bool     // whether any of them has been killed
+	attempts     int      // number of trials that liveness checks have started
 
 	epidemic *epidemic // the sickness that persists during the random faults, or nil
 
