@@ -76,6 +76,26 @@ func Try(encoder func(dst []byte) []byte, dst []byte) (block []byte) {
 	return encoder(dst)
 }
 
+// EncodeBlock is like s2.Encode, but cannot fail: if the encoder panics, the block contains the
+// uncompressed content. It reuses buffer if that has enough capacity.
+func EncodeBlock(buffer, content []byte) []byte {
+	return encodeBlockWith(s2.Encode, buffer, content)
+}
+
+func encodeBlockWith(encoder func(dst, src []byte) []byte, buffer, content []byte) []byte {
+	if len(content) == 0 {
+		return append(buffer[:0], 0) // only the length
+	}
+	if need := EncodeBufferLen(len(content)); cap(buffer) < need {
+		buffer = make([]byte, need)
+	}
+	block := Try(func(dst []byte) []byte { return encoder(dst, content) }, buffer[:cap(buffer)])
+	if block == nil {
+		return appendLiteralBlock(buffer[:0], content)
+	}
+	return block
+}
+
 // appendLiteralBlock appends an S2 block that contains value, which must not be empty, as a single
 // literal.
 func appendLiteralBlock(dst, value []byte) []byte {

@@ -3,6 +3,8 @@ package compression
 import (
 	"bytes"
 	"testing"
+
+	"github.com/klauspost/compress/s2"
 )
 
 // This fuzz test checks that every value survives compression and decompression, and that no value
@@ -48,6 +50,18 @@ func TestCodec_LeavesAValueUncompressedIfTheEncoderFails(t *testing.T) {
 			if !bytes.Equal(plain, value) || SavesEnough(len(stored), size) {
 				t.Errorf("size %d, panics %v: stored %d bytes that decode to %.20q, want the uncompressed value",
 					size, panics, len(stored), plain)
+			}
+		}
+	}
+}
+
+func TestEncodeBlock_ReturnsAValidBlockEvenIfTheEncoderPanics(t *testing.T) {
+	faulty := func(_, _ []byte) []byte { panic("injected") }
+	for _, size := range []int{0, 1, 1000, MaxValueBytes + 1} {
+		content := bytes.Repeat([]byte("v"), size)
+		for _, block := range [][]byte{EncodeBlock(nil, content), encodeBlockWith(faulty, nil, content)} {
+			if plain, err := s2.Decode(nil, block); err != nil || !bytes.Equal(plain, content) {
+				t.Errorf("size %d: the block decodes to %.20q, %v; want the content", size, plain, err)
 			}
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"hash/crc32"
 	"io"
 
-	"github.com/klauspost/compress/s2"
+	"github.com/prakashpandey/vegadb/internal/base/compression"
 )
 
 // This file uploads change log records that are too large to buffer, by streaming them from disk to
@@ -57,7 +57,7 @@ func (u *uploader) putLarge(o *object, prefix []byte, unread *io.SectionReader) 
 func writeBlock(out io.Writer, content io.Reader, size int64) (written int64, err error) {
 	const chunkBytes = 256 << 10
 	chunk := make([]byte, chunkBytes)
-	buffer := make([]byte, s2.MaxEncodedLen(chunkBytes))
+	buffer := make([]byte, compression.EncodeBufferLen(chunkBytes))
 	n, err := out.Write(binary.AppendUvarint(nil, uint64(size)))
 	written = int64(n)
 	for remaining := size; remaining > 0 && err == nil; remaining -= chunkBytes {
@@ -65,7 +65,7 @@ func writeBlock(out io.Writer, content io.Reader, size int64) (written int64, er
 		if _, err := io.ReadFull(content, chunk); err != nil {
 			return written, err
 		}
-		block := s2.Encode(buffer, chunk)
+		block := compression.EncodeBlock(buffer, chunk)
 		// Strip the chunk's own length prefix, because the total length has already been written.
 		_, lengthBytes := binary.Uvarint(block)
 		n, err = out.Write(block[lengthBytes:])

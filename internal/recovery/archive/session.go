@@ -10,8 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/klauspost/compress/s2"
-
+	"github.com/prakashpandey/vegadb/internal/base/compression"
 	"github.com/prakashpandey/vegadb/internal/base/syncmap"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/changelog"
@@ -267,7 +266,7 @@ func (s *session) uploadFunctions() error {
 	if err != nil || path == s.functions {
 		return err
 	}
-	block := s2.Encode(nil, dump())
+	block := compression.EncodeBlock(nil, dump())
 	if err := s.put(path, block); err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/klauspost/compress/s2"
 
+	"github.com/prakashpandey/vegadb/internal/base/compression"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/recovery/backup"
@@ -115,7 +116,7 @@ func checksum(path string, block []byte) uint32 {
 	return crc32.Update(crc32.Checksum([]byte(path), castagnoli), castagnoli, block)
 }
 
-// put appends a checksum to block, which must be the output of s2.Encode, and stores it at path.
+// put appends a checksum to block, which must be an S2 block, and stores it at path.
 func (s store) put(path string, block []byte) error {
 	sealed := binary.LittleEndian.AppendUint32(block, checksum(path, block))
 	return s.write(path, func(out io.Writer) error {
@@ -129,7 +130,7 @@ func (s store) putJSON(path string, value any) error {
 	if err != nil {
 		return err
 	}
-	return s.put(path, s2.Encode(nil, text))
+	return s.put(path, compression.EncodeBlock(nil, text))
 }
 
 // get returns the decompressed content of an object. If the object is missing or corrupt, the error

@@ -8,8 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/klauspost/compress/s2"
-
+	"github.com/prakashpandey/vegadb/internal/base/compression"
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 )
@@ -384,7 +383,7 @@ func (u *uploader) uploadNext() (atEnd bool, err error) {
 	if unread != nil {
 		err = u.putLarge(&o, b.page, unread)
 	} else {
-		b.block = s2.Encode(b.block[:cap(b.block)], b.page)
+		b.block = compression.EncodeBlock(b.block, b.page)
 		o.bytes = int64(len(b.block) + checksumBytes)
 		err = u.put(o.path(u.partition), b.block)
 	}
