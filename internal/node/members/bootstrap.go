@@ -238,21 +238,18 @@ func (s *seedSearch) logWaiting() {
 // none. It returns an error only if retrying would not help.
 func (s *seedSearch) querySeeds(ctx context.Context) (*clusterInfo, error) {
 	replied := map[ring.NodeID]string{}
-	for i, addr := range s.Seeds {
-		if i == s.ownIndex {
-			continue
-		}
-		info, err := queryCluster(ctx, s.transport, addr)
-		if err == nil && !info.Cluster.IsZero() {
-			return info, nil
+	for seed := range askSeeds(ctx, s.transport, s.Seeds, s.Addr) {
+		err := seed.err
+		if err == nil && !seed.info.Cluster.IsZero() {
+			return seed.info, nil
 		}
 		if err == nil {
-			s.common = min(s.common, info.Version)
-			err = s.checkSeeds(info, addr, replied)
+			s.common = min(s.common, seed.info.Version)
+			err = s.checkSeeds(seed.info, seed.addr, replied)
 		}
 		// If ctx has expired, keep the earlier error, which is more informative.
-		if ctx.Err() == nil || s.seedErrs[i] == nil {
-			s.seedErrs[i] = err
+		if ctx.Err() == nil || s.seedErrs[seed.index] == nil {
+			s.seedErrs[seed.index] = err
 		}
 		if isPermanent(err) {
 			return nil, fmt.Errorf("cannot join a cluster: %w", err)

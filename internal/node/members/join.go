@@ -110,21 +110,22 @@ func (m *Member) awaitState(ctx context.Context) bool {
 // cannot mark a node as down.
 const maxConflicts = 4
 
-// requestJoin sends a join request to each seed in turn, until one replies. If it returns neither a
-// reply nor an error, the caller should retry.
+// requestJoin sends a join request to each responsive seed in turn, until one replies. If it returns
+// neither a reply nor an error, the caller should retry.
 func (m *Member) requestJoin(ctx context.Context, body []byte) (*joinReply, error) {
-	for _, addr := range m.Seeds {
-		if addr == m.Network.PeerAddr() {
-			continue // skip this node's own address
-		}
+	for seed := range askSeeds(ctx, m.Network.Transport, m.Seeds, m.Network.PeerAddr()) {
+		addr := seed.addr
+		// The handshake of the query has delivered the users.
 		if m.MayJoin != nil {
-			// The handshake of any call delivers the users. If this call fails, so does the next one.
-			_, _ = call(ctx, m.Network.Transport, addr, peers.CallInfo, nil)
 			if err := m.MayJoin(); err != nil {
 				return nil, err
 			}
 		}
-		b, err := call(ctx, m.Network.Transport, addr, peers.CallJoin, body)
+		var b []byte
+		err := seed.err
+		if err == nil {
+			b, err = call(ctx, m.Network.Transport, addr, peers.CallJoin, body)
+		}
 		if err != nil {
 			m.Logger.Warn("cannot join yet", "seed", addr, "err", err)
 			// WrongCluster is not fatal here. It means that the seed is itself a new node without a

@@ -108,6 +108,31 @@ func TestBootstrap_NodeJoinsAlthoughItsFirstSeedIsStillNew(t *testing.T) {
 	})
 }
 
+func TestBootstrap_SilentSeedsDoNotDelayAJoin(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		addrs := freeAddrs(t, 5)
+		seeds := addrs[:4]
+		for _, addr := range seeds[:3] {
+			silent, err := bubble.Network(t).Listen(addr, net.KeepAliveConfig{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer silent.Close()
+		}
+		founder := foundCluster(t, listen(t, seeds[3], ring.NodeID{}))
+		began := time.Now()
+		var want datadir.Want
+		if _, err := newSearch(t, addrs[4], seeds).Find(false, &want); err != nil || want.Cluster != founder.Dir.Cluster {
+			t.Fatalf("Find: %+v, error %v; want the founder's cluster", want, err)
+		}
+		joiner := listen(t, addrs[4], want.Cluster, seeds...)
+		reply, err := askToJoin(t, joiner, joiner.Network.Describe())
+		if took := time.Since(began); reply == nil || took < seedHeadStart || took > 3*seedHeadStart {
+			t.Errorf("askToJoin = %+v, %v after %v; want a reply after two head starts", reply, err, took)
+		}
+	})
+}
+
 // TestBootstrap_NodeRestartedWhileJoiningRetries sends join requests from a new process of a node
 // whose previous process still appears to be alive. From another address the request is rejected
 // outright. From the same address it may be retried maxConflicts times.

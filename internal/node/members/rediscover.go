@@ -29,24 +29,21 @@ func (m *Member) rediscoverPeers(ctx context.Context) {
 	}
 	if time.Since(m.lastRediscovery) >= rediscoverInterval {
 		m.lastRediscovery = time.Now()
-		for _, addr := range m.Seeds {
-			m.identifyPeer(ctx, addr)
-		}
+		m.identifyPeers(ctx)
 	}
 }
 
-// identifyPeer asks the node at addr for its ID, and records addr as a hint for reaching that node.
-func (m *Member) identifyPeer(ctx context.Context, addr string) {
-	if addr == m.Network.PeerAddr() {
-		return
-	}
+// identifyPeers asks the seeds for their IDs, and records each address as a hint for reaching the
+// node that replied.
+func (m *Member) identifyPeers(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	info, err := queryCluster(ctx, m.Network.Transport, addr)
-	if err != nil || info.Node.IsZero() || info.Node == m.Network.Self() {
-		return
-	}
-	if m.Peers.SetHint(info.Node, addr) {
-		m.Logger.Info("found a peer at a --join address", "peer", info.Node, "addr", addr)
+	for seed := range askSeeds(ctx, m.Network.Transport, m.Seeds, m.Network.PeerAddr()) {
+		if seed.err != nil || seed.info.Node.IsZero() || seed.info.Node == m.Network.Self() {
+			continue
+		}
+		if m.Peers.SetHint(seed.info.Node, seed.addr) {
+			m.Logger.Info("found a peer at a --join address", "peer", seed.info.Node, "addr", seed.addr)
+		}
 	}
 }
