@@ -68,7 +68,8 @@ func unreachableHint(err error) string {
 		return "no response: check the address and the firewall, or allow more time with --timeout"
 	case syserr.Is(err, syserr.ConnectionRefused), errors.Is(err, fs.ErrNotExist):
 		return "is the server running? Start one with vega-server, " +
-			"or set another address with --addr HOST:PORT or VEGA_ADDR"
+			"or set another address with --addr HOST:PORT or VEGA_ADDR. A new node that was started with " +
+			"--join listens only once it has found or formed its cluster: its log says which seeds it waits for"
 	}
 	return "check the address, or set another one with --addr HOST:PORT or VEGA_ADDR"
 }
