@@ -221,8 +221,8 @@ test-many-cpus: ## Check that the results of some integration tests do not depen
 # write is retried several times.
 check-all: TIMED_TEST := ManyKeys_DelayNoWrite
 check-all: export RAPID_SEED := $(or $(RAPID_SEED),$(shell date +%s))
-check-all: check test-packaging test-container test-browser ## Run the pre-release checks with fresh seeds: check, test-packaging,
-## test-container, test-browser, the long tests and the exercises.
+check-all: check test-packaging test-container test-browser test-encodings ## Run the pre-release checks with fresh seeds: check,
+## test-packaging, test-container, test-browser, test-encodings, the long tests and the exercises.
 	$(TEST) -count=1 -timeout 1h -tags long ./...
 	$(call TEST_IN,embedded) -count=1 -timeout 1h -tags long -skip '$(TIMED_TEST)'
 	$(call TEST_IN,embedded) -count=1 -timeout 1h -tags long -run '$(TIMED_TEST)'
