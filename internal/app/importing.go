@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/node/copies/importer"
@@ -73,10 +72,7 @@ func (c *Config) openImport(ctx context.Context) (src importer.Source, err error
 	}
 	return importer.Source{
 		Load: b.Load, Entries: b.Entries, Bytes: b.Bytes, Libraries: b.LibrarySources(),
-		// Every key has a version number that clients use for conditional writes. The offset keeps
-		// new versions above those that the source cluster has issued, so that an old version
-		// cannot match by accident.
-		VersionOffset: b.NextVersionOffset(time.Now()),
+		Versions: b.Versions(),
 	}, nil
 }
 
@@ -108,7 +104,7 @@ func (c *Config) importArchive(ctx context.Context, dir backup.Folder) (src impo
 		src.Libraries, err = rdb.RestoreLibraries(functions)
 	}
 	src.Load = plan.Load
-	src.VersionOffset = plan.NextVersionOffset(time.Now())
+	src.Versions = plan.Versions()
 	src.Entries, src.Bytes = plan.BaseSize()
 	return src, err
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/salvage"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // This file implements disaster recovery ("vega-server recover"). When a cluster has permanently
@@ -68,8 +69,9 @@ type LastCopySource struct {
 
 // RecoverLastCopy creates the data directory for a new single-node cluster by combining the newest
 // data from several old directories, as described in package salvage. The old directories are not
-// modified. The new directory contains the keys with their versions, the client sessions, and the
-// cluster's settings, users and functions. o.Dir is ignored.
+// modified. The new directory contains the keys, the client sessions, and the cluster's settings,
+// users and functions. All key versions are raised, because clients may have seen the versions of
+// writes that are lost. o.Dir is ignored.
 //
 // To limit memory use, only one directory is loaded at a time. Each directory is therefore read
 // once to make the plan, and a second time if it supplies data.
@@ -100,9 +102,11 @@ func RecoverLastCopy(ctx context.Context, o Options, paths LastCopyPaths) (*Last
 	}
 	// Read each directory to find out which replicas it contains, and choose among them.
 	var dirs []*salvage.Directory
+	var versions wire.VersionMark
 	for _, source := range report.Sources {
-		err := source.load(ctx, o, func(_ *recovery, found *salvage.Directory) error {
+		err := source.load(ctx, o, func(r *recovery, found *salvage.Directory) error {
 			dirs = append(dirs, found)
+			r.advanceMark(&versions)
 			return nil
 		})
 		if err != nil {
@@ -126,6 +130,10 @@ func RecoverLastCopy(ctx context.Context, o Options, paths LastCopyPaths) (*Last
 	}
 
 	w := lastCopyWriter{opts: o, plan: plan, report: report}
+	w.versionOffset, err = versions.NextOffset(o.Clock())
+	if err != nil {
+		return nil, err
+	}
 	if paths.To == "" {
 		return report, w.copyAll(ctx)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -13,6 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/salvage"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -104,6 +106,19 @@ func (s *LastCopySource) read(ctx context.Context, r *recovery) (*salvage.Direct
 	}
 	s.Node = r.meta.NameOf(s.dir.Node)
 	return found, nil
+}
+
+// advanceMark extends mark to cover the key versions in this directory. Replicas that the plan
+// discards count as well, because clients may have seen their versions.
+func (r *recovery) advanceMark(mark *wire.VersionMark) {
+	mark.Offset = max(mark.Offset, wire.VersionOffset(r.meta.View().VersionOffset()))
+	for _, p := range r.partitions {
+		state := p.Group().State()
+		mark.Index = max(mark.Index, state.Index)
+		if at := time.UnixMilli(state.Timestamp); state.Timestamp != 0 && at.After(mark.At) {
+			mark.At = at
+		}
+	}
 }
 
 // applyTail applies the entries at the end of the log that are not known to be committed, and

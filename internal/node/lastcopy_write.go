@@ -16,6 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/salvage"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
 	"github.com/prakashpandey/vegadb/internal/node/snapshots"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -29,6 +30,8 @@ type lastCopyWriter struct {
 	report *LastCopy
 	dir    *datadir.Dir
 	log    *wal.Log
+
+	versionOffset wire.VersionOffset // for the new cluster
 }
 
 // create creates a new data directory at path and writes the recovered data to it.
@@ -177,6 +180,7 @@ func (w *lastCopyWriter) nextMetaState(predecessor ring.NodeID) *meta.State {
 		state.Placements[i].From = from
 	}
 	state.Settings = old.Settings
+	state.StartVersionsAt(uint64(w.versionOffset))
 	state.Scripts = old.Scripts
 	state.DropSafeguards() // a single node must be able to accept writes
 	state.UsersDoc = old.UsersDoc

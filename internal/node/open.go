@@ -182,7 +182,9 @@ func (n *Node) createComponents(boot uint64) {
 	})
 	n.topology.Databases = n.catalog.Databases.DatabaseLimit()
 	mutes := new(health.MemoryMutes) // replaced by the meta group if the node can have peers
-	n.admin = admin.Executor{Versions: n.catalog.Versions, Confirm: n.set.Confirm, Mutes: mutes, Now: n.Now}
+	n.admin = admin.Executor{
+		Versions: n.catalog.Versions, Confirm: n.set.Confirm, LocalIndex: n.set.HighestIndex, Mutes: mutes, Now: n.Now,
+	}
 	n.createStorageComponents()
 	n.sweeper = sweeper.New(n.set, sweeper.Config{
 		Clock: &n.now, Schedule: n.schedule, Budget: o.SweepBudget, Logger: n.logger,

@@ -7,6 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // This file contains the last steps of startup recovery, which turn the Raft groups whose logs have
@@ -114,5 +115,11 @@ func (r *recovery) firstMetaState() *meta.State {
 	state.UsersDoc = r.opts.Cluster.FirstUsers
 	state.UsersRevision = 1
 	state.Settings = r.firstSettings()
+	// If RecoverLastCopy found no meta state, the old version offset is lost with it, and only the
+	// clock can raise the versions. An empty mark is always plausible.
+	if !r.dir.Former.IsZero() {
+		offset, _ := wire.VersionMark{}.NextOffset(r.opts.Clock())
+		state.StartVersionsAt(uint64(offset))
+	}
 	return state
 }

@@ -29,7 +29,7 @@ func (r *recovery) importData(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("import: %w", err)
 	}
-	r.libraries, err = importer.Run(ctx, &source, importer.Options{
+	imported, err := importer.Run(ctx, &source, importer.Options{
 		Name:          r.opts.Import,
 		Commands:      r.opts.Commands,
 		Slots:         r.set.Slots().Load(),
@@ -52,7 +52,8 @@ func (r *recovery) importData(ctx context.Context) error {
 		p.SetGroup(statemachine.NewGroup(r.opts.Commands, partition.GroupID(p.Number), first))
 		p.Table.SetTime(now)
 	}
-	r.catalog.Versions.Observe(uint64(source.VersionOffset))
+	r.libraries = imported.Libraries
+	r.catalog.Versions.Observe(uint64(imported.VersionOffset))
 	if r.dir == nil {
 		return nil
 	}

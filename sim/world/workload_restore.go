@@ -121,7 +121,11 @@ func (w *World) restore(from *backup.Backup, large []backup.Entry, rng *rand.Ran
 		background.Go(func() { w.checkAllOrNothing(ctx, string(e.Key)) })
 	}
 	load := func(ctx context.Context) error {
-		if _, err := loader.Announce(ctx, db, "backup", from.NextVersionOffset(time.Now())); err != nil {
+		offset, err := from.Versions().NextOffset(time.Now())
+		if err != nil {
+			return err
+		}
+		if _, err := loader.Announce(ctx, db, "backup", offset); err != nil {
 			return err
 		}
 		next, stop := iter.Pull2(from.All(ctx))

@@ -3,15 +3,23 @@
 package tools
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/client/recipes"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cli/clientcmd"
+	vnode "github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 	"github.com/prakashpandey/vegadb/internal/recovery/undo"
@@ -19,20 +27,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 	"github.com/prakashpandey/vegadb/internal/tools/standby"
+	"github.com/prakashpandey/vegadb/internal/types"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 // Every write gives its key a higher version. Applications use these versions as fencing tokens for
-// locks, so versions must keep increasing when data moves to another cluster: by an import, or when
-// a standby (a read-only copy that a Follower keeps up to date) takes over through a planned Switch
-// or an emergency Promote.
+// locks, so versions must keep increasing when data moves to another cluster: by a restore, an import
+// or a recovery, or when a standby (a read-only copy that a Follower keeps up to date) takes over
+// through a planned Switch or an emergency Promote.
 //
 // The new cluster ensures this by adding an offset to the versions that it reports.
 // loader.Announce(ctx, db, description, n) raises that offset to at least n and returns it.
 //
-// start(t, nodes, partitions) starts a cluster and returns it with a client, and startNode(t,
-// partitions) starts a single node that can be restarted. must(v, err) returns v and panics on an
-// error; must(0, err) checks a lone error. bubble.Test runs a test on a simulated clock and
+// start(t, nodes, partitions) starts a cluster and returns it with a client. must(v, err) returns v
+// and panics on an error; must(0, err) checks a lone error.
+// bubble.Test runs a test on a simulated clock and
 // network, so sleeps and timeouts take no real time.
 
 // A tokenChecker checks that a lock's fencing tokens keep increasing.
@@ -41,17 +50,181 @@ type tokenChecker struct {
 	last uint64
 }
 
-// acquire acquires the lock and checks its token. It then releases the lock, so that no backup
-// contains the key.
+// acquire acquires and releases a lock several times, and checks each token.
 func (k *tokenChecker) acquire(db *client.Client, when string) {
 	k.Helper()
-	token := must(db.Put(k.Context(), "lock", nil, client.IfAbsent()))
-	must(db.Delete(k.Context(), "lock", client.IfVersion(token)))
-	// Tokens must stay below 2^53, so that Lua and JavaScript numbers represent them exactly.
-	if token <= k.last || token >= 1<<53 {
-		k.Errorf("%s: token = %d, want more than %d and less than 2^53", when, token, k.last)
+	for range 5 {
+		lock := must(recipes.Acquire(k.Context(), db, "lock", recipes.Options{}))
+		lock.Release()
+		// Tokens must stay below 2^53, so that Lua and JavaScript numbers represent them exactly.
+		if token := lock.Token(); token <= k.last || token >= 1<<53 {
+			k.Fatalf("%s: token = %d, want more than %d and less than 2^53", when, token, k.last)
+		}
+		k.last = lock.Token()
 	}
-	k.last = token
+	time.Sleep(time.Second) // the simulated clock does not advance while the nodes work
+}
+
+// A lockHost is a standalone node with one partition.
+type lockHost struct {
+	*archiveEnv
+	addr, dataDir string
+}
+
+func startLockHost(t *testing.T, dataDir, importFrom string) *lockHost {
+	s := &lockHost{archiveEnv: newArchiveEnv(t), dataDir: dataDir}
+	s.addr = s.start(dataDir, smallLog, func(c *vegadb.Config) {
+		c.Import = importFrom
+		c.Partitions = 1
+		c.Fsync = "never"
+	}).Addr()
+	return s
+}
+
+// runClient runs vega-client against s.
+func (s *lockHost) runClient(args ...string) {
+	var output strings.Builder
+	code := clientcmd.Run(s.Context(), &clientcmd.Env{
+		Args: append([]string{"--addr", s.addr}, args...), In: strings.NewReader(""), Out: &output, Err: &output,
+		Getenv: func(string) string { return "" }, Width: func() int { return 100 },
+		Now: time.Now, Dial: bubble.Dialer(s.T), Interruptible: context.WithCancel,
+	})
+	if code != 0 {
+		s.Fatalf("vega-client %q exited with code %d: %s", args, code, &output)
+	}
+}
+
+// A procedure copies a node's data. The function that it returns brings that copy back on a new
+// node, and may be called up to three times.
+type procedure func(from *lockHost) (bringBack func() *lockHost)
+
+// byImport and byRestore return the procedures that bring back the copy that write has made.
+func byImport(write func(*lockHost) string) procedure {
+	return func(from *lockHost) func() *lockHost {
+		path := write(from)
+		return func() *lockHost { return startLockHost(from.T, from.TempDir(), path) }
+	}
+}
+
+func byRestore(write func(*lockHost) string) procedure {
+	return func(from *lockHost) func() *lockHost {
+		path := write(from)
+		return func() *lockHost {
+			s := startLockHost(from.T, from.TempDir(), "")
+			s.runClient("restore", path, "--into-other-cluster")
+			s.runClient("restore", path, "--into-other-cluster", "--overwrite")
+			return s
+		}
+	}
+}
+
+func byRecover(drop bool) procedure {
+	return func(from *lockHost) func() *lockHost {
+		paths := vnode.LastCopyPaths{From: []string{from.TempDir()}}
+		if version := must(from.db.Put(from.Context(), "last write", nil)); drop {
+			index := must(loader.Announce(from.Context(), from.db, "", 0)).Index(version)
+			paths.Drop = append(paths.Drop, must(vnode.ParseEntryID(fmt.Sprint("0:", index))))
+		}
+		time.Sleep(time.Second) // an idle node's directory can be copied
+		must(0, os.CopyFS(paths.From[0], os.DirFS(from.dataDir)))
+		return func() *lockHost {
+			paths.To = filepath.Join(from.TempDir(), "new")
+			must(vnode.RecoverLastCopy(from.Context(), vnode.Options{Commands: types.Table()}, paths))
+			return startLockHost(from.T, paths.To, "")
+		}
+	}
+}
+
+func byPromotion(from *lockHost) func() *lockHost {
+	var standbys []*lockHost
+	for range 3 {
+		s := startLockHost(from.T, from.TempDir(), "")
+		f := startFollower(from.T, &standby.Follower{Source: from.db, Target: s.db})
+		f.await()
+		f.stop()
+		standbys = append(standbys, s)
+	}
+	return func() *lockHost {
+		s := standbys[0]
+		standbys = standbys[1:]
+		s.runClient("promote")
+		return s
+	}
+}
+
+func writeBackup(s *lockHost) string {
+	path := filepath.Join(s.TempDir(), "backup")
+	s.runClient("backup", path)
+	return path
+}
+
+func writeArchive(s *lockHost) string {
+	path := s.TempDir()
+	s.set("archive", path)
+	s.awaitUploads()
+	s.set("archive", "")
+	return path
+}
+
+func writeUndo(s *lockHost) string {
+	path := s.TempDir()
+	plan := must(must(undo.Open(s.Context(), s.db)).Plan(s.Context(), undo.At(time.Now())))
+	must(plan.Write(s.Context(), backup.Local(vfs.OS(), path), undo.Selection{}, backup.Options{}))
+	return path
+}
+
+func writeDump(s *lockHost) string {
+	path := filepath.Join(s.TempDir(), "dump.rdb")
+	s.runClient("dump", path)
+	return path
+}
+
+// writeExport writes the file that a server sends for SYNC, and with which it refreshes dump.rdb.
+func writeExport(s *lockHost) string {
+	file := must(os.Create(filepath.Join(s.TempDir(), "dump.rdb")))
+	defer file.Close()
+	must(0, backup.WriteRDB(s.Context(), s.db, rdb.NewWriter(file), true))
+	return file.Name()
+}
+
+func TestVersions_IncreaseAfterEveryWayOfBringingDataBack(t *testing.T) {
+	t.Parallel()
+	for name, copyOf := range map[string]procedure{
+		"recover":            byRecover(false),
+		"recover --drop":     byRecover(true),
+		"restore a backup":   byRestore(writeBackup),
+		"restore an archive": byRestore(writeArchive),
+		"import a backup":    byImport(writeBackup),
+		"import an archive":  byImport(writeArchive),
+		"import an undo":     byImport(writeUndo),
+		"import a dump":      byImport(writeDump),
+		"import an export":   byImport(writeExport),
+		"promote":            byPromotion,
+	} {
+		bubble.Run(t, name, func(t *testing.T) {
+			k := tokenChecker{T: t}
+			s := startLockHost(t, t.TempDir(), "")
+			use := func(bringBack func() *lockHost, when string) {
+				k.acquire(s.db, "before "+when) // the copy does not know these tokens
+				s = bringBack()
+				k.acquire(s.db, "after "+when)
+			}
+			k.acquire(s.db, "at the start")
+			first := copyOf(s)
+			use(first, "the first copy")
+			use(first, "the same copy again")
+			use(copyOf(s), "a copy of the restored node")
+			use(first, "a return to the first copy")
+
+			// A restore with a fast clock leaves versions that the right clock does not reach.
+			future := must(wire.VersionMark{}.NextOffset(time.Now().AddDate(10, 0, 0)))
+			must(loader.Announce(t.Context(), s.db, "", future))
+			k.acquire(s.db, "ahead of the clock")
+			ahead := copyOf(s)
+			use(ahead, "a copy that is ahead of the clock")
+			use(ahead, "that copy again")
+		})
+	}
 }
 
 func TestVersions_IncreaseAfterASwitchAndAPromotion(t *testing.T) {
@@ -61,58 +234,66 @@ func TestVersions_IncreaseAfterASwitchAndAPromotion(t *testing.T) {
 		_, second := start(t, 3, 4)
 		_, third := start(t, 1, 2)
 		k := tokenChecker{T: t}
-		for range 100 {
-			k.acquire(first, "at the start")
-		}
+		k.acquire(first, "at the start")
 		startFollower(t, &standby.Follower{Source: first, Target: second}).await()
 		must(standby.Switch(t.Context(), first, second, time.Minute))
 		k.acquire(second, "after the switch")
 
 		f := startFollower(t, &standby.Follower{Source: second, Target: third})
 		f.await()
-		must(loader.Announce(t.Context(), second, "", 1e12)) // as a restore does
-		time.Sleep(time.Second)
-		// The standby never sees the next 100 tokens, but must still issue a higher one after its
-		// promotion.
 		f.stop()
-		for range 100 {
-			k.acquire(second, "without a follower")
-		}
+		// The standby never learns that its source was restored.
+		must(loader.Announce(t.Context(), second, "", must(wire.VersionMark{}.NextOffset(time.Now()))))
+		k.acquire(second, "without a follower")
 		must(standby.Promote(t.Context(), third, false))
 		k.acquire(third, "after the promotion")
 	})
 }
 
-func TestVersions_IncreaseAfterEachImport(t *testing.T) {
+func TestVersions_ImportedOffsetSurvivesARestart(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		k := tokenChecker{T: t}
-		db := startNode(t, 1).db
-		dir := ""
-		for _, source := range []string{"a backup", "a backup of that", "the same backup", "an undo"} {
-			for range 20 {
-				k.acquire(db, "before "+source)
-			}
-			if source != "the same backup" {
-				dir = t.TempDir()
-			}
-			switch location := backup.Local(vfs.OS(), dir); source {
-			case "the same backup":
-				time.Sleep(time.Second)
-			case "an undo":
-				plan := must(must(undo.Open(t.Context(), db)).Plan(t.Context(), undo.At(time.Now())))
-				must(plan.Write(t.Context(), location, undo.Selection{}, backup.Options{}))
-			default:
-				must(backup.Take(t.Context(), db, location, backup.Options{}))
-			}
-			k.acquire(db, "after "+source+" was made")
+		s := startLockHost(t, t.TempDir(), "")
+		k.acquire(s.db, "at the start")
+		dir := t.TempDir()
+		vegadbtest.Stop(t, s.start(dir, func(c *vegadb.Config) { c.Import = writeDump(s) }))
+		s.start(dir)
+		k.acquire(s.db, "after the import and a restart")
+	})
+}
 
-			// Import into a new node and restart it, so that the offset must have been persisted.
-			data := t.TempDir()
-			durable := func(c *vegadb.Config) { c.InMemory, c.DataDir, c.Partitions = false, data, 3 }
-			vegadbtest.Stop(t, vegadbtest.Start(t, durable, func(c *vegadb.Config) { c.Import = dir }))
-			db = connect(t, vegadbtest.Start(t, durable).Addr())
-			k.acquire(db, "after the import of "+source+" and a restart")
+func TestVersions_LoadLeavesOtherKeysAlone(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		from := startLockHost(t, t.TempDir(), "")
+		must(loader.Announce(t.Context(), from.db, "", 1<<40))
+		must(from.db.Put(t.Context(), "loaded", nil))
+		s := startLockHost(t, t.TempDir(), "")
+		want := must(s.db.Put(t.Context(), "other", nil))
+		s.runClient("load", writeDump(from))
+		if got := must(s.db.GetEntry(t.Context(), "other")).Version; got != want {
+			t.Errorf("version after load = %d, want %d", got, want)
+		}
+	})
+}
+
+func TestVersions_ImportRejectsAnImplausibleOffset(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		for _, mark := range []string{"4503599627370000 1 0", "18446744073709551615 2 0", "-1 1 0", "text"} {
+			file := must(os.Create(filepath.Join(t.TempDir(), "dump.rdb")))
+			w := rdb.NewWriter(file)
+			w.AddVersions(mark)
+			must(0, errors.Join(w.Close(), file.Close()))
+			config := vegadb.DefaultConfig()
+			config.Addr = "127.0.0.1:0"
+			config.InMemory = true
+			config.Import = file.Name()
+			config.Machine = &vnode.Machine{Network: bubble.Network(t)}
+			if _, err := vegadb.Start(config); !errors.Is(err, wire.ErrImplausibleVersions) {
+				t.Errorf("importing the mark %q returned %v, want ErrImplausibleVersions", mark, err)
+			}
 		}
 	})
 }
@@ -197,20 +378,4 @@ func checkVersionRoutes(t *testing.T, db *client.Client, offset uint64) {
 	if err != nil {
 		t.Errorf("a transaction that requires the current version failed: %v", err)
 	}
-}
-
-func TestVersions_IncreaseAfterImportingAnArchive(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		w := newArchiveEnv(t)
-		k := tokenChecker{T: t}
-		old := w.start(t.TempDir())
-		w.set("archive", archiveURL)
-		must(loader.Announce(t.Context(), w.db, "", 1<<40))
-		k.acquire(w.db, "in the old cluster")
-		w.awaitUploads()
-		vegadbtest.Stop(t, old)
-		w.start(t.TempDir(), func(c *vegadb.Config) { c.Import = archiveURL + "/" })
-		k.acquire(w.db, "after the import")
-	})
 }

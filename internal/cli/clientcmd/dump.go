@@ -286,6 +286,7 @@ func readSnapshot(
 	})
 	if err == nil {
 		meta.Libraries = manifest.LibrarySources()
+		meta.Versions = manifest.Versions()
 	}
 	return err
 }

@@ -33,7 +33,7 @@ func (a *app) restoreCommand() *cobra.Command {
 		Long: `Restore the entries and function libraries of a backup into a server or a cluster of any size.
 All files are verified first, and nothing is written if any of them is corrupt. Each entry is
 written atomically and keeps its expiry; entries that have already expired are skipped. The
-cluster's versions are raised above every version in the backup, so fencing tokens stay valid.
+cluster's versions are raised above those issued before, so fencing tokens stay valid.
 If a restore is interrupted, run it again with --overwrite.
 
 Two safety checks guard against mistakes. If the backup was taken from a different cluster, you
@@ -108,11 +108,15 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 	if err := database.CheckNumber(b.Databases()-1, topology.Databases); err != nil {
 		return rejected("the backup's "+err.Error(), "nothing was written")
 	}
+	offset, err := b.Versions().NextOffset(a.Now())
+	if err != nil {
+		return rejected(err.Error(), "nothing was written")
+	}
 	subject := fmt.Sprintf("restore a backup of cluster %.8s", b.ClusterID)
 	// Every key has a version that increases with each write, and applications use it as a fencing
 	// token. Announce records the restore in the audit log and raises the cluster's versions above
 	// those in the backup, so that a restored key's version never decreases.
-	_, err = loader.Announce(ctx, db, subject, b.NextVersionOffset(a.Now()))
+	_, err = loader.Announce(ctx, db, subject, offset)
 	if errors.Is(err, client.ErrPermission) {
 		a.warnf("only an administrator can raise the key versions, so fencing tokens may decrease")
 	} else if err != nil {

@@ -127,6 +127,9 @@ type RaiseVersionOffset struct {
 	Offset uint64 `json:"offset"`
 }
 
+// StartVersionsAt raises the version offset of a new cluster's initial state.
+func (s *State) StartVersionsAt(offset uint64) { (&RaiseVersionOffset{Offset: offset}).apply(s) }
+
 func (c *RaiseVersionOffset) apply(s *State) (bool, Result) {
 	offset := strconv.FormatUint(max(c.Offset, s.VersionOffset()), 10)
 	return s.set(settingVersionOffset, offset)

@@ -29,8 +29,10 @@ type Executor struct {
 	// Confirm reports which replicas have received the writes to the given slots. It is normally
 	// partition.Set.Confirm.
 	Confirm func(ctx context.Context, slots ring.SlotSet, sync bool) []wire.Confirmation
-	Mutes   health.MuteStore
-	Now     func() int64 // returns the node's time in Unix milliseconds
+	// LocalIndex returns the highest log index that a replica on this node has applied.
+	LocalIndex func() uint64
+	Mutes      health.MuteStore
+	Now        func() int64 // returns the node's time in Unix milliseconds
 
 	// The remaining fields are nil on a node that cannot have peers. Such a node supports only
 	// wire.AdminRestore, wire.AdminConfirm and wire.AdminMute.
@@ -69,7 +71,7 @@ func (a *Executor) Execute(ctx context.Context, request []byte) ([]byte, error) 
 	}
 	switch {
 	case r.Op == wire.AdminRestore:
-		return a.Versions.Restore(ctx, &r)
+		return a.Versions.Restore(ctx, &r, a.highestIndex)
 	case r.Op == wire.AdminConfirm:
 		return json.Marshal(a.Confirm(ctx, ring.SlotSet(r.Slots), r.Sync))
 	case r.Op == wire.AdminMute:
@@ -85,6 +87,24 @@ func (a *Executor) Execute(ctx context.Context, request []byte) ([]byte, error) 
 		return a.Standby(ctx, &r)
 	}
 	return a.execute(ctx, &r)
+}
+
+// highestIndex returns the highest log index of any partition. It adds wire.VersionMargin if a
+// partition's index is unknown.
+func (a *Executor) highestIndex(ctx context.Context) uint64 {
+	highest := a.LocalIndex()
+	if a.Status == nil {
+		return highest
+	}
+	var margin uint64
+	cluster := a.Status(ctx)
+	for _, p := range cluster.Partitions {
+		highest = max(highest, p.Commit)
+		if p.Commit == 0 && len(cluster.Nodes) > 1 { // no leader has reported
+			margin = wire.VersionMargin
+		}
+	}
+	return highest + margin
 }
 
 // execute handles the requests that require a cluster. The time limit covers the whole request.

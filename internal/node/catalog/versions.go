@@ -63,16 +63,23 @@ func (v *Versions) Raise(ctx context.Context, offset uint64) error {
 	return nil
 }
 
+// entriesDuringRaise allows for the entries that a partition appends while the offset is being
+// raised. It is small, because it can put the versions ahead of the clock (see wire.VersionMark).
+const entriesDuringRaise = 100_000
+
 // Restore executes a wire.AdminRestore request, which raises the offset for a restore. The caller
-// has already written the audit log entry.
-func (v *Versions) Restore(ctx context.Context, r *wire.AdminRequest) ([]byte, error) {
+// has already written the audit log entry. highestIndex returns the highest log index of any
+// partition, or an estimate that is not lower.
+func (v *Versions) Restore(
+	ctx context.Context, r *wire.AdminRequest, highestIndex func(context.Context) uint64,
+) ([]byte, error) {
 	if current := v.offset.Load(); r.VersionOffset > current {
-		// Raise the offset by at least VersionMargin, a gap that separates the new versions from
-		// those already issued. A watch (a client's subscription to key changes) resumes from a
-		// version, which is converted to a log index by subtracting the offset. After a smaller
-		// step, that version would refer to an earlier entry, and the watch would deliver changes
-		// twice.
-		if err := v.Raise(ctx, max(r.VersionOffset, current+wire.VersionMargin)); err != nil {
+		// The new offset must also exceed the versions that this cluster has issued. A watch (a
+		// client's subscription to key changes) resumes from a version, which is converted to a log
+		// index by subtracting the offset. After a smaller step, that version would refer to an
+		// earlier entry, and the watch would deliver changes twice.
+		issued := current + highestIndex(ctx) + entriesDuringRaise
+		if err := v.Raise(ctx, max(r.VersionOffset, issued)); err != nil {
 			return nil, err
 		}
 	}

@@ -41,3 +41,12 @@ const positionAux = "vegadb-position"
 func (w *Writer) AddPosition(position string) {
 	w.write(appendText(appendText([]byte{opAux}, []byte(positionAux)), []byte(position)))
 }
+
+// versionsAux names the auxiliary field that AddVersions writes.
+const versionsAux = "vegadb-versions"
+
+// AddVersions records how far the cluster's key versions had advanced, so that an import can
+// continue above them. The text is returned in Reader.Versions. Redis and Valkey skip it.
+func (w *Writer) AddVersions(mark string) {
+	w.write(appendText(appendText([]byte{opAux}, []byte(versionsAux)), []byte(mark)))
+}

@@ -111,6 +111,8 @@ type Reader struct {
 	// Indexes holds each database's search index definitions, or nil if none have been read. Only
 	// files written by VegaDB contain them; see Writer.AddIndexes.
 	Indexes map[int][]byte
+	// Versions is the argument of Writer.AddVersions, once it has been read.
+	Versions string
 	// LeftOut describes the module data outside of keys that has been skipped so far, including
 	// each Redis search index by name.
 	LeftOut []string
@@ -438,6 +440,8 @@ func (r *Reader) readRecord(code uint8) error {
 			r.StreamDatabase = max(r.StreamDatabase, 0) // -1 means that a SELECT comes first
 		case positionAux:
 			r.Position = value
+		case versionsAux:
+			r.Versions = value
 		}
 	case opDatabase:
 		r.Database = int(min(d.length(), math.MaxInt32))

@@ -1,33 +1,26 @@
 package wire
 
-import "time"
-
 // VersionOffset is the number that a cluster adds to a Raft log index before exposing it to clients
 // as a key version or a watch position. A key's version is the index of the entry that last wrote
 // it, plus the offset. Logs, tables and files store only the plain indexes.
 //
-// The offset is 0 until the cluster takes over another cluster's data, through a restore or the
-// promotion of a standby (a cluster that replicates another). The two clusters' log indexes are
-// unrelated, so the new cluster chooses an offset that is high enough for every version to keep
-// increasing. For example, without an offset, a key at version 5000 that is restored by log entry
-// 12 would drop to version 12. With an offset, versions remain valid fencing tokens, by which a
-// service can reject the outdated holder of a lock. See docs/design/recovery.md.
+// The offset is 0 until the cluster takes over data from a copy, for example through a restore, a
+// recovery or the promotion of a standby (a cluster that replicates another). The new log's indexes
+// say nothing about the versions that clients have seen, so the cluster chooses an offset that is
+// high enough for every version to keep increasing (see VersionMark). For example, without an
+// offset, a key at version 5000 that is restored by log entry 12 would drop to version 12. With an
+// offset, versions remain valid fencing tokens, by which a service can reject the outdated holder
+// of a lock. See docs/design/recovery.md.
 type VersionOffset uint64
 
 const (
 	// MaxVersionOffset is the largest allowed offset. It keeps versions below 2^53, the limit up to
 	// which Lua and JavaScript represent integers exactly.
 	MaxVersionOffset = 1 << 52
-	// VersionMargin is the minimum gap between the highest known version of the old data and the
-	// first new version.
+	// VersionMargin is the gap between the highest known version and the next offset, if nothing
+	// tells how many versions have been issued since.
 	VersionMargin = 1_000_000_000
 
-	// entriesPerMs is an upper bound on the number of entries that a partition can append to its
-	// log in one millisecond.
-	entriesPerMs = 1000
-	// maxAge caps the age passed to Next, so that a wrong clock or a missing timestamp cannot
-	// inflate the offset without bound.
-	maxAge = 365 * 24 * time.Hour
 	// noIndex is an index that no log entry ever has.
 	noIndex = 1 << 61
 )
@@ -51,13 +44,4 @@ func (o VersionOffset) Index(version uint64) uint64 {
 		return noIndex
 	}
 	return version - uint64(o)
-}
-
-// Next returns the offset for a cluster that takes over from a cluster with offset o. index is the
-// old cluster's highest known log index, and age is how long ago it was observed. The old cluster
-// may have continued to write since then, so the safety margin grows with age. As a side effect,
-// restoring the same backup a second time yields higher versions than the first restore did.
-func (o VersionOffset) Next(index uint64, age time.Duration) VersionOffset {
-	unseenEntries := min(max(age, 0), maxAge).Milliseconds() * entriesPerMs
-	return o + VersionOffset(index) + VersionMargin + VersionOffset(unseenEntries)
 }

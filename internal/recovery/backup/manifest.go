@@ -212,17 +212,13 @@ func (m *Manifest) setPosition() {
 	m.Position = p.Text(m.ClusterID)
 }
 
-// NextVersionOffset returns the version offset that a cluster should use if it restores this backup
-// at the time now. A key's version is a log index plus the offset, and the new cluster's indexes
-// are unrelated to the old one's. To keep versions increasing, the new offset exceeds the backup's
-// highest version by a margin that grows with the backup's age, since the old cluster may have
-// continued to write.
-func (m *Manifest) NextVersionOffset(now time.Time) wire.VersionOffset {
-	var index uint64
+// Versions returns what the backup knows about its cluster's key versions.
+func (m *Manifest) Versions() wire.VersionMark {
+	mark := wire.VersionMark{Offset: m.VersionOffset, At: m.Moment}
 	for i := range m.Files {
-		index = max(index, m.Files[i].Index)
+		mark.Index = max(mark.Index, m.Files[i].Index)
 	}
-	return m.VersionOffset.Next(index, now.Sub(m.Moment))
+	return mark
 }
 
 // computeTotals recomputes Entries and Bytes from Files.

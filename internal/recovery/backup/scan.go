@@ -109,6 +109,9 @@ func WriteRDB(ctx context.Context, db Cluster, w *rdb.Writer, entries bool) erro
 				return checkMeta(in.Name(), s, t.m, f)
 			})
 		})
+		if err == nil {
+			meta.Versions = t.m.Versions()
+		}
 	} else {
 		err = t.addFunctions(ctx)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/search/definitions"
 )
 
@@ -24,6 +25,8 @@ type Set struct {
 	Libraries [][]byte
 	// Indexes holds the encoded index definitions by database number.
 	Indexes map[int][]byte
+	// Versions is zero unless the keys came from a consistent snapshot.
+	Versions wire.VersionMark
 }
 
 // Read returns the metadata that the client's user may read. The client must use database 0.
@@ -99,6 +102,9 @@ func FromRDB(r *rdb.Reader) Set { return Set{Libraries: r.Libraries, Indexes: r.
 
 // WriteRDB adds all of s to a snapshot file. Only VegaDB loads all of it: see UnknownToRedis.
 func (s *Set) WriteRDB(w *rdb.Writer) error {
+	if s.Versions != (wire.VersionMark{}) {
+		w.AddVersions(s.Versions.String())
+	}
 	for _, number := range slices.Sorted(maps.Keys(s.Indexes)) {
 		w.AddIndexes(number, s.Indexes[number])
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -28,12 +27,9 @@ func (p *Plan) Load(ctx context.Context, workers int, newSink func() snapshot.Si
 	})
 }
 
-// NextVersionOffset returns the version offset for a cluster that is restored from the plan. Key
-// versions are derived from a log index plus this offset. The result exceeds the archived cluster's
-// offset by its highest known index and by a margin that grows with the age of the state, so that
-// the restored cluster does not reissue versions that clients have already seen.
-func (p *Plan) NextVersionOffset(now time.Time) wire.VersionOffset {
-	return p.past.VersionOffset.Next(p.past.Ends.MaxIndex(), now.Sub(p.Time))
+// Versions returns what the plan's history knows about its cluster's key versions.
+func (p *Plan) Versions() wire.VersionMark {
+	return wire.VersionMark{Offset: p.past.VersionOffset, Index: p.past.Ends.MaxIndex(), At: p.Time}
 }
 
 // sinkOutput is an output that passes each partition's entries to a snapshot.Sink.

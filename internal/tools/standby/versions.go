@@ -7,6 +7,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
 
@@ -32,16 +33,19 @@ func copyVersionOffset(ctx context.Context, from, to *client.Client) error {
 // raiseVersions raises the standby's versions above any version that its source could have returned
 // to a client.
 func (t *target) raiseVersions(ctx context.Context) error {
-	var index uint64
-	var age time.Duration
+	var mark wire.VersionMark
 	// Parsing fails if the standby has no position yet.
 	if _, position, err := changelog.ParsePosition(t.state.Position); err == nil {
-		index = position.MaxIndex()
-		age = time.Since(time.UnixMilli(t.state.CompleteMs))
+		mark.Index = position.MaxIndex()
+		mark.At = timeOf(t.state.CompleteMs)
 	}
 	offset, err := loader.Announce(ctx, t.db, "", 0)
 	if err == nil {
-		_, err = loader.Announce(ctx, t.db, "promote", offset.Next(index, age))
+		mark.Offset = offset
+		offset, err = mark.NextOffset(time.Now())
+	}
+	if err == nil {
+		_, err = loader.Announce(ctx, t.db, "promote", offset)
 	}
 	if err != nil {
 		return fmt.Errorf("raise the key versions: %w", err)

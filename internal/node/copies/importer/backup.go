@@ -24,9 +24,7 @@ type Source struct {
 	Entries   uint64 // estimated number of entries
 	Bytes     int64
 	Libraries [][]byte // source code of the function libraries
-	// VersionOffset is added to log indexes to form the key versions that clients see. It places
-	// the new cluster's versions above the old cluster's, so that none is reused.
-	VersionOffset wire.VersionOffset
+	Versions  wire.VersionMark
 }
 
 // entrySizes adds up the sizes of a backup's entries. A backup is restored completely or not at all,

@@ -15,11 +15,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
-	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Index is the log index, and therefore the version, of all imported entries.
+// Index is the log index of all imported entries.
 const Index = 1
 
 // Options describe the node into which the data is imported.
@@ -61,34 +61,44 @@ type importRun struct {
 	needs   needs
 }
 
+// Result is the part of an import that is not stored in the tables.
+type Result struct {
+	Libraries [][]byte // source code of the function libraries
+	// VersionOffset places the new cluster's key versions above those that clients may have seen.
+	VersionOffset wire.VersionOffset
+}
+
 // Run fills a new node's tables with the keys from src, which is a backup or an RDB file, and
-// closes src. It returns the source code of the function libraries. After an error, the tables may
-// contain some of the keys.
-func Run(ctx context.Context, src *Source, o Options) (libraries [][]byte, err error) {
+// closes src. After an error, the tables may contain some of the keys.
+func Run(ctx context.Context, src *Source, o Options) (result Result, err error) {
 	start := time.Now()
 	o.Databases = max(o.Databases, database.Low)
 	o.MaxValueBytes = cmp.Or(o.MaxValueBytes, command.MaxValueBytes)
 	i := &importRun{Options: o, tables: make([]*store.Table, o.Slots.Len())}
-	var keys int
+	read := i.readBackup
 	if src.File != nil {
-		keys, libraries, err = i.readRDB(ctx, src.File)
-	} else {
-		libraries = src.Libraries
-		keys, err = i.readBackup(ctx, src)
+		read = i.readRDB
+	}
+	keys, err := read(ctx, src)
+	if err == nil {
+		result.Libraries = src.Libraries
+		result.VersionOffset, err = src.Versions.NextOffset(time.UnixMilli(o.Now))
 	}
 	if err != nil {
-		return nil, fmt.Errorf("import %s: %w", o.Name, err)
+		return Result{}, fmt.Errorf("import %s: %w", o.Name, err)
 	}
 	o.Logger.Info("imported", "file", o.Name, "keys", keys, "took", time.Since(start).Round(time.Millisecond))
-	return libraries, nil
+	return result, nil
 }
 
-// readRDB stores the keys of a Redis or Valkey RDB file and closes the file.
-func (i *importRun) readRDB(ctx context.Context, f snapshot.File) (keys int, libraries [][]byte, err error) {
+// readRDB stores the keys of a Redis or Valkey RDB file, fills in src.Libraries and src.Versions
+// from it, and closes the file.
+func (i *importRun) readRDB(ctx context.Context, src *Source) (keys int, err error) {
+	f := src.File
 	defer f.Close()
 	size, err := f.Size()
 	if err != nil {
-		return 0, nil, err
+		return 0, err
 	}
 	i.Progress(0, size)
 	in, sequential := f.(io.Reader) // a pipe does not support ReadAt
@@ -98,10 +108,10 @@ func (i *importRun) readRDB(ctx context.Context, f snapshot.File) (keys int, lib
 	const advice = "%w; replace the file with an intact snapshot, or move it away to start without its data"
 	r, err := rdb.NewReader(in)
 	if errors.Is(err, rdb.ErrCompressed) { // the file is intact, and the error has its own advice
-		return 0, nil, err
+		return 0, err
 	}
 	if err != nil {
-		return 0, nil, fmt.Errorf(advice, err)
+		return 0, fmt.Errorf(advice, err)
 	}
 	keys, err = i.storeAll(ctx, r, size)
 	if err == nil {
@@ -114,7 +124,7 @@ func (i *importRun) readRDB(ctx context.Context, f snapshot.File) (keys int, lib
 		err = fmt.Errorf("%w; to load the other keys, use vega-client load --on-error skip", err)
 	}
 	if err != nil {
-		return 0, nil, err
+		return 0, err
 	}
 	if warning := r.Warning(); warning != "" {
 		i.Logger.Warn(warning, "file", i.Name)
@@ -127,5 +137,7 @@ func (i *importRun) readRDB(ctx context.Context, f snapshot.File) (keys int, lib
 		i.Logger.Warn("left out evictable keys that do not fit in the memory limit", "file", i.Name,
 			"left_out", i.leftOut, "memory_limit", i.Memory.Limit())
 	}
-	return keys - i.leftOut, r.Libraries, nil
+	src.Libraries = r.Libraries
+	src.Versions, err = wire.ParseVersionMark(r.Versions)
+	return keys - i.leftOut, err
 }
