@@ -144,11 +144,17 @@ func TestPutBack_RestoresTheExtremesOfEveryType(t *testing.T) {
 		following := startFollower(t, &standby.Follower{Source: to, Target: early})
 		following.await()
 		result, err := putback.Put(t.Context(), to, backUp(t, from), putback.Options{Now: time.Now})
+		defer result.Close()
 		if counts := result.Total(); err != nil || counts.Missing != len(oversizedValueScripts) || counts.Gone != 0 {
 			t.Fatalf("Put = %+v, %.300v; want all keys counted as missing, and none as gone", counts, err)
 		}
 		if err := diffClusters(t.Context(), from, to); err != nil {
 			t.Errorf("the clusters differ after Put: %.600v", err)
+		}
+		again, err := putback.Put(t.Context(), to, backUp(t, from), putback.Options{Now: time.Now})
+		defer again.Close()
+		if counts := again.Total(); err != nil || counts.Unchanged != len(oversizedValueScripts) {
+			t.Errorf("a second Put = %+v, %.300v; want all keys unchanged", counts, err)
 		}
 		following.awaitEqual()
 		startFollower(t, &standby.Follower{Source: from, Target: late}).awaitEqual()
@@ -377,7 +383,7 @@ func TestLoad_RetryDoesNotReportItsOwnWritesAsPresent(t *testing.T) {
 				return err
 			},
 			Concurrency: 1, Now: time.Now,
-			OnPresent: func(key []byte) { present = append(present, string(key)) },
+			OnPresent: func(key []byte, _ bool) { present = append(present, string(key)) },
 		}, new(loader.Progress)))
 		if fmt.Sprint(present) != "[kept]" {
 			t.Errorf("keys reported as present = %q, want only kept", present)

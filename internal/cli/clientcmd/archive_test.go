@@ -66,7 +66,7 @@ func TestArchive_SupportsHistoryUndoVerifyAndRestore(t *testing.T) {
 		undo := []string{"undo", "--archive", archiveDir, "--before", "last"}
 		other.run(t, undo...).want(t, exitCondition, "", "~from another cluster")
 		other.run(t, append(undo, "--into", filepath.Join(t.TempDir(), "b"))...).want(t, exitOK, "~2 entries", "")
-		w.run(t, append(undo, "--dry-run")...).want(t, exitOK, "~missing now: 1 key", "")
+		w.run(t, append(undo, "--dry-run", "--overwrite")...).want(t, exitOK, "~missing now: 1 key", "")
 
 		// Corrupt the file that lists partition 0's flushes.
 		flushes, _ := filepath.Glob(filepath.Join(archiveDir, "p00000", "*", "*.events"))

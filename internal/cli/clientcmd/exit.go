@@ -44,6 +44,7 @@ const (
 	exitNotYet      = 10  // the cluster is not in the requested state
 	exitUndecided   = 11  // a check was inconclusive
 	exitWarning     = 12  // the cluster works, but a health check warns of a problem
+	exitPartial     = 13  // an undo left some keys unrestored
 	exitInterrupted = 130 // interrupted by Ctrl-C
 )
 
@@ -189,7 +190,7 @@ func (a *app) explain(err error) explanation {
 	return e
 }
 
-// explainPartial explains a load that has stored some data, so its exit code must not claim that
+// explainPartial explains a load, restore or undo that has stored some data, so its exit code must not claim that
 // nothing was done.
 func (a *app) explainPartial(partial *loader.PartialError) explanation {
 	e := a.explain(partial.Err)

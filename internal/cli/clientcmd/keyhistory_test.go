@@ -405,10 +405,10 @@ func TestChanges_ListsTheSameCommandsAsHistory(t *testing.T) {
 // Undoing the event must restore database 1 and leave those later writes alone.
 func TestUndo_OfAnEventChangesOnlyItsDatabases(t *testing.T) {
 	for event, want := range map[string]string{
-		"flushdb":                        `[{"database":1,"missing":1,"present":0,"newer":0,"expired":0,"gone":0}]`,
+		"flushdb":                        `[{"database":1,"missing":1,"present":0,"unchanged":0,"newer":0,`,
 		`eval "redis.call('FLUSHDB')" 0`: `[{"database":1,"missing":1,`,
 		"multi\nflushdb\nexec":           `[{"database":1,"missing":1,`,
-		"swapdb 1 2":                     `"gone":0},{"database":2,"missing":0,"present":0,"newer":1,`,
+		"swapdb 1 2":                     `"gone":0},{"database":2,"missing":0,"present":0,"unchanged":0,"newer":1,`,
 	} {
 		withHistory(t, 1, 2, func(r historyFixture) {
 			r.do("mset job 1 login old", "select 1", "set page html")
@@ -417,7 +417,8 @@ func TestUndo_OfAnEventChangesOnlyItsDatabases(t *testing.T) {
 			// The output starts with the time of the event.
 			at := r.do("history page --database 1 --limit 1")[:len(preciseTime(time.Now()))]
 			r.want("undo --before last --dry-run --json", "~"+want)
-			r.want("undo --before last --dry-run --all-databases", "~database 0: 1 key missing now, 1 key still")
+			r.want("undo --before last --dry-run --all-databases --overwrite",
+				"~database 0: 1 key missing now, 1 key different")
 			r.run(r.T, "undo", "--before", "last", "--key", "job").
 				want(r.T, exitCondition, "", "~did not change database 0")
 			r.run(r.T, "undo", "--to", at).want(r.T, exitCondition, "", "~use --before")
@@ -469,7 +470,7 @@ func TestUndo_OfAKeyRevertsItsLastChangeOnce(t *testing.T) {
 
 		// Without --overwrite, an existing key is kept, and a later change can still be reverted.
 		r.do("set k 1", "set k 2")
-		r.want("undo --key k", "~1 key, kept (see --overwrite)")
+		r.run(r.T, "undo", "--key", "k").want(r.T, exitCondition, "~k  was 1, is now 2", "~--overwrite")
 		r.do("set k 3")
 		r.want("undo --key k --overwrite", "~SET k 3")
 		r.want("get k", "2\n")
@@ -565,7 +566,7 @@ func TestUndo_OfAKeyTouchesNothingElse(t *testing.T) {
 		r.do(`mset a old ab old a* old "" old`, "ft.create old schema n numeric", "select 3", "rpush a old")
 		to := r.tick()
 		r.do("swapdb 0 3", "flushall", "mset a new b new bb new", "ft.create new schema n numeric")
-		r.want("undo --key a --to "+to, "~still there: 1 key, kept")
+		r.run(r.T, "undo", "--key", "a", "--to", to).want(r.T, exitCondition, "~different now: 1 key, kept", "~")
 		r.want("undo --key b --exact --dry-run --to "+to, "~created later: 1 key, would be deleted")
 		r.want("mget a b", "new\nnew\n")
 		for _, key := range []string{"a*", "b", `""`} {
@@ -576,7 +577,7 @@ func TestUndo_OfAKeyTouchesNothingElse(t *testing.T) {
 		r.do("undo --key a --overwrite --before last")
 		r.want("lrange a 0 -1", "old\n")
 		r.want("select 3\nundo --key a --to "+to, "~missing now: 1 key, written")
-		r.want("undo --key a --database 3 --dry-run --to "+to, "~still there: 1 key")
+		r.want("undo --key a --database 3 --dry-run --to "+to, "~already as before: 1 key")
 		r.want("select 3\nkeys *", "OK\na\n")
 		r.want("ft._list", "new\n")
 		r.run(r.T, "undo", "--to", to, "--key", "a", "--prefix", "b").want(r.T, exitUsage, "", "~exactly one key")

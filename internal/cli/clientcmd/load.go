@@ -184,7 +184,7 @@ func (j *loadJob) store(ctx context.Context) error {
 	if err := checkDatabase(ctx, db, j.flags.reader.Database); err != nil {
 		return err
 	}
-	evictedBefore, statsErr := evictedKeys(ctx, db)
+	evictedSince := countEvictions(ctx, db)
 	// Stop at the first key in a database that the server lacks, even with --on-error skip.
 	snapshot, isSnapshot := j.in.Reader.(*loader.RDBReader)
 	if isSnapshot {
@@ -192,8 +192,8 @@ func (j *loadJob) store(ctx context.Context) error {
 		snapshot.Databases = topology.Databases
 	}
 	err = j.transfer(ctx, db)
-	if evicted, err := evictedKeys(ctx, db); err == nil && statsErr == nil && evicted > evictedBefore {
-		j.notef("at least %s evicted at the memory limit during the load", countOf(evicted-evictedBefore, "key"))
+	if evicted, _ := evictedSince(); evicted > 0 {
+		j.notef("at least %s evicted at the memory limit during the load", countOf(evicted, "key"))
 	}
 	// An RDB file may also contain search indexes and function libraries, which are loaded after
 	// the keys.

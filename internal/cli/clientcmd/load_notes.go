@@ -106,6 +106,19 @@ func (a *app) noteUnindexed(ctx context.Context, databases map[int]bool, prefix 
 	}
 }
 
+// countEvictions returns a function that reports how many keys the cluster has evicted since this
+// call. The number is unknown if a node does not respond.
+func countEvictions(ctx context.Context, db *client.Client) func() (evicted int64, isKnown bool) {
+	before, beforeErr := evictedKeys(ctx, db)
+	return func() (int64, bool) {
+		if beforeErr != nil {
+			return 0, false
+		}
+		after, err := evictedKeys(ctx, db)
+		return max(after-before, 0), err == nil
+	}
+}
+
 // evictedKeys returns the number of keys that the cluster's nodes have evicted.
 func evictedKeys(ctx context.Context, db *client.Client) (total int64, err error) {
 	// The count is optional, so a node that is down must not delay the load for long.

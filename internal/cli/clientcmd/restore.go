@@ -12,7 +12,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/database"
-	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
@@ -155,11 +154,9 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 		if bad, ok := errors.AsType[*loader.LineError](err); ok {
 			err = bad.Err // line numbers are meaningless for a backup
 		}
-		if n := p.Loaded.Load(); n > 0 {
-			a.informf("%s of %s entries were restored; run the command again with --overwrite",
-				status.Thousands(n), status.Thousands(b.Entries))
-		}
-		return err
+		advice := fmt.Sprintf("the backup has %s, so run the command again with --overwrite",
+			countOf(b.Entries, "entry"))
+		return partialWrite(err, &p, "entry", advice)
 	}
 	// gone counts restored keys that have already disappeared. It is a lower bound, because the
 	// total also includes keys that existed before the restore.

@@ -47,13 +47,15 @@ func TestUndo_RestoresFlushedKeys(t *testing.T) {
 	w.run(t, "mset", "a:2", "new", "a:3", "new")
 	w.run(t, "history").want(t, exitOK, "~FLUSHALL  default", "")
 
-	// The dry run finds a:1, b:1 and a:h missing, a:2 still there, and a:3 created later. It must
+	// The dry run finds a:1, b:1 and a:h missing, a:2 different, and a:3 created later. It must
 	// change nothing.
 	undo("--dry-run", "--exact").want(t, exitOK, "~missing now: 3 keys, would be written\n"+
-		"  still there: 1 key, would be replaced\n  created later: 1 key, would be deleted\n", "")
+		"  different now: 1 key, would be replaced\n  created later: 1 key, would be deleted\n", "")
 	w.run(t, "mget", "a:1", "a:2", "a:3", "b:1").want(t, exitOK, "\nnew\nnew\n\n", "")
 	// Only a:1 is restored: a:2 exists, b:1 has another prefix, and a:h is in database 3.
-	undo("--prefix", "a:", "--database", "0").want(t, exitOK, "~missing now: 1 key, written", "")
+	undo("--prefix", "a:", "--database", "0").want(t, exitCondition, "~1 key, not written", "~nothing was changed")
+	undo("--prefix", "a:", "--database", "0", "--keep-new").
+		want(t, exitPartial, "~missing now: 1 key, written", "~it did not restore 1 key")
 	w.run(t, "mget", "a:1", "a:2", "a:3", "b:1").want(t, exitOK, "old\nnew\nnew\n\n", "")
 	w.run(t, "-n", "3", "exists", "a:h").want(t, exitOK, "0\n", "")
 	w.run(t, "cluster", "status", "--check").want(t, exitOK, "~an undo has finished", "")
@@ -110,7 +112,7 @@ const fillScript = `for i = 1, 700 do redis.call('SET', ARGV[1] .. i, string.rep
 func TestUndo_AtTheMemoryLimit(t *testing.T) {
 	for _, tc := range []struct{ name, eviction, flag, want string }{
 		{"exact deletes first", "noeviction", "--exact", "~created later: 700 keys, deleted\n"},
-		{"evictions are reported", "allkeys-lru", "--overwrite", "~but gone since then"},
+		{"evictions are reported", "allkeys-lru", "--overwrite", "~evicted meanwhile"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -124,7 +126,12 @@ func TestUndo_AtTheMemoryLimit(t *testing.T) {
 			})
 			w.run(t, "eval", fillScript, "0", "old").want(t, exitOK, "\n", "")
 			w.run(t, "swapdb", "0", "1").want(t, exitOK, "OK\n", "")
-			w.run(t, "undo", "--before", "last", tc.flag).want(t, exitOK, tc.want, "")
+			got := w.run(t, "undo", "--before", "last", tc.flag)
+			if kept := w.run(t, "keys", "old*").out; strings.Count(kept, "\n") == 700 {
+				got.want(t, exitOK, tc.want, "")
+			} else {
+				got.want(t, exitPartial, tc.want, "~raise the memory limit")
+			}
 		})
 	}
 }
@@ -150,8 +157,8 @@ func TestUndo_ListsKeptKeysAndWritesToTheAuditLog(t *testing.T) {
 	w.run(t, "flushall")
 	w.run(t, "-n", "3", "rpush", "queue", "3")
 	undo := []string{"undo", "--before", "last"}
-	w.run(t, undo...).want(t, exitOK, "~1 key, kept (see --overwrite)\n    \"queue\" in database 3\n", "")
-	w.run(t, append(undo, "--json")...).want(t, exitOK, `~"kept":[{"database":3,"key":"queue"}]`, "")
+	w.run(t, undo...).want(t, exitCondition, "~queue  was a list of 2 elements, is now a list of 1", "~--save-old")
+	w.run(t, append(undo, "--json", "--keep-new")...).want(t, exitPartial, `~"key":"queue"`, "~PARTIAL")
 	w.run(t, append(undo, "--exact", "--dry-run")...)
 	w.run(t, append(undo, "--overwrite")...)
 
@@ -168,7 +175,7 @@ func TestUndo_ListsKeptKeysAndWritesToTheAuditLog(t *testing.T) {
 		t.Errorf("version after a restore = %s, want at least 10 digits because restore raises all versions", r.out)
 	}
 	text, _ := os.ReadFile(log)
-	// Subjects are matched by prefix, so "undo" counts the two plain runs and the --overwrite run.
+	// Subjects are matched by prefix, so "undo" counts the plain, --keep-new and --overwrite runs.
 	// The only --exact run was a dry run.
 	for subject, want := range map[string]int{"undo": 3, "undo --overwrite": 1, "undo --exact": 0, "load": 1, "restore": 1} {
 		line := regexp.MustCompile(`subject="?` + subject + `.* user=default remote=127`)

@@ -50,6 +50,11 @@
 //   - If a base snapshot cannot be read, Write falls back to another replica's snapshot or to an
 //     older one.
 //
+// # After the cut
+//
+// Plan.Deletions reads the rest of the log, to tell a key that was lost and written again from a key
+// that was merely updated.
+//
 // # Single keys
 //
 // Past.History lists the changes to one key, and Plan.Value returns its value. A key maps to the

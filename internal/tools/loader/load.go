@@ -41,8 +41,9 @@ type LoadOptions struct {
 	// skipped. Calls are serialized.
 	OnBad func(err error)
 	// OnPresent, if not nil, is called with the key of each record that was skipped with
-	// ErrPresent. Calls are serialized.
-	OnPresent func(key []byte)
+	// ErrPresent. If maybeOwn is set, an earlier attempt had an unknown outcome, so it may have stored
+	// the record before a client changed the key. Calls are serialized.
+	OnPresent func(key []byte, maybeOwn bool)
 	// Retry reports whether a batch that failed with err should be retried, and how long to wait
 	// first. The first attempt is number 1. If Retry is nil, the package-level Retry function is
 	// used.
@@ -252,12 +253,12 @@ func (l *load) recordBad(err error) bool {
 }
 
 // recordPresent counts a record that was skipped because its key already exists.
-func (l *load) recordPresent(key []byte) {
+func (l *load) recordPresent(r *Record) {
 	l.p.Present.Add(1)
 	if l.o.OnPresent != nil {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.o.OnPresent(key)
+		l.o.OnPresent(bytes.Clone(r.Key), r.uncertain)
 	}
 }
 
@@ -312,7 +313,7 @@ func (l *load) attempt(ctx context.Context, b *recordBatch) (rejected map[int]er
 // reject handles a record that the Store did not write.
 func (l *load) reject(r *Record, cause error) {
 	if errors.Is(cause, ErrPresent) {
-		l.recordPresent(bytes.Clone(r.Key))
+		l.recordPresent(r)
 		return
 	}
 	err := &LineError{File: l.o.Name, Line: r.Line, Offset: r.Offset, Key: bytes.Clone(r.Key), Err: cause}

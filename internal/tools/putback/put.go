@@ -6,14 +6,14 @@ import (
 	"errors"
 	"io"
 	"iter"
-	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 	"github.com/prakashpandey/vegadb/internal/recovery/undo"
-	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
 
@@ -29,67 +29,22 @@ const (
 
 // Options configure Put.
 type Options struct {
-	Only     undo.Selection
-	Mode     Mode
-	DryRun   bool // count the keys without changing them
+	Only undo.Selection
+	Mode Mode
+	// StopOnConflict makes Put change nothing if there is a conflict, or if keys are different and
+	// none is missing. It requires KeepPresent.
+	StopOnConflict bool
+	// SaveOld, if not empty, is a prefix under which the old contents of the different keys are
+	// stored. It requires KeepPresent.
+	SaveOld string
+	DryRun  bool // compare the keys without changing them
+
+	// Deletions, if not nil, reports the deletions since the backup. See undo.Plan.Deletions.
+	Deletions func(ctx context.Context, visit func(stored []byte)) (emptied database.Set)
+	// Reserve, if not nil, returns an error unless the given number of bytes can be allocated.
+	Reserve  func(bytes int64) error
 	Now      func() time.Time
 	Progress *loader.Progress
-}
-
-// Counts classifies the selected keys by where they exist.
-type Counts struct {
-	Missing int `json:"missing"` // in the backup but not in the cluster
-	Present int `json:"present"` // in both the backup and the cluster
-	Newer   int `json:"newer"`   // only in the cluster
-	Expired int `json:"expired"` // in the backup, but already expired
-	// Gone is the difference between the number of keys expected at the end and the number actually
-	// found. Such keys were evicted, expired, or were deleted by clients. It can be too low,
-	// because each key that a client creates during the run offsets one that has disappeared.
-	Gone int `json:"gone"`
-}
-
-// Result summarizes what Put found and did.
-type Result struct {
-	Databases map[int]*Counts // by database number; see In
-	// Kept lists up to MaxKept keys that were not restored because they already existed. The keys
-	// are in their stored form and are sorted.
-	Kept []string
-}
-
-// Total returns the counts summed over all databases.
-func (r *Result) Total() (sum Counts) {
-	for _, c := range r.Databases {
-		sum.Missing += c.Missing
-		sum.Present += c.Present
-		sum.Newer += c.Newer
-		sum.Expired += c.Expired
-		sum.Gone += c.Gone
-	}
-	return sum
-}
-
-// In returns the counts of database db, which it adds to r.Databases if necessary.
-func (r *Result) In(db int) *Counts {
-	if r.Databases[db] == nil {
-		if r.Databases == nil {
-			r.Databases = map[int]*Counts{}
-		}
-		r.Databases[db] = new(Counts)
-	}
-	return r.Databases[db]
-}
-
-// countsFor returns the counts of the database that the stored key belongs to.
-func (r *Result) countsFor(stored []byte) *Counts { return r.In(database.Of(stored)) }
-
-// MaxKept is the maximum length of Result.Kept.
-const MaxKept = 1000
-
-// keep records that a key in the backup was skipped because it already exists.
-func (r *Result) keep(key []byte) {
-	if len(r.Kept) < MaxKept {
-		r.Kept = append(r.Kept, string(key))
-	}
 }
 
 const (
@@ -100,7 +55,7 @@ const (
 // Memory estimates the number of bytes that Put needs to restore a backup of the given size.
 func Memory(backup undo.Size) int64 {
 	const (
-		nameOverhead = 32
+		nameOverhead = 40
 		batches      = putConcurrency + 2
 		// The last value in a batch of writes may push the batch over this size.
 		batchBytes = 1 << 20
@@ -113,57 +68,113 @@ func Memory(backup undo.Size) int64 {
 }
 
 // Put writes the selected keys of a backup into a running cluster. It uses ordinary client
-// requests, so the restore is not atomic. The backup's key names are held in memory, whereas the
-// cluster's keys are streamed. It is safe to call Put again after an error.
+// requests, so the restore is not atomic. If the error is a *WriteError, some keys may have been
+// changed. It is safe to call Put again after any error. The result is never nil, but after an error
+// it is only good for closing.
 func Put(ctx context.Context, db *client.Client, b *backup.Backup, o Options) (*Result, error) {
-	p := &putter{Options: o, db: db, names: store.New(store.Options{Stripes: 1})}
-	defer p.names.Close()
-	err := p.readNames(ctx, b)
-	if err == nil {
-		err = p.checkDatabases(ctx)
+	o.Progress = cmp.Or(o.Progress, new(loader.Progress))
+	p := &putter{Options: o, db: db, backup: b, names: newNameTable()}
+	r := &Result{Databases: map[int]*Counts{}, names: p.names}
+	p.result = r
+	if err := p.check(ctx); err != nil {
+		return r, err
 	}
-	if err == nil {
-		err = p.compare(ctx)
+	r.count(o.Mode)
+	total := r.Total()
+	needsChoice := total.Conflicts > 0 || (total.Present > 0 && total.Missing == 0)
+	if o.StopOnConflict && needsChoice {
+		r.Stop = BeforeWriting
 	}
-	if err == nil {
-		err = p.load(ctx, b)
+	if o.DryRun || r.Stop != NotStopped {
+		return r, nil
 	}
-	if err == nil && !o.DryRun {
-		err = p.countGone(ctx)
+	p.isWriting = true
+	if err := p.write(ctx); err != nil {
+		return r, &WriteError{err}
 	}
-	return &p.result, err
+	r.count(o.Mode)
+	return r, nil
 }
+
+// A WriteError is an error that occurred after Put had begun to change keys.
+type WriteError struct{ error }
+
+func (e *WriteError) Unwrap() error { return e.error }
 
 // putter holds the state of one call to Put.
 type putter struct {
 	Options
-	db *client.Client
-	// names is the set of selected, unexpired keys in the backup. An entry's version serves as a
-	// flag, and is 1 if the key also exists in the cluster.
-	names   *store.Table
-	result  Result
+	db      *client.Client
+	backup  *backup.Backup
+	names   nameTable
+	result  *Result
 	indexes Indexes // not counted as keys
 	highest int     // highest database with a selected key or index
+
+	isWriting  bool         // the check is over
+	uncompared int          // keys found in the cluster since the last call to compare
+	differing  atomic.Int64 // keys that compare has found to be different
 }
 
-func (p *putter) setName(key []byte, version uint64) {
-	stripe, hash := p.names.LockKey(key)
-	defer stripe.Unlock()
-	stripe.Put(hash, key, nil, store.Meta{Version: version})
+// check finds out everything that can be known without changing a key.
+func (p *putter) check(ctx context.Context) error {
+	if err := p.readNames(ctx); err != nil {
+		return err
+	}
+	if err := p.checkDatabases(ctx); err != nil {
+		return err
+	}
+	if err := p.findExisting(ctx); err != nil {
+		return err
+	}
+	if err := p.compare(ctx); err != nil {
+		return err
+	}
+	p.findLost(ctx)
+	return cmp.Or(ctx.Err(), p.findCopies(ctx))
 }
 
-func (p *putter) findName(key []byte) (inBackup, inCluster bool) {
-	stripe, hash := p.names.LockKey(key)
-	defer stripe.Unlock()
-	var e store.Entry
-	inBackup = stripe.Find(hash, key, &e)
-	return inBackup, inBackup && e.Version == 1
+// write changes the cluster. Deleting the newer keys first frees memory for the old ones.
+func (p *putter) write(ctx context.Context) error {
+	if p.Mode == Exact && p.result.Total().Newer > 0 {
+		if err := p.deleteNewer(ctx); err != nil {
+			return err
+		}
+	}
+	differing := p.differing.Load()
+	if err := p.restore(ctx, isCounter); err != nil {
+		return err
+	}
+	if p.StopOnConflict && p.differing.Load() > differing {
+		p.result.Stop = AfterCounters
+		return nil
+	}
+	if err := p.restore(ctx, func(e backup.Entry) bool { return !isCounter(e) }); err != nil {
+		return err
+	}
+	if err := p.saveOld(ctx); err != nil {
+		return err
+	}
+	if err := p.indexes.Put(ctx, p.db, p.Mode); err != nil {
+		return err
+	}
+	err := p.eachKey(ctx, func(key []byte) error {
+		p.names.note(key, remains)
+		return nil
+	})
+	p.result.ended = p.Now().UnixMilli()
+	return err
+}
+
+func isCounter(e backup.Entry) bool {
+	_, isInteger := integer(e.Value)
+	return !e.Typed && isInteger
 }
 
 // readNames makes a first pass over the backup to fill p.names. It also collects the search indexes
 // and counts the expired keys.
-func (p *putter) readNames(ctx context.Context, b *backup.Backup) error {
-	for e, err := range b.All(ctx) {
+func (p *putter) readNames(ctx context.Context) error {
+	for e, err := range p.backup.All(ctx) {
 		if err != nil {
 			return err
 		}
@@ -171,15 +182,40 @@ func (p *putter) readNames(ctx context.Context, b *backup.Backup) error {
 			continue
 		}
 		p.highest = max(p.highest, database.Of(e.Key))
-		switch {
+		switch end := endOf(e); {
 		case p.indexes.Take(e): // search index definitions are saved, and restored last
-		case e.ExpireAt != 0 && e.ExpireAt <= p.Now().UnixMilli():
-			p.result.countsFor(e.Key).Expired++
+		case p.hasPassed(end):
+			p.result.In(database.Of(e.Key)).Expired++
 		default:
-			p.setName(e.Key, 0)
+			p.names.add(e.Key, end)
 		}
 	}
 	return nil
+}
+
+// hasPassed reports whether an expiration time, which is 0 for none, is in the past.
+func (p *putter) hasPassed(expireAt int64) bool {
+	return expireAt != 0 && expireAt <= p.Now().UnixMilli()
+}
+
+// endOf returns the time at which a key expires, or 0 if it never does. A hash also ends when the
+// last of its fields expires.
+func endOf(e backup.Entry) int64 {
+	if !e.Typed || !rdb.FieldsExpire(e.Value) {
+		return e.ExpireAt
+	}
+	v, err := rdb.Restore(e.Value)
+	if err != nil {
+		return e.ExpireAt // the server rejects the value later
+	}
+	var last int64
+	for _, field := range v.Elements {
+		if field.ExpireAt == 0 {
+			return e.ExpireAt
+		}
+		last = max(last, field.ExpireAt)
+	}
+	return min(last, cmp.Or(e.ExpireAt, last))
 }
 
 // checkDatabases returns an error unless the cluster has all the databases that are to be restored.
@@ -196,30 +232,21 @@ func (p *putter) checkDatabases(ctx context.Context) error {
 	return database.CheckNumber(p.highest, topology.Databases)
 }
 
-// compare scans the cluster to determine which of the backup's keys exist there. In Exact mode it
-// also deletes the keys that are not in the backup. Doing so before the load frees memory for the
-// old keys.
-func (p *putter) compare(ctx context.Context) error {
-	var newer []string
-	err := p.eachKey(ctx, func(key []byte) (err error) {
-		if inBackup, _ := p.findName(key); inBackup {
-			p.setName(key, 1)
+// findExisting scans the cluster to determine which of the backup's keys exist there, and which
+// other keys it has.
+func (p *putter) findExisting(ctx context.Context) error {
+	r := p.result
+	return p.eachKey(ctx, func(key []byte) error {
+		if p.names.note(key, exists) {
+			p.uncompared++
 			return nil
 		}
-		p.result.countsFor(key).Newer++
-		if p.Mode == Exact && !p.DryRun {
-			newer = append(newer, string(key))
+		r.In(database.Of(key)).Newer++
+		if len(r.Newer) < MaxNewer {
+			r.Newer = append(r.Newer, string(key))
 		}
-		if len(newer) == deleteBatchSize {
-			err = deleteAll(ctx, p.db, newer)
-			newer = nil
-		}
-		return err
+		return nil
 	})
-	if err != nil || len(newer) == 0 {
-		return err
-	}
-	return deleteAll(ctx, p.db, newer)
 }
 
 // eachKey calls visit for each selected key in the cluster.
@@ -242,100 +269,98 @@ func (p *putter) eachKey(ctx context.Context, visit func(stored []byte) error) e
 	return nil
 }
 
-// load counts the backup's entries and writes them to the cluster, followed by the search indexes.
-func (p *putter) load(ctx context.Context, b *backup.Backup) error {
-	next, stop := iter.Pull2(b.All(ctx))
-	defer stop()
-	var late Result // keys that were created between compare and the write
-	err := loader.Load(ctx, &oldEntries{p, next}, loader.LoadOptions{
-		Name: "the old state", Store: loader.StoreIn(p.db, p.Mode == KeepPresent),
-		Concurrency: putConcurrency, Now: p.Now,
-		OnPresent: func(key []byte) {
-			late.countsFor(key).Present++
-			late.keep(key)
-		},
-	}, cmp.Or(p.Progress, new(loader.Progress)))
-	if err == nil && !p.DryRun {
-		err = p.indexes.Put(ctx, p.db, p.Mode)
+// deleteNewer deletes the selected keys that are not in the backup. It counts them anew, because
+// clients may have created or deleted some since the check.
+func (p *putter) deleteNewer(ctx context.Context) error {
+	for _, c := range p.result.Databases {
+		c.Newer = 0
 	}
-	r := &p.result
-	// Keys that appeared after compare were counted as missing, so reclassify them.
-	for db, c := range late.Databases {
-		r.In(db).Missing -= c.Present
-		r.In(db).Present += c.Present
+	var batch client.Batch
+	send := func() error {
+		results, err := p.db.Batch(ctx, &batch)
+		batch.Reset()
+		for i := range results {
+			if failed := results[i].Err(); !errors.Is(failed, client.ErrNotFound) {
+				err = cmp.Or(err, failed)
+			}
+		}
+		return err
 	}
-	r.Kept = append(late.Kept, r.Kept...)
-	r.Kept = r.Kept[:min(len(r.Kept), MaxKept)]
-	slices.Sort(r.Kept)
-	return err
-}
-
-// countGone scans the cluster once more after the load and sets Counts.Gone for each database.
-func (p *putter) countGone(ctx context.Context) error {
-	var found Result
 	err := p.eachKey(ctx, func(key []byte) error {
-		found.countsFor(key).Present++
-		return nil
+		if p.names.facts(key).has(selected) {
+			return nil
+		}
+		p.result.In(database.Of(key)).Newer++
+		batch.Delete(string(key))
+		if batch.Len() < deleteBatchSize {
+			return nil
+		}
+		return send()
 	})
-	for db, c := range p.result.Databases {
-		expected := c.Missing + c.Present
-		if p.Mode != Exact {
-			expected += c.Newer
-		}
-		c.Gone = max(expected-found.In(db).Present, 0)
+	if err != nil {
+		return err
 	}
-	return err
+	return send()
 }
 
-// deleteAll deletes keys in one batch. Keys that no longer exist are ignored.
-func deleteAll(ctx context.Context, db *client.Client, keys []string) error {
-	var b client.Batch
-	for _, key := range keys {
-		b.Delete(key)
+// restore writes the entries that satisfy wanted, if the mode calls for that. It then compares the
+// keys that clients have created first.
+func (p *putter) restore(ctx context.Context, wanted func(backup.Entry) bool) error {
+	needed := func(e backup.Entry) bool {
+		if !wanted(e) {
+			return false
+		}
+		f := p.names.facts(e.Key)
+		replaces := f.has(differs) && p.Mode != KeepPresent
+		if !f.has(selected) || (f.has(exists) && !replaces) {
+			return false
+		}
+		if p.hasPassed(e.ExpireAt) { // since the check
+			p.names.remove(e.Key)
+			p.result.In(database.Of(e.Key)).Expired++
+			return false
+		}
+		return p.names.note(e.Key, sent)
 	}
-	results, err := db.Batch(ctx, &b)
-	for i := range results {
-		if failed := results[i].Err(); !errors.Is(failed, client.ErrNotFound) {
-			err = cmp.Or(err, failed)
+	onPresent := func(key []byte, maybeOwn bool) {
+		p.uncompared++
+		p.names.note(key, exists|late)
+		if maybeOwn {
+			p.names.note(key, uncertain)
 		}
 	}
-	return err
+	if err := p.load(ctx, needed, loader.LoadOptions{OnPresent: onPresent}); err != nil {
+		return err
+	}
+	return p.compare(ctx)
 }
 
-// oldEntries is the loader's input. It counts the backup's entries as it reads them, and yields
-// only the entries that need to be written.
+// load writes the entries that satisfy needed. It completes the options.
+func (p *putter) load(ctx context.Context, needed func(backup.Entry) bool, o loader.LoadOptions) error {
+	next, stop := iter.Pull2(p.backup.All(ctx))
+	defer stop()
+	o.Name = "the old state"
+	o.Store = loader.StoreIn(p.db, p.Mode == KeepPresent)
+	o.Concurrency = putConcurrency
+	o.Now = p.Now
+	return loader.Load(ctx, oldEntries{next, needed}, o, p.Progress)
+}
+
+// oldEntries is the loader's input.
 type oldEntries struct {
-	*putter
-	next func() (backup.Entry, error, bool)
+	next   func() (backup.Entry, error, bool)
+	needed func(backup.Entry) bool
 }
 
-func (r *oldEntries) Read(out *loader.Record) error {
+func (r oldEntries) Read(out *loader.Record) error {
 	for {
 		e, err, ok := r.next()
 		if !ok || err != nil {
 			return cmp.Or(err, io.EOF)
 		}
-		if r.count(e.Key) && !r.DryRun {
-			*out = loader.Record{Key: e.Key, Value: e.Value, Typed: e.Typed, Accepted: true, ExpireAt: e.ExpireAt}
+		if r.needed(e) {
+			*out = recordOf(e)
 			return nil
 		}
 	}
-}
-
-// count adds a key from the backup to the result's counts, and reports whether the key should be
-// written.
-func (p *putter) count(key []byte) bool {
-	inBackup, inCluster := p.findName(key)
-	if !inBackup {
-		return false
-	}
-	if !inCluster {
-		p.result.countsFor(key).Missing++
-		return true
-	}
-	p.result.countsFor(key).Present++
-	if p.Mode == KeepPresent {
-		p.result.keep(key)
-	}
-	return p.Mode != KeepPresent
 }
