@@ -9,11 +9,14 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
+	"io"
 	"maps"
 	"math/rand/v2"
 	"net"
+	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
@@ -46,6 +49,51 @@ func TestUndo_BesideAWriterReportsWhatTheServerHolds(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The connection breaks after the server has received the write, and cannot be reestablished.
+func TestUndoAndRestore_ReportWritesWithAnUnknownOutcome(t *testing.T) {
+	withHistory(t, 1, 1, func(r historyFixture) {
+		saved := filepath.Join(r.TempDir(), "saved")
+		r.do("set k precious", "backup "+saved)
+		for _, args := range [][]string{{"undo", "--before", "last"}, {"restore", saved}} {
+			r.do("flushall")
+			var isDown atomic.Bool
+			var errOut bytes.Buffer
+			env := r.newEnv(io.Discard, &errOut, slices.Concat(r.flags, args))
+			env.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+				if isDown.Load() {
+					return nil, net.ErrClosed
+				}
+				conn, err := bubble.Dialer(r.T)(ctx, network, address)
+				return breakingConn{conn, &isDown}, err
+			}
+			got := result{code: Run(r.Context(), env), err: errOut.String()}
+			got.want(r.T, exitUnknown, "", "~; 1 more with an unknown outcome")
+			r.want("get k", "precious\n")
+		}
+	})
+}
+
+// A breakingConn loses all replies once it has sent the word "precious".
+type breakingConn struct {
+	net.Conn
+	isDown *atomic.Bool
+}
+
+func (c breakingConn) Write(p []byte) (int, error) {
+	if bytes.Contains(p, []byte("precious")) {
+		c.isDown.Store(true)
+	}
+	return c.Conn.Write(p)
+}
+
+func (c breakingConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if c.isDown.Load() {
+		return 0, io.EOF
+	}
+	return n, err
 }
 
 // A shopKey is a key of the application. The first letter of its name gives its type.
@@ -146,7 +194,11 @@ func (s *incident) happen() {
 		s.lost[k] = isFlush || s.random.IntN(3) == 0
 		if s.lost[k] {
 			s.conn.Do("SELECT", k.db)
-			s.conn.Do([]string{"DEL", "UNLINK"}[s.random.IntN(2)], k.name)
+			ways := [][]any{
+				{"DEL", k.name}, {"UNLINK", k.name}, {"DELEX", k.name}, {"RENAME", k.name, "trash"},
+				{"MOVE", k.name, k.db + 5},
+			}
+			s.conn.Do(ways[s.random.IntN(len(ways))]...)
 		}
 		if s.random.Float64() < writeShare {
 			s.write(k)
@@ -198,6 +250,9 @@ func (s *incident) checkDryRun() {
 	}
 	got.want(s.T, want, "~missing now: "+countOf(missing, "key"), "~")
 	got.want(s.T, want, "~different now: "+countOf(different, "key"), "~")
+	if conflicts > 0 && s.choice != "--overwrite" && len(s.keys) > 1 {
+		got.want(s.T, want, "~RESTORED: "+countOf(conflicts, "key")+", lost and then written again", "~")
+	}
 	if !maps.Equal(s.readAll(), s.before) {
 		s.Error("the dry run has changed keys")
 	}

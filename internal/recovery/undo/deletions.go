@@ -3,6 +3,7 @@ package undo
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/changelog"
@@ -66,6 +67,7 @@ func deletesKeys(op *redo.Op) bool {
 	if err != nil {
 		return true
 	}
-	names := []string{"del", "unlink", "getdel", "delex", "rename", "renamenx"}
-	return slices.Contains(names, spec.FullName()) || spec.PermissionsOf == "move"
+	// In the other categories, the key flag "delete" refers to the elements of a collection.
+	actsOnWholeKeys := spec.InCategory("keyspace") || spec.InCategory("string") || spec.PermissionsOf == "move"
+	return actsOnWholeKeys && strings.Contains(spec.FlagsOfKey(op.Args, 0), "delete")
 }
