@@ -100,6 +100,8 @@ func (e *explanation) Error() string { return e.Message }
 
 const loginHint = "set --user, and supply the password in VEGA_PASSWORD or with --password-file"
 
+const notExecutedHint = "nothing was executed: try again, or allow more time with --timeout"
+
 // requiresTLS reports whether message is a server's rejection of a connection that did not use TLS.
 func requiresTLS(message string) bool { return strings.Contains(message, network.TLSRequiredText) }
 
@@ -203,6 +205,8 @@ func (a *app) explainPartial(partial *loader.PartialError) explanation {
 		e.Hint = ""
 	case e.Exit == exitUnreachable, e.Exit == exitUsage:
 		e.Exit = exitError
+	case e.Hint == notExecutedHint: // true of the last request only
+		e.Hint = "if the server is slow, allow more time with --timeout"
 	}
 	return e
 }
@@ -316,7 +320,7 @@ func errorHint(err error, code int) string {
 		}
 		return "before you retry, read the key to see whether the write took effect"
 	case exitBusy:
-		return "nothing was executed: try again, or allow more time with --timeout"
+		return notExecutedHint
 	}
 	return ""
 }
