@@ -51,6 +51,28 @@ func TestUndo_BesideAWriterReportsWhatTheServerHolds(t *testing.T) {
 	}
 }
 
+// The application recreates its counter after the check, just before undo writes the counter.
+func TestUndo_StopsIfACounterIsRecreatedAfterTheCheck(t *testing.T) {
+	withHistory(t, 1, 1, func(r historyFixture) {
+		r.do("set next-id 200", "hset order:2 user old", "flushall")
+		application := resptest.Dial(r.T, r.cluster.Addrs()[0])
+		var hasWritten atomic.Bool
+		var out, errOut bytes.Buffer
+		env := r.newEnv(&out, &errOut, append(r.flags, "undo", "--before", "last"))
+		env.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+			conn, err := bubble.Dialer(r.T)(ctx, network, address)
+			return hookedConn{conn, func(request []byte) {
+				if bytes.Contains(request, []byte("next-id")) && !hasWritten.Swap(true) {
+					application.Do("INCR", "next-id")
+				}
+			}}, err
+		}
+		got := result{Run(r.Context(), env), out.String(), errOut.String()}
+		got.want(r.T, exitPartial, "~next-id  was 200, is now 1 (written during this undo)", "~so it stopped")
+		r.want("get next-id\nexists order:2", "1\n0\n")
+	})
+}
+
 // The connection breaks after the server has received the write, and cannot be reestablished.
 func TestUndoAndRestore_ReportWritesWithAnUnknownOutcome(t *testing.T) {
 	withHistory(t, 1, 1, func(r historyFixture) {
@@ -346,7 +368,6 @@ func (s *incident) checkUndo() {
 		}
 	}
 	stopped := s.choice == "" && hasLateCounter
-	s.Logf("%q: %s, %d racing writes, stopped: %v, %+v", s.args, outcome, len(racing), stopped, report.Keys)
 	restored := 0
 	for _, k := range s.keys {
 		write, isRacing := racing[k]
