@@ -105,32 +105,39 @@ func ParseLimitError(reply []byte) *resp.Error {
 	return nil
 }
 
-// A ReplyTotal adds up the replies of a cross-partition transaction's entries, which share a single
-// reply limit.
-type ReplyTotal struct {
-	Bytes int64
-	// Exact makes CheckLimits measure every reply. Otherwise it may add an upper bound instead, so
-	// the caller must confirm an ErrReplyLimit by checking all entries again with Exact set.
+// A Total adds up the replies and the work of a cross-partition transaction's entries, which share
+// those two limits.
+type Total struct {
+	Bytes, Work int64
+	// Exact makes CheckLimits measure every entry. Otherwise it may add an upper bound instead, so
+	// the caller must confirm an ErrReplyLimit or ErrWorkLimit by checking all entries again with
+	// Exact set.
 	Exact bool
 }
 
 // CheckLimits returns the error of the limit that would reject an atomic entry if it were applied
-// at index, or nil if it would not be rejected. It adds the entry's replies to total. The caller
+// at index, or nil if it would not be rejected. It adds the entry's usage to total. The caller
 // must have called Lock. If the entry passes, the next Apply does not check it again.
-func (a *Applier) CheckLimits(t *store.Table, index uint64, entry []byte, total *ReplyTotal) (exceeded *resp.Error) {
+func (a *Applier) CheckLimits(t *store.Table, index uint64, entry []byte, total *Total) (exceeded *resp.Error) {
 	if !mayBeAtomic(entry) || (a.checked == &entry[0] && !total.Exact) {
 		return nil
 	}
 	limits := limitsOf(entry)
 	bound, bounded := a.Bound(t, entry)
+	sharesWork := total.Work > 0 // otherwise the entry's own commands enforce the work limit
 	switch {
 	case a.op.code != opAtomic: // a.op holds the entry's last op
 	case bounded && bound.within(limits) && !total.Exact:
 		total.Bytes += bound.Reply
+		total.Work += bound.Work
 	default:
-		var bytes int64
-		bytes, exceeded = a.measure(t, index, entry)
-		total.Bytes += bytes + int64(Count(entry))*ElementOverhead
+		var used Usage
+		used, exceeded = a.measure(t, index, entry)
+		total.Bytes += used.Reply + int64(Count(entry))*ElementOverhead
+		total.Work += used.Work
+	}
+	if exceeded == nil && sharesWork && total.Work > orUnlimited(limits.Work) {
+		exceeded = ErrWorkLimit
 	}
 	if exceeded == nil && total.Bytes > orUnlimited(limits.Reply) {
 		exceeded = ErrReplyLimit
@@ -145,9 +152,9 @@ func (a *Applier) CheckLimits(t *store.Table, index uint64, entry []byte, total 
 // must be the next one to be applied.
 func (a *Applier) SetChecked(entry []byte) { a.checked = &entry[0] }
 
-// measure does a dry run of an entry. It returns the total size of the replies, and the error of
-// the first op that a limit rejected, if any.
-func (a *Applier) measure(t *store.Table, index uint64, entry []byte) (bytes int64, exceeded *resp.Error) {
+// measure does a dry run of an entry. It returns the total size of the replies, the work of the
+// writes, and the error of the first op that a limit rejected, if any.
+func (a *Applier) measure(t *store.Table, index uint64, entry []byte) (used Usage, exceeded *resp.Error) {
 	// specs[i] is the command of the i-th op, or nil if its reply need not be checked for a limit
 	// error.
 	var specs []*Spec
@@ -158,8 +165,8 @@ func (a *Applier) measure(t *store.Table, index uint64, entry []byte) (bytes int
 		}
 		specs = append(specs, spec)
 	})
-	a.dryRun(t, index, entry, SinkFunc(func(i int, r *Result) {
-		bytes += int64(len(r.Bytes))
+	work := a.dryRun(t, index, entry, SinkFunc(func(i int, r *Result) {
+		used.Reply += int64(len(r.Bytes))
 		if r.Kind == ResultReply && specs[i] != nil {
 			exceeded = cmp.Or(exceeded, specs[i].limitErrorIn(r.Bytes))
 		} else if r.Kind != ResultReply && r.Status == wire.TooLarge {
@@ -169,7 +176,8 @@ func (a *Applier) measure(t *store.Table, index uint64, entry []byte) (bytes int
 	if exceeded == ErrStringTooLarge && !FixValueLimitError.In(VersionOf(entry)) {
 		exceeded = errStringTooLargeInRedis
 	}
-	return bytes, exceeded
+	used.Work = work
+	return used, exceeded
 }
 
 // callSpec returns the command of a call op, or nil for any other op.

@@ -16,11 +16,22 @@ import (
 // commands together. Usage is computed only from the elements involved, never from a replica's
 // actual memory use or running time, so all replicas reject the same commands. A rejected command
 // changes nothing, and replies with an error that names the relevant setting.
+//
+// Work is counted in steps. A step is roughly one element visited or looked up, and cheaper
+// operations count as a fraction of a step. The weights are chosen so that Redis needs at least 20
+// ns per step, which lets the default work-limit admit what Redis does in a second.
 type Limits struct {
 	Reply   int64 // total size of the replies, in bytes
 	Scratch int64 // temporary memory of a single command, in bytes
 	Growth  int64 // data added beyond the size of the request itself, in bytes
-	Work    int64 // steps, where one step is roughly one element visited or looked up
+	Work    int64 // in steps; a negative value rejects every command (see WorkLeft)
+}
+
+// WorkLeft returns the Limits.Work for the next command of a request that has already used the given
+// number of steps. Once the request has exceeded its limit, the result is negative. That also stops
+// the commands that only call AddWork, which would otherwise never be rejected.
+func WorkLeft(limit, used int64) int64 {
+	return cmp.Or(limit-used, 1) // zero would mean no limit
 }
 
 // Usage records how much of their Limits commands have consumed.
@@ -48,11 +59,13 @@ var (
 // These constants convert bytes and elements into the units of Limits. They affect the outcome of
 // log entries, so changing any of them requires a new version of the peer protocol.
 const (
-	BytesPerStep    = 64  // comparing or copying this many bytes counts as one step
+	BytesPerStep    = 64  // hashing, parsing or encoding this many bytes counts as one step
 	ElementOverhead = 32  // per-element overhead in bytes, in a reply or in the table
 	MergedBytes     = 128 // scratch bytes per member of a union or intersection
 	openKeyBytes    = 2048
 	openKeySteps    = 8
+
+	stringBytesPerStep = 1 << 10 // see StringSteps
 )
 
 // freeScratch is the amount of scratch memory that a command may use before its Account is charged.
@@ -60,6 +73,15 @@ const freeScratch = 64 << 10
 
 // StepsOf returns the number of steps needed to visit or look up an element of n bytes.
 func StepsOf(n int) int { return 1 + n/BytesPerStep }
+
+// StringSteps returns the number of steps needed to copy or scan n contiguous bytes, which runs at
+// the speed of memory.
+func (c *Call) StringSteps(n int) int {
+	if !c.Enforces(FixWorkWeights) {
+		return StepsOf(n)
+	}
+	return 1 + n/stringBytesPerStep
+}
 
 // ElementBytes returns the number of bytes that an element counts against Limits.Reply and
 // Limits.Growth.
@@ -93,7 +115,15 @@ func (c *Call) MayWork(steps int) bool {
 // proceed.
 func (c *Call) MayGrow(bytes int) bool {
 	c.used.Growth += int64(bytes)
-	return c.within(c.used.Growth, c.Limits.Growth, ErrGrowthLimit) && c.MayWork(StepsOf(bytes))
+	return c.within(c.used.Growth, c.Limits.Growth, ErrGrowthLimit) && c.MayWork(c.StringSteps(bytes))
+}
+
+// countDeleted stops counting a string that the entry has deleted as growth, so that a transaction
+// can create and delete a temporary bitmap any number of times.
+func (a *Applier) countDeleted(e *store.Entry) {
+	if a.counting && store.IsBlob(e.Kind) && FixWorkWeights.In(a.h.version) {
+		a.call.used.Growth = max(a.call.used.Growth-e.Bytes(), 0)
+	}
 }
 
 // MayExtend calls MayGrow for the bytes needed to extend value to the given length.
@@ -127,7 +157,7 @@ func (c *Call) spareGrowth() int64 { return max(c.Limits.Growth-c.used.Growth, 0
 // in a reply that is too large to send.
 func (c *Call) MayReply(bytes int) bool {
 	c.used.Reply += int64(bytes)
-	return c.within(c.used.Reply, c.Limits.Reply, ErrReplyLimit) && c.MayWork(StepsOf(bytes))
+	return c.within(c.used.Reply, c.Limits.Reply, ErrReplyLimit) && c.MayWork(c.StringSteps(bytes))
 }
 
 // Page returns the reply size and the number of steps at which a scan should end its current page.

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/command/commandtest"
 	"github.com/prakashpandey/vegadb/internal/types"
@@ -103,7 +104,7 @@ func TestLimits_RejectAWriteOnEveryReplicaWithoutChangingData(t *testing.T) {
 			"ZDIFFSTORE result 50 sorted" + repeat(" others", 49), "SUNIONSTORE result" + repeat(" set", 50),
 			"SINTERSTORE result" + repeat(" set", 50), "SDIFFSTORE result set" + repeat(" others", 50),
 			"GEOSEARCHSTORE result places BYPOLYGON 900" + repeat(" 12 51 14 51 13 53", 300),
-			"BITOP OR result" + repeat(" string", 50), "PFMERGE other" + repeat(" sketch", 100),
+			"BITOP OR result" + repeat(" string", 250), "PFMERGE other" + repeat(" sketch", 100),
 			"SORT list BY none" + repeat(" GET none", 50) + " STORE result",
 		}},
 		{scratch, command.ErrBufferLimit, []string{
@@ -141,10 +142,10 @@ func TestLimits_RejectAWriteOnEveryReplicaWithoutChangingData(t *testing.T) {
 	}
 }
 
-// DELREF and ACKED visit every consumer group for each stream entry, so the work they count must
-// grow with the number of groups.
-func TestLimits_CountEachGroupOfAStreamForEachEntry(t *testing.T) {
+// In entries of release 0.5.0, DELREF and ACKED count every consumer group for each stream entry.
+func TestLimits_CountEachGroupOfAStreamForEachEntryInVersion5(t *testing.T) {
 	x := newFilledExecutor(t)
+	x.Version = clusterversion.V5
 	for i := range 100 {
 		x.Line(fmt.Sprint("XGROUP CREATE stream g", i, " $"))
 	}
@@ -187,7 +188,7 @@ func TestLimits_CountTheRepliesAndCopiesOfStrings(t *testing.T) {
 	} {
 		var replies []string
 		all := strings.TrimSuffix(strings.Repeat(lines, 100), ",")
-		x.ApplyLimited(command.Limits{Reply: 200_000, Work: 20_000}, &replies, strings.Split(all, ",")...)
+		x.ApplyLimited(command.Limits{Reply: 200_000, Work: 10_000}, &replies, strings.Split(all, ",")...)
 		last := replies[len(replies)-1]
 		if replies[0][0] == '-' || (want == nil && last[0] == '-') || (want != nil && last != errorReply(want)) {
 			t.Errorf("%.50s: first reply = %.40q, last reply = %.40q; want success followed by error %v",
@@ -281,12 +282,12 @@ func TestLimits_StopATransactionWithManyScans(t *testing.T) {
 	x.Line("SETBIT zeros 800000 0")
 	for _, line := range []string{
 		"LREM list 0 none", "LINSERT list BEFORE none x", "LPOS list none", "BITCOUNT string", "BITPOS zeros 1",
-		"LRANGE list 0 -1", "SORT_RO list ALPHA LIMIT 0 1", "ZINTERCARD 2 sorted sorted", "SINTERCARD 1 set",
+		"LRANGE list 0 -1", "SORT_RO others ALPHA LIMIT 0 1", "ZINTERCARD 2 sorted sorted", "SINTERCARD 1 set",
 		"XPENDING stream old IDLE 5000 - + 10", "XAUTOCLAIM stream old bob 5000 0", "DUMP list",
 		"MEMORY USAGE list SAMPLES 0",
 	} {
 		var replies []string
-		x.ApplyLimited(command.Limits{Reply: 1 << 30, Work: 20_000}, &replies, strings.Split(strings.Repeat(line+",", 99)+line, ",")...)
+		x.ApplyLimited(command.Limits{Reply: 1 << 30, Work: 5000}, &replies, strings.Split(strings.Repeat(line+",", 99)+line, ",")...)
 		if replies[0][0] == '-' || replies[99] != errorReply(command.ErrWorkLimit) {
 			t.Errorf("%s: first reply = %.40q, last reply = %.40q; want success followed by the work limit error",
 				line, replies[0], replies[99])

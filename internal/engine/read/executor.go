@@ -267,8 +267,12 @@ func (x *executor) watch(keys [][]byte) {
 	}
 }
 
-// runTransaction checks a transaction's watched keys and then executes its commands. The reply and
-// work limits apply to the transaction as a whole.
+// transactionWorkFactor is how many times work-limit the commands of a read-only transaction may use
+// together. They delay no other client, and Redis runs some of them faster than their steps suggest.
+const transactionWorkFactor = 8
+
+// runTransaction checks a transaction's watched keys and then executes its commands. The reply
+// limit applies to the transaction as a whole.
 func (x *executor) runTransaction(r *request.Request) {
 	w := x.out.W
 	limits := &x.call.Limits
@@ -283,6 +287,8 @@ func (x *executor) runTransaction(r *request.Request) {
 	}
 	w.Array(len(r.Commands))
 	var failures map[int][]byte // error replies by command index
+	workLimit := limits.Work
+	var work int64
 	for i := range r.Commands {
 		start := len(w.Buf)
 		x.runCommand(r, &r.Commands[i])
@@ -294,7 +300,8 @@ func (x *executor) runTransaction(r *request.Request) {
 		}
 		used := x.call.Used()
 		limits.Reply = max(limits.Reply-used.Reply, dataset.MinReplyBytes)
-		limits.Work = max(limits.Work-used.Work, 1)
+		work += used.Work
+		limits.Work = min(workLimit, command.WorkLeft(transactionWorkFactor*workLimit, work))
 		if request.CountError(w.Buf[start:]) > 0 {
 			if failures == nil {
 				failures = map[int][]byte{}

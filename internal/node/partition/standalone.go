@@ -143,9 +143,9 @@ func (w standaloneWriter) writeAll(parts []Part, now int64) (pos uint64, err err
 	}
 	// Check the limits before logging anything. Recovery applies each part independently, so it
 	// could not reject the write as a whole.
-	exceeded := checkLimits(parts, &command.ReplyTotal{})
-	if exceeded == command.ErrReplyLimit {
-		exceeded = checkLimits(parts, &command.ReplyTotal{Exact: true})
+	exceeded := checkLimits(parts, &command.Total{})
+	if exceeded == command.ErrReplyLimit || exceeded == command.ErrWorkLimit {
+		exceeded = checkLimits(parts, &command.Total{Exact: true})
 	}
 	if exceeded != nil {
 		return 0, exceeded
@@ -280,7 +280,7 @@ func join(parts []Part) {
 
 // checkLimits returns the error of the first limit that the parts would exceed, or nil. Their tables
 // must be locked.
-func checkLimits(parts []Part, total *command.ReplyTotal) *resp.Error {
+func checkLimits(parts []Part, total *command.Total) *resp.Error {
 	for _, part := range parts {
 		if exceeded := part.Partition.group.CheckLimits(part.Partition.Table, part.Entry, total); exceeded != nil {
 			return exceeded

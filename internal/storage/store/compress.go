@@ -191,6 +191,13 @@ func (c *Collection) stored(e []byte) []byte {
 	if !c.compresses() {
 		return e
 	}
+	stored := c.storedForm(e)
+	c.saved += int64(len(e) - len(stored))
+	return stored
+}
+
+// storedForm is like stored, but does not count the savings. The collection must use compression.
+func (c *Collection) storedForm(e []byte) []byte {
 	head, value := c.cutValue(e)
 	marked := bytes.HasPrefix(value, []byte(compressedMark))
 	if !marked && !compression.Eligible(len(value)) {
@@ -200,7 +207,6 @@ func (c *Collection) stored(e []byte) []byte {
 	if !marked && !compression.SavesEnough(len(stored)-len(head), len(value)) {
 		return e
 	}
-	c.saved += int64(len(e) - len(stored))
 	return stored
 }
 

@@ -1,7 +1,7 @@
 package store
 
 // This file implements the B+tree leaves that hold the elements of a large list. Other leaves store
-// an offset and a one-byte tag for each element (see leaf.go). A list leaf is never searched, so it
+// an offset and a one-byte tag for each element (see leaf.go). A list leaf is never bisected, so it
 // saves space by omitting the offsets. Instead, each element's tag is its length, and its offset is
 // the sum of the preceding tags. An element that is too long for a one-byte length has the tag
 // longElement and is prefixed with its length:

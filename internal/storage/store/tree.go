@@ -330,27 +330,38 @@ func (t *tree) stepToNextLeaf(p *path) bool {
 	if p.leaf == 0 {
 		return false
 	}
-	if p.pos < t.nodes.node(p.leaf).len() {
-		return true
-	}
+	return p.pos < t.nodes.node(p.leaf).len() || t.moveToLeaf(p, 1)
+}
+
+// moveToLeaf moves p to the first element of the next leaf if direction is 1, or to the last element
+// of the previous leaf if it is -1. It returns false, and leaves p unchanged, if there is no such
+// leaf.
+func (t *tree) moveToLeaf(p *path, direction int) bool {
 	// Climb to the nearest ancestor that has a further child, and then descend to that child's
-	// first leaf.
+	// nearest leaf.
 	d := p.depth - 1
 	for ; d >= 0; d-- {
-		if s := p.inner[d]; int(s.i)+1 < t.nodes.node(s.ref).len() {
+		if i := int(p.inner[d].i) + direction; i >= 0 && i < t.nodes.node(p.inner[d].ref).len() {
 			break
 		}
 	}
 	if d < 0 {
 		return false
 	}
-	p.inner[d].i++
+	nearest := func(ref uint32) int {
+		if direction > 0 {
+			return 0
+		}
+		return t.nodes.node(ref).len() - 1
+	}
+	p.inner[d].i += int32(direction)
 	ref := t.nodes.node(p.inner[d].ref).child(int(p.inner[d].i))
 	for d++; d < p.depth; d++ {
-		p.inner[d] = step{ref, 0}
-		ref = t.nodes.node(ref).child(0)
+		i := nearest(ref)
+		p.inner[d] = step{ref, int32(i)}
+		ref = t.nodes.node(ref).child(i)
 	}
 	p.leaf = ref
-	p.pos = 0
+	p.pos = nearest(ref)
 	return true
 }

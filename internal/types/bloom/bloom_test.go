@@ -207,7 +207,7 @@ func TestLimits_RejectAWriteOnEveryReplicaWithoutChangingData(t *testing.T) {
 		// capacity.
 		{"BF.MADD k b c", command.Limits{Growth: 10_000}, command.ErrGrowthLimit},
 		{"BF.MADD new" + items("i", 1000), command.Limits{Work: 1000}, command.ErrWorkLimit},
-		{"BF.MADD k" + strings.Repeat(" a", 1000), command.Limits{Work: 1000}, command.ErrWorkLimit},
+		{"BF.MADD k" + strings.Repeat(" a", 1001), command.Limits{Work: 1000}, command.ErrWorkLimit},
 	} {
 		leader := newExecutor(t)
 		follower := newExecutor(t)

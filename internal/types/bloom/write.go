@@ -17,15 +17,23 @@ import (
 // expansion 2 plans one more layer, for 200 items. The checks are c.MayGrow for memory and
 // c.MayWork for CPU time, and both fail the command when they return false.
 
-// probesPerStep is the number of bit probes that count as one step toward Limits.Work.
-const probesPerStep = 8
+// probesPerStep is the number of bit probes that count as one step toward Limits.Work. It is
+// high because most layers reject an item after a probe or two, whereas mayProbe counts all of them.
+const (
+	probesPerStep       = 32
+	legacyProbesPerStep = 8 // without command.FixWorkWeights
+)
 
 // mayProbe accounts for the work of hashing the items and probing the given number of bit positions
 // for each. It reports whether the command is still within its work limit.
 func mayProbe(c *command.Call, items [][]byte, hashes int) bool {
+	probeSteps := hashes / probesPerStep
+	if !c.Enforces(command.FixWorkWeights) {
+		probeSteps = hashes / legacyProbesPerStep
+	}
 	steps := 0
 	for _, item := range items {
-		steps += command.StepsOf(len(item)) + hashes/probesPerStep
+		steps += command.StepsOf(len(item)) + probeSteps
 	}
 	return c.MayWork(steps)
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // budget charges one command's work and scratch memory against its command.Limits, and records the
-// command's first error. Work is counted in steps, an abstract unit of CPU time. Once the command
+// command's first error. This package counts work in elementary operations. Once the command
 // has failed, every method that reports success returns false and no further changes are stored.
 type budget struct {
 	call *command.Call
@@ -18,7 +18,12 @@ type budget struct {
 	// inUse is the scratch memory currently in use, in bytes, and charged is the amount that has
 	// been charged to the call so far. Releasing memory does not reduce charged.
 	inUse, charged int
+	uncharged      int // operations that do not yet add up to a step
 }
+
+// operationsPerStep is the number of elementary operations on a document, such as visiting a value,
+// that count as one step.
+const operationsPerStep = 4
 
 // unlimited returns a budget without limits, for work that is not part of a command.
 func unlimited() *budget { return &budget{call: &command.Call{MaxValue: math.MaxInt64}} }
@@ -35,8 +40,17 @@ func (b *budget) fail(err *resp.Error) bool {
 	return false
 }
 
-// work charges the given number of steps and reports whether the command may continue.
-func (b *budget) work(steps int) bool { return b.call.MayWork(steps) && b.err == nil }
+// work charges the given number of elementary operations and reports whether the command may
+// continue.
+func (b *budget) work(operations int) bool {
+	steps := operations
+	if b.call.Enforces(command.FixWorkWeights) {
+		operations += b.uncharged
+		steps = operations / operationsPerStep
+		b.uncharged = operations % operationsPerStep
+	}
+	return b.call.MayWork(steps) && b.err == nil
+}
 
 // scan charges the work of skipping over the given number of bytes of encoded values.
 func (b *budget) scan(bytes int) bool { return b.work(1 + bytes/32) }

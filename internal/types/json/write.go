@@ -34,7 +34,7 @@ func (op operation) do(x *execution) {
 			x.fail(err)
 			return nil
 		}
-		x.work(op.steps())
+		x.work(op.cost(x.call, operand))
 		x.parser.out = out
 		r.text = out[start:]
 		return x.doc.exchange(old, r.text)

@@ -1,7 +1,6 @@
 package list
 
 import (
-	"bytes"
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -108,18 +107,22 @@ func doLInsert(c *command.Call) {
 	if list == nil {
 		return
 	}
-	for i, e := range list.From(0) {
-		c.AddWork(command.StepsOf(len(e.Value)))
-		if bytes.Equal(e.Value, c.Args[3]) {
-			if after {
-				i++
-			}
-			list.Insert(i, c.Args[4])
-			c.W.Count(list.Len())
-			return
+	pivot := -1
+	searched := search{value: c.Args[3]}.run(c, list, func(i int) bool {
+		pivot = i
+		return false
+	})
+	switch {
+	case !searched:
+	case pivot < 0:
+		c.W.Int(-1)
+	default:
+		if after {
+			pivot++
 		}
+		list.Insert(pivot, c.Args[4])
+		c.W.Count(list.Len())
 	}
-	c.W.Int(-1)
 }
 
 // doLRem executes LREM, which removes up to count matching elements. A negative count searches from
@@ -134,20 +137,13 @@ func doLRem(c *command.Call) {
 		return
 	}
 	var found []int
-	search := list.From(0)
-	limit := int(count)
-	if count < 0 {
-		search = list.Back(list.Len() - 1)
-		limit = int(-count)
-	}
-	for i, e := range search {
-		c.AddWork(command.StepsOf(len(e.Value)))
-		if bytes.Equal(e.Value, c.Args[3]) {
-			// A limit of 0 is never reached, so all matches are collected.
-			if found = append(found, i); len(found) == limit {
-				break
-			}
-		}
+	searched := search{value: c.Args[3], fromTail: count < 0}.run(c, list, func(i int) bool {
+		found = append(found, i)
+		// A count of 0 is never reached, so all matches are collected.
+		return int64(len(found)) != max(count, -count)
+	})
+	if !searched {
+		return
 	}
 	slices.Sort(found)
 	removeAt(list, found)

@@ -1,6 +1,8 @@
 package stream
 
 import (
+	"slices"
+
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
@@ -103,19 +105,31 @@ func deleteEntries(c *command.Call, args [][]byte, groupName []byte) {
 		return
 	}
 	groups := s.groupsFor(refs)
-	// Each ID is looked up in each group. Check the work limit now, while nothing has been changed.
-	if !c.MayWork(len(ids) * len(groups)) {
+	referenced, ok := findReferences(c, groups, g, ids)
+	if !ok {
 		return
 	}
 	oldLen := s.Len()
+	var dropped []streamID
 	c.W.Array(len(ids))
 	for _, id := range ids {
-		if g != nil && !g.acknowledge(id) {
+		switch {
+		case g != nil && !g.acknowledge(id):
 			c.W.Int(entryMissing)
 			continue
+		case refs == onlyAcknowledged && referenced(id):
+			c.W.Int(entryReferenced)
+		// XACKDEL reports an acknowledged entry as deleted even if it was no longer in the stream.
+		case s.remove(id) || g != nil:
+			c.W.Int(entryDeleted)
+		default:
+			c.W.Int(entryMissing)
 		}
-		c.W.Int(s.removeReferenced(groups, id, refs, g != nil))
+		if refs == deleteReferences {
+			dropped = append(dropped, id)
+		}
 	}
+	dropPending(groups, sortedIDs(dropped))
 	// Suppress the keyspace event if no entry was deleted.
 	if s.Len() == oldLen {
 		c.SetEvent(c.Args[1], command.Silent)
@@ -123,16 +137,25 @@ func deleteEntries(c *command.Call, args [][]byte, groupName []byte) {
 	s.save()
 }
 
-// removeReferenced deletes an entry, handling the groups' references to it as r specifies, and
-// returns the entry's status code. acknowledged is true if XACKDEL has just acknowledged the entry,
-// in which case it is reported as deleted even if it was no longer in the stream.
-func (s *stream) removeReferenced(groups []*group, id streamID, r referencePolicy, acknowledged bool) int64 {
-	if r == onlyAcknowledged && referenced(groups, id) {
-		return entryReferenced
+// findReferences returns a function that reports whether any of the groups has yet to read or
+// acknowledge one of ids. It ignores the pending entries of acknowledging, which is the group of
+// XACKDEL or nil. ok is false if the command has exceeded its work limit.
+func findReferences(
+	c *command.Call, groups []*group, acknowledging *group, ids []streamID,
+) (referenced func(streamID) bool, ok bool) {
+	if len(groups) == 0 {
+		return func(streamID) bool { return false }, true
 	}
-	s.dropPending(groups, id, r)
-	if !s.remove(id) && !acknowledged {
-		return entryMissing
+	sorted := sortedIDs(ids)
+	isPending, steps := pendingInAny(slices.DeleteFunc(slices.Clone(groups), func(g *group) bool {
+		return acknowledging != nil && g.number == acknowledging.number
+	}), sorted)
+	if !c.Enforces(command.FixWorkWeights) {
+		steps = len(ids) * len(groups)
 	}
-	return entryDeleted
+	lastRead := lastReadByAll(groups)
+	return func(id streamID) bool {
+		i, _ := slices.BinarySearchFunc(sorted, id, streamID.compare)
+		return lastRead.less(id) || isPending[i]
+	}, c.MayWork(steps)
 }
