@@ -79,6 +79,9 @@ func (c *Comparison) Add(r Reading) {
 	c.decided = true
 }
 
+// Decided reports whether the replies so far have led to a verdict.
+func (c *Comparison) Decided() bool { return c.decided }
+
 // End finishes the comparison. If the wall clock remains wrong for lack of a new verdict, the Clock
 // is aligned with any node that roughly agrees with it, so that it does not drift on its own.
 func (c *Comparison) End() {

@@ -20,6 +20,7 @@ const (
 	spotCheckMs  = 3000
 	panelCheckMs = 1000
 	noContactMs  = 100 // the pause if there is nobody to ask
+	resendMs     = 2   // the shortest pause before a request to the panel is sent again
 	// maxPanel limits the number of nodes that judge a clock, including its own node.
 	maxPanel = 13
 )
@@ -31,6 +32,7 @@ type clockChecker struct {
 	awaited    []ring.NodeID         // the peers that were asked and have not replied
 	round      uint64                // identifies the latest requests
 	askedAt    int64                 // monotonic time of the requests
+	sentAt     int64                 // monotonic time at which they were last sent
 	wallBase   int64                 // wall time minus monotonic time at askedAt
 	dueAt      int64                 // monotonic time of the next requests
 	turn       int                   // index of the member that askOne has tried last
@@ -48,6 +50,13 @@ func (c *clockChecker) maintain() {
 	case mono >= c.dueAt:
 		c.askOne()
 		c.Clock.Accept(c.wallBase) // any comparison after a jump has had its time
+	case c.comparison != nil && !c.comparison.Decided() && !c.wrong && mono >= c.sentAt+resendMs:
+		// After a machine was suspended, its connections time out and lose the requests. The node
+		// must not go on with its old time once it is connected again.
+		c.sentAt = mono
+		for _, peer := range c.awaited {
+			c.send(peer)
+		}
 	}
 }
 
@@ -102,12 +111,17 @@ func (c *clockChecker) begin(comparison *monoclock.Comparison) {
 	c.round++
 	wall, mono := c.Clock.Raw()
 	c.askedAt = mono
+	c.sentAt = mono
 	c.dueAt = mono + spotCheckMs
 	c.wallBase = wall - mono
 }
 
 func (c *clockChecker) ask(peer ring.NodeID) {
 	c.awaited = append(c.awaited, peer)
+	c.send(peer)
+}
+
+func (c *clockChecker) send(peer ring.NodeID) {
 	c.Network.SendUrgent(peer, le.AppendUint64([]byte{FrameAskTime}, c.round))
 }
 
