@@ -273,7 +273,7 @@ func TestParticipant_EvictionSkipsLockedKeys(t *testing.T) {
 		c.mustParticipate(1, prepareSet(1, locked, 0, 1))
 		n := c.leader(1)
 		suite.Eventually(t, "the leader holds the lock", func() bool { return n.set.Partitions()[1].Locks() != nil })
-		sources, _ := n.set.EvictionSources()
+		sources, _ := n.set.EvictionSources(true)
 		if protects := sources[1].Protects; !protects([]byte(locked)) || protects([]byte(free)) {
 			t.Error("Protects must be true for the locked key and false for the unlocked key")
 		}

@@ -46,9 +46,13 @@ func (o exchangeObserver) Sends(to ring.NodeID, f exchange.Frame) {
 		}
 		*e = Exchange{e.Message, request.Partition, request.Request, &reply}
 	// Record only PREPARE, FINISH and FENCE requests.
-	case !f.IsReply && f.Kind <= exchange.Fence:
-		encoded := f.Body
-		if f.Kind == exchange.Prepare {
+	case !f.IsReply && (f.Kind <= exchange.Fence || f.Kind == exchange.PrepareWithin):
+		in := exchange.NewReader(f.Body)
+		if f.Kind == exchange.PrepareWithin {
+			exchange.ReadWindow(in)
+		}
+		encoded := in.Rest()
+		if f.Kind == exchange.Prepare || f.Kind == exchange.PrepareWithin {
 			_, encoded = coordinator.CutPrepareHead(encoded)
 		}
 		if len(encoded) == 0 {

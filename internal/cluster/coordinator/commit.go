@@ -23,6 +23,8 @@ type TxnBatch struct {
 	Parts   []Part // sorted by partition; must not be empty
 	AllKeys bool   // see txn.Prepare
 	PrepareHead
+	// Window, unless it is zero, is the period in which the leaders must propose the PREPARE.
+	Window exchange.Window
 	// Timeout bounds the wait for earlier batches and, separately, the wait for the votes. Commit
 	// extends it by the time needed to transmit large parts.
 	Timeout time.Duration
@@ -95,7 +97,7 @@ func (c *Coordinator) Commit(ctx context.Context, b *TxnBatch) error {
 	if e == nil {
 		return ErrNotCoordinator
 	}
-	timeout := b.Timeout
+	timeout := b.Timeout + b.Window.Wait
 	for _, part := range b.Parts {
 		if !c.node.HasLeader(part.Partition) {
 			return &UnavailableError{part.Partition}
@@ -187,8 +189,13 @@ func (e *epoch) prepare(ctx context.Context, id txn.ID, b *TxnBatch) (verdicts [
 			ID: id, Participants: participants, AllKeys: b.AllKeys,
 			LastSlot: part.LastSlot, AfterIndex: part.AfterIndex, Body: part.Body,
 		}
-		body := b.PrepareHead.Append(make([]byte, 0, len(part.Body)+64))
-		request := exchange.Request{Kind: exchange.Prepare, Partition: part.Partition, Body: message.Append(body)}
+		request := exchange.Request{Kind: exchange.Prepare, Partition: part.Partition}
+		body := make([]byte, 0, len(part.Body)+96)
+		if !b.Window.IsZero() {
+			request.Kind = exchange.PrepareWithin
+			body = b.Window.Append(body)
+		}
+		request.Body = message.Append(b.PrepareHead.Append(body))
 		calls[i] = e.exchange.Start(request)
 	}
 

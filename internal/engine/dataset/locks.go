@@ -148,3 +148,14 @@ func LiveVersion(loc KeyLocation, key []byte, e *store.Entry, now int64) uint64 
 	}
 	return e.Version
 }
+
+// VersionAt is like LiveVersion, but at may be earlier than the log time. That is meaningful only
+// under a partition.ExpiryHold, without which the keys that have expired since may be gone.
+func VersionAt(loc KeyLocation, key []byte, e *store.Entry, at int64) uint64 {
+	e.ExpireAt = 0 // Find fills in e even if the key has expired in log time
+	stored := loc.Stripe().Find(loc.Hash, key, e) || e.ExpireAt != 0
+	if !stored || command.Expired(e.ExpireAt, at) {
+		return 0
+	}
+	return e.Version
+}

@@ -47,7 +47,7 @@ const (
 	reserveKeysAfter       = 2
 	reservePartitionsAfter = 3
 	// maxConflicts is the number of conflicts after which a job fails. Even a job with a
-	// reservation can conflict, because reservations do not prevent expiration or eviction.
+	// reservation can conflict, because it may use other keys in each attempt.
 	maxConflicts = 100
 )
 
@@ -62,8 +62,19 @@ var (
 	// errRunAgain aborts an attempt and reruns its jobs immediately.
 	errRunAgain = errors.New("the jobs must run again")
 
-	errTooManyConflicts = resp.NewError("TRYAGAIN", "the script's keys are being modified too often by other clients")
+	errTooManyConflicts = resp.NewError("TRYAGAIN",
+		"nothing was written: the request's keys are being modified too often by other clients")
+	errTooManyEvictions = resp.NewError("TRYAGAIN", "nothing was written: the request's keys are being "+
+		"evicted because memory-limit has been reached, or modified too often")
 )
+
+// conflictsError returns the error for a job that has had too many conflicts.
+func (e *Runner) conflictsError() error {
+	if e.Limiter.Evictor.CanEvict() && e.Limiter.Evictor.Evicted.Load() > 0 {
+		return errTooManyEvictions
+	}
+	return errTooManyConflicts
+}
 
 // A jobBatch runs a group of jobs from one lane and commits them together. The jobs run
 // sequentially on a shared set of copies, so each job sees the writes of the jobs before it. One
@@ -146,7 +157,7 @@ type committer interface {
 	endJob(j *job, err error) error
 	// commit makes jobBatch.jobs take effect. If again is set, the copies are unusable, so commit
 	// only prepares for the next attempt. The errors that it may return include errConflict,
-	// errRunAgain and errPostponed.
+	// errWindowMissed, errRunAgain and errPostponed.
 	commit(again bool) error
 	// resolveConflict is called after commit has returned errConflict. It returns errRunAgain or
 	// errPostponed to retry the jobs, or any other error to fail them.
@@ -237,7 +248,8 @@ func (b *jobBatch) attemptAndCommit() error {
 	began := time.Now()
 	waited := b.cluster.Waited
 	n, again := b.attempt()
-	tookLong := time.Since(began)-(b.cluster.Waited-waited) > slowAfter // excludes waits for other nodes
+	ran := time.Since(began)
+	tookLong := ran-(b.cluster.Waited-waited) > slowAfter // excludes waits for other nodes
 	b.maxJobs = n
 	b.jobs = b.taken[:n]
 	b.outcomes = nil
@@ -245,13 +257,15 @@ func (b *jobBatch) attemptAndCommit() error {
 	again = again || slices.ContainsFunc(b.jobs, (*job).isOutdated)
 
 	err := b.commitAndTouch(again)
+	// Leave the lane, because the next attempt would hold up the other jobs for just as long.
+	if n == 1 && tookLong && isAny(err, errConflict, errWindowMissed) {
+		b.leaveLane()
+		b.extraTime() // called to determine b.isBulk
+	}
 	switch {
+	case errors.Is(err, errWindowMissed):
+		return b.retryAfterMiss(ran)
 	case errors.Is(err, errConflict):
-		// Leave the lane, because the next attempt would hold up the other jobs for just as long.
-		if n == 1 && tookLong {
-			b.leaveLane()
-			b.extraTime() // called to determine b.isBulk
-		}
 		return b.committer.resolveConflict(err)
 	case request.IsBufferShortage(err),
 		isAny(err, wal.ErrTooLarge, wal.ErrNoSpace, standby.ErrReadOnly, memory.ErrLimit, remote.ErrValueTooLarge):
@@ -294,7 +308,7 @@ func (b *jobBatch) countConflict() (conflicts int, err error) {
 		conflicts = max(conflicts, j.conflicts)
 	}
 	if conflicts >= maxConflicts || (b.isBulk && conflicts >= maxBulkConflicts) {
-		return 0, errTooManyConflicts
+		return 0, b.runner.conflictsError()
 	}
 	return conflicts, nil
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -29,10 +30,25 @@ func (s *localSource) takeSnapshotForReader(j *job, confirmCopies func() error) 
 		return nil
 	}
 	defer s.releaseKeys()
+	// The reservation keeps the copies current, so the job can run as of the time at which it has made
+	// them all, and has no window to wait for.
+	s.openWindow(s.runner.Node.Now(), 0)
 	for key := range s.keys.Names {
 		if err := s.use([]byte(key), false); err != nil {
 			return err
 		}
+	}
+	if len(s.used) > 0 {
+		defer s.runner.Set.HoldExpiry(s.keyPartitions(), s.ws.now, partition.HoldsRemoval).Release()
+	}
+	now := s.runner.Node.Now()
+	s.openWindow(now, 0)
+	for i := range s.used {
+		k := &s.used[i]
+		if command.Expired(k.expireAt, now) {
+			k.version = 0
+		}
+		s.narrow(&s.window.keys, k.expireAt)
 	}
 	if confirmCopies() == nil {
 		s.confirmed = len(s.used)
@@ -73,6 +89,19 @@ func (s *localSource) passWriteLock(parts []partition.Part) {
 	}
 }
 
+// holdFor enters the jobs' window, and makes their entries the owners of the resulting hold.
+func (s *localSource) holdFor(parts []partition.Part) (*partition.ExpiryHold, error) {
+	var partitions []*partition.Partition
+	for i := 0; i < len(parts) && s.windowEnd() != never; i++ {
+		partitions = append(partitions, parts[i].Partition)
+	}
+	hold, err := s.enterWindow(partitions, partition.HoldsWrites)
+	for i := range parts {
+		parts[i].Hold = hold
+	}
+	return hold, err
+}
+
 // submit adds the jobs' entries to write and submits it to the log, retrying while the log is busy.
 // In a cluster, the entry is applied asynchronously, and submit waits for its outcome on done. On a
 // standalone node, done is nil.
@@ -84,6 +113,11 @@ func (s *localSource) submit(write dataset.Submission, always []*partition.Parti
 	}
 	defer release()
 	write.Parts = parts
+	hold, err := s.holdFor(parts)
+	if err != nil {
+		return err
+	}
+	defer hold.Release()
 	for {
 		write.Now = e.Node.Now()
 		s.passWriteLock(parts)
@@ -99,6 +133,7 @@ func (s *localSource) submit(write dataset.Submission, always []*partition.Parti
 		s.position = max(s.position, position)
 		switch {
 		case err == nil && done != nil:
+			hold.Lower(partition.HoldsReads)
 			parts[0].Entry = nil // Raft has its own copy
 			parts[0].Partition.CountJobs(len(s.jobs))
 			return <-done // the node always responds, even during shutdown
@@ -106,6 +141,8 @@ func (s *localSource) submit(write dataset.Submission, always []*partition.Parti
 			return errConflict
 		case !errors.Is(err, wal.ErrBusy) || e.Ctx.Err() != nil:
 			return err
+		case hold.Overdue() > maxOverdueMs:
+			return errWindowMissed
 		}
 		time.Sleep(dataset.RetryDelay)
 	}
@@ -115,9 +152,14 @@ func (s *localSource) submit(write dataset.Submission, always []*partition.Parti
 // consistent snapshot. In addition, none of the jobs may be a retry of a request that has already
 // been executed, because its client must receive the stored reply instead.
 func (s *localSource) confirmWithoutEntry(confirmCopies func() error) error {
-	// Skip the confirmation only if takeSnapshotForReader has already confirmed every used key.
+	// Skip the confirmation only if every used key has already been confirmed.
 	if s.confirmed == 0 || s.confirmed != len(s.used) || s.listed {
-		if err := confirmCopies(); err != nil {
+		hold, err := s.enterWindow(s.keyPartitions(), partition.HoldsRemoval)
+		if err == nil {
+			err = confirmCopies()
+		}
+		hold.Release()
+		if err != nil {
 			return err
 		}
 	}
@@ -142,6 +184,12 @@ func (s *localSource) confirmWithoutEntry(confirmCopies func() error) error {
 // time. A key that a pending cross-partition transaction is about to write counts as changed,
 // because that transaction may already have been acknowledged.
 func (s *localSource) compareVersions() (conflict error) {
+	for _, p := range s.keyPartitions() {
+		if p.AwaitHolds(s.runner.Ctx, s.ws.now) != nil {
+			return dataset.ErrShuttingDown
+		}
+	}
+	at := min(s.ws.now, s.runner.Node.Now()) // the clock may have failed to reach the window
 	var locks dataset.StripeLocks
 	for i := range s.used {
 		locks.Add(s.used[i].KeyLocation)
@@ -151,8 +199,8 @@ func (s *localSource) compareVersions() (conflict error) {
 		k := &s.used[i]
 		l := k.Partition.Locks()
 		pending := l != nil && l.Writes([]byte(k.key))
-		changed := pending || dataset.LiveVersion(k.KeyLocation, []byte(k.key), &s.ws.entry, s.ws.now) != k.version
-		if changed && s.mustCheck(k) {
+		changed := pending || dataset.VersionAt(k.KeyLocation, []byte(k.key), &s.ws.entry, at) != k.version
+		if changed && !k.blind {
 			conflict = errConflict
 		}
 	})

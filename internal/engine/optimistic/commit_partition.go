@@ -46,7 +46,7 @@ func (c *partitionCommitter) execute() (finished int) {
 
 // beginAttempt implements committer.
 func (c *partitionCommitter) beginAttempt() {
-	c.copySet.beginAttempt()
+	c.jobBatch.beginAttempt()
 	c.partition = c.taken[0].partition
 }
 

@@ -1,6 +1,7 @@
 package optimistic
 
 import (
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 )
@@ -25,7 +26,7 @@ func (c *standaloneCommitter) hasFixedPartition(*job) bool { return true }
 // beginJob copies them all now and releases the reservation, so that the writers need not wait
 // while the job runs.
 func (c *standaloneCommitter) beginJob(j *job) error {
-	return c.takeSnapshotForReader(j, c.confirmCopies)
+	return c.takeSnapshotForReader(j, c.compareVersions)
 }
 
 // endJob implements committer.
@@ -56,17 +57,14 @@ func (c *standaloneCommitter) writeEntries() error {
 	return c.submit(dataset.Submission{Sideloads: c.sideloads, ChecksFirst: true}, always, nil)
 }
 
-// confirmReads validates jobs that do not need a log entry.
-func (c *standaloneCommitter) confirmReads() error { return c.confirmWithoutEntry(c.confirmCopies) }
-
-// confirmCopies verifies that the copies form a consistent snapshot, by comparing their versions
-// with the originals. The copy of a single key is trivially consistent, unless a job also listed
-// keys with a command such as KEYS.
-func (c *standaloneCommitter) confirmCopies() error {
-	if len(c.used) <= 1 && !c.listed {
-		return nil
+// confirmReads validates jobs that do not need a log entry. The copy of a single key is trivially
+// consistent, unless it depends on a time that is still to come, or on an expiry that a commit in
+// flight may undo.
+func (c *standaloneCommitter) confirmReads() error {
+	if len(c.used) == 1 && c.window.lead == 0 && !command.Expired(c.used[0].expireAt, c.ws.now) {
+		c.confirmed = 1
 	}
-	return c.compareVersions()
+	return c.confirmWithoutEntry(c.compareVersions)
 }
 
 // resolveConflict implements committer. After repeated conflicts, it reserves the jobs' keys and

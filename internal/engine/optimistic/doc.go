@@ -25,6 +25,32 @@
 // limited time (see package reserve). It is only an aid to progress; the version checks still
 // decide whether the job commits.
 //
+// # Expiry
+//
+// Time passes while a job runs, but the job sees all keys as of a single time (workspace.now). Its
+// window lasts from that time until the first of the keys that it has seen expires. There is one rule
+// for all jobs: a job takes effect within its window, or not at all. It can therefore never extend a
+// key that another client has seen expire.
+//
+// Among thousands of expiring keys, a window is a millisecond long, and has closed before the job has
+// run. Such a miss is not a conflict. The job is scheduled instead: its next attempt runs as of a time
+// in the future, and waits for that time before it commits. The distance to that time is the lead:
+//
+//	time   0          100                  200        275
+//	       run as of 0 | run as of 275      | wait     | commit
+//	       missed      | lead = 150 + 25 ms
+//
+// To the job, the keys that expire before 275 are already gone, as if it had arrived at 275. Other
+// clients use these keys as usual in the meantime, and the version checks detect their writes. If the
+// job is late again, its lead doubles.
+//
+// A commit takes longer than a millisecond too, so the leaders hold the window open for it: once the
+// window has ended, other requests wait for the commit's outcome (see partition.ExpiryHold). Nothing of
+// this is in the log. The entry is an ordinary commit whose timestamp lies in the window, and replicas,
+// standbys and the change log see a script that ran at that time.
+//
+// Eviction and the removal of expired hash fields do change keys, but they avoid the reserved ones.
+//
 // # Pipelined commits
 //
 // In a cluster, a commit takes a round of Raft. Instead of waiting for it, a lane runs its next
@@ -60,6 +86,7 @@
 // The second group handles special cases:
 //
 //	batch_reserve.go   reservations after conflicts; contention.go reserves in advance
+//	expiry.go          windows, and scheduling a job that has missed its window
 //	batch_slow.go      slow jobs; slow_semaphore.go limits how many run at a time
 //	batch_bulk.go      extra time and larger entries for jobs that process a lot of data
 //	retries.go         client retries; keyless.go covers jobs without declared keys
@@ -86,9 +113,8 @@
 //     time.
 //   - If a command in a script or transaction exceeds a limit, or the reply does, the whole job is
 //     aborted.
-//   - A commit checks every key that its jobs used, except for some keys that they used after
-//     listing or flushing keys (see mustCheck). Correctness does not depend on reservations,
-//     except for jobs that list keys.
+//   - A commit checks every key whose version its jobs have read, and takes effect within their
+//     window. Correctness does not depend on reservations, except for jobs that list keys.
 //   - A batch takes effect only if all batches that were in flight before it have taken effect.
 //   - A job's memory is always charged before it is allocated (workspace_memory.go).
 //

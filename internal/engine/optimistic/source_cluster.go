@@ -53,13 +53,15 @@ func (s *clusterSource) endAttempt(err error) error {
 	switch j := s.ws.job; {
 	case errors.Is(err, remote.ErrStalled):
 		err = errPostponed
+	case errors.Is(err, remote.ErrChanged) && s.windowClosed() && j.schedule(time.Since(s.jobStart)):
+		err = errPostponed
 	case errors.Is(err, remote.ErrChanged):
 		j.conflicts++
 		err = errPostponed
 		if j.scope == TwoStep && j.conflicts >= maxReadAttempts {
 			err = request.ErrNeedsCoordinator
 		} else if j.conflicts >= maxConflicts {
-			err = errTooManyConflicts
+			err = s.runner.conflictsError()
 		}
 	}
 	return s.ws.endAttempt(err)
@@ -110,9 +112,8 @@ func (s *clusterSource) fetch(k *usedKey, key []byte) error {
 func (s *clusterSource) fetchRemote(k *usedKey) (err error) {
 	if s.ws.deletes {
 		if listed, err := s.CopyListed(k.key); listed {
-			// The version is never checked (see usedKey.blind), and only has to show that the key
-			// exists.
-			k.version = 1
+			k.blind = true
+			k.version = 1 // only shows that the key exists
 			return err
 		}
 	}

@@ -103,6 +103,7 @@ func (s *partitionSource) fetch(k *usedKey, key []byte) error {
 		return nil
 	}
 	k.version = s.pipeline.batchAt(number).index.Load()
+	k.expireAt = e.ExpireAt
 	k.large = e.Large()
 	s.ws.allowForValue(valueLen(e))
 	// commitPipeline.grown already accounts for the nodes and pages of such values.

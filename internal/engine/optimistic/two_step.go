@@ -2,8 +2,10 @@ package optimistic
 
 import (
 	"errors"
+	"slices"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/remote"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -34,6 +36,9 @@ const (
 	// maxPromisingAttempts is the higher limit that applies as long as the attempts are quick, or
 	// the conflicts are confined to one partition.
 	maxPromisingAttempts = 6
+	// maxReadMisses is the number of windows that a TwoStep job may miss. A leader's clock may be ahead
+	// of this node's, which only a reservation reveals.
+	maxReadMisses = 4
 )
 
 // levelOf returns the consistency level for a TwoStep job. At wire.Local, which permits stale
@@ -67,21 +72,37 @@ func (c *clusterCommitter) confirmEach() (finished int) {
 	if level == wire.Local {
 		return len(c.jobs)
 	}
-	confirmation, err := c.Confirm(c.reads(), false, level)
+	ran := time.Since(c.window.began)
+	confirmation, err := c.confirmInWindow(level)
+	missed := errors.Is(err, errWindowMissed)
 	quick := time.Since(c.attemptBegan) < batchTime
 	return c.moveToFront(len(c.jobs), func(j *job) bool {
 		// Every case finishes the job, except the one that returns false to run it again.
 		switch {
 		case j.outcome != outcomeOpen, j.level == wire.Local:
-		case err != nil:
+		case err != nil && !missed:
 			j.fail(err)
-		case confirmation.IsConsistent(j.used, j.confirmation):
+		case confirmation != nil && confirmation.IsConsistent(j.used, j.confirmation):
+		case missed && (confirmation == nil || c.usesExpiredKey(j)):
+			if j.misses < maxReadMisses && j.schedule(ran/time.Duration(len(c.jobs))) {
+				return false
+			}
+			j.fail(request.ErrNeedsCoordinator)
 		case j.delayIfStalled(c.View), j.prepareRetry(confirmation, quick):
 			return false
 		default:
 			j.fail(request.ErrNeedsCoordinator)
 		}
 		return true
+	})
+}
+
+// usesExpiredKey reports whether a key that j has seen alive has expired since.
+func (c *clusterCommitter) usesExpiredKey(j *job) bool {
+	now := c.runner.Node.Now()
+	return slices.ContainsFunc(j.used, func(key string) bool {
+		i, copied := c.usedIndex[key]
+		return copied && c.used[i].version != 0 && command.Expired(c.used[i].expireAt, now)
 	})
 }
 
@@ -113,6 +134,7 @@ func (j *job) promote() bool {
 	j.outcome = outcomeOpen
 	j.err = nil
 	j.conflicts = 0
+	j.misses = 0
 	j.confirmation = nil
 	return true
 }

@@ -119,12 +119,14 @@ func (w *barrierWait) countDown() {
 	}
 }
 
-// mustWait reports whether a read has to wait before it accesses its keys, either because the
-// barrier is outstanding or because a long-running log entry has locked the partition. In the
-// second case, deferring the read lets the connection's goroutine serve other clients instead of
-// blocking on a stripe lock.
+// mustWait reports whether a read has to wait before it accesses its keys: the barrier is outstanding,
+// a long-running log entry has locked the partition, or a commit in flight may extend a key that has
+// just expired. Deferring the read lets the connection's goroutine serve other clients meanwhile.
 func (b *readBarrier) mustWait() bool {
-	return !b.done.Load() || (b.err == nil && b.partition.Stalled())
+	if !b.done.Load() {
+		return true
+	}
+	return b.err == nil && (b.partition.Stalled() || (b.partition.DelaysReads() && b.level != wire.Local))
 }
 
 // renew prepares for a read after the barrier has completed, and returns the barrier's error, if

@@ -74,9 +74,9 @@ func (rd *pendingRead) deferReply(r *request.Request) {
 // read has to wait again or is continuing as a long read.
 func (rd *pendingRead) Resume(out *request.Reply, now int64) (complete bool) {
 	reader := rd.reader
-	if slices.ContainsFunc(rd.barriers, (*readBarrier).mustWait) {
-		// The barriers have completed, but a long-running log entry has locked a partition. Poll
-		// rather than block the connection's goroutine.
+	if slices.ContainsFunc(rd.barriers, (*readBarrier).mustWait) || reader.service.Set.DelaysReads() {
+		// The barriers have completed, but a long-running log entry has locked a partition, or a commit
+		// holds its expiry. Poll rather than block the connection's goroutine.
 		time.AfterFunc(dataset.RetryDelay, rd.reply.Done)
 		return false
 	}

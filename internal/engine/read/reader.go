@@ -57,6 +57,10 @@ func (s *Service) NewReader(client request.Client, finished dataset.Finished) Re
 // been deferred instead, and the client receives the reply later. See request.Backend.Execute for
 // the full contract.
 func (reader *Reader) Read(r *request.Request, at *dataset.Route, out *request.Reply) (pending bool) {
+	if reader.service.Set.DelaysReads() {
+		reader.newPendingRead(r, at).deferReply(r)
+		return true
+	}
 	began := dataset.TimingStart(r)
 	reader.begin(r, at.Slots, nil, out)
 	p := reader.run(r, at.Partition)

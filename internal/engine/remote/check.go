@@ -25,6 +25,17 @@ type check struct {
 	// listed the keys of the new partition.
 	lastSlot int
 	keys     []command.KeyVersion
+	// until, unless it is zero, is the latest time as of which the keys are compared. The checker must
+	// have held the partition's expiry since before that time.
+	until int64
+}
+
+func decodeCheck(in *exchange.Reader) *check {
+	c := &check{awaitAnyTxn: in.Bool(), wholePartition: in.Bool(), index: in.Number(), lastSlot: in.Int()}
+	for in.More() {
+		c.keys = append(c.keys, command.KeyVersion{Key: in.Bytes(), Version: in.Number()})
+	}
+	return c
 }
 
 func (c *check) encode(out exchange.Writer) exchange.Writer {
@@ -80,17 +91,40 @@ func (s *Service) beginCheck(t *task, reads *partition.ReadGroup) {
 	b := beginBarrier(s.data, t.partition, level, 0, reads)
 	t.mayWait = b.grant.Wait
 	t.handle = func(ctx context.Context, _ *partition.Partition, in *exchange.Reader, out *exchange.Writer) error {
-		c := check{awaitAnyTxn: in.Bool(), wholePartition: in.Bool(), index: in.Number(), lastSlot: in.Int()}
-		for in.More() {
-			c.keys = append(c.keys, command.KeyVersion{Key: in.Bytes(), Version: in.Number()})
-		}
-		result, err := c.run(ctx, b)
+		result, err := decodeCheck(in).run(ctx, b)
 		if t.kind == exchange.ConfirmRead {
 			out.Number(uint64(result.clock))
 		}
 		result.encode(out)
 		return err
 	}
+}
+
+// confirmWithin handles a ConfirmWithin request. The job had made all of its copies before the end of
+// its window, so it does not matter if a key expires after that.
+func (s *Service) confirmWithin(
+	ctx context.Context, p *partition.Partition, in *exchange.Reader, out *exchange.Writer,
+) error {
+	window := exchange.ReadWindow(in)
+	hold := s.data.Set.HoldExpiry([]*partition.Partition{p}, window.Until, partition.HoldsRemoval)
+	defer hold.Release()
+	if hold.Overdue() > 0 {
+		return exchange.ErrWindowClosed
+	}
+	level := wire.Linearizable
+	if mayUseLease := in.Bool(); mayUseLease {
+		level = wire.Lease
+	}
+	c := decodeCheck(in)
+	c.until = window.Until
+	s.data.Set.AwaitTime(ctx, window.From, window.Wait)
+	var reads partition.ReadGroup
+	b := beginBarrier(s.data, p, level, 0, &reads)
+	reads.Submit()
+	result, err := c.run(ctx, b)
+	out.Number(uint64(result.clock))
+	result.encode(out)
+	return err
 }
 
 // barrier is a read barrier on one of this node's replicas. It implements partition.GroupedWaiter.
@@ -148,9 +182,19 @@ func (c *check) run(ctx context.Context, b *barrier) (checkResult, error) {
 
 // compare is the part of run that follows the wait.
 func (c *check) compare(ctx context.Context, b *barrier) (result checkResult, err error) {
+	p := b.replica
+	result.clock = b.data.Node.Now()
+	if b.grant.AtFollower {
+		result.clock = p.LeaderTime()
+	}
+	if c.until != 0 {
+		result.clock = min(result.clock, c.until)
+	}
+	if err := p.AwaitHolds(ctx, result.clock); err != nil {
+		return result, err
+	}
 	// A transaction that is already prepared may have been acknowledged to its client, so the read
 	// must wait for it. A transaction that is prepared later is ordered after the read.
-	p := b.replica
 	err = awaitFinish(ctx, p, func(l *partition.Locks) bool {
 		return c.awaitAnyTxn || slices.ContainsFunc(c.keys, func(k command.KeyVersion) bool { return l.Writes(k.Key) })
 	})
@@ -158,13 +202,9 @@ func (c *check) compare(ctx context.Context, b *barrier) (result checkResult, er
 		return result, err
 	}
 
-	result.clock = b.data.Node.Now()
-	if b.grant.AtFollower {
-		result.clock = p.LeaderTime()
-	}
 	var e store.Entry
 	for i, key := range c.keys {
-		if !isCurrent(p, key, c.index, result.clock, &e) {
+		if !c.isCurrent(p, key, result.clock, &e) {
 			result.changed = append(result.changed, i)
 		}
 	}
@@ -179,29 +219,30 @@ func (c *check) compare(ctx context.Context, b *barrier) (result checkResult, er
 	return result, nil
 }
 
-// isCurrent reports whether a key is unchanged since it was read. The replica from which it was
-// read had applied at least the log index given by since. An absent key is considered changed if
-// any key in its lock stripe (its section of the table) has been removed after that index, because
-// the key may have been created and deleted again.
-func isCurrent(p *partition.Partition, check command.KeyVersion, since uint64, now int64, e *store.Entry) bool {
-	stripe, h := p.Table.LockKey(check.Key)
+// isCurrent reports whether a key is unchanged since it was read. An absent key is considered changed
+// if any key in its lock stripe (its section of the table) has been removed after c.index, because the
+// key may have been created and deleted again.
+func (c *check) isCurrent(p *partition.Partition, read command.KeyVersion, now int64, e *store.Entry) bool {
+	stripe, h := p.Table.LockKey(read.Key)
 	// An absent key can be checked only against the index of the stripe's latest removal. If that
 	// is unknown, establish an upper bound first.
-	if _, known := stripe.HighestRemoved(); !known && check.Version == 0 {
+	if _, known := stripe.HighestRemoved(); !known && read.Version == 0 {
 		stripe.Unlock()
 		p.BoundRemovals()
 		stripe.Lock()
 	}
 	defer stripe.Unlock()
-	found := stripe.Find(h, check.Key, e)
+	e.ExpireAt = 0 // Find fills in e even if the key has expired in log time
+	live := stripe.Find(h, read.Key, e)
+	stored := live || e.ExpireAt != 0
 	switch {
-	case found && !command.Expired(e.ExpireAt, now):
-		return e.Version == check.Version
+	case (live || (stored && c.until != 0)) && !command.Expired(e.ExpireAt, now):
+		return e.Version == read.Version
 	// The key is now absent or expired. It has changed if it existed when it was read, or if it was
 	// written after the read and has since expired.
-	case check.Version != 0, found && e.Version > since:
+	case read.Version != 0, stored && e.Version > c.index:
 		return false
 	}
 	removed, _ := stripe.HighestRemoved()
-	return removed <= since
+	return removed <= c.index
 }

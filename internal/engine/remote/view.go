@@ -79,6 +79,9 @@ type View struct {
 	// Clock is the latest leader time reported in the replies to Reserve, in Unix milliseconds. It
 	// is 0 if there is no reservation.
 	Clock int64
+	// Window, unless it is zero, is the period in which Commit or Confirm must take effect. They return
+	// an error with the status of exchange.ErrWindowClosed if they reach a leader too late.
+	Window exchange.Window
 	// Waited is the total time that the attempt has spent waiting for other nodes.
 	Waited time.Duration
 
@@ -358,6 +361,7 @@ func (v *View) Commit(parts []partition.Part, listed bool, indexes []uint64) err
 	}
 	b := coordinator.TxnBatch{AllKeys: listed, AwaitsFinish: indexes != nil, Timeout: voteTimeoutFactor * v.timeout}
 	b.Owner = v.owner
+	b.Window = v.Window
 	b.Parts = make([]coordinator.Part, len(parts))
 	for i := range parts {
 		partition := parts[i].Partition.Number

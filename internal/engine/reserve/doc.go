@@ -12,6 +12,9 @@
 // commits. A partition reservation is also needed for the correctness of a job that lists keys,
 // because a version check cannot detect that a new key was created.
 //
+// Eviction and the removal of expired hash fields skip reserved keys (see Table.IsReserved). A
+// reservation does not keep a key from expiring; see "Expiry" in package optimistic.
+//
 // Reservations exist only in the memory of a partition's leader, and expire after five seconds plus
 // Keys.Extra. Because a partition reservation also delays writes to unrelated keys, it expires
 // within 200 ms once a write is waiting for it, unless its owner keeps renewing it.

@@ -128,17 +128,25 @@ func (t *Table) HasAny(keys iter.Seq[[]byte]) bool {
 // ignores own, the caller's reservation, which may be nil. As a side effect, it records that the
 // returned reservation has blocked a write (see gapAfter).
 func (t *Table) OwnerOf(key []byte, own *Keys) *Keys {
+	owner := t.find(key, own)
+	if owner != nil {
+		owner.blockedWrite.Store(true)
+	}
+	return owner
+}
+
+// IsReserved reports whether key is reserved. Unlike OwnerOf, it has no side effect.
+func (t *Table) IsReserved(key []byte) bool { return t.find(key, nil) != nil }
+
+// find returns the reservation other than own that holds key, or nil if there is none.
+func (t *Table) find(key []byte, own *Keys) *Keys {
 	if !t.Active() {
 		return nil
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, other := range t.keys {
-		if other == own || !other.Granted() || other.Ended() {
-			continue
-		}
-		if other.Names[string(key)] {
-			other.blockedWrite.Store(true)
+		if other != own && other.Granted() && !other.Ended() && other.Names[string(key)] {
 			return other
 		}
 	}

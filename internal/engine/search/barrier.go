@@ -78,7 +78,7 @@ func (s *Service) passBarrier(
 	now := s.data.Node.Now()
 	for i, at := range replicas {
 		p := s.data.Partitions[at.partition]
-		if p.Locks() != nil && p.Prepared().Wait(ctx) != nil {
+		if p.AwaitHolds(ctx, now) != nil || (p.Locks() != nil && p.Prepared().Wait(ctx) != nil) {
 			return nil, errRetry
 		}
 		b.times[p.Number] = now

@@ -31,8 +31,9 @@ type Partitions interface {
 	// Now returns the time against which expiry times are compared, in Unix milliseconds.
 	Now() int64
 	// EvictionSources returns the partitions that are not stalled (see Group.Stalled), and reports
-	// whether any were omitted because they are.
-	EvictionSources() (sources []Source, stalled bool)
+	// whether any were omitted because they are. If sparesReserved is set, the sources protect the
+	// keys that a script or transaction has reserved.
+	EvictionSources(sparesReserved bool) (sources []Source, stalled bool)
 	// Evict deletes the victims by submitting ordinary writes, and waits for the results. It
 	// returns the number of keys that were deleted and whether any write was applied. It may
 	// reorder victims.
@@ -111,6 +112,9 @@ const (
 	// maxIdleRounds is the number of idle rounds after which writes are rejected instead of
 	// delayed.
 	maxIdleRounds = 300
+	// maxSparingRounds is the number of idle rounds after which reserved keys are evicted too. It is
+	// better to make one script start over than to reject all writes.
+	maxSparingRounds = 200
 )
 
 // SetEviction sets the policy that determines which keys are evicted at the memory limit. It
@@ -268,7 +272,7 @@ func (e *Evictor) round() bool {
 	if policy == nil {
 		return false
 	}
-	sources, stalled := e.partitions.EvictionSources()
+	sources, stalled := e.partitions.EvictionSources(e.idleRounds < maxSparingRounds)
 
 	// Determine how many bytes to free. Do not evict anything while deleting expired keys might be
 	// enough.

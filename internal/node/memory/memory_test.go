@@ -60,7 +60,7 @@ func (n *fakeNode) Now() int64                    { return 1 }
 func (n *fakeNode) Stalled() bool                 { return false }
 func (n *fakeNode) Replicas() []raftgroup.Replica { return []raftgroup.Replica{follower} }
 
-func (n *fakeNode) EvictionSources() ([]Source, bool) {
+func (n *fakeNode) EvictionSources(bool) ([]Source, bool) {
 	return []Source{{
 		Table: n.table, Index: n.version, Configuration: raftgroup.Among(follower), Leads: true,
 		Protects: func(key []byte) bool { return strings.HasPrefix(string(key), "locked") },

@@ -55,6 +55,9 @@ func (s *Set) admitWriter(part *Part, writes []byte) error {
 			return err
 		}
 	}
+	if err := part.Partition.admitDuringHolds(part); err != nil {
+		return err
+	}
 	switch p := part.Partition; {
 	// The writer has lost its lock, so the keys that it read may have changed.
 	case part.WriteLock != nil && !part.WriteLock.protects(p):
@@ -115,7 +118,7 @@ func (w standaloneWriter) admitMemory(parts []Part) error {
 // WriteLock.Wanted. If the result is false, the request falls back to the regular path, which
 // reports the reason.
 func (w standaloneWriter) admitsInPlace(p *Partition) bool {
-	return w.Ready() && !w.Standby.On() && p.writeLock == nil && !w.Limiter.UnderPressure()
+	return w.Ready() && !w.Standby.On() && p.writeLock == nil && !p.DelaysReads() && !w.Limiter.UnderPressure()
 }
 
 // admit checks a write to a Raft group. This node must be the leader, the group must have enough

@@ -63,7 +63,8 @@
 // that is all it needs. In a cluster, the caller first calls [Reader.BeginRead], which performs a
 // ReadIndex round or checks the leader's lease. If the result has Recheck set, the caller must also
 // call [Reader.EndRead] between the lookup and the reply. raftstate.go lists the requirements of
-// each consistency level.
+// each consistency level. While a script or transaction commits, reads may also have to wait so that
+// they do not see a key expire that it extends (expiry_hold.go).
 //
 // # Goroutines and locks
 //

@@ -18,7 +18,7 @@ func (s *Set) IsStandby() bool { return s.Standby.On() }
 
 // EvictionSources implements memory.Partitions. It omits the partitions that are stalled by a
 // long-running entry, and reports whether there were any.
-func (s *Set) EvictionSources() (sources []memory.Source, stalled bool) {
+func (s *Set) EvictionSources(sparesReserved bool) (sources []memory.Source, stalled bool) {
 	for _, p := range s.Present() {
 		if p.Stalled() {
 			stalled = true
@@ -29,7 +29,7 @@ func (s *Set) EvictionSources() (sources []memory.Source, stalled bool) {
 		source.Protects = func(key []byte) bool {
 			// Do not evict a key that a split has moved, because the new partition now owns it.
 			moved := source.Leads && p.Splits.HasMovedKeys() && s.Partition(key) != p
-			return moved || (locks != nil && locks.HasKey(key))
+			return moved || (locks != nil && locks.HasKey(key)) || (sparesReserved && s.IsReserved(key))
 		}
 		p.mu.Lock()
 		source.Index = p.group.State().Index

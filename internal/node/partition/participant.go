@@ -35,12 +35,20 @@ type Locks = statemachine.Locks
 // Only a txn.Prepare can be rejected because memory, disk space or queue space is short, or because
 // of a WriteLock.
 func (w *Writer) Participate(p *Partition, m txn.Message, lock *WriteLock, done func(txn.Reply, error)) error {
+	return w.ParticipateHeld(p, m, lock, nil, done)
+}
+
+// ParticipateHeld is like Participate, for a txn.Prepare whose sender has taken an ExpiryHold.
+func (w *Writer) ParticipateHeld(
+	p *Partition, m txn.Message, lock *WriteLock, hold *ExpiryHold, done func(txn.Reply, error),
+) error {
 	now := w.set.Now()
 	prepare, isPrepare := m.(*txn.Prepare)
 	message := &messageWaiter{done: done, unlimited: !isPrepare}
 	part := &Part{Partition: p, Entry: command.AppendTransaction(command.Begin(nil), m.Append(nil)), Sink: message}
 	if isPrepare {
 		part.WriteLock = lock
+		part.Hold = hold
 	} else {
 		part.Internal = true
 	}

@@ -62,5 +62,5 @@ func (p *Partition) OutcomeAt(session command.Session, now int64) (r command.Res
 // nextTimestamp returns the timestamp for an entry that is written at time now. On a standby
 // cluster, which replays the writes of another cluster, it is earlier than now. p.mu must be held.
 func (p *Partition) nextTimestamp(now int64) int64 {
-	return p.set.Standby.Timestamp(p.group.LogTime(), now)
+	return p.set.Standby.Timestamp(p.group.LogTime(), p.holds.limit(HoldsWrites, now))
 }

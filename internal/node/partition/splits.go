@@ -47,8 +47,9 @@ func (p *Partition) WithDefinitions(db int) []int {
 }
 
 // SweepTable removes expired keys like store.Table.SweepUntil, but also keeps the count of moved
-// keys accurate.
+// keys accurate, and respects the partition's holds (see ExpiryHold).
 func (p *Partition) SweepTable(limit store.SweepLimit, now int64, budget int) store.SweepResult {
+	limit.Time = p.holds.limit(HoldsRemoval, limit.Time)
 	p.mu.Lock()
 	moved := p.group.Moved()
 	p.mu.Unlock()

@@ -74,6 +74,8 @@ type Part struct {
 	Source    *command.Source
 	WriteLock *WriteLock // optional; if no longer valid, the write fails with ErrCheckFailed
 	Replayed  bool       // whether a standby is replaying the write from its primary
+	// Hold, if not nil, is the writer's own hold, for which the write does not wait.
+	Hold *ExpiryHold
 	// Guard, if not nil, makes the entry's checks fail unless it holds when the entry is ordered.
 	Guard Guard
 	// Internal marks an entry that the node itself has generated, such as an eviction. Such an

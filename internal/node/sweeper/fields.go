@@ -48,8 +48,9 @@ func (s *Sweeper) sweepFields(p *partition.Partition) (more bool) {
 		return false
 	}
 	// Skip the keys that a pending transaction has locked, because writes to them would only pile
-	// up. The deferred flush starts writing the submitted entries to disk.
-	for _, key := range withoutLocked(p, keys) {
+	// up, and reserved keys, whose new version would make a script start over. The deferred flush
+	// starts writing the submitted entries to disk.
+	for _, key := range slices.DeleteFunc(withoutLocked(p, keys), s.set.IsReserved) {
 		if !s.submit(p, now, command.AppendRemoveExpired(command.Begin(nil), key)) {
 			return false
 		}

@@ -1,6 +1,7 @@
 package transactions
 
 import (
+	"context"
 	"sync"
 
 	"github.com/prakashpandey/vegadb/internal/base/monoclock"
@@ -40,7 +41,10 @@ func (m *Manager) finishOrFence(p *partition.Partition, body []byte, reply excha
 // the log. The coordinator resends a request when the reply is slow, and logging every copy would
 // slow down a large batch even more. All copies belong to the same exchange.Call, so the vote on
 // the first copy serves as the reply to all of them.
-func (m *Manager) prepare(p *partition.Partition, body []byte, reply exchange.ReplyFunc) error {
+//
+// Unless window is zero, the message is proposed within it, and no key of the partition expires after
+// it until the vote has been applied. From then on, the transaction's locks make readers wait.
+func (m *Manager) prepare(p *partition.Partition, window exchange.Window, body []byte, reply exchange.ReplyFunc) error {
 	head, encoded := coordinator.CutPrepareHead(body)
 	// The coordinator sends the head of a large batch ahead of the rest. Record its arrival time,
 	// so that checkClock does not mistake a slow transfer for clock skew.
@@ -57,27 +61,45 @@ func (m *Manager) prepare(p *partition.Partition, body []byte, reply exchange.Re
 	if !m.prepares.begin(vote) {
 		return nil
 	}
-	err = m.admit(p, head, func(lock *partition.WriteLock) error {
-		return m.Partitions.Writer.Participate(p, message, lock, func(a txn.Reply, err error) {
-			m.prepares.end(vote)
-			reply(a.Append(nil), WireError(err))
-		})
-	})
-	if err != nil {
-		m.prepares.end(vote)
+	var hold *partition.ExpiryHold
+	if !window.IsZero() {
+		hold = m.Partitions.HoldExpiry([]*partition.Partition{p}, window.Until, partition.HoldsWrites)
 	}
-	return err
+	done := func(a txn.Reply, err error) {
+		hold.Release()
+		m.prepares.end(vote)
+		reply(a.Append(nil), WireError(err))
+	}
+	propose := func() {
+		err := m.admit(p, head, func(lock *partition.WriteLock) error {
+			return m.Partitions.Writer.ParticipateHeld(p, message, lock, hold, done)
+		})
+		hold.Lower(partition.HoldsReads)
+		if err != nil {
+			done(txn.Reply{}, err)
+		}
+	}
+	switch err := m.checkClock(p, head); {
+	case err != nil:
+		done(txn.Reply{}, err)
+	case hold.Overdue() > 0:
+		done(txn.Reply{}, exchange.ErrWindowClosed)
+	case window.Wait > 0:
+		go func() { // ends after window.Wait at the latest
+			m.Partitions.AwaitTime(context.Background(), window.From, window.Wait)
+			propose()
+		}()
+	default:
+		propose()
+	}
+	return nil
 }
 
-// admit calls propose if the batch passes the clock check and does not conflict with a reservation.
-// The LeaderService tracks the reservations, and passes propose the write lock that the batch has
-// reserved, if any.
+// admit calls propose if the batch does not conflict with a reservation. The LeaderService tracks the
+// reservations, and passes propose the write lock that the batch has reserved, if any.
 func (m *Manager) admit(
 	p *partition.Partition, head coordinator.PrepareHead, propose func(*partition.WriteLock) error,
 ) error {
-	if err := m.checkClock(p, head); err != nil {
-		return err
-	}
 	if service := m.service.Load(); service != nil {
 		return (*service).Prepare(p, head.Owner, propose)
 	}

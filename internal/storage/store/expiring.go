@@ -64,6 +64,32 @@ func (t *Table) HasExpiringFields(e *Entry) bool {
 	return t.fields.used.Load() && e.firstFieldExpiry() != 0
 }
 
+// NextFieldExpiry returns the earliest time after now at which a field of e, an entry in t, expires.
+// It returns 0 if there is none.
+func (t *Table) NextFieldExpiry(e *Entry, now int64) (next int64) {
+	if !t.fields.used.Load() {
+		return 0
+	}
+	if first := e.firstFieldExpiry(); first == 0 || first > now {
+		return first
+	}
+	var c Collection
+	c.View(e)
+	if c.large {
+		if expired := c.Expired(now); expired < int(c.members.count) {
+			c.members.seek(expired, &c.q)
+			next = int64(binary.BigEndian.Uint64(c.members.elem(&c.q)))
+		}
+		return next
+	}
+	for i := range c.packed.len() {
+		if at := expiryOf(c.packed.elem(i)); at > now {
+			next = earlier(next, at)
+		}
+	}
+	return next
+}
+
 // Expired returns the number of hash fields that have expired as of now. It returns 0 for other
 // kinds of collections.
 func (c *Collection) Expired(now int64) (n int) {
