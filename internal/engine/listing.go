@@ -176,10 +176,15 @@ func (e *Engine) awaitBarriers(partitions []*partition.Partition, level wire.Con
 // been resolved. If there are none, it calls list immediately and returns a nil task.
 func (c *conn) afterPrepared(r *request.Request, out *request.Reply, list lister) (task, error) {
 	prepared := c.engine.preparedWrites(r)
-	if prepared == nil {
+	if prepared == nil && !c.engine.delaysListings() {
 		return nil, list(r, out)
 	}
 	return c.engine.listLater(r, prepared, list), nil
+}
+
+// delaysListings reports whether a commit in flight may extend a key that has just expired.
+func (e *Engine) delaysListings() bool {
+	return slices.ContainsFunc(e.Present(), (*partition.Partition).DelaysReads)
 }
 
 // A lister writes the reply to a request that lists or counts keys.
@@ -191,6 +196,14 @@ func (e *Engine) listLater(r *request.Request, prepared []partition.PreparedTran
 	saved := new(request.Copy)
 	saved.Set(r)
 	return func(later *request.Reply) error {
+		if e.delaysListings() {
+			for _, p := range e.Present() {
+				if p.AwaitHolds(e.Ctx, saved.Now) != nil {
+					return dataset.ErrShuttingDown
+				}
+			}
+			prepared = e.preparedWrites(&saved.Request) // the commit may have been a PREPARE
+		}
 		if prepared != nil {
 			if err := e.AwaitBatches(prepared...); err != nil {
 				return err

@@ -47,7 +47,7 @@ var messages = []struct{ dir, names string }{
 	{"internal/cluster/statemachine", `^stateFormat$`},
 	{"internal/storage/snapshot", `^formatVersion$`},
 	{"internal/changelog", `^fileVersion$`},
-	{"internal/cluster/exchange", `^(frameBundle|Prepare|Finish|Fence|Reserve|Renew|Release|Fetch|Confirm|ConfirmRead|ResolveTokens|Sessions|List|Count|Execute|IdleTimes|AwaitReservable|Definitions|Search|Pause|Resume|Cursor)$`},
+	{"internal/cluster/exchange", `^(frameBundle|Prepare|Finish|Fence|Reserve|Renew|Release|Fetch|Confirm|ConfirmRead|ResolveTokens|Sessions|List|Count|Execute|IdleTimes|AwaitReservable|Definitions|Search|Pause|Resume|Cursor|\w*Within|Window)$`},
 	{"internal/engine/search", `^((action|outcome)[A-Z]|cursor(Fetch|Advance|Delete|Request)$)`},
 	{"internal/search/rows", `^(Search|Obsolete|Aggregate|Hybrid|TagValues)$`},
 	{"internal/cluster/fitness", `^(Ping|Standing|StandingBytes|causeNames|flag[A-Z].*|.*Claim)$`},
