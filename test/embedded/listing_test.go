@@ -101,9 +101,9 @@ func TestListing_BlocksWritesWhileItMakesProgress(t *testing.T) {
 				f.other.WantWords("500001", fmt.Sprint("SETRANGE ", tag, "data", i, " 500000 x"))
 			}
 			reply, waited := f.run("EVAL", true, step, step, step)
-			if reply != fmt.Sprint(cacheKeys) || waited < 3*step {
+			if reply != fmt.Sprint(cacheKeys-1) || waited < 3*step { // it ran again without the expired key
 				t.Errorf("the script returned %q and a write waited for %v, want %d and at least %v",
-					reply, waited, cacheKeys, 3*step)
+					reply, waited, cacheKeys-1, 3*step)
 			}
 			f.other.WantWords("", "KEYS cache:*")
 

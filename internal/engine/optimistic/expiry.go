@@ -3,6 +3,7 @@ package optimistic
 import (
 	"errors"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
@@ -49,12 +50,14 @@ type window struct {
 	// These are the earliest expiry times after workspace.now among the copied keys, among their hash
 	// fields, and among the keys that a listing has visited.
 	keys, fields, listed int64
+	expiries             []int64 // all of those times, not only the earliest
 }
 
 // openWindow sets the time as of which the attempt's jobs run to lead after now.
 func (c *copySet) openWindow(now int64, lead time.Duration) {
 	c.ws.now = now + lead.Milliseconds()
-	c.window = window{began: time.Now(), lead: lead, keys: never, fields: never, listed: never}
+	expiries := c.window.expiries[:0]
+	c.window = window{began: time.Now(), lead: lead, keys: never, fields: never, listed: never, expiries: expiries}
 }
 
 // narrow lowers end, which is one of the expiry times of c.window, to expireAt if that is still to
@@ -63,6 +66,7 @@ func (c *copySet) narrow(end *int64, expireAt int64) {
 	// A replay carries the times of its source cluster, where its keys expired in the right order.
 	if expireAt > c.ws.now && !c.isReplay {
 		*end = min(*end, expireAt)
+		c.window.expiries = append(c.window.expiries, expireAt)
 	}
 }
 
@@ -145,7 +149,7 @@ func (b *jobBatch) retryAfterMiss(ran time.Duration) error {
 	if len(b.jobs) > 1 {
 		return b.retryWithHalf(nil)
 	}
-	if !b.jobs[0].schedule(ran) {
+	if !b.schedule(b.jobs[0], ran) {
 		return errTooManyMisses
 	}
 	// The next attempt takes longer, so renew the reservations. That also lets the waiting writes in.
@@ -167,19 +171,28 @@ func (b *jobBatch) retryAfterMiss(ran time.Duration) error {
 
 // schedule records that j has missed its window after running for the given time, and chooses the
 // lead of its next attempt. It returns false if j must give up.
-func (j *job) schedule(ran time.Duration) bool {
+func (b *jobBatch) schedule(j *job, ran time.Duration) bool {
 	j.misses++
-	// A short job was merely unlucky, and simply runs again.
-	if j.misses == 1 && ran < batchTime {
+	lead := max(ran+ran/2+minLead, 2*j.lead)
+	// A job that is short, or whose keys rarely expire, was merely unlucky, and simply runs again.
+	if j.misses == 1 && (ran < batchTime || !b.expectsExpiry(lead)) {
 		return true
 	}
 	j.slow = true // it must wait outside its lane
-	j.lead = max(ran+ran/2+minLead, 2*j.lead)
+	j.lead = lead
 	if j.scope != TwoStep {
 		// Attempts are expensive now, so the next conflict must lead to a reservation.
 		j.conflicts = max(j.conflicts, reserveKeysAfter-1)
 	}
 	return j.misses < maxMisses
+}
+
+// expectsExpiry reports whether another of the keys that the last attempt saw expires within d.
+func (b *jobBatch) expectsExpiry(d time.Duration) bool {
+	now := b.runner.Node.Now()
+	isSoon := func(at int64) bool { return at > now && at <= now+d.Milliseconds() }
+	// Only the first field of each hash is known, so assume that more will follow.
+	return b.window.fields <= now || slices.ContainsFunc(b.window.expiries, isSoon)
 }
 
 // nextLead returns the lead for the next attempt. It does not schedule a job beyond its deadline.

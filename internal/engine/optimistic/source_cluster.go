@@ -53,7 +53,7 @@ func (s *clusterSource) endAttempt(err error) error {
 	switch j := s.ws.job; {
 	case errors.Is(err, remote.ErrStalled):
 		err = errPostponed
-	case errors.Is(err, remote.ErrChanged) && s.windowClosed() && j.schedule(time.Since(s.jobStart)):
+	case errors.Is(err, remote.ErrChanged) && s.windowClosed() && s.schedule(j, time.Since(s.jobStart)):
 		err = errPostponed
 	case errors.Is(err, remote.ErrChanged):
 		j.conflicts++

@@ -84,7 +84,7 @@ func (c *clusterCommitter) confirmEach() (finished int) {
 			j.fail(err)
 		case confirmation != nil && confirmation.IsConsistent(j.used, j.confirmation):
 		case missed && (confirmation == nil || c.usesExpiredKey(j)):
-			if j.misses < maxReadMisses && j.schedule(ran/time.Duration(len(c.jobs))) {
+			if j.misses < maxReadMisses && c.schedule(j, ran/time.Duration(len(c.jobs))) {
 				return false
 			}
 			j.fail(request.ErrNeedsCoordinator)
