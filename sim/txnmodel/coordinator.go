@@ -25,6 +25,8 @@ type jobBatch struct {
 	coin bool
 	all  bool // whether the batch locks entire partitions
 	sent bool // whether its PREPARE entries have been sent
+	// scheduled is set if the batch treats the expiring keys as absent; see expiry.go.
+	scheduled bool
 
 	parts      set
 	keysIn     [nParts]set // keys to validate and lock
@@ -180,6 +182,9 @@ func (m *model) copyKey(s *state, batch *jobBatch, k, lag int) {
 	batch.copies[k] = s.parts[p].behind(lag).data[k]
 	if m.shortcut == versionAfterValue {
 		batch.copies[k].version = s.parts[p].data[k].version
+	}
+	if batch.scheduled && m.expiring.has(k) {
+		batch.copies[k] = cell{}
 	}
 	if k == d && lag > 0 {
 		p = a // the coordinator has not seen the split yet either

@@ -25,7 +25,8 @@
 // Coordinators with different epochs run concurrently, and each may stop permanently at any step.
 // This covers crashes, pauses and incorrect failure detection. A coordinator starts by writing a
 // FENCE to partition A. A client may retry a job at any time, even after it has received the reply.
-// The model has no clock, so a timeout can fire or a key can expire at any moment.
+// The model has no clock, so a timeout can fire or a key can expire at any moment. A batch may
+// also run as of a later time, at which its expiring keys are gone (expiry.go).
 //
 // A copy of a key consists of its value and its version. It may be read from any replica, including
 // a replica that lags by up to three changes or has not yet seen a split. The model therefore does

@@ -30,7 +30,8 @@ type model struct {
 	shortcut shortcut
 	events   []event
 	weights  []int // weight of each event in random walks
-	expiries set
+	expiries set   // operations that are expiries
+	expiring set   // the keys of those operations
 	verdicts map[finalState]bool
 	trace    *[]string
 
@@ -69,6 +70,9 @@ func newModel(sc scenario, short shortcut) *model {
 	}
 	for n := range m.batches {
 		m.addBatch(n)
+		if m.expiries != 0 {
+			m.addExpiry(n)
+		}
 	}
 	for p := range nParts {
 		m.add(func(s *state) bool { return m.elect(s, p) })
@@ -123,6 +127,7 @@ func (m *model) addRequest(i int) {
 		}
 	case expiry:
 		m.expiries |= one(i)
+		m.expiring |= one(o.firstKey)
 		fallthrough
 	default:
 		m.add(func(s *state) bool { return m.local(s, i, false, false) })

@@ -15,7 +15,7 @@ var update = flag.Bool("update", false, "regenerate testdata/counter-examples.tx
 // the limit of a million states proves nothing, so it fails too. Only long test runs include the
 // scenarios that are not listed in quick.
 func TestProtocol_NoOrderOfEventsBreaksIt(t *testing.T) {
-	quick := " readers read-locks sessions absent two-keys expiry backup-and-job old-reads large "
+	quick := " readers read-locks sessions absent two-keys expiry renewal backup-and-job old-reads large "
 	for _, sc := range scenarios {
 		if !suite.Long && !strings.Contains(quick, " "+sc.name+" ") {
 			continue

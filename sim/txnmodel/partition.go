@@ -35,7 +35,11 @@ type partition struct {
 	shared   [nParts]id // last committed batch shared with each other partition
 	last     id         // last committed batch
 
-	locksLost bool // set only by the locksInMemory shortcut
+	// proposed is 1 + the number of the batch whose PREPARE the leader has proposed but not applied, or 0.
+	proposed uint8
+
+	locksLost bool        // set only by the locksInMemory shortcut
+	expired   [nKeys]cell // set only by the shortcuts in expiry.go
 }
 
 // behind returns the data on a replica that lags by the given number of changes. A lag of zero
@@ -112,6 +116,7 @@ func (r response) String() string {
 func (m *model) prepare(s *state, n, p int) response {
 	part := &s.parts[p]
 	batch := &s.batches[n]
+	part.proposed = 0 // any other entry that was proposed has been lost
 	switch {
 	case batch.id.epoch() < part.high.epoch():
 		return stale
@@ -129,7 +134,7 @@ func (m *model) prepare(s *state, n, p int) response {
 		valid = valid && batch.slotsIn[p]&^part.owns == 0
 	}
 	for k := range batch.keysIn[p].each {
-		valid = valid && part.data[k].version == batch.copies[k].version
+		valid = valid && m.validates(part, batch, k)
 	}
 	// Raise high even when voting no, so that a duplicate PREPARE cannot change the vote.
 	if valid || m.shortcut != forgetNo {

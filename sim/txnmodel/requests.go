@@ -44,6 +44,9 @@ func (m *model) local(s *state, i int, coin, lost bool) bool {
 	if t.missing != 0 || waits {
 		return false
 	}
+	if o.kind == expiry && !m.mayExpire(part, o.firstKey) {
+		return false
+	}
 	if o.kind == read && m.shortcut == checkBeforeRead && !s.called.has(i) {
 		s.call(i)
 		m.tracef("%d: %s sees that its keys are unlocked", i+1, o.name)
@@ -138,8 +141,14 @@ func (m *model) markValidated(s *state, i, k int) {
 }
 
 // elect models a leader election in partition p. Because locks are replicated, an election has no
-// effect except with the locksInMemory shortcut.
+// effect on them except with the locksInMemory shortcut. A PREPARE that has only been proposed is lost,
+// along with the hold on expiry, and may be sent again.
 func (m *model) elect(s *state, p int) bool {
+	if s.parts[p].proposed != 0 {
+		s.parts[p].proposed = 0
+		m.tracef("%c elects a new leader, which lacks the PREPARE", 'A'+p)
+		return true
+	}
 	if m.shortcut != locksInMemory || s.parts[p].pending == 0 {
 		return false
 	}

@@ -48,6 +48,10 @@ var scenarios = []scenario{
 	{name: "absent", ops: []op{move(b, a), move(a, b), getAcross(a, b)}, initial: inB, epochs: 1, batches: 2},
 	{name: "two-keys", ops: []op{push(a, b), get(a, d), push(d)}, epochs: 2, batches: 1},
 	{name: "expiry", ops: []op{getThenPush(a, b), expire(a), get(a), get(b)}, initial: inA, epochs: 2, batches: 1},
+	{
+		name: "renewal", ops: []op{getThenPush(a, b), expire(a), get(a), get(b), getAcross(a, b)},
+		initial: inA, epochs: 1, batches: 1,
+	},
 	{name: "split", ops: []op{push(d, b), get(d)}, epochs: 2, batches: 2, splits: true},
 	{name: "backup", ops: []op{snapshot(), push(d), push(b)}, epochs: 2, batches: 1, splits: true},
 	{name: "backup-and-job", ops: []op{snapshot(), push(a, b), push(c)}, epochs: 1, batches: 2},

@@ -30,6 +30,9 @@ const (
 	validatePastLock
 	absentIsVersionZero
 	expireReadLocked
+	expiryAtStart
+	expireWhileProposed
+	commitEarly
 	splitWhilePending
 	noBorderCheck
 	markWithoutLocks
@@ -67,6 +70,10 @@ var shortcuts = []struct {
 	{absentIsVersionZero, "absent-is-version-zero", "absent", "a key that is absent in both steps is " +
 		"considered unchanged"},
 	{expireReadLocked, "expire-read-locked", "expiry", "a key that the batch has only read may expire"},
+	{expiryAtStart, "expiry-at-start", "renewal", "PREPARE accepts a key that has expired since it was copied"},
+	{expireWhileProposed, "expire-while-proposed", "renewal", "a key may expire between the proposal of a " +
+		"PREPARE and its application"},
+	{commitEarly, "commit-early", "renewal", "a scheduled batch does not wait for its time"},
 	{splitWhilePending, "split-while-pending", "split", "a partition splits while a batch is pending"},
 	{noBorderCheck, "no-border-check", "backup", "PREPARE does not check the partition's slots"},
 	{markWithoutLocks, "mark-without-locks", "backup", "a backup marks a position in each log without " +
