@@ -193,6 +193,8 @@
 //	              password or a deleted user.
 //	expiry        An entry is visible until some node's clock reaches its expiry time, and is not visible
 //	              after all clocks or the log time have reached it.
+//	renewals      A script, transaction or MGET sees its expiring keys as of a single time, and does not fail
+//	              because of them. A key that a client has seen expire is never extended or seen again.
 //	batches       The writes in a client batch that go to one partition are applied atomically and once.
 //	scans         A scan returns every entry that exists throughout the scan, and no entry that was
 //	              deleted before it started.

@@ -26,6 +26,7 @@ const (
 	featurePipelines    = "pipelines"
 	featureLogins       = "logins" // also gives each node a users file
 	featureExpiry       = "expiry"
+	featureRenewals     = "renewals" // large requests whose keys expire while they run
 	featureBatches      = "batches"
 	featureScans        = "scans"
 	featureSearch       = "search"
@@ -85,4 +86,6 @@ var workloadFeatures = []feature{
 	// fill memory or disk.
 	{featureCompression, 3, "cache,retention,full-memory,outgrown,catch-up,auto-splits"},
 	{featureLocks, 7, "cache"}, // a cache may evict a lock
+	// Renewals would mistake a key that was evicted, or lost in a power failure, for one that has expired.
+	{featureRenewals, 4, "cache,everysec,never"},
 }

@@ -84,6 +84,8 @@ func (w *World) startWorkloads(ctx context.Context) {
 			start(w.workloads.logins)
 		case featureExpiry:
 			start(&expiry{user: w.newUser(name, 1)})
+		case featureRenewals:
+			start(newRenewals(w))
 		case featureCache:
 			start(&cache{user: w.newUser(name, 2)})
 		case featureBatches:

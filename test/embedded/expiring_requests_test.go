@@ -1,0 +1,121 @@
+//go:build integration || long
+
+package embedded
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+)
+
+// This file tests requests that run for 100 ms while one of their keys expires every millisecond. The
+// clock is simulated, so a request spends that time between two reads of a slowKey (slow_test.go).
+
+const expiringKeys = 600
+
+// Each script returns one digit per key, in the order in which the keys expire: 1 if the key was alive.
+// ARGV holds the slow key and the prefix of the other keys.
+var expiringScripts = []struct {
+	name, eval, body string
+	extends          bool
+}{
+	{"read", "EVAL_RO", `r = r .. redis.call('EXISTS', ARGV[2] .. i)`, false},
+	{"delete", "EVAL", `r = r .. redis.call('DEL', ARGV[2] .. i)`, false},
+	{"extend", "EVAL", `r = r .. redis.call('EXPIRE', ARGV[2] .. i, 3600)`, true},
+	{"list and extend", "EVAL", `if i == 1 then redis.call('KEYS', ARGV[2] .. '*') end ` +
+		`r = r .. redis.call('PERSIST', ARGV[2] .. i)`, true},
+}
+
+// pausingKey returns a slowKey whose every second read takes 100 ms.
+func pausingKey(t *testing.T, tag string) *slowKey {
+	k := newSlowKey(tag)
+	go func() {
+		for reads := 0; ; reads++ {
+			time.Sleep(time.Duration(reads%2) * 100 * time.Millisecond)
+			select {
+			case k.release <- struct{}{}:
+			case <-t.Context().Done():
+				return
+			}
+		}
+	}()
+	return k
+}
+
+// watchExpiry reads the most recently expired key every few milliseconds, until the keys have all
+// expired. It sends the highest number of a key that was absent.
+func watchExpiry(c *resptest.Client, prefix string, began time.Time) <-chan int {
+	result := make(chan int, 1)
+	go func() {
+		gone := 0
+		for i := 1; i <= expiringKeys/2; i = int(time.Since(began).Milliseconds()) {
+			if c.Words(fmt.Sprint("EXISTS ", prefix, i)) == "0" {
+				gone = i
+			}
+			time.Sleep(5 * time.Millisecond)
+		}
+		result <- gone
+	}()
+	return result
+}
+
+func TestExpiry_DoesNotMakeASlowScriptFailOrReviveAKey(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []string{"many partitions", "other client port"} {
+		bubble.Run(t, kind, func(t *testing.T) {
+			addr := startPort(t, kind, "{a}", withSlowKeys(t))
+			c := dialRESP3(t, addr)
+			reader := dialRESP3(t, addr)
+			for _, tag := range []string{"{a}", ""} {
+				for n, script := range expiringScripts {
+					prefix := fmt.Sprint(tag, "key", n, ":")
+					began := time.Now()
+					c.Do("EVAL", `for i = 1, ARGV[2] do redis.call('SET', ARGV[1] .. i, 1, 'PXAT', ARGV[3] + i) end`,
+						0, prefix, expiringKeys, began.UnixMilli())
+					gone := watchExpiry(reader, prefix, began)
+					slow := pausingKey(t, "{a}")
+					source := fmt.Sprintf(`local r = '' for i = 1, %d do %s end `+
+						`redis.call('LLEN', ARGV[1]) redis.call('LLEN', ARGV[1]) return r`, expiringKeys, script.body)
+					reply := resptest.Words(c.Do(script.eval, source, 0, slow.name, prefix))
+					expired := strings.Index(reply, "1")
+					if expired < 0 || reply != strings.Repeat("0", expired)+strings.Repeat("1", expiringKeys-expired) {
+						t.Fatalf("%s %q returned %q, want the keys as of a single time", script.name, prefix, reply)
+					}
+					if elapsed := int(time.Since(began).Milliseconds()); expired > elapsed {
+						t.Errorf("%s %q saw %d keys expire within %d ms", script.name, prefix, expired, elapsed)
+					}
+					if runs := slow.runs.Load() / 2; runs > 2 {
+						t.Errorf("%s %q ran %d times, want at most twice", script.name, prefix, runs)
+					}
+					if gone := <-gone; script.extends && gone > expired {
+						t.Errorf("%s %q extended key %d, which a reader had seen expire", script.name, prefix, gone)
+					}
+				}
+			}
+		})
+	}
+}
+
+// The sweeper's removal of expired fields changes the version of a hash.
+func TestExpiry_OfHashFieldsDoesNotMakeASlowScriptFail(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []string{"many partitions", "other client port"} {
+		bubble.Run(t, kind, func(t *testing.T) {
+			c := dialRESP3(t, startPort(t, kind, "{a}", withSlowKeys(t)))
+			c.Do("EVAL", `for i = 1, 2000 do redis.call('HSETEX', KEYS[1], 'PX', i, 'FIELDS', 1, i, 1) end`, 1, "{a}h")
+			slow := pausingKey(t, "{a}")
+			const script = `local n = redis.call('HLEN', KEYS[1]) redis.call('LLEN', ARGV[1]) ` +
+				`redis.call('LLEN', ARGV[1]) redis.call('HSET', KEYS[1], 'count', n) return n > 0 and 'done'`
+			if reply := resptest.Words(c.Do("EVAL", script, 1, "{a}h", slow.name)); reply != "done" {
+				t.Errorf("the script returned %q, want done", reply)
+			}
+			if runs := slow.runs.Load() / 2; runs > 3 {
+				t.Errorf("the script ran %d times, want at most three", runs)
+			}
+		})
+	}
+}
