@@ -73,9 +73,10 @@ func TestExpiry_DoesNotMakeASlowScriptFailOrReviveAKey(t *testing.T) {
 			for _, tag := range []string{"{a}", ""} {
 				for n, script := range expiringScripts {
 					prefix := fmt.Sprint(tag, "key", n, ":")
-					began := time.Now()
+					began := time.Now().Add(100 * time.Millisecond) // once all replicas have the keys
 					c.Do("EVAL", `for i = 1, ARGV[2] do redis.call('SET', ARGV[1] .. i, 1, 'PXAT', ARGV[3] + i) end`,
 						0, prefix, expiringKeys, began.UnixMilli())
+					time.Sleep(time.Until(began))
 					gone := watchExpiry(reader, prefix, began)
 					slow := pausingKey(t, "{a}")
 					source := fmt.Sprintf(`local r = '' for i = 1, %d do %s end `+

@@ -22,20 +22,23 @@ type cacheFlush struct {
 	t             *testing.T
 	script, other *resptest.Client
 	tag           string // places the slow keys on the node that runs the script
+	expires       bool   // whether one key expires during the first pause
 }
 
 const cacheKeys = 200
 
 // run fills the cache and runs the script with the given command. The script first reads the keys
-// "data*", which earn it extra time, and after listing the keys it pauses for each of pauses. One
-// key expires during the first pause. run returns the reply, and how long a concurrent write waited.
+// "data*", which earn it extra time, and after listing the keys it pauses for each of pauses. It
+// returns the reply, and how long a concurrent write waited.
 func (f cacheFlush) run(eval string, writes bool, pauses ...time.Duration) (reply string, waited time.Duration) {
 	mset := "MSET"
 	for i := range cacheKeys {
 		mset += fmt.Sprint(" cache:", i, " old")
 	}
 	f.other.WantWords("OK", mset)
-	f.other.WantWords("1", "PEXPIRE cache:1 500")
+	if f.expires {
+		f.other.WantWords("1", "PEXPIRE cache:1 500")
+	}
 	line := eval + ` "for i = 0, 15 do redis.call('GET', ARGV[1] .. i) end local at, found = '0', {} ` +
 		`repeat local page = redis.call('SCAN', at, 'MATCH', 'cache:*') at = page[1] ` +
 		`for _, k in ipairs(page[2]) do found[#found+1] = k end until at == '0' ` +
@@ -100,7 +103,9 @@ func TestListing_BlocksWritesWhileItMakesProgress(t *testing.T) {
 			for i := range 16 { // 8 MB in all, which earns 8 seconds
 				f.other.WantWords("500001", fmt.Sprint("SETRANGE ", tag, "data", i, " 500000 x"))
 			}
-			reply, waited := f.run("EVAL", true, step, step, step)
+			expiring := f
+			expiring.expires = true
+			reply, waited := expiring.run("EVAL", true, step, step, step)
 			if reply != fmt.Sprint(cacheKeys-1) || waited < 3*step { // it ran again without the expired key
 				t.Errorf("the script returned %q and a write waited for %v, want %d and at least %v",
 					reply, waited, cacheKeys-1, 3*step)
@@ -109,7 +114,7 @@ func TestListing_BlocksWritesWhileItMakesProgress(t *testing.T) {
 
 			wantAborted("without progress", reserve.Longest+slack, "EVAL", 3*step)
 			wantAborted("read-only", 3*reserve.Brief, "EVAL_RO", step)
-			if reply, _ := f.run("EVAL_RO", false, step); reply != fmt.Sprint(cacheKeys) {
+			if reply, _ := expiring.run("EVAL_RO", false, step); reply != fmt.Sprint(cacheKeys) {
 				t.Errorf("while a key expired, the read-only script returned %q, want %d", reply, cacheKeys)
 			}
 			dialRESP3(t, node).WantWords("OK", "ACL SETUSER cache on >secret +@all ~cache:* %R~*")
