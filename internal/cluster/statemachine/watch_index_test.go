@@ -182,3 +182,23 @@ func BenchmarkWatch_BesideOthers(b *testing.B) {
 		})
 	}
 }
+
+// The time per key must not grow with the number of watched keys that one entry writes.
+func BenchmarkWatch_LargeEntry(b *testing.B) {
+	for _, keys := range []int{100, 30_000} {
+		b.Run(fmt.Sprint(keys), func(b *testing.B) {
+			tab := store.New(store.Options{Stripes: 1})
+			defer tab.Close()
+			w := &watchReplica{NewGroup(types.Table(), 1, State{}), tab}
+			w.applyWatch(b, command.Watch{Key: "key:", Prefix: true, Until: 1}, clusterversion.Newest)
+			entry := command.Begin(nil)
+			for i := range keys {
+				entry = command.AppendPut(entry, fmt.Append(nil, "key:", i), nil, command.PutOp{})
+			}
+			for b.Loop() {
+				w.apply(b, w.g.State().Index+1, entry)
+			}
+			b.ReportMetric(float64(b.Elapsed())/float64(b.N*keys), "ns/key")
+		})
+	}
+}
