@@ -42,7 +42,7 @@ import (
 // rejected with [ErrInvalidArgument]. Examples are MULTI, SELECT, WAIT, CLIENT TRACKING and VEGA
 // CONSISTENCY.
 //
-// A script that fails keeps the writes that it made before the failure; see [Error.Effect]. To
+// A script that fails returns [ErrScript], and keeps the writes that it made before. To
 // avoid sending a script's source with every call, use a [Script].
 func (c *Client) Do(ctx context.Context, command string, args ...any) (any, error) {
 	words, opts, err := commandWords(command, args)
@@ -238,7 +238,27 @@ func (c *Client) doNatively(
 	if replyErr, ok := reply.(*Error); ok {
 		return nil, c.annotate(cl, replyErr)
 	}
+	if isScript(name) {
+		markScriptErrors(reply)
+	}
 	return reply, nil
+}
+
+// markScriptErrors turns the errors inside a script's reply into ErrScript.
+func markScriptErrors(reply any) {
+	switch reply := reply.(type) {
+	case *Error:
+		reply.Status = statusScriptError
+		reply.effect = Executed
+	case []any:
+		for _, element := range reply {
+			markScriptErrors(element)
+		}
+	case map[string]any:
+		for _, value := range reply {
+			markScriptErrors(value)
+		}
+	}
 }
 
 // doInRESP executes a command over the Redis protocol and reports it to the observer.

@@ -50,6 +50,10 @@ func (c *Client) annotate(cl *call, e *Error) error {
 	case annotated.missingScript, result.Effect == wire.NotExecuted:
 	case hasResult && result.Effect == wire.Executed:
 		annotated.effect = Executed
+		// The script chose the text, so the text says nothing about the server.
+		if e.Status != statusProtocolError && !annotated.Is(ErrUnknownOutcome) {
+			annotated.Status = statusScriptError
+		}
 	// A server always stores the reply of a script that has written. It marks a reply that it has
 	// not stored with a retry delay.
 	case !cl.ReplyHas(wire.ReplyRetryAfter):

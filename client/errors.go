@@ -9,9 +9,6 @@ import (
 
 // These errors classify the ways in which a call can fail. Calls return an [*Error] with further
 // details, so test for them with [errors.Is] rather than ==.
-//
-// A script can fail with any of these errors after it has written data. The statements below that
-// no data was changed do not apply to such a script; see [Error.Effect].
 var (
 	// ErrNotFound is returned when the key, or the requested element of its value, does not exist.
 	ErrNotFound = nodeclient.NewSentinel(wire.NotFound, "not found")
@@ -45,6 +42,9 @@ var (
 	ErrUnauthenticated = nodeclient.ErrUnauthenticated
 	// ErrPermission is returned when the user does not have permission to perform the operation.
 	ErrPermission = nodeclient.ErrPermission
+	// ErrScript is returned when a script ran and then returned or raised an error, whatever the text of
+	// that error. The script keeps the writes that it made before. See also [Error.CommandError].
+	ErrScript = nodeclient.ErrScript
 	// ErrBusy is returned when the server remained overloaded until the deadline. No data was
 	// changed.
 	ErrBusy = nodeclient.NewSentinel(wire.Busy, "server is busy")
@@ -154,16 +154,28 @@ func (e Effect) String() string {
 // Effect reports whether the failed call was executed. It is [MaybeExecuted] for
 // [ErrUnknownOutcome] and [ErrInternal], and [NotExecuted] for nearly all other errors.
 //
-// The exception is a script, which keeps the writes that it made before it failed, as in Redis. Its
-// error may match any of the Err variables, so only Effect tells a script that ran from one that
-// the server rejected. Until all nodes run release 0.5.0 or later, the server does not always
-// report the difference, and Effect then returns MaybeExecuted.
+// The main exception is [ErrScript], because a script keeps the writes that it made before it failed, as
+// in Redis. Until all nodes run release 0.5.0 or later, the server does not always report whether a
+// script ran, and Effect then returns MaybeExecuted.
 func (e *Error) Effect() Effect {
 	isFromServer := e.Status < statusFirstOfClient
 	if isFromServer && wire.EffectOf(wire.Status(e.Status)) == wire.MaybeExecuted {
 		return MaybeExecuted
 	}
 	return e.effect
+}
+
+// CommandError interprets an [ErrScript] as the error of a Redis command, so that WRONGTYPE, for
+// example, matches [ErrWrongType]. Use it only if the script passes on the errors of its commands and
+// has none of its own, and remember that the script may have written data. It returns any other error
+// unchanged.
+func (e *Error) CommandError() *Error {
+	if e.Status != statusScriptError {
+		return e
+	}
+	interpreted := *e
+	interpreted.Status = commandError(e.Message).Status
+	return &interpreted
 }
 
 // Unwrap returns e.Cause, so that checks such as errors.Is(err, context.DeadlineExceeded) work.

@@ -39,7 +39,7 @@ func (s *Script) Hash() string { return s.hash }
 // script. The user must therefore have permission to run both EVALSHA and EVAL. The script runs at
 // most once, even if it returns a NOSCRIPT error itself.
 //
-// A script that fails keeps the writes that it made before the failure. See [Error.Effect].
+// A script that fails returns [ErrScript], and keeps the writes that it made before.
 func (s *Script) Run(ctx context.Context, c *Client, keys []string, args ...any) (any, error) {
 	return s.run(ctx, c, "", keys, args)
 }

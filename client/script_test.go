@@ -51,6 +51,7 @@ func checkScripts(t *testing.T, address string) {
 			if e, ok := err.(*Error); !ok || e.Message != text || e.Effect() != Executed {
 				t.Fatalf("Run() with keys %q returned %v, want the error %q from a script that ran", keys, err, text)
 			}
+			wantErr(t, err, ErrScript)
 			runs++
 		}
 		if !slices.Equal(log, []string{"EVALSHA"}) {
@@ -60,6 +61,15 @@ func checkScripts(t *testing.T, address string) {
 	}
 	if reply, err := NewScript("return redis.call('GET', KEYS[1])").RunRO(ctx, c, []string{"n"}); reply != fmt.Sprint(runs) {
 		t.Errorf("RunRO() = %v, %v, want %d", reply, err, runs)
+	}
+	for _, command := range []string{"EVAL", "EVAL_RO"} {
+		_, err := c.Do(ctx, command, "error({err = 'BUSY x'})", 1, "n")
+		wantErr(t, err, ErrScript)
+		_, err = c.Do(ctx, command, "return redis.call('LLEN', KEYS[1])", 1, "n")
+		wantErr(t, wantErr(t, err, ErrScript).CommandError(), ErrWrongType)
+		reply, err := c.Do(ctx, command, "return {{redis.error_reply('OOM x')}}", 1, "n")
+		must(t, err)
+		wantErr(t, reply.([]any)[0].([]any)[0].(error), ErrScript)
 	}
 	_, err := c.Do(ctx, "EVALSHA", NewScript("never sent").Hash(), 1, "n")
 	if e := wantErr(t, err, ErrInvalidArgument); e.Effect() != NotExecuted {
@@ -85,6 +95,7 @@ func TestScript_ReportsItsErrorAfterALostReply(t *testing.T) {
 		if e, ok := err.(*Error); !ok || e.Message != text || e.Effect() != Executed {
 			t.Errorf("Run() returned %v, want the error %q from a script that ran", err, text)
 		}
+		wantErr(t, err, ErrScript)
 	}
 	wantReply(t, c, "2", "GET", "n")
 }

@@ -21,7 +21,8 @@ const (
 )
 
 const (
-	statusCanceled = Status(nodeclient.StatusCanceled)
+	statusCanceled    = Status(nodeclient.StatusCanceled)
+	statusScriptError = Status(nodeclient.StatusScriptError)
 	// statusFirstOfClient is the lowest of the statuses that exist only in the client.
 	statusFirstOfClient Status = 0xFF00
 )

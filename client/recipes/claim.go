@@ -109,7 +109,7 @@ func (c *claim) runScript(ctx context.Context, a action) (taken bool, delay time
 	}
 	interval := c.checkInterval()
 	args = append(args, a, c.prefix, c.id, c.value(), c.ttl.Milliseconds(), interval.Milliseconds(), c.ticket)
-	reply, err := integers(c.db.Do(ctx, "EVAL", args...))
+	reply, err := integers(eval(ctx, c.db, args...))
 	if err != nil {
 		return false, 0, err
 	}

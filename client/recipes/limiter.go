@@ -64,7 +64,7 @@ func (l Limiter) reserve(ctx context.Context, key string, n int, horizon time.Du
 			n, burst, l.Rate, l.Per, client.ErrInvalidArgument)
 	}
 	interval := float64(l.Per.Microseconds()) / float64(l.Rate)
-	reply, err := l.DB.Do(ctx, "EVAL", gcraScript, 1, key, interval, burst, n, horizon.Microseconds())
+	reply, err := eval(ctx, l.DB, gcraScript, 1, key, interval, burst, n, horizon.Microseconds())
 	if err != nil {
 		return 0, err
 	}

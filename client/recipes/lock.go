@@ -208,7 +208,7 @@ func (l *Lock) extend(ctx context.Context, version uint64) (uint64, error) {
 		case err == nil:
 			return next, nil
 		case errors.Is(err, client.ErrMemoryLimit): // a full node still accepts a new expiry
-			extended, err := c.db.Do(ctx, "EVAL", extendScript, 1, c.key, c.value(), c.ttl.Milliseconds())
+			extended, err := eval(ctx, c.db, extendScript, 1, c.key, c.value(), c.ttl.Milliseconds())
 			if err == nil && extended != int64(1) {
 				err = ErrLost
 			}

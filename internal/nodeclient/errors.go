@@ -33,6 +33,7 @@ var (
 	ErrClosed          error = &sentinel{statusClosed, "client is closed"}
 	ErrClusterReplaced error = &sentinel{statusClusterReplaced, "the cluster was replaced"}
 	ErrNoGroup         error = &sentinel{StatusNoGroup, "no such consumer group"}
+	ErrScript          error = &sentinel{StatusScriptError, "the script failed"}
 )
 
 // Error describes a failed call. Its fields have the same meaning as those of client.Error.
@@ -137,6 +138,7 @@ const (
 	StatusCanceled        Status = 0xFF01
 	statusClusterReplaced Status = 0xFF02
 	StatusNoGroup         Status = 0xFF03
+	StatusScriptError     Status = 0xFF04
 )
 
 // String returns the name under which the status is documented, such as "NOT_FOUND".
@@ -150,6 +152,8 @@ func (s Status) String() string {
 		return "CLUSTER_REPLACED"
 	case StatusNoGroup:
 		return "NO_GROUP"
+	case StatusScriptError:
+		return "SCRIPT_ERROR"
 	}
 	return wire.Status(s).Name()
 }
