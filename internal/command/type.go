@@ -64,10 +64,6 @@ type Type struct {
 	// RestoredBytes returns the number of bytes that a restored value counts against Limits.Growth.
 	// If it is nil, the total size of the value's text and elements is used.
 	RestoredBytes func(v *rdb.Value) int
-	// ElementBytes estimates the memory that one element occupies, for MEMORY USAGE. large
-	// indicates that the collection is stored as a tree. If ElementBytes is nil, MEMORY USAGE
-	// returns the size of the whole value.
-	ElementBytes func(e *store.Element, large bool) int
 
 	Preview Preview
 }

@@ -284,7 +284,6 @@ func TestLimits_StopATransactionWithManyScans(t *testing.T) {
 		"LREM list 0 none", "LINSERT list BEFORE none x", "LPOS list none", "BITCOUNT string", "BITPOS zeros 1",
 		"LRANGE list 0 -1", "SORT_RO others ALPHA LIMIT 0 1", "ZINTERCARD 2 sorted sorted", "SINTERCARD 1 set",
 		"XPENDING stream old IDLE 5000 - + 10", "XAUTOCLAIM stream old bob 5000 0", "DUMP list",
-		"MEMORY USAGE list SAMPLES 0",
 	} {
 		var replies []string
 		x.ApplyLimited(command.Limits{Reply: 1 << 30, Work: 5000}, &replies, strings.Split(strings.Repeat(line+",", 99)+line, ",")...)

@@ -2,9 +2,11 @@ package types_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/command/commandtest"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
@@ -24,15 +26,30 @@ func TestMemoryUsage_IsCloseToActualMemory(t *testing.T) {
 				// Multiplying by a prime visits every number below 10,000 once, in scrambled order.
 				x.Line(fmt.Sprintf(format, i*7919%10_000))
 			}
-			// SAMPLES 0 makes the command examine every element. An integer reply has the form
-			// ":123".
-			fmt.Sscanf(x.Line("MEMORY USAGE k SAMPLES 0"), ":%d", &estimate)
+			// An integer reply has the form ":123".
+			fmt.Sscanf(x.Line("MEMORY USAGE k"), ":%d", &estimate)
 			return estimate, x.Data.Stats().Bytes
 		}
 		estimateBefore, actualBefore := add(0, 1000) // baseline that excludes the table's fixed overhead
 		estimate, real := add(1000, 10_000)
 		if ratio := float64(estimate-estimateBefore) / float64(real-actualBefore); ratio < 0.85 || ratio > 1.15 {
 			t.Errorf("%s: MEMORY USAGE is %.2f times the actual memory, want 0.85 to 1.15", format, ratio)
+		}
+	}
+}
+
+func TestMemoryUsage_DoesNotDependOnTheFirstElements(t *testing.T) {
+	for _, size := range []struct{ first, rest int }{{100_000, 500}, {10, 5000}} {
+		x := commandtest.New(t, types.Table(), 2)
+		push := func(length, count int) {
+			x.Run(append(resp.Args("RPUSH", "k"), slices.Repeat([][]byte{make([]byte, length)}, count)...))
+		}
+		push(size.first, 5)
+		push(size.rest, 200)
+		var got int
+		fmt.Sscanf(x.Line("MEMORY USAGE k"), ":%d", &got)
+		if want := 5*size.first + 200*size.rest; got < want || got > want*5/4 {
+			t.Errorf("MEMORY USAGE = %d for elements of %v bytes, want slightly more than %d", got, size, want)
 		}
 	}
 }

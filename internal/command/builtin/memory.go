@@ -3,7 +3,6 @@ package builtin
 import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
 // memoryCommands returns the MEMORY command. MEMORY USAGE reads a key, so it is implemented in this
@@ -17,10 +16,9 @@ func memoryCommands() []*command.Spec {
 			{
 				Name: "usage", Flags: command.FlagReadOnly, KeyFlags: "RO",
 				FirstKey: 2, LastKey: 2,
-				Complexity: "O(N), where N is the number of samples",
+				Complexity: "O(1)",
 				Syntax:     "key [SAMPLES count]", Do: doMemoryUsage,
-				Summary: "Estimates the memory usage of a key by sampling its elements. SAMPLES 0 " +
-					"examines all elements.",
+				Summary:   "Returns the memory usage of a key and its whole value. SAMPLES is accepted but ignored.",
 				Handling:  command.Handling{Traits: command.NoTouch},
 				Execution: command.Execution{Uncounted: true},
 			},
@@ -45,15 +43,12 @@ func memoryCommands() []*command.Spec {
 	}}
 }
 
-const (
-	entryOverhead  = 24 // approximate overhead per key, in bytes
-	defaultSamples = 5  // default for SAMPLES, as in Redis
-)
+const entryOverhead = 24 // approximate overhead per key, in bytes
 
-// doMemoryUsage executes MEMORY USAGE. For a collection, it estimates the size from a sample of the
-// elements, and scales the estimate by the value's compression ratio.
+// doMemoryUsage executes MEMORY USAGE. It reports the size of the value as stored, after compression.
+// That size may differ between replicas, so the command must not have FlagFast, which would let a
+// transaction put it into a log entry.
 func doMemoryUsage(c *command.Call) {
-	samples := int64(defaultSamples)
 	// The request is "MEMORY USAGE key [SAMPLES count]".
 	if len(c.Args) > 3 {
 		n, ok := resp.ParseInt(c.Args[len(c.Args)-1])
@@ -66,7 +61,6 @@ func doMemoryUsage(c *command.Call) {
 			c.W.Error(command.ErrNotInteger)
 			return
 		}
-		samples = n
 	}
 	key := c.Args[2]
 	e := c.Peek(key)
@@ -74,37 +68,5 @@ func doMemoryUsage(c *command.Call) {
 		c.W.Null()
 		return
 	}
-	size := int64(entryOverhead + len(key))
-	typ := c.Table().TypeOf(e.Kind)
-	large := e.Large()
-	// The type has no elements to sample, so use the stored size of the whole value.
-	if typ.ElementBytes == nil {
-		c.W.Int(size + e.StoredBytes())
-		return
-	}
-	// storedRatio is the ratio of stored to uncompressed size, which is 1 without compression.
-	storedRatio := float64(max(e.StoredBytes(), 1)) / float64(max(e.Bytes(), 1))
-	collection := c.Open(key, typ.Kind)
-	elementBytes := sampledBytes(c, collection, typ, large, samples)
-	// A stream stores its consumer groups and pending entries in a side collection.
-	if side := collection.Side(); side != nil {
-		elementBytes += sampledBytes(c, side, typ, large, samples)
-	}
-	c.W.Int(size + int64(float64(elementBytes)*storedRatio))
-}
-
-// sampledBytes estimates the total size of a collection's elements by extrapolating from the first
-// samples elements. If samples is 0, it measures all of them.
-func sampledBytes(c *command.Call, collection *store.Collection, typ *command.Type, large bool, samples int64) int64 {
-	seen := int64(0)
-	bytes := int64(0)
-	for _, e := range collection.From(0) {
-		bytes += int64(typ.ElementBytes(&e, large))
-		c.AddWork(1)
-		seen++
-		if seen == samples {
-			break
-		}
-	}
-	return bytes * int64(collection.Len()) / max(seen, 1)
+	c.W.Int(int64(entryOverhead+len(key)) + e.StoredBytes())
 }

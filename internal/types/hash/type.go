@@ -14,9 +14,8 @@ import (
 //
 // EventClass is the type's letter in notify-keyspace-events, and StoreEvent is the event emitted
 // when a whole hash arrives from another partition. Format, Dump, DumpParts and RestoreCollection
-// convert to and from Redis's RDB format. ElementBytes estimates a field's memory for MEMORY USAGE,
-// as its name and value plus a fixed overhead. Preview tells the web console how to obtain and
-// label a hash's size.
+// convert to and from Redis's RDB format. Preview tells the web console how to obtain and label a
+// hash's size.
 func Type() *command.Type {
 	return &command.Type{
 		Kind:       store.KindHash,
@@ -34,7 +33,6 @@ func Type() *command.Type {
 		Dump:              collection.Dump(rdb.Hash),
 		DumpParts:         collection.DumpParts(rdb.Hash),
 		RestoreCollection: collection.Restore,
-		ElementBytes:      func(e *store.Element, _ bool) int { return len(e.Key) + len(e.Value) + 6 },
 		Preview:           command.Preview{Size: "HLEN", Unit: "element", Units: "elements"},
 	}
 }

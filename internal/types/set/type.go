@@ -15,8 +15,6 @@ import (
 //   - Format and the Dump and Restore functions convert the value to and from Redis's RDB format.
 //   - EventClass is the type's letter in notify-keyspace-events, and StoreEvent is the notification
 //     sent when a whole value arrives from another partition (shard).
-//   - ElementBytes estimates the size of one element for MEMORY USAGE, as its data plus a small
-//     overhead.
 //   - Preview tells the web console which command returns the value's size.
 func Type() *command.Type {
 	return &command.Type{
@@ -35,7 +33,6 @@ func Type() *command.Type {
 		Dump:              collection.Dump(rdb.Set),
 		DumpParts:         collection.DumpParts(rdb.Set),
 		RestoreCollection: collection.Restore,
-		ElementBytes:      func(e *store.Element, _ bool) int { return len(e.Key) + 4 },
 		Preview:           command.Preview{Size: "SCARD", Unit: "element", Units: "elements"},
 	}
 }
