@@ -3,6 +3,7 @@ package hyperloglog
 import (
 	"encoding/binary"
 	"math"
+	"math/bits"
 	"slices"
 )
 
@@ -18,14 +19,13 @@ import (
 // ranks holds all the registers of a value, unpacked to one byte each.
 type ranks [registers]uint8
 
-// These masks are used to pack and unpack eight registers in a 64-bit word.
+// These masks are used to pack eight registers in a 64-bit word.
 const (
-	low12    = 0x00000fff_00000fff   // two registers in each half
-	low6     = 0x003f_003f_003f_003f // one register in each quarter
-	highBits = 0x80808080_80808080
+	low12 = 0x00000fff_00000fff   // two registers in each half
+	low6  = 0x003f_003f_003f_003f // one register in each quarter
 )
 
-// ranksOf returns the registers for the union of the given values.
+// ranksOf returns the registers for the union of the given sparse values.
 func ranksOf(values ...[]byte) (*ranks, error) {
 	all := new(ranks)
 	for _, v := range values {
@@ -36,27 +36,9 @@ func ranksOf(values ...[]byte) (*ranks, error) {
 	return all, nil
 }
 
-// raise sets each register to the maximum of itself and the corresponding register in v.
+// raise sets each register to the maximum of itself and the corresponding register in the sparse
+// value v.
 func (all *ranks) raise(v []byte) error {
-	if IsDense(v) {
-		// Process eight registers at a time, by spreading them over the bytes of a word.
-		for i := 0; i < registers; i += 8 {
-			// Start with four registers in each 32-bit half. The next two lines split them into two
-			// per 16 bits, and then one per byte.
-			src := uint64(fourAt(v, i)) | uint64(fourAt(v, i+4))<<32
-			src = src&low12 | src>>12&low12<<16
-			src = src&low6 | src>>6&low6<<8
-			cur := binary.LittleEndian.Uint64(all[i:])
-			// Compare all eight bytes at once. A byte's high bit survives the subtraction if cur >=
-			// src, and the next line turns each such bit into a mask. For example, if cur is 5 and
-			// src is 3, then 0x85-3 is 0x82, so the mask is 0x7f and cur is kept. If src is 7, the
-			// result is 0x7e, so the mask is 0 and src is taken.
-			atLeast := ((cur | highBits) - src) & highBits
-			keep := atLeast - atLeast>>7
-			binary.LittleEndian.PutUint64(all[i:], cur&keep|src&^keep)
-		}
-		return nil
-	}
 	i := 0
 	for r := runAt(v, header); r.at < len(v); r = runAt(v, r.at+r.size) {
 		if r.n == 0 || i+r.n > registers {
@@ -73,31 +55,80 @@ func (all *ranks) raise(v []byte) error {
 	return nil
 }
 
+// raiseDense is like raise for two dense values. It compares 32 registers at a time, which it treats
+// as one number of three words, because some registers straddle two words.
+func raiseDense(dst, src []byte) {
+	// These masks select the top bit of each register.
+	const top0, top1, top2 = 0x08208208_20820820, 0x20820820_82082082, 0x82082082_08208208
+	le := binary.LittleEndian
+	for at := header; at < denseBytes; at += 24 {
+		x, y := (*[24]byte)(dst[at:at+24]), (*[24]byte)(src[at:at+24])
+		a0, b0 := le.Uint64(x[0:]), le.Uint64(y[0:])
+		a1, b1 := le.Uint64(x[8:]), le.Uint64(y[8:])
+		a2, b2 := le.Uint64(x[16:]), le.Uint64(y[16:])
+		// A register's top bit survives this subtraction if its low five bits are at least as high in
+		// a as in b.
+		low0, borrow := bits.Sub64(a0|top0, b0&^top0, 0)
+		low1, borrow := bits.Sub64(a1|top1, b1&^top1, borrow)
+		low2, _ := bits.Sub64(a2|top2, b2&^top2, borrow)
+		// That decides the comparison unless the top bits of a and b differ.
+		keep0 := choose(a0^b0, a0, low0) & top0
+		keep1 := choose(a1^b1, a1, low1) & top1
+		keep2 := choose(a2^b2, a2, low2) & top2
+		// Extend each top bit over the rest of its register: 100000 - 000001 is 011111.
+		rest0, borrow := bits.Sub64(keep0, keep0>>5|keep1<<59, 0)
+		rest1, borrow := bits.Sub64(keep1, keep1>>5|keep2<<59, borrow)
+		rest2, _ := bits.Sub64(keep2, keep2>>5, borrow)
+		le.PutUint64(x[0:], choose(keep0|rest0, a0, b0))
+		le.PutUint64(x[8:], choose(keep1|rest1, a1, b1))
+		le.PutUint64(x[16:], choose(keep2|rest2, a2, b2))
+	}
+}
+
+// choose returns the bits of a where mask is set, and the bits of b elsewhere.
+func choose(mask, a, b uint64) uint64 { return b ^ (a^b)&mask }
+
 // Merge returns the union of the given values, all of which must pass Check. The result is dense if
 // any input is dense.
 func Merge(values ...[]byte) ([]byte, error) {
-	all, err := ranksOf(values...)
-	if err != nil {
-		return nil, err
+	var union []byte
+	if sparseValues := slices.DeleteFunc(slices.Clone(values), IsDense); len(sparseValues) > 0 || len(values) == 0 {
+		all, err := ranksOf(sparseValues...)
+		if err != nil {
+			return nil, err
+		}
+		if len(sparseValues) == len(values) {
+			if v := newSparse(all); v != nil {
+				return v, nil
+			}
+		}
+		union = newDense(all)
 	}
-	if !slices.ContainsFunc(values, IsDense) {
-		if v := newSparse(all); v != nil {
-			return v, nil
+	for _, v := range values {
+		switch {
+		case !IsDense(v):
+		case union == nil:
+			union = slices.Clone(v)
+			copy(union, denseHeader)
+		default:
+			raiseDense(union, v)
 		}
 	}
-	return newDense(all), nil
+	return union, nil
 }
+
+// denseHeader is the header of a dense value without a cached estimate.
+const denseHeader = "HYLL\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x80"
 
 // newDense encodes the registers as a dense value. It packs eight registers into six bytes at a
 // time.
 func newDense(all *ranks) []byte {
 	v := make([]byte, denseBytes+2) // the last 8-byte store overruns by two bytes
-	copy(v, "HYLL")
-	v[StaleAt] = StaleBit
+	copy(v, denseHeader)
 	for i := 0; i < registers; i += 8 {
 		eight := binary.LittleEndian.Uint64(all[i:])
-		// Reverse the steps of raise: join pairs of registers into 12 bits, and pairs of those into
-		// 24 bits. The store then joins the two halves into 48 bits.
+		// Join pairs of registers into 12 bits, and pairs of those into 24 bits. The store then
+		// joins the two halves into 48 bits.
 		eight = eight&low6 | eight>>8&low6<<6
 		eight = eight&low12 | eight>>16&low12<<12
 		binary.LittleEndian.PutUint64(v[header+i/4*3:], eight&0xffffff|eight>>32<<24)
@@ -136,21 +167,20 @@ func fourAt(v []byte, i int) uint32 {
 // Count estimates the number of distinct elements in the union of the given values, all of which
 // must pass Check.
 func Count(values ...[]byte) (uint64, error) {
-	var h histogram
-	if len(values) == 1 {
-		v := values[0]
-		// Use the estimate that is cached in the header, if it is still valid.
-		if v[StaleAt]&StaleBit == 0 {
-			return binary.LittleEndian.Uint64(v[offCount:]), nil
+	if len(values) != 1 {
+		union, err := Merge(values...)
+		if err != nil {
+			return 0, err
 		}
-		err := h.count(v)
-		return h.estimate(), err
+		return Count(union)
 	}
-	all, err := ranksOf(values...)
-	if err != nil {
-		return 0, err
+	v := values[0]
+	// Use the estimate that is cached in the header, if it is still valid.
+	if v[StaleAt]&StaleBit == 0 {
+		return binary.LittleEndian.Uint64(v[offCount:]), nil
 	}
-	err = h.count(newDense(all))
+	var h histogram
+	err := h.count(v)
 	return h.estimate(), err
 }
 

@@ -35,5 +35,5 @@
 // # Limitations
 //
 // Count does not cache its estimate in the value, because reads never modify data. It does use an
-// estimate that Redis has cached.
+// estimate that Redis has cached. Estimates is a cache outside the values.
 package hyperloglog

@@ -105,10 +105,10 @@ func TestMerge_EqualsAddingAllElements(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// Compare the unpacked registers, which do not depend on the encoding.
-		x, _ := ranksOf(both)
-		y, _ := ranksOf(merged)
-		if *x != *y {
+		// Merging with an empty dense value converts either encoding to the dense one.
+		x, _ := Merge(both, newDense(new(ranks)))
+		y, _ := Merge(merged, newDense(new(ranks)))
+		if string(x) != string(y) {
 			t.Errorf("sizes %v: Merge produced different registers than adding all elements to one value", sizes)
 		}
 		if estimate(t, a, b) != estimate(t, merged) {
@@ -121,12 +121,32 @@ func TestMerge_EqualsAddingAllElements(t *testing.T) {
 	}
 }
 
-// The registers of the two values cover every pair of 6-bit ranks.
+func TestEstimates_FollowEveryChange(t *testing.T) {
+	estimates := NewEstimates()
+	v := New()
+	for n := 0; n < 6000; n += 30 {
+		v = add(t, v, n, n+30)
+		for range 2 {
+			if got, err := estimates.Count(v); err != nil || got != estimate(t, v) {
+				t.Fatalf("Count() of %d elements = %d, %v, want %d", n+30, got, err, estimate(t, v))
+			}
+		}
+	}
+}
+
+// Every pair of 6-bit ranks appears in each of the 32 positions that raiseDense compares at a time.
 func TestMerge_TakesTheHigherOfAnyTwoRanks(t *testing.T) {
+	for shift := range 32 {
+		checkMergedRanks(t, shift)
+	}
+}
+
+func checkMergedRanks(t *testing.T, shift int) {
 	var a, b ranks
 	for i := range registers {
-		a[i] = uint8(i % 64)
-		b[i] = uint8(i / 64 % 64)
+		pair := (i + shift) * 2731 // an odd factor permutes the pairs
+		a[i] = uint8(pair % 64)
+		b[i] = uint8(pair / 64 % 64)
 	}
 	merged, err := Merge(newDense(&a), newDense(&b))
 	if err != nil {
