@@ -11,7 +11,8 @@ import "unsafe"
 //
 // refs is the reference count, len is the number of elements or children, class is the size class
 // of the node's memory block, and level is the height above the leaves. In a leaf, used is the
-// total size of the elements, and tags and starts help to locate them (see leaf.go).
+// total size of the elements, and tags and starts help to locate them (see leaf.go). A very long
+// element may be followed by its sort number (see order.storesNumber).
 type node struct{ p unsafe.Pointer }
 
 const (

@@ -50,6 +50,9 @@ func (f *filler) endLeaf() {
 		n.setStart(o, l, i, f.starts[i])
 	}
 	copy(n.at(o.dataAt(l), len(f.data)), f.data)
+	if o.storesNumber(len(f.data)) {
+		le.PutUint64(n.storedNumber(o), f.key)
+	}
 	f.row = append(f.row, child{f.key, ref, uint32(l)})
 	f.count += uint32(l)
 	f.data = f.data[:0]

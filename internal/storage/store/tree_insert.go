@@ -329,7 +329,7 @@ func (t *tree) firstNumber(ref uint32) uint64 {
 	if n.level() > 0 {
 		return n.children()[0].key
 	}
-	return t.order.numberOf(n.elem(t.order, 0))
+	return n.number(t.order, 0)
 }
 
 // replace replaces the element at p with e, which must sort into the same position. It invalidates

@@ -82,6 +82,9 @@ func (w *treeChecker) leaf(n node, lowerBound uint64) {
 	for i := range n.len() {
 		e := n.elem(w.order, i)
 		number := w.order.numberOf(e)
+		if got := n.number(w.order, i); got != number {
+			w.Fatalf("the leaf has the sort number %#x for element %d, want %#x", got, i, number)
+		}
 		if number < lowerBound {
 			w.Fatal("an element's sort number is below the separator key of its leaf")
 		}
