@@ -3,6 +3,7 @@ package engine
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -45,13 +46,22 @@ func (c *conn) executeListing(r *request.Request, out *request.Reply) (task, err
 		}
 	}
 	// The remaining commands, such as KEYS, scan whole partitions. They run as tasks so that they
-	// do not block other connections.
-	return c.engine.listLater(r, c.engine.preparedWrites(r), c.list), nil
+	// do not block other connections, but a task costs more than listing a few keys.
+	prepared := c.engine.preparedWrites(r)
+	if prepared == nil && r.Commands[0].Spec.Tag == command.TagKeys {
+		if err := c.listKeys(r, out, true); !errors.Is(err, request.ErrLongListing) {
+			return nil, err
+		}
+	}
+	return c.engine.listLater(r, prepared, c.list), nil
 }
 
 // list writes the reply for executeListing, without waiting for prepared transactions. It may be
 // called on any goroutine.
-func (c *conn) list(r *request.Request, out *request.Reply) error {
+func (c *conn) list(r *request.Request, out *request.Reply) error { return c.listKeys(r, out, false) }
+
+// listKeys implements list. For brief, see request.Lister.Brief.
+func (c *conn) listKeys(r *request.Request, out *request.Reply, brief bool) error {
 	e := c.engine
 	cmd := &r.Commands[0]
 	// The second argument makes the listing fail if a partition has no known leader.
@@ -81,6 +91,7 @@ func (c *conn) list(r *request.Request, out *request.Reply) error {
 	lister := e.NewLister(listing, r.Caller, c.client)
 	lister.PageMayGrow = func(bytes int) bool { return request.ListingFits(c.client, bytes) }
 	lister.ReservesSteps = true
+	lister.Brief = brief
 	err := lister.Execute(out.W, *cmd)
 	return dataset.ClientError(err, lister.Args.Slot)
 }

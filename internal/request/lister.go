@@ -75,6 +75,8 @@ type Lister struct {
 	// ReservesSteps makes a listing charge for each step before it copies the keys. It applies to KEYS,
 	// long scans and all remote listings. Set it if any number of them can run at the same time.
 	ReservesSteps bool
+	// Brief makes KEYS return ErrLongListing as soon as it has done as much work as one page of SCAN may.
+	Brief bool
 	// Found, if not nil, is called for each matching key, without its database prefix.
 	Found func(key []byte)
 	// Caller provides the user, the selected database and the current time.
@@ -94,6 +96,9 @@ type Lister struct {
 
 // errNoMemoryForStep means that a step was not taken, because its keys could not be charged.
 var errNoMemoryForStep = errors.New("no memory for the next keys")
+
+// ErrLongListing means that a Brief listing was abandoned, and must be repeated without that restriction.
+var ErrLongListing = errors.New("the listing is not brief")
 
 // Execute runs cmd and writes its reply to w. If it returns an error, it has not written a reply.
 func (l *Lister) Execute(w *resp.Writer, cmd Command) error {
@@ -218,8 +223,17 @@ func (l *Lister) walk(cursor uint64, found func(key []byte), more func(next uint
 		if err != nil || cursor == 0 || !more(cursor) {
 			return err
 		}
-		runtime.Gosched() // let other connections run first
+		if !l.Brief {
+			runtime.Gosched() // let other connections run first
+		} else if l.visited > maxShortScanCount || l.hasWorkedLong() {
+			return ErrLongListing
+		}
 	}
+}
+
+// hasWorkedLong reports whether long keys or other databases have used up the work of one page.
+func (l *Lister) hasWorkedLong() bool {
+	return l.comparedBytes > ScanPageBytes || l.filter.Skipped > MaxSkippedInPage
 }
 
 // keys executes KEYS.
@@ -232,6 +246,9 @@ func (l *Lister) keys(w *resp.Writer, args [][]byte) error {
 	// The walk may have visited a key twice if it was remote or if a partition split.
 	if err == nil && (l.Remote || l.Slots() != slots) {
 		err = l.list.RemoveDuplicates(l.Account)
+	}
+	if err == nil && l.Brief && !l.pageFits() {
+		err = ErrLongListing
 	}
 	if err == nil {
 		l.list.Write(w)
@@ -315,8 +332,7 @@ func (l *Lister) page(onePartition bool) (next uint64, err error) {
 			continue
 		}
 		crossed := CursorPartition(next) != CursorPartition(from)
-		tooLong := l.comparedBytes > ScanPageBytes || l.filter.Skipped > MaxSkippedInPage
-		full := *examined >= count || (tooLong && count <= maxShortScanCount)
+		full := *examined >= count || (l.hasWorkedLong() && count <= maxShortScanCount)
 		if next == 0 || full || (crossed && onePartition) {
 			break
 		}
@@ -349,7 +365,7 @@ func (l *Lister) randomKey(w *resp.Writer) error {
 	sample := 16
 	// Keys can be long, so keep only the chosen one (reservoir sampling), and the others' hashes.
 	var chosen []byte
-	var seen []uint64
+	seen := make([]uint64, 0, sample)
 	seed := maphash.MakeSeed()
 	found := func(key []byte) {
 		hash := maphash.Bytes(seed, key)
@@ -361,11 +377,15 @@ func (l *Lister) randomKey(w *resp.Writer) error {
 			chosen = append(chosen[:0], key...)
 		}
 	}
-	cursor, err := l.randomCursor()
-	// The walk starts in the middle, so it has covered every key only after reaching the end twice.
-	for visited, wraps := 0, 0; err == nil && len(seen) < sample && wraps < 2; visited += sample {
+	cursor, err := l.randomCursor(sample)
+	// A walk that starts in the middle has covered every key only after reaching the end twice.
+	ends := 2
+	if cursor == 0 {
+		ends = 1
+	}
+	for visited := 0; err == nil && len(seen) < sample && ends > 0; visited += sample {
 		// Once some key has been found, settle for a smaller sample after freePartitions steps.
-		if visited+l.filter.Skipped >= maxVisited || (seen != nil && visited >= freePartitions*sample) {
+		if visited+l.filter.Skipped >= maxVisited || (len(seen) > 0 && visited >= freePartitions*sample) {
 			break
 		}
 		err = l.step(&cursor, sample, l.Remote && sample > 1, found)
@@ -373,13 +393,13 @@ func (l *Lister) randomKey(w *resp.Writer) error {
 			err = nil
 			sample = 1
 		} else if cursor == 0 {
-			wraps++
+			ends--
 		}
 	}
 	switch {
 	case err != nil:
 		return err
-	case seen == nil:
+	case len(seen) == 0:
 		w.Null()
 	default:
 		w.Bulk(chosen)
@@ -388,8 +408,9 @@ func (l *Lister) randomKey(w *resp.Writer) error {
 }
 
 // randomCursor returns a cursor at a random offset in a random partition. Each partition's
-// probability is proportional to its number of keys.
-func (l *Lister) randomCursor() (uint64, error) {
+// probability is proportional to its number of keys. If a sample of the given size can hold all of the
+// partition's keys, the offset is 0.
+func (l *Lister) randomCursor(sample int) (uint64, error) {
 	counts := l.Source.KeyCounts(l.Database)
 	partition := rand.IntN(len(counts))
 	var total int64
@@ -401,10 +422,13 @@ func (l *Lister) randomCursor() (uint64, error) {
 			partition = i
 		}
 	}
+	start := uint64(partition) << CursorBits
+	if n := counts[partition]; n > 0 && n <= int64(sample) {
+		return start, nil
+	}
 	// An offset is valid only together with the cursor's tag, which is a fingerprint of the
 	// partition's hash table. Take one step to obtain a cursor that contains the tag, and then
 	// replace its offset.
-	start := uint64(partition) << CursorBits
 	cursor := l.Source.Walk(&l.filter, start, 1, func(*store.Entry) {})
 	err := l.Source.Failure()
 	if cursor&startedBit == 0 || CursorPartition(cursor) != partition { // the step reached the partition's end

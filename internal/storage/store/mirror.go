@@ -86,7 +86,7 @@ func (m *Mirror) Scan() (more bool) {
 	}
 	const perStep = mirrorBytes / mirrorScanBytes
 	for left := mirrorEntries; left > 0 && bytes < mirrorBytes && !m.Scanned(); left -= perStep {
-		step := scanBudget{entries: perStep, ranges: mirrorEntries, keyBytes: mirrorBytes}
+		step := scanBudget{entries: perStep, emptySegments: mirrorEntries, keyBytes: mirrorBytes}
 		s := m.from.Stripe(m.cursor << hashRest)
 		s.Lock()
 		m.cursor = s.shard.scanSegment(&all, m.cursor, cells, &step, &e, visit)

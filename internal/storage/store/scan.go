@@ -16,7 +16,7 @@ import (
 // or deleted during the scan is visited at most once for each period in which it exists.
 //
 // Each call visits about n entries. It returns early after about MaxScannedKeyBytes of keys, or
-// after a bounded number of empty buckets.
+// after a bounded number of empty segments.
 //
 // fn runs with the stripe locked, so it must not call the table's methods. e is valid only until fn
 // returns.
@@ -48,18 +48,19 @@ const MaxScannedKeyBytes = 256 << 10
 
 // scanBudget is the amount of work that remains for one call of a scan.
 type scanBudget struct {
-	entries, ranges, keyBytes int
+	entries, emptySegments, keyBytes int
 }
 
-func (b *scanBudget) exhausted() bool { return b.entries <= 0 || b.ranges <= 0 || b.keyBytes <= 0 }
+func (b *scanBudget) exhausted() bool {
+	return b.entries <= 0 || b.emptySegments <= 0 || b.keyBytes <= 0
+}
 
 // ScanOnly is like Scan but visits only the entries that pass the filter. Other entries do not
 // count toward n, and segments that contain no entries from the selected database are skipped.
 func (t *Table) ScanOnly(f *Filter, cursor uint64, n int, fn func(e *Entry)) (next uint64) {
 	cursor %= cells
 	n = max(n, 1)
-	// The limit on ranges bounds the work in a sparse table, where most of them are empty.
-	budget := scanBudget{entries: n, ranges: 4*n + 64, keyBytes: MaxScannedKeyBytes}
+	budget := scanBudget{entries: n, emptySegments: 4*n + 64, keyBytes: MaxScannedKeyBytes}
 	live := t.unexpired(fn)
 	// Declare e outside the loop, because passing it to fn makes it escape to the heap.
 	var e Entry
@@ -82,7 +83,7 @@ func (t *Table) ScanToMultiple(f *Filter, cursor, unit uint64, fn func(e *Entry)
 	// Round the cursor up to a multiple of unit.
 	until := (cursor + unit - 1) &^ (unit - 1)
 	live := t.unexpired(fn)
-	budget := scanBudget{entries: math.MaxInt, ranges: math.MaxInt, keyBytes: math.MaxInt}
+	budget := scanBudget{entries: math.MaxInt, emptySegments: math.MaxInt, keyBytes: math.MaxInt}
 	var e Entry
 	for cursor < until {
 		s := t.Stripe(cursor << hashRest)
@@ -134,7 +135,7 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, budget *scanBudget, e
 	}
 	g, at, ok := s.segmentAt(cell)
 	if !ok || g.header().count == 0 {
-		budget.ranges--
+		budget.emptySegments--
 		return at.end()
 	}
 	flushed := s.flushes.in(g)
@@ -148,16 +149,17 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, budget *scanBudget, e
 	// The high databases share one bit, so the mask alone cannot tell them apart.
 	mixesHigh := dbMask&highBit != 0 && (flushed&highBit != 0 || (filtered && len(s.highTallies) > 1))
 	hasExcluded := g.header().databases&^dbMask != 0 || mixesHigh
-	// As in Redis, a database with only a few keys should be returned in a single page. To achieve
-	// this, ranges are not charged to the budget if the whole segment fits in the page. The work is
-	// still bounded, because every such segment contains entries, and those are charged.
-	fitsInPage := filtered && int(g.header().count) <= budget.entries
 	var refs [maxRangeEntries]uint32
 	// rangeStart performs a division, which is slower than reading an empty range, so the loop
 	// calls it only at the boundaries of the scan.
 	first := rangeOf(cell, at.shift, s.ranges)
 	endsEarly := until < at.end()
 	for rangeIndex := first; rangeIndex < s.ranges; rangeIndex++ {
+		// Unused ranges are free, so that a few keys are returned in a single page, as in Redis. The
+		// work is still bounded, because the segment has entries, and those are charged.
+		if g.bucket(rangeIndex).isUnused() {
+			continue
+		}
 		if endsEarly && at.rangeStart(rangeIndex, s.ranges) >= until {
 			return until
 		}
@@ -166,8 +168,6 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, budget *scanBudget, e
 		}
 		if hasExcluded {
 			f.Skipped++
-		} else if !fitsInPage {
-			budget.ranges--
 		}
 
 		// If segments were merged since the previous call, the cursor may point into the middle of
@@ -187,7 +187,7 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, budget *scanBudget, e
 			s.visit(ref, budget, e, fn)
 		}
 	}
-	return at.end()
+	return min(at.end(), until)
 }
 
 // visit passes an entry to the callback of a scan, and charges it to the budget.

@@ -163,7 +163,7 @@ func (t *Table) deleteIfFew(n, db int) {
 	var keys [][]byte
 	var e Entry
 	collect := func(e *Entry) { keys = append(keys, slices.Clone(e.Key)) }
-	budget := scanBudget{entries: math.MaxInt, ranges: math.MaxInt, keyBytes: math.MaxInt}
+	budget := scanBudget{entries: math.MaxInt, emptySegments: math.MaxInt, keyBytes: math.MaxInt}
 	for cell, end := d.stripeRange(n); cell < end; {
 		cell = d.scanSegment(&Filter{Database: db}, cell, cells, &budget, &e, collect)
 	}
