@@ -1,6 +1,8 @@
 package store
 
 import (
+	"unsafe"
+
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
 )
 
@@ -76,7 +78,9 @@ func pageRound(n uint64) uint64 { return (n + pageSize - 1) &^ (pageSize - 1) }
 func (h *heap) allocBig(size, capacity uint64) (ref uint32, grown int64) {
 	n := uintptr(pageRound(capacity))
 	used := uintptr(pageRound(size))
-	c := h.addChunk(chunk{base: h.source().alloc(n), size: n, used: used, refs: 1})
+	lead := uintptr(h.source().systemPageSize())
+	base := unsafe.Add(h.source().alloc(lead+n), lead)
+	c := h.addChunk(chunk{base: base, lead: lead, size: n, used: used, refs: 1})
 	h.inRuns += int64(used)
 	h.mem.grow(int64(used))
 	return h.pageRef(c, 0), int64(used)
