@@ -28,6 +28,8 @@ func BenchmarkCollections(b *testing.B) {
 		numbers             int
 	}{
 		{"RPUSH", "", "RPUSH big elt:#", 1_000_000},
+		{"XADD", "", "XADD big * sensor sn:# temperature 21", 1_000_000},
+		{"SET", "", "SET key:#" + value, 1_000_000},
 		{"LPUSH", "", "LPUSH big elt:#", 1_000_000},
 		{"HSET-create", "", "HSET hash:#" + fields, 100_000}, // run with -benchtime 1000x
 		{"HSET-small", "HSET hash:#" + fields, "HSET hash:# field5 value--x", 100_000},
@@ -51,6 +53,47 @@ func BenchmarkCollections(b *testing.B) {
 			}
 			userAfter, systemAfter := metrics.CPUSeconds()
 			b.ReportMetric((userAfter-user+systemAfter-system)*1e9/float64(b.N)/100, "cpu-ns/command")
+		})
+	}
+}
+
+// BenchmarkCheapRequests measures requests that Redis finishes quickly, although their values are
+// large or their command could visit many keys.
+func BenchmarkCheapRequests(b *testing.B) {
+	large := strings.Repeat("U", 1<<20)
+	var keys, visitors string
+	for i := range 10 {
+		keys += fmt.Sprintf(" key:%d 1", i)
+	}
+	for i := range 5000 {
+		visitors += fmt.Sprint(" ", i)
+	}
+	counters := "PFADD a" + visitors + ";PFADD b x" + visitors
+	bitmaps := "SET a " + large + ";SET b " + large
+	for _, work := range []struct{ name, fill, requests string }{
+		{"PFCOUNT", counters, "PFCOUNT a"},
+		{"PFMERGE", counters, "PFMERGE c a b"},
+		{"KEYS", "MSET" + keys, "KEYS key:7"},
+		{"RANDOMKEY", "MSET" + keys, "RANDOMKEY"},
+		{"BITOP-two", bitmaps, "BITOP ONE c a b"},
+		{"BITOP-three", bitmaps, "BITOP ONE c a b a"},
+		{"RENAME", bitmaps, "RENAME a other;RENAME other a"},
+		{"SADD-beside-large", "SADD tags " + large, "SADD tags a;SREM tags a"},
+	} {
+		b.Run(work.name, func(b *testing.B) {
+			c := harness.New(b, harness.Options{}).Connect()
+			for line := range strings.SplitSeq(work.fill, ";") {
+				c.Exchange(string(resptest.Command(line)))
+			}
+			var pipeline []byte
+			for line := range strings.SplitSeq(work.requests, ";") {
+				pipeline = append(pipeline, resptest.Command(line)...)
+			}
+			b.ReportAllocs()
+			for b.Loop() {
+				c.Session.Input(pipeline)
+				c.Discard()
+			}
 		})
 	}
 }
