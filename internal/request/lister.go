@@ -103,6 +103,8 @@ var ErrLongListing = errors.New("the listing is not brief")
 // Execute runs cmd and writes its reply to w. If it returns an error, it has not written a reply.
 func (l *Lister) Execute(w *resp.Writer, cmd Command) error {
 	l.filter.Database = l.Database
+	l.buf = make([]byte, 0, 256) // enough for a short step, so that the buffers rarely grow
+	l.ends = make([]int, 0, 16)
 	defer l.list.Release(l.Account)
 	switch cmd.Spec.Tag {
 	case command.TagKeys:

@@ -154,7 +154,8 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, budget *scanBudget, e
 	// calls it only at the boundaries of the scan.
 	first := rangeOf(cell, at.shift, s.ranges)
 	endsEarly := until < at.end()
-	for rangeIndex := first; rangeIndex < s.ranges; rangeIndex++ {
+	unseen := int(g.header().count)
+	for rangeIndex := first; rangeIndex < s.ranges && unseen > 0; rangeIndex++ {
 		// Unused ranges are free, so that a few keys are returned in a single page, as in Redis. The
 		// work is still bounded, because the segment has entries, and those are charged.
 		if g.bucket(rangeIndex).isUnused() {
@@ -175,6 +176,7 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, budget *scanBudget, e
 		cutAtStart := rangeIndex == first && at.rangeStart(rangeIndex, s.ranges) < cell
 		cutAtEnd := endsEarly && at.rangeStart(rangeIndex+1, s.ranges) > until
 		for _, ref := range refs[:s.refsOfRange(g, at, rangeIndex, &refs)] {
+			unseen--
 			if cutAtStart || cutAtEnd { // hash the key only when necessary
 				if keyCell := cellOf(s.hashOf(ref)); keyCell < cell || keyCell >= until {
 					continue
