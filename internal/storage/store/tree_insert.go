@@ -131,8 +131,9 @@ func (t *tree) insert(p *path, e []byte, tag uint8) {
 		if t.order == byPosition {
 			capacity = min(2*size, maxLeafSize)
 		}
-		// In a tree this large, allocating a full-size leaf at the edge wastes relatively little.
-		if p.depth > 1 && !t.order.hashed() && t.atEdge(p) {
+		// In a tree this large, a full-size leaf for a sequential run wastes relatively little, and saves
+		// moving the leaf every few insertions.
+		if t.bytes > 32*int64(maxLeafSize) && !t.order.hashed() && t.inOrder(p, e) {
 			capacity = maxLeafSize
 		}
 		ref, to := t.newNode(capacity)
