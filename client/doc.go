@@ -76,7 +76,7 @@
 //
 // [ErrUnknownOutcome] means that a write was sent but no reply was received, so the write may or
 // may not have taken effect. After nearly every other error, the write has not taken effect. The
-// main exception is a script that fails, which keeps the writes that it made before the failure, as
+// main exception is [ErrScript], because a script keeps the writes that it made before it failed, as
 // in Redis. [Error.Effect] reports for any error whether the call was executed.
 //
 // # Retries

@@ -32,6 +32,30 @@ func TestKeys_EmptyPatternMatchesTheEmptyKeyOnly(t *testing.T) {
 	c.Want([]any{"0", []any{}}, "SCAN 0 MATCH", "")
 }
 
+// The sizes lie on both sides of RANDOMKEY's sample, and of the point at which KEYS becomes a task.
+func TestListings_ReachEveryKey(t *testing.T) {
+	for _, partitions := range []int{1, 4} {
+		h := harness.New(t, harness.Options{Settings: func(s *config.Server) { s.Partitions = partitions }})
+		c := h.Connect()
+		keys := 0
+		for _, size := range []int{1, 16, 17, 100, 1500} {
+			for ; keys < size; keys++ {
+				h.Preload(fmt.Sprint("key:", keys), 1)
+			}
+			if got := strings.Count(c.Do("KEYS *"), "key:"); got != size {
+				t.Errorf("with %d partitions, KEYS returned %d of %d keys", partitions, got, size)
+			}
+			seen := map[string]bool{}
+			for draws := 0; len(seen) < min(size, 100); draws++ {
+				if draws == 50_000 {
+					t.Fatalf("with %d partitions, RANDOMKEY returned only %d of %d keys", partitions, len(seen), size)
+				}
+				seen[c.Do("RANDOMKEY")] = true
+			}
+		}
+	}
+}
+
 // A SCAN that runs on the event loop must limit the number of key bytes that it matches per page.
 // The limit has to apply across partitions, because with many partitions, none of them contains
 // enough keys to fill a page.

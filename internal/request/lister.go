@@ -379,24 +379,37 @@ func (l *Lister) randomKey(w *resp.Writer) error {
 			chosen = append(chosen[:0], key...)
 		}
 	}
-	cursor, err := l.randomCursor(sample)
+	partition := l.randomPartition()
+	start := uint64(partition) << CursorBits
 	// A walk that starts in the middle has covered every key only after reaching the end twice.
 	ends := 2
-	if cursor == 0 {
+	if start == 0 {
 		ends = 1
 	}
+	cursor := start
+	placed := false
+	var err error
 	for visited := 0; err == nil && len(seen) < sample && ends > 0; visited += sample {
 		// Once some key has been found, settle for a smaller sample after freePartitions steps.
 		if visited+l.filter.Skipped >= maxVisited || (len(seen) > 0 && visited >= freePartitions*sample) {
 			break
 		}
 		err = l.step(&cursor, sample, l.Remote && sample > 1, found)
-		if err == errNoMemoryForStep { // take the first key, which does not need a reservation
+		switch {
+		case err == errNoMemoryForStep: // take the first key, which does not need a reservation
 			err = nil
 			sample = 1
-		} else if cursor == 0 {
+			continue
+		case cursor == 0:
 			ends--
+		case !placed && cursor&startedBit != 0 && CursorPartition(cursor) == partition:
+			// The partition has more keys than one sample, so start over at a random offset. An offset
+			// is valid only together with the tag that the first step has put into the cursor.
+			cursor = cursor&^offsetMask | rand.Uint64N(1<<OffsetBits)
+			seen = seen[:0]
+			ends = 2
 		}
+		placed = true
 	}
 	switch {
 	case err != nil:
@@ -409,10 +422,12 @@ func (l *Lister) randomKey(w *resp.Writer) error {
 	return nil
 }
 
-// randomCursor returns a cursor at a random offset in a random partition. Each partition's
-// probability is proportional to its number of keys. If a sample of the given size can hold all of the
-// partition's keys, the offset is 0.
-func (l *Lister) randomCursor(sample int) (uint64, error) {
+// randomPartition returns a random partition. Each partition's probability is proportional to its
+// number of keys.
+func (l *Lister) randomPartition() int {
+	if l.Slots().Len() == 1 {
+		return 0
+	}
 	counts := l.Source.KeyCounts(l.Database)
 	partition := rand.IntN(len(counts))
 	var total int64
@@ -424,19 +439,7 @@ func (l *Lister) randomCursor(sample int) (uint64, error) {
 			partition = i
 		}
 	}
-	start := uint64(partition) << CursorBits
-	if n := counts[partition]; n > 0 && n <= int64(sample) {
-		return start, nil
-	}
-	// An offset is valid only together with the cursor's tag, which is a fingerprint of the
-	// partition's hash table. Take one step to obtain a cursor that contains the tag, and then
-	// replace its offset.
-	cursor := l.Source.Walk(&l.filter, start, 1, func(*store.Entry) {})
-	err := l.Source.Failure()
-	if cursor&startedBit == 0 || CursorPartition(cursor) != partition { // the step reached the partition's end
-		return start, err
-	}
-	return cursor&^offsetMask | rand.Uint64N(1<<OffsetBits), err
+	return partition
 }
 
 // listSlot executes CLUSTER COUNTKEYSINSLOT and CLUSTER GETKEYSINSLOT.

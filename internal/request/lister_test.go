@@ -88,12 +88,12 @@ func TestLister_ChargesForEveryRemotePage(t *testing.T) {
 		{scan, 1 << 30, 50, 1},
 		// Without memory, both commands discard a large page and settle for a single key.
 		{scan, 0, 1, 2},
-		{random, 0, 1, 3},
+		{random, 0, 1, 2},
 	} {
 		source := &longKeys{limit: test.limit}
 		l := &Lister{
 			Source: source, Account: source, OutputLimit: 1 << 30, Remote: true, ReservesSteps: true,
-			PageMayGrow: func(int) bool { return true },
+			Slots: func() *ring.Table { return ring.Even(2) }, PageMayGrow: func(int) bool { return true },
 		}
 		keys := 0
 		l.Found = func([]byte) { keys++ }
