@@ -68,16 +68,16 @@ func BenchmarkCheapRequests(b *testing.B) {
 	for i := range 5000 {
 		visitors += fmt.Sprint(" ", i)
 	}
-	counters := "PFADD a" + visitors + ";PFADD b x" + visitors
-	bitmaps := "SET a " + large + ";SET b " + large
+	counters := "PFADD {k}a" + visitors + ";PFADD {k}b x" + visitors
+	bitmaps := "SET {k}a " + large + ";SET {k}b " + large
 	for _, work := range []struct{ name, fill, requests string }{
-		{"PFCOUNT", counters, "PFCOUNT a"},
-		{"PFMERGE", counters, "PFMERGE c a b"},
+		{"PFCOUNT", counters, "PFCOUNT {k}a"},
+		{"PFMERGE", counters, "PFMERGE {k}c {k}a {k}b"},
 		{"KEYS", "MSET" + keys, "KEYS key:7"},
 		{"RANDOMKEY", "MSET" + keys, "RANDOMKEY"},
-		{"BITOP-two", bitmaps, "BITOP ONE c a b"},
-		{"BITOP-three", bitmaps, "BITOP ONE c a b a"},
-		{"RENAME", bitmaps, "RENAME a other;RENAME other a"},
+		{"BITOP-two", bitmaps, "BITOP ONE {k}c {k}a {k}b"},
+		{"BITOP-three", bitmaps, "BITOP ONE {k}c {k}a {k}b {k}a"},
+		{"RENAME", bitmaps, "RENAME {k}a {k}other;RENAME {k}other {k}a"},
 		{"SADD-beside-large", "SADD tags " + large, "SADD tags a;SREM tags a"},
 	} {
 		b.Run(work.name, func(b *testing.B) {
