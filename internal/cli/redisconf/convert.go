@@ -232,6 +232,8 @@ func (c *converter) convertPlainLines() {
 		// Both stream-idmp-duration and stream-idmp-maxsize default to 100.
 		case strings.HasPrefix(name, "stream-idmp-") && value == "100", isBloomDefault:
 			line.setVerdict(NotNeeded, "it is the default")
+		case searchDefaults[name] != "" && strings.EqualFold(value, searchDefaults[name]):
+			line.setVerdict(NotNeeded, "it is the default")
 		case strings.HasPrefix(name, "stream-idmp-"):
 			line.setVerdict(NotPossible, "use XCFGSET to set it for each stream")
 		case strings.HasPrefix(name, "bf-"):
@@ -273,6 +275,9 @@ func (c *converter) convertPlainLines() {
 		c.last(name)
 	}
 	for name := range unsupported {
+		c.last(name)
+	}
+	for name := range searchDefaults {
 		c.last(name)
 	}
 }

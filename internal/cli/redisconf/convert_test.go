@@ -84,6 +84,9 @@ func TestConvert_GivesSettingsVerdictsAndWarnings(t *testing.T) {
 		{"loadmodule redisbloom.so;loadmodule redisbloom.so ERROR_RATE 0.0001;loadmodule rejson.so a 1", local, "-!!", ""},
 		// Bloom filter settings are accepted only at their default values.
 		{"bf-error-rate 0.010;bf-initial-size 100;bf-initial-size 5;bf-expansion-factor 0", local, "--!!", ""},
+		// Search settings are ignored, unless they would change the result of a query.
+		{"search-workers 8;search-timeout 100;search-default-scorer bm25std;search-default-dialect 2", local, "---!", ""},
+		{"search-min-prefix 1;search-min-prefix 2;search-ext-load a.so;search-worker 8", local, "--!!", ""},
 		// The related limits are raised to fit a value of this size.
 		{"proto-max-bulk-len 512mb", local + " max-value-bytes=512MiB max-query-bytes=524352KiB output-limit=524352KiB buffer-limit=2GiB", "t", ""},
 		{"client-output-buffer-limit pubsub 32mb 8mb 60;client-output-buffer-limit normal 1gb 0 0", local + " output-limit=1GiB", "-t", ""},

@@ -45,6 +45,8 @@ var unsupported = map[string]string{
 	"gopher-enabled":             "VegaDB does not support the Gopher protocol",
 	"lua-enable-deprecated-api":  "scripts can use only the default Lua functions",
 	"lua-enable-insecure-api":    "scripts can use only the default Lua functions",
+	"search-ext-load":            "VegaDB does not load search extensions",
+	"search-friso-ini":           "search does not support Chinese",
 	"rdma-port":                  "VegaDB does not support RDMA",
 	"mptcp":                      "there is no setting for Multipath TCP",
 }
@@ -113,6 +115,20 @@ var unneeded = []struct{ reason, names string }{
 		debug-context enable-debug-assert key-load-delay loading-process-events-interval-bytes
 		use-exit-on-panic watchdog-period`},
 	{"the effects of scripts are always replicated", "lua-replicate-commands"},
+	{"it tunes the search module's threads or data structures", `
+		search-bg-index-sleep-gap search-conn-per-shard search-cursor-reply-threshold
+		search-fork-gc-clean-threshold search-fork-gc-retry-interval search-fork-gc-run-interval
+		search-fork-gc-sleep-before-exit search-gc-scan-size search-index-threads
+		search-indexer-yield-every-ops search-io-threads search-max-doctablesize
+		search-min-maintenance-workers search-min-operation-workers search-no-gc search-no-mem-pools
+		search-partial-indexed-docs search-raw-docid-encoding search-threads
+		search-tiered-hnsw-buffer-limit search-topology-validation-timeout search-union-iterator-heap
+		search-vss-max-resize search-workers search-workers-priority-bias-threshold
+		search.hnsw-block-size search.reader-threads search.utility-threads search.writer-threads`},
+	{"search has its own limits, and returns an error rather than a partial result (docs/search.md)", `
+		search-cursor-max-idle search-index-cursor-limit search-max-aggregate-results
+		search-max-expansions search-max-prefix-expansions search-max-search-results search-on-oom
+		search-on-timeout search-timeout`},
 	{tuning, `
 		active-defrag-cycle-max active-defrag-cycle-min active-defrag-cycle-us
 		active-defrag-ignore-bytes active-defrag-max-scan-fields active-defrag-threshold-lower
@@ -125,6 +141,15 @@ var unneeded = []struct{ reason, names string }{
 		min-string-size-avoid-copy-reply min-string-size-avoid-copy-reply-threaded
 		prefetch-batch-max-size rdma-bind rdma-comp-vector rdma-completion-vector rdma-rx-size
 		vset-force-single-threaded-execution`},
+}
+
+// searchDefaults holds the default values of the search module's directives that change which
+// documents a query finds, or their order. No other value is accepted. The map must not be modified.
+var searchDefaults = map[string]string{
+	"search-default-dialect": "1",
+	"search-default-scorer":  "BM25STD",
+	"search-min-prefix":      "2",
+	"search-min-stem-len":    "4",
 }
 
 // converted lists the directives that have dedicated conversion code.
@@ -158,6 +183,9 @@ const (
 func explain(name string) (v Verdict, reason string) {
 	if reason := unsupported[name]; reason != "" {
 		return NotPossible, reason
+	}
+	if searchDefaults[name] != "" {
+		return NotPossible, "it changes the results of searches, and VegaDB has no such setting: remove it"
 	}
 	for _, group := range unneeded {
 		if listed(group.names, name) {
