@@ -2,7 +2,7 @@ package node
 
 import (
 	"context"
-	"sync/atomic"
+	"math"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/health"
@@ -12,7 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// This file has the health checks that warn about a node's disk before writes fail.
+// This file has the health checks that warn about a node's disk before writes fail. Placement uses
+// the same measurement of the free space.
 
 const (
 	// A volume is low on space below a tenth of its size, unless plentyOfSpace remains on top of twice
@@ -39,21 +40,44 @@ func (n *Node) WatchDisk(ctx context.Context, monitor *health.Monitor) {
 	if n.opts.Durability == wal.Always {
 		monitor.Add(w.probeSpeed)
 	}
-	measure := vfs.DiskSpace
-	if n.opts.DiskSpace != nil {
-		measure = n.opts.DiskSpace
-	}
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-n.schedule.Next(health.Interval):
 		}
-		// Some file systems report no size.
-		if free, size, err := measure(n.opts.Dir); err == nil && size > 0 {
-			w.volume.Store(&volume{free, size})
-		}
+		n.measureVolume()
 	}
+}
+
+// measureVolume updates n.volume. It may block.
+func (n *Node) measureVolume() {
+	measure := vfs.DiskSpace
+	if n.opts.DiskSpace != nil {
+		measure = n.opts.DiskSpace
+	}
+	// Some file systems report no size.
+	if free, size, err := measure(n.opts.Dir); err == nil && size > 0 {
+		n.volume.Store(&volume{free, size})
+	}
+}
+
+// freeDisk returns the disk space that is free or that the change log would give up, in bytes. It
+// returns 0 only if that is unknown.
+func (n *Node) freeDisk() int64 {
+	v := n.volume.Load()
+	if v == nil {
+		return 0
+	}
+	return max(1, int64(min(v.free, math.MaxInt64/4))+n.changeLog.Recorder().DiskBytes())
+}
+
+// diskForReplicas is like freeDisk, but includes the space that the replicas' snapshots occupy now.
+func (n *Node) diskForReplicas() int64 {
+	if free := n.freeDisk(); free > 0 {
+		return free + n.files.DiskBytes()
+	}
+	return 0
 }
 
 // volume holds the free space and the size of a file system, in bytes.
@@ -61,8 +85,7 @@ type volume struct{ free, size uint64 }
 
 // diskWatcher holds the state of the disk's probes.
 type diskWatcher struct {
-	n      *Node
-	volume atomic.Pointer[volume] // nil before the first measurement
+	n *Node
 
 	// These fields are used only by probeSpeed.
 	before              stats.Log     // as of the last sample that saw a write
@@ -71,7 +94,7 @@ type diskWatcher struct {
 }
 
 func (w *diskWatcher) probeSpace(s *health.Sample) {
-	v := w.volume.Load()
+	v := w.n.volume.Load()
 	if v == nil {
 		return
 	}

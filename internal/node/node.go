@@ -26,6 +26,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/node/replicas"
 	"github.com/prakashpandey/vegadb/internal/node/reporting"
+	"github.com/prakashpandey/vegadb/internal/node/room"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
 	"github.com/prakashpandey/vegadb/internal/node/snapshots"
 	"github.com/prakashpandey/vegadb/internal/node/split"
@@ -94,6 +95,8 @@ type Node struct {
 	receiver     *snapshots.Receiver
 	transactions *transactions.Manager
 	splitMeter   *traffic.SplitMeter
+	room         *room.Meter
+	volume       atomic.Pointer[volume] // nil until the data directory's volume has been measured
 	hasher       verifier.Hasher
 	verifier     *verifier.Coordinator
 

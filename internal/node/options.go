@@ -34,7 +34,7 @@ type Machine struct {
 	// Elapsed returns the monotonic time since an arbitrary fixed point. By default, it uses the
 	// monotonic reading in the times returned by Clock, which time.Now provides.
 	Elapsed func() time.Duration
-	// DiskSpace replaces vfs.DiskSpace for the health checks.
+	// DiskSpace replaces vfs.DiskSpace for the health checks and for placement.
 	DiskSpace func(dir string) (free, size uint64, err error)
 	// Adjust, if set, modifies the options before Open uses them. Simulations use it to set sizes
 	// for which the server has no setting.

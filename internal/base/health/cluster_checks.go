@@ -30,6 +30,9 @@ const (
 	NodeSlow               Code = "node-slow"
 	NodeCrashes            Code = "node-crashes"
 	ClockOffset            Code = "clock-offset"
+	NoRoomForRepair        Code = "no-room-for-repair"
+	NoRoomForDrain         Code = "no-room-for-drain"
+	NoSpareRoom            Code = "no-spare-room"
 )
 
 // settleTime keeps the brief problems of an election or a restart out of the log and the metric. The
@@ -127,6 +130,24 @@ var clusterChecks = []Check{
 		Condition: "A partition or the meta group has fewer live replicas than it should.",
 		Effect:    "Nothing fails yet, but another failure may cause an outage.",
 		Remedy:    "Bring back the missing nodes, or add nodes.",
+	},
+	{
+		Code: NoRoomForRepair, Severity: Error, Scope: OnCluster, Delay: settleTime, AlertAfter: time.Minute,
+		Condition: "A partition lacks a replica, and no node has the memory or disk space for it.",
+		Effect:    "Reads and writes work, but another failure may cause an outage.",
+		Remedy:    "Add a node, raise memory-limit, free disk space, or delete keys. The repair then starts automatically.",
+	},
+	{
+		Code: NoRoomForDrain, Severity: Warning, Scope: OnCluster, Delay: settleTime, AlertAfter: 5 * time.Minute,
+		Condition: "No other node has the memory or disk space for a replica of a node that is being drained or removed.",
+		Effect:    "The node keeps that replica, so stopping it would reduce the redundancy.",
+		Remedy:    "Add a node, raise memory-limit, free disk space, or delete keys. To give up, run cluster undrain.",
+	},
+	{
+		Code: NoSpareRoom, Severity: Warning, Scope: OnCluster, Delay: time.Minute, AlertAfter: 15 * time.Minute,
+		Condition: "Enough nodes would remain to repair the loss of one, but they lack the memory or disk space.",
+		Effect:    "After such a loss, partitions would run with fewer replicas.",
+		Remedy:    "Add a node, raise memory-limit, free disk space, or delete keys.",
 	},
 	{
 		Code: ReplicaBehind, Severity: Error, Scope: OnCluster, Verdict: Degraded,

@@ -70,7 +70,8 @@ func (a *app) admin(ctx context.Context, request wire.AdminRequest, reply any) (
 	// The cluster rejects a forced removal until it is certain that the node is down, so keep
 	// retrying for as long as the node appears to be down.
 	deadline := a.Now().Add(15 * time.Second)
-	for request.Force && errors.Is(err, client.ErrInvalidArgument) && a.Now().Before(deadline) {
+	isForcedRemoval := request.Op == wire.AdminRemove && request.Force
+	for isForcedRemoval && errors.Is(err, client.ErrInvalidArgument) && a.Now().Before(deadline) {
 		if !a.seemsDown(ctx, request.Node) || !timeutil.Sleep(ctx, 200*time.Millisecond) {
 			break
 		}

@@ -1,6 +1,7 @@
 package clientcmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -18,6 +19,7 @@ import (
 // until that work is done.
 
 func (a *app) clusterDrainCommand() *cobra.Command {
+	var force bool
 	var wait waitFlags
 	cmd := &cobra.Command{
 		Use:   "drain NODE",
@@ -25,14 +27,18 @@ func (a *app) clusterDrainCommand() *cobra.Command {
 		Long: `Move all replicas and leaderships off a node, for example before lengthy maintenance on its
 machine. The node remains a member of the cluster, and clients are not interrupted.
 
+The drain is rejected if the other nodes lack the memory or disk space for the replicas. With
+--force, the replicas that fit move now, and the others once there is room.
+
 The drain runs in the background and continues if you interrupt this command. To cancel it,
 use undrain. To take the node out of the cluster, use remove instead.`,
 		Example: `  vega-client cluster drain db3 --wait
   vega-client cluster drain 10.0.0.3:8342`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.emptyNode(cmd.Context(), args[0], wire.AdminRequest{Op: wire.AdminDrain}, wait)
+			return a.emptyNode(cmd.Context(), args[0], wire.AdminRequest{Op: wire.AdminDrain, Force: force}, wait)
 		},
 	}
+	cmd.Flags().BoolVar(&force, "force", false, "start the drain even if the other nodes lack the room to finish it")
 	wait.bind(cmd, "wait until the node has no replicas")
 	return cmd
 }
@@ -99,7 +105,7 @@ func (a *app) changeAndWait(ctx context.Context, request wire.AdminRequest, name
 	case err != nil:
 		if ctx.Err() != nil {
 			undo := "; run vega-client cluster undrain " + name + " to cancel it"
-			if request.Force {
+			if remove && request.Force {
 				undo = ""
 			}
 			a.informf("the operation continues in the background%s", undo)
@@ -109,7 +115,7 @@ func (a *app) changeAndWait(ctx context.Context, request wire.AdminRequest, name
 	took := a.since(begin)
 	format := "%s is empty: %s moved in %s"
 	switch {
-	case request.Force:
+	case remove && request.Force:
 		format = "%s is no longer a member: %s created in %s"
 	case remove:
 		format = "%s is no longer a member: %s moved in %s"
@@ -142,6 +148,9 @@ func drainText(v *view, n *wire.NodeStatus, total int, elapsed time.Duration) st
 	text = withProgress(text, share, elapsed)
 	if v.Status.Paused {
 		text += " (placement is paused)"
+	}
+	if shortage := cmp.Or(v.Status.Room.Repairs, v.Status.Room.Drains); shortage != nil {
+		text += ", but " + status.DescribeShortage(shortage, v.Name)
 	}
 	return text
 }
@@ -333,6 +342,7 @@ func (a *app) waitForBalance(ctx context.Context, within time.Duration, before *
 	begin := a.Now()
 	moved := 0
 	withoutMoves := 0
+	var room wire.RoomStatus
 	err := a.waitFor(ctx, within, func(v *view) (bool, string) {
 		moving := 0
 		for _, p := range v.Status.Partitions {
@@ -341,6 +351,7 @@ func (a *app) waitForBalance(ctx context.Context, within time.Duration, before *
 			}
 		}
 		moving = max(moving, len(v.Status.Moves))
+		room = v.Status.Room
 		moved = movedReplicas(before, v.Status)
 		text := fmt.Sprintf("%s moved, %s still moving", countOf(moved, "replica"), countOf(moving, "partition"))
 		if v.Status.Paused {
@@ -359,6 +370,9 @@ func (a *app) waitForBalance(ctx context.Context, within time.Duration, before *
 		countOf(moved, "replica"), formatDuration(a.since(begin)))
 	if moved == 0 {
 		message = "the cluster is balanced: no moves were necessary"
+	}
+	if room.Repairs != nil || room.Drains != nil || len(room.BelowShare) > 0 {
+		message = countOf(moved, "replica") + " moved, and no more fit: see vega-client cluster status"
 	}
 	return a.printResult(message, map[string]any{"replicas_moved": moved})
 }

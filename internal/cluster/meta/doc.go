@@ -11,7 +11,7 @@
 //   - Plan is the controller, which runs on the meta group's leader. It compares the desired state
 //     with the current state, and returns commands that bring them closer together.
 //   - JudgeSplits is the policy that Plan follows for automatic splits (see splitpolicy.go).
-//   - Moves describes the replica moves in progress, for display.
+//   - Moves describes the replica moves in progress, and Forecast those that remain or do not fit.
 //
 // # Placement
 //

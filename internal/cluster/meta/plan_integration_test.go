@@ -42,26 +42,26 @@ func TestPlan_NodeThatJoinsGetsItsShareAndNothingElseMoves(t *testing.T) {
 
 func TestPlan_WaitingCountsQueuedMoves(t *testing.T) {
 	s := growInOneZone(t, 3, 24, 3)
-	if n := Waiting(s.State); n != 0 {
-		t.Fatalf("Waiting() in a balanced cluster = %d, want 0", n)
+	if n := Forecast(s.State, ViewOf(s.State)).Waiting; n != 0 {
+		t.Fatalf("Outlook.Waiting in a balanced cluster = %d, want 0", n)
 	}
 	s.joinNext()
-	initial := Waiting(s.State)
+	initial := Forecast(s.State, ViewOf(s.State)).Waiting
 	waiting := -1
 	// The fair share is 24 partitions times 3 replicas, divided among 4 nodes.
 	if share := 24 * 3 / 4; initial < share || initial > share+share/3 {
-		t.Errorf("Waiting() after a node joined = %d, want about its share of %d", initial, share)
+		t.Errorf("Outlook.Waiting after a node joined = %d, want about its share of %d", initial, share)
 	}
 	for range 500 {
 		s.tick()
 		s.control()
-		waiting = Waiting(s.State)
+		waiting = Forecast(s.State, ViewOf(s.State)).Waiting
 		if moving := len(Moves(s.State)); moving+waiting > initial {
 			t.Fatalf("%d partitions are moving and %d are waiting, want at most %d in total", moving, waiting, initial)
 		}
 	}
 	if waiting != 0 {
-		t.Errorf("Waiting() after all moves = %d, want 0", waiting)
+		t.Errorf("Outlook.Waiting after all moves = %d, want 0", waiting)
 	}
 }
 

@@ -53,40 +53,78 @@ type move struct {
 }
 
 // planPartitions plans the next step for as many partitions as the limits allow. It computes the
-// ideal placement with ring.Place, and then moves partitions toward it one replica at a time.
+// ideal placement (see place), and then moves partitions toward it one replica at a time.
 func (p *planner) planPartitions() {
-	members := p.members()
-	if len(members) == 0 {
+	if len(p.members()) == 0 {
 		return // no active node can store replicas
 	}
 	current, moving := p.reviewMoves()
-	desired := ring.Place(members, len(current), p.s.Replicas, current, p.s.busyPartitions()...)
+	desired, planned := p.place(current)
 	if p.v.LeadersTogether {
 		p.colocateLeaders(desired, current)
 	}
+	if p.v.NeedsRooms {
+		p.WantsRooms = moving > 0 || addsReplicas(current, desired) || (planned != nil && planned.refused)
+		if p.WantsRooms && planned == nil {
+			return // even the preferred leaders depend on which replicas can move
+		}
+		p.occupancy = p.occupied()
+	}
 
 	moves, reorders := p.possibleSteps(desired)
-	moves = moves[:min(len(moves), max(p.maxMoves-moving, 0))]
-	reorders = reorders[:min(len(reorders), maxReorders)]
-	for _, m := range slices.Concat(moves, reorders) {
+	for _, m := range moves {
+		if moving < p.maxMoves && p.reserveRoom(m) {
+			p.setTarget(m.partition+1, m.target)
+			moving++
+		}
+	}
+	for _, m := range reorders[:min(len(reorders), maxReorders)] {
 		p.setTarget(m.partition+1, m.target)
 	}
 }
 
+// addsReplicas reports whether desired has a replica that current lacks.
+func addsReplicas(current, desired [][]ring.NodeID) bool {
+	for i, nodes := range desired {
+		if slices.ContainsFunc(nodes, func(id ring.NodeID) bool { return !slices.Contains(current[i], id) }) {
+			return true
+		}
+	}
+	return false
+}
+
+// reserveRoom charges a move's new replica to its node. It returns false if more urgent moves of the same
+// plan have taken the room.
+func (p *planner) reserveRoom(m move) bool {
+	for _, r := range m.target {
+		if p.occupancy == nil || onNode(p.s.Placements[m.partition].Target, r.Node) {
+			continue
+		}
+		if !p.mayReceive(m.partition, r.Node) {
+			return false
+		}
+		p.occupancy.Add(m.partition, r.Node)
+	}
+	return true
+}
+
 // reviewMoves examines the partitions that are already moving or splitting, and cancels moves that
-// have become obsolete. It returns the nodes that each partition will end up on, and the number of
-// moves that count toward maxMoves.
+// have become obsolete or no longer fit. It returns the nodes that each partition will end up on, and
+// the number of moves that count toward maxMoves.
 func (p *planner) reviewMoves() (current [][]ring.NodeID, moving int) {
 	current = p.s.targetNodes()
+	planned := p.newLedger(current)
 	for i, pl := range p.s.Placements {
+		overflows := func(r Replica) bool { return !slices.Contains(pl.Actual, r) && planned.overflows(i, r.Node) }
 		switch {
 		case pl.Converged():
 		case pl.AwaitsSplit():
 			p.splitting[i] = true
 			p.splitting[pl.From.Partition] = true
-		case p.targetObsolete(&pl):
+		case p.targetObsolete(&pl), slices.ContainsFunc(pl.Target, overflows):
 			// Revert to the current voters. The next call to Plan chooses a new step.
 			voters := votersOf(pl.Actual)
+			planned.reassign(i, current[i], nodesOf(voters))
 			current[i] = nodesOf(voters)
 			if p.liveMajority(voters) {
 				p.setTarget(i+1, voters)
@@ -111,7 +149,7 @@ func (p *planner) possibleSteps(desired [][]ring.NodeID) (moves, reorders []move
 		if !pl.Converged() || p.splitting[i] {
 			continue
 		}
-		target, priority := p.step(&pl, desired[i])
+		target, priority := p.step(i, desired[i])
 		paused := p.s.Paused && priority != purging
 		switch {
 		// Take no step while paused, or unless a majority is alive both before and after the step.
@@ -176,10 +214,11 @@ func (p *planner) undesired(list []Replica, desired []ring.NodeID) []Replica {
 // step returns the next target that takes a stationary partition toward the desired nodes, along
 // with the urgency of that step. If no replica can move right now, the target contains the current
 // voters.
-func (p *planner) step(pl *Placement, desired []ring.NodeID) (target []Replica, priority urgency) {
+func (p *planner) step(partition int, desired []ring.NodeID) (target []Replica, priority urgency) {
+	pl := &p.s.Placements[partition]
 	from := pl.Target
 	adds := slices.DeleteFunc(slices.Clone(desired), func(id ring.NodeID) bool {
-		return onNode(from, id) || !p.alive(id)
+		return onNode(from, id) || !p.alive(id) || !p.mayReceive(partition, id)
 	})
 	drops := p.undesired(from, desired)
 	add := len(adds) > 0

@@ -269,8 +269,8 @@ func TestPlan_SpreadsTheLeadersOfBusyPartitionsWithoutFlapping(t *testing.T) {
 					seed, p, leadsBusy[leaders[p]])
 			}
 		}
-		if !KeepsTargets(s.State, false) {
-			t.Fatal("KeepsTargets() = false after the leaders have moved, want true")
+		if !Forecast(s.State, ViewOf(s.State)).KeepsTargets {
+			t.Fatal("KeepsTargets = false after the leaders have moved, want true")
 		}
 		for _, load := range []int64{minBusy / 2, oneCore, 0, oneCore / 4} {
 			if got := leadersUnder(load); !slices.Equal(got, leaders) {

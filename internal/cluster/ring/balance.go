@@ -43,7 +43,7 @@ func (pl *placement) balance() {
 		account: func(n int) *account { return &pl.nodes[n].held },
 		lists:   lists,
 		rank: func(p, from, to int) (rank, bool) {
-			if !pl.mayReplace(p, from, to) {
+			if !pl.mayReplace(p, from, to) || !pl.fits(p, to, true) {
 				return rank{}, false
 			}
 			at := slices.Index(pl.sets[p], from)
@@ -87,6 +87,9 @@ func (pl *placement) balanceLeaders(total int, role func(p int) (counts, movable
 	}
 	lists := make([][]int, len(pl.nodes)) // partitions for which each node is the preferred leader
 	for p, set := range pl.sets {
+		if len(set) == 0 {
+			continue
+		}
 		counts, movable := role(p)
 		if counts {
 			accounts[set[0]].count++
@@ -128,7 +131,8 @@ type balancer struct {
 
 // run moves items along paths until no path is left. It terminates because each path reduces the
 // total excess or deficit. If the shares are unattainable, it gets as close to them as possible.
-// That can happen only for preferred leaders, which are constrained by where the replicas are.
+// That happens if nodes lack room, and for preferred leaders, which are constrained by where the
+// replicas are.
 func (b *balancer) run() {
 	// A node is stuck once a search has found no path that would bring it closer to its share.
 	stuck := make([]bool, len(b.lists))

@@ -41,6 +41,9 @@
 // to the shares as the locations of the replicas allow. If the caller names busy partitions,
 // spreading their leaders takes precedence over the bound on leaders in rule 3.
 //
+// [PlaceWithin] puts one more rule before all others: a replica moves only to a node that has room for
+// it. A partition may then have fewer replicas, and a node less than its share (see room.go).
+//
 // # Why Place takes the current placement
 //
 // Plain consistent hashing with bounded loads needs only the circle, but it has two disadvantages.

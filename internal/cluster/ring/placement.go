@@ -28,9 +28,21 @@ type Member struct {
 // The result depends only on the arguments. The order of members does not matter, and duplicate
 // members count once.
 func Place(members []Member, partitions, replicas int, current [][]NodeID, busy ...int) [][]NodeID {
+	return PlaceWithin(nil, members, partitions, replicas, current, busy...)
+}
+
+// PlaceWithin is like Place, but puts a new replica only on a node that has room for it, and records
+// its decisions in room. The list of a partition is shorter, or even empty, if its replicas fit nowhere.
+// A nil room is unlimited.
+func PlaceWithin(room Room, members []Member, partitions, replicas int, current [][]NodeID, busy ...int) [][]NodeID {
 	pl := newPlacement(members, partitions, replicas)
+	pl.room = room
 	pl.keep(current)
-	pl.fill()
+	if room == nil {
+		pl.fill()
+	} else {
+		pl.fillWithinRoom()
+	}
 	pl.balance()
 	isBusy := make([]bool, partitions)
 	for _, p := range busy {
@@ -76,6 +88,8 @@ type node struct {
 	held     account
 	// leaderShare is the node's share of the preferred leaderships, in fixed point.
 	leaderShare uint64
+	// cannotShed is set once makeRoom has found that none of the node's replicas fits elsewhere.
+	cannotShed bool
 }
 
 // account compares the number of replicas or preferred leaderships that a node holds with its fair
@@ -108,6 +122,9 @@ type placement struct {
 	// kept counts, for each partition, how many replicas at the front of its set were carried over
 	// from the current placement.
 	kept []int
+	// existing lists the members that each partition has in the current placement, in their order.
+	existing [][]int
+	room     Room // nil if it is unlimited
 }
 
 func newPlacement(members []Member, partitions, replicas int) *placement {
@@ -123,6 +140,7 @@ func newPlacement(members []Member, partitions, replicas int) *placement {
 		nodes:      make([]node, len(sorted)),
 		sets:       make([][]int, partitions),
 		kept:       make([]int, partitions),
+		existing:   make([][]int, partitions),
 	}
 	for i, m := range sorted {
 		pl.nodes[i] = node{id: m.ID, hash: hashNode(m.ID), weight: uint64(max(m.Capacity, 1)), zoneName: m.Zone}
@@ -136,6 +154,9 @@ func newPlacement(members []Member, partitions, replicas int) *placement {
 func (pl *placement) add(p, n int) {
 	pl.sets[p] = append(pl.sets[p], n)
 	pl.nodes[n].held.count++
+	if pl.room != nil {
+		pl.room.Add(p, pl.nodes[n].id)
+	}
 }
 
 // inZone returns the number of replicas that partition p has in the given zone.
@@ -165,6 +186,7 @@ func (pl *placement) keep(current [][]NodeID) {
 		}
 	}
 	for p := range pl.sets {
+		pl.existing[p] = slices.Clone(pl.sets[p])
 		for at := pl.surplus(p); at >= 0; at = pl.surplus(p) {
 			pl.nodes[pl.sets[p][at]].held.count--
 			pl.sets[p] = slices.Delete(pl.sets[p], at, at+1)
@@ -269,7 +291,11 @@ func (pl *placement) replace(p, a, b int) {
 	if at < pl.kept[p] {
 		pl.kept[p]--
 	}
-	pl.sets[p] = append(slices.Delete(pl.sets[p], at, at+1), b)
+	pl.sets[p] = slices.Delete(pl.sets[p], at, at+1)
 	pl.nodes[a].held.count--
-	pl.nodes[b].held.count++
+	pl.add(p, b)
+	// An existing replica keeps its room, so that no other move has to wait for an optional one.
+	if pl.room != nil && !slices.Contains(pl.existing[p], a) {
+		pl.room.Remove(p, pl.nodes[a].id)
+	}
 }

@@ -107,6 +107,7 @@ func Evaluate(st *wire.ClusterStatus) Health {
 	h.checkHistories(v)
 	h.checkPowerLoss(v)
 	h.checkPartitions(v)
+	h.checkRoom(v)
 	h.checkLinks(v)
 	h.checkVerification(v)
 	h.checkNodes(v)

@@ -112,7 +112,8 @@ func (v *View) placementPending() bool {
 	splitting := slices.ContainsFunc(st.Partitions, func(p wire.PartitionStatus) bool { return p.Splitting > 0 })
 	lacksMetaVoters := len(st.Meta.Voters) < min(v.Members(), safeVoters)
 	stepsPlanned := len(st.Moves)+st.MovesWaiting+st.Splits.Waiting > 0
-	return !anyDown && (splitting || lacksMetaVoters || stepsPlanned)
+	awaitsRoom := st.Room.Repairs != nil
+	return !anyDown && (splitting || lacksMetaVoters || stepsPlanned || awaitsRoom)
 }
 
 // AwaitedIndex returns the name of a search index that node n is still building and that a ready

@@ -18,7 +18,8 @@ import (
 func (v *View) Warnings(r *wire.AdminRequest) (warnings []string) {
 	warn := func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }
 	nodeLeaves := r.Op == wire.AdminDrain || r.Op == wire.AdminRemove
-	if r.Force {
+	isImmediate := r.Op == wire.AdminRemove && r.Force
+	if isImmediate {
 		if lost := v.lostWith(r.Node); len(lost) > 0 {
 			warn("%s without a majority when %s is gone: %s",
 				CountOf(len(lost), "partition"), v.Name(r.Node), Ranges(lost))
@@ -39,7 +40,7 @@ func (v *View) Warnings(r *wire.AdminRequest) (warnings []string) {
 	// An administrator can pause placement, which suspends all replica moves. This does not delay a
 	// forced removal.
 	movesReplicas := nodeLeaves || r.Op == wire.AdminRebalance
-	if v.Status.Paused && movesReplicas && !r.Force {
+	if v.Status.Paused && movesReplicas && !isImmediate {
 		warn("placement is paused: nothing will move until you run vega-client cluster resume")
 	}
 	return warnings

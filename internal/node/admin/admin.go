@@ -47,6 +47,9 @@ type Executor struct {
 	Transfer func(ctx context.Context, partition int, to ring.NodeID) (changed bool, err error)
 	// Forgive lifts a node's automatic hold. It is normally peers.Fitness.Forgive.
 	Forgive func(context.Context, ring.NodeID) (changed bool, err error)
+	// DrainShortage returns the replicas that would fit nowhere if a node were drained, or nil. It is
+	// normally room.Meter.DrainShortage.
+	DrainShortage func(context.Context, ring.NodeID) *wire.Shortage
 	// AwaitPeers waits until the other nodes have caught up with this node's meta state. It is normally
 	// peers.Network.AwaitPeers.
 	AwaitPeers func(context.Context)
@@ -123,17 +126,13 @@ func (a *Executor) execute(ctx context.Context, r *wire.AdminRequest) ([]byte, e
 	case wire.AdminStatus:
 		return json.Marshal(a.Status(ctx))
 	case wire.AdminDrain:
-		return a.commit(ctx, &meta.Drain{Node: node}, "its replicas and leaderships will move to other nodes")
+		return a.drain(ctx, node, r.Force)
 	case wire.AdminUndrain:
 		return a.commit(ctx, &meta.Undrain{Node: node}, "it can hold replicas and lead again")
 	case wire.AdminAvoid:
 		return a.avoid(ctx, node, r.Clear)
 	case wire.AdminRemove:
-		message := "it will leave the cluster once its replicas have moved to other nodes"
-		if r.Force {
-			message = "its replicas will be rebuilt on other nodes"
-		}
-		return a.commit(ctx, &meta.Remove{Node: node, Force: r.Force}, message)
+		return a.remove(ctx, node, r.Force)
 	case wire.AdminRebalance:
 		return a.commit(ctx, &meta.RequestRebalance{}, "")
 	case wire.AdminPause:

@@ -65,10 +65,11 @@ func TestTopologyCache_ShowsMembersAndLeadersAfterEachInvalidation(t *testing.T)
 	})
 }
 
-// noUsage is a Usage that never has measurements.
+// noUsage is a Usage and a Rooms that never has measurements.
 type noUsage struct{}
 
 func (noUsage) Take(*meta.State) map[int]*meta.Usage { return nil }
+func (noUsage) Latest() meta.Rooms                   { return nil }
 func (noUsage) Wake()                                {}
 
 // A controller that has just become the leader may not have heard from every running member yet, so
@@ -79,7 +80,7 @@ func TestController_MarksASilentMemberAsDownOnlyAfterItsOwnGracePeriod(t *testin
 		// Silence the second member. The new controller must wait out newLeaderGrace before it
 		// marks that member as down.
 		joiner.Network.Close()
-		c := NewController(m, newPartitions(t), noUsage{})
+		c := NewController(m, newPartitions(t), noUsage{}, noUsage{})
 		began := time.Now()
 		go c.Run(t.Context())
 		suite.Eventually(t, "the member is down", func() bool { return !m.Meta.View().Member(joiner.Network.Self()).Up() })

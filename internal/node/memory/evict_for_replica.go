@@ -3,6 +3,8 @@ package memory
 import (
 	"sync/atomic"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
 // This file frees memory for a new replica. A node that is used as a cache is always full, yet it
@@ -41,12 +43,35 @@ func (w *pendingEviction) lowered(limit int64) int64 {
 	return limit
 }
 
+// CoveredShare estimates the fraction of a table's bytes that the eviction policy may evict. It samples
+// the sizes of those keys, because they may be much smaller than the others.
+func (e *Evictor) CoveredShare(table *store.Table) float64 {
+	policy := e.policy.Load()
+	if policy == nil || !e.Enabled() {
+		return 0
+	}
+	st := table.Stats()
+	eligible := policy.eligible(&st)
+	if eligible == 0 || eligible == st.Entries {
+		return float64(min(eligible, 1))
+	}
+	const sampleSize = 512
+	var keys, bytes int64
+	table.Scan(0, sampleSize, func(entry *store.Entry) {
+		if e.Covers(entry) {
+			keys++
+			bytes += entry.Memory()
+		}
+	})
+	return min(float64(bytes/max(keys, 1))*float64(eligible)/float64(max(st.Data, 1)), 1)
+}
+
 // EvictsFor requests evictions to make space for a new replica or a split's copy of the given size,
 // and reports whether the caller should wait for them. The caller should call it at least once per
 // second until it returns false. At that point, [FollowerAdmission] decides whether to accept a
 // replica. A size of zero withdraws the request.
 func (l *Limiter) EvictsFor(bytes int64) bool {
-	if !l.Follower.Limited() || !l.Evictor.enabled() {
+	if !l.Follower.Limited() || !l.Evictor.Enabled() {
 		return false
 	}
 	// The ceiling, at most 5/4 of the limit, is the size beyond which a follower stops accepting

@@ -141,10 +141,11 @@ func (e *Evictor) Wake() { timeutil.Signal(e.wake) }
 // Needed reports whether keys should be evicted because this node or one of its peers is above its
 // limit.
 func (e *Evictor) Needed() bool {
-	return e.enabled() && (e.ownShortage() > 0 || e.peers.AnyHasFlag(peers.OverMemory))
+	return e.Enabled() && (e.ownShortage() > 0 || e.peers.AnyHasFlag(peers.OverMemory))
 }
 
-func (e *Evictor) enabled() bool { return e.policy.Load() != nil && !e.partitions.IsStandby() }
+// Enabled reports whether the node has an eviction policy, and may apply it.
+func (e *Evictor) Enabled() bool { return e.policy.Load() != nil && !e.partitions.IsStandby() }
 
 // Covers reports whether the eviction policy allows entry to be evicted.
 func (e *Evictor) Covers(entry *store.Entry) bool {
@@ -177,14 +178,14 @@ func (e *Evictor) Victims(tables []*store.Table, need, now int64) []Victim {
 }
 
 // CanEvict reports whether a write can expect eviction to free memory.
-func (e *Evictor) CanEvict() bool { return e.enabled() && !e.exhausted.Load() }
+func (e *Evictor) CanEvict() bool { return e.Enabled() && !e.exhausted.Load() }
 
 // tryEvict wakes the evictor and reports whether eviction can be expected to free memory, in which
 // case a write may proceed at the memory limit. On a single node, if the data exceeds the limit by
 // more than Slack because Run has fallen behind, tryEvict also runs eviction rounds on the calling
 // goroutine.
 func (e *Evictor) tryEvict() bool {
-	if !e.enabled() {
+	if !e.Enabled() {
 		return false
 	}
 	e.Wake()

@@ -233,7 +233,7 @@ func (l *Limiter) fits(bytes int64) bool {
 	case bytes > l.Usage.Budget().Available(): // eviction would free the memory too late
 	case l.Usage.Data()+bytes <= Ceiling(l.Usage):
 		return true
-	case l.Evictor.enabled() && bytes <= limit/4*3 && l.Evictable() >= l.Usage.Data()+bytes-limit:
+	case l.Evictor.Enabled() && bytes <= limit/4*3 && l.Evictable() >= l.Usage.Data()+bytes-limit:
 		return true
 	}
 	return false

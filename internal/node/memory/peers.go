@@ -41,7 +41,7 @@ func (l *Limiter) Flags() (flags uint16) {
 	if l.Follower.Outdated() {
 		return 0
 	}
-	evictionLags := farOver(l.Usage) && l.Evictor.enabled()
+	evictionLags := farOver(l.Usage) && l.Evictor.Enabled()
 	if l.Usage.UnderPressure() || l.awaitsExpiry() || evictionLags || l.awaitsIndexes(0) {
 		flags = peers.Pressure
 	}
@@ -93,7 +93,7 @@ func (l *Limiter) flagsOutdated() bool { return inFuture(l.flagsValidAt.Load()) 
 // that its memory is full. It lets a node without a replica reject a write early, instead of
 // forwarding it to the leader.
 func (l *Limiter) PlacementFull(partition int) bool {
-	if !l.peers.AnyHasFlag(peers.OverMemory) || l.flagsOutdated() || l.Evictor.enabled() {
+	if !l.peers.AnyHasFlag(peers.OverMemory) || l.flagsOutdated() || l.Evictor.Enabled() {
 		return false
 	}
 	view := l.view()
@@ -134,7 +134,7 @@ func (l *Limiter) admitToFollowers(replicas []raftgroup.Replica, checked bool) (
 			err = errFreeing
 		case full && (!checked || overfull):
 			return ErrLimit
-		case full && l.Evictor.enabled(): // nothing can be evicted, so waiting would not help
+		case full && l.Evictor.Enabled(): // nothing can be evicted, so waiting would not help
 		case full && flags&peers.Pressure != 0:
 			err = ErrBudgetShort
 		case flags&peers.Pressure != 0, evicts && stepOf(flags) >= laggingStep:

@@ -47,6 +47,14 @@ const (
 // used returns the disk space occupied by record files and retired base snapshots.
 func (r *Recorder) used() int64 { return r.onDisk.Load() + r.baseBytes.Load() }
 
+// DiskBytes returns the disk space that FreeSpace could release. r may be nil.
+func (r *Recorder) DiskBytes() int64 {
+	if r == nil {
+		return 0
+	}
+	return r.used()
+}
+
 // share returns the disk space, in bytes, that Options.DiskPercent allows.
 func (r *Recorder) share() int64 { return r.space.Load() / 100 * int64(r.DiskPercent) }
 

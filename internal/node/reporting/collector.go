@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/members"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/replicas"
+	"github.com/prakashpandey/vegadb/internal/node/room"
 	"github.com/prakashpandey/vegadb/internal/node/snapshots"
 	"github.com/prakashpandey/vegadb/internal/node/split"
 	"github.com/prakashpandey/vegadb/internal/node/sweeper"
@@ -52,6 +53,7 @@ type Cluster struct {
 	Receiver        *snapshots.Receiver
 	Splitter        *split.Splitter
 	Splits          *traffic.SplitMeter
+	Room            *room.Meter
 	Transactions    *traffic.TransactionMeter
 
 	// The following are provided by the program that embeds the node. Each may be nil.

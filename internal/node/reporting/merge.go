@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/node/room"
 	"github.com/prakashpandey/vegadb/internal/node/traffic"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -39,19 +40,17 @@ type running = map[ring.NodeID]peers.Answer
 func (o observer) merge(all reports, others running) *wire.ClusterStatus {
 	view := o.view
 	s := &wire.ClusterStatus{
-		TimeMs:        time.Now().UnixMilli(),
-		Node:          o.leaders.Self().String(),
-		Epoch:         view.Epoch,
-		Paused:        view.Paused,
-		Replicas:      view.Replicas,
-		MinReplicas:   view.MinReplicas(),
-		Forming:       view.Forming(),
-		PeerProtocol:  int(metagroup.AgreedVersion(view)),
-		Nodes:         o.nodes(all, others),
-		Partitions:    o.partitions(all),
-		Moves:         []wire.MoveStatus{},
-		MovesWaiting:  meta.Waiting(view),
-		TargetsChange: !meta.KeepsTargets(view, metagroup.LeadersTogether(view)),
+		TimeMs:       time.Now().UnixMilli(),
+		Node:         o.leaders.Self().String(),
+		Epoch:        view.Epoch,
+		Paused:       view.Paused,
+		Replicas:     view.Replicas,
+		MinReplicas:  view.MinReplicas(),
+		Forming:      view.Forming(),
+		PeerProtocol: int(metagroup.AgreedVersion(view)),
+		Nodes:        o.nodes(all, others),
+		Partitions:   o.partitions(all),
+		Moves:        []wire.MoveStatus{},
 	}
 	doubtReplicas(s)
 	s.Meta.Leader, s.Meta.Term = o.leaderOf(0)
@@ -61,10 +60,13 @@ func (o observer) merge(all reports, others running) *wire.ClusterStatus {
 	}
 	var transactions []*wire.TransactionStatus
 	usage := map[ring.NodeID]*traffic.UsageReport{}
+	rooms := meta.Rooms{}
 	for id, r := range all {
+		rooms[id] = r.Room
 		transactions = append(transactions, r.Transactions)
 		usage[id] = r.Usage
 	}
+	room.Forecast(s, view, rooms)
 	s.Transactions = traffic.MergeTransactions(view, transactions)
 	s.Splits = traffic.SplitStatus(view, usage)
 	for _, r := range all {

@@ -8,10 +8,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/node/room"
 	"github.com/prakashpandey/vegadb/internal/node/snapshots"
 	"github.com/prakashpandey/vegadb/internal/node/traffic"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -31,6 +33,7 @@ type Report struct {
 
 	Transactions *wire.TransactionStatus   `json:"transactions,omitempty"`
 	Usage        *traffic.UsageReport      `json:"usage,omitempty"`
+	Room         *meta.NodeRoom            `json:"room,omitempty"`
 	ChangeLog    []changelog.Span          `json:"history,omitempty"`
 	Stalls       []changelog.Stall         `json:"stalls,omitempty"`
 	Holds        []changelog.RetentionHold `json:"holds,omitempty"`
@@ -76,6 +79,9 @@ func (c *Collector) Report() Report {
 	// Usage is reported only if the cluster splits partitions automatically.
 	if rules := metagroup.SplitRules(k.Meta.View()); rules.Auto || rules.PerNode > 0 {
 		r.Usage = k.Splits.Report()
+	}
+	if room.Applies(k.Meta.View()) {
+		r.Room = k.Room.Report()
 	}
 	if p := k.Splitter.AwaitingMemory(); p != nil {
 		r.SplitsAwaitingMemory = []int{p.Number}

@@ -81,6 +81,9 @@ func (s *Store) ReservedBytesAt(recordBytes int64) int64 {
 // ReservedBytes returns ReservedBytesAt for the log's current size.
 func (s *Store) ReservedBytes() int64 { return s.ReservedBytesAt(s.recordBytes()) }
 
+// DiskBytes returns the total size of the snapshots, as of the last truncation of the log.
+func (s *Store) DiskBytes() int64 { return s.sizes.all.Load() }
+
 func (s *Store) recordBytes() int64 { return int64(s.log.Stats().RecordBytes) }
 
 // roundBytes returns an upper bound on the size of one round of snapshots. A round cannot exceed

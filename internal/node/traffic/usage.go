@@ -7,6 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/room"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -20,6 +21,8 @@ type UsageReport struct {
 	FreeBytes  int64            `json:"room"`
 	SpareBytes int64            `json:"spare,omitempty"`
 	Partitions []partitionUsage `json:"partitions"`
+	// DiskBytes is the free disk space, or 0 if it is unknown.
+	DiskBytes int64 `json:"disk,omitempty"`
 }
 
 // partitionUsage describes the requests that a node has executed in a range of slots. Only the
@@ -61,6 +64,13 @@ func mergeUsage(view *meta.State, reports map[ring.NodeID]*UsageReport) map[int]
 			}
 		}
 	}
+	// Replicas that are on their way to a node have the first claim on its room.
+	incoming := map[ring.NodeID]int64{}
+	for _, m := range meta.Moves(view) {
+		if room.Applies(view) && m.Partition < len(sums) {
+			incoming[m.To] += sums[m.Partition].Bytes
+		}
+	}
 	usage := map[int]*meta.Usage{}
 	for p := range sums {
 		// view is the cluster's metadata, and Actual lists the partition's current replicas.
@@ -72,8 +82,13 @@ func mergeUsage(view *meta.State, reports map[ring.NodeID]*UsageReport) map[int]
 		sums[p].FreeBytes = math.MaxInt64
 		sums[p].SpareBytes = math.MaxInt64
 		for _, r := range replicas {
-			sums[p].FreeBytes = min(sums[p].FreeBytes, reports[r.Node].FreeBytes)
-			sums[p].SpareBytes = min(sums[p].SpareBytes, reports[r.Node].SpareBytes)
+			report := reports[r.Node]
+			sums[p].FreeBytes = min(sums[p].FreeBytes, report.FreeBytes-incoming[r.Node])
+			sums[p].SpareBytes = min(sums[p].SpareBytes, report.SpareBytes-incoming[r.Node])
+			// Both halves write a snapshot before the old ones are deleted.
+			if report.DiskBytes > 0 && report.DiskBytes-incoming[r.Node] < sums[p].Bytes {
+				sums[p].DiskShort = true
+			}
 		}
 		usage[p] = &sums[p]
 	}

@@ -32,7 +32,7 @@ const (
 	AdminSlow AdminOp = "slow"
 	// AdminTop returns a Top. It is the only operation that does not require an administrator.
 	AdminTop AdminOp = "top"
-	// AdminDrain moves all replicas and leaders off Node, which remains a member.
+	// AdminDrain moves all replicas and leaders off Node, which remains a member. It accepts Force.
 	AdminDrain AdminOp = "drain"
 	// AdminUndrain cancels the drain of Node.
 	AdminUndrain AdminOp = "undrain"
@@ -100,7 +100,7 @@ type AdminRequest struct {
 	// meant for a node that is down and will not return. The cluster then rebuilds that node's
 	// replicas from the remaining ones. With AdminSplit, it allows splitting a cluster's only
 	// partition. With AdminReplace, it allows replacing a replica that has not been found to
-	// diverge from a majority.
+	// diverge from a majority. With AdminDrain, it starts a drain for which the other nodes lack room.
 	Force    bool   `json:"force,omitempty"`
 	Clear    bool   `json:"clear,omitempty"`    // see AdminAvoid and AdminMute
 	Key      string `json:"key,omitempty"`      // setting name
@@ -194,7 +194,7 @@ func (r *AdminRequest) check() error {
 	case AdminConfirm:
 		allowed.Slots = r.Slots
 		allowed.Sync = r.Sync
-	case AdminDrain, AdminUndrain:
+	case AdminUndrain:
 		allowed.Node = r.Node
 	case AdminAvoid:
 		allowed.Node = r.Node
@@ -205,7 +205,7 @@ func (r *AdminRequest) check() error {
 		if !r.Clear {
 			allowed.Value = r.Value
 		}
-	case AdminRemove:
+	case AdminDrain, AdminRemove:
 		allowed.Node = r.Node
 		allowed.Force = r.Force
 	case AdminTransfer, AdminSplit, AdminReplace:

@@ -137,6 +137,7 @@ type ClusterStatus struct {
 	TargetsChange bool               `json:"targets_change,omitempty"`
 	Transactions  *TransactionStatus `json:"transactions,omitempty"`
 	Splits        SplitStatus        `json:"splits,omitzero"`
+	Room          RoomStatus         `json:"room,omitzero"`
 	// ChangeLog is nil if no node records a change log.
 	ChangeLog *ChangeLogStatus `json:"history,omitempty"`
 	// Archive is nil unless the archive setting is set.

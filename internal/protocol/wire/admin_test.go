@@ -48,7 +48,7 @@ func TestAdminRequests_RequireExactlyTheFieldsOfTheirOperation(t *testing.T) {
 		{`{"op":"explode"}`, ErrAdminOp},
 		{`{}`, ErrAdminOp},
 		{`{"op":"status","node":"` + testNodeID + `"}`, ErrAdminExtra},
-		{`{"op":"drain","node":"` + testNodeID + `","force":true}`, ErrAdminExtra},
+		{`{"op":"undrain","node":"` + testNodeID + `","force":true}`, ErrAdminExtra},
 		{`{"op":"drain","node":"` + testNodeID + `","partition":1}`, ErrAdminExtra},
 		{`{"op":"drain"}`, ErrAdminNode},
 		{`{"op":"drain","node":"0011"}`, ErrAdminNode},
