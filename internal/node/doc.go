@@ -24,6 +24,7 @@
 //	memory                the memory limit and eviction
 //	partition             the partitions, and their write and read paths
 //	sweeper               active expiry
+//	room                  memory and disk measurements, for the placement of replicas
 //	traffic               request measurements, for automatic splits and leader placement
 //	transactions          cross-partition writes; database flushes and swaps
 //	catalog               function libraries, users, and the offset from log indexes to key versions
@@ -58,8 +59,8 @@
 //	with a disk       the snapshot scheduler, the writer of sideloaded values, and the change log
 //	                  recorder if the change log is enabled
 //	in a cluster      the Raft loop, membership maintenance (package members), the controller, the
-//	                  transaction coordinator, the verifier, the two meters in package traffic, and two
-//	                  goroutines that keep the users up to date (peers.Trust, catalog.Users)
+//	                  transaction coordinator, the verifier, the meters in packages room and traffic,
+//	                  and two goroutines that keep the users up to date (peers.Trust, catalog.Users)
 //
 // The log and the transport have their own goroutines, and some components start short-lived
 // goroutines. These are listed in each component's package comment.

@@ -94,6 +94,9 @@
 // on the leader's disk without a snapshot, even if nodes crash, and must fall back to a snapshot if
 // that log is truncated or corrupt (catchup.go).
 //
+// Another drill kills or drains a node while the others are nearly full. No move may fill a node, the
+// status must list the replicas that do not fit, and they must move once there is room (nearly_full.go).
+//
 // The following rules hold after the faults have stopped:
 //
 //  7. Within 90 seconds, the membership lists exactly the running nodes, at their current

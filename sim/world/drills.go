@@ -44,6 +44,7 @@ var drills = []struct {
 	{featureSearchRestart, drill.searchRestart},
 	{featureBridge, drill.bridge},
 	{featureOutgrown, drill.outgrown},
+	{featureNearlyFull, drill.nearlyFull},
 	{featureFullMemory, drill.fullMemory},
 	{featureIdleWorkers, drill.idleWorkers},
 	{featureLasting, drill.lasting},

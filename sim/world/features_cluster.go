@@ -52,6 +52,8 @@ const (
 	featureOutgrown    = "outgrown"
 	featureShortMemory = "short-memory"
 
+	featureNearlyFull = "nearly-full" // a node is replaced while the others lack room; see nearly_full.go
+
 	featureRevocation = "revocation" // permissions are revoked during a persistent fault; see revocation.go
 
 	featureIdleWorkers = "idle-workers" // hundreds of queue workers; see workload_idle.go

@@ -88,4 +88,5 @@ var workloadFeatures = []feature{
 	{featureLocks, 7, "cache"}, // a cache may evict a lock
 	// Renewals would mistake a key that was evicted, or lost in a power failure, for one that has expired.
 	{featureRenewals, 4, "cache,everysec,never"},
+	{featureNearlyFull, 10, "single,auto-splits,long-entries,cache,retention,bursts,compression,search-restart"},
 }

@@ -105,7 +105,8 @@ var mayImport = map[string]string{
 	"node/split/fork": "cluster/ring cluster/statemachine command storage/store",
 	"node/reporting":  "changelog cluster/... command node/... storage/wal",
 	"node/traffic": "cluster/coordinator cluster/crosspartition cluster/meta cluster/ring node/memory " +
-		"node/metagroup node/partition node/peers node/split/fork storage/snapshot storage/store",
+		"node/metagroup node/partition node/peers node/room node/split/fork storage/snapshot storage/store",
+	"node/room": "cluster/meta cluster/ring node/memory node/metagroup node/partition node/peers",
 
 	"node/snapshots": "cluster/... changelog command node/datadir node/memory node/metagroup node/partition " +
 		"node/peers node/recorder node/sideload storage/...",
@@ -114,7 +115,7 @@ var mayImport = map[string]string{
 	"node/salvage": "changelog cluster/meta cluster/ring cluster/txn command",
 	"node/standby": "cluster/meta cluster/statemachine",
 
-	"node/members":  "cluster/... node/datadir node/metagroup node/partition node/peers storage/wal",
+	"node/members":  "cluster/... node/datadir node/metagroup node/partition node/peers node/room storage/wal",
 	"node/catalog":  "cluster/meta command node/datadir node/metagroup node/partition node/peers node/standby",
 	"node/admin":    "cluster/... node/catalog node/members node/metagroup node/peers node/verifier",
 	"node/verifier": "cluster/meta cluster/ring command node/metagroup node/partition node/peers storage/...",

@@ -41,6 +41,9 @@ type sim struct {
 	applied map[ring.NodeID]uint64
 	// check, if not nil, is called after every configuration change.
 	check func()
+	// rooms, if not nil, returns View.Rooms. promoted is then called for each new voter of a partition.
+	rooms    func() Rooms
+	promoted func(ring.NodeID)
 }
 
 // simGroup is a simulated Raft group. It holds the configuration state that a real group would keep
@@ -76,6 +79,10 @@ func (s *sim) view() *View {
 		MetaApplied: map[uint64]uint64{}, GraceMs: s.graceMs, MaxMoves: s.maxMoves}
 	v.LeadersTogether = s.together
 	v.SplitRules = s.rules
+	if s.rooms != nil {
+		v.NeedsRooms = true
+		v.Rooms = s.rooms()
+	}
 	v.Usage = map[int]*Usage{}
 	slots := s.Slots()
 	for i := range s.Placements {
@@ -251,16 +258,29 @@ func (s *sim) reconfigure(group uint64, next []Replica) {
 	if votersNotIn(next, g.config) > 2 || votersNotIn(g.config, next) > 2 {
 		s.t.Fatalf("group %d: changing from %v to %v adds or removes more than two voters", group, g.config, next)
 	}
+	previous := g.config
 	g.config = next
+	for _, r := range votersOf(next) {
+		if s.promoted != nil && group > 0 && !slices.Contains(previous, r) {
+			s.promoted(r.Node)
+		}
+	}
 	if s.check != nil {
 		s.check()
 	}
 	g.index += 1 + uint64(s.randN(5))
 }
 
-// runToConvergence runs the simulation until the controller has nothing left to do and every group
-// has reached its target. It fails the test if that does not happen.
+// runToConvergence is like runUntilIdle, but also checks that the placement is ideal.
 func (s *sim) runToConvergence() {
+	s.t.Helper()
+	s.runUntilIdle()
+	s.checkConverged()
+}
+
+// runUntilIdle runs the simulation until the controller has nothing left to do and every group
+// has reached its target. It fails the test if that does not happen.
+func (s *sim) runUntilIdle() {
 	s.t.Helper()
 	idleTicks := 0
 	// The tick limit only has to be generous enough for any cluster of this size to converge.
@@ -270,7 +290,6 @@ func (s *sim) runToConvergence() {
 			slices.ContainsFunc(s.Placements, func(p Placement) bool { return !p.Converged() }) || !s.Meta.Converged() {
 			idleTicks = 0
 		} else if idleTicks++; idleTicks > 3 {
-			s.checkConverged()
 			return
 		}
 	}
