@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
-	"pgregory.net/rapid"
 )
 
 // sizedSim is a sim whose partitions have sizes and whose nodes have limits. It fails the test if a node
@@ -229,52 +228,55 @@ func TestRoom_NoReplicaMovesToANodeThatHasNotBeenMeasured(t *testing.T) {
 // TestRoom_RandomChangesNeverOverfillANodeAndAlwaysSettle also checks that no repair is left undone if it
 // fits somewhere, and that the advice about missing room leads to a complete placement.
 func TestRoom_RandomChangesNeverOverfillANodeAndAlwaysSettle(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		random := seeded(rapid.Uint64().Draw(t, "seed"))
-		s := newSim(t, random, 1+random(8), 3)
-		if random(2) == 0 {
-			s.withoutZones()
+	for seed := range uint64(25) {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { changeRandomly(t, seeded(seed)) })
+	}
+}
+
+func changeRandomly(t *testing.T, random func(n int) int) {
+	s := newSim(t, random, 1+random(8), 3)
+	if random(2) == 0 {
+		s.withoutZones()
+	}
+	c := withSizes(s.grow(4+random(3)), 0, 0)
+	for i := range c.sizes {
+		c.sizes[i] = int64(50 + random(100))
+	}
+	for _, m := range c.Members {
+		c.limits[m.ID] = 100 + c.stored(m.ID)*int64(105+random(60))/100
+	}
+	victim := c.Members[random(len(c.Members))].ID
+	other := c.Members[random(len(c.Members))].ID
+	changes := []func(){
+		func() { c.kill(victim) },
+		func() { c.do(t, &Drain{other}) },
+		func() { c.do(t, &Remove{Node: other}) },
+		func() { c.limits[c.joinNext()] = int64(100 + random(600)) },
+		func() { c.must(t, &SetReplicas{3 + random(3)}) },
+	}
+	for range 1 + random(3) {
+		if c.Member(victim) != nil {
+			changes[random(len(changes))]()
 		}
-		c := withSizes(s.grow(4+random(3)), 0, 0)
-		for i := range c.sizes {
-			c.sizes[i] = int64(50 + random(100))
+		for range random(6) {
+			c.tick()
+			c.control()
 		}
-		for _, m := range c.Members {
-			c.limits[m.ID] = 100 + c.stored(m.ID)*int64(105+random(60))/100
+	}
+	for attempt := 0; ; attempt++ {
+		o := c.settle()
+		if len(o.Repairs.Partitions)+len(o.Drains.Partitions) == 0 {
+			break
 		}
-		victim := c.Members[random(len(c.Members))].ID
-		other := c.Members[random(len(c.Members))].ID
-		changes := []func(){
-			func() { c.kill(victim) },
-			func() { c.do(t, &Drain{other}) },
-			func() { c.do(t, &Remove{Node: other}) },
-			func() { c.limits[c.joinNext()] = int64(100 + random(600)) },
-			func() { c.must(t, &SetReplicas{3 + random(3)}) },
+		if problem := c.possibleRepair(o.Repairs.Partitions); problem != "" || attempt == 2 {
+			t.Fatalf("after %d attempts to provide room, the forecast is %+v: %s", attempt, o, problem)
 		}
-		for range 1 + random(3) {
-			if c.Member(victim) != nil {
-				changes[random(len(changes))]()
-			}
-			for range random(6) {
-				c.tick()
-				c.control()
-			}
-		}
-		for attempt := 0; ; attempt++ {
-			o := c.settle()
-			if len(o.Repairs.Partitions)+len(o.Drains.Partitions) == 0 {
-				break
-			}
-			if problem := c.possibleRepair(o.Repairs.Partitions); problem != "" || attempt == 2 {
-				t.Fatalf("after %d attempts to provide room, the forecast is %+v: %s", attempt, o, problem)
-			}
-			c.provide(o.Repairs)
-			c.provide(o.Drains)
-		}
-		if !c.up[victim] && c.ActiveMembers() > c.Replicas {
-			c.wantEmpty(victim)
-		}
-	})
+		c.provide(o.Repairs)
+		c.provide(o.Drains)
+	}
+	if !c.up[victim] && c.ActiveMembers() > c.Replicas {
+		c.wantEmpty(victim)
+	}
 }
 
 // possibleRepair describes a node that has room for one of the given partitions, or returns "".

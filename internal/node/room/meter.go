@@ -112,6 +112,10 @@ func (m *Meter) Run(ctx context.Context, collected func()) {
 		if !timeutil.Sleep(ctx, collectInterval) {
 			return
 		}
+		// Unless the controller has asked again, the next moves must begin with new measurements.
+		if len(m.wake) == 0 {
+			m.latest.Store(nil)
+		}
 	}
 }
 
