@@ -119,6 +119,30 @@ groups:
           summary: "{{ or $labels.server $labels.job }}: A partition or the meta group has fewer live replicas than it should."
           description: "Nothing fails yet, but another failure may cause an outage. Bring back the missing nodes, or add nodes."
           runbook: docs/runbook.md#replicas-missing
+      - alert: VegaDBNoRoomForRepair
+        expr: max by (job, server) (vegadb_health{check="no-room-for-repair"}) > 0
+        for: 60s
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: A partition lacks a replica, and no node has the memory or disk space for it."
+          description: "Reads and writes work, but another failure may cause an outage. Add a node, raise memory-limit, free disk space, or delete keys. The repair then starts automatically."
+          runbook: docs/runbook.md#no-room-for-repair
+      - alert: VegaDBNoRoomForDrain
+        expr: max by (job, server) (vegadb_health{check="no-room-for-drain"}) > 0
+        for: 300s
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: No other node has the memory or disk space for a replica of a node that is being drained or removed."
+          description: "The node keeps that replica, so stopping it would reduce the redundancy. Add a node, raise memory-limit, free disk space, or delete keys. To give up, run cluster undrain."
+          runbook: docs/runbook.md#no-room-for-drain
+      - alert: VegaDBNoSpareRoom
+        expr: max by (job, server) (vegadb_health{check="no-spare-room"}) > 0
+        for: 900s
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: Enough nodes would remain to repair the loss of one, but they lack the memory or disk space."
+          description: "After such a loss, partitions would run with fewer replicas. Add a node, raise memory-limit, free disk space, or delete keys."
+          runbook: docs/runbook.md#no-spare-room
       - alert: VegaDBReplicaBehind
         expr: max by (job, server) (vegadb_health{check="replica-behind"}) > 0
         for: 1800s

@@ -53,9 +53,7 @@ func (d drill) nearlyFull() error {
 		return err
 	}
 
-	if err := d.liftLimits(victim); err != nil {
-		return err
-	}
+	d.liftLimits(victim)
 	ctx, cancel := timeLimit(placementTimeout)
 	defer cancel()
 	d.eventually(ctx, "moving the replicas once there is room", func() error {
@@ -158,7 +156,7 @@ func partitionsOn(st *wire.ClusterStatus, m *machine) (partitions []int) {
 }
 
 // liftLimits removes the memory limit of every node, without restarting any.
-func (d drill) liftLimits(victim *machine) error {
+func (d drill) liftLimits(victim *machine) {
 	ctx, cancel := timeLimit(time.Minute)
 	defer cancel()
 	for _, m := range d.present() {
@@ -166,5 +164,6 @@ func (d drill) liftLimits(victim *machine) error {
 	}
 	u := d.clientOf(d.other(victim), "operator")
 	defer u.redis.close()
-	return errorOf(u.redis.do(ctx, "config", "set", "maxmemory", "0"))
+	// The command returns an error if the victim is down, but still changes the other nodes.
+	_, _ = u.redis.do(ctx, "config", "set", "maxmemory", "0")
 }
