@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -17,7 +18,7 @@ import (
 
 // nearlyFull fills the nodes to different levels of up to 88% of their limits, and then kills or drains
 // one of them. No move may fill another node, and the status must explain every replica that stays
-// behind. Once the limits are lifted, the remaining moves must start automatically.
+// behind. Once the data is deleted, the remaining moves must start automatically.
 func (d drill) nearlyFull() error {
 	if len(d.present()) == len(d.placed.Partitions[0].Voters) {
 		d.addMachine().start() // otherwise, no node could take over
@@ -29,12 +30,12 @@ func (d drill) nearlyFull() error {
 	if err != nil {
 		return err
 	}
-	for _, m := range d.present() {
+	nearLimit := func(m *machine) int64 {
 		percent := pick(d.faultRand, []int64{88, 85, 80, 70, 50})
-		m.restartWithLimit(max(smallLimit, m.running.node.Facts().Memory.UsedBytes*100/percent))
-		if !d.ready() || !d.awaitConvergence() {
-			return nil
-		}
+		return max(smallLimit, m.running.node.Facts().Memory.UsedBytes*100/percent)
+	}
+	if !d.restartWithLimits(nearLimit) {
+		return nil
 	}
 
 	victim := d.machineOf(pick(d.faultRand, d.placed.Partitions[0].Voters))
@@ -53,22 +54,37 @@ func (d drill) nearlyFull() error {
 		return err
 	}
 
-	d.liftLimits(victim)
+	if err := d.deleteKeys(keys); err != nil {
+		return err
+	}
 	ctx, cancel := timeLimit(placementTimeout)
 	defer cancel()
 	d.eventually(ctx, "moving the replicas once there is room", func() error {
 		st, err := d.operator.status()
-		if left := partitionsOn(st, victim); err == nil && len(left) > 0 {
-			return fmt.Errorf("node %d still has the partitions %v", victim.number, left)
+		if err == nil && len(partitionsOn(st, victim)) > 0 {
+			return fmt.Errorf("node %d still has replicas: %s", victim.number, new(status.Evaluate(st)).Line())
 		}
 		return err
 	})
 	victim.start()
-	d.eventually(ctx, "cleaning up", func() error {
-		return errors.Join(d.operator.set("replace-after", "10m"), d.deleteKeys(keys),
+	d.eventually(ctx, "taking the node back", func() error {
+		return errors.Join(d.operator.set("replace-after", "10m"),
 			d.operator.request(wire.AdminRequest{Op: wire.AdminUndrain, Node: victim.id}))
 	})
+	d.restartWithLimits(func(*machine) int64 { return 0 })
 	return nil
+}
+
+// restartWithLimits restarts one node after another with a new memory limit. It returns false if the run
+// has failed.
+func (d drill) restartWithLimits(limitOf func(*machine) int64) bool {
+	for _, m := range d.present() {
+		if !d.ready() || !d.awaitConvergence() {
+			return false
+		}
+		m.restartWithLimit(limitOf(m))
+	}
+	return d.ready() && d.awaitConvergence()
 }
 
 // fillPartitions writes about smallLimit bytes per node, and returns the keys.
@@ -153,17 +169,4 @@ func partitionsOn(st *wire.ClusterStatus, m *machine) (partitions []int) {
 		}
 	}
 	return partitions
-}
-
-// liftLimits removes the memory limit of every node, without restarting any.
-func (d drill) liftLimits(victim *machine) {
-	ctx, cancel := timeLimit(time.Minute)
-	defer cancel()
-	for _, m := range d.present() {
-		m.memoryLimit = 0
-	}
-	u := d.clientOf(d.other(victim), "operator")
-	defer u.redis.close()
-	// The command returns an error if the victim is down, but still changes the other nodes.
-	_, _ = u.redis.do(ctx, "config", "set", "maxmemory", "0")
 }

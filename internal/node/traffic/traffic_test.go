@@ -55,6 +55,17 @@ func TestMergeUsage_NeedsTheLeaderAndAllReplicas(t *testing.T) {
 	}
 }
 
+func TestMergeUsage_ReportsADiskThatIsTooSmallForASplit(t *testing.T) {
+	u := partitionUsage{Last: ring.Slots - 1, Leads: true}
+	u.Bytes = 1000
+	for free, want := range map[int64]bool{0: false, 999: true, 1000: false} { // zero means unknown
+		reports := map[ring.NodeID]*UsageReport{first: {Partitions: []partitionUsage{u}}, second: {DiskBytes: free}}
+		if got := mergeUsage(twoNodes(), reports)[0].DiskShort; got != want {
+			t.Errorf("with %d free bytes on a follower, DiskShort = %v, want %v", free, got, want)
+		}
+	}
+}
+
 // slotSizes describes where a partition's bytes are as a sorted list of slot numbers (Usage.Slots),
 // in which each of the quantiles elements stands for an equal share of the bytes. The table has
 // keys in all slots, but only the lower half is measured, as if a split had moved the upper half
