@@ -77,9 +77,9 @@ const (
 	// store replies and compare limit errors by their text, so they must all switch at once.
 	FixValueLimitError = Fix(clusterversion.V5)
 	// FixWorkWeights weights steps by their typical cost. List searches, passes over a string, JSON
-	// commands and Bloom filter probes count for less, and DELREF and ACKED count pending entries
-	// instead of entries times groups. LINSERT and LREM can be rejected by their own search, and a
-	// string that DEL removes or BITOP replaces no longer counts against Limits.Growth.
+	// commands, Bloom filter probes and merged HyperLogLogs count for less, and DELREF and ACKED count
+	// pending entries instead of entries times groups. LINSERT and LREM can be rejected by their own
+	// search, and a string that DEL removes or BITOP replaces no longer counts against Limits.Growth.
 	FixWorkWeights = Fix(clusterversion.V6)
 )
 

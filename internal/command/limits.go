@@ -18,8 +18,7 @@ import (
 // changes nothing, and replies with an error that names the relevant setting.
 //
 // Work is counted in steps. A step is roughly one element visited or looked up, and cheaper
-// operations count as a fraction of a step. The weights are chosen so that Redis needs at least 20
-// ns per step, which lets the default work-limit admit what Redis does in a second.
+// operations count as a fraction of a step. See docs/design/engine.md for how weights are chosen.
 type Limits struct {
 	Reply   int64 // total size of the replies, in bytes
 	Scratch int64 // temporary memory of a single command, in bytes
@@ -59,13 +58,13 @@ var (
 // These constants convert bytes and elements into the units of Limits. They affect the outcome of
 // log entries, so changing any of them requires a new version of the peer protocol.
 const (
-	BytesPerStep    = 64  // hashing, parsing or encoding this many bytes counts as one step
+	BytesPerStep    = 64  // comparing or copying this many bytes counts as one step
 	ElementOverhead = 32  // per-element overhead in bytes, in a reply or in the table
 	MergedBytes     = 128 // scratch bytes per member of a union or intersection
 	openKeyBytes    = 2048
 	openKeySteps    = 8
 
-	stringBytesPerStep = 1 << 10 // see StringSteps
+	scannedBytesPerStep = 1 << 10 // see ScanSteps
 )
 
 // freeScratch is the amount of scratch memory that a command may use before its Account is charged.
@@ -74,13 +73,13 @@ const freeScratch = 64 << 10
 // StepsOf returns the number of steps needed to visit or look up an element of n bytes.
 func StepsOf(n int) int { return 1 + n/BytesPerStep }
 
-// StringSteps returns the number of steps needed to copy or scan n contiguous bytes, which runs at
-// the speed of memory.
-func (c *Call) StringSteps(n int) int {
+// ScanSteps returns the number of steps needed for a pass over n bytes of a string. That is far
+// cheaper than a copy, which must first obtain new memory.
+func (c *Call) ScanSteps(n int) int {
 	if !c.Enforces(FixWorkWeights) {
 		return StepsOf(n)
 	}
-	return 1 + n/stringBytesPerStep
+	return 1 + n/scannedBytesPerStep
 }
 
 // ElementBytes returns the number of bytes that an element counts against Limits.Reply and
@@ -115,7 +114,7 @@ func (c *Call) MayWork(steps int) bool {
 // proceed.
 func (c *Call) MayGrow(bytes int) bool {
 	c.used.Growth += int64(bytes)
-	return c.within(c.used.Growth, c.Limits.Growth, ErrGrowthLimit) && c.MayWork(c.StringSteps(bytes))
+	return c.within(c.used.Growth, c.Limits.Growth, ErrGrowthLimit) && c.MayWork(StepsOf(bytes))
 }
 
 // countDeleted stops counting a string that the entry has deleted as growth, so that a transaction
@@ -157,7 +156,7 @@ func (c *Call) spareGrowth() int64 { return max(c.Limits.Growth-c.used.Growth, 0
 // in a reply that is too large to send.
 func (c *Call) MayReply(bytes int) bool {
 	c.used.Reply += int64(bytes)
-	return c.within(c.used.Reply, c.Limits.Reply, ErrReplyLimit) && c.MayWork(c.StringSteps(bytes))
+	return c.within(c.used.Reply, c.Limits.Reply, ErrReplyLimit) && c.MayWork(StepsOf(bytes))
 }
 
 // Page returns the reply size and the number of steps at which a scan should end its current page.

@@ -104,7 +104,7 @@ func TestLimits_RejectAWriteOnEveryReplicaWithoutChangingData(t *testing.T) {
 			"ZDIFFSTORE result 50 sorted" + repeat(" others", 49), "SUNIONSTORE result" + repeat(" set", 50),
 			"SINTERSTORE result" + repeat(" set", 50), "SDIFFSTORE result set" + repeat(" others", 50),
 			"GEOSEARCHSTORE result places BYPOLYGON 900" + repeat(" 12 51 14 51 13 53", 300),
-			"BITOP OR result" + repeat(" string", 250), "PFMERGE other" + repeat(" sketch", 100),
+			"BITOP OR result" + repeat(" string", 250), "PFMERGE other" + repeat(" sketch", 5000),
 			"SORT list BY none" + repeat(" GET none", 50) + " STORE result",
 		}},
 		{scratch, command.ErrBufferLimit, []string{
@@ -188,7 +188,7 @@ func TestLimits_CountTheRepliesAndCopiesOfStrings(t *testing.T) {
 	} {
 		var replies []string
 		all := strings.TrimSuffix(strings.Repeat(lines, 100), ",")
-		x.ApplyLimited(command.Limits{Reply: 200_000, Work: 10_000}, &replies, strings.Split(all, ",")...)
+		x.ApplyLimited(command.Limits{Reply: 200_000, Work: 20_000}, &replies, strings.Split(all, ",")...)
 		last := replies[len(replies)-1]
 		if replies[0][0] == '-' || (want == nil && last[0] == '-') || (want != nil && last != errorReply(want)) {
 			t.Errorf("%.50s: first reply = %.40q, last reply = %.40q; want success followed by error %v",

@@ -48,7 +48,7 @@ func TestWork_IsWeightedByTheVersionOfTheEntry(t *testing.T) {
 		{"LREM long 0 absent", 1600, 30},
 		{"LPOS long absent", 103, 33},
 		{"BITCOUNT bits", 15628, 979},
-		{"BITOP AND result bits bits", 46878, 2931},
+		{"BITOP AND result bits bits", 46878, 17580},
 		{"XTRIM stream MAXLEN 10 ACKED", 91800, 2800},
 		{"XTRIM stream MINID 500 DELREF", 51600, 2399},
 		{"XDELEX stream ACKED IDS 10 1 2 3 4 5 6 7 8 9 10", 1800, 1000},

@@ -515,10 +515,12 @@ func limitSettings(c *Server) []*Setting {
 		},
 		{
 			Name: "work-limit", Example: "500000000", Runtime: true,
-			Help: "Maximum elements visited by one command, or by the writes of a transaction or script",
+			Help: "Maximum steps of work for one command, or for the writes of a transaction or script",
 			Detail: "A command that exceeds the limit fails without changing anything. The limit exists " +
-				"because other writes to the partition must wait while the command runs. For example, a " +
-				"union of 30 sets with a million members each visits 30 million elements.",
+				"because other writes to the partition must wait while the command runs. A step is " +
+				"roughly one element visited, so a union of 30 sets with a million members each takes 30 " +
+				"million steps. Cheaper work counts for less: a step searches 16 short list elements, or " +
+				"scans 1 KiB of a bitmap.",
 			value: intValue(&c.WorkLimit, 1000, math.MaxInt32),
 		},
 		{

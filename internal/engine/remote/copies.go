@@ -22,6 +22,9 @@ import (
 // roundTripBytes is the amount of data that costs about as much to transfer as one round trip.
 const roundTripBytes = 16 << 10
 
+// roundTripSteps is the amount of work that takes about as long as one round trip.
+const roundTripSteps = 4096
+
 // slowBytes is the value size above which a fetch is too slow for other jobs to wait behind it. See
 // Workspace.BeginSlowStep.
 const slowBytes = 2 << 20
@@ -49,6 +52,7 @@ type remoteKey struct {
 	bytes     int // size of the value
 	// trips is the cost so far of leaving the value on its leader, measured in round trips.
 	trips int
+	work  int64 // steps that the leader needs in order to replay writes
 }
 
 // Copy fetches a key from its leader and adds it to the workspace. It is used for partitions for
@@ -173,7 +177,8 @@ func (v *View) routeOf(keys [][]byte) (*route, error) {
 		seen[string(key)] = true
 	}
 	// Besides the round trip itself, the request must carry the other values and the earlier
-	// writes.
+	// writes, and the leader must replay those writes.
+	largest.trips += int(largest.work / roundTripSteps)
 	largest.trips += 1 + otherBytes/roundTripBytes + len(largest.writes)/256
 	// The round trips have now cost more than one transfer of the value, so fetch it and run the
 	// command locally.
@@ -212,6 +217,7 @@ func (v *View) Execute(c *Command, keys [][]byte, version uint64) (*Outcome, err
 	// Record the write for each placeholder, because the leader retains no state between commands.
 	if oneKey {
 		r.remoteKeys[0].writes = append(r.remoteKeys[0].writes, bytes.Clone(c.Entry))
+		r.remoteKeys[0].work += outcome.Used.Work
 	}
 	for key, step := range outcome.Steps.All() {
 		if rk := v.remoteKeys[string(key)]; rk != nil && !oneKey {

@@ -111,23 +111,20 @@ func (s *listSearch) searchLeaf(leaf node, pos int, match func(index int) bool) 
 }
 
 // skipShort is the inner loop of a search. It moves pos toward stop, and edge along with it, past the
-// short elements that differ from value in their length or their last bytes. It makes no calls, so
+// short elements that differ from value in their length or their ends. It makes no calls, so
 // its variables stay in registers.
 func skipShort(tags, data, value []byte, pos, stop, edge int) (newPos, newEdge int) {
-	if len(value) == 0 {
-		return pos, edge
-	}
-	want := lastBytes(value)
+	want := endsOf(value)
 	for ; pos < stop; pos++ {
 		size := int(tags[pos])
-		if size == longElement || (size == len(value) && lastBytes(data[edge:edge+size]) == want) {
+		if size == longElement || (size == len(value) && endsOf(data[edge:edge+size]) == want) {
 			return pos, edge
 		}
 		edge += size
 	}
 	for ; pos > stop; pos-- {
 		size := int(tags[pos])
-		if size == longElement || (size == len(value) && lastBytes(data[edge-size:edge]) == want) {
+		if size == longElement || (size == len(value) && endsOf(data[edge-size:edge]) == want) {
 			return pos, edge
 		}
 		edge -= size
@@ -135,11 +132,14 @@ func skipShort(tags, data, value []byte, pos, stop, edge int) (newPos, newEdge i
 	return pos, edge
 }
 
-// lastBytes returns the last eight bytes of e, or only the last byte if e is shorter. Elements often
-// share a prefix, so their ends are more likely to differ.
-func lastBytes(e []byte) uint64 {
-	if len(e) >= 8 {
-		return load8(e[len(e)-8:])
+// endsOf returns a cheap hash of e. It uses both ends, because elements often share a prefix or a
+// suffix.
+func endsOf(e []byte) uint64 {
+	switch n := len(e); {
+	case n >= 8:
+		return le.Uint64(e) + le.Uint64(e[n-8:])
+	case n >= 2:
+		return uint64(le.Uint16(e[n-2:]))
 	}
-	return uint64(e[len(e)-1])
+	return 0
 }

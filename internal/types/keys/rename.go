@@ -78,7 +78,7 @@ func renameKey(c *command.Call) bool {
 	// A blob is a value stored as plain bytes, such as a string. Moving it copies those bytes,
 	// which counts toward the request's work limit.
 	if store.IsBlob(e.Kind) {
-		c.AddWork(c.StringSteps(int(e.Bytes())))
+		c.AddWork(command.StepsOf(int(e.Bytes())))
 	}
 	if !bytes.Equal(from, to) {
 		c.Move(from, to, e.ExpireAt)

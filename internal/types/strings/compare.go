@@ -85,7 +85,7 @@ var errDigest = resp.Err("must be exactly 16 hexadecimal characters")
 // digestOf returns the 64-bit XXH3 hash of value in hexadecimal. It returns nil if hashing would
 // exceed the command's work limit.
 func digestOf(c *command.Call, value []byte) []byte {
-	if !c.MayWork(c.StringSteps(len(value))) {
+	if !c.MayWork(c.ScanSteps(len(value))) {
 		return nil
 	}
 	return fmt.Appendf(nil, "%016x", xxh3.Hash(value))
