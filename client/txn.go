@@ -19,8 +19,9 @@ import (
 type Txn struct {
 	c        *Client
 	keys     []txnKey
-	commands []byte // encoded arguments of VEGA COMMIT that follow the keys
-	args     int    // number of arguments in commands
+	position map[string]int // index in keys of each key
+	commands []byte         // encoded arguments of VEGA COMMIT that follow the keys
+	args     int            // number of arguments in commands
 	results  []func(*reply)
 	checks   []func(context.Context) error // see BeforeCommit
 	conflict bool                          // two reads returned different versions of the same key
@@ -73,7 +74,7 @@ func (c *Client) Transact(ctx context.Context, fn func(tx *Txn) error) error {
 	defer cancel()
 	var pause backoff.Pause
 	for {
-		tx := &Txn{c: c}
+		tx := &Txn{c: c, position: map[string]int{}}
 		again, err := tx.end(ctx, tx.run(ctx, fn))
 		if !again {
 			return err
@@ -223,13 +224,13 @@ func (tx *Txn) annotate(e *Error) error {
 
 // keyState returns the transaction's record for key, creating it if necessary.
 func (tx *Txn) keyState(key string) *txnKey {
-	for i := range tx.keys {
-		if tx.keys[i].key == key {
-			return &tx.keys[i]
-		}
+	i, found := tx.position[key]
+	if !found {
+		i = len(tx.keys)
+		tx.position[key] = i
+		tx.keys = append(tx.keys, txnKey{key: key})
 	}
-	tx.keys = append(tx.keys, txnKey{key: key})
-	return &tx.keys[len(tx.keys)-1]
+	return &tx.keys[i]
 }
 
 // recordRead records the version at which key was read, and flags a conflict if an earlier read
