@@ -2,11 +2,14 @@ package clientcmd
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"io"
 	"os"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/nyaosorg/go-readline-ny"
 	"github.com/nyaosorg/go-readline-ny/keys"
@@ -27,6 +30,9 @@ type editorHooks struct {
 // errLineAborted if the user presses Ctrl-C.
 type lineEditor func(prompt string) (string, error)
 
+// maxHintedLine is the length of the longest line that has a hint, which requires parsing the line.
+const maxHintedLine = 4 << 10
+
 var errLineAborted = errors.New("line aborted")
 
 // newLineEditor returns an editor for the process's terminal. The terminal is in raw mode only
@@ -42,12 +48,19 @@ func newLineEditor(aids editorHooks) lineEditor {
 			return strings.TrimRight(line, "\r\n"), err
 		}
 	}
-	editor := &readline.Editor{History: aids.history, Tty: &rawTerminal{input: input}}
+	terminal := &rawTerminal{input: input}
+	editor := &readline.Editor{History: aids.history, Tty: terminal}
+	// The editor redraws the line after every keystroke, so pasted text is inserted in bulk.
+	editor.AfterCommand = func(b *readline.Buffer) {
+		if text := terminal.pendingText(); text != "" {
+			b.InsertAndRepaint(text)
+		}
+	}
 	editor.LineFeedWriter = func(_ readline.Result, w io.Writer) (int, error) {
 		return io.WriteString(w, "\r\n")
 	}
 	editor.OnAfterRender = func(b *readline.Buffer, width int) {
-		if aids.hint != nil && b.Cursor == len(b.Buffer) && width > 1 {
+		if aids.hint != nil && b.Cursor == len(b.Buffer) && width > 1 && len(b.Buffer) <= maxHintedLine {
 			_, _ = b.Out.WriteString(style{on: true}.dim(shorten(aids.hint(b.String()), width)))
 		}
 	}
@@ -107,6 +120,32 @@ func completeWord(b *readline.Buffer, complete func(string) (string, []string)) 
 type rawTerminal struct {
 	input *bufio.Reader
 	saved *term.State // state to restore; nil unless in raw mode
+	// inText is set if the last keystroke was a character of text rather than an editing command.
+	inText bool
+}
+
+// isText reports whether r is displayed as a character of its own.
+func isText(r rune) bool { return unicode.IsPrint(r) && !unicode.In(r, unicode.Mark, unicode.Sk) }
+
+// pendingText consumes and returns the text that has arrived together with the last keystroke, if
+// that keystroke was text too. It does not wait for input.
+func (t *rawTerminal) pendingText() string {
+	if !t.inText {
+		return ""
+	}
+	pending, _ := t.input.Peek(t.input.Buffered()) // cannot fail
+	// A character that has only partly arrived is decoded as utf8.RuneError.
+	endsText := func(r rune) bool { return r == utf8.RuneError || !unicode.IsPrint(r) }
+	if end := bytes.IndexFunc(pending, endsText); end >= 0 {
+		pending = pending[:end]
+	}
+	// The editor must attach a leading accent or modifier to the preceding character.
+	if first, _ := utf8.DecodeRune(pending); !isText(first) {
+		return ""
+	}
+	text := string(pending)
+	_, _ = t.input.Discard(len(text))
+	return text
 }
 
 func (t *rawTerminal) IsOpen() bool { return t.saved != nil }
@@ -139,6 +178,7 @@ func (t *rawTerminal) GetKey() (key string, err error) {
 		// by parameter bytes.
 		isParameter := strings.HasPrefix(key, "\x1b[") && r >= '0' && r <= '?'
 		if key != "\x1b" && key != "\x1b[" && key != "\x1bO" && !isParameter {
+			t.inText = key == string(r) && isText(r)
 			return normalizeKey(key), nil
 		}
 	}
