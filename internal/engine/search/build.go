@@ -214,7 +214,7 @@ func (x *localIndex) progress() float64 {
 			present++
 		}
 		if r.scanning {
-			unscanned += 1 - float64(r.cursor)/scanEnd
+			unscanned += 1 - r.progress
 		}
 	}
 	return 1 - unscanned/max(present, 1)

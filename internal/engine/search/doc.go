@@ -39,7 +39,8 @@
 //
 // An index is built by scanning the tables (replica.go). The same mechanism handles a new index, a
 // restart, a flush, a database swap, a received snapshot, and a tracker that has fallen too far
-// behind. A partition split usually does not require a scan (split.go).
+// behind. A partition split usually does not require a scan (split.go), and indexes that are built
+// at the same time share one (scan.go).
 //
 // During a build, the index declines searches with an INDEXING error (build.go). The node that is
 // serving the client then tries the other replicas (routes.go). If they all decline, it starts

@@ -40,6 +40,7 @@ type localIndex struct {
 	isRestored, wasUnproven bool
 	failed                  chan<- struct{} // signaled while the index is out of memory
 	growth                  *memory.Backlog
+	sweeps                  *sweeps // shared by all indexes
 
 	wake        chan struct{} // tells run that there may be work
 	stop        context.CancelFunc

@@ -51,7 +51,8 @@ type replica struct {
 	charged int64 // see chargePins
 
 	scanning bool
-	cursor   uint64
+	scan     *scan   // nil before the first step
+	progress float64 // fraction of the table that has been scanned
 
 	// These fields let the index follow a split without a scan. See split.go.
 	isScanned atomic.Bool
@@ -66,8 +67,6 @@ const (
 	// keys and values pinned for queries. If it is exceeded, the index rescans the table instead of
 	// slowing down writers.
 	maxTrackedBytes = 64 << 20
-	// scanEnd is the upper bound of store.Table.Scan cursors.
-	scanEnd = 1 << 48
 
 	// replicaBytes is the approximate memory usage of a replica and its tracker, excluding recorded
 	// keys.
@@ -168,6 +167,7 @@ func (x *localIndex) trackOptions(r *replica) store.TrackOptions {
 }
 
 func (r *replica) stop() {
+	r.scan.stop()
 	if r.tracker != nil {
 		r.tracker.Stop()
 	}
@@ -196,15 +196,22 @@ func (x *tables) covers(r *replica, stored []byte) bool {
 // that are not yet indexed. Documents that are indexed have either been refreshed since attach or
 // are still in the backlog.
 func (x *localIndex) scanSome(r *replica) (keys []string) {
-	r.cursor = r.Table.ScanOnly(&store.Filter{Database: x.database}, r.cursor, keysPerStep, func(e *store.Entry) {
-		_, key := database.Split(e.Key)
-		if e.Kind == r.tracker.Kind && x.covers(r, e.Key) && !x.index.Has(string(key)) {
-			keys = append(keys, string(e.Key))
+	if r.scan == nil {
+		r.scan = x.sweeps.start(sweepID{r.Table, x.database}, r.tracker.Kind, x.schema.Prefixes)
+		r.progress = 0
+	}
+	for _, stored := range r.scan.next(&r.progress) {
+		_, key := database.Split([]byte(stored))
+		if x.covers(r, []byte(stored)) && !x.index.Has(string(key)) {
+			keys = append(keys, stored)
 		}
-	})
+	}
+	if r.progress == 1 {
+		r.scan = nil // it has left its sweep
+	}
 	x.pinned = false // the scan misses documents deleted since the last cut
 	x.advancedAt = time.Now()
-	r.scanning = r.cursor != 0 || prolongScan(x.buildingSince)
+	r.scanning = r.scan != nil || prolongScan(x.buildingSince)
 	r.isScanned.Store(!r.scanning)
 	return keys
 }

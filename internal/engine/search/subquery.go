@@ -108,6 +108,9 @@ func (r *round) parse() (err error) {
 	r.index.used.Store(true)
 	if r.action.returnsRows() || r.action == actionStatistics {
 		r.request, err = rows.Parse(r.kind, r.args, r.index.schema)
+		if err == nil && r.request.Query != nil && !r.Hold(r.request.Query.Bytes) {
+			return r.Err
+		}
 	}
 	return err
 }

@@ -71,7 +71,7 @@ func (s *Set) create(name string, args []string, check Check) error {
 		return ErrExists
 	}
 	if len(*s) >= MaxIndexes {
-		return resp.Errf("a database can have at most %d indexes", MaxIndexes)
+		return resp.Errf("a database can have at most %d indexes; nothing was executed", MaxIndexes)
 	}
 	args, err := schema.Normalize(args)
 	if err != nil {

@@ -32,9 +32,9 @@
 // changes. The index therefore needs neither tombstones nor garbage collection, and two indexes
 // that contain the same documents always produce the same scores.
 //
-// A NUMERIC field is stored as a column with one value per document, plus a B-tree of the same
-// values. A GEO field is stored in the same way, using geohashes as the numbers. A VECTOR field is
-// stored in a vector.Index.
+// A NUMERIC field is stored as a column of values by document, plus a B-tree of the same values. A
+// GEO field is stored in the same way, using geohashes as the numbers. A VECTOR field is stored in
+// a vector.Index. Only a VECTOR field uses memory for the documents that lack it.
 //
 // # Invariants
 //

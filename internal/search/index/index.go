@@ -30,6 +30,7 @@ type Index struct {
 	missing *dictionary         // one term per INDEXMISSING field that is absent from a document
 	stems   map[string][]uint32 // words with each stem; stems do not have posting lists
 	columns []column            // indexed by field number
+	vectors []*vector.Index     // of the columns that have one
 
 	total    Totals
 	bySlot   map[int]Totals
@@ -68,21 +69,22 @@ type column struct {
 	tags       *dictionary
 	numbers    *numbers
 	vectors    *vector.Index
-	sortValues []string // indexed by document ID
+	sortValues byDocument[string]
 }
 
 // These are the size estimates that Bytes uses. They include the spare capacity of maps, trees and
 // slices. TestBytes_IsCloseToTheHeap checks them against the actual heap usage.
 const (
-	documentBytes = 96
-	fieldBytes    = 16  // per field and document, even if the value is absent
-	columnBytes   = 400 // a schema field and its empty column
-	termBytes     = 200
-	slotBytes     = 40
-	stemBytes     = 70
-	postingBytes  = 4
-	numberBytes   = 36
-	vectorBytes   = 1024 // upper bound, excluding the components
+	documentBytes    = 96
+	vectorFieldBytes = 16  // per vector field and document, even if the value is absent
+	sortValueBytes   = 32  // excluding the text
+	columnBytes      = 400 // a schema field and its empty column
+	termBytes        = 200
+	slotBytes        = 40
+	stemBytes        = 70
+	postingBytes     = 4
+	numberBytes      = 52
+	vectorBytes      = 1024 // upper bound, excluding the components
 )
 
 // New returns an empty index.
@@ -103,6 +105,7 @@ func New(s *schema.Schema) *Index {
 			x.columns[i].numbers = newNumbers()
 		case schema.Vector:
 			x.columns[i].vectors = vector.New(f.Vector)
+			x.vectors = append(x.vectors, x.columns[i].vectors)
 		}
 	}
 	return x
@@ -152,7 +155,9 @@ func (x *Index) Accepts(d Document) bool {
 }
 
 // sizeOf returns the memory used by a document that has no values.
-func (x *Index) sizeOf(key string) int { return documentBytes + len(key) + fieldBytes*len(x.columns) }
+func (x *Index) sizeOf(key string) int {
+	return documentBytes + len(key) + vectorFieldBytes*len(x.vectors)
+}
 
 // Delete removes the document stored under key, if any.
 func (x *Index) Delete(key string) {
@@ -270,11 +275,9 @@ func (x *Index) Unlinked() int64 {
 }
 
 func (x *Index) vectorTotals() (bytes, unlinked int64) {
-	for _, c := range x.columns {
-		if c.vectors != nil {
-			bytes += c.vectors.Bytes()
-			unlinked += int64(c.vectors.Pending())
-		}
+	for _, v := range x.vectors {
+		bytes += v.Bytes()
+		unlinked += int64(v.Pending())
 	}
 	return bytes, unlinked
 }
@@ -282,8 +285,8 @@ func (x *Index) vectorTotals() (bytes, unlinked int64) {
 // Maintain links up to n pending vectors per field into that field's graph, and reports whether
 // more remain. Linking only improves search speed, because searches also find unlinked vectors.
 func (x *Index) Maintain(n int) (more bool) {
-	for _, c := range x.columns {
-		if c.vectors != nil && c.vectors.Link(n) {
+	for _, v := range x.vectors {
+		if v.Link(n) {
 			more = true
 		}
 	}

@@ -43,18 +43,15 @@ func (m *Matches) Distance(name string, doc uint32) (float64, bool) {
 // Number returns doc's first value for a NUMERIC field, or false if there is none. Values are not
 // stored for a field that is NOINDEX and not SORTABLE.
 func (m *Matches) Number(f *schema.Field, doc uint32) (float64, bool) {
-	v := m.x.columns[f.Number].numbers.first[doc]
+	v := m.x.columns[f.Number].numbers.firstOf(doc)
 	return v, !math.IsNaN(v)
 }
 
 // Text returns doc's sort value for a SORTABLE field of type TEXT or TAG. It returns false for any
 // other field, and if the value is absent or empty.
 func (m *Matches) Text(f *schema.Field, doc uint32) (string, bool) {
-	values := m.x.columns[f.Number].sortValues
-	if values == nil {
-		return "", false
-	}
-	return values[doc], values[doc] != ""
+	value := m.x.columns[f.Number].sortValues.get(doc)
+	return value, value != ""
 }
 
 // Ordered is an optimization for sorting by a NUMERIC field with a limit. It returns a subset of
@@ -74,7 +71,7 @@ func (m *Matches) Ordered(f *schema.Field, descending bool, n int) []uint32 {
 		// Stop at the first new value after n matches, so that ties are included. A document with
 		// several values is sorted by its first value only.
 		complete = len(docs) >= n && entry.value != last
-		if !complete && m.set.Contains(entry.doc) && entry.value == c.first[entry.doc] {
+		if !complete && m.set.Contains(entry.doc) && entry.value == c.firstOf(entry.doc) {
 			docs = append(docs, entry.doc)
 			last = entry.value
 		}

@@ -9,10 +9,12 @@ import (
 
 // numbers stores the values of a NUMERIC field or the geohashes of a GEO field. It stores each
 // value twice: by document ID, for lookups, and in a B-tree ordered by value, for range scans. Only
-// a JSON document can have several values for one field, so the first value is kept in a dense
-// slice and the rest in a map.
+// a JSON document can have several values for one field, so the first value is kept apart from
+// the rest.
 type numbers struct {
-	first  []float64            // each document's first value, or NaN if it has none
+	// first holds the inverted bits of each document's first value. Zero stands for a NaN, which is
+	// never indexed.
+	first  byDocument[uint64]
 	extra  map[uint32][]float64 // remaining values of a JSON array
 	sorted *btree.BTreeG[number]
 }
@@ -31,15 +33,15 @@ func newNumbers() *numbers {
 	}
 }
 
+// firstOf returns a document's first value, or NaN if it has none.
+func (c *numbers) firstOf(doc uint32) float64 { return math.Float64frombits(^c.first.get(doc)) }
+
 // set replaces a document's values, and returns the new number of values minus the old number. An
 // empty slice removes the document.
 func (c *numbers) set(doc uint32, values []float64) int {
-	for int(doc) >= len(c.first) {
-		c.first = append(c.first, math.NaN())
-	}
 	old := make([]float64, 0, 1)
-	if !math.IsNaN(c.first[doc]) {
-		old = append(append(old, c.first[doc]), c.extra[doc]...)
+	if first := c.firstOf(doc); !math.IsNaN(first) {
+		old = append(append(old, first), c.extra[doc]...)
 	}
 	if slices.Equal(old, values) {
 		return 0
@@ -50,10 +52,11 @@ func (c *numbers) set(doc uint32, values []float64) int {
 	for _, v := range values {
 		c.sorted.Set(number{v, doc})
 	}
-	c.first[doc] = math.NaN()
 	delete(c.extra, doc)
 	if len(values) > 0 {
-		c.first[doc] = values[0]
+		c.first.set(doc, ^math.Float64bits(values[0]))
+	} else {
+		c.first.set(doc, 0)
 	}
 	if len(values) > 1 {
 		c.extra[doc] = slices.Clone(values[1:])
@@ -63,8 +66,9 @@ func (c *numbers) set(doc uint32, values []float64) int {
 
 // has reports whether accepts returns true for any of the document's values.
 func (c *numbers) has(doc uint32, accepts func(float64) bool) bool {
-	if math.IsNaN(c.first[doc]) {
+	first := c.firstOf(doc)
+	if math.IsNaN(first) {
 		return false
 	}
-	return accepts(c.first[doc]) || slices.ContainsFunc(c.extra[doc], accepts)
+	return accepts(first) || slices.ContainsFunc(c.extra[doc], accepts)
 }

@@ -127,14 +127,19 @@ func (r *reader) storeField(doc uint32) {
 	case c.vectors != nil:
 		c.vectors.Set(doc, r.vectors...)
 	case r.field.Sortable:
-		if int(doc) == len(c.sortValues) {
-			c.sortValues = append(c.sortValues, "")
-		}
-		if c.sortValues[doc] != string(r.sortValue) {
-			x.bytes += len(r.sortValue) - len(c.sortValues[doc])
-			c.sortValues[doc] = x.share(c.tags, r.sortValue)
+		if old := c.sortValues.get(doc); old != string(r.sortValue) {
+			x.bytes += sizeOfSortValue(len(r.sortValue)) - sizeOfSortValue(len(old))
+			c.sortValues.set(doc, x.share(c.tags, r.sortValue))
 		}
 	}
+}
+
+// sizeOfSortValue returns the memory used by a sort value of the given length.
+func sizeOfSortValue(length int) int {
+	if length == 0 {
+		return 0
+	}
+	return sortValueBytes + length
 }
 
 // add processes one value of the current field. A JSON null is not indexed, but it counts as a

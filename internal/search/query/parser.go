@@ -53,7 +53,7 @@ func Parse(text string, s *schema.Schema, options Options) (*Query, error) {
 	if p.peek() != end {
 		p.fail("unexpected character")
 	}
-	clauses := []*Node{cmp.Or(q.Root, p.node(Nothing))}
+	clauses := []*Node{cmp.Or(q.Root, p.uncountedNode(Nothing))}
 	for _, filter := range options.Filters {
 		f := p.field(0, filter[0], schema.Numeric, schema.Geo)
 		clauses = append(clauses, p.bracketClause(0, f, filter[1:]))
@@ -64,11 +64,23 @@ func Parse(text string, s *schema.Schema, options Options) (*Query, error) {
 
 // node returns a new node and counts it toward MaxClauses.
 func (p *parser) node(op Op, fields ...*schema.Field) *Node {
+	p.countClause()
+	return p.uncountedNode(op, fields...)
+}
+
+func (p *parser) uncountedNode(op Op, fields ...*schema.Field) *Node {
+	const nodeBytes = 176 // including the parent's pointer
+	p.query.Bytes += nodeBytes
+	return &Node{Op: op, Fields: fields, Weight: 1}
+}
+
+// countClause counts a clause toward MaxClauses, and reports whether it is within that limit.
+func (p *parser) countClause() bool {
 	p.clauses++
 	if p.clauses > MaxClauses {
-		p.fail("the query has too many clauses")
+		p.failAtLimit(p.pos, "the query has too many clauses", MaxClauses)
 	}
-	return &Node{Op: op, Fields: fields, Weight: 1}
+	return p.clauses <= MaxClauses
 }
 
 // combine applies op to the non-nil clauses, and sorts them into evaluation order (see Op). It
@@ -122,7 +134,7 @@ func (p *parser) clause() *Node {
 	p.depth++
 	defer func() { p.depth-- }()
 	if p.depth > MaxDepth {
-		p.fail("the query is nested too deeply")
+		p.failAtLimit(p.pos, "the query is nested too deeply", MaxDepth)
 	}
 	p.peek()
 	switch {

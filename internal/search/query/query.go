@@ -39,6 +39,8 @@ type Query struct {
 
 	// Distances lists the names under which the query yields vector distances.
 	Distances []string
+
+	Bytes int // approximate memory used by the nodes
 }
 
 // Op is the type of a Node.

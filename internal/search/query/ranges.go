@@ -183,7 +183,7 @@ func (p *parser) vectorOption(v *Vector, option string, items *schema.Arguments)
 			p.query.Distances = append(p.query.Distances, v.As)
 		}
 		if len(p.query.Distances) > MaxDistances {
-			items.Failf("the query yields too many distances")
+			items.FailAtLimit("the query yields too many distances (the limit is %d)", MaxDistances)
 		}
 	case "EF_RUNTIME":
 		if v.Field.Vector.Algorithm != "HNSW" {

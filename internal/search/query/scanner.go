@@ -2,6 +2,7 @@ package query
 
 import (
 	"regexp"
+	"strconv"
 	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -44,8 +45,13 @@ func (s *scanner) failAt(offset int, reason string) {
 func (s *scanner) charge(offset, bytes int) {
 	s.bytes += bytes
 	if s.bytes > MaxBytes {
-		s.failAt(offset, "the query and its parameters are too long")
+		s.failAtLimit(offset, "the query and its parameters are too long", MaxBytes)
 	}
+}
+
+// failAtLimit is like failAt, for a query that exceeds the given limit.
+func (s *scanner) failAtLimit(offset int, reason string, limit int) {
+	s.failAt(offset, reason+" (the limit is "+strconv.Itoa(limit)+"); nothing was executed")
 }
 
 func (s *scanner) fail(reason string) { s.failAt(s.pos, reason) }

@@ -83,7 +83,7 @@ var wildcards = strings.NewReplacer(
 func (p *parser) compile(start int, n *Node, pattern string) {
 	const maxBytes = 256
 	if len(pattern) > maxBytes {
-		p.failAt(start, "the pattern is too long")
+		p.failAtLimit(start, "the pattern is too long", maxBytes)
 		return
 	}
 	p.clauses += len(pattern) // a compiled pattern uses about one node's memory per byte
@@ -111,18 +111,20 @@ func (p *parser) withStems(word *Node) *Node {
 	if p.Verbatim || len(stemmed) == 0 {
 		return word
 	}
-	forms := p.node(Stem, stemmed...)
+	// The user wrote one word, so the added nodes do not count toward MaxClauses.
+	forms := p.uncountedNode(Stem, stemmed...)
 	forms.Text = p.stemmer.Stem(word.Text)
-	clauses := []*Node{word, forms}
+	union := p.uncountedNode(Or)
+	union.Children = []*Node{word, forms}
 	if forms.Text != word.Text {
-		stem := p.node(Term, p.fields...)
+		stem := p.uncountedNode(Term, p.fields...)
 		stem.Text = forms.Text
 		if p.inField {
 			stem.Fields = stemmed
 		}
-		clauses = append(clauses, stem)
+		union.Children = []*Node{word, stem, forms} // in the order of Op
 	}
-	return p.combine(Or, clauses...)
+	return union
 }
 
 // fuzzy parses a fuzzy word whose first "%" has been consumed. The number of percent signs on each
@@ -135,7 +137,7 @@ func (p *parser) fuzzy(start int) *Node {
 	}
 	n.Text = schema.Fold(p.word())
 	if len(n.Text) > MaxFuzzyLength {
-		p.failAt(start, "the fuzzy word is too long")
+		p.failAtLimit(start, "the fuzzy word is too long", MaxFuzzyLength)
 	}
 	p.expect(strings.Repeat("%", n.Edits))
 	return n
@@ -151,9 +153,7 @@ func (p *parser) phrase(start int, text string) *Node {
 		return n
 	}
 	for word := range schema.Words([]byte(text)) {
-		p.clauses++
-		if p.clauses > MaxClauses {
-			p.failAt(start, "the query has too many clauses")
+		if !p.countClause() {
 			break
 		}
 		if !p.isStopWord(word) {

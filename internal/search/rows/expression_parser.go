@@ -43,7 +43,7 @@ type expressionParser struct {
 func (p *parser) parseFormula(source string) formula {
 	p.expressionBytes += len(source)
 	if p.expressionBytes > maxExpressionBytes {
-		p.Failf("the expressions of a query can have at most %d bytes together", maxExpressionBytes)
+		p.FailAtLimit("the expressions of a query can have at most %d bytes together", maxExpressionBytes)
 		return formula{}
 	}
 	x := &expressionParser{parser: p, source: source, rest: source}
@@ -75,7 +75,7 @@ func (x *expressionParser) expect(symbol string) {
 // input could otherwise cause unbounded recursion.
 func (x *expressionParser) parseNested(level int) expression {
 	if x.depth == maxExpressionDepth {
-		x.Failf("an expression can be nested at most %d levels deep", maxExpressionDepth)
+		x.Failf("an expression can be nested at most %d levels deep; nothing was executed", maxExpressionDepth)
 		return nil
 	}
 	x.depth++

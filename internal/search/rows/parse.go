@@ -98,7 +98,7 @@ func parseOptions(command Command, args []string) *parser {
 	}
 	for n := 0; p.More(); n++ {
 		if n == maxOptions {
-			p.Failf("a query can have at most %d options", maxOptions)
+			p.FailAtLimit("a query can have at most %d options", maxOptions)
 		}
 		if option := p.Keyword(""); command != Search {
 			p.parseAggregateOption(option)

@@ -138,7 +138,7 @@ type parser struct {
 // addColumn adds a hidden column and returns its index.
 func (p *parser) addColumn(c column) int {
 	if len(p.columns) == maxColumns {
-		p.Failf("a query can have at most %d properties", maxColumns)
+		p.FailAtLimit("a query can have at most %d properties", maxColumns)
 		return 0
 	}
 	p.columns = append(p.columns, c)

@@ -27,6 +27,11 @@ func (a *Arguments) Fail(err error) {
 // Failf is like Fail, but formats an error with the code ERR.
 func (a *Arguments) Failf(format string, args ...any) { a.Fail(resp.Errf(format, args...)) }
 
+// FailAtLimit is like Failf, for arguments that exceed one of the limits in docs/limits.md.
+func (a *Arguments) FailAtLimit(format string, args ...any) {
+	a.Failf(format+"; nothing was executed", args...)
+}
+
 // Accept consumes the next argument if it equals keyword, ignoring case, and reports whether it
 // did.
 func (a *Arguments) Accept(keyword string) bool {

@@ -27,7 +27,7 @@ func Parse(args []string) (*Schema, error) {
 		a.Failf("an index needs SCHEMA and at least one field")
 	}
 	if len(s.Prefixes) > maxPrefixes || len(s.StopWords) > maxStopWords {
-		a.Failf("an index can have at most %d prefixes and %d stop words", maxPrefixes, maxStopWords)
+		a.FailAtLimit("an index can have at most %d prefixes and %d stop words", maxPrefixes, maxStopWords)
 	}
 	if a.Err != nil {
 		return nil, a.Err
@@ -130,7 +130,7 @@ func (s *Schema) parseField(a *Arguments) {
 	case f.NoIndex && f.IndexMissing:
 		a.Failf("field `%s` cannot have both NOINDEX and INDEXMISSING", f.Name)
 	case f.Number == MaxFields:
-		a.Failf("an index can have at most %d fields", MaxFields)
+		a.FailAtLimit("an index can have at most %d fields", MaxFields)
 	}
 	s.byName[f.Name] = f.Number
 	s.Fields = append(s.Fields, f)
