@@ -50,9 +50,13 @@ func (d dialect) parse(text string) (userSet, error) {
 		if line == "" || line[0] == '#' {
 			continue
 		}
+		line = strings.Clone(line) // a user must not retain the whole text
 		user, err := d.parseLine(users, line)
 		if err != nil {
 			return nil, fmt.Errorf("line %d: %w%s", i+1, withoutRule(err), textfile.Remark(line))
+		}
+		if d.hasNotes {
+			user.line = line
 		}
 		if d.hasNotes && i > 0 {
 			user.applyNote(lines[i-1])
@@ -74,7 +78,7 @@ func (d dialect) parseLine(users userSet, line string) (*User, error) {
 	case users[words[1]] != nil:
 		return nil, constError(fmt.Sprintf("Duplicate user '%s' found", words[1]))
 	case len(users) == maxUsers:
-		return nil, fmt.Errorf("too many users (limit %d)", maxUsers)
+		return nil, fmt.Errorf("too many users (limit %d); nothing was changed", maxUsers)
 	}
 	return d.edit(words[1], nil, words[2:])
 }

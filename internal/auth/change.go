@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -44,6 +45,9 @@ func (m *Manager) clientDialect() dialect {
 // SetUser implements ACL SETUSER by applying rules to the named user. If the user does not exist,
 // it is first created, disabled and with no permissions.
 func (m *Manager) SetUser(ctx context.Context, by *User, name string, rules []string) error {
+	if countPasswords(rules) > maxPasswords { // hashing them first would take seconds
+		return errPasswords
+	}
 	d := m.clientDialect()
 	// The edit is repeated if another change wins the race, so cache the slow password hashes
 	// between attempts.
@@ -53,6 +57,13 @@ func (m *Manager) SetUser(ctx context.Context, by *User, name string, rules []st
 		users[name], err = d.edit(name, users[name], rules)
 		return users, err
 	})
+}
+
+// countPasswords returns the number of distinct clear-text passwords that rules add.
+func countPasswords(rules []string) int {
+	added := slices.DeleteFunc(slices.Clone(rules), func(rule string) bool { return !strings.HasPrefix(rule, ">") })
+	slices.Sort(added)
+	return len(slices.Compact(added))
 }
 
 // reuseConfiguredHashes makes d hash a password in the same way as the user's line in the users
@@ -133,7 +144,7 @@ func (m *Manager) change(ctx context.Context, by *User, edit func(userSet) (user
 // change because a restart undoes the mistake. In VegaDB that is true only of an in-memory node, so
 // only in-memory nodes allow it.
 func (m *Manager) checkAdministrator(stored, next userSet) error {
-	if m.store != nil && stored.hasAdministrator() && !next.hasAdministrator() {
+	if m.store != nil && !next.hasAdministrator() && stored.hasAdministrator() {
 		return errNoAdministrator
 	}
 	return nil

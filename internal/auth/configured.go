@@ -26,7 +26,7 @@ import (
 // removal of another. This file adds the rules that concern the users as a whole.
 
 // readFile parses the users file. If no file is configured, it parses the users defined inline in
-// the settings, which may be empty.
+// the settings, which may be empty. The caller must hold m.changing, and must not modify the result.
 func (m *Manager) readFile(settings *config.Server) (userSet, error) {
 	if settings.UsersFile == "" {
 		return m.fileDialect(settings).parse(settings.InlineUsers)
@@ -40,11 +40,23 @@ func (m *Manager) readFile(settings *config.Server) (userSet, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the users file: %w", err)
 	}
-	users, err := m.fileDialect(settings).parseFile(string(text))
+	// The file is read after every change to the users, and has rarely been edited.
+	d := m.fileDialect(settings)
+	if last := m.lastRead; last.users != nil && last.text == string(text) && last.allChannels == d.allChannels {
+		return last.users, nil
+	}
+	users, err := d.parseFile(string(text))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", settings.UsersFile, err)
 	}
+	m.lastRead = parsedFile{parsedDocument{string(text), users}, d.allChannels}
 	return users, nil
+}
+
+// A parsedFile is a users file together with the option with which it was parsed.
+type parsedFile struct {
+	parsedDocument
+	allChannels bool
 }
 
 // Reload rereads the users file and, if it has been edited, applies the edit to the cluster. It is

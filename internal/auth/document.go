@@ -25,9 +25,15 @@ const (
 	userNote  = "#since=%d,fromfile=%x"
 )
 
-// encodeDocument returns the text that the cluster stores.
-func encodeDocument(users userSet, steps lineage) string {
+// encodeDocument returns the text that the cluster stores. It reuses the lines of the users that are
+// unchanged from stored, the previous revision.
+func encodeDocument(users, stored userSet, steps lineage) string {
 	var text strings.Builder
+	size := 0
+	for _, u := range users {
+		size += len(u.line) + len(userNote)
+	}
+	text.Grow(size)
 	if len(steps) > 0 {
 		var words []string
 		for _, s := range steps {
@@ -45,7 +51,12 @@ func encodeDocument(users userSet, steps lineage) string {
 		if u.accessSince != 0 || fromFile != 0 {
 			fmt.Fprintf(&text, userNote+"\n", u.accessSince, fromFile)
 		}
-		text.WriteString(joinWords(u.words()) + "\n")
+		if u == stored[u.Name] {
+			text.WriteString(u.line)
+		} else {
+			text.WriteString(joinWords(u.words()))
+		}
+		text.WriteByte('\n')
 	}
 	return text.String()
 }
@@ -85,9 +96,13 @@ func (u *User) AccessSince() uint64 { return u.accessSince }
 func (s userSet) stamped(stored userSet, revision uint64) userSet {
 	next := maps.Clone(s)
 	for name, u := range s {
+		before := stored[name]
+		if u == before {
+			continue
+		}
 		u = new(*u)
 		u.accessSince = revision
-		if before := stored[name]; before != nil && u.keepsWatching(before) {
+		if before != nil && u.keepsWatching(before) {
 			u.accessSince = before.accessSince
 		}
 		next[name] = u

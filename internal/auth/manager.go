@@ -62,6 +62,7 @@ type Manager struct {
 	// that a waiting client can time out.
 	changing chan struct{}
 	file     userSet     // guarded by changing; users file as last read successfully
+	lastRead parsedFile  // guarded by changing; see readFile
 	record   record      // guarded by changing
 	required requirePass // guarded by changing
 	// recordCorrupt is set if the record found at startup could not be read. It is cleared once the
@@ -199,11 +200,22 @@ func (m *Manager) Run(ctx context.Context) error {
 			if isTemporary(m.exclusively(ctx, m.followChange)) {
 				timeutil.Sleep(ctx, time.Second)
 			}
+			// The review parses the whole users file and saves all users. If there are many, let
+			// one review cover a series of changes.
+			if document, _ := m.Document(); len(document) > bytesPerReviewPause {
+				timeutil.Sleep(ctx, time.Duration(len(document)/bytesPerReviewPause)*reviewPause)
+			}
 		case <-ctx.Done():
 			return nil
 		}
 	}
 }
+
+// Run pauses between two reviews for reviewPause per bytesPerReviewPause of the stored users.
+const (
+	reviewPause         = 50 * time.Millisecond
+	bytesPerReviewPause = 16 << 10
+)
 
 // start makes one attempt to confirm the users, apply the node's settings and accept logins.
 func (m *Manager) start(ctx context.Context) error {
@@ -288,8 +300,9 @@ func (m *Manager) trackChanges(document string, revision uint64) {
 		return // nothing was lost, or the record already includes it
 	}
 	// Parse only the lines that differ. Follow reports a document that cannot be parsed.
-	before, _ := m.parseStored(linesNotIn(m.document, document))
-	after, _ := m.parseStored(linesNotIn(document, m.document))
+	oldPart, newPart := changedParts(m.document, document)
+	before, _ := m.parseLines(linesNotIn(oldPart, newPart))
+	after, _ := m.parseLines(linesNotIn(newPart, oldPart))
 	// Revisions are skipped by a snapshot, for example, so any user may have changed.
 	if revision > m.revision+1 {
 		m.history.add(anyUser, unknownTraits)
@@ -385,7 +398,7 @@ func (m *Manager) updateWithLineage(
 		if err != nil || (!changesUsers && slices.Equal(steps, nextSteps)) {
 			return err
 		}
-		swapped, err := m.swap(ctx, revision, encodeDocument(next.stamped(stored, revision+1), nextSteps))
+		swapped, err := m.swap(ctx, revision, encodeDocument(next.stamped(stored, revision+1), stored, nextSteps))
 		if err != nil {
 			return err
 		}
@@ -402,10 +415,16 @@ func (m *Manager) updateWithLineage(
 	}
 }
 
+var errUsersSize = constError(fmt.Sprintf(
+	"the definitions of all users are limited to %d MiB of text; nothing was changed", maxFileBytes>>20))
+
 // swap stores document as revision seen+1. It returns false if another change has already created
 // that revision.
 func (m *Manager) swap(ctx context.Context, seen uint64, document string) (swapped bool, err error) {
-	if _, err := m.parseStored(document); err != nil { // enforces the size limits
+	if len(document) > maxFileBytes {
+		return false, errUsersSize
+	}
+	if _, err := m.parseStored(document); err != nil { // enforces the other limits
 		return false, err
 	}
 	if m.store == nil {

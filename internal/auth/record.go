@@ -40,7 +40,7 @@ func (m *Manager) loadRecord() error {
 	if !hasHistory && r.revision > 1 {
 		m.history.add(anyUser, unknownTraits)
 	}
-	m.record.configured, err = m.parseStored(users)
+	m.record.configured, err = m.parseLines(users)
 	return err
 }
 

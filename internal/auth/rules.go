@@ -19,13 +19,14 @@ const (
 )
 
 var (
-	errTooManyRules = constError(fmt.Sprintf("A user can have at most %d rules, using at most %d MiB",
-		maxRules, maxRuleBytes>>20))
-	errPasswords  = constError(fmt.Sprintf("A user can have at most %d passwords", maxPasswords))
+	errTooManyRules = constError(fmt.Sprintf(
+		"A user can have at most %d rules, using at most %d MiB; nothing was changed", maxRules, maxRuleBytes>>20))
+	errPasswords  = constError(fmt.Sprintf("A user can have at most %d passwords; nothing was changed", maxPasswords))
 	errNoPassword = constError("The password you are trying to remove from the user does not exist")
 	errClearText  = constError("Only hashed passwords are accepted here")
 	errNameSpaces = constError("Usernames can't contain spaces or null characters")
-	errNameSize   = constError(fmt.Sprintf("Usernames must be between 1 and %d bytes long", maxNameBytes))
+	errNameSize   = constError(fmt.Sprintf("Usernames must be between 1 and %d bytes long; nothing was changed",
+		maxNameBytes))
 )
 
 // RuleError reports an ACL rule that cannot be applied. Its message quotes the rule, which may

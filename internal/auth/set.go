@@ -45,7 +45,12 @@ func (s userSet) unprotected() bool { return len(s) == 1 && s.open() && s[Defaul
 
 // hasAdministrator reports whether at least one user can log in and change the users.
 func (s userSet) hasAdministrator() bool {
-	return slices.ContainsFunc(s.sorted(), func(u *User) bool { return u.CanLogIn() && u.MayAdmin() })
+	for _, u := range s {
+		if u.CanLogIn() && u.MayAdmin() {
+			return true
+		}
+	}
+	return false
 }
 
 // differing returns the sorted names of the users that differ between the two sets or appear in

@@ -41,6 +41,12 @@ type User struct {
 	credentials
 	accessSince uint64 // see AccessSince
 
+	// line is the line of a stored document from which this User was parsed. It is outdated in a
+	// modified copy.
+	line string
+	// stored is the user from which a table's User was derived.
+	stored *User
+
 	// generation is the generation of the table (one version of a server's users) that contains
 	// this User. It is zero if the User does not come from a table.
 	generation uint64
@@ -71,7 +77,7 @@ func (u *User) HasSameLogin(other *User) bool { return u.sameLogin(other.credent
 
 // equal reports whether two versions of a user, either of which may be nil, have the same line.
 func (u *User) equal(other *User) bool {
-	if u == nil || other == nil {
+	if u == other || u == nil || other == nil {
 		return u == other
 	}
 	return u.perms == other.perms && u.HasSameLogin(other)

@@ -2,7 +2,6 @@ package auth
 
 import (
 	"crypto/rand"
-	"fmt"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -46,6 +45,7 @@ type Users struct {
 	table            atomic.Pointer[table]
 	operatorPassword atomic.Pointer[string] // nil if the operator cannot log in
 
+	parsed      atomic.Pointer[parsedDocument] // see parseStored
 	delegations delegations
 }
 
@@ -137,16 +137,8 @@ func (s *Users) applyNewest() error {
 	return nil
 }
 
-// parseStored parses a document produced by encodeDocument or userSet.String.
-func (s *Users) parseStored(document string) (userSet, error) {
-	users, err := dialect{commands: s.commands, anyName: true, hasNotes: true}.parse(document)
-	if err != nil {
-		return nil, fmt.Errorf("invalid cluster users: %w", err)
-	}
-	return users, nil
-}
-
-// replace publishes a new table. It takes ownership of users. The caller must hold s.learning.
+// replace publishes a new table. It takes ownership of the set, but does not modify its users. The
+// caller must hold s.learning.
 func (s *Users) replace(users userSet, revision uint64) {
 	old := s.table.Load()
 	t := &table{
@@ -160,16 +152,15 @@ func (s *Users) replace(users userSet, revision uint64) {
 	// recreated in between. In that case, treat it as the same user only if its credentials overlap
 	// with the old ones.
 	consecutive := old.revision != 0 && revision == old.revision+1
-	for name, u := range users {
-		if len(s.removed) > 0 {
-			u = u.without(s.removed)
-			users[name] = u
-		}
+	for name, stored := range users {
+		prev := old.users[name]
+		u := s.enforced(stored, prev)
+		users[name] = u
 		t.cost = max(t.cost, u.passwords.cost())
 		u.generation = t.generation
 		u.created = t.generation
 		u.revision = revision
-		if prev := old.users[name]; prev != nil && (consecutive || u.sharesLogin(prev.credentials)) {
+		if prev != nil && (consecutive || u.sharesLogin(prev.credentials)) {
 			u.created = prev.created
 			u.permsChange = prev.permsChange
 			if u.perms != prev.perms {
@@ -179,6 +170,22 @@ func (s *Users) replace(users userSet, revision uint64) {
 	}
 	s.table.Store(t)
 	s.notify()
+}
+
+// enforced returns a new copy of a stored user that lacks this server's disabled commands. prev is
+// the user's copy in the previous table, or nil.
+func (s *Users) enforced(stored, prev *User) *User {
+	u := stored
+	switch {
+	case prev != nil && prev.stored == stored:
+		u = prev
+	case len(s.removed) > 0:
+		u = stored.without(s.removed)
+	}
+	u = new(*u)
+	u.stored = stored
+	u.permsChange = replacement{}
+	return u
 }
 
 // notify calls the OnChange callback, if there is one.

@@ -42,7 +42,7 @@ var messages = []struct{ dir, names string }{
 	{"internal/node/verifier", `^(hashRequest|hashReply)$`},
 	{"internal/node/snapshots", `^(transferHeader|MemoryRequest|memoryReply)$`},
 	{"internal/cluster/raftgroup", `^(isPeerMessage$|msg[A-Z]|type[A-Z]|Record[A-Z][a-z]+$|roundEntry$)`},
-	{"internal/cluster/meta", `^(newOps|envelope|CommandVersion|StateVersion|NodeInfo|NodeRoom|ReplicaSize|Join|UpdateMember|MarkDown|MarkUp|Drain|Undrain|Avoid|Remove|Forget|SetExcluded|SetTargets|GroupTarget|Report|GroupReport|SetSetting|SetUsers|SetLibraries|Library|SetReplicas|Replica|StartVerification|RecordHashes|ReplicaHash|ReplaceReplica|AddScript|AddLateScript|FlushScripts|RaiseDatabases)$`},
+	{"internal/cluster/meta", `^(newOps|envelope|CommandVersion|StateVersion|NodeInfo|NodeRoom|ReplicaSize|Join|UpdateMember|MarkDown|MarkUp|Drain|Undrain|Avoid|Remove|Forget|SetExcluded|SetTargets|GroupTarget|Report|GroupReport|SetSetting|SetUsers|EditUsers|SetLibraries|EditLibraries|Library|SetReplicas|Replica|StartVerification|RecordHashes|ReplicaHash|ReplaceReplica|AddScript|AddLateScript|FlushScripts|RaiseDatabases)$`},
 	{"internal/protocol/wire", `^(UsersUpdate|ReplacedUsers|PendingScript)$`},
 	{"internal/cluster/statemachine", `^stateFormat$`},
 	{"internal/storage/snapshot", `^formatVersion$`},

@@ -37,11 +37,7 @@ func (c *SetLibraries) apply(s *State) (bool, Result) {
 		return reject(Invalid, "a standby accepts function libraries only from its source, and other "+
 			"clusters never do")
 	}
-	var revision uint64
-	if s.Libraries != nil {
-		revision = s.Libraries.Revision
-	}
-	if c.Seen != revision {
+	if c.Seen != s.Libraries.revision() {
 		return reject(Stale, "another client has changed the function libraries; try again")
 	}
 	l := &Libraries{s.Index, c.Libraries}
@@ -60,6 +56,18 @@ func (c *SetLibraries) ApplyAlone(s *State, id RequestID) Result {
 	return r
 }
 
+// Check returns the result with which the meta group would reject the libraries themselves, whatever
+// its state. The result's Code is OK if they are valid.
+func (c *SetLibraries) Check() Result { return (&Libraries{All: c.Libraries}).check() }
+
+// revision returns 0 if l is nil.
+func (l *Libraries) revision() uint64 {
+	if l == nil {
+		return 0
+	}
+	return l.Revision
+}
+
 // check verifies that the libraries have valid names, are sorted, and fit within the size limits.
 func (l *Libraries) check() Result {
 	size := 0
@@ -74,7 +82,8 @@ func (l *Libraries) check() Result {
 		size += len(lib.Name) + len(lib.Code)
 	}
 	if len(l.All) > maxLibraries || size > maxLibrariesBytes {
-		return newResult(LimitReached, "function libraries are limited to %d KiB in total and to %d libraries",
+		return newResult(LimitReached,
+			"function libraries are limited to %d KiB in total and to %d libraries; nothing was changed",
 			maxLibrariesBytes>>10, maxLibraries)
 	}
 	return Result{}

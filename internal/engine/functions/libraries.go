@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -77,7 +78,7 @@ func (f *Libraries) load(ctx context.Context) (*librarySet, error) {
 	if f.current != nil && f.current.source == source {
 		return f.current, nil
 	}
-	set := &librarySet{source: source, byName: map[string]*script.Function{}}
+	set := &librarySet{source: source}
 	for _, l := range source.Clone() {
 		compiled := f.current.find(l)
 		if compiled == nil {
@@ -90,8 +91,9 @@ func (f *Libraries) load(ctx context.Context) (*librarySet, error) {
 				compiled = &script.Library{Name: l.Name}
 			}
 		}
-		set.add(library{compiled, l})
+		set.all = append(set.all, library{compiled, l})
 	}
+	set.byName, _ = f.current.functionsOf(set.all) // the names were checked before they were stored
 	// Charge only the difference from the previous set, which may be negative.
 	f.opts.Buffers.Add(compiledBytes(set.all) - f.charged)
 	f.charged = compiledBytes(set.all)
@@ -133,11 +135,42 @@ func (s *librarySet) find(l meta.Library) *script.Library {
 	return s.all[at].Library
 }
 
-func (s *librarySet) add(l library) {
-	s.all = append(s.all, l)
-	for _, f := range l.Functions {
-		s.byName[strings.ToLower(f.Name)] = f
+// functionsOf returns the functions in all, keyed as in byName. It examines only the libraries in
+// which all differs from s, which may be nil. If two libraries define a function with the same name,
+// it also returns an error.
+func (s *librarySet) functionsOf(all []library) (byName map[string]*script.Function, err error) {
+	isNew := make(map[*script.Library]bool, len(all))
+	for _, l := range all {
+		isNew[l.Library] = true
 	}
+	if s == nil {
+		s = &librarySet{byName: map[string]*script.Function{}}
+	}
+	byName = maps.Clone(s.byName)
+	for _, old := range s.all {
+		if isNew[old.Library] {
+			delete(isNew, old.Library)
+			continue
+		}
+		for _, f := range old.Functions {
+			delete(byName, strings.ToLower(f.Name))
+		}
+	}
+	for _, l := range all {
+		if !isNew[l.Library] {
+			continue
+		}
+		// Check all names first, because a library's own names may differ only in case.
+		for _, f := range l.Functions {
+			if err == nil && byName[strings.ToLower(f.Name)] != nil {
+				err = resp.Errf("Function %s already exists", f.Name)
+			}
+		}
+		for _, f := range l.Functions {
+			byName[strings.ToLower(f.Name)] = f
+		}
+	}
+	return byName, err
 }
 
 var errNoFunction = resp.Err("Function not found")
@@ -180,7 +213,8 @@ func (f libraryRequest) change(ctx context.Context, edit func(all []library) ([]
 		}
 		all, err := edit(slices.Clone(current.all))
 		if err == nil {
-			err = cmp.Or(checkFunctionNames(all), f.checkSize(all, current.all))
+			_, conflict := current.functionsOf(all)
+			err = cmp.Or(conflict, f.checkSize(all, current.all))
 		}
 		if err != nil {
 			return err
@@ -195,19 +229,4 @@ func (f libraryRequest) change(ctx context.Context, edit func(all []library) ([]
 			return err
 		}
 	}
-}
-
-// checkFunctionNames returns an error if two libraries define a function with the same name.
-func checkFunctionNames(all []library) error {
-	owner := map[string]int{}
-	for i, l := range all {
-		for _, f := range l.Functions {
-			name := strings.ToLower(f.Name)
-			if other, taken := owner[name]; taken && other != i {
-				return resp.Errf("Function %s already exists", f.Name)
-			}
-			owner[name] = i
-		}
-	}
-	return nil
 }

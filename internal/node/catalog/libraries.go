@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -10,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
@@ -106,6 +106,9 @@ func (l *Libraries) Set(
 	if seen != nil {
 		op.Seen = seen.Revision
 	}
+	if err := libraryError(op.Check()); err != nil {
+		return err
+	}
 	if l.Network == nil {
 		return libraryError(l.setLocal(session, op))
 	}
@@ -113,16 +116,20 @@ func (l *Libraries) Set(
 	defer cancel()
 	// Many applications load the same library on every startup or connection. Avoid a log entry if
 	// nothing would change.
-	if seen != nil && slices.EqualFunc(seen.All, all, sameLibrary) && l.isLatest(ctx, seen) {
+	if seen != nil && slices.EqualFunc(seen.All, all, meta.Library.Equal) && l.isLatest(ctx, seen) {
 		l.Network.AwaitPeers(ctx)
 		return nil
 	}
+	var proposal meta.Op = op
+	if l.Meta.Version.Current() >= clusterversion.V6 {
+		proposal = op.AsEdit(seen)
+	}
 	var result meta.Result
 	if session == nil {
-		result, err = l.Meta.Propose(ctx, op)
+		result, err = l.Meta.Propose(ctx, proposal)
 	} else {
 		id, _ := findAttempt(l.Meta.View(), session)
-		result, err = l.Meta.ProposeAs(ctx, id, op)
+		result, err = l.Meta.ProposeAs(ctx, id, proposal)
 	}
 	if err != nil {
 		return wire.NewError(wire.UnknownOutcome, err.Error())
@@ -137,8 +144,6 @@ func (l *Libraries) Set(
 	}
 	return err
 }
-
-func sameLibrary(a, b meta.Library) bool { return a.Name == b.Name && bytes.Equal(a.Code, b.Code) }
 
 // isLatest uses a linearizable read of the meta group to report whether seen is still the current
 // revision. It returns false if the read fails.

@@ -6,6 +6,8 @@ import (
 	"io"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/base/textfile"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -91,7 +93,7 @@ func (u *Users) Run(ctx context.Context) {
 func (u *Users) SwapUsers(ctx context.Context, seen uint64, document string) (swapped bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*peers.CallTimeout)
 	defer cancel()
-	result, err := u.Meta.Propose(ctx, &meta.SetUsers{Document: document, Seen: seen})
+	result, err := u.Meta.Propose(ctx, u.swapOp(seen, document))
 	if err != nil {
 		return false, wire.NewError(wire.UnknownOutcome, "the change to the users may "+
 			"still take effect: "+err.Error())
@@ -105,6 +107,18 @@ func (u *Users) SwapUsers(ctx context.Context, seen uint64, document string) (sw
 		return false, nil
 	}
 	return false, errors.New(result.Text)
+}
+
+// swapOp returns the op that replaces revision seen with document. If possible, the op contains only
+// the lines that differ.
+func (u *Users) swapOp(seen uint64, document string) meta.Op {
+	view := u.Meta.View()
+	if view.UsersRevision != seen || u.Meta.Version.Current() < clusterversion.V6 {
+		return &meta.SetUsers{Document: document, Seen: seen}
+	}
+	head, tail := textfile.CommonLines(view.UsersDoc, document)
+	middle := meta.SetUsers{Document: document[head : len(document)-tail], Seen: seen}
+	return &meta.EditUsers{SetUsers: middle, Head: head, Tail: tail}
 }
 
 // LoadUsersRecord reads the USERS file in the data directory.

@@ -40,8 +40,8 @@ func (r *Replica) ProposeAs(ctx context.Context, id meta.RequestID, op meta.Op) 
 		return meta.Result{Code: meta.Invalid, Text: err.Error()}, nil
 	}
 	b, err := meta.EncodeCommand(id, op)
-	if err != nil {
-		return meta.Result{}, err
+	if err != nil { // the outcome is known, because nothing has been proposed
+		return meta.Result{Code: meta.Invalid, Text: err.Error() + "; nothing was changed"}, nil
 	}
 	outcome := make(chan meta.Result, 1)
 	r.mu.Lock()
