@@ -32,9 +32,10 @@ func (b *testBudget) Give(n int)         { b.used -= n }
 
 func TestLoad_RejectsSourceThatNeedsTooMuchMemory(t *testing.T) {
 	budget := &testBudget{limit: 2 << 20}
-	e := New(Options{MaxMemory: 4 << 20, Budget: budget})
-	// Compiling 700 functions exceeds the 2 MiB budget, and compiling 1,400 also exceeds MaxMemory.
-	for functions, want := range map[int]error{10: nil, 700: errTestBudget, 1400: ErrMemory} {
+	e := New(Options{Budget: budget})
+	// Compiling 700 functions exceeds the 2 MiB budget, and compiling 250,000 also exceeds
+	// maxCompileCost.
+	for functions, want := range map[int]error{10: nil, 700: errTestBudget, 250_000: errTooLarge} {
 		source := strings.Repeat("f(function() end) ", functions)
 		if _, err := e.Load(source); !errors.Is(err, want) || budget.used != 0 {
 			t.Errorf("Load with %d functions returned %v and left %d bytes charged, want %v and 0",

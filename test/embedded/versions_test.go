@@ -102,7 +102,8 @@ func TestUpgrade_RaisesTheVersionAndReplaysEntriesOfBothVersions(t *testing.T) {
 	})
 }
 
-// A node of release 0.5.0 crashes when it compiles a chain of more than 50 concatenated values.
+// A node of release 0.5.0 crashes when it compiles a chain of more than 50 concatenated values, and
+// cannot compile a library with thousands of functions.
 func TestUpgrade_HoldsBackLuaThatCrashesOldNodes(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -110,10 +111,12 @@ func TestUpgrade_HoldsBackLuaThatCrashesOldNodes(t *testing.T) {
 		library := func(values int) string {
 			return "#!lua name=l\nredis.register_function('f', function() " + script(values) + " end)"
 		}
+		large := library(1) + strings.Repeat(" do local f = function() end end", 3000)
 		cluster, upgrade := startMixedCluster(t)
 		for _, address := range cluster.Addrs()[1:] {
 			c := resptest.Dial(t, address)
 			rejected := resptest.Contains("needs cluster version 6")
+			c.Want(rejected, "FUNCTION LOAD REPLACE", large)
 			c.Want(rejected, "EVAL", script(51), "1", "k")
 			c.Want(rejected, "SCRIPT LOAD", script(51))
 			c.Want(rejected, "FUNCTION LOAD REPLACE", library(51))
@@ -124,6 +127,7 @@ func TestUpgrade_HoldsBackLuaThatCrashesOldNodes(t *testing.T) {
 		upgrade()
 		c := resptest.Dial(t, cluster.Addrs()[1])
 		c.Want(strings.Repeat("x", 51), "EVAL", script(51), "1", "k")
+		c.Want("l", "FUNCTION LOAD REPLACE", large)
 		c.Want("l", "FUNCTION LOAD REPLACE", library(51))
 		c.Want(strings.Repeat("x", 51), "FCALL f 0")
 	})
